@@ -10,6 +10,10 @@ project(
     'warning_level=3',
     'werror=true',
     'b_staticpic=false',
+    # Most of a source's time goes to templates that its neighbours have, too: a dozen compiled as one take a third
+    # of it. The price: names in anonymous namespaces must differ within a room (tests/layers/check_names.py).
+    'unity=on',
+    'unity_size=12',
   ],
 )
 
@@ -29,6 +33,12 @@ if cpp.get_id() == 'gcc'
     language: 'cpp',
   )
 endif
+# Sources that are compiled together are included by their whole path, which is nothing for messages; and GCC takes them
+# for headers.
+add_project_arguments(
+  cpp.get_supported_arguments('-fmacro-prefix-map=' + meson.project_build_root() + '/=', '-Wno-subobject-linkage'),
+  language: 'cpp',
+)
 if get_option('debug') and get_option('optimization') != '0'
   # Enough for stack traces, a fifth less to compile, a third of the size. -Dbuildtype=debug has all of it.
   add_project_arguments('-g1', language: 'cpp')

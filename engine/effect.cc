@@ -8,17 +8,17 @@ namespace quorate {
 namespace {
 
 // " after=n", or nothing if there is no write to wait for.
-std::string After(PersistSeq after) {
+std::string AfterText(PersistSeq after) {
   return after == PersistSeq() ? std::string() : absl::StrCat(" after=", after.value());
 }
 
-std::string Show(const LogStart& start) {
+std::string StartText(const LogStart& start) {
   return absl::StrCat(Show(start.entry), " generation=", start.generation.value(),
                       " configuration=", start.configuration_index.value(), ":",
                       Render(start.configuration));
 }
 
-std::string Show(const LogRecord& record) {
+std::string RecordText(const LogRecord& record) {
   return std::visit(
       Match{
           [](const BootRecord& r) { return absl::StrCat("boot ", r.boot.value()); },
@@ -38,9 +38,11 @@ std::string Show(const LogRecord& record) {
             return out;
           },
           [](const DropPrefix& r) {
-            return absl::StrCat(Show(r.group), " drop-prefix ", Show(r.start));
+            return absl::StrCat(Show(r.group), " drop-prefix ", StartText(r.start));
           },
-          [](const ResetLog& r) { return absl::StrCat(Show(r.group), " reset ", Show(r.start)); },
+          [](const ResetLog& r) {
+            return absl::StrCat(Show(r.group), " reset ", StartText(r.start));
+          },
           [](const AppendOrigin& r) {
             return absl::StrCat(Show(r.group), " era=", r.era, " origin=", r.origin.value(),
                                 " append ", r.first.value(), "+", r.entries.size());
@@ -58,21 +60,21 @@ std::string Show(const LogRecord& record) {
       record);
 }
 
-std::string Fields(const Effect& effect) {
+std::string EffectFields(const Effect& effect) {
   return std::visit(
       Match{
           [](const Persist& e) {
             std::string out = absl::StrCat(" #", e.seq.value());
             for (const LogRecord& record : e.records)
-              absl::StrAppend(&out, " {", Show(record), "}");
+              absl::StrAppend(&out, " {", RecordText(record), "}");
             return out;
           },
           [](const Send& e) {
-            return absl::StrCat(" to=", e.to.value(), After(e.after), " ", Render(e.message));
+            return absl::StrCat(" to=", e.to.value(), AfterText(e.after), " ", Render(e.message));
           },
           [](const Apply& e) {
             return absl::StrCat(" ", Show(e.group), " ", e.first.value(), "+", e.entries.size(),
-                                " generation=", e.generation.value(), After(e.after));
+                                " generation=", e.generation.value(), AfterText(e.after));
           },
           [](const RunQuery& e) {
             std::string out =
@@ -84,7 +86,7 @@ std::string Fields(const Effect& effect) {
             return out;
           },
           [](const Reply& e) {
-            return absl::StrCat(" request=", e.request.value(), After(e.after), " ",
+            return absl::StrCat(" request=", e.request.value(), AfterText(e.after), " ",
                                 NameOf(e.outcome.kind), " ", NameOf(e.outcome.refusal),
                                 " serial=", e.outcome.serial.value(),
                                 " bytes=", e.outcome.result.size());
@@ -109,7 +111,7 @@ std::string Fields(const Effect& effect) {
           [](const FlushMap& e) { return absl::StrCat(" id=", e.id.value()); },
           [](const SwitchGeneration& e) {
             return absl::StrCat(" ", Show(e.group), " generation=", e.generation.value(),
-                                After(e.after));
+                                AfterText(e.after));
           },
           [](const DropGeneration& e) {
             return absl::StrCat(" ", Show(e.group), " generation=", e.generation.value());
@@ -120,7 +122,7 @@ std::string Fields(const Effect& effect) {
           },
           [](const MergeEntries& e) {
             return absl::StrCat(" ", Show(e.group), " era=", e.era, " origin=", e.origin.value(),
-                                " ", e.first.value(), "+", e.entries.size(), After(e.after));
+                                " ", e.first.value(), "+", e.entries.size(), AfterText(e.after));
           },
           [](const ReadOrigin& e) {
             return absl::StrCat(" ", Show(e.group), " id=", e.id.value(), " era=", e.era,
@@ -254,6 +256,8 @@ const char* NameOf(const Effect& effect) {
                     effect);
 }
 
-std::string Render(const Effect& effect) { return absl::StrCat(NameOf(effect), Fields(effect)); }
+std::string Render(const Effect& effect) {
+  return absl::StrCat(NameOf(effect), EffectFields(effect));
+}
 
 }  // namespace quorate

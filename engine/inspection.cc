@@ -5,8 +5,8 @@
 namespace quorate {
 namespace {
 
-void Put(Encoder& out, NodeId node) { out.U32(node.value()); }
-void Put(Encoder& out, Duration time) { out.U64(static_cast<std::uint64_t>(time.ns)); }
+void PutField(Encoder& out, NodeId node) { out.U32(node.value()); }
+void PutField(Encoder& out, Duration time) { out.U64(static_cast<std::uint64_t>(time.ns)); }
 
 NodeId GetNode(Decoder& in) { return NodeId(in.U32()); }
 Duration GetDuration(Decoder& in) { return Duration{static_cast<std::int64_t>(in.U64())}; }
@@ -16,15 +16,15 @@ bool GetFlag(Decoder& in) {
   return flag == 1;
 }
 
-void Put(Encoder& out, const SwitchOutlook& outlook) {
+void PutField(Encoder& out, const SwitchOutlook& outlook) {
   Encode(outlook.now, out);
   out.Varint(outlook.blockers.size());
   for (const SwitchBlocker& blocker : outlook.blockers) {
     out.U8(static_cast<std::uint8_t>(blocker.why));
-    Put(out, blocker.member);
+    PutField(out, blocker.member);
   }
   out.U8(outlook.gives_up_in ? 1 : 0);
-  if (outlook.gives_up_in) Put(out, *outlook.gives_up_in);
+  if (outlook.gives_up_in) PutField(out, *outlook.gives_up_in);
   out.Varint(outlook.round_trips);
   out.Varint(outlook.to_fetch);
 }
@@ -46,19 +46,19 @@ SwitchOutlook GetOutlook(Decoder& in) {
   return outlook;
 }
 
-void Put(Encoder& out, const EraFigures& figures) {
+void PutField(Encoder& out, const EraFigures& figures) {
   out.Varint(figures.members.size());
   for (const MemberLag& lag : figures.members) {
-    Put(out, lag.member);
+    PutField(out, lag.member);
     out.U8(lag.reachable ? 1 : 0);
     out.Varint(lag.entries);
     out.Varint(lag.bytes);
-    Put(out, lag.time);
+    PutField(out, lag.time);
   }
-  Put(out, figures.convergence_lag);
-  Put(out, figures.keeps_waste);
+  PutField(out, figures.convergence_lag);
+  PutField(out, figures.keeps_waste);
   out.Varint(figures.damaged.size());
-  for (const NodeId node : figures.damaged) Put(out, node);
+  for (const NodeId node : figures.damaged) PutField(out, node);
 }
 
 EraFigures GetFigures(Decoder& in) {
@@ -82,10 +82,10 @@ EraFigures GetFigures(Decoder& in) {
 std::string Encode(const Inspection& inspection) {
   std::string bytes;
   Encoder out(bytes);
-  Put(out, inspection.leader);
-  Put(out, inspection.outlook);
+  PutField(out, inspection.leader);
+  PutField(out, inspection.outlook);
   out.U8(inspection.figures ? 1 : 0);
-  if (inspection.figures) Put(out, *inspection.figures);
+  if (inspection.figures) PutField(out, *inspection.figures);
   return bytes;
 }
 

@@ -10,13 +10,13 @@ namespace {
 
 using Kind = RespReply::Kind;
 
-absl::Status Broken(std::string_view what) {
+absl::Status BrokenReply(std::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("no reply: ", std::string(what)));
 }
 
-class Reader {
+class ReplyReader {
  public:
-  explicit Reader(std::string_view bytes) : bytes_(bytes) {}
+  explicit ReplyReader(std::string_view bytes) : bytes_(bytes) {}
 
   std::size_t at() const { return at_; }
   bool ended() const { return ended_; }  // more has to arrive
@@ -24,7 +24,7 @@ class Reader {
   absl::Status Read(RespReply& reply, int depth) {
     std::string_view line;
     if (!Line(line)) return absl::OkStatus();
-    if (line.empty() || depth > kMostNested) return Broken("nested too deeply, or nothing");
+    if (line.empty() || depth > kMostNested) return BrokenReply("nested too deeply, or nothing");
     const char mark = line.front();
     line.remove_prefix(1);
     switch (mark) {
@@ -47,7 +47,7 @@ class Reader {
     std::int64_t number = 0;
     const auto parsed = std::from_chars(line.data(), line.data() + line.size(), number);
     if (parsed.ec != std::errc() || parsed.ptr != line.data() + line.size())
-      return Broken("expected a number");
+      return BrokenReply("expected a number");
     switch (mark) {
       case ':':
         reply.kind = Kind::kInteger;
@@ -64,7 +64,7 @@ class Reader {
       case '%':
         return Parts(Kind::kMap, number, reply, depth);
       default:
-        return Broken("an unknown kind");
+        return BrokenReply("an unknown kind");
     }
   }
 
@@ -83,7 +83,7 @@ class Reader {
   absl::Status Bulk(std::int64_t size, std::size_t skipped, RespReply& reply) {
     if (size < 0) return absl::OkStatus();
     const std::size_t length = static_cast<std::size_t>(size);
-    if (length < skipped) return Broken("a text without its kind");
+    if (length < skipped) return BrokenReply("a text without its kind");
     if (bytes_.size() - at_ < length + 2) {
       ended_ = true;
       return absl::OkStatus();
@@ -120,7 +120,7 @@ const RespReply* RespReply::Find(std::string_view key) const {
 
 absl::StatusOr<std::size_t> ParseReply(std::string_view bytes, RespReply& reply) {
   reply = RespReply{};
-  Reader reader(bytes);
+  ReplyReader reader(bytes);
   if (absl::Status read = reader.Read(reply, 0); !read.ok()) return read;
   return reader.ended() ? 0 : reader.at();
 }

@@ -10,6 +10,9 @@
 
 namespace quorate {
 
+// The same error, led by where it happened.
+absl::Status In(const std::string& path, const absl::Status& status);
+
 // The whole file.
 absl::StatusOr<std::string> ReadFile(const std::string& path);
 

@@ -17,8 +17,8 @@ namespace {
 constexpr std::size_t kCutText = 100;  // of a line that is too long
 
 std::string Quoted(std::string_view text) {
-  using Json = nlohmann::json;
-  return Json(text).dump(-1, ' ', false, Json::error_handler_t::replace);
+  return nlohmann::ordered_json(text).dump(-1, ' ', false,
+                                           nlohmann::ordered_json::error_handler_t::replace);
 }
 
 std::string Date() {

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/kv/state_machine.h"
+#include "node/files.h"
 #include "storage/alone.h"
 #include "storage/buffered_kv.h"
 #include "storage/log_image.h"
@@ -15,10 +16,6 @@
 
 namespace quorate {
 namespace {
-
-absl::Status In(const std::string& path, const absl::Status& status) {
-  return absl::Status(status.code(), absl::StrCat(path, ": ", std::string(status.message())));
-}
 
 // Nothing in it changes: it may be a copy where nobody can write, or all that is left.
 struct OpenFolder {

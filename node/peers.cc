@@ -9,16 +9,16 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kReadBytes = 256 << 10;
-constexpr std::size_t kMostQueued = std::size_t{64} << 20;  // to one member
+constexpr std::size_t kPeerReadBytes = 256 << 10;
+constexpr std::size_t kMostToPeer = std::size_t{64} << 20;  // to one member
 constexpr std::size_t kMostStrangers = 64;
-constexpr std::size_t kStrangersBytes = 4096;
-constexpr Duration kStrangersTime = Seconds(5);
+constexpr std::size_t kHelloBytes = 4096;
+constexpr Duration kHelloTime = Seconds(5);
 constexpr Duration kFirstPause = Milliseconds(50);
 constexpr Duration kLongestPause = Seconds(1);
 constexpr Duration kWaitsToBeDialled = Seconds(3);
 constexpr std::size_t kMostPeers = 64;
-constexpr int kSilenceSeconds = 3;
+constexpr int kPeerSilenceSeconds = 3;
 
 }  // namespace
 
@@ -30,7 +30,7 @@ class Peers::Carrier final : public Waiter {
         since_(peers.now_.mono),
         peers_(peers),
         stream_(std::move(fd), peers.NewTls(connecting ? TlsSide::kDials : TlsSide::kIsDialled)) {
-    EndWhenSilent(stream_.fd(), kSilenceSeconds);
+    EndWhenSilent(stream_.fd(), kPeerSilenceSeconds);
     peers_.poller_.Add(stream_.fd().get(), *this, Wants());
   }
   ~Carrier() override { Close(); }
@@ -61,7 +61,7 @@ class Peers::Carrier final : public Waiter {
     }
     if (ready.to_write && !Flush()) return peers_.Drop(*this, "broken");
     if (!ready.to_read) return;
-    const std::size_t most = peer_ == NodeId() ? kStrangersBytes : peers_.room_.size();
+    const std::size_t most = peer_ == NodeId() ? kHelloBytes : peers_.room_.size();
     const std::optional<std::string_view> got = stream_.Read(std::span(peers_.room_).first(most));
     if (!got) return peers_.Drop(*this, stream_.error().empty() ? "closed" : stream_.error());
     if (!got->empty()) peers_.OnBytes(*this, *got);
@@ -93,7 +93,7 @@ Peers::Peers(Poller& poller, Journal& journal, const Now& now, PeerSettings sett
       settings_(std::move(settings)),
       listener_(std::move(listener)),
       links_(settings_.self, settings_.boot, settings_.link),
-      room_(kReadBytes),
+      room_(kPeerReadBytes),
       resolver_(poller.wake_fd()) {
   for (const auto& [id, at] : settings_.members) {
     if (id != settings_.self.node) Add(id, at);
@@ -168,7 +168,7 @@ MonoTime Peers::NextTimer() const {
   MonoTime next = links_.NextTimer();
   for (const auto& [id, peer] : peers_) next = std::min(next, peer.dial_at);
   for (const std::unique_ptr<Carrier>& carrier : carriers_) {
-    if (carrier->peer_ == NodeId()) next = std::min(next, carrier->since_ + kStrangersTime);
+    if (carrier->peer_ == NodeId()) next = std::min(next, carrier->since_ + kHelloTime);
   }
   return next;
 }
@@ -181,7 +181,7 @@ void Peers::OnTimer() {
   }
   for (auto at = carriers_.begin(); at != carriers_.end();) {
     Carrier& carrier = **at++;
-    if (carrier.peer_ == NodeId() && carrier.since_ + kStrangersTime <= now_.mono)
+    if (carrier.peer_ == NodeId() && carrier.since_ + kHelloTime <= now_.mono)
       Drop(carrier, "it did not say who it is");
   }
 }
@@ -263,7 +263,7 @@ void Peers::OnBytes(Carrier& carrier, std::string_view bytes) {
     if (!frame->has_value()) break;
     if (!OnFrame(carrier, **std::move(frame))) return;
   }
-  if (carrier.peer_ == NodeId() && carrier.received_ >= kStrangersBytes)
+  if (carrier.peer_ == NodeId() && carrier.received_ >= kHelloBytes)
     Drop(carrier, "it did not say who it is");
 }
 
@@ -353,7 +353,7 @@ void Peers::Send(Outgoing outgoing) {
   Carrier* const carrier = peer->second.carrier;
   const std::optional<BatchFrame> frame = links_.Pack(std::move(outgoing));
   if (!frame) return;
-  if (carrier == nullptr || carrier->stream().queued() >= kMostQueued) {
+  if (carrier == nullptr || carrier->stream().queued() >= kMostToPeer) {
     ++lost_frames_;
     return;
   }

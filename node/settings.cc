@@ -114,23 +114,26 @@ const Field kFields[] = {
      [](Settings& s) { return Place(&s.engine.kv.lost_kept_ms); }},
 };
 
-absl::Status Wrong(std::string_view what) { return absl::InvalidArgumentError(std::string(what)); }
+absl::Status WrongValue(std::string_view what) {
+  return absl::InvalidArgumentError(std::string(what));
+}
 
-absl::StatusOr<NodeId> NodeOf(std::string_view text) {
+absl::StatusOr<NodeId> ParseNode(std::string_view text) {
   std::uint32_t number = 0;
   const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
   if (parsed.ec != std::errc() || parsed.ptr != text.data() + text.size() || number == 0)
-    return Wrong(absl::StrCat("\"", std::string(text), "\" is no number of a node, from 1 on"));
+    return WrongValue(
+        absl::StrCat("\"", std::string(text), "\" is no number of a node, from 1 on"));
   return NodeId(number);
 }
 
 absl::Status AddMember(std::string_view node, std::string_view at, Members& members) {
-  const absl::StatusOr<NodeId> id = NodeOf(node);
+  const absl::StatusOr<NodeId> id = ParseNode(node);
   if (!id.ok()) return id.status();
   absl::StatusOr<Endpoint> endpoint = ParseEndpoint(at);
   if (!endpoint.ok()) return endpoint.status();
   if (!members.emplace(*id, *std::move(endpoint)).second)
-    return Wrong(absl::StrCat("node ", id->value(), " stands there twice"));
+    return WrongValue(absl::StrCat("node ", id->value(), " stands there twice"));
   return absl::OkStatus();
 }
 
@@ -138,18 +141,18 @@ absl::Status TakeMembers(const Json& value, Members& members) {
   members.clear();
   if (value.is_object()) {
     for (const auto& [node, at] : value.items()) {
-      if (!at.is_string()) return Wrong(absl::StrCat(node, ": expected \"HOST:PORT\""));
+      if (!at.is_string()) return WrongValue(absl::StrCat(node, ": expected \"HOST:PORT\""));
       if (absl::Status added = AddMember(node, at.get<std::string>(), members); !added.ok())
         return added;
     }
     return absl::OkStatus();
   }
-  if (!value.is_string()) return Wrong("expected {\"1\": \"HOST:PORT\", …}");
+  if (!value.is_string()) return WrongValue("expected {\"1\": \"HOST:PORT\", …}");
   std::istringstream parts(value.get<std::string>());
   for (std::string part; std::getline(parts, part, ',');) {
     const std::size_t equals = part.find('=');
     if (equals == std::string::npos)
-      return Wrong(absl::StrCat("\"", part, "\": expected NODE=HOST:PORT"));
+      return WrongValue(absl::StrCat("\"", part, "\": expected NODE=HOST:PORT"));
     const std::string_view view = part;
     absl::Status added = AddMember(view.substr(0, equals), view.substr(equals + 1), members);
     if (!added.ok()) return added;
@@ -160,20 +163,20 @@ absl::Status TakeMembers(const Json& value, Members& members) {
 absl::Status Take(const Json& value, const Place& place) {
   const auto number = [&value](std::uint64_t& to, std::uint64_t most) {
     if (!value.is_number_unsigned() || value.get<std::uint64_t>() > most)
-      return Wrong(absl::StrCat("expected a number from 0 to ", most));
+      return WrongValue(absl::StrCat("expected a number from 0 to ", most));
     to = value.get<std::uint64_t>();
     return absl::OkStatus();
   };
   return std::visit(
       Match{
           [&](std::string* to) {
-            if (!value.is_string()) return Wrong("expected a text");
+            if (!value.is_string()) return WrongValue("expected a text");
             *to = value.get<std::string>();
             return absl::OkStatus();
           },
           [&](std::uint64_t* to) { return number(*to, std::numeric_limits<std::int64_t>::max()); },
           [&](bool* to) {
-            if (!value.is_boolean()) return Wrong("expected true or false");
+            if (!value.is_boolean()) return WrongValue("expected true or false");
             *to = value.get<bool>();
             return absl::OkStatus();
           },
@@ -184,7 +187,7 @@ absl::Status Take(const Json& value, const Place& place) {
             return taken;
           },
           [&](Endpoint* to) {
-            if (!value.is_string()) return Wrong("expected \"HOST:PORT\"");
+            if (!value.is_string()) return WrongValue("expected \"HOST:PORT\"");
             absl::StatusOr<Endpoint> endpoint = ParseEndpoint(value.get<std::string>());
             if (!endpoint.ok()) return endpoint.status();
             *to = *std::move(endpoint);
@@ -200,7 +203,7 @@ absl::Status Take(const Json& value, const Place& place) {
       place);
 }
 
-Json Show(const Place& place) {
+Json ShowSetting(const Place& place) {
   return std::visit(Match{[](const std::string* at) { return Json(*at); },
                           [](const std::uint64_t* at) { return Json(*at); },
                           [](const bool* at) { return Json(*at); },
@@ -235,8 +238,8 @@ absl::Status TakeFile(const std::string& path, Settings& settings) {
   for (const auto& [name, value] : json->items()) {
     const Field* const field = Find(name);
     if (field == nullptr)
-      return Wrong(absl::StrCat(path, ": /", name,
-                                ": there is no such setting; `quorate-node options` lists them"));
+      return WrongValue(absl::StrCat(
+          path, ": /", name, ": there is no such setting; `quorate-node options` lists them"));
     if (absl::Status taken = Take(value, field->at(settings)); !taken.ok())
       return At(absl::StrCat(path, ": /", name), taken);
   }
@@ -245,7 +248,7 @@ absl::Status TakeFile(const std::string& path, Settings& settings) {
 
 // A text from outside of a file becomes what the field is.
 absl::Status TakeText(std::string_view text, const Field& field, Settings& settings) {
-  if (!IsUtf8(text)) return Wrong("expected UTF-8");
+  if (!IsUtf8(text)) return WrongValue("expected UTF-8");
   const Place place = field.at(settings);
   Json value = std::string(text);
   if (std::holds_alternative<bool*>(place) && (text == "true" || text == "false")) {
@@ -277,7 +280,7 @@ absl::Status TakeEnvironment(std::span<const std::string_view> environment, Sett
     for (char& c : name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
     const std::string where = absl::StrCat("environment: ", std::string(entry.substr(0, equals)));
     const Field* const field = Find(name);
-    if (field == nullptr) return Wrong(absl::StrCat(where, ": there is no such setting"));
+    if (field == nullptr) return WrongValue(absl::StrCat(where, ": there is no such setting"));
     if (absl::Status taken = TakeText(entry.substr(equals + 1), *field, settings); !taken.ok())
       return At(where, taken);
   }
@@ -294,7 +297,7 @@ absl::StatusOr<std::vector<Flag>> FlagsOf(std::span<const std::string_view> argu
   for (std::size_t i = 0; i < arguments.size(); ++i) {
     std::string_view word = arguments[i];
     if (!word.starts_with("--"))
-      return Wrong(absl::StrCat("\"", std::string(word), "\": expected --NAME VALUE"));
+      return WrongValue(absl::StrCat("\"", std::string(word), "\": expected --NAME VALUE"));
     word.remove_prefix(2);
     const std::size_t equals = word.find('=');
     Flag flag{std::string(word.substr(0, equals)), {}};
@@ -312,7 +315,7 @@ absl::StatusOr<std::vector<Flag>> FlagsOf(std::span<const std::string_view> argu
     } else if (is_switch) {
       flag.value = "true";
     } else {
-      return Wrong(absl::StrCat("--", std::string(word), ": expected a value"));
+      return WrongValue(absl::StrCat("--", std::string(word), ": expected a value"));
     }
     flags.push_back(std::move(flag));
   }
@@ -326,7 +329,7 @@ absl::Status TakeFlags(const std::vector<Flag>& flags, Settings& settings) {
     std::string where = "--" + flag.name;
     std::replace(where.begin(), where.end(), '_', '-');
     if (field == nullptr)
-      return Wrong(
+      return WrongValue(
           absl::StrCat(where, ": there is no such setting; `quorate-node options` lists them"));
     if (absl::Status taken = TakeText(flag.value, *field, settings); !taken.ok())
       return At(where, taken);
@@ -354,7 +357,7 @@ absl::Status CheckDoors(const Settings& settings) {
   for (const Door& door : doors) {
     if (door.asks || IsLoopback(door.at)) continue;
     if (const auto found = LookUp(door.at); !found.ok()) return At(door.name, found.status());
-    return Wrong(
+    return WrongValue(
         absl::StrCat(door.name, ": ", Render(door.at),
                      " can be reached from other machines, and nobody has to say who he is: set ",
                      door.how, ", or insecure_listen if the network itself keeps strangers out"));
@@ -368,9 +371,9 @@ absl::Status CheckReach(const Settings& settings) {
     return absl::OkStatus();
   for (const auto& [node, at] : settings.members) {
     if (IsLoopback(at)) continue;
-    return Wrong(absl::StrCat("members: ", Render(settings.members.at(settings.node)),
-                              " is this machine's loopback, and node ", node.value(),
-                              " is elsewhere: set peer_listen to an address that it reaches"));
+    return WrongValue(absl::StrCat("members: ", Render(settings.members.at(settings.node)),
+                                   " is this machine's loopback, and node ", node.value(),
+                                   " is elsewhere: set peer_listen to an address that it reaches"));
   }
   return absl::OkStatus();
 }
@@ -379,11 +382,11 @@ absl::Status CheckReach(const Settings& settings) {
 absl::Status CheckTls(std::string_view whose, const TlsFiles& files) {
   const std::string name(whose);
   if (files.certificate.empty() && !(files.key.empty() && files.authority.empty()))
-    return Wrong(absl::StrCat(name, "_certificate: is not set, though ", name,
-                              files.key.empty() ? "_authority" : "_key",
-                              " is: without it that port speaks no TLS"));
+    return WrongValue(absl::StrCat(name, "_certificate: is not set, though ", name,
+                                   files.key.empty() ? "_authority" : "_key",
+                                   " is: without it that port speaks no TLS"));
   if (!files.certificate.empty() && files.key.empty())
-    return Wrong(absl::StrCat(name, "_key: is not set, though ", name, "_certificate is"));
+    return WrongValue(absl::StrCat(name, "_key: is not set, though ", name, "_certificate is"));
   return absl::OkStatus();
 }
 
@@ -397,18 +400,18 @@ absl::Status CheckPlaces(const Settings& settings) {
   for (const auto& [name, place] : places) {
     for (const auto& [other, its_place] : places) {
       if (name != other && place == its_place)
-        return Wrong(absl::StrCat(name, ": ", place, " is where ", other, " is, too"));
+        return WrongValue(absl::StrCat(name, ": ", place, " is where ", other, " is, too"));
     }
   }
   return absl::OkStatus();
 }
 
 absl::Status Check(const Settings& settings) {
-  if (settings.cluster.empty()) return Wrong("cluster: must not be empty");
-  if (settings.node == NodeId()) return Wrong("node: is not set");
-  if (settings.data.empty()) return Wrong("data: is not set");
+  if (settings.cluster.empty()) return WrongValue("cluster: must not be empty");
+  if (settings.node == NodeId()) return WrongValue("node: is not set");
+  if (settings.data.empty()) return WrongValue("data: is not set");
   if (!settings.members.contains(settings.node))
-    return Wrong(
+    return WrongValue(
         absl::StrCat("members: node ", settings.node.value(), ", this one, is not among them"));
   if (!settings.peer_listen.empty()) {
     if (const auto endpoint = ParseEndpoint(settings.peer_listen); !endpoint.ok())
@@ -416,7 +419,7 @@ absl::Status Check(const Settings& settings) {
   }
   if (absl::Status apart = CheckPlaces(settings); !apart.ok()) return apart;
   if (settings.map_buffer_mb < 1 || settings.map_buffer_mb > kMostBufferMb)
-    return Wrong(absl::StrCat("map_buffer_mb: expected a number from 1 to ", kMostBufferMb));
+    return WrongValue(absl::StrCat("map_buffer_mb: expected a number from 1 to ", kMostBufferMb));
   if (const absl::Status has = CheckCompression(settings.map_compression); !has.ok())
     return At("map_compression", has);
   if (absl::Status engine = Validate(settings.engine); !engine.ok()) return engine;
@@ -426,10 +429,10 @@ absl::Status Check(const Settings& settings) {
     if (absl::Status whole = CheckTls(whose, *files); !whole.ok()) return whole;
   }
   if (!settings.peer_secret_file.empty() && !settings.peer_tls.certificate.empty())
-    return Wrong(
+    return WrongValue(
         "peer_secret_file: members prove themselves by a secret or by certificates, not by both");
   if (!settings.peer_tls.certificate.empty() && settings.peer_tls.authority.empty())
-    return Wrong("peer_authority: is not set: every certificate would do");
+    return WrongValue("peer_authority: is not set: every certificate would do");
   return settings.insecure_listen ? absl::OkStatus() : CheckDoors(settings);
 }
 
@@ -473,7 +476,7 @@ absl::StatusOr<Settings> ReadSettings(std::span<const std::string_view> argument
 std::string Print(const Settings& settings) {
   Settings copy = settings;
   Json json = Json::object();
-  for (const Field& field : kFields) json[field.name] = Show(field.at(copy));
+  for (const Field& field : kFields) json[field.name] = ShowSetting(field.at(copy));
   return json.dump(2) + "\n";
 }
 
@@ -482,7 +485,7 @@ std::string SettingsReference(ReferenceForm form) {
   std::string out;
   if (form == ReferenceForm::kMarkdown) out = "| setting | default | meaning |\n|---|---|---|\n";
   for (const Field& field : kFields) {
-    const std::string value = Show(field.at(defaults)).dump();
+    const std::string value = ShowSetting(field.at(defaults)).dump();
     if (form == ReferenceForm::kMarkdown) {
       absl::StrAppend(&out, "| `", field.name, "` | `", value, "` | ", field.about, " |\n");
     } else {

@@ -5,16 +5,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/files.h"
 #include "storage/buffered_kv.h"
 #include "storage/rocks_kv.h"
 #include "storage/segment_kv.h"
 
 namespace quorate {
 namespace {
-
-absl::Status In(const std::string& path, const absl::Status& status) {
-  return absl::Status(status.code(), absl::StrCat(path, ": ", std::string(status.message())));
-}
 
 constexpr const char* kRefused = "/REFUSED";
 

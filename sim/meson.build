@@ -26,7 +26,7 @@ invariant_texts = custom_target(
 )
 
 # The simulator: one static library, and the program around it.
-sim_sources = files(
+sim_sources = [
   'cases/describe.cc',
   'cases/step_recorder.cc',
   'cases/writer.cc',
@@ -159,15 +159,24 @@ sim_sources = files(
   'world/wire.cc',
   'world/workload.cc',
   'world/world.cc',
-)
+]
 
-sim_lib = static_library(
-  'sim',
-  [sim_sources, invariant_texts],
-  cpp_args: '-DQUORATE_VERSION="@0@"'.format(meson.project_version()),
-  include_directories: root_inc,
-  dependencies: [cases_dep, engine_dep, storage_dep, net_dep, json_dep],
-)
+# Folder by folder: sources that are compiled together share their names, and checkers share none with the world.
+sim_objects = []
+foreach folder : ['cases', 'check', 'cli', 'history', 'scenario', 'shrink', 'world']
+  sources = []
+  foreach source : sim_sources
+    sources += fs.parent(source) == folder ? [source] : []
+  endforeach
+  sim_objects += static_library(
+    'sim_' + folder,
+    [sources, invariant_texts],
+    cpp_args: '-DQUORATE_VERSION="@0@"'.format(meson.project_version()),
+    include_directories: root_inc,
+    dependencies: [absl_deps, json_dep],
+  ).extract_all_objects(recursive: false)
+endforeach
+sim_lib = static_library('sim', objects: sim_objects, dependencies: [cases_dep, engine_dep, storage_dep, net_dep])
 sim_dep = declare_dependency(
   link_with: sim_lib,
   include_directories: root_inc,

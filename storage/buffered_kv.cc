@@ -12,13 +12,13 @@ using Layer = BufferedKv::Layer;
 using Layers = BufferedKv::Layers;
 using Row = BufferedKv::Row;
 
-constexpr std::size_t kRowCost = 160;  // of a row in memory, beside its bytes
-constexpr int kLookedAtOnce = 8;       // rows that one write considers for leaving
+constexpr std::size_t kRowMemory = 160;  // of a row in memory, beside its bytes
+constexpr int kLookedAtOnce = 8;         // rows that one write considers for leaving
 // Of the leaf, once more than was asked for is needed: rows may be hidden.
 constexpr KvLimit kNextPage{.rows = 256, .bytes = 64 << 10};
 
-std::size_t CostOf(const Row& row) {
-  return kRowCost + row.key.size() + (row.value ? row.value->size() : 0);
+std::size_t MemoryOf(const Row& row) {
+  return kRowMemory + row.key.size() + (row.value ? row.value->size() : 0);
 }
 
 bool IsIn(std::string_view key, const KvDeleteRange& range) {
@@ -247,20 +247,20 @@ void BufferedKv::Set(std::string key, std::optional<std::string> value) {
   const auto at = cached_.find(std::string_view(key));
   if (at != cached_.end() && at->row->layer == open_->number) {
     Row& row = *at->row;
-    const std::size_t before = CostOf(row);
+    const std::size_t before = MemoryOf(row);
     row.value = std::move(value);
     row.used = true;
-    open_->bytes += CostOf(row) - before;
-    clock_bytes_ += CostOf(row) - before;
+    open_->bytes += MemoryOf(row) - before;
+    clock_bytes_ += MemoryOf(row) - before;
     return;
   }
   const auto row = std::make_shared<Row>(Row{std::move(key), std::move(value), open_->number});
   open_->rows.emplace(row->key, row);
-  open_->bytes += CostOf(*row);
+  open_->bytes += MemoryOf(*row);
   if (at != cached_.end()) {
     at->row = row;
     clock_.push_back(row);
-    clock_bytes_ += CostOf(*row);
+    clock_bytes_ += MemoryOf(*row);
   } else {
     Remember(row);
   }
@@ -271,7 +271,7 @@ void BufferedKv::Drop(KvDeleteRange range) {
   if (range.to <= range.from) return;
   const auto begin = open_->rows.lower_bound(range.from);
   const auto end = open_->rows.lower_bound(range.to);
-  for (auto at = begin; at != end; ++at) open_->bytes -= CostOf(*at->second);
+  for (auto at = begin; at != end; ++at) open_->bytes -= MemoryOf(*at->second);
   open_->rows.erase(begin, end);
   for (auto at = cached_.begin(); at != cached_.end();) {
     const auto here = at++;
@@ -282,7 +282,7 @@ void BufferedKv::Drop(KvDeleteRange range) {
 
 // The owner has it in `cached_` already, or does not know it.
 void BufferedKv::Remember(RowPtr row) const {
-  clock_bytes_ += CostOf(*row);
+  clock_bytes_ += MemoryOf(*row);
   cached_.insert(Cached{KeyOf()(row->key), row});
   clock_.push_back(std::move(row));
 }
@@ -298,7 +298,7 @@ void BufferedKv::MakeRoom() const {
       clock_.push_back(std::move(row));
       continue;
     }
-    clock_bytes_ -= CostOf(*row);
+    clock_bytes_ -= MemoryOf(*row);
     if (is_newest) cached_.erase(at);
   }
 }

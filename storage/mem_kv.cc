@@ -13,14 +13,14 @@ KvImage::const_iterator EndOf(const KvImage& rows, std::optional<std::string_vie
   return to.has_value() ? rows.lower_bound(*to) : rows.end();
 }
 
-absl::StatusOr<std::optional<std::string>> GetFrom(const KvImage& rows, std::string_view key) {
+absl::StatusOr<std::optional<std::string>> GetFromImage(const KvImage& rows, std::string_view key) {
   const auto at = rows.find(key);
   if (at == rows.end()) return std::optional<std::string>();
   return std::optional<std::string>(at->second);
 }
 
-absl::StatusOr<KvPage> ScanFrom(const KvImage& rows, std::string_view from,
-                                std::optional<std::string_view> to, KvLimit limit) {
+absl::StatusOr<KvPage> ScanImage(const KvImage& rows, std::string_view from,
+                                 std::optional<std::string_view> to, KvLimit limit) {
   REQUIRE(limit.rows >= 1);
   KvPage page;
   if (to.has_value() && *to <= from) return page;
@@ -41,11 +41,11 @@ class PinnedRows final : public KvReader {
  public:
   explicit PinnedRows(KvImage rows) : rows_(std::move(rows)) {}
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
-    return GetFrom(rows_, key);
+    return GetFromImage(rows_, key);
   }
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override {
-    return ScanFrom(rows_, from, to, limit);
+    return ScanImage(rows_, from, to, limit);
   }
 
  private:
@@ -65,12 +65,12 @@ void FlipBit(std::string& value, std::uint64_t salt) {
 }  // namespace
 
 absl::StatusOr<std::optional<std::string>> MemKv::Get(std::string_view key) const {
-  return GetFrom(rows_, key);
+  return GetFromImage(rows_, key);
 }
 
 absl::StatusOr<KvPage> MemKv::Scan(std::string_view from, std::optional<std::string_view> to,
                                    KvLimit limit) const {
-  return ScanFrom(rows_, from, to, limit);
+  return ScanImage(rows_, from, to, limit);
 }
 
 absl::StatusOr<std::unique_ptr<KvReader>> MemKv::Pin(std::string_view from,

@@ -21,7 +21,7 @@ Term TermAt(const RecoveredGroup& group, Index index) {
   return term;
 }
 
-absl::Status Loss(const RecoveredGroup& group, std::string_view what) {
+absl::Status LossInGroup(const RecoveredGroup& group, std::string_view what) {
   return absl::DataLossError(absl::StrCat("group ", group.group.value(), ", generation ",
                                           group.start.generation.value(), ": ", std::string(what)));
 }
@@ -37,12 +37,12 @@ absl::Status FindMerged(const StateMachine& machine, RecoveredGroup& group) {
     if (now) known.Raise(origin.origin, origin.last.seq);
     const bool over = origin.era < group.mode.era;  // the map is past it
     if (!over && !origin.skipped && origin.merged < origin.dropped.seq)
-      return Loss(group, absl::StrCat("the log of origin ", origin.origin.value(),
-                                      " begins behind what the map holds of it"));
+      return LossInGroup(group, absl::StrCat("the log of origin ", origin.origin.value(),
+                                             " begins behind what the map holds of it"));
   }
   if (!known.Covers(held))
-    return Loss(group, absl::StrCat("the map holds ", Render(held), ", the logs of origins ",
-                                    Render(known)));
+    return LossInGroup(group, absl::StrCat("the map holds ", Render(held), ", the logs of origins ",
+                                           Render(known)));
   return absl::OkStatus();
 }
 
@@ -55,16 +55,16 @@ absl::StatusOr<EntryId> AppliedIn(MapStore& map, RecoveredGroup& group, const Kv
   const EntryId applied = machine->applied();
   const Index start = group.start.entry.index;
   if (applied.index < start) {
-    return Loss(group, absl::StrCat("the map holds entry ", applied.index.value(),
-                                    ", the log begins behind ", start.value()));
+    return LossInGroup(group, absl::StrCat("the map holds entry ", applied.index.value(),
+                                           ", the log begins behind ", start.value()));
   }
   if (applied.index > group.last) {
-    return Loss(group, absl::StrCat("the map holds entry ", applied.index.value(),
-                                    ", the log ends at ", group.last.value()));
+    return LossInGroup(group, absl::StrCat("the map holds entry ", applied.index.value(),
+                                           ", the log ends at ", group.last.value()));
   }
   if (applied.term != TermAt(group, applied.index)) {
-    return Loss(group,
-                absl::StrCat("the map and the log hold different entries ", applied.index.value()));
+    return LossInGroup(
+        group, absl::StrCat("the map and the log hold different entries ", applied.index.value()));
   }
   group.mode = machine->mode();
   group.rows = machine->row_digest();

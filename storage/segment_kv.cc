@@ -34,7 +34,7 @@ std::size_t CostOf(std::string_view key, std::size_t value_bytes) {
   return kRowCost + key.size() + value_bytes;
 }
 
-absl::Status Loss(std::uint32_t segment, std::uint32_t at, std::string_view what) {
+absl::Status LossInSegment(std::uint32_t segment, std::uint32_t at, std::string_view what) {
   return absl::DataLossError(
       absl::StrCat("segment ", segment, ", byte ", at, ": ", std::string(what)));
 }
@@ -146,9 +146,9 @@ absl::Status SegmentKv::Recover() {
     if (!head) {
       blank.push_back(file);
     } else if (head->oldest == 0 || head->oldest > number) {
-      return Loss(number, 0, "malformed");
+      return LossInSegment(number, 0, "malformed");
     } else if (!found.emplace(number, Found{file, *head}).second) {
-      return Loss(number, 0, "two files hold this segment");
+      return LossInSegment(number, 0, "two files hold this segment");
     }
   }
   const Number last = found.empty() ? 0 : found.rbegin()->first;
@@ -163,7 +163,8 @@ absl::Status SegmentKv::Recover() {
     if (number < oldest_) free_.push_back(one.file);
   }
   for (Number number = oldest_; number <= last; ++number) {
-    if (!found.contains(number)) return Loss(number, 0, "missing, or its beginning is damaged");
+    if (!found.contains(number))
+      return LossInSegment(number, 0, "missing, or its beginning is damaged");
     segments_.push_back({found[number].file});
   }
   for (Number number = oldest_; number <= last; ++number) {
@@ -186,7 +187,7 @@ absl::Status SegmentKv::LookForSegmentsAfter(Number newest, const SegmentFiles::
     const Position stated{in.U32(), in.U32()};
     if (stated.segment <= newest || stated.at != at) continue;
     if (DecodeRecord(std::string_view(*bytes).substr(at), stated))
-      return Loss(stated.segment, 0, "its beginning is damaged");
+      return LossInSegment(stated.segment, 0, "its beginning is damaged");
   }
   return absl::OkStatus();
 }
@@ -202,11 +203,11 @@ absl::Status SegmentKv::Replay(Number number, std::optional<std::uint32_t> end) 
     const std::string_view rest =
         std::string_view(*bytes).substr(std::min<std::size_t>(at.at, bytes->size()));
     const std::optional<Record> record = DecodeRecord(rest, at);
-    if (!record && end) return Loss(number, at.at, "the check value does not match");
+    if (!record && end) return LossInSegment(number, at.at, "the check value does not match");
     if (!record) return JudgeEnd(*bytes, at);
     const std::uint32_t payload_at = at.at + static_cast<std::uint32_t>(kHeaderBytes);
     if (at.at != 0 && !Apply(record->payload, {number, payload_at}))
-      return Loss(number, at.at, "malformed");
+      return LossInSegment(number, at.at, "malformed");
     at.at += static_cast<std::uint32_t>(Aligned(kHeaderBytes + record->payload.size()));
   }
   return absl::OkStatus();
@@ -220,7 +221,8 @@ absl::Status SegmentKv::JudgeEnd(std::string_view segment, Position end) {
     const std::optional<Record> record =
         DecodeRecord(segment.substr(at), {end.segment, static_cast<std::uint32_t>(at)});
     if (!record) continue;
-    if (record->synced > end) return Loss(end.segment, end.at, "damaged: it was durable once");
+    if (record->synced > end)
+      return LossInSegment(end.segment, end.at, "damaged: it was durable once");
     wiped_to = at + kHeaderBytes;
   }
   // A process that was killed may have left what was read in the memory of the system only, and one whose sync had failed may

@@ -4,7 +4,7 @@ py = find_program('python3')
 
 # What a test's own code needs is to compile quickly: without optimization it takes a third of the time under
 # the sanitizers, and the libraries, where the time of a run goes, keep theirs.
-test_options = ['optimization=0']
+test_options = ['optimization=0', 'unity=off']
 
 subdir('layers')
 subdir('engine')

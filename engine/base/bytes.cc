@@ -28,7 +28,7 @@ std::uint64_t LoadLittle(const char* at, std::size_t width) {
   return v;
 }
 
-std::uint64_t Fold(std::uint64_t a, std::uint64_t b) {
+std::uint64_t FoldProduct(std::uint64_t a, std::uint64_t b) {
   const Uint128 wide = static_cast<Uint128>(a) * b;
   return static_cast<std::uint64_t>(wide) ^ static_cast<std::uint64_t>(wide >> 64);
 }
@@ -74,7 +74,7 @@ __attribute__((target("sse4.2"))) std::uint32_t CrcByProcessor(std::string_view 
 Digest DigestOf(std::string_view bytes, std::uint64_t seed) {
   std::uint64_t state = Mix(seed ^ kOdd1) ^ bytes.size();
   while (bytes.size() >= 16) {
-    state = Fold(LoadLittle(bytes.data()) ^ kOdd1, LoadLittle(bytes.data() + 8) ^ state);
+    state = FoldProduct(LoadLittle(bytes.data()) ^ kOdd1, LoadLittle(bytes.data() + 8) ^ state);
     bytes.remove_prefix(16);
   }
   std::uint64_t a = 0;
@@ -85,11 +85,11 @@ Digest DigestOf(std::string_view bytes, std::uint64_t seed) {
   } else {
     a = LoadLittle(bytes.data(), bytes.size());
   }
-  return Digest{Mix(Fold(a ^ kOdd2, b ^ state) ^ state)};
+  return Digest{Mix(FoldProduct(a ^ kOdd2, b ^ state) ^ state)};
 }
 
 Digest Chain(Digest before, std::uint64_t next) {
-  return Digest{Fold(before.value ^ kOdd1, Mix(next ^ kOdd2)) ^ next};
+  return Digest{FoldProduct(before.value ^ kOdd1, Mix(next ^ kOdd2)) ^ next};
 }
 
 std::uint32_t Crc32c(std::string_view bytes, std::uint32_t crc) {

@@ -57,7 +57,7 @@ void Forget(Configuration& configuration, NodeId node) {
   Remove(configuration.learners_next, node);
 }
 
-void Apply(Configuration& configuration, const MemberChange& change) {
+void ApplyOne(Configuration& configuration, const MemberChange& change) {
   switch (change.kind) {
     case ChangeKind::kAddVoter:
       MakeVoter(configuration, change.node);
@@ -157,7 +157,7 @@ absl::StatusOr<Configuration> Enter(const Configuration& current,
   if (absl::Status status = CheckChanges(changes); !status.ok()) return status;
 
   Configuration simple = current;
-  for (const MemberChange& change : changes) Apply(simple, change);
+  for (const MemberChange& change : changes) ApplyOne(simple, change);
   ++simple.epoch;
   if (simple.incoming.empty()) return absl::InvalidArgumentError("no voter would be left");
   if (transition == Transition::kAuto && Difference(current.incoming, simple.incoming) <= 1) {
@@ -169,7 +169,7 @@ absl::StatusOr<Configuration> Enter(const Configuration& current,
   }
   Configuration joint = current;
   joint.outgoing = current.incoming;
-  for (const MemberChange& change : changes) Apply(joint, change);
+  for (const MemberChange& change : changes) ApplyOne(joint, change);
   joint.auto_leave = transition != Transition::kJointExplicit;
   ++joint.epoch;
   return joint;

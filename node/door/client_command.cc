@@ -10,11 +10,6 @@
 namespace quorate {
 namespace {
 
-bool Done(const Call& call, std::string_view error) {
-  call.Error(error);
-  return true;
-}
-
 // Programs look for all that a Redis says of a client; what there is nothing of stands at 0.
 std::string Describe(const Client& client, Now now) {
   const auto seconds = [&now](MonoTime since) { return (now.mono - since).ns / 1'000'000'000; };

@@ -14,11 +14,6 @@ namespace {
 // Clients look at it to find out what a server can do.
 constexpr const char* kRedisVersion = "7.0.0";
 
-bool Done(const Call& call, std::string_view error) {
-  call.Error(error);
-  return true;
-}
-
 void ReplyHello(const Call& call) {
   const Client& client = call.client();
   std::string reply;

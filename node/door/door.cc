@@ -10,7 +10,7 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kMostQueued = std::size_t{1} << 20;  // replies that a client does not take
+constexpr std::size_t kMostUntaken = std::size_t{1} << 20;  // replies that a client does not take
 constexpr std::size_t kReadBytes = 256 << 10;
 constexpr int kSilenceSeconds = 300;
 constexpr Duration kStrangersTime = Seconds(5);
@@ -64,7 +64,7 @@ class Door::Connection final : public Waiter {
       if (client_.commands() == before) break;  // the rest of a request is on its way
     }
     if (client_.has_ended() && stream_.queued() == 0) return client_.is_cut_short() && Linger();
-    const Readiness wants{.to_read = client_.wants_bytes() && stream_.queued() < kMostQueued,
+    const Readiness wants{.to_read = client_.wants_bytes() && stream_.queued() < kMostUntaken,
                           .to_write = stream_.is_blocked()};
     if (wants.to_read != wants_.to_read || wants.to_write != wants_.to_write) {
       wants_ = wants;

@@ -11,11 +11,6 @@
 namespace quorate {
 namespace {
 
-bool Done(const Call& call, std::string_view error) {
-  call.Error(error);
-  return true;
-}
-
 // "ERA.NUMBER" or "ERA.NUMBER.ORIGIN", as replies tell it.
 std::string Show(const Version& version) {
   std::string text = absl::StrCat(version.era, ".", version.ord);

@@ -13,11 +13,6 @@ namespace {
 
 constexpr std::size_t kMostNames = 10;  // of namespaces that lag; the number tells the rest
 
-bool Done(const Call& call, std::string_view error) {
-  call.Error(error);
-  return true;
-}
-
 // 0: it is no number of a node.
 NodeId NodeOf(std::string_view word) {
   std::uint32_t number = 0;

@@ -6,6 +6,12 @@
 
 namespace quorate {
 
+// Ends a command with an error.
+inline bool Done(const Call& call, std::string_view error) {
+  call.Error(error);
+  return true;
+}
+
 // ---- connection_commands.cc
 bool RunPing(Services& services, const Call& call, Words words);
 bool RunEcho(Services& services, const Call& call, Words words);

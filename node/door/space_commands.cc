@@ -14,11 +14,6 @@
 namespace quorate {
 namespace {
 
-bool Done(const Call& call, std::string_view error) {
-  call.Error(error);
-  return true;
-}
-
 std::optional<Mode> ModeOf(std::string_view word) {
   if (Is(word, "STRONG")) return Mode::kStrong;
   if (Is(word, "EVENTUAL")) return Mode::kEventual;

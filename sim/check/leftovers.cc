@@ -18,7 +18,7 @@ class Findings {
   std::vector<std::string> found_;
 };
 
-std::string Name(GroupId group) {
+std::string GroupLabel(GroupId group) {
   return group == kSystemGroup ? "the system group" : absl::StrCat("group ", group.value());
 }
 
@@ -49,9 +49,9 @@ std::vector<std::string> LeftOver(
     }
     const std::optional<Generation> live = generation(parsed->group);
     if (!live) {
-      found.Add(absl::StrCat("rows of the log of ", Name(parsed->group), ", which is gone"));
+      found.Add(absl::StrCat("rows of the log of ", GroupLabel(parsed->group), ", which is gone"));
     } else if (parsed->tag == LogTag::kEntry && parsed->generation != *live) {
-      found.Add(absl::StrCat("entries of ", Name(parsed->group), " of generation ",
+      found.Add(absl::StrCat("entries of ", GroupLabel(parsed->group), " of generation ",
                              parsed->generation.value(), ", it is at ", live->value()));
     }
   }
@@ -60,9 +60,9 @@ std::vector<std::string> LeftOver(
     if (!space) continue;  // whose it is
     const std::optional<Generation> live = generation(space->group);
     if (!live) {
-      found.Add(absl::StrCat("rows of the map of ", Name(space->group), ", which is gone"));
+      found.Add(absl::StrCat("rows of the map of ", GroupLabel(space->group), ", which is gone"));
     } else if (space->generation != *live) {
-      found.Add(absl::StrCat("rows of the map of ", Name(space->group), " of generation ",
+      found.Add(absl::StrCat("rows of the map of ", GroupLabel(space->group), " of generation ",
                              space->generation.value(), ", it is at ", live->value()));
     }
   }

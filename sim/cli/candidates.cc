@@ -23,7 +23,6 @@ namespace quorate::sim {
 namespace {
 
 using std::chrono::milliseconds;
-using std::chrono::seconds;
 
 constexpr std::uint64_t kMostElsewhere = 2'000;  // variants
 constexpr std::uint64_t kFewEvents = 300;        // so small that looking further is not worth it
@@ -119,7 +118,7 @@ Candidates::Candidates(const ShrinkTask& task, const CliWorld& world)
     : task_(task),
       world_(world),
       start_(Clock::now()),
-      deadline_(seconds(task.deadline_s)),
+      deadline_(std::chrono::seconds(task.deadline_s)),
       search_until_(deadline_ - std::min(deadline_ / 5, milliseconds(5'000))),
       look_until_(deadline_ - std::min(deadline_ / 10, milliseconds(2'000))),
       candidate_limit_(kCandidateLimit) {
@@ -386,12 +385,13 @@ void Candidates::Show(bool at_once) {
   const milliseconds pause = terminal ? milliseconds(200) : milliseconds(10'000);
   if (shown_ && !at_once && now - *shown_ < pause) return;
   shown_ = now;
-  std::fprintf(stderr, "%sshrink: %s%s (%s; %s runs, %lld of %s s)%s", terminal ? "\r" : "",
-               sized_ ? Render(progress_.size).c_str() : "seed ",
-               sized_ ? "" : std::to_string(task_.seed).c_str(), progress_.pass.c_str(),
-               Grouped(runs_).c_str(),
-               static_cast<long long>(std::chrono::duration_cast<seconds>(now).count()),
-               std::to_string(task_.deadline_s).c_str(), terminal ? " \x1b[K" : "\n");
+  std::fprintf(
+      stderr, "%sshrink: %s%s (%s; %s runs, %lld of %s s)%s", terminal ? "\r" : "",
+      sized_ ? Render(progress_.size).c_str() : "seed ",
+      sized_ ? "" : std::to_string(task_.seed).c_str(), progress_.pass.c_str(),
+      Grouped(runs_).c_str(),
+      static_cast<long long>(std::chrono::duration_cast<std::chrono::seconds>(now).count()),
+      std::to_string(task_.deadline_s).c_str(), terminal ? " \x1b[K" : "\n");
 }
 
 void Candidates::EndProgress() const {

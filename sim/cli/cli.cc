@@ -139,7 +139,7 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
   return CodeOf(result);
 }
 
-ExitCode Check(const CheckArgs& args) {
+ExitCode CheckVerb(const CheckArgs& args) {
   ExitCode worst = ExitCode::kPass;
   for (const std::string& path : args.paths) {
     const ExitCode code = CheckOne(path, args.budget);
@@ -159,7 +159,7 @@ ExitCode RunCli(const std::vector<std::string>& words, const CliWorld& world) {
                         [&](const ReplayArgs& replay) { return Replay(replay, world); },
                         [&](const ShrinkArgs& shrink) { return Shrink(shrink, world); },
                         [&](const ResolveArgs& resolve) { return Resolve(resolve, world); },
-                        [](const CheckArgs& check) { return Check(check); },
+                        [](const CheckArgs& check) { return CheckVerb(check); },
                         [](const MergeArgs& merge) { return MergeReports(merge); },
                         [](const SchemaArgs& schema) {
                           Print(schema.markdown ? ReferencePage() : ScenarioSchema());

@@ -29,7 +29,7 @@ ExitCode RunSuite(const RunArgs& args, const CliWorld& world);
 ExitCode Replay(const ReplayArgs& args, const CliWorld& world);
 ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world);
 ExitCode Resolve(const ResolveArgs& args, const CliWorld& world);
-ExitCode Check(const CheckArgs& args);
+ExitCode CheckVerb(const CheckArgs& args);
 ExitCode MergeReports(const MergeArgs& args);
 
 // The text of `--help`, or of `VERB --help`; empty if there is no such verb.

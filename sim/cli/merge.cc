@@ -85,25 +85,26 @@ absl::Status CheckComplete(const std::vector<ShardReport>& shards) {
           missing > named ? ", …" : ""));
 }
 
-void AddTo(Counters& sum, const Counters& more) {
+void AddCounters(Counters& sum, const Counters& more) {
   for (const auto& [name, count] : more) sum[name] += count;
 }
 
-void AddTo(std::map<std::string, MarkCount>& sum, const std::map<std::string, MarkCount>& more) {
+void AddCounters(std::map<std::string, MarkCount>& sum,
+                 const std::map<std::string, MarkCount>& more) {
   for (const auto& [name, count] : more) {
     sum[name].runs += count.runs;
     sum[name].times += count.times;
   }
 }
 
-void AddTo(SuiteTotals& sum, SuiteTotals& more) {
+void AddCounters(SuiteTotals& sum, SuiteTotals& more) {
   for (std::size_t i = 0; i < sum.files.size(); ++i) {
     FileSummary& file = sum.files[i];
     file.runs += more.files[i].runs;
     file.events += more.files[i].events;
     for (const auto& [severity, count] : more.files[i].by_severity)
       file.by_severity[severity] += count;
-    AddTo(file.marks, more.files[i].marks);
+    AddCounters(file.marks, more.files[i].marks);
   }
   sum.runs.insert(sum.runs.end(), more.runs.begin(), more.runs.end());
   sum.findings.insert(sum.findings.end(), more.findings.begin(), more.findings.end());
@@ -113,18 +114,18 @@ void AddTo(SuiteTotals& sum, SuiteTotals& more) {
   sum.twin_runs.insert(sum.twin_runs.end(), more.twin_runs.begin(), more.twin_runs.end());
   sum.out_of_time = sum.out_of_time || more.out_of_time;
   sum.interrupted = sum.interrupted || more.interrupted;
-  AddTo(sum.injected, more.injected);
-  AddTo(sum.checked, more.checked);
-  AddTo(sum.operations, more.operations);
-  AddTo(sum.ignored, more.ignored);
-  AddTo(sum.marks, more.marks);
+  AddCounters(sum.injected, more.injected);
+  AddCounters(sum.checked, more.checked);
+  AddCounters(sum.operations, more.operations);
+  AddCounters(sum.ignored, more.ignored);
+  AddCounters(sum.marks, more.marks);
   for (const auto& [state, step] : more.coverage.states()) sum.coverage.AddState(state, step);
   sum.coverage.AddPairs(more.coverage.pairs());
   sum.digest.value += more.digest.value;
 }
 
 // How many runs one run of the whole would have done twice.
-std::uint64_t TwinsOf(const std::vector<TwinRun>& runs) {
+std::uint64_t CountTwins(const std::vector<TwinRun>& runs) {
   std::uint64_t twins = 0;
   std::size_t failures = 0;
   for (const TwinRun& run : runs) {
@@ -168,7 +169,7 @@ absl::StatusOr<SuiteTotals> Merge(std::vector<ShardReport> shards) {
   status = CheckComplete(shards);
   if (!status.ok()) return status;
   SuiteTotals sum = std::move(shards[0].totals);
-  for (std::size_t i = 1; i < shards.size(); ++i) AddTo(sum, shards[i].totals);
+  for (std::size_t i = 1; i < shards.size(); ++i) AddCounters(sum, shards[i].totals);
   sum.shard.reset();
   const auto by_number = [](const auto& a, const auto& b) { return a.number < b.number; };
   std::sort(sum.runs.begin(), sum.runs.end(), by_number);
@@ -182,7 +183,7 @@ absl::StatusOr<SuiteTotals> Merge(std::vector<ShardReport> shards) {
                    });
   KeepFirstShrunk(sum.findings);
   // Some of the second runs may not have come to be any more.
-  if (sum.twins == sum.twin_runs.size()) sum.twins = TwinsOf(sum.twin_runs);
+  if (sum.twins == sum.twin_runs.size()) sum.twins = CountTwins(sum.twin_runs);
   return sum;
 }
 

@@ -17,7 +17,7 @@ namespace quorate::sim {
 namespace {
 
 constexpr std::size_t kFirstLines = 300;
-constexpr std::size_t kLastLines = 100;
+constexpr std::size_t kNarratedLines = 100;
 constexpr std::string_view kSystem = "g4294967295";
 
 std::string_view TakeWord(std::string_view& text) {
@@ -175,7 +175,7 @@ class Narrator {
       return;
     }
     last_.push_back(Cat(time, "  ", what, "\n"));
-    if (last_.size() <= kLastLines) return;
+    if (last_.size() <= kNarratedLines) return;
     last_.pop_front();
     ++left_out_;
   }

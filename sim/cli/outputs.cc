@@ -29,7 +29,7 @@ absl::Status Cannot(const std::string& path, std::string_view what, int error) {
   return absl::InvalidArgumentError(Cat(path, ": cannot be ", what, ": ", std::strerror(error)));
 }
 
-absl::Status CheckFile(const std::string& path) {
+absl::Status CheckOutputFile(const std::string& path) {
   return path.empty() ? absl::OkStatus() : CheckWritable(path);
 }
 
@@ -156,7 +156,7 @@ absl::Status WriteText(const std::string& path, const std::string& text) {
 
 absl::Status CheckOutputs(const RunArgs& args) {
   for (const absl::Status& status :
-       {CheckFile(args.json), CheckFile(args.junit), CheckFolder(args.out)}) {
+       {CheckOutputFile(args.json), CheckOutputFile(args.junit), CheckFolder(args.out)}) {
     if (!status.ok()) return status;
   }
   return absl::OkStatus();

@@ -18,7 +18,7 @@
 namespace quorate::sim {
 namespace {
 
-using Json = nlohmann::json;
+using ReportJson = nlohmann::json;
 
 constexpr std::uint64_t kFormat = 1;              // of reports
 constexpr std::size_t kDigits = 16;               // of a number of 64 bits in hexadecimal
@@ -33,7 +33,7 @@ class Reader {
     if (ok()) wrong_ = what;
   }
 
-  const Json& Member(const Json& from, const char* name) {
+  const ReportJson& Member(const ReportJson& from, const char* name) {
     if (from.is_object()) {
       const auto found = from.find(name);
       if (found != from.end()) return *found;
@@ -41,28 +41,30 @@ class Reader {
     Fail(name);
     return nothing_;
   }
-  std::uint64_t NumberOf(const Json& json, std::string_view name) {
+  std::uint64_t NumberOf(const ReportJson& json, std::string_view name) {
     if (json.is_number_unsigned()) return json.get<std::uint64_t>();
     Fail(name);
     return 0;
   }
-  std::uint64_t Number(const Json& from, const char* name) {
+  std::uint64_t Number(const ReportJson& from, const char* name) {
     return NumberOf(Member(from, name), name);
   }
-  std::int64_t Signed(const Json& from, const char* name) {
-    const Json& json = Member(from, name);
+  std::int64_t Signed(const ReportJson& from, const char* name) {
+    const ReportJson& json = Member(from, name);
     if (json.is_number_integer()) return json.get<std::int64_t>();
     Fail(name);
     return 0;
   }
-  std::string TextOf(const Json& json, std::string_view name) {
+  std::string TextOf(const ReportJson& json, std::string_view name) {
     if (json.is_string()) return json.get<std::string>();
     Fail(name);
     return "";
   }
-  std::string Text(const Json& from, const char* name) { return TextOf(Member(from, name), name); }
-  bool Flag(const Json& from, const char* name) {
-    const Json& json = Member(from, name);
+  std::string Text(const ReportJson& from, const char* name) {
+    return TextOf(Member(from, name), name);
+  }
+  bool Flag(const ReportJson& from, const char* name) {
+    const ReportJson& json = Member(from, name);
     if (json.is_boolean()) return json.get<bool>();
     Fail(name);
     return false;
@@ -74,30 +76,32 @@ class Reader {
       Fail(name);
     return value;
   }
-  std::uint64_t Hex(const Json& from, const char* name) { return HexOf(Text(from, name), name); }
-  const Json& List(const Json& from, const char* name) {
-    const Json& json = Member(from, name);
+  std::uint64_t Hex(const ReportJson& from, const char* name) {
+    return HexOf(Text(from, name), name);
+  }
+  const ReportJson& List(const ReportJson& from, const char* name) {
+    const ReportJson& json = Member(from, name);
     if (!json.is_array()) Fail(name);
     return json.is_array() ? json : empty_;
   }
-  const Json& Object(const Json& from, const char* name) {
-    const Json& json = Member(from, name);
+  const ReportJson& Object(const ReportJson& from, const char* name) {
+    const ReportJson& json = Member(from, name);
     if (!json.is_object()) Fail(name);
     return json.is_object() ? json : nothing_;
   }
-  std::vector<std::string> Texts(const Json& from, const char* name) {
+  std::vector<std::string> Texts(const ReportJson& from, const char* name) {
     std::vector<std::string> texts;
-    for (const Json& one : List(from, name)) texts.push_back(TextOf(one, name));
+    for (const ReportJson& one : List(from, name)) texts.push_back(TextOf(one, name));
     return texts;
   }
 
  private:
   std::string wrong_;
-  const Json nothing_ = Json::object();
-  const Json empty_ = Json::array();
+  const ReportJson nothing_ = ReportJson::object();
+  const ReportJson empty_ = ReportJson::array();
 };
 
-Counters CountersOf(Reader& in, const Json& from, const char* name) {
+Counters CountersOf(Reader& in, const ReportJson& from, const char* name) {
   Counters counters;
   for (const auto& [key, count] : in.Object(from, name).items()) {
     counters[key] = in.NumberOf(count, name);
@@ -105,7 +109,7 @@ Counters CountersOf(Reader& in, const Json& from, const char* name) {
   return counters;
 }
 
-std::map<std::string, MarkCount> MarksOf(Reader& in, const Json& from) {
+std::map<std::string, MarkCount> MarksOf(Reader& in, const ReportJson& from) {
   std::map<std::string, MarkCount> marks;
   for (const auto& [key, count] : in.Object(from, "marks").items()) {
     marks[key] = {in.Number(count, "runs"), in.Number(count, "times")};
@@ -122,17 +126,17 @@ Severity SeverityNamed(Reader& in, const std::string& name) {
   return Severity::kPass;
 }
 
-Excuse ExcuseOf(Reader& in, const Json& json) {
+Excuse ExcuseOf(Reader& in, const ReportJson& json) {
   const auto node = [](std::uint64_t number) { return NodeId(static_cast<std::uint32_t>(number)); };
   Excuse excuse;
-  for (const Json& group : in.List(json, "groups")) {
+  for (const ReportJson& group : in.List(json, "groups")) {
     excuse.groups.emplace_back(static_cast<GroupId::rep>(in.NumberOf(group, "groups")));
   }
-  for (const Json& voter : in.List(json, "voters")) {
+  for (const ReportJson& voter : in.List(json, "voters")) {
     excuse.voters.push_back(node(in.NumberOf(voter, "voters")));
   }
   excuse.quorum = in.Number(json, "quorum");
-  for (const Json& lost : in.List(json, "lost")) {
+  for (const ReportJson& lost : in.List(json, "lost")) {
     excuse.lost.push_back({node(in.Number(lost, "node")), in.Text(lost, "fault"),
                            in.Number(lost, "event"), in.Signed(lost, "at_ns")});
   }
@@ -141,9 +145,9 @@ Excuse ExcuseOf(Reader& in, const Json& json) {
   return excuse;
 }
 
-std::vector<FileSummary> FilesOf(Reader& in, const Json& report, const Json& more) {
+std::vector<FileSummary> ReadFiles(Reader& in, const ReportJson& report, const ReportJson& more) {
   std::vector<FileSummary> files;
-  for (const Json& json : in.List(report, "files")) {
+  for (const ReportJson& json : in.List(report, "files")) {
     FileSummary& file = files.emplace_back();
     file.file = in.Text(json, "file");
     file.hash = Digest{in.Hex(json, "hash")};
@@ -154,7 +158,7 @@ std::vector<FileSummary> FilesOf(Reader& in, const Json& report, const Json& mor
     }
     file.marks = MarksOf(in, json);
   }
-  const Json& list = in.List(more, "files");
+  const ReportJson& list = in.List(more, "files");
   if (files.empty() || list.size() != files.size()) {
     in.Fail("files");
     return files;
@@ -167,9 +171,9 @@ std::vector<FileSummary> FilesOf(Reader& in, const Json& report, const Json& mor
   return files;
 }
 
-std::vector<Finding> FindingsOf(Reader& in, const Json& report, const ShardReport& of) {
+std::vector<Finding> FindingsOf(Reader& in, const ReportJson& report, const ShardReport& of) {
   std::vector<Finding> findings;
-  for (const Json& json : in.List(report, "findings")) {
+  for (const ReportJson& json : in.List(report, "findings")) {
     Finding& finding = findings.emplace_back();
     finding.number = in.Number(json, "number");
     finding.seed = in.Number(json, "seed");
@@ -182,7 +186,7 @@ std::vector<Finding> FindingsOf(Reader& in, const Json& report, const ShardRepor
     finding.replay = in.Text(json, "replay");
     if (json.contains("certificate")) finding.certificate = ExcuseOf(in, json["certificate"]);
     if (json.contains("shrunk")) {
-      const Json& size = in.Object(json, "shrunk");
+      const ReportJson& size = in.Object(json, "shrunk");
       finding.shrunk = RunSize{in.Signed(size, "nodes"), in.Number(size, "operations"),
                                in.Number(size, "faults"), in.Number(size, "events")};
     }
@@ -195,7 +199,7 @@ std::vector<Finding> FindingsOf(Reader& in, const Json& report, const ShardRepor
 }
 
 // The runs of a shard are its first ones, in order: only their number need be known.
-void RunsOf(Reader& in, const Json& report, ShardReport& of) {
+void RunsOf(Reader& in, const ReportJson& report, ShardReport& of) {
   SuiteTotals& totals = of.totals;
   const Shard& shard = *totals.shard;
   const std::uint64_t runs = in.Number(report, "runs");
@@ -211,7 +215,7 @@ void RunsOf(Reader& in, const Json& report, ShardReport& of) {
   }
 }
 
-CoverageTally CoverageOf(Reader& in, const Json& shard) {
+CoverageTally CoverageOf(Reader& in, const ReportJson& shard) {
   CoverageTally tally;
   for (const auto& [name, json] : in.Object(shard, "states").items()) {
     const std::string numbers = in.TextOf(json, "states");
@@ -226,7 +230,7 @@ CoverageTally CoverageOf(Reader& in, const Json& shard) {
     }
   }
   FeaturePairs pairs;
-  const Json& with = in.List(shard, "features_with");
+  const ReportJson& with = in.List(shard, "features_with");
   if (with.size() != kFeatures) in.Fail("features_with");
   for (std::size_t feature = 0; in.ok() && feature < kFeatures; ++feature) {
     pairs.SetWith(feature, static_cast<FeatureSet>(in.NumberOf(with[feature], "features_with")));
@@ -235,9 +239,9 @@ CoverageTally CoverageOf(Reader& in, const Json& shard) {
   return tally;
 }
 
-std::vector<TwinRun> TwinsOf(Reader& in, const Json& shard) {
+std::vector<TwinRun> TwinsOf(Reader& in, const ReportJson& shard) {
   std::vector<TwinRun> twins;
-  for (const Json& json : in.List(shard, "run_twice")) {
+  for (const ReportJson& json : in.List(shard, "run_twice")) {
     twins.push_back({in.Number(json, "number"), in.Flag(json, "sampled"), in.Flag(json, "failed")});
   }
   return twins;
@@ -319,7 +323,7 @@ void CheckSums(Reader& in, const SuiteTotals& totals) {
   if (!TwinsAgree(totals)) in.Fail("run_twice");
 }
 
-void Read(Reader& in, const Json& report, const Json& shard, ShardReport& out) {
+void ReadInto(Reader& in, const ReportJson& report, const ReportJson& shard, ShardReport& out) {
   SuiteTotals& totals = out.totals;
   totals.shard = Shard{in.Number(shard, "index"), in.Number(shard, "of")};
   if (in.ok() && totals.shard->index >= totals.shard->of) in.Fail("shard");
@@ -327,7 +331,7 @@ void Read(Reader& in, const Json& report, const Json& shard, ShardReport& out) {
   totals.seeds = in.Number(report, "seeds");
   totals.origin = {in.Text(shard, "program"), in.Text(report, "version"), in.Text(report, "commit"),
                    in.Texts(report, "left_out")};
-  totals.files = FilesOf(in, report, shard);
+  totals.files = ReadFiles(in, report, shard);
   if (in.ok()) totals.findings = FindingsOf(in, report, out);
   if (in.ok()) RunsOf(in, report, out);
   totals.events = in.Number(report, "events");
@@ -346,7 +350,7 @@ void Read(Reader& in, const Json& report, const Json& shard, ShardReport& out) {
   if (in.ok()) CheckSums(in, totals);
 }
 
-absl::Status Wrong(const std::string& path, std::string_view why) {
+absl::Status WrongReport(const std::string& path, std::string_view why) {
   return absl::InvalidArgumentError(Cat(path, ": ", why));
 }
 
@@ -384,30 +388,30 @@ nlohmann::ordered_json ShardJson(const Summary& summary) {
 }
 
 absl::StatusOr<ShardReport> ParseShardReport(const std::string& path, const std::string& text) {
-  const Json report = Json::parse(text, nullptr, /*allow_exceptions=*/false);
-  if (report.is_discarded()) return Wrong(path, "is no report: cut off, or not JSON");
+  const ReportJson report = ReportJson::parse(text, nullptr, /*allow_exceptions=*/false);
+  if (report.is_discarded()) return WrongReport(path, "is no report: cut off, or not JSON");
   if (!report.is_object() || !report.contains("quorate_sim"))
-    return Wrong(path, "is no report of quorate-sim");
+    return WrongReport(path, "is no report of quorate-sim");
   if (report["quorate_sim"] != kFormat)
-    return Wrong(path, Cat("is a report of another format than ", kFormat));
+    return WrongReport(path, Cat("is a report of another format than ", kFormat));
   if (!report.contains("shard"))
-    return Wrong(path, "is the report of a whole suite, not of a shard (run --shard I/N)");
+    return WrongReport(path, "is the report of a whole suite, not of a shard (run --shard I/N)");
   Reader in;
   ShardReport out;
   out.path = path;
-  Read(in, report, report["shard"], out);
-  if (!in.ok()) return Wrong(path, Cat("is a spoiled report: \"", in.wrong(), "\""));
+  ReadInto(in, report, report["shard"], out);
+  if (!in.ok()) return WrongReport(path, Cat("is a spoiled report: \"", in.wrong(), "\""));
   return out;
 }
 
 absl::StatusOr<ShardReport> ReadShardReport(const std::string& path) {
   std::error_code error;
-  if (!std::filesystem::exists(path, error)) return Wrong(path, "no such file");
-  if (std::filesystem::is_directory(path, error)) return Wrong(path, "is a directory");
+  if (!std::filesystem::exists(path, error)) return WrongReport(path, "no such file");
+  if (std::filesystem::is_directory(path, error)) return WrongReport(path, "is a directory");
   std::ifstream in(path, std::ios::binary);
   std::ostringstream text;
   text << in.rdbuf();
-  if (!in) return Wrong(path, "cannot be read");
+  if (!in) return WrongReport(path, "cannot be read");
   return ParseShardReport(path, text.str());
 }
 

@@ -26,7 +26,7 @@ std::string FileNameOf(const std::string& name) {
   return file;
 }
 
-ExitCode CodeOf(const absl::Status& status) {
+ExitCode CodeOfStatus(const absl::Status& status) {
   if (absl::IsDeadlineExceeded(status)) return ExitCode::kOutOfTime;
   if (absl::IsCancelled(status)) return ExitCode::kInterrupted;
   return absl::IsInternal(status) ? ExitCode::kSimulatorBug : ExitCode::kUsage;
@@ -55,7 +55,7 @@ ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world) {
   const absl::StatusOr<Shrunk> shrunk = ShrinkRun(task, world);
   if (!shrunk.ok()) {
     Refuse(std::string(shrunk.status().message()));
-    return CodeOf(shrunk.status());
+    return CodeOfStatus(shrunk.status());
   }
   const std::string about = AboutShrunk(*scenario, args.seed, shrunk->violation);
   const absl::Status wrote =

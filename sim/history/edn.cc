@@ -131,9 +131,9 @@ std::optional<std::string> Unsigned(std::string_view rest) {
 
 // ---- reading ----------------------------------------------------------------------------------------------
 
-class Reader {
+class EdnReader {
  public:
-  explicit Reader(std::string_view text) : rest_(text) {}
+  explicit EdnReader(std::string_view text) : rest_(text) {}
 
   absl::StatusOr<std::vector<Edn>> ReadAll() {
     std::vector<Edn> all;
@@ -460,6 +460,8 @@ std::string Render(const Edn& value) {
   UNREACHABLE("closed list");
 }
 
-absl::StatusOr<std::vector<Edn>> ReadEdn(std::string_view text) { return Reader(text).ReadAll(); }
+absl::StatusOr<std::vector<Edn>> ReadEdn(std::string_view text) {
+  return EdnReader(text).ReadAll();
+}
 
 }  // namespace quorate::sim

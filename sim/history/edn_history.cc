@@ -12,7 +12,7 @@ namespace {
 enum class Type : std::uint8_t { kInvoke, kOk, kFail, kInfo };
 
 // One line of a client, as far as all forms agree.
-struct Event {
+struct EdnEvent {
   std::size_t line = 0;
   std::string process;
   Type type = Type::kInvoke;
@@ -38,7 +38,7 @@ std::optional<Type> TypeOf(const Edn& type) {
 }
 
 // nullopt: not of a client.
-absl::StatusOr<std::optional<Event>> EventOf(const Edn& form) {
+absl::StatusOr<std::optional<EdnEvent>> EventOf(const Edn& form) {
   if (form.kind != Edn::Kind::kMap) return WrongLine(form.line, "not an operation");
   const Edn* process = form.Find(":process");
   const Edn* type = form.Find(":type");
@@ -50,15 +50,15 @@ absl::StatusOr<std::optional<Event>> EventOf(const Edn& form) {
   const bool client = process->kind == Edn::Kind::kInteger;
   const bool other =
       process->kind == Edn::Kind::kKeyword && !IsOfRegister(asked) && !IsOfKeys(asked);
-  if (other) return std::optional<Event>();
+  if (other) return std::optional<EdnEvent>();
   if (!client) {
     return WrongLine(form.line,
                      absl::StrCat("a client is a number, not ", OneLine(Render(*process))));
   }
   const std::optional<Type> known = TypeOf(*type);
   if (!known) return WrongLine(form.line, absl::StrCat("unknown type ", OneLine(Render(*type))));
-  return std::optional<Event>(
-      Event{form.line, Render(*process), *known, asked, form.Find(":value"), form.Find(":key")});
+  return std::optional<EdnEvent>(
+      EdnEvent{form.line, Render(*process), *known, asked, form.Find(":value"), form.Find(":key")});
 }
 
 ForeignEnd EndOf(Type type) {
@@ -123,7 +123,7 @@ std::optional<Parts> PartsOf(const Edn* value, Shape shape) {
 }
 
 // What is wrong with an invocation if values are of this shape; "" = nothing.
-std::string MisfitOf(const Event& event, Shape shape) {
+std::string MisfitOf(const EdnEvent& event, Shape shape) {
   if (!IsRead(event.f) && event.value == nullptr)
     return IsWrite(event.f) ? "a write without a value" : "a cas without [old new]";
   const std::optional<Parts> parts = PartsOf(event.value, shape);
@@ -145,7 +145,7 @@ struct Misfit {
   std::string why;     // "" = all of them fit
 };
 
-Misfit FirstMisfit(const std::vector<Event>& events, Shape shape) {
+Misfit FirstMisfit(const std::vector<EdnEvent>& events, Shape shape) {
   for (std::size_t i = 0; i < events.size(); ++i) {
     if (events[i].type != Type::kInvoke) continue;
     if (std::string why = MisfitOf(events[i], shape); !why.empty()) return {i, std::move(why)};
@@ -154,8 +154,8 @@ Misfit FirstMisfit(const std::vector<Event>& events, Shape shape) {
 }
 
 // Whether something but a cas speaks for a shape that fits: [nil [1 2]] may also be a cas from nil to [1 2].
-bool IsBacked(const std::vector<Event>& events, Shape shape) {
-  return std::any_of(events.begin(), events.end(), [&](const Event& event) {
+bool IsBacked(const std::vector<EdnEvent>& events, Shape shape) {
+  return std::any_of(events.begin(), events.end(), [&](const EdnEvent& event) {
     if (event.type == Type::kInvoke) return event.f != ":cas";
     const std::optional<Parts> parts = PartsOf(event.value, shape);
     return event.type == Type::kOk && shape.versioned && parts && parts->version != nullptr &&
@@ -164,23 +164,23 @@ bool IsBacked(const std::vector<Event>& events, Shape shape) {
 }
 
 // Whether reads say that values are [key value]: they are invoked as [key nil]. nullopt: there are none.
-std::optional<bool> ReadsNameKeys(const std::vector<Event>& events) {
+std::optional<bool> ReadsNameKeys(const std::vector<EdnEvent>& events) {
   std::optional<bool> named;
-  for (const Event& event : events) {
+  for (const EdnEvent& event : events) {
     if (event.type != Type::kInvoke || !IsRead(event.f)) continue;
     named = named.value_or(false) || event.value->items[1].is_nil();
   }
   return named;
 }
 
-bool KeysAreAtoms(const std::vector<Event>& events) {
-  return std::none_of(events.begin(), events.end(), [](const Event& event) {
+bool KeysAreAtoms(const std::vector<EdnEvent>& events) {
+  return std::none_of(events.begin(), events.end(), [](const EdnEvent& event) {
     return event.type == Type::kInvoke && !event.value->items[0].items.empty();
   });
 }
 
 // `by_field`: keys have a field of their own.
-absl::StatusOr<Shape> ShapeOf(const std::vector<Event>& events, bool by_field) {
+absl::StatusOr<Shape> ShapeOf(const std::vector<EdnEvent>& events, bool by_field) {
   constexpr Shape kBoth{true, true};
   constexpr Shape kVersioned{false, true};
   constexpr Shape kKeyed{true, false};
@@ -211,7 +211,7 @@ class RegisterReader {
   RegisterReader(Shape shape, bool by_field)
       : shape_(shape), by_field_(by_field), foreign_({std::nullopt, shape.versioned}) {}
 
-  absl::Status Take(const Event& event) {
+  absl::Status Take(const EdnEvent& event) {
     if (!IsOfRegister(event.f)) {
       return WrongLine(event.line, absl::StrCat(event.f, " is not an operation on a register"));
     }
@@ -221,7 +221,7 @@ class RegisterReader {
 
  private:
   // Requires: the invocation fits the shape.
-  absl::Status Invoke(const Event& event) {
+  absl::Status Invoke(const EdnEvent& event) {
     if (by_field_ != (event.key != nullptr)) {
       return WrongLine(event.line, by_field_ ? "an operation without :key, unlike those before"
                                              : "an operation with a :key, unlike those before");
@@ -238,7 +238,7 @@ class RegisterReader {
                            std::move(call));
   }
 
-  absl::Status Return(const Event& event) {
+  absl::Status Return(const EdnEvent& event) {
     ForeignReply reply{EndOf(event.type), std::nullopt, std::nullopt};
     const ForeignCall::Kind kind = KindOf(event);
     const bool open = foreign_.IsOpen(event.process);
@@ -257,7 +257,7 @@ class RegisterReader {
   }
 
   // What an operation that is done was told.
-  absl::Status Tell(const Event& event, const std::optional<Parts>& parts,
+  absl::Status Tell(const EdnEvent& event, const std::optional<Parts>& parts,
                     ForeignReply& reply) const {
     const bool reads = IsRead(event.f);
     if (!parts && (reads || !IsNil(event.value))) {
@@ -282,7 +282,7 @@ class RegisterReader {
     return same ? absl::OkStatus() : ReturnsFromAnotherValue(event.line);
   }
 
-  static ForeignCall::Kind KindOf(const Event& event) {
+  static ForeignCall::Kind KindOf(const EdnEvent& event) {
     if (IsRead(event.f)) return ForeignCall::Kind::kRead;
     return IsWrite(event.f) ? ForeignCall::Kind::kWrite : ForeignCall::Kind::kCas;
   }
@@ -292,8 +292,8 @@ class RegisterReader {
   Foreign foreign_;
 };
 
-absl::StatusOr<std::vector<Problem>> ReadRegisters(const std::vector<Event>& events) {
-  for (const Event& event : events) {
+absl::StatusOr<std::vector<Problem>> ReadRegisters(const std::vector<EdnEvent>& events) {
+  for (const EdnEvent& event : events) {
     if (!IsOfRegister(event.f)) {
       return WrongLine(event.line, absl::StrCat(event.f, " is not an operation on a register"));
     }
@@ -302,7 +302,7 @@ absl::StatusOr<std::vector<Problem>> ReadRegisters(const std::vector<Event>& eve
   const absl::StatusOr<Shape> shape = ShapeOf(events, by_field);
   if (!shape.ok()) return shape.status();
   RegisterReader reader(*shape, by_field);
-  for (const Event& event : events) {
+  for (const EdnEvent& event : events) {
     if (absl::Status taken = reader.Take(event); !taken.ok()) return taken;
   }
   return std::move(reader).Finish();
@@ -315,7 +315,7 @@ std::string TextOf(const Edn& value) {
   return value.kind == Edn::Kind::kString && value.tag.empty() ? value.text : Render(value);
 }
 
-absl::Status TakeKvEvent(const Event& event, Foreign& foreign) {
+absl::Status TakeKvEvent(const EdnEvent& event, Foreign& foreign) {
   if (!IsOfKeys(event.f)) {
     return WrongLine(event.line, absl::StrCat(event.f, " is not one of :get, :put, :append"));
   }
@@ -347,9 +347,9 @@ absl::Status TakeKvEvent(const Event& event, Foreign& foreign) {
   return foreign.Return(event.line, event.process, kind, reply);
 }
 
-absl::StatusOr<std::vector<Problem>> ReadKeys(const std::vector<Event>& events) {
+absl::StatusOr<std::vector<Problem>> ReadKeys(const std::vector<EdnEvent>& events) {
   Foreign foreign({std::string(), false});
-  for (const Event& event : events) {
+  for (const EdnEvent& event : events) {
     if (absl::Status taken = TakeKvEvent(event, foreign); !taken.ok()) return taken;
   }
   return std::move(foreign).Finish();
@@ -371,9 +371,9 @@ absl::StatusOr<std::vector<Edn>> ReadForms(std::string_view text) {
 absl::StatusOr<ForeignHistory> ReadEdnHistory(std::string_view text) {
   const absl::StatusOr<std::vector<Edn>> forms = ReadForms(text);
   if (!forms.ok()) return forms.status();
-  std::vector<Event> events;
+  std::vector<EdnEvent> events;
   for (const Edn& form : *forms) {
-    absl::StatusOr<std::optional<Event>> event = EventOf(form);
+    absl::StatusOr<std::optional<EdnEvent>> event = EventOf(form);
     if (!event.ok()) return event.status();
     if (event->has_value()) events.push_back(**std::move(event));
   }

@@ -11,7 +11,7 @@ namespace {
 using KeySet = std::set<std::string>;
 
 // Of a command on one key.
-const std::string& KeyOf(const Command& command) {
+const std::string& SingleKeyOf(const Command& command) {
   static const std::string kNone;
   return std::visit(Match{[](const Batch&) -> const std::string& { return kNone; },
                           [](const auto& one) -> const std::string& { return one.key; }},
@@ -34,7 +34,7 @@ bool Keep(Operation& op, Batch& batch, const KeySet& gone) {
 bool Keep(Operation& op, const KeySet& gone) {
   if (Command* command = std::get_if<Command>(&op.call)) {
     if (Batch* batch = std::get_if<Batch>(command)) return Keep(op, *batch, gone);
-    return !gone.contains(KeyOf(*command));
+    return !gone.contains(SingleKeyOf(*command));
   }
   const Read* read = std::get_if<Read>(&op.call);
   if (read == nullptr) return true;

@@ -20,7 +20,7 @@ std::string_view TakeWord(std::string_view& rest) {
 }
 
 // One spelling for each number; nullopt: not a whole one.
-std::optional<std::string> NumberIn(std::string_view text) {
+std::optional<std::string> NumberTextIn(std::string_view text) {
   const bool negative = text.starts_with('-');
   if (negative) text.remove_prefix(1);
   if (text.empty() || text.find_first_not_of("0123456789") != std::string_view::npos) {
@@ -34,7 +34,7 @@ std::optional<std::string> NumberIn(std::string_view text) {
 bool TakeValue(std::string_view& rest, std::optional<std::string>& value) {
   const std::string_view word = TakeWord(rest);
   if (word == "nil") return true;
-  value = NumberIn(word);
+  value = NumberTextIn(word);
   return value.has_value();
 }
 
@@ -51,7 +51,8 @@ bool TakePair(std::string_view& rest, ForeignCall& call) {
 // Nothing more, or the version that some recorders add as a hint for checkers.
 bool AtEnd(std::string_view rest) {
   const std::string_view word = TakeWord(rest);
-  return word.empty() || (word == ":hint" && NumberIn(TakeWord(rest)) && TakeWord(rest).empty());
+  return word.empty() ||
+         (word == ":hint" && NumberTextIn(TakeWord(rest)) && TakeWord(rest).empty());
 }
 
 absl::Status TakeEtcdInvocation(std::size_t line, const std::string& process, std::string_view f,
@@ -130,7 +131,7 @@ absl::Status TakeEtcdLine(std::size_t line, std::string_view text, Foreign& fore
   const std::string_view dash = TakeWord(rest);
   const std::string_view who = TakeWord(rest);
   if (who.starts_with(':')) return absl::OkStatus();  // the nemesis
-  const std::optional<std::string> process = NumberIn(who);
+  const std::optional<std::string> process = NumberTextIn(who);
   const std::string_view type = TakeWord(rest);
   const std::string_view f = TakeWord(rest);
   if (dash != "-" || !process) return WrongLine(line, "no process number (cut off?)");

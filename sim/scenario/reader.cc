@@ -41,7 +41,7 @@ std::vector<std::string> KeysOf(std::string_view group) {
   return {keys.begin(), keys.end()};
 }
 
-std::string UnknownKey(std::string_view group, std::string_view key) {
+std::string UnknownKeyText(std::string_view group, std::string_view key) {
   const std::string best = NearestOf(key, KeysOf(group), 3);
   return best.empty() ? "unknown key" : Cat("unknown key; \"", best, "\" is one");
 }
@@ -90,7 +90,7 @@ class ScenarioReader {
       } else if (IsGroup(at)) {
         status = EnterGroup(at, value);
       } else {
-        status = Complaint(at, UnknownKey(path, key));
+        status = Complaint(at, UnknownKeyText(path, key));
       }
       if (!status.ok()) return status;
     }

@@ -11,7 +11,7 @@
 namespace quorate::sim {
 namespace {
 
-std::string Span(std::int64_t ns) { return Render(Unit::kDuration, ns); }
+std::string DurationText(std::int64_t ns) { return Render(Unit::kDuration, ns); }
 
 std::string Hex(std::uint64_t bits) {
   constexpr std::string_view kDigits = "0123456789abcdef";
@@ -45,7 +45,7 @@ std::string Lines(const std::vector<std::string>& items, std::string_view indent
     text += Cat(i == 0 ? "\n" : ",\n", indent, "  ", items[i]);
   return Cat(text, "\n", indent, "]");
 }
-std::string OneLine(const std::vector<std::string>& items) {
+std::string JoinedLine(const std::vector<std::string>& items) {
   std::string text = "[";
   for (const std::string& item : items) text += Cat(text.size() == 1 ? "" : ", ", item);
   return text + "]";
@@ -53,25 +53,25 @@ std::string OneLine(const std::vector<std::string>& items) {
 std::string Links(const std::vector<LinkName>& links) {
   std::vector<std::string> names;
   for (const LinkName& link : links) names.push_back(QuoteJson(NameOf(link)));
-  return OneLine(names);
+  return JoinedLine(names);
 }
-std::string Number(std::uint64_t number) { return std::to_string(number); }
+std::string NumberText(std::uint64_t number) { return std::to_string(number); }
 std::string Node(const NodeRef& node) {
-  if (const NodeId* id = std::get_if<NodeId>(&node)) return Number(id->value());
+  if (const NodeId* id = std::get_if<NodeId>(&node)) return NumberText(id->value());
   const std::string& name = std::get<LeaderOf>(node).name_space;
   return QuoteJson(name == "default" ? "$leader" : "$leader:" + name);
 }
 std::string WriteKept(const Kept& kept) {
   Object object;
-  object.AddIf(kept.log < kKeepAll, "log", Number(kept.log));
-  object.AddIf(kept.map < kKeepAll, "map", Number(kept.map));
+  object.AddIf(kept.log < kKeepAll, "log", NumberText(kept.log));
+  object.AddIf(kept.map < kKeepAll, "map", NumberText(kept.map));
   return object.text();
 }
 
 // ---- operations ----------------------------------------------------------------------------------------
 
 std::string WriteVersion(const Version& version) {
-  return OneLine({Number(version.era), Number(version.ord), Number(version.origin)});
+  return JoinedLine({NumberText(version.era), NumberText(version.ord), NumberText(version.origin)});
 }
 std::string WriteOptional(const std::optional<std::string>& text) {
   return text ? QuoteJson(*text) : "null";
@@ -100,7 +100,7 @@ void WriteBatch(const Batch& batch, Object& out) {
     WriteExpiry(write.expiry_ms, object);
     writes.push_back(object.text());
   }
-  out.AddIf(!conditions.empty(), "if", OneLine(conditions)).Add("writes", OneLine(writes));
+  out.AddIf(!conditions.empty(), "if", JoinedLine(conditions)).Add("writes", JoinedLine(writes));
 }
 
 void WriteCommand(const Command& command, Object& out) {
@@ -151,54 +151,57 @@ void WriteCommand(const Command& command, Object& out) {
 
 std::string WriteOperation(const ScriptedOperation& operation, const RunConfig& config) {
   Object out;
-  out.Add("at", Span(operation.at_ns)).AddIf(operation.serving, "serving", "true");
-  out.Add("client", Number(operation.client)).Add("node", Number(operation.node.value()));
+  out.Add("at", DurationText(operation.at_ns)).AddIf(operation.serving, "serving", "true");
+  out.Add("client", NumberText(operation.client)).Add("node", NumberText(operation.node.value()));
   if (operation.name_space != 0)
     out.Add("namespace", QuoteJson(config.namespaces[operation.name_space].name));
-  std::visit(Match{[&](const Command& command) { WriteCommand(command, out); },
-                   [&](const ScriptedRead& read) {
-                     if (const Get* get = std::get_if<Get>(&read.query)) {
-                       out.Add("do", "\"get\"").Add("key", QuoteJson(get->key));
-                     } else {
-                       const Range& range = std::get<Range>(read.query);
-                       out.Add("do", "\"range\"")
-                           .Add("from", QuoteJson(range.from))
-                           .Add("to", QuoteJson(range.to))
-                           .AddIf(range.limit != 0, "limit", Number(range.limit));
-                     }
-                     out.AddIf(read.stale, "stale", "true");
-                   },
-                   [&](const ScriptedOpening&) { out.Add("do", "\"open_session\""); },
-                   [&](const ScriptedTransfer& transfer) {
-                     out.Add("do", "\"transfer\"");
-                     out.AddIf(transfer.target != NodeId(), "to", Number(transfer.target.value()));
-                   },
-                   [&](const ScriptedCreation&) { out.Add("do", "\"create_namespace\""); },
-                   [&](const ScriptedDrop&) { out.Add("do", "\"drop_namespace\""); },
-                   [&](const ScriptedSwitch&) { out.Add("do", "\"switch_mode\""); },
-                   [&](const ScriptedQuota& set) {
-                     out.Add("do", "\"set_quota\"");
-                     out.AddIf(set.quota.rows != 0, "rows", Number(set.quota.rows));
-                     out.AddIf(set.quota.bytes != 0, "bytes", Number(set.quota.bytes));
-                   },
-                   [&](const ScriptedMembers& members) {
-                     const ChangeMembers& change = members.change;
-                     out.Add("do", "\"replace_member\"");
-                     out.AddIf(change.remove != NodeId(), "remove", Number(change.remove.value()));
-                     out.AddIf(change.add != NodeId(), "add", Number(change.add.value()));
-                     out.AddIf(change.lost, "lost", "true");
-                   }},
-             operation.what);
+  std::visit(
+      Match{[&](const Command& command) { WriteCommand(command, out); },
+            [&](const ScriptedRead& read) {
+              if (const Get* get = std::get_if<Get>(&read.query)) {
+                out.Add("do", "\"get\"").Add("key", QuoteJson(get->key));
+              } else {
+                const Range& range = std::get<Range>(read.query);
+                out.Add("do", "\"range\"")
+                    .Add("from", QuoteJson(range.from))
+                    .Add("to", QuoteJson(range.to))
+                    .AddIf(range.limit != 0, "limit", NumberText(range.limit));
+              }
+              out.AddIf(read.stale, "stale", "true");
+            },
+            [&](const ScriptedOpening&) { out.Add("do", "\"open_session\""); },
+            [&](const ScriptedTransfer& transfer) {
+              out.Add("do", "\"transfer\"");
+              out.AddIf(transfer.target != NodeId(), "to", NumberText(transfer.target.value()));
+            },
+            [&](const ScriptedCreation&) { out.Add("do", "\"create_namespace\""); },
+            [&](const ScriptedDrop&) { out.Add("do", "\"drop_namespace\""); },
+            [&](const ScriptedSwitch&) { out.Add("do", "\"switch_mode\""); },
+            [&](const ScriptedQuota& set) {
+              out.Add("do", "\"set_quota\"");
+              out.AddIf(set.quota.rows != 0, "rows", NumberText(set.quota.rows));
+              out.AddIf(set.quota.bytes != 0, "bytes", NumberText(set.quota.bytes));
+            },
+            [&](const ScriptedMembers& members) {
+              const ChangeMembers& change = members.change;
+              out.Add("do", "\"replace_member\"");
+              out.AddIf(change.remove != NodeId(), "remove", NumberText(change.remove.value()));
+              out.AddIf(change.add != NodeId(), "add", NumberText(change.add.value()));
+              out.AddIf(change.lost, "lost", "true");
+            }},
+      operation.what);
   out.AddIf(operation.in_session, "session", "true").AddIf(operation.may_retry, "retry", "true");
   std::vector<std::string> retries;
   for (const ScriptedRetry& retry : operation.retries) {
-    retries.push_back(
-        Object().Add("after", Span(retry.after_ns)).Add("node", Number(retry.node.value())).text());
+    retries.push_back(Object()
+                          .Add("after", DurationText(retry.after_ns))
+                          .Add("node", NumberText(retry.node.value()))
+                          .text());
   }
-  out.AddIf(!retries.empty(), "retries", OneLine(retries));
+  out.AddIf(!retries.empty(), "retries", JoinedLine(retries));
   std::vector<std::string> gives_up;
-  for (const std::uint32_t at : operation.gives_up_at) gives_up.push_back(Number(at));
-  return out.AddIf(!gives_up.empty(), "gives_up_at", OneLine(gives_up)).text();
+  for (const std::uint32_t at : operation.gives_up_at) gives_up.push_back(NumberText(at));
+  return out.AddIf(!gives_up.empty(), "gives_up_at", JoinedLine(gives_up)).text();
 }
 
 // ---- the script ----------------------------------------------------------------------------------------
@@ -207,7 +210,7 @@ std::string WriteNode(std::size_t number, const ScriptedNode& node) {
   const ScriptedNode usual;
   Object out;
   const auto span = [&](const char* key, std::int64_t ScriptedNode::*member) {
-    out.AddIf(node.*member != usual.*member, key, Span(node.*member));
+    out.AddIf(node.*member != usual.*member, key, DurationText(node.*member));
   };
   span("wall_offset", &ScriptedNode::wall_offset_ns);
   out.AddIf(node.drift_ppm != 0, "drift", Render(Unit::kDrift, node.drift_ppm));
@@ -223,14 +226,14 @@ std::string WriteNode(std::size_t number, const ScriptedNode& node) {
 }
 
 void WriteArrival(const FrameArrival& arrival, std::int64_t usual, Object& out) {
-  out.AddIf(arrival.travel_ns != usual, "delay", Span(arrival.travel_ns));
-  if (arrival.overtaken_ns) out.Add("overtaken", Span(*arrival.overtaken_ns));
+  out.AddIf(arrival.travel_ns != usual, "delay", DurationText(arrival.travel_ns));
+  if (arrival.overtaken_ns) out.Add("overtaken", DurationText(*arrival.overtaken_ns));
   if (arrival.spoil) out.Add("spoil", Hex(*arrival.spoil));
 }
 
 std::string WriteFrame(const FrameDeviation& frame, std::int64_t usual) {
   Object out;
-  out.Add("link", QuoteJson(NameOf(frame.link))).Add("nth", Number(frame.nth));
+  out.Add("link", QuoteJson(NameOf(frame.link))).Add("nth", NumberText(frame.nth));
   if (frame.fate.dropped) return out.Add("drop", "true").text();
   WriteArrival(frame.fate.first, usual, out);
   if (frame.fate.second) {
@@ -243,7 +246,7 @@ std::string WriteFrame(const FrameDeviation& frame, std::int64_t usual) {
 
 std::string WriteNodeDeviation(const NodeDeviation& line) {
   Object out;
-  out.Add("node", Number(line.node.value())).Add("nth", Number(line.nth));
+  out.Add("node", NumberText(line.node.value())).Add("nth", NumberText(line.nth));
   const char* const key = NameOf(line.site);
   switch (line.site) {
     case NodeSite::kSync:
@@ -251,7 +254,7 @@ std::string WriteNodeDeviation(const NodeDeviation& line) {
     case NodeSite::kWork:
     case NodeSite::kFlush:
     case NodeSite::kRestart:
-      return out.Add(key, Span(line.value)).text();
+      return out.Add(key, DurationText(line.value)).text();
     case NodeSite::kCorrupt:
       return out.Add(key, Hex(static_cast<std::uint64_t>(line.value))).text();
     case NodeSite::kRecoveryCrash:
@@ -284,25 +287,28 @@ std::string WriteHeal(const Script& script) {
   std::vector<std::string> cores;
   for (const std::vector<NodeId>& core : script.cores) {
     std::vector<std::string> nodes;
-    for (const NodeId node : core) nodes.push_back(Number(node.value()));
-    cores.push_back(OneLine(nodes));
+    for (const NodeId node : core) nodes.push_back(NumberText(node.value()));
+    cores.push_back(JoinedLine(nodes));
   }
   std::vector<std::string> outside;
   for (const ScriptedOutsider& outsider : script.outside) {
     Object out;
-    out.Add("node", Number(outsider.node.value())).AddIf(outsider.dead, "dead", "true");
+    out.Add("node", NumberText(outsider.node.value())).AddIf(outsider.dead, "dead", "true");
     outside.push_back(out.AddIf(!outsider.cut.empty(), "cut", Links(outsider.cut)).text());
   }
   Object out;
-  out.AddIf(!cores.empty(), "cores", OneLine(cores));
-  return out.AddIf(!outside.empty(), "outside", OneLine(outside)).text();
+  out.AddIf(!cores.empty(), "cores", JoinedLine(cores));
+  return out.AddIf(!outside.empty(), "outside", JoinedLine(outside)).text();
 }
 
 std::string WriteBounds(const ScriptedBounds& bounds) {
   Object out;
-  out.Add("latency", Span(bounds.latency_ns)).Add("disk", Span(bounds.disk_ns));
-  out.Add("leader", Span(bounds.leader_ns)).Add("operation", Span(bounds.operation_ns));
-  return out.Add("round", Span(bounds.round_ns)).Add("calm", Span(bounds.calm_ns)).text();
+  out.Add("latency", DurationText(bounds.latency_ns)).Add("disk", DurationText(bounds.disk_ns));
+  out.Add("leader", DurationText(bounds.leader_ns))
+      .Add("operation", DurationText(bounds.operation_ns));
+  return out.Add("round", DurationText(bounds.round_ns))
+      .Add("calm", DurationText(bounds.calm_ns))
+      .text();
 }
 
 std::string WriteScript(const RunConfig& config) {
@@ -319,12 +325,12 @@ std::string WriteScript(const RunConfig& config) {
     if (!node.empty()) lines.push_back(node);
   }
   if (!lines.empty()) add("nodes", Lines(lines, "    "));
-  add("latency", Span(script.latency_ns));
+  add("latency", DurationText(script.latency_ns));
   lines.clear();
   for (const ScriptedLink& link : script.links) {
     lines.push_back(Object()
                         .Add("link", QuoteJson(NameOf(link.link)))
-                        .Add("latency", Span(link.latency_ns))
+                        .Add("latency", DurationText(link.latency_ns))
                         .text());
   }
   if (!lines.empty()) add("links", Lines(lines, "    "));
@@ -359,8 +365,8 @@ std::string WriteSettings(const RunConfig& config, std::string_view group) {
 
 std::string WriteOptions(const RunConfig& config) {
   const Options& options = config.cluster.options;
-  std::string timeout =
-      OneLine({Span(options.election_timeout_min.ns), Span(options.election_timeout_max.ns)});
+  std::string timeout = JoinedLine({DurationText(options.election_timeout_min.ns),
+                                    DurationText(options.election_timeout_max.ns)});
   const std::string rest = WriteSettings(config, "cluster.options.");
   return Cat("{\"election_timeout\": ", timeout, rest == "{}" ? "" : ", ", rest.substr(1));
 }
@@ -388,115 +394,115 @@ std::string QuoteJson(std::string_view text) {
 std::string WriteEntry(const ScheduleEntry& entry) {
   Object out;
   if (const AtTime* at = std::get_if<AtTime>(&entry.when)) {
-    out.Add("at", Span(at->at_ns));
+    out.Add("at", DurationText(at->at_ns));
   } else {
     const OnMark& on = std::get<OnMark>(entry.when);
-    out.Add("on", Object().Add("mark", QuoteJson(on.mark)).Add("nth", Number(on.nth)).text());
+    out.Add("on", Object().Add("mark", QuoteJson(on.mark)).Add("nth", NumberText(on.nth)).text());
   }
   out.Add("do", QuoteJson(NameOf(entry.action)));
   const auto node = [&out](const auto& action) { out.Add("node", Node(action.node)); };
-  std::visit(
-      Match{[&](const PartitionAction& action) {
-              std::vector<std::string> groups;
-              for (const std::vector<NodeId>& group : action.groups) {
-                std::vector<std::string> nodes;
-                for (const NodeId id : group) nodes.push_back(Number(id.value()));
-                groups.push_back(OneLine(nodes));
-              }
-              out.Add("groups", OneLine(groups)).AddIf(action.one_way, "one_way", "true");
-            },
-            [&](const IsolateAction& action) {
-              node(action);
-              if (action.direction == Direction::kInto) out.Add("direction", "\"into\"");
-              if (action.direction == Direction::kOutOf) out.Add("direction", "\"out_of\"");
-            },
-            [&](const CutAction& action) {
-              out.Add("links", Links(action.links));
-              out.AddIf(action.flap_ns > 0, "flap", Span(action.flap_ns));
-            },
-            [&](const ClogAction& action) { out.Add("links", Links(action.links)); },
-            [&](const SwizzleAction& action) {
-              std::vector<std::string> steps;
-              for (const SwizzleStep& step : action.steps) {
-                steps.push_back(Object()
-                                    .Add("node", Number(step.node.value()))
-                                    .Add("after", Span(step.after_ns))
-                                    .Add("until", Span(step.until_ns))
-                                    .text());
-              }
-              out.Add("steps", OneLine(steps));
-            },
-            [&](const DisconnectAction& action) {
-              out.Add("node", Number(action.node.value())).Add("peer", Number(action.peer.value()));
-            },
-            [](const HealAction&) {},
-            [&](const CrashAction& action) {
-              node(action);
-              if (action.call) out.Add("call", Number(*action.call));
-              if (action.keep) out.Add("keep", WriteKept(*action.keep));
-              if (action.lose == Loss::kLog) out.Add("lose", "\"log\"");
-              if (action.lose == Loss::kMap) out.Add("lose", "\"map\"");
-              if (action.lose == Loss::kAll) out.Add("lose", "\"all\"");
-              if (action.lose == Loss::kImage) out.Add("lose", "\"to_image\"");
-              if (action.lose == Loss::kRow) out.Add("lose", "\"row\"");
-            },
-            [&](const WipeAction& action) { node(action); },
-            [&](const RestartAction& action) { node(action); },
-            [&](const PauseAction& action) { node(action); },
-            [&](const ClockStepAction& action) {
-              node(action);
-              out.Add("by", Span(action.by_ns));
-            },
-            [&](const ClockFreezeAction& action) { node(action); },
-            [&](const DiskStallAction& action) { node(action); },
-            [&](const DiskSlowAction& action) {
-              node(action);
-              out.Add("factor", std::to_string(action.factor));
-            },
-            [&](const DiskFullAction& action) { node(action); },
-            [&](const SyncErrorAction& action) { node(action); },
-            [&](const WriteErrorAction& action) { node(action); },
-            [&](const MapErrorAction& action) { node(action); },
-            [&](const CorruptAction& action) {
-              node(action);
-              out.Add("store", action.store == StorePart::kLog ? "\"log\"" : "\"map\"");
-              out.AddIf(action.nth > 0, "nth", std::to_string(action.nth));
-            },
-            [&](const ImageAction& action) { node(action); },
-            [&](const OldImageAction& action) { node(action); },
-            [&](const LyingSyncAction& action) { node(action); },
-            [&](const TransferAction& action) {
-              out.Add("namespace", QuoteJson(action.name_space));
-              out.AddIf(action.target != NodeId(), "to", Number(action.target.value()));
-            },
-            [&](const ChangeMembersAction& action) {
-              out.Add("namespace", QuoteJson(action.name_space));
-              node(action);
-              const auto list = [&out](const char* key, const std::vector<NodeId>& nodes) {
-                std::vector<std::string> numbers;
-                for (const NodeId id : nodes) numbers.push_back(Number(id.value()));
-                out.AddIf(!numbers.empty(), key, OneLine(numbers));
-              };
-              list("voters", action.voters);
-              list("learners", action.learners);
-              list("removed", action.removed);
-              if (action.transition == Transition::kJointExplicit)
-                out.Add("transition", "\"joint_explicit\"");
-              if (action.transition == Transition::kJointImplicit)
-                out.Add("transition", "\"joint_implicit\"");
-              if (action.epoch) out.Add("epoch", Number(*action.epoch));
-            },
-            [&](const OperationAction& action) {
-              node(action);
-              out.Add("namespace", QuoteJson(action.name_space));
-              const bool of_a_key =
-                  action.op != ScheduledOp::kDropNamespace && action.op != ScheduledOp::kSwitchMode;
-              out.AddIf(of_a_key, "key", QuoteJson(action.key));
-              out.AddIf(action.op == ScheduledOp::kPut, "value", QuoteJson(action.value));
-              if (action.mode) out.Add("to", QuoteJson(NameOf(*action.mode)));
-            }},
-      entry.action);
-  return out.AddIf(entry.for_ns > 0, "for", Span(entry.for_ns)).text();
+  std::visit(Match{[&](const PartitionAction& action) {
+                     std::vector<std::string> groups;
+                     for (const std::vector<NodeId>& group : action.groups) {
+                       std::vector<std::string> nodes;
+                       for (const NodeId id : group) nodes.push_back(NumberText(id.value()));
+                       groups.push_back(JoinedLine(nodes));
+                     }
+                     out.Add("groups", JoinedLine(groups)).AddIf(action.one_way, "one_way", "true");
+                   },
+                   [&](const IsolateAction& action) {
+                     node(action);
+                     if (action.direction == Direction::kInto) out.Add("direction", "\"into\"");
+                     if (action.direction == Direction::kOutOf) out.Add("direction", "\"out_of\"");
+                   },
+                   [&](const CutAction& action) {
+                     out.Add("links", Links(action.links));
+                     out.AddIf(action.flap_ns > 0, "flap", DurationText(action.flap_ns));
+                   },
+                   [&](const ClogAction& action) { out.Add("links", Links(action.links)); },
+                   [&](const SwizzleAction& action) {
+                     std::vector<std::string> steps;
+                     for (const SwizzleStep& step : action.steps) {
+                       steps.push_back(Object()
+                                           .Add("node", NumberText(step.node.value()))
+                                           .Add("after", DurationText(step.after_ns))
+                                           .Add("until", DurationText(step.until_ns))
+                                           .text());
+                     }
+                     out.Add("steps", JoinedLine(steps));
+                   },
+                   [&](const DisconnectAction& action) {
+                     out.Add("node", NumberText(action.node.value()))
+                         .Add("peer", NumberText(action.peer.value()));
+                   },
+                   [](const HealAction&) {},
+                   [&](const CrashAction& action) {
+                     node(action);
+                     if (action.call) out.Add("call", NumberText(*action.call));
+                     if (action.keep) out.Add("keep", WriteKept(*action.keep));
+                     if (action.lose == Loss::kLog) out.Add("lose", "\"log\"");
+                     if (action.lose == Loss::kMap) out.Add("lose", "\"map\"");
+                     if (action.lose == Loss::kAll) out.Add("lose", "\"all\"");
+                     if (action.lose == Loss::kImage) out.Add("lose", "\"to_image\"");
+                     if (action.lose == Loss::kRow) out.Add("lose", "\"row\"");
+                   },
+                   [&](const WipeAction& action) { node(action); },
+                   [&](const RestartAction& action) { node(action); },
+                   [&](const PauseAction& action) { node(action); },
+                   [&](const ClockStepAction& action) {
+                     node(action);
+                     out.Add("by", DurationText(action.by_ns));
+                   },
+                   [&](const ClockFreezeAction& action) { node(action); },
+                   [&](const DiskStallAction& action) { node(action); },
+                   [&](const DiskSlowAction& action) {
+                     node(action);
+                     out.Add("factor", std::to_string(action.factor));
+                   },
+                   [&](const DiskFullAction& action) { node(action); },
+                   [&](const SyncErrorAction& action) { node(action); },
+                   [&](const WriteErrorAction& action) { node(action); },
+                   [&](const MapErrorAction& action) { node(action); },
+                   [&](const CorruptAction& action) {
+                     node(action);
+                     out.Add("store", action.store == StorePart::kLog ? "\"log\"" : "\"map\"");
+                     out.AddIf(action.nth > 0, "nth", std::to_string(action.nth));
+                   },
+                   [&](const ImageAction& action) { node(action); },
+                   [&](const OldImageAction& action) { node(action); },
+                   [&](const LyingSyncAction& action) { node(action); },
+                   [&](const TransferAction& action) {
+                     out.Add("namespace", QuoteJson(action.name_space));
+                     out.AddIf(action.target != NodeId(), "to", NumberText(action.target.value()));
+                   },
+                   [&](const ChangeMembersAction& action) {
+                     out.Add("namespace", QuoteJson(action.name_space));
+                     node(action);
+                     const auto list = [&out](const char* key, const std::vector<NodeId>& nodes) {
+                       std::vector<std::string> numbers;
+                       for (const NodeId id : nodes) numbers.push_back(NumberText(id.value()));
+                       out.AddIf(!numbers.empty(), key, JoinedLine(numbers));
+                     };
+                     list("voters", action.voters);
+                     list("learners", action.learners);
+                     list("removed", action.removed);
+                     if (action.transition == Transition::kJointExplicit)
+                       out.Add("transition", "\"joint_explicit\"");
+                     if (action.transition == Transition::kJointImplicit)
+                       out.Add("transition", "\"joint_implicit\"");
+                     if (action.epoch) out.Add("epoch", NumberText(*action.epoch));
+                   },
+                   [&](const OperationAction& action) {
+                     node(action);
+                     out.Add("namespace", QuoteJson(action.name_space));
+                     const bool of_a_key = action.op != ScheduledOp::kDropNamespace &&
+                                           action.op != ScheduledOp::kSwitchMode;
+                     out.AddIf(of_a_key, "key", QuoteJson(action.key));
+                     out.AddIf(action.op == ScheduledOp::kPut, "value", QuoteJson(action.value));
+                     if (action.mode) out.Add("to", QuoteJson(NameOf(*action.mode)));
+                   }},
+             entry.action);
+  return out.AddIf(entry.for_ns > 0, "for", DurationText(entry.for_ns)).text();
 }
 
 std::string WriteResolved(std::string_view name, std::string_view about, const RunConfig& config) {
@@ -513,7 +519,7 @@ std::string WriteResolved(std::string_view name, std::string_view about, const R
   const std::string cluster = WriteSettings(config, "cluster.");
   text += Cat("  \"cluster\": ", cluster.substr(0, cluster.size() - 1),
               ", \"options\": ", WriteOptions(config));
-  if (!namespaces.empty()) text += Cat(", \"namespaces\": ", OneLine(namespaces));
+  if (!namespaces.empty()) text += Cat(", \"namespaces\": ", JoinedLine(namespaces));
   text += "},\n";
   if (const std::string budget = WriteSettings(config, "budget."); budget != "{}")
     text += Cat("  \"budget\": ", budget, ",\n");
@@ -523,7 +529,7 @@ std::string WriteResolved(std::string_view name, std::string_view about, const R
     std::vector<std::string> names;
     for (const std::string& each : config.checks.linearizable) names.push_back(QuoteJson(each));
     checks =
-        Cat("{\"linearizable\": ", OneLine(names), checks == "{}" ? "" : ", ", checks.substr(1));
+        Cat("{\"linearizable\": ", JoinedLine(names), checks == "{}" ? "" : ", ", checks.substr(1));
   }
   text += Cat("  \"checks\": ", checks, ",\n");
   std::vector<std::string> entries;

@@ -59,7 +59,7 @@ const std::vector<Feature>& Features() {
 }
 
 template <class Value>
-NodeCode Field(At at, Value value) {
+NodeCode CodeField(At at, Value value) {
   return (static_cast<NodeCode>(value) + 1) << (kBits * at);
 }
 
@@ -134,11 +134,11 @@ void CodesOf(std::span<const NodeFacts> nodes, std::span<NodeCode> codes) {
   const NodeFacts* const model = ModelOf(nodes);
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     const NodeFacts& node = nodes[i];
-    codes[i] = Field(kProcess, node.process) | Field(kDisk, node.disk);
+    codes[i] = CodeField(kProcess, node.process) | CodeField(kDisk, node.disk);
     if (!node.has_group) continue;
-    codes[i] |= Field(kRole, node.role) | Field(kTerm, TermOf(node.term, greatest)) |
-                Field(kLog, LogOf(node, *model)) | Field(kApplied, AppliedOf(node)) |
-                Field(kSnapshot, node.snapshot) | Field(kConfiguration, node.configuration);
+    codes[i] |= CodeField(kRole, node.role) | CodeField(kTerm, TermOf(node.term, greatest)) |
+                CodeField(kLog, LogOf(node, *model)) | CodeField(kApplied, AppliedOf(node)) |
+                CodeField(kSnapshot, node.snapshot) | CodeField(kConfiguration, node.configuration);
   }
 }
 

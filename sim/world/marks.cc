@@ -15,7 +15,7 @@ void OnCheckFailed(const CheckFailure& failure) {
   if (outer_check_handler != nullptr) outer_check_handler(failure);
 }
 
-void OnMark(const char* name) {
+void HearMark(const char* name) {
   if (current_marks != nullptr) {
     current_marks->Reach(name);
   } else if (outer_mark_handler != nullptr) {
@@ -54,8 +54,8 @@ void InstallRunHandlers() {
   // A worker that was forked behind a first run has put its own in our place.
   const CheckHandler check = SetCheckHandler(OnCheckFailed);
   if (check != OnCheckFailed) outer_check_handler = check;
-  const MarkHandler mark = SetMarkHandler(OnMark);
-  if (mark != OnMark) outer_mark_handler = mark;
+  const MarkHandler mark = SetMarkHandler(HearMark);
+  if (mark != HearMark) outer_mark_handler = mark;
 }
 
 RunGuard::RunGuard(MarkCounter& marks) : before_(current_marks) { current_marks = &marks; }

@@ -8,7 +8,7 @@
 namespace quorate::sim {
 namespace {
 
-bool Names(const std::vector<LinkName>& links, const LinkName& link) {
+bool NamesLink(const std::vector<LinkName>& links, const LinkName& link) {
   return std::find(links.begin(), links.end(), link) != links.end();
 }
 
@@ -224,7 +224,7 @@ void Phases::Place(Machine& machine, const ScriptedOutsider& place) {
   for (const NodeId node : core_) {
     const Endpoint inside = shared_.EndpointOf(node);
     for (const auto& [from, to] : {DirectedLink{inside, outside}, DirectedLink{outside, inside}}) {
-      if (Names(place.cut, wire_.NameOfLink(from, to))) {
+      if (NamesLink(place.cut, wire_.NameOfLink(from, to))) {
         wire_.net().Cut({{from, to}});
       } else {
         wire_.net().Mend(from, to);
@@ -235,7 +235,7 @@ void Phases::Place(Machine& machine, const ScriptedOutsider& place) {
     if (other->id() == machine.id() || InCore(other->id())) continue;
     const Endpoint there = shared_.EndpointOf(other->id());
     for (const auto& [from, to] : {DirectedLink{there, outside}, DirectedLink{outside, there}}) {
-      if (Names(place.cut, wire_.NameOfLink(from, to))) wire_.net().Cut({{from, to}});
+      if (NamesLink(place.cut, wire_.NameOfLink(from, to))) wire_.net().Cut({{from, to}});
     }
   }
 }

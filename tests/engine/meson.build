@@ -36,13 +36,26 @@ engine_tests = [
   'raft_transfer_step_test',
 ]
 
+# One target compiles them all, so that they share a precompiled header.
+sources = []
+foreach name : engine_tests
+  sources += name + '.cc'
+endforeach
+compiled = static_library(
+  'engine_tests',
+  sources,
+  cpp_pch: 'pch/common.h',
+  dependencies: [engine_dep, rapidcheck_dep, gtest_dep],
+  override_options: test_options,
+  build_by_default: false,
+)
+
 foreach name : engine_tests
   test(
     name,
     executable(
       name,
-      name + '.cc',
-      include_directories: root_inc,
+      objects: compiled.extract_objects(name + '.cc'),
       dependencies: [engine_dep, rapidcheck_dep, gtest_dep, gtest_main_dep],
       override_options: test_options,
     ),

@@ -10,6 +10,7 @@ import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).parent))
 import check_layers
+import check_names
 import check_sources
 import check_symbols
 
@@ -147,6 +148,23 @@ class Symbols(unittest.TestCase):
             listed = subprocess.run(['nm', '-P', str(library)], capture_output=True, text=True, check=True)
             undefined, defined = check_symbols.parse_nm(listed.stdout)
             self.assertEqual(check_symbols.violations(undefined, defined, self.rules), [('a.o', 'time')])
+
+
+class NamesTest(unittest.TestCase):
+    def clashes(self, files):
+        with tempfile.TemporaryDirectory() as root:
+            for path, own in files.items():
+                source = pathlib.Path(root) / path
+                source.parent.mkdir(parents=True, exist_ok=True)
+                source.write_text(f'namespace {{\n{own}\n}}  // namespace\nvoid Public();\n', encoding='utf-8')
+            return [name for name, _ in check_names.clashes(root)]
+
+    def test_a_name_of_two_sources_is_found_whatever_it_names(self):
+        for other in ['int Size(char c) {', 'struct Size {', 'constexpr int Size = 1;', 'const char* Size[] = {']:
+            self.assertEqual(self.clashes({'node/a.cc': 'int Size(int i) {', 'node/x/b.cc': other}), ['Size'], other)
+
+    def test_other_rooms_and_members_may_have_it(self):
+        self.assertEqual(self.clashes({'node/a.cc': 'int Size();', 'net/a.cc': 'int Size();', 'node/b.cc': 'int B::Size() {'}), [])
 
 
 if __name__ == '__main__':

@@ -57,13 +57,26 @@ sim_tests = [
   'world_schedule_test',
 ]
 
+# One target compiles them all, so that they share a precompiled header.
+sources = []
+foreach name : sim_tests
+  sources += name + '.cc'
+endforeach
+compiled = static_library(
+  'sim_tests',
+  sources,
+  cpp_pch: 'pch/common.h',
+  dependencies: [sim_dep, json_dep, rapidcheck_dep, gtest_dep],
+  override_options: test_options,
+  build_by_default: false,
+)
+
 foreach name : sim_tests
   test(
     name,
     executable(
       name,
-      name + '.cc',
-      include_directories: root_inc,
+      objects: compiled.extract_objects(name + '.cc'),
       dependencies: [sim_dep, json_dep, rapidcheck_dep, gtest_dep, gtest_main_dep],
       override_options: test_options,
     ),

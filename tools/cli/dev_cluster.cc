@@ -24,7 +24,6 @@ using Json = nlohmann::ordered_json;
 
 constexpr const char* kDraft = "/.cluster.json.new";  // of cluster.json
 constexpr int kPeerPortsAhead = 100;
-constexpr int kPauseMs = 20;
 constexpr int kAnswerMs = 1'000;
 constexpr int kLetGoMs = 2'000;
 

@@ -193,7 +193,7 @@ class Writer {
   std::string marks_;
 };
 
-std::string Describe(const Writer& writer, const Findings& findings) {
+std::string DescribeWriter(const Writer& writer, const Findings& findings) {
   if (writer.acknowledged() == 0) return "nobody took any";
   if (!findings.unknown.empty())
     return "nobody can say now whether they are there (" + findings.unknown + ")";
@@ -248,7 +248,7 @@ int RunLoad(const DevCluster& cluster, const LoadSettings& settings, Form form) 
     if (form == Form::kJson) continue;
     std::printf("%-8s %zu writes acknowledged, %s; the longest time without one: %lld ms\n",
                 writer->space().c_str(), writer->acknowledged(),
-                Describe(*writer, findings).c_str(), gap);
+                DescribeWriter(*writer, findings).c_str(), gap);
   }
   if (form == Form::kJson) PrintJson(all);
   return is_lost ? kRefused : is_unknown ? kNoAnswer : kDone;

@@ -6,16 +6,16 @@
 #include <filesystem>
 
 #include "absl/strings/str_cat.h"
+#include "tools/cli/bring_up.h"
 #include "tools/cli/dev_cluster.h"
 #include "tools/cli/failure.h"
+#include "tools/cli/processes.h"
 
 namespace quorate::cli {
 namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr int kPauseMs = 20;
-constexpr int kEndMs = 12'000;
 constexpr int kHandOverMs = 60'000;
 
 bool Contains(const std::vector<int>& numbers, int number) {

@@ -19,7 +19,7 @@ using Json = nlohmann::ordered_json;
 
 constexpr int kElectionMs = 3'000;
 
-DevCluster Load(Args& args) {
+DevCluster LoadCluster(Args& args) {
   const std::string folder = TakeFolder(args, kDevFolder);
   args.End();
   return Need(DevCluster::Load(folder));
@@ -40,7 +40,7 @@ std::string StateOf(const DevCluster& cluster, const DevNode& node, int leader) 
   return state;
 }
 
-int Print(const DevCluster& cluster, Form form) {
+int PrintCluster(const DevCluster& cluster, Form form) {
   const int leader = cluster.Leader();
   std::vector<std::vector<std::string>> rows = {{"node", "state", "clients", "process", "data"}};
   Json nodes = Json::array();
@@ -97,7 +97,7 @@ int Up(Args args, Form form) {
   // It may have been switched since.
   if (made.is_error() && !made.text.starts_with("ERR it is there already"))
     throw Failure(kRefused, made.text);
-  Print(cluster, form);
+  PrintCluster(cluster, form);
   if (form == Form::kPeople) PrintHints(cluster);
   return kDone;
 }
@@ -144,7 +144,7 @@ std::vector<int> Chosen(const DevCluster& cluster, const std::string& which) {
 // kill, restart, pause, resume.
 int Disturb(Args args, const std::string& verb, Form form) {
   const std::string which = args.Word("a node's number, leader, or all");
-  DevCluster cluster = verb == "restart" ? LoadToChange(args) : Load(args);
+  DevCluster cluster = verb == "restart" ? LoadToChange(args) : LoadCluster(args);
   const std::vector<int> chosen = Chosen(cluster, which);
   const int signal = verb == "pause" ? SIGSTOP : verb == "resume" ? SIGCONT : SIGKILL;
   const bool ends = signal == SIGKILL;
@@ -161,7 +161,7 @@ int Disturb(Args args, const std::string& verb, Form form) {
     Need(cluster.WaitUntilUp(chosen, kStartMs));
     if (cluster.cut_off() != 0) Need(cluster.CutOff(cluster.cut_off()));
   }
-  return Print(cluster, form);
+  return PrintCluster(cluster, form);
 }
 
 int Partition(Args args, Form form) {
@@ -170,7 +170,7 @@ int Partition(Args args, Form form) {
   const std::vector<int> chosen = Chosen(cluster, which);
   if (chosen.size() != 1) throw Usage("one node at a time");
   Need(cluster.CutOff(chosen[0]));
-  if (form == Form::kJson) return Print(cluster, form);
+  if (form == Form::kJson) return PrintCluster(cluster, form);
   std::printf("node %d is cut off; %s ends that\n", chosen[0], cluster.Advice("dev heal").c_str());
   return kDone;
 }
@@ -188,7 +188,7 @@ int Heal(Args args, Form form) {
     }
   }
   Need(cluster.WaitUntilUp(running, kStartMs));
-  if (form == Form::kJson) return Print(cluster, form);
+  if (form == Form::kJson) return PrintCluster(cluster, form);
   std::printf("%s%s\n", down.empty() ? "all reach each other" : "all that run reach each other",
               down.c_str());
   return kDone;
@@ -201,7 +201,7 @@ int Replace(Args args, Form form) {
   const std::vector<int> chosen = Chosen(cluster, which);
   if (chosen.size() != 1) throw Usage("one node at a time");
   Need(cluster.Replace(chosen[0], old));
-  return Print(cluster, form);
+  return PrintCluster(cluster, form);
 }
 
 int LoadIt(Args args, Form form) {
@@ -210,7 +210,7 @@ int LoadIt(Args args, Form form) {
   settings.writes_per_second = args.Number("--rate", settings.writes_per_second);
   if (settings.writes_per_second < 1 || settings.writes_per_second > 1'000)
     throw Usage("--rate: from 1 to 1000");
-  return RunLoad(Load(args), settings, form);
+  return RunLoad(LoadCluster(args), settings, form);
 }
 
 }  // namespace
@@ -227,7 +227,7 @@ int RunDev(Args args, Form form) {
   if (verb == "kill" || verb == "restart" || verb == "pause" || verb == "resume")
     return Disturb(std::move(args), verb, form);
   if (verb != "status") throw Usage("dev: there is no \"" + verb + "\"");
-  return Print(Load(args), form);
+  return PrintCluster(LoadCluster(args), form);
 }
 
 }  // namespace quorate::cli

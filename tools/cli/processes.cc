@@ -20,8 +20,6 @@
 namespace quorate::cli {
 namespace {
 
-constexpr int kPauseMs = 20;
-
 enum class Lives { kByItself, kWithUs };
 
 // Who speaks with nodes, and how: see asking.cc and failure.cc.
@@ -100,7 +98,7 @@ pid_t Spawn(const std::vector<std::string>& command, const std::string& log, Liv
 }
 
 // What stands behind the name in /proc/ID/stat, of which the first letter is the state.
-std::string StateOf(pid_t id) {
+std::string StateOfProcess(pid_t id) {
   const std::string stat = Slurp(absl::StrCat("/proc/", id, "/stat"));
   const std::size_t end = stat.rfind(')');
   return end == std::string::npos || stat.size() <= end + 2 ? "" : stat.substr(end + 2);
@@ -153,13 +151,13 @@ bool RunToEnd(const std::vector<std::string>& command, const std::string& log) {
   return id > 0 && waitpid(id, &status, 0) == id && status == 0;
 }
 
-bool IsPaused(pid_t id) { return id > 0 && StateOf(id).starts_with('T'); }
+bool IsPaused(pid_t id) { return id > 0 && StateOfProcess(id).starts_with('T'); }
 
 // One of its threads may wait for a disk: its command line tells nothing of that.
 bool HasEnded(pid_t id) {
   if (id <= 0) return true;
   waitpid(id, nullptr, WNOHANG);  // where it is this process's own
-  const std::string state = StateOf(id);
+  const std::string state = StateOfProcess(id);
   if (state.empty()) return true;
   std::error_code error;
   const std::filesystem::directory_iterator threads(absl::StrCat("/proc/", id, "/task"), error);

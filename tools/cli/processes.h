@@ -11,6 +11,8 @@
 
 namespace quorate::cli {
 
+inline constexpr int kPauseMs = 20;  // between two looks at what is waited for
+
 struct Process {
   pid_t id = 0;
   std::string words;  // each followed by a zero byte; "" if it is over

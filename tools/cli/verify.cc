@@ -39,7 +39,7 @@ struct PhaseReport {
   std::vector<std::string> broken = {};  // promises
 };
 
-void Print(const PhaseReport& report, Form form) {
+void PrintPhase(const PhaseReport& report, Form form) {
   if (form == Form::kJson) {
     return PrintJsonLine({{"mode", report.mode},
                           {"switched_ms", report.switched_ms},
@@ -106,7 +106,7 @@ class Verification {
     report.cuts = faults.cuts();
     if (absl::Status compared = CompareLedgers(report); !compared.ok()) return compared;
     if (phase % 2 == 1) CheckHistory(phase, report);
-    Print(report, form_);
+    PrintPhase(report, form_);
     broken_ += static_cast<int>(report.broken.size());
     return absl::OkStatus();
   }

@@ -14,7 +14,7 @@ using std::chrono::milliseconds;
 constexpr std::int64_t kKeysAtATime = 5;
 constexpr std::int64_t kOperationsOfAKey =
     300;  // then others take their place: an order is found faster
-constexpr int kAnswerMs = 3'000;
+constexpr int kOperationMs = 3'000;
 constexpr milliseconds kPause{2};  // the history is to be checked in seconds, too
 
 // To the nodes in turn. nullopt: nobody is there, or lets us in.
@@ -89,7 +89,7 @@ void RegisterClient::Once(std::int64_t phase) {
   std::string expected;
   if (std::string_view(what) == "write") command = {"SET", key, written};
   if (random / 16 % 4 == 0) {
-    const absl::StatusOr<RespReply> seen = connection_->Ask({"GET", key}, kAnswerMs);
+    const absl::StatusOr<RespReply> seen = connection_->Ask({"GET", key}, kOperationMs);
     if (!seen.ok() || seen->kind != RespReply::Kind::kText) return connection_.reset();
     expected = seen->text;
     what = "cas";
@@ -97,7 +97,7 @@ void RegisterClient::Once(std::int64_t phase) {
     command = {"SET", key, written, "IFEQ", expected};
   }
   recorder_.Write(process_, "invoke", what, value);
-  const absl::StatusOr<RespReply> reply = connection_->Ask(command, kAnswerMs);
+  const absl::StatusOr<RespReply> reply = connection_->Ask(command, kOperationMs);
   const bool reads = std::string_view(what) == "read";
   if (IsUnknown(reply)) {
     // A read that nobody answered tells nothing; a write may take effect at any later time.
@@ -130,7 +130,7 @@ void LedgerClient::Once() {
   if (!connection_) return;
   const std::int64_t number = ++last_;
   const absl::StatusOr<RespReply> reply =
-      connection_->Ask({"SET", key(), std::to_string(number)}, kAnswerMs);
+      connection_->Ask({"SET", key(), std::to_string(number)}, kOperationMs);
   const bool is_unknown = IsUnknown(reply);
   const std::lock_guard<std::mutex> lock(mutex_);
   if (is_unknown) unknown_.insert(number);

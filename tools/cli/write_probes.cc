@@ -9,9 +9,9 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr milliseconds kPause{1};
+constexpr milliseconds kProbePause{1};
 constexpr milliseconds kFirst{1'000};
-constexpr int kAnswerMs = 2'000;
+constexpr int kProbeMs = 2'000;
 
 }  // namespace
 
@@ -37,7 +37,7 @@ WriteProbes::~WriteProbes() {
 void WriteProbes::WaitForNext() {
   const Clock::time_point start = Clock::now();
   for (bool taken = false; !taken && Clock::now() - start < kFirst;) {
-    std::this_thread::sleep_for(kPause);
+    std::this_thread::sleep_for(kProbePause);
     const std::lock_guard<std::mutex> lock(mutex_);
     taken = taken_at_ > start;
   }
@@ -56,14 +56,14 @@ WriteProbes::Seen WriteProbes::End() {
 
 void WriteProbes::Run(const Endpoint& at) {
   while (!ends_) {
-    std::this_thread::sleep_for(kPause);
-    absl::StatusOr<Connection> connection = Connection::Open({at}, kAnswerMs, as_);
-    if (!connection.ok() || !connection->Ask({"NS.USE", space_}, kAnswerMs).ok()) continue;
+    std::this_thread::sleep_for(kProbePause);
+    absl::StatusOr<Connection> connection = Connection::Open({at}, kProbeMs, as_);
+    if (!connection.ok() || !connection->Ask({"NS.USE", space_}, kProbeMs).ok()) continue;
     while (!ends_) {
-      const absl::StatusOr<RespReply> reply = connection->Ask({"DEL", key_}, kAnswerMs);
+      const absl::StatusOr<RespReply> reply = connection->Ask({"DEL", key_}, kProbeMs);
       if (!reply.ok()) break;
       Note(*reply);
-      std::this_thread::sleep_for(kPause);
+      std::this_thread::sleep_for(kProbePause);
     }
   }
 }

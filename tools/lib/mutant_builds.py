@@ -128,7 +128,7 @@ class Builds:
         target = tree / 'build'
         if not (target / 'build.ninja').is_file():
             shutil.rmtree(target, ignore_errors=True)
-            code, said = call(['meson', 'setup', str(target), str(tree)], env=env)
+            code, said = call(['meson', 'setup', '-Dsplit_engine=true', str(target), str(tree)], env=env)
             if code != 0:
                 shutil.rmtree(target, ignore_errors=True)
                 raise BuildError(said[-4000:])

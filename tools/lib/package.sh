@@ -2,8 +2,13 @@
 
 # make_package — builds it into out/ and says where.
 make_package() {
+  # The programs do not know where they are installed: those of build/ will do.
+  configure build
   configure build-package --prefix=/usr
-  build_quietly build-package node/quorate-node tools/cli/quorate sim/quorate-sim
+  for program in node/quorate-node tools/cli/quorate sim/quorate-sim; do
+    build_quietly build "$program"
+    cp "$root/build/$program" "$root/build-package/$program"
+  done
   stage=$root/build-package/package
   from=$root/tools/package
   rm -rf "$stage"

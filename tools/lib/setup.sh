@@ -70,17 +70,21 @@ configure() {
   printf '%s\n' "$wanted" >"$folder/dev-options"
 } 9<"$root/meson.build"
 
-# build_quietly FOLDER [TARGET...] — one line of progress on a terminal, everything when it fails.
+# build_quietly FOLDER [TARGET...] — one line of progress on a terminal, else one for each ten targets; everything when it fails.
 build_quietly() {
   flock 9 || true
   folder=$root/$1
   shift
   if [ -t 2 ]; then
     ninja -C "$folder" "$@" >&2
-  elif ! ninja -C "$folder" "$@" >"$folder/build.log" 2>&1; then
-    cat "$folder/build.log" >&2
-    return 1
+    return
   fi
+  rm -f "$folder/build.failed"
+  { NINJA_STATUS='[%f/%t] ' ninja -C "$folder" "$@" 2>&1 || : >"$folder/build.failed"; } | tee "$folder/build.log" |
+    sed -u -n 's|^\[\([0-9][0-9]*0\)/\([0-9]*\)\].*|tools/dev: built \1 of \2|p' >&2
+  [ -e "$folder/build.failed" ] || return 0
+  cat "$folder/build.log" >&2
+  return 1
 } 9<"$root/meson.build"
 
 # Every C++ source of the tree, each followed by a zero byte.

@@ -1,0 +1,47 @@
+#!/usr/bin/env python3
+"""Fails when two sources of a room give the same name to something of their own.
+
+A room's sources are compiled a dozen at a time (meson.build), where their anonymous namespaces are one: a call could go to
+the neighbour's overload in silence, and a new file could move two old ones together. Relies on the format: what an anonymous
+namespace declares begins in the first column.
+
+usage: check_names.py ROOT
+"""
+import collections
+import pathlib
+import re
+import sys
+
+ROOMS = ['engine', 'storage', 'net', 'node', 'tools', 'sim/cases', 'sim/check', 'sim/cli', 'sim/history', 'sim/scenario',
+         'sim/shrink', 'sim/world']
+ANONYMOUS = re.compile(r'^namespace \{$(.*?)^\}  // namespace$', re.M | re.S)
+TYPE = re.compile(r'(?:struct|class|enum class|enum) (\w+)')
+# The word before the first (, =, {, [ or ; unless it is a member's. Aliases may be repeated, or the compiler says why not.
+OTHER = re.compile(r'(?!using |namespace |template |static_assert)\w[^(={\[;]*[ *&](\w+) ?[(={\[;]')
+
+
+def own_names(text):
+    lines = (line for body in ANONYMOUS.findall(text) for line in body.splitlines())
+    return {found[1] for line in lines if (found := TYPE.match(line) or OTHER.match(line))} - {'operator'}
+
+
+def clashes(root):
+    """[(name, paths)]"""
+    places = collections.defaultdict(list)
+    for room in ROOMS:
+        for source in sorted((pathlib.Path(root) / room).rglob('*.cc')):
+            if source.name != 'main.cc':  # compiled alone
+                for name in own_names(source.read_text(encoding='utf-8')):
+                    places[room, name].append(source.relative_to(root).as_posix())
+    return [(name, paths) for (_, name), paths in sorted(places.items()) if len(paths) > 1]
+
+
+def main(arguments):
+    found = clashes(arguments[0])
+    for name, paths in found:
+        print(f'{name}: in {" and ".join(paths)}: share it, or name each for what it is')
+    return 1 if found else 0
+
+
+if __name__ == '__main__':
+    sys.exit(main(sys.argv[1:]))
