@@ -105,7 +105,7 @@ absl::StatusOr<MapStore> MapStore::Open(Kv& kv, const Identity& identity) {
 
 absl::StatusOr<std::optional<std::string>> MapStore::Get(const MapSpace& space, Table table,
                                                          std::string_view key) const {
-  return GetRow(*kv_, seed_, TablePrefix(space, table) + std::string(key));
+  return GetRow(*kv_, seed_, std::move(TablePrefix(space, table).append(key)));
 }
 
 absl::StatusOr<MapPage> MapStore::Scan(const MapSpace& space, Table table, std::string_view from,
@@ -119,7 +119,10 @@ absl::Status MapStore::Write(const MapSpace& space, std::span<const MapChange> c
   for (const MapChange& change : changes) {
     std::string key = TablePrefix(space, change.table) + change.key;
     if (change.value.has_value()) {
-      std::string value = Seal(key, *change.value, seed_);
+      // It stays in memory: growing by the seal would double its room.
+      std::string value;
+      value.reserve(change.value->size() + kSealBytes);
+      value = Seal(key, std::move(value.append(*change.value)), seed_);
       batch.push_back(KvPut{std::move(key), std::move(value)});
     } else {
       batch.push_back(KvDelete{std::move(key)});

@@ -111,7 +111,11 @@ absl::StatusOr<RecoveredNode> RecoverNode(Kv& log, MapStore& map, const Identity
                                           const KvLimits& limits) {
   absl::StatusOr<LogStore> store = LogStore::Open(log, expected);
   if (!store.ok()) return store.status();
-  absl::StatusOr<Recovered> recovered = ReadNode(*store, map, limits);
+  return RecoverNode(*std::move(store), map, limits);
+}
+
+absl::StatusOr<RecoveredNode> RecoverNode(LogStore store, MapStore& map, const KvLimits& limits) {
+  absl::StatusOr<Recovered> recovered = ReadNode(store, map, limits);
   if (!recovered.ok()) return recovered.status();
   absl::StatusOr<std::vector<MapSpace>> spaces = map.Spaces();
   if (!spaces.ok()) return spaces.status();
@@ -125,7 +129,7 @@ absl::StatusOr<RecoveredNode> RecoverNode(Kv& log, MapStore& map, const Identity
     if (is_live) continue;
     if (absl::Status status = map.Drop(space); !status.ok()) return status;
   }
-  return RecoveredNode{*std::move(store), *std::move(recovered)};
+  return RecoveredNode{std::move(store), *std::move(recovered)};
 }
 
 }  // namespace quorate

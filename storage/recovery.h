@@ -32,5 +32,7 @@ struct RecoveredNode {
 // `log` and `map` must outlive the result.
 absl::StatusOr<RecoveredNode> RecoverNode(Kv& log, MapStore& map, const Identity& expected,
                                           const KvLimits& limits);
+// The same of a log that is open.
+absl::StatusOr<RecoveredNode> RecoverNode(LogStore store, MapStore& map, const KvLimits& limits);
 
 }  // namespace quorate

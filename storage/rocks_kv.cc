@@ -304,6 +304,9 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   const rocksdb::Status status = wanted.read_only
                                      ? rocksdb::DB::OpenForReadOnly(options, path, &opened)
                                      : rocksdb::DB::Open(options, path, &opened);
+  // One of its files names another that is gone: starting again will not help.
+  if (status.IsPathNotFound() && env->FileExists(path + "/CURRENT").ok())
+    return absl::DataLossError(absl::StrCat("rocksdb: open ", path, ": ", status.ToString()));
   if (!status.ok()) return StatusOf(status, absl::StrCat("open ", path));
   return std::unique_ptr<Kv>(
       new RocksKv(std::move(env_with_files), std::unique_ptr<rocksdb::DB>(opened), path));

@@ -142,6 +142,11 @@ absl::Status SegmentKv::Recover() {
     const Number number = in.U32();
     const std::optional<Record> record =
         in.ok() && number != 0 ? DecodeRecord(*bytes, {number, 0}) : std::nullopt;
+    const int format = record ? Decoder(record->payload).U8() : kFormat;
+    if (format > kFormat) {
+      return absl::FailedPreconditionError(absl::StrCat(
+          "segment ", number, ": format ", format, "; this release knows format ", int{kFormat}));
+    }
     const std::optional<Head> head = record ? DecodeHead(record->payload) : std::nullopt;
     if (!head) {
       blank.push_back(file);
@@ -165,6 +170,9 @@ absl::Status SegmentKv::Recover() {
   for (Number number = oldest_; number <= last; ++number) {
     if (!found.contains(number))
       return LossInSegment(number, 0, "missing, or its beginning is damaged");
+    // A file has its size before anything stands in it: its end cannot be a torn one.
+    if (const std::uint64_t size = found[number].file.size; size < segment_bytes_)
+      return LossInSegment(number, static_cast<std::uint32_t>(size), "the file is cut off here");
     segments_.push_back({found[number].file});
   }
   for (Number number = oldest_; number <= last; ++number) {
@@ -205,6 +213,8 @@ absl::Status SegmentKv::Replay(Number number, std::optional<std::uint32_t> end) 
     const std::optional<Record> record = DecodeRecord(rest, at);
     if (!record && end) return LossInSegment(number, at.at, "the check value does not match");
     if (!record) return JudgeEnd(*bytes, at);
+    if (record->synced.segment > number)
+      return LossInSegment(number + 1, 0, "missing, or its beginning is damaged");
     const std::uint32_t payload_at = at.at + static_cast<std::uint32_t>(kHeaderBytes);
     if (at.at != 0 && !Apply(record->payload, {number, payload_at}))
       return LossInSegment(number, at.at, "malformed");
@@ -297,8 +307,9 @@ absl::Status SegmentKv::Write(KvBatch batch) {
 
 absl::Status SegmentKv::Append(std::string_view payload) {
   const std::size_t bytes = Aligned(kHeaderBytes + payload.size());
-  if (end_.at + bytes > SegmentAt(newest()).file.size) {
-    if (absl::Status status = BeginSegment(bytes); !status.ok()) return status;
+  const std::size_t room = bytes + kHeaderBytes;  // a segment's last record points to the next
+  if (end_.at + room > SegmentAt(newest()).file.size) {
+    if (absl::Status status = BeginSegment(room); !status.ok()) return status;
   }
   const std::string record = EncodeRecord(end_, synced_, payload);
   absl::Status status = files_->Write(SegmentAt(newest()).file.id, end_.at, record);
@@ -391,6 +402,14 @@ absl::StatusOr<SegmentFiles::File> SegmentKv::FileOf(std::size_t bytes) {
   return file;
 }
 
+// Else a store that has lost its newest file would look like one that ends here. Only once that file is durable.
+absl::Status SegmentKv::PointTo(Position next) {
+  const SegmentFiles::File& file = SegmentAt(newest()).file;
+  if (end_.at + kHeaderBytes > file.size) return absl::OkStatus();  // filled by an earlier release
+  const absl::Status status = files_->Write(file.id, end_.at, EncodeRecord(end_, next, {}));
+  return status.ok() ? files_->Sync(file.id) : status;
+}
+
 absl::Status SegmentKv::BeginSegment(std::size_t record_bytes) {
   if (!segments_.empty()) {
     if (absl::Status status = Sync(); !status.ok()) return status;
@@ -411,6 +430,7 @@ absl::Status SegmentKv::BeginSegment(std::size_t record_bytes) {
   if (!file.ok()) return file.status();
   absl::Status status = files_->Write(file->id, 0, record);
   if (status.ok()) status = files_->Sync(file->id);
+  if (status.ok() && !segments_.empty()) status = PointTo(begin);
   if (!status.ok()) return status;
   segments_.push_back({*file});
   end_ = synced_ = {begin.segment, static_cast<std::uint32_t>(record.size())};

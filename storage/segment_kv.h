@@ -7,7 +7,8 @@
 // Invariants: a segment begins with a record of its own, synced before any other, that names the oldest segment which still
 //   counts and the end of the one before. A file is used again only when such a record says that it does not count. The end of the
 //   log is where no record stands that is whole: what lies behind it was never promised, and is wiped. If a later
-//   record says that it was durable, it is damage, and the store is not opened.
+//   record says that it was durable, it is damage, and the store is not opened. The last record of a full segment says that the
+//   next one is durable.
 // Units: positions are (segment, byte). Errors: DataLoss with segment and byte; those of the files. After a failed write
 //   or sync every later one is refused.
 // Threads: none; one owner.
@@ -91,6 +92,7 @@ class SegmentKv final : public Kv {
 
   Segment& SegmentAt(Number number) { return segments_[number - oldest_]; }
   Number newest() const { return oldest_ + static_cast<Number>(segments_.size()) - 1; }
+  absl::Status PointTo(Position next);
   absl::Status BeginSegment(std::size_t record_bytes);
   absl::StatusOr<SegmentFiles::File> FileOf(std::size_t bytes);
   absl::Status Append(std::string_view payload);

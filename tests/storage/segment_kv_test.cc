@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "engine/base/bytes.h"
 #include "tests/storage/faulty_files.h"
 
 namespace quorate {
@@ -141,6 +142,34 @@ TEST(SegmentKvDamage, ASegmentThatIsMissingIsNamed) {
   const auto kv = SegmentKv::Open(disk.Attach(), kSmall);
   EXPECT_EQ(kv.status().ToString(),
             "DATA_LOSS: segment 2, byte 0: missing, or its beginning is damaged");
+}
+
+TEST(SegmentKvDamage, OfTheNewestFileIsNoTornEnd) {
+  FaultyDisk whole;
+  {
+    const std::unique_ptr<SegmentKv> kv = Opened(whole);
+    for (int n = 0; kv->segment_count() < 2; ++n)
+      ASSERT_TRUE(kv->Write({KvPut{std::to_string(n), std::string(500, 'v')}}).ok());
+  }
+  const auto after = [&whole](const auto& damage) {
+    FaultyDisk disk = whole;
+    damage(disk.files());
+    return SegmentKv::Open(disk.Attach(), kSmall).status().ToString();
+  };
+  const std::string missing = "DATA_LOSS: segment 2, byte 0: missing, or its beginning is damaged";
+  EXPECT_EQ(after([](auto& files) { files.erase(2); }), missing);
+  EXPECT_EQ(after([](auto& files) { files[2].now.assign(kSmall, '\0'); }), missing);
+  EXPECT_EQ(after([](auto& files) { files[2].now.resize(100); }),
+            "DATA_LOSS: segment 2, byte 100: the file is cut off here");
+  const auto of_a_later_release = [](auto& files) {
+    std::string& bytes = files[2].now;
+    bytes[24] = 2;
+    std::string check;
+    Encoder(check).U32(Crc32c(bytes.substr(4, 29)));
+    bytes.replace(0, 4, check);
+  };
+  EXPECT_EQ(after(of_a_later_release),
+            "FAILED_PRECONDITION: segment 2: format 2; this release knows format 1");
 }
 
 TEST(SegmentKvFailure, OfASyncIsTheEndOfWriting) {
