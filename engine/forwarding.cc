@@ -168,6 +168,7 @@ void Forwarding::Route(Context& context, PendingRequest& pending) {
   if (IsRead(pending)) {
     SetStage(pending, RequestStage::kAsking);
     reads_[group].waiting.push_back(pending.request.id);
+    if (context.gathers_reads) return;
     return AskReads(context, group);
   }
   if (pending.stage == RequestStage::kParked) SetStage(pending, RequestStage::kUnsent);

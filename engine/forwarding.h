@@ -116,9 +116,12 @@ class Forwarding {
     const Catalogue& catalogue;
     const Identity& identity;
     BootNumber boot;
+    bool gathers_reads = false;  // another one follows in this step, which asks for both
   };
 
   void OnRequest(Context& context, const ClientRequest& request);
+  // Those of one turn. Reads of a group that follow each other share one question, and are answered from one state.
+  void OnRequests(Context& context, const std::vector<ClientRequest>& requests);
   void OnTimer(Context& context);
   // The group has another leader, or none, or the link to it came up, or the group was born: what is waiting is
   // sent, but not where it was sent already.

@@ -6,6 +6,18 @@
 
 namespace quorate {
 
+void Forwarding::OnRequests(Context& context, const std::vector<ClientRequest>& requests) {
+  for (auto one = requests.begin(); one != requests.end(); ++one) {
+    const auto next = one + 1;
+    const bool goes_on = next != requests.end() && next->group == one->group &&
+                         one->kind == RequestKind::kRead && next->kind == RequestKind::kRead;
+    const bool has_gathered = std::exchange(context.gathers_reads, goes_on);
+    OnRequest(context, *one);
+    if (has_gathered && !goes_on)
+      AskReads(context, one->group);  // the last one may have been refused
+  }
+}
+
 // Asks at which index the waiting reads may be answered, unless a question is out.
 void Forwarding::AskReads(Context& context, GroupId group) {
   const auto found = reads_.find(group);

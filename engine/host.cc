@@ -280,11 +280,16 @@ std::optional<Input> Host::Do(const RunQuery& query) {
                     .answers = {},
                     .merged = machine.merged()};
   for (const QueryItem& item : query.items) {
+    if (!ports_.clients.HasRoomFor(item.request)) {
+      answered.answers.push_back({item.request, Payload()});
+      continue;
+    }
     absl::StatusOr<Payload> reply = machine.Answer(item.query.bytes(), query.date_ms);
     if (!reply.ok()) {
       answered.ok = false;
       break;
     }
+    ports_.clients.Expect(item.request, reply->size());
     answered.answers.push_back({item.request, *std::move(reply)});
   }
   return answered;

@@ -119,6 +119,11 @@ class ClientsPort {
  public:
   virtual ~ClientsPort() = default;
   virtual void Answer(RequestId request, const Outcome& outcome) = 0;
+  // A few bytes of a read can ask for megabytes, and only the port knows who takes what he has asked for. Before a read is
+  // evaluated: false, and it is not. It is answered as done with an empty result, which no read has; the port may ask anew.
+  virtual bool HasRoomFor(RequestId /*read*/) { return true; }
+  // After it was: its answer will have so many bytes.
+  virtual void Expect(RequestId /*read*/, std::size_t /*bytes*/) {}
 };
 
 class Replica;

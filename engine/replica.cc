@@ -181,8 +181,7 @@ void Replica::Take(StepContext& context, const Input& input) {
                  },
                  [&](const ClientRequests& in) {
                    Forwarding::Context forwarding = ForwardingAt(context);
-                   for (const ClientRequest& request : in.requests)
-                     forwarding_.OnRequest(forwarding, request);
+                   forwarding_.OnRequests(forwarding, in.requests);
                  },
                  [&](const TransferLeadership& in) {
                    to_group(in.group, [&](Raft& raft) {

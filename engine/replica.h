@@ -64,6 +64,7 @@ class Replica {
   // How many other members are known to hold all that a client has written: `token` came with its last answer, and `commit` was
   // decided by then. In a strong namespace only the leader knows of more than a majority.
   std::size_t HoldersOf(GroupId group, const Payload& token, Index commit) const;
+  bool IsLinkedWith(NodeId peer) const { return peers_.SessionOf(peer) != LinkSession(); }
   // Voters of the group that were heard lately, this node included if it votes.
   std::size_t VotersInReach(const Raft& raft, MonoTime now) const;
   // Both, encoded, for whoever asked by way of any node. Empty: as for `Outlook`.

@@ -512,6 +512,21 @@ TEST(ForwardingStep, ReadsThatComeWhileAQuestionIsOutWaitForTheNextOne) {
   EXPECT_NE(Asker::Sent<ReadIndexRequest>(told, 2)[0].id, first[0].id);
 }
 
+TEST(ForwardingStep, ReadsOfOneTurnShareAQuestionThoughTheLastIsRefused) {
+  Asker f;
+  f.Hear(2, 1);
+  ClientRequests turn;
+  for (std::uint64_t id = 1; id <= 3; ++id)
+    turn.requests.push_back(
+        {RequestId(id), Asker::kGroup, RequestKind::kRead, {}, {}, Payload("q"), {}});
+  turn.requests.back().require_mode = Mode::kEventual;
+  const std::vector<ReadIndexRequest> asked = Asker::Sent<ReadIndexRequest>(f.Step(turn), 2);
+  ASSERT_EQ(asked.size(), 1u);
+  const Effects told = f.From(2, ReadIndexReply{Term(1), asked[0].id, true, Index(0)});
+  EXPECT_EQ(Asker::All<RunQuery>(told).at(0).items.size(), 2u);
+  EXPECT_TRUE(Asker::Sent<ReadIndexRequest>(told).empty());
+}
+
 TEST(ForwardingStep, ASlowConfirmationStillCountsAfterTheQuestionWasRepeated) {
   // Under a new name each time, a leader slower than the pause could never answer.
   Asker f;
