@@ -55,6 +55,11 @@ Link::Link(const Identity& self, BootNumber boot, NodeId peer, const LinkOptions
   REQUIRE(self_ != NodeId{} && peer_ != NodeId{} && self_ != peer_);
   REQUIRE(boot > BootNumber{});
   REQUIRE(hello_first_ > Duration{} && hello_max_ >= hello_first_);
+  const auto met = options.met.find(peer);
+  if (met == options.met.end()) return;
+  // As if the first hello of that life had just come.
+  peer_conn_ = ConnNumber{met->second.incarnation, met->second.boot, 1};
+  peer_after_ = met->second.after;
 }
 
 void Link::Enable(MonoTime now, LinkOutputs& out) {

@@ -15,7 +15,7 @@
 //   session frames may be lost, doubled and reordered: Raft bears that.
 // Two disks under one number: a member's disk was wiped, put back or copied, and maybe runs still. If boots are numbered by the
 //   date, a life whose disk has forgotten an earlier one that a peer knows is a stranger's: it is not accepted, and learns why.
-//   So it does not put the member out. A peer that had just been restarted knows nobody, and may take the stranger in. Then the
+//   So it does not put the member out. A peer that has not met the member's latest life may take the stranger in. Then the
 //   member goes on without that link; but what was promised to the stranger may count, so that the member's next life is refused.
 // Liveness: a side that is not up says hello again and again, doubling its pause up to a limit; one that is
 //   up answers. So both come up once enough frames get through. Silence ends no session: the driver calls
@@ -24,6 +24,7 @@
 // Threads: none. A link is a value: it can be copied and compared.
 // Source: the three-way handshake of RFC 9293, 3.5, with attempts that are never given twice.
 #pragma once
+#include <map>
 #include <optional>
 #include <string>
 #include <variant>
@@ -36,11 +37,21 @@
 
 namespace quorate {
 
+// One life of a node, and the one before it as its disk knows it.
+struct Life {
+  Incarnation incarnation;
+  BootNumber boot;
+  BootNumber after;
+  friend bool operator==(const Life&, const Life&) = default;
+};
+using Lives = std::map<NodeId, Life>;
+
 struct LinkOptions {
   Duration hello_first = Milliseconds(20);  // pause after the first hello; > 0
   Duration hello_max = Seconds(1);          // longest pause; >= hello_first
   // The life before this one, as this disk knows it; 0: this is the first. nullopt: boots are numbered without gaps.
   std::optional<BootNumber> last_boot = {};
+  Lives met = {};  // the latest of each peer that earlier lives of this node were linked with
 };
 
 enum class RejectReason : std::uint8_t {
@@ -95,6 +106,8 @@ class Link {
   LinkSession last_session() const { return last_session_; }
   const ConnNumber& conn() const { return conn_; }
   const std::optional<ConnNumber>& peer_conn() const { return peer_conn_; }
+  // Requires: up.
+  Life peer_life() const { return {peer_conn_->incarnation, peer_conn_->boot, peer_after_}; }
   // It says nothing new: the life or attempt is over, or of another disk than the one that is known.
   std::optional<RejectReason> IsPast(const HelloFrame& hello) const;
   // What tells the peer how things stand.

@@ -82,6 +82,7 @@ absl::StatusOr<std::size_t> ParseLine(std::string_view bytes, const RespLimits& 
     if (bytes.size() > kMaxLineBytes) return Broken("too big inline request");
     return 0;
   }
+  if (end > limits.bytes) return Broken("too big inline request");
   const std::string_view line = bytes.substr(0, end);
   std::size_t at = 0;
   for (;;) {

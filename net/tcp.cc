@@ -245,7 +245,15 @@ std::optional<std::string_view> Stream::Read(std::span<char> room) {
 bool Stream::Flush() {
   if (tls_ == nullptr) return Send(out_);
   if (tls_->Seal(out_, sealed_)) out_.clear();
+  if (out_.empty() && out_.capacity() > kKeptBytes) out_.shrink_to_fit();
   return Send(sealed_) && tls_->error().empty();
+}
+
+void Stream::Close() {
+  fd_ = Fd();
+  sent_ = 0;
+  std::string().swap(out_);
+  std::string().swap(sealed_);
 }
 
 bool Stream::Send(std::string& bytes) {

@@ -105,7 +105,8 @@ class Stream {
   bool is_blocked() const { return (tls_ ? sealed_ : out_).size() > sent_; }
   // Sends what goes without waiting. false: it is over.
   bool Flush();
-  void Close() { fd_ = Fd(); }
+  // What was not sent is lost.
+  void Close();
   // Both sides have proved themselves, if they have to.
   bool is_ready() const { return tls_ == nullptr || tls_->is_ready(); }
   // Why it is over, if TLS says so.

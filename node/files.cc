@@ -1,5 +1,8 @@
 #include "node/files.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
@@ -9,6 +12,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "engine/base/bytes.h"
+#include "net/tcp.h"
 
 namespace quorate {
 namespace {
@@ -74,8 +79,29 @@ absl::StatusOr<Json> ParseObject(std::string_view text, const std::string& path)
     if (!json.is_object()) return Wrong(path, "is no JSON object, {\"NAME\": …}");
     return json;
   } catch (const Json::exception& error) {
-    return Wrong(path, error.what());
+    // It goes on with what it has read, which may be a password's digest.
+    const std::string_view why = error.what();
+    return Wrong(path, why.substr(0, why.find("; last read")));
   }
+}
+
+bool WriteOwnFile(const std::string& path, std::string_view text, Synced synced) {
+  const std::string fresh = path + ".new";
+  const std::string all = absl::StrCat("crc ", Crc32c(text), "\n", std::string(text));
+  const Fd file(open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644));
+  return file.is_open() && write(file.get(), all.data(), all.size()) == std::ssize(all) &&
+         (synced == Synced::kNo || fsync(file.get()) == 0) &&
+         std::rename(fresh.c_str(), path.c_str()) == 0;
+}
+
+absl::StatusOr<std::string> ReadOwnFile(const std::string& path) {
+  if (access(path.c_str(), F_OK) != 0) return "";
+  const absl::StatusOr<std::string> all = ReadFile(path);
+  if (!all.ok()) return all.status();
+  std::string text = all->substr(all->find('\n') + 1);
+  if (all->starts_with(absl::StrCat("crc ", Crc32c(text), "\n"))) return text;
+  return absl::DataLossError(
+      path + ": the check value does not match; remove it, and the node makes it anew");
 }
 
 }  // namespace quorate

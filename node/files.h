@@ -1,4 +1,4 @@
-// node/files.h — files that operators write.
+// node/files.h — files that operators write, and the small ones that a node keeps beside its stores.
 //
 // Errors: InvalidArgument, naming the file and what is wrong with it. Threads: none.
 #pragma once
@@ -18,5 +18,11 @@ absl::StatusOr<std::string> ReadFile(const std::string& path);
 
 // What such a file says: a JSON object in which no name stands twice; comments are allowed. `path` is for errors.
 absl::StatusOr<nlohmann::ordered_json> ParseObject(std::string_view text, const std::string& path);
+
+// A node's own are lines of text, led by their check value, and replaced as a whole. false: it is as it was.
+enum class Synced : bool { kNo, kYes };
+bool WriteOwnFile(const std::string& path, std::string_view text, Synced synced);
+// Empty: there is none. DataLoss: it is not what was written.
+absl::StatusOr<std::string> ReadOwnFile(const std::string& path);
 
 }  // namespace quorate

@@ -71,6 +71,7 @@ int Password() {
   std::string password;
   for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar())
     password.push_back(static_cast<char>(c));
+  if (password.empty()) return Misused("password", "expected one on standard input");
   std::printf("%s\n", DigestOfPassword(password, NewSalt()).c_str());
   return 0;
 }

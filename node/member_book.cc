@@ -1,15 +1,11 @@
 #include "node/member_book.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cstdio>
-#include <fstream>
 #include <sstream>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/files.h"
 
 namespace quorate {
 namespace {
@@ -20,8 +16,9 @@ std::string FileOf(const Settings& settings) { return settings.data + "/members"
 
 MemberBook::MemberBook(const Settings& settings, Journal& journal)
     : settings_(settings), journal_(journal), places_(settings.members) {
-  std::ifstream file(FileOf(settings));
-  if (!file) return;
+  const absl::StatusOr<std::string> text = ReadOwnFile(FileOf(settings));
+  if (!text.ok()) journal.Say("members.unreadable", {{"file", FileOf(settings)}});
+  std::istringstream file(text.value_or(""));
   Known known;
   std::uint64_t ordered_at = 0;
   file >> ordered_at >> std::ws;
@@ -87,18 +84,11 @@ bool MemberBook::Follow(const Replica& replica) {
   return places_ != before;
 }
 
-// As a whole or not at all.
 void MemberBook::Write() const {
   const std::string path = FileOf(settings_);
-  const std::string fresh = path + ".new";
   std::string text = absl::StrCat(ordered_at_.value(), "\n");
   for (const auto& [node, place] : known_) absl::StrAppend(&text, node.value(), " ", place, "\n");
-  const int file = open(fresh.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-  const bool written = file >= 0 &&
-                       write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
-                       fsync(file) == 0;
-  if (file >= 0) close(file);
-  if (written && std::rename(fresh.c_str(), path.c_str()) == 0) return;
+  if (WriteOwnFile(path, text, Synced::kYes)) return;
   journal_.Say("members.not_written", {{"file", path}});
 }
 

@@ -120,6 +120,10 @@ void WriteNode(const Host& host, const Counters& counters, const Gauges& gauges,
              "Connections beyond max_clients: who keeps so many?");
   page.Add("", counters.refused_clients);
   page.Begin(
+      "clients_evicted_total", "counter",
+      "Connections closed to stay within client_memory_mb: CLIENT LIST says who holds much.");
+  page.Add("", counters.evicted_clients);
+  page.Begin(
       "requests_under_way", "gauge",
       "Questions to the engine that are not answered yet; from max_requests on it says BUSY.");
   page.Add("", gauges.questions);

@@ -22,6 +22,7 @@ struct Counters {
   absl::btree_map<Refusal, std::uint64_t> refused_writes;
   std::uint64_t unknown_outcomes = 0;
   std::uint64_t refused_clients = 0;  // one too many
+  std::uint64_t evicted_clients = 0;  // held too much
   GroupWatch groups;
 };
 

@@ -10,6 +10,7 @@
 #include "engine/base/match.h"
 #include "node/clocks.h"
 #include "node/door/answers.h"
+#include "node/lives.h"
 
 namespace quorate {
 namespace {
@@ -40,6 +41,7 @@ PeerSettings PeersOf(const MemberPlaces& members, const Settings& settings, cons
   peers.self = recovered.identity;
   peers.boot = boot;
   peers.link.last_boot = recovered.last_boot;
+  peers.link.met = ReadLives(settings.data);
   peers.members = members;
   peers.also = settings.members;
   peers.tls = trust.peers;
@@ -162,8 +164,8 @@ void Node::Turn() {
   host_.EndTurn();
   flusher_.StartIfDue();
   peers_.Flush();
+  door_.Flush();  // ends waits, those of operators too
   admin_->Turn();
-  door_.Flush();
 }
 
 void Node::Feed(const Input& input) {
@@ -229,6 +231,9 @@ void Node::TakeFromPeers() {
     std::visit(
         Match{[this](const LinkUp& up) {
                 journal_.Say("peer.up", {{"peer", up.peer.value()}, {"boot", up.boot.value()}});
+                const Link* const link = peers_.links().link(up.peer);
+                if (link != nullptr && link->up())
+                  NoteLife(settings_.data, up.peer, link->peer_life());
                 Feed(up);
               },
               [this](const LinkDown& down) {

@@ -6,10 +6,9 @@
 #include "absl/strings/str_cat.h"
 #include "engine/kv/state_machine.h"
 #include "node/files.h"
+#include "node/stores.h"
 #include "storage/alone.h"
-#include "storage/buffered_kv.h"
 #include "storage/log_image.h"
-#include "storage/mem_kv.h"
 #include "storage/recovery.h"
 #include "storage/rocks_kv.h"
 #include "storage/segment_kv.h"
@@ -20,9 +19,7 @@ namespace {
 // Nothing in it changes: it may be a copy where nobody can write, or all that is left.
 struct OpenFolder {
   std::unique_ptr<Kv> log;
-  std::unique_ptr<Kv> map_files;
-  std::unique_ptr<Kv>
-      map;  // a node that has just begun has an empty one, and what it lacks is made up here
+  UntouchedMap map;
   Identity identity;
 };
 
@@ -34,14 +31,9 @@ absl::StatusOr<OpenFolder> Open(const std::string& folder) {
   absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(folder + "/log", FolderAccess::kReadOnly);
   if (!log.ok()) return log.status();
   open.log = *std::move(log);
-  if (std::error_code error; std::filesystem::exists(folder + "/map/CURRENT", error)) {
-    absl::StatusOr<std::unique_ptr<Kv>> map = OpenRocksKv(folder + "/map", {.read_only = true});
-    if (!map.ok()) return In(folder, map.status());
-    open.map_files = *std::move(map);
-  } else {
-    open.map_files = std::make_unique<MemKv>();  // the node has not run yet
-  }
-  open.map = std::make_unique<BufferedKv>(*open.map_files, 0);
+  absl::StatusOr<UntouchedMap> map = OpenUntouchedMap(folder);
+  if (!map.ok()) return map.status();
+  open.map = *std::move(map);
   const absl::StatusOr<LogImage> image = ReadLogImage(*open.log);
   if (!image.ok()) return In(folder + "/log", image.status());
   open.identity = image->recovered.identity;
@@ -72,7 +64,7 @@ absl::StatusOr<std::string> CheckData(const std::string& folder) {
   if (!open.ok()) return open.status();
   const absl::StatusOr<LogStore> log = LogStore::Open(*open->log, open->identity);
   if (!log.ok()) return In(folder + "/log", log.status());
-  absl::StatusOr<MapStore> map = MapStore::Open(*open->map, open->identity);
+  absl::StatusOr<MapStore> map = MapStore::Open(*open->map.kv, open->identity);
   if (!map.ok()) return In(folder + "/map", map.status());
   const absl::StatusOr<Recovered> found = ReadNode(*log, *map, KvLimits());
   if (!found.ok()) return In(folder, found.status());
@@ -84,6 +76,9 @@ absl::StatusOr<std::string> CheckData(const std::string& folder) {
     if (!line.ok()) return In(folder + "/map", line.status());
     text += *line;
   }
+  if (absl::Status admitted = CheckNotRefused(folder); !admitted.ok()) return admitted;
+  const absl::Status members = ReadOwnFile(folder + "/members").status();
+  if (!members.ok()) return members;
   return text + "everything is as it was written\n";
 }
 
@@ -97,7 +92,7 @@ absl::Status BeginAlone(const std::string& from, const Settings& settings) {
   absl::StatusOr<std::unique_ptr<Kv>> map =
       OpenRocksKv(settings.data + "/map", {.compression = settings.map_compression});
   if (!map.ok()) return In(settings.data, map.status());
-  return GoOnAlone({*old->log, *old->map}, old->identity, {**log, **map}, IdentityOf(settings));
+  return GoOnAlone({*old->log, *old->map.kv}, old->identity, {**log, **map}, IdentityOf(settings));
 }
 
 }  // namespace quorate

@@ -14,6 +14,7 @@ constexpr std::size_t kMostToPeer = std::size_t{64} << 20;  // to one member
 constexpr std::size_t kMostStrangers = 64;
 constexpr std::size_t kHelloBytes = 4096;
 constexpr Duration kHelloTime = Seconds(5);
+constexpr Duration kBetweenStrangersLines = Milliseconds(200);
 constexpr Duration kFirstPause = Milliseconds(50);
 constexpr Duration kLongestPause = Seconds(1);
 constexpr Duration kWaitsToBeDialled = Seconds(3);
@@ -326,13 +327,25 @@ bool Peers::Bind(Carrier& carrier, const Frame& frame) {
   return true;
 }
 
+// Anybody can connect as often as he likes; the log is not his to fill.
+void Peers::SayEnded(const Carrier& carrier, std::string_view why) {
+  if (carrier.peer_ == NodeId()) {
+    if (now_.mono < strangers_told_at_ + kBetweenStrangersLines) {
+      ++strangers_untold_;
+      return;
+    }
+    strangers_told_at_ = now_.mono;
+    if (strangers_untold_ > 0)
+      journal_.Say("peer.strangers_untold", {{"connections", std::exchange(strangers_untold_, 0)}});
+  }
+  journal_.Say(
+      "peer.connection_ended",
+      {{"peer", carrier.peer_.value()}, {"from", PeerOf(carrier.stream().fd())}, {"why", why}});
+}
+
 void Peers::Drop(Carrier& carrier, std::string_view why) {
   if (!carrier.is_open()) return;
-  if (!why.empty()) {
-    journal_.Say(
-        "peer.connection_ended",
-        {{"peer", carrier.peer_.value()}, {"from", PeerOf(carrier.stream().fd())}, {"why", why}});
-  }
+  if (!why.empty()) SayEnded(carrier, why);
   carrier.Close();
   const auto at = std::find_if(carriers_.begin(), carriers_.end(),
                                [&](const auto& one) { return one.get() == &carrier; });

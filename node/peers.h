@@ -90,6 +90,7 @@ class Peers final : public WirePort, private Waiter {
   bool OnFrame(Carrier& carrier, Frame frame);
   bool Bind(Carrier& carrier, const Frame& frame);
   void Drop(Carrier& carrier, std::string_view why);
+  void SayEnded(const Carrier& carrier, std::string_view why);
   void SortOutputs();
 
   Poller& poller_;
@@ -106,6 +107,8 @@ class Peers final : public WirePort, private Waiter {
   LinkOutputs outputs_;
   std::vector<char> room_;
   std::uint64_t lost_frames_ = 0;
+  MonoTime strangers_told_at_;  // the last time that the journal heard of one
+  std::uint64_t strangers_untold_ = 0;
   Resolver resolver_;
   std::size_t lookups_ = 0;
   bool has_forgotten_ = false;

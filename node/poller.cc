@@ -19,7 +19,8 @@ constexpr std::size_t kEventsAtOnce = 512;
 
 std::uint32_t EventsOf(Readiness wants) {
   return (wants.to_read ? std::uint32_t{EPOLLIN} : 0u) |
-         (wants.to_write ? std::uint32_t{EPOLLOUT} : 0u);
+         (wants.to_write ? std::uint32_t{EPOLLOUT} : 0u) |
+         (wants.to_end ? std::uint32_t{EPOLLRDHUP} : 0u);
 }
 
 // The loop's own descriptors stand in for a waiter by where their member is.
@@ -127,8 +128,9 @@ void Poller::Dispatch() {
       }
     } else {
       const bool over = (event.events & (EPOLLERR | EPOLLHUP)) != 0;
-      static_cast<Waiter*>(tag)->OnReady(
-          {over || (event.events & EPOLLIN) != 0, over || (event.events & EPOLLOUT) != 0});
+      static_cast<Waiter*>(tag)->OnReady({over || (event.events & EPOLLIN) != 0,
+                                          over || (event.events & EPOLLOUT) != 0,
+                                          (event.events & EPOLLRDHUP) != 0});
     }
   }
 }

@@ -19,6 +19,8 @@ namespace quorate {
 struct Readiness {
   bool to_read = false;  // or it is over: reading says so
   bool to_write = false;
+  bool to_end = false;  // the other side sends no more, whatever is left to be read
+  friend bool operator==(const Readiness&, const Readiness&) = default;
 };
 
 class Waiter {

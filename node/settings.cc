@@ -30,6 +30,7 @@ struct Field {
 };
 
 constexpr std::uint64_t kMostBufferMb = 1 << 20;
+constexpr std::uint64_t kLeastClientMb = 64;  // the largest reply fits
 
 const Field kFields[] = {
     {"cluster", "name of the cluster: equal on all its nodes; fixed by `init`",
@@ -41,6 +42,10 @@ const Field kFields[] = {
     {"data", "folder of the node's data, made by `init`",
      [](Settings& s) { return Place(&s.data); }},
     {"client_listen", "HOST:PORT for clients", [](Settings& s) { return Place(&s.client_listen); }},
+    {"client_addresses",
+     "where clients reach the members, written as `members`: for those who ask to be sent to the "
+     "leader (CLIENT REDIRECT)",
+     [](Settings& s) { return Place(&s.client_addresses); }},
     {"peer_listen", "HOST:PORT for the other members; \"\" = this node's own of `members`",
      [](Settings& s) { return Place(&s.peer_listen); }},
     {"admin_listen", "HOST:PORT for operators and their tools (HTTP)",
@@ -69,6 +74,10 @@ const Field kFields[] = {
      [](Settings& s) { return Place(&s.insecure_listen); }},
     {"max_clients", "connections of clients at a time; further ones are refused",
      [](Settings& s) { return Place(&s.max_clients); }},
+    {"client_memory_mb",
+     "requests and replies that wait, of all clients together; beyond it those who hold most are "
+     "closed",
+     [](Settings& s) { return Place(&s.client_memory_mb); }},
     {"cache_mb", "memory for rows that were read from the disk",
      [](Settings& s) { return Place(&s.cache_mb); }},
     {"map_buffer_mb",
@@ -265,12 +274,13 @@ absl::Status TakeText(std::string_view text, const Field& field, Settings& setti
 absl::Status TakeEnvironment(std::span<const std::string_view> environment, Settings& settings) {
   constexpr std::string_view kPrefix = "QUORATE_";
   // `quorate` looks there for nodes and how to speak with them.
-  constexpr std::string_view kOfTheCommandLine[] = {
-      "QUORATE_AT=",  "QUORATE_CACERT=", "QUORATE_CERT=",
-      "QUORATE_KEY=", "QUORATE_USER=",   "QUORATE_PASSWORD="};
+  // The last three are what Kubernetes tells every container of a service that is called `quorate`.
+  constexpr std::string_view kOfOthers[] = {
+      "QUORATE_AT=",       "QUORATE_CACERT=",  "QUORATE_CERT=", "QUORATE_KEY=", "QUORATE_USER=",
+      "QUORATE_PASSWORD=", "QUORATE_SERVICE_", "QUORATE_PORT=", "QUORATE_PORT_"};
   for (const std::string_view entry : environment) {
     if (!entry.starts_with(kPrefix) ||
-        std::any_of(std::begin(kOfTheCommandLine), std::end(kOfTheCommandLine),
+        std::any_of(std::begin(kOfOthers), std::end(kOfOthers),
                     [entry](std::string_view name) { return entry.starts_with(name); })) {
       continue;
     }
@@ -418,8 +428,14 @@ absl::Status Check(const Settings& settings) {
       return At("peer_listen", endpoint.status());
   }
   if (absl::Status apart = CheckPlaces(settings); !apart.ok()) return apart;
+  if (settings.max_clients == 0) return WrongValue("max_clients: expected 1 at least");
+  if (settings.cache_mb > kMostBufferMb)
+    return WrongValue(absl::StrCat("cache_mb: expected a number from 0 to ", kMostBufferMb));
   if (settings.map_buffer_mb < 1 || settings.map_buffer_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("map_buffer_mb: expected a number from 1 to ", kMostBufferMb));
+  if (settings.client_memory_mb < kLeastClientMb || settings.client_memory_mb > kMostBufferMb)
+    return WrongValue(absl::StrCat("client_memory_mb: expected a number from ", kLeastClientMb,
+                                   " to ", kMostBufferMb));
   if (const absl::Status has = CheckCompression(settings.map_compression); !has.ok())
     return At("map_compression", has);
   if (absl::Status engine = Validate(settings.engine); !engine.ok()) return engine;

@@ -28,6 +28,7 @@ struct Settings {
   std::string data;
 
   Endpoint client_listen{"127.0.0.1", 7001};
+  absl::btree_map<NodeId, Endpoint> client_addresses;  // where clients reach each member
   Endpoint admin_listen{"127.0.0.1", 7201};
   std::string peer_listen;       // "" = where the others reach this node
   std::string peer_secret_file;  // what the members prove themselves by: this,
@@ -38,6 +39,7 @@ struct Settings {
   bool is_open_to_anybody =
       false;  // follows from the others: it is waived, and nobody has to say who he is
   std::uint64_t max_clients = 10'000;
+  std::uint64_t client_memory_mb = 512;
   std::uint64_t disk_reserve_mb = 256;
   std::uint64_t cache_mb = 256;
   std::uint64_t map_buffer_mb = 64;

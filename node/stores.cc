@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "node/files.h"
 #include "storage/buffered_kv.h"
+#include "storage/mem_kv.h"
 #include "storage/rocks_kv.h"
 #include "storage/segment_kv.h"
 
@@ -15,10 +16,6 @@ namespace {
 
 constexpr const char* kRefused = "/REFUSED";
 
-}  // namespace
-
-namespace {
-
 absl::Status Init(const Settings& settings, bool is_newcomer) {
   const std::string& data = settings.data;
   std::error_code error;
@@ -26,7 +23,9 @@ absl::Status Init(const Settings& settings, bool is_newcomer) {
   if (error) return absl::FailedPreconditionError(absl::StrCat(data, ": ", error.message()));
   const absl::StatusOr<bool> holds = HoldsSegments(data + "/log");
   if (!holds.ok()) return holds.status();
-  if (!*holds) std::filesystem::remove(data + "/members", error);
+  for (const char* const former : {"/members", "/lives"}) {
+    if (!*holds) std::filesystem::remove(data + former, error);
+  }
   absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(data + "/log");
   if (!log.ok()) return log.status();
   const Identity identity = IdentityOf(settings);
@@ -35,7 +34,45 @@ absl::Status Init(const Settings& settings, bool is_newcomer) {
   return begun.ok() ? begun : In(data, begun);
 }
 
+// Opened for writing, RocksDB deletes the files that a damaged manifest does not name: what is refused is to stay as it is.
+absl::Status CheckMapFits(const Settings& settings, const LogStore& log) {
+  const absl::StatusOr<UntouchedMap> files = OpenUntouchedMap(settings.data);
+  if (!files.ok()) return files.status();
+  absl::StatusOr<MapStore> map = MapStore::Open(*files->kv, IdentityOf(settings));
+  if (!map.ok()) return In(settings.data + "/map", map.status());
+  return In(settings.data, ReadNode(log, *map, settings.engine.kv).status());
+}
+
 }  // namespace
+
+absl::StatusOr<UntouchedMap> OpenUntouchedMap(const std::string& data) {
+  const std::string folder = data + "/map";
+  UntouchedMap map;
+  std::error_code error;
+  if (std::filesystem::exists(folder + "/CURRENT", error)) {
+    absl::StatusOr<std::unique_ptr<Kv>> files = OpenRocksKv(folder, {.read_only = true});
+    if (!files.ok()) return In(data, files.status());
+    map.files = *std::move(files);
+  } else {
+    if (error) return absl::FailedPreconditionError(absl::StrCat(folder, ": ", error.message()));
+    for (std::filesystem::directory_iterator at(folder, error); !error && at != end(at);
+         at.increment(error)) {
+      if (at->path().extension() == ".sst")
+        return absl::DataLossError(folder + "/CURRENT: missing");
+    }
+    map.files = std::make_unique<MemKv>();  // the node has not run yet
+  }
+  map.kv = std::make_unique<BufferedKv>(*map.files, 0);
+  return map;
+}
+
+absl::Status CheckNotRefused(const std::string& data) {
+  if (std::error_code error; !std::filesystem::exists(data + kRefused, error))
+    return absl::OkStatus();
+  return absl::DataLossError(data +
+                             ": was put back from an earlier state: the members know of promises "
+                             "that this node has forgotten");
+}
 
 absl::Status InitStores(const Settings& settings) { return Init(settings, false); }
 absl::Status InitNewcomer(const Settings& settings) { return Init(settings, true); }
@@ -51,16 +88,20 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
         "this node has served before, its data is gone: it must not begin anew under its old "
         "number, but may come back under another one, with `quorate-node join`"));
   }
-  std::error_code error;
-  if (std::filesystem::exists(data + kRefused, error)) {
-    return absl::DataLossError(absl::StrCat(data,
-                                            ": was put back from an earlier state: the members "
-                                            "know of promises that this node has forgotten"));
-  }
+  if (absl::Status admitted = CheckNotRefused(data); !admitted.ok()) return admitted;
   Stores stores;
   absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(data + "/log");
   if (!log.ok()) return log.status();
   stores.log_kv = *std::move(log);
+  const Identity identity = IdentityOf(settings);
+  absl::StatusOr<LogStore> store = LogStore::Open(*stores.log_kv, identity);
+  if (absl::IsFailedPrecondition(store.status())) {
+    return In(absl::StrCat(data, ", opened as node ", settings.node.value(), " of cluster \"",
+                           settings.cluster, "\""),
+              store.status());
+  }
+  if (!store.ok()) return In(data, store.status());
+  if (absl::Status fits = CheckMapFits(settings, *store); !fits.ok()) return fits;
   // Most of it for single rows, some for the blocks that ranges are read from.
   const std::size_t cache = settings.cache_mb << 20;
   absl::StatusOr<std::unique_ptr<Kv>> map = OpenRocksKv(
@@ -68,12 +109,11 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
   if (!map.ok()) return In(data, map.status());
   stores.map_disk = *std::move(map);
   stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 4);
-  const Identity identity = IdentityOf(settings);
   absl::StatusOr<MapStore> opened = MapStore::Open(*stores.map_kv, identity);
   if (!opened.ok()) return In(data + "/map", opened.status());
   stores.map = std::make_unique<MapStore>(*std::move(opened));
   absl::StatusOr<RecoveredNode> node =
-      RecoverNode(*stores.log_kv, *stores.map, identity, settings.engine.kv);
+      RecoverNode(*std::move(store), *stores.map, settings.engine.kv);
   if (!node.ok()) return In(data, node.status());
   stores.node.emplace(*std::move(node));
   return stores;

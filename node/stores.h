@@ -27,5 +27,13 @@ absl::Status InitNewcomer(const Settings& settings);
 absl::StatusOr<Stores> OpenStores(const Settings& settings);
 // This data has forgotten promises: it is not to be opened again.
 void RefuseFromNowOn(const Settings& settings);
+absl::Status CheckNotRefused(const std::string& data);
+
+// The map of a data folder, whose files are only read: what is written to it stays in memory.
+struct UntouchedMap {
+  std::unique_ptr<Kv> files;
+  std::unique_ptr<Kv> kv;  // over them
+};
+absl::StatusOr<UntouchedMap> OpenUntouchedMap(const std::string& data);
 
 }  // namespace quorate

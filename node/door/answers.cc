@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/door/waits.h"
 
 namespace quorate {
 namespace {
@@ -194,7 +195,15 @@ void AskCatalogue(Services& services, const Call& call, const CatalogueCommand& 
                    return back.Error(RefusalText(services, kSystemGroup, outcome));
                  const CatalogueReply reply = DecodeCatalogueReply(outcome.result.bytes()).value();
                  if (const char* const text = TextOf(reply.status)) return back.Error(text);
-                 then(back, reply);
+                 // The answer is the leader's, and what the client says next is looked up here.
+                 const auto is_here = [&services, at = outcome.serial] {
+                   return services.host().replica().group(kSystemGroup)->applied() >= at;
+                 };
+                 services.Await({.call = back,
+                                 .until = services.now().mono +
+                                          services.settings().engine.election_timeout_max,
+                                 .holds = is_here,
+                                 .reply = [then, reply](const Call& last) { then(last, reply); }});
                });
 }
 

@@ -21,8 +21,8 @@ namespace quorate {
 using Words = std::span<const std::string_view>;  // the command's name first
 
 class Services;
-struct CopiesWait;
 struct SetRun;
+struct Wait;
 
 class Call {
  public:
@@ -84,8 +84,8 @@ class Services {
   virtual void Ask(const Call& call, ClientRequest request, Then then) = 0;
   // Plain writes of one client, which may go together with those of others.
   virtual void AskSets(SetRun run) = 0;
-  // Replies, at once or later, how many members hold what the client has written.
-  virtual void Await(CopiesWait wait) = 0;
+  // Replies, at once or later, when what is waited for holds.
+  virtual void Await(Wait wait) = 0;
   virtual const Host& host() const = 0;
   virtual const Settings& settings() const = 0;
   // Where the members reach each other.

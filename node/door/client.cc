@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/eventual/token.h"
 #include "node/door/call.h"
 #include "node/door/joined_sets.h"
 #include "node/door/table.h"
@@ -14,11 +15,32 @@ constexpr std::size_t kMostUnderWay = 1024;
 constexpr std::size_t kMostUnsent = std::size_t{1} << 20;
 constexpr std::size_t kMostExpected = std::size_t{4} << 20;  // in replies to come
 constexpr RespLimits kOfStrangers{10, 16 << 10};             // before they have said who they are
-constexpr std::size_t kStrangersBytes = 20 << 10;  // of all that they ask, and are answered
+constexpr std::size_t kToldToStrangers = 4 << 10;
 constexpr std::size_t kMostWords = 4096;
 constexpr std::size_t kWordsBesideABatch = 64 << 10;  // names of commands, options
 
 }  // namespace
+
+void Manners::Enter(GroupId group, std::optional<Mode> in) {
+  if (!token.empty()) other_tokens[space] = token;
+  const auto known = other_tokens.find(group);
+  token = known == other_tokens.end() ? Payload() : known->second;
+  space = group;
+  mode = in;
+}
+
+// Answers overtake each other: that of a write which has waited for other members knows nothing of later ones.
+void Manners::See(const Payload& more) {
+  if (more.empty() || more == token) return;
+  Token before;
+  Token now;
+  REQUIRE(Decode(token.bytes(), before) && Decode(more.bytes(), now));
+  if (now.era < before.era) return;
+  token = more;
+  if (now.era > before.era || now.seen.Covers(before.seen)) return;
+  now.seen.Join(before.seen);
+  token = Payload(Encode(now));
+}
 
 Client::Client(Services& services, std::uint64_t id, std::string from, std::string& out)
     : services_(services),
@@ -30,9 +52,18 @@ Client::Client(Services& services, std::uint64_t id, std::string from, std::stri
       last_at_(since_) {}
 Client::~Client() = default;
 
+std::size_t Client::Window() const {
+  return std::clamp<std::size_t>(kMostExpected / reply_bytes_, 4, kMostUnderWay);
+}
+
 bool Client::is_full() const {
-  const std::size_t most = std::clamp<std::size_t>(kMostExpected / reply_bytes_, 4, kMostUnderWay);
-  return slots_.size() >= most || out_.size() >= kMostUnsent;
+  return slots_.size() >= Window() || questions >= kMostUnderWay || out_.size() >= kMostUnsent;
+}
+
+bool Client::HasRoomFor(std::uint64_t number) const {
+  if (is_gone || out_.size() >= kMostUnsent) return false;
+  return number == first_ ||
+         (number - first_ < Window() && early_bytes_ + expected_bytes < kMostExpected);
 }
 
 bool Client::wants_bytes() const {
@@ -47,7 +78,15 @@ void Client::Take(std::string_view bytes) {
   }
   rest_.append(bytes);
   rest_.erase(0, CarryOut(rest_));
-  if (rest_.empty()) rest_.shrink_to_fit();
+  if (rest_.size() < rest_.capacity() / 4) rest_.shrink_to_fit();
+}
+
+void Client::Abandon() {
+  is_gone = true;
+  std::string().swap(rest_);
+  for (Slot& slot : slots_) std::string().swap(slot.text);
+  early_bytes_ = 0;
+  transaction = OpenTransaction{};
 }
 
 bool Client::IsStranger() const { return services_.users() != nullptr && user == nullptr; }
@@ -72,12 +111,13 @@ std::size_t Client::CarryOut(std::string_view bytes) {
       CutShort("ERR " + std::string(used.status().message()));
       break;
     }
-    if (IsStranger() && strangers_bytes_ > kStrangersBytes) {
+    if (IsStranger() &&
+        (stranger_asked_ > kOfStrangers.bytes || stranger_told_ > kToldToStrangers)) {
       CutShort("NOAUTH a client who has not said who he is may not ask for so much");
       break;
     }
     if (*used == 0 || (!words_.empty() && !Begin())) break;
-    strangers_bytes_ = IsStranger() ? strangers_bytes_ + *used : 0;
+    stranger_asked_ = IsStranger() ? stranger_asked_ + *used : 0;
     at += *used;
   }
   SendSets();
@@ -120,11 +160,13 @@ void Client::CloseReply(std::uint64_t number) {
   Slot& slot = SlotOf(number);
   slot.answered = true;
   const std::size_t size = (number == first_ ? out_ : slot.text).size() - reply_from_;
-  if (IsStranger()) strangers_bytes_ += size;
+  stranger_told_ = IsStranger() ? stranger_told_ + size : 0;
   reply_bytes_ = std::max({size, reply_bytes_ - reply_bytes_ / 8, std::size_t{1}});
+  early_bytes_ += slot.text.size();
   under_way_.Remove(slot.footprint);
   while (!slots_.empty() && slots_.front().answered) {
     out_.append(slots_.front().text);
+    early_bytes_ -= slots_.front().text.size();
     slots_.pop_front();
     ++first_;
   }

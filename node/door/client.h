@@ -39,7 +39,14 @@ struct Manners {
   GroupId space = kDefaultNamespace;
   std::optional<Mode> mode;  // refused in another one
   Payload token;  // what the client has seen of an eventual namespace: it is not shown less
-  bool reads_stale = false;  // READONLY: what this node has applied will do
+  bool reads_stale = false;      // READONLY: what this node has applied will do
+  bool wants_redirects = false;  // CLIENT REDIRECT ON: -MOVED rather than a write that is forwarded
+  absl::btree_map<GroupId, Payload> other_tokens;  // of namespaces that he has been in
+
+  // He goes on in that namespace, which is to be in that mode.
+  void Enter(GroupId group, std::optional<Mode> in = {});
+  // An answer has brought this token, or an empty one.
+  void See(const Payload& more);
 };
 
 // MULTI … EXEC, and what was watched before.
@@ -47,6 +54,7 @@ struct OpenTransaction {
   bool begun = false;
   bool spoilt = false;  // a command of it was refused, or a WATCH before it
   std::size_t bytes = 0;
+  std::size_t words = 0;
   std::vector<std::vector<std::string>> commands;
   GroupId watched_in;
   absl::btree_map<std::string, Version> watched;
@@ -64,6 +72,8 @@ class Client {
   void Take(std::string_view bytes);
   // Nothing more is to be read for now.
   bool is_full() const;
+  // Whether what this command reads could be kept now. For the oldest one it can as soon as `out` has been sent.
+  bool HasRoomFor(std::uint64_t number) const;
   // More is to be read: not while what has arrived has to wait.
   bool wants_bytes() const;
   // What waited can go on.
@@ -72,6 +82,9 @@ class Client {
   bool has_ended() const { return ends_ && slots_.empty(); }
   // The client was cut short: it may be sending still, and is to read why.
   bool is_cut_short() const { return is_cut_short_; }
+  bool is_owed_a_reply() const { return !slots_.empty(); }
+  // He is gone: what was kept for him goes now, though the engine may owe him answers for a while.
+  void Abandon();
   void End() { ends_ = true; }
   bool is_ending() const { return ends_; }
 
@@ -82,6 +95,8 @@ class Client {
   MonoTime last_at() const { return last_at_; }  // of a command
   const char* last_command() const { return last_command_; }
   std::size_t waiting_bytes() const { return rest_.size(); }
+  // What is kept for him beside `out`: requests, replies that wait for earlier ones, his transaction.
+  std::size_t held_bytes() const { return rest_.capacity() + early_bytes_ + transaction.bytes; }
   std::size_t unsent_bytes() const { return out_.size(); }
   Manners manners;
   RespVersion version = RespVersion::k2;
@@ -93,8 +108,10 @@ class Client {
   void CloseReply(std::uint64_t number);
   void NoteCommand(const char* name) { last_command_ = name; }
   RespVersion VersionOf(std::uint64_t number) const { return SlotOf(number).version; }
-  std::uint32_t questions = 0;  // that the engine has not answered yet
-  bool is_gone = false;         // nobody is there to be answered
+  std::uint32_t questions = 0;     // that the engine has not answered yet
+  std::size_t expected_bytes = 0;  // of their answers, as far as they are known
+  bool is_mute = false;  // he has ended his side of the connection, and may be listening still
+  bool is_gone = false;  // nobody is there to be answered
 
  private:
   struct Slot {
@@ -107,6 +124,7 @@ class Client {
   const Slot& SlotOf(std::uint64_t number) const {
     return slots_[static_cast<std::size_t>(number - first_)];
   }
+  std::size_t Window() const;  // commands that may be under way
   bool IsStranger() const;
   void CutShort(std::string_view why);
   RespLimits Limits() const;
@@ -126,12 +144,14 @@ class Client {
   std::unique_ptr<SetRun> sets_;                     // not asked for yet
   std::size_t reply_from_ = 0;                       // where the one that is being written begins
   std::size_t reply_bytes_ = std::size_t{64} << 10;  // of a large one, as seen lately
+  std::size_t early_bytes_ = 0;                      // of replies in slots
   bool ends_ = false;
   bool is_cut_short_ = false;
   const MonoTime since_;
   MonoTime last_at_;
   const char* last_command_ = "NULL";
-  std::size_t strangers_bytes_ = 0;  // asked and answered before the client had said who he is
+  std::size_t stranger_asked_ = 0;  // bytes, before the client had said who he is
+  std::size_t stranger_told_ = 0;
 };
 
 }  // namespace quorate

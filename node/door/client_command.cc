@@ -16,18 +16,18 @@ std::string Describe(const Client& client, Now now) {
   const OpenTransaction& transaction = client.transaction;
   const std::int64_t queued =
       transaction.begun ? static_cast<std::int64_t>(transaction.commands.size()) : -1;
-  return absl::StrCat(
-      "id=", client.id(), " addr=", client.from(), " name=", client.manners.name,
-      " age=", seconds(client.since()), " idle=", seconds(client.last_at()),
-      " flags=", transaction.begun ? "x" : "N", " db=", client.manners.space.value(),
-      " sub=0 psub=0 ssub=0 multi=", queued, " qbuf=", client.waiting_bytes(),
-      " qbuf-free=0 argv-mem=0 multi-mem=", transaction.bytes,
-      " obl=0 oll=0 omem=", client.unsent_bytes(),
-      " tot-mem=", client.waiting_bytes() + client.unsent_bytes() + transaction.bytes,
-      " events=r cmd=", client.last_command(),
-      " user=", client.user == nullptr ? "default" : client.user->name,
-      " redir=-1 resp=", static_cast<int>(client.version), " lib-name=", client.manners.library,
-      " cmds=", client.commands());
+  return absl::StrCat("id=", client.id(), " addr=", client.from(), " name=", client.manners.name,
+                      " age=", seconds(client.since()), " idle=", seconds(client.last_at()),
+                      " flags=", transaction.begun ? "x" : "N",
+                      " db=", client.manners.space.value(), " sub=0 psub=0 ssub=0 multi=", queued,
+                      " qbuf=", client.waiting_bytes(),
+                      " qbuf-free=0 argv-mem=0 multi-mem=", transaction.bytes,
+                      " obl=0 oll=0 omem=", client.unsent_bytes(),
+                      " tot-mem=", client.held_bytes() + client.unsent_bytes(),
+                      " events=r cmd=", client.last_command(),
+                      " user=", client.user == nullptr ? "default" : client.user->name,
+                      " redir=-1 resp=", static_cast<int>(client.version),
+                      " lib-name=", client.manners.library, " cmds=", client.commands());
 }
 
 // Which connections are meant. Every condition that is named has to hold.
@@ -140,6 +140,14 @@ bool RunClient(Services& services, const Call& call, Words words) {
   } else if (Is(verb, "SETINFO") && rest.size() == 2) {
     if (Is(rest[0], "LIB-NAME") && IsClientName(rest[1])) manners.library = std::string(rest[1]);
     call.Ok();
+  } else if (Is(verb, "REDIRECT") && rest.size() == 1) {
+    if (!Is(rest[0], "ON") && !Is(rest[0], "OFF"))
+      return Done(call, "ERR syntax error: CLIENT REDIRECT ON | OFF");
+    if (Is(rest[0], "ON") && services.settings().client_addresses.empty())
+      return Done(
+          call, "ERR this node does not know where clients reach the others: set client_addresses");
+    manners.wants_redirects = Is(rest[0], "ON");
+    call.Ok();
   } else if (Is(verb, "INFO") && rest.empty()) {
     call.Bulk(Describe(call.client(), services.now()) + "\n");
   } else if ((Is(verb, "LIST") || Is(verb, "KILL")) && !MayAdminister(services, call)) {
@@ -152,7 +160,7 @@ bool RunClient(Services& services, const Call& call, Words words) {
     return Done(call, absl::StrCat("ERR unknown subcommand or wrong number of arguments for '",
                                    std::string(verb),
                                    "'. Try CLIENT ID, GETNAME, SETNAME, SETINFO, "
-                                   "INFO, LIST or KILL"));
+                                   "REDIRECT, INFO, LIST or KILL"));
   }
   return true;
 }

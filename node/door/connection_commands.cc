@@ -1,4 +1,5 @@
 // What a client says of its own connection.
+#include <set>
 #include <string>
 #include <utility>
 
@@ -62,8 +63,7 @@ std::string LogIn(Services& services, const Call& call, std::string_view name,
     GroupId group;
     if (services.host().replica().catalogue().Find(name.substr(at + 1), &group) == nullptr)
       return NoSuchSpaceText(services);
-    call.client().manners.space = group;
-    call.client().manners.token = Payload();
+    call.client().manners.Enter(group);
   }
   call.client().user = std::move(user);
   return "";
@@ -157,9 +157,7 @@ bool RunSelect(Services& services, const Call& call, Words words) {
                                 "ERR DB index is out of range: NS.LIST has the namespaces and "
                                 "their numbers"));
   if (IsInTransaction(call)) return Done(call, "ERR SELECT cannot stand in a transaction");
-  call.client().manners.space = group;
-  call.client().manners.mode = std::nullopt;
-  call.client().manners.token = Payload();
+  call.client().manners.Enter(group);
   call.Ok();
   return true;
 }
@@ -200,9 +198,19 @@ bool RunDiscard(Services&, const Call& call, Words words) {
 // The versions are what counts: a row that was written and is equal again has changed, too.
 bool RunWatch(Services& services, const Call& call, Words words) {
   if (call.client().transaction.begun) return Done(call, "ERR WATCH inside MULTI is not allowed");
-  const auto missing = std::make_shared<std::size_t>(words.size() - 1);
+  OpenTransaction& transaction = call.client().transaction;
+  const std::set<std::string_view> keys(words.begin() + 1, words.end());
+  std::size_t count = transaction.watched.size();
+  for (const std::string_view key : keys)
+    count += transaction.watched.contains(std::string(key)) ? 0u : 1u;
+  const std::size_t most = services.settings().engine.kv.max_batch_operations;
+  if (count > most) {
+    transaction.spoilt = true;
+    return Done(call, absl::StrCat("TOOBIG at most ", most, " keys can be watched"));
+  }
+  const auto missing = std::make_shared<std::size_t>(keys.size());
   const auto failure = std::make_shared<std::string>();
-  for (const std::string_view key : words.subspan(1)) {
+  for (const std::string_view key : keys) {
     services.Ask(call, RequestOf(call, RequestKind::kRead, EncodeQuery(Get{std::string(key)})),
                  [&services, missing, failure, key = std::string(key)](const Call& back,
                                                                        const Outcome& outcome) {

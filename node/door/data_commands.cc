@@ -130,6 +130,7 @@ void EvaluateGetEx(Words words, Rows& rows, RespWriter& out) {
   const std::optional<TimeUnit> unit = words.size() == 4 ? UnitOf(words[2]) : std::nullopt;
   if (words.size() != 2 && !stays && !unit) return out.Error("ERR syntax error");
   const Rows::Cell before = rows.At(words[1]);
+  if (words.size() > 2) rows.DependOnOrder();
   if (!before.value) return out.Null();
   std::uint64_t expiry_ms = stays ? 0 : before.expiry_ms;
   if (unit) {
@@ -141,7 +142,6 @@ void EvaluateGetEx(Words words, Rows& rows, RespWriter& out) {
   }
   out.Bulk(*before.value);
   if (expiry_ms == before.expiry_ms) return;
-  rows.DependOnOrder();
   rows.Put(words[1], *before.value, expiry_ms);
 }
 
@@ -260,16 +260,16 @@ void EvaluateExpire(Words words, Rows& rows, RespWriter& out) {
         absl::StrCat("ERR invalid expire time in '", FindCommand(words[0])->name, "' command"));
   }
   const Rows::Cell before = rows.At(words[1]);
-  if (!before.value || !options.Allow(before.expiry_ms, *expiry)) return out.Integer(0);
   rows.DependOnOrder();  // the value is written again: another one may have come meanwhile
+  if (!before.value || !options.Allow(before.expiry_ms, *expiry)) return out.Integer(0);
   rows.Put(words[1], *before.value, *expiry);
   out.Integer(1);
 }
 
 void EvaluatePersist(Words words, Rows& rows, RespWriter& out) {
   const Rows::Cell before = rows.At(words[1]);
-  if (!before.value || before.expiry_ms == 0) return out.Integer(0);
   rows.DependOnOrder();
+  if (!before.value || before.expiry_ms == 0) return out.Integer(0);
   rows.Put(words[1], *before.value, 0);
   out.Integer(1);
 }

@@ -11,18 +11,11 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kMostUntaken = std::size_t{1} << 20;  // replies that a client does not take
-constexpr std::size_t kReadBytes = 256 << 10;
+constexpr std::size_t kReadBytes = 64 << 10;                // of one client in one turn
 constexpr int kSilenceSeconds = 300;
 constexpr Duration kStrangersTime = Seconds(5);
 constexpr Duration kLingers = Seconds(2);
 constexpr std::size_t kMostDiscarded = std::size_t{64} << 20;
-
-// The client has said by NS.USE in which mode it takes the namespace to be.
-bool IsOfOtherMode(const Client& client, const Outcome& outcome) {
-  const std::optional<Mode>& wanted = client.manners.mode;
-  return outcome.refusal == Refusal::kWrongMode && wanted && outcome.standing &&
-         outcome.standing->mode != *wanted;
-}
 
 }  // namespace
 
@@ -41,17 +34,20 @@ class Door::Connection final : public Waiter {
     if (!stream_.fd().is_open()) return;
     door_.poller_.Remove(stream_.fd().get(), *this);
     stream_.Close();
-    client_.is_gone = true;
+    client_.Abandon();
   }
 
   void OnReady(Readiness ready) override {
     if (is_lingering_) return Discard();
     if (ready.to_read) {
       const std::optional<std::string_view> got = stream_.Read(door_.room_);
-      if (!got) return door_.Close(*this);
-      if (!got->empty()) client_.Take(*got);
+      // Nothing is asked of the socket after its end: it speaks again only when both ways are over.
+      if (!got && std::exchange(is_drained_, true)) return door_.Close(*this);
+      if (got && !got->empty()) client_.Take(*got);
     }
+    client_.is_mute |= ready.to_end || is_drained_;
     door_.Touch(*this);
+    door_.Weigh(*this);
   }
 
   // false: the connection is over.
@@ -63,10 +59,14 @@ class Door::Connection final : public Waiter {
       if (!stream_.Flush()) return false;
       if (client_.commands() == before) break;  // the rest of a request is on its way
     }
+    if (stream_.queued() == 0) door_.AskAgain(client_);
+    if (is_drained_ && !client_.is_owed_a_reply() && stream_.queued() == 0) return false;
     if (client_.has_ended() && stream_.queued() == 0) return client_.is_cut_short() && Linger();
-    const Readiness wants{.to_read = client_.wants_bytes() && stream_.queued() < kMostUntaken,
-                          .to_write = stream_.is_blocked()};
-    if (wants.to_read != wants_.to_read || wants.to_write != wants_.to_write) {
+    const Readiness wants{
+        .to_read = !is_drained_ && client_.wants_bytes() && stream_.queued() < kMostUntaken,
+        .to_write = stream_.is_blocked(),
+        .to_end = !client_.is_mute};
+    if (wants != wants_) {
       wants_ = wants;
       door_.poller_.Change(stream_.fd().get(), *this, wants_);
     }
@@ -74,6 +74,8 @@ class Door::Connection final : public Waiter {
   }
 
   Client& client() { return client_; }
+  std::size_t held_bytes() const { return client_.held_bytes() + stream_.queued(); }
+  std::size_t weight = 0;  // `held_bytes`, as the door has counted them
   bool is_touched = false;
 
  private:
@@ -94,7 +96,8 @@ class Door::Connection final : public Waiter {
   Door& door_;
   Stream stream_;
   Client client_;
-  Readiness wants_{.to_read = true};
+  Readiness wants_{.to_read = true, .to_end = true};
+  bool is_drained_ = false;  // all that he will ever send was read
   bool is_lingering_ = false;
   std::size_t discarded_ = 0;
 };
@@ -108,7 +111,7 @@ Door::Door(Poller& poller, const Settings& settings,
       now_(now),
       counters_(counters),
       listener_(std::move(listener)),
-      cursors_(now.wall),
+      cursors_(settings.node, now.wall),
       room_(kReadBytes) {}
 
 Door::~Door() { Shut(); }
@@ -158,8 +161,7 @@ void Door::OnReady(Readiness /*ready*/) {
 MonoTime Door::NextTimer() const {
   MonoTime next = strangers_.empty() ? kNever : strangers_.front().until;
   if (!lingering_.empty()) next = std::min(next, lingering_.front().until);
-  for (const CopiesWait& wait : waits_) next = std::min(next, wait.until);
-  return next;
+  return std::min(next, waits_.NextTimer());
 }
 
 void Door::OnTimer() {
@@ -177,129 +179,55 @@ void Door::Touch(Connection& connection) {
   if (!std::exchange(connection.is_touched, true)) touched_.push_back(&connection);
 }
 
+void Door::Weigh(Connection& connection) {
+  if (connection.client().is_gone) return;
+  held_bytes_ -= connection.weight;
+  connection.weight = connection.held_bytes();
+  held_bytes_ += connection.weight;
+  if (held_bytes_ > settings_.client_memory_mb << 20) Evict();
+}
+
+// An eighth more than is needed, so that not every next byte has all of them sorted.
+void Door::Evict() {
+  std::vector<Connection*> all;
+  for (const auto& one : connections_) all.push_back(one.second.get());
+  std::sort(all.begin(), all.end(),
+            [](const Connection* a, const Connection* b) { return a->weight > b->weight; });
+  for (Connection* const heaviest : all) {
+    if (held_bytes_ <= (settings_.client_memory_mb << 20) / 8 * 7) return;
+    ++counters_.evicted_clients;
+    Close(*heaviest);
+  }
+}
+
 void Door::Close(Connection& connection) {
+  held_bytes_ -= std::exchange(connection.weight, 0);
   connection.CloseSocket();
+  AskAgain(connection.client());
   const auto at = connections_.find(connection.client().id());
   if (at == connections_.end()) return;
   closed_.push_back(std::move(at->second));
   connections_.erase(at);
 }
 
-// Each is owed an answer, and its client stays until then.
-void Door::Await(CopiesWait wait) {
-  if (const std::optional<std::size_t> holders = EndOf(wait, host_->replica(), now_.mono))
-    return wait.call.Integer(static_cast<std::int64_t>(*holders));
-  ++wait.call.client().questions;
-  waits_.push_back(std::move(wait));
-}
-
-void Door::LookAtWaits() {
-  std::erase_if(waits_, [this](const CopiesWait& wait) {
-    Client& client = wait.call.client();
-    const bool is_over = client.is_ending() || client.is_gone;
-    const std::optional<std::size_t> holders =
-        EndOf(wait, host_->replica(), is_over ? kNever : now_.mono);
-    if (!holders) return false;
-    --client.questions;
-    if (client.is_gone) return true;
-    wait.call.Integer(static_cast<std::int64_t>(*holders));
-    Touch(client);
-    return true;
-  });
-}
-
 void Door::Flush() {
-  LookAtWaits();
+  for (const Client* const answered : waits_.Look(now_.mono)) Touch(*answered);
   // Going on may touch others.
   for (std::size_t i = 0; i < touched_.size(); ++i) {
     Connection& connection = *touched_[i];
     connection.is_touched = false;
     if (!connection.client().is_gone && !connection.Flush()) Close(connection);
+    Weigh(connection);
   }
   touched_.clear();
   std::erase_if(closed_, [](const auto& one) { return one->client().questions == 0; });
 }
 
-void Door::Ask(const Call& call, ClientRequest request, Then then) {
-  ++call.client().questions;
-  const RequestKind kind = request.kind;
-  AddQuestion(std::move(request), Question{call, std::move(then), nullptr, kind, now_.mono});
-}
-
-// From now on each client is owed an answer, and stays until then.
-void Door::AskSets(SetRun run) {
-  for (const Call& call : run.calls) ++call.client().questions;
-  sets_.Add(settings_.engine.kv, std::move(run));
-}
-
-void Door::AskTogether(SetRun run) {
-  ClientRequest request = RequestOf(run);
-  const Call first = run.calls[0];
-  AddQuestion(std::move(request),
-              Question{first, nullptr, std::make_shared<const SetRun>(std::move(run)),
-                       RequestKind::kWrite, now_.mono});
-}
-
-void Door::AddQuestion(ClientRequest request, Question question) {
-  request.id = RequestId(first_question_.value() + questions_.size());
-  requests_.push_back(std::move(request));
-  questions_.push_back(std::move(question));
-  ++under_way_;
-}
-
-std::vector<ClientRequest> Door::TakeRequests() {
-  for (SetRun& run : sets_.Take()) AskTogether(std::move(run));
-  return std::exchange(requests_, {});
-}
-
-void Door::Answer(RequestId request, const Outcome& outcome) {
-  if (request < first_question_) return;
-  Question& question =
-      questions_[static_cast<std::size_t>(request.value() - first_question_.value())];
-  if (IsOfOtherMode(question.call.client(), outcome)) {
-    Outcome moved = outcome;
-    moved.refusal = Refusal::kWrongEpoch;
-    return Answer(request, moved);
-  }
-  if (!std::exchange(question.is_open, false)) return;
-  const Question answered = std::move(question);
-  while (!questions_.empty() && !questions_.front().is_open) {
-    questions_.pop_front();
-    first_question_ = Next(first_question_);
-  }
-  --under_way_;
-  Count(answered, outcome);
-  if (answered.sets != nullptr) return AnswerTogether(*answered.sets, outcome);
-  Client& client = answered.call.client();
-  --client.questions;
-  if (client.is_gone) return;
-  if (!outcome.token.empty()) client.manners.token = outcome.token;
-  answered.then(answered.call, outcome);
-  Touch(client);
-}
-
-void Door::AnswerTogether(const SetRun& run, const Outcome& outcome) {
-  for (const Call& call : run.calls) {
-    Client& client = call.client();
-    --client.questions;
-    if (!outcome.token.empty()) client.manners.token = outcome.token;
-  }
-  AnswerSets(*this, run, outcome);
-  for (const Call& call : run.calls) Touch(call.client());
-}
-
 void Door::Touch(const Client& client) {
   const auto connection = connections_.find(client.id());
-  if (connection != connections_.end()) Touch(*connection->second);
-}
-
-void Door::Count(const Question& question, const Outcome& outcome) {
-  const bool reads =
-      question.kind == RequestKind::kRead || question.kind == RequestKind::kStaleRead;
-  (reads ? counters_.reads : counters_.writes).Add(now_.mono - question.since);
-  if (outcome.kind == OutcomeKind::kUnknown) ++counters_.unknown_outcomes;
-  if (outcome.kind == OutcomeKind::kNotApplied)
-    ++(reads ? counters_.refused_reads : counters_.refused_writes)[outcome.refusal];
+  if (connection == connections_.end()) return;
+  Touch(*connection->second);
+  Weigh(*connection->second);
 }
 
 std::vector<Client*> Door::clients() {

@@ -2,7 +2,10 @@
 //
 // Model: what came in during a turn is handed to the engine together; an outcome goes to the command that asked, and from
 //   there into the client's replies, which leave at the end of the turn.
-// Limits: connections; each client's own (client.h). One too many is told so and closed.
+//   A read for whose reply there is no room is put off, and asked anew when its client has taken what he was sent.
+//   A client who ends his side of the connection is still answered what he has asked.
+// Limits: connections: one too many is told so and closed. Each client's own (client.h). The bytes that wait, of all together:
+//   beyond them those who hold most are closed.
 // Threads: one.
 #pragma once
 #include <deque>
@@ -14,7 +17,7 @@
 #include "absl/container/btree_map.h"
 #include "node/door/call.h"
 #include "node/door/joined_sets.h"
-#include "node/door/wait_command.h"
+#include "node/door/waits.h"
 #include "node/metrics.h"
 #include "node/poller.h"
 
@@ -50,10 +53,12 @@ class Door final : public ClientsPort, public Services, private Waiter {
 
   // ClientsPort
   void Answer(RequestId request, const Outcome& outcome) override;
+  bool HasRoomFor(RequestId read) override;
+  void Expect(RequestId read, std::size_t bytes) override;
   // Services
   void Ask(const Call& call, ClientRequest request, Then then) override;
   void AskSets(SetRun run) override;
-  void Await(CopiesWait wait) override;
+  void Await(Wait wait) override { waits_.Add(std::move(wait)); }
   const Host& host() const override { return *host_; }
   const Settings& settings() const override { return settings_; }
   const absl::btree_map<NodeId, Endpoint>& members() const override { return members_; }
@@ -68,21 +73,29 @@ class Door final : public ClientsPort, public Services, private Waiter {
  private:
   class Connection;
   struct Question {
+    ClientRequest request;
     Call call;
     Then then;
     std::shared_ptr<const SetRun> sets;  // instead of both, if it is not nullptr
-    RequestKind kind;
     MonoTime since;
+    std::size_t expected_bytes = 0;
+    unsigned switches = 0;  // of the mode, that it has met
     bool is_open = true;
   };
 
   void OnReady(Readiness ready) override;  // somebody connects
-  void LookAtWaits();
+  // Counts what is kept for it now. May close any connection.
+  void Weigh(Connection& connection);
+  void Evict();
   void Touch(Connection& connection);
   void Touch(const Client& client);
   void AskTogether(SetRun run);
   void AnswerTogether(const SetRun& run, const Outcome& outcome);
-  void AddQuestion(ClientRequest request, Question question);
+  void AddQuestion(Question question);
+  Question* FindQuestion(RequestId request);  // nullptr: it is answered
+  void PutOff(Question read);
+  // What was put off, as far as he has room for it now. If he is gone, so is that.
+  void AskAgain(Client& client);
   void Count(const Question& question, const Outcome& outcome);
   void Close(Connection& connection);
 
@@ -108,12 +121,15 @@ class Door final : public ClientsPort, public Services, private Waiter {
   std::deque<Leave> lingering_;  // were cut short
   std::vector<ClientRequest> requests_;
   JoinedSets sets_;
-  std::vector<CopiesWait> waits_;
+  Waits waits_;
   std::vector<Input> told_;
   std::optional<std::vector<NodeId>> cut_;
   std::deque<Question> questions_;
   RequestId first_question_{1};  // of questions_.front()
   std::size_t under_way_ = 0;
+  std::size_t expected_bytes_ = 0;  // of reads that are evaluated, and not answered yet
+  absl::btree_map<std::uint64_t, std::vector<Question>> put_off_;  // reads, by client
+  std::size_t held_bytes_ = 0;                                     // the weights of all connections
   std::vector<char> room_;
   bool is_shut_ = false;
 };

@@ -63,7 +63,8 @@ bool MayJoin(const Services& services, const Client& client, Words words) {
   const KvLimits& limits = services.settings().engine.kv;
   return words.size() == 3 && Is(words[0], "SET") && !client.transaction.begun &&
          words[1].size() <= limits.max_key_bytes && words[2].size() <= limits.max_value_bytes &&
-         WhyForbidden(services, client, set, words) == nullptr;
+         WhyForbidden(services, client, set, words) == nullptr &&
+         RedirectOf(services, client) == nullptr;
 }
 
 void JoinedSets::Add(const KvLimits& limits, SetRun run) {

@@ -1,7 +1,9 @@
 // Reads and writes that say exactly what they want: how fresh, on how many replicas, under which number.
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "engine/eventual/token.h"
 #include "node/door/answers.h"
@@ -21,15 +23,17 @@ std::string Show(const Version& version) {
 std::optional<Version> ParseVersion(std::string_view word) {
   std::uint64_t parts[3] = {};
   std::size_t count = 0;
-  while (count < 3) {
+  for (;;) {
     const std::size_t dot = word.find('.');
     const std::optional<std::int64_t> number = ParseInteger(word.substr(0, dot));
-    if (!number || *number < 0) return std::nullopt;
+    if (!number || *number < 0 || count == 3) return std::nullopt;
     parts[count++] = static_cast<std::uint64_t>(*number);
     if (dot == std::string_view::npos) break;
     word.remove_prefix(dot + 1);
   }
-  if (count < 2) return std::nullopt;
+  if (count < 2 || !std::in_range<std::uint32_t>(parts[0]) ||
+      !std::in_range<std::uint16_t>(parts[2]))
+    return std::nullopt;
   return Version{static_cast<std::uint32_t>(parts[0]), parts[1],
                  static_cast<std::uint16_t>(parts[2])};
 }
@@ -75,6 +79,7 @@ bool ParseConsistency(std::string_view word, ClientRequest& request) {
     request.kind = RequestKind::kRead;  // READONLY or not
     request.require_mode = Mode::kStrong;
   } else if (Is(word, "QUORUM")) {
+    request.kind = RequestKind::kRead;
     request.read_level = ReadLevel::kQuorum;
   } else if (Is(word, "LOCAL")) {
     request.kind = RequestKind::kStaleRead;  // what this node has, in either mode
@@ -108,14 +113,47 @@ std::string TokenOf(const Outcome& outcome) {
 // Whatever that client has seen is to be shown. A strong namespace that has not come so far here asks its leader.
 bool ParseToken(const Services& services, std::string_view word, ClientRequest& request) {
   Token token;
-  if (!Decode(word, token)) return false;
+  if (word.size() % 2 != 0 || word.find_first_not_of("0123456789abcdef") != std::string_view::npos)
+    return false;
+  std::string bytes = absl::HexStringToBytes(std::string(word));
+  if (!Decode(bytes, token)) return false;
   const Raft* const raft = services.host().replica().group(request.group);
   const bool is_of_this_log =
       raft != nullptr && raft->mode().mode == Mode::kStrong && raft->mode().era == token.era;
-  request.token = Payload(std::string(word));
+  request.token = Payload(std::move(bytes));
   if (is_of_this_log && token.seen.Of(kLogItself).value() > raft->applied().value())
     request.kind = RequestKind::kRead;
   return true;
+}
+
+// Of an eventual namespace, whose replicas would wait for members that are known to be away until the time is over.
+std::string WhyTooFew(const Services& services, GroupId group, Copies copies) {
+  const Replica& replica = services.host().replica();
+  const Raft* const raft = replica.group(group);
+  if (copies == kOneCopy || raft == nullptr || raft->mode().mode != Mode::kEventual) return "";
+  const NodeSet& voters = raft->configuration().incoming;
+  const std::size_t needed = copies == kAllCopies        ? voters.size()
+                             : copies == kQuorumOfCopies ? voters.size() / 2 + 1
+                                                         : copies.value();
+  const auto linked =
+      static_cast<std::size_t>(std::count_if(voters.begin(), voters.end(), [&](NodeId voter) {
+        return voter == replica.self() || replica.IsLinkedWith(voter);
+      }));
+  if (linked >= needed || needed > voters.size()) return "";
+  return absl::StrCat("CLUSTERDOWN NOQUORUM ns=", NameOfSpace(services, group), " voters=", linked,
+                      "/", voters.size(), ": not applied: it takes ", needed);
+}
+
+// What the options ask for cannot be had; empty: it may.
+std::string WhyInVain(const Services& services, const Call& call, const ClientRequest& request) {
+  const std::optional<Mode>& pinned = call.client().manners.mode;
+  if (pinned && request.require_mode != pinned) {
+    return absl::StrCat("WRONGMODE ns=", NameOfSpace(services, request.group),
+                        ": these options have no meaning in the mode that NS.USE has named");
+  }
+  if (request.session != SessionId() || request.require_mode == Mode::kStrong) return "";
+  return WhyTooFew(services, request.group,
+                   request.read_level == ReadLevel::kQuorum ? kQuorumOfCopies : request.copies);
 }
 
 void WriteMeta(const Outcome& outcome, const KvReply& reply, RespWriter& out) {
@@ -134,7 +172,7 @@ void WriteMeta(const Outcome& outcome, const KvReply& reply, RespWriter& out) {
   out.Bulk("revision");
   out.Integer(static_cast<std::int64_t>(reply.revision.value()));
   out.Bulk("token");
-  out.Bulk(TokenOf(outcome));
+  out.Bulk(absl::BytesToHexString(TokenOf(outcome)));  // libraries take replies for text
 }
 
 }  // namespace
@@ -168,6 +206,8 @@ bool RunKvGet(Services& services, const Call& call, Words words) {
                 "ERR MAXLAG: a linearizable read shows everything that was written before it");
   if (at_least && !ParseToken(services, *at_least, request))
     return Done(call, "ERR ATLEAST: that is no token; KV.GET key META has them");
+  if (const std::string why = WhyInVain(services, call, request); !why.empty())
+    return Done(call, why);
   const GroupId group = request.group;
   services.Ask(call, std::move(request),
                [&services, group, meta](const Call& back, const Outcome& outcome) {
@@ -198,6 +238,10 @@ bool RunKvPut(Services& services, const Call& call, Words words) {
       is_right = ParseCopies(value, request.copies);
     } else if (Is(words[i], "REQID")) {
       is_right = ParseRequestNumber(value, request);
+      if (!is_right)
+        return Done(call,
+                    "ERR syntax error: REQID is the number that KV.SESSION has given, a colon, and "
+                    "that of the write, from 1");
     }
     if (!is_right)
       return Done(call,
@@ -205,6 +249,8 @@ bool RunKvPut(Services& services, const Call& call, Words words) {
                   "[REQID session:number]");
   }
   if (!IsOnSoMany(services, request)) request.require_mode = Mode::kEventual;
+  if (const std::string why = WhyInVain(services, call, request); !why.empty())
+    return Done(call, why);
   std::string key(words[1]);
   std::string value(words[2]);
   const Command command = expected

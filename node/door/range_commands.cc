@@ -15,8 +15,8 @@ namespace {
 
 constexpr std::uint64_t kRowsOfScan = 10;  // where the client does not say
 constexpr std::size_t kMostPattern = 4096;
-// A pattern may be held against every byte of a key, and others wait meanwhile: a long one gets fewer keys at a time.
-constexpr std::uint64_t kMostComparisons = 50'000'000;
+// A pattern may be held against every byte of a key, and others wait meanwhile: a page ends after so many.
+constexpr std::uint64_t kMostComparisons = 2'000'000;
 
 RequestKind ReadKindOf(const Client& client) {
   return client.manners.reads_stale ? RequestKind::kStaleRead : RequestKind::kRead;
@@ -48,6 +48,22 @@ ScanWords ParseScan(Words words) {
   return scan;
 }
 
+struct ScanPage {
+  std::vector<std::string_view> keys;
+  std::optional<std::string> next;
+};
+
+ScanPage PageOf(const ScanWords& scan, const KvReply& reply) {
+  std::vector<std::string_view> keys;
+  std::uint64_t comparisons = 0;
+  for (const ReplyRow& row : reply.rows) {
+    if (comparisons > kMostComparisons) return {std::move(keys), row.key};
+    comparisons += scan.pattern.size() * row.key.size();
+    if (scan.wants_strings && MatchesGlob(scan.pattern, row.key)) keys.push_back(row.key);
+  }
+  return {std::move(keys), reply.continuation};
+}
+
 }  // namespace
 
 bool RunScan(Services& services, const Call& call, Words words) {
@@ -64,10 +80,7 @@ bool RunScan(Services& services, const Call& call, Words words) {
   // Only keys that begin as the pattern does can match.
   const std::string begin = scan.pattern.substr(0, scan.pattern.find_first_of("*?[\\"));
   const KvLimits& limits = services.settings().engine.kv;
-  const std::uint64_t most =
-      kMostComparisons / ((scan.pattern.size() + 1) * limits.max_key_bytes) + 1;
-  Range range =
-      RangeOfPrefix(begin, std::min<std::uint64_t>({scan.count, limits.max_range_rows, most}));
+  Range range = RangeOfPrefix(begin, std::min<std::uint64_t>(scan.count, limits.max_range_rows));
   if (*cursor != 0) {
     std::optional<std::string> next =
         services.cursors().Find(group, static_cast<std::uint64_t>(*cursor));
@@ -80,19 +93,14 @@ bool RunScan(Services& services, const Call& call, Words words) {
   AskRows(services, call, ReadKindOf(call.client()), EncodeQuery(range),
           [&services, scan, group, from = static_cast<std::uint64_t>(*cursor)](
               const Call& back, const KvReply& reply) {
+            const ScanPage page = PageOf(scan, reply);
             const std::uint64_t next =
-                reply.continuation ? services.cursors().Keep(group, from, *reply.continuation) : 0;
+                page.next ? services.cursors().Keep(group, from, *page.next) : 0;
             back.Reply([&](RespWriter& out) {
-              const auto matches = [&scan](const ReplyRow& row) {
-                return scan.wants_strings && MatchesGlob(scan.pattern, row.key);
-              };
               out.Array(2);
               out.Bulk(std::to_string(next));
-              out.Array(static_cast<std::size_t>(
-                  std::count_if(reply.rows.begin(), reply.rows.end(), matches)));
-              for (const ReplyRow& row : reply.rows) {
-                if (matches(row)) out.Bulk(row.key);
-              }
+              out.Array(page.keys.size());
+              for (const std::string_view key : page.keys) out.Bulk(key);
             });
           });
   return true;

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "absl/container/btree_map.h"
+#include "engine/base/prf.h"
 #include "engine/base/strong.h"
 #include "engine/base/time.h"
 
@@ -20,9 +21,9 @@ class ScanCursors {
  public:
   static constexpr std::size_t kMost = 10'000;
 
-  // Numbers of an earlier life of the node are none of this one's.
-  explicit ScanCursors(WallTime started)
-      : last_((static_cast<std::uint64_t>(started.ns / 1'000'000'000) & 0xffff'ffffu) << 20) {}
+  // Numbers begin anywhere: one of another node or life, taken for this one's, would skip keys in silence.
+  ScanCursors(NodeId node, WallTime started)
+      : last_(Mix(Mix(node.value()) ^ static_cast<std::uint64_t>(started.ns)) >> 12) {}
 
   // `from`: by which number the client had come; 0 = this is the scan's first page.
   std::uint64_t Keep(GroupId group, std::uint64_t from, std::string next) {

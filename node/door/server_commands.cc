@@ -11,6 +11,10 @@
 namespace quorate {
 namespace {
 
+// A pattern is held against every byte of every name, and others wait meanwhile.
+constexpr std::size_t kMostOfNames = 64;
+constexpr const char* kLongForAName = "ERR a pattern for names has at most 64 bytes";
+
 void WriteInfoOf(const CommandInfo& info, RespWriter& out) {
   out.Array(6);
   out.Bulk(info.name);
@@ -152,6 +156,7 @@ bool RunCommandCommand(Services&, const Call& call, Words words) {
   } else if (Is(verb, "LIST") && (rest.empty() || (rest.size() == 3 && Is(rest[0], "FILTERBY")))) {
     const bool by_name = rest.empty() || Is(rest[1], "PATTERN");
     const std::string_view pattern = rest.empty() ? "*" : rest[2];
+    if (pattern.size() > kMostOfNames) return Done(call, kLongForAName);
     std::vector<const char*> names;  // there are no modules, and no categories
     for (const CommandInfo& info : Commands()) {
       if (by_name && MatchesGlob(pattern, info.name, Letters::kOfAnySize))
@@ -222,6 +227,9 @@ bool RunConfig(Services&, const Call& call, Words words) {
   if (!Is(words[1], "GET") || words.size() < 3) {
     call.Error("ERR CONFIG GET NAME...");
     return true;
+  }
+  for (const std::string_view pattern : words.subspan(2)) {
+    if (pattern.size() > kMostOfNames) return Done(call, kLongForAName);
   }
   std::vector<const KnownSetting*> found;
   for (const KnownSetting& setting : kKnownSettings) {
@@ -316,6 +324,7 @@ bool RunClusterCut(Services& services, const Call& call, Words words) {
 }
 
 bool RunClusterTransfer(Services& services, const Call& call, Words words) {
+  if (words.size() > 3) return Done(call, "ERR syntax error: CLUSTER.TRANSFER namespace [node]");
   const Replica& replica = services.host().replica();
   GroupId group;
   if (replica.catalogue().Find(words[1], &group) == nullptr) {

@@ -198,6 +198,7 @@ bool RunSpaceMode(Services& services, const Call& call, Words words) {
       only_look = true;
     } else if (Is(words[i], "EPOCH") && i + 1 < words.size() && ParseInteger(words[i + 1])) {
       epoch = ParseInteger(words[++i]);
+      if (!std::in_range<std::uint32_t>(*epoch)) return Done(call, "ERR EPOCH is out of range");
     } else {
       return Done(call, "ERR syntax error: NS.MODE name strong|eventual [CHECK] [EPOCH n]");
     }
@@ -236,9 +237,7 @@ bool RunSpaceUse(Services& services, const Call& call, Words words) {
     other.standing = raft->standing();
     return Done(call, RefusalText(services, *group, other));
   }
-  call.client().manners.space = *group;
-  call.client().manners.mode = mode;
-  call.client().manners.token = Payload();
+  call.client().manners.Enter(*group, mode);
   call.Ok();
   return true;
 }

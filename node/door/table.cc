@@ -25,7 +25,8 @@ constexpr CommandInfo kCommands[] = {
      nullptr, EvaluateAppend},
     {"auth", -2, kStranger, kNoKeys, "[user] password", "Says who the client is.", RunAuth},
     {"client", -2, kOpen, kNoKeys,
-     "ID | GETNAME | SETNAME name | SETINFO what text | INFO | LIST [ID n…] | KILL what which…",
+     "ID | GETNAME | SETNAME name | SETINFO what text | REDIRECT ON|OFF | INFO | LIST [ID n…] | "
+     "KILL what which…",
      "Connections, this one and others.", RunClient},
     {"cluster.add", 3, kAdmin, kNoKeys, "node host:port",
      "Asks a new node in, which has begun by `quorate-node join`; or says where a member is now.",
@@ -186,7 +187,8 @@ int Compare(std::string_view name, std::string_view word) {
 }
 
 constexpr std::size_t kMostQueued = 1024;  // commands between MULTI and EXEC
-constexpr std::size_t kShownBytes = 128;   // of what a client sent, in an error
+constexpr std::size_t kMostQueuedWords = 8192;
+constexpr std::size_t kShownBytes = 128;  // of what a client sent, in an error
 
 std::string UnknownText(Words words) {
   std::string text =
@@ -283,6 +285,8 @@ Footprint FootprintOf(Words words) {
   const CommandInfo* const info = FindCommand(words[0]);
   if (info == nullptr || !HasArity(*info, words.size())) return {};
   if (info->access <= kOpen) return FootprintOfQueued(words);
+  // One at a time: each may take the loop milliseconds; each counts what those before it have watched.
+  if (info->run == RunScan || info->run == RunWatch) return {Footprint::Kind::kWrites};
   Footprint footprint;
   footprint.kind = info->access == kRead ? Footprint::Kind::kReads : Footprint::Kind::kWrites;
   const bool has_one = info->keys.first == 1 && (info->keys.last == 1 || words.size() == 2);
@@ -317,6 +321,8 @@ const char* WhyForbidden(const Services& services, const Client& client, const C
   if (services.users() == nullptr || info.access == kStranger) return nullptr;
   const User* const user = client.user.get();
   if (user == nullptr) return "NOAUTH Authentication required.";
+  if (info.run == RunConfig && Is(words[1], "GET"))
+    return nullptr;  // the same at every node there is
   const std::string space = SpaceOf(services, client, info, words);
   const Grant grant = user->In(space);
   const bool may = info.access == kOpen ||
@@ -324,6 +330,15 @@ const char* WhyForbidden(const Services& services, const Client& client, const C
                    (info.access == kWrite && grant >= Grant::kWrite) ||
                    (info.access == kAdmin && grant >= Grant::kAdmin);
   return may ? nullptr : "NOPERM this user may not do that in this namespace";
+}
+
+const Endpoint* RedirectOf(const Services& services, const Client& client) {
+  if (!client.manners.wants_redirects || !client.transaction.watched.empty()) return nullptr;
+  const Raft* const raft = services.host().replica().group(client.manners.space);
+  if (raft == nullptr || raft->leads() || raft->mode().mode != Mode::kStrong) return nullptr;
+  const auto& addresses = services.settings().client_addresses;
+  const auto leader = addresses.find(raft->leader());
+  return leader == addresses.end() ? nullptr : &leader->second;
 }
 
 void RunCommand(Services& services, const Call& call, Words words) {
@@ -345,14 +360,19 @@ void RunCommand(Services& services, const Call& call, Words words) {
     if (info->evaluate == nullptr)
       return Refuse(call, absl::StrCat("ERR '", info->name, "' cannot stand in a transaction"));
     for (const std::string_view word : words) transaction.bytes += word.size();
-    if (transaction.commands.size() == kMostQueued ||
+    transaction.words += words.size();
+    if (transaction.commands.size() == kMostQueued || transaction.words > kMostQueuedWords ||
         transaction.bytes > services.settings().engine.kv.max_batch_bytes) {
-      return Refuse(call, absl::StrCat("TOOBIG a transaction has at most ", kMostQueued,
-                                       " commands; ", LimitsText(services)));
+      return Refuse(call,
+                    absl::StrCat("TOOBIG a transaction has at most ", kMostQueued, " commands of ",
+                                 kMostQueuedWords, " words together; ", LimitsText(services)));
     }
     transaction.commands.emplace_back(words.begin(), words.end());
     return call.Simple("QUEUED");
   }
+  const Endpoint* const leader =
+      info->access == kWrite ? RedirectOf(services, call.client()) : nullptr;
+  if (leader != nullptr) return call.Error("MOVED 0 " + Render(*leader));  // there are no slots
   if (info->run != nullptr && info->run(services, call, words)) return;
   RunAlone(services, call, words);
 }

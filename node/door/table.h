@@ -55,6 +55,10 @@ std::vector<std::string_view> KeysOf(const CommandInfo& info, Words words);
 const char* WhyForbidden(const Services& services, const Client& client, const CommandInfo& info,
                          Words words);
 
+// Where the client is to take its writes instead; nullptr: this node takes them. Reads are answered by any node, and what is
+// watched or queued belongs to the connection.
+const Endpoint* RedirectOf(const Services& services, const Client& client);
+
 // What a command has to do with, so that others of its client wait. Of no command: nothing.
 Footprint FootprintOf(Words words);
 // Of what has nothing to do with rows, and between MULTI and EXEC: what changes the connection for all that follows waits for

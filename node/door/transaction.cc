@@ -87,6 +87,12 @@ bool IsOneState(const Attempt& work, const Rows& rows) {
       });
 }
 
+bool IsOneEra(const Attempt& work) {
+  const auto era = [](const Outcome& read) { return read.standing ? read.standing->era : 0; };
+  return std::all_of(work.read.begin(), work.read.end(),
+                     [&](const Outcome& read) { return era(read) == era(work.read.front()); });
+}
+
 bool IsEventual(const Attempt& work) {
   const std::optional<Standing> standing =
       work.read.empty() ? std::nullopt : work.read.front().standing;
@@ -115,9 +121,19 @@ void Again(const Call& call, const Shared& work) {
   Begin(call, work);
 }
 
+bool IsOfAnotherEra(const Outcome& outcome) {
+  return outcome.kind == OutcomeKind::kNotApplied &&
+         (outcome.refusal == Refusal::kWrongMode || outcome.refusal == Refusal::kWrongEpoch);
+}
+
 void Commit(const Call& call, const Shared& work, const Batch& batch, std::string reply) {
-  work->services.Ask(call, RequestOf(call, RequestKind::kWrite, EncodeCommand(batch)),
+  ClientRequest request = RequestOf(call, RequestKind::kWrite, EncodeCommand(batch));
+  request.require_mode =
+      IsEventual(*work) ? Mode::kEventual : Mode::kStrong;  // that it was made for
+  work->services.Ask(call, std::move(request),
                      [work, reply = std::move(reply)](const Call& back, const Outcome& outcome) {
+                       if (IsOfAnotherEra(outcome) && !back.client().manners.mode)
+                         return Again(back, work);
                        if (outcome.kind != OutcomeKind::kDone)
                          return back.Error(RefusalText(work->services, work->group, outcome));
                        const absl::StatusOr<KvReply> done = DecodeReply(outcome.result.bytes());
@@ -132,6 +148,7 @@ void Commit(const Call& call, const Shared& work, const Batch& batch, std::strin
 void OnRead(const Call& call, const Shared& work) {
   absl::StatusOr<Rows> rows = RowsOf(*work);
   if (!rows.ok()) return call.Error(std::string(rows.status().message()));
+  if (!IsOneEra(*work)) return Again(call, work);
   if (!IsAsWatched(*work, *rows)) return call.Reply([](RespWriter& out) { out.NullArray(); });
   std::string reply;
   RespWriter out(reply, call.client().version);
@@ -144,9 +161,11 @@ void OnRead(const Call& call, const Shared& work) {
   }
   const bool is_eventual = IsEventual(*work);
   const Batch batch = BatchOf(*work, *rows, is_eventual);
-  if (batch.writes.empty()) {
+  if (batch.writes.empty() && !(is_eventual && rows->depends_on_order())) {
     if (is_eventual || work->read.empty() || IsOneState(*work, *rows)) return call.Raw(reply);
-    if (work->attempts < kAttemptsByReading) return Again(call, work);
+    const bool fits =
+        batch.conditions.size() <= work->services.settings().engine.kv.max_batch_operations;
+    if (work->attempts < kAttemptsByReading || !fits) return Again(call, work);
     return Commit(call, work, batch, std::move(reply));  // the log confirms it
   }
   if (is_eventual && (rows->depends_on_order() || !work->watched.empty() || work->is_exec)) {

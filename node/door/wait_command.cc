@@ -1,20 +1,20 @@
-#include "node/door/wait_command.h"
-
-#include <algorithm>
-
+// WAIT: until other members hold what a client has written.
+//
+// What he had written when he asked is named by his token, in an eventual namespace, and by what was decided then, in a strong
+// one. There a write that was answered is on a majority already; only the node that leads learns of more, so that the others
+// answer at once.
 #include "node/door/own_commands.h"
 #include "node/door/set_words.h"
+#include "node/door/waits.h"
 
 namespace quorate {
+namespace {
 
-std::optional<std::size_t> EndOf(const CopiesWait& wait, const Replica& replica, MonoTime now) {
-  const std::size_t holders = replica.HoldersOf(wait.group, wait.token, wait.commit);
-  const Raft* const raft = replica.group(wait.group);
-  const bool may_rise =
-      raft != nullptr && (raft->mode().mode == Mode::kEventual || raft->leadership() != nullptr);
-  if (may_rise && holders < wait.members && now < wait.until) return std::nullopt;
-  return holders;
+bool LearnsOfMoreCopies(const Raft* raft) {
+  return raft != nullptr && (raft->mode().mode == Mode::kEventual || raft->leads());
 }
+
+}  // namespace
 
 bool RunWait(Services& services, const Call& call, Words words) {
   const std::optional<std::int64_t> members = ParseInteger(words[1]);
@@ -28,15 +28,21 @@ bool RunWait(Services& services, const Call& call, Words words) {
     return true;
   }
   const GroupId group = call.client().manners.space;
-  const Raft* const raft = services.host().replica().group(group);
+  const Replica& replica = services.host().replica();
+  const Raft* const raft = replica.group(group);
   constexpr std::int64_t kLongest = 1'000'000'000'000;  // beyond it, for ever
   const bool ends = *ms > 0 && *ms < kLongest;
+  const auto holders = [&replica, group, token = call.client().manners.token,
+                        commit = raft == nullptr ? Index() : raft->commit()] {
+    return static_cast<std::int64_t>(replica.HoldersOf(group, token, commit));
+  };
+  const auto is_over = [&replica, group, holders, members] {
+    return holders() >= *members || !LearnsOfMoreCopies(replica.group(group));
+  };
   services.Await({.call = call,
-                  .group = group,
-                  .token = call.client().manners.token,
-                  .commit = raft == nullptr ? Index() : raft->commit(),
-                  .members = static_cast<std::size_t>(std::max<std::int64_t>(*members, 0)),
-                  .until = ends ? services.now().mono + Milliseconds(*ms) : kNever});
+                  .until = ends ? services.now().mono + Milliseconds(*ms) : kNever,
+                  .holds = is_over,
+                  .reply = [holders](const Call& back) { back.Integer(holders()); }});
   return true;
 }
 

@@ -4,6 +4,7 @@ keeps its memory, closes or answers, and others do not notice.
 
 usage: abuse_test.py QUORATE
 """
+import contextlib
 import os
 import pathlib
 import resource
@@ -96,6 +97,31 @@ class AbuseTest(unittest.TestCase):
         self.works()
         self.assertLess(self.memory() - before, 200)
 
+    def test_large_replies_after_small_ones_wait_for_their_reader(self):
+        value = b'x' * (1 << 20)
+        bulk = b'$%d\r\n%s\r\n' % (len(value), value)
+        for manner in (b'READWRITE', b'READONLY', b'NS.USE carts'):
+            connection = self.connect()
+            with self.subTest(manner), connection.makefile('rb') as replies:
+                connection.sendall(manner + b'\r\n' + request('SET', 'big', value) + b'KV.GET none CONSISTENCY quorum\r\n' * 60)
+                for _ in range(62):
+                    replies.readline()
+                before = self.memory()
+                connection.sendall(b'GET big\r\n' * 400 + b'SET big small\r\n')
+                time.sleep(1)
+                self.works()
+                self.assertLess(self.memory() - before, 100)
+                for _ in range(400):
+                    self.assertTrue(replies.read(len(bulk)) == bulk)
+                self.assertEqual(replies.readline(), b'+OK\r\n')
+
+    def test_who_leaves_behind_an_endless_wait_gives_up_his_place(self):
+        connection = self.connect()
+        connection.sendall(b'CLIENT SETNAME left\r\nNS.USE carts\r\nWAIT 9 0\r\n' + b'PING\r\n' * 2000)
+        self.assertEqual(connection.recv(100), b'+OK\r\n+OK\r\n')
+        connection.close()
+        common.wait_until(lambda: 'name=left' not in common.ask(f'127.0.0.1:{PORT}', 'CLIENT', 'LIST'), 'he is gone')
+
     def test_ten_thousand_idle_connections_cost_little(self):
         if resource.getrlimit(resource.RLIMIT_NOFILE)[0] < IDLE + 100:
             self.skipTest('too few descriptors')
@@ -110,6 +136,35 @@ class AbuseTest(unittest.TestCase):
             connection.close()
         time.sleep(0.5)
         self.works()
+
+    def test_many_who_send_almost_all_of_a_large_request_share_one_limit(self):
+        before = self.memory()
+        modest = self.connect()
+        modest.sendall(b'GET')
+        almost = request('SET', 'b', b'x' * 4_000_000)[:-10]
+        for _ in range(300):
+            with contextlib.suppress(ConnectionError):
+                self.connect().sendall(almost)
+        self.works()
+        self.assertLess(self.memory() - before, 800)  # of 1200 that were sent; the limit is 512
+        modest.sendall(b' a\r\n')
+        self.assertEqual(modest.recv(100), b'$1\r\n1\r\n')
+
+    def test_who_ends_his_side_is_still_answered(self):
+        connection = self.connect()
+        connection.sendall(b'INCR half\r\n' * 50 + b'NS.USE carts\r\nWAIT 9 0\r\nGET unfini')
+        connection.shutdown(socket.SHUT_WR)
+        *sums, used, waited = self.end_of(connection).split()
+        self.assertEqual((sums, used, waited[:1]), ([b':%d' % n for n in range(1, 51)], b'+OK', b':'))
+
+    def test_strangers_at_the_port_of_members_do_not_fill_the_log(self):
+        log = pathlib.Path(self.quorate.folder.name) / 'quorate-dev' / 'node1.log'
+        before, begun = log.read_bytes().count(b'peer.connection_ended'), time.monotonic()
+        for _ in range(500):
+            connection = self.connect(PORT + 100)
+            connection.sendall(b'\xff' * 20)
+            self.end_of(connection)
+        self.assertLess(log.read_bytes().count(b'peer.connection_ended') - before, 5 * (time.monotonic() - begun) + 5)
 
     def test_half_a_request_waits(self):
         connection = self.connect()

@@ -145,6 +145,9 @@ part
 expect 0 '' "$quorate" dev restart 1
 expect 0 '' "$quorate" dev heal; says out 'node 3 is down'
 expect 0 '' "$quorate" bench --seconds 1 --clients 6 --rate 500 --json; says err 'left out'; whole_json 'it["rate"] == 500 and it["errors"] == 0'
+expect 0 '' "$quorate" bench --seconds 1 --clients 2 --depth 4 --wait 1 --json; whole_json 'it["a_second"] > 0'
+expect 1 '' "$quorate" bench --seconds 3 --clients 1 --wait 5 --ns carts; says err 'fewer members'
+expect 0 '' "$quorate" bench get --seconds 1 --clients 2 --stale
 expect 1 '' "$quorate" bench --ns nix; says err NONAMESPACE
 
 # ---- what load says when nodes stay away
@@ -161,6 +164,8 @@ expect 0 '' "$quorate" dev restart all
 load=$!
 sleep 2
 expect 0 '' "$quorate" dev partition 1
+expect 0 '' "$quorate" dev up; says out 'cut off'
+expect 0 '' "$quorate" range --limit 1
 sleep 1
 expect 0 '' "$quorate" dev kill 1
 wait $load || { fail 'what waits on a disk is not lost'; cat load >&2; }

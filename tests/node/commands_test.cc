@@ -246,6 +246,53 @@ TEST(Commands, LogInWhereThereAreNoUsers) {
   EXPECT_EQ(talk.Say({"INCR", "a"}).substr(0, 10), "-WRONGMODE");
 }
 
+TEST(Commands, ThatDependOnOrderAreRefusedWhateverTheRowsAre) {
+  Conversation talk;
+  ASSERT_EQ(talk.Send("NS.USE default strong\nNS.MODE default eventual\n"), "+OK\r\n+OK\r\n");
+  EXPECT_EQ(talk.Say({"KV.PUT", "k", "1", "W", "all"}).substr(0, 10), "-WRONGMODE");
+  ASSERT_EQ(talk.Send("AUTH ann@default x\nGET k\n"), "+OK\r\n$-1\r\n");
+  for (const char* const line : {"SET k 1 XX\n", "EXPIRE k 5\n", "PERSIST k\n", "GETEX k EX 5\n"})
+    EXPECT_EQ(talk.Send(line).substr(0, 10), "-WRONGMODE") << line;
+}
+
+TEST(Commands, TakeNoPartOfAWordForTheWhole) {
+  Conversation talk;
+  for (const char* const line :
+       {"KV.PUT k v IFREV 4294967296.0\n", "KV.PUT k v IFREV 0.0.65536\n",
+        "KV.PUT k v IFREV 0.0.0.x\n", "NS.MODE default eventual EPOCH 4294967296\n",
+        "CLUSTER.TRANSFER default 9 junk\n"})
+    EXPECT_EQ(talk.Send(line).substr(0, 4), "-ERR") << line;
+}
+
+TEST(Commands, HaveLimitsWhereFewBytesWouldCostMuch) {
+  Conversation talk;
+  EXPECT_EQ(talk.Say({"COMMAND", "LIST", "FILTERBY", "PATTERN", std::string(65, '*')}).substr(0, 4),
+            "-ERR");
+  for (int i = 0; i < 128; ++i) ASSERT_EQ(talk.Say({"WATCH", "0", std::to_string(i)}), "+OK\r\n");
+  EXPECT_EQ(talk.Say({"WATCH", "one more"}).substr(0, 7), "-TOOBIG");
+  EXPECT_EQ(talk.Send("MULTI\nEXEC\n").substr(0, 15), "+OK\r\n-EXECABORT");
+  const Line many(4096, "EXISTS");
+  talk.Say({"MULTI"});
+  for (const char* const reply : {"+QUEUED", "+QUEUED", "-TOOBIG"})
+    EXPECT_EQ(talk.Say(many).substr(0, 7), reply);
+}
+
+TEST(Commands, ScanWithACostlyPatternHasShortPagesAndMissesNothing) {
+  Conversation talk;
+  const std::string stem(4000, 'a');
+  talk.Say({"MSET", stem + "1", "", stem + "2", ""});
+  std::string cursor = "0";
+  for (const char* const end : {"1", "2"}) {
+    RespReply page;
+    ASSERT_TRUE(
+        ParseReply(talk.Say({"SCAN", cursor, "MATCH", std::string(1000, '?') + "*"}), page).ok());
+    ASSERT_EQ(page.parts.at(1).parts.size(), 1u);
+    EXPECT_EQ(page.parts[1].parts[0].text, stem + end);
+    cursor = page.parts[0].text;
+  }
+  EXPECT_EQ(cursor, "0");
+}
+
 TEST(Commands, ShowWhatTheirTokenHasSeen) {
   Conversation talk;
   talk.Say({"SET", "k", "1"});
@@ -253,6 +300,7 @@ TEST(Commands, ShowWhatTheirTokenHasSeen) {
   ParseReply(talk.Say({"KV.GET", "k", "META"}), meta).value();
   const std::string token = meta.parts.back().text;
   EXPECT_FALSE(token.empty());
+  EXPECT_EQ(token.find_first_not_of("0123456789abcdef"), std::string::npos);
   EXPECT_EQ(talk.Say({"KV.GET", "k", "CONSISTENCY", "stale", "ATLEAST", token}), "$1\r\n1\r\n");
   EXPECT_EQ(talk.Say({"KV.GET", "k", "CONSISTENCY", "local"}), "$1\r\n1\r\n");
   EXPECT_EQ(talk.Say({"KV.GET", "k", "ATLEAST", "garbage"}).substr(0, 12), "-ERR ATLEAST");

@@ -1,7 +1,9 @@
 """What the tests of whole clusters share: the command line, clients that write, and a machine of their own."""
 import collections
+import itertools
 import json
 import os
+import random
 import socket
 import subprocess
 import sys
@@ -144,6 +146,47 @@ class Writer(threading.Thread):
     def written(self):
         """What was acknowledged."""
         return {self.key(number): self.value(number) for number in range(1, self.acknowledged + 1)}
+
+
+class History:
+    """A client at each place reads and writes the same keys of `default`; the simulator's checker judges what they were told."""
+
+    def __init__(self, places):
+        self.lines = []
+        self.numbers = itertools.count()
+        self.ends = False
+        self.clients = [threading.Thread(target=self.run, args=[place], daemon=True) for place in places]
+        for client in self.clients:
+            client.start()
+
+    def run(self, place):
+        while not self.ends:
+            number = next(self.numbers)
+            key = number // 200  # an order is found faster
+            what, value, words = ('write', number, ('SET', key, number)) if random.random() < 0.5 else ('read', 'nil', ('GET', key))
+            line = f'{{:process {number}, :type :%s, :f :{what}, :value [{key} %s]}}\n'
+            self.lines.append(line % ('invoke', value))
+            try:
+                reply = ask(place, *words) or '-INDOUBT'
+            except OSError as error:
+                reply = '-' if isinstance(error, ConnectionRefusedError) else '-INDOUBT'
+            if reply.startswith('$') and reply != '$-1\r\n':
+                value = reply.split()[1]
+            self.lines.append(line % ('info' if reply.startswith('-INDOUBT') else 'fail' if reply.startswith('-') else 'ok', value))
+            time.sleep(0.01)
+
+    def end(self):
+        self.ends = True
+        for client in self.clients:
+            client.join()
+
+    def check(self, simulator):
+        wait_until(lambda: sum(':ok' in line for line in self.lines) >= 100, 'there is a history')
+        self.end()
+        with tempfile.NamedTemporaryFile('w') as file:
+            file.writelines(self.lines)
+            file.flush()
+            subprocess.run([simulator, 'check', file.name], check=True)
 
 
 def end(writers):

@@ -10,7 +10,7 @@
 #include "net/resp_reply.h"
 #include "node/door/call.h"
 #include "node/door/joined_sets.h"
-#include "node/door/wait_command.h"
+#include "node/door/waits.h"
 #include "storage/mem_kv.h"
 #include "tests/cluster/lone_node.h"
 
@@ -21,7 +21,7 @@ class Conversation final : public Services {
   explicit Conversation(Settings settings = {})
       : settings_(WithMember(std::move(settings))),
         node_(Begun(log_), map_, kIdentity, settings_.engine),
-        cursors_(node_.now().wall),
+        cursors_(kIdentity.node, node_.now().wall),
         client_(*this, 1, "127.0.0.1:1", out_) {
     node_.Run(Seconds(2));  // until it leads
   }
@@ -61,9 +61,7 @@ class Conversation final : public Services {
     for (const Call& call : run.calls) ++call.client().questions;
     questions_.push_back({run.calls[0], std::move(request), nullptr, std::move(run)});
   }
-  void Await(CopiesWait wait) override {
-    wait.call.Integer(static_cast<std::int64_t>(*EndOf(wait, host().replica(), kNever)));
-  }
+  void Await(Wait wait) override { wait.reply(wait.call); }
   const Host& host() const override { return node_.host(); }
   const Settings& settings() const override { return settings_; }
   const absl::btree_map<NodeId, Endpoint>& members() const override { return settings_.members; }

@@ -3,7 +3,7 @@
 
 The disks are file systems in memory, mounted where nobody else sees them.
 
-usage: disk_full_test.py QUORATE QUORATE_NODE
+usage: disk_full_test.py QUORATE QUORATE_NODE QUORATE_SIM
 """
 import os
 import pathlib
@@ -16,6 +16,7 @@ from common import wait_until
 
 common.isolate('mount -t tmpfs tmpfs /mnt')
 
+SIMULATOR = pathlib.Path(sys.argv.pop(3)).resolve()
 NODE = pathlib.Path(sys.argv.pop(2)).resolve()
 QUORATE = pathlib.Path(sys.argv.pop(1)).resolve()
 PORT = 17881
@@ -44,6 +45,8 @@ class DiskFullTest(unittest.TestCase):
         for writer in self.writers:
             writer.start()
         self.addCleanup(common.end, self.writers)
+        self.history = common.History(PLACES.values())
+        self.addCleanup(self.history.end)
         common.wait_for_progress(self.writers)
 
     def fill(self, leave_mb):
@@ -64,8 +67,9 @@ class DiskFullTest(unittest.TestCase):
         return reply.split()[0 if reply.startswith('-') else 1]
 
     def check_rows(self):
-        """Every node has all that was acknowledged."""
+        """Every node has all that was acknowledged, and what was read meanwhile is linearizable."""
         common.end(self.writers)
+        self.history.check(SIMULATOR)
         for namespace, writers in (('default', self.strong), ('carts', self.eventual)):
             written = {key: value for writer in writers.values() for key, value in writer.written().items()}
             for node in NODES:

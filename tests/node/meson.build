@@ -104,54 +104,14 @@ test(
   timeout: 240,
 )
 
-test(
-  'wait_test',
-  py,
-  args: [files('wait_test.py'), quorate],
-  depends: quorate_node,
-  suite: 'node',
-  is_parallel: false,
-  timeout: 240,
-)
-test(
-  'refusals_test',
-  py,
-  args: [files('refusals_test.py'), quorate, quorate_node],
-  suite: 'node',
-  is_parallel: false,
-  timeout: 240,
-)
-test(
-  'rolling_test',
-  py,
-  args: [files('rolling_test.py'), quorate],
-  depends: quorate_node,
-  suite: 'node',
-  is_parallel: false,
-  timeout: 240,
-)
-test(
-  'disk_full_test',
-  py,
-  args: [files('disk_full_test.py'), quorate, quorate_node],
-  suite: 'node',
-  is_parallel: false,
-  timeout: 240,
-)
-test(
-  'network_test',
-  py,
-  args: [files('network_test.py'), quorate, quorate_node],
-  suite: 'node',
-  is_parallel: false,
-  timeout: 240,
-)
-test(
-  'abuse_test',
-  py,
-  args: [files('abuse_test.py'), quorate],
-  depends: quorate_node,
-  suite: 'node',
-  is_parallel: false,
-  timeout: 240,
-)
+foreach name, programs : {
+  'abuse_test': [quorate],
+  'disk_full_test': [quorate, quorate_node, quorate_sim],
+  'network_test': [quorate, quorate_node, quorate_sim],
+  'refusals_test': [quorate, quorate_node],
+  'rolling_test': [quorate],
+  'service_test': [quorate, quorate_node],
+  'wait_test': [quorate],
+}
+  test(name, py, args: [files(name + '.py'), programs], depends: quorate_node, suite: 'node', is_parallel: false, timeout: 240)
+endforeach

@@ -4,7 +4,7 @@ acknowledges nothing in a strong namespace, and everything in an eventual one; n
 
 All networks are the test's own: nothing of the machine's is touched, and they are gone when it ends.
 
-usage: network_test.py QUORATE QUORATE_NODE
+usage: network_test.py QUORATE QUORATE_NODE QUORATE_SIM
 """
 import pathlib
 import subprocess
@@ -22,6 +22,7 @@ common.isolate('''
   tc qdisc add dev probe root pfifo limit 0
 ''', '--net')
 
+SIMULATOR = pathlib.Path(sys.argv.pop(3)).resolve()
 NODE = pathlib.Path(sys.argv.pop(2)).resolve()
 QUORATE = pathlib.Path(sys.argv.pop(1)).resolve()
 NODES = (1, 2, 3)
@@ -68,6 +69,8 @@ class NetworkTest(unittest.TestCase):
         for writer in self.writers:
             writer.start()
         self.addCleanup(common.end, self.writers)
+        self.history = common.History(PLACES.values())
+        self.addCleanup(self.history.end)
         common.wait_for_progress(self.writers)
 
     def start(self, node, folder):
@@ -130,6 +133,7 @@ class NetworkTest(unittest.TestCase):
         common.end(self.writers)
         for writer in self.eventual.values():
             self.assertEqual(writer.refusals.total(), 0, (writer.name, writer.refusals))
+        self.history.check(SIMULATOR)
         self.check_rows()
 
     def check_rows(self):

@@ -7,6 +7,7 @@ import pathlib
 import socket
 import subprocess
 import sys
+import threading
 import time
 import unittest
 
@@ -16,6 +17,14 @@ from common import ask, request
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PORT = 17861
 PLACE = f'127.0.0.1:{PORT}'
+
+
+def converse(node, *lines):
+    """The lines of the replies; nodes are counted from 0, round and round."""
+    with socket.create_connection(('127.0.0.1', PORT + node % 3), timeout=30) as client, client.makefile() as replies:
+        client.sendall('\n'.join([*lines, '']).encode())
+        client.shutdown(socket.SHUT_WR)
+        return replies.read().splitlines()
 
 
 class RefusalsTest(unittest.TestCase):
@@ -37,9 +46,52 @@ class RefusalsTest(unittest.TestCase):
             self.assertTrue(refusal.startswith('-CLUSTERDOWN NOQUORUM ns=default voters=1/3 '), refusal)
         self.assertEqual(ask(PLACE, 'KV.GET', 'a', 'CONSISTENCY', 'stale'), '$1\r\n1\r\n')
         self.assertEqual(ask(PLACE, 'SET', 'a', 1, namespace='carts'), '+OK\r\n')
+        for words in (('KV.PUT', 'a', 2, 'W', 'quorum'), ('KV.GET', 'a', 'CONSISTENCY', 'quorum')):
+            self.assertIn('-CLUSTERDOWN NOQUORUM ns=carts voters=1/3', ask(PLACE, *words, namespace='carts'))
+        # What he has written is not forgotten when he comes back to the namespace.
+        self.assertEqual(converse(0, 'NS.USE carts', 'SET b 1', 'SELECT 0', 'NS.USE carts', 'WAIT 2 50')[-1], ':0')
         # Whoever looks for the reason is told what this node knows.
         self.assertIn('member-away', ask(PLACE, 'NS.INFO', 'carts'))
         self.assertIn('member-away', ask(PLACE, 'NS.MODE', 'carts', 'strong', 'CHECK'))
+
+    def test_moved_is_said_only_to_those_who_ask_for_it(self):
+        self.up()
+        leader = self.quorate.leader(PLACE) - 1
+        moved = f'-MOVED 0 127.0.0.1:{PORT + leader}'
+
+        def replies(node, *lines):
+            return converse(node, 'CLIENT REDIRECT ON', *lines)[1:]
+
+        self.assertEqual(replies(leader, 'SET a 1'), ['+OK'])
+        self.assertEqual(replies(leader + 1, 'SET a 2', 'INCR a', 'GET a'), [moved, moved, '$1', '1'])
+        self.assertEqual(replies(leader + 1, 'CLIENT REDIRECT OFF', 'INCR a'), ['+OK', ':2'])
+        self.assertEqual(replies(leader + 1, 'MULTI', 'INCR a', 'EXEC'), ['+OK', '+QUEUED', '*1', ':3'])
+        for node in range(3):
+            common.wait_until(lambda at=node: replies(at, 'NS.USE carts') == ['+OK'], 'it knows of carts')
+            self.assertEqual(replies(node, 'NS.USE carts', 'SET a 1'), ['+OK', '+OK'])
+
+    def test_nobody_is_refused_a_namespace_that_he_has_just_made(self):
+        self.up()
+        for number in range(30):
+            self.assertEqual(converse(number, f'NS.CREATE n{number} strong', f'NS.USE n{number}')[1], '+OK')
+
+    def test_nobody_who_takes_either_mode_is_told_of_another(self):
+        self.up()
+        switches = threading.Thread(target=lambda: [self.quorate('ns', 'mode', 'default', mode, '--watch') for mode in ['eventual', 'strong'] * 8])
+        switches.start()
+        self.addCleanup(switches.join)
+        while switches.is_alive():
+            for node in range(3):
+                replies = converse(node, *['SET a 1', 'GET c', 'DEL a b', 'EXISTS ' + ' '.join(map(str, range(200)))] * 10)
+                self.assertEqual([reply for reply in replies if reply.startswith(('-WRONG', '-TOOBIG'))], [])
+
+    def test_a_cursor_of_another_node(self):
+        self.up()
+        ask(PLACE, 'MSET', 'a', 1, 'b', 1, 'c', 1)
+        other = f'127.0.0.1:{PORT + 1}'
+        cursor, _ = (ask(place, 'SCAN', 0, 'COUNT', 1).split()[2] for place in (PLACE, other))
+        self.assertIn('invalid cursor', ask(other, 'SCAN', cursor))
+        self.assertIn('\r\nb\r\n', ask(PLACE, 'SCAN', cursor))
 
     def test_in_another_mode_than_the_client_takes_it_to_be_in(self):
         self.up()

@@ -18,13 +18,6 @@ CLIENTS = 9
 NOT_APPLIED = {'-CLUSTERDOWN', '-TRYAGAIN', '-STOPPED', '-LOADING', '-BUSY'}
 
 
-class Writer(common.Writer):
-    """Has one key: the last number that was acknowledged stands there."""
-
-    def key(self, number):
-        return self.name
-
-
 def has_ended(process):
     command = pathlib.Path(f'/proc/{process}/cmdline')
     return not command.exists() or not command.read_bytes()
@@ -39,7 +32,7 @@ class RollingTest(unittest.TestCase):
 
     def test_no_request_fails_that_is_sent_again(self):
         places = [f'127.0.0.1:{PORT + i}' for i in range(3)]
-        writers = [Writer(f'client:{number}', places[number % 3:] + places[:number % 3]) for number in range(CLIENTS)]
+        writers = [common.Writer(f'client:{number}', places[number % 3:] + places[:number % 3]) for number in range(CLIENTS)]
         for writer in writers:
             writer.start()
         try:
@@ -51,9 +44,10 @@ class RollingTest(unittest.TestCase):
                 common.wait_for_progress(writers)
         finally:
             common.end(writers)
+        rows = self.quorate.rows(places[0], 'default')
         for writer in writers:
             self.assertLessEqual(set(writer.refusals), NOT_APPLIED)
-            self.assertEqual(int(self.quorate('get', writer.name, '--at', places[0])), writer.acknowledged)
+            self.assertLessEqual(writer.written().items(), rows.items())
 
 
 if __name__ == '__main__':

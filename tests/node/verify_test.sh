@@ -1,5 +1,5 @@
 #!/bin/sh
-# A short verification from end to end: two switches, faults all the while. And one that is interrupted.
+# A short verification from end to end: two switches, faults all the while. One that is interrupted. One that has to fail.
 # usage: verify_test.sh QUORATE
 set -eu
 quorate=$(realpath "$1")
@@ -17,4 +17,18 @@ wait $verify || code=$?
 [ $code -eq 130 ] && [ ! -e quorate-verify ] || { echo "FAILED: it has left something, and ended with $code"; cat out; exit 1; }
 "$quorate" verify --phases 1 --seconds 1 --port 17501 --json >out # its nodes are gone, too
 tail -n 1 out | grep -q '"broken":0' || { cat out; exit 1; }
+
+# Behind its back, while the namespace is eventual, rows of the strong phase go and others change.
+"$quorate" verify --phases 3 --seconds 4 --port 17501 >out 2>&1 &
+verify=$!
+until grep -q '^strong' out; do kill -0 $verify; sleep 0.1; done
+until grep -q 'LOST' out; do
+  kill -0 $verify
+  printf 'NS.USE verified eventual\nDEL %s\nMSET %s\n' "$(seq -s ' ' -f 'own:0:%g' 100)" "$(seq -s ' ' -f 'carried:%g 0' 100)" |
+    timeout 5 redis-cli -p 17501 >/dev/null 2>&1 || true
+  sleep 0.2
+done
+code=0
+wait $verify || code=$?
+[ $code -eq 1 ] && grep -q 'NOT LINEARIZABLE.*carried' out || { echo "FAILED: it has not noticed, and ended with $code"; cat out; exit 1; }
 cd / && rm -rf "$work"

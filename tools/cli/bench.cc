@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
 #include <deque>
 #include <memory>
 
@@ -16,6 +17,7 @@ namespace quorate::cli {
 namespace {
 
 constexpr Duration kWarmUp = Milliseconds(500);
+constexpr std::string_view kWaitMs = "2000";
 constexpr std::size_t kRoomBytes = 256 << 10;
 
 // How long the reply at the beginning is; 0: it has not arrived in full. Of the short kinds nothing is copied.
@@ -44,15 +46,19 @@ class LoadConnection final : public Waiter {
   void OnReady(Readiness ready) override;
   // `due`: from when on it counts.
   void Send(MonoTime due);
+  void Begin();  // a closed loop
   bool Flush();  // false: it is broken
   void Fail();   // what is under way
   Stream& stream() { return stream_; }
 
  private:
+  void OnReply(std::string_view reply);
+
   Load& load_;
   Stream stream_;
   std::string rest_;
   std::deque<MonoTime> due_;
+  std::size_t unconfirmed_ = 0;  // of `due_`: answered, and the WAIT behind them is not
   bool waits_ = false;
   bool is_broken_ = false;
 };
@@ -89,7 +95,7 @@ class Load {
     begins_ = now_ + kWarmUp;
     ends_ = begins_ + Seconds(settings_.seconds);
     next_due_ = now_;
-    for (const auto& connection : connections_) Begin(*connection);
+    for (const auto& connection : connections_) connection->Begin();
     while (now_ < ends_ && !WasInterrupted()) {
       SendWhatIsDue();
       for (std::unique_ptr<LoadConnection>& connection : connections_) {
@@ -119,16 +125,15 @@ class Load {
     return command_;
   }
 
-  // Returns whether the next one is to follow.
-  bool Done(MonoTime due, std::string_view reply) {
+  void Done(MonoTime due, std::string_view reply) {
     if (reply[0] == '-' && first_error_.empty()) first_error_ = reply.substr(1, reply.size() - 3);
     if (now_ >= begins_ && now_ < ends_) {
       (reply[0] == '-' ? errors_ : done_) += 1;
       took_.push_back(static_cast<std::uint32_t>((now_ - due).ns / 1'000));
     }
-    return settings_.rate == 0;
   }
 
+  const BenchSettings& settings() const { return settings_; }
   MonoTime now() const { return now_; }
   std::vector<char>& room() { return room_; }
   Poller& poller() { return poller_; }
@@ -142,6 +147,7 @@ class Load {
     if (!settings_.as.user.empty())
       greetings.insert(greetings.begin(), {"AUTH", settings_.as.user, settings_.as.password});
     if (!settings_.space.empty()) greetings.push_back({"NS.USE", settings_.space});
+    if (settings_.reads_stale) greetings.push_back({"READONLY"});
     for (const std::vector<std::string_view>& words : greetings) {
       if (absl::Status greeted = Greet(at, *stream, words); !greeted.ok()) return greeted;
     }
@@ -163,10 +169,6 @@ class Load {
                            : absl::InvalidArgumentError(reply.substr(1, reply.size() - 3));
   }
 
-  void Begin(LoadConnection& connection) {
-    for (std::int64_t i = 0; settings_.rate == 0 && i < settings_.depth; ++i) connection.Send(now_);
-  }
-
   // To the next node that answers.
   absl::Status Reconnect(std::unique_ptr<LoadConnection>& connection) {
     connection->Fail();
@@ -178,7 +180,7 @@ class Load {
       if (!last.ok()) continue;
       connection = std::make_unique<LoadConnection>(*this, *std::move(stream));
       poller_.Add(connection->stream().fd().get(), *connection, {.to_read = true});
-      Begin(*connection);
+      connection->Begin();
       break;
     }
     return last;
@@ -196,6 +198,7 @@ class Load {
 
   BenchResult Result() {
     BenchResult result;
+    result.sent = sent_;
     result.done = done_;
     result.errors = errors_;
     result.first_error = first_error_;
@@ -237,6 +240,31 @@ void LoadConnection::Send(MonoTime due) {
   due_.push_back(due);
 }
 
+void LoadConnection::Begin() {
+  const BenchSettings& settings = load_.settings();
+  for (std::int64_t i = 0; settings.rate == 0 && i < settings.depth; ++i) Send(load_.now());
+  if (settings.wait > 0)
+    WriteRequest({"WAIT", std::to_string(settings.wait), kWaitMs}, stream_.out());
+}
+
+void LoadConnection::OnReply(std::string_view reply) {
+  const BenchSettings& settings = load_.settings();
+  if (settings.wait > 0 && unconfirmed_ == due_.size()) {
+    if (reply[0] == ':' && std::strtoll(reply.data() + 1, nullptr, 10) < settings.wait)
+      reply = "-WAIT: fewer members are known to hold it\r\n";
+    for (; unconfirmed_ > 0; --unconfirmed_, due_.pop_front()) load_.Done(due_.front(), reply);
+    return Begin();
+  }
+  if (due_.empty()) return;  // last words of a server that hangs up
+  if (settings.wait > 0 && reply[0] != '-') {
+    ++unconfirmed_;
+    return;
+  }
+  load_.Done(due_.front(), reply);
+  due_.pop_front();
+  if (settings.wait == 0 && settings.rate == 0) Send(load_.now());
+}
+
 void LoadConnection::Fail() {
   const std::string why(stream_.error());
   const std::string reply = "-" + (why.empty() ? "a connection broke" : why) + "\r\n";
@@ -267,10 +295,8 @@ void LoadConnection::OnReady(Readiness ready) {
   }
   std::size_t used = 0;
   while (const std::size_t size = SizeOfReply(bytes.substr(used))) {
-    const bool goes_on = load_.Done(due_.front(), bytes.substr(used, size));
-    due_.pop_front();
+    OnReply(bytes.substr(used, size));
     used += size;
-    if (goes_on) Send(load_.now());
   }
   if (rest_.empty()) {
     rest_ = bytes.substr(used);

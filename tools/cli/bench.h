@@ -26,10 +26,14 @@ struct BenchSettings {
   std::int64_t seconds = 5;
   std::int64_t value_bytes = 256;
   std::int64_t keys = 100'000;
-  std::int64_t rate = 0;  // commands a second, kMostRate at most; 0: closed loop
+  std::int64_t rate = 0;     // commands a second, kMostRate at most; 0: closed loop
+  bool reads_stale = false;  // READONLY
+  // Closed loop only. Above 0: `depth` commands are followed by a WAIT for so many members, and are done when that is.
+  std::int64_t wait = 0;
 };
 
 struct BenchResult {
+  std::uint64_t sent = 0;  // the warm-up's, too
   std::uint64_t done = 0;
   std::uint64_t errors = 0;
   std::string first_error;

@@ -13,11 +13,27 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
+constexpr int kNextNodeMs = 500;
+
 void Print(const RespReply& reply, Form form) { std::fputs(Show(reply, form).c_str(), stdout); }
 
+// A node that is cut off has applied nothing, and the next one may be among the majority.
+RespReply AskWhoCan(const Asking& asking, const std::vector<std::string>& command) {
+  Connection first = Reach(asking);
+  RespReply reply = Need(first.Ask({command.begin(), command.end()}));
+  for (const Endpoint& node : std::span(asking.nodes).subspan(1)) {
+    if (!reply.is_error() || !reply.text.starts_with("CLUSTERDOWN")) break;
+    absl::StatusOr<Connection> next = Connection::Open({node}, kNextNodeMs, asking.as);
+    if (!next.ok()) continue;
+    if (!asking.space.empty()) Ask(*next, {"NS.USE", asking.space});
+    reply = Need(next->Ask({command.begin(), command.end()}));
+  }
+  if (reply.is_error()) throw Failure(kRefused, reply.text);
+  return reply;
+}
+
 int Get(const Asking& asking, const std::string& key, Form form) {
-  Connection connection = Reach(asking);
-  const RespReply reply = Ask(connection, {"GET", key});
+  const RespReply reply = AskWhoCan(asking, {"GET", key});
   const bool is_there = reply.kind != RespReply::Kind::kNull;
   if (!is_there && form == Form::kPeople) throw Failure(kRefused, "there is no such key");
   Print(reply, form);
@@ -26,11 +42,11 @@ int Get(const Asking& asking, const std::string& key, Form form) {
 
 int Range(const Asking& asking, Args args, Form form) {
   const std::int64_t limit = args.Number("--limit", 100);
+  if (limit < 1) throw Usage("--limit: 1 at least");
   const std::string from = args.WordOr("");
   const std::string to = args.WordOr("");
   args.End();
-  Connection connection = Reach(asking);
-  const RespReply reply = Ask(connection, {"KV.RANGE", from, to, "LIMIT", std::to_string(limit)});
+  const RespReply reply = AskWhoCan(asking, {"KV.RANGE", from, to, "LIMIT", std::to_string(limit)});
   if (form == Form::kJson) {
     Print(reply, form);
     return kDone;
@@ -64,6 +80,8 @@ BenchSettings TakeBench(Args& args, const Asking& asking) {
   settings.value_bytes = args.Number("--size", settings.value_bytes);
   settings.keys = args.Number("--keys", settings.keys);
   settings.rate = args.Number("--rate", 0);
+  settings.wait = args.Number("--wait", 0);
+  settings.reads_stale = args.Has("--stale");
   settings.what = args.WordOr("set");
   args.End();
   if (settings.what != "set" && settings.what != "get" && settings.what != "incr")
@@ -71,6 +89,7 @@ BenchSettings TakeBench(Args& args, const Asking& asking) {
   if (settings.clients < 1 || settings.depth < 1 || settings.seconds < 1 || settings.keys < 1)
     throw Usage("bench: clients, depth, seconds and keys are 1 at least");
   if (settings.rate > kMostRate) throw Usage(absl::StrCat("--rate: ", kMostRate, " at most"));
+  if (settings.rate > 0 && settings.wait > 0) throw Usage("bench: --wait goes without --rate");
   return settings;
 }
 
@@ -103,6 +122,7 @@ int RunBenchmark(Args args, Form form) {
                  {"p99_us", result.p99},
                  {"p999_us", result.p999},
                  {"most_us", result.most},
+                 {"sent", result.sent},
                  {"errors", result.errors},
                  {"first_error", result.errors == 0 ? Json() : Json(result.first_error)}});
     PrintJson(json);
@@ -131,8 +151,7 @@ int RunData(const std::string& verb, Args args, Form form) {
   if (verb == "put") command.push_back(args.Text("a value"));
   args.End();
   if (verb == "get") return Get(asking, key, form);
-  Connection connection = Reach(asking);
-  Print(Ask(connection, command), form);
+  Print(AskWhoCan(asking, command), form);
   return kDone;
 }
 

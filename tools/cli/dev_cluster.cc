@@ -29,7 +29,7 @@ constexpr int kLetGoMs = 2'000;
 
 // Who listens there, as far as its command line tells.
 std::string HolderOf(int port) {
-  const std::string place = absl::StrCat("127.0.0.1:", port) + '\0';
+  const std::string place = Joined({"", absl::StrCat("127.0.0.1:", port)});
   for (const Process& process : AllProcesses()) {
     const std::size_t data = process.words.find(Joined({"--data"}));
     if (process.words.find(place) == std::string::npos || data == std::string::npos) continue;
@@ -65,15 +65,28 @@ std::string DevCluster::CommandFor(const std::string& words) const {
 
 std::vector<std::string> DevCluster::CommandOf(const DevNode& node, const std::string& verb) const {
   std::string members;
-  for (const DevNode& one : nodes_)
-    absl::StrAppend(&members, members.empty() ? "" : ",", one.number, "=127.0.0.1:", one.peer_port);
-  return {program_,          verb,
-          "--cluster",       "dev",
-          "--node",          std::to_string(node.number),
-          "--data",          DataOf(node),
-          "--members",       members,
-          "--client-listen", absl::StrCat("127.0.0.1:", node.client_port),
-          "--admin-listen",  absl::StrCat("127.0.0.1:", node.client_port + kAdminPortsAhead),
+  std::string doors;
+  for (const DevNode& one : nodes_) {
+    const std::string host = absl::StrCat(members.empty() ? "" : ",", one.number, "=127.0.0.1:");
+    absl::StrAppend(&members, host, one.peer_port);
+    absl::StrAppend(&doors, host, one.client_port);
+  }
+  return {program_,
+          verb,
+          "--cluster",
+          "dev",
+          "--node",
+          std::to_string(node.number),
+          "--data",
+          DataOf(node),
+          "--members",
+          members,
+          "--client-listen",
+          absl::StrCat("127.0.0.1:", node.client_port),
+          "--admin-listen",
+          absl::StrCat("127.0.0.1:", node.client_port + kAdminPortsAhead),
+          "--client-addresses",
+          doors,
           "--allow-faults"};
 }
 

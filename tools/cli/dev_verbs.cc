@@ -92,11 +92,13 @@ int Up(Args args, Form form) {
   const Wanted wanted = TakeWanted(args, kDevFolder);
   args.End();
   const DevCluster cluster = BringUp(wanted, 7001);
-  Connection connection = Need(cluster.Talk(cluster.nodes()[0]));
-  const RespReply made = Need(connection.Ask({"NS.CREATE", "carts", "eventual"}));
-  // It may have been switched since.
-  if (made.is_error() && !made.text.starts_with("ERR it is there already"))
-    throw Failure(kRefused, made.text);
+  if (cluster.cut_off() == 0) {  // else it has been up before
+    Connection connection = Need(cluster.Talk(cluster.nodes()[0]));
+    const RespReply made = Need(connection.Ask({"NS.CREATE", "carts", "eventual"}));
+    // It may have been switched since.
+    if (made.is_error() && !made.text.starts_with("ERR it is there already"))
+      throw Failure(kRefused, made.text);
+  }
   PrintCluster(cluster, form);
   if (form == Form::kPeople) PrintHints(cluster);
   return kDone;

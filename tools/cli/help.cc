@@ -82,6 +82,8 @@ constexpr Topic kTopics[] = {
      "  --clients 64    connections\n"
      "  --depth 1       commands under way on each\n"
      "  --rate N        instead: N commands a second are due, whatever the nodes make of it\n"
+     "  --stale         reads are answered from what a node has (READONLY)\n"
+     "  --wait N        writes count once N other members hold them (WAIT)\n"
      "  --seconds 5     Ctrl-C ends it early\n"
      "  --size 256      bytes of a value\n"
      "  --keys 100000   different ones",

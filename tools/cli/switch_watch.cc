@@ -85,6 +85,8 @@ Json JsonOf(const std::vector<Blocker>& blockers) {
 }
 
 std::string ExpectedPause(const Outlook& outlook) {
+  if (outlook.round_trips == 0 && outlook.mode == "eventual" && outlook.phase == "steady")
+    return "how long nobody could write is not known without a leader";
   if (outlook.round_trips == 0) return "it takes one entry of the log, and no longer";
   return absl::StrCat("nobody could write for ", outlook.round_trips,
                       " round trips between the nodes, each with a sync",

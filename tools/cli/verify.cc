@@ -5,6 +5,7 @@
 #include <fstream>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <thread>
 
 #include "absl/strings/str_cat.h"
@@ -19,6 +20,8 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
+constexpr std::int64_t kLeadInMs = 1'500;
+constexpr std::uint64_t kCarriedKeysASecond = 50;  // of a phase: each is used a few times in it
 constexpr milliseconds kSwitchTime{60'000};
 constexpr milliseconds kConvergeTime{10'000};
 
@@ -36,6 +39,7 @@ struct PhaseReport {
   std::int64_t own_writes = 0;
   std::int64_t converged_ms = 0;
   std::uint64_t shared_operations = 0;   // 0: there is no order to look for
+  std::uint64_t carried_operations = 0;  // through all switches so far
   std::vector<std::string> broken = {};  // promises
 };
 
@@ -49,6 +53,7 @@ void PrintPhase(const PhaseReport& report, Form form) {
                           {"own_writes", report.own_writes},
                           {"converged_ms", report.converged_ms},
                           {"shared_operations", report.shared_operations},
+                          {"carried_operations", report.carried_operations},
                           {"broken", report.broken}});
   }
   std::printf("%-8s  %4.1f s to switch; %d kills, %d pauses, %d cuts; %lld own writes", report.mode,
@@ -58,8 +63,9 @@ void PrintPhase(const PhaseReport& report, Form form) {
     std::printf(", none lost, everywhere after %lld ms",
                 static_cast<long long>(report.converged_ms));
     if (report.shared_operations > 0) {
-      std::printf("; %llu shared operations, linearizable",
-                  static_cast<unsigned long long>(report.shared_operations));
+      std::printf("; %llu shared operations and %llu through all switches, linearizable",
+                  static_cast<unsigned long long>(report.shared_operations),
+                  static_cast<unsigned long long>(report.carried_operations));
     }
   }
   for (const std::string& broken : report.broken) std::printf("; %s", broken.c_str());
@@ -70,11 +76,15 @@ void PrintPhase(const PhaseReport& report, Form form) {
 class Verification {
  public:
   Verification(DevCluster& cluster, const VerifySettings& settings, Form form)
-      : cluster_(cluster), settings_(settings), form_(form) {
+      : cluster_(cluster),
+        settings_(settings),
+        form_(form),
+        carried_(kCarriedKeysASecond * static_cast<std::uint64_t>(settings.seconds) + 1) {
     const std::vector<Endpoint> nodes = cluster.Clients();
     for (std::int64_t i = 0; i < settings.clients; ++i) {
       registers_.push_back(std::make_unique<RegisterClient>(nodes, i, orders_, recorder_));
-      if (i % 2 == 0) ledgers_.push_back(std::make_unique<LedgerClient>(nodes, i, orders_));
+      if (i % 2 == 0)
+        ledgers_.push_back(std::make_unique<LedgerClient>(nodes, i, orders_, carried_));
     }
   }
   ~Verification() { orders_.ends = true; }
@@ -90,11 +100,17 @@ class Verification {
   // The mode of the namespace changes under faults, and then it is used under faults.
   absl::Status Phase(std::int64_t phase) {
     PhaseReport report{.mode = phase % 2 == 1 ? "strong" : "eventual"};
-    const Clock::time_point start = Clock::now();
+    orders_.writes = true;
     Faults faults(cluster_, settings_.seed * 1'000 + static_cast<std::uint64_t>(phase));
+    Sleep(std::min(kLeadInMs,
+                   settings_.seconds * 250));  // the switch is to meet writes, and often a fault
+    const Clock::time_point start = Clock::now();
     if (absl::Status switched = SwitchTo(report.mode); !switched.ok()) return switched;
     report.switched_ms = Since(start);
-    if (phase % 2 == 1) orders_.strong_phase = phase;
+    if (phase % 2 == 1) {
+      carried_.EndEventualWrites();
+      orders_.strong_phase = phase;
+    }
     for (const Clock::time_point used = Clock::now();
          Since(used) < settings_.seconds * 1'000 && !WasInterrupted(); Sleep(20)) {
     }
@@ -105,7 +121,11 @@ class Verification {
     report.pauses = faults.pauses();
     report.cuts = faults.cuts();
     if (absl::Status compared = CompareLedgers(report); !compared.ok()) return compared;
-    if (phase % 2 == 1) CheckHistory(phase, report);
+    if (phase % 2 == 1) {
+      report.shared_operations =
+          CheckHistory(absl::StrCat("history-", phase), recorder_.Take(), report);
+      report.carried_operations = CheckHistory("history-carried", carried_.Text(), report);
+    }
     PrintPhase(report, form_);
     broken_ += static_cast<int>(report.broken.size());
     return absl::OkStatus();
@@ -139,54 +159,86 @@ class Verification {
     for (const auto& ledger : ledgers_) {
       while (!ledger->is_at_rest()) Sleep(5);
     }
+    for (const auto& client : registers_) {
+      while (!client->is_at_rest()) Sleep(5);
+    }
     const Clock::time_point start = Clock::now();
     std::string differs;
     do {
       if (WasInterrupted()) return Interrupted();
-      differs.clear();
-      for (const auto& ledger : ledgers_) {
-        const std::set<std::int64_t> allowed = ledger->Allowed();
-        for (const DevNode& node : cluster_.nodes()) {
-          const absl::StatusOr<std::int64_t> shown = ShownBy(node, ledger->key());
-          if (!shown.ok()) return shown.status();
-          if (!allowed.contains(*shown))
-            differs = absl::StrCat(ledger->key(), " is ", *shown, " at node ", node.number,
-                                   ", not ", *allowed.rbegin());
-        }
-      }
-    } while (!differs.empty() && Since(start) < kConvergeTime.count());
-    report.converged_ms = Since(start);
+      report.converged_ms = Since(start);
+      // To read all rows takes longer than they take to come.
+      const bool is_last = report.converged_ms >= kConvergeTime.count();
+      differs =
+          is_last || HaveEqualSizes() ? CompareRows() : "the nodes have different numbers of rows";
+    } while (!differs.empty() && report.converged_ms < kConvergeTime.count());
     for (const auto& ledger : ledgers_) report.own_writes += ledger->acknowledged();
     if (!differs.empty()) report.broken.push_back("LOST: " + differs);
-    orders_.writes = true;
     return absl::OkStatus();
   }
 
-  absl::StatusOr<std::int64_t> ShownBy(const DevNode& node, const std::string& key) const {
+  // To what that node has itself.
+  absl::StatusOr<Connection> LookInto(const DevNode& node) const {
     absl::StatusOr<Connection> connection = cluster_.Talk(node);
-    if (!connection.ok()) return connection.status();
+    if (!connection.ok()) return connection;
     for (const std::vector<std::string_view>& words :
          std::vector<std::vector<std::string_view>>{{"NS.USE", kVerifiedSpace}, {"READONLY"}}) {
       const absl::StatusOr<RespReply> reply = connection->Ask(words);
       if (!reply.ok()) return reply.status();
     }
-    const absl::StatusOr<RespReply> value = connection->Ask({"GET", key});
-    if (!value.ok()) return value.status();
-    if (value->kind != RespReply::Kind::kText) return 0;
-    return std::stoll(value->text);
+    return connection;
   }
 
-  void CheckHistory(std::int64_t phase, PhaseReport& seen) {
-    for (const auto& client : registers_) {
-      while (!client->is_at_rest()) Sleep(5);
+  bool HaveEqualSizes() const {
+    std::set<std::int64_t> sizes;
+    for (const DevNode& node : cluster_.nodes()) {
+      absl::StatusOr<Connection> connection = LookInto(node);
+      if (connection.ok()) sizes.insert(connection->Ask({"DBSIZE"}).value_or(RespReply()).integer);
     }
-    const std::string history = recorder_.Take();
+    if (sizes.size() != 1) Sleep(10);
+    return sizes.size() == 1;
+  }
+
+  absl::StatusOr<ShownRows> ShownBy(const DevNode& node) const {
+    absl::StatusOr<Connection> connection = LookInto(node);
+    if (!connection.ok()) return connection.status();
+    ShownRows rows;
+    for (std::string from;;) {
+      const absl::StatusOr<RespReply> page = connection->Ask({"KV.RANGE", from, ""});
+      if (!page.ok()) return page.status();
+      if (page->is_error()) return absl::UnavailableError(page->text);
+      const std::vector<RespReply>& found = page->parts.at(0).parts;
+      for (std::size_t i = 0; i + 1 < found.size(); i += 2) rows[found[i].text] = found[i + 1].text;
+      if (page->parts.at(1).kind == RespReply::Kind::kNull) return rows;
+      from = page->parts[1].text;
+    }
+  }
+
+  // What is wrong; empty: nothing.
+  std::string CompareRows() const {
+    std::optional<ShownRows> first;
+    for (const DevNode& node : cluster_.nodes()) {
+      const std::string at = absl::StrCat("at node ", node.number, ": ");
+      absl::StatusOr<ShownRows> rows = ShownBy(node);
+      if (!rows.ok()) return at + std::string(rows.status().message());
+      if (first == *rows) continue;
+      for (const auto& ledger : ledgers_) {
+        if (const std::string wrong = ledger->Judge(*rows); !wrong.empty()) return at + wrong;
+      }
+      if (first) return at + "other rows than at the first one";
+      first = *std::move(rows);
+    }
+    return "";
+  }
+
+  // Returns how many operations it has, if an order explains them.
+  std::uint64_t CheckHistory(const std::string& name, const std::string& history,
+                             PhaseReport& seen) {
+    if (history.empty()) return 0;
     const absl::StatusOr<sim::CheckReport> report = sim::CheckText(history);
-    if (report.ok() && report->verdict == sim::SearchVerdict::kLinearizable) {
-      seen.shared_operations = report->operations;
-      return;
-    }
-    const std::string path = absl::StrCat(cluster_.folder(), "/history-", phase, ".edn");
+    if (report.ok() && report->verdict == sim::SearchVerdict::kLinearizable)
+      return report->operations;
+    const std::string path = absl::StrCat(cluster_.folder(), "/", name, ".edn");
     std::ofstream(path) << history;
     const std::string why = !report.ok() ? std::string(report.status().message())
                             : report->verdict == sim::SearchVerdict::kUnknown
@@ -194,6 +246,7 @@ class Verification {
                                 : report->counterexample;
     seen.broken.push_back(
         absl::StrCat("NOT LINEARIZABLE: see `quorate-sim check ", path, "`\n", why));
+    return 0;
   }
 
   DevCluster& cluster_;
@@ -201,6 +254,7 @@ class Verification {
   const Form form_;
   Orders orders_;
   Recorder recorder_;
+  CarriedHistory carried_;
   std::vector<std::unique_ptr<LedgerClient>> ledgers_;
   std::vector<std::unique_ptr<RegisterClient>> registers_;
   int broken_ = 0;

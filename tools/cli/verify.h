@@ -4,8 +4,10 @@
 //   at a time. Clients write all the while.
 //     strong: reads, writes and compare-and-sets of shared keys are recorded; the checkers of the simulator look for an order
 //       that explains them.
-//     always: each writer numbers its writes to a key of its own. At the end of a phase every node shows the last one that was
-//       acknowledged, or one whose outcome nobody knows.
+//     through the switches: other shared keys are written in every mode and read whenever that is strong; the same checkers look
+//       for one order of all phases, in which only the writes of one eventual era are free among each other.
+//     always: writers have keys of their own, most of them written once. At the end of a phase all rows of all nodes are read:
+//       they are equal, what was acknowledged is there, and what was refused is not.
 // Errors: a violation is a result, with the history in a file; a status is that the cluster could not be driven.
 #pragma once
 #include <cstdint>

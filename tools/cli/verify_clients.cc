@@ -13,7 +13,11 @@ using std::chrono::milliseconds;
 
 constexpr std::int64_t kKeysAtATime = 5;
 constexpr std::int64_t kOperationsOfAKey =
-    300;  // then others take their place: an order is found faster
+    300;                                 // then others take their place: an order is found faster
+constexpr std::size_t kMostLasting = 4;  // writes of one key: the search tries their orders
+constexpr std::size_t kOverwritesEvery = 4;
+constexpr std::size_t kCarriesEvery = 8;
+constexpr std::size_t kWritesAtANode = 1'000;
 constexpr int kOperationMs = 3'000;
 constexpr milliseconds kPause{2};  // the history is to be checked in seconds, too
 
@@ -55,6 +59,7 @@ RegisterClient::RegisterClient(std::vector<Endpoint> nodes, std::int64_t number,
       number_(number),
       orders_(orders),
       recorder_(recorder),
+      turn_(number),
       process_(number),
       thread_([this] { Run(); }) {}
 
@@ -114,12 +119,69 @@ void RegisterClient::Once(std::int64_t phase) {
   recorder_.Write(process_, nothing && !reads ? "fail" : "ok", what, value);
 }
 
-LedgerClient::LedgerClient(std::vector<Endpoint> nodes, std::int64_t number, const Orders& orders)
-    : nodes_(std::move(nodes)), number_(number), orders_(orders), thread_([this] { Run(); }) {}
+bool CarriedHistory::Use(Connection& connection) {
+  const std::int64_t use = ++last_;
+  const std::uint64_t number = Mix(static_cast<std::uint64_t>(use)) % keys_;
+  if (const std::lock_guard<std::mutex> lock(mutex_); lasting_.count(number) >= kMostLasting)
+    return true;
+  const std::string key = absl::StrCat("carried:", number);
+  const auto record = [&](const char* type, const char* what, const std::string& value) {
+    recorder_.Write(use, type, what, absl::StrCat("[", number, " ", value, "]"));
+  };
+  record("invoke", "read", "nil");
+  const absl::StatusOr<RespReply> read =
+      connection.Ask({"KV.GET", key, "CONSISTENCY", "linearizable"}, kOperationMs);
+  const bool has_read = read.ok() && !read->is_error();
+  record(has_read ? "ok" : "fail", "read",
+         has_read && read->kind != RespReply::Kind::kNull ? read->text : "nil");
+  if (!read.ok()) return false;
+
+  const std::string value = std::to_string(use);
+  record("invoke", "write", value);
+  const absl::StatusOr<RespReply> version = connection.Ask({"KV.PUT", key, value}, kOperationMs);
+  if (IsUnknown(version) || version->is_error()) {
+    record(IsUnknown(version) ? "info" : "fail", "write", value);
+    return false;
+  }
+  // That of an eventual write has a third part: its origin.
+  if (std::count(version->text.begin(), version->text.end(), '.') < 2) {
+    record("ok", "write", value);
+  } else {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    lasting_.emplace(number, use);
+  }
+  return true;
+}
+
+void CarriedHistory::EndEventualWrites() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (const auto& [number, use] : std::exchange(lasting_, {}))
+    recorder_.Write(use, "ok", "write", absl::StrCat("[", number, " ", use, "]"));
+}
+
+const std::string& CarriedHistory::Text() {
+  EndEventualWrites();
+  return text_ += recorder_.Take();
+}
+
+LedgerClient::LedgerClient(std::vector<Endpoint> nodes, std::int64_t number, const Orders& orders,
+                           CarriedHistory& carried)
+    : nodes_(std::move(nodes)),
+      number_(number),
+      orders_(orders),
+      carried_(carried),
+      turn_(number),
+      thread_([this] { Run(); }) {}
+
+std::string LedgerClient::KeyOf(std::size_t write) const {
+  return write % kOverwritesEvery == 0 ? absl::StrCat("own:", number_)
+                                       : absl::StrCat("own:", number_, ":", write);
+}
 
 void LedgerClient::Run() {
   while (!orders_.ends) {
     std::this_thread::sleep_for(kPause);
+    at_rest_ = false;  // before the look: nobody is to take it for resting while it begins
     at_rest_ = !orders_.writes;
     if (!at_rest_) Once();
   }
@@ -128,28 +190,48 @@ void LedgerClient::Run() {
 void LedgerClient::Once() {
   if (!connection_) connection_ = Reach(nodes_, turn_++, {"NS.USE", kVerifiedSpace});
   if (!connection_) return;
-  const std::int64_t number = ++last_;
-  const absl::StatusOr<RespReply> reply =
-      connection_->Ask({"SET", key(), std::to_string(number)}, kOperationMs);
-  const bool is_unknown = IsUnknown(reply);
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (is_unknown) unknown_.insert(number);
-  if (is_unknown || reply->is_error()) return connection_.reset();
-  acknowledged_ = number;
-  ++count_;
+  const std::size_t write = fates_.size();
+  const absl::StatusOr<RespReply> reply =
+      connection_->Ask({"SET", KeyOf(write), std::to_string(write)}, kOperationMs);
+  fates_.push_back(IsUnknown(reply)    ? Fate::kUnknown
+                   : reply->is_error() ? Fate::kNotApplied
+                                       : Fate::kAcknowledged);
+  if (fates_.back() != Fate::kAcknowledged) return connection_.reset();
+  if (write % kCarriesEvery == 0 && !carried_.Use(*connection_)) connection_.reset();
+  // Else all would gather at the node that has been well for longest.
+  if (write % kWritesAtANode == 1) connection_.reset();
 }
 
-// A write of unknown outcome may come late, and then stands above what was written meanwhile.
-std::set<std::int64_t> LedgerClient::Allowed() {
+std::string LedgerClient::Judge(const ShownRows& rows) {
+  const auto shown = [&](std::size_t write) {
+    const auto row = rows.find(KeyOf(write));
+    return row == rows.end() ? "absent" : row->second;
+  };
   const std::lock_guard<std::mutex> lock(mutex_);
-  std::set<std::int64_t> allowed = unknown_;
-  allowed.insert(acknowledged_);
-  return allowed;
+  std::string last = "absent";  // acknowledged, of the key that is written over
+  bool came_late =
+      false;  // a write of unknown outcome may, and then stands above what was written meanwhile
+  for (std::size_t write = 0; write < fates_.size(); ++write) {
+    const Fate fate = fates_[write];
+    const std::string value = std::to_string(write);
+    const bool may_be = fate == Fate::kUnknown && shown(write) == value;
+    if (write % kOverwritesEvery == 0) {
+      if (fate == Fate::kAcknowledged) last = value;
+      came_late |= may_be;
+      continue;
+    }
+    const std::string due = fate == Fate::kAcknowledged ? value : "absent";
+    if (!may_be && shown(write) != due)
+      return absl::StrCat(KeyOf(write), " is ", shown(write), ", not ", due);
+  }
+  return came_late || shown(0) == last ? ""
+                                       : absl::StrCat(KeyOf(0), " is ", shown(0), ", not ", last);
 }
 
 std::int64_t LedgerClient::acknowledged() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return count_;
+  return std::count(fates_.begin(), fates_.end(), Fate::kAcknowledged);
 }
 
 }  // namespace quorate::cli

@@ -1,11 +1,12 @@
 // tools/cli/verify_clients.h — the clients of `quorate verify`, each on a thread of its own.
 #pragma once
 #include <atomic>
+#include <map>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <string>
 #include <thread>
+#include <unordered_map>
 #include <vector>
 
 #include "tools/cli/connection.h"
@@ -59,33 +60,57 @@ class RegisterClient {
   std::thread thread_;
 };
 
-// Writes 1, 2, 3, … to a key of its own, in every mode.
+// A history that goes on through every switch. Writes of an eventual era have no order among each other, but come after all that
+// was strong before and before all that is strong afterwards: each is recorded as lasting until the namespace is strong again.
+class CarriedHistory {
+ public:
+  explicit CarriedHistory(std::uint64_t keys) : keys_(keys) {}
+
+  // Reads a key, if the namespace is strong, and writes it. false: the connection is of no more use.
+  bool Use(Connection& connection);
+  // Requires: the namespace is strong.
+  void EndEventualWrites();
+  // All of it. Requires: likewise, and nothing is under way.
+  const std::string& Text();
+
+ private:
+  const std::uint64_t keys_;
+  std::atomic<std::int64_t> last_ = 0;  // each use is a process, and writes its number
+  Recorder recorder_;
+  std::string text_;
+  std::mutex mutex_;
+  std::multimap<std::uint64_t, std::int64_t> lasting_;  // by key
+};
+
+using ShownRows = std::unordered_map<std::string, std::string>;
+
+// Writes 0, 1, 2, … in every mode: most under a key each, every fourth over the one before. Now and then it adds to `carried`.
 class LedgerClient {
  public:
-  LedgerClient(std::vector<Endpoint> nodes, std::int64_t number, const Orders& orders);
+  LedgerClient(std::vector<Endpoint> nodes, std::int64_t number, const Orders& orders,
+               CarriedHistory& carried);
   ~LedgerClient() { thread_.join(); }
 
-  std::string key() const { return "own:" + std::to_string(number_); }
-  // What the key may hold now. Requires: no write is under way.
-  std::set<std::int64_t> Allowed();
+  // The first thing in these rows that contradicts what this client was told; empty: nothing. Requires: no write is under way.
+  std::string Judge(const ShownRows& rows);
   std::int64_t acknowledged();
   bool is_at_rest() const { return at_rest_; }
 
  private:
+  enum class Fate : std::uint8_t { kAcknowledged, kNotApplied, kUnknown };
+  std::string KeyOf(std::size_t write) const;
   void Run();
   void Once();
 
   const std::vector<Endpoint> nodes_;
   const std::int64_t number_;
   const Orders& orders_;
+  CarriedHistory& carried_;
   std::optional<Connection> connection_;
   std::int64_t turn_ = 0;
-  std::int64_t last_ = 0;
   std::atomic<bool> at_rest_ = false;
   std::mutex mutex_;
-  std::int64_t acknowledged_ = 0;
-  std::int64_t count_ = 0;
-  std::set<std::int64_t> unknown_;
+  std::vector<Fate> fates_;  // of its writes
   std::thread thread_;
 };
 

@@ -7,8 +7,9 @@ export CCACHE_NOHASHDIR=1
 # What each set needs: `package`, or `package:command` where the command alone is enough.
 packages_build='g++:g++ pkg-config:pkg-config meson:meson ninja-build:ninja ccache:ccache lld:ld.lld
   python3:python3 binutils:nm libabsl-dev librocksdb-dev nlohmann-json3-dev libgtest-dev librapidcheck-dev libbenchmark-dev
-  libmicrohttpd-dev libssl-dev libsystemd-dev'
+  libmicrohttpd-dev libssl-dev libsystemd-dev libjemalloc-dev'
 packages_try='redis-tools:redis-cli'
+packages_peers='etcd-server:etcd redis-server:redis-server libgrpc++-dev'
 packages_package='dpkg-dev:dpkg-shlibdeps'
 packages_check='dpkg-dev:dpkg-shlibdeps git:git clang-14:clang++-14 libclang-rt-14-dev llvm-14:llvm-symbolizer-14 clang-format-14:clang-format-14 redis-server:redis-server redis-tools:redis-cli python3-redis libhiredis-dev openssl:openssl npm:npm iproute2:ip'
 
@@ -26,6 +27,7 @@ need_packages() {
     case $set in
       build) wanted=$packages_build ;;
       try) wanted=$packages_try ;;
+      peers) wanted=$packages_peers ;;
       package) wanted=$packages_package ;;
       check) wanted=$packages_check ;;
     esac

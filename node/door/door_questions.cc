@@ -1,0 +1,155 @@
+// What the engine is asked for clients, and what becomes of its answers.
+#include "node/door/door.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kMostEvaluated = std::size_t{32} << 20;  // of reads, in one piece of work
+constexpr unsigned kMostSwitches = 3;                          // that one request is sent again for
+
+bool IsRead(const ClientRequest& request) {
+  return request.kind == RequestKind::kRead || request.kind == RequestKind::kStaleRead;
+}
+
+// It was not applied because a switch came between, and the other mode will do as well.
+bool HasMetASwitch(const ClientRequest& request, const Outcome& outcome) {
+  return outcome.kind == OutcomeKind::kNotApplied && outcome.refusal == Refusal::kWrongEpoch &&
+         !request.require_mode && request.session == SessionId() &&
+         (IsRead(request) || request.kind == RequestKind::kWrite);
+}
+
+// The client has said by NS.USE in which mode it takes the namespace to be.
+bool IsOfOtherMode(const Client& client, const Outcome& outcome) {
+  const std::optional<Mode>& wanted = client.manners.mode;
+  return outcome.refusal == Refusal::kWrongMode && wanted && outcome.standing &&
+         outcome.standing->mode != *wanted;
+}
+
+}  // namespace
+
+void Door::Ask(const Call& call, ClientRequest request, Then then) {
+  ++call.client().questions;
+  AddQuestion({std::move(request), call, std::move(then), nullptr, now_.mono});
+}
+
+// From now on each client is owed an answer, and stays until then.
+void Door::AskSets(SetRun run) {
+  for (const Call& call : run.calls) ++call.client().questions;
+  sets_.Add(settings_.engine.kv, std::move(run));
+}
+
+void Door::AskTogether(SetRun run) {
+  ClientRequest request = RequestOf(run);
+  const Call first = run.calls[0];
+  AddQuestion({std::move(request), first, nullptr, std::make_shared<const SetRun>(std::move(run)),
+               now_.mono});
+}
+
+void Door::AddQuestion(Question question) {
+  question.is_open = true;
+  question.request.id = RequestId(first_question_.value() + questions_.size());
+  requests_.push_back(question.request);
+  questions_.push_back(std::move(question));
+  ++under_way_;
+}
+
+std::vector<ClientRequest> Door::TakeRequests() {
+  for (SetRun& run : sets_.Take()) AskTogether(std::move(run));
+  return std::exchange(requests_, {});
+}
+
+Door::Question* Door::FindQuestion(RequestId request) {
+  if (request < first_question_) return nullptr;
+  Question& question =
+      questions_[static_cast<std::size_t>(request.value() - first_question_.value())];
+  return question.is_open ? &question : nullptr;
+}
+
+bool Door::HasRoomFor(RequestId read) {
+  const Question* const question = FindQuestion(read);
+  return question != nullptr && expected_bytes_ < kMostEvaluated &&
+         question->call.client().HasRoomFor(question->call.number());
+}
+
+void Door::Expect(RequestId read, std::size_t bytes) {
+  Question& question = *FindQuestion(read);
+  question.expected_bytes += bytes;
+  question.call.client().expected_bytes += bytes;
+  expected_bytes_ += bytes;
+}
+
+// It is as fresh then as it had to be, and what its client writes to its keys waits for it still.
+void Door::PutOff(Question read) {
+  Client& client = read.call.client();
+  if (client.is_gone) {
+    --client.questions;
+    return;
+  }
+  put_off_[client.id()].push_back(std::move(read));
+  Touch(client);
+}
+
+void Door::AskAgain(Client& client) {
+  auto reads = put_off_.extract(client.id());
+  if (reads.empty()) return;
+  for (Question& read : reads.mapped()) {
+    if (client.is_gone) {
+      --client.questions;
+    } else if (client.HasRoomFor(read.call.number())) {
+      AddQuestion(std::move(read));
+    } else {
+      put_off_[client.id()].push_back(std::move(read));
+    }
+  }
+}
+
+void Door::Answer(RequestId request, const Outcome& outcome) {
+  Question* const question = FindQuestion(request);
+  if (question == nullptr) return;
+  Client& client = question->call.client();
+  if (IsOfOtherMode(client, outcome)) {
+    Outcome moved = outcome;
+    moved.refusal = Refusal::kWrongEpoch;
+    return Answer(request, moved);
+  }
+  question->is_open = false;
+  Question answered = std::move(*question);
+  while (!questions_.empty() && !questions_.front().is_open) {
+    questions_.pop_front();
+    first_question_ = Next(first_question_);
+  }
+  --under_way_;
+  client.expected_bytes -= answered.expected_bytes;
+  expected_bytes_ -= std::exchange(answered.expected_bytes, 0);
+  if (IsRead(answered.request) && outcome.kind == OutcomeKind::kDone && outcome.result.empty())
+    return PutOff(std::move(answered));
+  if (HasMetASwitch(answered.request, outcome) && answered.switches++ < kMostSwitches)
+    return AddQuestion(std::move(answered));
+  Count(answered, outcome);
+  if (answered.sets != nullptr) return AnswerTogether(*answered.sets, outcome);
+  --client.questions;
+  if (client.is_gone) return;
+  client.manners.See(outcome.token);
+  answered.then(answered.call, outcome);
+  Touch(client);
+}
+
+void Door::AnswerTogether(const SetRun& run, const Outcome& outcome) {
+  for (const Call& call : run.calls) {
+    Client& client = call.client();
+    --client.questions;
+    client.manners.See(outcome.token);
+  }
+  AnswerSets(*this, run, outcome);
+  for (const Call& call : run.calls) Touch(call.client());
+}
+
+void Door::Count(const Question& question, const Outcome& outcome) {
+  const bool reads = IsRead(question.request);
+  (reads ? counters_.reads : counters_.writes).Add(now_.mono - question.since);
+  if (outcome.kind == OutcomeKind::kUnknown) ++counters_.unknown_outcomes;
+  if (outcome.kind == OutcomeKind::kNotApplied)
+    ++(reads ? counters_.refused_reads : counters_.refused_writes)[outcome.refusal];
+}
+
+}  // namespace quorate
