@@ -15,3 +15,12 @@ foreach program : bench_programs
     build_by_default: get_option('buildtype') == 'release',
   )
 endforeach
+
+# For peers_bench.py, which alone needs gRPC: it is looked for when this is linked, so that it can be installed late.
+executable(
+  'etcd_load',
+  'etcd_load.cc',
+  dependencies: [engine_dep, dependency('absl_synchronization', include_type: 'system')],
+  link_args: ['-lgrpc++', '-lgrpc', '-lgpr'],
+  build_by_default: false,
+)

@@ -52,7 +52,7 @@ check_scripts() {
   if command -v shellcheck >/dev/null 2>&1; then
     shellcheck --exclude=SC1090,SC1091,SC2034,SC2154 -s sh "$root/tools/dev" "$root"/tools/lib/*.sh "$root"/tools/ci/*.sh
   fi
-  for script in "$root"/tools/lib/*.py "$root"/tests/layers/*.py "$root"/tests/tools/*.py; do
+  for script in "$root"/tools/lib/*.py "$root"/tests/bench/*.py "$root"/tests/layers/*.py "$root"/tests/tools/*.py; do
     python3 -c 'import ast, sys; ast.parse(open(sys.argv[1], encoding="utf-8").read(), sys.argv[1])' "$script"
   done
 }
@@ -152,13 +152,27 @@ run_gate() {
   [ "$total_failed" -eq 0 ]
 }
 
+# run_cluster_bench NAME [--OPTION...] — with the programs as the package has them.
+run_cluster_bench() {
+  bench=$1
+  shift
+  configure build
+  build_quietly build node/quorate-node tools/cli/quorate
+  if [ "$bench" = peers ]; then
+    need_packages try peers
+    build_quietly build tests/bench/etcd_load
+  fi
+  printf '\n== %s\n' "$bench"
+  python3 "$root/tests/bench/${bench}_bench.py" "$@"
+}
+
 # run_benches [NAME...] [--OPTION...] — each benchmark under tests/bench, or those named.
 run_benches() {
   names=''
   options=''
   for word in "$@"; do
     case $word in
-      -*) options="$options $word" ;;
+      -* | [0-9/]*) options="$options $word" ;;
       *) names="$names $word" ;;
     esac
   done
@@ -166,16 +180,23 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
+  of_clusters=' failover peers scale' # many minutes each: only when named
   for name in $names; do
-    case "$known " in
+    case "$known$of_clusters " in
       *" $name "*) ;;
       *)
-        printf 'tools/dev bench: no benchmark "%s"; there are:%s\n' "$name" "$known" >&2
+        printf 'tools/dev bench: no benchmark "%s"; there are:%s\n' "$name" "$known$of_clusters" >&2
         exit 64
         ;;
     esac
   done
   for name in ${names:-$known}; do
+    if [ -f "$root/tests/bench/${name}_bench.py" ]; then
+      # shellcheck disable=SC2086  # a list of words
+      run_cluster_bench "$name" $options
+      continue
+    fi
+    configure build-release --buildtype=release
     build_quietly build-release "tests/bench/${name}_bench"
     printf '\n== %s\n' "$name"
     # shellcheck disable=SC2086  # a list of words

@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Quorate, etcd and Redis side by side: three nodes each, every load on one after the other; medians of the rounds."""
+import collections
+import contextlib
+import copy
+import os
+import statistics
+
+import clusters
+
+
+class Load(collections.namedtuple('Load', 'what clients depth')):
+    @property
+    def writes(self):
+        return self.what.endswith('put')
+
+
+Figures = collections.namedtuple('Figures', 'a_second p50_ms p99_ms cpu_us resident_mb written')
+SYSTEMS = {'Quorate': clusters.Quorate, 'etcd': clusters.Etcd, 'Redis': clusters.Redis}
+# Writes first: they leave what is read.
+LOADS = [Load(what, clients, depth) for what in ('strong put', 'linearizable get', 'stale get', 'eventual put')
+         for depth in (1, 16) for clients in (1, 64, 256)]
+
+
+def measure(cluster, load):
+    os.sync()  # what the one before has left is not this one's to pay for
+    cpu, written = sum(map(clusters.cpu_us, cluster.processes)), cluster.written_bytes()
+    said = cluster.load(load)
+    if said is None:
+        return None
+    return Figures(said['a_second'], said['p50_us'] / 1e3, said['p99_us'] / 1e3,
+                   (sum(map(clusters.cpu_us, cluster.processes)) - cpu) / said['sent'],
+                   max(clusters.figure_of(process, 'status', 'VmRSS') for process in cluster.processes) / 1024,
+                   (cluster.written_bytes() - written) / said['sent'])
+
+
+def one_round(given):
+    """All are up at once, so that what is compared is measured within seconds: the machine has slow minutes."""
+    with contextlib.ExitStack() as stack:
+        up = {}
+        for name, kind in SYSTEMS.items():
+            own = copy.copy(given)
+            own.port += 10 * len(up)
+            up[name] = stack.enter_context(kind(own))
+        for load in LOADS:
+            for name, cluster in up.items():
+                if figures := measure(cluster, load):
+                    yield load, name, figures
+
+
+def bars(medians):
+    """(what, figure, bar, whether more is better)"""
+    def of(what, name='Quorate', clients=256, depth=1):
+        return medians[Load(what, clients, depth), name]
+
+    put = of('strong put')
+    return [("strong puts, times etcd's", put.a_second / of('strong put', 'etcd').a_second, 4, True),
+            ("their p99, times etcd's", put.p99_ms / of('strong put', 'etcd').p99_ms, 1, False),
+            ("strong puts, times Redis's with WAIT 1", put.a_second / of('strong put', 'Redis').a_second, 1, True),
+            ('strong puts at depth 16, thousands a second', of('strong put', depth=16).a_second / 1e3, 50, True),
+            ("linearizable gets, times etcd's", of('linearizable get').a_second / of('linearizable get', 'etcd').a_second, 6, True),
+            ('eventual puts, thousands a second', of('eventual put').a_second / 1e3, 35, True),
+            ('the same at depth 16', of('eventual put', depth=16).a_second / 1e3, 60, True),
+            ("one client's strong put, ms", of('strong put', clients=1).p50_ms, 0.65, False),
+            ('processor time a strong put, all nodes, µs', put.cpu_us, 45, False)]
+
+
+def main():
+    given = clusters.options(__doc__, rounds=3, seconds=2)
+    found = collections.defaultdict(list)
+    for number in range(1, given.rounds + 1):
+        for load, name, figures in one_round(given):
+            clusters.progress(f'round {number} of {given.rounds}: {load.what}, {load.clients} x {load.depth}, {name}: '
+                              f'{figures.a_second} a second')
+            found[load, name].append(figures)
+    medians = {key: Figures(*map(statistics.median, zip(*rounds))) for key, rounds in found.items()}
+    clusters.table(['load', 'clients', 'depth', 'of', 'a second', 'p50 ms', 'p99 ms', 'CPU µs', 'resident MB', 'bytes written'],
+                   [[*load, name, round(one.a_second), f'{one.p50_ms:.2f}', f'{one.p99_ms:.1f}', f'{one.cpu_us:.1f}',
+                     round(one.resident_mb), round(one.written) if load.writes else ''] for (load, name), one in medians.items()])
+    clusters.table(['at 256 clients', 'figure', 'bar', ''],
+                   [[what, f'{figure:.2f}', f'{"≥" if more else "≤"} {bar}', 'met' if (figure >= bar) == more else 'MISSED']
+                    for what, figure, bar, more in bars(medians)])
+
+
+if __name__ == '__main__':
+    main()
