@@ -91,6 +91,9 @@ class MapPort {
   virtual absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
                                        std::optional<std::string_view> to,
                                        MapLimit limit) const = 0;
+  // A hint, without any effect that could be seen: these rows are about to be read.
+  virtual void Prefetch(const MapSpace& /*space*/, Table /*table*/,
+                        std::span<const std::string_view> /*keys*/) const {}
   // Changes of one space in one atomic batch; a later change of the same key wins.
   virtual absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) = 0;
   // Removes every row of the space.

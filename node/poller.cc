@@ -24,9 +24,9 @@ std::uint32_t EventsOf(Readiness wants) {
 }
 
 // The loop's own descriptors stand in for a waiter by where their member is.
-void AddOwn(const Fd& epoll, const Fd& own, void* tag) {
+void AddOwn(const Fd& epoll, const Fd& own, void* tag, std::uint32_t events = EPOLLIN) {
   epoll_event event = {};
-  event.events = EPOLLIN;
+  event.events = events;
   event.data.ptr = tag;
   REQUIRE(epoll_ctl(epoll.get(), EPOLL_CTL_ADD, own.get(), &event) == 0);
 }
@@ -61,7 +61,8 @@ absl::StatusOr<Poller> Poller::Make(std::initializer_list<int> signals) {
     return absl::ResourceExhaustedError(absl::StrCat("event loop: ", std::strerror(errno)));
   }
   AddOwn(poller.epoll_, poller.alarm_, &alarm_tag);
-  AddOwn(poller.epoll_, poller.wake_, &wake_tag);
+  AddOwn(poller.epoll_, poller.wake_, &wake_tag,
+         EPOLLIN | EPOLLET);  // each write is an edge: nobody has to read it
   AddOwn(poller.epoll_, poller.signals_, &signals_tag);
   return poller;
 }
@@ -82,7 +83,7 @@ void Poller::Change(int fd, Waiter& waiter, Readiness wants) {
 
 void Poller::Remove(int fd, const Waiter& waiter) {
   epoll_ctl(epoll_.get(), EPOLL_CTL_DEL, fd, nullptr);
-  for (std::size_t i = next_; i < ready_.size(); ++i) {
+  for (std::size_t i = next_; i < count_; ++i) {
     if (ready_[i].data.ptr == &waiter) ready_[i].data.ptr = nullptr;
   }
 }
@@ -105,19 +106,17 @@ void Poller::Wait(MonoTime until) {
   next_ = 0;
   const int count = epoll_wait(epoll_.get(), ready_.data(), kEventsAtOnce, at_once ? 0 : -1);
   REQUIRE(count >= 0 || errno == EINTR);
-  ready_.resize(count > 0 ? static_cast<std::size_t>(count) : 0);
+  count_ = count > 0 ? static_cast<std::size_t>(count) : 0;
 }
 
 void Poller::Dispatch() {
-  while (next_ < ready_.size()) {
+  while (next_ < count_) {
     const epoll_event event = ready_[next_++];
     void* const tag = event.data.ptr;
-    if (tag == nullptr) continue;
+    if (tag == nullptr || tag == &wake_tag) continue;
     if (tag == &alarm_tag) {
       Drain(alarm_);
       alarm_at_ = kNever;
-    } else if (tag == &wake_tag) {
-      Drain(wake_);
     } else if (tag == &signals_tag) {
       signalfd_siginfo info = {};
       if (read(signals_.get(), &info, sizeof(info)) != sizeof(info)) continue;

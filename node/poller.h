@@ -63,7 +63,8 @@ class Poller {
   int signal_ = 0;
   bool hangup_ = false;
   std::vector<epoll_event> ready_;
-  std::size_t next_ = 0;  // of ready_, to be told
+  std::size_t count_ = 0;  // of ready_, by the last wait
+  std::size_t next_ = 0;   // of ready_, to be told
 };
 
 }  // namespace quorate

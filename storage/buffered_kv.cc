@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/container/inlined_vector.h"
 #include "engine/base/check.h"
 #include "engine/base/match.h"
 
@@ -192,6 +193,32 @@ absl::StatusOr<std::optional<std::string>> BufferedKv::Get(std::string_view key)
   Remember(std::make_shared<Row>(Row{std::string(key), *value}));
   MakeRoom();
   return value;
+}
+
+// A `Get` misses the processor's caches three times in a row: table, row, bytes. Step by step for all keys, the misses overlap.
+void BufferedKv::Prefetch(std::string_view prefix, std::span<const std::string_view> keys) const {
+  constexpr std::size_t kLine = 64;
+  constexpr std::size_t kMostOfValue = 8 * kLine;  // from there on the processor sees what comes
+  absl::InlinedVector<HashOnly, 128> hashes;
+  std::string whole(prefix);
+  for (const std::string_view key : keys) {
+    whole.resize(prefix.size());
+    hashes.push_back({KeyOf()(whole.append(key))});
+    cached_.prefetch(hashes.back());
+  }
+  absl::InlinedVector<const Row*, 128> rows;
+  for (const HashOnly hash : hashes) {
+    const auto at = cached_.find(hash);
+    if (at == cached_.end()) continue;
+    rows.push_back(at->row.get());
+    __builtin_prefetch(&at->row->key);
+    __builtin_prefetch(&at->row->used);
+  }
+  for (const Row* const row : rows) {
+    __builtin_prefetch(row->key.data());
+    const std::size_t bytes = row->value ? std::min(row->value->size(), kMostOfValue) : 0;
+    for (std::size_t at = 0; at < bytes; at += kLine) __builtin_prefetch(row->value->data() + at);
+  }
 }
 
 // Of a key that no layer has a row of.

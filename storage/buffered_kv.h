@@ -31,6 +31,7 @@ class BufferedKv final : public Kv {
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override;
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override;
+  void Prefetch(std::string_view prefix, std::span<const std::string_view> keys) const override;
   absl::Status Write(KvBatch batch) override;
   absl::Status Sync() override;
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
@@ -59,17 +60,24 @@ class BufferedKv final : public Kv {
     std::size_t hash = 0;  // of the key: a table that grows looks at no row
     mutable RowPtr row;    // always of this key
   };
+  struct HashOnly {  // finds what is very likely a key's, without a look at any row
+    std::size_t hash = 0;
+  };
   struct KeyOf {
     using is_transparent = void;
     std::size_t operator()(std::string_view key) const {
       return absl::Hash<std::string_view>()(key);
     }
     std::size_t operator()(const Cached& cached) const { return cached.hash; }
+    std::size_t operator()(HashOnly wanted) const { return wanted.hash; }
   };
   struct SameKey {
     using is_transparent = void;
     static std::string_view Of(std::string_view key) { return key; }
     static std::string_view Of(const Cached& cached) { return cached.row->key; }
+    bool operator()(const Cached& cached, HashOnly wanted) const {
+      return cached.hash == wanted.hash;
+    }
     template <class A, class B>
     bool operator()(const A& a, const B& b) const {
       return Of(a) == Of(b);

@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -70,6 +71,9 @@ class Kv : public KvReader {
   virtual absl::Status Write(KvBatch batch) = 0;
   // Everything written so far is durable when this returns OK.
   virtual absl::Status Sync() = 0;
+  // A hint: the rows under `prefix` and each of `keys` are about to be read.
+  virtual void Prefetch(std::string_view /*prefix*/,
+                        std::span<const std::string_view> /*keys*/) const {}
   // What it keeps in memory until the next `Sync`, if it does.
   virtual std::size_t unsynced_bytes() const { return 0; }
   // Rows with from <= key < to as they are now, whatever is written later. Must not outlive the store.

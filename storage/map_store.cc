@@ -108,6 +108,11 @@ absl::StatusOr<std::optional<std::string>> MapStore::Get(const MapSpace& space, 
   return GetRow(*kv_, seed_, std::move(TablePrefix(space, table).append(key)));
 }
 
+void MapStore::Prefetch(const MapSpace& space, Table table,
+                        std::span<const std::string_view> keys) const {
+  kv_->Prefetch(TablePrefix(space, table), keys);
+}
+
 absl::StatusOr<MapPage> MapStore::Scan(const MapSpace& space, Table table, std::string_view from,
                                        std::optional<std::string_view> to, MapLimit limit) const {
   return ScanRows(*kv_, seed_, TablePrefix(space, table), Bounds{from, to}, limit);

@@ -22,6 +22,8 @@ class MapStore final : public MapPort {
 
   absl::StatusOr<std::optional<std::string>> Get(const MapSpace& space, Table table,
                                                  std::string_view key) const override;
+  void Prefetch(const MapSpace& space, Table table,
+                std::span<const std::string_view> keys) const override;
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
                                std::optional<std::string_view> to, MapLimit limit) const override;
   absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) override;

@@ -19,7 +19,8 @@ namespace quorate {
 namespace {
 
 constexpr std::string_view kPrefix = "segment-";
-constexpr std::size_t kZeros = std::size_t{1} << 20;  // written at once
+// Written at once. The kernel caches a file in pieces as large as its writes, and each later sync goes over a whole one.
+constexpr std::size_t kZeros = 16 << 10;
 
 absl::Status Failed(const std::string& path, std::string_view doing) {
   const int error = errno;

@@ -19,6 +19,7 @@ RowView RowOf(const Version& version, const EventualWrite& write) {
 
 absl::Status Merge(const Version& version, std::span<const EventualWrite> writes, RowOverlay& rows,
                    MergeCounts& counts, std::vector<MapChange>* lost) {
+  rows.Prefetch(writes);
   const auto lose = [&](std::string_view key, const Version& of, std::string row) {
     ++counts.conflicts;
     if (lost != nullptr) lost->push_back({Table::kLost, TombstoneKey(of, key), std::move(row)});

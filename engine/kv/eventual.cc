@@ -55,6 +55,7 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
   // What is over when the write is made was not there for it.
   const std::uint64_t date_ms = std::max(meta_.expired_before, MillisOf(Stamp(version.ord)));
   RowOverlay rows(*map_, space_, date_ms);
+  rows.Prefetch(writes);
   bool found_row = false;
   Size growth;
   absl::InlinedVector<PreparedRows::Row, 1> prepared;

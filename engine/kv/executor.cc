@@ -271,6 +271,7 @@ absl::StatusOr<Size> GrowthOfBatch(const Execution& x) {
 }
 
 absl::StatusOr<std::string> RunBatch(const Execution& x) {
+  x.rows.Prefetch(x.command.writes);
   std::optional<ReplyWriter> failed;
   std::size_t value_bytes = 0;
   for (const ConditionView& condition : x.command.conditions) {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/inlined_vector.h"
 #include "absl/status/statusor.h"
 #include "engine/kv/command_view.h"
 #include "engine/kv/meta.h"
@@ -67,6 +68,14 @@ class RowOverlay {
     std::string stored_;
   };
 
+  // Before the rows of all these writes are found.
+  template <class Writes>
+  void Prefetch(const Writes& writes) const {
+    if (writes.size() < 2) return;
+    absl::InlinedVector<std::string_view, 128> keys;
+    for (const auto& write : writes) keys.push_back(write.key);
+    map_.Prefetch(space_, Table::kRow, {keys.data(), keys.size()});
+  }
   // The row as of now. Valid until the next `Find`.
   absl::StatusOr<Slot*> Find(std::string_view key);
   // All need the slot that `Find(key)` returned last.
