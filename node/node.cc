@@ -270,7 +270,14 @@ bool Node::LeadsAnything() const {
   });
 }
 
-// A successor that is chosen now spares the others an election timeout.
+bool Node::KnowsAllLeaders() const {
+  const GroupMap& groups = host_.replica().groups();
+  return std::none_of(groups.begin(), groups.end(),
+                      [](const auto& one) { return one.second.leader() == NodeId(); });
+}
+
+// A successor that is chosen now spares the others an election timeout. He may need this node's vote, which leaves later than
+// its lead ends.
 void Node::HandOver() {
   supervisor_.Ending();
   journal_.Say("node.ends", {{"signal", poller_.signal()}});
@@ -278,8 +285,12 @@ void Node::HandOver() {
   door_.Flush();
   const MonoTime until = now_.mono + kLongestEnd;
   MonoTime ask_at = now_.mono;
-  while (now_.mono < until && !host_.stopped() &&
-         (LeadsAnything() || door_.questions_under_way() > 0)) {
+  MonoTime votes_until = now_.mono;
+  while (now_.mono < until && !host_.stopped()) {
+    const bool leads = LeadsAnything();
+    if (leads) votes_until = now_.mono + settings_.engine.election_timeout_min;
+    const bool is_needed = leads || (now_.mono < votes_until && !KnowsAllLeaders());
+    if (!is_needed && door_.questions_under_way() == 0) return;
     if (ask_at <= now_.mono) {
       ask_at = now_.mono + settings_.engine.heartbeat * 5;
       for (const auto& [group, raft] : host_.replica().groups()) {

@@ -55,6 +55,7 @@ class Node {
   void Work();
   MonoTime NextTimer() const;
   bool LeadsAnything() const;
+  bool KnowsAllLeaders() const;
   void HandOver();
 
   const Settings settings_;

@@ -160,9 +160,8 @@ void Peers::Enable() {
   poller_.Add(listener_.get(), *this, {.to_read = true});
   links_.Enable(now_.mono, fresh_);
   SortOutputs();
-  for (auto& [id, peer] : peers_) {
-    if (peer.dials) Dial(id, peer);
-  }
+  // Whoever's turn it is: those who have dialled this node in vain are in a long pause by now.
+  for (auto& [id, peer] : peers_) Dial(id, peer);
 }
 
 MonoTime Peers::NextTimer() const {

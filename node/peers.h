@@ -1,6 +1,6 @@
 // node/peers.h — connections to the other members, and the links over them.
 //
-// Model: of two members the one with the lower number dials. Who waits for that in vain dials itself: the other one may not know where
+// Model: of two members the one with the lower number dials. Who has just begun, or waits for that in vain, dials itself: the other one may not know where
 //   it is, or that it is. One connection carries the frames of both ways; a link
 //   (net/link.h) lives over it and ends with it. An accepted connection belongs to nobody until its first frame, a hello of
 //   this cluster, says whose it is; a newer one of the same member takes the older one's place.

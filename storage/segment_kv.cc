@@ -181,6 +181,10 @@ absl::Status SegmentKv::Recover() {
         next == found.end() ? std::nullopt : std::optional(next->second.head.end_before);
     if (absl::Status status = Replay(number, end); !status.ok()) return status;
   }
+  if (oldest_ < last) {  // a crash may have come before it
+    const absl::Status status = PointOnFrom({last - 1, found[last].head.end_before});
+    if (!status.ok()) return status;
+  }
   Retire();
   return absl::OkStatus();
 }
@@ -220,6 +224,7 @@ absl::Status SegmentKv::Replay(Number number, std::optional<std::uint32_t> end) 
       return LossInSegment(number, at.at, "malformed");
     at.at += static_cast<std::uint32_t>(Aligned(kHeaderBytes + record->payload.size()));
   }
+  if (at.at == 0 || at.at != *end) return LossInSegment(number, *end, "no record ends here");
   return absl::OkStatus();
 }
 
@@ -403,10 +408,11 @@ absl::StatusOr<SegmentFiles::File> SegmentKv::FileOf(std::size_t bytes) {
 }
 
 // Else a store that has lost its newest file would look like one that ends here. Only once that file is durable.
-absl::Status SegmentKv::PointTo(Position next) {
-  const SegmentFiles::File& file = SegmentAt(newest()).file;
-  if (end_.at + kHeaderBytes > file.size) return absl::OkStatus();  // filled by an earlier release
-  const absl::Status status = files_->Write(file.id, end_.at, EncodeRecord(end_, next, {}));
+absl::Status SegmentKv::PointOnFrom(Position end) {
+  const SegmentFiles::File& file = SegmentAt(end.segment).file;
+  if (end.at + kHeaderBytes > file.size) return absl::OkStatus();  // filled by an earlier release
+  const absl::Status status =
+      files_->Write(file.id, end.at, EncodeRecord(end, {end.segment + 1, 0}, {}));
   return status.ok() ? files_->Sync(file.id) : status;
 }
 
@@ -430,7 +436,7 @@ absl::Status SegmentKv::BeginSegment(std::size_t record_bytes) {
   if (!file.ok()) return file.status();
   absl::Status status = files_->Write(file->id, 0, record);
   if (status.ok()) status = files_->Sync(file->id);
-  if (status.ok() && !segments_.empty()) status = PointTo(begin);
+  if (status.ok() && !segments_.empty()) status = PointOnFrom(end_);
   if (!status.ok()) return status;
   segments_.push_back({*file});
   end_ = synced_ = {begin.segment, static_cast<std::uint32_t>(record.size())};

@@ -92,7 +92,7 @@ class SegmentKv final : public Kv {
 
   Segment& SegmentAt(Number number) { return segments_[number - oldest_]; }
   Number newest() const { return oldest_ + static_cast<Number>(segments_.size()) - 1; }
-  absl::Status PointTo(Position next);
+  absl::Status PointOnFrom(Position end);
   absl::Status BeginSegment(std::size_t record_bytes);
   absl::StatusOr<SegmentFiles::File> FileOf(std::size_t bytes);
   absl::Status Append(std::string_view payload);

@@ -57,7 +57,8 @@ std::size_t Client::Window() const {
 }
 
 bool Client::is_full() const {
-  return slots_.size() >= Window() || questions >= kMostUnderWay || out_.size() >= kMostUnsent;
+  return slots_.size() >= Window() || questions >= kMostUnderWay || out_.size() >= kMostUnsent ||
+         !reads_behind.empty();
 }
 
 bool Client::HasRoomFor(std::uint64_t number) const {

@@ -12,6 +12,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -110,6 +111,8 @@ class Client {
   RespVersion VersionOf(std::uint64_t number) const { return SlotOf(number).version; }
   std::uint32_t questions = 0;     // that the engine has not answered yet
   std::size_t expected_bytes = 0;  // of their answers, as far as they are known
+  std::multiset<std::uint64_t>
+      reads_behind;      // commands, once for each read that was put off and is not evaluated yet
   bool is_mute = false;  // he has ended his side of the connection, and may be listening still
   bool is_gone = false;  // nobody is there to be answered
 

@@ -3,7 +3,7 @@
 // Model: what came in during a turn is handed to the engine together; an outcome goes to the command that asked, and from
 //   there into the client's replies, which leave at the end of the turn.
 //   A read for whose reply there is no room is put off, and asked anew when its client has taken what he was sent.
-//   A client who ends his side of the connection is still answered what he has asked.
+//   A client who ends his side of the TCP connection is still answered what he has asked.
 // Limits: connections: one too many is told so and closed. Each client's own (client.h). The bytes that wait, of all together:
 //   beyond them those who hold most are closed.
 // Threads: one.
@@ -79,8 +79,11 @@ class Door final : public ClientsPort, public Services, private Waiter {
     std::shared_ptr<const SetRun> sets;  // instead of both, if it is not nullptr
     MonoTime since;
     std::size_t expected_bytes = 0;
-    unsigned switches = 0;  // of the mode, that it has met
     bool is_open = true;
+    bool is_behind = false;  // it stands in its client's `reads_behind`
+
+    void FallBehind();
+    void CatchUp();
   };
 
   void OnReady(Readiness ready) override;  // somebody connects

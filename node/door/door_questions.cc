@@ -1,11 +1,12 @@
 // What the engine is asked for clients, and what becomes of its answers.
+#include <algorithm>
+
 #include "node/door/door.h"
 
 namespace quorate {
 namespace {
 
 constexpr std::size_t kMostEvaluated = std::size_t{32} << 20;  // of reads, in one piece of work
-constexpr unsigned kMostSwitches = 3;                          // that one request is sent again for
 
 bool IsRead(const ClientRequest& request) {
   return request.kind == RequestKind::kRead || request.kind == RequestKind::kStaleRead;
@@ -65,14 +66,30 @@ Door::Question* Door::FindQuestion(RequestId request) {
   return question.is_open ? &question : nullptr;
 }
 
+void Door::Question::FallBehind() {
+  if (!std::exchange(is_behind, true)) call.client().reads_behind.insert(call.number());
+}
+
+void Door::Question::CatchUp() {
+  std::multiset<std::uint64_t>& behind = call.client().reads_behind;
+  if (std::exchange(is_behind, false)) behind.erase(behind.find(call.number()));
+}
+
+// None overtakes an earlier one of its client that was put off: he would see a new value, and then an old one.
 bool Door::HasRoomFor(RequestId read) {
-  const Question* const question = FindQuestion(read);
-  return question != nullptr && expected_bytes_ < kMostEvaluated &&
-         question->call.client().HasRoomFor(question->call.number());
+  Question* const question = FindQuestion(read);
+  if (question == nullptr) return false;
+  const Client& client = question->call.client();
+  const std::uint64_t number = question->call.number();
+  const bool is_next = client.reads_behind.empty() || number <= *client.reads_behind.begin();
+  if (is_next && expected_bytes_ < kMostEvaluated && client.HasRoomFor(number)) return true;
+  question->FallBehind();
+  return false;
 }
 
 void Door::Expect(RequestId read, std::size_t bytes) {
   Question& question = *FindQuestion(read);
+  question.CatchUp();
   question.expected_bytes += bytes;
   question.call.client().expected_bytes += bytes;
   expected_bytes_ += bytes;
@@ -85,14 +102,21 @@ void Door::PutOff(Question read) {
     --client.questions;
     return;
   }
+  read.FallBehind();
   put_off_[client.id()].push_back(std::move(read));
   Touch(client);
 }
 
 void Door::AskAgain(Client& client) {
-  auto reads = put_off_.extract(client.id());
-  if (reads.empty()) return;
-  for (Question& read : reads.mapped()) {
+  const auto found = put_off_.find(client.id());
+  if (found == put_off_.end()) return;
+  // While earlier ones are under way again, these would only come back.
+  if (!client.is_gone && found->second.size() < client.reads_behind.size()) return;
+  std::vector<Question> reads = std::move(found->second);
+  put_off_.erase(found);
+  std::sort(reads.begin(), reads.end(),
+            [](const Question& a, const Question& b) { return a.call.number() < b.call.number(); });
+  for (Question& read : reads) {
     if (client.is_gone) {
       --client.questions;
     } else if (client.HasRoomFor(read.call.number())) {
@@ -123,8 +147,11 @@ void Door::Answer(RequestId request, const Outcome& outcome) {
   expected_bytes_ -= std::exchange(answered.expected_bytes, 0);
   if (IsRead(answered.request) && outcome.kind == OutcomeKind::kDone && outcome.result.empty())
     return PutOff(std::move(answered));
-  if (HasMetASwitch(answered.request, outcome) && answered.switches++ < kMostSwitches)
-    return AddQuestion(std::move(answered));
+  if (HasMetASwitch(answered.request, outcome) &&
+      now_.mono - answered.since < settings_.engine.request_timeout)
+    return IsRead(answered.request) ? PutOff(std::move(answered))
+                                    : AddQuestion(std::move(answered));
+  answered.CatchUp();
   Count(answered, outcome);
   if (answered.sets != nullptr) return AnswerTogether(*answered.sets, outcome);
   --client.questions;

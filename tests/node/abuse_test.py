@@ -115,6 +115,22 @@ class AbuseTest(unittest.TestCase):
                     self.assertTrue(replies.read(len(bulk)) == bulk)
                 self.assertEqual(replies.readline(), b'+OK\r\n')
 
+    def test_reads_that_were_put_off_keep_their_order(self):
+        writer = common.Writer('rising', [f'127.0.0.1:{PORT + 1}'])
+        writer.key = lambda _: 'rising'
+        writer.start()
+        self.addCleanup(common.end, [writer])
+        common.wait_for_progress([writer])
+        common.ask(f'127.0.0.1:{PORT}', 'SET', 'ballast', b'x' * (1 << 20))
+        connection = self.connect()
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for _ in range(300):
+            connection.sendall(b'STRLEN ballast\r\n' * 3 + b'GET rising\r\n')
+            time.sleep(0.0005)
+        connection.shutdown(socket.SHUT_WR)
+        seen = [int(word) for word in self.end_of(connection).split() if word.isdigit()]
+        self.assertEqual((len(seen), seen), (300, sorted(seen)))
+
     def test_who_leaves_behind_an_endless_wait_gives_up_his_place(self):
         connection = self.connect()
         connection.sendall(b'CLIENT SETNAME left\r\nNS.USE carts\r\nWAIT 9 0\r\n' + b'PING\r\n' * 2000)

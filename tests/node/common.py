@@ -34,7 +34,8 @@ def isolate(probe, *kinds):
 
 def wait_until(holds, what, seconds=60):
     """The limit is for what never comes."""
-    for _ in range(seconds * 50):
+    until = time.monotonic() + seconds
+    while time.monotonic() < until:
         if holds():
             return
         time.sleep(0.02)

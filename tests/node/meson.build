@@ -71,7 +71,7 @@ test(
   depends: quorate_node,
   suite: 'node',
   is_parallel: false,
-  timeout: 240,
+  timeout: 400,
 )
 
 redis_cli = find_program('redis-cli', required: false)

@@ -3,11 +3,11 @@
 
 usage: refusals_test.py QUORATE QUORATE_NODE
 """
+import concurrent.futures
 import pathlib
 import socket
 import subprocess
 import sys
-import threading
 import time
 import unittest
 
@@ -77,13 +77,13 @@ class RefusalsTest(unittest.TestCase):
 
     def test_nobody_who_takes_either_mode_is_told_of_another(self):
         self.up()
-        switches = threading.Thread(target=lambda: [self.quorate('ns', 'mode', 'default', mode, '--watch') for mode in ['eventual', 'strong'] * 8])
-        switches.start()
-        self.addCleanup(switches.join)
-        while switches.is_alive():
+        switches = self.enterContext(concurrent.futures.ThreadPoolExecutor()).submit(
+            lambda: [self.quorate('ns', 'mode', 'default', mode, '--watch') for mode in ['eventual', 'strong'] * 8])
+        while not switches.done():
             for node in range(3):
                 replies = converse(node, *['SET a 1', 'GET c', 'DEL a b', 'EXISTS ' + ' '.join(map(str, range(200)))] * 10)
                 self.assertEqual([reply for reply in replies if reply.startswith(('-WRONG', '-TOOBIG'))], [])
+        switches.result()
 
     def test_a_cursor_of_another_node(self):
         self.up()

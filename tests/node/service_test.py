@@ -7,6 +7,7 @@ import contextlib
 import os
 import pathlib
 import shutil
+import signal
 import socket
 import subprocess
 import sys
@@ -44,7 +45,7 @@ class ServiceTest(unittest.TestCase):
         return done.stderr
 
     def start(self, *words, **environment):
-        process = subprocess.Popen([NODE, 'run', *words], cwd=self.folder, env={**os.environ, **environment}, stderr=subprocess.DEVNULL)
+        process = subprocess.Popen([NODE, 'run', *words], cwd=self.folder, env={**os.environ, **environment})
         self.addCleanup(process.wait)
         self.addCleanup(process.kill)
         return process
@@ -80,11 +81,13 @@ class ServiceTest(unittest.TestCase):
         self.assertFalse(writes(PLACES[3]))
         stranger.kill()
         stranger.wait()
-        start(3, 'ours')
+        third = start(3, 'ours')
         wait_until(lambda: writes(PLACES[3]), 'the third is let in')
+        third.send_signal(signal.SIGSTOP)  # the successor needs the vote of the one who leaves
+        self.assertTrue(writes(PLACES[2]))
         leader.terminate()
         self.assertEqual(leader.wait(), 0)
-        wait_until(lambda: writes(PLACES[2]), 'another one leads')
+        wait_until(lambda: self.quorate.leader(PLACES[2]) == 2, 'the second leads')
 
     def test_a_start_under_another_name_leaves_nothing_behind(self):
         self.ends(0, 'init', *self.settings(), '--cluster', 'prod')

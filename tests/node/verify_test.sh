@@ -18,17 +18,18 @@ wait $verify || code=$?
 "$quorate" verify --phases 1 --seconds 1 --port 17501 --json >out # its nodes are gone, too
 tail -n 1 out | grep -q '"broken":0' || { cat out; exit 1; }
 
-# Behind its back, while the namespace is eventual, rows of the strong phase go and others change.
-"$quorate" verify --phases 3 --seconds 4 --port 17501 >out 2>&1 &
+# Behind its back, rows of the first phase go and others change.
+"$quorate" verify --phases 2 --seconds 4 --port 17501 >out 2>&1 &
 verify=$!
 until grep -q '^strong' out; do kill -0 $verify; sleep 0.1; done
-until grep -q 'LOST' out; do
-  kill -0 $verify
-  printf 'NS.USE verified eventual\nDEL %s\nMSET %s\n' "$(seq -s ' ' -f 'own:0:%g' 100)" "$(seq -s ' ' -f 'carried:%g 0' 100)" |
-    timeout 5 redis-cli -p 17501 >/dev/null 2>&1 || true
-  sleep 0.2
+number=0
+while [ -d quorate-verify ] && ! grep -q 'everything is in' out; do
+  number=$((number + 1))
+  "$quorate" del own:0:$number --ns verified --dir quorate-verify >/dev/null 2>&1 || true
+  "$quorate" put carried:$((number % 200)) 0 --ns verified --dir quorate-verify >/dev/null 2>&1 || true
+  sleep 0.02
 done
 code=0
 wait $verify || code=$?
-[ $code -eq 1 ] && grep -q 'NOT LINEARIZABLE.*carried' out || { echo "FAILED: it has not noticed, and ended with $code"; cat out; exit 1; }
+[ $code -eq 1 ] && grep -q 'LOST: .* is absent' out && grep -q 'NOT LINEARIZABLE.*carried' out || { echo "FAILED: it has not noticed, and ended with $code"; cat out; exit 1; }
 cd / && rm -rf "$work"

@@ -39,7 +39,7 @@ struct PhaseReport {
   std::int64_t own_writes = 0;
   std::int64_t converged_ms = 0;
   std::uint64_t shared_operations = 0;   // 0: there is no order to look for
-  std::uint64_t carried_operations = 0;  // through all switches so far
+  std::uint64_t carried_operations = 0;  // through all switches; of the last phase
   std::vector<std::string> broken = {};  // promises
 };
 
@@ -63,8 +63,11 @@ void PrintPhase(const PhaseReport& report, Form form) {
     std::printf(", none lost, everywhere after %lld ms",
                 static_cast<long long>(report.converged_ms));
     if (report.shared_operations > 0) {
-      std::printf("; %llu shared operations and %llu through all switches, linearizable",
-                  static_cast<unsigned long long>(report.shared_operations),
+      std::printf("; %llu shared operations, linearizable",
+                  static_cast<unsigned long long>(report.shared_operations));
+    }
+    if (report.carried_operations > 0) {
+      std::printf("\nthrough all switches: %llu operations, linearizable",
                   static_cast<unsigned long long>(report.carried_operations));
     }
   }
@@ -124,6 +127,9 @@ class Verification {
     if (phase % 2 == 1) {
       report.shared_operations =
           CheckHistory(absl::StrCat("history-", phase), recorder_.Take(), report);
+    }
+    if (phase == settings_.phases) {
+      if (absl::Status read = ReadCarried(); !read.ok()) return read;
       report.carried_operations = CheckHistory("history-carried", carried_.Text(), report);
     }
     PrintPhase(report, form_);
@@ -151,6 +157,19 @@ class Verification {
     }
     return absl::DeadlineExceededError(
         absl::StrCat("the namespace did not become ", std::string(mode), ": ", last));
+  }
+
+  // What the last eventual era has left can be judged only when that is over.
+  absl::Status ReadCarried() {
+    if (absl::Status switched = SwitchTo("strong"); !switched.ok()) return switched;
+    carried_.EndEventualWrites();
+    for (const Clock::time_point start = Clock::now(); Since(start) < kSwitchTime.count();
+         Sleep(50)) {
+      if (WasInterrupted()) return Interrupted();
+      absl::StatusOr<Connection> connection = LookInto(cluster_.nodes()[0]);
+      if (connection.ok() && carried_.ReadAll(*connection)) return absl::OkStatus();
+    }
+    return absl::DeadlineExceededError("the healed cluster does not answer linearizable reads");
   }
 
   // Nobody writes: each node has to show the same, and nothing that was acknowledged may be missing.

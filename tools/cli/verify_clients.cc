@@ -119,33 +119,46 @@ void RegisterClient::Once(std::int64_t phase) {
   recorder_.Write(process_, nothing && !reads ? "fail" : "ok", what, value);
 }
 
+absl::StatusOr<RespReply> CarriedHistory::Read(Connection& connection, std::uint64_t number) {
+  const std::int64_t process = ++last_;
+  recorder_.Write(process, "invoke", "read", absl::StrCat("[", number, " nil]"));
+  absl::StatusOr<RespReply> read = connection.Ask(
+      {"KV.GET", absl::StrCat("carried:", number), "CONSISTENCY", "linearizable"}, kOperationMs);
+  const bool has_read = read.ok() && !read->is_error();
+  const std::string value = has_read && read->kind != RespReply::Kind::kNull ? read->text : "nil";
+  recorder_.Write(process, has_read ? "ok" : "fail", "read",
+                  absl::StrCat("[", number, " ", value, "]"));
+  return read;
+}
+
+bool CarriedHistory::ReadAll(Connection& connection) {
+  for (std::uint64_t number = 0; number < keys_; ++number) {
+    const absl::StatusOr<RespReply> read = Read(connection, number);
+    if (!read.ok() || read->is_error()) return false;
+  }
+  return true;
+}
+
 bool CarriedHistory::Use(Connection& connection) {
   const std::int64_t use = ++last_;
   const std::uint64_t number = Mix(static_cast<std::uint64_t>(use)) % keys_;
   if (const std::lock_guard<std::mutex> lock(mutex_); lasting_.count(number) >= kMostLasting)
     return true;
   const std::string key = absl::StrCat("carried:", number);
-  const auto record = [&](const char* type, const char* what, const std::string& value) {
-    recorder_.Write(use, type, what, absl::StrCat("[", number, " ", value, "]"));
+  if (!Read(connection, number).ok()) return false;
+  const auto record = [&](const char* type) {
+    recorder_.Write(use, type, "write", absl::StrCat("[", number, " ", use, "]"));
   };
-  record("invoke", "read", "nil");
-  const absl::StatusOr<RespReply> read =
-      connection.Ask({"KV.GET", key, "CONSISTENCY", "linearizable"}, kOperationMs);
-  const bool has_read = read.ok() && !read->is_error();
-  record(has_read ? "ok" : "fail", "read",
-         has_read && read->kind != RespReply::Kind::kNull ? read->text : "nil");
-  if (!read.ok()) return false;
-
   const std::string value = std::to_string(use);
-  record("invoke", "write", value);
+  record("invoke");
   const absl::StatusOr<RespReply> version = connection.Ask({"KV.PUT", key, value}, kOperationMs);
   if (IsUnknown(version) || version->is_error()) {
-    record(IsUnknown(version) ? "info" : "fail", "write", value);
+    record(IsUnknown(version) ? "info" : "fail");
     return false;
   }
   // That of an eventual write has a third part: its origin.
   if (std::count(version->text.begin(), version->text.end(), '.') < 2) {
-    record("ok", "write", value);
+    record("ok");
   } else {
     const std::lock_guard<std::mutex> lock(mutex_);
     lasting_.emplace(number, use);
@@ -159,9 +172,9 @@ void CarriedHistory::EndEventualWrites() {
     recorder_.Write(use, "ok", "write", absl::StrCat("[", number, " ", use, "]"));
 }
 
-const std::string& CarriedHistory::Text() {
+std::string CarriedHistory::Text() {
   EndEventualWrites();
-  return text_ += recorder_.Take();
+  return recorder_.Take();
 }
 
 LedgerClient::LedgerClient(std::vector<Endpoint> nodes, std::int64_t number, const Orders& orders,

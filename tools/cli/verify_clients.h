@@ -68,16 +68,19 @@ class CarriedHistory {
 
   // Reads a key, if the namespace is strong, and writes it. false: the connection is of no more use.
   bool Use(Connection& connection);
+  // Every key, for the last time. false: some read was refused.
+  bool ReadAll(Connection& connection);
   // Requires: the namespace is strong.
   void EndEventualWrites();
-  // All of it. Requires: likewise, and nothing is under way.
-  const std::string& Text();
+  // All of it, once. Requires: likewise, and nothing is under way.
+  std::string Text();
 
  private:
+  absl::StatusOr<RespReply> Read(Connection& connection, std::uint64_t number);
+
   const std::uint64_t keys_;
-  std::atomic<std::int64_t> last_ = 0;  // each use is a process, and writes its number
+  std::atomic<std::int64_t> last_ = 0;  // each operation is a process; a write writes that number
   Recorder recorder_;
-  std::string text_;
   std::mutex mutex_;
   std::multimap<std::uint64_t, std::int64_t> lasting_;  // by key
 };
