@@ -122,10 +122,7 @@ void Forwarding::OnRequest(Context& context, const ClientRequest& request) {
   // Whatever became of it, it is woken by its deadline at the latest.
   if (pending.request.id != request.id) return;
   if (pending.wake_at == kNever) Schedule(pending, pending.deadline);
-  const auto raft = context.groups.find(request.group);
-  if (raft != context.groups.end() &&
-      raft->second.asks_since() > context.step.now.mono - context.step.options.heartbeat)
-    WakeWhenKnown(context, pending);
+  WakeIfNotKnownYet(context, pending);
 }
 
 void Forwarding::SetStage(PendingRequest& pending, RequestStage stage) {
@@ -264,6 +261,13 @@ void Forwarding::WakeWhenKnown(const Context& context, PendingRequest& pending) 
     return;
   const MonoTime known = found->second.asks_since() + context.step.options.heartbeat;
   Schedule(pending, std::min(pending.wake_at, std::max(known, context.step.now.mono)));
+}
+
+void Forwarding::WakeIfNotKnownYet(const Context& context, PendingRequest& pending) {
+  const auto raft = context.groups.find(pending.request.group);
+  if (raft != context.groups.end() &&
+      raft->second.asks_since() > context.step.now.mono - context.step.options.heartbeat)
+    WakeWhenKnown(context, pending);
 }
 
 // Nobody knows for how long there will be no quorum: what is in doubt is said to be so.
@@ -472,6 +476,7 @@ void Forwarding::OnTimer(Context& context) {
       OnDeadline(context, pending);
       continue;
     }
+    const RequestId id = pending.request.id;
     Schedule(pending, pending.deadline);
     if (IsRead(pending)) {
       const auto reads = reads_.find(pending.request.group);
@@ -497,6 +502,8 @@ void Forwarding::OnTimer(Context& context) {
     } else {
       Route(context, pending);
     }
+    // Its next pause may be much longer than it takes to know that nobody is there.
+    if (PendingRequest* const left = Find(id)) WakeIfNotKnownYet(context, *left);
   }
 }
 

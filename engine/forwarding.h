@@ -176,6 +176,7 @@ class Forwarding {
   static bool IsCutOff(const Context& context, GroupId group);
   // It is looked at as soon as it can be known whether anybody is there.
   void WakeWhenKnown(const Context& context, PendingRequest& pending);
+  void WakeIfNotKnownYet(const Context& context, PendingRequest& pending);
   void GiveUp(Context& context, PendingRequest& pending, Refusal refusal);
   void SetStage(PendingRequest& pending, RequestStage stage);
 

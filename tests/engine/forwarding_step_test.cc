@@ -588,6 +588,22 @@ TEST(ForwardingStep, WithoutSpaceAReadOfWhatThisNodeLacksIsRefusedAtOnce) {
   EXPECT_TRUE(Asker::All<Reply>(confirm(Index(2))).empty());
 }
 
+TEST(ForwardingStep, ALostQuorumIsToldAHeartbeatAfterTheTimeoutWheneverARequestIsSentAgain) {
+  for (const RequestKind kind : {RequestKind::kRead, RequestKind::kWrite}) {
+    for (int ms = 0; ms < 400; ms += 20) {
+      Asker f(3, Options());
+      f.Hear(2, 1);
+      f.Persist();
+      f.Pass(Milliseconds(ms));
+      f.Ask(kind, "q");
+      MonoTime told_at = f.replica().NextWakeup();
+      while (Asker::All<Reply>(f.PassTo(told_at)).empty()) told_at = f.replica().NextWakeup();
+      EXPECT_EQ((told_at - f.Group().asks_since()).ns, Options().heartbeat.ns)
+          << "asked after " << ms << " ms";
+    }
+  }
+}
+
 TEST(ForwardingStep, AReadIsNeverUnknown) {
   Asker f;
   f.Hear(2, 1);
