@@ -292,12 +292,13 @@ void Forwarding::RouteWaiting(Context& context, GroupId group) {
 void Forwarding::OnLeaderChanged(Context& context, GroupId group) {
   RouteWaiting(context, group);
   ServeWaiting(context, group);
-  for (const auto& [id, slot] : by_id_) {
-    if (slots_[slot].request.group == group) WakeWhenKnown(context, slots_[slot]);
-  }
   if (const auto reads = reads_.find(group); reads != reads_.end()) {
     reads->second.pause = context.step.options.resend;
     AskReadsAgain(context, group);
+  }
+  // Last: whoever is sent again has his timer set anew.
+  for (const auto& [id, slot] : by_id_) {
+    if (slots_[slot].request.group == group) WakeWhenKnown(context, slots_[slot]);
   }
 }
 

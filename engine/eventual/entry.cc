@@ -16,8 +16,10 @@ enum class WriteTag : std::uint8_t {  // stored: do not renumber
 // Keys of a batch are few, or many: either way each is looked at against those before it, sorted.
 bool HasKeyTwice(std::span<const EventualWrite> writes) {
   if (writes.size() < 2) return false;
-  absl::InlinedVector<std::string_view, 8> keys;
-  for (const EventualWrite& write : writes) keys.push_back(write.key);
+  // Any order brings equal ones together, and numbers are compared faster than keys.
+  std::vector<std::pair<std::uint32_t, std::string_view>> keys;
+  keys.reserve(writes.size());
+  for (const EventualWrite& write : writes) keys.emplace_back(Crc32c(write.key), write.key);
   std::sort(keys.begin(), keys.end());
   return std::adjacent_find(keys.begin(), keys.end()) != keys.end();
 }

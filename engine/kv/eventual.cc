@@ -1,5 +1,6 @@
 // The state machine in an eventual era: commands become writes that name what they replace, entries are merged.
 #include <algorithm>
+#include <bitset>
 #include <utility>
 
 #include "absl/container/inlined_vector.h"
@@ -12,10 +13,15 @@ namespace {
 // In order; of a key that is written twice the last one, where the first one stood.
 EventualWrites WritesOf(const CommandView& command) {
   EventualWrites writes;
+  std::bitset<4096> seen;  // of the keys' check values: most need no search
   const auto add = [&](std::string_view key, std::optional<std::string_view> value,
                        std::uint64_t expiry_ms = 0) {
-    const auto known = std::find_if(writes.begin(), writes.end(),
-                                    [&](const EventualWrite& one) { return one.key == key; });
+    const std::size_t bit = Crc32c(key) % seen.size();
+    const auto known = !seen[bit]
+                           ? writes.end()
+                           : std::find_if(writes.begin(), writes.end(),
+                                          [&](const EventualWrite& one) { return one.key == key; });
+    seen[bit] = true;
     EventualWrite write{.key = key, .value = value, .expiry_ms = expiry_ms, .replaced = {}};
     if (known == writes.end()) {
       writes.push_back(write);

@@ -115,9 +115,9 @@ class Quorate(Cluster):
         return next(group['leader'] for group in groups if group['name'] == 'default') - 1
 
     def load(self, load):
-        """One client is at the leader, as with the others; more are spread over the nodes."""
+        """At the leader, as with the others; with --spread 1 at all nodes."""
         more = {'stale get': ['--stale'], 'eventual put': ['--ns', 'carts']}.get(load.what, [])
-        return self.resp_load([self.places[self.leader()]] if load.clients == 1 else self.places, load, *more)
+        return self.resp_load(self.places if self.given.spread else [self.places[self.leader()]], load, *more)
 
 
 class Etcd(Cluster):

@@ -66,7 +66,7 @@ def bars(medians):
 
 
 def main():
-    given = clusters.options(__doc__, rounds=3, seconds=2)
+    given = clusters.options(__doc__, rounds=3, seconds=2, spread=0)
     found = collections.defaultdict(list)
     for number in range(1, given.rounds + 1):
         for load, name, figures in one_round(given):
