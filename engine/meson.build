@@ -1,6 +1,5 @@
 # One static library: the protocol and the host. Knows nothing of the other rooms.
 engine_sources = files(
-  'base/bytes.cc',
   'catalogue.cc',
   'effect.cc',
   'eventual/agreed_time.cc',
@@ -58,13 +57,13 @@ engine_sources = files(
   'sleepers.cc',
 )
 
-# An object of its own: it alone may print and abort (tests/layers/engine_symbols.txt).
-check_lib = static_library('check', 'base/check.cc', include_directories: root_inc, override_options: ['unity=off'])
+# Objects of their own: they alone may ask the processor what it can, print and abort (tests/layers/engine_symbols.txt).
+base_lib = static_library('base', 'base/bytes.cc', 'base/check.cc', include_directories: root_inc, dependencies: absl_deps, override_options: ['unity=off'])
 
 engine_lib = static_library(
   'engine',
   engine_sources,
-  objects: check_lib.extract_all_objects(recursive: false),
+  objects: base_lib.extract_all_objects(recursive: false),
   override_options: get_option('split_engine') ? ['unity=off'] : [],
   include_directories: root_inc,
   dependencies: absl_deps,
