@@ -37,10 +37,10 @@ inline std::optional<Expire> DecodeExpire(std::string_view bytes) {
 
 // How long it takes from that date on until a row with this expiry is over; 0: it is. Long spans are cut to a century.
 inline Duration TimeLeft(std::uint64_t expiry_ms, WallTime date) {
-  constexpr std::uint64_t kMostMs = 100ull * 365 * 24 * 3600 * 1000;
+  constexpr std::uint64_t kCenturyMs = 100ull * 365 * 24 * 3600 * 1000;
   const std::uint64_t date_ms = MillisOf(date);
   if (expiry_ms <= date_ms) return {};
-  return Milliseconds(static_cast<std::int64_t>(std::min(expiry_ms - date_ms, kMostMs)));
+  return Milliseconds(static_cast<std::int64_t>(std::min(expiry_ms - date_ms, kCenturyMs)));
 }
 
 }  // namespace quorate
