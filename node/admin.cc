@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "node/door/transaction.h"
 #include "node/files.h"
 #include "node/readiness.h"
 #include "node/reply_json.h"
@@ -27,8 +28,6 @@ constexpr Duration kBetweenRuns = Milliseconds(1);
 constexpr std::size_t kConnectionBytes = 32 << 10;
 // Tools of operators may be older than clients.
 constexpr const char* kTls = "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2";
-
-using OwnWords = std::vector<std::string>;
 
 struct Answer {
   unsigned status = MHD_HTTP_OK;
