@@ -6,7 +6,8 @@ fuzz_targets = [
   ['history_fuzz', [sim_dep], '60000'],
   ['http_fuzz', [node_dep, storage_dep], '5000'],
   ['recovery_fuzz', [storage_dep], '100000'],
-  ['resp_fuzz', [node_dep, storage_dep], '100000'],
+  # Each input starts two nodes, which takes 6 ms under the sanitizers.
+  ['resp_fuzz', [node_dep, storage_dep], get_option('b_sanitize') == 'none' ? '100000' : '25000'],
   ['scenario_fuzz', [sim_dep], '200000'],
   ['segment_fuzz', [rocks_dep], '100000'],
   ['settings_fuzz', [node_dep], '30000'],
@@ -35,7 +36,7 @@ foreach target : fuzz_targets
       ),
       args: ['--seed', '1', '--runs', target[2]],
       suite: 'fuzz',
-      timeout: 120,
+      timeout: 240,
     )
   endif
 endforeach
