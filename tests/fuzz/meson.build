@@ -6,8 +6,7 @@ fuzz_targets = [
   ['history_fuzz', [sim_dep], '60000'],
   ['http_fuzz', [node_dep, storage_dep], '5000'],
   ['recovery_fuzz', [storage_dep], '100000'],
-  # Each input starts two nodes, which takes 6 ms under the sanitizers.
-  ['resp_fuzz', [node_dep, storage_dep], get_option('b_sanitize') == 'none' ? '100000' : '25000'],
+  ['resp_fuzz', [node_dep, storage_dep], '100000'],
   ['scenario_fuzz', [sim_dep], '200000'],
   ['segment_fuzz', [rocks_dep], '100000'],
   ['settings_fuzz', [node_dep], '30000'],
@@ -36,7 +35,8 @@ foreach target : fuzz_targets
       ),
       args: ['--seed', '1', '--runs', target[2]],
       suite: 'fuzz',
-      timeout: 240,
+      # Each input of that one starts two nodes: ten minutes in all under the sanitizers.
+      timeout: target[0] == 'resp_fuzz' ? 240 : 120,
     )
   endif
 endforeach
