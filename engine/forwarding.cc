@@ -483,7 +483,7 @@ void Forwarding::OnTimer(Context& context) {
       const auto reads = reads_.find(pending.request.group);
       if (reads == reads_.end()) continue;
       if (IsCutOff(context, pending.request.group)) {
-        RefuseReads(context, reads->second);
+        RefuseReads(context, pending.request.group);
         continue;
       }
       const std::optional<ReadBatch>& asked = reads->second.asked;

@@ -197,7 +197,7 @@ class Forwarding {
                  Index index);
   void LeaveReads(const PendingRequest& pending);
   // Those that have no index yet.
-  void RefuseReads(Context& context, GroupReads& reads);
+  void RefuseReads(Context& context, GroupId group);
 
   void FinishWrite(Context& context, RequestId id, Index took_effect, const Payload& result);
   void HandOver(Context& context, PendingRequest& pending);

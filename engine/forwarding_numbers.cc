@@ -27,7 +27,8 @@ bool Forwarding::TakeNumber(Context& context, PendingRequest& pending) {
     case RequestKind::kWrite:
       if (request.session == SessionId()) return Lend(context, pending);
       pending.payload = Payload(EncodeEnvelope(request.session, request.seq,
-                                               request.payload.bytes(), EraOf(context, pending)));
+                                               request.payload.bytes(), EraOf(context, pending),
+                                               context.groups.at(request.group).commit()));
       pending.stage = RequestStage::kReady;
       return true;
     case RequestKind::kSwitchMode:

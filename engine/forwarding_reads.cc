@@ -147,11 +147,17 @@ void Forwarding::LeaveReads(const PendingRequest& pending) {
   std::erase_if(reads.confirmed, [](const ReadBatch& batch) { return batch.requests.empty(); });
 }
 
-void Forwarding::RefuseReads(Context& context, GroupReads& reads) {
+void Forwarding::RefuseReads(Context& context, GroupId group) {
+  GroupReads& reads = reads_.at(group);
   std::vector<RequestId> waiting = std::exchange(reads.waiting, {});
   if (reads.asked)
     waiting.insert(waiting.begin(), reads.asked->requests.begin(), reads.asked->requests.end());
   reads.asked.reset();
+  // Nobody will bring what these wait for.
+  for (const ReadBatch& batch : reads.confirmed) {
+    if (batch.index > context.groups.at(group).commit())
+      waiting.insert(waiting.end(), batch.requests.begin(), batch.requests.end());
+  }
   for (const RequestId id : waiting) OnOwnRefusal(context, *Find(id), Refusal::kNoLeader);
 }
 

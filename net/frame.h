@@ -26,7 +26,7 @@ namespace quorate {
 
 inline constexpr std::uint8_t kFrameVersion = 1;  // layout of frames. Stored: do not renumber
 inline constexpr std::uint32_t kProtocolVersion =
-    1;  // what peers mean by messages. Stored likewise
+    2;  // what peers mean by messages. Stored likewise
 
 enum class FrameKind : std::uint8_t {  // stored: do not renumber
   kHello = 1,

@@ -6,6 +6,7 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -208,6 +209,12 @@ absl::Status EndConnect(const Fd& connection) {
   if (getsockopt(connection.get(), SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
   if (error == 0) return absl::OkStatus();
   return absl::UnavailableError(std::strerror(error));
+}
+
+bool HasBytesUnderWay(const Fd& connection) {
+  int bytes = 0;
+  return (ioctl(connection.get(), TIOCOUTQ, &bytes) == 0 && bytes > 0) ||
+         (ioctl(connection.get(), FIONREAD, &bytes) == 0 && bytes > 0);
 }
 
 void EndWhenSilent(const Fd& connection, int seconds) {

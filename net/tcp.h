@@ -82,6 +82,8 @@ absl::Status EndConnect(const Fd& connection);
 
 // Silence of the other machine for so long ends a connection, whether something was sent or not.
 void EndWhenSilent(const Fd& connection, int seconds);
+// The system holds bytes that the other side has not acknowledged, or this one not read: to close now might lose the former.
+bool HasBytesUnderWay(const Fd& connection);
 
 enum class Direction : std::uint8_t { kRead, kWrite };
 // Waits until the connection can be read from (or is over), or written to. false: not in that time. For programs that have

@@ -16,6 +16,7 @@ namespace quorate {
 namespace {
 
 constexpr Duration kWorkAtOnce = Milliseconds(5);  // then others have their turn
+constexpr Duration kTimeToRead = Seconds(2);       // for clients, their last replies
 constexpr Duration kLongestEnd = Seconds(8);       // handing over, and answering what is under way
 constexpr int kStorageFailed = 74;
 constexpr int kDataLost = 65;
@@ -284,13 +285,15 @@ void Node::HandOver() {
   door_.Shut();
   door_.Flush();
   const MonoTime until = now_.mono + kLongestEnd;
+  const MonoTime readers_until = now_.mono + kTimeToRead;
   MonoTime ask_at = now_.mono;
   MonoTime votes_until = now_.mono;
   while (now_.mono < until && !host_.stopped()) {
     const bool leads = LeadsAnything();
     if (leads) votes_until = now_.mono + settings_.engine.election_timeout_min;
     const bool is_needed = leads || (now_.mono < votes_until && !KnowsAllLeaders());
-    if (!is_needed && door_.questions_under_way() == 0) return;
+    const bool is_read = now_.mono < readers_until && door_.client_count() > 0;
+    if (!is_needed && !is_read && door_.questions_under_way() == 0) return;
     if (ask_at <= now_.mono) {
       ask_at = now_.mono + settings_.engine.heartbeat * 5;
       for (const auto& [group, raft] : host_.replica().groups()) {

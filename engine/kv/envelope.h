@@ -4,6 +4,7 @@
 //   system group, which has no sessions; one of kOpenSession holds a nonce. A nonce names one request of one
 //   life of one node: every copy of it carries the same one. The engine builds these without looking into
 //   commands. A command is of one strong era: a copy that comes in a later one changes nothing.
+//   That of a named session (session_table.h) says after the era what was committed when its node took it.
 // Stored: do not change the layouts.
 #pragma once
 #include <string>
@@ -14,21 +15,27 @@
 
 namespace quorate {
 
+// From here on numbers of sessions are chosen by clients; those below are places in the log.
+inline constexpr SessionId kFirstNamedSession{std::uint64_t{1} << 63};
+constexpr bool IsNamed(SessionId session) { return session >= kFirstNamedSession; }
+
 struct Envelope {
   SessionId session;
   SessionSeq seq;
   std::uint64_t era = 0;
+  Index since;  // of a named session: every copy of this envelope stands later in the log
   std::string_view command;  // points into the bytes it was decoded from
 };
 
 inline std::string EncodeEnvelope(SessionId session, SessionSeq seq, std::string_view command,
-                                  std::uint32_t era = 0) {
+                                  std::uint32_t era = 0, Index since = {}) {
   std::string out;
   out.reserve(17 + command.size());
   Encoder encoder(out);
   encoder.U64(session.value());
   encoder.U64(seq.value());
   encoder.Varint(era);
+  if (IsNamed(session)) encoder.Varint(since.value());
   encoder.Raw(command);
   return out;
 }
@@ -39,6 +46,7 @@ inline bool DecodeEnvelope(std::string_view bytes, Envelope& envelope) {
   envelope.session = SessionId(decoder.U64());
   envelope.seq = SessionSeq(decoder.U64());
   envelope.era = decoder.Varint();
+  envelope.since = Index(IsNamed(envelope.session) ? decoder.Varint() : 0);
   envelope.command = decoder.Rest();
   return decoder.ok();
 }

@@ -176,7 +176,7 @@ absl::Status SessionTable::FinishLoading(SessionId id, Session& session) {
       std::adjacent_find(window.begin(), window.end(), std::not_fn(before)) != window.end();
   if (twice || (!window.empty() && window.front().seq <= session.floor))
     return absl::DataLossError("a stored reply outside its session's window");
-  if (!by_last_use_.emplace(session.last_used, id).second)
+  if (!KindOf(id).emplace(session.last_used, id).second)
     return absl::DataLossError("two sessions were last used by the same entry");
   return absl::OkStatus();
 }
@@ -227,15 +227,27 @@ const SessionTable::Recorded* SessionTable::Session::Find(SessionSeq seq) const 
   return at == window.end() || at->seq != seq ? nullptr : &*at;
 }
 
-SessionTable::Verdict SessionTable::Judge(SessionId id, SessionSeq seq) const {
-  const auto at = sessions_.find(id);
-  if (at == sessions_.end()) return {Judgement::kUnknown, Index(0)};
+// Whatever has gone was last used before all that are left.
+bool SessionTable::MayHaveEvictedNamed(Index used_after) const {
+  return named_.size() >= max_sessions_ && named_.begin()->first.value() - 1 > used_after.value();
+}
+
+SessionTable::Verdict SessionTable::Judge(const Envelope& envelope) const {
+  const SessionSeq seq = envelope.seq;
+  const bool named = IsNamed(envelope.session);
+  // Though the session is there: another command may have begun it anew.
+  const Verdict unrecorded{
+      named && MayHaveEvictedNamed(envelope.since) ? Judgement::kUnknown : Judgement::kNew,
+      Index(0)};
+  const auto at = sessions_.find(envelope.session);
+  if (at == sessions_.end())
+    return named && seq != SessionSeq() ? unrecorded : Verdict{Judgement::kUnknown, Index(0)};
   const Session& session = at->second;
-  if (seq > session.max_seq) return {Judgement::kNew, Index(0)};
+  if (seq > session.max_seq) return unrecorded;
   if (seq <= session.floor) return {Judgement::kUnknown, Index(0)};
   const Recorded* const in_window = session.Find(seq);
   // A gap within the window: sequence numbers may arrive out of order.
-  if (in_window == nullptr) return {Judgement::kNew, Index(0)};
+  if (in_window == nullptr) return unrecorded;
   Verdict retry{Judgement::kRetry, in_window->took_effect};
   if (in_window->bytes == 0) retry.reply = in_window->head;
   return retry;
@@ -271,12 +283,16 @@ SessionTable::Verdict SessionTable::Open(Index index, std::string_view nonce_byt
       nonces_changed_.push_back(nonce.node);
     }
   }
-  while (sessions_.size() >= max_sessions_) Evict(changes);
-  const SessionId id(index.value());
+  Begin(SessionId(index.value()), index, changes);
+  return {Judgement::kNew, index};
+}
+
+void SessionTable::Begin(SessionId id, Index index, std::vector<MapChange>& changes) {
+  ByLastUse& kind = KindOf(id);
+  while (kind.size() >= max_sessions_) Evict(kind, changes);
   const auto [at, is_new] = sessions_.try_emplace(id);
   REQUIRE(is_new);
   Touch(id, index);
-  return {Judgement::kNew, index};
 }
 
 void SessionTable::ForgetNonces(NodeId node, std::vector<MapChange>& changes) {
@@ -298,18 +314,22 @@ void SessionTable::Touch(SessionId id, Index index) {
 
 void SessionTable::Use(SessionId id, Session& session, Index index) {
   REQUIRE(index > session.last_used);
-  by_last_use_.erase(session.last_used);
-  by_last_use_.emplace_hint(by_last_use_.end(), index, id);
+  ByLastUse& kind = KindOf(id);
+  kind.erase(session.last_used);
+  kind.emplace_hint(kind.end(), index, id);
   session.last_used = index;
 }
 
 void SessionTable::Record(SessionId id, SessionSeq seq, Index index, std::string_view reply,
                           std::vector<MapChange>& changes) {
+  const bool begins = IsNamed(id) && !sessions_.contains(id);
+  SOMETIMES(begins && named_.size() >= max_sessions_, "kv.named_session_evicted");
+  if (begins) Begin(id, index, changes);
   const auto at = sessions_.find(id);
   REQUIRE(at != sessions_.end());
   Session& session = at->second;
   REQUIRE(seq > session.floor);
-  Use(id, session, index);
+  if (!begins) Use(id, session, index);
 
   session.max_seq = std::max(session.max_seq, seq);
   if (session.max_seq.value() > window_) {
@@ -382,8 +402,8 @@ void SessionTable::MakeRoom(SessionId id, Session& session, SessionSeq newest,
   }
 }
 
-void SessionTable::Evict(std::vector<MapChange>& changes) {
-  const SessionId id = by_last_use_.begin()->second;
+void SessionTable::Evict(ByLastUse& kind, std::vector<MapChange>& changes) {
+  const SessionId id = kind.begin()->second;
   const auto at = sessions_.find(id);
   INVARIANT(at != sessions_.end());
   Session& session = at->second;
@@ -393,7 +413,7 @@ void SessionTable::Evict(std::vector<MapChange>& changes) {
   }
   digest_ -= session.header_digest;
   changes.push_back({Table::kSession, HeaderKey(id), std::nullopt});
-  by_last_use_.erase(by_last_use_.begin());
+  kind.erase(kind.begin());
   sessions_.erase(at);
 }
 

@@ -9,8 +9,12 @@
 //   Only the client moves the window, by using higher numbers: what it still waits for is never refused because
 //   of what else was answered. Replies that take too much room lose their rows, the lowest numbers first, and
 //   keep status and revision.
+//   A *named* session has a number that its client chose, and begins with its first command. There are max_sessions of these
+//   beside the opened ones: neither kind pushes the other out. A name that was evicted is new again, so a client's retry is
+//   safe only until then. The copies that nodes make are safe for ever: a command is refused if a named session that was used
+//   after its envelope's `since` may have been evicted.
 // Invariants: floor < every recorded seq <= max_seq <= floor + window, rows of recorded replies <= window_bytes
-//   (or of one alone), sessions <= max_sessions, floor never falls; the digest is that of the session rows that
+//   (or of one alone), sessions of a kind <= max_sessions, floor never falls; the digest is that of the session rows that
 //   `TakeHeaders` brings up to date. All of it is a function of the log: the least recently used session is the
 //   one whose last use has the lowest index.
 // Errors: a status where the map holds what no session table wrote. Requires: indexes passed in ascend.
@@ -52,7 +56,7 @@ class SessionTable {
     // kRetry of a command: the reply, if there are no rows (any more); else it is in the map.
     std::optional<ReplyHead> reply = {};
   };
-  Verdict Judge(SessionId session, SessionSeq seq) const;
+  Verdict Judge(const Envelope& envelope) const;
 
   // Whether a copy of that opening took effect, or may have.
   Verdict JudgeOpening(std::string_view nonce) const;
@@ -95,10 +99,14 @@ class SessionTable {
     const Recorded* Find(SessionSeq seq) const;
   };
   using Sessions = absl::btree_map<SessionId, Session>;
+  using ByLastUse = absl::btree_map<Index, SessionId>;
 
   absl::Status LoadHeader(const MapRow& row);
   absl::Status LoadReply(const MapRow& row);
   absl::Status FinishLoading(SessionId id, Session& session);
+  ByLastUse& KindOf(SessionId id) { return IsNamed(id) ? named_ : opened_; }
+  bool MayHaveEvictedNamed(Index used_after) const;
+  void Begin(SessionId id, Index index, std::vector<MapChange>& changes);
   void Use(SessionId id, Session& session, Index index);
   // Puts the reply's row into the map, counted in `digest_`.
   void Write(SessionId id, const Session& session, Recorded& recorded, std::string_view reply,
@@ -106,7 +114,7 @@ class SessionTable {
   // Lets go of what is behind the window. Returns where the next row is to be.
   std::uint32_t MoveWindow(SessionId id, Session& session, std::vector<MapChange>& changes);
   void MakeRoom(SessionId id, Session& session, SessionSeq newest, std::vector<MapChange>& changes);
-  void Evict(std::vector<MapChange>& changes);
+  void Evict(ByLastUse& kind, std::vector<MapChange>& changes);
   void ForgetNonces(NodeId node, std::vector<MapChange>& changes);
 
   std::size_t max_sessions_;
@@ -114,7 +122,8 @@ class SessionTable {
   std::size_t window_bytes_;
   std::size_t nonce_window_;
   Sessions sessions_;
-  absl::btree_map<Index, SessionId> by_last_use_;
+  ByLastUse opened_;
+  ByLastUse named_;
   std::vector<SessionId> header_changed_;
   NonceTable nonces_;
   absl::btree_map<NodeId, std::uint64_t> nonce_digests_;  // of the rows as `digest_` counts them

@@ -188,7 +188,7 @@ absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& 
   }
   const bool has_session = envelope.session != SessionId(0);
   if (has_session) {
-    const SessionTable::Verdict verdict = sessions_.Judge(envelope.session, envelope.seq);
+    const SessionTable::Verdict verdict = sessions_.Judge(envelope);
     switch (verdict.judgement) {
       case SessionTable::Judgement::kNew:
         break;

@@ -241,6 +241,9 @@ void Raft::BecomeFollower(StepContext& context, Term term, NodeId leader) {
 
 void Raft::BecomePreCandidate(StepContext& context) {
   REQUIRE(!leads());
+  // Requests that wait will soon know whether anybody is there, though there was no leader to lose.
+  if (leader_ == NodeId() && asks_since_ == kNever)
+    context.out.events.leader_changed.push_back(group_);
   SetLeader(context, NodeId());
   last_campaign_ = Next(last_campaign_);
   role_ = Candidacy{

@@ -128,6 +128,10 @@ std::string RefusalText(const Services& services, GroupId group, const Outcome& 
       return absl::StrCat("TRYAGAIN BEHIND", in,
                           ": what the token has seen did not come to this node in time");
     case Refusal::kWrongEpoch: {
+      if (!request.empty() && outcome.standing && outcome.standing->mode == Mode::kEventual)
+        return absl::StrCat(
+            "WRONGMODE", in,
+            ": not applied: an eventual namespace takes no new REQID; send the write without");
       const std::string now = !outcome.standing
                                   ? std::string()
                                   : absl::StrCat(" epoch=", outcome.standing->epoch,
@@ -157,7 +161,8 @@ std::string FailureText(const Services& services, ReplyStatus status) {
     case ReplyStatus::kMalformed:
       return "ERR not applied: the engine could not read the command";
     case ReplyStatus::kSessionUnknown:
-      return "SESSIONLOST not applied by this request: its session is not known any more";
+      return "SESSIONLOST this REQID is too old to be known: not applied now, but an earlier copy "
+             "may have been; read, then decide";
     case ReplyStatus::kWrongEpoch:
       return "WRONGEPOCH not applied: the namespace has switched its mode";
     case ReplyStatus::kOverQuota:

@@ -96,8 +96,10 @@ class Client {
   MonoTime last_at() const { return last_at_; }  // of a command
   const char* last_command() const { return last_command_; }
   std::size_t waiting_bytes() const { return rest_.size(); }
-  // What is kept for him beside `out`: requests, replies that wait for earlier ones, his transaction.
-  std::size_t held_bytes() const { return rest_.capacity() + early_bytes_ + transaction.bytes; }
+  // What is kept for him beside `out`: requests, replies that wait for earlier ones, rows, his transaction.
+  std::size_t held_bytes() const {
+    return rest_.capacity() + early_bytes_ + gathered_bytes + transaction.bytes;
+  }
   std::size_t unsent_bytes() const { return out_.size(); }
   Manners manners;
   RespVersion version = RespVersion::k2;
@@ -109,8 +111,16 @@ class Client {
   void CloseReply(std::uint64_t number);
   void NoteCommand(const char* name) { last_command_ = name; }
   RespVersion VersionOf(std::uint64_t number) const { return SlotOf(number).version; }
+  // The command only reads, and later ones have begun.
+  bool IsFollowedRead(std::uint64_t number) const {
+    return number + 1 < commands() && SlotOf(number).footprint.kind == Footprint::Kind::kReads;
+  }
+  bool HasReadsBehindBefore(std::uint64_t number) const {
+    return !reads_behind.empty() && *reads_behind.begin() < number;
+  }
   std::uint32_t questions = 0;     // that the engine has not answered yet
   std::size_t expected_bytes = 0;  // of their answers, as far as they are known
+  std::size_t gathered_bytes = 0;  // of rows whose commands wait for further ones
   std::multiset<std::uint64_t>
       reads_behind;      // commands, once for each read that was put off and is not evaluated yet
   bool is_mute = false;  // he has ended his side of the connection, and may be listening still

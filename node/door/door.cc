@@ -61,7 +61,9 @@ class Door::Connection final : public Waiter {
     }
     if (stream_.queued() == 0) door_.AskAgain(client_);
     if (is_drained_ && !client_.is_owed_a_reply() && stream_.queued() == 0) return false;
-    if (client_.has_ended() && stream_.queued() == 0) return client_.is_cut_short() && Linger();
+    if (client_.has_ended() && stream_.queued() == 0)
+      return (client_.is_cut_short() || (door_.is_shut_ && HasBytesUnderWay(stream_.fd()))) &&
+             Linger();
     const Readiness wants{
         .to_read = !is_drained_ && client_.wants_bytes() && stream_.queued() < kMostUntaken,
         .to_write = stream_.is_blocked(),
@@ -161,10 +163,13 @@ void Door::OnReady(Readiness /*ready*/) {
 MonoTime Door::NextTimer() const {
   MonoTime next = strangers_.empty() ? kNever : strangers_.front().until;
   if (!lingering_.empty()) next = std::min(next, lingering_.front().until);
+  if (!paused_.empty()) next = std::min(next, paused_.begin()->first);
   return std::min(next, waits_.NextTimer());
 }
 
 void Door::OnTimer() {
+  while (!paused_.empty() && paused_.begin()->first <= now_.mono)
+    AddQuestion(std::move(paused_.extract(paused_.begin()).mapped()));
   for (; !strangers_.empty() && strangers_.front().until <= now_.mono; strangers_.pop_front()) {
     const auto at = connections_.find(strangers_.front().client);
     if (at != connections_.end() && at->second->client().user == nullptr) Close(*at->second);

@@ -9,6 +9,7 @@
 // Threads: one.
 #pragma once
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -34,7 +35,7 @@ class Door final : public ClientsPort, public Services, private Waiter {
   void SetUsers(const Users* users);
   // Of connections from now on; nullptr: they are not sealed.
   void SetTls(std::shared_ptr<const TlsContext> tls) { tls_ = std::move(tls); }
-  // Who has not said in time who he is has to go.
+  // Who has not said in time who he is has to go; writes that have paused go on.
   void OnTimer();
   MonoTime NextTimer() const;
   // Nobody new is let in, and nothing more is begun; each connection ends with its last reply.
@@ -48,7 +49,7 @@ class Door final : public ClientsPort, public Services, private Waiter {
   bool has_more() const { return !requests_.empty() || !sets_.empty() || !told_.empty() || cut_; }
   // Sends what has come together in this turn, and lets clients go on that had to wait.
   void Flush();
-  std::size_t questions_under_way() const { return under_way_; }
+  std::size_t questions_under_way() const { return under_way_ + paused_.size(); }
   std::size_t client_count() const { return connections_.size(); }
 
   // ClientsPort
@@ -80,6 +81,7 @@ class Door final : public ClientsPort, public Services, private Waiter {
     MonoTime since;
     std::size_t expected_bytes = 0;
     bool is_open = true;
+    bool has_met_a_switch = false;
     bool is_behind = false;  // it stands in its client's `reads_behind`
 
     void FallBehind();
@@ -97,6 +99,7 @@ class Door final : public ClientsPort, public Services, private Waiter {
   void AddQuestion(Question question);
   Question* FindQuestion(RequestId request);  // nullptr: it is answered
   void PutOff(Question read);
+  void WriteAgain(Question write);
   // What was put off, as far as he has room for it now. If he is gone, so is that.
   void AskAgain(Client& client);
   void Count(const Question& question, const Outcome& outcome);
@@ -132,6 +135,7 @@ class Door final : public ClientsPort, public Services, private Waiter {
   std::size_t under_way_ = 0;
   std::size_t expected_bytes_ = 0;  // of reads that are evaluated, and not answered yet
   absl::btree_map<std::uint64_t, std::vector<Question>> put_off_;  // reads, by client
+  std::multimap<MonoTime, Question> paused_;                       // writes, by when they go on
   std::size_t held_bytes_ = 0;                                     // the weights of all connections
   std::vector<char> room_;
   bool is_shut_ = false;

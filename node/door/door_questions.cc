@@ -31,6 +31,8 @@ bool IsOfOtherMode(const Client& client, const Outcome& outcome) {
 void Door::Ask(const Call& call, ClientRequest request, Then then) {
   ++call.client().questions;
   AddQuestion({std::move(request), call, std::move(then), nullptr, now_.mono});
+  // It reads once more: what follows it must not show anything older.
+  if (call.client().IsFollowedRead(call.number())) questions_.back().FallBehind();
 }
 
 // From now on each client is owed an answer, and stays until then.
@@ -81,7 +83,7 @@ bool Door::HasRoomFor(RequestId read) {
   if (question == nullptr) return false;
   const Client& client = question->call.client();
   const std::uint64_t number = question->call.number();
-  const bool is_next = client.reads_behind.empty() || number <= *client.reads_behind.begin();
+  const bool is_next = !client.HasReadsBehindBefore(number);
   if (is_next && expected_bytes_ < kMostEvaluated && client.HasRoomFor(number)) return true;
   question->FallBehind();
   return false;
@@ -105,6 +107,13 @@ void Door::PutOff(Question read) {
   read.FallBehind();
   put_off_[client.id()].push_back(std::move(read));
   Touch(client);
+}
+
+// A node that has not come to the switch yet would be refused again and again, with an entry of the log each time.
+void Door::WriteAgain(Question write) {
+  if (!std::exchange(write.has_met_a_switch, true)) return AddQuestion(std::move(write));
+  const Duration pause = std::min(now_.mono - write.since, settings_.engine.resend);
+  paused_.emplace(now_.mono + pause, std::move(write));
 }
 
 void Door::AskAgain(Client& client) {
@@ -145,12 +154,12 @@ void Door::Answer(RequestId request, const Outcome& outcome) {
   --under_way_;
   client.expected_bytes -= answered.expected_bytes;
   expected_bytes_ -= std::exchange(answered.expected_bytes, 0);
-  if (IsRead(answered.request) && outcome.kind == OutcomeKind::kDone && outcome.result.empty())
+  if (IsRead(answered.request) && outcome.kind == OutcomeKind::kDone &&
+      (outcome.result.empty() || client.HasReadsBehindBefore(answered.call.number())))
     return PutOff(std::move(answered));
   if (HasMetASwitch(answered.request, outcome) &&
       now_.mono - answered.since < settings_.engine.request_timeout)
-    return IsRead(answered.request) ? PutOff(std::move(answered))
-                                    : AddQuestion(std::move(answered));
+    return IsRead(answered.request) ? PutOff(std::move(answered)) : WriteAgain(std::move(answered));
   answered.CatchUp();
   Count(answered, outcome);
   if (answered.sets != nullptr) return AnswerTogether(*answered.sets, outcome);

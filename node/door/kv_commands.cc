@@ -3,15 +3,20 @@
 #include <string>
 #include <utility>
 
+#include <openssl/evp.h>
+
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "engine/eventual/token.h"
+#include "engine/kv/envelope.h"
 #include "node/door/answers.h"
 #include "node/door/own_commands.h"
 #include "node/door/set_words.h"
 
 namespace quorate {
 namespace {
+
+constexpr std::size_t kMostNameBytes = 128;  // of a client in REQID
 
 // "ERA.NUMBER" or "ERA.NUMBER.ORIGIN", as replies tell it.
 std::string Show(const Version& version) {
@@ -38,16 +43,26 @@ std::optional<Version> ParseVersion(std::string_view word) {
                  static_cast<std::uint16_t>(parts[2])};
 }
 
-// "SESSION:NUMBER": the same number again is the same write.
-bool ParseRequestNumber(std::string_view word, ClientRequest& request) {
-  const std::size_t colon = word.find(':');
-  if (colon == std::string_view::npos) return false;
-  const std::optional<std::int64_t> session = ParseInteger(word.substr(0, colon));
-  const std::optional<std::int64_t> seq = ParseInteger(word.substr(colon + 1));
-  if (!session || !seq || *session < 1 || *seq < 1) return false;
-  request.session = SessionId(static_cast<std::uint64_t>(*session));
-  request.seq = SessionSeq(static_cast<std::uint64_t>(*seq));
-  return true;
+// No name leads to an opened session: those are lent to plain writes, whose numbers a client could use up.
+// Stored: every node has to come to the same number, in every version.
+SessionId SessionNamed(std::string_view name) {
+  char digest[EVP_MAX_MD_SIZE];
+  REQUIRE(EVP_Digest(name.data(), name.size(), reinterpret_cast<unsigned char*>(digest), nullptr,
+                     EVP_sha256(), nullptr) == 1);
+  return SessionId(kFirstNamedSession.value() | Decoder(std::string_view(digest, 8)).U64());
+}
+
+// "CLIENT:NUMBER": the same number again is the same write. Returns what is wrong with it, or nullptr.
+const char* ParseRequestNumber(std::string_view word, ClientRequest& request) {
+  const std::size_t colon = word.rfind(':');
+  const std::int64_t seq = ParseInteger(word.substr(colon + 1)).value_or(-1);
+  if (colon == 0 || colon > kMostNameBytes || seq < 0)
+    return "ERR syntax error: REQID is a name of 1 to 128 bytes that only this client uses, a "
+           "colon, and the number of the write";
+  // The engine counts from 1.
+  request.seq = SessionSeq(static_cast<std::uint64_t>(seq) + 1);
+  request.session = SessionNamed(word.substr(0, colon));
+  return nullptr;
 }
 
 bool ParseCopies(std::string_view word, Copies& copies) {
@@ -228,6 +243,7 @@ bool RunKvGet(Services& services, const Call& call, Words words) {
 bool RunKvPut(Services& services, const Call& call, Words words) {
   ClientRequest request = RequestOf(call, RequestKind::kWrite, "");
   std::optional<Version> expected;
+  std::string number;
   for (std::size_t i = 3; i < words.size(); i += 2) {
     const std::string_view value = i + 1 < words.size() ? words[i + 1] : std::string_view();
     bool is_right = false;
@@ -237,16 +253,14 @@ bool RunKvPut(Services& services, const Call& call, Words words) {
     } else if (Is(words[i], "W")) {
       is_right = ParseCopies(value, request.copies);
     } else if (Is(words[i], "REQID")) {
-      is_right = ParseRequestNumber(value, request);
-      if (!is_right)
-        return Done(call,
-                    "ERR syntax error: REQID is the number that KV.SESSION has given, a colon, and "
-                    "that of the write, from 1");
+      if (const char* const wrong = ParseRequestNumber(value, request)) return Done(call, wrong);
+      number = value;
+      is_right = true;
     }
     if (!is_right)
       return Done(call,
                   "ERR syntax error: KV.PUT key value [IFREV version|0] [W n|quorum|all] "
-                  "[REQID session:number]");
+                  "[REQID client:number]");
   }
   if (!IsOnSoMany(services, request)) request.require_mode = Mode::kEventual;
   if (const std::string why = WhyInVain(services, call, request); !why.empty())
@@ -258,9 +272,6 @@ bool RunKvPut(Services& services, const Call& call, Words words) {
                               : Command(Put{std::move(key), std::move(value)});
   request.payload = Payload(EncodeCommand(command));
   const GroupId group = request.group;
-  const std::string number = request.session == SessionId()
-                                 ? ""
-                                 : absl::StrCat(request.session.value(), ":", request.seq.value());
   services.Ask(call, std::move(request),
                [&services, group, number](const Call& back, const Outcome& outcome) {
                  if (outcome.kind != OutcomeKind::kDone)
@@ -272,18 +283,6 @@ bool RunKvPut(Services& services, const Call& call, Words words) {
                    return back.Reply([](RespWriter& out) { out.Null(); });
                  // Of an answer that came a second time the row may have been let go of.
                  back.Bulk(reply.rows.empty() ? "" : Show(reply.rows[0].version));
-               });
-  return true;
-}
-
-bool RunKvSession(Services& services, const Call& call, Words) {
-  ClientRequest request = RequestOf(call, RequestKind::kOpenSession, "");
-  const GroupId group = request.group;
-  services.Ask(call, std::move(request),
-               [&services, group](const Call& back, const Outcome& outcome) {
-                 if (outcome.kind != OutcomeKind::kDone)
-                   return back.Error(RefusalText(services, group, outcome));
-                 back.Integer(static_cast<std::int64_t>(outcome.serial.value()));
                });
   return true;
 }

@@ -59,7 +59,6 @@ bool RunSpaceUse(Services& services, const Call& call, Words words);
 // ---- kv_commands.cc
 bool RunKvGet(Services& services, const Call& call, Words words);
 bool RunKvPut(Services& services, const Call& call, Words words);
-bool RunKvSession(Services& services, const Call& call, Words words);
 
 // ---- wait_command.cc
 bool RunWait(Services& services, const Call& call, Words words);

@@ -146,6 +146,7 @@ void Commit(const Call& call, const Shared& work, const Batch& batch, std::strin
 }
 
 void OnRead(const Call& call, const Shared& work) {
+  for (const Outcome& read : work->read) call.client().gathered_bytes -= read.result.size();
   absl::StatusOr<Rows> rows = RowsOf(*work);
   if (!rows.ok()) return call.Error(std::string(rows.status().message()));
   if (!IsOneEra(*work)) return Again(call, work);
@@ -190,6 +191,7 @@ void Begin(const Call& call, const Shared& work) {
                          work->read[i] = outcome;
                          work->read_bytes += outcome.result.size();
                          if (work->read_bytes > kMostReadBytes) work->read[i] = TooMuch();
+                         back.client().gathered_bytes += work->read[i].result.size();
                          if (--work->missing == 0) OnRead(back, work);
                        });
   }

@@ -142,7 +142,7 @@ EntryEffect ReferenceModel::DecideOpening(Index index, std::string_view payload)
     }
   }
   if (mode_.mode != Mode::kStrong) return TooLate(index);
-  OpenSession(index);
+  OpenSession(SessionId(index.value()), index);
   return effect;
 }
 
@@ -296,10 +296,10 @@ EntryEffect ReferenceModel::DecideCommand(Index index, std::string_view payload)
     const bool too_late = mode_.mode != Mode::kStrong || envelope.era != mode_.era;
     const bool in_session = envelope.session != SessionId(0);
     const auto session = sessions_.find(envelope.session);
-    if (in_session && (session == sessions_.end() || envelope.seq <= session->second.floor)) {
+    if (in_session && IsRefused(envelope)) {
       effect.kind = EntryEffect::Kind::kSessionUnknown;
       effect.reply = Refuse(ReplyStatus::kSessionUnknown);
-    } else if (in_session && session->second.window.contains(envelope.seq)) {
+    } else if (session != sessions_.end() && session->second.window.contains(envelope.seq)) {
       const Done& first = session->second.window.at(envelope.seq);
       Use(envelope.session, session->second, index);
       effect.kind = EntryEffect::Kind::kRetried;
@@ -476,25 +476,38 @@ const ReferenceModel::Trace& ReferenceModel::TraceAt(Index at) const {
 
 // ---- sessions -----------------------------------------------------------------------------------------
 
-void ReferenceModel::OpenSession(Index index) {
+void ReferenceModel::OpenSession(SessionId id, Index index) {
   const std::size_t most = std::max<std::size_t>(limits_.max_sessions, 1);
-  Use(SessionId(index.value()), sessions_[SessionId(index.value())], index);
-  while (sessions_.size() > most) {
-    const auto oldest = by_use_.begin();
+  Use(id, sessions_[id], index);
+  auto& by_use = by_use_[IsNamed(id)];
+  while (by_use.size() > most) {
+    const auto oldest = by_use.begin();
     sessions_.erase(oldest->second);
-    by_use_.erase(oldest);
+    by_use.erase(oldest);
     ++evictions_;
   }
 }
 
+bool ReferenceModel::IsRefused(const Envelope& envelope) const {
+  const auto session = sessions_.find(envelope.session);
+  const bool is_there = session != sessions_.end();
+  if (envelope.seq <= (is_there ? session->second.floor : SessionSeq(0))) return true;
+  if (!IsNamed(envelope.session)) return !is_there;
+  if (is_there && session->second.window.contains(envelope.seq)) return false;
+  const auto& named = by_use_[true];
+  return named.size() >= std::max<std::size_t>(limits_.max_sessions, 1) &&
+         named.upper_bound(Next(envelope.since)) == named.begin();
+}
+
 void ReferenceModel::Use(SessionId id, Session& session, Index index) {
-  by_use_.erase(session.last_used);
+  by_use_[IsNamed(id)].erase(session.last_used);
   session.last_used = index;
-  by_use_[index] = id;
+  by_use_[IsNamed(id)][index] = id;
 }
 
 void ReferenceModel::Remember(SessionId id, SessionSeq seq, const EntryEffect& effect,
                               std::size_t reply_size) {
+  if (!sessions_.contains(id)) OpenSession(id, effect.took_effect);
   Session& session = sessions_.at(id);
   Use(id, session, effect.took_effect);
   const std::string bare = EncodeReply(WithoutRows(effect.reply));

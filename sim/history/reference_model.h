@@ -8,6 +8,8 @@
 //   retry) is oldest goes; a window of sequence numbers (floor, floor + window] with replies; beyond so many
 //   bytes of rows the lowest numbers' replies lose theirs, but for the newest one; at or below the floor, or with no
 //   session, a command is refused and not applied.
+//   Named sessions begin with a command, and have a limit of their own. Once that is reached a new command is taken only if
+//   one of them has not been used after the first place where a copy of it could stand.
 //   Modes: an entry asks for another one, and names the epoch that it means to end. A command of another era than the
 //   one it comes to, or in an eventual one, is refused unless it was applied before. Rows stand still in eventual eras.
 //   Expiry: a row is over once an entry says that it is as late as that; by a switch to strong, too, and what an eventual era
@@ -29,6 +31,7 @@
 #include <vector>
 
 #include "engine/kv/command.h"
+#include "engine/kv/envelope.h"
 #include "engine/kv/quota.h"
 #include "engine/mode/mode.h"
 #include "engine/options.h"
@@ -160,7 +163,8 @@ class ReferenceModel {
   Revision RevisionAt(Index at) const;
   KvReply AnswerRange(const Range& range, Index at) const;
 
-  void OpenSession(Index index);
+  void OpenSession(SessionId id, Index index);
+  bool IsRefused(const Envelope& envelope) const;
   void Use(SessionId id, Session& session, Index index);
   void Remember(SessionId id, SessionSeq seq, const EntryEffect& effect, std::size_t reply_size);
   static void DropLowest(Session& session);
@@ -190,8 +194,8 @@ class ReferenceModel {
   QuotaState quota_;
   std::vector<SizeModel::Collected> collected_;  // in this eventual era
   Sessions sessions_;
-  std::map<Index, SessionId> by_use_;
-  struct Asker {  // one node's nonces
+  std::map<Index, SessionId> by_use_[2];  // opened, named
+  struct Asker {                          // one node's nonces
     std::pair<Incarnation, BootNumber> life;
     Index last_used;
     std::map<SessionSeq, Index> opened;

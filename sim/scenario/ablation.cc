@@ -15,11 +15,6 @@ namespace {
 constexpr std::string_view kLimits = "cluster.options.";
 constexpr std::array<std::string_view, 4> kFaults = {"clocks.", "network.", "disk.", "process."};
 
-std::string GroupOfPath(std::string_view path) {
-  const std::size_t dot = path.rfind('.');
-  return std::string(dot == std::string_view::npos ? "" : path.substr(0, dot));
-}
-
 bool MayBeZero(const Field& field) {
   return (field.low <= 0 && field.high >= 0) ||
          std::any_of(field.words.begin(), field.words.end(),
@@ -49,8 +44,8 @@ bool CanBeLeftOut(const Field& field) { return IsFault(field) || IsLimit(field);
 
 // Whether the field stands below a gate other than itself, that is below `path` or is of `path`.
 bool IsBehindGate(const Field& field, std::string_view path) {
-  for (std::string group = GroupOfPath(field.path); group.size() >= path.size() && !group.empty();
-       group = GroupOfPath(group)) {
+  for (std::string group = GroupOf(field.path); group.size() >= path.size() && !group.empty();
+       group = GroupOf(group)) {
     const int gate = GateOf(group);
     if (gate >= 0 && &Fields()[static_cast<std::size_t>(gate)] != &field) return true;
   }
@@ -74,7 +69,7 @@ std::vector<std::string> EveryPath() {
   std::set<std::string> paths;
   for (const Field& field : Fields()) {
     if (!CanBeLeftOut(field)) continue;
-    for (std::string path = field.path; !path.empty(); path = GroupOfPath(path)) paths.insert(path);
+    for (std::string path = field.path; !path.empty(); path = GroupOf(path)) paths.insert(path);
   }
   return {paths.begin(), paths.end()};
 }
@@ -102,11 +97,11 @@ std::string EmptyShares(const Scenario& scenario) {
   for (std::size_t i = 0; i < Fields().size(); ++i) {
     const Field& field = Fields()[i];
     if (field.share && LowestOf(scenario.settings[i].value.mean) > 0) {
-      sure.insert(GroupOfPath(field.path));
+      sure.insert(GroupOf(field.path));
     }
   }
   for (const Field& field : Fields()) {
-    if (field.share && !sure.contains(GroupOfPath(field.path))) return GroupOfPath(field.path);
+    if (field.share && !sure.contains(GroupOf(field.path))) return GroupOf(field.path);
   }
   return "";
 }

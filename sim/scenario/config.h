@@ -158,6 +158,7 @@ struct WorkloadConfig {
   std::int64_t timeout_ns = 0;  // a client gives up: unknown
   std::int64_t sessions_parts =
       0;  // share of clients that open a session and retry under one number
+  std::int64_t named_clients = 0;  // the first so many name their sessions instead
   Dist retry_after_ns;
   std::int64_t move_parts = 0;   // before an operation: the client goes over to another node
   std::int64_t range_limit = 0;  // highest limit that a range asks for

@@ -51,6 +51,11 @@ int FindField(std::string_view path) {
   return found == TheTable().places.end() ? -1 : found->second;
 }
 
+std::string GroupOf(std::string_view path) {
+  const std::size_t dot = path.rfind('.');
+  return std::string(dot == std::string_view::npos ? "" : path.substr(0, dot));
+}
+
 bool IsGroup(std::string_view path) { return TheTable().groups.contains(path); }
 
 int GateOf(std::string_view group) {

@@ -71,6 +71,8 @@ const std::vector<Field>& Fields();
 int FindField(std::string_view path);
 // Whether some field lies under `path`.
 bool IsGroup(std::string_view path);
+// What `path` lies under; "" at the top.
+std::string GroupOf(std::string_view path);
 // The gate of a group, or -1.
 int GateOf(std::string_view group);
 

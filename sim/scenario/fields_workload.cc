@@ -72,6 +72,10 @@ void AddWorkloadFields(std::vector<Field>& fields) {
       "A client gives up after this: the outcome is unknown.");
   Add(fields, "workload.sessions", PerRun{Into(Work, &WorkloadConfig::sessions_parts)},
       Chance("0.5"), "Share of clients that open a session and send again under the same number.");
+  Add(fields, "workload.named_clients", InOut(Work, &WorkloadConfig::named_clients),
+      {Unit::kCount, "0", 0, 1000},
+      "The first so many clients name their sessions instead of opening them. If they are more "
+      "than max_sessions, they send nothing again.");
   Add(fields, "workload.retry_after", PerEvent{Into(Work, &WorkloadConfig::retry_after_ns)},
       {Unit::kDuration, R"(["100ms","500ms"])", Milliseconds(1).ns, kHour},
       "A client with a session that has no answer sends again after this.");

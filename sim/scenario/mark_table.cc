@@ -71,6 +71,7 @@ const std::vector<KnownMark>& KnownMarks() {
        "two nodes found that they did not have the same groups asleep, and woke them"},
       {"group.woken_by_silence",
        "groups were asleep with a node that was not heard any more, and woke"},
+      {"kv.named_session_evicted", "a session that its client had named made room for another one"},
       {"kv.opening_answered_again",
        "a session's opening that was in the log twice opened one session"},
       {"kv.over_quota",

@@ -24,11 +24,6 @@ namespace {
 
 constexpr std::size_t kMostBytes = std::size_t{64} << 20;
 
-std::string GroupOf(std::string_view path) {
-  const std::size_t dot = path.rfind('.');
-  return std::string(dot == std::string_view::npos ? "" : path.substr(0, dot));
-}
-
 // The keys that may stand in `group`, each once, in order.
 std::vector<std::string> KeysOf(std::string_view group) {
   std::set<std::string> keys;

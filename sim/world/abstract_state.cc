@@ -119,7 +119,7 @@ SnapshotIs SnapshotOf(const Raft& raft) {
   return leader != nullptr && leader->view ? SnapshotIs::kSending : SnapshotIs::kNone;
 }
 
-ConfigurationIs ConfigurationOf(const Raft& raft) {
+ConfigurationIs ClassOfConfiguration(const Raft& raft) {
   if (raft.configuration().joint()) return ConfigurationIs::kJoint;
   return raft.configuration_index() > raft.commit() ? ConfigurationIs::kPending
                                                     : ConfigurationIs::kSettled;

@@ -34,7 +34,7 @@ enum class SnapshotIs : std::uint8_t { kNone, kReceiving, kFlushing, kSwitching,
 enum class ConfigurationIs : std::uint8_t { kSettled, kPending, kJoint };
 
 SnapshotIs SnapshotOf(const Raft& raft);
-ConfigurationIs ConfigurationOf(const Raft& raft);
+ConfigurationIs ClassOfConfiguration(const Raft& raft);
 
 // What is seen of one node and one group, before it is compared with the others.
 struct NodeFacts {

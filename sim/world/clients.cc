@@ -262,7 +262,8 @@ bool Clients::OnTurn(Client& client) {
   open.request.group = group;
   std::optional<Call> call;
   // Some go on in their session, though its namespace takes nothing new in sessions any more.
-  const bool has_session = client.sessions[open.wanted.name_space].id != SessionId();
+  const bool has_session =
+      NamesItsSessions(client) || client.sessions[open.wanted.name_space].id != SessionId();
   const bool in_session = client.uses_sessions && (!IsEventual(open.wanted.name_space) ||
                                                    (client.number % 4 == 0 && has_session));
   if (std::holds_alternative<WantedTransfer>(open.wanted.what)) {
@@ -323,25 +324,39 @@ bool Clients::OnTurn(Client& client) {
     open.request.payload = Payload(EncodeQuery(read->query));
     open.may_retry = true;
     call = *read;
-  } else if (in_session && client.sessions[open.wanted.name_space].id == SessionId()) {
+  } else if (in_session && !has_session) {
     open.request.kind = RequestKind::kOpenSession;
     call = SessionOpening{};
   } else {
     const Command& command = std::get<Command>(open.wanted.what);
     open.request.kind = RequestKind::kWrite;
     open.request.payload = Payload(EncodeCommand(command));
-    if (in_session) {
-      Session& session = client.sessions[open.wanted.name_space];
-      session.last_seq = Next(session.last_seq);
-      open.request.session = session.id;
-      open.request.seq = session.last_seq;
-      open.may_retry = true;
-    }
+    if (in_session) open.may_retry = TakeNumber(client, open);
     call = command;
   }
   RecordCall(client, open, *call);
   Begin(client, std::move(open), *call);
   return true;
+}
+
+bool Clients::NamesItsSessions(const Client& client) const {
+  return std::cmp_less(client.number, shared_.config.workload.named_clients);
+}
+
+bool Clients::TakeNumber(Client& client, Open& open) {
+  Session& session = client.sessions[open.wanted.name_space];
+  if (session.id == SessionId()) {
+    if (!NamesItsSessions(client)) return false;
+    // The name is the same each time, so its numbers go on.
+    session = {SessionId(kFirstNamedSession.value() + client.number),
+               SessionSeq(client.operations)};
+  }
+  session.last_seq = Next(session.last_seq);
+  open.request.session = session.id;
+  open.request.seq = session.last_seq;
+  const RunConfig& config = shared_.config;
+  return !IsNamed(session.id) ||
+         std::cmp_less_equal(config.workload.named_clients, config.cluster.options.kv.max_sessions);
 }
 
 void Clients::Begin(Client& client, Open open, const Call& call) {
@@ -566,7 +581,7 @@ void Clients::Finish(Client& client, OutcomeClass outcome, const Outcome* answer
       session = Session{SessionId(answer->serial.value()), SessionSeq()};
     }
   } else if (!opening && open.request.kind == RequestKind::kWrite && open.script == nullptr &&
-             client.reopen.Below(8) == 0) {
+             !IsNamed(session.id) && client.reopen.Below(8) == 0) {
     session = Session{};  // some clients rather begin anew
   }
   shared_.recorder.Complete(open.record, std::move(completion));

@@ -159,6 +159,9 @@ class Clients {
   // Where the operation is written down; nullptr: nowhere.
   ScriptedOperation* Recorded(const Open& open);
   ScriptedOperation* Record(const Client& client, std::size_t name_space, NodeId node);
+  // Gives a write the next number of its client's session. Returns whether it may be sent again.
+  bool TakeNumber(Client& client, Open& open);
+  bool NamesItsSessions(const Client& client) const;
   void RecordCall(const Client& client, Open& open, const Call& call);
 
   std::int64_t TimeoutOf(const Client& client) const;

@@ -57,14 +57,8 @@ bool Clients::BeginScripted(Client& client) {
       Match{[&](const Command& command) {
               open.request.kind = RequestKind::kWrite;
               open.request.payload = Payload(EncodeCommand(command));
-              Session& session = client.sessions[open.wanted.name_space];
-              if (!operation->in_session || session.id == SessionId()) {
+              if (!operation->in_session || !TakeNumber(client, open))
                 open.may_retry = false;  // it might take effect twice
-              } else {
-                session.last_seq = Next(session.last_seq);
-                open.request.session = session.id;
-                open.request.seq = session.last_seq;
-              }
               Begin(client, std::move(open), command);
             },
             [&](const ScriptedRead& read) {

@@ -126,7 +126,7 @@ void Coverage::Look(GroupId group) {
     facts.commit = raft->commit();
     facts.applied = raft->applied();
     facts.snapshot = SnapshotOf(*raft);
-    facts.configuration = ConfigurationOf(*raft);
+    facts.configuration = ClassOfConfiguration(*raft);
   }
   CodesOf(facts_, codes_);
   const std::uint64_t number = NumberOfCluster(codes_, group == kSystemGroup ? 1 : 0);

@@ -4,7 +4,7 @@
 #include "engine/kv/command.h"
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::forwarding_step_test {
 namespace {
 
 // Node 1 with requests of clients; whom it follows, and what comes back, says the test.
@@ -588,6 +588,33 @@ TEST(ForwardingStep, WithoutSpaceAReadOfWhatThisNodeLacksIsRefusedAtOnce) {
   EXPECT_TRUE(Asker::All<Reply>(confirm(Index(2))).empty());
 }
 
+// While nobody says anything.
+Duration FromTimeoutToReply(Asker& f) {
+  MonoTime told_at = f.replica().NextWakeup();
+  while (Asker::All<Reply>(f.PassTo(told_at)).empty()) told_at = f.replica().NextWakeup();
+  return told_at - f.Group().asks_since();
+}
+
+TEST(ForwardingStep, ALostQuorumIsToldToAReadThatWaitsForEntries) {
+  Asker f(3, Options());
+  f.Hear(2, 1);
+  f.Persist();
+  const std::uint64_t id = Asker::Sent<ReadIndexRequest>(f.Ask(RequestKind::kRead, "q"), 2)[0].id;
+  f.From(2, ReadIndexReply{Term(1), id, true, Index(5)});
+  EXPECT_EQ(FromTimeoutToReply(f).ns, Options().heartbeat.ns);
+}
+
+TEST(ForwardingStep, ALostQuorumIsToldInTimeThoughThereWasNoLeaderToLose) {
+  for (int ms = 0; ms < 400; ms += 20) {
+    Asker f(3, Options());
+    f.From(2, VoteRequest{Term(2), VoteKind::kTransferVote, Term(2), Campaign(1), {}});
+    f.Persist();
+    f.Pass(Milliseconds(ms));
+    f.Ask(RequestKind::kRead, "q");
+    EXPECT_EQ(FromTimeoutToReply(f).ns, Options().heartbeat.ns) << "asked after " << ms << " ms";
+  }
+}
+
 TEST(ForwardingStep, ALostQuorumIsToldAHeartbeatAfterTheTimeoutWheneverARequestIsSentAgain) {
   for (const RequestKind kind : {RequestKind::kRead, RequestKind::kWrite}) {
     for (int ms = 0; ms < 400; ms += 20) {
@@ -596,10 +623,7 @@ TEST(ForwardingStep, ALostQuorumIsToldAHeartbeatAfterTheTimeoutWheneverARequestI
       f.Persist();
       f.Pass(Milliseconds(ms));
       f.Ask(kind, "q");
-      MonoTime told_at = f.replica().NextWakeup();
-      while (Asker::All<Reply>(f.PassTo(told_at)).empty()) told_at = f.replica().NextWakeup();
-      EXPECT_EQ((told_at - f.Group().asks_since()).ns, Options().heartbeat.ns)
-          << "asked after " << ms << " ms";
+      EXPECT_EQ(FromTimeoutToReply(f).ns, Options().heartbeat.ns) << "asked after " << ms << " ms";
     }
   }
 }
@@ -664,4 +688,4 @@ TEST(NumberWindow, BeginsAtTheOldestOneThatIsOut) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::forwarding_step_test

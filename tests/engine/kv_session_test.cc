@@ -2,7 +2,7 @@
 
 #include "tests/engine/kv_testing.h"
 
-namespace quorate {
+namespace quorate::kv_session_test {
 namespace {
 
 using S = ReplyStatus;
@@ -25,6 +25,57 @@ TEST(KvSession, IsNamedByTheIndexOfTheEntryThatOpenedIt) {
   EXPECT_EQ(bed.machine.session_count(), 1u);
   EXPECT_EQ(bed.Do(Put{"a", "2"}, 2, 1).status, S::kOk);
   EXPECT_EQ(bed.Do(Put{"a", "3"}, 1, 1).status, S::kSessionUnknown);
+}
+
+// Adds one to "n", for a node that knew `since` to be committed.
+Entry Named(std::uint64_t name, std::uint64_t seq, std::uint64_t since) {
+  return {Term(1), EntryKind::kCommand,
+          Payload(EncodeEnvelope(SessionId(kFirstNamedSession.value() + name), SessionSeq(seq),
+                                 EncodeCommand(Increment{"n", 1}), 0, Index(since)))};
+}
+S StatusOf(Bed& bed, const Entry& entry) { return Decoded(bed.ApplyOne(entry).reply).status; }
+
+TEST(KvNamedSession, BeginsWithItsFirstCommandAndOutlivesARestart) {
+  Bed bed(Small());
+  const std::vector<ApplyResult> both = bed.ApplyAll({Named(7, 50, 0), Named(7, 50, 0)});
+  EXPECT_EQ(both[1].took_effect, Index(1));
+  bed.Reopen();
+  EXPECT_EQ(bed.ApplyOne(Named(7, 50, 2)).reply, both[0].reply);
+  EXPECT_EQ(StatusOf(bed, Named(7, 46, 3)), S::kSessionUnknown);
+  EXPECT_EQ(StatusOf(bed, Named(8, 0, 4)), S::kSessionUnknown);
+  EXPECT_EQ(bed.Ask(Get{"n"}).rows[0].value, "1");
+  bed.ExpectDigestFromScratch();
+}
+
+TEST(KvNamedSession, PushesNoOpenedOneOut) {
+  Bed bed(Small());
+  const std::uint64_t opened = bed.OpenSession();
+  for (std::uint64_t name = 1; name < 10; ++name)
+    EXPECT_EQ(StatusOf(bed, Named(name, 1, name)), S::kOk);
+  EXPECT_EQ(bed.machine.session_count(), 4u);
+  EXPECT_EQ(bed.Do(Put{"a", "1"}, opened, 1).status, S::kOk);
+}
+
+TEST(KvNamedSession, ANodesCopyIsRefusedAfterTheEvictionThoughTheNameIsBack) {
+  Bed bed(Small());
+  for (std::uint64_t name = 1; name <= 4; ++name)
+    EXPECT_EQ(StatusOf(bed, Named(name, 1, 0)), S::kOk);
+  EXPECT_EQ(StatusOf(bed, Named(1, 1, 0)), S::kSessionUnknown);
+  EXPECT_EQ(StatusOf(bed, Named(1, 2, 5)), S::kOk);
+  bed.Reopen();
+  EXPECT_EQ(StatusOf(bed, Named(1, 1, 0)), S::kSessionUnknown);
+  EXPECT_EQ(bed.Ask(Get{"n"}).rows[0].value, "5");
+}
+
+TEST(KvNamedSession, GoesAndComesBackWithinOneBatch) {
+  Bed at_once(Small());
+  Bed one_by_one(Small());
+  std::vector<Entry> entries;
+  for (std::uint64_t i = 0; i < 10; ++i)
+    one_by_one.ApplyOne(entries.emplace_back(Named(i % 4, i + 1, i)));
+  at_once.ApplyAll(entries);
+  EXPECT_EQ(at_once.machine.digest(), one_by_one.machine.digest());
+  at_once.ExpectDigestFromScratch();
 }
 
 TEST(KvSessionOpening, ACopyOfItIsAnsweredAsTheFirstOneAndOpensNothing) {
@@ -350,4 +401,4 @@ TEST(KvSession, StoredSessionsThatAreNotWhatTheirDigestSaysAreDataLoss) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::kv_session_test

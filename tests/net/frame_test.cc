@@ -13,7 +13,7 @@
 #include "net/codec.h"
 #include "tests/net/generators.h"
 
-namespace quorate {
+namespace quorate::frame_test {
 namespace {
 
 using testing::Frames;
@@ -95,7 +95,7 @@ TEST(Frame, EncodingsAreTheStoredOnes) {
             "01"
             "02"
             "8877665544332211"
-            "01"
+            "02"
             "01"
             "01020307"
             "01"
@@ -328,4 +328,4 @@ TEST(FrameParser, FramesBeforeADamagedOneComeOut) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::frame_test

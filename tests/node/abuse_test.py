@@ -115,12 +115,26 @@ class AbuseTest(unittest.TestCase):
                     self.assertTrue(replies.read(len(bulk)) == bulk)
                 self.assertEqual(replies.readline(), b'+OK\r\n')
 
-    def test_reads_that_were_put_off_keep_their_order(self):
+    def keep_a_number_rising(self):
         writer = common.Writer('rising', [f'127.0.0.1:{PORT + 1}'])
         writer.key = lambda _: 'rising'
         writer.start()
         self.addCleanup(common.end, [writer])
         common.wait_for_progress([writer])
+
+    def test_a_command_that_reads_a_second_time_is_not_overtaken(self):
+        for key in 'vwxyz':
+            common.ask(f'127.0.0.1:{PORT}', 'SET', f'large-{key}', b'x' * (1 << 20))
+        self.keep_a_number_rising()
+        for _ in range(40):
+            connection = self.connect()
+            connection.sendall(b'EXISTS a\r\nMGET large-v large-w large-x large-y large-z rising\r\nGET rising\r\n')
+            connection.shutdown(socket.SHUT_WR)
+            first, second = (int(word) for word in self.end_of(connection).split() if word.isdigit())
+            self.assertLessEqual(first, second)
+
+    def test_reads_that_were_put_off_keep_their_order(self):
+        self.keep_a_number_rising()
         common.ask(f'127.0.0.1:{PORT}', 'SET', 'ballast', b'x' * (1 << 20))
         connection = self.connect()
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

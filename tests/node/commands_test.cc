@@ -8,7 +8,7 @@
 #include "node/door/table.h"
 #include "tests/node/conversation.h"
 
-namespace quorate {
+namespace quorate::commands_test {
 namespace {
 
 using Line = std::vector<std::string>;
@@ -126,10 +126,36 @@ TEST(Commands, TakeManyKeys) {
   EXPECT_EQ(talk.Say(del), ":100\r\n");
 }
 
+// Small numbers are those of the sessions that the node lends to plain writes.
+TEST(Commands, ClientsChooseTheirNamesAndMeetNobodyElse) {
+  Conversation talk;
+  talk.Say({"SET", "k", "0"});
+  for (const std::string name : {"1", "2", "3", "4", "till-7", "10.0.0.1:4711"}) {
+    for (const char* number : {":0", ":1", ":3", ":2", ":1700000000000"}) {
+      const std::string once = talk.Say({"KV.PUT", "k", "1", "REQID", name + number});
+      EXPECT_EQ(talk.Say({"INCR", "k"}), ":2\r\n") << name << number;
+      EXPECT_EQ(talk.Say({"KV.PUT", "k", "1", "REQID", name + number}), once);
+      EXPECT_EQ(talk.Say({"GET", "k"}), "$1\r\n2\r\n") << name << number;
+    }
+    EXPECT_TRUE(talk.Say({"KV.PUT", "k", "1", "REQID", name + ":1"}).starts_with("-SESSIONLOST"));
+  }
+  for (const char* wrong : {"", "7", "a", "a:", ":1", "a:-1", "a:b"})
+    EXPECT_TRUE(talk.Say({"KV.PUT", "k", "1", "REQID", wrong}).starts_with("-ERR")) << wrong;
+}
+
+TEST(Commands, AnEventualNamespaceKnowsFormerRequestsAndTakesNoNewOnes) {
+  Conversation talk;
+  talk.Send("NS.CREATE n strong\r\nNS.USE n\r\n");
+  const std::string once = talk.Send("KV.PUT k 1 REQID a:1\r\n");
+  talk.Send("NS.MODE n eventual\r\n");
+  EXPECT_EQ(talk.Send("KV.PUT k 1 REQID a:1\r\n"), once);
+  EXPECT_EQ(talk.Send("KV.PUT k 2 REQID a:2\r\n").substr(0, 10), "-WRONGMODE");
+  EXPECT_EQ(talk.Send("GET k\r\n"), "$1\r\n1\r\n");
+}
+
 TEST(Commands, SayExactlyWhatTheyWant) {
   Conversation talk;
-  EXPECT_EQ(talk.Say({"KV.SESSION"}).substr(0, 1), ":");
-  const std::string session = talk.Say({"KV.SESSION"}).substr(1, 1);
+  const std::string session = "me";
   const std::string once = talk.Say({"KV.PUT", "k", "1", "REQID", session + ":1"});
   EXPECT_EQ(once.substr(0, 1), "$");
   talk.Say({"SET", "k", "2"});
@@ -420,4 +446,4 @@ TEST(Commands, AllHaveHelpAndTakeTheirOwnSyntax) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::commands_test

@@ -11,6 +11,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 import unittest
 
 import common
@@ -62,6 +63,25 @@ class ServiceTest(unittest.TestCase):
             node.terminate()
             wait_until(lambda: b'STOPPING=1' in supervisor.recv(4096), 'it says that it ends')
             self.assertEqual(node.wait(), 0)
+
+    def test_a_node_that_ends_lets_its_clients_read_what_they_have_asked_for(self):
+        self.ends(0, 'init', *self.settings())
+        node = self.start(*self.settings())
+        wait_until(lambda: writes(PLACES[1]), 'it serves')
+        value = b'x' * (1 << 20)
+        ask(PLACES[1], 'SET', 'big', value)
+        with socket.create_connection(('127.0.0.1', PORT), timeout=10) as client, client.makefile('rb') as replies:
+            client.sendall(b'GET big\r\n' * 20 + b'SET last 1\r\n')
+            wait_until(lambda: ask(PLACES[1], 'EXISTS', 'last') == ':1\r\n', 'all is begun')
+            node.terminate()
+            time.sleep(0.2)
+            said = []
+            while part := replies.read(1 << 18):
+                said.append(part)
+                with contextlib.suppress(ConnectionError):
+                    client.sendall(b'PING\r\n')  # it knows nothing of the end
+            self.assertTrue(b''.join(said) == b'$%d\r\n%s\r\n' % (len(value), value) * 20 + b'+OK\r\n')
+        self.assertEqual(node.wait(), 0)
 
     def test_members_with_certificates_let_no_other_in_and_a_leader_hands_over(self):
         for name in ('ours', 'theirs'):
