@@ -39,6 +39,10 @@ add_project_arguments(
   cpp.get_supported_arguments('-fmacro-prefix-map=' + meson.project_build_root() + '/=', '-Wno-subobject-linkage'),
   language: 'cpp',
 )
+if get_option('b_sanitize').contains('undefined')
+  # The first finding ends the program, whoever runs it; and code that need not go on after one is a fifth smaller.
+  add_project_arguments('-fno-sanitize-recover=undefined', language: 'cpp')
+endif
 if get_option('debug') and get_option('optimization') != '0'
   # Enough for stack traces, a fifth less to compile, a third of the size. -Dbuildtype=debug has all of it.
   add_project_arguments('-g1', language: 'cpp')

@@ -4,7 +4,19 @@ py = find_program('python3')
 
 # What a test's own code needs is to compile quickly: without optimization it takes a third of the time under
 # the sanitizers, and the libraries, where the time of a run goes, keep theirs.
-test_options = ['optimization=0', 'unity=off']
+test_options = ['optimization=0']
+
+# A folder's tests are one program, and each file of it is one test of Meson's (main.cc). They too are compiled a dozen at a
+# time, each in a namespace of its name.
+# Of a template's copies the linker keeps the first. Were that the test's, the libraries would run unoptimized code, at up to
+# three times the cost: so they stand before the tests, in `link_whole`.
+test_main_dep = declare_dependency(
+  link_with: static_library('test_main', 'main.cc', dependencies: gtest_dep, override_options: test_options),
+  dependencies: [gtest_dep, rapidcheck_dep],
+)
+storage_libs = [engine_lib, storage_lib]
+sim_libs = [storage_libs, net_lib, cases_lib, sim_lib]
+node_libs = [storage_libs, net_lib, node_lib]
 
 subdir('layers')
 subdir('engine')

@@ -44,7 +44,7 @@ test(
     'planted_cases',
     planted,
     dependencies: [cases_dep, gtest_dep, gtest_main_dep],
-    override_options: test_options,
+    override_options: test_options + 'unity=off',
   ),
   suite: 'unit',
 )

@@ -4,7 +4,7 @@
 #include "engine/base/prf.h"
 #include "tests/contract/stores.h"
 
-namespace quorate {
+namespace quorate::kv_contract_test {
 namespace {
 
 constexpr KvLimit kAll{1'000'000, 1'000'000'000};
@@ -210,4 +210,4 @@ TEST(SegmentLeaf, OneProcessAtATimeHasItOpen) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::kv_contract_test

@@ -5,7 +5,7 @@
 #include "tests/contract/stores.h"
 #include "tests/storage/log_model.h"
 
-namespace quorate {
+namespace quorate::log_contract_test {
 namespace {
 
 Payload FirstCatalogue() { return Payload(Catalogue::Bootstrap(TestMembers()).Encode()); }
@@ -190,4 +190,4 @@ TEST_P(LogContract, RandomWritesAreFoundAgain) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::log_contract_test

@@ -3,7 +3,7 @@
 #include "tests/contract/stores.h"
 #include "tests/storage/log_model.h"
 
-namespace quorate {
+namespace quorate::map_contract_test {
 namespace {
 
 constexpr MapLimit kAll{1'000'000, 1'000'000'000};
@@ -121,4 +121,4 @@ TEST_P(MapContract, AnothersMapIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::map_contract_test

@@ -5,13 +5,21 @@ contract_dep = declare_dependency(
 )
 
 # One suite for each port, run on the real leaf and on its twin in memory.
-foreach name : ['kv_contract_test', 'log_contract_test', 'map_contract_test', 'power_cut_test', 'threaded_log_test']
-  test(
-    name,
-    executable(name, name + '.cc', dependencies: [contract_dep, gtest_main_dep], override_options: test_options),
-    suite: 'contract',
-    timeout: 120,
-  )
+contract_tests = ['kv_contract_test', 'log_contract_test', 'map_contract_test', 'power_cut_test', 'threaded_log_test']
+
+sources = []
+foreach name : contract_tests
+  sources += name + '.cc'
+endforeach
+needs = [contract_dep, test_main_dep]
+program = executable(
+  'contract_tests',
+  link_whole: [storage_libs, rocks_lib, static_library('contract_tests', sources, dependencies: needs, override_options: test_options)],
+  dependencies: needs,
+)
+
+foreach name : contract_tests
+  test(name, program, args: name, suite: 'contract', timeout: 120)
 endforeach
 
 # Real processes, killed: they have a main of their own, because they start themselves again as the victim.

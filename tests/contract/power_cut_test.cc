@@ -10,7 +10,7 @@
 #include "storage/rocks_kv.h"
 #include "tests/contract/faulty_env.h"
 
-namespace quorate {
+namespace quorate::power_cut_test {
 namespace {
 
 using Fault = FaultyEnv::Fault;
@@ -195,4 +195,4 @@ TEST_P(MapWithoutPower, SaysThatThereIsNoSpaceAndKeepsWhatWasThere) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::power_cut_test

@@ -8,7 +8,7 @@
 #include "tests/contract/stores.h"
 #include "tests/storage/log_model.h"
 
-namespace quorate {
+namespace quorate::threaded_log_test {
 namespace {
 
 constexpr GroupId kG{0};
@@ -130,4 +130,4 @@ TEST(ThreadedLogTurn, ThatWroteNothingSyncsNothing) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::threaded_log_test

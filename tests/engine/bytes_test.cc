@@ -5,7 +5,7 @@
 
 #include <string>
 
-namespace quorate {
+namespace quorate::bytes_test {
 namespace {
 
 std::string Ramp(int first, int step) {
@@ -69,4 +69,4 @@ TEST(Decoder, StopsAtTheEndAndStaysThere) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::bytes_test

@@ -4,7 +4,7 @@
 
 #include "tests/engine/kv_testing.h"
 
-namespace quorate {
+namespace quorate::catalogue_test {
 namespace {
 
 using S = CatalogueStatus;
@@ -316,4 +316,4 @@ TEST(CatalogueMembers, AreWrittenAndReadAgain) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::catalogue_test

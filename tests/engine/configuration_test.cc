@@ -11,7 +11,7 @@
 #include <sstream>
 #include <string>
 
-namespace quorate {
+namespace quorate::configuration_test {
 namespace {
 
 using Changes = absl::InlinedVector<MemberChange, 4>;
@@ -272,4 +272,4 @@ TEST(Configuration, DamagedBytesAreRefusedAndNeverInvalid) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::configuration_test

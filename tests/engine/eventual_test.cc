@@ -6,7 +6,7 @@
 #include "engine/eventual/token.h"
 #include "tests/cluster/cluster.h"
 
-namespace quorate {
+namespace quorate::eventual_test {
 namespace {
 
 constexpr NodeId kA{1};
@@ -540,4 +540,4 @@ TEST(EraAlone, WhoSendsEntriesHoldsOnlyThoseBeforeThemThatItSaidItHolds) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::eventual_test

@@ -5,7 +5,7 @@
 #include "engine/mode/switch.h"
 #include "tests/cluster/cluster.h"
 
-namespace quorate {
+namespace quorate::expiry_test {
 namespace {
 
 constexpr NodeId kA{1};
@@ -112,4 +112,4 @@ TEST_F(Expiry, ARestartedNodeKnowsWhatIsToEnd) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::expiry_test

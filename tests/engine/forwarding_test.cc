@@ -3,7 +3,7 @@
 
 #include "tests/cluster/cluster.h"
 
-namespace quorate {
+namespace quorate::forwarding_test {
 namespace {
 
 constexpr NodeId n1(1);
@@ -218,4 +218,4 @@ TEST_F(ForwardingTest, WhatWasAskedOfANamespaceBeforeThisNodeHeardOfItsBirthAndD
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::forwarding_test

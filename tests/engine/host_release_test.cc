@@ -6,7 +6,7 @@
 #include "tests/cluster/fake_log.h"
 #include "tests/engine/fake_map.h"
 
-namespace quorate {
+namespace quorate::host_release_test {
 namespace {
 
 constexpr GroupId kGroup = kDefaultNamespace;
@@ -460,4 +460,4 @@ TEST(HostRelease, AWriteThatSurvivedUnansweredIsAppliedOnce) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::host_release_test

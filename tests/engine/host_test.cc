@@ -5,7 +5,7 @@
 
 #include "tests/cluster/cluster.h"
 
-namespace quorate {
+namespace quorate::host_test {
 namespace {
 
 constexpr NodeId k1{1};
@@ -106,4 +106,4 @@ TEST(HostWork, AViewIsWalkedAFewChunksAtATime) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::host_test

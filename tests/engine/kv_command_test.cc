@@ -5,7 +5,7 @@
 
 #include "tests/engine/kv_testing.h"
 
-namespace quorate {
+namespace quorate::kv_command_test {
 namespace {
 
 Version RandomVersion(Dice& dice) {
@@ -169,4 +169,4 @@ TEST(KvRendering, SaysWhatItIsInOneLine) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::kv_command_test

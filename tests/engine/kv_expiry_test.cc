@@ -9,7 +9,7 @@
 #include "tests/engine/install_whole.h"
 #include "tests/engine/kv_testing.h"
 
-namespace quorate {
+namespace quorate::kv_expiry_test {
 namespace {
 
 using S = ReplyStatus;
@@ -385,4 +385,4 @@ TEST(EraExpiry, AStrongEraLetsGoOfWhatAFormerOneHasDeleted) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::kv_expiry_test

@@ -3,7 +3,7 @@
 
 #include "tests/engine/kv_testing.h"
 
-namespace quorate {
+namespace quorate::kv_lost_test {
 namespace {
 
 constexpr OriginId kA{1};
@@ -101,4 +101,4 @@ TEST(Lost, APageNamesWhereTheNextOneBegins) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::kv_lost_test

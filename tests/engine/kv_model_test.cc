@@ -9,7 +9,7 @@
 #include "engine/kv/expire.h"
 #include "tests/engine/kv_testing.h"
 
-namespace quorate {
+namespace quorate::kv_model_test {
 namespace {
 
 using S = ReplyStatus;
@@ -535,4 +535,4 @@ TEST(KvModel, AnyLogGivesTheRepliesOfTheReferenceThroughCrashesAndRetries) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::kv_model_test

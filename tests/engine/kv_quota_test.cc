@@ -9,7 +9,7 @@
 #include "engine/mode/switch.h"
 #include "tests/engine/kv_testing.h"
 
-namespace quorate {
+namespace quorate::kv_quota_test {
 namespace {
 
 using S = ReplyStatus;
@@ -243,4 +243,4 @@ TEST(EraQuota, WhatIsBeingWrittenCountsExactlyAsOnceItIsMergedWhoeverElseWrites)
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::kv_quota_test

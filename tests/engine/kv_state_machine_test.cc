@@ -4,7 +4,7 @@
 
 #include "tests/engine/kv_testing.h"
 
-namespace quorate {
+namespace quorate::kv_state_machine_test {
 namespace {
 
 using S = ReplyStatus;
@@ -283,4 +283,4 @@ TEST(KvMachine, DamagedRowsAreDataLossNotACrash) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::kv_state_machine_test

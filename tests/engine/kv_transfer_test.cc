@@ -4,7 +4,7 @@
 #include "tests/engine/install_whole.h"
 #include "tests/engine/kv_testing.h"
 
-namespace quorate {
+namespace quorate::kv_transfer_test {
 namespace {
 
 constexpr MapSpace kTarget{GroupId(3), Generation(2)};
@@ -238,4 +238,4 @@ TEST(KvTransfer, AFailingMapIsReported) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::kv_transfer_test

@@ -1,5 +1,4 @@
-# One program a file: a change relinks many small things instead of compiling one large one. What the name
-# ends with is its suite: *_step_test is of suite step, everything else of suite unit.
+# What a name ends with is its suite: *_step_test is of suite step, everything else of suite unit.
 engine_tests = [
   'bytes_test',
   'catalogue_test',
@@ -36,29 +35,22 @@ engine_tests = [
   'raft_transfer_step_test',
 ]
 
-# One target compiles them all, so that they share a precompiled header.
 sources = []
 foreach name : engine_tests
   sources += name + '.cc'
 endforeach
-compiled = static_library(
+needs = [engine_dep, test_main_dep]
+program = executable(
   'engine_tests',
-  sources,
-  cpp_pch: 'pch/common.h',
-  dependencies: [engine_dep, rapidcheck_dep, gtest_dep],
-  override_options: test_options,
-  build_by_default: false,
+  link_whole: [engine_lib, static_library('engine_tests', sources, dependencies: needs, override_options: test_options)],
+  dependencies: needs,
 )
 
 foreach name : engine_tests
   test(
     name,
-    executable(
-      name,
-      objects: compiled.extract_objects(name + '.cc'),
-      dependencies: [engine_dep, rapidcheck_dep, gtest_dep, gtest_main_dep],
-      override_options: test_options,
-    ),
+    program,
+    args: name,
     suite: name.endswith('_step_test') ? 'step' : 'unit',
     timeout: 120,
     env: {'QUORATE_ROOT': meson.project_source_root()},

@@ -3,7 +3,7 @@
 
 #include "tests/cluster/many_namespaces.h"
 
-namespace quorate {
+namespace quorate::mode_switch_many_test {
 namespace {
 
 TEST(ManySwitches, AllEnd) {
@@ -16,4 +16,4 @@ TEST(ManySwitches, AllEnd) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::mode_switch_many_test

@@ -6,7 +6,7 @@
 #include "engine/mode/switch.h"
 #include "tests/cluster/cluster.h"
 
-namespace quorate {
+namespace quorate::mode_switch_test {
 namespace {
 
 constexpr NodeId kA{1};
@@ -425,4 +425,4 @@ TEST_F(ModeSwitch, ARestartInAnyPhaseTakesNothingBack) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::mode_switch_test

@@ -9,7 +9,7 @@
 
 #include "engine/mode/switch.h"
 
-namespace quorate {
+namespace quorate::mode_test {
 namespace {
 
 constexpr Index kAsked{20};
@@ -207,4 +207,4 @@ TEST(Mode, WhatIsWrittenIsReadAgain) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::mode_test

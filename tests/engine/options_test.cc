@@ -5,7 +5,7 @@
 
 #include <string>
 
-namespace quorate {
+namespace quorate::options_test {
 namespace {
 
 template <class Change>
@@ -91,4 +91,4 @@ TEST(Validate, TheSettingsOfEventualNamespacesToo) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::options_test

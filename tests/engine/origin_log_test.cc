@@ -5,7 +5,7 @@
 
 #include "engine/eventual/origin_log.h"
 
-namespace quorate {
+namespace quorate::origin_log_test {
 namespace {
 
 OriginEntry E(std::uint64_t stamp, const char* payload = "w") {
@@ -151,4 +151,4 @@ TEST_F(OriginLogs, AsFoundAtBootEverythingIsDurable) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::origin_log_test

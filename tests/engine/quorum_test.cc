@@ -14,7 +14,7 @@
 
 #include "tests/engine/quorum_vectors.h"
 
-namespace quorate {
+namespace quorate::quorum_test {
 namespace {
 
 NodeSet SetOf(unsigned mask) {
@@ -239,4 +239,4 @@ TEST(PublishedVectors, VoteOfTwoMajorities) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::quorum_test

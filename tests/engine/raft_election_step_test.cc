@@ -4,7 +4,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_election_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -260,4 +260,4 @@ TEST(Rule13, TheLeadersOwnNewCampaignIsNoDisturbance) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_election_step_test

@@ -4,7 +4,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_log_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -171,4 +171,4 @@ TEST(
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_log_step_test

@@ -4,7 +4,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_membership_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -407,4 +407,4 @@ TEST(Catalogue, AGroupWhoseBirthWasLostIsBornAtTheEndOfTheReplay) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_membership_step_test

@@ -4,7 +4,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_peers_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -168,4 +168,4 @@ TEST(ReplicaValue, ACopyGoesItsOwnWayAndGivesTheSameEffectsForTheSameInputs) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_peers_step_test

@@ -4,7 +4,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_reads_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -68,4 +68,4 @@ TEST(Rule14, ALearnersAnswerConfirmsNoRead) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_reads_step_test

@@ -3,7 +3,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_replication_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -70,4 +70,4 @@ TEST(Probing, ARefusalLeadsToTheHintAndNotBelowTheLog) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_replication_step_test

@@ -3,7 +3,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_sleep_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -204,4 +204,4 @@ TEST_F(RuleEighteen, AFollowerWhoseLeaderDoesNotKnowThatItSleepsWakes) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_sleep_step_test

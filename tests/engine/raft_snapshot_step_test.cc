@@ -3,7 +3,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_snapshot_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -230,4 +230,4 @@ TEST(Rule09, ATransferThatTheLogHasOvertakenIsGivenUp) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_snapshot_step_test

@@ -3,7 +3,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_space_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -208,4 +208,4 @@ TEST(LogCache, IsLimitedInEntriesAndInBytesAndKeepsWhatIsNotDurable) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_space_step_test

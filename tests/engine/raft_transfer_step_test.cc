@@ -3,7 +3,7 @@
 
 #include "tests/engine/replica_fixture.h"
 
-namespace quorate {
+namespace quorate::raft_transfer_step_test {
 namespace {
 
 using Fixture = ReplicaFixture;
@@ -160,4 +160,4 @@ TEST(Rule12, ProposalsStopAndGoOnAfterAnElectionTimeout) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_transfer_step_test

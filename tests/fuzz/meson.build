@@ -1,42 +1,26 @@
 # Each target is tried briefly in the gate, always with the same inputs; `TARGET --seed N --runs N` tries
 # others, and -Dlibfuzzer=true (clang) builds them for libFuzzer.
-fuzz_targets = [
-  ['codec_fuzz', [net_dep], '200000'],
-  ['command_fuzz', [engine_dep], '300000'],
-  ['history_fuzz', [sim_dep], '60000'],
-  ['http_fuzz', [node_dep, storage_dep], '5000'],
-  ['recovery_fuzz', [storage_dep], '100000'],
-  ['resp_fuzz', [node_dep, storage_dep], '100000'],
-  ['scenario_fuzz', [sim_dep], '200000'],
-  ['segment_fuzz', [rocks_dep], '100000'],
-  ['settings_fuzz', [node_dep], '30000'],
-]
+fuzz_targets = {
+  'codec_fuzz': [net_dep, net_lib, '200000'],
+  'command_fuzz': [engine_dep, engine_lib, '300000'],
+  'history_fuzz': [sim_dep, sim_libs, '60000'],
+  'http_fuzz': [node_dep, node_libs, '5000'],
+  'recovery_fuzz': [storage_dep, storage_libs, '100000'],
+  'resp_fuzz': [node_dep, node_libs, '100000'],
+  'scenario_fuzz': [sim_dep, sim_libs, '200000'],
+  'segment_fuzz': [rocks_dep, [storage_libs, rocks_lib], '100000'],
+  'settings_fuzz': [node_dep, node_libs, '30000'],
+}
 
-foreach target : fuzz_targets
-  if get_option('libfuzzer')
-    executable(
-      target[0],
-      [target[0] + '.cc', 'libfuzzer.cc'],
-      include_directories: root_inc,
-      dependencies: target[1],
-      cpp_args: '-fsanitize=fuzzer',
-      link_args: '-fsanitize=fuzzer',
-      override_options: test_options,
-    )
-  else
-    test(
-      target[0],
-      executable(
-        target[0],
-        [target[0] + '.cc', 'driver.cc'],
-        include_directories: root_inc,
-        dependencies: target[1],
-        override_options: test_options,
-      ),
-      args: ['--seed', '1', '--runs', target[2]],
-      suite: 'fuzz',
-      # Each input of that one starts two nodes: ten minutes in all under the sanitizers.
-      timeout: target[0] == 'resp_fuzz' ? 240 : 120,
-    )
+fuzzer_args = get_option('libfuzzer') ? ['-fsanitize=fuzzer'] : []
+driver = static_library('fuzz_driver', get_option('libfuzzer') ? 'libfuzzer.cc' : 'driver.cc', dependencies: engine_dep)
+
+foreach name, target : fuzz_targets
+  compiled = static_library(name, name + '.cc', cpp_args: fuzzer_args, dependencies: target[0], override_options: test_options)
+  program = executable(name, link_whole: [target[1], driver, compiled], link_args: fuzzer_args, dependencies: target[0])
+  if not get_option('libfuzzer')
+    # Each input of resp_fuzz starts two nodes. Begun last, it would end with one core idle.
+    is_long = name == 'resp_fuzz'
+    test(name, program, args: ['--seed', '1', '--runs', target[2]], suite: 'fuzz', priority: is_long ? 1 : 0, timeout: is_long ? 240 : 120)
   endif
 endforeach

@@ -1,12 +1,24 @@
 // tests/fuzz/settings_fuzz.cc — files that operators write: settings and users.
 //
 // Promises: refused with a reason that names the file, or understood; what is understood is printed so that it is read again.
+#include <dlfcn.h>
+#include <netdb.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "node/settings.h"
 #include "node/users.h"
 #include "tests/fuzz/fuzz.h"
+
+// A spoiled address is a name, and no name server is to be asked for it, or waited for.
+extern "C" int getaddrinfo(const char* host, const char* port, const addrinfo* hints,
+                           addrinfo** found) {
+  static const auto real =
+      reinterpret_cast<decltype(&getaddrinfo)>(dlsym(RTLD_NEXT, "getaddrinfo"));
+  addrinfo numbers_only = *hints;
+  numbers_only.ai_flags |= AI_NUMERICHOST;
+  return real(host, port, &numbers_only, found);
+}
 
 namespace quorate::fuzz {
 namespace {
@@ -22,7 +34,6 @@ absl::StatusOr<Settings> Read(std::string_view text) {
 
 }  // namespace
 
-// Nothing is listened on only here: then no name has to be looked up.
 std::vector<std::string> Examples() {
   return {
       R"({"node": 1, "data": "/x", "members": {"1": "127.0.0.1:7101", "2": "[::1]:7102"}, "heartbeat_ms": 50,

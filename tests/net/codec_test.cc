@@ -12,7 +12,7 @@
 #include "engine/base/bytes.h"
 #include "tests/net/generators.h"
 
-namespace quorate {
+namespace quorate::codec_test {
 namespace {
 
 using testing::NumberOfMessageKinds;
@@ -338,4 +338,4 @@ TEST(Codec, NoBytesAreNoMessages) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::codec_test

@@ -8,7 +8,7 @@
 #include "engine/base/prf.h"
 #include "tests/net/link_world.h"
 
-namespace quorate {
+namespace quorate::link_property_test {
 namespace {
 
 using testing::LinkWorld;
@@ -70,4 +70,4 @@ TEST(LinkProperty, FixedSchedulesHoldAndReachEveryCorner) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::link_property_test

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-namespace quorate {
+namespace quorate::link_table_test {
 namespace {
 
 constexpr std::uint64_t kCluster = 99;
@@ -173,4 +173,4 @@ TEST(LinkTable, PeerAddedAfterEnableIsGreetedAtOnce) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::link_table_test

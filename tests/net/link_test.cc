@@ -10,7 +10,7 @@
 
 #include "engine/base/match.h"
 
-namespace quorate {
+namespace quorate::link_test {
 namespace {
 
 constexpr NodeId kA{1};
@@ -413,4 +413,4 @@ TEST(LinkRefusal, NodeOnAnOldImageIsKeptOutAndLearnsIt) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::link_test

@@ -5,7 +5,7 @@
 
 #include "net/resp_reply.h"
 
-namespace quorate {
+namespace quorate::resp_test {
 namespace {
 
 using Words = std::vector<std::string_view>;
@@ -91,4 +91,4 @@ TEST(RespReplies, ThatNobodyWouldWriteAreRefused) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::resp_test

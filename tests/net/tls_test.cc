@@ -5,14 +5,14 @@
 
 #include <cstdlib>
 
-namespace quorate {
+namespace quorate::tls_test {
 namespace {
 
 constexpr const char* kSecret = "a secret that is long enough";
 
 // Signs itself. "" = there is no openssl.
 TlsFiles MakeCertificate(const std::string& whom) {
-  const std::string path = testing::TempDir() + "quorate-tls-" + std::to_string(getpid());
+  const std::string path = ::testing::TempDir() + "quorate-tls-" + std::to_string(getpid());
   const std::string make =
       "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=x -days "
       "3 -addext subjectAltName=" +
@@ -112,4 +112,4 @@ TEST(Tls, EndsWhereSomebodySpeaksAnythingElse) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::tls_test

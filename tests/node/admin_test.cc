@@ -3,7 +3,7 @@
 #include "node/reply_json.h"
 #include "tests/node/operators.h"
 
-namespace quorate {
+namespace quorate::admin_test {
 namespace {
 
 int StatusOf(const std::string& reply) {
@@ -109,4 +109,4 @@ TEST(AdminDoor, SaysWhatIsMissing) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::admin_test

@@ -11,7 +11,7 @@
 #include "engine/base/check.h"
 #include "net/tcp.h"
 
-namespace quorate {
+namespace quorate::journal_test {
 namespace {
 
 class JournalToAPipe : public testing::Test {
@@ -61,4 +61,4 @@ TEST_F(JournalToAPipe, SaysNothingThatIsNoJsonOrTooLong) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::journal_test

@@ -8,7 +8,7 @@
 #include "storage/mem_kv.h"
 #include "tests/storage/log_model.h"
 
-namespace quorate {
+namespace quorate::map_flusher_test {
 namespace {
 
 constexpr std::size_t kBuffer = 100'000;
@@ -52,4 +52,4 @@ TEST_F(MapFlusherTest, IsBehindWithFourBuffers) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::map_flusher_test

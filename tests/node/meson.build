@@ -1,15 +1,18 @@
-foreach name : ['admin_test', 'commands_test', 'journal_test', 'map_flusher_test', 'settings_test', 'users_test']
-  test(
-    name,
-    executable(
-      'node_' + name,
-      name + '.cc',
-      include_directories: root_inc,
-      dependencies: [node_dep, storage_dep, json_dep, rapidcheck_dep, gtest_dep, gtest_main_dep],
-      override_options: test_options,
-    ),
-    suite: 'unit',
-  )
+node_tests = ['admin_test', 'commands_test', 'journal_test', 'map_flusher_test', 'settings_test', 'users_test']
+
+sources = []
+foreach name : node_tests
+  sources += name + '.cc'
+endforeach
+needs = [node_dep, storage_dep, json_dep, test_main_dep]
+program = executable(
+  'node_tests',
+  link_whole: [node_libs, static_library('node_tests', sources, dependencies: needs, override_options: test_options)],
+  dependencies: needs,
+)
+
+foreach name : node_tests
+  test(name, program, args: name, suite: 'unit')
 endforeach
 
 redis_server = find_program('redis-server', required: false)

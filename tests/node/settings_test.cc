@@ -6,7 +6,7 @@
 
 #include "tests/contract/stores.h"
 
-namespace quorate {
+namespace quorate::settings_test {
 namespace {
 
 using Words = std::vector<std::string_view>;
@@ -98,4 +98,4 @@ TEST(Settings, OfCertificatesGoTogether) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::settings_test

@@ -6,7 +6,7 @@
 #include "node/door/table.h"
 #include "tests/node/conversation.h"
 
-namespace quorate {
+namespace quorate::users_test {
 namespace {
 
 std::string FileOf(std::initializer_list<std::pair<const char*, const char*>> users) {
@@ -125,4 +125,4 @@ TEST(Users, InAFileThatIsWrongAreNamed) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::users_test

@@ -21,7 +21,7 @@
 #include "engine/eventual/merge.h"
 #include "tests/engine/fake_map.h"
 
-namespace quorate {
+namespace quorate::era_property_test {
 namespace {
 
 constexpr std::uint32_t kEra = 3;
@@ -727,4 +727,4 @@ TEST(Eras, TheSchedulesGetEverywhere) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::era_property_test

@@ -16,7 +16,7 @@
 #include "engine/kv/row.h"
 #include "tests/engine/fake_map.h"
 
-namespace quorate {
+namespace quorate::eventual_property_test {
 
 std::ostream& operator<<(std::ostream& out, const VersionVector& vector) {
   return out << Render(vector);
@@ -517,4 +517,4 @@ RC_GTEST_PROP(Merging, AConflictIsSeenOnBothSides, ()) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::eventual_property_test

@@ -13,7 +13,7 @@
 #include "engine/kv/state_machine.h"
 #include "tests/engine/fake_map.h"
 
-namespace quorate {
+namespace quorate::expiry_property_test {
 namespace {
 
 constexpr MapSpace kSpace{GroupId(1), Generation(1)};
@@ -165,4 +165,4 @@ RC_GTEST_PROP(Expiry, AnyOrderOfEntriesAndCollectionsLeavesTheSameBytes, ()) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::expiry_property_test

@@ -9,16 +9,22 @@ property_tests = [
   'switch_property_test',
 ]
 
+sources = []
+foreach name : property_tests
+  sources += name + '.cc'
+endforeach
+needs = [storage_dep, test_main_dep]
+program = executable(
+  'property_tests',
+  link_whole: [storage_libs, static_library('property_tests', sources, dependencies: needs, override_options: test_options)],
+  dependencies: needs,
+)
+
 foreach name : property_tests
   test(
     name,
-    executable(
-      name,
-      name + '.cc',
-      include_directories: root_inc,
-      dependencies: [storage_dep, rapidcheck_dep, gtest_dep, gtest_main_dep],
-      override_options: test_options,
-    ),
+    program,
+    args: name,
     env: ['RC_PARAMS=seed=1 max_success=300'],
     suite: 'property',
     timeout: 300,

@@ -12,7 +12,7 @@
 #include "tests/cluster/cluster.h"
 #include "tests/property/throwing.h"
 
-namespace quorate {
+namespace quorate::raft_schedule_property_test {
 namespace {
 
 enum class Act {
@@ -186,4 +186,4 @@ RC_GTEST_PROP(RaftSchedule, KeepsItsPromisesAndRecovers, ()) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::raft_schedule_property_test

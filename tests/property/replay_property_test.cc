@@ -28,7 +28,7 @@
 #include "tests/engine/fake_map.h"
 #include "tests/property/throwing.h"
 
-namespace quorate {
+namespace quorate::replay_property_test {
 namespace {
 
 constexpr MapSpace kSpace{GroupId(1), Generation(1)};
@@ -467,4 +467,4 @@ TEST(Replay, TheSchedulesGetEverywhere) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::replay_property_test

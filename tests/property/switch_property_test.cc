@@ -20,7 +20,7 @@
 #include "tests/cluster/cluster.h"
 #include "tests/property/throwing.h"
 
-namespace quorate {
+namespace quorate::switch_property_test {
 namespace {
 
 constexpr GroupId kSpace = kDefaultNamespace;
@@ -331,4 +331,4 @@ TEST(Switches, TheSchedulesGetEverywhere) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::switch_property_test

@@ -10,7 +10,7 @@
 #include "absl/strings/escaping.h"
 #include "tests/sim/input_generators.h"
 
-namespace quorate::sim {
+namespace quorate::sim::cases_codec_test {
 namespace {
 
 using quorate::testing::AnyRecovered;
@@ -160,4 +160,4 @@ TEST(CaseCodec, EncodingsAreTheStoredOnes) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::cases_codec_test

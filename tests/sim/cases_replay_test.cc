@@ -18,7 +18,7 @@
 #include "sim/world/run.h"
 #include "sim/world/world.h"
 
-namespace quorate::sim {
+namespace quorate::sim::cases_replay_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -302,4 +302,4 @@ TEST(WrittenCase, OfAFailedAssertionEndsWithTheStepInWhichItFailed) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::cases_replay_test

@@ -8,7 +8,7 @@
 
 #include "engine/kv/envelope.h"
 
-namespace quorate::sim {
+namespace quorate::sim::catalogue_check_test {
 namespace {
 
 using S = CatalogueStatus;
@@ -27,7 +27,7 @@ const CatalogueCommand kCreate = CreateNamespace{"orders"};
 
 // ---- the model ---------------------------------------------------------------------------------------------
 
-class NamespaceModel : public testing::Test {
+class NamespaceModel : public ::testing::Test {
  protected:
   const CatalogueEffect& Do(const Entry& entry) {
     return model_.Apply(Next(model_.applied()), entry);
@@ -112,7 +112,7 @@ TEST_F(NamespaceModel, SaysWhatTheEnginesCatalogueSays) {
 
 // ---- the check ---------------------------------------------------------------------------------------------
 
-class NamespaceCheck : public testing::Test {
+class NamespaceCheck : public ::testing::Test {
  protected:
   std::string Found() const { return verdicts_.found() ? verdicts_.first()->id : "nothing"; }
   Index Write(const Entry& entry) {
@@ -250,4 +250,4 @@ TEST_F(NamespaceCheck, WhoKnowsOfADropAndServesIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::catalogue_check_test

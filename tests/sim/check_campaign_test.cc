@@ -1,7 +1,7 @@
 // tests/sim/check_campaign_test.cc — what a node owes the others in elections: each duty kept, and each broken.
 #include "tests/sim/check_fixture.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_campaign_test {
 namespace {
 
 constexpr std::uint64_t kCampaign = 40;
@@ -336,7 +336,7 @@ TEST(CampaignChecks, ALeaderLooksForThoseWhoVoteNowWithinAHeartbeat) {
 TEST(CampaignChecks, ALeaderWhoseDiskStandsStillLeaves) {
   Town town;
   town.Clock(1, 100);
-  town.Append(1, {Command(1, "a")});  // this write is never reported durable
+  town.Append(1, {CommandOfTerm(1, "a")});  // this write is never reported durable
   town.Clock(1, 600);
   town.Hear(1, 3, Town::Accepted(1, 1));
   town.Wake(1);
@@ -373,7 +373,7 @@ TEST(CampaignChecks, OnlyWhoHoldsTheWholeLogIsToldToCampaign) {
   town.Answer(1, 2, TimeoutNow{Term(1)});
   town.Step(1);
   EXPECT_CLEAN(town);
-  town.Append(1, {Command(1, "a")});
+  town.Append(1, {CommandOfTerm(1, "a")});
   town.Answer(1, 2, TimeoutNow{Term(1)});
   town.Step(1);
   EXPECT_VIOLATES(town, "I-3");
@@ -530,4 +530,4 @@ TEST(CampaignChecks, AFormerLifeOwesNothing) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_campaign_test

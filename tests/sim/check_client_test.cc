@@ -1,7 +1,7 @@
 // tests/sim/check_client_test.cc — checkers of what clients are told.
 #include "tests/sim/check_fixture.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_client_test {
 namespace {
 
 // ---- clients -----------------------------------------------------------------------------------------------
@@ -127,7 +127,7 @@ TEST(WriteChecks, AnAnswerToWhatIsNotCommittedIsRefused) {
   play.Step(1, &write);
   play.invariants().OnReplyLeft(NodeId(1), RequestId(1), DoneAt(4));
   EXPECT_CLEAN(play);  // the step that commits it may still be on its way
-  play.Append(1, {Command(1, "c")});
+  play.Append(1, {CommandOfTerm(1, "c")});
   EXPECT_VIOLATES(play, "I-6");
 }
 
@@ -136,7 +136,7 @@ TEST(WriteChecks, AnAnswerSeenBeforeTheStepThatCommittedItPasses) {
   play.SettleWithCommands();
   const Input write = Requests(RequestKind::kWrite, 1);
   play.Step(1, &write);
-  play.Append(1, {Command(1, "c")});
+  play.Append(1, {CommandOfTerm(1, "c")});
   play.Replicate(1, 2);
   play.invariants().OnReplyLeft(NodeId(1), RequestId(1), DoneAt(4));
   play.Commit(1, 4);
@@ -153,4 +153,4 @@ TEST(WriteChecks, ForwardingAnOutcomeThatIsNotCommittedIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_client_test

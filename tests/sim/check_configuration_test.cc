@@ -1,7 +1,7 @@
 // tests/sim/check_configuration_test.cc — checkers of who votes.
 #include "tests/sim/check_fixture.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_configuration_test {
 namespace {
 
 // ---- configurations ----------------------------------------------------------------------------------------
@@ -170,4 +170,4 @@ TEST(ConfigurationChecks, WhoDoesNotKnowYetThatItsVoteIsGoneMayCampaign) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_configuration_test

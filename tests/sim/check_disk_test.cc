@@ -3,7 +3,7 @@
 
 #include "tests/sim/check_fixture.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_disk_test {
 namespace {
 
 // Ends the process with what `seq` and before it wrote, and boots it with `found`.
@@ -17,8 +17,8 @@ void Restart(Play& play, std::uint32_t node, PersistSeq seq, RecoveredGroup foun
 TEST(DiskChecks, AnAcknowledgementOfWhatIsNotDurableIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
-  play.Extend(2, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
+  play.Extend(2, {CommandOfTerm(1, "a")});
   play.Step(2);
   play.Leave(2, 1, Play::Accepted(1, 1));
   EXPECT_CLEAN(play);
@@ -41,7 +41,7 @@ TEST(DiskChecks, ASnapshotSaidToBeHeldMustBeDurable) {
 TEST(DiskChecks, ForgettingAnAcknowledgedEntryWithinTheTermIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Truncate(2, 2);
   play.Step(2);
@@ -53,7 +53,7 @@ TEST(DiskChecks, ForgettingAnAcknowledgedEntryWithinTheTermIsRefused) {
 TEST(DiskChecks, CountingAsDurableWhatIsNotIsRefused) {
   Play play;
   play.Settle();
-  play.Extend(1, {Command(1, "a")});
+  play.Extend(1, {CommandOfTerm(1, "a")});
   play.view(1).durable = Index(2);
   play.Step(1);
   EXPECT_VIOLATES(play, "I-44");
@@ -96,7 +96,7 @@ TEST(BootChecks, AnUndurableSuffixMayBeThereOrNot) {
     play.SettleWithCommands();
     const PersistSeq durable = play.of(1).seq;
     RecoveredGroup without = play.OnDisk(1);
-    play.Extend(1, {Command(1, "c")});
+    play.Extend(1, {CommandOfTerm(1, "c")});
     play.Step(1);
     const PersistSeq written = play.of(1).seq;
     RecoveredGroup with = play.OnDisk(1);
@@ -123,7 +123,7 @@ TEST(BootChecks, RecoveringAShorterLogThanTheDiskHoldsIsRefused) {
 
   Play other;
   other.Settle();
-  other.Append(1, {Command(1, "never acknowledged")});
+  other.Append(1, {CommandOfTerm(1, "never acknowledged")});
   found = other.OnDisk(1);
   found.last = Index(1);
   Restart(other, 1, other.of(1).seq, found);
@@ -171,7 +171,7 @@ TEST(BootChecks, AMapThatIsBehindTheLogsStartIsRefused) {
 TEST(BootChecks, AnAppliedStateThatWasNeverCommittedIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   RecoveredGroup found = play.OnDisk(1);
   found.applied = At(2, 1);
   Restart(play, 1, play.of(1).seq, found);
@@ -215,7 +215,7 @@ TEST(BootChecks, LostVotesAndSuffixesAreMarked) {
   play.Step(3);
   play.invariants().OnCrash(NodeId(3), durable);
   const PersistSeq leaders = play.of(1).seq;
-  play.Extend(1, {Command(1, "c")});
+  play.Extend(1, {CommandOfTerm(1, "c")});
   play.Step(1);
   play.invariants().OnCrash(NodeId(1), leaders);
   SetMarkHandler(before);
@@ -314,4 +314,4 @@ TEST(CorruptionChecks, GoingOnWithAStoreThatCannotBeReadIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_disk_test

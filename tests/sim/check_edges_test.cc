@@ -5,10 +5,10 @@
 
 #include <string>
 
-namespace quorate::sim {
+namespace quorate::sim::check_edges_test {
 namespace {
 
-class Edges : public testing::Test {
+class Edges : public ::testing::Test {
  protected:
   std::string Found() const { return verdicts_.found() ? verdicts_.first()->id : "nothing"; }
   std::uint64_t Checked(Check check) const { return verdicts_.counts().of(check); }
@@ -271,7 +271,7 @@ TEST_F(Edges, AStateThatHasNotAppliedTheWholeLogIsRefused) {
 
 // ---- progress in calm --------------------------------------------------------------------------------------
 
-class Calm : public testing::Test {
+class Calm : public ::testing::Test {
  protected:
   using Kind = CalmWatch::Kind;
   static CalmWatch::Asked Asked(std::uint64_t group, std::uint64_t done,
@@ -370,4 +370,4 @@ TEST_F(Calm, AnsweredReadsAreNoWrites) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_edges_test

@@ -1,7 +1,7 @@
 // tests/sim/check_election_test.cc — checkers of terms, votes and leaders: what they refuse, what they let pass.
 #include "tests/sim/check_fixture.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_election_test {
 namespace {
 
 TEST(ElectionChecks, ACorrectElectionPasses) {
@@ -42,7 +42,7 @@ TEST(ElectionChecks, SpeakingAsALeaderWithoutBeingOneIsRefused) {
 TEST(ElectionChecks, OnlyTheLeaderOfATermMakesItsEntries) {
   Play play;
   play.Settle();
-  play.Append(2, {Command(1, "forged")});
+  play.Append(2, {CommandOfTerm(1, "forged")});
   EXPECT_VIOLATES(play, "I-1b");
 }
 
@@ -186,7 +186,7 @@ TEST(ElectionChecks, ALeaderWithoutACommittedEntryIsRefused) {
 TEST(ElectionChecks, AVoteForALogThatIsBehindIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Campaign(3, 2);
   play.Vote(2, 3, 2);
@@ -245,4 +245,4 @@ TEST(ElectionChecks, ATermThatFallsIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_election_test

@@ -5,7 +5,7 @@
 #include "engine/eventual/token.h"
 #include "sim/check/eras.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_eras_test {
 namespace {
 
 constexpr GroupId kCarts{4};
@@ -24,7 +24,7 @@ VersionVector Vector(std::uint64_t of_one) {
   return vector;
 }
 
-class EraChecks : public testing::Test {
+class EraChecks : public ::testing::Test {
  protected:
   EraChecks() {
     LogStart start;
@@ -391,4 +391,4 @@ TEST_F(EraChecks, WhatWasRefusedIsNoEntry) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_eras_test

@@ -6,7 +6,7 @@
 #include "sim/scenario/scenario.h"
 #include "sim/world/run.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_excuse_test {
 namespace {
 
 Damage DamageOf(std::uint32_t node, std::uint64_t event) {
@@ -14,7 +14,7 @@ Damage DamageOf(std::uint32_t node, std::uint64_t event) {
 }
 
 // Of five voters three were damaged, at events 10, 20 and 30; node 2 once more at 25.
-class ExcuseOfFive : public testing::Test {
+class ExcuseOfFive : public ::testing::Test {
  protected:
   ExcuseOfFive() {
     damage_ = {DamageOf(2, 10), DamageOf(4, 20), DamageOf(2, 25), DamageOf(5, 30)};
@@ -148,4 +148,4 @@ TEST(ExcusedRuns, CarryACertificateThatHolds) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_excuse_test

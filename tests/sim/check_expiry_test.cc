@@ -12,7 +12,7 @@
 #include "sim/history/wgl.h"
 #include "tests/sim/history_testing.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_expiry_test {
 namespace {
 
 constexpr GroupId kCarts{4};
@@ -24,7 +24,7 @@ Entry ExpireEntry(std::uint64_t upto_ms) {
   return {Term(1), EntryKind::kExpire, Payload(Encode(Expire{upto_ms}))};
 }
 
-class DateChecks : public testing::Test {
+class DateChecks : public ::testing::Test {
  protected:
   std::string found() const { return verdicts.found() ? verdicts.first()->id : ""; }
   // At virtual time `now_ms`, by how many milliseconds a wall clock and an agreed date are ahead.
@@ -97,13 +97,13 @@ TEST(SerialCheckOfExpiry, ARowThatTheLogHasEndedIsNotShown) {
   }
 }
 
-std::string RuleBroken(const Script& script) {
+std::string RuleBroken(const HandHistory& script) {
   const std::optional<VersionFinding> found = CheckVersions(script.history(), nullptr);
   return found ? found->rule : "none";
 }
 
 TEST(VersionCheckOfExpiry, AKeyWithAnExpiryIsLeftOutAndItsEndMakesOneRevision) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a", 50}), Wrote("k", 1, 1));
   s.Alone(1, Command(Put{"other", "b"}), Wrote("other", 3, 3));
   s.Alone(2, ReadOf("k"), SawNothing("k", 3));
@@ -113,7 +113,7 @@ TEST(VersionCheckOfExpiry, AKeyWithAnExpiryIsLeftOutAndItsEndMakesOneRevision) {
 }
 
 TEST(VersionCheckOfExpiry, TheOtherKeysAreJudgedAsEver) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a", 50}), Wrote("k", 1, 1));
   s.Alone(1, Command(Put{"other", "b"}), Wrote("other", 2, 2));
   s.Alone(2, ReadOf("other"), SawNothing("other", 2));
@@ -121,7 +121,7 @@ TEST(VersionCheckOfExpiry, TheOtherKeysAreJudgedAsEver) {
 }
 
 TEST(SearchWithExpiry, AKeyWithAnExpiryIsLeftOutAndTheRestIsNot) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a", 50}), Wrote("k", 1, 1));
   s.Alone(1, Command(Put{"other", "b"}), Wrote("other", 2, 2));
   s.Alone(2, ReadOf("k"), SawNothing("k", 3));
@@ -134,4 +134,4 @@ TEST(SearchWithExpiry, AKeyWithAnExpiryIsLeftOutAndTheRestIsNot) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_expiry_test

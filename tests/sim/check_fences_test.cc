@@ -2,7 +2,7 @@
 
 #include "sim/check/fences.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_fences_test {
 namespace {
 
 constexpr GroupId kCarts{2};
@@ -15,7 +15,7 @@ VersionVector Vector(std::uint64_t seq) {
   return vector;
 }
 
-class FenceChecks : public testing::Test {
+class FenceChecks : public ::testing::Test {
  protected:
   void Fence(NodeId node) {
     ModeState mode{.mode = Mode::kEventual, .era = 0, .epoch = 2, .phase = Phase::kFenced};
@@ -92,4 +92,4 @@ TEST_F(FenceChecks, AnEraEndsOnceAllHaveMergedIt) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_fences_test

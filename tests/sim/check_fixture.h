@@ -17,7 +17,7 @@ namespace quorate::sim {
 
 inline constexpr GroupId kGroup{7};
 
-inline Entry Command(std::uint64_t term, const std::string& text) {
+inline Entry CommandOfTerm(std::uint64_t term, const std::string& text) {
   return Entry{.term = Term(term), .kind = EntryKind::kCommand, .payload = Payload(text)};
 }
 inline Entry Barrier(std::uint64_t term) {
@@ -283,7 +283,7 @@ class Play {
   // The same with two commands behind it, committed everywhere.
   void SettleWithCommands() {
     Settle();
-    Append(1, {Command(1, "a"), Command(1, "b")});
+    Append(1, {CommandOfTerm(1, "a"), CommandOfTerm(1, "b")});
     Replicate(1, 2);
     Replicate(1, 3);
     for (std::uint32_t node = 1; node <= 3; ++node) Commit(node, 3);

@@ -11,7 +11,7 @@
 #include <sstream>
 #include <string>
 
-namespace quorate::sim {
+namespace quorate::sim::check_ids_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -99,4 +99,4 @@ TEST(CheckIds, AreUsedByTheCodeAndByTests) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_ids_test

@@ -6,7 +6,7 @@
 #include "sim/check/edges.h"
 #include "storage/keys.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_leftovers_test {
 namespace {
 
 // The log holds group 1, at generation 4, and the system group, at generation 2.
@@ -20,7 +20,7 @@ std::string RowOf(std::uint32_t group, std::uint64_t generation) {
   return TablePrefix({GroupId(group), Generation(generation)}, Table::kRow) + "k";
 }
 
-class Leftovers : public testing::Test {
+class Leftovers : public ::testing::Test {
  protected:
   void SetUp() override {
     for (const LogTag tag : {LogTag::kIdentity, LogTag::kBoot, LogTag::kGroups})
@@ -74,4 +74,4 @@ TEST_F(Leftovers, AreRefusedAtTheEnd) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_leftovers_test

@@ -1,7 +1,7 @@
 // tests/sim/check_link_test.cc — checkers of whose words a node acts on.
 #include "tests/sim/check_fixture.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_link_test {
 namespace {
 
 // Node 1 speaks to node 2, both in their first lives; a test bends what it likes.
@@ -106,4 +106,4 @@ TEST(LinkChecks, SpeakingInTheNameOfAnotherLifeIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_link_test

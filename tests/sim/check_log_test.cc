@@ -3,13 +3,13 @@
 
 #include "tests/sim/check_fixture.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_log_test {
 namespace {
 
 // Node 1 leads term 1, has committed its barrier, and all three hold two more entries.
 void Prepare(Play& play) {
   play.Settle();
-  play.Append(1, {Command(1, "a"), Command(1, "b")});
+  play.Append(1, {CommandOfTerm(1, "a"), CommandOfTerm(1, "b")});
   play.Replicate(1, 2);
   play.Replicate(1, 3);
 }
@@ -33,27 +33,27 @@ TEST(LogChecks, ReplicatingCommittingAndApplyingPasses) {
 TEST(LogChecks, AnotherPayloadUnderTheSameIndexAndTermIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
-  play.Append(2, {Command(1, "A")});
+  play.Append(1, {CommandOfTerm(1, "a")});
+  play.Append(2, {CommandOfTerm(1, "A")});
   EXPECT_VIOLATES(play, "I-4");
 }
 
 TEST(LogChecks, TheSameEntryBehindAnotherPrefixIsRefused) {
   Play play;
   play.Elect(1, 1, {2});
-  play.Append(1, {Command(1, "only at 1")});
+  play.Append(1, {CommandOfTerm(1, "only at 1")});
   play.Elect(2, 2, {3});
-  play.Append(2, {Command(2, "x")});
+  play.Append(2, {CommandOfTerm(2, "x")});
   EXPECT_CLEAN(play);
   // Node 3 takes entry 2/2 on top of nothing that fits: 1/1 in place of 1/2.
-  play.Append(3, {Barrier(1), Command(2, "x")});
+  play.Append(3, {Barrier(1), CommandOfTerm(2, "x")});
   EXPECT_VIOLATES(play, "I-4");
 }
 
 TEST(LogChecks, AGapInTheLogIsRefused) {
   Play play;
   Prepare(play);
-  play.Write(2, AppendEntries{kGroup, Index(6), {Command(1, "c")}});
+  play.Write(2, AppendEntries{kGroup, Index(6), {CommandOfTerm(1, "c")}});
   play.Step(2);
   EXPECT_VIOLATES(play, "I-31");
 }
@@ -63,7 +63,7 @@ TEST(LogChecks, TermsThatFallWithinALogAreRefused) {
   play.Settle();
   play.Elect(2, 2, {3});
   EXPECT_CLEAN(play);
-  play.Append(2, {Command(1, "late")});
+  play.Append(2, {CommandOfTerm(1, "late")});
   EXPECT_VIOLATES(play, "I-14");
 }
 
@@ -73,7 +73,7 @@ TEST(LogChecks, SendingWhatWasNeverMadeIsRefused) {
   AppendRequest request = play.EntriesOf(1, 2);
   play.Leave(1, 2, request);
   EXPECT_CLEAN(play);
-  request.entries[0] = Command(1, "B");
+  request.entries[0] = CommandOfTerm(1, "B");
   play.Leave(1, 2, request);
   EXPECT_VIOLATES(play, "I-14");
 }
@@ -91,15 +91,15 @@ TEST(LogChecks, ALeaderThatTakesAProposalWhileItHandsOverIsRefused) {
   Play play;
   play.Settle();
   play.view(1).handing_over = true;
-  play.Append(1, {Command(1, "a")});  // taken before the transfer began, in the same step
-  play.Append(1, {Barrier(1)});       // nobody proposed it
+  play.Append(1, {CommandOfTerm(1, "a")});  // taken before the transfer began, in the same step
+  play.Append(1, {Barrier(1)});             // nobody proposed it
   EXPECT_CLEAN(play);
   play.view(1).handing_over = false;
-  play.Append(1, {Command(1, "b")});
+  play.Append(1, {CommandOfTerm(1, "b")});
   EXPECT_CLEAN(play);
   play.view(1).handing_over = true;
   play.Step(1);
-  play.Append(1, {Command(1, "c")});
+  play.Append(1, {CommandOfTerm(1, "c")});
   EXPECT_VIOLATES(play, "I-1b");
 }
 
@@ -136,7 +136,7 @@ TEST(LogChecks, TruncatingWhatIsCommittedElsewhereIsRefused) {
 void CommitWhatAStragglerHolds(Play& play) {
   play.Elect(1, 1, {2, 3});
   for (std::uint32_t node = 2; node <= 5; ++node) play.Replicate(1, node);
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 5);
   play.Elect(2, 2, {3, 4});
   play.Elect(1, 3, {3, 4});
@@ -167,7 +167,7 @@ TEST(LogChecks, TruncatingInTheTermThatCommittedItIsRefused) {
 TEST(LogChecks, TruncatingAnOverruledSuffixPasses) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "only at 1")});
+  play.Append(1, {CommandOfTerm(1, "only at 1")});
   play.Elect(2, 2, {3});
   play.Replicate(2, 3);
   play.Commit(2, 2);
@@ -180,7 +180,7 @@ TEST(LogChecks, TruncatingAnOverruledSuffixPasses) {
 TEST(CommitChecks, WithoutAQuorumThatHoldsItDurablyItIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Commit(1, 2);
   EXPECT_VIOLATES(play, "I-6");
 }
@@ -188,7 +188,7 @@ TEST(CommitChecks, WithoutAQuorumThatHoldsItDurablyItIsRefused) {
 TEST(CommitChecks, ALeaderThatCountsItsUndurableEntryIsRefused) {
   Play play;
   play.Settle();
-  play.Extend(1, {Command(1, "a")});
+  play.Extend(1, {CommandOfTerm(1, "a")});
   play.Step(1);  // not durable here
   play.Replicate(1, 2);
   EXPECT_CLEAN(play);
@@ -221,7 +221,7 @@ TEST(CommitChecks, BothMajoritiesOfAJointConfigurationMustHoldIt) {
 TEST(CommitChecks, CountingAnEntryOfAnEarlierTermIsRefused) {
   Play play;
   play.Elect(1, 1, {2});
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Campaign(1, 2);
   play.Vote(3, 1, 2);
@@ -238,7 +238,7 @@ TEST(CommitChecks, CountingAnEntryOfAnEarlierTermIsRefused) {
 TEST(CommitChecks, OldEntriesCommittedThroughAnOwnOnePass) {
   Play play;
   play.Elect(1, 1, {2});
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Campaign(1, 2);
   play.Vote(3, 1, 2);
@@ -258,7 +258,7 @@ TEST(CommitChecks, AFollowerThatBelievesMoreThanWasCommittedIsRefused) {
 TEST(CommitChecks, AFollowerThatBelievesItsOwnDivergentEntryIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "only at 1")});
+  play.Append(1, {CommandOfTerm(1, "only at 1")});
   play.Elect(2, 2, {3});
   play.Replicate(2, 3);
   play.Commit(2, 2);
@@ -304,7 +304,7 @@ TEST(CommitChecks, AFigureEightShapeIsSeen) {
   const MarkHandler before = SetMarkHandler([](const char* name) { marks.emplace_back(name); });
   Play play;
   play.Elect(1, 1, {2});
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Campaign(1, 2);
   play.Vote(3, 1, 2);
@@ -323,7 +323,7 @@ TEST(CommitChecks, AFigureEightShapeIsSeen) {
 TEST(ProgressChecks, AMatchThatThePeersDiskDoesNotHoldIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Matched(1, 2, 2);
   EXPECT_VIOLATES(play, "I-12");
 }
@@ -331,7 +331,7 @@ TEST(ProgressChecks, AMatchThatThePeersDiskDoesNotHoldIsRefused) {
 TEST(ProgressChecks, AMatchOverADivergentEntryIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "only at 1")});
+  play.Append(1, {CommandOfTerm(1, "only at 1")});
   play.Elect(2, 2, {3});
   play.SetHardState(1, 2, 0);
   play.view(1).role = Role::kFollower;
@@ -346,7 +346,7 @@ TEST(ProgressChecks, AMatchOverADivergentEntryIsRefused) {
 TEST(ProgressChecks, AnAcknowledgementOfADivergentEntryIsRefusedWhenItLeaves) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "only at 1")});
+  play.Append(1, {CommandOfTerm(1, "only at 1")});
   play.Elect(2, 2, {3});
   play.SetHardState(1, 2, 0);
   play.view(1).role = Role::kFollower;
@@ -361,7 +361,7 @@ TEST(ProgressChecks, AnAcknowledgementOfADivergentEntryIsRefusedWhenItLeaves) {
 TEST(ProgressChecks, ALateAnswerOfAPeerThatMovedOnPasses) {
   Play play(5);
   play.Elect(1, 1, {2, 3});
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Deliver(1, 4);
   play.Leave(4, 1, Play::Accepted(1, 2));
   // Node 2 leads term 2 without it; node 4 follows and truncates; then the old answer arrives.
@@ -426,7 +426,7 @@ TEST(ApplyChecks, SkippingAnEntryIsRefused) {
                     .generation = Generation(1),
                     .after = {},
                     .first = Index(3),
-                    .entries = {Command(1, "b")}});
+                    .entries = {CommandOfTerm(1, "b")}});
   play.Step(1);
   EXPECT_VIOLATES(play, "I-15");
 }
@@ -435,7 +435,7 @@ TEST(ApplyChecks, ApplyingBeforeTheOwnDiskHoldsItIsRefused) {
   for (const bool durable : {true, false}) {
     Play play;
     play.Settle();
-    play.Extend(1, {Command(1, "a")});
+    play.Extend(1, {CommandOfTerm(1, "a")});
     play.Step(1);
     play.Replicate(1, 2);
     play.Replicate(1, 3);
@@ -457,7 +457,7 @@ TEST(ApplyChecks, ApplyingBeforeTheCommitIsRefused) {
                     .generation = Generation(1),
                     .after = {},
                     .first = Index(2),
-                    .entries = {Command(1, "a")}});
+                    .entries = {CommandOfTerm(1, "a")}});
   play.Step(2);
   EXPECT_VIOLATES(play, "I-15");
 }
@@ -471,7 +471,7 @@ TEST(ApplyChecks, ApplyingAnotherEntryThanWasCommittedIsRefused) {
                     .generation = Generation(1),
                     .after = {},
                     .first = Index(2),
-                    .entries = {Command(1, "x")}});
+                    .entries = {CommandOfTerm(1, "x")}});
   play.Step(1);
   EXPECT_VIOLATES(play, "I-7");
 }
@@ -506,7 +506,7 @@ TEST(ApplyChecks, AStateThatChangesByItselfIsRefused) {
 TEST(CommitChecks, AFollowerThatCommitsAsFarAsTheMessageVerifiesPasses) {
   Play play;
   play.Elect(1, 1, {2});
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Replicate(1, 3);
   play.Commit(1, 2);
@@ -522,7 +522,7 @@ TEST(CommitChecks, AFollowerThatCommitsAsFarAsTheMessageVerifiesPasses) {
 TEST(CommitChecks, AFollowerThatCommitsBeyondWhatTheMessageVerifiesIsRefused) {
   Play play;
   play.Elect(1, 1, {2});
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Replicate(1, 3);
   play.Commit(1, 2);
@@ -540,7 +540,7 @@ Input Flushed() { return MapFlushed{.id = PortRequest(1), .groups = {}, .ok = tr
 TEST(CommitChecks, AFollowerWhoseLogHasReachedTheStateThatItWasSentCommitsItsEntry) {
   Play play;
   play.Elect(1, 1, {2});
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Replicate(1, 3);
   play.Commit(1, 2);
@@ -558,7 +558,7 @@ TEST(CommitChecks, AFollowerWhoseLogHasReachedTheStateThatItWasSentCommitsItsEnt
 TEST(CommitChecks, AFollowerThatCommitsInAFlushWhatNoStateReachesIsRefused) {
   Play play;
   play.Elect(1, 1, {2});
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Replicate(1, 3);
   play.Commit(1, 2);
@@ -574,4 +574,4 @@ TEST(CommitChecks, AFollowerThatCommitsInAFlushWhatNoStateReachesIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_log_test

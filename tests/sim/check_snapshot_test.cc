@@ -1,7 +1,7 @@
 // tests/sim/check_snapshot_test.cc — checkers of compaction and of transferred states.
 #include "tests/sim/check_fixture.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_snapshot_test {
 namespace {
 
 // ---- compaction and snapshots ------------------------------------------------------------------------------
@@ -85,7 +85,7 @@ TEST(SnapshotChecks, SendingAStateBehindWhichTheLogWasDroppedIsRefused) {
 TEST(SnapshotChecks, InstallingACommittedStatePasses) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Commit(1, 2);
   LogStart start = StartAt(play, 2, 1);
@@ -107,7 +107,7 @@ TEST(SnapshotChecks, InstallingACommittedStatePasses) {
 TEST(SnapshotChecks, InstallingAStateThatTheMapMayLoseIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.Commit(1, 2);
   LogStart start = StartAt(play, 2, 1);
@@ -125,7 +125,7 @@ TEST(SnapshotChecks, InstallingAStateThatTheMapMayLoseIsRefused) {
 TEST(SnapshotChecks, InstallingAStateThatWasNeverCommittedIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.invariants().OnStateDurable(NodeId(3), kGroup, Generation(1), Index(2));
   play.Write(3, ResetLog{kGroup, StartAt(play, 2, 1)});
   play.view(3).start = play.view(3).last = At(2, 1);
@@ -160,7 +160,7 @@ TEST(SnapshotChecks, AStateThatThrowsALongerMatchingLogAwayIsRefused) {
 TEST(SnapshotChecks, CompactingWhatIsNotCommittedIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.invariants().OnMapDurable(NodeId(1), kGroup, Generation(1), Index(2));
   play.Write(1, DropPrefix{kGroup, StartAt(play, 2, 1)});
   play.view(1).start = At(2, 1);
@@ -172,7 +172,7 @@ TEST(SnapshotChecks, CompactingWhatIsNotCommittedIsRefused) {
 TEST(SnapshotChecks, CompactingInTheStepThatCommitsPasses) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   play.Replicate(1, 2);
   play.invariants().OnMapDurable(NodeId(1), kGroup, Generation(1), Index(2));
   play.Write(1, DropPrefix{kGroup, StartAt(play, 2, 1)});
@@ -229,19 +229,19 @@ TEST(DroppedGroups, WhatIsCommittedAndDroppedInOneStepIsApplied) {
   Play play;
   play.SettleWithCommands();
   for (std::uint64_t index = 1; index <= 3; ++index) play.Apply(1, index);
-  play.Append(1, {Command(1, "x")});
+  play.Append(1, {CommandOfTerm(1, "x")});
   play.Drop(1, {Apply{.group = kGroup,
                       .generation = Generation(1),
                       .after = {},
                       .first = Index(4),
-                      .entries = {Command(1, "x")}}});
+                      .entries = {CommandOfTerm(1, "x")}}});
   EXPECT_CLEAN(play);
 }
 TEST(DroppedGroups, WhatWasCommittedInTheStepOfTheDropIsAppliedByOthers) {
   Play play;
   play.SettleWithCommands();
   for (std::uint64_t index = 1; index <= 3; ++index) play.Apply(2, index);
-  play.Append(1, {Command(1, "x")});
+  play.Append(1, {CommandOfTerm(1, "x")});
   play.Replicate(1, 2);
   play.Drop(1);
   play.Commit(2, 4);
@@ -252,7 +252,7 @@ TEST(DroppedGroups, WhatWasCommittedInTheStepOfTheDropIsAppliedByOthers) {
 TEST(SnapshotChecks, SendingAStateThatWasNeverCommittedIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a")});
+  play.Append(1, {CommandOfTerm(1, "a")});
   SnapshotChunk chunk{.term = Term(1),
                       .name = {At(1, 1), Generation(1), BootNumber(1)},
                       .number = 0,
@@ -329,7 +329,7 @@ TEST(SnapshotChecks, InstallingOtherBytesThanWereSentIsRefused) {
 void ApplyUpTo(Play& play, std::uint64_t upto) {
   play.Settle();
   for (std::uint64_t index = 2; index <= upto; ++index) {
-    play.Append(1, {Command(1, "a")});
+    play.Append(1, {CommandOfTerm(1, "a")});
     play.Replicate(1, 2);
   }
   play.Commit(1, upto);
@@ -427,4 +427,4 @@ TEST(KeptChecks, ALogBehindAPinnedStateIsNotDue) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_snapshot_test

@@ -4,14 +4,14 @@
 #include "engine/mode/switch.h"
 #include "sim/check/standings.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_standings_test {
 namespace {
 
 constexpr GroupId kCarts{4};
 constexpr NodeId kA{1};
 constexpr NodeId kB{2};
 
-class StandingChecks : public testing::Test {
+class StandingChecks : public ::testing::Test {
  protected:
   // A request that is answered: `token`: by an eventual era.
   void Answer(NodeId node, std::optional<Standing> standing, ClientRequest request = {},
@@ -99,4 +99,4 @@ TEST_F(StandingChecks, WhoAsksForAModeIsServedInIt) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_standings_test

@@ -3,11 +3,11 @@
 
 #include "sim/check/standstill.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_standstill_test {
 namespace {
 
 // Three nodes, all sound unless a test says otherwise; node 0 leads and has one entry that it has not applied.
-class Standstill : public testing::Test {
+class Standstill : public ::testing::Test {
  protected:
   Standstill() {
     for (std::size_t at = 0; at < 3; ++at) {
@@ -193,4 +193,4 @@ TEST_F(Standstill, NewTermsWithProgressPass) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_standstill_test

@@ -1,7 +1,7 @@
 // tests/sim/check_step_test.cc — checkers of stale messages and of limits: what they refuse, what passes.
 #include "tests/sim/check_fixture.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_step_test {
 namespace {
 
 // ---- messages of an earlier term ---------------------------------------------------------------------------
@@ -9,7 +9,7 @@ namespace {
 TEST(StepChecks, ActingOnAMessageOfAnEarlierTermIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a"), Command(1, "b")});
+  play.Append(1, {CommandOfTerm(1, "a"), CommandOfTerm(1, "b")});
   play.Replicate(1, 2);
   play.Replicate(1, 3);
   play.Commit(1, 3);
@@ -29,7 +29,7 @@ TEST(StepChecks, AnAcknowledgementOfAnEarlierTermMovesNoPeer) {
   play.Elect(1, 2, {2});
   play.Replicate(1, 2);
   const Input stale = play.From(3, Play::Accepted(1, 1));
-  play.Append(1, {Command(2, "a")});
+  play.Append(1, {CommandOfTerm(2, "a")});
   play.view(1).peers[0].next = Index(3);  // sent, which is no acting on what came
   play.Step(1, &stale);
   EXPECT_CLEAN(play);
@@ -42,7 +42,7 @@ TEST(StepChecks, ARefusalOfAnEarlierTermTakesNothingSentForLost) {
   Play play;
   play.Elect(1, 2, {2});
   play.Replicate(1, 2);
-  play.Append(1, {Command(2, "a")});
+  play.Append(1, {CommandOfTerm(2, "a")});
   play.view(1).peers[0].next = Index(3);
   play.Step(1);
   const Input stale = play.From(2, AppendReply{.term = Term(1),
@@ -184,10 +184,10 @@ TEST(StepChecks, AWindowOfMoreMessagesThanTheLimitIsRefused) {
 TEST(StepChecks, AnAppendOfMoreEntriesThanTheLimitIsRefused) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, "a"), Command(1, "b"), Command(1, "c")});
+  play.Append(1, {CommandOfTerm(1, "a"), CommandOfTerm(1, "b"), CommandOfTerm(1, "c")});
   play.Leave(1, 2, play.EntriesOf(1, 1));
   EXPECT_CLEAN(play);
-  play.Append(1, {Command(1, "d")});
+  play.Append(1, {CommandOfTerm(1, "d")});
   play.Leave(1, 2, play.EntriesOf(1, 1));
   EXPECT_VIOLATES(play, "I-82");
 }
@@ -195,10 +195,10 @@ TEST(StepChecks, AnAppendOfMoreEntriesThanTheLimitIsRefused) {
 TEST(StepChecks, AnAppendOfMoreBytesThanTheLimitIsRefusedUnlessItIsOneEntry) {
   Play play;
   play.Settle();
-  play.Append(1, {Command(1, std::string(2000, 'a'))});
+  play.Append(1, {CommandOfTerm(1, std::string(2000, 'a'))});
   play.Leave(1, 2, play.EntriesOf(1, 1));
   EXPECT_CLEAN(play);
-  play.Append(1, {Command(1, "b")});
+  play.Append(1, {CommandOfTerm(1, "b")});
   play.Leave(1, 2, play.EntriesOf(1, 1));
   EXPECT_VIOLATES(play, "I-82");
 }
@@ -231,4 +231,4 @@ TEST(StepChecks, BytesInFlightInNoMessageAreRefused) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_step_test

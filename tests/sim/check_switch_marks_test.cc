@@ -12,7 +12,7 @@
 #include "engine/mode/switch.h"
 #include "sim/check/switch_marks.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_switch_marks_test {
 namespace {
 
 constexpr GroupId kCarts{2};
@@ -25,7 +25,7 @@ std::vector<std::string>& Reached() {
   return marks;
 }
 
-class SwitchMarksOf : public testing::Test {
+class SwitchMarksOf : public ::testing::Test {
  protected:
   SwitchMarksOf()
       : before_(SetMarkHandler([](const char* name) { Reached().emplace_back(name); })) {
@@ -163,4 +163,4 @@ TEST_F(SwitchMarksOf, WhatIsLeftOfANamespaceThatWasMadeAgain) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_switch_marks_test

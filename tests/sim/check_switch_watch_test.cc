@@ -4,13 +4,13 @@
 
 #include "sim/check/switch_watch.h"
 
-namespace quorate::sim {
+namespace quorate::sim::check_switch_watch_test {
 namespace {
 
 constexpr GroupId kCarts{2};
 
 // One node of a cluster that is sound unless a test says otherwise.
-class Switching : public testing::Test {
+class Switching : public ::testing::Test {
  protected:
   Switching() {
     look_.sound = true;
@@ -132,4 +132,4 @@ TEST_F(Switching, MayHaveBegunTheNextEra) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::check_switch_watch_test

@@ -7,7 +7,7 @@
 #include "sim/cli/coverage_tally.h"
 #include "sim/cli/record.h"
 
-namespace quorate::sim {
+namespace quorate::sim::cli_coverage_test {
 namespace {
 
 using Point = CoverageTally::Point;
@@ -69,4 +69,4 @@ TEST(Record, StatesTravel) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::cli_coverage_test

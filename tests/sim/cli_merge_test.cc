@@ -17,7 +17,7 @@
 #include "sim/cli/summary.h"
 #include "sim/cli/twins.h"
 
-namespace quorate::sim {
+namespace quorate::sim::cli_merge_test {
 namespace {
 
 using Json = nlohmann::ordered_json;
@@ -428,4 +428,4 @@ TEST(Args, AShardIsOneOfThoseThereAre) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::cli_merge_test

@@ -8,7 +8,7 @@
 #include "sim/scenario/scenario.h"
 #include "sim/world/run.h"
 
-namespace quorate::sim {
+namespace quorate::sim::cli_narrate_test {
 namespace {
 
 // Lines as the trace has them, one event each.
@@ -135,4 +135,4 @@ TEST(Story, RandomPartitionsHaveSides) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::cli_narrate_test

@@ -5,11 +5,11 @@
 #include "sim/history/wgl.h"
 #include "tests/sim/history_testing.h"
 
-namespace quorate::sim {
+namespace quorate::sim::history_based_test {
 namespace {
 
 // Strong eras 0, 2, 4 …, and what clients see of them; each entry of the log is a revision, and stands where its version says.
-class EraWithABase : public testing::Test {
+class EraWithABase : public ::testing::Test {
  protected:
   static Version Eventual(std::uint64_t stamp) { return {.era = 1, .ord = stamp, .origin = 3}; }
   // A row that was written in this era, or in an earlier one.
@@ -62,7 +62,7 @@ class EraWithABase : public testing::Test {
     EXPECT_EQ(Searched(), SearchVerdict::kViolation);
   }
 
-  Script s;
+  HandHistory s;
   std::uint64_t revision_ = 0;
 
  private:
@@ -205,4 +205,4 @@ TEST_F(EraWithABase, HasOneRevisionThatNobodyMade) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::history_based_test

@@ -5,7 +5,7 @@
 #include "sim/history/chunk.h"
 #include "tests/sim/history_testing.h"
 
-namespace quorate::sim {
+namespace quorate::sim::history_chunk_test {
 namespace {
 
 struct Row {
@@ -30,7 +30,7 @@ std::string ChunkBytes(const std::vector<Row>& rows, bool more = false) {
   return bytes;
 }
 
-class Chunks : public testing::Test {
+class Chunks : public ::testing::Test {
  protected:
   Chunks() {
     Put("a", "1");  // at 1
@@ -104,4 +104,4 @@ TEST_F(Chunks, OfAStateNotCommittedYetAreAnothersBusiness) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::history_chunk_test

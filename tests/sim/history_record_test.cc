@@ -5,11 +5,11 @@
 
 #include "tests/sim/history_testing.h"
 
-namespace quorate::sim {
+namespace quorate::sim::history_record_test {
 namespace {
 
 TEST(Recorder, PlacesAreOneTotalOrder) {
-  Script s;
+  HandHistory s;
   const OpId a = s.Invoke(1, ReadOf("k"));
   const OpId b = s.Invoke(2, ReadOf("k"));
   s.Ok(b, SawNothing("k", 0));
@@ -21,7 +21,7 @@ TEST(Recorder, PlacesAreOneTotalOrder) {
 }
 
 TEST(Recorder, AfterAnInfoTheClientGoesOnAsAnotherProcess) {
-  Script s;
+  HandHistory s;
   const OpId lost = s.Invoke(1, Command(Put{"k", "a"}));
   s.Info(lost);
   const OpId next = s.Invoke(1, ReadOf("k"));
@@ -33,7 +33,7 @@ TEST(Recorder, AfterAnInfoTheClientGoesOnAsAnotherProcess) {
 }
 
 TEST(Recorder, WhatIsStillOpenCountsAsInfo) {
-  Script s;
+  HandHistory s;
   const OpId open = s.Invoke(1, Command(Put{"k", "a"}));
   EXPECT_EQ(s.at(open).outcome(), OutcomeClass::kInfo);
   EXPECT_EQ(s.at(open).completed, kNoPlace);
@@ -45,7 +45,7 @@ TEST(Recorder, WhatIsStillOpenCountsAsInfo) {
 
 TEST(Recorder, AClientHasOneOperationOpen) {
   const CheckHandler before = SetCheckHandler(Throw);
-  Script s;
+  HandHistory s;
   const OpId open = s.Invoke(1, ReadOf("k"));
   EXPECT_THROW(s.Invoke(1, ReadOf("k")), std::runtime_error);
   s.Fail(open);
@@ -54,4 +54,4 @@ TEST(Recorder, AClientHasOneOperationOpen) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::history_record_test

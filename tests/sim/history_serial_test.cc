@@ -3,13 +3,13 @@
 
 #include "tests/sim/history_testing.h"
 
-namespace quorate::sim {
+namespace quorate::sim::history_serial_test {
 namespace {
 
 constexpr GroupId kGroup = kDefaultNamespace;
 
 // A checker that was told a log by hand.
-class SerialCheck : public testing::Test {
+class SerialCheck : public ::testing::Test {
  protected:
   void Commit(const Entry& entry) {
     index_ = Next(index_);
@@ -44,7 +44,7 @@ class SerialCheck : public testing::Test {
   KvLimits limits_;
   Verdicts verdicts_;
   SerialChecker checker_{limits_, verdicts_};
-  Script script_;
+  HandHistory script_;
   Index index_;
 };
 
@@ -395,4 +395,4 @@ TEST(SerialCheckOfRandomRuns, EvictsSessionsAsTheStateMachineDoes) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::history_serial_test

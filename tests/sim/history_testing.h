@@ -1,6 +1,6 @@
 // tests/sim/history_testing.h — hand-made histories, and random ones of a store that is atomic.
 //
-// Model: `Script` is a recorder with short words. `AtomicRun` drives the real state machine: every operation
+// Model: `HandHistory` is a recorder with short words. `AtomicRun` drives the real state machine: every operation
 //   takes effect at one moment between invocation and completion, so each history is linearizable by
 //   construction; unknown outcomes, proved failures, retries and stale reads included.
 #pragma once
@@ -51,7 +51,7 @@ inline Call ScanOf(const std::string& from, const std::string& to) {
   return Read{Range{from, to, 0}, false};
 }
 
-class Script {
+class HandHistory {
  public:
   OpId Invoke(std::uint64_t client, Call call, std::uint64_t session = 0, std::uint64_t seq = 0) {
     Invocation invocation;

@@ -5,16 +5,16 @@
 #include "sim/history/wgl.h"
 #include "tests/sim/history_testing.h"
 
-namespace quorate::sim {
+namespace quorate::sim::history_version_test {
 namespace {
 
-std::string RuleBroken(const Script& script) {
+std::string RuleBroken(const HandHistory& script) {
   const std::optional<VersionFinding> found = CheckVersions(script.history(), nullptr);
   return found ? found->rule : "none";
 }
 
 TEST(VersionCheck, AcceptsAnOrderlyHistory) {
-  Script s;
+  HandHistory s;
   s.Alone(1, ReadOf("k"), SawNothing("k", 0));
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 2, 1));
   s.Alone(2, ReadOf("k"), Saw("k", 2, "a", 1));
@@ -29,7 +29,7 @@ TEST(VersionCheck, AcceptsAnOrderlyHistory) {
 }
 
 TEST(VersionCheck, RefusesAStaleReadAndNamesThePair) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   const OpId second = s.Invoke(1, Command(Put{"k", "b"}));
   s.Ok(second, Wrote("k", 2, 2));
@@ -43,7 +43,7 @@ TEST(VersionCheck, RefusesAStaleReadAndNamesThePair) {
 }
 
 TEST(VersionCheck, AcceptsAnOlderReadThatOverlapsTheWrite) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   const OpId read = s.Invoke(2, ReadOf("k"));
   s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2));
@@ -52,7 +52,7 @@ TEST(VersionCheck, AcceptsAnOlderReadThatOverlapsTheWrite) {
 }
 
 TEST(VersionCheck, AReadMarkedStaleIsFreeInTime) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2));
   s.Alone(2, StaleReadOf("k"), Saw("k", 1, "a", 1));
@@ -62,7 +62,7 @@ TEST(VersionCheck, AReadMarkedStaleIsFreeInTime) {
 }
 
 TEST(VersionCheck, RefusesAStaleReadOnAnotherKeyByTheRevision) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"a", "1"}), Wrote("a", 1, 1));
   s.Alone(1, Command(Put{"b", "2"}), Wrote("b", 2, 2));
   s.Alone(2, ReadOf("a"), Saw("a", 1, "1", 1));
@@ -70,7 +70,7 @@ TEST(VersionCheck, RefusesAStaleReadOnAnotherKeyByTheRevision) {
 }
 
 TEST(VersionCheck, RefusesAStaleRowUnderANewRevision) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2));
   s.Alone(2, ReadOf("k"), Saw("k", 1, "a", 2));
@@ -78,7 +78,7 @@ TEST(VersionCheck, RefusesAStaleRowUnderANewRevision) {
 }
 
 TEST(VersionCheck, RefusesALostUpdate) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   const OpId first = s.Invoke(1, Command(CasValue{"k", "a", "b"}));
   const OpId second = s.Invoke(2, Command(CasValue{"k", "a", "c"}));
@@ -88,14 +88,14 @@ TEST(VersionCheck, RefusesALostUpdate) {
 }
 
 TEST(VersionCheck, RefusesAPhantomCompareAndSet) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, Command(CasValue{"k", "never", "b"}), Wrote("k", 2, 2));
   EXPECT_EQ(RuleBroken(s), "effect");
 }
 
 TEST(VersionCheck, RefusesACompareAndSetOfAnOldVersion) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2));
   s.Alone(1, Command(CasVersion{"k", V(1), "c"}), Wrote("k", 3, 3));
@@ -103,28 +103,28 @@ TEST(VersionCheck, RefusesACompareAndSetOfAnOldVersion) {
 }
 
 TEST(VersionCheck, RefusesARefusalWithoutReason) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, Command(CasValue{"k", "a", "b"}), Found("k", 1, "a", 1));
   EXPECT_EQ(RuleBroken(s), "effect");
 }
 
 TEST(VersionCheck, RefusesTwoValuesOfOneVersion) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, ReadOf("k"), Saw("k", 1, "b", 1));
   EXPECT_EQ(RuleBroken(s), "value");
 }
 
 TEST(VersionCheck, RefusesTwoChangesOfOneRevision) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, Command(Put{"j", "b"}), Wrote("j", 2, 1));
   EXPECT_EQ(RuleBroken(s), "revision");
 }
 
 TEST(VersionCheck, RefusesVersionsAgainstTheOrderOfRevisions) {
-  Script s;
+  HandHistory s;
   const OpId a = s.Invoke(1, Command(Put{"k", "a"}));
   const OpId b = s.Invoke(2, Command(Put{"j", "b"}));
   s.Ok(a, Wrote("k", 5, 1));
@@ -133,21 +133,21 @@ TEST(VersionCheck, RefusesVersionsAgainstTheOrderOfRevisions) {
 }
 
 TEST(VersionCheck, RefusesAReadFromTheFuture) {
-  Script s;
+  HandHistory s;
   s.Alone(2, ReadOf("k"), Saw("k", 1, "a", 1));
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   EXPECT_EQ(RuleBroken(s), "pair");
 }
 
 TEST(VersionCheck, RefusesAWrittenRowThatIsNotThere) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, ReadOf("k"), SawNothing("k", 1));
   EXPECT_EQ(RuleBroken(s), "absent");
 }
 
 TEST(VersionCheck, RefusesADeletedRowThatIsThere) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, Command(Delete{"k"}), Deleted("k", 2));
   s.Alone(1, ReadOf("k"), Saw("k", 1, "a", 2));
@@ -155,13 +155,13 @@ TEST(VersionCheck, RefusesADeletedRowThatIsThere) {
 }
 
 TEST(VersionCheck, RefusesADeleteOfNothing) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Delete{"k"}), Deleted("k", 1));
   EXPECT_EQ(RuleBroken(s), "absent");
 }
 
 TEST(VersionCheck, RefusesAScanThatMissesARow) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"a", "1"}), Wrote("a", 1, 1));
   s.Alone(1, Command(Put{"b", "2"}), Wrote("b", 2, 2));
   s.Alone(1, Command(Put{"c", "3"}), Wrote("c", 3, 3));
@@ -170,7 +170,7 @@ TEST(VersionCheck, RefusesAScanThatMissesARow) {
 }
 
 TEST(VersionCheck, AcceptsAScanThatEndsAtItsContinuation) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"a", "1"}), Wrote("a", 1, 1));
   s.Alone(1, Command(Put{"b", "2"}), Wrote("b", 2, 2));
   KvReply page = Told(ReplyStatus::kOk, 2, {{"a", V(1), "1"}});
@@ -180,7 +180,7 @@ TEST(VersionCheck, AcceptsAScanThatEndsAtItsContinuation) {
 }
 
 TEST(VersionCheck, RefusesTornScansOfOneBatch) {
-  Script s;
+  HandHistory s;
   Batch batch;
   batch.writes = {{"a", "1"}, {"b", "1"}};
   s.Alone(1, Command(batch), Told(ReplyStatus::kOk, 1, {{"a", V(1), {}}, {"b", V(1), {}}}));
@@ -191,7 +191,7 @@ TEST(VersionCheck, RefusesTornScansOfOneBatch) {
 }
 
 TEST(VersionCheck, RefusesABatchOfTwoVersions) {
-  Script s;
+  HandHistory s;
   const Command both = Batch{{}, {{"a", "1"}, {"b", "1"}}};
   s.Alone(1, both,
           Told(ReplyStatus::kOk, 1, {{"a", V(2), std::nullopt}, {"b", V(2), std::nullopt}}));
@@ -203,7 +203,7 @@ TEST(VersionCheck, RefusesABatchOfTwoVersions) {
 
 TEST(VersionCheck, RefusesARowWithTheVersionOfAnotherKeysChange) {
   for (const std::uint64_t version : {1u, 2u}) {
-    Script s;
+    HandHistory s;
     s.Invoke(3, Command(Put{"b", "z"}));
     s.Alone(1, Command(Put{"a", "x"}), Wrote("a", 1, 1));
     s.Alone(2, ReadOf("b"), Saw("b", version, "z", 2));
@@ -212,21 +212,21 @@ TEST(VersionCheck, RefusesARowWithTheVersionOfAnotherKeysChange) {
 }
 
 TEST(VersionCheck, RefusesASumThatIsNone) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Increment{"n", 2}), Told(ReplyStatus::kOk, 1, {{"n", V(1), "2"}}));
   s.Alone(1, Command(Increment{"n", 2}), Told(ReplyStatus::kOk, 2, {{"n", V(2), "3"}}));
   EXPECT_EQ(RuleBroken(s), "effect");
 }
 
 TEST(VersionCheck, RefusesAValueThatOnlyAFailedWriteHad) {
-  Script s;
+  HandHistory s;
   s.Fail(s.Invoke(1, Command(Put{"k", "a"})));
   s.Alone(2, ReadOf("k"), Saw("k", 1, "a", 1));
   EXPECT_EQ(RuleBroken(s), "value");
 }
 
 TEST(VersionCheck, AcceptsAnInfoWriteThatTakesEffectLate) {
-  Script s;
+  HandHistory s;
   s.Info(s.Invoke(1, Command(Put{"k", "late"})));
   s.Alone(2, ReadOf("k"), SawNothing("k", 0));
   s.Alone(2, Command(Put{"k", "b"}), Wrote("k", 4, 1));
@@ -235,7 +235,7 @@ TEST(VersionCheck, AcceptsAnInfoWriteThatTakesEffectLate) {
 }
 
 TEST(VersionCheck, RefusesAnInfoWriteWhereNoRevisionIsLeftForIt) {
-  Script s;
+  HandHistory s;
   s.Info(s.Invoke(1, Command(Put{"k", "late"})));
   s.Alone(2, Command(Put{"k", "b"}), Wrote("k", 4, 1));
   s.Alone(2, ReadOf("k"), Saw("k", 9, "late", 1));
@@ -243,9 +243,9 @@ TEST(VersionCheck, RefusesAnInfoWriteWhereNoRevisionIsLeftForIt) {
 }
 
 TEST(VersionCheck, AcceptsAnInfoDeleteAndRefusesWithoutIt) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  Script without = s;
+  HandHistory without = s;
   s.Info(s.Invoke(1, Command(Delete{"k"})));
   s.Alone(2, ReadOf("k"), SawNothing("k", 2));
   EXPECT_EQ(RuleBroken(s), "none");
@@ -263,7 +263,7 @@ AtomicOptions RandomOptions(std::uint64_t seed) {
 
 TEST(VersionCheck, AcceptsAChangeWhoseRetryWasToldNoRows) {
   const auto after = [](const Command& change, const KvReply& seen) {
-    Script s;
+    HandHistory s;
     s.Alone(1, Command(Put{"k", "1"}), Wrote("k", 1, 1));
     s.Alone(1, change, Told(ReplyStatus::kOk, 2, {}));
     s.Alone(1, Command(Put{"other", "x"}), Wrote("other", 3, 3));
@@ -276,7 +276,7 @@ TEST(VersionCheck, AcceptsAChangeWhoseRetryWasToldNoRows) {
   EXPECT_EQ(after(Put{"k", "2"}, Saw("k", 2, "3", 3)), "value");  // nobody wrote that
   EXPECT_EQ(after(Put{"k", "2"}, SawNothing("k", 3)), "absent");
   // How it went is part of what was told.
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "1"}), Wrote("k", 1, 1));
   s.Alone(1, Command(Put{"k", "2"}), Told(ReplyStatus::kOk, 1, {}));
   EXPECT_EQ(RuleBroken(s), "revision");
@@ -382,4 +382,4 @@ TEST(VersionCheckOfRandomRuns, RefusesAWriteThatIsLost) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::history_version_test

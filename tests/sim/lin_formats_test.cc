@@ -10,7 +10,7 @@
 #include "sim/history/jsonl.h"
 #include "tests/sim/history_testing.h"
 
-namespace quorate::sim {
+namespace quorate::sim::lin_formats_test {
 namespace {
 
 // Test data stands beside this file.
@@ -149,8 +149,8 @@ TEST(Edn, ReadsWhatItRenders) {
 
 // ---- our own format -------------------------------------------------------------------------------------
 
-Script EverythingOnce() {
-  Script s;
+HandHistory EverythingOnce() {
+  HandHistory s;
   const std::string bytes("\0\x01\"\\\n\x7f\x80\xff", 8);
   Batch batch;
   batch.conditions = {{"a", std::monostate{}}, {"b", V(3)}, {"c", std::string("x")}};
@@ -173,7 +173,7 @@ Script EverythingOnce() {
 }
 
 TEST(OwnHistories, AreReadAsTheyWereWritten) {
-  const Script s = EverythingOnce();
+  const HandHistory s = EverythingOnce();
   const std::string text = WriteHistory(s.history());
   const absl::StatusOr<History> read = ReadHistory(text);
   ASSERT_TRUE(read.ok()) << read.status();
@@ -201,7 +201,7 @@ TEST(OwnHistories, OfRandomRunsAreReadAsTheyWereWritten) {
 }
 
 TEST(OwnHistories, AStaleReadIsFoundByItsVersions) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1), 1);
   s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2), 2);
   s.Alone(2, ReadOf("k"), Saw("k", 1, "a", 1), 1);
@@ -254,4 +254,4 @@ TEST(OwnHistories, AHeaderNeedNotSayHowManyEventsThereAre) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::lin_formats_test

@@ -7,7 +7,7 @@
 #include "sim/history/formats.h"
 #include "tests/sim/lin_random.h"
 
-namespace quorate::sim {
+namespace quorate::sim::lin_labelled_test {
 namespace {
 
 using oracle::Format;
@@ -159,4 +159,4 @@ INSTANTIATE_TEST_SUITE_P(Formats, EveryFormat,
                                            Format::kVersioned));
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::lin_labelled_test

@@ -6,7 +6,7 @@
 #include "sim/history/wgl.h"
 #include "tests/sim/history_testing.h"
 
-namespace quorate::sim {
+namespace quorate::sim::lin_nasty_test {
 namespace {
 
 // One history with the log that was committed meanwhile.
@@ -62,7 +62,7 @@ class Trial {
  private:
   Verdicts verdicts_;
   SerialChecker checker_{KvLimits{}, verdicts_};
-  Script script_;
+  HandHistory script_;
   Index index_;
 };
 
@@ -353,4 +353,4 @@ TEST(BlackBox, OutOfBudgetIsUnknown) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::lin_nasty_test

@@ -8,7 +8,7 @@
 #include "sim/history/wgl.h"
 #include "tests/sim/history_testing.h"
 
-namespace quorate::sim {
+namespace quorate::sim::lin_search_test {
 namespace {
 
 constexpr std::uint64_t kBudget = 1'000'000;
@@ -16,10 +16,10 @@ constexpr std::uint64_t kBudget = 1'000'000;
 SearchVerdict VerdictOn(const History& history) {
   return CheckLinearizable(ProblemsOf(history), kBudget).verdict;
 }
-bool Accepts(const Script& script) {
+bool Accepts(const HandHistory& script) {
   return VerdictOn(script.history()) == SearchVerdict::kLinearizable;
 }
-bool Refuses(const Script& script) {
+bool Refuses(const HandHistory& script) {
   return VerdictOn(script.history()) == SearchVerdict::kViolation;
 }
 
@@ -31,7 +31,7 @@ KvReply Nothing(const std::string& key) { return SawNothing(key, 0); }
 KvReply Done(const std::string& key) { return Told(ReplyStatus::kOk, 0, {{key, Version{}, {}}}); }
 
 TEST(LinSearch, AcceptsAnOrderlyHistory) {
-  Script s;
+  HandHistory s;
   s.Alone(1, ReadOf("k"), Nothing("k"));
   s.Alone(1, Command(Put{"k", "a"}), Done("k"));
   s.Alone(2, ReadOf("k"), Value("k", "a"));
@@ -41,7 +41,7 @@ TEST(LinSearch, AcceptsAnOrderlyHistory) {
 }
 
 TEST(LinSearch, RefusesAStaleRead) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Done("k"));
   s.Alone(1, Command(Put{"k", "b"}), Done("k"));
   s.Alone(2, ReadOf("k"), Value("k", "a"));
@@ -49,7 +49,7 @@ TEST(LinSearch, RefusesAStaleRead) {
 }
 
 TEST(LinSearch, AcceptsEitherOrderOfConcurrentWritesButNotBoth) {
-  Script s;
+  HandHistory s;
   const OpId a = s.Invoke(1, Command(Put{"k", "a"}));
   const OpId b = s.Invoke(2, Command(Put{"k", "b"}));
   s.Ok(a, Done("k"));
@@ -61,7 +61,7 @@ TEST(LinSearch, AcceptsEitherOrderOfConcurrentWritesButNotBoth) {
 }
 
 TEST(LinSearch, RefusesALostUpdate) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Done("k"));
   const OpId first = s.Invoke(1, Command(CasValue{"k", "a", "b"}));
   const OpId second = s.Invoke(2, Command(CasValue{"k", "a", "c"}));
@@ -71,35 +71,35 @@ TEST(LinSearch, RefusesALostUpdate) {
 }
 
 TEST(LinSearch, RefusesAPhantomCompareAndSet) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Done("k"));
   s.Alone(1, Command(CasValue{"k", "never", "b"}), Done("k"));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, RefusesAWrongVersion) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 3, 1));
   s.Alone(1, ReadOf("k"), Saw("k", 4, "a", 1));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, RefusesAReadFromTheFuture) {
-  Script s;
+  HandHistory s;
   s.Alone(2, ReadOf("k"), Value("k", "a"));
   s.Alone(1, Command(Put{"k", "a"}), Done("k"));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, RefusesADuplicateApply) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Increment{"n", 1}), Told(ReplyStatus::kOk, 0, {{"n", {}, "1"}}));
   s.Alone(1, ReadOf("n"), Value("n", "2"));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, RefusesAScanThatMissesARow) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"a", "1"}), Done("a"));
   s.Alone(1, Command(Put{"b", "2"}), Done("b"));
   s.Alone(1, ScanOf("a", "z"), Told(ReplyStatus::kOk, 0, {{"a", {}, "1"}}));
@@ -107,13 +107,13 @@ TEST(LinSearch, RefusesAScanThatMissesARow) {
 }
 
 TEST(LinSearch, RefusesTwoScansThatOrderTwoWritesDifferently) {
-  Script s;
+  HandHistory s;
   const OpId a = s.Invoke(1, Command(Put{"a", "1"}));
   const OpId b = s.Invoke(2, Command(Put{"b", "1"}));
   const OpId left = s.Invoke(3, ScanOf("", ""));
   const OpId right = s.Invoke(4, ScanOf("", ""));
   s.Ok(left, Told(ReplyStatus::kOk, 0, {{"a", {}, "1"}}));
-  Script without = s;
+  HandHistory without = s;
   s.Ok(right, Told(ReplyStatus::kOk, 0, {{"b", {}, "1"}}));
   s.Ok(a, Done("a"));
   s.Ok(b, Done("b"));
@@ -125,7 +125,7 @@ TEST(LinSearch, RefusesTwoScansThatOrderTwoWritesDifferently) {
 }
 
 TEST(LinSearch, RefusesATornBatch) {
-  Script s;
+  HandHistory s;
   Batch batch;
   batch.writes = {{"a", "1"}, {"b", "1"}};
   const OpId write = s.Invoke(1, Command(batch));
@@ -136,7 +136,7 @@ TEST(LinSearch, RefusesATornBatch) {
 }
 
 TEST(LinSearch, AcceptsAnInfoWriteThatTakesEffectLate) {
-  Script s;
+  HandHistory s;
   s.Info(s.Invoke(1, Command(Put{"k", "late"})));
   s.Alone(2, ReadOf("k"), Nothing("k"));
   s.Alone(2, Command(Put{"k", "b"}), Done("k"));
@@ -145,7 +145,7 @@ TEST(LinSearch, AcceptsAnInfoWriteThatTakesEffectLate) {
 }
 
 TEST(LinSearch, RefusesAnInfoWriteThatComesAndGoes) {
-  Script s;
+  HandHistory s;
   s.Alone(2, Command(Put{"k", "b"}), Done("k"));
   s.Info(s.Invoke(1, Command(Put{"k", "late"})));
   s.Alone(2, ReadOf("k"), Value("k", "late"));
@@ -154,14 +154,14 @@ TEST(LinSearch, RefusesAnInfoWriteThatComesAndGoes) {
 }
 
 TEST(LinSearch, RefusesTheValueOfAFailedWrite) {
-  Script s;
+  HandHistory s;
   s.Fail(s.Invoke(1, Command(Put{"k", "a"})));
   s.Alone(2, ReadOf("k"), Value("k", "a"));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, OutOfBudgetIsUnknown) {
-  Script s;
+  HandHistory s;
   for (std::uint64_t i = 0; i < 50; ++i) s.Alone(1, Command(Put{"k", "a"}), Done("k"));
   const LinearizabilityResult result = CheckLinearizable(ProblemsOf(s.history()), 20);
   EXPECT_EQ(result.verdict, SearchVerdict::kUnknown);
@@ -169,7 +169,7 @@ TEST(LinSearch, OutOfBudgetIsUnknown) {
 }
 
 TEST(LinSearch, KeysThatNobodyTouchesTogetherAreComponentsOfTheirOwn) {
-  Script s;
+  HandHistory s;
   s.Alone(1, Command(Put{"a", "1"}), Done("a"));
   s.Alone(1, Command(Put{"b", "1"}), Done("b"));
   s.Alone(1, Command(Put{"c", "1"}), Done("c"));
@@ -181,7 +181,7 @@ TEST(LinSearch, KeysThatNobodyTouchesTogetherAreComponentsOfTheirOwn) {
 // ---- resolved outcomes ----------------------------------------------------------------------------------
 
 TEST(ResolvedInfos, WriteThatTookEffectNowhereIsAFail) {
-  Script s;
+  HandHistory s;
   s.Info(s.Invoke(1, Command(Put{"k", "lost"}), 7, 1));
   s.Alone(2, ReadOf("k"), Saw("k", 3, "lost", 1), 3);
   EXPECT_TRUE(Accepts(s));
@@ -191,7 +191,7 @@ TEST(ResolvedInfos, WriteThatTookEffectNowhereIsAFail) {
 }
 
 TEST(ResolvedInfos, WriteThatTookEffectIsOverOnceSomebodySawItsIndex) {
-  Script s;
+  HandHistory s;
   s.Info(s.Invoke(1, Command(Put{"k", "a"}), 7, 1));
   s.Alone(2, Command(Put{"k", "b"}), Wrote("k", 5, 2), 5);
   s.Alone(2, ReadOf("k"), Value("k", "a"), 5);
@@ -209,7 +209,7 @@ TEST(ResolvedInfos, WriteThatTookEffectIsOverOnceSomebodySawItsIndex) {
 }
 
 TEST(ResolvedInfos, CommandWithoutASessionIsKnownByItsContentIfItIsTheOnlyOne) {
-  Script s;
+  HandHistory s;
   const Command put(Put{"k", "a"});
   s.Info(s.Invoke(1, put));
   EXPECT_EQ(ResolveInfos(s.history(), CommittedEffects{}).operations[0].outcome(),
@@ -220,7 +220,7 @@ TEST(ResolvedInfos, CommandWithoutASessionIsKnownByItsContentIfItIsTheOnlyOne) {
 }
 
 TEST(ResolvedInfos, WriteThatWasRefusedForItsSizeIsAFail) {
-  Script s;
+  HandHistory s;
   s.Info(s.Invoke(1, Command(Put{"k", "too big"}), 7, 1));
   s.Info(s.Invoke(3, Command(Put{"k", "far too big"})));
   s.Alone(2, Command(Put{"o", "b"}), Wrote("o", 5, 1), 5);
@@ -235,7 +235,7 @@ TEST(ResolvedInfos, WriteThatWasRefusedForItsSizeIsAFail) {
 }
 
 TEST(ResolvedInfos, ReadsStayAsTheyAre) {
-  Script s;
+  HandHistory s;
   s.Info(s.Invoke(1, ReadOf("k")));
   EXPECT_EQ(ResolveInfos(s.history(), CommittedEffects{}), s.history());
 }
@@ -315,7 +315,7 @@ TEST(LinSearchOfRandomRuns, RefusesAPlantedStaleReadAndCutsItDown) {
 }
 
 TEST(LinShrink, LeavesTheContradictionAlone) {
-  Script s;
+  HandHistory s;
   for (int i = 0; i < 40; ++i) {
     const std::string value = "v" + std::to_string(i);
     s.Alone(1, Command(Put{"k", value}), Done("k"));
@@ -477,7 +477,7 @@ History SmallHistory(std::uint64_t seed) {
         return ReadOf(key());
     }
   };
-  Script script;
+  HandHistory script;
   Rows rows;
   std::map<std::uint64_t, std::pair<OpId, std::optional<KvReply>>> open;
   const std::uint64_t wanted = 3 + draw(4);
@@ -545,4 +545,4 @@ TEST(LinSearchAgainstEveryOrder, ShrinkingKeepsAViolation) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::lin_search_test

@@ -10,7 +10,7 @@
 #include "sim/history/formats.h"
 #include "tests/sim/lin_random.h"
 
-namespace quorate::sim {
+namespace quorate::sim::lin_spelling_test {
 namespace {
 
 using oracle::End;
@@ -669,4 +669,4 @@ TEST(OurLines, SayEverythingOnce) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::lin_spelling_test

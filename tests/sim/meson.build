@@ -1,4 +1,3 @@
-# One program a file, as in tests/engine: a change relinks many small things.
 sim_tests = [
   'cases_codec_test',
   'cases_replay_test',
@@ -57,29 +56,22 @@ sim_tests = [
   'world_schedule_test',
 ]
 
-# One target compiles them all, so that they share a precompiled header.
 sources = []
-foreach name : sim_tests
+foreach name : sim_tests + 'world_resolve_test'
   sources += name + '.cc'
 endforeach
-compiled = static_library(
+needs = [sim_dep, json_dep, test_main_dep]
+program = executable(
   'sim_tests',
-  sources,
-  cpp_pch: 'pch/common.h',
-  dependencies: [sim_dep, json_dep, rapidcheck_dep, gtest_dep],
-  override_options: test_options,
-  build_by_default: false,
+  link_whole: [sim_libs, static_library('sim_tests', sources, dependencies: needs, override_options: test_options)],
+  dependencies: needs,
 )
 
 foreach name : sim_tests
   test(
     name,
-    executable(
-      name,
-      objects: compiled.extract_objects(name + '.cc'),
-      dependencies: [sim_dep, json_dep, rapidcheck_dep, gtest_dep, gtest_main_dep],
-      override_options: test_options,
-    ),
+    program,
+    args: name,
     suite: 'unit',
     timeout: 120,
     env: {
@@ -90,18 +82,12 @@ foreach name : sim_tests
 endforeach
 
 # Every scenario again and again: in parts that run beside each other.
-world_resolve_test = executable(
-  'world_resolve_test',
-  'world_resolve_test.cc',
-  include_directories: root_inc,
-  dependencies: [sim_dep, json_dep, gtest_dep, gtest_main_dep],
-  override_options: test_options,
-)
 resolve_parts = 6
 foreach part : range(resolve_parts)
   test(
     'world_resolve_test_@0@'.format(part),
-    world_resolve_test,
+    program,
+    args: 'world_resolve_test',
     suite: 'unit',
     timeout: 120,
     env: {

@@ -7,7 +7,7 @@
 #include "sim/world/run.h"
 #include "sim/world/world.h"
 
-namespace quorate::sim {
+namespace quorate::sim::scenario_ablation_test {
 namespace {
 
 const char* const kStormy = R"({"format":1,"about":"Everything breaks.","time":{"horizon":"4s"},
@@ -198,4 +198,4 @@ TEST(Ablation, AnAssertionThatIsPassedOverEndsItsRunAndFailsNothing) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::scenario_ablation_test

@@ -9,7 +9,7 @@
 #include "sim/scenario/script_text.h"
 #include "sim/world/world.h"
 
-namespace quorate::sim {
+namespace quorate::sim::scenario_clock_bound_test {
 namespace {
 
 constexpr std::int64_t kMs = 1'000'000;
@@ -191,4 +191,4 @@ TEST(ClockBudget, LeavesAClockThatStandsWhatItMayFallBehind) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::scenario_clock_bound_test

@@ -8,7 +8,7 @@
 
 #include "sim/scenario/tables.h"
 
-namespace quorate::sim {
+namespace quorate::sim::scenario_draw_test {
 namespace {
 
 std::uint64_t BitsOf(std::uint64_t k) { return Prf(1, NameKey("test"), 0, k); }
@@ -182,4 +182,4 @@ TEST(Happens, AgreesWithItsProbabilityAndKnowsNeverAndAlways) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::scenario_draw_test

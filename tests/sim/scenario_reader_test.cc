@@ -11,7 +11,7 @@
 #include "sim/scenario/fields.h"
 #include "sim/scenario/scenario.h"
 
-namespace quorate::sim {
+namespace quorate::sim::scenario_reader_test {
 namespace {
 
 constexpr std::int64_t kMs = 1'000'000;
@@ -52,7 +52,7 @@ struct Mistake {
   std::string line;
 };
 
-class ScenarioMistake : public testing::TestWithParam<Mistake> {};
+class ScenarioMistake : public ::testing::TestWithParam<Mistake> {};
 
 TEST_P(ScenarioMistake, IsOneLineWithPathAndReason) {
   const std::string error = ErrorOf(GetParam().text);
@@ -419,20 +419,20 @@ const Mistake kMistakes[] = {
      "schedule[0].key: is missing"},
 };
 
-INSTANTIATE_TEST_SUITE_P(Each, ScenarioMistake, testing::ValuesIn(kMistakes),
-                         [](const testing::TestParamInfo<Mistake>& tested) {
+INSTANTIATE_TEST_SUITE_P(Each, ScenarioMistake, ::testing::ValuesIn(kMistakes),
+                         [](const ::testing::TestParamInfo<Mistake>& tested) {
                            return tested.param.what;
                          });
 
 TEST(LoadScenario, RefusesAMissingFileAndAFolder) {
-  const std::string folder = testing::TempDir();
+  const std::string folder = ::testing::TempDir();
   EXPECT_EQ(LoadScenario(folder + "/nothing.json").status().message(),
             folder + "/nothing.json: no such file");
   EXPECT_EQ(LoadScenario(folder).status().message(), folder + ": is a directory, not a scenario");
 }
 
 TEST(LoadScenario, NamesAScenarioAfterItsFile) {
-  const std::string path = testing::TempDir() + "/some-name.json";
+  const std::string path = ::testing::TempDir() + "/some-name.json";
   std::ofstream(path) << With("");
   const absl::StatusOr<Scenario> scenario = LoadScenario(path);
   ASSERT_TRUE(scenario.ok()) << scenario.status();
@@ -610,4 +610,4 @@ TEST(Draws, HoldTheirGoldenNumbers) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::scenario_reader_test

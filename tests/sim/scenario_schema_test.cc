@@ -12,7 +12,7 @@
 #include "sim/scenario/fields.h"
 #include "sim/scenario/scenario.h"
 
-namespace quorate::sim {
+namespace quorate::sim::scenario_schema_test {
 namespace {
 
 namespace fs = std::filesystem;
@@ -202,4 +202,4 @@ TEST(ShippedScenarios, CoverTheSizesOfClustersBetweenThem) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::scenario_schema_test

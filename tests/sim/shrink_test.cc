@@ -11,7 +11,7 @@
 #include "sim/shrink/shrinker.h"
 #include "sim/world/run.h"
 
-namespace quorate::sim {
+namespace quorate::sim::shrink_test {
 namespace {
 
 constexpr const char* kScenario = R"({
@@ -410,4 +410,4 @@ TEST(Elsewhere, IsNeverLargerAndAlwaysTheSame) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::shrink_test

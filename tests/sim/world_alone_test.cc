@@ -12,7 +12,7 @@
 #include "storage/alone.h"
 #include "tests/cluster/lone_node.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_alone_test {
 namespace {
 
 const char* const kBusy = R"({"format":1,"about":"Namespaces switch while clients write.",
@@ -292,4 +292,4 @@ TEST(Alone, AMapThatWasNeverFlushedIsNotMissed) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_alone_test

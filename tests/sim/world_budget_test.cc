@@ -3,7 +3,7 @@
 
 #include "sim/world/budget.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_budget_test {
 namespace {
 
 TEST(FaultBudget, RefusesTheNodeBeyondTheLimit) {
@@ -74,4 +74,4 @@ TEST(FaultBudget, CountsNodesNotWounds) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_budget_test

@@ -3,7 +3,7 @@
 
 #include "sim/world/sim_clock.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_clock_test {
 namespace {
 
 constexpr std::int64_t kSecond = 1'000'000'000;
@@ -68,4 +68,4 @@ TEST(SimClock, FrozenWallStandsStillAndThenIsRightAgain) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_clock_test

@@ -11,7 +11,7 @@
 #include "sim/world/configured_faults.h"
 #include "sim/world/run.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_coverage_test {
 namespace {
 
 NodeFacts Up(Role role, std::uint64_t term, std::uint64_t last) {
@@ -259,4 +259,4 @@ TEST(ConfiguredFaults, ANodeAloneHasNoLinksToLose) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_coverage_test

@@ -10,7 +10,7 @@
 #include "storage/keys.h"
 #include "storage/recovery.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_disk_test {
 namespace {
 
 RunConfig ConfigOf(const std::string& text) {
@@ -31,7 +31,7 @@ Identity SelfOf() {
 }
 
 // One node's disk with a process on it, and events that the test hands out.
-class DiskTest : public testing::Test {
+class DiskTest : public ::testing::Test {
  protected:
   explicit DiskTest(const char* text = kPlain, std::uint64_t seed = 1)
       : config_(ConfigOf(text)), shared_(config_, seed, RunSettings{}), disk_(shared_, NodeId(1)) {
@@ -250,4 +250,4 @@ TEST(SimDisk, WhatACrashTakesDependsOnNobodyElse) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_disk_test

@@ -18,7 +18,7 @@
 #include "sim/world/sim_disk.h"
 #include "sim/world/world.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_faults_test {
 namespace {
 
 constexpr std::int64_t kSecond = 1'000'000'000;
@@ -343,7 +343,7 @@ struct OneFrameFault {
 // Of both kinds of tables below.
 const auto NameOfParam = [](const auto& one) { return std::string(one.param.name); };
 
-class FrameFaults : public testing::TestWithParam<OneFrameFault> {};
+class FrameFaults : public ::testing::TestWithParam<OneFrameFault> {};
 
 TEST_P(FrameFaults, ComeAtEachDirectedLinksOwnRate) {
   const Scenario scenario =
@@ -376,7 +376,7 @@ TEST_P(FrameFaults, ComeAtEachDirectedLinksOwnRate) {
 
 INSTANTIATE_TEST_SUITE_P(
     Each, FrameFaults,
-    testing::Values(
+    ::testing::Values(
         OneFrameFault{"loss", R"("loss":{"swarm":[0.05,0.2]})",
                       [](const RunConfig& c) { return c.network.loss_parts; },
                       [](const FrameFate& fate) { return fate.dropped; }},
@@ -453,7 +453,7 @@ struct OneDiskFault {
   bool (*strikes)(SimDisk&);
   std::optional<Hurt> leaves;
 };
-class DiskFaults : public testing::TestWithParam<OneDiskFault> {};
+class DiskFaults : public ::testing::TestWithParam<OneDiskFault> {};
 
 constexpr std::int64_t kAsked = 20'000;
 
@@ -499,27 +499,27 @@ TEST_P(DiskFaults, DoNotComeToANodeThatMayNotBeHurtNorAfterHealing) {
 
 INSTANTIATE_TEST_SUITE_P(
     Each, DiskFaults,
-    testing::Values(OneDiskFault{"sync_error", R"("sync_error")",
-                                 [](const RunConfig& c) { return c.disk.sync_error_parts; },
-                                 [](SimDisk& disk) { return disk.SyncFails(); }, Hurt::kFailed},
-                    OneDiskFault{"write_error", R"("write_error")",
-                                 [](const RunConfig& c) { return c.disk.write_error_parts; },
-                                 [](SimDisk& disk) { return disk.WriteFails(); }, Hurt::kFailed},
-                    OneDiskFault{"map_error", R"("map_error")",
-                                 [](const RunConfig& c) { return c.disk.map_error_parts; },
-                                 [](SimDisk& disk) { return disk.MapWriteFails(); }, Hurt::kFailed},
-                    OneDiskFault{
-                        "corrupt_row", R"("corrupt_row")",
-                        [](const RunConfig& c) { return c.disk.corrupt_row_parts; },
-                        [](SimDisk& disk) {
-                          EXPECT_TRUE(disk.log.Write({KvPut{"row", "value"}}).ok());  // sound again
-                          disk.MaybeCorrupt(disk.log, "row", std::nullopt);
-                          return disk.log.corrupt_keys().contains("row");
-                        },
-                        Hurt::kDamaged},
-                    OneDiskFault{"self_flush", R"("self_flush")",
-                                 [](const RunConfig& c) { return c.disk.self_flush_parts; },
-                                 [](SimDisk& disk) { return disk.FlushesItself(); }, std::nullopt}),
+    ::testing::Values(
+        OneDiskFault{"sync_error", R"("sync_error")",
+                     [](const RunConfig& c) { return c.disk.sync_error_parts; },
+                     [](SimDisk& disk) { return disk.SyncFails(); }, Hurt::kFailed},
+        OneDiskFault{"write_error", R"("write_error")",
+                     [](const RunConfig& c) { return c.disk.write_error_parts; },
+                     [](SimDisk& disk) { return disk.WriteFails(); }, Hurt::kFailed},
+        OneDiskFault{"map_error", R"("map_error")",
+                     [](const RunConfig& c) { return c.disk.map_error_parts; },
+                     [](SimDisk& disk) { return disk.MapWriteFails(); }, Hurt::kFailed},
+        OneDiskFault{"corrupt_row", R"("corrupt_row")",
+                     [](const RunConfig& c) { return c.disk.corrupt_row_parts; },
+                     [](SimDisk& disk) {
+                       EXPECT_TRUE(disk.log.Write({KvPut{"row", "value"}}).ok());  // sound again
+                       disk.MaybeCorrupt(disk.log, "row", std::nullopt);
+                       return disk.log.corrupt_keys().contains("row");
+                     },
+                     Hurt::kDamaged},
+        OneDiskFault{"self_flush", R"("self_flush")",
+                     [](const RunConfig& c) { return c.disk.self_flush_parts; },
+                     [](SimDisk& disk) { return disk.FlushesItself(); }, std::nullopt}),
     NameOfParam);
 
 // ---- switched off --------------------------------------------------------------------------------------
@@ -668,4 +668,4 @@ TEST(Budget, HoldsNoWallClockFurtherOffThanItsBound) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_faults_test

@@ -10,7 +10,7 @@
 #include "sim/world/members.h"
 #include "sim/world/world.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_members_test {
 namespace {
 
 absl::StatusOr<Scenario> ReadText(const std::string& nodes, const std::string& more) {
@@ -246,4 +246,4 @@ TEST(Shrinking, ANodeThatGoesIsNamedByNoChangeOfMembers) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_members_test

@@ -7,7 +7,7 @@
 
 #include "sim/world/sim_net.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_net_test {
 namespace {
 
 constexpr std::int64_t kMs = 1'000'000;
@@ -283,4 +283,4 @@ TEST(Partition, ClientsGoWithASideOrSeeAll) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_net_test

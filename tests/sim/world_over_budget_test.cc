@@ -12,7 +12,7 @@
 #include "sim/scenario/script_text.h"
 #include "sim/world/world.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_over_budget_test {
 namespace {
 
 Scenario ScenarioOf(const std::string& text) {
@@ -194,4 +194,4 @@ TEST(Scheduled, EveryFaultOfDisksIsReadAsItWasWritten) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_over_budget_test

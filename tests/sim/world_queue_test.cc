@@ -7,7 +7,7 @@
 #include "sim/world/choice.h"
 #include "sim/world/event_queue.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_queue_test {
 namespace {
 
 TEST(EventQueue, HandsOutByTimeAndThenByOrderOfPushing) {
@@ -95,4 +95,4 @@ TEST(Choice, BoundedDistributionStaysBelowItsBound) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_queue_test

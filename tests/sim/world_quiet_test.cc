@@ -13,7 +13,7 @@
 #include "sim/world/run.h"
 #include "sim/world/world.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_quiet_test {
 namespace {
 
 constexpr std::int64_t kSecond = 1'000'000'000;
@@ -167,4 +167,4 @@ TEST(Quiet, WindowsOfTheSuiteAreLongerThanASoundQuorumMayStandStill) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_quiet_test

@@ -10,7 +10,7 @@
 #include "sim/scenario/script_text.h"
 #include "sim/world/run.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_resolve_test {
 namespace {
 
 std::vector<std::string> SmokeFiles() {
@@ -32,7 +32,7 @@ Scenario Load(const std::string& file) {
 // The history without its first line, which names the seed.
 std::string EventsOf(const std::string& history) { return history.substr(history.find('\n')); }
 
-class Resolved : public testing::TestWithParam<std::string> {};
+class Resolved : public ::testing::TestWithParam<std::string> {};
 
 TEST_P(Resolved, RunTakesTheSameWayWithoutASeed) {
   const Scenario scenario = Load(GetParam());
@@ -130,10 +130,10 @@ TEST(ResolvedMixture, OfOrdersAndChancesTakesTheSameWay) {
   }
 }
 
-std::string NameOfFile(const testing::TestParamInfo<std::string>& info) {
+std::string NameOfFile(const ::testing::TestParamInfo<std::string>& info) {
   return std::filesystem::path(info.param).stem().string();
 }
-INSTANTIATE_TEST_SUITE_P(Smoke, Resolved, testing::ValuesIn(SmokeFiles()), NameOfFile);
+INSTANTIATE_TEST_SUITE_P(Smoke, Resolved, ::testing::ValuesIn(SmokeFiles()), NameOfFile);
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_resolve_test

@@ -14,7 +14,7 @@
 #include "sim/world/workload.h"
 #include "sim/world/world.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_run_test {
 namespace {
 
 Scenario ScenarioOf(const std::string& text) {
@@ -529,4 +529,4 @@ TEST(Run, OnLinksThatOverflowNothingIsDueInTheCalm) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_run_test

@@ -11,7 +11,7 @@
 #include "sim/scenario/scenario.h"
 #include "sim/world/world.h"
 
-namespace quorate::sim {
+namespace quorate::sim::world_schedule_test {
 namespace {
 
 constexpr std::int64_t kMs = 1'000'000;
@@ -125,7 +125,7 @@ TEST(OverlappingFaults, APauseThatACrashEndedEndsNoOther) {
 
 // ---- what was ordered to fail ----------------------------------------------------------------------------
 
-class OrderedFailure : public testing::TestWithParam<const char*> {};
+class OrderedFailure : public ::testing::TestWithParam<const char*> {};
 
 TEST_P(OrderedFailure, IsAReasonToStopHoweverManyLivesLater) {
   const std::string fails = std::string(R"("do":")") + GetParam() + R"(","node":2})";
@@ -139,7 +139,7 @@ TEST_P(OrderedFailure, IsAReasonToStopHoweverManyLivesLater) {
 }
 
 INSTANTIATE_TEST_SUITE_P(All, OrderedFailure,
-                         testing::Values("write_error", "map_error", "sync_error"),
+                         ::testing::Values("write_error", "map_error", "sync_error"),
                          [](const auto& one) { return std::string(one.param); });
 
 // ---- damage that is gone ---------------------------------------------------------------------------------
@@ -280,4 +280,4 @@ TEST(Scheduled, WhatFindsItsNodeIsCounted) {
 }
 
 }  // namespace
-}  // namespace quorate::sim
+}  // namespace quorate::sim::world_schedule_test

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace quorate {
+namespace quorate::codec_test {
 namespace {
 
 template <class Value, class EncodeFunction>
@@ -103,4 +103,4 @@ TEST(RaftCodec, WhatIsAcceptedEncodesToTheSameBytes) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::codec_test

@@ -6,7 +6,7 @@
 #include "storage/recovery.h"
 #include "tests/storage/log_model.h"
 
-namespace quorate {
+namespace quorate::damage_test {
 namespace {
 
 constexpr GroupId kG{0};
@@ -326,4 +326,4 @@ TEST(MapDamage, AMapWithoutItsFirstRowIsRefused) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::damage_test

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-namespace quorate {
+namespace quorate::keys_test {
 namespace {
 
 const std::vector<std::uint64_t> kNumbers = {
@@ -76,4 +76,4 @@ TEST(MapKeys, AfterPrefixSkipsFullBytes) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::keys_test

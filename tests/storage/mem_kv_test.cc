@@ -7,7 +7,7 @@
 #include "storage/recovery.h"
 #include "tests/storage/log_model.h"
 
-namespace quorate {
+namespace quorate::mem_kv_test {
 namespace {
 
 constexpr KvLimit kAll{1'000'000, 1'000'000'000};
@@ -181,4 +181,4 @@ TEST(LogOnMemKv, AfterAFailedSyncTheStoreTakesNothingMore) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::mem_kv_test

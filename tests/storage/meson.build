@@ -1,13 +1,16 @@
-foreach name : ['codec_test', 'damage_test', 'keys_test', 'mem_kv_test', 'recovery_test']
-  test(
-    'storage_' + name,
-    executable('storage_' + name, name + '.cc', dependencies: [storage_dep, gtest_main_dep], override_options: test_options),
-    suite: 'unit',
-  )
-endforeach
+storage_tests = ['codec_test', 'damage_test', 'keys_test', 'mem_kv_test', 'recovery_test', 'segment_kv_test']
 
-test(
-  'storage_segment_kv_test',
-  executable('storage_segment_kv_test', 'segment_kv_test.cc', dependencies: [rocks_dep, gtest_main_dep], override_options: test_options),
-  suite: 'unit',
+sources = []
+foreach name : storage_tests
+  sources += name + '.cc'
+endforeach
+needs = [rocks_dep, test_main_dep]
+program = executable(
+  'storage_tests',
+  link_whole: [storage_libs, rocks_lib, static_library('storage_tests', sources, dependencies: needs, override_options: test_options)],
+  dependencies: needs,
 )
+
+foreach name : storage_tests
+  test('storage_' + name, program, args: name, suite: 'unit')
+endforeach

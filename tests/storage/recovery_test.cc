@@ -8,7 +8,7 @@
 #include "storage/mem_kv.h"
 #include "tests/storage/log_model.h"
 
-namespace quorate {
+namespace quorate::recovery_test {
 namespace {
 
 constexpr GroupId kG{0};
@@ -202,4 +202,4 @@ TEST(BootstrapOf, AStoreIsOneSyncedBatch) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::recovery_test

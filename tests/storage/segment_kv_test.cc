@@ -6,7 +6,7 @@
 #include "engine/base/bytes.h"
 #include "tests/storage/faulty_files.h"
 
-namespace quorate {
+namespace quorate::segment_kv_test {
 namespace {
 
 constexpr std::size_t kSmall = 4096;
@@ -222,4 +222,4 @@ TEST(SegmentKvSpace, IsUsedAgain) {
 }
 
 }  // namespace
-}  // namespace quorate
+}  // namespace quorate::segment_kv_test

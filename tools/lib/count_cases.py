@@ -4,6 +4,7 @@
 usage: count_cases.py TESTLOG_JSON REPORT_FOLDER
 A test that ended badly without a report (it crashed) counts as one failure.
 """
+import hashlib
 import json
 import pathlib
 import sys
@@ -27,9 +28,9 @@ def main(arguments):
     passed = failed = 0
     for line in pathlib.Path(log).read_text(encoding='utf-8').splitlines():
         test = json.loads(line)
-        program = next(word for word in test['command'] if not word.endswith('with_report.sh'))
+        command = ' '.join(word for word in test['command'] if not word.endswith('with_report.sh'))
         part = test['env'].get('GTEST_SHARD_INDEX', '')
-        case_passed, case_failed = cases_of(pathlib.Path(reports) / f"{program.replace('/', '_')}{part}.xml")
+        case_passed, case_failed = cases_of(pathlib.Path(reports) / f'{hashlib.sha1(command.encode()).hexdigest()}{part}.xml')
         good = test['result'] in ('OK', 'EXPECTEDFAIL', 'SKIP')
         if case_passed + case_failed == 0:
             case_passed, case_failed = (1, 0) if good else (0, 1)

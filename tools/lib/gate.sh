@@ -103,9 +103,36 @@ simulate_outages() {
 }
 
 # By Clang, so that both compilers see the whole tree with warnings as errors.
-sanitizers() {
+configure_sanitized() {
   CXX=clang++-14 configure build-asan -Db_sanitize=address,undefined -Doptimization=1 -Ddebug=true
+}
+
+# Tests of real nodes mostly wait. The next build takes what they leave, and nothing that anybody else wants; what it has not
+# finished by its turn, or has failed at, is done and told then.
+begin_building_ahead() {
+  ahead=''
+  (configure_sanitized) 2>/dev/null || return 0
+  nice -n 19 ninja -C "$root/build-asan" -j "$(nproc)" >/dev/null 2>&1 &
+  ahead=$!
+  trap end_building_ahead EXIT
+  trap 'exit 130' INT
+  trap 'exit 143' TERM
+}
+
+end_building_ahead() {
+  trap - EXIT INT TERM
+  # If it is over, its number may be another's by now.
+  grep -qs "^PPid:.$$\$" "/proc/${ahead:-0}/status" || return 0
+  kill "$ahead" 2>/dev/null || true
+  wait "$ahead" || true
+}
+
+build_sanitized() {
+  configure_sanitized
   build_quietly build-asan
+}
+
+test_sanitized() {
   ASAN_SYMBOLIZER_PATH=$(command -v llvm-symbolizer-14)
   export ASAN_SYMBOLIZER_PATH
   UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1 \
@@ -136,6 +163,7 @@ run_gate() {
   step 'format' check_format
   step 'scripts' check_scripts
   step 'build: g++ -O2' build_all
+  begin_building_ahead
   step 'tests: every suite' test_suites
   step 'simulation: smoke, seeds of this commit' simulate_smoke
   step 'simulation: nightly, seeds of this commit' simulate_nightly
@@ -144,7 +172,9 @@ run_gate() {
   fi
   step 'simulation: outages of record' simulate_outages
   step 'mutants: patches apply, schedules pass' mutants_apply
-  step 'clang++ -O1, sanitizers: address, undefined' sanitizers
+  end_building_ahead
+  step 'build: clang++ -O1, sanitizers' build_sanitized
+  step 'sanitizers: address, undefined' test_sanitized
   step 'determinism: g++ -O2, clang++ -O1' twins
   printf '\n== gate\n'
   cat "$gate_dir/table"
