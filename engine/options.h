@@ -24,7 +24,7 @@ struct KvLimits {
   std::size_t max_batch_bytes = std::size_t{4} << 20;  // of any command, too
   std::size_t max_range_rows = 1000;                   // one reply; then a continuation
   std::size_t max_range_bytes = std::size_t{1} << 20;
-  std::size_t max_sessions = 10'000;  // per namespace; then the least recently used goes
+  std::size_t max_sessions = 10'000;  // per namespace and kind; then the least recently used goes
   std::size_t session_window = 64;    // sequence numbers with their replies
   std::size_t session_window_bytes =
       64 << 10;                         // of rows in these replies; then the oldest lose theirs

@@ -285,13 +285,14 @@ void Node::HandOver() {
   door_.Shut();
   door_.Flush();
   const MonoTime until = now_.mono + kLongestEnd;
-  const MonoTime readers_until = now_.mono + kTimeToRead;
+  MonoTime readers_until = now_.mono + kTimeToRead;
   MonoTime ask_at = now_.mono;
   MonoTime votes_until = now_.mono;
   while (now_.mono < until && !host_.stopped()) {
     const bool leads = LeadsAnything();
     if (leads) votes_until = now_.mono + settings_.engine.election_timeout_min;
     const bool is_needed = leads || (now_.mono < votes_until && !KnowsAllLeaders());
+    if (door_.questions_under_way() > 0) readers_until = now_.mono + kTimeToRead;
     const bool is_read = now_.mono < readers_until && door_.client_count() > 0;
     if (!is_needed && !is_read && door_.questions_under_way() == 0) return;
     if (ask_at <= now_.mono) {

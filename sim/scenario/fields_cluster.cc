@@ -121,8 +121,9 @@ void AddOptions(std::vector<Field>& fields) {
            "Rows in one answer to a range.");
   AddLimit(fields, "max_range_bytes", Unit::kBytes, &KvLimits::max_range_bytes,
            "Bytes in one answer to a range.");
-  AddLimit(fields, "max_sessions", Unit::kCount, &KvLimits::max_sessions,
-           "Sessions of a namespace; then the least recently used goes.");
+  AddLimit(
+      fields, "max_sessions", Unit::kCount, &KvLimits::max_sessions,
+      "Opened sessions of a namespace, and as many named ones; then the least recently used goes.");
   AddLimit(fields, "session_window", Unit::kCount, &KvLimits::session_window,
            "Sequence numbers that a session remembers with their answers.");
   AddLimit(fields, "session_window_bytes", Unit::kBytes, &KvLimits::session_window_bytes,

@@ -16,12 +16,15 @@
 #include "engine/kv/row.h"
 #include "tests/engine/fake_map.h"
 
-namespace quorate::eventual_property_test {
+namespace quorate {
 
 std::ostream& operator<<(std::ostream& out, const VersionVector& vector) {
   return out << Render(vector);
 }
 
+}  // namespace quorate
+
+namespace quorate::eventual_property_test {
 namespace {
 
 // ---- vectors ---------------------------------------------------------------------------------------------

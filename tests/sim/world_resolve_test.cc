@@ -17,8 +17,12 @@ std::vector<std::string> SmokeFiles() {
   std::vector<std::string> files;
   const char* const root = std::getenv("QUORATE_ROOT");
   const std::filesystem::path folder(root == nullptr ? "." : root);
-  for (const auto& entry : std::filesystem::directory_iterator(folder / "scenarios" / "smoke"))
+  std::error_code missing;
+  for (const auto& entry :
+       std::filesystem::directory_iterator(folder / "scenarios" / "smoke", missing))
     files.push_back(entry.path().string());
+  // These cases fail, and those of other files can run.
+  if (missing) return {"QUORATE_ROOT_is_wrong"};
   std::sort(files.begin(), files.end());
   return files;
 }

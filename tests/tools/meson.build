@@ -1,5 +1,5 @@
 # The helpers of tools/dev that decide something.
-test('mutants_test', py, args: [files('mutants_test.py'), fake_quorate_sim], suite: 'tools')
+test('mutants_test', py, args: [files('mutants_test.py'), fake_quorate_sim], suite: 'tools', timeout: 120)
 test('dev_test', find_program('dev_test.sh'), suite: 'tools')
 # The recipes of tools/ci, run with the fake simulator.
 test('ci_test', py, args: [files('ci_test.py'), fake_quorate_sim], suite: 'tools')

@@ -426,6 +426,14 @@ class Ablations(InFolder):
         self.assertNotIn('## Without', mutant_page.page_of(rows, nothing, {}, 1))
 
 
+class CopyOfTheTree(InFolder):
+    def test_has_all_that_the_build_asks_for(self):
+        builds = mutant_builds.Builds(1, work=self.folder)
+        target, _ = builds.set_up(builds.sources_of(None))
+        code, said = mutant_builds.call(['ninja', '-C', str(target), '-n', 'sim/quorate-sim'])
+        self.assertEqual(code, 0, said)
+
+
 class CommandLine(unittest.TestCase):
     def refuses(self, words, reason):
         told = io.StringIO()

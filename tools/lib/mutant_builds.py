@@ -18,7 +18,7 @@ WORK = ROOT / 'build' / 'mutants'
 # What the program is made from, and what `meson setup` wants to see besides.
 ROOMS = ['engine', 'storage', 'net', 'sim']
 FILES = ['meson.build', 'meson_options.txt']
-ALSO = ['node', 'tools', 'tests', 'docs']
+ALSO = ['node', 'tools', 'tests', 'docs', 'CHANGELOG.md', 'LICENSE', 'README.md', 'SECURITY.md']
 NOT = 'tests/mutants/'
 MOST_PROGRAMS = 300
 
@@ -121,7 +121,8 @@ class Builds:
         self.drop_old()
         return program
 
-    def compile(self, sources, program):
+    def set_up(self, sources):
+        """The build folder of a tree with `sources`, and the environment for it. Raises BuildError."""
         tree = self.work / 'tree'
         sync(tree, {**self.beside, **sources})
         env = {**os.environ, 'CXX': 'ccache g++', 'CXX_LD': 'lld', 'CCACHE_NOHASHDIR': '1'}
@@ -132,6 +133,10 @@ class Builds:
             if code != 0:
                 shutil.rmtree(target, ignore_errors=True)
                 raise BuildError(said[-4000:])
+        return target, env
+
+    def compile(self, sources, program):
+        target, env = self.set_up(sources)
         code, said = call(['ninja', '-C', str(target), f'-j{self.jobs}', 'sim/quorate-sim'], env=env)
         if code != 0:
             raise BuildError(said[-4000:])
