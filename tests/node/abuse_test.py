@@ -106,6 +106,9 @@ class AbuseTest(unittest.TestCase):
                 connection.sendall(manner + b'\r\n' + request('SET', 'big', value) + b'KV.GET none CONSISTENCY quorum\r\n' * 60)
                 for _ in range(62):
                     replies.readline()
+                # Those reads ran beside the write. After this one a follower has it, too, for reads that may be stale.
+                connection.sendall(b'KV.GET none CONSISTENCY quorum\r\n')
+                self.assertEqual(replies.readline(), b'$-1\r\n')
                 before = self.memory()
                 connection.sendall(b'GET big\r\n' * 400 + b'SET big small\r\n')
                 time.sleep(1)
