@@ -1,5 +1,5 @@
 // Heartbeats of all groups travel together and are judged one by one; those that sleep are spoken of in one number. Source:
-// docs/raft.md, rules 14 and 18.
+// docs/internals/raft.md, rules 14 and 18.
 #include <algorithm>
 #include <utility>
 

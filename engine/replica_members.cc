@@ -8,7 +8,7 @@
 // those who are. So voters change one at a time, and each time only once all who stay have what any of them, or who goes, held
 // when everybody had heard of the change before. Who is to go loses its vote first: so it writes no more. For who is lost nobody
 // waits, unless it is there after all.
-// Source: docs/members.md.
+// Source: docs/operate/members.md.
 #include <algorithm>
 #include <utility>
 

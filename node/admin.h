@@ -1,7 +1,7 @@
 // node/admin.h — the door for operators and their tools: HTTP/1.1, on an address of its own.
 //
 // Model: /livez, /readyz, /version and /metrics are answered at once. What stands under /api is a command of the other door:
-//   its reply as JSON (docs/operations.md has the list). GNU libmicrohttpd speaks HTTP; it never waits, nor has a thread.
+//   its reply as JSON (docs/operate/operations.md has the list). GNU libmicrohttpd speaks HTTP; it never waits, nor has a thread.
 // Limits: connections, and bytes and time of each request. Where all connections are taken, the one that has been silent
 //   longest goes for whoever comes: a health check gets through. Nothing here is for browsers: a request that changes
 //   something and comes from a page is refused.

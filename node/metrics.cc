@@ -57,7 +57,8 @@ std::string Label(const char* name, std::string_view value) {
 }
 
 void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
-  page.Begin("alarm", "gauge", "1 = see to it; docs/operations.md says what each one means.");
+  page.Begin("alarm", "gauge",
+             "1 = see to it; docs/operate/operations.md says what each one means.");
   const std::pair<const char*, bool> alarms[] = {
       {"disk_stalled", host.replica().disk_stalled(now.mono)},
       {"disk_low", gauges.disk_is_low},

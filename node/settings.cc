@@ -67,7 +67,8 @@ const Field kFields[] = {
      "only clients and operators with a certificate of this authority are let in (PEM); \"\" = all",
      [](Settings& s) { return Place(&s.client_tls.authority); }},
     {"users_file",
-     "file of users and what each may do (docs/operations.md); \"\" = everybody may do everything",
+     "file of users and what each may do (docs/operate/operations.md); \"\" = everybody may do "
+     "everything",
      [](Settings& s) { return Place(&s.users_file); }},
     {"insecure_listen",
      "listen on addresses that other machines reach, though nobody has to say who he is",

@@ -15,7 +15,7 @@ cases_dep = declare_dependency(
 # What the invariants say, from their documentation.
 invariant_texts = custom_target(
   'invariant_texts',
-  input: '../docs/invariants.md',
+  input: '../docs/reference/invariants.md',
   output: 'invariant_texts.h',
   command: [
     find_program('python3'),

@@ -32,7 +32,7 @@
 //   it is synced; before the map holds what the logs held at boot, no vector leaves and no write is taken.
 // Time: monotonic for timers; the date (agreed_time.h) for stamps only.
 // Errors: what a peer sends is never asserted on; a fork of an origin's log is damage, and told.
-// Source: our own, over per-origin logs and version vectors; docs/eventual.md.
+// Source: our own, over per-origin logs and version vectors; docs/internals/eventual.md.
 #pragma once
 #include <cstdint>
 #include <deque>

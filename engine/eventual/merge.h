@@ -7,7 +7,7 @@
 //   wherever the two meet, whichever of them comes first. (A delete that is lost so is none: who writes where a
 //   tombstone was collected cannot name it.)
 // Errors: a status from the map, or for stored bytes that are no row.
-// Source: last writer wins by a total order; ties by arrival never converge (docs/eventual.md).
+// Source: last writer wins by a total order; ties by arrival never converge (docs/internals/eventual.md).
 #pragma once
 #include <cstdint>
 #include <vector>

@@ -10,7 +10,7 @@
 //   is 0. Writing the value that is there already is a write like any other.
 // Revision: u64 a namespace, + 1 for each applied command that changed at least one row; never falls.
 // Expiry: milliseconds since 1970 at which the row is over, 0 = never. A write says it anew each time: without one the
-//   row stays. When that time has come is not decided here (docs/expiry.md); from then on the row is absent.
+//   row stays. When that time has come is not decided here (docs/use/expiry.md); from then on the row is absent.
 // Errors: `Status` in the reply; a refused command changes nothing and does not raise the revision.
 #pragma once
 #include <cstdint>

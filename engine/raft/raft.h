@@ -5,7 +5,7 @@
 // Invariants: `CheckInvariants`, after every step, on the state and on the step from the state before.
 // Time: `Now` comes with each call; `NextWakeup` says when to call again. Errors: what a peer sends is never
 //   asserted on: it is a counted drop.
-// Source: Raft dissertation; every rule that was paid for by somebody stands in docs/raft.md.
+// Source: Raft dissertation; every rule that was paid for by somebody stands in docs/internals/raft.md.
 //
 // The code by protocol concern: raft.cc (terms, roles, dispatch), election.cc, replication.cc (leader),
 // follower.cc, reads.cc, membership.cc, snapshot.cc, transfer in election.cc, sleep.cc, invariants.cc.

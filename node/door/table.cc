@@ -239,7 +239,7 @@ std::span<const CommandInfo> Commands() { return kCommands; }
 std::string CommandReference() {
   std::string page =
       "# Commands\n\nWhat clients can say, as `quorate-node commands` prints it. "
-      "`docs/data-model.md` tells what it means.\n\n"
+      "`docs/use/data-model.md` tells what it means.\n\n"
       "| command | what it does | needs | in MULTI |\n|---|---|---|---|\n";
   for (const CommandInfo& info : kCommands) {
     std::string name = info.name;

@@ -2,7 +2,7 @@
 //
 // Model: a closed list. Ids stand in fingerprints, reports and regressions.
 //   Stored: never renumbered, never given to another check; numbers are not dense.
-// `docs/invariants.md` says what each of them holds; a test compares the two lists.
+// `docs/reference/invariants.md` says what each of them holds; a test compares the two lists.
 #pragma once
 #include <array>
 #include <bitset>
@@ -108,7 +108,7 @@ inline constexpr std::size_t kChecks = static_cast<std::size_t>(Check::kCount_);
 using CheckSet = std::bitset<kChecks>;
 
 const char* IdOf(Check check);
-// What it holds, in one sentence; docs/invariants.md says the same.
+// What it holds, in one sentence; docs/reference/invariants.md says the same.
 const char* MeaningOf(Check check);
 // nullopt: nothing is reported under that id.
 std::optional<Check> CheckOf(std::string_view id);

@@ -144,7 +144,7 @@ from the table that the reader uses.
 
 examples
   quorate-sim schema > scenario.schema.json
-  quorate-sim schema --markdown > docs/simulator-reference.md
+  quorate-sim schema --markdown > docs/reference/simulator-reference.md
 )";
 
 }  // namespace

@@ -1,6 +1,6 @@
 // sim/history/chunk.h — the rows in a chunk of a transferred state, read by other code than the engine's.
 //
-// Model: a chunk is {crc, rows in the order of tables and keys, in the last one a footer}; docs/formats.md. Of the
+// Model: a chunk is {crc, rows in the order of tables and keys, in the last one a footer}; docs/reference/formats.md. Of the
 //   tables only the rows proper are looked at: what else there is shows in digests.
 // Errors: nullopt for bytes that are no chunk.
 #pragma once

@@ -4,7 +4,7 @@
 //   (one compare-and-set register); and EDN, where the operations tell what it is: Porcupine's key-value text
 //   (get, put, append; a key never written reads as "") or Jepsen's registers (read, write, cas), whose values may
 //   be [key value] tuples, [version value] pairs as in jepsen.etcd, or both. Which of these it is, is decided for the
-//   whole file by what was invoked; docs/formats.md has the rules.
+//   whole file by what was invoked; docs/reference/formats.md has the rules.
 //   Time is the order of the lines, never what a line says about the clock.
 //   Unknown outcomes: as in history.h; a process may go on after one. In the etcd text a failed cas *was compared*
 //   and did not match; in Jepsen's EDN a fail means that it never happened.

@@ -209,7 +209,7 @@ void AddProcessFields(std::vector<Field>& fields) {
   Add(fields, "budget.over_budget", YesOrNo{[](RunConfig&, bool) {}}, {Unit::kWord, "false", 0, 0},
       "Allows faults beyond what is tolerated: wiping all nodes, old images, syncs that lie. Once "
       "a "
-      "disk has broken its word the weaker checker judges: see docs/simulator.md.");
+      "disk has broken its word the weaker checker judges: see docs/simulate/simulator.md.");
 }
 
 }  // namespace quorate::sim

@@ -154,7 +154,7 @@ TEST(Mode, WhoAsksAgainIsToldHowFarItHasCome) {
 TEST(Mode, TheDocumentationShowsTheTableAndDrawsIt) {
   const char* root = std::getenv("QUORATE_ROOT");
   ASSERT_NE(root, nullptr);
-  std::ifstream file(std::string(root) + "/docs/mode_switch.md");
+  std::ifstream file(std::string(root) + "/docs/internals/mode_switch.md");
   const std::string page{std::istreambuf_iterator<char>(file), {}};
   const auto name = [](Mode mode, Phase phase) {
     return std::string(NameOf(mode)) + ", " + NameOf(phase);

@@ -1,4 +1,4 @@
-// Terms, votes and elections: rules 1, 2, 3, 10, 11 and 13 of docs/raft.md.
+// Terms, votes and elections: rules 1, 2, 3, 10, 11 and 13 of docs/internals/raft.md.
 // Each rule has a step test that names it: one state, one input, what must come out.
 #include <gtest/gtest.h>
 

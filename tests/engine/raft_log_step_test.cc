@@ -1,4 +1,4 @@
-// What is committed, acknowledged and truncated: rules 4 and 5 of docs/raft.md.
+// What is committed, acknowledged and truncated: rules 4 and 5 of docs/internals/raft.md.
 // Each rule has a step test that names it: one state, one input, what must come out.
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// Who votes, and which groups there are: rule 8 of docs/raft.md.
+// Who votes, and which groups there are: rule 8 of docs/internals/raft.md.
 // Each rule has a step test that names it: one state, one input, what must come out.
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// What is taken from a peer, and how refusals are counted: rules 6, 16 and 17 of docs/raft.md.
+// What is taken from a peer, and how refusals are counted: rules 6, 16 and 17 of docs/internals/raft.md.
 // Each rule has a step test that names it: one state, one input, what must come out.
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// Reads and heartbeats: rules 7 and 14 of docs/raft.md.
+// Reads and heartbeats: rules 7 and 14 of docs/internals/raft.md.
 // Each rule has a step test that names it: one state, one input, what must come out.
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// How a leader brings its peers up to date, and how it holds back. Rules: docs/raft.md.
+// How a leader brings its peers up to date, and how it holds back. Rules: docs/internals/raft.md.
 #include <gtest/gtest.h>
 
 #include "tests/engine/replica_fixture.h"

@@ -1,4 +1,4 @@
-// State transfer: the leader's view, and how long it stays open. Rules: docs/raft.md.
+// State transfer: the leader's view, and how long it stays open. Rules: docs/internals/raft.md.
 #include <gtest/gtest.h>
 
 #include "tests/engine/replica_fixture.h"

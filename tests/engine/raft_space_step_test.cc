@@ -1,4 +1,4 @@
-// A failed sync, a full disk, and a map that is slow: rule 15 of docs/raft.md.
+// A failed sync, a full disk, and a map that is slow: rule 15 of docs/internals/raft.md.
 #include <gtest/gtest.h>
 
 #include "tests/engine/replica_fixture.h"

@@ -1,4 +1,4 @@
-// To whom leadership is handed over, and what follows when it is not taken. Rules: docs/raft.md.
+// To whom leadership is handed over, and what follows when it is not taken. Rules: docs/internals/raft.md.
 #include <gtest/gtest.h>
 
 #include "tests/engine/replica_fixture.h"

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The references are what the program prints, and every command of docs/quickstart.md and data-model.md works as it stands there.
+"""The references are what the program prints, and every command of docs/use/quickstart.md and data-model.md works as it stands there.
 
 usage: docs_test.py QUORATE QUORATE_NODE
 """
@@ -30,7 +30,7 @@ class NodeDocsTest(unittest.TestCase):
 
     def test_the_references_are_what_the_program_prints(self):
         self.assertEqual(page('command-reference.md'), said('commands'),
-                         'make it anew: quorate-node commands > docs/command-reference.md')
+                         'make it anew: quorate-node commands > docs/reference/command-reference.md')
         self.assertTrue(page('settings-reference.md').endswith(said('options', '--markdown')),
                         'its table is what `quorate-node options --markdown` prints')
 
@@ -46,7 +46,7 @@ class NodeDocsTest(unittest.TestCase):
         self.assertGreater(len(told), 30)
         self.assertEqual(page('metrics-reference.md').split('|---|---|---|\n')[1],
                          ''.join(f'| `{name}` | {kind} | {about} |\n' for name, about, kind in told))
-        operations = page('operations.md')
+        operations = page('operate/operations.md')
         self.assertLessEqual(set(re.findall(r'`(quorate_\w+)`', operations)), {name for name, _, _ in told})
         self.assertEqual(re.findall(r'^\| `(\w+)`', operations.split('| alarm | means |')[1].split('\n\n')[0], re.MULTILINE),
                          re.findall(r'^quorate_alarm\{alarm="(\w+)"\}', metrics, re.MULTILINE))

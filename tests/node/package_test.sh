@@ -31,7 +31,7 @@ start() {
 }
 dpkg -i /quorate.deb >/dev/null
 say installed; id quorate; [ "$(stat -c %U:%a /var/lib/quorate)" = quorate:700 ]
-[ -e /usr/share/doc/quorate/SECURITY.md ]; [ -e /usr/share/doc/quorate/operations.md ]
+[ -e /usr/share/doc/quorate/SECURITY.md ]; [ -e /usr/share/doc/quorate/operate/operations.md ]
 systemd-analyze verify /lib/systemd/system/quorate.service || [ $? -eq 127 ]
 as quorate-node init --config /etc/quorate/node.json
 start; quorate put a 1 --at 127.0.0.1:17921
@@ -43,7 +43,7 @@ for one in 1 2 3; do
   ip netns add q$one; ip link add v$one master q0 up type veth peer name eth0 netns q$one
   ip -n q$one addr add 10.9.0.$one/24 dev eth0; ip -n q$one link set eth0 up; ip -n q$one link set lo up
 done
-contain() { # NODE VERB: with the settings of the image, and those of docs/operations.md
+contain() { # NODE VERB: with the settings of the image, and those of docs/operate/operations.md
   install -d -o quorate /var/lib/quorate/q$1
   exec ip netns exec q$1 env $(sed -n "s/^ENV //p" /Containerfile) QUORATE_NODE=$1 QUORATE_MEMBERS=1=q1:7100,2=q2:7100,3=q3:7100 \
     QUORATE_INSECURE_LISTEN=true QUORATE_DATA=/var/lib/quorate/q$1 setpriv --reuid quorate --regid quorate --clear-groups quorate-node $2

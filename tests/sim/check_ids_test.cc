@@ -39,7 +39,7 @@ std::set<std::string> Listed() {
 // What stands in the first column of a table, several ids separated by commas.
 std::set<std::string> Documented() {
   std::set<std::string> ids;
-  std::istringstream lines(TextOf(Root() / "docs" / "invariants.md"));
+  std::istringstream lines(TextOf(Root() / "docs" / "reference/invariants.md"));
   const std::regex row(R"(^\| ([A-Z]+-?[0-9a-z]*) \|.*)");
   for (std::string line; std::getline(lines, line);) {
     std::smatch found;
@@ -60,7 +60,7 @@ TEST(CheckIds, AreAllDifferentAndFoundAgain) {
 }
 
 TEST(CheckIds, MeanWhatTheDocumentationSays) {
-  const std::string page = TextOf(Root() / "docs" / "invariants.md");
+  const std::string page = TextOf(Root() / "docs" / "reference/invariants.md");
   for (std::size_t i = 0; i < kChecks; ++i) {
     const auto check = static_cast<Check>(i);
     const std::string row = std::string("| ") + IdOf(check) + " | " + MeaningOf(check) + " |";

@@ -4,7 +4,7 @@
 //   is linearizable if some order of those that were told how it went, and of any others that may have happened,
 //   keeps real time (who returned before another was called stands before it) and explains what was told. An
 //   operation of unknown outcome stands anywhere behind its call, or nowhere; one that failed, nowhere.
-//   Versions and revisions are as docs/formats.md has them: each change takes the next revision, and a version that
+//   Versions and revisions are as docs/reference/formats.md has them: each change takes the next revision, and a version that
 //   is greater than that of every change before it; not every number must be used. A register of Jepsen's etcd counts
 //   the changes of its key.
 // Shares no code with sim/history. Units: lines, from 0. Errors: none.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The commands of docs/simulator.md, docs/ci.md and docs/outages.md work as they stand there, and the reference is
+"""The commands of docs/simulate/simulator.md, docs/simulate/ci.md and docs/simulate/outages.md work as they stand there, and the reference is
 what the program prints.
 
 Blocks marked ```json NAME are files; each line of a ```sh block is a command, run in a folder of its own with the
@@ -18,7 +18,7 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
-PAGE = (ROOT / 'docs' / 'simulator.md').read_text(encoding='utf-8')
+PAGE = (ROOT / 'docs' / 'simulate/simulator.md').read_text(encoding='utf-8')
 SEEDS = 24
 
 
@@ -74,7 +74,7 @@ class DocsTest(unittest.TestCase):
     def test_the_commands_of_the_page_about_outages_work(self):
         with tempfile.TemporaryDirectory() as folder:
             os.symlink(ROOT / 'scenarios', pathlib.Path(folder) / 'scenarios')
-            commands = list(told_commands('outages.md'))
+            commands = list(told_commands('simulate/outages.md'))
             self.assertGreaterEqual(len(commands), 2)
             for words in commands:
                 self.runs(words, folder)
@@ -82,7 +82,7 @@ class DocsTest(unittest.TestCase):
     def test_the_commands_of_the_page_about_many_machines_work(self):
         with tempfile.TemporaryDirectory() as folder:
             os.symlink(ROOT / 'scenarios', pathlib.Path(folder) / 'scenarios')
-            shard, merge = told_commands('ci.md')
+            shard, merge = told_commands('simulate/ci.md')
             for index in range(8):
                 text = ' '.join(shard).replace('0/8', f'{index}/8').replace('shard-0', f'shard-{index}')
                 self.assertEqual((index == 0), text == ' '.join(shard))
@@ -94,7 +94,7 @@ class DocsTest(unittest.TestCase):
             for name, text in blocks('json'):
                 (pathlib.Path(folder) / name.strip()).write_text(text, encoding='utf-8')
             self.runs(['resolve', 'second.json', '--to', 'small.json'], folder)
-            shrink, replay = told_commands('simulator.md')
+            shrink, replay = told_commands('simulate/simulator.md')
             words = [{'FILE': 'first.json', 'N': '1'}.get(word, word) for word in shrink]
             # Nothing fails here: there is nothing to be made small.
             self.assertIn('does not fail', self.runs(words, folder, code=64).stderr)
@@ -102,8 +102,8 @@ class DocsTest(unittest.TestCase):
 
     def test_the_reference_is_what_the_program_prints(self):
         said = run(['schema', '--markdown'], ROOT).stdout
-        kept = (ROOT / 'docs' / 'simulator-reference.md').read_text(encoding='utf-8')
-        self.assertEqual(said, kept, 'make it anew: quorate-sim schema --markdown > docs/simulator-reference.md')
+        kept = (ROOT / 'docs' / 'reference/simulator-reference.md').read_text(encoding='utf-8')
+        self.assertEqual(said, kept, 'make it anew: quorate-sim schema --markdown > docs/reference/simulator-reference.md')
 
     def test_every_scenario_of_the_page_is_complete(self):
         self.assertGreaterEqual(len(blocks('json')), 2)

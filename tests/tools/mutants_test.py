@@ -377,7 +377,7 @@ class Ablations(InFolder):
                                               ['--seeds', '1', '--first-seed', '1', '--without', every])['code'], 0)
 
     def test_every_fault_is_in_the_table(self):
-        reference = (mutant_patches.ROOT / 'docs' / 'simulator-reference.md').read_text(encoding='utf-8')
+        reference = (mutant_patches.ROOT / 'docs' / 'reference/simulator-reference.md').read_text(encoding='utf-8')
         rooms = r'^\| `((?:clocks|network|disk|process)\.[a-z_]+)'
         known = sorted(set(re.findall(rooms, reference, re.MULTILINE)))
         self.assertIn('disk.stall', known)

@@ -48,7 +48,7 @@ class Outages(unittest.TestCase):
                 self.assertEqual(code, 4, said)
 
     def test_the_page_tells_each_one_with_the_marks_that_it_requires(self):
-        page = (ROOT / 'docs' / 'outages.md').read_text(encoding='utf-8')
+        page = (ROOT / 'docs' / 'simulate/outages.md').read_text(encoding='utf-8')
         told = {name: text for name, text in re.findall(r'^## [^`\n]*`(\w+)`\n(.*?)(?=^## |\Z)', page, re.M | re.S)}
         self.assertEqual(set(told), {file.stem for file in OUTAGES})
         for file in OUTAGES:

@@ -76,7 +76,7 @@ constexpr Topic kTopics[] = {
      "who is a member; or change it, while the cluster is in use",
      "  --lost    the disk of who goes is gone\n"
      "  --watch   until it is done\n"
-     "A new node has to be begun by `quorate-node join`: see docs/members.md.",
+     "A new node has to be begun by `quorate-node join`: see docs/operate/members.md.",
      "members\nmembers replace 2 4 10.0.0.4:7101 --lost --watch"},
     {"bench", "[set|get|incr]", "how many a second, and how long each takes",
      "  --clients 64    connections\n"

@@ -96,7 +96,7 @@ simulate_regress() {
   build/sim/quorate-sim run scenarios/regress --seeds 250 --first-seed 1 -j2
 }
 
-# Incidents of record (docs/outages.md): each must be reached and survived.
+# Incidents of record (docs/simulate/outages.md): each must be reached and survived.
 simulate_outages() {
   cd "$root"
   build/sim/quorate-sim run scenarios/outages --seeds 1600 --first-seed "$(commit_seed)" -j2

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Makes a C++ header of what docs/invariants.md says that each invariant holds.
+"""Makes a C++ header of what docs/reference/invariants.md says that each invariant holds.
 
 usage: invariant_texts.py DOCUMENT HEADER
 """
@@ -16,7 +16,7 @@ def main(arguments):
         print(f'{arguments[0]}: no table of invariants', file=sys.stderr)
         return 1
     with open(arguments[1], 'w', encoding='utf-8') as header:
-        header.write('// What each invariant holds, from docs/invariants.md; made by the build.\n#pragma once\n'
+        header.write('// What each invariant holds, from docs/reference/invariants.md; made by the build.\n#pragma once\n'
                      '#include <string_view>\n#include <utility>\n\nnamespace quorate::sim {\n\n'
                      'inline constexpr std::pair<std::string_view, std::string_view> kInvariantTexts[] = {\n')
         for name, text in rows:

@@ -1,4 +1,4 @@
-"""docs/mutants.md: what is known about the mutants, for a reader who has never run them."""
+"""docs/simulate/mutants.md: what is known about the mutants, for a reader who has never run them."""
 import subprocess
 
 import mutant_tables
@@ -7,7 +7,7 @@ from mutant_patches import ROOT, SEEDS_OF_CLASS
 
 HEAD = '''# Mutants: known bugs, and how fast they are found
 
-Made by `tools/dev mutants --markdown docs/mutants.md`; not edited by hand. Measured on commit {commit}, first seed
+Made by `tools/dev mutants --markdown docs/simulate/mutants.md`; not edited by hand. Measured on commit {commit}, first seed
 {first_seed}.
 
 A mutant is the engine with one known bug put back into it (`tests/mutants/`). The standard scenarios, `scenarios/smoke`

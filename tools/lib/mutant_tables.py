@@ -1,4 +1,4 @@
-"""What is known about the mutants, as lines on a terminal and as docs/mutants.md."""
+"""What is known about the mutants, as lines on a terminal and as docs/simulate/mutants.md."""
 import dataclasses
 import statistics
 
