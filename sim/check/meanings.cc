@@ -7,257 +7,245 @@ namespace quorate::sim {
 const char* MeaningOf(Check check) {
   switch (check) {
     case Check::kOneLeaderATerm:
-      return "at most one leader a term and group";
+      return "a group has at most one leader per term";
     case Check::kOneMakerATerm:
-      return "only the leader of a term makes entries of it, and takes no proposals while it hands "
-             "over";
+      return "only the leader of a term creates entries of that term, and it accepts no proposals "
+             "during a leadership transfer";
     case Check::kOneVoteATerm:
-      return "one vote a node and term, across restarts";
+      return "a node votes at most once per term, across restarts";
     case Check::kRoles:
-      return "roles change only as they may; neither a leader nor who has just heard one "
-             "grants votes; a candidate counts its own term only. A campaign begins by a "
-             "pre-vote that was won or by an order, which goes only to a voter with the "
-             "whole log and is not taken while the own disk stands still; one that is won is taken "
-             "in that step. Who campaigns has a vote, or had one until a change that it does not "
-             "know to be committed, or listens and was asked for its vote with a shorter log than "
-             "its own. A leader leaves when it hears from no quorum or its disk stands still, else "
-             "it stays, and speaks as "
-             "one no longer. Who hears its leader follows, and asks for no votes; nothing "
-             "else puts its timer off";
+      return "role changes follow the election rules. A leader, or a node that has just heard from "
+             "one, grants no votes. A candidate counts only votes of its own term, and leads in "
+             "the step in which it wins. A campaign starts with a won pre-vote or a transfer "
+             "order; the order is sent only to a voter with the whole log, which ignores it while "
+             "its disk is stalled. A node campaigns only if it is a voter, was one until a change "
+             "that it does not know to be committed, or is a learner whose vote was requested by a "
+             "node with a shorter log. A leader steps down, and stops sending as leader, exactly "
+             "when it hears from no quorum or its disk stalls. A node that hears from its leader "
+             "follows it and requests no votes; nothing else resets its election timer";
     case Check::kLogMatching:
-      return "same index and term: same entry and same prefix";
+      return "two logs with the same term at an index have the same entry there and the same "
+             "prefix";
     case Check::kLeaderCompleteness:
       return "a new leader holds every entry that was committed in an earlier term";
     case Check::kCommittedOnQuorum:
-      return "at commit, a quorum of every active configuration holds the entry on disk";
+      return "when an entry commits, a quorum of every active configuration holds it on disk";
     case Check::kStateMachineSafety:
-      return "what is applied at an index is what was committed there";
+      return "the entry applied at an index is the entry committed there";
     case Check::kMonotone:
-      return "term, commit, applied and snapshot index never go back";
+      return "the term, commit index, applied index and snapshot index never decrease";
     case Check::kOwnTermCommit:
-      return "a leader extends the commit index only over an entry of its own term";
+      return "a leader advances the commit index only to an entry of its own term";
     case Check::kCommittedStays:
-      return "nothing at or below a commit index is truncated or overwritten: neither the node's "
-             "own, nor that of any leader up to the node's term. (In an earlier term it may give "
-             "an entry up for a deposed leader; it gets it again)";
+      return "no entry is truncated or overwritten at or below the node's commit index, or that of "
+             "any leader up to the node's term (a node in an earlier term may drop such an entry "
+             "for a deposed leader, and receives it again)";
     case Check::kCommitKnown:
-      return "commit is not beyond the log; a follower's not beyond what the messages of "
-             "that very step verified";
+      return "the commit index never passes the end of the log, and on a follower never passes "
+             "what the messages of that step verified";
     case Check::kMatchIsDurable:
-      return "a peer's match index is not above what that life of the peer holds durably";
+      return "a peer's match index is at most what that boot of the peer holds durably";
     case Check::kProgress:
-      return "next is above match; match never falls within a leadership; windows keep "
-             "their limits, and end where sending goes on";
+      return "the next index is above the match index, which never decreases within a leadership; "
+             "in-flight windows stay within their limits and end where sending resumes";
     case Check::kContiguousAppend:
-      return "an append is contiguous, its terms do not fall";
+      return "the entries of an append are contiguous, and their terms do not decrease";
     case Check::kApplyOrder:
-      return "entries are applied one after the other, none is skipped, and none before the "
-             "own disk holds it";
+      return "entries are applied in order, without gaps, and only once they are on the node's own "
+             "disk";
     case Check::kLeaderAppendOnly:
       return "a leader never overwrites its own log";
     case Check::kReadIndex:
-      return "a read's index is at least what was acknowledged before it came in; it was "
-             "confirmed by messages sent after";
+      return "a read index covers every write acknowledged before the read arrived, and is "
+             "confirmed by messages sent after it arrived";
     case Check::kFewTerms:
-      return "a healed core takes hardly any terms: a sound network needs no elections, and "
-             "who holds them all the same goes in circles; nor does any sound quorum, while "
-             "faults go on elsewhere, begin term after term without getting anything done. "
-             "Election timeouts are drawn by chance: none comes again and again";
+      return "elections settle: the healed core uses few new terms, a healthy quorum does not "
+             "start term after term without progress while faults continue elsewhere, and election "
+             "timeouts are randomised";
     case Check::kTermSource:
-      return "a term is never taken from a snapshot or an entry; messages carry the "
-             "sender's current term, and who is told a later one (by other than a request "
-             "for votes) takes it";
+      return "a node never adopts a term from a snapshot or an entry; messages carry the sender's "
+             "current term, and a node adopts a later term from any message other than a vote "
+             "request";
     case Check::kStaleMessage:
-      return "a message of an older term is answered, not acted on: it moves no role, and "
-             "nothing that a leader knows of its peers; every request for a vote is "
-             "answered";
+      return "a message of an older term is answered, but changes neither a role nor a leader's "
+             "view of its peers; every vote request is answered";
     case Check::kUpToDateVote:
-      return "votes go only to candidates whose log is at least as good; what a refusal "
-             "gives as its reason is so";
+      return "a vote is granted only to a candidate whose log is at least as up to date, and a "
+             "refusal gives a true reason";
     case Check::kConfigurationChange:
-      return "any two quorums that could decide meet: one change at a time, joint rules";
+      return "any two quorums that could decide intersect: configuration changes happen one at a "
+             "time, by joint consensus";
     case Check::kEffectiveConfiguration:
-      return "the configuration in force is the fold of snapshot and log";
+      return "the active configuration is the one derived from the snapshot and the log";
     case Check::kJointLeft:
-      return "a joint state is left exactly once";
+      return "a joint configuration is left exactly once";
     case Check::kOwnLife:
-      return "nothing from another cluster, another life or another data directory is acted "
-             "on: a frame that reaches the engine was sent in the very life that the link "
-             "is agreed with, to the very life that acts, and leaves in its sender's own "
-             "name. (Who is in no configuration is never counted: I-3 and I-6 count by the "
-             "checkers' own account.)";
+      return "no frame from another cluster, boot or data directory is acted on: a frame that "
+             "reaches the engine was sent between the two boots that agreed on the link, and names "
+             "its true sender";
     case Check::kInstall:
-      return "after an install: log start, configuration and applied index are the "
-             "snapshot's";
+      return "after a snapshot is installed, the log start, configuration and applied index are "
+             "those of the snapshot";
     case Check::kNoGap:
-      return "no gap between snapshot and log, at any sync and after recovery; a log is "
-             "reset to a state only once the map holds that durably; the log behind a state "
-             "stays while it is being sent; a flushed map is never said to hold more than "
-             "was written when the flush began";
+      return "there is no gap between snapshot and log, at any sync or after recovery; a log is "
+             "reset to a snapshot only once the state store holds it durably; the log after a "
+             "snapshot is kept while the snapshot is sent; a flush never reports more than was "
+             "written when it began";
     case Check::kSnapshotContent:
-      return "a snapshot's content is the state at its index: row by row the reference "
-             "model's, none left out, and the same bytes whoever sends or installs them";
+      return "a snapshot holds exactly the reference model's rows at its index, and has the same "
+             "bytes on every node that sends or installs it";
     case Check::kRecovery:
-      return "what is recovered is at least what was promised, and a legal outcome of the "
-             "disk";
+      return "the recovered state includes everything that was promised, and is a state that the "
+             "disk could have left";
     case Check::kPromisedVote:
-      return "after a restart: term at least as promised, same vote in the same term";
+      return "after a restart the term is at least the promised one, and the vote in that term is "
+             "unchanged";
     case Check::kDurableBeforeReply:
-      return "no acknowledgement leaves before the sync that covers it";
+      return "no acknowledgement is sent before the sync that covers it";
     case Check::kAckedIsDurable:
-      return "what was acknowledged is on disk";
+      return "everything that was acknowledged is on disk";
     case Check::kDurablePointer:
-      return "the durable index points at the entry that is there";
+      return "the durable index refers to the entry that is on disk at that index";
     case Check::kFailedSync:
-      return "after a failed sync that life acknowledges nothing more";
+      return "after a failed sync the node acknowledges nothing until it restarts";
     case Check::kCorruptionStops:
-      return "corruption that was read is found: no store gives back a spoiled row as good, "
-             "no answer that rests on it says \"ok\", and a node that was told that its store "
-             "cannot be read stops";
+      return "corruption is detected when it is read: no store returns a corrupt row as valid, no "
+             "reply based on one reports success, and a node stops when its store cannot be read";
     case Check::kRecoveredTwice:
-      return "recovering twice gives the same";
+      return "recovering twice gives the same result";
     case Check::kExactlyOnce:
-      return "a (session, seq) takes effect at one index, and so does an opening; a retry "
-             "gets the same bytes, or status and revision where the session has no room for "
-             "the rows";
+      return "a (session, sequence number) takes effect at one index only, and so does opening a "
+             "session; a retry gets the same reply, or its status and revision if the session had "
+             "no space for the rows";
     case Check::kSessions:
-      return "session tables are equal at equal applied index; no success for an evicted "
-             "session";
+      return "session tables are equal at equal applied indexes, and no command of an evicted "
+             "session succeeds";
     case Check::kSameState:
-      return "state digests are equal at equal applied index";
+      return "state digests are equal at equal applied indexes";
     case Check::kModelReply:
-      return "replies are the reference model's at their place in the order";
+      return "every reply equals the reference model's reply at the same log position";
     case Check::kVersions:
-      return "versions of a key rise and are the index of their write; revisions never fall";
+      return "the versions of a key increase and equal the index of their write; revisions never "
+             "decrease";
     case Check::kIsolation:
-      return "a command changes only its namespace";
+      return "a command changes only its own namespace";
     case Check::kRoundTrip:
-      return "what was encoded and decoded is what it was";
+      return "decoding an encoded value gives the original value";
     case Check::kTruthfulFail:
-      return "what was refused as certainly not applied is in no committed log";
+      return "a command that was refused as certainly not applied is in no committed log";
     case Check::kLimits:
-      return "every queue keeps its limit, and so does what is sent or applied at once; "
-             "what is applied is neither counted as unapplied nor waited for, and no bytes "
-             "are in flight without a message. A pinned state is let go of when its "
-             "leadership ends and when it is too old, and a log that is due for compaction "
-             "has its map flushed";
+      return "every queue, message and apply batch stays within its limit; applied entries are "
+             "neither counted as unapplied nor waited for; no bytes count as in flight without a "
+             "message; a pinned snapshot is released when the leadership ends or it is too old; "
+             "the state store is flushed when the log is due for compaction";
     case Check::kSerialReply:
-      return "a reply is what the reference model answers at the operation's place in the "
-             "order";
+      return "a reply equals the reference model's reply at the operation's log position";
     case Check::kSerialTime:
-      return "that place is not before anything that was shown when the operation began";
+      return "an operation's log position is not before anything that clients had seen when it "
+             "began";
     case Check::kSerialPlace:
-      return "the place is a committed entry, and this operation's own";
+      return "an operation's log position is a committed entry that belongs to this operation";
     case Check::kVersionOrder:
-      return "by versions alone, key by key, without the places: the history is "
-             "linearizable";
+      return "the history of each key is linearizable, judged by versions alone, without log "
+             "positions";
     case Check::kSearch:
-      return "a search over all orders finds one (on sampled and on failing runs; out of "
-             "budget is *unknown*)";
+      return "a search over all orders finds a linearization (run on sampled and failing runs; the "
+             "result is *unknown* if the search exceeds its budget)";
     case Check::kOneModeAnEra:
-      return "an epoch of a namespace has one mode and one era, whoever speaks of it";
+      return "all nodes agree on the mode and era of each epoch of a namespace";
     case Check::kStandingStays:
-      return "what a node tells of a namespace's era and epoch never falls, over restarts too; who "
-             "asks for a mode, or an epoch, is served in it";
+      return "the era and epoch that a node reports never decrease, across restarts; a request "
+             "that names a mode or an epoch is served in it";
     case Check::kFence:
-      return "who has said that it takes no writes of an eventual era any more takes none "
-             "until it has applied how the switch ended; a cut is made, and the era ends, "
-             "only once all members have said so, and hold exactly that; no era changes its "
-             "members";
+      return "a node that has reported itself fenced accepts no writes until it has applied the "
+             "outcome of the switch; a cut is made, and the era ends, only once all members are "
+             "fenced and hold exactly the cut; the members of an era do not change";
     case Check::kCut:
-      return "an eventual era ends with all that any member had said it holds, and nothing that "
-             "nobody "
-             "made";
+      return "an eventual era ends with every entry that any member reported holding, and with no "
+             "entry that was never created";
     case Check::kFate:
-      return "an acknowledged write of an eventual namespace is an entry with what was asked, "
-             "stands on as many disks as it was to, and stays on one, or in the state that the "
-             "next "
-             "era begins with";
+      return "an acknowledged eventual write is an entry with the requested content, is on as many "
+             "disks as requested, and remains on a disk or in the state that the next era starts "
+             "with";
     case Check::kVectorStays:
-      return "what a replica has said it holds of an eventual era it holds, after a restart, too";
+      return "a replica holds every entry of an eventual era that it reported holding, across "
+             "restarts";
     case Check::kMergeOfVector:
-      return "what is shown of an eventual namespace is the merge of exactly the entries that the "
-             "vector beside it names; equal vectors are equal states";
+      return "the visible state of an eventual namespace is the merge of exactly the entries that "
+             "its vector names; equal vectors mean equal states";
     case Check::kCollected:
-      return "of an eventual namespace tombstones go only once every member holds all entries up "
-             "to there, and none is stamped there afterwards; entries go once every member holds "
-             "them, or if so many were made since that they are not kept any more, as long as one "
-             "majority holds all that ever went";
+      return "tombstones are garbage-collected only once every member holds all entries up to "
+             "their timestamp, and no entry gets such a timestamp afterwards; entries are "
+             "compacted only once every member holds them or, beyond the retention limit, once a "
+             "single majority holds all entries ever compacted";
     case Check::kOneDot:
-      return "a number of an origin stands for one entry, made by one node; an origin's stamps "
-             "rise, and its writes find those that it made before";
+      return "a sequence number of an origin identifies one entry, created by one node; an "
+             "origin's timestamps increase, and its writes see its earlier writes";
     case Check::kOfItsTime:
-      return "no entry of another node is taken that is stamped further ahead of the date than it "
-             "may be";
+      return "a node accepts no entry whose timestamp is further ahead of cluster time than the "
+             "clock bound allows";
     case Check::kShownIsDurable:
-      return "of an eventual era nothing is shown, sent or said to be held that is not durable at "
-             "its node";
+      return "a node shows, sends or reports holding an entry of an eventual era only once the "
+             "entry is durable on that node";
     case Check::kSeenIsShown:
-      return "nobody is shown less of an eventual namespace than it has seen, and writes come "
-             "after all that their client has seen, and find it";
+      return "a client never reads an older state of an eventual namespace than it has seen, and "
+             "its writes see, and are ordered after, everything that it has seen";
     case Check::kQuorumRead:
-      return "a quorum read misses no acknowledged write that a majority held when it came in";
+      return "a quorum read sees every acknowledged write that a majority held when the read "
+             "arrived";
     case Check::kEndsInTime:
-      return "no row is over before its time: the date by which it is lies ahead of no clock of "
-             "the "
-             "cluster by more than the bound";
+      return "no key expires early: the time by which it expires is ahead of no clock in the "
+             "cluster by more than the clock bound";
     case Check::kOverStaysOver:
-      return "a row that is over is shown to nobody any more: not behind the entry that said so, "
-             "by "
-             "no read of a later date, and not after it was let go of";
+      return "an expired key is never returned again: not after the entry that expired it, not by "
+             "a read at a later cluster time, and not after it was garbage-collected";
     case Check::kOverInTheNextEra:
-      return "what an eventual era has left out of a read as over is not there in the strong one "
-             "that "
-             "follows, as long as the dates of the nodes lie within the bound";
+      return "a key that an eventual era hid as expired is absent in the strong era that follows, "
+             "provided that the nodes' cluster times are within the clock bound";
     case Check::kLeaderInTime:
-      return "the healed core has a leader in time";
+      return "the healed core elects a leader in time";
     case Check::kAnswerInTime:
       return "a client's operation is answered in time";
     case Check::kConvergenceInTime:
-      return "the core's logs and states become equal in time, and no log stays longer than "
-             "compaction leaves it";
+      return "the logs and states of the healed core converge in time, and every log is compacted "
+             "to its limit";
     case Check::kProgressInCalm:
-      return "during chaos, too, every group gets on with what nodes were asked of it while "
-             "nothing lasting is broken, within a span derived from the chances of frames and "
-             "disks of that very run (not where too little passes for any span); and whatever is "
-             "broken: a quorum whose nodes and "
-             "links between them are sound, by what really happened to them and not by "
-             "chances, does not stand still";
+      return "groups make progress during faults: while no lasting fault is active, within a bound "
+             "derived from the run's network and disk fault rates (unless these are too high for "
+             "any bound); and under any faults, whenever the nodes and links of a quorum are "
+             "healthy";
     case Check::kWakeups:
-      return "no node wants to be woken for ever at one instant";
+      return "no node requests wake-ups at the same instant forever";
     case Check::kRunEnds:
-      return "a run comes to its end";
+      return "the run terminates";
     case Check::kSwitchEnds:
-      return "a switch that was asked for comes to its fence or is given up in time, and so does "
-             "the time end in which a node takes no writes: as long as the node is sound with a "
-             "leader that has a sound majority, or all nodes are; one that is given up names its "
-             "reason";
+      return "a requested switch reaches its fence or is aborted in time, and a node's write pause "
+             "ends in time, provided that all nodes are healthy, or that the node is healthy and "
+             "its leader has a healthy majority; an aborted switch gives its reason";
     case Check::kDigestOfContent:
-      return "a state's digest is that of its content, computed from scratch, and its size that of "
-             "its rows";
+      return "a state's digest and size equal those recomputed from its rows";
     case Check::kLogMakesState:
-      return "a state is what the committed log makes of nothing";
+      return "a state equals the result of applying the committed log to an empty state";
     case Check::kNothingLeft:
-      return "no store holds anything of a namespace that was dropped or of a state that was "
-             "replaced";
+      return "no store holds data of a dropped namespace or of a replaced state";
     case Check::kStoreRecovered:
-      return "a store that nobody damaged is recovered";
+      return "an undamaged store recovers";
     case Check::kStopHasReason:
-      return "a node stops only when something failed";
+      return "a node stops only after a failure";
     case Check::kLogIsThere:
       return "a node that lost its log does not start";
     case Check::kAnsweredOnce:
-      return "a request is answered once, to a process that asked";
+      return "a request is answered at most once, and only to the process that sent it";
     case Check::kWellFormedAnswer:
-      return "an answer is a well-formed reply";
+      return "every reply is well-formed";
     case Check::kDroppedRefused:
-      return "a node that knows that a namespace was dropped refuses what is asked of it";
+      return "a node that knows that a namespace was dropped refuses requests for it";
     case Check::kSpoiledFrame:
-      return "a frame damaged on the way is refused";
+      return "a frame that was corrupted in transit is rejected";
     case Check::kExcuse:
-      return "a run that ends as excused has a certificate that holds: see below";
+      return "a run that ends as excused has a valid certificate of quorum loss";
     case Check::kAssertion:
-      return "no assertion of the engine failed";
+      return "no assertion of the engine fails";
     case Check::kCount_:
       break;
   }

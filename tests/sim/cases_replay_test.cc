@@ -268,7 +268,7 @@ TEST(WrittenCase, OfAViolationSaysWhatIsToHold) {
   ASSERT_TRUE(run.SeenInLastStep());
   const std::string text = WriteEngineCase(run);
   EXPECT_TRUE(Says(text, "TEST(CrashingSeed3, ViolatesI1)"));
-  EXPECT_TRUE(Says(text, R"("I-1 is to hold: at most one leader a term and group.\n")"));
+  EXPECT_TRUE(Says(text, R"("I-1 is to hold: a group has at most one leader per term.\n")"));
   EXPECT_TRUE(Says(text, R"("two \"leaders\"\nin term 3\\\303\251\n")"));
   EXPECT_TRUE(Says(text, "if (replay.course() == Course::kElsewhere) GTEST_SKIP()"));
   EXPECT_TRUE(Says(text, "EXPECT_EQ(replay.course(), Course::kOtherEnd)"));
