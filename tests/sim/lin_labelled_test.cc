@@ -1,4 +1,4 @@
-// `check` against histories labelled by hand, and against trying every order; in every format that it reads.
+// `check` against model-labelled histories, and against trying every order; in every format that it reads.
 #include <gtest/gtest.h>
 
 #include <filesystem>

@@ -416,8 +416,8 @@ class Ablations(InFolder):
         faults = mutant_ablations.Losses('faults')
         faults.add('clocks', self.row, (mutant_ablations.KEPT, result(code=1, caught_by='I-7')))
         page = mutant_page.page_of(rows, [self.losses(), faults], {'C02': 'no leases'}, 1)
-        for line in ['The control, without any bug, survived 5000 simulations.',
-                     '| X01 | [x](../tests/mutants/x.patch) | two is three | E | 13 |',
+        for line in ['The unpatched control survived 5000 simulations.',
+                     '| X01 | [x](../../tests/mutants/x.patch) | two is three | E | 13 |',
                      '(expected I-1 I-2) | ok I-2 | - |', '| C02 | no leases |',
                      '| I-7 | 2 | 0 | 1: x (13 → 17) | 1: y | LIVE-1 |',
                      '| I-8 | 1 | 1 | 0 | 0 | I-1 |', 'Every mutant is found by the same run as before without: clocks.']:

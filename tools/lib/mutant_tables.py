@@ -102,5 +102,5 @@ def summary_of(rows):
         lines.append('survivors: ' + ' '.join(lost))
     slow = sorted((row for row in mutants if row.verdict == 'found'), key=lambda row: -row.suite['seeds'])[:5]
     if len(slow) > 1:
-        lines.append('found latest: ' + ', '.join(f'{row.name} ({row.suite["seeds"]})' for row in slow))
+        lines.append('slowest to find: ' + ', '.join(f'{row.name} ({row.suite["seeds"]})' for row in slow))
     return lines
