@@ -124,8 +124,12 @@ Answer Nothing(MHD_Connection* connection, std::string_view path) {
   for (const std::string_view page : {"/livez", "/readyz", "/metrics", "/version"}) {
     if (path == page) allow = "GET";
   }
-  if (allow.empty()) return {MHD_HTTP_NOT_FOUND, ErrorJson("there is nothing here")};
-  return {MHD_HTTP_METHOD_NOT_ALLOWED, ErrorJson("here goes " + allow), "application/json", allow};
+  if (allow.empty())
+    return {MHD_HTTP_NOT_FOUND,
+            ErrorJson("unknown path; the admin API serves /livez, /readyz, /metrics, /version, "
+                      "/api/status, /api/members and /api/namespaces")};
+  return {MHD_HTTP_METHOD_NOT_ALLOWED, ErrorJson("method not allowed for this path; use " + allow),
+          "application/json", allow};
 }
 
 Answer Readyz(const Services& services, bool verbose) {
@@ -136,7 +140,9 @@ Answer Readyz(const Services& services, bool verbose) {
     absl::StrAppend(&text, check.holds ? "[+] " : "[-] ", check.what, "\n");
   }
   if (services.settings().is_open_to_anybody)
-    text += "[!] insecure_listen: whoever can reach this node may do what he likes\n";
+    text +=
+        "[!] insecure_listen: a port of this node is reachable from other machines without "
+        "authentication\n";
   return {is_ready ? unsigned{MHD_HTTP_OK} : unsigned{MHD_HTTP_SERVICE_UNAVAILABLE},
           verbose    ? text
           : is_ready ? "ok\n"
@@ -271,7 +277,9 @@ class AdminCalls {
     return client.user != nullptr;
   }
   static MHD_Result AskForLogin(MHD_Connection* connection) {
-    const std::string text = ErrorJson("NOAUTH say who you are");
+    const std::string text = ErrorJson(
+        "NOAUTH authentication required; send a valid user name and password with HTTP Basic "
+        "authentication");
     MHD_Response* const response = MHD_create_response_from_buffer(
         text.size(), const_cast<char*>(text.data()), MHD_RESPMEM_MUST_COPY);
     const MHD_Result queued = MHD_queue_basic_auth_fail_response(connection, "quorate", response);
@@ -284,7 +292,10 @@ class AdminCalls {
     request.is_asked = true;
     const bool reads = asked.method == "GET";
     if (!reads && MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Origin") != nullptr)
-      return Respond(connection, {MHD_HTTP_FORBIDDEN, ErrorJson("this door is not for web pages")});
+      return Respond(
+          connection,
+          {MHD_HTTP_FORBIDDEN,
+           ErrorJson("requests from web pages (with an Origin header) may only use GET or HEAD")});
     if (reads && asked.path == "/livez")
       return Respond(connection, {MHD_HTTP_OK, "ok\n", "text/plain"});
     if (reads && asked.path == "/readyz") {
@@ -303,7 +314,10 @@ class AdminCalls {
     if (words.empty()) return Respond(connection, Nothing(connection, asked.path));
     const auto asks = [](const auto& other) { return other->client.questions > 0; };
     if (std::count_if(self.requests_.begin(), self.requests_.end(), asks) >= kMostQuestions)
-      return Respond(connection, {MHD_HTTP_SERVICE_UNAVAILABLE, ErrorJson("BUSY ask again later")});
+      return Respond(connection,
+                     {MHD_HTTP_SERVICE_UNAVAILABLE,
+                      ErrorJson(absl::StrCat("BUSY ", kMostQuestions,
+                                             " admin requests are in flight; retry later"))});
     std::string bytes;
     WriteRequest({words.begin(), words.end()}, bytes);
     request.client.Take(bytes);
@@ -351,10 +365,10 @@ absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, Services& ser
   admin->daemon_ = MHD_start_daemon(flags, 0, nullptr, nullptr, AdminCalls::Handle, admin.get(),
                                     MHD_OPTION_ARRAY, options.data(), MHD_OPTION_END);
   if (admin->daemon_ == nullptr && !tls.certificate.empty())
-    return absl::InvalidArgumentError(
-        absl::StrCat(tls.certificate, ": GnuTLS cannot use it, or its key, for the admin door"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        tls.certificate, ": GnuTLS cannot use this certificate or its key for the admin API"));
   if (admin->daemon_ == nullptr)
-    return absl::ResourceExhaustedError("the admin door could not be opened");
+    return absl::ResourceExhaustedError("cannot start the HTTP server of the admin API");
   admin->epoll_fd_ = MHD_get_daemon_info(admin->daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
   poller.Add(admin->epoll_fd_, *admin, {.to_read = true});
   poller.Add(admin->listener_.get(), *admin, {.to_read = true});

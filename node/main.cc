@@ -21,22 +21,30 @@ constexpr int kUsage = 64;
 
 constexpr const char* kHelp = R"(quorate-node: one node of a Quorate cluster
 
-usage: quorate-node [run] [SETTINGS]      serve
-       quorate-node init SETTINGS         begin a cluster: on each of its nodes, once
-       quorate-node join SETTINGS         begin a new node of a cluster that is there; a member then asks it in (CLUSTER.ADD)
-       quorate-node config SETTINGS       check the settings, and print all of them (also --print-config, --check-config)
-       quorate-node password              what stands in the file of users for the password on standard input
-       quorate-node check FOLDER          read all data of a node that does not run, and compare it with its check values
-       quorate-node alone FOLDER SETTINGS what is left of a cluster whose majority is gone for good goes on as a new one:
-                                          FOLDER is the old data, the settings name another cluster and an empty folder
+usage: quorate-node [run] [SETTINGS]      run the node
+       quorate-node init SETTINGS         initialize a node of a new cluster; run once on each node
+       quorate-node join SETTINGS         initialize a new node for an existing cluster; then add it with
+                                          `quorate members add` (CLUSTER.ADD)
+       quorate-node config SETTINGS       validate and print the settings (also --print-config;
+                                          --check-config only validates)
+       quorate-node password              read a password from standard input and print its hash for users_file
+       quorate-node check DIR             verify the checksums of all data of a stopped node
+       quorate-node alone DIR SETTINGS    force a new cluster from the data in DIR after a majority is permanently
+                                          lost; SETTINGS must give a new cluster name and an empty data directory
        quorate-node options [--markdown]  list the settings
-       quorate-node commands              list what clients can say, as a page of the documentation
+       quorate-node commands              print the command reference as Markdown
        quorate-node --version
 
-Settings come from --config FILE (JSON), then the environment (QUORATE_NAME), then flags (--name VALUE).
+Settings are read from --config FILE (JSON), the environment (QUORATE_NAME) and flags (--name VALUE).
+Flags override the environment, which overrides the file.
 
-exit codes: 0 ended by a signal; 64 wrong usage; 65 the data is damaged; 69 a port is taken, a host is not known, or another
-            process has the data: it may pass; 74 the disk failed; 78 wrong settings.
+exit codes:
+  0   success, or shut down by SIGTERM or SIGINT
+  64  usage error
+  65  the data is corrupt or was restored from an old copy
+  69  a port or the data directory is in use, or a host name cannot be resolved; a retry may succeed
+  74  disk I/O error
+  78  invalid settings
 
 examples:
   quorate-node init --node 1 --data /var/lib/quorate --members 1=10.0.0.1:7100,2=10.0.0.2:7100,3=10.0.0.3:7100
@@ -62,7 +70,7 @@ int FailToRun(Journal& journal, const absl::Status& status) {
 }
 
 int Misused(std::string_view verb, const char* why) {
-  std::fprintf(stderr, "quorate-node: %s: %s; see quorate-node help\n", std::string(verb).c_str(),
+  std::fprintf(stderr, "quorate-node: %s: %s; see `quorate-node help`\n", std::string(verb).c_str(),
                why);
   return kUsage;
 }
@@ -71,7 +79,7 @@ int Password() {
   std::string password;
   for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar())
     password.push_back(static_cast<char>(c));
-  if (password.empty()) return Misused("password", "expected one on standard input");
+  if (password.empty()) return Misused("password", "expected a password on standard input");
   std::printf("%s\n", DigestOfPassword(password, NewSalt()).c_str());
   return 0;
 }
@@ -119,8 +127,7 @@ int Main(std::vector<std::string_view> words) {
     return 0;
   }
   if (verb == "check") {
-    if (words.size() != 1)
-      return Misused("check", "expected the data folder of a node that does not run");
+    if (words.size() != 1) return Misused("check", "expected the data directory of a stopped node");
     const absl::StatusOr<std::string> found = CheckData(std::string(words[0]));
     if (!found.ok()) return Fail(found.status());
     std::fputs(found->c_str(), stdout);
@@ -129,13 +136,13 @@ int Main(std::vector<std::string_view> words) {
   std::string from;
   if (verb == "alone") {
     if (words.empty() || words[0].starts_with("--"))
-      return Misused("alone", "expected the old data folder first");
+      return Misused("alone", "expected the old data directory as the first argument");
     from = std::string(words[0]);
     words.erase(words.begin());
   }
   if (verb != "run" && verb != "init" && verb != "join" && verb != "config" &&
       verb != "check-config" && verb != "alone") {
-    return Misused(verb, "there is no such verb");
+    return Misused(verb, "unknown subcommand");
   }
   std::vector<std::string_view> environment;
   for (char** at = environ; *at != nullptr; ++at) environment.emplace_back(*at);

@@ -57,8 +57,7 @@ std::string Label(const char* name, std::string_view value) {
 }
 
 void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
-  page.Begin("alarm", "gauge",
-             "1 = see to it; docs/operate/operations.md says what each one means.");
+  page.Begin("alarm", "gauge", "1 if the alarm is active and needs attention.");
   const std::pair<const char*, bool> alarms[] = {
       {"disk_stalled", host.replica().disk_stalled(now.mono)},
       {"disk_low", gauges.disk_is_low},
@@ -73,7 +72,7 @@ void WritePeers(const Host& host, Now now, const Gauges& gauges, Page& page) {
   const AgreedTime& agreed = host.replica().agreed_time();
   page.Begin(
       "clock_offset_seconds", "gauge",
-      "How far a member's clock is from the date of the majority: above a second see to its NTP.");
+      "Offset of a member's clock from cluster time. Above one second, check NTP on that member.");
   page.Add(Label("member", std::to_string(host.replica().self().value())),
            SecondsOf(agreed.OwnError(now)));
   for (const auto& one : gauges.peers) {
@@ -81,19 +80,19 @@ void WritePeers(const Host& host, Now now, const Gauges& gauges, Page& page) {
       page.Add(Label("member", std::to_string(one.first.value())), SecondsOf(*error));
   }
   page.Begin("peer_up", "gauge",
-             "0 = no link to that member: is it running, is the network whole?");
+             "1 if this node is connected to the peer. If 0, check the peer and the network.");
   for (const auto& [peer, seen] : gauges.peers)
     page.Add(Label("peer", std::to_string(peer.value())), seen.is_up ? 1 : 0);
   page.Begin("peer_round_trip_seconds", "gauge",
-             "As the kernel measures it: a strong write takes at least one of them.");
+             "TCP round-trip time to the peer, measured by the kernel. A strong write needs at "
+             "least one round trip.");
   for (const auto& [peer, seen] : gauges.peers) {
     if (seen.round_trip > Duration())
       page.Add(Label("peer", std::to_string(peer.value())), SecondsOf(seen.round_trip));
   }
-  page.Begin(
-      "peer_send_failures_total", "counter",
-      "Frames that no connection had room for; they are sent again. Rises: a member or the network "
-      "is slow.");
+  page.Begin("peer_send_failures_total", "counter",
+             "Frames to peers that were dropped because the connection was down or its send buffer "
+             "was full; the protocol retransmits. Growth indicates a slow member or network.");
   page.Add("", gauges.lost_frames);
 }
 
@@ -105,42 +104,44 @@ void WriteRefusals(const char* name, const char* help, const Refusals& refusals,
 
 void WriteNode(const Host& host, const Counters& counters, const Gauges& gauges, Page& page) {
   const Replica& replica = host.replica();
-  page.Begin("log_syncs_total", "counter", "Times the log was made durable.");
+  page.Begin("log_syncs_total", "counter", "Syncs of the log to disk.");
   page.Add("", gauges.log_syncs);
-  page.Begin("log_sync_seconds_total", "counter",
-             "Time spent in that; divided by log_syncs_total it is what one sync takes.");
-  page.Add("", SecondsOf(gauges.log_sync_time));
   page.Begin(
-      "commit_seconds", "histogram",
-      "From an entry's way into the leader's log until a majority has it: disks and network.");
+      "log_sync_seconds_total", "counter",
+      "Time spent syncing the log. Divide by quorate_log_syncs_total for the mean sync latency.");
+  page.Add("", SecondsOf(gauges.log_sync_time));
+  page.Begin("commit_seconds", "histogram",
+             "Time from the leader appending an entry until it is committed, including disk and "
+             "network. Sampled: one entry at a time per namespace.");
   page.AddHistogram("", counters.groups.commits());
   page.Begin("clients", "gauge",
-             "Connections of clients; from max_clients on further ones are refused.");
+             "Open client connections. At max_clients, new connections are refused.");
   page.Add("", gauges.clients);
   page.Begin("clients_refused_total", "counter",
-             "Connections beyond max_clients: who keeps so many?");
+             "Client connections refused because max_clients was reached.");
   page.Add("", counters.refused_clients);
-  page.Begin(
-      "clients_evicted_total", "counter",
-      "Connections closed to stay within client_memory_mb: CLIENT LIST says who holds much.");
+  page.Begin("clients_evicted_total", "counter",
+             "Client connections closed to stay within client_memory_mb. CLIENT LIST shows the "
+             "memory of each client.");
   page.Add("", counters.evicted_clients);
-  page.Begin(
-      "requests_under_way", "gauge",
-      "Questions to the engine that are not answered yet; from max_requests on it says BUSY.");
+  page.Begin("requests_under_way", "gauge",
+             "Requests in flight. At max_requests, new requests are rejected with BUSY.");
   page.Add("", gauges.questions);
-  page.Begin("request_seconds", "histogram", "From a client's question to the engine's answer.");
+  page.Begin("request_seconds", "histogram",
+             "Time from submitting a client request to the engine until the engine replies.");
   page.AddHistogram(Label("kind", "read"), counters.reads);
   page.AddHistogram(Label("kind", "write"), counters.writes);
-  WriteRefusals("reads_refused_total", "Reads that were not answered, by reason.",
+  WriteRefusals("reads_refused_total", "Reads that were rejected, by reason.",
                 counters.refused_reads, page);
-  WriteRefusals("proposals_failed_total", "Writes that were certainly not applied, by reason.",
+  WriteRefusals("proposals_failed_total", "Writes that were definitely not applied, by reason.",
                 counters.refused_writes, page);
-  page.Begin("proposals_in_doubt_total", "counter",
-             "Writes of which nobody can say whether they were applied: a leader was lost, or time "
-             "ran out.");
+  page.Begin(
+      "proposals_in_doubt_total", "counter",
+      "Writes with an unknown outcome (INDOUBT), for example after a leader failure or a timeout.");
   page.Add("", counters.unknown_outcomes);
   page.Begin("messages_dropped_total", "counter",
-             "Messages of peers that were late, double or foreign: normal in small numbers.");
+             "Peer messages dropped as stale, duplicate or misdirected, by reason. Small numbers "
+             "are normal.");
   for (std::size_t i = 0; i < static_cast<std::size_t>(DropReason::kCount_); ++i) {
     const DropReason reason = static_cast<DropReason>(i);
     if (replica.drops(reason) > 0) page.Add(Label("reason", NameOf(reason)), replica.drops(reason));
@@ -158,75 +159,82 @@ void ForEach(const Host& host, const Each& each) {
 
 void WriteRaft(const Host& host, Now now, const Counters& counters, Page& page) {
   page.Begin("namespace_has_leader", "gauge",
-             "0 = nobody leads it, as far as this node knows: are enough members up?");
+             "1 if this node knows a leader of the namespace. If 0, check that a majority of "
+             "members is up.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(label, raft.leader() == NodeId() ? 0 : 1);
   });
-  page.Begin("namespace_is_leader", "gauge", "1 = this node leads it.");
+  page.Begin("namespace_is_leader", "gauge", "1 if this node is the leader of the namespace.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(label, raft.leads() ? 1 : 0);
   });
   page.Begin("namespace_quorum_reachable", "gauge",
-             "0 = this node has no links to a majority of its voters: are they up?");
+             "1 if this node can reach a majority of the namespace's voters, itself included.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     const std::size_t voters = raft.configuration().incoming.size();
     page.Add(label, host.replica().VotersInReach(raft, now.mono) > voters / 2 ? 1 : 0);
   });
   page.Begin("namespace_write_unavailable_seconds_total", "counter",
-             "Time in which nothing could be written by way of this node: no leader, or a switch.");
+             "Time during which the namespace could not accept writes through this node, because "
+             "it had no leader or was switching modes.");
   ForEach(host, [&](GroupId group, const std::string& label, const Raft&) {
     page.Add(label, SecondsOf(counters.groups.unavailable(group, now.mono)));
   });
   page.Begin("namespace_leader_changes_total", "counter",
-             "More than a few an hour: slow disks or a bad network.");
+             "Leader changes seen by this node. More than a few per hour indicate slow disks or an "
+             "unreliable network.");
   ForEach(host, [&](GroupId group, const std::string& label, const Raft&) {
     page.Add(label, counters.groups.leader_changes(group));
   });
-  page.Begin("namespace_term", "gauge", "Of its log: rises with every election.");
+  page.Begin("namespace_term", "gauge",
+             "Current Raft term of the namespace. Increases with every election.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(label, raft.term().value());
   });
-  page.Begin(
-      "namespace_proposals_pending", "gauge",
-      "Entries of its log that no majority has yet, where this node leads: if many stay, disks or "
-      "network are slow.");
+  page.Begin("namespace_proposals_pending", "gauge",
+             "Log entries not yet committed, reported by the leader only. A persistently high "
+             "value indicates slow disks or a slow network.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     if (raft.leads()) page.Add(label, raft.log().last().index.value() - raft.commit().value());
   });
   page.Begin("namespace_proposals_committed_total", "counter",
-             "Entries of its log that this node has learnt to be decided.");
+             "Log entries that this node has learned are committed.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(label, counters.groups.committed(raft));
   });
   page.Begin("namespace_proposals_applied_total", "counter",
-             "Those that are in this node's map: far behind the decided ones it cannot keep up.");
+             "Log entries applied to this node's state store. If it falls far behind the committed "
+             "count, the node cannot keep up.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(label, counters.groups.applied(raft));
   });
 }
 
 void WriteModes(const Host& host, Now now, Page& page) {
-  page.Begin("namespace_mode", "gauge", "1 for the mode that it is in.");
+  page.Begin("namespace_mode", "gauge",
+             "1 for the current mode of the namespace (strong or eventual).");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(absl::StrCat(label, ",", Label("mode", NameOf(raft.mode().mode))), 1);
   });
   page.Begin("namespace_epoch", "gauge",
-             "Rises with everything that changes what clients may ask.");
+             "Epoch of the namespace: a fencing number that increases during mode switches.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(label, raft.mode().epoch);
   });
-  page.Begin("namespace_era", "gauge", "Completed switches of its mode.");
+  page.Begin("namespace_era", "gauge",
+             "Era of the namespace: the number of completed mode switches.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(label, raft.mode().era);
   });
-  page.Begin("namespace_switch_phase", "gauge",
-             "1 for how far a switch has come; steady: there is none.");
+  page.Begin(
+      "namespace_switch_phase", "gauge",
+      "1 for the current phase of a mode switch; the phase is steady if no switch is in progress.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(absl::StrCat(label, ",", Label("phase", NameOf(raft.mode().phase))), 1);
   });
-  page.Begin(
-      "namespace_switch_blocked_on", "gauge",
-      "What a switch under way waits for, as its leader sees it: that member, if it is not 0.");
+  page.Begin("namespace_switch_blocked_on", "gauge",
+             "1 for each reason that blocks a mode switch in progress, as seen by the leader. The "
+             "member label is the blocking node, or 0 if there is none.");
   ForEach(host, [&](GroupId group, const std::string& label, const Raft& raft) {
     if (raft.mode().phase == Phase::kSteady) return;
     const std::optional<SwitchOutlook> outlook = host.replica().Outlook(now, group);
@@ -246,17 +254,18 @@ void WriteContents(const Host& host, Page& page) {
       if (machine != nullptr) show(label, *machine);
     });
   };
-  page.Begin("namespace_rows", "gauge", "Keys, as this node has them.");
+  page.Begin("namespace_rows", "gauge", "Number of keys in this node's replica of the namespace.");
   each([&](const std::string& label, const StateMachine& machine) {
     page.Add(label, machine.size().rows);
   });
-  page.Begin("namespace_bytes", "gauge", "Of keys and values, as this node has them.");
+  page.Begin("namespace_bytes", "gauge",
+             "Total size of the keys and values in this node's replica of the namespace.");
   each([&](const std::string& label, const StateMachine& machine) {
     page.Add(label, machine.size().bytes);
   });
-  page.Begin(
-      "namespace_lww_overwrites_total", "counter",
-      "Writes of an eventual namespace that did not know of each other: one of each two is lost.");
+  page.Begin("namespace_lww_overwrites_total", "counter",
+             "Conflicts between concurrent writes in an eventual namespace. In each, "
+             "last-writer-wins discards one write.");
   each([&](const std::string& label, const StateMachine& machine) {
     page.Add(label, machine.merge_counts().conflicts);
   });
@@ -270,12 +279,14 @@ void WriteLag(const Host& host, Now now, Page& page) {
     });
   };
   page.Begin("namespace_convergence_lag_seconds", "gauge",
-             "Whatever was written to an eventual namespace longer ago is everywhere.");
+             "Convergence lag of an eventual namespace: writes older than this have reached every "
+             "member.");
   each([&](const std::string& label, const EraFigures& figures) {
     page.Add(label, SecondsOf(figures.convergence_lag));
   });
   page.Begin("namespace_replication_lag_entries", "gauge",
-             "What a member lacks: of a strong namespace as its leader knows it.");
+             "Entries that a member has not yet received. For a strong namespace, reported by the "
+             "leader only.");
   const auto of_member = [](const std::string& label, NodeId member) {
     return absl::StrCat(label, ",", Label("member", std::to_string(member.value())));
   };
@@ -288,9 +299,9 @@ void WriteLag(const Host& host, Now now, Page& page) {
     for (const Progress& peer : raft.leadership()->peers)
       page.Add(of_member(label, peer.node), raft.log().last().index.value() - peer.match.value());
   });
-  page.Begin(
-      "namespace_divergent_members", "gauge",
-      "Members that hold the same entries as the others and other rows: their disks are damaged.");
+  page.Begin("namespace_divergent_members", "gauge",
+             "Members whose data has diverged although they hold the same entries as the others. "
+             "Indicates corrupt storage.");
   each([&](const std::string& label, const EraFigures& figures) {
     page.Add(label, figures.damaged.size());
   });

@@ -106,8 +106,9 @@ int Node::Run() {
                                 {"clients", Render(settings_.client_listen)},
                                 {"peers", Render(PeerListenOf(settings_))}});
   if (settings_.is_open_to_anybody)
-    journal_.Say("node.insecure",
-                 {{"why", "insecure_listen: whoever can reach this node may do what he likes"}});
+    journal_.Say("node.insecure", {{"why",
+                                    "insecure_listen is set: a port of this node is reachable from "
+                                    "other machines without authentication"}});
   host_.Start(now_);
   host_.EndTurn();
   door_.Open(host_);
@@ -115,8 +116,9 @@ int Node::Run() {
   while (poller_.signal() == 0 && !host_.stopped() && !peers_.has_forgotten()) Turn();
   if (peers_.has_forgotten()) {
     RefuseFromNowOn(settings_);
-    journal_.Say("node.stopped",
-                 {{"why", "a member knows a later state of this disk: it was put back"}});
+    journal_.Say("node.stopped", {{"why",
+                                   "the data directory is an old copy: a peer has seen a later "
+                                   "boot of this node; replace this member"}});
     return kDataLost;
   }
   if (!host_.stopped()) HandOver();
@@ -193,7 +195,8 @@ void Node::FollowMembers() {
 // A file that is wrong changes nothing.
 void Node::ReadUsersAgain() {
   if (settings_.users_file.empty())
-    return journal_.Say("users.none", {{"why", "this node was started without users_file"}});
+    return journal_.Say("users.none",
+                        {{"why", "nothing to reload: this node was started without users_file"}});
   absl::StatusOr<Users> users = Users::Load(settings_.users_file);
   if (!users.ok())
     return journal_.Say("users.refused", {{"why", std::string(users.status().message())}});

@@ -60,11 +60,12 @@ class Peers::Carrier final : public Waiter {
       peers_.poller_.Change(stream_.fd().get(), *this, Wants());
       return peers_.OnConnected(*this);
     }
-    if (ready.to_write && !Flush()) return peers_.Drop(*this, "broken");
+    if (ready.to_write && !Flush()) return peers_.Drop(*this, "write to the connection failed");
     if (!ready.to_read) return;
     const std::size_t most = peer_ == NodeId() ? kHelloBytes : peers_.room_.size();
     const std::optional<std::string_view> got = stream_.Read(std::span(peers_.room_).first(most));
-    if (!got) return peers_.Drop(*this, stream_.error().empty() ? "closed" : stream_.error());
+    if (!got)
+      return peers_.Drop(*this, stream_.error().empty() ? "connection closed" : stream_.error());
     if (!got->empty()) peers_.OnBytes(*this, *got);
   }
 
@@ -127,7 +128,8 @@ void Peers::SetMembers(const absl::btree_map<NodeId, Endpoint>& members) {
     if (!members.contains(id)) gone.push_back(id);
   }
   for (const NodeId id : gone) {
-    if (peers_.at(id).carrier != nullptr) Drop(*peers_.at(id).carrier, "it is no member any more");
+    if (peers_.at(id).carrier != nullptr)
+      Drop(*peers_.at(id).carrier, "the peer was removed from the cluster");
     links_.RemovePeer(now_.mono, id, fresh_);
     peers_.erase(id);
     gone_.insert(id);
@@ -182,7 +184,7 @@ void Peers::OnTimer() {
   for (auto at = carriers_.begin(); at != carriers_.end();) {
     Carrier& carrier = **at++;
     if (carrier.peer_ == NodeId() && carrier.since_ + kHelloTime <= now_.mono)
-      Drop(carrier, "it did not say who it is");
+      Drop(carrier, "handshake timed out");
   }
 }
 
@@ -193,14 +195,15 @@ void Peers::OnReady(Readiness /*ready*/) {
     const auto is_stranger = [](const auto& one) { return one->peer_ == NodeId(); };
     const auto strangers = std::count_if(carriers_.begin(), carriers_.end(), is_stranger);
     if (static_cast<std::size_t>(strangers) <= kMostStrangers) continue;
-    Drop(**std::find_if(carriers_.begin(), carriers_.end(), is_stranger), "others wait, too");
+    Drop(**std::find_if(carriers_.begin(), carriers_.end(), is_stranger),
+         "too many connections are waiting for a handshake");
   }
 }
 
 void Peers::Cut(std::vector<NodeId> members) {
   for (auto& [id, peer] : peers_) {
     peer.is_cut = std::find(members.begin(), members.end(), id) != members.end();
-    if (peer.is_cut && peer.carrier != nullptr) Drop(*peer.carrier, "cut off by order");
+    if (peer.is_cut && peer.carrier != nullptr) Drop(*peer.carrier, "partitioned by CLUSTER.CUT");
     if (!peer.is_cut && peer.carrier == nullptr) peer.dial_at = now_.mono;
   }
 }
@@ -264,13 +267,13 @@ void Peers::OnBytes(Carrier& carrier, std::string_view bytes) {
     if (!OnFrame(carrier, **std::move(frame))) return;
   }
   if (carrier.peer_ == NodeId() && carrier.received_ >= kHelloBytes)
-    Drop(carrier, "it did not say who it is");
+    Drop(carrier, "no handshake in the first bytes received");
 }
 
 bool Peers::OnFrame(Carrier& carrier, Frame frame) {
   if (carrier.peer_ == NodeId() && !Bind(carrier, frame)) return false;
   if (SenderOf(frame) != carrier.peer_) {
-    Drop(carrier, "a frame of another node");
+    Drop(carrier, "received a frame with the node ID of a different sender");
     return false;
   }
   peers_.at(carrier.peer_).pause = kFirstPause;
@@ -301,7 +304,7 @@ bool Peers::Bind(Carrier& carrier, const Frame& frame) {
     if (past && past != RejectReason::kOlderAttempt) {
       carrier.out().append(EncodeFrame(link.Hello()));
       carrier.Flush();
-      Drop(carrier, "another life of that member is connected");
+      Drop(carrier, "another boot or incarnation of this member is already connected");
       return false;
     }
   }
@@ -310,16 +313,18 @@ bool Peers::Bind(Carrier& carrier, const Frame& frame) {
                        peer->second.carrier != nullptr && !peer->second.carrier->connecting_;
   if (peer == peers_.end() || hello->cluster != settings_.self.cluster ||
       hello->to != settings_.self.node || is_ours || peer->second.is_cut) {
-    Drop(carrier, "it is no member that dials this node");
+    Drop(carrier,
+         "handshake rejected: unknown peer, wrong cluster or node ID, duplicate connection, or "
+         "partitioned by CLUSTER.CUT");
     return false;
   }
   if (peer->second.carrier != nullptr && links_.link(hello->from)->IsPast(*hello)) {
-    Drop(carrier, "a later attempt of that member is connected");
+    Drop(carrier, "a newer connection from this member is already open");
     return false;
   }
   carrier.peer_ = hello->from;
   if (peer->second.carrier != nullptr)
-    Drop(*peer->second.carrier, "another connection took its place");
+    Drop(*peer->second.carrier, "replaced by a new connection from the same member");
   peer->second.carrier = &carrier;
   links_.Reset(now_.mono, carrier.peer_, fresh_);
   SortOutputs();
@@ -395,7 +400,8 @@ void Peers::SortOutputs() {
 
 void Peers::Flush() {
   for (auto& [id, peer] : peers_) {
-    if (peer.carrier != nullptr && !peer.carrier->Flush()) Drop(*peer.carrier, "broken");
+    if (peer.carrier != nullptr && !peer.carrier->Flush())
+      Drop(*peer.carrier, "write to the connection failed");
   }
   dropped_.clear();
 }

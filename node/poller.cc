@@ -51,14 +51,15 @@ absl::StatusOr<Poller> Poller::Make(std::initializer_list<int> signals) {
   ::signal(SIGPIPE, SIG_IGN);
   // Blocked before any other thread begins: it would take them.
   if (pthread_sigmask(SIG_BLOCK, &set, nullptr) != 0)
-    return absl::InternalError("signals cannot be blocked");
+    return absl::InternalError("cannot block signals for the event loop");
   poller.epoll_ = Fd(epoll_create1(EPOLL_CLOEXEC));
   poller.alarm_ = Fd(timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC));
   poller.wake_ = Fd(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
   poller.signals_ = Fd(signalfd(-1, &set, SFD_NONBLOCK | SFD_CLOEXEC));
   if (!poller.epoll_.is_open() || !poller.alarm_.is_open() || !poller.wake_.is_open() ||
       !poller.signals_.is_open()) {
-    return absl::ResourceExhaustedError(absl::StrCat("event loop: ", std::strerror(errno)));
+    return absl::ResourceExhaustedError(
+        absl::StrCat("cannot create the event loop: ", std::strerror(errno)));
   }
   AddOwn(poller.epoll_, poller.alarm_, &alarm_tag);
   AddOwn(poller.epoll_, poller.wake_, &wake_tag,

@@ -33,94 +33,112 @@ constexpr std::uint64_t kMostBufferMb = 1 << 20;
 constexpr std::uint64_t kLeastClientMb = 64;  // the largest reply fits
 
 const Field kFields[] = {
-    {"cluster", "name of the cluster: equal on all its nodes; fixed by `init`",
+    {"cluster", "cluster name; must be the same on all nodes and cannot change after `init`",
      [](Settings& s) { return Place(&s.cluster); }},
-    {"node", "number of this node among the members, from 1; fixed by `init`",
+    {"node", "ID of this node, 1 or greater; cannot change after `init`",
      [](Settings& s) { return Place(&s.node); }},
-    {"members", "where the members reach each other: {\"1\": \"HOST:PORT\", …}, or 1=HOST:PORT,2=…",
+    {"members", "peer address of each member, as {\"1\": \"HOST:PORT\", …} or 1=HOST:PORT,2=…",
      [](Settings& s) { return Place(&s.members); }},
-    {"data", "folder of the node's data, made by `init`",
+    {"data", "data directory; `init` or `join` creates it",
      [](Settings& s) { return Place(&s.data); }},
-    {"client_listen", "HOST:PORT for clients", [](Settings& s) { return Place(&s.client_listen); }},
+    {"client_listen", "HOST:PORT to listen on for clients (Redis protocol)",
+     [](Settings& s) { return Place(&s.client_listen); }},
     {"client_addresses",
-     "where clients reach the members, written as `members`: for those who ask to be sent to the "
+     "client address of each member, in the format of `members`; needed to redirect clients to the "
      "leader (CLIENT REDIRECT)",
      [](Settings& s) { return Place(&s.client_addresses); }},
-    {"peer_listen", "HOST:PORT for the other members; \"\" = this node's own of `members`",
+    {"peer_listen",
+     "HOST:PORT to listen on for other members; if empty, this node's address in `members`",
      [](Settings& s) { return Place(&s.peer_listen); }},
-    {"admin_listen", "HOST:PORT for operators and their tools (HTTP)",
+    {"admin_listen",
+     "HOST:PORT to listen on for the admin API (HTTP), including metrics and health checks",
      [](Settings& s) { return Place(&s.admin_listen); }},
     {"peer_secret_file",
-     "file with a secret that all members have: connections between them are TLS, and closed to "
-     "others",
+     "file with a secret of at least 16 bytes that all members share; peer connections are then "
+     "authenticated with it and encrypted with TLS",
      [](Settings& s) { return Place(&s.peer_secret_file); }},
-    {"peer_certificate", "instead of a secret: this member's certificate (PEM)",
+    {"peer_certificate",
+     "TLS certificate of this node for peer connections (PEM file); an alternative to "
+     "`peer_secret_file`",
      [](Settings& s) { return Place(&s.peer_tls.certificate); }},
-    {"peer_key", "its key (PEM)", [](Settings& s) { return Place(&s.peer_tls.key); }},
+    {"peer_key", "private key of `peer_certificate` (PEM file)",
+     [](Settings& s) { return Place(&s.peer_tls.key); }},
     {"peer_authority",
-     "the authority that has signed all members' certificates, and nobody else's (PEM)",
+     "certificate authority (CA) for peer certificates (PEM file); any certificate that it signed "
+     "is accepted as a member's, so use a dedicated CA",
      [](Settings& s) { return Place(&s.peer_tls.authority); }},
-    {"client_certificate", "certificate (PEM) for clients and operators: they speak TLS then",
+    {"client_certificate",
+     "TLS certificate of the client port and the admin API (PEM file); if set, both require TLS",
      [](Settings& s) { return Place(&s.client_tls.certificate); }},
-    {"client_key", "its key (PEM)", [](Settings& s) { return Place(&s.client_tls.key); }},
+    {"client_key", "private key of `client_certificate` (PEM file)",
+     [](Settings& s) { return Place(&s.client_tls.key); }},
     {"client_authority",
-     "only clients and operators with a certificate of this authority are let in (PEM); \"\" = all",
+     "certificate authority (CA) for client certificates (PEM file); if set, the client port and "
+     "the admin API require a certificate that it signed",
      [](Settings& s) { return Place(&s.client_tls.authority); }},
     {"users_file",
-     "file of users and what each may do (docs/operate/operations.md); \"\" = everybody may do "
-     "everything",
+     "JSON file with users, password hashes and permissions; if empty, clients need no password "
+     "and have full access",
      [](Settings& s) { return Place(&s.users_file); }},
-    {"insecure_listen",
-     "listen on addresses that other machines reach, though nobody has to say who he is",
+    {"insecure_listen", "allow listening on non-loopback addresses without authentication",
      [](Settings& s) { return Place(&s.insecure_listen); }},
-    {"max_clients", "connections of clients at a time; further ones are refused",
+    {"max_clients", "maximum number of client connections; further connections are refused",
      [](Settings& s) { return Place(&s.max_clients); }},
     {"client_memory_mb",
-     "requests and replies that wait, of all clients together; beyond it those who hold most are "
-     "closed",
+     "memory limit in MiB for the buffered requests and replies of all clients; above it, the "
+     "clients that use the most are disconnected",
      [](Settings& s) { return Place(&s.client_memory_mb); }},
-    {"cache_mb", "memory for rows that were read from the disk",
+    {"cache_mb", "size in MiB of the state store's read cache",
      [](Settings& s) { return Place(&s.cache_mb); }},
     {"map_buffer_mb",
-     "rows that are written gather in memory, and go to the map's files when they take so much; up "
-     "to four times as much while the disk is slow",
+     "size in MiB at which the state store's write buffer is flushed to disk; a slow disk can "
+     "raise memory use to four times this",
      [](Settings& s) { return Place(&s.map_buffer_mb); }},
     {"map_compression",
-     "of the map's files: none, lz4, zstd or snappy; another one holds for what is written from "
-     "then on",
+     "compression of the state store's files: none, lz4, zstd or snappy; a change applies to files "
+     "written afterwards",
      [](Settings& s) { return Place(&s.map_compression); }},
     {"disk_reserve_mb",
-     "free space of the data's disk below which this node takes nothing new, and serves what it "
-     "has",
+     "minimum free disk space in MiB; below it, the node rejects writes with NOSPACE and still "
+     "serves the data it has",
      [](Settings& s) { return Place(&s.disk_reserve_mb); }},
     {"allow_faults",
-     "CLUSTER.CUT may cut this node off from others: for trying out what happens then",
+     "enable CLUSTER.CUT, which partitions this node from other members; for testing only",
      [](Settings& s) { return Place(&s.allow_faults); }},
     {"heartbeat_ms",
-     "pause between two signs of life of a leader, more than a round trip; equal on all nodes",
+     "interval between leader heartbeats; must be longer than a network round trip and the same on "
+     "all nodes",
      [](Settings& s) { return Place(&s.engine.heartbeat); }},
     {"election_timeout_min_ms",
-     "shortest silence of a leader after which another node stands for election",
+     "minimum election timeout: how long a follower waits without hearing from a leader before it "
+     "starts an election; at least twice `heartbeat_ms`",
      [](Settings& s) { return Place(&s.engine.election_timeout_min); }},
-    {"election_timeout_max_ms", "longest such silence; each time one between them is drawn",
+    {"election_timeout_max_ms",
+     "maximum election timeout; each timeout is chosen at random between the minimum and the "
+     "maximum",
      [](Settings& s) { return Place(&s.engine.election_timeout_max); }},
     {"request_timeout_ms",
-     "a request that is not decided by then is answered all the same: INDOUBT, or not applied",
+     "time after which a pending request fails, either as not applied or with an unknown outcome "
+     "(INDOUBT)",
      [](Settings& s) { return Place(&s.engine.request_timeout); }},
-    {"max_requests", "requests under way at a time; further ones are refused with BUSY",
+    {"max_requests",
+     "maximum number of requests in flight on this node; further requests are rejected with BUSY",
      [](Settings& s) { return Place(&s.engine.max_requests); }},
-    {"max_value_bytes", "size of the largest value; equal on all nodes",
+    {"max_value_bytes", "maximum size of a value, at most 8388608; must be the same on all nodes",
      [](Settings& s) { return Place(&s.engine.kv.max_value_bytes); }},
-    {"snapshot_every", "log entries of a namespace after which older ones may go",
+    {"snapshot_every", "number of new log entries in a namespace after which its log is compacted",
      [](Settings& s) { return Place(&s.engine.snapshot_every); }},
-    {"snapshot_bytes", "bytes of log entries after which older ones may go, if that comes first",
+    {"snapshot_bytes",
+     "size of new log entries in a namespace after which its log is compacted, if reached before "
+     "`snapshot_every`",
      [](Settings& s) { return Place(&s.engine.snapshot_bytes); }},
     {"log_keep",
-     "log entries kept for members that are a little behind; who lacks more is sent the whole "
-     "state",
+     "number of log entries kept after compaction for lagging followers; a follower that is "
+     "further behind receives a snapshot",
      [](Settings& s) { return Place(&s.engine.log_keep); }},
     {"lost_kept_ms",
-     "how long the values are kept that lost a conflict in an eventual namespace; 0 = not at all",
+     "how long an eventual namespace keeps values that lost a write conflict (see NS.CONFLICTS); 0 "
+     "keeps none",
      [](Settings& s) { return Place(&s.engine.kv.lost_kept_ms); }},
 };
 
@@ -132,8 +150,8 @@ absl::StatusOr<NodeId> ParseNode(std::string_view text) {
   std::uint32_t number = 0;
   const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
   if (parsed.ec != std::errc() || parsed.ptr != text.data() + text.size() || number == 0)
-    return WrongValue(
-        absl::StrCat("\"", std::string(text), "\" is no number of a node, from 1 on"));
+    return WrongValue(absl::StrCat("\"", std::string(text),
+                                   "\" is not a node ID; expected a number from 1 to 4294967295"));
   return NodeId(number);
 }
 
@@ -143,7 +161,7 @@ absl::Status AddMember(std::string_view node, std::string_view at, Members& memb
   absl::StatusOr<Endpoint> endpoint = ParseEndpoint(at);
   if (!endpoint.ok()) return endpoint.status();
   if (!members.emplace(*id, *std::move(endpoint)).second)
-    return WrongValue(absl::StrCat("node ", id->value(), " stands there twice"));
+    return WrongValue(absl::StrCat("node ", id->value(), " is listed twice"));
   return absl::OkStatus();
 }
 
@@ -180,7 +198,7 @@ absl::Status Take(const Json& value, const Place& place) {
   return std::visit(
       Match{
           [&](std::string* to) {
-            if (!value.is_string()) return WrongValue("expected a text");
+            if (!value.is_string()) return WrongValue("expected a string");
             *to = value.get<std::string>();
             return absl::OkStatus();
           },
@@ -249,7 +267,7 @@ absl::Status TakeFile(const std::string& path, Settings& settings) {
     const Field* const field = Find(name);
     if (field == nullptr)
       return WrongValue(absl::StrCat(
-          path, ": /", name, ": there is no such setting; `quorate-node options` lists them"));
+          path, ": /", name, ": unknown setting; `quorate-node options` lists the settings"));
     if (absl::Status taken = Take(value, field->at(settings)); !taken.ok())
       return At(absl::StrCat(path, ": /", name), taken);
   }
@@ -291,7 +309,9 @@ absl::Status TakeEnvironment(std::span<const std::string_view> environment, Sett
     for (char& c : name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
     const std::string where = absl::StrCat("environment: ", std::string(entry.substr(0, equals)));
     const Field* const field = Find(name);
-    if (field == nullptr) return WrongValue(absl::StrCat(where, ": there is no such setting"));
+    if (field == nullptr)
+      return WrongValue(
+          absl::StrCat(where, ": unknown setting; `quorate-node options` lists the settings"));
     if (absl::Status taken = TakeText(entry.substr(equals + 1), *field, settings); !taken.ok())
       return At(where, taken);
   }
@@ -341,7 +361,7 @@ absl::Status TakeFlags(const std::vector<Flag>& flags, Settings& settings) {
     std::replace(where.begin(), where.end(), '_', '-');
     if (field == nullptr)
       return WrongValue(
-          absl::StrCat(where, ": there is no such setting; `quorate-node options` lists them"));
+          absl::StrCat(where, ": unknown setting; `quorate-node options` lists the settings"));
     if (absl::Status taken = TakeText(flag.value, *field, settings); !taken.ok())
       return At(where, taken);
   }
@@ -370,8 +390,8 @@ absl::Status CheckDoors(const Settings& settings) {
     if (const auto found = LookUp(door.at); !found.ok()) return At(door.name, found.status());
     return WrongValue(
         absl::StrCat(door.name, ": ", Render(door.at),
-                     " can be reached from other machines, and nobody has to say who he is: set ",
-                     door.how, ", or insecure_listen if the network itself keeps strangers out"));
+                     " is reachable from other machines, but no authentication is configured; set ",
+                     door.how, ", or set insecure_listen if the network is trusted"));
   }
   return absl::OkStatus();
 }
@@ -382,9 +402,10 @@ absl::Status CheckReach(const Settings& settings) {
     return absl::OkStatus();
   for (const auto& [node, at] : settings.members) {
     if (IsLoopback(at)) continue;
-    return WrongValue(absl::StrCat("members: ", Render(settings.members.at(settings.node)),
-                                   " is this machine's loopback, and node ", node.value(),
-                                   " is elsewhere: set peer_listen to an address that it reaches"));
+    return WrongValue(
+        absl::StrCat("members: ", Render(settings.members.at(settings.node)),
+                     " is a loopback address, but node ", node.value(),
+                     " is on another machine; set peer_listen to an address that it can reach"));
   }
   return absl::OkStatus();
 }
@@ -393,11 +414,11 @@ absl::Status CheckReach(const Settings& settings) {
 absl::Status CheckTls(std::string_view whose, const TlsFiles& files) {
   const std::string name(whose);
   if (files.certificate.empty() && !(files.key.empty() && files.authority.empty()))
-    return WrongValue(absl::StrCat(name, "_certificate: is not set, though ", name,
+    return WrongValue(absl::StrCat(name, "_certificate: required because ", name,
                                    files.key.empty() ? "_authority" : "_key",
-                                   " is: without it that port speaks no TLS"));
+                                   " is set; without a certificate the port does not use TLS"));
   if (!files.certificate.empty() && files.key.empty())
-    return WrongValue(absl::StrCat(name, "_key: is not set, though ", name, "_certificate is"));
+    return WrongValue(absl::StrCat(name, "_key: required because ", name, "_certificate is set"));
   return absl::OkStatus();
 }
 
@@ -411,7 +432,8 @@ absl::Status CheckPlaces(const Settings& settings) {
   for (const auto& [name, place] : places) {
     for (const auto& [other, its_place] : places) {
       if (name != other && place == its_place)
-        return WrongValue(absl::StrCat(name, ": ", place, " is where ", other, " is, too"));
+        return WrongValue(absl::StrCat(name, ": ", place, " is also the address of ", other,
+                                       "; give each its own port"));
     }
   }
   return absl::OkStatus();
@@ -419,17 +441,19 @@ absl::Status CheckPlaces(const Settings& settings) {
 
 absl::Status Check(const Settings& settings) {
   if (settings.cluster.empty()) return WrongValue("cluster: must not be empty");
-  if (settings.node == NodeId()) return WrongValue("node: is not set");
-  if (settings.data.empty()) return WrongValue("data: is not set");
+  if (settings.node == NodeId())
+    return WrongValue("node: not set; give this node's ID with --node");
+  if (settings.data.empty())
+    return WrongValue("data: not set; give the data directory with --data");
   if (!settings.members.contains(settings.node))
-    return WrongValue(
-        absl::StrCat("members: node ", settings.node.value(), ", this one, is not among them"));
+    return WrongValue(absl::StrCat("members: this node (ID ", settings.node.value(),
+                                   ") is not listed; add it or correct the node setting"));
   if (!settings.peer_listen.empty()) {
     if (const auto endpoint = ParseEndpoint(settings.peer_listen); !endpoint.ok())
       return At("peer_listen", endpoint.status());
   }
   if (absl::Status apart = CheckPlaces(settings); !apart.ok()) return apart;
-  if (settings.max_clients == 0) return WrongValue("max_clients: expected 1 at least");
+  if (settings.max_clients == 0) return WrongValue("max_clients: must be at least 1");
   if (settings.cache_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("cache_mb: expected a number from 0 to ", kMostBufferMb));
   if (settings.map_buffer_mb < 1 || settings.map_buffer_mb > kMostBufferMb)
@@ -447,9 +471,11 @@ absl::Status Check(const Settings& settings) {
   }
   if (!settings.peer_secret_file.empty() && !settings.peer_tls.certificate.empty())
     return WrongValue(
-        "peer_secret_file: members prove themselves by a secret or by certificates, not by both");
+        "peer_secret_file: cannot be combined with peer_certificate; set only one of them");
   if (!settings.peer_tls.certificate.empty() && settings.peer_tls.authority.empty())
-    return WrongValue("peer_authority: is not set: every certificate would do");
+    return WrongValue(
+        "peer_authority: required because peer_certificate is set; without a CA, peers cannot be "
+        "verified");
   return settings.insecure_listen ? absl::OkStatus() : CheckDoors(settings);
 }
 
@@ -500,7 +526,8 @@ std::string Print(const Settings& settings) {
 std::string SettingsReference(ReferenceForm form) {
   Settings defaults;
   std::string out;
-  if (form == ReferenceForm::kMarkdown) out = "| setting | default | meaning |\n|---|---|---|\n";
+  if (form == ReferenceForm::kMarkdown)
+    out = "| Setting | Default | Description |\n|---|---|---|\n";
   for (const Field& field : kFields) {
     const std::string value = ShowSetting(field.at(defaults)).dump();
     if (form == ReferenceForm::kMarkdown) {

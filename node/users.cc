@@ -42,11 +42,12 @@ absl::StatusOr<User> ReadUser(const std::string& name, const Json& json) {
   if (!json.is_object() || !json.contains("password") || !json["password"].is_string())
     return wrong("expected {\"password\": …, \"may\": {…}}");
   for (const auto& [key, value] : json.items()) {
-    if (key != "password" && key != "may") return wrong("is neither password nor may", "/" + key);
+    if (key != "password" && key != "may")
+      return wrong("unknown field; expected \"password\" or \"may\"", "/" + key);
   }
   User user{name, json["password"].get<std::string>(), {}};
   if (!SaltOf(user.password))
-    return wrong("the password is no digest: `quorate-node password` makes one");
+    return wrong("the password is not a password hash; create one with `quorate-node password`");
   const Json may = json.value("may", Json::object());
   if (!may.is_object()) return wrong("expected \"may\": {\"NAMESPACE\": \"read\", …}");
   for (const auto& [space, word] : may.items()) {

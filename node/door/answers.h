@@ -20,7 +20,7 @@ std::string LimitsText(const Services& services);
 // The error for a namespace that there is not, as far as this node has read what it holds.
 const char* NoSuchSpaceText(
     const Services& services,
-    const char* otherwise = "NONAMESPACE there is no such namespace: NS.LIST has them");
+    const char* otherwise = "NONAMESPACE namespace does not exist; NS.LIST lists the namespaces");
 std::string NameOfSpace(const Services& services, GroupId group);
 
 // Asks, and hands over the reply if there is one; else tells the client why not.

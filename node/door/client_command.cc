@@ -144,14 +144,17 @@ bool RunClient(Services& services, const Call& call, Words words) {
     if (!Is(rest[0], "ON") && !Is(rest[0], "OFF"))
       return Done(call, "ERR syntax error: CLIENT REDIRECT ON | OFF");
     if (Is(rest[0], "ON") && services.settings().client_addresses.empty())
-      return Done(
-          call, "ERR this node does not know where clients reach the others: set client_addresses");
+      return Done(call,
+                  "ERR cannot redirect: this node does not know the members' client addresses; set "
+                  "client_addresses");
     manners.wants_redirects = Is(rest[0], "ON");
     call.Ok();
   } else if (Is(verb, "INFO") && rest.empty()) {
     call.Bulk(Describe(call.client(), services.now()) + "\n");
   } else if ((Is(verb, "LIST") || Is(verb, "KILL")) && !MayAdminister(services, call)) {
-    return Done(call, "NOPERM this user may not do that to other clients");
+    return Done(
+        call,
+        "NOPERM CLIENT LIST and CLIENT KILL require the admin permission on all namespaces (*)");
   } else if (Is(verb, "LIST")) {
     List(services, call, rest);
   } else if (Is(verb, "KILL") && !rest.empty()) {

@@ -54,12 +54,12 @@ std::string LogIn(Services& services, const Call& call, std::string_view name,
     if (user == nullptr) return "WRONGPASS invalid username-password pair or user is disabled.";
   } else if (at == std::string_view::npos && name != "default") {
     // Whoever names a namespace wants that, and may do everything anyway.
-    return "WRONGPASS this node has no users (users_file): nobody has to say who he is";
+    return "WRONGPASS this node has no users (users_file is not set); connect without a user name";
   }
   const OpenTransaction& transaction = call.client().transaction;
   if (at != std::string_view::npos) {
     if (transaction.begun || !transaction.watched.empty())
-      return "ERR AUTH to another namespace cannot stand in a transaction";
+      return "ERR AUTH cannot change the namespace during MULTI or WATCH";
     GroupId group;
     if (services.host().replica().catalogue().Find(name.substr(at + 1), &group) == nullptr)
       return NoSuchSpaceText(services);
@@ -152,11 +152,11 @@ bool RunSelect(Services& services, const Call& call, Words words) {
   const auto& spaces = services.host().replica().catalogue().namespaces();
   const GroupId group(static_cast<std::uint32_t>(*number));
   if (*number < 0 || *number >= kEveryGroup.value() || !spaces.contains(group))
-    return Done(call,
-                NoSuchSpaceText(services,
-                                "ERR DB index is out of range: NS.LIST has the namespaces and "
-                                "their numbers"));
-  if (IsInTransaction(call)) return Done(call, "ERR SELECT cannot stand in a transaction");
+    return Done(
+        call,
+        NoSuchSpaceText(
+            services, "ERR DB index is out of range: NS.LIST lists the namespaces and their IDs"));
+  if (IsInTransaction(call)) return Done(call, "ERR SELECT is not allowed during MULTI or WATCH");
   call.client().manners.Enter(group);
   call.Ok();
   return true;

@@ -194,7 +194,8 @@ void EvaluateMget(Words words, Rows& rows, RespWriter& out) {
     const std::optional<std::string>& value = rows.At(key).value;
     bytes += value ? value->size() : 0;
   }
-  if (bytes > kMostReplyBytes) return out.Error("TOOBIG the reply would have more than 16 MiB");
+  if (bytes > kMostReplyBytes)
+    return out.Error("TOOBIG the reply would exceed 16 MiB; request fewer keys");
   out.Array(words.size() - 1);
   for (const std::string_view key : words.subspan(1)) Write(rows.At(key).value, out);
 }

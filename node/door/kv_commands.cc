@@ -57,8 +57,8 @@ const char* ParseRequestNumber(std::string_view word, ClientRequest& request) {
   const std::size_t colon = word.rfind(':');
   const std::int64_t seq = ParseInteger(word.substr(colon + 1)).value_or(-1);
   if (colon == 0 || colon > kMostNameBytes || seq < 0)
-    return "ERR syntax error: REQID is a name of 1 to 128 bytes that only this client uses, a "
-           "colon, and the number of the write";
+    return "ERR syntax error: REQID must be client:number, with a unique client name of 1 to 128 "
+           "bytes and the sequence number of the write";
   // The engine counts from 1.
   request.seq = SessionSeq(static_cast<std::uint64_t>(seq) + 1);
   request.session = SessionNamed(word.substr(0, colon));
@@ -156,7 +156,8 @@ std::string WhyTooFew(const Services& services, GroupId group, Copies copies) {
       }));
   if (linked >= needed || needed > voters.size()) return "";
   return absl::StrCat("CLUSTERDOWN NOQUORUM ns=", NameOfSpace(services, group), " voters=", linked,
-                      "/", voters.size(), ": not applied: it takes ", needed);
+                      "/", voters.size(),
+                      ": not applied: too few replicas are reachable; the request needs ", needed);
 }
 
 // What the options ask for cannot be had; empty: it may.
@@ -164,7 +165,7 @@ std::string WhyInVain(const Services& services, const Call& call, const ClientRe
   const std::optional<Mode>& pinned = call.client().manners.mode;
   if (pinned && request.require_mode != pinned) {
     return absl::StrCat("WRONGMODE ns=", NameOfSpace(services, request.group),
-                        ": these options have no meaning in the mode that NS.USE has named");
+                        ": these options are not supported in the mode given to NS.USE");
   }
   if (request.session != SessionId() || request.require_mode == Mode::kStrong) return "";
   return WhyTooFew(services, request.group,
@@ -217,10 +218,9 @@ bool RunKvGet(Services& services, const Call& call, Words words) {
     }
   }
   if (linearizable && request.max_lag > Duration())
-    return Done(call,
-                "ERR MAXLAG: a linearizable read shows everything that was written before it");
+    return Done(call, "ERR MAXLAG cannot be combined with a linearizable read, which never lags");
   if (at_least && !ParseToken(services, *at_least, request))
-    return Done(call, "ERR ATLEAST: that is no token; KV.GET key META has them");
+    return Done(call, "ERR ATLEAST: invalid token; use one returned by KV.GET key META");
   if (const std::string why = WhyInVain(services, call, request); !why.empty())
     return Done(call, why);
   const GroupId group = request.group;

@@ -32,12 +32,12 @@ std::optional<ChangeMembers> Read(const Call& call, Words words, bool removes, b
   if (removes) change.remove = NodeOf(words[at++]);
   if (adds) change.add = NodeOf(words[at++]);
   if ((removes && change.remove == NodeId()) || (adds && change.add == NodeId()))
-    return refuse("ERR members have numbers, from 1 on");
+    return refuse("ERR invalid node ID: expected a number from 1 to 4294967295");
   if (adds) {
     const absl::StatusOr<Endpoint> place = ParseEndpoint(words[at++]);
     if (!place.ok())
       return refuse(
-          absl::StrCat("ERR where the others reach it: ", std::string(place.status().message())));
+          absl::StrCat("ERR invalid peer address: ", std::string(place.status().message())));
     change.place = Render(*place);
   }
   change.lost = removes && at < words.size() && Is(words[at], "LOST");
@@ -80,11 +80,14 @@ bool RunClusterMembers(Services& services, const Call& call, Words) {
   const Replica& replica = services.host().replica();
   const Raft* const system = replica.group(kSystemGroup);
   if (system == nullptr || !system->configuration().IsValid())
-    return Done(call, "LOADING this node was not asked in yet: see CLUSTER.ADD on a member");
+    return Done(
+        call,
+        "LOADING this node has not been added to the cluster yet; run CLUSTER.ADD on a member");
   const bool goes = StandingOf(replica, replica.self()) == std::string_view("goes");
   if (goes && system->leader() == NodeId())
     return Done(call,
-                "LEFT this node goes, and hears of nobody any more: ask a member, and stop it");
+                "LEFT this node was removed from the cluster and has no leader; check "
+                "CLUSTER.MEMBERS on a member, then stop this node");
   NodeSet known = system->configuration().Members();
   const bool is_alone = system->configuration().ordered_at > replica.catalogue().members_at();
   for (const auto& [node, info] : replica.catalogue().members()) {

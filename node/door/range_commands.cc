@@ -72,7 +72,7 @@ bool RunScan(Services& services, const Call& call, Words words) {
   const std::optional<std::int64_t> cursor = ParseInteger(words[1]);
   const char* error = scan.error;
   if (!cursor || *cursor < 0) error = "ERR invalid cursor";
-  if (scan.pattern.size() > kMostPattern) error = "ERR a pattern has at most 4096 bytes";
+  if (scan.pattern.size() > kMostPattern) error = "ERR pattern too long: the limit is 4096 bytes";
   if (error != nullptr) {
     call.Error(error);
     return true;
@@ -85,7 +85,9 @@ bool RunScan(Services& services, const Call& call, Words words) {
     std::optional<std::string> next =
         services.cursors().Find(group, static_cast<std::uint64_t>(*cursor));
     if (!next) {
-      call.Error("ERR invalid cursor: this node does not know it (any more); begin with 0");
+      call.Error(
+          "ERR invalid cursor: it has expired or belongs to another node; restart the scan with "
+          "cursor 0");
       return true;
     }
     range.from = std::max(range.from, *std::move(next));

@@ -13,7 +13,7 @@ namespace {
 
 // A pattern is held against every byte of every name, and others wait meanwhile.
 constexpr std::size_t kMostOfNames = 64;
-constexpr const char* kLongForAName = "ERR a pattern for names has at most 64 bytes";
+constexpr const char* kLongForAName = "ERR pattern too long: the limit is 64 bytes";
 
 void WriteInfoOf(const CommandInfo& info, RespWriter& out) {
   out.Array(6);
@@ -123,6 +123,11 @@ std::optional<NodeId> MemberOf(const Services& services, std::string_view word) 
   return std::nullopt;
 }
 
+std::string NotAMemberText(std::string_view word) {
+  return absl::StrCat("ERR node '", std::string(word.substr(0, 64)),
+                      "' is not a member; CLUSTER.MEMBERS lists the members");
+}
+
 // What programs ask of a server of this kind, and how things stand here.
 struct KnownSetting {
   const char* name;
@@ -210,8 +215,8 @@ void SetConfig(const Call& call, Words pairs) {
     if (known == std::end(kKnownSettings) || pairs[i + 1] != known->value) {
       return call.Error(absl::StrCat("ERR CONFIG SET failed: '",
                                      std::string(pairs[i].substr(0, 64)),
-                                     "' cannot be changed here: settings stand in the node's file, "
-                                     "see `quorate-node options`"));
+                                     "' cannot be changed at run time; see `quorate-node options` "
+                                     "for the settings of a node"));
     }
   }
   call.Ok();
@@ -225,7 +230,8 @@ bool RunConfig(Services&, const Call& call, Words words) {
     return true;
   }
   if (!Is(words[1], "GET") || words.size() < 3) {
-    call.Error("ERR CONFIG GET NAME...");
+    call.Error(
+        "ERR syntax error: CONFIG GET name [name ...] or CONFIG SET name value [name value ...]");
     return true;
   }
   for (const std::string_view pattern : words.subspan(2)) {
@@ -306,14 +312,14 @@ bool RunClusterStatus(Services& services, const Call& call, Words) {
 
 bool RunClusterCut(Services& services, const Call& call, Words words) {
   if (!services.settings().allow_faults) {
-    call.Error("ERR CLUSTER.CUT: this node was not started with allow_faults");
+    call.Error("ERR CLUSTER.CUT is disabled; start this node with allow_faults to enable it");
     return true;
   }
   std::vector<NodeId> cut;
   for (const std::string_view word : words.subspan(1)) {
     const std::optional<NodeId> member = MemberOf(services, word);
     if (!member) {
-      call.Error("ERR there is no such member");
+      call.Error(NotAMemberText(word));
       return true;
     }
     cut.push_back(*member);
@@ -334,12 +340,13 @@ bool RunClusterTransfer(Services& services, const Call& call, Words words) {
   const std::optional<NodeId> target =
       words.size() == 3 ? MemberOf(services, words[2]) : std::optional(NodeId());
   if (!target) {
-    call.Error("ERR there is no such member");
+    call.Error(NotAMemberText(words[2]));
     return true;
   }
   const Raft* const raft = replica.group(group);
   if (raft == nullptr || raft->leader() == NodeId()) {
-    call.Error(absl::StrCat("TRYAGAIN ns=", NameOfSpace(services, group), ": nobody leads it"));
+    call.Error(absl::StrCat("TRYAGAIN ns=", NameOfSpace(services, group),
+                            ": the namespace has no leader; retry after the election"));
     return true;
   }
   const bool picks_this = *target == NodeId() && !raft->leads();

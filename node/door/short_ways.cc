@@ -90,7 +90,9 @@ bool AskIncrement(Services& services, const Call& call, Words words) {
            [](const Call& back, const KvReply& reply) {
              // Of an answer that came a second time the row may have been let go of.
              if (reply.rows.empty())
-               return back.Error("INDOUBT applied, but the sum is not known any more");
+               return back.Error(
+                   "INDOUBT the increment was applied, but its result is no longer available; read "
+                   "the key");
              const std::string& value = *reply.rows[0].value;
              if (reply.status == ReplyStatus::kNotANumber) return back.Error(WhyNoSum(value));
              back.Integer(ParseInteger(value).value());
@@ -126,27 +128,27 @@ bool AskDelete(Services& services, const Call& call, Words words) {
   };
   const auto count = std::make_shared<Tally>(Tally{keys});
   for (const std::string_view key : words.subspan(1)) {
-    services.Ask(call,
-                 RequestOf(call, RequestKind::kWrite, EncodeCommand(Delete{std::string(key)})),
-                 [&services, count, keys](const Call& back, const Outcome& outcome) {
-                   std::string error;
-                   if (outcome.kind != OutcomeKind::kDone) {
-                     error = RefusalText(services, back.client().manners.space, outcome);
-                   } else {
-                     const KvReply reply = DecodeReply(outcome.result.bytes()).value();
-                     error = FailureText(services, reply.status);
-                     count->deleted += reply.status == ReplyStatus::kOk ? 1 : 0;
-                   }
-                   count->is_in_doubt |= outcome.kind == OutcomeKind::kUnknown;
-                   if (!error.empty()) count->error = std::move(error);
-                   if (--count->missing > 0) return;
-                   if (count->error.empty()) return back.Integer(count->deleted);
-                   // Nobody is told "not applied" of what was, in part.
-                   const bool in_part = count->deleted > 0 || count->is_in_doubt;
-                   back.Error(in_part && keys > 1
-                                  ? "INDOUBT some of the keys may be deleted: " + count->error
-                                  : count->error);
-                 });
+    services.Ask(
+        call, RequestOf(call, RequestKind::kWrite, EncodeCommand(Delete{std::string(key)})),
+        [&services, count, keys](const Call& back, const Outcome& outcome) {
+          std::string error;
+          if (outcome.kind != OutcomeKind::kDone) {
+            error = RefusalText(services, back.client().manners.space, outcome);
+          } else {
+            const KvReply reply = DecodeReply(outcome.result.bytes()).value();
+            error = FailureText(services, reply.status);
+            count->deleted += reply.status == ReplyStatus::kOk ? 1 : 0;
+          }
+          count->is_in_doubt |= outcome.kind == OutcomeKind::kUnknown;
+          if (!error.empty()) count->error = std::move(error);
+          if (--count->missing > 0) return;
+          if (count->error.empty()) return back.Integer(count->deleted);
+          // Nobody is told "not applied" of what was, in part.
+          const bool in_part = count->deleted > 0 || count->is_in_doubt;
+          back.Error(in_part && keys > 1
+                         ? "INDOUBT some of the keys may have been deleted: " + count->error
+                         : count->error);
+        });
   }
   return true;
 }

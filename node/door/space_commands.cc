@@ -148,7 +148,7 @@ void Switch(Services& services, const Call& call, GroupId group, SwitchMode want
 
 bool RunSpaceCreate(Services& services, const Call& call, Words words) {
   const std::optional<Mode> mode = ModeOf(words[2]);
-  if (!mode) return Done(call, "ERR the mode is strong or eventual");
+  if (!mode) return Done(call, "ERR invalid mode: expected strong or eventual");
   AskCatalogue(services, call, CreateNamespace{std::string(words[1]), *mode}, TellNumber);
   return true;
 }
@@ -190,7 +190,7 @@ bool RunSpaceInfo(Services& services, const Call& call, Words words) {
 
 bool RunSpaceMode(Services& services, const Call& call, Words words) {
   const std::optional<Mode> mode = ModeOf(words[2]);
-  if (!mode) return Done(call, "ERR the mode is strong or eventual");
+  if (!mode) return Done(call, "ERR invalid mode: expected strong or eventual");
   bool only_look = false;
   std::optional<std::int64_t> epoch;
   for (std::size_t i = 3; i < words.size(); ++i) {
@@ -198,7 +198,8 @@ bool RunSpaceMode(Services& services, const Call& call, Words words) {
       only_look = true;
     } else if (Is(words[i], "EPOCH") && i + 1 < words.size() && ParseInteger(words[i + 1])) {
       epoch = ParseInteger(words[++i]);
-      if (!std::in_range<std::uint32_t>(*epoch)) return Done(call, "ERR EPOCH is out of range");
+      if (!std::in_range<std::uint32_t>(*epoch))
+        return Done(call, "ERR EPOCH is out of range: expected a number from 0 to 4294967295");
     } else {
       return Done(call, "ERR syntax error: NS.MODE name strong|eventual [CHECK] [EPOCH n]");
     }
@@ -228,7 +229,7 @@ bool RunSpaceUse(Services& services, const Call& call, Words words) {
   if (!group) return true;
   const OpenTransaction& transaction = call.client().transaction;
   if (transaction.begun || !transaction.watched.empty())
-    return Done(call, "ERR NS.USE cannot stand in a transaction");
+    return Done(call, "ERR NS.USE is not allowed during MULTI or WATCH");
   const Raft* const raft = services.host().replica().group(*group);
   if (mode && raft != nullptr && !raft->replays() && raft->mode().mode != *mode) {
     Outcome other;
@@ -248,7 +249,7 @@ bool RunSpaceQuota(Services& services, const Call& call, Words words) {
   if (!group) return true;
   const StateMachine* const machine = services.host().machine(*group);
   if (machine == nullptr)
-    return Done(call, "NOREPLICA this node holds nothing of it: ask another one");
+    return Done(call, "NOREPLICA this node has no replica of the namespace; try another node");
   if (words.size() == 2) {
     call.Reply([machine](RespWriter& out) {
       out.Map(4);
@@ -267,7 +268,7 @@ bool RunSpaceQuota(Services& services, const Call& call, Words words) {
   const std::optional<std::int64_t> bytes =
       words.size() == 4 ? ParseInteger(words[3]) : std::nullopt;
   if (!rows || !bytes || *rows < 0 || *bytes < 0)
-    return Done(call, "ERR syntax error: NS.QUOTA name [rows bytes], 0 = any number");
+    return Done(call, "ERR syntax error: NS.QUOTA name [rows bytes], where 0 means unlimited");
   const SetQuota wanted{{static_cast<std::uint64_t>(*rows), static_cast<std::uint64_t>(*bytes)},
                         machine->quota().change};
   ClientRequest request;
@@ -279,7 +280,9 @@ bool RunSpaceQuota(Services& services, const Call& call, Words words) {
                  if (outcome.kind != OutcomeKind::kDone)
                    return back.Error(RefusalText(services, *group, outcome));
                  if (DecodeQuotaReply(outcome.result.bytes()).value().set) return back.Ok();
-                 back.Error("TRYAGAIN CONTENTION: somebody else has just set it");
+                 back.Error(
+                     "TRYAGAIN CONTENTION: not applied: the quota was changed concurrently; check "
+                     "it and retry");
                });
   return true;
 }
@@ -291,10 +294,11 @@ bool RunSpaceConflicts(Services& services, const Call& call, Words words) {
   if (!group) return true;
   const StateMachine* const machine = services.host().machine(*group);
   if (machine == nullptr)
-    return Done(call, "NOREPLICA this node holds nothing of it: ask another one");
+    return Done(call, "NOREPLICA this node has no replica of the namespace; try another node");
   const absl::StatusOr<StateMachine::LostPage> page =
       machine->Lost(words.size() == 3 ? words[2] : std::string_view(), kRows);
-  if (!page.ok()) return Done(call, "ERR the disk cannot be read");
+  if (!page.ok())
+    return Done(call, "ERR cannot read the conflicts from this node's state store; check its disk");
   call.Reply([&](RespWriter& out) {
     out.Map(3);
     out.Bulk("conflicts");

@@ -21,150 +21,206 @@ constexpr KeyPlaces kNoKeys;
 
 // By name.
 constexpr CommandInfo kCommands[] = {
-    {"append", 3, kWrite, kOneKey, "key value", "Writes behind the value; returns its length.",
-     nullptr, EvaluateAppend},
-    {"auth", -2, kStranger, kNoKeys, "[user] password", "Says who the client is.", RunAuth},
+    {"append", 3, kWrite, kOneKey, "key value",
+     "Appends to the value of a key and returns the new length.", nullptr, EvaluateAppend},
+    {"auth", -2, kStranger, kNoKeys, "[user] password",
+     "Authenticates the connection. A user name of the form user@namespace also selects that "
+     "namespace.",
+     RunAuth},
     {"client", -2, kOpen, kNoKeys,
-     "ID | GETNAME | SETNAME name | SETINFO what text | REDIRECT ON|OFF | INFO | LIST [ID n…] | "
-     "KILL what which…",
-     "Connections, this one and others.", RunClient},
+     "ID | GETNAME | SETNAME name | SETINFO attribute value | REDIRECT ON|OFF | INFO | LIST [ID "
+     "n…] | KILL filter value…",
+     "Inspects and manages client connections. With REDIRECT ON, a follower replies to writes in a "
+     "strong namespace with MOVED and the leader's address.",
+     RunClient},
     {"cluster.add", 3, kAdmin, kNoKeys, "node host:port",
-     "Asks a new node in, which has begun by `quorate-node join`; or says where a member is now.",
+     "Adds a member that was initialized with `quorate-node join`, or changes the peer address of "
+     "an existing member.",
      RunClusterAdd},
     {"cluster.cut", -1, kAdmin, kNoKeys, "[node…]",
-     "Cuts this node off from these members; without one, from nobody any more.", RunClusterCut},
+     "Partitions this node from the given members; without arguments, ends the partition. Requires "
+     "the allow_faults setting.",
+     RunClusterCut},
     {"cluster.members", 1, kRead, kNoKeys, "",
-     "Who is a member, comes or goes, and which namespaces are not that far yet.",
+     "Lists the members, including those joining or leaving, and the namespaces that have not "
+     "completed a membership change.",
      RunClusterMembers},
     {"cluster.remove", -2, kAdmin, kNoKeys, "node [LOST]",
-     "Puts a member out, once the others have what only it holds; LOST: its disk is gone.",
+     "Removes a member after the others have received the writes that only it holds. With LOST, "
+     "its disk is permanently lost, and so are those writes.",
      RunClusterRemove},
     {"cluster.replace", -4, kAdmin, kNoKeys, "node new-node host:port [LOST]",
-     "Both at once: a new node takes a member's place.", RunClusterReplace},
+     "Replaces a member with a new node: CLUSTER.ADD and CLUSTER.REMOVE in one step.",
+     RunClusterReplace},
     {"cluster.status", 1, kRead, kNoKeys, "",
-     "Members, and who leads which namespace, as this node sees it.", RunClusterStatus},
+     "Returns the members and the leader, term, commit index and applied index of each namespace, "
+     "as seen by this node.",
+     RunClusterStatus},
     {"cluster.transfer", -2, kAdmin, kNoKeys, "namespace [node]",
-     "Hands the lead of a namespace to that node; without one, to whoever is best, or to this "
-     "node.",
+     "Starts a leadership transfer to the given node. Without a node, a follower requests "
+     "leadership for itself and a leader chooses its successor.",
      RunClusterTransfer},
     {"command", -1, kOpen, kNoKeys, "[COUNT | LIST | INFO name… | DOCS name… | GETKEYS command…]",
-     "What commands there are.", RunCommandCommand},
+     "Describes the supported commands.", RunCommandCommand},
     {"config", -2, kAdmin, kNoKeys, "GET name… | SET name value…",
-     "Settings that programs ask a server of this kind for; SET takes what is so anyway.",
+     "Reports a few fixed Redis settings for client compatibility. SET accepts only their current "
+     "values.",
      RunConfig},
-    {"dbsize", 1, kRead, kNoKeys, "", "Number of keys in the namespace, as this node has it.",
-     RunDbsize},
-    {"decr", 2, kWrite, kOneKey, "key", "Subtracts one; returns what is left.", AskIncrement,
+    {"dbsize", 1, kRead, kNoKeys, "",
+     "Returns the number of keys in this node's replica of the namespace.", RunDbsize},
+    {"decr", 2, kWrite, kOneKey, "key",
+     "Decrements the integer value of a key by one and returns the result.", AskIncrement,
      EvaluateIncrement},
-    {"decrby", 3, kWrite, kOneKey, "key number", "Subtracts; returns what is left.", AskIncrement,
-     EvaluateIncrement},
-    {"del", -2, kWrite, kAllKeys, "key…", "Deletes; returns how many were there.", AskDelete,
-     EvaluateDelete},
-    {"discard", 1, kOpen, kNoKeys, "", "Forgets the transaction that was begun.", RunDiscard},
+    {"decrby", 3, kWrite, kOneKey, "key number",
+     "Decrements the integer value of a key by the given number and returns the result.",
+     AskIncrement, EvaluateIncrement},
+    {"del", -2, kWrite, kAllKeys, "key…", "Deletes keys and returns how many of them existed.",
+     AskDelete, EvaluateDelete},
+    {"discard", 1, kOpen, kNoKeys, "", "Discards the transaction started with MULTI.", RunDiscard},
     {"echo", 2, kOpen, kNoKeys, "text", "Returns the text.", RunEcho, EvaluateEcho},
-    {"exec", 1, kOpen, kNoKeys, "", "Carries out the transaction: all of it, or nothing.", RunExec},
-    {"exists", -2, kRead, kAllKeys, "key…", "How many of them are there.", nullptr, EvaluateExists},
+    {"exec", 1, kOpen, kNoKeys, "", "Executes the queued commands of the transaction atomically.",
+     RunExec},
+    {"exists", -2, kRead, kAllKeys, "key…", "Returns how many of the given keys exist.", nullptr,
+     EvaluateExists},
     {"expire", -3, kWrite, kOneKey, "key seconds [NX | XX | GT | LT]",
-     "The key goes after that time.", nullptr, EvaluateExpire},
-    {"expireat", -3, kWrite, kOneKey, "key seconds-since-1970 [NX | XX | GT | LT]",
-     "The key goes at that date.", nullptr, EvaluateExpire},
+     "Sets the time to live (TTL) of a key in seconds.", nullptr, EvaluateExpire},
+    {"expireat", -3, kWrite, kOneKey, "key unix-time-seconds [NX | XX | GT | LT]",
+     "Sets the expiry time of a key as a Unix time in seconds.", nullptr, EvaluateExpire},
     {"expiretime", 2, kRead, kOneKey, "key",
-     "When the key goes, in seconds since 1970; -1 never, -2 no such key.", nullptr, EvaluateTtl},
-    {"get", 2, kRead, kOneKey, "key", "The key's value.", AskGet, EvaluateGet},
-    {"getdel", 2, kWrite, kOneKey, "key", "The key's value, for the last time.", nullptr,
+     "Returns the expiry time of a key as a Unix time in seconds; -1 if it has none, -2 if the key "
+     "does not exist.",
+     nullptr, EvaluateTtl},
+    {"get", 2, kRead, kOneKey, "key",
+     "Returns the value of a key, or null if the key does not exist.", AskGet, EvaluateGet},
+    {"getdel", 2, kWrite, kOneKey, "key", "Returns the value and deletes the key.", nullptr,
      EvaluateGetDel},
     {"getex", -2, kWrite, kOneKey, "key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]",
-     "The value, and a new time for the key to go.", nullptr, EvaluateGetEx},
-    {"getset", 3, kWrite, kOneKey, "key value", "Writes; returns what was there.", nullptr,
-     EvaluateGetSet},
-    {"hello", -1, kStranger, kNoKeys, "[2 | 3 [SETNAME name]]",
-     "Chooses the version of the protocol.", RunHello},
-    {"incr", 2, kWrite, kOneKey, "key", "Adds one; returns the sum.", AskIncrement,
+     "Returns the value of a key and optionally sets or removes its expiry time.", nullptr,
+     EvaluateGetEx},
+    {"getset", 3, kWrite, kOneKey, "key value",
+     "Sets the value of a key and returns the previous value.", nullptr, EvaluateGetSet},
+    {"hello", -1, kStranger, kNoKeys, "[2 | 3 [AUTH user password] [SETNAME name]]",
+     "Selects the protocol version (RESP2 or RESP3), and optionally authenticates and names the "
+     "connection.",
+     RunHello},
+    {"incr", 2, kWrite, kOneKey, "key",
+     "Increments the integer value of a key by one and returns the result.", AskIncrement,
      EvaluateIncrement},
-    {"incrby", 3, kWrite, kOneKey, "key number", "Adds; returns the sum.", AskIncrement,
-     EvaluateIncrement},
-    {"info", -1, kOpen, kNoKeys, "[section…]", "What programs ask a server of this kind for.",
-     RunInfo},
+    {"incrby", 3, kWrite, kOneKey, "key number",
+     "Increments the integer value of a key by the given number and returns the result.",
+     AskIncrement, EvaluateIncrement},
+    {"info", -1, kOpen, kNoKeys, "[section…]",
+     "Returns the subset of Redis server information that client libraries need.", RunInfo},
     {"kv.get", -2, kRead, kOneKey,
      "key [CONSISTENCY linearizable | stale | local | quorum] [MAXLAG ms] [ATLEAST token] [META]",
-     "The value, as fresh as is asked for; with META also version, expiry and token.", RunKvGet},
+     "Returns the value of a key at the requested consistency. META adds its version, its expiry "
+     "time and a token for ATLEAST.",
+     RunKvGet},
     {"kv.put", -3, kWrite, kOneKey,
      "key value [IFREV version | 0] [W n | quorum | all] [REQID client:number]",
-     "Writes, on as many replicas, and once however often it is sent; returns the version.",
+     "Sets the value of a key and returns its new version, or null if IFREV does not match. W is "
+     "the number of replicas that must hold the write; REQID makes retries safe.",
      RunKvPut},
     {"kv.range", -3, kRead, kNoKeys, "from to [LIMIT n] [KEYSONLY | COUNTONLY]",
-     "Rows with from <= key < to (\"\" = to the end), or their number, and the key to go on from.",
+     "Returns the keys and values with from <= key < to, or their count, and the key to continue "
+     "from. An empty `to` means no upper bound.",
      RunKvRange},
-    {"mget", -2, kRead, kAllKeys, "key…", "The values of all keys at one moment.", nullptr,
-     EvaluateMget},
-    {"mset", -3, kWrite, kEverySecond, "key value…", "Writes all of them at once.", AskMset,
-     EvaluateMset},
+    {"mget", -2, kRead, kAllKeys, "key…",
+     "Returns the values of several keys, read at one point in time.", nullptr, EvaluateMget},
+    {"mset", -3, kWrite, kEverySecond, "key value…", "Sets the values of several keys atomically.",
+     AskMset, EvaluateMset},
     {"msetnx", -3, kWrite, kEverySecond, "key value…",
-     "Writes all of them if none is there; returns whether.", AskMset, EvaluateMsetNx},
-    {"multi", 1, kOpen, kNoKeys, "", "Begins a transaction: commands wait for EXEC.", RunMulti},
+     "Sets several keys only if none of them exists. Returns 1 if they were set, otherwise 0.",
+     AskMset, EvaluateMsetNx},
+    {"multi", 1, kOpen, kNoKeys, "",
+     "Starts a transaction: subsequent commands are queued until EXEC.", RunMulti},
     {"ns.conflicts", -2, kRead, kNoKeys, "name [from]",
-     "Values that lost against others which did not know of them, as this node saw it.",
+     "Lists the values that lost a conflict between concurrent writes, as seen by this node. The "
+     "lost_kept_ms setting controls how long they are kept.",
      RunSpaceConflicts},
     {"ns.create", 3, kAdmin, kNoKeys, "name strong|eventual",
-     "Makes a namespace; returns its number.", RunSpaceCreate},
-    {"ns.drop", 2, kAdmin, kNoKeys, "name", "Drops a namespace with all that is in it.",
-     RunSpaceDrop},
-    {"ns.info", 2, kRead, kNoKeys, "name", "How a namespace stands: mode, switch, lag.",
+     "Creates a namespace and returns its ID.", RunSpaceCreate},
+    {"ns.drop", 2, kAdmin, kNoKeys, "name", "Deletes a namespace and all its keys.", RunSpaceDrop},
+    {"ns.info", 2, kRead, kNoKeys, "name",
+     "Returns the status of a namespace: mode, leader, progress of a mode switch and replication "
+     "lag.",
      RunSpaceInfo},
-    {"ns.list", 1, kRead, kNoKeys, "", "The namespaces, with their numbers and modes.",
+    {"ns.list", 1, kRead, kNoKeys, "", "Lists the namespaces with their IDs and modes.",
      RunSpaceList},
     {"ns.mode", -3, kAdmin, kNoKeys, "name strong|eventual [CHECK] [EPOCH n]",
-     "Switches a namespace's mode while it is in use; CHECK only says what is in the way.",
+     "Switches the mode of a namespace while it is in use. CHECK only reports what would block the "
+     "switch. EPOCH switches only if the namespace is in that epoch.",
      RunSpaceMode},
     {"ns.quota", -2, kAdmin, kNoKeys, "name [rows bytes]",
-     "What the namespace holds and may hold; 0 = any number.", RunSpaceQuota},
+     "Returns the size and quota of a namespace, or sets its quota in keys (rows) and bytes; 0 "
+     "means unlimited.",
+     RunSpaceQuota},
     {"ns.use", -2, kOpen, kNoKeys, "name [strong | eventual]",
-     "The connection goes on in that namespace; with a mode it is refused as soon as the namespace "
-     "has another one.",
+     "Selects the namespace of the connection by name. With a mode, commands are rejected while "
+     "the namespace is in the other mode.",
      RunSpaceUse},
-    {"persist", 2, kWrite, kOneKey, "key", "The key stays.", nullptr, EvaluatePersist},
-    {"pexpire", -3, kWrite, kOneKey, "key ms [NX | XX | GT | LT]", "The key goes after that time.",
-     nullptr, EvaluateExpire},
-    {"pexpireat", -3, kWrite, kOneKey, "key ms-since-1970 [NX | XX | GT | LT]",
-     "The key goes at that date.", nullptr, EvaluateExpire},
+    {"persist", 2, kWrite, kOneKey, "key", "Removes the expiry time of a key.", nullptr,
+     EvaluatePersist},
+    {"pexpire", -3, kWrite, kOneKey, "key ms [NX | XX | GT | LT]",
+     "Sets the time to live (TTL) of a key in milliseconds.", nullptr, EvaluateExpire},
+    {"pexpireat", -3, kWrite, kOneKey, "key unix-time-ms [NX | XX | GT | LT]",
+     "Sets the expiry time of a key as a Unix time in milliseconds.", nullptr, EvaluateExpire},
     {"pexpiretime", 2, kRead, kOneKey, "key",
-     "When the key goes, in milliseconds since 1970; -1 never, -2 no such key.", nullptr,
-     EvaluateTtl},
-    {"ping", -1, kOpen, kNoKeys, "[text]", "PONG, or the text.", RunPing, EvaluateEcho},
-    {"psetex", 4, kWrite, kOneKey, "key ms value", "Writes a key that goes after that time.",
-     AskSetEx, EvaluateSetEx},
-    {"pttl", 2, kRead, kOneKey, "key", "Milliseconds until the key goes; -1 never, -2 no such key.",
+     "Returns the expiry time of a key as a Unix time in milliseconds; -1 if it has none, -2 if "
+     "the key does not exist.",
      nullptr, EvaluateTtl},
-    {"quit", -1, kStranger, kNoKeys, "", "Ends the connection.", RunQuit},
+    {"ping", -1, kOpen, kNoKeys, "[text]", "Returns PONG, or the given text.", RunPing,
+     EvaluateEcho},
+    {"psetex", 4, kWrite, kOneKey, "key ms value",
+     "Sets the value of a key with a time to live (TTL) in milliseconds.", AskSetEx, EvaluateSetEx},
+    {"pttl", 2, kRead, kOneKey, "key",
+     "Returns the time to live (TTL) of a key in milliseconds; -1 if it has none, -2 if the key "
+     "does not exist.",
+     nullptr, EvaluateTtl},
+    {"quit", -1, kStranger, kNoKeys, "", "Closes the connection.", RunQuit},
     {"readonly", 1, kOpen, kNoKeys, "",
-     "Reads are answered from what this node has applied, however old.", RunReadOnly},
-    {"readwrite", 1, kOpen, kNoKeys, "", "Reads are linearizable again.", RunReadOnly},
-    {"reset", 1, kStranger, kNoKeys, "", "The connection is as it was at its beginning.", RunReset},
+     "Allows stale reads on this connection: the node serves them from its own replica, however "
+     "far behind it is.",
+     RunReadOnly},
+    {"readwrite", 1, kOpen, kNoKeys, "",
+     "Ends READONLY: reads of a strong namespace are linearizable again.", RunReadOnly},
+    {"reset", 1, kStranger, kNoKeys, "",
+     "Resets the connection to its initial state, including authentication and namespace.",
+     RunReset},
     {"scan", -2, kRead, kNoKeys, "cursor [MATCH pattern] [COUNT n] [TYPE string]",
-     "Some keys, and the cursor to go on with; 0 begins and ends.", RunScan},
-    {"select", 2, kOpen, kNoKeys, "number",
-     "The connection goes on in the namespace of that number.", RunSelect},
+     "Iterates over keys: returns a page of keys and the next cursor. Start with cursor 0; a "
+     "returned 0 ends the iteration.",
+     RunScan},
+    {"select", 2, kOpen, kNoKeys, "number", "Selects the namespace of the connection by ID.",
+     RunSelect},
     {"set", -3, kWrite, kOneKey,
      "key value [NX | XX | IFEQ value] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]",
-     "Writes.", AskSet, EvaluateSet},
-    {"setex", 4, kWrite, kOneKey, "key seconds value", "Writes a key that goes after that time.",
-     AskSetEx, EvaluateSetEx},
-    {"setnx", 3, kWrite, kOneKey, "key value", "Writes if the key is not there; returns whether.",
-     AskSetNx, EvaluateSetNx},
-    {"strlen", 2, kRead, kOneKey, "key", "Length of the value.", nullptr, EvaluateStrlen},
-    {"time", 1, kOpen, kNoKeys, "", "This node's clock: seconds and microseconds.", RunTime},
-    {"ttl", 2, kRead, kOneKey, "key", "Seconds until the key goes; -1 never, -2 no such key.",
+     "Sets the value of a key, optionally with a condition and an expiry time.", AskSet,
+     EvaluateSet},
+    {"setex", 4, kWrite, kOneKey, "key seconds value",
+     "Sets the value of a key with a time to live (TTL) in seconds.", AskSetEx, EvaluateSetEx},
+    {"setnx", 3, kWrite, kOneKey, "key value",
+     "Sets a key only if it does not exist. Returns 1 if it was set, otherwise 0.", AskSetNx,
+     EvaluateSetNx},
+    {"strlen", 2, kRead, kOneKey, "key", "Returns the length of a key's value in bytes.", nullptr,
+     EvaluateStrlen},
+    {"time", 1, kOpen, kNoKeys, "",
+     "Returns this node's wall-clock time as Unix seconds and microseconds.", RunTime},
+    {"ttl", 2, kRead, kOneKey, "key",
+     "Returns the time to live (TTL) of a key in seconds; -1 if it has none, -2 if the key does "
+     "not exist.",
      nullptr, EvaluateTtl},
-    {"type", 2, kRead, kOneKey, "key", "string, or none.", nullptr, EvaluateType},
-    {"unlink", -2, kWrite, kAllKeys, "key…", "As DEL.", AskDelete, EvaluateDelete},
-    {"unwatch", 1, kOpen, kNoKeys, "", "Forgets what was watched.", RunDiscard, EvaluateOk},
+    {"type", 2, kRead, kOneKey, "key", "Returns `string` if the key exists, otherwise `none`.",
+     nullptr, EvaluateType},
+    {"unlink", -2, kWrite, kAllKeys, "key…", "Same as DEL.", AskDelete, EvaluateDelete},
+    {"unwatch", 1, kOpen, kNoKeys, "", "Stops watching all keys.", RunDiscard, EvaluateOk},
     {"wait", 3, kOpen, kNoKeys, "members ms",
-     "Until so many other members hold what this client has written, or so long (0: for ever); "
-     "returns how many do. Of a strong namespace only its leader knows of more than a majority: "
-     "other nodes answer at once.",
+     "Waits until the given number of other members hold this client's writes, or until the "
+     "timeout (0: no timeout), and returns how many hold them. In a strong namespace only the "
+     "leader can count beyond a majority; other nodes reply immediately.",
      RunWait},
-    {"watch", -2, kRead, kAllKeys, "key…", "EXEC does nothing if one of them has changed by then.",
-     RunWatch},
+    {"watch", -2, kRead, kAllKeys, "key…",
+     "Watches keys: EXEC aborts the transaction if any of them has changed.", RunWatch},
 };
 static_assert(std::is_sorted(std::begin(kCommands), std::end(kCommands),
                              [](const CommandInfo& a, const CommandInfo& b) {
@@ -238,16 +294,30 @@ std::span<const CommandInfo> Commands() { return kCommands; }
 
 std::string CommandReference() {
   std::string page =
-      "# Commands\n\nWhat clients can say, as `quorate-node commands` prints it. "
-      "`docs/use/data-model.md` tells what it means.\n\n"
-      "| command | what it does | needs | in MULTI |\n|---|---|---|---|\n";
+      "# Command reference\n"
+      "\n"
+      "The commands that a node accepts on its client port. `quorate-node commands` generates this "
+      "page.\n"
+      "See the [data model](../use/data-model.md) for their guarantees.\n"
+      "\n"
+      "**Permission** applies if `users_file` is set. `read`, `write` and `admin` refer to the "
+      "connection's namespace;\n"
+      "for `NS.*` commands, to the namespace they name; for `CLUSTER.*` and `CONFIG`, to `*` (all "
+      "namespaces).\n"
+      "Any authenticated user may run `CLUSTER.MEMBERS`, `CLUSTER.STATUS`, `NS.LIST` and `CONFIG "
+      "GET`.\n"
+      "`CLIENT LIST` and `CLIENT KILL` require `admin` on `*`. **In MULTI** marks the commands "
+      "that a transaction can queue.\n"
+      "\n"
+      "| Command | Description | Permission | In MULTI |\n"
+      "|---|---|---|---|\n";
   for (const CommandInfo& info : kCommands) {
     std::string name = info.name;
     for (char& c : name) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
     std::string syntax;  // a bar would end the cell
     for (const char* at = info.syntax; *at != 0; ++at)
       syntax += *at == '|' ? "\\|" : std::string(1, *at);
-    const char* const needs[] = {"nothing", "a user", "read", "write", "admin"};
+    const char* const needs[] = {"none", "any user", "read", "write", "admin"};
     absl::StrAppend(&page, "| `", name, syntax.empty() ? "" : " ", syntax, "` | ", info.about,
                     " | ", needs[static_cast<std::size_t>(info.access)], " | ",
                     info.evaluate != nullptr ? "yes" : "", " |\n");
@@ -327,7 +397,9 @@ const char* WhyForbidden(const Services& services, const Client& client, const C
                    (info.access == kRead && (space == "*" || grant >= Grant::kRead)) ||
                    (info.access == kWrite && grant >= Grant::kWrite) ||
                    (info.access == kAdmin && grant >= Grant::kAdmin);
-  return may ? nullptr : "NOPERM this user may not do that in this namespace";
+  return may ? nullptr
+             : "NOPERM this user lacks the permission for this command in this namespace; see "
+               "users_file";
 }
 
 const Endpoint* RedirectOf(const Services& services, const Client& client) {
@@ -356,14 +428,14 @@ void RunCommand(Services& services, const Call& call, Words words) {
   OpenTransaction& transaction = call.client().transaction;
   if (transaction.begun && !StandsOutside(*info)) {
     if (info->evaluate == nullptr)
-      return Refuse(call, absl::StrCat("ERR '", info->name, "' cannot stand in a transaction"));
+      return Refuse(call, absl::StrCat("ERR '", info->name, "' is not allowed in a transaction"));
     for (const std::string_view word : words) transaction.bytes += word.size();
     transaction.words += words.size();
     if (transaction.commands.size() == kMostQueued || transaction.words > kMostQueuedWords ||
         transaction.bytes > services.settings().engine.kv.max_batch_bytes) {
-      return Refuse(call,
-                    absl::StrCat("TOOBIG a transaction has at most ", kMostQueued, " commands of ",
-                                 kMostQueuedWords, " words together; ", LimitsText(services)));
+      return Refuse(call, absl::StrCat("TOOBIG transaction too large: it can queue at most ",
+                                       kMostQueued, " commands with ", kMostQueuedWords,
+                                       " arguments in total; ", LimitsText(services)));
     }
     transaction.commands.emplace_back(words.begin(), words.end());
     return call.Simple("QUEUED");

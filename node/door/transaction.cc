@@ -117,7 +117,8 @@ Batch BatchOf(const Attempt& work, const Rows& rows, bool is_eventual) {
 
 void Again(const Call& call, const Shared& work) {
   if (work->attempts >= kMostAttempts)
-    return call.Error("TRYAGAIN CONTENTION: others change the same keys all the time; not applied");
+    return call.Error(
+        "TRYAGAIN CONTENTION: not applied: other clients kept changing the same keys; retry later");
   Begin(call, work);
 }
 
@@ -158,7 +159,7 @@ void OnRead(const Call& call, const Shared& work) {
     const std::vector<std::string_view> views = ViewOf(words);
     FindCommand(views[0])->evaluate(views, *rows, out);
     if (reply.size() > 2 * kMostReplyBytes)
-      return call.Error("TOOBIG the reply would have more than 32 MiB; not applied");
+      return call.Error("TOOBIG not applied: the reply would exceed 32 MiB; split the transaction");
   }
   const bool is_eventual = IsEventual(*work);
   const Batch batch = BatchOf(*work, *rows, is_eventual);

@@ -105,7 +105,7 @@ TEST(AdminDoor, SaysBytesSoThatNothingIsLost) {
 
 TEST(AdminDoor, SaysWhatIsMissing) {
   DoorForOperators door;
-  EXPECT_TRUE(Says(door.Ask("PUT /api/members/4"), "where the others reach it"));
+  EXPECT_TRUE(Says(door.Ask("PUT /api/members/4"), "invalid peer address"));
 }
 
 }  // namespace

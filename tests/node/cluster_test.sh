@@ -25,8 +25,8 @@ at() { # NODE WORDS...: asks that node alone
 mkdir empty
 least="--node 1 --members 1=127.0.0.1:17101"
 expect 78 'nothing was begun' "$node" run $least --data empty; says err 'empty: holds no data'
-expect 78 'no settings' "$node" run; says err 'node: is not set'
-expect 64 'no such verb' "$node" nix; says err 'there is no such verb'
+expect 78 'no settings' "$node" run; says err 'node: not set'
+expect 64 'no such verb' "$node" nix; says err 'nix: unknown subcommand'
 expect 0 'begins' "$node" init $least --data one
 expect 0 'is sound' "$node" check one; says out 'as it was written'
 expect 78 'begins once' "$node" init $least --data one; says err 'one: '
@@ -121,7 +121,7 @@ expect 0 'write' "$quorate" put a 3
 expect 0 down "$quorate" dev kill 1
 rm -r quorate-dev/node1 && mv old1 quorate-dev/node1
 expect 69 'put back' "$quorate" dev up --port $port; says err 'node 1 has ended'
-says quorate-dev/node1.log 'put back'
+says quorate-dev/node1.log 'the data directory is an old copy'
 expect 65 'stays out' timeout 30 "$node" run --node 1 --members 1=127.0.0.1:17101 --cluster dev --data quorate-dev/node1
 expect 0 'the others go on' at 2 put a 2
 

@@ -214,7 +214,8 @@ std::string Long(std::size_t bytes) { return std::string(bytes, 'x'); }
 
 TEST(Commands, NameTheLimitsThatTheyAreBeyond) {
   const std::string limits =
-      "a key has at most 4096 bytes, a value 1048576, a transaction 128 writes and 4194304 bytes";
+      "the limits are 4096 bytes per key, 1048576 bytes per value, and 128 writes and 4194304 "
+      "bytes per transaction";
   Conversation talk;
   for (const Line& line : std::vector<Line>{{"DEL", Long(4097)},
                                             {"DEL", Long(4097), "a"},

@@ -27,7 +27,7 @@ expect 0 'an eventual write' "$quorate" put --ns carts eventual kept
 
 # ---- what makes no sense
 expect 0 'who is there' "$quorate" members; says out '127.0.0.1:17403'
-expect 1 'nobody of that number' "$quorate" members remove 9; says err 'no such member'
+expect 1 'nobody of that number' "$quorate" members remove 9; says err 'node 9 is not a member'
 expect 1 'a member is no newcomer' "$quorate" members replace 2 2 127.0.0.1:17402
 expect 1 'nowhere' "$quorate" members add 8 nowhere; says err 'HOST:PORT'
 expect 64 'no such verb' "$quorate" members nix
@@ -41,7 +41,7 @@ for one in 1 2 3; do
 done
 wait "$load" || { fail 'writes were lost'; cat load >&2; }
 expect 0 'all are new' "$quorate" dev status; says out '17306'
-expect 1 'a number is used once' "$quorate" members add 1 127.0.0.1:17401; says err 'disk that is gone'
+expect 1 'a number is used once' "$quorate" members add 1 127.0.0.1:17401; says err 'node ID 1 belonged to a removed member'
 for one in 17304 17305 17306; do
   expect 0 "strong at $one" "$quorate" get --at "127.0.0.1:$one" strong; says out kept
   expect 0 "eventual at $one" "$quorate" get --at "127.0.0.1:$one" --ns carts eventual; says out kept

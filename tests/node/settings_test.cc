@@ -51,14 +51,15 @@ TEST(Settings, AreReadAsTheyArePrinted) {
 
 TEST(Settings, ThatAreWrongAreNamedWithWhereTheyStand) {
   EXPECT_EQ(ErrorOf(kLeast), "");
-  EXPECT_EQ(ErrorOf({}), "node: is not set");
+  EXPECT_EQ(ErrorOf({}), "node: not set; give this node's ID with --node");
   EXPECT_EQ(ErrorOf(And({"--nix", "1"})),
-            "--nix: there is no such setting; `quorate-node options` lists them");
+            "--nix: unknown setting; `quorate-node options` lists the settings");
   EXPECT_EQ(ErrorOf(And({"--node", "x"})), "--node: expected a number from 0 to 4294967295");
   EXPECT_EQ(ErrorOf(kLeast, {"QUORATE_NIX=1"}),
-            "environment: QUORATE_NIX: there is no such setting");
+            "environment: QUORATE_NIX: unknown setting; `quorate-node options` lists the settings");
   EXPECT_EQ(ErrorOf(And({"--members", "1=nowhere"})), "--members: \"nowhere\" is no HOST:PORT");
-  EXPECT_EQ(ErrorOf(And({"--node", "4"})), "members: node 4, this one, is not among them");
+  EXPECT_EQ(ErrorOf(And({"--node", "4"})),
+            "members: this node (ID 4) is not listed; add it or correct the node setting");
   EXPECT_NE(ErrorOf(And({"--client-listen", "0.0.0.0:7001"})).find("insecure_listen"),
             std::string::npos);
   EXPECT_EQ(ErrorOf(And({"--client-listen", "0.0.0.0:7001", "--insecure-listen"})), "");
@@ -71,7 +72,7 @@ TEST(Settings, ThatAreWrongAreNamedWithWhereTheyStand) {
   const TemporaryFolder folder;
   const std::string path = folder / "q.json";
   std::ofstream(path) << "{\"nod\": 1}";
-  EXPECT_EQ(ErrorOf({"--config", path}).find(path + ": /nod: there is no such setting"), 0u);
+  EXPECT_EQ(ErrorOf({"--config", path}).find(path + ": /nod: unknown setting"), 0u);
   std::ofstream(path) << "{";
   EXPECT_EQ(ErrorOf({"--config", path}).find(path + ": "), 0u);
   EXPECT_EQ(ErrorOf({"--config", folder / ""}), folder / "" + ": Is a directory");
@@ -89,10 +90,10 @@ TEST(Settings, StandInAFileOnce) {
 
 TEST(Settings, OfCertificatesGoTogether) {
   for (const std::string whose : {"peer", "client"}) {
-    const std::string missing = whose + "_certificate: is not set, though " + whose;
+    const std::string missing = whose + "_certificate: required because " + whose;
     EXPECT_EQ(ErrorOf(And({"--" + whose + "-key", "k"})).find(missing + "_key is"), 0u);
     EXPECT_EQ(ErrorOf(And({"--" + whose + "-authority", "a"})).find(missing + "_authority is"), 0u);
-    EXPECT_EQ(ErrorOf(And({"--" + whose + "-certificate", "c"})).find(whose + "_key: is not set"),
+    EXPECT_EQ(ErrorOf(And({"--" + whose + "-certificate", "c"})).find(whose + "_key: required"),
               0u);
   }
 }

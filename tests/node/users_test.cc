@@ -116,9 +116,10 @@ TEST(Users, InAFileThatIsWrongAreNamed) {
   EXPECT_EQ(error("[]").find("f: is no JSON object"), 0u);
   EXPECT_EQ(error(R"({"ann": {}, "ann": {}})"), "f: /ann: stands there twice");
   EXPECT_EQ(error(R"({"ann": {"password": "sha256:a:b", "mya": {"*": "read"}}})"),
-            "f: /ann/mya: is neither password nor may");
-  EXPECT_EQ(error(R"({"ann": {"password": "plain"}})"),
-            "f: /ann: the password is no digest: `quorate-node password` makes one");
+            "f: /ann/mya: unknown field; expected \"password\" or \"may\"");
+  EXPECT_EQ(
+      error(R"({"ann": {"password": "plain"}})"),
+      "f: /ann: the password is not a password hash; create one with `quorate-node password`");
   EXPECT_EQ(error(FileOf({{"ann", R"({"x": "all"})"}})),
             "f: /ann/may/x: expected read, write or admin");
   EXPECT_NE(error(R"({"ann": 1})"), "");
