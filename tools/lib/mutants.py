@@ -21,6 +21,7 @@ import mutant_ablations
 import mutant_builds
 import mutant_page
 import mutant_patches
+import mutant_refresh
 import mutant_runs
 import mutant_tables
 from mutant_tables import Row
@@ -59,6 +60,8 @@ def parse_arguments(argv):
                         help='worker processes (one a core)')
     parser.add_argument('--list', action='store_true', help='name the mutants and what they are')
     parser.add_argument('--check', action='store_true', help='only see that patches apply and schedules can be read')
+    parser.add_argument('--refresh', action='store_true',
+                        help='rewrite the patches that no longer apply because the code has moved')
     parser.add_argument('--build', action='store_true', help='only build the programs')
     parser.add_argument('--program', metavar='FILE',
                         help='with --check: the simulator of this tree; own schedules must pass on it')
@@ -212,6 +215,26 @@ def check(good, bad, program):
     return GATE if wrong else 0
 
 
+def refresh(names):
+    """Rewrites these patches; exit code 0 if all of them apply afterwards."""
+    code = 0
+    for name in names:
+        file = mutant_patches.PATCHES / f'{name}.patch'
+        try:
+            text = mutant_refresh.refreshed(file.read_text(encoding='utf-8'), mutant_patches.ROOT, mutant_patches.MAY_TOUCH)
+            mutant = mutant_patches.parse(name, text)
+            mutant_patches.apply(mutant)
+        except (mutant_refresh.CannotRefresh, mutant_patches.BadPatch) as wrong:
+            say(f'tests/mutants/{name}.patch: {wrong}; edit the patch, then refresh it again')
+            code = GATE
+            continue
+        file.write_text(text, encoding='utf-8')
+        say(f'tests/mutants/{name}.patch: refreshed ({", ".join(mutant.files)}); review it with git diff')
+    if not names:
+        say('nothing to refresh')
+    return code
+
+
 def run_ablation(bench, kind, named):
     try:
         losses = bench.losses(kind, named)
@@ -269,6 +292,9 @@ def main(argv):
         if name not in every:
             say(f'tools/dev mutants: no mutant "{name}"{mutant_patches.nearest(name, every)}')
             return USAGE
+    if arguments.refresh:
+        return refresh([name for name, wrong in bad if wrong.startswith(('does not apply', 'there is no '))
+                        and (not arguments.names or name in arguments.names)])
     if arguments.list:
         for mutant in good:
             print(f'{mutant.id:5} {mutant.klass} {mutant.name:40} {mutant.header["about"]}')

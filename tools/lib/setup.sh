@@ -8,6 +8,7 @@ export CCACHE_NOHASHDIR=1
 packages_build='g++:g++ pkg-config:pkg-config meson:meson ninja-build:ninja ccache:ccache lld:ld.lld
   python3:python3 binutils:nm libabsl-dev librocksdb-dev nlohmann-json3-dev libgtest-dev librapidcheck-dev libbenchmark-dev
   libmicrohttpd-dev libssl-dev libsystemd-dev libjemalloc-dev'
+packages_lint='clang-tidy:clang-tidy flake8:flake8 mypy:mypy shellcheck:shellcheck'
 packages_try='redis-tools:redis-cli'
 packages_peers='etcd-server:etcd redis-server:redis-server libgrpc++-dev'
 packages_package='dpkg-dev:dpkg-shlibdeps'
@@ -26,6 +27,7 @@ need_packages() {
   for set in "$@"; do
     case $set in
       build) wanted=$packages_build ;;
+      lint) wanted=$packages_lint ;;
       try) wanted=$packages_try ;;
       peers) wanted=$packages_peers ;;
       package) wanted=$packages_package ;;
