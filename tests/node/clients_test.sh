@@ -32,6 +32,19 @@ if [ ! -d "$modules/node_modules/redis" ]; then
     npm install --no-audit --no-fund --no-package-lock ioredis@6 redis@6 >npm.log 2>&1) || { cat "$modules/npm.log"; exit 1; }
 fi
 node "$sources/clients/with_node.mjs" "$modules" 17801 17802 17803
+
+# ---- the examples of docs/use/clients.md
+example() { # LANGUAGE
+  sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$sources/../../docs/use/clients.md" | sed '1d; $d; s/7001/17801/'
+}
+example python | /usr/bin/python3 >versions
+[ "$(uniq -c versions | awk '{print $1}')" = 2 ]
+example js >"$modules/example.mjs"
+node "$modules/example.mjs" >stock
+[ "$(tail -n 1 stock)" = 9 ]
+example c >example.c
+${CC:-gcc} -o example example.c -lhiredis
+[ "$(./example)" = 1 ]
 "$quorate" dev down --wipe >/dev/null
 
 # ---- members that share a secret, one that does not, users, and TLS for everybody

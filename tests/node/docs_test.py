@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The references are what the program prints, and every command of docs/use/quickstart.md and data-model.md works as it stands there.
+"""The references are what the program prints, and the `sh` blocks of the user and operator guides run as written.
 
 usage: docs_test.py QUORATE QUORATE_NODE
 """
@@ -29,9 +29,9 @@ class NodeDocsTest(unittest.TestCase):
     maxDiff = None
 
     def test_the_references_are_what_the_program_prints(self):
-        self.assertEqual(page('command-reference.md'), said('commands'),
+        self.assertEqual(page('reference/command-reference.md'), said('commands'),
                          'make it anew: quorate-node commands > docs/reference/command-reference.md')
-        self.assertTrue(page('settings-reference.md').endswith(said('options', '--markdown')),
+        self.assertTrue(page('reference/settings-reference.md').endswith(said('options', '--markdown')),
                         'its table is what `quorate-node options --markdown` prints')
 
     def test_every_metric_and_alarm_is_explained(self):
@@ -44,33 +44,36 @@ class NodeDocsTest(unittest.TestCase):
                 subprocess.run([QUORATE, 'dev', 'down', '--wipe'], cwd=folder, capture_output=True, check=False)
         told = re.findall(r'^# HELP (\w+) (.*)\n# TYPE \w+ (\w+)$', metrics, re.MULTILINE)
         self.assertGreater(len(told), 30)
-        self.assertEqual(page('metrics-reference.md').split('|---|---|---|\n')[1],
+        self.assertEqual(page('reference/metrics-reference.md').split('|---|---|---|\n')[1],
                          ''.join(f'| `{name}` | {kind} | {about} |\n' for name, about, kind in told))
         operations = page('operate/operations.md')
         self.assertLessEqual(set(re.findall(r'`(quorate_\w+)`', operations)), {name for name, _, _ in told})
-        self.assertEqual(re.findall(r'^\| `(\w+)`', operations.split('| alarm | means |')[1].split('\n\n')[0], re.MULTILINE),
+        self.assertEqual(re.findall(r'^\| `(\w+)`', operations.split('| Alarm |')[1].split('\n\n')[0], re.MULTILINE),
                          re.findall(r'^quorate_alarm\{alarm="(\w+)"\}', metrics, re.MULTILINE))
 
     def test_every_command_of_the_quick_start_works(self):
-        self.run_commands_of('quickstart.md', 15)
+        self.run_commands_of('use/quickstart.md', 15)
 
-    def test_every_command_of_the_data_model_works(self):
-        self.run_commands_of('data-model.md', 8)
+    def test_every_command_of_the_client_examples_works(self):
+        self.assertIn('"orders"', self.run_commands_of('use/clients.md', 8))
+
+    def test_the_secure_cluster_keeps_its_data_through_a_switch_and_a_replacement(self):
+        self.assertEqual(self.run_commands_of('operate/secure-cluster.md', 30).split()[-1], 'pears')
 
     def run_commands_of(self, name, least):
-        lines = [line for block in re.findall(r'^```sh\n(.*?)^```$', page(name), re.MULTILINE | re.DOTALL)
-                 for line in block.splitlines()]
-        self.assertGreaterEqual(len(lines), least)
+        """Runs the page's `sh` blocks in one shell that stops at the first failure. Returns its standard output."""
+        script = ''.join(re.findall(r'^```sh\n(.*?)^```$', page(name), re.MULTILINE | re.DOTALL))
+        self.assertGreaterEqual(len(script.splitlines()), least)
+        stop_jobs = "trap 'kill $(jobs -p) 2>/dev/null || true; wait' EXIT\n"
+        path = f'{QUORATE.parent}:{NODE.parent}:{os.environ["PATH"]}'
         with tempfile.TemporaryDirectory() as folder:
-            os.symlink(QUORATE, pathlib.Path(folder) / 'quorate')
-            path = f'{folder}:{os.environ["PATH"]}'
             try:
-                for line in lines:
-                    done = subprocess.run(line, shell=True, cwd=folder, env={**os.environ, 'PATH': path}, text=True,
-                                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False, timeout=120)
-                    self.assertEqual(done.returncode, 0, f'{line}\n{done.stdout[-2000:]}')
+                done = subprocess.run(['timeout', '180', 'bash', '-exo', 'pipefail', '-c', stop_jobs + script], cwd=folder,
+                                      env={**os.environ, 'PATH': path}, text=True, capture_output=True, check=False)
             finally:
                 subprocess.run([QUORATE, 'dev', 'down', '--wipe'], cwd=folder, capture_output=True, check=False)
+        self.assertEqual(done.returncode, 0, f'{done.stdout[-2000:]}\n{done.stderr[-2000:]}')
+        return done.stdout
 
 
 if __name__ == '__main__':
