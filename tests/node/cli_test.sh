@@ -35,10 +35,10 @@ expect 0 '' "$quorate" ns mode --help; says out 'quorate ns mode carts strong --
 grep -q 'dev partition' out && fail 'the help of one verb is about others'
 expect 64 '' "$quorate" nix; says err 'quorate help'
 expect 64 '' "$quorate" put key; says err 'quorate help put'
-expect 64 '' "$quorate" put --nix value; says err 'stands behind --'
+expect 64 '' "$quorate" put --nix value; says err 'put it after --'
 expect 64 '' "$quorate" bench --rate 2000000000; says err 'at most'
 expect 64 '' "$quorate" verify --phases 0; says err 'at least'
-expect 69 '' "$quorate" get key; says err '`quorate dev up` starts a cluster here'
+expect 69 '' "$quorate" get key; says err 'start a local cluster with `quorate dev up`'
 expect 69 '' "$quorate" get key --json; is err ''; whole_json 'it["exit"] == 69 and "refused" in it["error"]'
 "$quorate" version 2>err >/dev/full
 [ $? -eq 74 ] || fail 'nobody hears that the output is lost'
@@ -61,7 +61,7 @@ expect 0 '' "$quorate" dev down --wipe
 # ---- folders of others, and of nobody
 mkdir -p theirs/node4 gone
 touch theirs/node4/mine
-expect 1 '' "$quorate" dev up --dir theirs --port 18101; says err 'node4 is there already'
+expect 1 '' "$quorate" dev up --dir theirs --port 18101; says err 'node4 already exists'
 [ "$(ls theirs theirs/node4 | grep -c .)" -eq 4 ] || fail 'what others have is not as it was'
 (cd gone && rmdir ../gone && "$quorate" dev up 2>"$work/err")
 [ $? -eq 69 ] || { fail 'a folder that was deleted'; cat err >&2; }
@@ -72,13 +72,13 @@ QUORATE_CACHE_MB=64 expect 0 '' "$quorate" dev up --nodes 1 --port 18101 --dir o
 expect 0 '' "$quorate" dev down --wipe --dir one
 
 # ---- a cluster that stands is what it is
-QUORATE_NIX=1 expect 0 '' "$quorate" dev up --port 18101; says err 'QUORATE_NIX is no setting'; says out 'quorate dev load'
-expect 64 '' "$quorate" dev up --port 18111; says err 'from port 18101 on'; says err 'quorate dev down --wipe'
+QUORATE_NIX=1 expect 0 '' "$quorate" dev up --port 18101; says err 'ignoring QUORATE_NIX: it is not a node setting'; says out 'quorate dev load'
+expect 64 '' "$quorate" dev up --port 18111; says err 'with ports starting at 18101'; says err 'quorate dev down --wipe'
 expect 64 '' "$quorate" dev up --nodes 5; says err 'of 3 nodes'
-expect 64 '' "$quorate" dev up --program /bin/true; says err 'run still'
-expect 69 '' "$quorate" dev up --dir one --port 18099; says err 'port 18101 of node 3 is taken by the node of'
+expect 64 '' "$quorate" dev up --program /bin/true; says err 'are still running'
+expect 69 '' "$quorate" dev up --dir one --port 18099; says err 'port 18101 of node 3 is in use by the node with data directory'
 [ ! -e one ] || fail 'a cluster without ports was made'
-expect 69 '' "$quorate" verify --port 18101; says err 'is taken by'
+expect 69 '' "$quorate" verify --port 18101; says err 'is in use by'
 [ ! -e quorate-verify ] || fail 'verify has left a folder'
 expect 0 '' "$quorate" status; says out 18201 # the cluster of this folder
 mkdir elsewhere
@@ -88,7 +88,7 @@ mkdir elsewhere
 ln -s quorate-dev link
 expect 0 '' "$quorate" dev status --dir link; [ "$(grep -c ' up' out)" -eq 3 ] || fail 'not found by another name'
 mv quorate-dev renamed
-expect 1 '' "$quorate" dev down --wipe --dir renamed; says err 'node 1 runs still'
+expect 1 '' "$quorate" dev down --wipe --dir renamed; says err 'node 1 is still running'
 mv renamed quorate-dev
 if [ "$(id -u)" -eq 0 ] && unshare -m true 2>err; then
   # shellcheck disable=SC2016  # for the other shell
@@ -97,7 +97,7 @@ if [ "$(id -u)" -eq 0 ] && unshare -m true 2>err; then
 fi
 expect 0 '' "$quorate" dev status; [ "$(grep -c ' up' out)" -eq 3 ] || fail 'nodes of another folder of that name were killed'
 (trap '' XFSZ; ulimit -f 0; "$quorate" dev partition 3 2>&1) | cat >out; says out 'cluster.json: File too large'
-expect 0 '' "$quorate" dev status; grep -q 'cut off' out && fail 'it was not written down'
+expect 0 '' "$quorate" dev status; grep -q partitioned out && fail 'it was not written down'
 
 # ---- keys and values
 expect 0 '' "$quorate" put five --5
@@ -108,43 +108,43 @@ expect 0 '' "$quorate" get seven --json; whole_json 'it == {"base64": "Yf8="}'
 expect 1 '' "$quorate" get nix; is out ''; says err 'no such key'
 expect 1 '' "$quorate" get nix --json; is out null
 expect 0 '' "$quorate" range f t; is out "$(printf 'key    value\nfive   --5\nseven  a\\xff')"
-expect 0 '' "$quorate" range f --limit 1; says err 'go on from seven'
-expect 0 '' "$quorate" range x; is out ''; says err 'no rows'
+expect 0 '' "$quorate" range f --limit 1; says err 'continue from seven'
+expect 0 '' "$quorate" range x; is out ''; says err 'no keys in this range'
 
 # ---- a switch
-expect 0 '' "$quorate" ns mode carts strong --check; says out 'nothing is in the way'
+expect 0 '' "$quorate" ns mode carts strong --check; says out 'nothing blocks it'
 expect 0 '' "$quorate" ns mode carts strong --watch; says out 'strong, steady'
-grep -qE 'nobody could write for [0-9.]+ ms|no write was refused' out || fail 'no pause was measured'
-expect 0 '' "$quorate" ns mode carts strong --check; says out 'strong already'
+grep -qE 'writes paused for [0-9.]+ ms|no write was rejected' out || fail 'no pause was measured'
+expect 0 '' "$quorate" ns mode carts strong --check; says out 'already strong'
 expect 0 '' "$quorate" ns mode carts eventual --watch --json; json 'it["done"] and it["write_pause_ms"] is not None'
 expect 0 '' "$quorate" dev partition 3
-expect 0 '' "$quorate" dev status; says out 'up, cut off'
-expect 1 '' "$quorate" ns mode carts strong --check; says out 'node 3 is not there'
-expect 1 '' "$quorate" ns mode carts strong --watch; says err 'given up'; says err 'node 3'
+expect 0 '' "$quorate" dev status; says out 'up, partitioned'
+expect 1 '' "$quorate" ns mode carts strong --check; says out 'node 3 is unreachable'
+expect 1 '' "$quorate" ns mode carts strong --watch; says err 'the switch was aborted'; says err 'node 3'
 expect 1 '' "$quorate" ns mode carts strong --watch --json; json 'not it["done"] and it["because_of"][0]["member"] == 3'
 expect 0 '' "$quorate" dev restart 3 # it is cut off still
 expect 0 '' "$quorate" dev heal
 
 # ---- a node that is paused
 expect 0 '' "$quorate" dev pause 2
-expect 69 '' "$quorate" dev up; says err 'node 2 is paused: `quorate dev resume 2`'
+expect 69 '' "$quorate" dev up; says err 'node 2 is paused; `quorate dev resume 2`'
 expect 1 '' "$quorate" dev heal; says err 'quorate dev resume 2'
 expect 0 '' "$quorate" dev restart 1
-expect 0 '' "$quorate" bench --seconds 1 --clients 6; says err '18102: no answer'; says out 'a second'
+expect 0 '' "$quorate" bench --seconds 1 --clients 6; says err '18102: timed out'; says out 'ops/s'
 expect 0 '' "$quorate" dev resume 2
 
 # ---- one that is down
 "$quorate" bench --seconds 2 --clients 6 >bench 2>&1 &
 sleep 1
 expect 0 '' "$quorate" dev kill 3
-wait $!; says bench 'a second'; says bench 'the first: a connection broke'
+wait $!; says bench 'ops/s'; says bench 'first error: connection lost'
 python3 -c 'import signal; signal.pause()' run --cluster dev --node 3 --data "$work/quorate-dev/node3" &
 stranger=$!
-expect 1 '' "$quorate" dev kill 3; says err 'does not run'
+expect 1 '' "$quorate" dev kill 3; says err 'is not running'
 part
 expect 0 '' "$quorate" dev restart 1
 expect 0 '' "$quorate" dev heal; says out 'node 3 is down'
-expect 0 '' "$quorate" bench --seconds 1 --clients 6 --rate 500 --json; says err 'left out'; whole_json 'it["rate"] == 500 and it["errors"] == 0'
+expect 0 '' "$quorate" bench --seconds 1 --clients 6 --rate 500 --json; says err 'skipping a node'; whole_json 'it["rate"] == 500 and it["errors"] == 0'
 expect 0 '' "$quorate" bench --seconds 1 --clients 2 --depth 4 --wait 1 --json; whole_json 'it["a_second"] > 0'
 expect 1 '' "$quorate" bench --seconds 3 --clients 1 --wait 5 --ns carts; says err 'fewer members'
 expect 0 '' "$quorate" bench get --seconds 1 --clients 2 --stale
@@ -157,14 +157,14 @@ sleep 2
 expect 0 '' "$quorate" dev kill 1
 wait $load
 [ $? -eq 69 ] || fail 'nobody can say what became of the strong writes'
-says load 'nobody can say now'
+says load 'cannot check them now'
 grep -q '^carts .* acknowledged, 0 missing' load || { fail 'nothing is said of the eventual ones'; cat load >&2; }
 expect 0 '' "$quorate" dev restart all
 "$quorate" dev load --seconds 6 >load 2>&1 &
 load=$!
 sleep 2
 expect 0 '' "$quorate" dev partition 1
-expect 0 '' "$quorate" dev up; says out 'cut off'
+expect 0 '' "$quorate" dev up; says out partitioned
 expect 0 '' "$quorate" range --limit 1
 sleep 1
 expect 0 '' "$quorate" dev kill 1
@@ -177,12 +177,12 @@ expect 69 '' "$quorate" dev load --seconds 1 --json; whole_json '[one["acknowled
 expect 0 '' "$quorate" dev heal
 expect 0 '' "$quorate" dev up
 mkdir quorate-dev/node4
-expect 1 '' "$quorate" dev replace 3; says err 'node4 is there already'
+expect 1 '' "$quorate" dev replace 3; says err 'node4 already exists'
 rmdir quorate-dev/node4
 python3 -c 'import signal, socket; it = socket.create_server(("127.0.0.1", 18104)); print(flush=True); signal.pause()' >ready &
 stranger=$!
 until [ -s ready ]; do sleep 0.02; done
-expect 69 '' "$quorate" dev replace 3; says err 'port 18104 of node 4 is taken'
+expect 69 '' "$quorate" dev replace 3; says err 'port 18104 of node 4 is in use'
 part
 expect 0 '' "$quorate" dev status; [ "$(grep -c ' up' out)" -eq 3 ] || fail 'a node was killed in vain'
 for seconds in 0.05 0.2; do

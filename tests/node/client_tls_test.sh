@@ -72,7 +72,7 @@ expect 0 status ask status; says out default
 expect 0 members ask members --watch; says out 127.0.0.1:16701
 expect 0 create ask ns create carts eventual
 expect 0 switch ask ns mode carts strong --watch; says out 'strong, steady'
-expect 0 bench ask bench --seconds 1 --clients 4 --depth 8 --size 20000 --ns carts; says out 'a second'
+expect 0 bench ask bench --seconds 1 --clients 4 --depth 8 --size 20000 --ns carts; says out 'ops/s'
 
 # ---- the admin door lets in the same ones
 admin() { # PATH WORDS...: shows that certificate
@@ -96,16 +96,16 @@ unset QUORATE_CACERT QUORATE_CERT QUORATE_KEY
 expect 0 'a user' "$quorate" get a --at $guarded --user ann --password-file password; says out 1
 expect 0 'many of one' "$quorate" bench --seconds 1 --clients 2 --at $guarded --user ann --password-file password
 QUORATE_USER=ann QUORATE_PASSWORD=secret expect 0 'from the environment, too' "$quorate" get a --at $guarded
-expect 1 'nobody' "$quorate" get a --at $guarded; says err 'see --user'
-QUORATE_PASSWORD=wrong expect 1 'a wrong password' "$quorate" get a --at $guarded --user ann; says err 'the password is another'
-expect 64 'no password file' "$quorate" get a --at $guarded --user ann --password-file nix; says err 'nix cannot be read'
+expect 1 'nobody' "$quorate" get a --at $guarded; says err 'authentication required; use --user'
+QUORATE_PASSWORD=wrong expect 1 'a wrong password' "$quorate" get a --at $guarded --user ann; says err 'unknown user or wrong password'
+expect 64 'no password file' "$quorate" get a --at $guarded --user ann --password-file nix; says err 'cannot read a password from nix'
 
 # ---- what is wrong is said
 expect 69 'nobody we know' "$quorate" get a --at $tls --tls; says err 'certificate verify failed: '
 expect 69 'another authority' "$quorate" get a --at $tls --cacert theirs.pem; says err 'certificate verify failed: '
 expect 69 'another name' "$quorate" get a --at $other_name --cacert ours.pem; says err 'IP address mismatch'
 expect 69 'no TLS there' "$quorate" get a --at $plain --cacert ours.pem; says err 'does not speak TLS'
-expect 69 'only TLS there' "$quorate" get a --at $tls; says err 'see --tls'
+expect 69 'only TLS there' "$quorate" get a --at $tls; says err 'use --tls'
 expect 69 'no certificate of ours' "$quorate" get a --at $strict --cacert ours.pem; says err 'certificate required'
 expect 69 'nor for many' "$quorate" bench --at $strict --cacert ours.pem; says err 'certificate required'
 expect 64 'no such file' "$quorate" get a --at $tls --cacert nix.pem; says err 'nix.pem: '; says err 'No such file'

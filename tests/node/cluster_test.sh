@@ -78,7 +78,7 @@ wait $load || { fail 'something was lost'; cat load >&2; }
 says load '0 missing'
 
 # ---- cut off, a strong namespace refuses and an eventual one goes on
-expect 0 'cut off' "$quorate" dev partition 3; says out 'node 3 is cut off'
+expect 0 'cut off' "$quorate" dev partition 3; says out 'node 3 is partitioned'
 # If it led, its first write was in the log before it knew: nobody can say what becomes of that one.
 refuses() { at 3 put a 1 2>&1 | grep -q 'CLUSTERDOWN NOQUORUM ns=default'; }
 refuses || refuses || refuses || fail 'a node without a quorum does not say so'
@@ -90,7 +90,7 @@ for _ in $(seq 100); do converged && break; sleep 0.1; done
 converged || fail 'what was written apart did not come to the others'
 
 # ---- from one mode to the other and back
-expect 0 check "$quorate" ns mode carts strong --check; says out 'nothing is in the way'; says out 'round trips'
+expect 0 check "$quorate" ns mode carts strong --check; says out 'nothing blocks it'; says out 'round trips'
 expect 0 switch "$quorate" ns mode carts strong
 is_strong() { "$quorate" ns mode carts strong 2>/dev/null | grep -q OK; }
 for _ in $(seq 100); do is_strong && break; sleep 0.1; done
@@ -120,7 +120,7 @@ expect 0 'up once more' "$quorate" dev up --port $port
 expect 0 'write' "$quorate" put a 3
 expect 0 down "$quorate" dev kill 1
 rm -r quorate-dev/node1 && mv old1 quorate-dev/node1
-expect 69 'put back' "$quorate" dev up --port $port; says err 'node 1 has ended'
+expect 69 'put back' "$quorate" dev up --port $port; says err 'node 1 has exited'
 says quorate-dev/node1.log 'the data directory is an old copy'
 expect 65 'stays out' timeout 30 "$node" run --node 1 --members 1=127.0.0.1:17101 --cluster dev --data quorate-dev/node1
 expect 0 'the others go on' at 2 put a 2
@@ -128,7 +128,7 @@ expect 0 'the others go on' at 2 put a 2
 # ---- nor may a wiped one begin anew under its old number
 rm -r quorate-dev/node1
 expect 0 'begun anew' "$node" init --cluster dev --node 1 --members $all --data quorate-dev/node1
-expect 69 'wiped' "$quorate" dev up --port $port; says err 'node 1 has ended'
+expect 69 'wiped' "$quorate" dev up --port $port; says err 'node 1 has exited'
 expect 65 'stays out, too' timeout 30 "$node" run --cluster dev --node 1 --members $all --data quorate-dev/node1
 
 # ---- stopped and started

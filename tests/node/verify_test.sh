@@ -23,7 +23,7 @@ tail -n 1 out | grep -q '"broken":0' || { cat out; exit 1; }
 verify=$!
 until grep -q '^strong' out; do kill -0 $verify; sleep 0.1; done
 number=0
-while [ -d quorate-verify ] && ! grep -q 'everything is in' out; do
+while [ -d quorate-verify ] && ! grep -q 'data and logs are kept in' out; do
   number=$((number + 1))
   "$quorate" del own:0:$number --ns verified --dir quorate-verify >/dev/null 2>&1 || true
   "$quorate" put carried:$((number % 200)) 0 --ns verified --dir quorate-verify >/dev/null 2>&1 || true

@@ -9,7 +9,7 @@ std::int64_t ToNumber(const std::string& text, const std::string& what) {
   std::int64_t number = 0;
   const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
   if (parsed.ec != std::errc() || parsed.ptr != text.data() + text.size() || number < 0)
-    throw Usage(what + ": \"" + text + "\" is no number");
+    throw Usage(what + ": \"" + text + "\" is not a non-negative integer");
   return number;
 }
 
@@ -51,15 +51,15 @@ std::int64_t Args::Number(const std::string& flag, std::int64_t otherwise) {
 bool Args::Has(const std::string& flag) {
   const auto at = Find(flag);
   if (at == words_.end()) return false;
-  if (at->text != flag) throw Usage(flag + " has no value");
+  if (at->text != flag) throw Usage(flag + " does not accept a value");
   words_.erase(at);
   return true;
 }
 
 std::string Args::Word(const std::string& what) {
   if (!words_.empty() && words_[0].IsFlag()) {
-    throw Usage("expected " + what + ", and \"" + words_[0].text +
-                "\" is no option here; a word that begins so stands behind --");
+    throw Usage("expected " + what + ", but \"" + words_[0].text +
+                "\" is not a known option; to pass it as an argument, put it after --");
   }
   return Text(what);
 }
@@ -76,7 +76,7 @@ std::string Args::Text(const std::string& what) {
 }
 
 void Args::End() const {
-  if (!words_.empty()) throw Usage("\"" + words_[0].text + "\" is not understood here");
+  if (!words_.empty()) throw Usage("unexpected argument \"" + words_[0].text + "\"");
 }
 
 }  // namespace quorate::cli

@@ -30,15 +30,15 @@ void TakeNodes(Args& args, Asking& asking) {
     asking.nodes = Parse("--at", at);
   } else if (folder.empty() && known != nullptr && *known != '\0') {
     asking.nodes = Parse("QUORATE_AT", known);
-    asking.hint = "; QUORATE_AT names it";
+    asking.hint = "; the address comes from QUORATE_AT";
   } else if (!folder.empty() || DevCluster::StandsIn(kDevFolder)) {
     const DevCluster cluster = Need(DevCluster::Load(folder.empty() ? kDevFolder : folder));
     asking.nodes = cluster.Clients();
-    asking.hint = ": see " + cluster.Advice("dev status");
+    asking.hint = "; check the local cluster with " + cluster.Advice("dev status");
   } else {
     asking.nodes = Parse("", kNodes);
-    asking.hint =
-        ": " + Quoted("dev up") + " starts a cluster here; name another one by --at HOST:PORT";
+    asking.hint = "; start a local cluster with " + Quoted("dev up") +
+                  ", or select a cluster with --at HOST:PORT";
   }
 }
 
@@ -49,7 +49,7 @@ TlsPtr TakeTls(Args& args) {
                        .key = Take(args, "--key", "QUORATE_KEY"),
                        .authority = Take(args, "--cacert", "QUORATE_CACERT")};
   if (files.certificate.empty() != files.key.empty())
-    throw Usage("--cert and --key: one needs the other");
+    throw Usage("--cert and --key must be given together");
   if (!wanted && files.certificate.empty() && files.authority.empty()) return nullptr;
   const absl::StatusOr<TlsPtr> tls = TlsContext::OfClient(files);
   if (!tls.ok()) throw Usage(std::string(tls.status().message()));
@@ -63,7 +63,8 @@ std::string TakePassword(Args& args) {
   if (file.empty()) return known == nullptr ? "" : known;
   std::ifstream in(file);
   std::string password;
-  if (!std::getline(in, password)) throw Usage("--password-file: " + file + " cannot be read");
+  if (!std::getline(in, password))
+    throw Usage("--password-file: cannot read a password from " + file);
   return password;
 }
 

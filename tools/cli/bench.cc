@@ -81,7 +81,7 @@ class Load {
         continue;
       }
       if (absl::IsInvalidArgument(stream.status()) || nodes_.size() == 1) return stream.status();
-      std::fprintf(stderr, "quorate: left out: %s\n",
+      std::fprintf(stderr, "quorate: skipping a node: %s\n",
                    std::string(stream.status().message()).c_str());
       nodes_.erase(nodes_.begin() + static_cast<std::ptrdiff_t>(turn));
     }
@@ -106,7 +106,7 @@ class Load {
       now_ = ReadClocks().mono;
       poller_.Dispatch();
     }
-    if (now_ <= begins_) return absl::CancelledError("ended before it had begun");
+    if (now_ <= begins_) return absl::CancelledError("interrupted before the measurement started");
     ends_ = std::min(ends_, now_);
     return Result();
   }
@@ -160,9 +160,10 @@ class Load {
     std::string reply;
     while (SizeOfReply(reply) == 0) {
       if (!stream.Flush() || !WaitFor(stream.fd(), Direction::kRead, 2'000))
-        return absl::DeadlineExceededError(absl::StrCat(Render(at), ": no answer"));
+        return absl::DeadlineExceededError(
+            absl::StrCat(Render(at), ": timed out waiting for a reply"));
       const std::optional<std::string_view> got = stream.Read(room_);
-      if (!got) return absl::UnavailableError(absl::StrCat(Render(at), ": the connection ended"));
+      if (!got) return absl::UnavailableError(absl::StrCat(Render(at), ": connection closed"));
       reply.append(*got);
     }
     return reply[0] == '+' ? absl::OkStatus()
@@ -251,7 +252,7 @@ void LoadConnection::OnReply(std::string_view reply) {
   const BenchSettings& settings = load_.settings();
   if (settings.wait > 0 && unconfirmed_ == due_.size()) {
     if (reply[0] == ':' && std::strtoll(reply.data() + 1, nullptr, 10) < settings.wait)
-      reply = "-WAIT: fewer members are known to hold it\r\n";
+      reply = "-WAIT: fewer members confirmed the write than --wait requires\r\n";
     for (; unconfirmed_ > 0; --unconfirmed_, due_.pop_front()) load_.Done(due_.front(), reply);
     return Begin();
   }
@@ -267,7 +268,7 @@ void LoadConnection::OnReply(std::string_view reply) {
 
 void LoadConnection::Fail() {
   const std::string why(stream_.error());
-  const std::string reply = "-" + (why.empty() ? "a connection broke" : why) + "\r\n";
+  const std::string reply = "-" + (why.empty() ? "connection lost" : why) + "\r\n";
   for (const MonoTime due : due_) load_.Done(due, reply);
 }
 

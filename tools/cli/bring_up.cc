@@ -30,28 +30,29 @@ std::string FindProgram() {
     path.erase(0, folder.size() + 1);
     if (std::filesystem::exists(folder + "/quorate-node", error)) return folder + "/quorate-node";
   }
-  throw Usage("quorate-node is nowhere to be found: name it with --program");
+  throw Usage(
+      "cannot find quorate-node next to this program or on PATH; give its path with --program");
 }
 
 std::optional<std::int64_t> TakeNumber(Args& args, const std::string& flag, std::int64_t most) {
   const std::string text = args.Value(flag, "");
   if (text.empty()) return std::nullopt;
   const std::int64_t number = ToNumber(text, flag);
-  if (number < 1 || number > most) throw Usage(absl::StrCat(flag, ": from 1 to ", most));
+  if (number < 1 || number > most) throw Usage(absl::StrCat(flag, ": must be from 1 to ", most));
   return number;
 }
 
 // What stands is not made over by the way.
 void Compare(const Wanted& wanted, DevCluster& cluster) {
   const auto differs = [&](const std::string& what) {
-    throw Usage(absl::StrCat("a cluster stands in ", wanted.folder, " already, ", what,
-                             ": name another --dir, or end this one by ",
+    throw Usage(absl::StrCat(wanted.folder, " already contains a cluster ", what,
+                             "; choose another --dir, or delete this cluster with ",
                              cluster.Advice("dev down --wipe")));
   };
   const auto nodes = static_cast<std::int64_t>(cluster.nodes().size());
   if (wanted.nodes.value_or(nodes) != nodes) differs(absl::StrCat("of ", nodes, " nodes"));
   if (wanted.port.value_or(cluster.first_port()) != cluster.first_port())
-    differs(absl::StrCat("from port ", cluster.first_port(), " on"));
+    differs(absl::StrCat("with ports starting at ", cluster.first_port()));
   std::error_code error;
   const bool is_gone = !std::filesystem::exists(cluster.program(), error);
   const std::string program = !wanted.program.empty() ? wanted.program
@@ -60,7 +61,8 @@ void Compare(const Wanted& wanted, DevCluster& cluster) {
   if (program == cluster.program()) return;
   for (const DevNode& node : cluster.nodes()) {
     if (cluster.IsAlive(node)) {
-      throw Usage(absl::StrCat("--program: nodes of ", cluster.program(), " run still: first ",
+      throw Usage(absl::StrCat("--program: nodes of ", cluster.program(),
+                               " are still running; stop them first with ",
                                cluster.Advice("dev down")));
     }
   }
@@ -71,7 +73,7 @@ void Compare(const Wanted& wanted, DevCluster& cluster) {
 
 std::string TakeFolder(Args& args, const char* otherwise) {
   std::string folder = args.Value("--dir", otherwise);
-  if (folder.empty()) throw Usage("--dir: expected a folder");
+  if (folder.empty()) throw Usage("--dir: expected a directory");
   return folder;
 }
 
@@ -95,7 +97,8 @@ absl::StatusOr<bool> HoldFolder(const std::string& folder) {
           absl::StrCat(folder, ": ", error ? error.message() : std::strerror(errno)));
     }
     if (flock(held.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-      std::fprintf(stderr, "quorate: waits for another command that changes %s\n", folder.c_str());
+      std::fprintf(stderr, "quorate: waiting for another command that is changing %s\n",
+                   folder.c_str());
       flock(held.get(), LOCK_EX);
     }
     // That one may have deleted it.
@@ -134,7 +137,7 @@ void BringDown(DevCluster& cluster) {
   }
   for (const DevNode& node : cluster.nodes()) {
     if (WaitForEnd(node.process, kEndMs)) continue;
-    std::fprintf(stderr, "quorate: node %d does not end by itself: killed\n", node.number);
+    std::fprintf(stderr, "quorate: node %d did not shut down in time; killing it\n", node.number);
     cluster.Signal(node, SIGKILL).IgnoreError();
     WaitForEnd(node.process, kEndMs);
   }

@@ -26,7 +26,8 @@ absl::Status Greet(const Endpoint& at, Stream& stream, int most_ms) {
         stream.Read(room);
     if (goes_on) continue;
     return absl::UnavailableError(absl::StrCat(
-        Render(at), ": TLS: ", stream.error().empty() ? "no answer" : std::string(stream.error())));
+        Render(at),
+        ": TLS: ", stream.error().empty() ? "handshake timed out" : std::string(stream.error())));
   }
   return absl::OkStatus();
 }
@@ -37,7 +38,7 @@ absl::StatusOr<Stream> Connect(const Endpoint& at, const TlsPtr& tls, int most_m
   absl::StatusOr<Fd> fd = StartConnect(at);
   if (!fd.ok()) return fd.status();
   if (!WaitFor(*fd, Direction::kWrite, most_ms))
-    return absl::DeadlineExceededError(absl::StrCat("connect to ", Render(at), ": no answer"));
+    return absl::DeadlineExceededError(absl::StrCat("connect to ", Render(at), ": timed out"));
   if (const absl::Status made = EndConnect(*fd); !made.ok()) {
     return absl::UnavailableError(
         absl::StrCat("connect to ", Render(at), ": ", std::string(made.message())));
@@ -52,7 +53,7 @@ absl::StatusOr<Connection> Connection::Open(const std::vector<Endpoint>& nodes, 
                                             const Credentials& as) {
   std::vector<std::string_view> greeting = {"HELLO", "3"};
   if (!as.user.empty()) greeting.insert(greeting.end(), {"AUTH", as.user, as.password});
-  absl::Status last = absl::InvalidArgumentError("no node is named");
+  absl::Status last = absl::InvalidArgumentError("no node address was given");
   for (const Endpoint& at : nodes) {
     absl::StatusOr<Stream> stream = Connect(at, as.tls, most_ms);
     if (!stream.ok()) {
@@ -64,16 +65,15 @@ absl::StatusOr<Connection> Connection::Open(const std::vector<Endpoint>& nodes, 
     if (hello.ok() && !hello->is_error()) return connection;
     if (hello.ok() && (hello->text.starts_with("NOAUTH") || hello->text.starts_with("WRONGPASS"))) {
       return absl::UnauthenticatedError(absl::StrCat(
-          Render(at), as.user.empty()
-                          ? ": it wants to know who asks: see --user"
-                          : ": it does not know this user, or the password is another"));
+          Render(at), as.user.empty() ? ": authentication required; use --user"
+                                      : ": authentication failed: unknown user or wrong password"));
     }
     last = hello.ok() ? absl::UnavailableError(absl::StrCat(Render(at), ": ", hello->text))
                       : hello.status();
     // Who speaks TLS only ends it at the first word, without a reply.
     if (as.tls == nullptr && absl::IsUnavailable(last) && !hello.ok())
       last = absl::UnavailableError(
-          absl::StrCat(std::string(last.message()), "; if it speaks TLS, see --tls"));
+          absl::StrCat(std::string(last.message()), "; if the node requires TLS, use --tls"));
   }
   return last;
 }
@@ -87,7 +87,7 @@ absl::StatusOr<RespReply> Connection::Ask(const std::vector<std::string_view>& w
   WriteRequest(words, stream_.out());
   char room[65536];
   for (;;) {
-    if (!stream_.Flush()) return failed("the connection broke");
+    if (!stream_.Flush()) return failed("write to the connection failed");
     RespReply reply;
     const absl::StatusOr<std::size_t> used = ParseReply(arrived_, reply);
     if (!used.ok()) return used.status();
@@ -97,9 +97,10 @@ absl::StatusOr<RespReply> Connection::Ask(const std::vector<std::string_view>& w
     }
     const Direction wanted = stream_.is_blocked() ? Direction::kWrite : Direction::kRead;
     if (!WaitFor(stream_.fd(), wanted, Left(until)) && Left(until) == 0)
-      return absl::DeadlineExceededError(absl::StrCat(Render(at_), ": no answer in time"));
+      return absl::DeadlineExceededError(
+          absl::StrCat(Render(at_), ": timed out waiting for a reply"));
     const std::optional<std::string_view> got = stream_.Read(room);
-    if (!got) return failed("the connection ended");
+    if (!got) return failed("connection closed");
     arrived_.append(*got);
   }
 }

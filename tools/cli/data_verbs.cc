@@ -35,14 +35,14 @@ RespReply AskWhoCan(const Asking& asking, const std::vector<std::string>& comman
 int Get(const Asking& asking, const std::string& key, Form form) {
   const RespReply reply = AskWhoCan(asking, {"GET", key});
   const bool is_there = reply.kind != RespReply::Kind::kNull;
-  if (!is_there && form == Form::kPeople) throw Failure(kRefused, "there is no such key");
+  if (!is_there && form == Form::kPeople) throw Failure(kRefused, "no such key");
   Print(reply, form);
   return is_there ? kDone : kRefused;
 }
 
 int Range(const Asking& asking, Args args, Form form) {
   const std::int64_t limit = args.Number("--limit", 100);
-  if (limit < 1) throw Usage("--limit: 1 at least");
+  if (limit < 1) throw Usage("--limit: must be at least 1");
   const std::string from = args.WordOr("");
   const std::string to = args.WordOr("");
   args.End();
@@ -61,10 +61,10 @@ int Range(const Asking& asking, Args args, Form form) {
   const RespReply& next = reply.parts.at(1);
   if (next.kind != RespReply::Kind::kNull) {
     const bool is_plain = Printable(next.text) == next.text;
-    std::fprintf(stderr, "there is more: go on from %s\n",
-                 is_plain ? next.text.c_str() : "the key that --json tells");
+    std::fprintf(stderr, "more keys follow; continue from %s\n",
+                 is_plain ? next.text.c_str() : "the key that --json prints");
   } else if (found.empty()) {
-    std::fprintf(stderr, "no rows\n");
+    std::fprintf(stderr, "no keys in this range\n");
   }
   return kDone;
 }
@@ -87,9 +87,10 @@ BenchSettings TakeBench(Args& args, const Asking& asking) {
   if (settings.what != "set" && settings.what != "get" && settings.what != "incr")
     throw Usage("bench: expected set, get or incr");
   if (settings.clients < 1 || settings.depth < 1 || settings.seconds < 1 || settings.keys < 1)
-    throw Usage("bench: clients, depth, seconds and keys are 1 at least");
-  if (settings.rate > kMostRate) throw Usage(absl::StrCat("--rate: ", kMostRate, " at most"));
-  if (settings.rate > 0 && settings.wait > 0) throw Usage("bench: --wait goes without --rate");
+    throw Usage("bench: --clients, --depth, --seconds and --keys must be at least 1");
+  if (settings.rate > kMostRate) throw Usage(absl::StrCat("--rate: must be at most ", kMostRate));
+  if (settings.rate > 0 && settings.wait > 0)
+    throw Usage("bench: --wait cannot be combined with --rate");
   return settings;
 }
 
@@ -127,18 +128,17 @@ int RunBenchmark(Args args, Form form) {
                  {"first_error", result.errors == 0 ? Json() : Json(result.first_error)}});
     PrintJson(json);
   } else {
-    const std::string how = settings.rate > 0 ? absl::StrCat(settings.rate, " a second wanted")
-                                              : absl::StrCat(settings.depth, " at a time each");
+    const std::string how = settings.rate > 0 ? absl::StrCat("target rate ", settings.rate, "/s")
+                                              : absl::StrCat("pipeline depth ", settings.depth);
     const auto ms = [](std::int64_t us) { return static_cast<double>(us) / 1e3; };
     std::printf(
-        "%s, %lld clients, %s: %.0f a second; p50 %.2f ms, p99 %.2f ms, p99.9 %.2f ms, longest "
-        "%.2f ms\n",
+        "%s, %lld clients, %s: %.0f ops/s; p50 %.2f ms, p99 %.2f ms, p99.9 %.2f ms, max %.2f ms\n",
         settings.what.c_str(), static_cast<long long>(settings.clients), how.c_str(), a_second,
         ms(result.p50), ms(result.p99), ms(result.p999), ms(result.most));
   }
   if (result.errors > 0 && form == Form::kPeople) {
-    throw Failure(kRefused,
-                  absl::StrCat(result.errors, " errors, the first: ", result.first_error));
+    throw Failure(kRefused, absl::StrCat(result.errors,
+                                         " requests failed; first error: ", result.first_error));
   }
   return result.errors == 0 ? kDone : kRefused;
 }

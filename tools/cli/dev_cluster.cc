@@ -34,7 +34,7 @@ std::string HolderOf(int port) {
     const std::size_t data = process.words.find(Joined({"--data"}));
     if (process.words.find(place) == std::string::npos || data == std::string::npos) continue;
     const char* const folder = process.words.c_str() + data + sizeof "--data";
-    return absl::StrCat("the node of ", folder, " (process ", process.id, ")");
+    return absl::StrCat("the node with data directory ", folder, " (process ", process.id, ")");
   }
   return "another program";
 }
@@ -120,8 +120,8 @@ absl::StatusOr<DevCluster> DevCluster::Load(const std::string& folder) {
   DevCluster cluster(folder);
   const std::string path = folder + "/cluster.json";
   if (!StandsIn(folder)) {
-    return absl::NotFoundError(absl::StrCat(folder, ": no cluster stands there; ",
-                                            cluster.Advice("dev up"), " makes one"));
+    return absl::NotFoundError(absl::StrCat(folder, ": no local cluster in this directory; ",
+                                            cluster.Advice("dev up"), " creates one"));
   }
   try {
     const Json json = Json::parse(Slurp(path));
@@ -130,7 +130,7 @@ absl::StatusOr<DevCluster> DevCluster::Load(const std::string& folder) {
       cluster.nodes_.push_back({node.at("number").get<int>(), node.at("client_port").get<int>(),
                                 node.at("peer_port").get<int>(), 0, node.value("replaces", 0)});
     }
-    if (cluster.nodes_.empty()) return absl::NotFoundError(path + ": it has no nodes");
+    if (cluster.nodes_.empty()) return absl::NotFoundError(path + ": the file lists no nodes");
     cluster.last_number_ = json.value("last_number", static_cast<int>(cluster.nodes_.size()));
     cluster.first_port_ = json.value("first_port", cluster.nodes_[0].client_port);
     cluster.cut_off_ = json.value("cut_off", 0);
@@ -165,7 +165,7 @@ absl::Status DevCluster::Make() {
     });
     if (is_room || path == folder_ + kDraft) continue;
     return absl::FailedPreconditionError(absl::StrCat(
-        path, " is there already, and of no cluster: name a --dir that is empty or new"));
+        path, " already exists and does not belong to a cluster; choose a new or empty --dir"));
   }
   if (error) return absl::UnavailableError(absl::StrCat(folder_, ": ", error.message()));
   if (const absl::Status saved = Save(); !saved.ok()) return saved;
@@ -187,9 +187,9 @@ absl::Status DevCluster::CheckPorts(const DevNode& node) const {
   if (IsAlive(node)) return absl::OkStatus();
   for (const int port : {node.client_port, node.peer_port, node.client_port + kAdminPortsAhead}) {
     if (Listen({"127.0.0.1", static_cast<std::uint16_t>(port)}).ok()) continue;
-    return absl::UnavailableError(absl::StrCat(
-        "port ", port, " of node ", node.number, " is taken by ", HolderOf(port),
-        made_ ? ": end that one first" : ": end that one first, or name another --port"));
+    return absl::UnavailableError(
+        absl::StrCat("port ", port, " of node ", node.number, " is in use by ", HolderOf(port),
+                     made_ ? "; stop it first" : "; stop it first, or choose another --port"));
   }
   return absl::OkStatus();
 }
@@ -209,9 +209,11 @@ absl::Status DevCluster::CheckDown() const {
     if (is_free) continue;
     if (errno != EWOULDBLOCK)
       return absl::FailedPreconditionError(absl::StrCat(path, ": ", std::strerror(errno)));
-    return absl::FailedPreconditionError(absl::StrCat(
-        "node ", number, " runs still, started by somebody else or when the folder had ",
-        "another name: end it first (`fuser ", path, "` tells its process)"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("node ", number,
+                     " is still running, but was started another way or before the directory was "
+                     "renamed; stop it first (`fuser ",
+                     path, "` shows its process)"));
   }
   return absl::OkStatus();
 }
@@ -235,7 +237,7 @@ absl::Status DevCluster::Begin(const DevNode& node, const std::string& verb) con
   std::filesystem::remove_all(DataOf(node), error);
   if (RunToEnd(CommandOf(node, verb), LogOf(node))) return absl::OkStatus();
   return absl::UnavailableError(
-      absl::StrCat("node ", node.number, " could not be made: see ", LogOf(node)));
+      absl::StrCat("node ", node.number, " could not be initialized; see ", LogOf(node)));
 }
 
 // As a whole or not at all.
@@ -276,12 +278,13 @@ absl::Status DevCluster::UseProgram(const std::string& program) {
 absl::Status DevCluster::Start(DevNode& node) {
   if (IsAlive(node)) return absl::OkStatus();
   node.process = Launch(CommandOf(node, "run"), LogOf(node));
-  return node.process > 0 ? absl::OkStatus() : absl::UnavailableError("no more processes");
+  return node.process > 0 ? absl::OkStatus()
+                          : absl::UnavailableError("cannot start a process for the node");
 }
 
 absl::Status DevCluster::Signal(const DevNode& node, int signal) const {
   if (!IsAlive(node))
-    return absl::FailedPreconditionError(absl::StrCat("node ", node.number, " does not run"));
+    return absl::FailedPreconditionError(absl::StrCat("node ", node.number, " is not running"));
   if (kill(node.process, signal) == 0) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat("node ", node.number, ": ", std::strerror(errno)));
 }
@@ -309,7 +312,7 @@ absl::Status DevCluster::CutOff(int number) {
     // One side is enough to cut a link, but both have to heal it.
     if (number != 0 || !IsPaused(node)) continue;
     return absl::FailedPreconditionError(
-        absl::StrCat("node ", node.number, " is paused and would not hear of it: first ",
+        absl::StrCat("node ", node.number, " is paused and cannot apply the change; first run ",
                      Advice(absl::StrCat("dev resume ", node.number))));
   }
   if (std::exchange(cut_off_, number) != number) {
@@ -347,19 +350,18 @@ absl::Status DevCluster::WaitUntilUp(const std::vector<int>& numbers, int most_m
       const std::string name = absl::StrCat("node ", node.number);
       if (!IsAlive(node)) {
         HasEnded(node.process);  // nothing is left of it
-        return absl::UnavailableError(absl::StrCat(name, " has ended: see ", LogOf(node)));
+        return absl::UnavailableError(absl::StrCat(name, " has exited; see ", LogOf(node)));
       }
       if (IsPaused(node)) {
-        return absl::UnavailableError(
-            absl::StrCat(name, " is paused: ", Advice(absl::StrCat("dev resume ", node.number)),
-                         " lets it go on"));
+        return absl::UnavailableError(absl::StrCat(
+            name, " is paused; ", Advice(absl::StrCat("dev resume ", node.number)), " resumes it"));
       }
       if (silent == nullptr && !Answers(node, kAnswerMs)) silent = &node;
     }
     if (silent == nullptr) return absl::OkStatus();
     if (Clock::now() >= until) {
-      return absl::DeadlineExceededError(
-          absl::StrCat("node ", silent->number, " does not answer: see ", LogOf(*silent)));
+      return absl::DeadlineExceededError(absl::StrCat(
+          "node ", silent->number, " did not become ready in time; see ", LogOf(*silent)));
     }
     Sleep(kPauseMs);
   }

@@ -90,7 +90,7 @@ class Writer {
 
   // Who does not find it in a strong namespace speaks for all; in an eventual one for itself alone.
   Findings LookOnce() const {
-    Findings findings{.unknown = "no node is there"};
+    Findings findings{.unknown = "no node is reachable"};
     std::vector<Written> left = written_;
     std::vector<Endpoint> silent;
     bool is_strong = false;
@@ -194,12 +194,11 @@ class Writer {
 };
 
 std::string DescribeWriter(const Writer& writer, const Findings& findings) {
-  if (writer.acknowledged() == 0) return "nobody took any";
-  if (!findings.unknown.empty())
-    return "nobody can say now whether they are there (" + findings.unknown + ")";
+  if (writer.acknowledged() == 0) return "no node accepted a write";
+  if (!findings.unknown.empty()) return "cannot check them now (" + findings.unknown + ")";
   std::string text = absl::StrCat(findings.missing, " missing");
   for (const auto& [node, count] : findings.waiting)
-    absl::StrAppend(&text, ", ", count, " only at ", node, ", which does not answer");
+    absl::StrAppend(&text, ", ", count, " only at ", node, ", which is unreachable");
   return text;
 }
 
@@ -220,8 +219,8 @@ int RunLoad(const DevCluster& cluster, const LoadSettings& settings, Form form) 
   std::thread second([&] { eventual.Run(until, pause); });
   const int width = static_cast<int>(settings.writes_per_second) + 2;
   if (form == Form::kPeople) {
-    std::printf("a character a write: . done, - refused, ? unknown\n       %-*s  %s\n", width,
-                "default (strong)", "carts (eventual)");
+    std::printf("one character per write: . applied, - rejected, ? unknown\n       %-*s  %s\n",
+                width, "default (strong)", "carts (eventual)");
   }
   for (int second_shown = 1; !WasInterrupted() && Clock::now() < until; ++second_shown) {
     std::this_thread::sleep_until(start + std::chrono::seconds(second_shown));
@@ -246,7 +245,7 @@ int RunLoad(const DevCluster& cluster, const LoadSettings& settings, Form form) 
                    {"only_at_silent_nodes", findings.waiting},
                    {"longest_gap_ms", gap}});
     if (form == Form::kJson) continue;
-    std::printf("%-8s %zu writes acknowledged, %s; the longest time without one: %lld ms\n",
+    std::printf("%-8s %zu writes acknowledged, %s; longest gap between acknowledgements: %lld ms\n",
                 writer->space().c_str(), writer->acknowledged(),
                 DescribeWriter(*writer, findings).c_str(), gap);
   }

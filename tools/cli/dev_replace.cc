@@ -36,13 +36,15 @@ absl::Status DevCluster::Replace(int number, Old old) {
   const auto end = [&](int signal) {
     if (!IsAlive(*gone())) return absl::OkStatus();
     if (const absl::Status told = Signal(*gone(), signal); !told.ok()) return told;
-    return WaitForEnd(gone()->process, kEndMs) ? absl::OkStatus()
-                                               : absl::UnavailableError("it does not end");
+    return WaitForEnd(gone()->process, kEndMs)
+               ? absl::OkStatus()
+               : absl::UnavailableError(absl::StrCat("node ", number, " did not exit in time"));
   };
-  if (gone() == nodes_.end()) return absl::NotFoundError("there is no such node");
+  if (gone() == nodes_.end())
+    return absl::NotFoundError(absl::StrCat("node ", number, " is not in this cluster"));
   if (gone()->replaces != 0) {
     return absl::FailedPreconditionError(
-        absl::StrCat("node ", number, " has no place of its own yet: first ",
+        absl::StrCat("node ", number, " is part of an unfinished replacement; first run ",
                      Advice(absl::StrCat("dev replace ", gone()->replaces))));
   }
   const bool goes_on = fresh() != nodes_.end();
@@ -64,7 +66,7 @@ absl::Status DevCluster::Replace(int number, Old old) {
   for (; Clock::now() < until; Sleep(kPauseMs)) {
     if (!IsAlive(*fresh())) {
       return absl::UnavailableError(
-          absl::StrCat("node ", next.number, " has ended: see ", LogOf(next)));
+          absl::StrCat("node ", next.number, " has exited; see ", LogOf(next)));
     }
     // Whoever does not answer may come to know that it is none.
     const absl::StatusOr<std::vector<int>> members = MembersAt(*fresh());
@@ -76,7 +78,8 @@ absl::Status DevCluster::Replace(int number, Old old) {
     nodes_.erase(gone());
     return Save();
   }
-  return absl::DeadlineExceededError("it is a member still: see " + Quoted("members"));
+  return absl::DeadlineExceededError(
+      absl::StrCat("timed out: node ", number, " is still a member; see ", Quoted("members")));
 }
 
 DevNode DevCluster::NextFor(int replaces) const {
@@ -94,7 +97,7 @@ absl::Status DevCluster::Join(const DevNode& fresh) {
   for (const std::string& path : {DataOf(fresh), LogOf(fresh)}) {
     if (!std::filesystem::exists(path, error)) continue;
     return absl::FailedPreconditionError(
-        absl::StrCat(path, " is there already, and not of this cluster: move it away"));
+        absl::StrCat(path, " already exists and does not belong to this cluster; move it away"));
   }
   last_number_ = fresh.number;
   if (const absl::Status saved = Save(); !saved.ok()) return saved;
@@ -104,7 +107,7 @@ absl::Status DevCluster::Join(const DevNode& fresh) {
 }
 
 absl::Status DevCluster::TellMember(int fresh, const std::vector<std::string>& order) const {
-  std::string why = "no other node runs";
+  std::string why = "no other node is running";
   for (const DevNode& node : nodes_) {
     if (node.number == fresh || !IsAlive(node) || IsPaused(node)) continue;
     const absl::StatusOr<std::vector<int>> members = MembersAt(node);
@@ -123,7 +126,7 @@ absl::StatusOr<std::vector<int>> DevCluster::MembersAt(const DevNode& node) cons
   if (!connection.ok()) return connection.status();
   const absl::StatusOr<RespReply> reply = connection->Ask({"CLUSTER.MEMBERS"});
   const RespReply* const members = reply.ok() ? reply->Find("members") : nullptr;
-  if (members == nullptr) return absl::UnavailableError("it knows of none");
+  if (members == nullptr) return absl::UnavailableError("the node did not return its members");
   std::vector<int> numbers;
   for (const RespReply& member : members->parts)
     numbers.push_back(static_cast<int>(member.Find("node")->integer));

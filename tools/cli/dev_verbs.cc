@@ -35,7 +35,7 @@ DevCluster LoadToChange(Args& args) {
 std::string StateOf(const DevCluster& cluster, const DevNode& node, int leader) {
   if (!cluster.IsAlive(node)) return "down";
   std::string state = cluster.IsPaused(node) ? "paused" : "up";
-  if (node.number == cluster.cut_off()) state += ", cut off";
+  if (node.number == cluster.cut_off()) state += ", partitioned";
   if (node.number == leader) state += ", leads default";
   return state;
 }
@@ -83,7 +83,7 @@ void PrintHints(const DevCluster& cluster) {
       IsOnPath("redis-cli")
           ? absl::StrCat("redis-cli -p ", cluster.nodes().back().client_port, " set hello world")
           : cluster.CommandFor("put hello world");
-  std::printf("\ntry:  %s\n      %s    (and beside it: %s)\n      %s\n", first.c_str(),
+  std::printf("\ntry:  %s\n      %s    (in a second terminal: %s)\n      %s\n", first.c_str(),
               cluster.CommandFor("dev load").c_str(), cluster.CommandFor("dev kill leader").c_str(),
               cluster.CommandFor("dev down").c_str());
 }
@@ -114,10 +114,10 @@ int Down(Args args, Form form) {
   if (form == Form::kJson) {
     PrintJson(Json{{"folder", cluster.folder()}, {"wiped", wipe}});
   } else {
-    std::printf(
-        "%s\n",
-        wipe ? "down, and its data is gone"
-             : ("down; " + cluster.Advice("dev up") + " goes on with the same data").c_str());
+    std::printf("%s\n", wipe ? "cluster stopped and its data deleted"
+                             : ("cluster stopped; " + cluster.Advice("dev up") +
+                                " restarts it with the same data")
+                                   .c_str());
   }
   return kDone;
 }
@@ -130,7 +130,7 @@ int WaitForLeader(const DevCluster& cluster) {
       if (node.number == leader && cluster.IsAlive(node)) return leader;
     }
   }
-  throw Failure(kRefused, "nobody leads the default namespace now");
+  throw Failure(kRefused, "the default namespace has no leader; give a node ID instead");
 }
 
 // "leader", "all", or a number.
@@ -140,12 +140,12 @@ std::vector<int> Chosen(const DevCluster& cluster, const std::string& which) {
   for (const DevNode& node : cluster.nodes()) {
     if (std::to_string(node.number) == which) return {node.number};
   }
-  throw Usage("there is no node \"" + which + "\": expected a node's number, leader, or all");
+  throw Usage("unknown node \"" + which + "\": expected a node ID, leader or all");
 }
 
 // kill, restart, pause, resume.
 int Disturb(Args args, const std::string& verb, Form form) {
-  const std::string which = args.Word("a node's number, leader, or all");
+  const std::string which = args.Word("a node ID, leader or all");
   DevCluster cluster = verb == "restart" ? LoadToChange(args) : LoadCluster(args);
   const std::vector<int> chosen = Chosen(cluster, which);
   const int signal = verb == "pause" ? SIGSTOP : verb == "resume" ? SIGCONT : SIGKILL;
@@ -156,7 +156,7 @@ int Disturb(Args args, const std::string& verb, Form form) {
     if (cluster.IsAlive(node) || (verb != "restart" && which != "all"))
       Need(cluster.Signal(node, signal));
     if (ends && !WaitForEnd(node.process, kEndMs))
-      throw Failure(kNoAnswer, absl::StrCat("node ", node.number, " does not end"));
+      throw Failure(kNoAnswer, absl::StrCat("node ", node.number, " did not exit after SIGKILL"));
     if (verb == "restart") Need(cluster.Start(node));
   }
   if (verb == "restart") {
@@ -167,13 +167,14 @@ int Disturb(Args args, const std::string& verb, Form form) {
 }
 
 int Partition(Args args, Form form) {
-  const std::string which = args.Word("the number of the node to cut off");
+  const std::string which = args.Word("the ID of the node to partition");
   DevCluster cluster = LoadToChange(args);
   const std::vector<int> chosen = Chosen(cluster, which);
-  if (chosen.size() != 1) throw Usage("one node at a time");
+  if (chosen.size() != 1) throw Usage("this command applies to one node at a time");
   Need(cluster.CutOff(chosen[0]));
   if (form == Form::kJson) return PrintCluster(cluster, form);
-  std::printf("node %d is cut off; %s ends that\n", chosen[0], cluster.Advice("dev heal").c_str());
+  std::printf("node %d is partitioned; %s ends the partition\n", chosen[0],
+              cluster.Advice("dev heal").c_str());
   return kDone;
 }
 
@@ -191,17 +192,18 @@ int Heal(Args args, Form form) {
   }
   Need(cluster.WaitUntilUp(running, kStartMs));
   if (form == Form::kJson) return PrintCluster(cluster, form);
-  std::printf("%s%s\n", down.empty() ? "all reach each other" : "all that run reach each other",
+  std::printf("%s%s\n",
+              down.empty() ? "all nodes are connected" : "all running nodes are connected",
               down.c_str());
   return kDone;
 }
 
 int Replace(Args args, Form form) {
   const auto old = args.Has("--gently") ? DevCluster::Old::kHandsOver : DevCluster::Old::kIsLost;
-  const std::string which = args.Word("the number of the node that is to go");
+  const std::string which = args.Word("the ID of the node to replace");
   DevCluster cluster = LoadToChange(args);
   const std::vector<int> chosen = Chosen(cluster, which);
-  if (chosen.size() != 1) throw Usage("one node at a time");
+  if (chosen.size() != 1) throw Usage("this command applies to one node at a time");
   Need(cluster.Replace(chosen[0], old));
   return PrintCluster(cluster, form);
 }
@@ -211,7 +213,7 @@ int LoadIt(Args args, Form form) {
   settings.seconds = args.Number("--seconds", 0);
   settings.writes_per_second = args.Number("--rate", settings.writes_per_second);
   if (settings.writes_per_second < 1 || settings.writes_per_second > 1'000)
-    throw Usage("--rate: from 1 to 1000");
+    throw Usage("--rate: must be from 1 to 1000");
   return RunLoad(LoadCluster(args), settings, form);
 }
 
@@ -228,7 +230,7 @@ int RunDev(Args args, Form form) {
   if (verb == "heal") return Heal(std::move(args), form);
   if (verb == "kill" || verb == "restart" || verb == "pause" || verb == "resume")
     return Disturb(std::move(args), verb, form);
-  if (verb != "status") throw Usage("dev: there is no \"" + verb + "\"");
+  if (verb != "status") throw Usage("dev: unknown subcommand \"" + verb + "\"");
   return PrintCluster(LoadCluster(args), form);
 }
 

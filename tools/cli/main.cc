@@ -35,7 +35,7 @@ int Run(const std::string& verb, Args args, Form form) {
   if (verb == "status") return RunStatus(std::move(args), form);
   if (verb == "get" || verb == "put" || verb == "del" || verb == "range")
     return RunData(verb, std::move(args), form);
-  if (verb != "version" && verb != "--version") throw Usage("there is no \"" + verb + "\"");
+  if (verb != "version" && verb != "--version") throw Usage("unknown command \"" + verb + "\"");
   args.End();
   if (form == Form::kJson) {
     PrintJson({{"name", "quorate"}, {"version", QUORATE_VERSION}});
@@ -80,6 +80,6 @@ int Main(const std::vector<std::string>& words) {
 int main(int argc, char** argv) {
   const int code = quorate::cli::Main({argv + 1, argv + argc});
   if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return code;
-  std::perror("quorate: the output cannot be written");
+  std::perror("quorate: cannot write the output");
   return quorate::cli::kNoOutput;
 }

@@ -46,10 +46,12 @@ int Watch(Asking asking, Change change, Form form) {
       has_come = has_come || node == change.comes;
       members.push_back({{"node", node}, {"standing", standing}});
       absl::StrAppend(&line, line.empty() ? "" : ", ", node,
-                      standing == "member" ? "" : " " + standing);
+                      standing == "member" ? ""
+                      : standing == "goes" ? " (leaving)"
+                                           : " (joining)");
     }
     is_over = is_over && has_come;
-    if (behind > 0) absl::StrAppend(&line, "; behind: ", behind, " namespaces");
+    if (behind > 0) absl::StrAppend(&line, "; namespaces still changing members: ", behind);
     if (line == shown) continue;
     shown = line;
     if (form == Form::kJson) {
@@ -72,10 +74,10 @@ int RunMembers(Args args, Form form) {
   std::vector<std::string> command = {"CLUSTER.MEMBERS"};
   Change change;
   const auto number = [&args](const std::string& what) { return ToNumber(args.Word(what), what); };
-  if (verb == "remove" || verb == "replace") change.goes = number("the member's number");
-  if (verb == "add" || verb == "replace") change.comes = number("the new node's number");
+  if (verb == "remove" || verb == "replace") change.goes = number("the member's node ID");
+  if (verb == "add" || verb == "replace") change.comes = number("the new node's ID");
   if (change.comes != 0) {
-    const std::string place = args.Word("where the others reach it: HOST:PORT");
+    const std::string place = args.Word("the new node's peer address (HOST:PORT)");
     command = verb == "add"
                   ? std::vector<std::string>{"CLUSTER.ADD"}
                   : std::vector<std::string>{"CLUSTER.REPLACE", std::to_string(change.goes)};
@@ -83,10 +85,10 @@ int RunMembers(Args args, Form form) {
   } else if (change.goes != 0) {
     command = {"CLUSTER.REMOVE", std::to_string(change.goes)};
   } else if (!verb.empty()) {
-    throw Usage("members: there is no \"" + verb + "\"");
+    throw Usage("members: unknown subcommand \"" + verb + "\"");
   }
   if (lost && change.goes == 0)
-    throw Usage("--lost: says that the disk of a member that goes is gone");
+    throw Usage("--lost applies only to `members remove` and `members replace`");
   if (lost) command.push_back("LOST");
   args.End();
   Connection connection = Reach(asking);

@@ -47,7 +47,7 @@ std::vector<std::string> EnvironmentFor(const std::string& program) {
                      [](unsigned char c) { return std::tolower(c); });
       if (std::find(std::begin(kOurs), std::end(kOurs), name) != std::end(kOurs)) continue;
       if (("\n" + known).find("\n" + name + " (") == std::string::npos) {
-        std::fprintf(stderr, "quorate: %s is no setting of a node: left out\n",
+        std::fprintf(stderr, "quorate: ignoring %s: it is not a node setting\n",
                      std::string(variable.substr(0, variable.find('='))).c_str());
         continue;
       }

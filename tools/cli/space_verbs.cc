@@ -13,11 +13,11 @@ int RunSpaces(Args args, Form form) {
   const bool follows = args.Has("--watch");
   const std::string verb = args.Word("list, create, drop, info or mode");
   if (verb != "list" && verb != "create" && verb != "drop" && verb != "info" && verb != "mode")
-    throw Usage("ns: there is no \"" + verb + "\"");
+    throw Usage("ns: unknown subcommand \"" + verb + "\"");
   if ((only_look || follows) && verb != "mode")
-    throw Usage("--check and --watch: of ns mode alone");
+    throw Usage("--check and --watch apply only to `ns mode`");
   std::vector<std::string> command = {"NS." + verb};
-  if (verb != "list") command.push_back(args.Word("a name"));
+  if (verb != "list") command.push_back(args.Word("a namespace name"));
   if (verb == "create" || verb == "mode") {
     const std::string mode = args.Word("strong or eventual");
     if (mode != "strong" && mode != "eventual")
@@ -31,7 +31,8 @@ int RunSpaces(Args args, Form form) {
   const RespReply reply = Ask(connection, command);
   std::fputs(Show(reply, form).c_str(), stdout);
   if (reply.text == "STARTED" && form == Form::kPeople)
-    std::puts("it goes on by itself; the same with --watch follows it");
+    std::puts(
+        "the switch continues in the background; repeat the command with --watch to follow it");
   return kDone;
 }
 

@@ -54,19 +54,19 @@ Outlook Read(const RespReply& reply) {
 // The nodes' word for it, and what it means.
 std::string Describe(const Blocker& blocker) {
   static constexpr std::pair<const char*, const char*> kMeanings[] = {
-      {"by-order", "somebody asked for the old mode"},
-      {"member-away", "is not there, and all members are needed"},
-      {"member-behind", "has yet to catch up"},
-      {"not-fenced", "has not said yet that it takes no writes"},
-      {"not-drained", "has yet to fetch what others hold"},
-      {"differs", "has other rows than most: damage"},
-      {"member-ahead", "has a clock that is ahead, or does not know the date yet"},
-      {"members-change", "members come or go"}};
+      {"by-order", "a client requested the previous mode"},
+      {"member-away", "is unreachable, and the switch needs all members"},
+      {"member-behind", "has not caught up yet"},
+      {"not-fenced", "has not yet confirmed that it stopped accepting writes"},
+      {"not-drained", "has not yet fetched all writes from the other members"},
+      {"differs", "has diverged from the other members: its data may be corrupt"},
+      {"member-ahead", "has a clock that is ahead, or has not yet learned the cluster time"},
+      {"members-change", "a membership change is in progress"}};
   const auto* const known = std::find_if(std::begin(kMeanings), std::end(kMeanings),
                                          [&](const auto& one) { return blocker.why == one.first; });
   const std::string meaning = known == std::end(kMeanings) ? blocker.why : known->second;
   if (blocker.member == 0 && blocker.why == "member-away")
-    return "nobody leads it: too few are there";
+    return "the namespace has no leader: too few members are reachable";
   return blocker.member == 0 ? meaning : absl::StrCat("node ", blocker.member, " ", meaning);
 }
 
@@ -86,20 +86,20 @@ Json JsonOf(const std::vector<Blocker>& blockers) {
 
 std::string ExpectedPause(const Outlook& outlook) {
   if (outlook.round_trips == 0 && outlook.mode == "eventual" && outlook.phase == "steady")
-    return "how long nobody could write is not known without a leader";
-  if (outlook.round_trips == 0) return "it takes one entry of the log, and no longer";
-  return absl::StrCat("nobody could write for ", outlook.round_trips,
-                      " round trips between the nodes, each with a sync",
+    return "the write pause cannot be estimated without a leader";
+  if (outlook.round_trips == 0) return "the switch needs only one log entry";
+  return absl::StrCat("writes would pause for ", outlook.round_trips,
+                      " round trips between the nodes, each with a disk sync",
                       outlook.to_fetch == 0
                           ? ""
                           : absl::StrCat(", and until ", outlook.to_fetch, " entries are fetched"));
 }
 
 const char* Meaning(const Outlook& outlook, const std::string& mode) {
-  if (outlook.phase == "predrain") return "writes go on while all catch up";
-  if (outlook.phase == "fenced") return "nobody takes a write";
-  if (outlook.phase == "draining") return "each fetches what it lacks";
-  return outlook.mode == mode ? "done" : "given up";
+  if (outlook.phase == "predrain") return "writes continue while members catch up";
+  if (outlook.phase == "fenced") return "writes are paused";
+  if (outlook.phase == "draining") return "members fetch the writes they are missing";
+  return outlook.mode == mode ? "done" : "aborted";
 }
 
 bool IsThere(const Outlook& outlook, const std::string& mode) {
@@ -126,10 +126,11 @@ Json JsonOf(const Outlook& plan, const std::string& name, const std::string& mod
 }
 
 void PrintPlan(const Outlook& plan, const std::string& name, const std::string& mode) {
-  std::printf("%s is %s, and would become %s%s\n", name.c_str(), plan.mode.c_str(), mode.c_str(),
-              plan.blockers.empty() ? " at once: nothing is in the way" : ", but not now:");
+  std::printf("%s is %s; a switch to %s %s\n", name.c_str(), plan.mode.c_str(), mode.c_str(),
+              plan.blockers.empty() ? "can start now: nothing blocks it" : "is blocked:");
   for (const Blocker& blocker : plan.blockers) std::printf("  %s\n", Describe(blocker).c_str());
-  std::printf("%s%s\n", plan.blockers.empty() ? "" : "then ", ExpectedPause(plan).c_str());
+  std::printf("%s%s\n", plan.blockers.empty() ? "" : "once unblocked, ",
+              ExpectedPause(plan).c_str());
 }
 
 // A line for each phase, and for each change of what it waits for.
@@ -155,7 +156,8 @@ class Follower {
   Outlook Next() {
     const Clock::time_point until = Clock::now() + std::chrono::milliseconds(kSilenceMs);
     for (std::string why;; Sleep(20)) {
-      if (Clock::now() >= until) throw Failure(kNoAnswer, "nobody tells how it goes on: " + why);
+      if (Clock::now() >= until)
+        throw Failure(kNoAnswer, "cannot get the status of the switch: " + why);
       if (!connection_) {
         std::rotate(asking_.nodes.begin(), asking_.nodes.begin() + 1, asking_.nodes.end());
         connection_.emplace(Reach(asking_));
@@ -165,7 +167,7 @@ class Follower {
       const bool is_answer = reply.ok() && !reply->is_error();
       if (is_answer && reply->Find("leader")->integer != 0) return Read(*reply);
       why = !reply.ok() ? std::string(reply.status().message())
-            : is_answer ? "nobody leads it"
+            : is_answer ? "the namespace has no leader"
                         : reply->text;
       connection_.reset();
     }
@@ -199,12 +201,12 @@ class Follower {
 
 void PrintPause(const WriteProbes::Seen& seen) {
   if (seen.taken == 0) {
-    std::printf("how long nobody could write was not measured: %s\n", seen.refusal.c_str());
+    std::printf("the write pause was not measured: %s\n", seen.refusal.c_str());
   } else if (seen.refused == 0) {
-    std::printf("no write was refused, of %llu that were tried meanwhile\n",
+    std::printf("no write was rejected; %llu test writes were sent during the switch\n",
                 static_cast<unsigned long long>(seen.taken));
   } else {
-    std::printf("nobody could write for %.1f ms: measured by writes at every node\n",
+    std::printf("writes paused for %.1f ms, measured with test writes at every node\n",
                 seen.pause_ms);
   }
 }
@@ -218,7 +220,7 @@ int CheckSwitch(const Asking& asking, const std::string& name, const std::string
   if (form == Form::kJson) {
     PrintJson(JsonOf(plan, name, mode));
   } else if (is_there) {
-    std::printf("%s is %s already\n", name.c_str(), mode.c_str());
+    std::printf("%s is already %s\n", name.c_str(), mode.c_str());
   } else {
     PrintPlan(plan, name, mode);
   }
@@ -251,7 +253,7 @@ int WatchSwitch(const Asking& asking, const std::string& name, const std::string
   if (is_there) return kDone;
   const std::string because = Describe(follower.last_blockers());
   throw Failure(kRefused,
-                absl::StrCat("given up, and ", name, " is ", end.mode, " as before: ",
+                absl::StrCat("the switch was aborted and ", name, " is still ", end.mode, ": ",
                              because.empty() ? Describe(Blocker{end.given_up}) : because));
 }
 

@@ -56,18 +56,19 @@ void PrintPhase(const PhaseReport& report, Form form) {
                           {"carried_operations", report.carried_operations},
                           {"broken", report.broken}});
   }
-  std::printf("%-8s  %4.1f s to switch; %d kills, %d pauses, %d cuts; %lld own writes", report.mode,
-              static_cast<double>(report.switched_ms) / 1'000, report.kills, report.pauses,
-              report.cuts, static_cast<long long>(report.own_writes));
+  std::printf(
+      "%-8s  %4.1f s to switch; %d kills, %d pauses, %d partitions; %lld writes to per-client keys",
+      report.mode, static_cast<double>(report.switched_ms) / 1'000, report.kills, report.pauses,
+      report.cuts, static_cast<long long>(report.own_writes));
   if (report.broken.empty()) {
-    std::printf(", none lost, everywhere after %lld ms",
+    std::printf(", none lost, converged after %lld ms",
                 static_cast<long long>(report.converged_ms));
     if (report.shared_operations > 0) {
-      std::printf("; %llu shared operations, linearizable",
+      std::printf("; %llu operations on shared keys, linearizable",
                   static_cast<unsigned long long>(report.shared_operations));
     }
     if (report.carried_operations > 0) {
-      std::printf("\nthrough all switches: %llu operations, linearizable",
+      std::printf("\nacross all switches: %llu operations, linearizable",
                   static_cast<unsigned long long>(report.carried_operations));
     }
   }
@@ -146,7 +147,7 @@ class Verification {
   }
 
   absl::Status SwitchTo(std::string_view mode) const {
-    std::string last = "nobody answered";
+    std::string last = "no node replied";
     for (const Clock::time_point start = Clock::now(); Since(start) < kSwitchTime.count();
          Sleep(50)) {
       if (WasInterrupted()) return Interrupted();
@@ -156,7 +157,7 @@ class Verification {
       last = asked->text;
     }
     return absl::DeadlineExceededError(
-        absl::StrCat("the namespace did not become ", std::string(mode), ": ", last));
+        absl::StrCat("timed out switching the namespace to ", std::string(mode), ": ", last));
   }
 
   // What the last eventual era has left can be judged only when that is over.
@@ -169,7 +170,8 @@ class Verification {
       absl::StatusOr<Connection> connection = LookInto(cluster_.nodes()[0]);
       if (connection.ok() && carried_.ReadAll(*connection)) return absl::OkStatus();
     }
-    return absl::DeadlineExceededError("the healed cluster does not answer linearizable reads");
+    return absl::DeadlineExceededError(
+        "the cluster does not serve linearizable reads after all faults have ended");
   }
 
   // Nobody writes: each node has to show the same, and nothing that was acknowledged may be missing.
@@ -189,7 +191,7 @@ class Verification {
       // To read all rows takes longer than they take to come.
       const bool is_last = report.converged_ms >= kConvergeTime.count();
       differs =
-          is_last || HaveEqualSizes() ? CompareRows() : "the nodes have different numbers of rows";
+          is_last || HaveEqualSizes() ? CompareRows() : "the nodes have different numbers of keys";
     } while (!differs.empty() && report.converged_ms < kConvergeTime.count());
     for (const auto& ledger : ledgers_) report.own_writes += ledger->acknowledged();
     if (!differs.empty()) report.broken.push_back("LOST: " + differs);
@@ -244,7 +246,7 @@ class Verification {
       for (const auto& ledger : ledgers_) {
         if (const std::string wrong = ledger->Judge(*rows); !wrong.empty()) return at + wrong;
       }
-      if (first) return at + "other rows than at the first one";
+      if (first) return at + "its data differs from the first node's";
       first = *std::move(rows);
     }
     return "";
@@ -261,7 +263,7 @@ class Verification {
     std::ofstream(path) << history;
     const std::string why = !report.ok() ? std::string(report.status().message())
                             : report->verdict == sim::SearchVerdict::kUnknown
-                                ? "no order was found in time"
+                                ? "inconclusive: the linearizability check reached its search limit"
                                 : report->counterexample;
     seen.broken.push_back(
         absl::StrCat("NOT LINEARIZABLE: see `quorate-sim check ", path, "`\n", why));

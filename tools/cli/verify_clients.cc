@@ -236,10 +236,11 @@ std::string LedgerClient::Judge(const ShownRows& rows) {
     }
     const std::string due = fate == Fate::kAcknowledged ? value : "absent";
     if (!may_be && shown(write) != due)
-      return absl::StrCat(KeyOf(write), " is ", shown(write), ", not ", due);
+      return absl::StrCat(KeyOf(write), " is ", shown(write), ", expected ", due);
   }
-  return came_late || shown(0) == last ? ""
-                                       : absl::StrCat(KeyOf(0), " is ", shown(0), ", not ", last);
+  return came_late || shown(0) == last
+             ? ""
+             : absl::StrCat(KeyOf(0), " is ", shown(0), ", expected ", last);
 }
 
 std::int64_t LedgerClient::acknowledged() {

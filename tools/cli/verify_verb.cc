@@ -20,33 +20,34 @@ int RunVerify(Args args, Form form) {
   const Wanted wanted = TakeWanted(args, "quorate-verify");
   args.End();
   if (settings.phases < 1 || settings.seconds < 1 || settings.clients < 1)
-    throw Usage("verify: phases, seconds and clients are 1 at least");
+    throw Usage("verify: --phases, --seconds and --clients must be at least 1");
   std::error_code error;
   if (DevCluster::StandsIn(wanted.folder)) {
-    throw Usage(absl::StrCat("a cluster stands in ", wanted.folder, ": name another --dir, or ",
-                             Quoted("dev down --wipe --dir " + wanted.folder), " ends it"));
+    throw Usage(absl::StrCat(
+        wanted.folder, " already contains a cluster; choose another --dir, or delete it with ",
+        Quoted("dev down --wipe --dir " + wanted.folder)));
   }
   if (std::filesystem::exists(wanted.folder, error))
-    throw Usage(wanted.folder + " is there already: name another --dir, or delete it");
+    throw Usage(wanted.folder + " already exists; choose another --dir, or delete it");
   HearInterrupts();
   DevCluster cluster = BringUp(wanted, 7501);
   const absl::StatusOr<int> broken = Verify(cluster, settings, form);
   BringDown(cluster);
   if (absl::IsCancelled(broken.status())) {
     std::filesystem::remove_all(cluster.folder(), error);
-    throw Failure(kInterrupted, "interrupted: its nodes are down, and their data is gone");
+    throw Failure(kInterrupted, "interrupted; the test cluster was stopped and its data deleted");
   }
   if (!broken.ok()) {
     throw Failure(kNoAnswer, absl::StrCat(std::string(broken.status().message()),
-                                          "; everything is in ", cluster.folder()));
+                                          "; data and logs are kept in ", cluster.folder()));
   }
   if (*broken == 0) std::filesystem::remove_all(cluster.folder(), error);
   if (form == Form::kJson) {
     PrintJsonLine({{"broken", *broken}, {"folder", *broken == 0 ? "" : cluster.folder()}});
   } else if (*broken == 0) {
-    std::puts("all promises were kept");
+    std::puts("all checks passed");
   } else {
-    std::printf("%d promises were broken; everything is in %s\n", *broken,
+    std::printf("%d checks failed; data and logs are kept in %s\n", *broken,
                 cluster.folder().c_str());
   }
   return *broken == 0 ? kDone : kRefused;
