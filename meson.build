@@ -8,7 +8,6 @@ project(
     'cpp_std=c++20',
     'buildtype=debugoptimized',
     'warning_level=3',
-    'werror=true',
     'b_staticpic=false',
     # Most of a source's time goes to templates that its neighbours have, too: a dozen compiled as one take a third
     # of it. The price: names in anonymous namespaces must differ within a room (tests/layers/check_names.py).
@@ -51,7 +50,7 @@ endif
 # Every include path starts at the root: "engine/raft/log.h".
 root_inc = include_directories('.')
 
-# ---- dependencies: packages of Debian 12, see tools/dev ------------------------------------------
+# ---- dependencies: tools/lib/setup.sh lists their Debian packages --------------------------------
 absl_deps = []
 foreach module : [
   'absl_btree',
@@ -68,9 +67,6 @@ endforeach
 threads_dep = dependency('threads')
 json_dep = dependency('nlohmann_json', include_type: 'system')
 rocksdb_dep = dependency('rocksdb', include_type: 'system')
-gtest_dep = dependency('gtest', include_type: 'system')
-gtest_main_dep = dependency('gtest_main', include_type: 'system')
-rapidcheck_dep = cpp.find_library('rapidcheck', has_headers: 'rapidcheck.h')
 ssl_dep = dependency('libssl', include_type: 'system')
 crypto_dep = dependency('libcrypto', include_type: 'system')
 systemd_dep = dependency('libsystemd', include_type: 'system')
@@ -78,7 +74,12 @@ gnutls_dep = dependency('gnutls', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
 # About a tenth less processor time a write than with the allocator of glibc. Sanitizers bring their own.
 malloc_dep = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false) : []
-benchmark_dep = dependency('benchmark', include_type: 'system')
+
+# Only tests and benchmarks need these.
+gtest_dep = dependency('gtest', include_type: 'system', required: get_option('tests'))
+gtest_main_dep = dependency('gtest_main', include_type: 'system', required: get_option('tests'))
+rapidcheck_dep = cpp.find_library('rapidcheck', has_headers: 'rapidcheck.h', required: get_option('tests'))
+benchmark_dep = dependency('benchmark', include_type: 'system', required: get_option('tests'))
 
 # ---- the rooms, in the order in which they may know each other -----------------------------------
 subdir('engine')
@@ -89,4 +90,6 @@ subdir('node')
 subdir('tools/cli')
 subdir('tools/package')
 install_subdir('docs', install_dir: doc_dir, strip_directory: true)
-subdir('tests')
+if gtest_dep.found() and gtest_main_dep.found() and rapidcheck_dep.found() and benchmark_dep.found()
+  subdir('tests')
+endif

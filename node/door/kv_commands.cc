@@ -1,5 +1,6 @@
 // Reads and writes that say exactly what they want: how fresh, on how many replicas, under which number.
 #include <algorithm>
+#include <charconv>
 #include <string>
 #include <utility>
 
@@ -130,7 +131,12 @@ bool ParseToken(const Services& services, std::string_view word, ClientRequest& 
   Token token;
   if (word.size() % 2 != 0 || word.find_first_not_of("0123456789abcdef") != std::string_view::npos)
     return false;
-  std::string bytes = absl::HexStringToBytes(std::string(word));
+  std::string bytes;
+  for (std::size_t i = 0; i < word.size(); i += 2) {
+    unsigned char byte = 0;
+    std::from_chars(word.data() + i, word.data() + i + 2, byte, 16);
+    bytes.push_back(static_cast<char>(byte));
+  }
   if (!Decode(bytes, token)) return false;
   const Raft* const raft = services.host().replica().group(request.group);
   const bool is_of_this_log =

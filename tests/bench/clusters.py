@@ -22,7 +22,7 @@ def options(about, **numbers):
     """The command line: what all benchmarks take, and `numbers` with their defaults."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # the nodes are ended on the way out
     parser = argparse.ArgumentParser(description=about)
-    parser.add_argument('--build', type=pathlib.Path, default=ROOT / 'build', help='where the programs are')
+    parser.add_argument('--build', type=pathlib.Path, default=ROOT / 'build-package', help='where the programs are')
     parser.add_argument('--dir', default='/var/tmp', help='on the disk that is to be measured (/var/tmp)')
     for name, default in {'port': 19001, **numbers}.items():
         parser.add_argument(f'--{name}', type=int, default=default, help=f'({default})')

@@ -42,6 +42,8 @@ class AbuseTest(unittest.TestCase):
         return connection
 
     def memory(self):
+        if common.SANITIZED:
+            return 0  # the limits are checked in the normal build
         status = pathlib.Path(f'/proc/{self.pid}/status').read_text(encoding='utf-8')
         return int(status.split('VmRSS:')[1].split()[0]) // 1024
 

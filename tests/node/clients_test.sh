@@ -26,11 +26,7 @@ redis-benchmark -p 17803 -t set,get,incr,mset -n 2000 -c 20 -P 4 -q | grep -c 'r
 /usr/bin/python3 "$sources/clients/with_redis_py.py" 17801 17802 17803
 ${CC:-gcc} -o with_hiredis "$sources/clients/with_hiredis.c" -lhiredis
 ./with_hiredis 17801 17802 17803
-if [ ! -d "$modules/node_modules/redis" ]; then
-  mkdir -p "$modules"
-  (cd "$modules" && echo '{"private": true}' >package.json &&
-    npm install --no-audit --no-fund --no-package-lock ioredis@6 redis@6 >npm.log 2>&1) || { cat "$modules/npm.log"; exit 1; }
-fi
+"$sources/clients/npm_install.sh" "$modules"
 node "$sources/clients/with_node.mjs" "$modules" 17801 17802 17803
 
 # ---- the examples of docs/use/clients.md

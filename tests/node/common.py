@@ -12,6 +12,8 @@ import threading
 import time
 
 SKIPPED = 77
+# A sanitizer's shadow memory and quarantine make a node's resident size meaningless.
+SANITIZED = 'SANITIZED_NODES' in os.environ
 
 
 def isolate(probe, *kinds):

@@ -33,81 +33,16 @@ if redis_server.found()
   )
 endif
 
-# Real processes and their disks: one test at a time.
-test(
-  'cluster_test',
-  files('cluster_test.sh'),
-  args: [quorate, quorate_node],
-  suite: 'node',
-  is_parallel: false,
-  timeout: 240,
-)
-test(
-  'cli_test',
-  files('cli_test.sh'),
-  args: [quorate],
-  depends: quorate_node,
-  suite: 'node',
-  is_parallel: false,
-  timeout: 240,
-)
-test(
-  'client_tls_test',
-  files('client_tls_test.sh'),
-  args: [quorate, quorate_node],
-  suite: 'node',
-  is_parallel: false,
-  timeout: 120,
-)
-test(
-  'members_test',
-  files('members_test.sh'),
-  args: [quorate, quorate_node],
-  suite: 'node',
-  is_parallel: false,
-  timeout: 300,
-)
-test(
-  'verify_test',
-  files('verify_test.sh'),
-  args: [quorate],
-  depends: quorate_node,
-  suite: 'node',
-  is_parallel: false,
-  timeout: 400,
-)
-
-redis_cli = find_program('redis-cli', required: false)
-if redis_cli.found()
-  test(
-    'node_docs_test',
-    py,
-    args: [files('docs_test.py'), quorate, quorate_node],
-    suite: 'node',
-    is_parallel: false,
-    timeout: 240,
-  )
-  test(
-    'clients_test',
-    files('clients_test.sh'),
-    args: [quorate, quorate_node, meson.current_source_dir(), meson.project_build_root()],
-    suite: 'node',
-    is_parallel: false,
-    timeout: 240,
-  )
-endif
-
-# Root in a machine of its own, as CI is.
-test(
-  'package_test',
-  files('package_test.sh'),
-  args: [files('../../tools/dev')],
-  suite: 'package',
-  is_parallel: false,
-  timeout: 240,
-)
-
-foreach name, programs : {
+# Tests of real nodes. They mostly wait, so they run in parallel, each in a network namespace of its own (isolated.sh):
+# a new test may use any ports. Add it to one of the two tables, with the programs that it takes as arguments.
+shell_tests = {
+  'cli_test': [quorate],
+  'client_tls_test': [quorate, quorate_node],
+  'cluster_test': [quorate, quorate_node],
+  'members_test': [quorate, quorate_node],
+  'verify_test': [quorate],
+}
+python_tests = {
   'abuse_test': [quorate],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
   'network_test': [quorate, quorate_node, quorate_sim],
@@ -116,5 +51,35 @@ foreach name, programs : {
   'service_test': [quorate, quorate_node],
   'wait_test': [quorate],
 }
-  test(name, py, args: [files(name + '.py'), programs], depends: quorate_node, suite: 'node', is_parallel: false, timeout: 240)
+
+isolated = find_program('isolated.sh')
+real_nodes = {
+  'depends': quorate_node,
+  'env': get_option('b_sanitize') == 'none' ? {} : {'SANITIZED_NODES': '1'},
+  'is_parallel': run_command(isolated, '--available', check: false).returncode() == 0,
+  'suite': 'node',
+  'timeout': 400,
+}
+foreach name, programs : shell_tests
+  test(name, isolated, args: [files(name + '.sh'), programs], kwargs: real_nodes)
 endforeach
+foreach name, programs : python_tests
+  test(name, isolated, args: [py.full_path(), files(name + '.py'), programs], kwargs: real_nodes)
+endforeach
+
+if find_program('redis-cli', required: false).found()
+  test('node_docs_test', isolated, args: [py.full_path(), files('docs_test.py'), quorate, quorate_node], kwargs: real_nodes)
+  test(
+    'clients_test',
+    find_program('clients/npm_install.sh'),
+    args: [
+      meson.project_build_root() / 'node-clients',
+      files('isolated.sh', 'clients_test.sh'),
+      [quorate, quorate_node, meson.current_source_dir(), meson.project_build_root()],
+    ],
+    kwargs: real_nodes,
+  )
+endif
+
+# Needs root, and first builds the programs with -O2: it belongs to the full tier.
+test('package_test', files('package_test.sh'), args: [files('../../tools/dev')], suite: 'package', is_parallel: false, timeout: 3600)

@@ -152,8 +152,8 @@ TEST(CaseCodec, EncodingsAreTheStoredOnes) {
   };
   ASSERT_EQ(stored.size(), kInputKinds);
   for (const auto& [input, bytes] : stored) {
-    EXPECT_EQ(absl::BytesToHexString(EncodeInput(input)), bytes) << NameOf(input);
-    const absl::StatusOr<Input> back = DecodeInput(absl::HexStringToBytes(bytes));
+    ASSERT_EQ(absl::BytesToHexString(EncodeInput(input)), bytes) << NameOf(input);
+    const absl::StatusOr<Input> back = DecodeInput(EncodeInput(input));
     ASSERT_TRUE(back.ok()) << NameOf(input);
     EXPECT_TRUE(*back == input) << NameOf(input);
   }

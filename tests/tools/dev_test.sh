@@ -25,12 +25,14 @@ stub() {
 }
 
 expect 0 'usage: tools/dev' help
-expect 64 'no verb "nonsense"' nonsense
+expect 64 'unknown command "nonsense"' nonsense
+expect 64 'unknown part "nonsense"' test --full gate nonsense
 expect 64 'case: needs a file' case
 expect 64 'nowhere.cc: no such file' case nowhere.cc
 
 # Nothing is installed and this is not root: one line to run, exit 69, for every verb that needs packages.
-stub dpkg-query 'exit 1'
+stub pkg-config 'exit 1'
+stub apt-get 'exit 100'
 stub id 'echo 1000'
 for verb in setup build test sim mutants bench lint; do
   expect 69 '^sudo apt-get update && sudo apt-get install .* libabsl-dev' "$verb"
@@ -39,8 +41,20 @@ done
 
 # Root: the packages are installed; when that fails, it says so.
 stub id 'echo 0'
-stub apt-get 'exit 100'
 expect 69 'apt-get could not install' setup
+
+# Without apt: it lists what is missing, and continues if nothing is.
+mkdir "$work/no-apt"
+for program in sh dirname grep; do ln -s "$(command -v $program)" "$work/no-apt/"; done
+without_apt() {
+  PATH=$work/no-apt "$root/tools/dev" "$@" >"$work/out" 2>&1
+}
+without_apt format
+[ $? -eq 69 ] && grep -q '^  command clang-format (Debian package clang-format)' "$work/out" || fail 'without apt: no list'
+stub no-apt/clang-format 'echo clang-format version 14.0.0'
+stub no-apt/find 'exit 0'
+stub no-apt/xargs 'echo "$@"'
+without_apt format && grep -q 'clang-format -i' "$work/out" || fail 'without apt: does not continue'
 
 [ "$failures" -eq 0 ] && echo 'all as it should be'
 exit "$failures"

@@ -1,6 +1,8 @@
 # The helpers of tools/dev that decide something.
 test('mutants_test', py, args: [files('mutants_test.py'), fake_quorate_sim], suite: 'tools', timeout: 120)
 test('dev_test', find_program('dev_test.sh'), suite: 'tools')
+test('gate_test', py, args: files('gate_test.py'), suite: 'tools')
+test('lint_test', py, args: files('lint_test.py'), suite: 'tools', timeout: 120)
 # The recipes of tools/ci, run with the fake simulator.
 test('ci_test', py, args: [files('ci_test.py'), fake_quorate_sim], suite: 'tools')
 # The page for users: its commands, and the reference that the program prints.

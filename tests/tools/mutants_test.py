@@ -19,6 +19,7 @@ import mutant_ablations
 import mutant_builds
 import mutant_page
 import mutant_patches
+import mutant_refresh
 import mutant_runs
 import mutant_tables
 import mutants
@@ -125,6 +126,35 @@ class Patches(InFolder):
         both, none = mutant_patches.wrong_rows([mutant], reasons)
         self.assertRegex(both, '^A01: waiting.json says why there is no mutant, and there is x')
         self.assertRegex(none, '^Z01: waiting.json names a row that is none')
+
+
+class Refresh(InFolder):
+    SOURCE = 'void Vote() {\n  state.vote = candidate;\n  SaveHardState(context);\n  Reply(context);\n}\n'
+    PATCH = (HEADER + 'diff --git a/engine/a.cc b/engine/a.cc\n--- a/engine/a.cc\n+++ b/engine/a.cc\n@@ -1,5 +1,5 @@\n'
+             ' void Vote() {\n   state.vote = candidate;\n-  SaveHardState(context);\n+  Forget();\n   Reply(context);\n }\n')
+
+    def mutated(self, patch=PATCH):
+        text = mutant_refresh.refreshed(patch, self.folder, ('engine', 'storage'))
+        self.assertTrue(text.startswith(HEADER))
+        return mutant_patches.apply(mutant_patches.parse('x', text), self.folder)
+
+    def test_it_follows_code_into_another_file_and_indentation(self):
+        self.write('engine/a.cc', 'void Other() {\n  SaveHardState(context);\n}\n')
+        moved = 'void Grant() {\n  if (may) {\n    state.vote = candidate;\n    SaveHardState(context);\n  }\n}\n'
+        self.write('storage/b.cc', moved)
+        self.assertEqual(self.mutated(), {'storage/b.cc': moved.replace('SaveHardState(context)', 'Forget()')})
+
+    def test_a_patch_that_only_adds_is_placed_by_its_context(self):
+        self.write('engine/a.cc', self.SOURCE.replace('Vote', 'Grant'))
+        self.assertIn('SaveHardState(context);\n  Forget();\n', self.mutated(self.PATCH.replace('-  Save', '   Save'))['engine/a.cc'])
+
+    def test_it_does_not_guess(self):
+        for source, reason in [(self.SOURCE * 2, 'fits both engine/a.cc:8 and engine/a.cc:3'),
+                               (self.SOURCE.replace('SaveHardState', 'Save'), 'cannot find the place of "SaveHardState'),
+                               ('SaveHardState(context);\n', 'cannot find')]:
+            self.write('engine/a.cc', source)
+            with self.assertRaisesRegex(mutant_refresh.CannotRefresh, reason):
+                self.mutated()
 
 
 def result(**given):
@@ -426,6 +456,32 @@ class Ablations(InFolder):
         self.assertNotIn('## Without', mutant_page.page_of(rows, nothing, {}, 1))
 
 
+class Kills(InFolder):
+    """With the fake: seed 13 is the first that fails."""
+
+    def kills(self, schedule_seeds, seeds):
+        self.write('scenarios/smoke/a.json', '{"format": 1, "about": "A."}')
+        mutant = mutant_patches.parse('x', f'{HEADER}# schedule_seeds: {schedule_seeds}\n{DIFF}')
+        bench = mutants.Bench(mutants.parse_arguments(['--kill', '-j1', '--seeds', str(seeds)]))
+        bench.work = bench.suite_folder = self.folder
+        bench.runs = mutant_runs.Simulations(mutant_runs.Verdicts(True, self.folder), {}, bench.arguments, ['scenarios/smoke'])
+        bench.programs_of = lambda named: {'x': (FAKE, bench.builder.submit(lambda: FAKE))}
+        with (unittest.mock.patch.object(mutant_patches, 'schedule_of', return_value=b'{"format": 1, "about": "X."}'),
+              contextlib.redirect_stdout(io.StringIO()) as out):
+            return mutants.run_kills(bench, [mutant]), ' '.join(out.getvalue().split()[2:])
+
+    def test_the_schedule_is_tried_first_then_the_standard_scenarios_and_a_survivor_fails(self):
+        self.assertEqual(self.kills(20, 5), (0, 'killed by I-7 after 13 seeds of its directed schedule'))
+        self.assertEqual(self.kills(5, 20), (0, 'killed by I-7 after 13 seeds of the standard scenarios'))
+        self.assertEqual(self.kills(5, 6), (4, 'NOT KILLED (survived) after 6 seeds of the standard scenarios'))
+
+    def test_the_sample_is_repeatable_and_reaches_every_mutant_as_the_sources_change(self):
+        names = list('abcdefgh')
+        self.assertEqual(mutants.sample_of(names, 2, 'v'), mutants.sample_of(names[::-1], 2, 'v'))
+        self.assertEqual(len(set(mutants.sample_of(names, 2, 'v'))), 2)
+        self.assertEqual({name for version in range(50) for name in mutants.sample_of(names, 2, str(version))}, set(names))
+
+
 class CopyOfTheTree(InFolder):
     def test_has_all_that_the_build_asks_for(self):
         builds = mutant_builds.Builds(1, work=self.folder)
@@ -448,6 +504,8 @@ class CommandLine(unittest.TestCase):
         self.refuses(['--sedes', '5'], '--sedes')
         self.refuses(['--first-seed', '-1'], 'not negative')
         self.refuses(['--ablate', 'everything'], "invalid choice: 'everything'")
+        self.refuses(['--sample', '2', 'vote-not-persisted'], '--sample chooses the mutants itself')
+        self.refuses(['--kill', 'control'], 'cannot be combined')
         self.refuses(['--markdown', 'x', '--seeds', '5'], '--markdown is of all mutants')
 
 

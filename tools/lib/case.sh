@@ -12,7 +12,7 @@ run_cases() {
       exit 64
     fi
   done
-  need_packages build
+  need_packages build test
   configure build
   build_quietly build sim/libquorate_cases.a net/libquorate_net.a engine/libengine.a
   libraries=$(pkg-config --libs gtest_main gtest absl_btree absl_function_ref absl_inlined_vector absl_span \

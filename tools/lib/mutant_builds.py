@@ -21,6 +21,8 @@ FILES = ['meson.build', 'meson_options.txt']
 ALSO = ['node', 'tools', 'tests', 'docs', 'CHANGELOG.md', 'LICENSE', 'README.md', 'SECURITY.md']
 NOT = 'tests/mutants/'
 MOST_PROGRAMS = 300
+# The compiler flags of the gate's build: ccache then has every object but the one that a patch changes.
+OPTIONS = ['-Doptimization=1', '-Ddebug=false', '-Dwerror=true', '-Dtests=disabled']
 
 # Compilers that are running now, so that an interrupted run leaves none behind.
 running = set()
@@ -125,11 +127,12 @@ class Builds:
         """The build folder of a tree with `sources`, and the environment for it. Raises BuildError."""
         tree = self.work / 'tree'
         sync(tree, {**self.beside, **sources})
-        env = {**os.environ, 'CXX': 'ccache g++', 'CXX_LD': 'lld', 'CCACHE_NOHASHDIR': '1'}
+        env = {**os.environ, 'CXX': f'ccache {os.environ.get("CXX", "g++")}', 'CXX_LD': 'lld', 'CCACHE_NOHASHDIR': '1',
+               'CCACHE_BASEDIR': str(tree)}
         target = tree / 'build'
         if not (target / 'build.ninja').is_file():
             shutil.rmtree(target, ignore_errors=True)
-            code, said = call(['meson', 'setup', '-Dsplit_engine=true', str(target), str(tree)], env=env)
+            code, said = call(['meson', 'setup', *OPTIONS, str(target), str(tree)], env=env)
             if code != 0:
                 shutil.rmtree(target, ignore_errors=True)
                 raise BuildError(said[-4000:])

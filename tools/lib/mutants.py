@@ -60,6 +60,10 @@ def parse_arguments(argv):
                         help='worker processes (one a core)')
     parser.add_argument('--list', action='store_true', help='name the mutants and what they are')
     parser.add_argument('--check', action='store_true', help='only see that patches apply and schedules can be read')
+    parser.add_argument('--kill', action='store_true',
+                        help='only check that each mutant fails: on its directed schedule, or else on the standard scenarios')
+    parser.add_argument('--sample', type=positive, metavar='N',
+                        help='--kill N mutants; the choice changes with the sources of the simulator')
     parser.add_argument('--refresh', action='store_true',
                         help='rewrite the patches that no longer apply because the code has moved')
     parser.add_argument('--build', action='store_true', help='only build the programs')
@@ -74,6 +78,10 @@ def parse_arguments(argv):
     arguments = parser.parse_args(argv)
     if arguments.markdown and (arguments.names or arguments.seeds or arguments.ablate):
         raise Usage('--markdown is of all mutants, each with the seeds of its class')
+    if arguments.sample and arguments.names:
+        raise Usage('--sample chooses the mutants itself; to name them, use --kill')
+    if (arguments.kill or arguments.sample) and (arguments.markdown or arguments.ablate or CONTROL in arguments.names):
+        raise Usage('--kill and --sample cannot be combined with --markdown, --ablate or the control')
     if arguments.first_seed < 0 or arguments.shrink < 0:
         raise Usage('--first-seed and --shrink are not negative')
     return arguments
@@ -133,6 +141,16 @@ class Bench:
             if self.runs.suite_known(programs[name][0], seeds) is None:
                 say(f'[{number}/{len(named)}] {name}: up to {seeds} seeds …')
             yield self.row_of(name, mutant, seeds, programs[name][1], programs[CONTROL][1])
+
+    def kill(self, mutant, program):
+        """(where it was simulated last, the result). The directed schedule comes first because it is the quickest."""
+        content = mutant_patches.schedule_of(mutant.name)
+        if content is not None:
+            folder = mutant_builds.keep(self.work / 'schedules', {f'{mutant.name}.json': content})
+            result = self.runs.run_schedule(program, folder, mutant.name, content, mutant.schedule_seeds)
+            if mutant_runs.verdict_of(result) == 'found' and result['caught_by'] != 'GATE':
+                return 'its directed schedule', result
+        return 'the standard scenarios', self.runs.run_suite(program, self.suite_folder, self.arguments.seeds or mutant.seeds)
 
     def losses(self, kind, named):
         """What is lost with each check or fault left out, of those (name, mutant) that are found at all."""
@@ -248,9 +266,44 @@ def run_ablation(bench, kind, named):
     return 0
 
 
+def sample_of(names, count, version):
+    """`count` of the names: always the same for one `version` of the sources, and others for the next."""
+    return sorted(names, key=lambda name: mutant_builds.hash_of({name: version.encode()}))[:count]
+
+
+def run_kills(bench, mutants):
+    """One line for each mutant. A mutant that cannot be built or run does not stop the others."""
+    code = 0
+    try:
+        programs = bench.programs_of([(mutant.name, mutant) for mutant in mutants])
+        for mutant in mutants:
+            try:
+                where, result = bench.kill(mutant, programs[mutant.name][1].result())
+            except (mutant_builds.BuildError, mutant_runs.RunError) as wrong:
+                say(f'{mutant.name}: {wrong}')
+                code = SOFTWARE
+                continue
+            verdict = mutant_runs.verdict_of(result)
+            word = f'killed by {result["caught_by"]}' if verdict == 'found' else f'NOT KILLED ({verdict})'
+            print(f'{mutant.id:5} {mutant.name:40} {word} after {result["seeds"]} seeds of {where}', flush=True)
+            if verdict != 'found':
+                code = code or GATE
+    finally:
+        bench.stop()
+    return code
+
+
 def run_all(named, arguments):
     longest = max([mutant.seeds for _, mutant in named if mutant], default=max(mutant_patches.SEEDS_OF_CLASS.values()))
     bench = Bench(arguments)
+    if arguments.kill or arguments.sample:
+        mutants = {name: mutant for name, mutant in named if mutant}
+        if arguments.sample:
+            # Left to --kill: a patched header recompiles everything, and class H may need thousands of seeds.
+            cheap = [name for name, mutant in mutants.items()
+                     if mutant.klass != 'H' and all(path.endswith('.cc') for path in mutant.files)]
+            mutants = {name: mutants[name] for name in sample_of(cheap, arguments.sample, mutant_builds.hash_of(bench.builds.base))}
+        return run_kills(bench, list(mutants.values()))
     if arguments.build:
         return 0 if bench.build_all(named) else SOFTWARE
     if arguments.ablate:

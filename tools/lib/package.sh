@@ -2,13 +2,8 @@
 
 # make_package — builds it into out/ and says where.
 make_package() {
-  # The programs do not know where they are installed: those of build/ will do.
-  configure build
-  configure build-package --prefix=/usr
-  for program in node/quorate-node tools/cli/quorate sim/quorate-sim; do
-    build_quietly build "$program"
-    cp "$root/build/$program" "$root/build-package/$program"
-  done
+  configure_optimized
+  build_quietly build-package node/quorate-node tools/cli/quorate sim/quorate-sim
   stage=$root/build-package/package
   from=$root/tools/package
   rm -rf "$stage"

@@ -1,43 +1,55 @@
 # tools/lib/setup.sh — packages and build folders. Read by tools/dev; needs $root.
 
 # Objects are shared between checkouts and copies of the tree.
-export CCACHE_NOHASHDIR=1
+export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$root"
 [ -n "${HOME-}${CCACHE_DIR-}" ] || export CCACHE_DIR="$root/build/ccache"
 
-# What each set needs: `package`, or `package:command` where the command alone is enough.
-packages_build='g++:g++ pkg-config:pkg-config meson:meson ninja-build:ninja ccache:ccache lld:ld.lld
-  python3:python3 binutils:nm libabsl-dev librocksdb-dev nlohmann-json3-dev libgtest-dev librapidcheck-dev libbenchmark-dev
-  libmicrohttpd-dev libssl-dev libsystemd-dev libjemalloc-dev'
-packages_lint='clang-tidy:clang-tidy flake8:flake8 mypy:mypy shellcheck:shellcheck'
-packages_try='redis-tools:redis-cli'
-packages_peers='etcd-server:etcd redis-server:redis-server libgrpc++-dev'
-packages_package='dpkg-dev:dpkg-shlibdeps'
-packages_check='dpkg-dev:dpkg-shlibdeps git:git clang-14:clang++-14 libclang-rt-14-dev llvm-14:llvm-symbolizer-14 clang-format-14:clang-format-14 redis-server:redis-server redis-tools:redis-cli python3-redis libhiredis-dev openssl:openssl npm:npm iproute2:ip'
+# Each entry is DEBIAN_PACKAGE:KIND:NAME. KIND and NAME say how to detect it on any distribution (is_installed).
+packages_build="g++:command:${CXX:-g++} pkg-config:command:pkg-config meson:command:meson ninja-build:command:ninja
+  ccache:command:ccache lld:command:ld.lld python3:command:python3 binutils:command:nm libabsl-dev:library:absl_strings
+  librocksdb-dev:library:rocksdb nlohmann-json3-dev:library:nlohmann_json libmicrohttpd-dev:library:libmicrohttpd
+  libgnutls28-dev:library:gnutls libssl-dev:library:libssl libsystemd-dev:library:libsystemd libjemalloc-dev:library:jemalloc"
+packages_test='libgtest-dev:library:gtest librapidcheck-dev:header:rapidcheck.h libbenchmark-dev:library:benchmark git:command:git'
+packages_clients='redis-server:command:redis-server redis-tools:command:redis-cli python3-redis:python:redis
+  python3-yaml:python:yaml libhiredis-dev:library:hiredis openssl:command:openssl npm:command:npm iproute2:command:ip'
+packages_format='clang-format:command:clang-format'
+packages_lint='clang-tidy:command:clang-tidy flake8:command:flake8 mypy:command:mypy shellcheck:command:shellcheck'
+packages_sanitizers='clang:command:clang++ libclang-rt-dev:sanitizer:address llvm:command:llvm-symbolizer'
+packages_try='redis-tools:command:redis-cli'
+packages_peers='etcd-server:command:etcd redis-server:command:redis-server libgrpc++-dev:library:grpc++'
+packages_package='dpkg-dev:command:dpkg-shlibdeps'
 
+# is_installed KIND NAME
 is_installed() {
   case $1 in
-    *:*) command -v "${1#*:}" >/dev/null 2>&1 ;;
-    *) dpkg-query -W -f '${Status}' "$1" 2>/dev/null | grep -q 'ok installed' ;;
+    command) command -v "$2" ;;
+    library) pkg-config --exists "$2" ;;
+    header) printf '#if !__has_include(<%s>)\n#error\n#endif\n' "$2" | "${CXX:-g++}" -E -xc++ - ;;
+    python) /usr/bin/python3 -c "import $2" ;;
+    sanitizer) echo 'int main() {}' | clang++ "-fsanitize=$2" -xc++ -o /dev/null - ;;
+    *) false ;;
   esac
-}
+} >/dev/null 2>&1
 
-# need_packages SET... — installs what is missing; without root says how and exits 69.
+# need_packages SET... — installs what is missing. Without root or without apt, it says what to install and exits 69.
 need_packages() {
   missing=''
+  described=''
   for set in "$@"; do
-    case $set in
-      build) wanted=$packages_build ;;
-      lint) wanted=$packages_lint ;;
-      try) wanted=$packages_try ;;
-      peers) wanted=$packages_peers ;;
-      package) wanted=$packages_package ;;
-      check) wanted=$packages_check ;;
-    esac
-    for package in $wanted; do
-      is_installed "$package" || missing="$missing ${package%%:*}"
+    eval "wanted=\$packages_$set"
+    for entry in $wanted; do
+      probe=${entry#*:}
+      ! is_installed "${probe%%:*}" "${probe#*:}" || continue
+      missing="$missing ${entry%%:*}"
+      described="$described
+  ${probe%%:*} ${probe#*:} (Debian package ${entry%%:*})"
     done
   done
   [ -n "$missing" ] || return 0
+  if ! command -v apt-get >/dev/null 2>&1; then
+    printf 'tools/dev: install these with your package manager, then run the command again:%s\n' "$described" >&2
+    exit 69
+  fi
   if [ "$(id -u)" -ne 0 ]; then
     printf 'sudo apt-get update && sudo apt-get install -y --no-install-recommends%s\n' "$missing"
     exit 69
@@ -53,8 +65,10 @@ need_packages() {
   }
 }
 
-# configure FOLDER [OPTION...] — a build folder under $root; set up again when its options changed.
-# CXX names the compiler (g++ unless given). Others who do so in this checkout wait: the folder is deleted on the way.
+# configure DIRECTORY [OPTION...] — sets up a build directory under $root, from scratch if its options changed. CXX names the
+# compiler (default g++). Without options it uses -O1 and no debug information, which compiles in less than half the time
+# of -O2 -g1; mutant_builds.py uses the same, to share objects. Tests and -Werror are off until configure_strict.
+# The lock is for concurrent calls in one checkout, since the directory may be deleted.
 configure() {
   flock 9 || true # a few file systems have no locks
   folder=$root/$1
@@ -66,13 +80,33 @@ configure() {
   fi
   rm -rf "$folder"
   mkdir -p "$folder"
-  if ! CXX="ccache $compiler" CXX_LD=lld meson setup "$@" "$folder" "$root" >"$folder/setup.log" 2>&1; then
+  [ $# -ne 0 ] || set -- -Doptimization=1 -Ddebug=false
+  if ! CXX="ccache $compiler" CXX_LD=lld meson setup -Dtests=disabled "$@" "$folder" "$root" >"$folder/setup.log" 2>&1; then
     cat "$folder/setup.log" >&2
     rm -f "$folder/build.ninja"
     return 1
   fi
   printf '%s\n' "$wanted" >"$folder/dev-options"
 } 9<"$root/meson.build"
+
+# configure_strict DIRECTORY [OPTION...] — the same with tests and -Werror, which then stay on in that directory.
+configure_strict() {
+  configure "$@" || return
+  grep -q -- '-Werror .*tests/' "$root/$1/compile_commands.json" || reconfigure_strict "$1"
+}
+
+# reconfigure_strict DIRECTORY — also detects programs that were installed since, such as redis-server, and adds their tests.
+reconfigure_strict() {
+  flock 9 || true
+  meson setup --reconfigure -Dtests=enabled -Dwerror=true "$root/$1" "$root" >"$root/$1/setup.log" 2>&1 && return
+  cat "$root/$1/setup.log" >&2
+  return 1
+} 9<"$root/meson.build"
+
+# The -O2 build, for the package and for benchmarks of real clusters.
+configure_optimized() {
+  configure build-package --prefix=/usr
+}
 
 # build_quietly FOLDER [TARGET...] — one line of progress on a terminal, else one for each ten targets; everything when it fails.
 build_quietly() {

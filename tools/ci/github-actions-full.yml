@@ -1,0 +1,50 @@
+# The gate and the full test tier on GitHub Actions; copy it to .github/workflows/test.yml.
+#
+# A change runs the gate. The nightly run gives each part of `tools/dev test --full` a machine of its own.
+# The containers are privileged because tests create network namespaces and mounts.
+name: test
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: "43 1 * * *"
+  workflow_dispatch:
+
+jobs:
+  gate:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
+    runs-on: ubuntu-latest
+    container:
+      image: debian:12
+      options: --privileged
+    steps:
+      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
+      - uses: actions/checkout@v4
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache # ccache and the results of clang-tidy
+          key: gate-${{ github.sha }}
+          restore-keys: gate-
+      - run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          tools/dev test
+
+  full:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-latest
+    container:
+      image: debian:12
+      options: --privileged
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [gate, simulations, package, sanitizers, determinism, nodes-asan, nodes-tsan, non-unity, mutants]
+    steps:
+      - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          tools/dev test --full ${{ matrix.part }}

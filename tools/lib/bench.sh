@@ -1,0 +1,56 @@
+# shellcheck shell=sh
+# tools/lib/bench.sh — `tools/dev bench`. Sourced by tools/dev after setup.sh.
+: "${root:?}"
+
+# run_cluster_bench NAME [--OPTION...] — runs on the package's programs.
+run_cluster_bench() {
+  bench=$1
+  shift
+  configure_optimized
+  if [ "$bench" = peers ]; then
+    need_packages try peers
+    reconfigure_strict build-package
+    build_quietly build-package tests/bench/etcd_load
+  fi
+  build_quietly build-package node/quorate-node tools/cli/quorate
+  printf '\n== %s\n' "$bench"
+  python3 "$root/tests/bench/${bench}_bench.py" "$@"
+}
+
+# run_benches [NAME...] [--OPTION...] — runs the named benchmarks, or all C++ ones in tests/bench.
+run_benches() {
+  names=''
+  options=''
+  for word in "$@"; do
+    case $word in
+      -* | [0-9/]*) options="$options $word" ;;
+      *) names="$names $word" ;;
+    esac
+  done
+  known=''
+  for file in "$root"/tests/bench/*_bench.cc; do
+    [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
+  done
+  of_clusters=' failover peers scale' # many minutes each: only when named
+  for name in $names; do
+    case "$known$of_clusters " in
+      *" $name "*) ;;
+      *)
+        printf 'tools/dev bench: no benchmark "%s"; choose from:%s\n' "$name" "$known$of_clusters" >&2
+        exit 64
+        ;;
+    esac
+  done
+  for name in ${names:-$known}; do
+    if [ -f "$root/tests/bench/${name}_bench.py" ]; then
+      # shellcheck disable=SC2086  # a list of words
+      run_cluster_bench "$name" $options
+      continue
+    fi
+    configure_strict build-release --buildtype=release
+    build_quietly build-release "tests/bench/${name}_bench"
+    printf '\n== %s\n' "$name"
+    # shellcheck disable=SC2086  # a list of words
+    (cd "$root" && "build-release/tests/bench/${name}_bench" $options)
+  done
+}

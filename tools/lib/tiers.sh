@@ -1,0 +1,217 @@
+# shellcheck shell=sh
+# tools/lib/tiers.sh — what `tools/dev test` and `tools/dev test --full` run. Sourced by tools/dev after gate.sh.
+: "${root:?}" "${gate_dir:?}" "${skipped:?}"
+
+# The parts of the full tier, in order. To add one, add a line here and to the matrix in tools/ci/github-actions-full.yml,
+# and write a function part_NAME (with _ for -). A part builds what it needs, so that it can run alone.
+full_parts='gate         everything that "tools/dev test" runs
+simulations  more seeds of every scenario directory
+package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
+sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan
+determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
+nodes-asan   the tests of real nodes under ASan and UBSan
+nodes-tsan   the tests of real nodes under TSan
+non-unity    every source compiled on its own
+mutants      every mutant built and killed'
+
+programs='node/quorate-node tools/cli/quorate sim/quorate-sim'
+
+# ---- formatting ------------------------------------------------------------------------------------------------------
+
+# Major versions of clang-format lay out some code differently, so only one of them can check the tree.
+format_version=14
+
+find_clang_format() {
+  for candidate in clang-format "clang-format-$format_version"; do
+    if "$candidate" --version 2>/dev/null | grep -q "version $format_version\."; then
+      echo "$candidate"
+      return
+    fi
+  done
+  echo "tools/dev: the sources are formatted with clang-format $format_version, which is not installed" >&2
+  return 1
+}
+
+check_format() {
+  formatter=$(find_clang_format) || return "$skipped"
+  sources | xargs -0 -n 50 -P "$(nproc)" "$formatter" --dry-run -Werror
+}
+
+# ---- steps -----------------------------------------------------------------------------------------------------------
+
+# The scripts that lint.py exempts still get a syntax check, and those of tools/ a lenient shellcheck.
+check_scripts() {
+  bash -n .ci/run
+  shellcheck --exclude=SC1090,SC1091,SC2034,SC2154 -s sh tools/dev tools/lib/*.sh tools/ci/*.sh
+  python3 -c 'import ast, sys
+for path in sys.argv[1:]: ast.parse(open(path, encoding="utf-8").read(), path)' tools/lib/*.py tests/*/*.py
+}
+
+# Each build_NAME takes ninja targets; the default is everything.
+build_default() {
+  configure build
+  reconfigure_strict build
+  build_quietly build "$@"
+}
+
+build_optimized() {
+  configure_optimized
+  reconfigure_strict build-package
+  build_quietly build-package "$@"
+}
+
+# build_with_clang DIRECTORY SANITIZERS [TARGET...]. With this, both compilers see the whole tree with -Werror.
+build_with_clang() {
+  directory=$1 sanitizers=$2
+  shift 2
+  CXX=clang++ configure "$directory" "-Db_sanitize=$sanitizers" -Db_lundef=false -Doptimization=1 -Ddebug=true
+  reconfigure_strict "$directory"
+  build_quietly "$directory" "$@"
+}
+
+build_asan() {
+  build_with_clang build-asan address,undefined "$@"
+}
+
+build_non_unity() {
+  configure_strict build-non-unity -Dunity=off -Doptimization=0 -Ddebug=false
+  build_quietly build-non-unity
+}
+
+# The first seed of this commit's runs: the same commit repeats them, the next one tries others.
+commit_seed() {
+  "$root/tools/ci/seed_of_commit.sh" 2>/dev/null || echo 1
+}
+
+# simulate SCENARIO_DIRECTORY SEEDS [FIRST_SEED]
+simulate() {
+  build/sim/quorate-sim run "scenarios/$1" --seeds "$2" --first-seed "${3:-$(commit_seed)}" -j "$(nproc)"
+}
+
+# Real nodes have deadlines, so the tests that only compute run beside them at the lowest priority.
+computing_tests() {
+  niceness=19 step 'tests: all but real nodes' run_suites build --no-suite node --no-suite package --timeout-multiplier 4
+}
+
+real_node_tests() {
+  step 'tests: real nodes (beside the other tests)' run_suites build --suite node --num-processes $((2 * $(nproc)))
+}
+
+with_sanitizers() {
+  ASAN_SYMBOLIZER_PATH=$(command -v llvm-symbolizer)
+  export ASAN_SYMBOLIZER_PATH UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
+  "$@"
+}
+
+# test_sanitized_nodes DIRECTORY. The tests discard the nodes' output and expect nodes to die, so reports go to files,
+# and any report fails the step. TSan cannot see the synchronization inside RocksDB and other system libraries, so it
+# ignores their memory accesses.
+test_sanitized_nodes() {
+  findings=$gate_dir/$1-reports
+  rm -rf "$findings"
+  mkdir "$findings"
+  export ASAN_OPTIONS="log_path=$findings/report" UBSAN_OPTIONS="log_path=$findings/report:print_stacktrace=1"
+  export TSAN_OPTIONS="log_path=$findings/report:ignore_noninstrumented_modules=1"
+  result=0
+  run_suites "$1" --suite node --timeout-multiplier 3 || result=$?
+  for report in "$findings"/*; do
+    [ -f "$report" ] || continue
+    printf '\n%s:\n' "$report"
+    head -n 60 "$report"
+    result=1
+  done
+  return "$result"
+}
+
+# ---- the parts -------------------------------------------------------------------------------------------------------
+
+part_gate() {
+  need_packages build test clients format lint
+  step 'format' check_format
+  step 'scripts' check_scripts
+  step 'build: g++ -O1' build_default
+  step 'lint' python3 tools/lib/lint.py
+  side_by_side computing_tests real_node_tests
+  step 'simulation: smoke, seeds of this commit' simulate smoke 1000
+  step 'simulation: nightly, seeds of this commit' simulate nightly 40
+  step 'simulation: every regression' simulate regress 250 1
+  step 'simulation: outages, seeds of this commit' simulate outages 400
+  step 'mutants: patches apply, schedules pass' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim
+  step 'mutants: a sample is killed' python3 tools/lib/mutants.py --sample 2 --fresh
+}
+
+part_simulations() {
+  need_packages build test
+  step 'build: simulator' build_default sim/quorate-sim
+  step 'simulation: smoke, 10,000 seeds' simulate smoke 10000
+  step 'simulation: nightly, 1,000 seeds' simulate nightly 1000
+  step 'simulation: regressions, 1,000 seeds' simulate regress 1000 1
+  step 'simulation: outages, 1,600 seeds' simulate outages 1600
+}
+
+# shellcheck disable=SC2086  # $programs is a list of words
+part_package() {
+  need_packages build test clients package
+  step 'build: g++ -O2' build_optimized $programs
+  step 'tests: package' run_suites build-package --suite package
+}
+
+part_sanitizers() {
+  need_packages build test clients sanitizers
+  step 'build: clang++ -O1, ASan, UBSan' build_asan
+  step 'ASan, UBSan: tests' with_sanitizers \
+    run_suites build-asan --suite unit --suite step --suite golden --suite fuzz --timeout-multiplier 5
+  step 'ASan, UBSan: simulation' with_sanitizers \
+    build-asan/sim/quorate-sim run scenarios/smoke --seeds 60 --first-seed "$(commit_seed)" -j "$(nproc)"
+}
+
+part_determinism() {
+  need_packages build test sanitizers
+  step 'build: simulator, g++ -O1' build_default sim/quorate-sim
+  step 'build: simulator, g++ -O2' build_optimized sim/quorate-sim
+  step 'build: simulator, clang++ -O1' build_asan sim/quorate-sim
+  step 'determinism: three builds' python3 tools/lib/compare_builds.py --seeds 64 --first-seed "$(commit_seed)" \
+    build/sim/quorate-sim build-package/sim/quorate-sim build-asan/sim/quorate-sim
+}
+
+# shellcheck disable=SC2086
+part_nodes_asan() {
+  need_packages build test clients sanitizers
+  step 'build: programs, ASan, UBSan' build_asan $programs
+  step 'ASan, UBSan: real nodes' test_sanitized_nodes build-asan
+}
+
+# shellcheck disable=SC2086
+part_nodes_tsan() {
+  need_packages build test clients sanitizers
+  step 'build: programs, TSan' build_with_clang build-tsan thread $programs
+  step 'TSan: real nodes' test_sanitized_nodes build-tsan
+}
+
+part_non_unity() {
+  need_packages build test clients
+  step 'build: g++ -O0, non-unity' build_non_unity
+}
+
+part_mutants() {
+  need_packages build test
+  step 'build: simulator' build_default sim/quorate-sim
+  step 'mutants: schedules pass without a patch' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim
+  step 'mutants: all are killed' python3 tools/lib/mutants.py --kill --fresh
+}
+
+# run_full [PART...]
+run_full() {
+  known=$(printf '%s\n' "$full_parts" | cut -d ' ' -f 1)
+  # shellcheck disable=SC2086  # a list of words
+  [ $# -ne 0 ] || set -- $known
+  for part in "$@"; do
+    if ! printf '%s\n' "$known" | grep -qxF -- "$part"; then
+      printf 'tools/dev test --full: unknown part "%s"; the parts are:\n%s\n' "$part" "$full_parts" >&2
+      exit 64
+    fi
+    shift
+    set -- "$@" "part_$(printf '%s' "$part" | tr - _)"
+  done
+  run_steps "$@"
+}
