@@ -47,8 +47,8 @@ absl::StatusOr<std::size_t> ParseArray(std::string_view bytes, const RespLimits&
   if (**count <= 0) return reader.at;
   const std::size_t wanted = static_cast<std::size_t>(**count);
   if (wanted > limits.words) {
-    return Broken(
-        absl::StrCat("invalid multibulk length: ", wanted, " words, at most ", limits.words));
+    return Broken(absl::StrCat("invalid multibulk length: ", wanted, " arguments, the limit is ",
+                               limits.words));
   }
   std::size_t total = 0;
   while (words.size() < wanted) {
@@ -63,10 +63,10 @@ absl::StatusOr<std::size_t> ParseArray(std::string_view bytes, const RespLimits&
     const std::size_t size = static_cast<std::size_t>(**length);
     if (size > limits.bytes || (total += size) > limits.bytes)
       return Broken(
-          absl::StrCat("invalid bulk length: a request has at most ", limits.bytes, " bytes"));
+          absl::StrCat("invalid bulk length: a request is limited to ", limits.bytes, " bytes"));
     if (bytes.size() - reader.at < size + kLineEnd.size()) return 0;
     if (bytes.substr(reader.at + size, kLineEnd.size()) != kLineEnd)
-      return Broken("a bulk string does not end where it should");
+      return Broken("expected CRLF at the end of a bulk string");
     words.push_back(bytes.substr(reader.at, size));
     reader.at += size + kLineEnd.size();
   }
@@ -88,7 +88,7 @@ absl::StatusOr<std::size_t> ParseLine(std::string_view bytes, const RespLimits& 
   for (;;) {
     while (at < line.size() && IsBlank(line[at])) ++at;
     if (at == line.size()) return end + 1;
-    if (words.size() == limits.words) return Broken("too many words in a line");
+    if (words.size() == limits.words) return Broken("too many arguments in inline request");
     const char quote = line[at];
     if (quote != '"' && quote != '\'') {
       const std::size_t begin = at;
@@ -101,7 +101,8 @@ absl::StatusOr<std::size_t> ParseLine(std::string_view bytes, const RespLimits& 
       return Broken("unbalanced quotes in request");
     words.push_back(line.substr(at + 1, close - at - 1));
     if (words.back().find('\\') != std::string_view::npos)
-      return Broken("a typed line has no escapes: send an array of bulk strings");
+      return Broken(
+          "inline requests do not support backslash escapes; send an array of bulk strings");
     at = close + 1;
   }
 }

@@ -11,7 +11,7 @@ namespace {
 using Kind = RespReply::Kind;
 
 absl::Status BrokenReply(std::string_view what) {
-  return absl::InvalidArgumentError(absl::StrCat("no reply: ", std::string(what)));
+  return absl::InvalidArgumentError(absl::StrCat("malformed reply: ", std::string(what)));
 }
 
 class ReplyReader {
@@ -24,7 +24,7 @@ class ReplyReader {
   absl::Status Read(RespReply& reply, int depth) {
     std::string_view line;
     if (!Line(line)) return absl::OkStatus();
-    if (line.empty() || depth > kMostNested) return BrokenReply("nested too deeply, or nothing");
+    if (line.empty() || depth > kMostNested) return BrokenReply("empty line, or nested too deeply");
     const char mark = line.front();
     line.remove_prefix(1);
     switch (mark) {
@@ -64,7 +64,7 @@ class ReplyReader {
       case '%':
         return Parts(Kind::kMap, number, reply, depth);
       default:
-        return BrokenReply("an unknown kind");
+        return BrokenReply("unknown type");
     }
   }
 
@@ -83,7 +83,7 @@ class ReplyReader {
   absl::Status Bulk(std::int64_t size, std::size_t skipped, RespReply& reply) {
     if (size < 0) return absl::OkStatus();
     const std::size_t length = static_cast<std::size_t>(size);
-    if (length < skipped) return BrokenReply("a text without its kind");
+    if (length < skipped) return BrokenReply("verbatim string without a format prefix");
     if (bytes_.size() - at_ < length + 2) {
       ended_ = true;
       return absl::OkStatus();

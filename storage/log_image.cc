@@ -99,11 +99,12 @@ class ImageReader {
 absl::Status ImageReader::OnRow(const KvRow& row) {
   const std::optional<LogKey> key = ParseLogKey(row.key);
   if (!key.has_value()) {
-    return Loss(absl::StrCat("key 0x", absl::BytesToHexString(row.key)), "no key of this store");
+    return Loss(absl::StrCat("key 0x", absl::BytesToHexString(row.key)),
+                "not a valid key for this store");
   }
   if (!has_identity_ && key->tag != LogTag::kIdentity) return Loss("identity", "missing");
   const std::optional<std::string_view> content = Unseal(row.key, row.value, seed_);
-  if (!content.has_value()) return Loss(PlaceOf(*key), "the check value does not match");
+  if (!content.has_value()) return Loss(PlaceOf(*key), "checksum mismatch");
   switch (key->tag) {
     case LogTag::kIdentity:
       return OnIdentity(*content);
@@ -162,7 +163,7 @@ absl::Status ImageReader::IsDue(const LogKey& key, std::size_t have) const {
   if (have < groups.size() && groups[have].group < key.group) {
     return Loss(PlaceOf(LogKey{key.tag, groups[have].group, {}, {}}), "missing");
   }
-  return Loss(PlaceOf(key), "of a group that does not exist");
+  return Loss(PlaceOf(key), "belongs to a group that does not exist");
 }
 
 absl::Status ImageReader::OnHardState(const LogKey& key, std::string_view content) {
@@ -191,7 +192,7 @@ absl::Status ImageReader::OnTail(const LogKey& key, std::string_view content) {
   if (image_.chains.size() != image_.recovered.groups.size()) return CheckHeads();
   const LogStart& start = image_.recovered.groups[tails_.size()].start;
   if (row->generation != start.generation || row->last < start.entry.index) {
-    return Loss(PlaceOf(key), "of another log than its start");
+    return Loss(PlaceOf(key), "does not match the start of the log");
   }
   tails_.push_back(Tail{row->last, row->chain});
   return absl::OkStatus();
@@ -206,7 +207,7 @@ absl::Status ImageReader::OnOrigins(const LogKey& key, std::string_view content)
   const Index last = tails_[image_.origins.size()].last;
   if (row->acted > last)
     return Loss(PlaceOf(key), absl::StrCat("the node acted on entry ", row->acted.value(),
-                                           ", the log ends at ", last.value()));
+                                           ", but the log ends at ", last.value()));
   group.acted = row->acted;
   for (const OriginRow& one : row->origins) {
     group.origins.push_back({.origin = one.origin,
@@ -224,8 +225,8 @@ absl::Status ImageReader::CheckHeads() const {
   if (!has_identity_) {
     return Loss(
         "identity",
-        "the store is empty; it was never bootstrapped, or what it held is lost. A node does not "
-        "start on it: it may have promised what it no longer knows");
+        "the store is empty: it was never bootstrapped, or its contents are lost. A node cannot "
+        "start from it, because it may have forgotten votes and acknowledged writes");
   }
   if (!has_boot_) return Loss("boot number", "missing");
   if (!has_groups_) return Loss("list of groups", "missing");
@@ -245,7 +246,7 @@ absl::Status ImageReader::OnEntry(const LogKey& key, std::string_view content, s
   if (absl::Status before = FinishGroupsBefore(key.group); !before.ok()) return before;
   if (current_ == image_.recovered.groups.size() ||
       image_.recovered.groups[current_].group != key.group) {
-    return Loss(PlaceOf(key), "of a group that does not exist");
+    return Loss(PlaceOf(key), "belongs to a group that does not exist");
   }
   RecoveredGroup& group = image_.recovered.groups[current_];
   GroupChain& chain = image_.chains[current_];
@@ -255,10 +256,10 @@ absl::Status ImageReader::OnEntry(const LogKey& key, std::string_view content, s
   }
   const Index due = Next(group.last);
   if (key.index < due) return Loss(PlaceOf(key), absl::StrCat("the log begins at ", due.value()));
-  if (due > tails_[current_].last) return Loss(PlaceOf(key), "behind the tail of the log");
+  if (due > tails_[current_].last) return Loss(PlaceOf(key), "past the tail of the log");
   if (key.index > due) {
     return Loss(PlaceOf(LogKey{key.tag, key.group, key.generation, due}),
-                "missing: a hole in the log");
+                "missing: the log has a gap");
   }
   std::optional<EntryRow> row = DecodeEntryRow(content);
   if (!row.has_value()) return Loss(PlaceOf(key), "malformed");
@@ -270,7 +271,7 @@ absl::Status ImageReader::OnEntry(const LogKey& key, std::string_view content, s
   if (group.terms.empty() || term > before) group.terms.push_back(TermRun{key.index, term});
   if (row->entry.kind == EntryKind::kConfiguration) {
     absl::StatusOr<Configuration> configuration = DecodeConfiguration(row->entry.payload.bytes());
-    if (!configuration.ok()) return Loss(PlaceOf(key), "not a configuration");
+    if (!configuration.ok()) return Loss(PlaceOf(key), "malformed configuration");
     group.configurations.push_back(PlacedConfiguration{key.index, *std::move(configuration)});
   }
   group.last = key.index;
@@ -285,18 +286,18 @@ absl::Status ImageReader::OnOriginEntry(const LogKey& key, std::string_view cont
   const auto& groups = image_.recovered.groups;
   const bool known = current_group_ < groups.size() && groups[current_group_].group == key.group &&
                      current_origin_ < image_.origins[current_group_].origins.size();
-  if (!known) return Loss(PlaceOf(key), "of an origin that has no log here");
+  if (!known) return Loss(PlaceOf(key), "belongs to an origin that has no log in this store");
   const OriginRow& row = image_.origins[current_group_].origins[current_origin_];
   if (row.era != key.era || row.origin != key.origin)
-    return Loss(PlaceOf(key), "of an origin that has no log here");
+    return Loss(PlaceOf(key), "belongs to an origin that has no log in this store");
   if (!at_) at_ = row.dropped;
   const OriginSeq due = Next(at_->seq);
   if (key.seq < due) return Loss(PlaceOf(key), absl::StrCat("the log begins at ", due.value()));
-  if (due > row.last.seq) return Loss(PlaceOf(key), "behind the end of the log");
+  if (due > row.last.seq) return Loss(PlaceOf(key), "past the end of the log");
   if (key.seq > due) {
     LogKey hole = key;
     hole.seq = due;
-    return Loss(PlaceOf(hole), "missing: a hole in the log");
+    return Loss(PlaceOf(hole), "missing: the log has a gap");
   }
   const std::optional<OriginEntryRow> entry = DecodeOriginEntry(content);
   if (!entry.has_value()) return Loss(PlaceOf(key), "malformed");

@@ -47,8 +47,9 @@ absl::StatusOr<LogStore> LogStore::Open(Kv& kv, const Identity& expected) {
   if (!image.ok()) return image.status();
   const Recovered& found = image->recovered;
   if (found.identity != expected) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "log store: it belongs to ", NameOf(found.identity), "; this is ", NameOf(expected)));
+    return absl::FailedPreconditionError(
+        absl::StrCat("log store: belongs to ", NameOf(found.identity),
+                     ", but this process is configured as ", NameOf(expected)));
   }
   LogStore store(kv, SeedOf(expected));
   store.last_boot_ = found.last_boot;
@@ -69,7 +70,7 @@ absl::Status LogStore::Format(Kv& kv, const Identity& identity,
   if (!page.ok()) return page.status();
   if (!page->rows.empty()) {
     return absl::FailedPreconditionError(
-        "log store: not empty; a store that holds anything is not bootstrapped");
+        "log store: not empty; only an empty store can be bootstrapped");
   }
   LogStore store(kv, kIdentitySeed);
   store.PutSealed(StoreKey(LogTag::kIdentity), EncodeIdentity(identity));
@@ -355,8 +356,7 @@ absl::StatusOr<std::string> LogStore::SealedAt(GroupId group, const GroupState& 
   absl::StatusOr<std::optional<std::string>> value = kv_->Get(key);
   if (!value.ok()) return value.status();
   if (!value->has_value()) return EntryLoss(group, index, "missing");
-  if (!Unseal(key, **value, seed_).has_value())
-    return EntryLoss(group, index, "the check value does not match");
+  if (!Unseal(key, **value, seed_).has_value()) return EntryLoss(group, index, "checksum mismatch");
   return **std::move(value);
 }
 
@@ -377,12 +377,12 @@ absl::StatusOr<EntryList> LogStore::ReadEntries(GroupId group, Index first, Inde
     const absl::StatusOr<KvPage> page =
         kv_->Scan(EntryKey(group, generation, due), end, KvLimit{kReadRows, max_bytes});
     if (!page.ok()) return page.status();
-    if (page->rows.empty()) return EntryLoss(group, due, "missing: a hole in the log");
+    if (page->rows.empty()) return EntryLoss(group, due, "missing: the log has a gap");
     for (const KvRow& row : page->rows) {
       if (row.key != EntryKey(group, generation, due))
-        return EntryLoss(group, due, "missing: a hole in the log");
+        return EntryLoss(group, due, "missing: the log has a gap");
       const std::optional<std::string_view> content = Unseal(row.key, row.value, seed_);
-      if (!content.has_value()) return EntryLoss(group, due, "the check value does not match");
+      if (!content.has_value()) return EntryLoss(group, due, "checksum mismatch");
       std::optional<EntryRow> entry = DecodeEntryRow(*content);
       if (!entry.has_value()) return EntryLoss(group, due, "malformed");
       if (chain.has_value() && entry->chain_before != *chain) {
@@ -438,12 +438,12 @@ absl::StatusOr<LogStore::OriginRun> LogStore::ReadOriginEntries(const ReadOrigin
     const absl::StatusOr<KvPage> page =
         kv_->Scan(OriginEntryKey(group, era, origin, due), end, KvLimit{kReadRows, max_bytes});
     if (!page.ok()) return page.status();
-    if (page->rows.empty()) return loss(due, "missing: a hole in the log");
+    if (page->rows.empty()) return loss(due, "missing: the log has a gap");
     for (const KvRow& row : page->rows) {
       if (row.key != OriginEntryKey(group, era, origin, due))
-        return loss(due, "missing: a hole in the log");
+        return loss(due, "missing: the log has a gap");
       const std::optional<std::string_view> content = Unseal(row.key, row.value, seed_);
-      if (!content.has_value()) return loss(due, "the check value does not match");
+      if (!content.has_value()) return loss(due, "checksum mismatch");
       std::optional<OriginEntryRow> entry = DecodeOriginEntry(*content);
       if (!entry.has_value()) return loss(due, "malformed");
       if (due < first) {
@@ -471,7 +471,7 @@ absl::Status LogStore::CopyTo(Kv& kv, const Identity& identity,
   const absl::StatusOr<KvPage> page = kv.Scan("", std::nullopt, KvLimit{1, 1});
   if (!page.ok()) return page.status();
   if (!page->rows.empty())
-    return absl::FailedPreconditionError("log store: something stands where a copy is to be made");
+    return absl::FailedPreconditionError("log store: cannot copy into a store that is not empty");
   LogStore copy(kv, SeedOf(identity));
   copy.last_boot_ = last_boot_;
   copy.PutSealed(StoreKey(LogTag::kBoot), EncodeBoot(last_boot_));

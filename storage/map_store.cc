@@ -15,8 +15,7 @@ constexpr KvLimit kCopied{.rows = 4096, .bytes = std::size_t{1} << 20};  // in o
 
 absl::Status RowLoss(std::string_view key) {
   const std::string hex = absl::BytesToHexString(absl::string_view(key.data(), key.size()));
-  return absl::DataLossError(
-      absl::StrCat("map store: row 0x", hex, ": the check value does not match"));
+  return absl::DataLossError(absl::StrCat("map store: row 0x", hex, ": checksum mismatch"));
 }
 
 absl::StatusOr<std::optional<std::string>> GetRow(const KvReader& kv, std::uint32_t seed,
@@ -88,16 +87,15 @@ absl::StatusOr<MapStore> MapStore::Open(Kv& kv, const Identity& identity) {
   const std::optional<std::string_view> content = Unseal(key, row.value, kIdentitySeed);
   const std::optional<IdentityRow> found =
       content.has_value() ? DecodeIdentity(*content) : std::nullopt;
-  if (!found.has_value())
-    return absl::DataLossError("map store: identity: the check value does not match");
+  if (!found.has_value()) return absl::DataLossError("map store: identity: checksum mismatch");
   if (found->format != kStoreFormat) {
-    return absl::FailedPreconditionError(absl::StrCat("map store: format ", int{found->format},
-                                                      "; this release knows format ",
-                                                      int{kStoreFormat}));
+    return absl::FailedPreconditionError(
+        absl::StrCat("map store: format ", int{found->format},
+                     " is not supported; this release reads format ", int{kStoreFormat}));
   }
   if (found->identity != identity) {
     return absl::FailedPreconditionError(absl::StrCat(
-        "map store: it belongs to node ", found->identity.node.value(), ", incarnation ",
+        "map store: belongs to node ", found->identity.node.value(), ", incarnation ",
         found->identity.incarnation.value(), ", of cluster ", found->identity.cluster));
   }
   return MapStore(kv, SeedOf(identity));
@@ -166,7 +164,7 @@ absl::Status MapStore::CopyTo(Kv& kv, const Identity& identity) const {
   const absl::StatusOr<KvPage> there = kv.Scan("", std::nullopt, KvLimit{1, 1});
   if (!there.ok()) return there.status();
   if (!there->rows.empty())
-    return absl::FailedPreconditionError("map store: something stands where a copy is to be made");
+    return absl::FailedPreconditionError("map store: cannot copy into a store that is not empty");
   const std::uint32_t seed = SeedOf(identity);
   std::string from = MapIdentityKey() + '\0';
   for (bool more = true; more;) {

@@ -113,7 +113,7 @@ absl::Status Folder::Make(const File& file, bool filled) {
   if (made.get() < 0) return Failed(path, "create");
   open_[file.id] = std::move(made);
   errno = posix_fallocate(open_[file.id].get(), 0, static_cast<off_t>(file.size));
-  if (errno != 0) return Failed(path, "make room");
+  if (errno != 0) return Failed(path, "allocate space");
   const std::string zeros(kZeros, '\0');
   for (std::uint64_t at = 0; filled && at < file.size; at += kZeros) {
     const auto size = static_cast<std::size_t>(std::min<std::uint64_t>(kZeros, file.size - at));
@@ -149,7 +149,7 @@ absl::StatusOr<std::string> Folder::Read(std::uint32_t id, std::uint64_t at, std
         pread(open_.at(id).get(), bytes.data() + done, size - done, static_cast<off_t>(at + done));
     if (read < 0 && errno == EINTR) continue;
     if (read < 0) return Failed(PathOf(id), "read");
-    if (read == 0) return absl::DataLossError(absl::StrCat(PathOf(id), ": is shorter than it was"));
+    if (read == 0) return absl::DataLossError(absl::StrCat(PathOf(id), ": the file was truncated"));
     done += static_cast<std::size_t>(read);
   }
   return bytes;
@@ -224,7 +224,7 @@ absl::StatusOr<std::unique_ptr<SegmentFiles>> OpenSegmentFiles(const std::string
                                                                FolderAccess access) {
   if (HoldsFormer(folder)) {
     return absl::FailedPreconditionError(absl::StrCat(
-        folder, ": was written by an earlier release, in a format that this one does not know"));
+        folder, ": written by an earlier release in a format that this release cannot read"));
   }
   const bool reads = access == FolderAccess::kReadOnly;
   std::error_code error;
@@ -236,7 +236,8 @@ absl::StatusOr<std::unique_ptr<SegmentFiles>> OpenSegmentFiles(const std::string
   const bool none = reads && lock.get() < 0 && errno == ENOENT;
   if (lock.get() < 0 && !none) return Failed(path, "open");
   if (!none && flock(lock.get(), (reads ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0)
-    return absl::UnavailableError(absl::StrCat(folder, ": another process has it open"));
+    return absl::UnavailableError(absl::StrCat(
+        folder, ": locked by another process; check whether a node is already running on it"));
   auto files = std::make_unique<Folder>(folder, std::move(lock), reads ? O_RDONLY : O_RDWR);
   if (reads) return std::make_unique<Draft>(std::move(files));
   return files;

@@ -144,8 +144,9 @@ absl::Status SegmentKv::Recover() {
         in.ok() && number != 0 ? DecodeRecord(*bytes, {number, 0}) : std::nullopt;
     const int format = record ? Decoder(record->payload).U8() : kFormat;
     if (format > kFormat) {
-      return absl::FailedPreconditionError(absl::StrCat(
-          "segment ", number, ": format ", format, "; this release knows format ", int{kFormat}));
+      return absl::FailedPreconditionError(
+          absl::StrCat("segment ", number, ": format ", format,
+                       " is not supported; this release reads format ", int{kFormat}));
     }
     const std::optional<Head> head = record ? DecodeHead(record->payload) : std::nullopt;
     if (!head) {
@@ -169,10 +170,10 @@ absl::Status SegmentKv::Recover() {
   }
   for (Number number = oldest_; number <= last; ++number) {
     if (!found.contains(number))
-      return LossInSegment(number, 0, "missing, or its beginning is damaged");
+      return LossInSegment(number, 0, "missing, or its header is corrupt");
     // A file has its size before anything stands in it: its end cannot be a torn one.
     if (const std::uint64_t size = found[number].file.size; size < segment_bytes_)
-      return LossInSegment(number, static_cast<std::uint32_t>(size), "the file is cut off here");
+      return LossInSegment(number, static_cast<std::uint32_t>(size), "the file is truncated here");
     segments_.push_back({found[number].file});
   }
   for (Number number = oldest_; number <= last; ++number) {
@@ -199,7 +200,7 @@ absl::Status SegmentKv::LookForSegmentsAfter(Number newest, const SegmentFiles::
     const Position stated{in.U32(), in.U32()};
     if (stated.segment <= newest || stated.at != at) continue;
     if (DecodeRecord(std::string_view(*bytes).substr(at), stated))
-      return LossInSegment(stated.segment, 0, "its beginning is damaged");
+      return LossInSegment(stated.segment, 0, "its header is corrupt");
   }
   return absl::OkStatus();
 }
@@ -215,16 +216,18 @@ absl::Status SegmentKv::Replay(Number number, std::optional<std::uint32_t> end) 
     const std::string_view rest =
         std::string_view(*bytes).substr(std::min<std::size_t>(at.at, bytes->size()));
     const std::optional<Record> record = DecodeRecord(rest, at);
-    if (!record && end) return LossInSegment(number, at.at, "the check value does not match");
+    if (!record && end) return LossInSegment(number, at.at, "checksum mismatch");
     if (!record) return JudgeEnd(*bytes, at);
     if (record->synced.segment > number)
-      return LossInSegment(number + 1, 0, "missing, or its beginning is damaged");
+      return LossInSegment(number + 1, 0, "missing, or its header is corrupt");
     const std::uint32_t payload_at = at.at + static_cast<std::uint32_t>(kHeaderBytes);
     if (at.at != 0 && !Apply(record->payload, {number, payload_at}))
       return LossInSegment(number, at.at, "malformed");
     at.at += static_cast<std::uint32_t>(Aligned(kHeaderBytes + record->payload.size()));
   }
-  if (at.at == 0 || at.at != *end) return LossInSegment(number, *end, "no record ends here");
+  if (at.at == 0 || at.at != *end)
+    return LossInSegment(number, *end,
+                         "the recorded end of the segment is not at a record boundary");
   return absl::OkStatus();
 }
 
@@ -237,7 +240,7 @@ absl::Status SegmentKv::JudgeEnd(std::string_view segment, Position end) {
         DecodeRecord(segment.substr(at), {end.segment, static_cast<std::uint32_t>(at)});
     if (!record) continue;
     if (record->synced > end)
-      return LossInSegment(end.segment, end.at, "damaged: it was durable once");
+      return LossInSegment(end.segment, end.at, "corrupt record in data that had been synced");
     wiped_to = at + kHeaderBytes;
   }
   // A process that was killed may have left what was read in the memory of the system only, and one whose sync had failed may
@@ -428,7 +431,7 @@ absl::Status SegmentKv::BeginSegment(std::size_t record_bytes) {
   out.U32(head.oldest);
   out.U32(head.end_before);
   if (newest() == std::numeric_limits<Number>::max())
-    return absl::ResourceExhaustedError("there are no more numbers for segments");
+    return absl::ResourceExhaustedError("the log has run out of segment numbers");
   const Position begin{newest() + 1, 0};
   const std::string record = EncodeRecord(begin, synced_, payload);
   const absl::StatusOr<SegmentFiles::File> file =

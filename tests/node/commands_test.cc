@@ -438,6 +438,23 @@ TEST(Commands, SayTheSameBothWays) {
   }
 }
 
+TEST(Commands, MembershipErrorsNameTheNode) {
+  Conversation talk;
+  EXPECT_EQ(talk.Say({"CLUSTER.REMOVE", "9"}),
+            "-ERR node 9 is not a member; CLUSTER.MEMBERS lists the members\r\n");
+  EXPECT_EQ(talk.Say({"CLUSTER.REMOVE", "1"}),
+            "-ERR cannot remove node 1: it is the last member; add another member first\r\n");
+  EXPECT_EQ(talk.Say({"CLUSTER.TRANSFER", "default", "9\r\n+OK"}),
+            "-ERR node '9  +OK' is not a member; CLUSTER.MEMBERS lists the members\r\n");
+}
+
+// Released versions of `quorate dev up` and `quorate verify` match this prefix.
+TEST(Commands, CreatingANamespaceInTheOtherModeKeepsItsErrorPrefix) {
+  Conversation talk;
+  EXPECT_TRUE(
+      talk.Say({"NS.CREATE", "default", "eventual"}).starts_with("-ERR it is there already"));
+}
+
 TEST(Commands, AllHaveHelpAndTakeTheirOwnSyntax) {
   for (const CommandInfo& info : Commands()) {
     EXPECT_EQ(FindCommand(info.name), &info);

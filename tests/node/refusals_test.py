@@ -120,7 +120,7 @@ class RefusalsTest(unittest.TestCase):
         self.up()
         with socket.create_connection(('127.0.0.1', PORT), timeout=30) as client:
             client.sendall(request('SET', 'a', b'x' * (10 << 20)))
-            self.assertIn(b'-ERR Protocol error: invalid bulk length: a request has at most ', client.recv(4096))
+            self.assertIn(b'-ERR Protocol error: invalid bulk length: a request is limited to ', client.recv(4096))
 
     def test_a_disk_that_is_full_from_the_start(self):
         """Below its reserve a node takes nothing new, in either mode."""

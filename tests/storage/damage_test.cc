@@ -121,22 +121,22 @@ TEST(LogDamage, TheMessageNamesWhatAndWhere) {
   ExpectSays({}, "the store is empty");
   ExpectSays(without(StoreKey(LogTag::kIdentity)), "identity: missing");
   ExpectSays(without(StoreKey(LogTag::kBoot)), "boot number: missing");
-  ExpectSays(without(StoreKey(LogTag::kGroups)), "of a group that does not exist");
+  ExpectSays(without(StoreKey(LogTag::kGroups)), "belongs to a group that does not exist");
   ExpectSays(without(GroupKey(LogTag::kHardState, kG)), "group 0, hard state: missing");
   ExpectSays(without(GroupKey(LogTag::kHardState, kSystemGroup)),
              "system group, hard state: missing");
   ExpectSays(without(GroupKey(LogTag::kStart, GroupId{9})), "group 9, start of the log: missing");
   ExpectSays(without(GroupKey(LogTag::kTail, GroupId{9})), "group 9, tail of the log: missing");
-  ExpectSays(without(entry(3)), "group 0, generation 1, entry 3: missing: a hole in the log");
+  ExpectSays(without(entry(3)), "group 0, generation 1, entry 3: missing: the log has a gap");
   ExpectSays(without(entry(4)),
              "group 0, generation 1, entry 4: missing; the log's last entry is 4");
   KvImage damaged = image;
   damaged[entry(3)][5] = static_cast<char>(damaged[entry(3)][5] ^ 1);
-  ExpectSays(damaged, "group 0, generation 1, entry 3: the check value does not match");
+  ExpectSays(damaged, "group 0, generation 1, entry 3: checksum mismatch");
   const KvImage longer = Written(image, {AppendEntries{kG, Index{5}, {Command(2, "e")}}});
   damaged = image;
   damaged[entry(5)] = longer.at(entry(5));
-  ExpectSays(damaged, "entry 5: behind the tail of the log");
+  ExpectSays(damaged, "entry 5: past the tail of the log");
   const KvImage before_drop =
       Written(Bootstrapped(), {SetHardState{kG, HardState{Term{2}, NodeId{1}}},
                                AppendEntries{kG, Index{1}, {Command(1, "a")}}});
@@ -150,7 +150,7 @@ TEST(LogDamage, TheMessageNamesWhatAndWhere) {
   ExpectSays(damaged, "entry 2: the log's generation is 2");
   damaged = reset;
   damaged[GroupKey(LogTag::kTail, kG)] = image.at(GroupKey(LogTag::kTail, kG));
-  ExpectSays(damaged, "group 0, tail of the log: of another log than its start");
+  ExpectSays(damaged, "group 0, tail of the log: does not match the start of the log");
 }
 
 TEST(LogDamage, EveryMissingTailOfRowsIsFound) {

@@ -141,7 +141,7 @@ TEST(SegmentKvDamage, ASegmentThatIsMissingIsNamed) {
   disk.files().erase(2);
   const auto kv = SegmentKv::Open(disk.Attach(), kSmall);
   EXPECT_EQ(kv.status().ToString(),
-            "DATA_LOSS: segment 2, byte 0: missing, or its beginning is damaged");
+            "DATA_LOSS: segment 2, byte 0: missing, or its header is corrupt");
 }
 
 TEST(SegmentKvDamage, OfTheNewestFileIsNoTornEnd) {
@@ -156,11 +156,11 @@ TEST(SegmentKvDamage, OfTheNewestFileIsNoTornEnd) {
     damage(disk.files());
     return SegmentKv::Open(disk.Attach(), kSmall).status().ToString();
   };
-  const std::string missing = "DATA_LOSS: segment 2, byte 0: missing, or its beginning is damaged";
+  const std::string missing = "DATA_LOSS: segment 2, byte 0: missing, or its header is corrupt";
   EXPECT_EQ(after([](auto& files) { files.erase(2); }), missing);
   EXPECT_EQ(after([](auto& files) { files[2].now.assign(kSmall, '\0'); }), missing);
   EXPECT_EQ(after([](auto& files) { files[2].now.resize(100); }),
-            "DATA_LOSS: segment 2, byte 100: the file is cut off here");
+            "DATA_LOSS: segment 2, byte 100: the file is truncated here");
   const auto of_a_later_release = [](auto& files) {
     std::string& bytes = files[2].now;
     bytes[24] = 2;
@@ -168,8 +168,9 @@ TEST(SegmentKvDamage, OfTheNewestFileIsNoTornEnd) {
     Encoder(check).U32(Crc32c(bytes.substr(4, 29)));
     bytes.replace(0, 4, check);
   };
-  EXPECT_EQ(after(of_a_later_release),
-            "FAILED_PRECONDITION: segment 2: format 2; this release knows format 1");
+  EXPECT_EQ(
+      after(of_a_later_release),
+      "FAILED_PRECONDITION: segment 2: format 2 is not supported; this release reads format 1");
 }
 
 TEST(SegmentKvFailure, OfASyncIsTheEndOfWriting) {
