@@ -158,11 +158,14 @@ void Host::Stopped() {
   opening_.clear();
   work_.clear();
   frames_.clear();
-  for (Reply& reply : held_replies_) {
-    if (reply.outcome.kind == OutcomeKind::kDone)
-      reply.outcome = {
-          .kind = OutcomeKind::kUnknown, .refusal = Refusal::kStopped, .serial = {}, .result = {}};
-    ports_.clients.Answer(reply.request, reply.outcome);
+  // The reason for a refusal and the namespace status rest on the lost write as much as a result does.
+  for (const Reply& reply : held_replies_) {
+    const bool refused = reply.outcome.kind == OutcomeKind::kNotApplied;
+    const Outcome stopped{.kind = refused ? OutcomeKind::kNotApplied : OutcomeKind::kUnknown,
+                          .refusal = Refusal::kStopped,
+                          .serial = {},
+                          .result = {}};
+    ports_.clients.Answer(reply.request, stopped);
   }
   held_replies_.clear();
 }

@@ -206,6 +206,7 @@ void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, cons
     for (const GroupView& view : touched) CheckKept(step, view);
   }
   CheckDamage(step, whole);
+  if (!whole.stopped) standings_.OnStillRunning(id);
   // A node that stops says nothing any more.
   if (!whole.stopped) elections_.OnStep(id, touched, input, effects);
   Expect(Check::kLimits, whole.requests_under_way <= options_.max_requests, [&] {

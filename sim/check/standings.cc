@@ -37,16 +37,30 @@ void Standings::OnEpoch(NodeId node, GroupId group, const Standing& standing) {
   });
 }
 
-// Nothing comes of looking: nobody may say that he does not know whether something did.
+// An inspection has no effect, so its outcome is never unknown. The exception is a node that stops while the reply waits for
+// a write: it reports every such reply as unknown, with no content.
 void Standings::OnInspection(NodeId node, GroupId group, const Outcome& outcome) {
   const std::optional<Inspection> seen = DecodeInspection(outcome.result.bytes());
   const bool answered = outcome.kind == OutcomeKind::kDone && seen;
-  verdicts_.Expect(Check::kOneModeAnEra, answered || outcome.kind == OutcomeKind::kNotApplied, [&] {
+  const bool withheld = outcome.kind == OutcomeKind::kUnknown &&
+                        outcome.refusal == Refusal::kStopped && outcome.result.empty() &&
+                        !outcome.standing;
+  const bool refused = outcome.kind == OutcomeKind::kNotApplied;
+  verdicts_.Expect(Check::kOneModeAnEra, answered || refused || withheld, [&] {
     return absl::StrCat("n", node.value(), "/g", group.value(),
                         " was asked how the namespace stands, and its answer makes no sense");
   });
+  if (withheld) withheld_.insert(node);
   if (!answered) return;
   OnEpoch(node, group, StandingOf(seen->outlook.now));
+}
+
+void Standings::OnStillRunning(NodeId node) {
+  if (withheld_.erase(node) == 0) return;
+  verdicts_.Expect(Check::kOneModeAnEra, false, [&] {
+    return absl::StrCat("n", node.value(),
+                        " withholds an inspection as stopped, but keeps running");
+  });
 }
 
 void Standings::OnReply(NodeId node, RequestId request, const Outcome& outcome) {

@@ -7,6 +7,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -23,8 +24,13 @@ class Standings {
 
   void OnRequest(NodeId node, const ClientRequest& request);
   void OnReply(NodeId node, RequestId request, const Outcome& outcome);
+  // After a step, and the replies that left in it, that has not stopped the node.
+  void OnStillRunning(NodeId node);
   // Nobody waits for an answer any more.
-  void OnCrash(NodeId node) { asked_.erase(node); }
+  void OnCrash(NodeId node) {
+    asked_.erase(node);
+    withheld_.erase(node);
+  }
   void OnWiped(NodeId node);
 
  private:
@@ -42,6 +48,7 @@ class Standings {
   std::map<NodeId, std::map<RequestId, Asked>> asked_;
   std::map<std::pair<GroupId, std::uint32_t>, Standing> epochs_;
   std::map<std::pair<NodeId, GroupId>, Standing> told_;  // the latest
+  std::set<NodeId> withheld_;  // nodes that gave their stop as the reason for an unknown outcome
 };
 
 }  // namespace quorate::sim

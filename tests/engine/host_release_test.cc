@@ -381,6 +381,25 @@ TEST(HostRelease, AnAnswerThatWaitedForAFailedWriteIsUnknown) {
   EXPECT_EQ(b.answers.at(read).kind, OutcomeKind::kUnknown);
 }
 
+TEST(HostRelease, ARefusalThatWaitedForAFailedWriteDoesNotReportTheNewEpoch) {
+  Bench b(1);
+  b.Lead();
+  const RequestId to_eventual =
+      b.Ask(RequestKind::kSwitchMode, Encode(SwitchMode{Mode::kEventual, 0}));
+  b.Sync();
+  b.Work();  // applied; the record that the node acts in epoch 1 is not durable
+  ASSERT_EQ(b.host->replica().group(kGroup)->mode().epoch, 1u);
+  const RequestId opening = b.Ask(RequestKind::kOpenSession, "");
+  ASSERT_EQ(b.host->held().replies, 2u);
+  b.Handle(PersistFailed{b.host->replica().last_write()});
+  EXPECT_EQ(b.answers.at(to_eventual).kind, OutcomeKind::kUnknown);
+  EXPECT_EQ(b.answers.at(opening).kind, OutcomeKind::kNotApplied);
+  for (const RequestId request : {to_eventual, opening}) {
+    EXPECT_EQ(b.answers.at(request).refusal, Refusal::kStopped);
+    EXPECT_FALSE(b.answers.at(request).standing.has_value());
+  }
+}
+
 TEST(HostRelease, AMapThatFailsStopsTheNode) {
   Bench b(1);
   b.Lead();

@@ -25,6 +25,17 @@ class StandingChecks : public ::testing::Test {
     outcome.standing = standing;
     standings.OnReply(node, request.id, outcome);
   }
+  // An inspection that is answered "unknown".
+  void LeaveInDoubt(NodeId node, Refusal refusal) {
+    ClientRequest request;
+    request.id = RequestId(++last_);
+    request.group = kCarts;
+    request.kind = RequestKind::kInspect;
+    standings.OnRequest(node, request);
+    standings.OnReply(
+        node, request.id,
+        {.kind = OutcomeKind::kUnknown, .refusal = refusal, .serial = {}, .result = {}});
+  }
   std::string found() const { return verdicts.found() ? verdicts.first()->id : ""; }
 
   Verdicts verdicts;
@@ -96,6 +107,21 @@ TEST_F(StandingChecks, WhoAsksForAModeIsServedInIt) {
   request.require_mode = Mode::kStrong;
   Answer(kA, Standing{Mode::kEventual, 1, 1}, request, true);
   EXPECT_EQ(found(), "SW-2");
+}
+
+TEST_F(StandingChecks, ANodeThatStopsMayWithholdAnInspection) {
+  LeaveInDoubt(kA, Refusal::kStopped);
+  standings.OnCrash(kA);
+  standings.OnStillRunning(kA);
+  EXPECT_EQ(found(), "");
+  LeaveInDoubt(kA, Refusal::kTimeout);
+  EXPECT_EQ(found(), "SW-1");
+}
+
+TEST_F(StandingChecks, ARunningNodeMayNotWithholdAnInspection) {
+  LeaveInDoubt(kA, Refusal::kStopped);
+  standings.OnStillRunning(kA);
+  EXPECT_EQ(found(), "SW-1");
 }
 
 }  // namespace
