@@ -131,6 +131,10 @@ class Builder {
       out.must = op.over_by != kNoPlace;
       if (out.must) out.ret = op.over_by.value();
     }
+    // A read at a log index follows the write at that index.
+    if (told || (op.completion && !op.ok() && op.completion->serial != Index(0)))
+      out.claimed =
+          2 * op.completion->serial.value() + (std::holds_alternative<Read>(op.call) ? 2 : 1);
     if (const Read* read = std::get_if<Read>(&op.call)) {
       BuildRead(read->query, op.completion->reply, out);
       return out;

@@ -362,7 +362,35 @@ const char* NameOf(SearchVerdict verdict) {
 
 // ---- the search ---------------------------------------------------------------------------------------
 
-SearchResult Search(Problem& problem, std::uint64_t budget) {
+namespace {
+
+// The problem with the interval of every claimed operation narrowed so that only the claimed order remains. Narrowing adds
+// constraints and removes none: a linearization of the result is one of `problem`. nullopt: nothing is claimed, or the claim
+// contradicts real time.
+std::optional<Problem> InClaimedOrder(const Problem& problem) {
+  Problem narrow = problem;
+  const std::uint64_t scale = 2 * narrow.ops.size();  // each moment is divided into this many
+  std::vector<SearchOp*> claimed;
+  for (SearchOp& op : narrow.ops) {
+    if (op.claimed != 0) claimed.push_back(&op);
+    op.call *= scale;
+    if (op.ret != kForever) op.ret = (op.ret + 1) * scale - 1;
+  }
+  if (claimed.empty()) return std::nullopt;
+  std::stable_sort(claimed.begin(), claimed.end(), [](const SearchOp* a, const SearchOp* b) {
+    return std::pair(a->claimed, a->call) < std::pair(b->claimed, b->call);
+  });
+  std::uint64_t free_from = 0;
+  for (SearchOp* op : claimed) {
+    op->call = std::max(op->call, free_from);
+    if (op->call >= op->ret) return std::nullopt;
+    if (op->must) op->ret = op->call + 1;
+    free_from = op->call + 2;
+  }
+  return narrow;
+}
+
+SearchResult SearchAllOrders(Problem& problem, std::uint64_t budget) {
   const std::vector<SearchOp>& ops = problem.ops;
   Machine machine(problem);
   Timeline timeline(ops);
@@ -438,6 +466,18 @@ SearchResult Search(Problem& problem, std::uint64_t budget) {
     result.stuck.reset();
   }
   return result;
+}
+
+}  // namespace
+
+SearchResult Search(Problem& problem, std::uint64_t budget) {
+  SearchResult result = SearchAllOrders(problem, budget);
+  if (result.verdict != SearchVerdict::kUnknown) return result;
+  std::optional<Problem> narrow = InClaimedOrder(problem);
+  if (!narrow) return result;
+  SearchResult guided = SearchAllOrders(*narrow, budget);
+  guided.steps += result.steps;
+  return guided.verdict == SearchVerdict::kLinearizable ? guided : result;
 }
 
 }  // namespace quorate::sim

@@ -88,6 +88,8 @@ struct SearchOp {
   std::vector<CellWrite> writes;
   std::vector<CellSight> sights;
   std::string text;  // for people
+  // Its place in the order that the system under test claims; 0 = no claim. See `Search`.
+  std::uint64_t claimed = 0;
 };
 
 struct Problem {
@@ -114,6 +116,8 @@ struct SearchResult {
 
 inline constexpr std::uint64_t kDefaultBudget = 10'000'000;
 
+// If the budget runs out, a second search with the same budget tries only the claimed order. The claim is never trusted: an order
+// that keeps real time and explains every reply is a proof whatever proposed it, and otherwise the verdict stays kUnknown.
 SearchResult Search(Problem& problem, std::uint64_t budget);
 
 // The components of our own history: keys that a scan or a batch touches together are one. Each era that began with rows of

@@ -328,6 +328,47 @@ TEST(LinShrink, LeavesTheContradictionAlone) {
   EXPECT_NE(RenderCounterexample(small, kBudget).find("v7"), std::string::npos);
 }
 
+// ---- the claimed order -------------------------------------------------------------------------------------
+
+// Twelve concurrent writes of the values 1 to 12, then a read. The claim puts the write of 1 last, which the search tries last.
+Problem ConcurrentWritesThenRead(ValueId seen) {
+  constexpr ValueId kWrites = 12;
+  Problem problem;
+  problem.cells = 1;
+  for (ValueId value = 1; value <= kWrites; ++value) {
+    SearchOp& write = problem.ops.emplace_back();
+    write.call = value;
+    write.ret = 100;
+    write.writes.emplace_back().value = value;
+    write.claimed = kWrites + 1 - value;
+  }
+  SearchOp& read = problem.ops.emplace_back();
+  read.call = 101;
+  read.ret = 102;
+  read.sights.emplace_back().value = seen;
+  read.claimed = kWrites + 1;
+  return problem;
+}
+
+TEST(LinSearchClaimedOrder, IsAProofWhenItExplainsEveryReply) {
+  Problem problem = ConcurrentWritesThenRead(1);
+  EXPECT_EQ(Search(problem, 100).verdict, SearchVerdict::kLinearizable);
+  for (SearchOp& op : problem.ops) op.claimed = 0;
+  EXPECT_EQ(Search(problem, 100).verdict, SearchVerdict::kUnknown);
+}
+
+TEST(LinSearchClaimedOrder, ProvesNothingWhenAReplyContradictsIt) {
+  Problem problem = ConcurrentWritesThenRead(99);
+  EXPECT_EQ(Search(problem, 100).verdict, SearchVerdict::kUnknown);
+}
+
+TEST(LinSearchClaimedOrder, ProvesNothingWhenItViolatesRealTime) {
+  Problem problem = ConcurrentWritesThenRead(kAbsent);
+  for (SearchOp& op : problem.ops) ++op.claimed;
+  problem.ops.back().claimed = 1;  // before writes that had returned when it was called
+  EXPECT_EQ(Search(problem, 100).verdict, SearchVerdict::kUnknown);
+}
+
 // ---- every order ----------------------------------------------------------------------------------------
 
 using Rows = std::map<std::string, std::string>;
