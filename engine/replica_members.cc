@@ -49,12 +49,17 @@ void Replica::DriveMembers(StepContext& context) {
 
 void Replica::DriveMembers(StepContext& context, Raft& raft) {
   const Configuration& now = raft.configuration();
-  if (now.joint() || raft.configuration_index() > raft.commit()) return;
+  if (raft.configuration_index() > raft.commit()) return;
   ChangeConfiguration change{.group = raft.group(),
                              .changes = {},
                              .transition = Transition::kAuto,
                              .expected_epoch = now.epoch,
                              .ordered_at = catalogue_.members_at()};
+  // A joint configuration that waits for an explicit leave would block the catalogue's change for ever.
+  if (now.joint()) {
+    if (!now.auto_leave) raft.ProposeConfiguration(context, change).IgnoreError();
+    return;
+  }
   const Raft& system = groups_.at(kSystemGroup);
   const Configuration known = system.ConfigurationAt(system.commit()).configuration;
   for (const auto& [node, info] : catalogue_.members()) {
@@ -156,7 +161,11 @@ void Replica::ChangeEventual(StepContext& context, Raft& raft, ChangeConfigurati
 }
 
 bool Replica::IsGoneForGood(const StepContext& context, const Raft& raft, NodeId node) const {
-  if (!catalogue_.IsLost(node) || node == identity_.node) return false;
+  // A node that the catalogue has never listed has no origin, so it has no writes to hand over, and it cannot be declared lost.
+  const bool may_have_written =
+      std::any_of(catalogue_.origins().begin(), catalogue_.origins().end(),
+                  [node](const auto& origin) { return origin.second.node == node; });
+  if ((may_have_written && !catalogue_.IsLost(node)) || node == identity_.node) return false;
   const Progress* peer = raft.progress(node);
   return peer == nullptr || context.now.mono - peer->there_at() > options_.election_timeout_max;
 }

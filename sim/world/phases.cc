@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+
 namespace quorate::sim {
 namespace {
 
@@ -55,6 +57,26 @@ void Phases::OnEvent(const Event& event) {
     EnterHealing();
   } else if (event.life == static_cast<std::uint32_t>(phase_)) {
     Look();
+    if (shared_.verdicts.found() && shared_.trace.textual()) TraceReplicas();
+  }
+}
+
+// A liveness failure has no last event that explains it, so the trace ends with the state of every node.
+void Phases::TraceReplicas() const {
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (!machine->serving()) continue;
+    const Replica& replica = *machine->replica();
+    for (const auto& [group, raft] : replica.groups()) {
+      const ModeState& mode = raft.mode();
+      std::string line = absl::StrCat("state of ", NodeName(machine->id()), ": ", raft.Render());
+      if (group != kSystemGroup) {
+        absl::StrAppend(&line, " ", NameOf(mode.mode), " era=", mode.era, " ", NameOf(mode.phase),
+                        raft.replays() ? " replays" : "", raft.needs_state() ? " needs-state" : "");
+      }
+      if (const Era* era = replica.era(group); era != nullptr)
+        absl::StrAppend(&line, " holds=", Render(era->have()), " shows=", Render(era->merged()));
+      shared_.trace.Say(line);
+    }
   }
 }
 
@@ -132,6 +154,13 @@ const Machine* Phases::LeaderOf(GroupId group) const {
   return leader;
 }
 
+// Only the catalogue tells a node that a namespace exists. A node that `change_members` has added to a namespace, and that is
+// not a member of the system group, never receives it. Requires: the node serves.
+bool Phases::CannotKnow(GroupId group, NodeId node) const {
+  return At(node).replica()->group(group) == nullptr &&
+         !shared_.members.MayBeMember(kSystemGroup, node);
+}
+
 // As its leader sees it; nobody leads: who is one for sure.
 std::vector<NodeId> Phases::CoreMembers(GroupId group) const {
   const Machine* leader = LeaderOf(group);
@@ -140,7 +169,7 @@ std::vector<NodeId> Phases::CoreMembers(GroupId group) const {
     const bool is_member = leader == nullptr
                                ? shared_.members.IsSureMember(group, node)
                                : leader->replica()->group(group)->configuration().IsMember(node);
-    if (is_member) members.push_back(node);
+    if (is_member && !CannotKnow(group, node)) members.push_back(node);
   }
   // Who is about to go serves nobody soon, unless who is to come cannot.
   const auto stays = [this](NodeId node) { return shared_.catalogue.model().IsWanted(node); };
@@ -171,7 +200,7 @@ std::optional<std::string> Phases::MissingLeader() const {
     // Who lags learns of a namespace that was born meanwhile when it converges.
     const bool everywhere = std::all_of(core_.begin(), core_.end(), [&](NodeId node) {
       return At(node).replica()->group(group) != nullptr ||
-             !shared_.members.IsSureMember(group, node);
+             !shared_.members.IsSureMember(group, node) || CannotKnow(group, node);
     });
     if (!everywhere && phase_ == Phase::kElect) continue;
     const Machine* leader = LeaderOf(group);
@@ -180,7 +209,7 @@ std::optional<std::string> Phases::MissingLeader() const {
     if (raft.commit() < raft.leadership()->barrier) return name + ": the barrier is not committed";
     for (const NodeId node : core_) {
       const Raft* other = At(node).replica()->group(group);
-      if (!raft.configuration().IsMember(node)) continue;
+      if (!raft.configuration().IsMember(node) || CannotKnow(group, node)) continue;
       if (other == nullptr) return name + " is not known at " + NodeName(node);
       if (other->needs_state()) return name + ": " + NodeName(node) + " waits for another state";
       if (other->term() != raft.term() || other->leader() != leader->id()) {
@@ -221,6 +250,7 @@ std::optional<std::string> Phases::MissingConvergence() const {
       return name + " does not come to the members that are wanted: " + quorate::Render(members);
     for (const NodeId node : core_) {
       if (!members.IsMember(node)) continue;  // it may have been left behind
+      if (CannotKnow(group, node)) continue;
       const Raft& raft = *At(node).replica()->group(group);
       const EntryId last = raft.log().last();
       if (last != leader.log().last() || raft.commit() != last.index ||

@@ -71,6 +71,7 @@ class Phases {
   void Place(Machine& machine, const ScriptedOutsider& place);
   void EnterConverge(Phase phase);
   void Look();
+  void TraceReplicas() const;
   void LookAtChaos();
   void LookAtCalm();
   // Who was sound since the last look, and with whom; by node.
@@ -105,6 +106,7 @@ class Phases {
   void LookAtStores(const Machine& machine);
   const Machine* LeaderOf(GroupId group) const;
   std::vector<NodeId> CoreMembers(GroupId group) const;
+  bool CannotKnow(GroupId group, NodeId node) const;
   bool CouldLead(NodeId node, const std::vector<NodeId>& sees) const;
   std::vector<GroupId> Groups() const;
   std::pair<std::uint64_t, std::uint64_t> Backlog() const;  // entries, chunks
