@@ -23,8 +23,8 @@ void Dates::CheckAhead(GroupId group, const char* what, std::uint64_t date_ms, D
   const std::int64_t latest_ns = now_ns_ + walls_->most + allowed.ns;
   verdicts_.Expect(Check::kEndsInTime, date_ms <= static_cast<std::uint64_t>(latest_ns / 1'000'000),
                    [&] {
-                     return absl::StrCat("g", group.value(), ": ", what, " goes by ", date_ms,
-                                         ", and no clock shows more than ", latest_ns / 1'000'000);
+                     return absl::StrCat("g", group.value(), ": ", what, " uses the time ", date_ms,
+                                         ", but no clock shows more than ", latest_ns / 1'000'000);
                    });
 }
 
@@ -32,7 +32,7 @@ void Dates::CheckAhead(GroupId group, const char* what, std::uint64_t date_ms, D
 void Dates::OnAppended(GroupId group, const Entry& entry) {
   if (entry.kind == EntryKind::kExpire) {
     if (const auto expire = DecodeExpire(entry.payload.bytes()))
-      CheckAhead(group, "an entry that ends rows", expire->upto_ms, bound_);
+      CheckAhead(group, "an expiry entry", expire->upto_ms, bound_);
   } else if (entry.kind == EntryKind::kSwitchStep) {
     if (const auto step = DecodeSwitchStep(entry.payload.bytes()))
       CheckAhead(group, "a step of a switch", step->date_ms, bound_ * 2);
@@ -56,8 +56,8 @@ void Dates::OnEnded(EraId era, std::uint64_t date_ms) {
 void Dates::CheckEnd(EraId era, const Read& read) {
   if (!read.ended_ms || !agreed_ || agreed_->most - agreed_->least > bound_.ns) return;
   verdicts_.Expect(Check::kOverInTheNextEra, read.latest_ms <= *read.ended_ms, [&] {
-    return absl::StrCat("g", era.group.value(), " era ", era.era, " ended by ", *read.ended_ms,
-                        ", and a read in it went by ", read.latest_ms);
+    return absl::StrCat("g", era.group.value(), " era ", era.era, " ended at time ", *read.ended_ms,
+                        ", but a read in it used the time ", read.latest_ms);
   });
 }
 

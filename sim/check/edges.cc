@@ -26,19 +26,18 @@ EdgeChecks::Node& EdgeChecks::At(NodeId node) {
 
 void EdgeChecks::OnStoreOpened(NodeId node, bool spoiled, const absl::Status& status) {
   verdicts_.Expect(Check::kStoreRecovered, status.ok() || spoiled, [&] {
-    return absl::StrCat(Name(node),
-                        " refuses a store that nobody spoiled: ", std::string(status.message()));
+    return absl::StrCat(Name(node), " refuses an undamaged store: ", std::string(status.message()));
   });
 }
 
 void EdgeChecks::OnAccepted(NodeId node, bool log_lost) {
   verdicts_.Expect(Check::kLogIsThere, !log_lost,
-                   [&] { return absl::StrCat(Name(node), " starts without the log that it had"); });
+                   [&] { return absl::StrCat(Name(node), " starts although it lost its log"); });
 }
 
 void EdgeChecks::OnRecoveredTwice(NodeId node, const Recovered& first, const Recovered& second) {
   verdicts_.Expect(Check::kRecoveredTwice, first == second, [&] {
-    return absl::StrCat(Name(node), " recovers something else the second time");
+    return absl::StrCat(Name(node), " recovers a different state the second time");
   });
 }
 
@@ -57,7 +56,7 @@ void EdgeChecks::OnAsked(NodeId node, RequestId request) { At(node).asked.insert
 void EdgeChecks::OnAnswered(NodeId node, RequestId request) {
   verdicts_.Expect(Check::kAnsweredOnce, At(node).asked.erase(request) > 0, [&] {
     return absl::StrCat(Name(node), " answers request ", request.value(),
-                        ", which nobody has open at this process");
+                        ", which is not pending at this process");
   });
 }
 
@@ -65,7 +64,8 @@ std::optional<KvReply> EdgeChecks::OnReply(const Payload& result,
                                            absl::FunctionRef<std::string()> operation) {
   absl::StatusOr<KvReply> reply = DecodeReply(result.bytes());
   const bool good = verdicts_.Expect(Check::kWellFormedAnswer, reply.ok(), [&] {
-    return absl::StrCat("no reply: ", operation(), ": ", std::string(reply.status().message()));
+    return absl::StrCat("malformed reply: ", operation(), ": ",
+                        std::string(reply.status().message()));
   });
   if (!good) return std::nullopt;
   return *std::move(reply);
@@ -73,7 +73,7 @@ std::optional<KvReply> EdgeChecks::OnReply(const Payload& result,
 
 void EdgeChecks::OnCatalogueReply(bool well_formed) {
   verdicts_.Expect(Check::kWellFormedAnswer, well_formed,
-                   [] { return std::string("no reply of the catalogue"); });
+                   [] { return std::string("malformed reply from the catalogue"); });
 }
 
 void EdgeChecks::OnServed(const Served& served, absl::FunctionRef<std::string()> operation) {
@@ -90,7 +90,7 @@ void EdgeChecks::OnServed(const Served& served, absl::FunctionRef<std::string()>
     case Served::How::kGivenUp:
       return expect(false, "not answered in time", "");
     case Served::How::kUnknown:
-      return expect(false, "nobody knows", "");
+      return expect(false, "outcome unknown", "");
     case Served::How::kRefused:
       return expect(false, "refused ", served.refusal);
   }
@@ -101,11 +101,11 @@ void EdgeChecks::OnServed(const Served& served, absl::FunctionRef<std::string()>
 void EdgeChecks::OnDecoded(const Frame& sent, bool spoiled, const absl::StatusOr<Frame>& got) {
   if (spoiled) {
     verdicts_.Expect(Check::kSpoiledFrame, !got.ok(),
-                     [&] { return "a spoiled frame was taken: " + Render(sent); });
+                     [&] { return "a corrupt frame was accepted: " + Render(sent); });
     return;
   }
   verdicts_.Expect(Check::kRoundTrip, got.ok() && *got == sent, [&] {
-    return "a frame is not what was encoded: " + Render(sent) +
+    return "a frame differs after encoding and decoding: " + Render(sent) +
            (got.ok() ? "" : ": " + std::string(got.status().message()));
   });
 }
@@ -117,13 +117,13 @@ void EdgeChecks::OnWakeup(NodeId node, std::int64_t at) {
   mine.wakeups_at_once = mine.last_wakeup == at ? mine.wakeups_at_once + 1 : 0;
   mine.last_wakeup = at;
   verdicts_.Expect(Check::kWakeups, mine.wakeups_at_once <= kMostWakeupsAtOnce, [&] {
-    return absl::StrCat(Name(node), " wants to be called again and again at one instant");
+    return absl::StrCat(Name(node), " keeps requesting wake-ups at the same instant");
   });
 }
 
 void EdgeChecks::OnEvents(std::uint64_t events) {
   verdicts_.Expect(Check::kRunEnds, events <= kMostEvents,
-                   [] { return std::string("the run does not come to its end"); });
+                   [] { return std::string("the run does not terminate"); });
 }
 
 void EdgeChecks::OnDue(Check check, const std::optional<std::string>& missing, std::int64_t now,
@@ -140,9 +140,9 @@ void EdgeChecks::OnTermSpan(const TermSpan& terms) {
       kTermsOfStragglers +
       static_cast<std::uint64_t>(terms.span / (kTimeoutsATerm * terms.patience));
   verdicts_.Expect(Check::kFewTerms, terms.after.value() <= terms.before.value() + allowed, [&] {
-    return absl::StrCat("group ", terms.group.value(), " goes in circles: from term ",
+    return absl::StrCat("group ", terms.group.value(), " keeps holding elections: from term ",
                         terms.before.value(), " to ", terms.after.value(), " within ", terms.span,
-                        " ns of a sound network, where ", allowed, " more may be");
+                        " ns of a healthy network, where ", allowed, " new terms are allowed");
   });
 }
 
@@ -151,12 +151,12 @@ void EdgeChecks::OnTermSpan(const TermSpan& terms) {
 void EdgeChecks::OnContentDigest(const std::string& who, const absl::StatusOr<Digest>& computed,
                                  Digest kept) {
   verdicts_.Expect(Check::kDigestOfContent, computed.ok() && *computed == kept,
-                   [&] { return who + ": the digest kept is not that of the content"; });
+                   [&] { return who + ": the stored digest does not match the content"; });
 }
 
 void EdgeChecks::OnSize(const std::string& who, const Counted& read, const Counted& kept) {
   verdicts_.Expect(Check::kDigestOfContent, read == kept, [&] {
-    return absl::StrCat(who, ": counts ", kept.first, " rows of ", kept.second, " bytes, and has ",
+    return absl::StrCat(who, ": counts ", kept.first, " rows of ", kept.second, " bytes, but has ",
                         read.first, " of ", read.second);
   });
 }
@@ -164,7 +164,7 @@ void EdgeChecks::OnSize(const std::string& who, const Counted& read, const Count
 void EdgeChecks::OnState(const std::string& who, const StateMark& state, const StateMark& of_log) {
   verdicts_.Expect(Check::kLogMakesState, state == of_log, [&] {
     return absl::StrCat(who, ": revision ", state.revision.value(), " at ", state.applied.value(),
-                        ", the log makes ", of_log.revision.value(), " at ",
+                        ", but the log gives ", of_log.revision.value(), " at ",
                         of_log.applied.value());
   });
 }
@@ -197,9 +197,9 @@ void CalmWatch::OnLook(const Look& look) {
   }
   if (!is_calm) return;
   verdicts_.Expect(Check::kProgressInCalm, lasts <= look.span, [&] {
-    return absl::StrCat("group ", longest->group.value(), " was asked for ",
+    return absl::StrCat("group ", longest->group.value(), " had pending ",
                         longest->kind == Kind::kWrites ? "writes" : "answers", ", and for ",
-                        Seconds(lasts), " nothing was done though nothing was broken");
+                        Seconds(lasts), " it made no progress although no fault was active");
   });
 }
 

@@ -49,7 +49,7 @@ void Eras::OnLeft(NodeId id, GroupId number, const EraGossip& gossip) {
         have->have.origins().begin(), have->have.origins().end(),
         [&](const OriginAt& last) { return HoldsUpTo(node, group, last.origin) >= last.seq; });
     verdicts_.Expect(Check::kShownIsDurable, holds, [&] {
-      return absl::StrCat(Where(id, group), "says that it holds ", Render(have->have),
+      return absl::StrCat(Where(id, group), "reports holding ", Render(have->have),
                           ", its disk holds ", Render(durable));
     });
     node.promised[group].Join(have->have);
@@ -65,15 +65,15 @@ void Eras::OnMode(NodeId node, GroupId number, const ModeState& mode, const Conf
     return one.epoch == now.epoch && one.Members() == now.Members();
   });
   verdicts_.Expect(Check::kFence, is_known, [&] {
-    return absl::StrCat(Where(node, group->first), "goes on with the members ", Render(now),
-                        ", which nobody has decided on");
+    return absl::StrCat(Where(node, group->first), "continues with the members ", Render(now),
+                        ", which no configuration names");
   });
   fences_.OnMode(node, number, mode, now);
   // What would differ is found at each replica by itself; damage of a store is found when it is read.
   const bool may_differ = ever_spoiled_.contains(number);
   verdicts_.Expect(Check::kMergeOfVector, may_differ || mode.given_up != GivenUp::kDiffers, [&] {
-    return absl::StrCat(Where(node, group->first), "a switch is given up since n",
-                        mode.blocked_by.value(), " had other rows");
+    return absl::StrCat(Where(node, group->first), "a switch is aborted because n",
+                        mode.blocked_by.value(), " had diverged");
   });
 }
 
@@ -87,8 +87,8 @@ void Eras::OnCut(GroupId number, std::string_view payload) {
   const EraId* latest = Latest(number);
   const bool differs = step && step->why == GivenUp::kDiffers && !ever_spoiled_.contains(number);
   verdicts_.Expect(Check::kMergeOfVector, !differs, [&] {
-    return absl::StrCat("g", number.value(), ": a switch is given up since n",
-                        step->blocked_by.value(), " has other rows than others at the same place");
+    return absl::StrCat("g", number.value(), ": a switch is aborted because n",
+                        step->blocked_by.value(), " has diverged from other replicas");
   });
   if (step && step->kind == StepKind::kCut && latest != nullptr)
     groups_.at(*latest).due.Join(step->upto);
@@ -100,7 +100,7 @@ void Eras::OnCollect(NodeId id, GroupId of, std::string_view payload) {
   const auto found = groups_.find(number);
   const bool good = collect && found != groups_.end();
   if (!verdicts_.Expect(Check::kCollected, good, [&] {
-        return Where(id, number) + "drops tombstones for an entry that is of no era";
+        return Where(id, number) + "drops tombstones for an entry that belongs to no era";
       }))
     return;
   Group& group = found->second;
@@ -117,7 +117,7 @@ void Eras::OnCollect(NodeId id, GroupId of, std::string_view payload) {
     const bool is_lost = StandsOnlyWithLost(number, last);
     verdicts_.Expect(Check::kCollected, is_lost || AllHold(number, last), [&] {
       return absl::StrCat(Where(id, number), "drops tombstones up to ", collect->upto.value(), ", ",
-                          Show(last), " is older and stands on ", HoldersOf(number, last),
+                          Show(last), " is older and is on ", HoldersOf(number, last),
                           " disks, not on those of all members");
     });
   }
@@ -141,7 +141,7 @@ void Eras::OnState(NodeId id, EraId number, const VersionVector& merged, Index a
       group->second.states.try_emplace({merged.digest().value, applied}, state).first->second;
   verdicts_.Expect(Check::kMergeOfVector, known == state, [&] {
     return absl::StrCat(Where(id, number), "its state at ", Render(merged),
-                        " is another one than the first seen there");
+                        " differs from the first state seen there");
   });
 }
 
@@ -161,7 +161,7 @@ void Eras::OnEnd() {
       const EraId at = number;
       verdicts_.Expect(Check::kFate, HoldersOf(at, acked.dot) > 0, [&] {
         return absl::StrCat("g", at.group.value(), " era ", at.era, ": ", Show(acked.dot),
-                            " was acknowledged, and stands on no disk");
+                            " was acknowledged, but is on no disk");
       });
     }
   }

@@ -37,7 +37,8 @@ void Eras::OnRefused(NodeId node, const Asked& asked) {
     if (write.dot == OriginAt{}) continue;  // of the era before
     const bool same = write.value == value && group.makers.at(write.dot.origin) == node;
     verdicts_.Expect(Check::kTruthfulFail, !same, [&] {
-      return absl::StrCat(Where(node, asked.era), "refuses what is ", Show(write.dot));
+      return absl::StrCat(Where(node, asked.era), "refuses a write that exists as ",
+                          Show(write.dot));
     });
   }
 }
@@ -48,8 +49,7 @@ void Eras::OnQuery(NodeId id, RequestId request, std::uint64_t date_ms) {
   if (asked == node.asked.end()) return;
   asked->second.date_ms = date_ms;
   verdicts_.Expect(Check::kMergeOfVector, !node.stalled.contains(asked->second.request.group), [&] {
-    return Where(id, asked->second.era) +
-           "reads rows that it has found to be others than most have";
+    return Where(id, asked->second.era) + "serves rows that it knows have diverged";
   });
 }
 
@@ -66,7 +66,7 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   const bool good = reply.ok() && Decode(outcome.token.bytes(), seen) &&
                     groups_.contains({asked.request.group, seen.era});
   if (!verdicts_.Expect(Check::kWellFormedAnswer, good || groups_.at(asked.era).dropped, [&] {
-        return Where(id, asked.era) + "an answer without a reply or a token";
+        return Where(id, asked.era) + "a response without a reply or a token";
       }))
     return;
   if (!good) return;
@@ -111,13 +111,13 @@ void Eras::CheckWrite(const Group& group, NodeId id, const Asked& asked, const K
   const auto where = [&] { return Where(id, number); };
   const std::optional<OriginAt> acked = AckedBy(group, id, seen);
   if (!verdicts_.Expect(Check::kFate, acked.has_value(),
-                        [&] { return where() + "acknowledges a write that is no entry"; }))
+                        [&] { return where() + "acknowledges a write that has no entry"; }))
     return;
   const OriginAt dot = *acked;
   const auto log = group.logs.find(dot.origin);
   const bool made = log != group.logs.end() && dot.seq.value() <= log->second.size();
   if (!verdicts_.Expect(Check::kFate, made, [&] {
-        return absl::StrCat(where(), "acknowledges ", Show(dot), ", which was never made");
+        return absl::StrCat(where(), "acknowledges ", Show(dot), ", which was never created");
       }))
     return;
   const Copies copies = asked.request.copies;
@@ -126,8 +126,8 @@ void Eras::CheckWrite(const Group& group, NodeId id, const Asked& asked, const K
                       : copies == kAllCopies    ? AllHold(number, dot)
                                                 : VotersHold(number, dot, copies.value());
   verdicts_.Expect(Check::kFate, group.ended || enough, [&] {
-    return absl::StrCat(where(), "acknowledges ", Show(dot), " on ", holders, " disks, asked for ",
-                        copies.value());
+    return absl::StrCat(where(), "acknowledges ", Show(dot), " on ", holders,
+                        " disks; the client requested ", copies.value());
   });
   const Stamp stamp = log->second[dot.seq.value() - 1].stamp;
   const Version version{number.era, stamp.value(), dot.origin.value()};
@@ -152,7 +152,7 @@ void Eras::CheckWrite(const Group& group, NodeId id, const Asked& asked, const K
         });
     verdicts_.Expect(Check::kFate, stands, [&] {
       return absl::StrCat(where(), "acknowledges ", Show(each.second.first), " at ", each.first,
-                          " as ", Show(dot), ", where it does not stand");
+                          " as ", Show(dot), ", which does not contain it");
     });
   }
   Token brought;
@@ -167,14 +167,14 @@ void Eras::CheckWrite(const Group& group, NodeId id, const Asked& asked, const K
     for (const Write& other : writes->second) {
       if (other.dot == dot || !brought.seen.Holds(other.dot)) continue;
       verdicts_.Expect(Check::kSeenIsShown, Finds(group, *own, other), [&] {
-        return absl::StrCat(where(), "does not find ", Show(other.dot), " for ", Show(dot),
+        return absl::StrCat(where(), "does not see ", Show(other.dot), " for ", Show(dot),
                             ", whose client had seen it");
       });
     }
   }
   for (const ReplyRow& row : reply.rows) {
     verdicts_.Expect(Check::kFate, row.version == Version{} || row.version == version, [&] {
-      return absl::StrCat(where(), "tells another version than that of ", Show(dot));
+      return absl::StrCat(where(), "returns a different version from that of ", Show(dot));
     });
   }
   verdicts_.Expect(Check::kSeenIsShown, seen.Covers(brought.seen), [&] {
@@ -185,7 +185,7 @@ void Eras::CheckWrite(const Group& group, NodeId id, const Asked& asked, const K
     const auto theirs = group.logs.find(at.origin);
     if (theirs == group.logs.end() || at.seq.value() > theirs->second.size()) continue;
     verdicts_.Expect(Check::kSeenIsShown, theirs->second[at.seq.value() - 1].stamp < stamp, [&] {
-      return absl::StrCat(where(), "stamps ", Show(dot), " before ", Show(at),
+      return absl::StrCat(where(), "timestamps ", Show(dot), " before ", Show(at),
                           ", which its client had seen");
     });
   }
@@ -221,7 +221,7 @@ void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const Kv
   const bool quorum = asked.request.read_level == ReadLevel::kQuorum;
   verdicts_.Expect(
       Check::kQuorumRead, !quorum || seen.Covers(StillThere(number, asked.floor)), [&] {
-        return absl::StrCat(where(), "shows ", Render(seen), " to a quorum read that came when ",
+        return absl::StrCat(where(), "shows ", Render(seen), " to a quorum read that arrived when ",
                             Render(asked.floor), " was acknowledged by a majority");
       });
   const VersionVector& durable = nodes_[id].durable[number];
@@ -237,7 +237,7 @@ void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const Kv
   const std::uint64_t latest_ms = std::max(date_ms, group.latest_date_ms);
   for (const ReplyRow& row : reply.rows) {
     verdicts_.Expect(Check::kOverStaysOver, row.expiry_ms == 0 || row.expiry_ms > date_ms, [&] {
-      return absl::StrCat(where(), "shows ", row.key, ", which is over: it is ", date_ms);
+      return absl::StrCat(where(), "shows ", row.key, ", which has expired: the time is ", date_ms);
     });
   }
   const auto shown = [&](const Write* winner, std::uint64_t by_ms) {
@@ -264,7 +264,7 @@ void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const Kv
   const auto expect = [&](bool holds, const std::string& key, const char* what) {
     return verdicts_.Expect(Check::kMergeOfVector, holds, [&] {
       return absl::StrCat(where(), "at ", Render(seen), " ", what, " ", key,
-                          ": not what merging these entries gives");
+                          ": differs from the merge of these entries");
     });
   };
   if (!expect(reply.rows.size() <= due.size(), "", "shows too many rows")) return;

@@ -22,7 +22,8 @@ std::optional<std::string> RefuteVoters(const Excuse& excuse, const ExcuseFacts&
     if (excuse.voters.size() != facts.nodes) return "it does not name every voter";
     for (std::size_t i = 0; i < excuse.voters.size(); ++i) {
       if (excuse.voters[i] != NodeId(static_cast<std::uint32_t>(i + 1))) {
-        return absl::StrCat("n", excuse.voters[i].value(), " stands where n", i + 1, " votes");
+        return absl::StrCat("n", excuse.voters[i].value(), " is listed in place of n", i + 1,
+                            ", a voter");
       }
     }
     return std::nullopt;
@@ -71,12 +72,12 @@ std::optional<std::string> Refute(const Excuse& excuse, const DamageLog& damage,
         first = &one;
       }
     }
-    if (first == nullptr) return who + " was never damaged, or mended since";
+    if (first == nullptr) return who + " was never damaged, or has been repaired";
     for (const NodeId whole : facts.whole) {
-      if (whole == claimed.node) return who + " is said to be lost, but its stores are whole";
+      if (whole == claimed.node) return who + " is listed as lost, but its stores are intact";
     }
-    if (!(*first == claimed)) return who + " was damaged otherwise than it says";
-    if (claimed.event < before) return who + " stands out of order";
+    if (!(*first == claimed)) return who + " was damaged differently from what it says";
+    if (claimed.event < before) return who + " is out of order";
     if (claimed.event > facts.event || claimed.at_ns > facts.now_ns) {
       return who + " is damaged after the end";
     }
@@ -87,7 +88,7 @@ std::optional<std::string> Refute(const Excuse& excuse, const DamageLog& damage,
   if (left >= quorum) return absl::StrCat(left, " voters are left, which is a quorum");
   if (breaking == nullptr || breaking->event != excuse.since_event ||
       breaking->at_ns != excuse.since_ns) {
-    return "there is no quorum since another moment";
+    return "the quorum was lost at a different time";
   }
   return std::nullopt;
 }

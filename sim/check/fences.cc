@@ -27,14 +27,14 @@ void Fences::OnMode(NodeId node, GroupId number, const ModeState& mode, const Co
     if (word.fence != mode.fence) continue;
     ++bound;
     verdicts_.Expect(Check::kFence, mode.cut.Covers(word.held), [&] {
-      return absl::StrCat("g", number.value(), ": the cut behind the fence at ", mode.fence.value(),
+      return absl::StrCat("g", number.value(), ": the cut after the fence at ", mode.fence.value(),
                           " is ", Render(mode.cut), ", n", member.value(), " held ",
                           Render(word.held));
     });
   }
   verdicts_.Expect(Check::kFence, bound >= era.needed, [&] {
     return absl::StrCat("g", number.value(), ": a cut is made when ", bound, " of ", era.members,
-                        " members have said that they take no writes since ", mode.fence.value());
+                        " members have reported the fence at ", mode.fence.value());
   });
 }
 
@@ -53,8 +53,8 @@ void Fences::OnSaid(NodeId node, GroupId number, std::uint32_t of, const EraHave
   if (era.epochs[node] > attempt->second.epoch) return;
   if (attempt->second.cut) may.Join(*attempt->second.cut);
   verdicts_.Expect(Check::kFence, may.Covers(said.have), [&] {
-    return absl::StrCat("n", node.value(), " g", number.value(), ": says that it holds ",
-                        Render(said.have), ", and takes nothing beyond ", Render(may),
+    return absl::StrCat("n", node.value(), " g", number.value(), ": reports holding ",
+                        Render(said.have), ", but may hold nothing beyond ", Render(may),
                         " since the fence at ", word.fence.value());
   });
 }
@@ -73,8 +73,8 @@ void Fences::OnEnded(GroupId number, std::uint32_t of, const VersionVector& cut)
   });
   verdicts_.Expect(Check::kFence, static_cast<std::size_t>(still) >= era.needed, [&] {
     return absl::StrCat("g", number.value(), ": an era ends with ", Render(cut), " when ", still,
-                        " of ", era.members,
-                        " members have said that they have merged just that since ", fence.value());
+                        " of ", era.members, " members have reported merging exactly that since ",
+                        fence.value());
   });
 }
 

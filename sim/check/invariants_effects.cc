@@ -118,8 +118,8 @@ void Invariants::NoteFlushed(StepOf& step, const MapFlushed& flushed) {
     if (seat.dropped) continue;
     if (!seat.map_known || seat.map_generation != one.generation) continue;
     Expect(Check::kNoGap, one.applied <= seat.map_durable, [&] {
-      return absl::StrCat(Where(step.id, one.group), "is told that its map holds ",
-                          one.applied.value(), " durably, which is ", seat.map_durable.value());
+      return absl::StrCat(Where(step.id, one.group), "is told that its state store holds ",
+                          one.applied.value(), " durably, but it holds ", seat.map_durable.value());
     });
   }
 }
@@ -132,8 +132,8 @@ void Invariants::CheckLinkUp(StepOf& step, const LinkUp& up) {
   node.links.insert_or_assign(up.peer, up.boot);
   const Node& peer = At(up.peer);
   Expect(Check::kOwnLife, up.boot > BootNumber() && up.boot <= peer.boot, [&] {
-    return absl::StrCat("n", step.id.value(), " is linked to life ", up.boot.value(), " of n",
-                        up.peer.value(), ", which is in life ", peer.boot.value());
+    return absl::StrCat("n", step.id.value(), " is linked to boot ", up.boot.value(), " of n",
+                        up.peer.value(), ", which is in boot ", peer.boot.value());
   });
   if (!node.arrival) return;
   const Arrival& came = *node.arrival;
@@ -143,7 +143,7 @@ void Invariants::CheckLinkUp(StepOf& step, const LinkUp& up) {
              came.cluster.value_or(node.identity.cluster) == node.identity.cluster,
          [&] {
            return absl::StrCat("n", step.id.value(), " is linked to n", up.peer.value(),
-                               " by a frame of life ", came.boot.value(), " of n",
+                               " by a frame of boot ", came.boot.value(), " of n",
                                came.from.value(), ", incarnation ", came.incarnation.value());
          });
 }
@@ -160,11 +160,11 @@ void Invariants::CheckOwnLife(StepOf& step, const FrameReceived& frame) {
          agreed && meant && came.from == frame.from && came.to == step.id &&
              came.incarnation == At(frame.from).identity.incarnation,
          [&] {
-           return absl::StrCat("n", step.id.value(), " takes a frame of life ", came.boot.value(),
+           return absl::StrCat("n", step.id.value(), " accepts a frame of boot ", came.boot.value(),
                                " of n", came.from.value(), ", incarnation ",
                                came.incarnation.value(),
-                               agreed ? "" : ", which its link is not agreed with",
-                               meant ? "" : ", which was not meant for its own life");
+                               agreed ? "" : ", which its link was not agreed with",
+                               meant ? "" : ", which was meant for another boot");
          });
 }
 
@@ -174,7 +174,7 @@ void Invariants::CheckDamage(StepOf& step, const NodeView& whole) {
   if (step.input == nullptr) {
     if (std::exchange(node.damage_read, false)) {
       Expect(Check::kCorruptionStops, whole.stopped, [&] {
-        return absl::StrCat("n", step.id.value(), " starts on a map that it cannot read");
+        return absl::StrCat("n", step.id.value(), " starts on a state store that it cannot read");
       });
     }
     return;
@@ -183,12 +183,12 @@ void Invariants::CheckDamage(StepOf& step, const NodeView& whole) {
     if (touched) {
       Expect(Check::kCorruptionStops, !ok, [&] {
         return absl::StrCat("n", step.id.value(), " is told by ", NameOf(*step.input),
-                            " what it read of a spoiled row");
+                            " the content of a corrupt row");
       });
     }
     if (ok || !must_stop) return;
     Expect(Check::kCorruptionStops, whole.stopped, [&] {
-      return absl::StrCat("n", step.id.value(), " goes on after ", NameOf(*step.input),
+      return absl::StrCat("n", step.id.value(), " continues after ", NameOf(*step.input),
                           " told it that its store cannot be read");
     });
   };
@@ -295,7 +295,7 @@ void Invariants::CheckApply(StepOf& step, const Apply& apply) {
     if (!Expect(Check::kStateMachineSafety, committed != nullptr && committed->prefix == prefix,
                 [&] {
                   return absl::StrCat(Where(step.id, slot), "applies at ", at.value(),
-                                      " another entry than was committed there");
+                                      " a different entry from the one committed there");
                 })) {
       return;
     }
@@ -319,7 +319,7 @@ void Invariants::CheckQuery(StepOf& step, const RunQuery& query) {
     if (request == step.node.requests.end() || !request->second.reads) continue;
     Expect(Check::kReadIndex, query.after_applied >= request->second.floor, [&] {
       return absl::StrCat(Where(step.id, query.group), "reads at ", query.after_applied.value(),
-                          " for a request that came when ", request->second.floor.value(),
+                          " for a request that arrived when ", request->second.floor.value(),
                           " was committed");
     });
     CheckConfirmed(step, SlotOf(query.group), request->second);
@@ -339,8 +339,8 @@ void Invariants::CheckConfirmed(StepOf& step, std::uint32_t slot, const Request&
                 }));
       });
   Expect(Check::kReadIndex, asked, [&] {
-    return absl::StrCat(Where(step.id, slot), "reads without a quorum having been asked since the",
-                        " request came in");
+    return absl::StrCat(Where(step.id, slot), "reads without a quorum confirmation since the",
+                        " request arrived");
   });
 }
 
@@ -357,8 +357,8 @@ void Invariants::CheckSend(StepOf& step, const Send& send) {
     const Term term = TermTold(send.message, send.message.group).value_or(view->term);
     // A step may speak in every term it went through.
     Expect(Check::kTermSource, term <= view->term && term >= seat.before.term, [&] {
-      return absl::StrCat(Where(step.id, slot), "speaks as of term ", term.value(), " in term ",
-                          view->term.value());
+      return absl::StrCat(Where(step.id, slot), "sends a message of term ", term.value(),
+                          " in term ", view->term.value());
     });
   }
   const auto* vote = std::get_if<VoteReply>(&send.message.message);
@@ -368,7 +368,7 @@ void Invariants::CheckSend(StepOf& step, const Send& send) {
   // Whether its own write got through is unknown for good: it may promise nothing more.
   if (grants || accepts) {
     Expect(Check::kFailedSync, !step.node.disk_failed, [&] {
-      return absl::StrCat(Where(step.id, slot), "makes promises after its disk has failed");
+      return absl::StrCat(Where(step.id, slot), "sends acknowledgements after its disk has failed");
     });
   }
   if (grants) CheckGrant(step, slot, send, *vote);
@@ -382,8 +382,8 @@ void Invariants::CheckLogBehindState(const StepOf& step, std::uint32_t slot, Ent
   const Before& before = SeatOf(step.node, slot).before;
   if (!before.known) return;
   Expect(Check::kNoGap, before.start.index <= state.index, [&] {
-    return absl::StrCat(Where(step.id, slot), "sends the state of ", Show(state),
-                        " with a log that begins behind ", before.start.index.value());
+    return absl::StrCat(Where(step.id, slot), "sends the snapshot at ", Show(state),
+                        " with a log that begins after ", before.start.index.value());
   });
 }
 

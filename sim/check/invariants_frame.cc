@@ -15,8 +15,8 @@ void Invariants::OnBatchLeft(NodeId id, const BatchFrame& batch) {
       Check::kOwnLife,
       batch.from == id && conn.boot == node.boot && conn.incarnation == node.identity.incarnation,
       [&] {
-        return absl::StrCat("n", id.value(), " speaks as life ", conn.boot.value(), " of n",
-                            batch.from.value(), " in life ", node.boot.value());
+        return absl::StrCat("n", id.value(), " sends as boot ", conn.boot.value(), " of n",
+                            batch.from.value(), " in boot ", node.boot.value());
       });
   OnFrameLeft(id, batch.to, batch.messages);
 }
@@ -113,7 +113,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
           [&](const SnapshotChunk& m) {
             CheckLeads(id, slot, m.term);
             Expect(Check::kInstall, HoldsCommitted(slot, m.name.entry), [&] {
-              return absl::StrCat(Where(id, slot), "sends the state of ", Show(m.name.entry),
+              return absl::StrCat(Where(id, slot), "sends the snapshot at ", Show(m.name.entry),
                                   ", which was never committed");
             });
             // In an eventual era it is as of a vector, too.
@@ -141,7 +141,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
             for (const ForwardedOutcome& outcome : m.outcomes) {
               if (outcome.verdict != ForwardVerdict::kApplied) continue;
               Expect(Check::kCommittedOnQuorum, outcome.index <= ghosts_[slot].committed(), [&] {
-                return absl::StrCat(Where(id, slot), "tells of a write at ", outcome.index.value(),
+                return absl::StrCat(Where(id, slot), "reports a write at ", outcome.index.value(),
                                     ", which is not committed");
               });
             }
@@ -159,7 +159,7 @@ bool Invariants::IsDropped(Node& node, std::uint32_t slot) {
 void Invariants::CheckTermDurable(NodeId id, Node& node, std::uint32_t slot, Term term) {
   const HardState& durable = node.disk.durable(slot).hard;
   Expect(Check::kDurableBeforeReply, durable.term >= term, [&] {
-    return absl::StrCat(Where(id, slot), "speaks in term ", term.value(),
+    return absl::StrCat(Where(id, slot), "sends in term ", term.value(),
                         " while its disk holds only ", durable.term.value());
   });
   Seat& seat = SeatOf(node, slot);
@@ -172,7 +172,7 @@ void Invariants::CheckLeads(NodeId id, std::uint32_t slot, Term term) {
   const bool latest = !leaders.empty() && leaders.rbegin()->first == term;
   const auto leader = latest ? std::prev(leaders.end()) : leaders.find(term);
   Expect(Check::kOneLeaderATerm, leader != leaders.end() && leader->second == id, [&] {
-    return absl::StrCat(Where(id, slot), "speaks as leader of term ", term.value(),
+    return absl::StrCat(Where(id, slot), "sends as leader of term ", term.value(),
                         ", which it never was");
   });
 }
@@ -184,14 +184,14 @@ void Invariants::CheckChunk(NodeId id, std::uint32_t slot, EntryId entry, std::u
       ghosts_[slot].chunks.try_emplace(std::pair(entry.index, number), rows.digest());
   const Digest first = known->second;
   Expect(Check::kSnapshotContent, fresh || first == rows.digest(), [&] {
-    return absl::StrCat(Where(id, slot), "has another chunk ", number, " of the state of ",
-                        Show(entry), " than was first sent");
+    return absl::StrCat(Where(id, slot), "has a different chunk ", number, " of the snapshot at ",
+                        Show(entry), " from the one first sent");
   });
 }
 
 void Invariants::CheckCommitTold(NodeId id, std::uint32_t slot, EntryId entry) {
   Expect(Check::kCommitKnown, HoldsCommitted(slot, entry), [&] {
-    return absl::StrCat(Where(id, slot), "tells that ", Show(entry),
+    return absl::StrCat(Where(id, slot), "reports that ", Show(entry),
                         " is committed, which it is not");
   });
 }
@@ -235,14 +235,14 @@ void Invariants::CheckAppendLeft(NodeId id, std::uint32_t slot, const AppendRequ
              options_.max_append_bytes);
   const bool unseen = CommitIsUnseen(slot, request.commit);
   Expect(Check::kCommitKnown, unseen || request.commit <= ghost.committed(), [&] {
-    return absl::StrCat(Where(id, slot), "tells that ", request.commit.value(),
+    return absl::StrCat(Where(id, slot), "reports that ", request.commit.value(),
                         " is committed, which it is not");
   });
   if (request.prev.index < ghost.forgotten()) return;
   const GhostEntry* prev = ghost.Find(request.prev);
   if (!Expect(Check::kContiguousAppend, prev != nullptr, [&] {
-        return absl::StrCat(Where(id, slot), "sends entries behind ", Show(request.prev),
-                            ", which nobody ever made");
+        return absl::StrCat(Where(id, slot), "sends entries after ", Show(request.prev),
+                            ", which was never created");
       })) {
     return;
   }
@@ -258,7 +258,7 @@ void Invariants::CheckAppendLeft(NodeId id, std::uint32_t slot, const AppendRequ
                     known->prefix == prefix,
                 [&] {
                   return absl::StrCat(Where(id, slot), "sends as entry ", at.value(), "/",
-                                      entry.term.value(), " what was not made there");
+                                      entry.term.value(), " something that was not created there");
                 })) {
       return;
     }
@@ -289,7 +289,7 @@ void Invariants::CheckAckLeft(NodeId id, NodeId to, Node& node, std::uint32_t sl
   if (!theirs && match < leader.disk.written(slot).start().entry.index) return;
   Expect(Check::kMatchIsDurable, theirs && *theirs == *held, [&] {
     return absl::StrCat(Where(id, slot), "acknowledges ", match.value(),
-                        ", but its leader has another entry there");
+                        ", but its leader has a different entry there");
   });
 }
 
@@ -307,7 +307,7 @@ void Invariants::OnReplyLeft(NodeId id, RequestId request, const Outcome& outcom
   if (asked.reads) {
     Expect(Check::kReadIndex, outcome.serial >= asked.floor, [&] {
       return absl::StrCat(Where(id, asked.group), "answers a read at ", outcome.serial.value(),
-                          " that came when ", asked.floor.value(), " was committed");
+                          " that arrived when ", asked.floor.value(), " was committed");
     });
     return;
   }

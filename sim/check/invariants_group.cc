@@ -68,7 +68,7 @@ void Invariants::CheckGroup(StepOf& step, const GroupView& view) {
 void Invariants::CheckOrder(const StepOf& step, const GroupView& view) {
   Expect(Check::kNoGap, view.installing || view.start.index <= view.applied.index, [&] {
     return absl::StrCat(Where(step.id, view.group), "has applied ", view.applied.index.value(),
-                        " and a log that begins behind ", view.start.index.value());
+                        " and a log that begins after ", view.start.index.value());
   });
   Expect(Check::kApplyOrder, view.installing || view.applied.index <= view.commit, [&] {
     return absl::StrCat(Where(step.id, view.group), "has applied ", view.applied.index.value(),
@@ -111,15 +111,15 @@ void Invariants::CheckSinceBefore(StepOf& step, const GroupView& view, std::uint
   if (!before.known) return;
   const auto monotone = [&](bool holds, const char* what) {
     Expect(Check::kMonotone, holds,
-           [&] { return absl::StrCat(Where(step.id, slot), "its ", what, " has fallen"); });
+           [&] { return absl::StrCat(Where(step.id, slot), "its ", what, " has decreased"); });
   };
   monotone(view.term >= before.term, "term");
   monotone(view.commit >= before.commit, "commit index");
   monotone(view.applied.index >= before.applied.index, "applied index");
-  monotone(view.start.index >= before.start.index, "log's start");
+  monotone(view.start.index >= before.start.index, "log start");
   if (view.start != before.start) {
     Expect(Check::kNoGap, HoldsCommitted(slot, view.start), [&] {
-      return absl::StrCat(Where(step.id, slot), "has dropped what is not committed, up to ",
+      return absl::StrCat(Where(step.id, slot), "has compacted uncommitted entries, up to ",
                           Show(view.start));
     });
   }
@@ -178,8 +178,8 @@ void Invariants::CheckTermSource(const StepOf& step, const GroupView& view, cons
     const Term known = std::max(before.term, taught.greatest);
     const bool campaign = view.vote == step.id;
     Expect(Check::kTermSource, view.term <= known || (campaign && view.term == Next(known)), [&] {
-      return absl::StrCat(Where(step.id, view.group), "takes term ", view.term.value(),
-                          " which nobody told it");
+      return absl::StrCat(Where(step.id, view.group), "adopts term ", view.term.value(),
+                          ", which no message carried");
     });
   }
   if (!taught.any || taught.greatest >= before.term || CountsInAnyTerm(*frame)) return;
@@ -249,7 +249,7 @@ void Invariants::CheckNewLeader(StepOf& step, const GroupView& view, std::uint32
   const std::optional<std::uint64_t> prefix = PrefixOf(slot, image, committed);
   Expect(Check::kLeaderCompleteness, prefix && *prefix == must->prefix, [&] {
     return absl::StrCat(Where(step.id, slot), "leads term ", view.term.value(),
-                        " with a log without the committed entry ", committed.value());
+                        " with a log that lacks the committed entry ", committed.value());
   });
 }
 
@@ -265,7 +265,7 @@ void Invariants::CheckPeers(StepOf& step, const GroupView& view, std::uint32_t s
                           peer.match.value(), "/", peer.next.value(), " ");
     };
     Expect(Check::kProgress, peer.next > peer.match,
-           [&] { return at() + "is sent what it holds"; });
+           [&] { return at() + "is sent entries that it already holds"; });
     Expect(Check::kLimits, peer.in_flight > 0 || peer.in_flight_bytes == 0, [&] {
       return absl::StrCat(at(), "has ", peer.in_flight_bytes, " bytes in flight in no message");
     });
@@ -299,7 +299,7 @@ void Invariants::CheckPeers(StepOf& step, const GroupView& view, std::uint32_t s
     const std::optional<std::uint64_t> theirs = PrefixOf(slot, disk, peer.match);
     Expect(Check::kMatchIsDurable, mine && theirs && *mine == *theirs, [&] {
       return absl::StrCat(at(), "holds durably only up to ", disk.last().value(),
-                          ", or another entry there");
+                          ", or a different entry there");
     });
   }
 }
@@ -382,7 +382,7 @@ void Invariants::CheckCommit(StepOf& step, const GroupView& view, std::uint32_t 
          forgotten || (committed != nullptr && held && *held == committed->prefix), [&] {
            return absl::StrCat(Where(step.id, slot), "believes ", view.commit.value(),
                                " to be committed",
-                               committed == nullptr ? ", which it is not" : " of another log");
+                               committed == nullptr ? ", which it is not" : " in a different log");
          });
 }
 
@@ -413,8 +413,8 @@ void Invariants::CheckVerified(StepOf& step, const GroupView& view, const Before
     verified = std::max(verified, SeatOf(step.node, SlotOf(view.group)).offered);
   }
   Expect(Check::kCommitKnown, view.commit <= verified, [&] {
-    return absl::StrCat(Where(step.id, view.group), "takes ", view.commit.value(),
-                        " for committed where what it was told verifies ", verified.value());
+    return absl::StrCat(Where(step.id, view.group), "treats ", view.commit.value(),
+                        " as committed, but its messages verify only ", verified.value());
   });
 }
 
@@ -462,9 +462,9 @@ void Invariants::CheckConfiguration(StepOf& step, const GroupView& view, std::ui
          view.configuration_index == at &&
              (configuration == nullptr || *view.configuration == *configuration),
          [&] {
-           return absl::StrCat(Where(step.id, slot), "acts by the configuration of ",
+           return absl::StrCat(Where(step.id, slot), "uses the configuration of ",
                                view.configuration_index.value(), " ", Render(*view.configuration),
-                               " but its log says that of ", at.value());
+                               " but its log has that of ", at.value());
          });
 }
 
@@ -488,7 +488,7 @@ void Invariants::CheckRightToLead(StepOf& step, const GroupView& view, std::uint
   };
   const bool is_counted_on = seat.is_counted_on && IsAmong(last->learners, step.id);
   Expect(Check::kRoles, votes(*last) || votes(*until_now) || is_counted_on,
-         [&] { return absl::StrCat(Where(step.id, slot), "campaigns without vote"); });
+         [&] { return absl::StrCat(Where(step.id, slot), "campaigns without being a voter"); });
 }
 
 }  // namespace quorate::sim

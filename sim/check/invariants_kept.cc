@@ -28,12 +28,12 @@ void Invariants::CheckKept(const StepOf& step, const GroupView& view) {
   const std::optional<Pin>& pin = SeatOf(step.node, SlotOf(view.group)).pin;
   Expect(Check::kLimits, !pin || view.role == Role::kLeader, [&] {
     return absl::StrCat(Where(step.id, view.group),
-                        "keeps a state pinned for its peers although it does not lead");
+                        "keeps a snapshot pinned although it is not the leader");
   });
   const bool open = pin && pin->entry != Index();
   const std::uint64_t oldest = options_.snapshot_every * options_.max_view_age;
   Expect(Check::kLimits, !open || view.applied.index.value() <= pin->entry.value() + oldest, [&] {
-    return absl::StrCat(Where(step.id, view.group), "keeps the state of ", pin->entry.value(),
+    return absl::StrCat(Where(step.id, view.group), "keeps the snapshot at ", pin->entry.value(),
                         " pinned and has applied ", view.applied.index.value());
   });
   if (view.receiving || (pin && !open)) return;
@@ -41,9 +41,9 @@ void Invariants::CheckKept(const StepOf& step, const GroupView& view) {
   const std::uint64_t most = options_.snapshot_every + options_.log_keep;
   const bool due = bound.value() >= view.start.index.value() + most;
   Expect(Check::kLimits, !due || step.node.flush != PortRequest(), [&] {
-    return absl::StrCat(Where(step.id, view.group), "keeps its log behind ",
-                        view.start.index.value(), " although it may drop it up to ", bound.value(),
-                        ", and does not flush its map for it");
+    return absl::StrCat(Where(step.id, view.group), "keeps its log after ",
+                        view.start.index.value(), " although it may compact up to ", bound.value(),
+                        ", and does not flush its state store");
   });
 }
 

@@ -78,7 +78,7 @@ void Invariants::CheckAppend(StepOf& step, PersistSeq seq, const AppendEntries& 
   const GroupImage& image = step.node.disk.written(slot);
   if (!Expect(Check::kNoGap, append.first == Next(image.last()), [&] {
         return absl::StrCat(Where(step.id, slot), "appends at ", append.first.value(),
-                            " behind a log that ends at ", image.last().value());
+                            " after a log that ends at ", image.last().value());
       })) {
     return;
   }
@@ -89,8 +89,8 @@ void Invariants::CheckAppend(StepOf& step, PersistSeq seq, const AppendEntries& 
   for (const Entry& entry : append.entries) {
     dates_.OnAppended(append.group, entry);
     Expect(Check::kContiguousAppend, entry.term >= before, [&] {
-      return absl::StrCat(Where(step.id, slot), "appends term ", entry.term.value(),
-                          " behind term ", before.value(), " at ", at.value());
+      return absl::StrCat(Where(step.id, slot), "appends term ", entry.term.value(), " after term ",
+                          before.value(), " at ", at.value());
     });
     before = entry.term;
     prefix = PrefixAfter(prefix, entry);
@@ -98,8 +98,9 @@ void Invariants::CheckAppend(StepOf& step, PersistSeq seq, const AppendEntries& 
     const GhostEntry made{entry.term, prefix, entry.kind == EntryKind::kConfiguration};
     if (const GhostEntry* known = ghost.Find(id); known != nullptr) {
       Expect(Check::kLogMatching, known->prefix == prefix, [&] {
-        return absl::StrCat(Where(step.id, slot), "appends at ", Show(id),
-                            " another entry, or behind another log, than was made there");
+        return absl::StrCat(
+            Where(step.id, slot), "appends at ", Show(id),
+            " a different entry, or after a different log, from the one created there");
       });
     } else {
       CheckMade(step, slot, id, entry);
@@ -123,8 +124,8 @@ void Invariants::CheckMade(StepOf& step, std::uint32_t slot, EntryId at, const E
     }
   }
   Expect(Check::kOneMakerATerm, leader != leaders.end() && leader->second == step.id, [&] {
-    return absl::StrCat(Where(step.id, slot), "makes entry ", Show(at), " but does not lead term ",
-                        at.term.value());
+    return absl::StrCat(Where(step.id, slot), "creates entry ", Show(at),
+                        " but does not lead term ", at.term.value());
   });
   CheckTaken(step, slot, at, entry);
   if (entry.kind == EntryKind::kConfiguration) CheckNewConfiguration(step, slot, at, entry);
@@ -140,7 +141,8 @@ void Invariants::CheckTaken(const StepOf& step, std::uint32_t slot, EntryId at,
   if (view == nullptr || !before.known) return;
   const bool throughout = before.handing_over && view->handing_over && before.term == view->term;
   Expect(Check::kOneMakerATerm, !throughout, [&] {
-    return absl::StrCat(Where(step.id, slot), "makes entry ", Show(at), " while it hands over");
+    return absl::StrCat(Where(step.id, slot), "creates entry ", Show(at),
+                        " during a leadership transfer");
   });
 }
 
@@ -150,7 +152,7 @@ void Invariants::CheckNewConfiguration(StepOf& step, std::uint32_t slot, EntryId
   const GroupImage& image = step.node.disk.written(slot);
   const absl::StatusOr<Configuration> next = DecodeConfiguration(entry.payload.bytes());
   if (!Expect(Check::kConfigurationChange, next.ok() && !next->incoming.empty(), [&] {
-        return absl::StrCat(Where(step.id, slot), "makes a configuration that cannot be read at ",
+        return absl::StrCat(Where(step.id, slot), "creates a malformed configuration at ",
                             Show(at));
       })) {
     return;
@@ -182,7 +184,8 @@ void Invariants::CheckNewConfiguration(StepOf& step, std::uint32_t slot, EntryId
       legal = !now->joint() && VotersThatDiffer(now->incoming, next->incoming) <= 1;
     }
     Expect(Check::kConfigurationChange, legal && next->epoch == now->epoch + 1, [&] {
-      return absl::StrCat(Where(step.id, slot), "goes from ", Render(*now), " to ", Render(*next));
+      return absl::StrCat(Where(step.id, slot), "changes from ", Render(*now), " to ",
+                          Render(*next));
     });
     if (leaving) {
       NodeSet listeners = now->learners;
@@ -243,7 +246,7 @@ void Invariants::CheckDropPrefix(StepOf& step, PersistSeq seq, const DropPrefix&
   if (view != nullptr && entry.index > ghosts_[slot].committed()) CheckCommit(step, *view, slot);
   const std::optional<std::uint64_t> prefix = image.PrefixAt(entry.index);
   if (!Expect(Check::kNoGap, prefix && image.TermAt(entry.index) == entry.term, [&] {
-        return absl::StrCat(Where(step.id, slot), "drops its log up to ", Show(entry),
+        return absl::StrCat(Where(step.id, slot), "compacts its log up to ", Show(entry),
                             ", which it does not hold");
       })) {
     return;
@@ -251,14 +254,15 @@ void Invariants::CheckDropPrefix(StepOf& step, PersistSeq seq, const DropPrefix&
   if (drop.group != kSystemGroup && seat.map_known &&
       seat.map_generation == drop.start.generation) {
     Expect(Check::kNoGap, entry.index <= seat.map_durable, [&] {
-      return absl::StrCat(Where(step.id, slot), "drops its log up to ", Show(entry),
-                          " although the map holds only ", seat.map_durable.value(), " durably");
+      return absl::StrCat(Where(step.id, slot), "compacts its log up to ", Show(entry),
+                          " although the state store holds only ", seat.map_durable.value(),
+                          " durably");
     });
   }
   if (drop.start.generation != image.start().generation) {
     Expect(Check::kNoGap, seat.received == std::pair(drop.start.generation, entry.index), [&] {
-      return absl::StrCat(Where(step.id, slot), "goes on behind ", Show(entry),
-                          " although its map does not hold that state durably");
+      return absl::StrCat(Where(step.id, slot), "restarts its log after ", Show(entry),
+                          " although its state store does not hold that state durably");
     });
   }
   const auto [at, configuration] = ConfigurationIn(slot, image, entry.index);
@@ -267,8 +271,8 @@ void Invariants::CheckDropPrefix(StepOf& step, PersistSeq seq, const DropPrefix&
              (drop.start.configuration_index == at && drop.start.configuration == *configuration),
          [&] {
            return absl::StrCat(Where(step.id, slot), "keeps the configuration of ",
-                               drop.start.configuration_index.value(), " for a log behind ",
-                               Show(entry));
+                               drop.start.configuration_index.value(),
+                               " for a log that begins after ", Show(entry));
          });
   step.node.disk.DropPrefix(seq, slot,
                             GhostStart{.entry = entry,
@@ -288,21 +292,21 @@ void Invariants::CheckReset(StepOf& step, PersistSeq seq, const ResetLog& reset)
   if (birth) {
     // Numbers of namespaces are never given twice: what it knew and promised would be forgotten.
     Expect(Check::kInstall, !SeatOf(step.node, slot).dropped, [&] {
-      return absl::StrCat(Where(step.id, slot), "is born again after it was dropped");
+      return absl::StrCat(Where(step.id, slot), "is created again after it was dropped");
     });
     ghost.configurations.emplace(EntryId{}, reset.start.configuration);
     SeatOf(step.node, slot).apply_next = Next(entry.index);
     SeatOf(step.node, slot).map_known = false;
   }
   Expect(Check::kInstall, HoldsCommitted(slot, entry), [&] {
-    return absl::StrCat(Where(step.id, slot), "installs the state of ", Show(entry),
+    return absl::StrCat(Where(step.id, slot), "installs the snapshot at ", Show(entry),
                         ", which was never committed");
   });
   if (!birth && reset.group != kSystemGroup) {  // the system group's state is in the log's start
     const std::pair received = SeatOf(step.node, slot).received;
     Expect(Check::kNoGap, received == std::pair(reset.start.generation, entry.index), [&] {
-      return absl::StrCat(Where(step.id, slot), "begins its log behind ", Show(entry),
-                          " although its map does not hold that state durably");
+      return absl::StrCat(Where(step.id, slot), "begins its log after ", Show(entry),
+                          " although its state store does not hold that state durably");
     });
   }
   const auto [at, configuration] = CommittedConfiguration(slot, entry.index);
@@ -319,8 +323,8 @@ void Invariants::CheckReset(StepOf& step, PersistSeq seq, const ResetLog& reset)
   const std::optional<std::uint64_t> held = image.PrefixAt(Next(entry.index));
   Expect(Check::kCommittedStays, birth || behind == nullptr || !held || *held != behind->prefix,
          [&] {
-           return absl::StrCat(Where(step.id, slot), "installs the state of ", Show(entry),
-                               " over a log that goes on from there");
+           return absl::StrCat(Where(step.id, slot), "installs the snapshot at ", Show(entry),
+                               " over a log that continues from there");
          });
   const GhostEntry* known = ghost.Find(entry);
   step.node.disk.Reset(seq, slot,

@@ -31,7 +31,7 @@ std::vector<std::string> LeftOver(
   for (const auto& [key, value] : log) {
     const std::optional<LogKey> parsed = ParseLogKey(key);
     if (!parsed) {
-      found.Add("a row of the log that is none");
+      found.Add("a malformed row in the log store");
       continue;
     }
     switch (parsed->tag) {
@@ -49,10 +49,11 @@ std::vector<std::string> LeftOver(
     }
     const std::optional<Generation> live = generation(parsed->group);
     if (!live) {
-      found.Add(absl::StrCat("rows of the log of ", GroupLabel(parsed->group), ", which is gone"));
+      found.Add(
+          absl::StrCat("rows of the log of ", GroupLabel(parsed->group), ", which was dropped"));
     } else if (parsed->tag == LogTag::kEntry && parsed->generation != *live) {
       found.Add(absl::StrCat("entries of ", GroupLabel(parsed->group), " of generation ",
-                             parsed->generation.value(), ", it is at ", live->value()));
+                             parsed->generation.value(), "; the current one is ", live->value()));
     }
   }
   for (const auto& [key, value] : map) {
@@ -60,10 +61,11 @@ std::vector<std::string> LeftOver(
     if (!space) continue;  // whose it is
     const std::optional<Generation> live = generation(space->group);
     if (!live) {
-      found.Add(absl::StrCat("rows of the map of ", GroupLabel(space->group), ", which is gone"));
+      found.Add(
+          absl::StrCat("state store rows of ", GroupLabel(space->group), ", which was dropped"));
     } else if (space->generation != *live) {
-      found.Add(absl::StrCat("rows of the map of ", GroupLabel(space->group), " of generation ",
-                             space->generation.value(), ", it is at ", live->value()));
+      found.Add(absl::StrCat("state store rows of ", GroupLabel(space->group), " of generation ",
+                             space->generation.value(), "; the current one is ", live->value()));
     }
   }
   return found.Take();

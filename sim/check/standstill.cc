@@ -85,17 +85,18 @@ void StandstillWatch::LookAt(Quorum& quorum, const Look& look) {
   quorum.was_sound = true;
   quorum.held = std::move(held);
   verdicts_.Expect(Check::kProgressInCalm, look.now - quorum.still_since <= limits_.span, [&] {
-    return absl::StrCat(Named(quorum.members), " stand still for ", look.now - quorum.still_since,
-                        " ns in term ", term_.value(), ", ",
-                        leader == nullptr ? "without a leader" : "their leader gets nothing done",
-                        ", though nothing is wrong with them and the links between them");
+    return absl::StrCat(
+        Named(quorum.members), " make no progress for ", look.now - quorum.still_since,
+        " ns in term ", term_.value(), ", ",
+        leader == nullptr ? "without a leader" : "with a leader that commits nothing",
+        ", although these nodes and their links are healthy");
   });
-  verdicts_.Expect(Check::kFewTerms, term_.value() <= quorum.began->value() + limits_.most_terms,
-                   [&] {
-                     return absl::StrCat(Named(quorum.members), " go in circles: from term ",
-                                         quorum.began->value(), " to ", term_.value(),
-                                         " nothing was done, though nothing is wrong with them");
-                   });
+  verdicts_.Expect(
+      Check::kFewTerms, term_.value() <= quorum.began->value() + limits_.most_terms, [&] {
+        return absl::StrCat(Named(quorum.members), " keep holding elections: from term ",
+                            quorum.began->value(), " to ", term_.value(),
+                            " without progress, although they are healthy");
+      });
 }
 
 }  // namespace quorate::sim

@@ -15,7 +15,7 @@ void SwitchWatch::OnLook(const Look& look) {
                          mode.epoch > seen.epoch && seen.change != Index();
     verdicts_.Expect(Check::kSwitchEnds, !goes_on || mode.given_up != GivenUp::kNot, [&] {
       return absl::StrCat(where(), "the switch of entry ", seen.change.value(),
-                          " was given up, and nobody says why");
+                          " was aborted without a reason");
     });
     const bool fenced = mode.phase == Phase::kFenced || mode.phase == Phase::kDraining;
     const bool same = mode.change == seen.change && fenced == seen.fenced;
@@ -25,10 +25,10 @@ void SwitchWatch::OnLook(const Look& look) {
     if (mode.phase == Phase::kSteady) continue;
     const std::int64_t most = fenced ? limits_.fenced : limits_.asked;
     verdicts_.Expect(Check::kSwitchEnds, look.now - since <= most, [&] {
-      return absl::StrCat(where(), fenced ? "takes no writes" : "a switch was asked for", " since ",
-                          look.now - since, " ns, ", NameOf(mode.phase),
-                          ", though nothing is wrong with ",
-                          look.sound ? "any node or link" : "its leader and a majority");
+      return absl::StrCat(where(), fenced ? "accepts no writes" : "a switch has been pending",
+                          " for ", look.now - since, " ns, ", NameOf(mode.phase),
+                          ", although there is no fault in ",
+                          look.sound ? "any node or link" : "its leader or that leader's majority");
     });
   }
 }

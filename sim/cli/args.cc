@@ -96,13 +96,13 @@ absl::StatusOr<Words> Sort(const std::vector<std::string>& words, const Known& k
       options.insert(options.end(), known.flags.begin(), known.flags.end());
       const std::string nearest = NearestOf(name, options, 4);
       return Wrong(Cat(words[0], ": unknown option ", name,
-                       nearest.empty() ? "" : Cat("; ", nearest, " is one")));
+                       nearest.empty() ? "" : Cat("; did you mean ", nearest, "?")));
     } else if (!value) {
       if (i + 1 == words.size()) return Wrong(Cat(name, ": needs a value"));
       value = words[++i];
     }
     if (!sorted.options.emplace(name, *std::move(value)).second)
-      return Wrong(Cat(name, ": stands twice"));
+      return Wrong(Cat(name, ": is given twice"));
   }
   return sorted;
 }
@@ -151,7 +151,7 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
   if (!words.ok()) return words.status();
   RunArgs args;
   args.paths = words->paths;
-  if (args.paths.empty()) return Wrong("run: needs a scenario or a folder of scenarios");
+  if (args.paths.empty()) return Wrong("run: needs a scenario file or a directory of scenarios");
   std::uint64_t first_seed = 0;
   for (const absl::Status& status :
        {words->Take("--seeds", 1, kAny, args.seeds),
@@ -166,7 +166,8 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
   // The last seed must be one, too; a fresh first seed is below kFreshSeeds.
   const std::uint64_t first = words->Has("--first-seed") ? first_seed : kFreshSeeds;
   if (args.seeds - 1 > kAny - first) {
-    return Wrong(Cat("--seeds: ", args.seeds, " seeds from ", first, " on go beyond ", kAny));
+    return Wrong(
+        Cat("--seeds: ", args.seeds, " seeds from ", first, " exceed the largest seed, ", kAny));
   }
   if (words->Has("--first-seed")) args.first_seed = first_seed;
   args.seeds_given = words->Has("--seeds");
@@ -276,14 +277,14 @@ absl::StatusOr<Args> ParseMerge(const std::vector<std::string>& all) {
 
 absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
   if (words.empty())
-    return Wrong("needs a verb: run, replay, shrink, resolve, check, merge or schema");
+    return Wrong("needs a subcommand: run, replay, shrink, resolve, check, merge or schema");
   const std::string& verb = words[0];
   if (verb == "--version") {
     if (words.size() > 1) return Wrong("--version: takes no arguments");
     return VersionArgs{};
   }
   if (verb == "--help" || verb == "-h" || verb == "help") {
-    if (words.size() > 2) return Wrong("help: takes one verb");
+    if (words.size() > 2) return Wrong("help: takes one subcommand");
     return HelpArgs{words.size() > 1 ? words[1] : ""};
   }
   for (const std::string& word : words) {
@@ -304,9 +305,9 @@ absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
   const std::string nearest = NearestOf(
       verb, {"run", "replay", "shrink", "resolve", "check", "merge", "schema", "help"}, 3);
   return Wrong(nearest.empty()
-                   ? Cat("unknown verb \"", verb,
-                         "\"; there are run, replay, shrink, resolve, check, merge and schema")
-                   : Cat("unknown verb \"", verb, "\"; \"", nearest, "\" is one"));
+                   ? Cat("unknown subcommand \"", verb,
+                         "\"; use run, replay, shrink, resolve, check, merge or schema")
+                   : Cat("unknown subcommand \"", verb, "\"; did you mean \"", nearest, "\"?"));
 }
 
 std::string Render(Digest digest) {

@@ -122,7 +122,7 @@ Candidates::Candidates(const ShrinkTask& task, const CliWorld& world)
       search_until_(deadline_ - std::min(deadline_ / 5, milliseconds(5'000))),
       look_until_(deadline_ - std::min(deadline_ / 10, milliseconds(2'000))),
       candidate_limit_(kCandidateLimit) {
-  progress_.pass = "the run itself";
+  progress_.pass = "original run";
 }
 
 milliseconds Candidates::Spent() const {
@@ -182,7 +182,7 @@ absl::StatusOr<Candidates::Resolved> Candidates::Resolve(const RunConfig& config
     if (record.end != RunEnd::kFinished) {
       resolved =
           absl::NotFoundError(Cat(task_.scenario.file, ": seed ", task_.seed, ": ", record.how,
-                                  ": only a run that ends by itself can be shrunk"));
+                                  ": only a run that terminates normally can be shrunk"));
       return Continue::kNo;
     }
     if (record.result.verdict != Verdict::kFail || record.how.empty()) {
@@ -302,7 +302,7 @@ std::vector<std::optional<bool>> Candidates::EvaluateAll(
       fails[record.number] = FingerprintOf(record.result) == *wanted_;
     return Continue::kYes;
   };
-  progress_.pass = "what is needed";
+  progress_.pass = "finding the needed faults";
   RunThem(count, Until(look_until_, count), std::move(work));
   return fails;
 }
@@ -340,7 +340,7 @@ absl::StatusOr<std::optional<std::string>> Candidates::LookAt(const RunConfig& c
     if (record.end == RunEnd::kOutOfTime) return Continue::kNo;
     ended = true;
     if (record.end != RunEnd::kFinished || FingerprintOf(record.result) != *wanted_) {
-      lines = absl::InternalError("the shrunk run fails in another way when it is run again");
+      lines = absl::InternalError("the shrunk run fails differently when it is rerun");
     } else if (record.how.starts_with("\n")) {
       lines = absl::InvalidArgumentError(record.how.substr(1));
     } else {
@@ -348,7 +348,7 @@ absl::StatusOr<std::optional<std::string>> Candidates::LookAt(const RunConfig& c
     }
     return Continue::kNo;
   };
-  progress_.pass = "the smallest once more";
+  progress_.pass = "rerunning the smallest";
   PoolLimits limits =
       Until(std::max(Interrupted() ? milliseconds(0) : deadline_, Spent() + kLastLook), 1);
   limits.run_limit = *limits.time_limit;

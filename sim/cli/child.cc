@@ -45,7 +45,7 @@ std::string ReadToEnd(int fd) {
 absl::StatusOr<ChildResult> RunChild(const std::vector<std::string>& command,
                                      const ChildSettings& settings) {
   int ends[2];
-  if (pipe2(ends, O_CLOEXEC) != 0) return absl::UnavailableError("no more pipes");
+  if (pipe2(ends, O_CLOEXEC) != 0) return absl::UnavailableError("cannot create a pipe");
   int out = ends[1];
   if (!settings.to_file.empty()) {
     close(ends[1]);
@@ -62,7 +62,7 @@ absl::StatusOr<ChildResult> RunChild(const std::vector<std::string>& command,
   ChildResult result;
   if (pid > 0 && settings.to_file.empty()) result.out = ReadToEnd(ends[0]);
   close(ends[0]);
-  if (pid < 0) return absl::UnavailableError("no more processes");
+  if (pid < 0) return absl::UnavailableError("cannot create a process");
   int status = 0;
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
   }

@@ -129,11 +129,10 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
                          : Cat("scenario     ", scenario->file, " (", Render(scenario->hash),
                                ") seed ", args.seed, "\n", RenderResult(result)));
   if (args.verify && *args.verify != result.digest) {
-    std::fprintf(
-        stderr,
-        "quorate-sim: the digest is %s, not %s: another scenario, another program (this is "
-        "commit %s), or a run that differs from itself\n",
-        Render(result.digest).c_str(), Render(*args.verify).c_str(), world.commit.c_str());
+    std::fprintf(stderr,
+                 "quorate-sim: the digest is %s, not %s: the scenario or program differs (this is "
+                 "commit %s), or the run is not deterministic\n",
+                 Render(result.digest).c_str(), Render(*args.verify).c_str(), world.commit.c_str());
     return ExitCode::kNonDeterminism;
   }
   return CodeOf(result);

@@ -4,50 +4,48 @@ namespace quorate::sim {
 namespace {
 
 constexpr const char* kGeneral =
-    R"(quorate-sim: randomized fault simulations of a Quorate cluster, each repeatable from one number
+    R"(quorate-sim: randomized fault simulations of a Quorate cluster, each repeatable from its seed
 
-  quorate-sim run PATH...       many simulations of scenarios, a table, an exit code
-  quorate-sim replay FILE       one simulation, with its trace on request
-  quorate-sim shrink FILE       a failing simulation made small: few nodes, operations and faults, no seed
-  quorate-sim resolve FILE      one simulation written out, with nothing left to a seed
-  quorate-sim check HISTORY...  is a recorded history linearizable?
-  quorate-sim merge REPORT...   the reports of all shards of a suite as that of the whole
-  quorate-sim schema            the JSON Schema of scenario files
-  quorate-sim VERB --help       more, with examples
+  quorate-sim run PATH...       run many simulations and report the results
+  quorate-sim replay FILE       run one simulation, optionally with its trace
+  quorate-sim shrink FILE       reduce a failing simulation to few nodes, operations and faults
+  quorate-sim resolve FILE      write one simulation as a scenario that needs no seed
+  quorate-sim check HISTORY...  check recorded histories for linearizability
+  quorate-sim merge REPORT...   combine the reports of a suite's shards
+  quorate-sim schema            print the JSON Schema of scenario files
+  quorate-sim COMMAND --help    show options and examples
   quorate-sim --version
 
 exit codes
-  0 pass   1 safety   2 liveness   3 non-determinism   4 gate (marks, excused)   5 unknown
+  0 pass   1 safety   2 liveness   3 non-determinism   4 missed mark or too many excused runs   5 unknown
   64 bad command line or scenario, or an output that cannot be written   70 bug in the simulator
   124 out of time   130 interrupted
 )";
 
 constexpr const char* kRun = R"(quorate-sim run PATH... [options]
 
-Runs N simulations over all scenarios given (files, or folders of *.json): number i, from 0, runs file
-i mod files with seed S + i. Prints what was injected, what was checked, which marks were reached, and for each
-failure one line with the command that repeats it. The result does not depend on -j.
+Runs N simulations of the given scenarios (files, or directories of *.json). Run i, counted from 0, uses seed S + i
+and file i modulo the number of files. Prints the injected faults, the checks, the marks reached, and a replay
+command for each failure. The result does not depend on -j.
 
-  --seeds N         simulations in all (100)
-  --first-seed S    the seed of number 0; fresh and printed if not given
-  -j N              worker processes (one a core)
-  --shard I/N       only the numbers i with i mod N = I, to spread a suite over machines: with
-                    --first-seed; see merge
+  --seeds N         total number of simulations (default 100)
+  --first-seed S    seed of run 0 (default: random, and printed)
+  -j N              worker processes (default: one per core)
+  --shard I/N       do only the runs with i mod N = I, to spread a suite over machines; needs --first-seed; see merge
   --fail-fast       stop at the first failure
-  --time-limit S    stop after S seconds of real time (exit code 124)
-  --run-limit S     stop one simulation after S seconds of real time (600)
-  --json FILE       the summary as JSON
-  --junit FILE      every simulation as a JUnit test case
-  --shrink S        the first failure of each kind is made small within S seconds of real time (30); 0 = off
-  --out DIR         for each kind of failure a folder: scenario, runs; trace, history and engine's case of the first, and
-                    of the smallest run that fails in the same way: shrunk.json, the same of it; story.txt of the smallest
-                    (quorate-sim-failures, if anything fails and --shrink is not 0)
-  --quiet, -q       failures and missed marks only
-  --ignore-check ID[,ID...]   violations of these checks are counted and fail nothing (an assertion of the
-                    engine, ASSERT, ends its run all the same)
-  --without PATH[,PATH...]    as if these faults were off in every run: a key or a group of the scenario, like
-                    network.loss, process.crash, clocks; workload.ops.transfer; cluster.options puts the
-                    engine's limits back to its defaults. Schedules stay as they are, and so does every other choice
+  --time-limit S    stop after S seconds of real time, with exit code 124
+  --run-limit S     stop a single simulation after S seconds of real time (default 600)
+  --json FILE       write the summary as JSON
+  --junit FILE      write every simulation as a JUnit test case
+  --shrink S        shrink the first failure of each kind for up to S seconds (default 30; 0 disables it)
+  --out DIR         write a directory for each kind of failure, with a report (story.txt), the smallest failing
+                    scenario (shrunk.json), traces, histories and test cases
+                    (default: quorate-sim-failures, unless --shrink is 0)
+  --quiet, -q       print only failures and missed marks
+  --ignore-check ID[,ID...]   count violations of these checks without failing; an ASSERT still ends its run
+  --without PATH[,PATH...]    disable these faults in every run. PATH is a scenario key or group, such as
+                    network.loss, process.crash, clocks or workload.ops.transfer; cluster.options restores the
+                    engine's default limits. Schedules and all other choices are unchanged
 
 examples
   quorate-sim run scenarios/smoke --seeds 1000 -j2
@@ -58,15 +56,15 @@ examples
 
 constexpr const char* kReplay = R"(quorate-sim replay FILE [options]
 
-Runs one simulation and prints everything about it. The same file, seed and program give the same digest.
+Runs one simulation and prints its full report. The same file, seed and program give the same digest.
 
-  --seed N          (1)
-  --trace           one line for each event, before the result
-  --verify DIGEST   exit code 3 if the digest is another one
-  --history FILE    write what clients asked and were told, one JSON object a line
-  --test FILE       write a GoogleTest case that gives the engine alone the same inputs; tools/dev case runs it
-  --digest          print the digest alone
-  --ignore-check ID[,ID...], --without PATH[,PATH...]   as of run
+  --seed N          the seed (default 1)
+  --trace           print a line for each event before the result
+  --verify DIGEST   exit with code 3 if the digest differs
+  --history FILE    write the clients' requests and replies, one JSON object per line
+  --test FILE       write a GoogleTest case that replays the inputs on the engine alone; run it with tools/dev case
+  --digest          print only the digest
+  --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
 
 examples
   quorate-sim replay scenarios/smoke/wide.json --seed 4711
@@ -76,19 +74,19 @@ examples
 
 constexpr const char* kShrink = R"(quorate-sim shrink FILE [options]
 
-Takes a simulation that fails and looks for the smallest one that fails in the same way (the same checker): fewer nodes,
-clients, operations and faults, weaker faults, plainer settings, rounder times. Writes it as a resolved scenario, which
-needs no seed, and tells what is left, which of the faults are needed, and what happened last.
+Searches for the smallest simulation that fails the same check: fewer nodes, clients, operations and faults, weaker
+faults, simpler settings and rounder times. Writes it as a resolved scenario, which needs no seed, and reports what
+remains, which faults are needed, and the last events.
 
-  --seed N          of FILE (1); a resolved scenario needs none
-  --deadline S      stop after S seconds of real time with the best so far (60)
-  -j N              worker processes (one a core)
-  --to FILE         where to write (the scenario's name with ".shrunk.json", in this folder); what is smallest so far
-                    stands there at any time
-  --quiet, -q       no progress
-  --ignore-check ID[,ID...], --without PATH[,PATH...]   as of run
+  --seed N          the failing seed (default 1); a resolved scenario needs none
+  --deadline S      stop after S seconds of real time with the best result so far (default 60)
+  -j N              worker processes (default: one per core)
+  --to FILE         output file, which always holds the smallest run so far
+                    (default: the scenario's name plus ".shrunk.json", in the current directory)
+  --quiet, -q       print no progress
+  --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
 
-exit codes: those of the failure; 64 if the simulation does not fail; 124 if it did not even end within the deadline.
+exit codes: that of the failure; 64 if the simulation does not fail; 124 if it does not end within the deadline.
 
 examples
   quorate-sim shrink scenarios/smoke/wide.json --seed 4711
@@ -97,11 +95,11 @@ examples
 
 constexpr const char* kResolve = R"(quorate-sim resolve FILE [options]
 
-Runs one simulation and writes it out as a scenario that leaves nothing to chance: every operation, every fault, every
-frame and disk operation that went another way than usual. Run again, with any seed, it gives the same digest.
+Runs one simulation and writes it as a scenario with every random choice fixed: each operation, each fault, and each
+frame or disk operation that deviated from the usual. The result gives the same digest with any seed.
 
-  --seed N          (1)
-  --to FILE         where to write (standard output)
+  --seed N          the seed (default 1)
+  --to FILE         output file (default: standard output)
 
 examples
   quorate-sim resolve scenarios/smoke/wide.json --seed 4711 --to wide-4711.json
@@ -110,10 +108,10 @@ examples
 
 constexpr const char* kCheck = R"(quorate-sim check HISTORY... [--budget N]
 
-Checks recorded histories for linearizability, with the checkers that simulations use. The format is recognised:
-our own (replay --history), Jepsen's EDN, Porcupine's texts.
+Checks recorded histories for linearizability with the simulator's checkers. The format is detected from the content:
+Quorate's JSON lines (replay --history), Jepsen's EDN or Porcupine's text formats.
 
-  --budget N        steps of the search per key before the answer is "unknown" (10000000)
+  --budget N        search steps per key before the verdict is "unknown" (default 10000000)
 
 examples
   quorate-sim check history.jsonl
@@ -122,14 +120,14 @@ examples
 
 constexpr const char* kMerge = R"(quorate-sim merge REPORT... [options]
 
-Puts the JSON reports of all shards of one suite together (run --shard I/N --first-seed S --json FILE). Table, reports
-and exit code are those of the suite as one machine would have run it; marks and the share of excused runs are judged
-here alone: no single shard fails for what its runs did not reach. Reports of different suites (seeds, commit,
-scenarios), a shard that is missing or there twice, and numbers that contradict each other are refused.
+Combines the JSON reports of all shards of a suite (run --shard I/N --first-seed S --json FILE). The output and exit
+code are those of the whole suite on one machine. Required marks and the share of excused runs are judged only here,
+not by single shards. Reports of different suites (seeds, commit, scenarios), missing or duplicate shards and
+inconsistent reports are refused.
 
-  --json FILE       the summary as JSON; none of the reports that are merged
-  --junit FILE      every simulation as a JUnit test case
-  --quiet, -q       failures and missed marks only
+  --json FILE       write the summary as JSON; must not be one of the inputs
+  --junit FILE      write every simulation as a JUnit test case
+  --quiet, -q       print only failures and missed marks
 
 examples
   quorate-sim merge shard-0.json shard-1.json shard-2.json shard-3.json --junit smoke.xml
@@ -137,10 +135,9 @@ examples
 
 constexpr const char* kSchema = R"(quorate-sim schema [--markdown]
 
-Prints the JSON Schema (draft 2020-12) of scenario files: every key with its unit, default and meaning. It is made
-from the table that the reader uses.
+Prints the JSON Schema (draft 2020-12) of scenario files, with each key's unit, default and meaning.
 
-  --markdown        the same as a page to be read, with every action of a schedule, every mark and every check
+  --markdown        print a reference page instead, which also lists schedule actions, marks and checks
 
 examples
   quorate-sim schema > scenario.schema.json

@@ -112,7 +112,7 @@ std::string TellEntry(std::string_view rest) {
     told += Cat(", ", key, " ", value.is_string() ? value.get<std::string>() : value.dump());
   }
   if (entry.contains("for")) told += Cat(", for ", entry["for"].get<std::string>());
-  if (who == "nobody") told += ": nobody leads, and nothing is done";
+  if (who == "nobody") told += ": there is no leader, so it is skipped";
   return told;
 }
 
@@ -137,7 +137,7 @@ class Narrator {
     if (IsNumbered(who, 'n')) return OfNode(who, rest);
     if (IsNumbered(who, 'c')) return OfClient(who, rest);
     if (who == "fault") return Say(TellFault(rest));
-    if (who == "over") return Say(Cat(rest, " is over"));
+    if (who == "over") return Say(Cat(rest, " ends"));
     if (who == "scheduled") return Say(Cat("as scheduled: ", TellEntry(rest)));
     if (who == "cut") return Say(Cat("  nothing passes ", TellLinks(rest)));
     if (who == "members" || line.starts_with("the administrator")) return OfMembers(line);
@@ -147,14 +147,13 @@ class Narrator {
 
   void Violated(const Violation& violation) {
     Say(Cat(violation.id, " is violated, at event ", violation.event, ": ", violation.what));
-    if (const auto check = CheckOf(violation.id))
-      Say(Cat("  what should hold: ", MeaningOf(*check)));
+    if (const auto check = CheckOf(violation.id)) Say(Cat("  invariant: ", MeaningOf(*check)));
   }
 
   std::string Text() const {
     std::string text;
     for (const std::string& line : first_) text += line;
-    if (left_out_ > 0) text += Cat("              … ", left_out_, " lines are left out here\n");
+    if (left_out_ > 0) text += Cat("              … ", left_out_, " lines omitted\n");
     for (const std::string& line : last_) text += line;
     const std::uint64_t ok = ended_.at("ok");
     const std::uint64_t fail = ended_.at("fail");
@@ -189,7 +188,7 @@ class Narrator {
       const std::string term(TakeWord(words));
       const std::pair<std::string, std::string> place(node, first);
       if (role != "leader") {
-        if (leading_.erase(place) > 0) Say(Cat(node, " leads ", NameOfGroup(first), " no more"));
+        if (leading_.erase(place) > 0) Say(Cat(node, " stops leading ", NameOfGroup(first)));
         return;
       }
       leading_.insert(place);

@@ -38,7 +38,8 @@ absl::Status CheckFolder(const std::string& path) {
   std::error_code error;
   fs::create_directories(path, error);
   if (error) return Cannot(path, "made", error.value());
-  if (!fs::is_directory(path, error)) return absl::InvalidArgumentError(path + ": is no folder");
+  if (!fs::is_directory(path, error))
+    return absl::InvalidArgumentError(path + ": is not a directory");
   if (access(path.c_str(), W_OK | X_OK) != 0) return Cannot(path, "written", errno);
   return absl::OkStatus();
 }
@@ -112,7 +113,8 @@ absl::Status WriteKind(const fs::path& folder, const Summary& summary,
   const absl::StatusOr<ChildResult> trace = RunChild(words, to_trace);
   if (!trace.ok()) return trace.status();
   if (trace->code == static_cast<int>(ExitCode::kUsage))
-    return absl::InvalidArgumentError(folder.string() + ": trace, history or case is not complete");
+    return absl::InvalidArgumentError(folder.string() +
+                                      ": the trace, history or test case is incomplete");
   const std::string story =
       TellUnshrunk(first, ReplayLine(summary, first), EndOf(to_trace.to_file));
   return WriteText((folder / "story.txt").string(), story);
@@ -139,8 +141,7 @@ absl::Status CheckApart(const std::vector<std::string>& read,
   for (const std::string& output : outputs) {
     for (const std::string& path : read) {
       if (!output.empty() && fs::equivalent(path, output, error))
-        return absl::InvalidArgumentError(
-            Cat(output, ": is what is read; it would be written over"));
+        return absl::InvalidArgumentError(Cat(output, ": is an input and would be overwritten"));
     }
   }
   return absl::OkStatus();
@@ -180,7 +181,7 @@ absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const S
   std::error_code error;
   for (fs::directory_iterator at(out, error), end; !error && at != end; at.increment(error)) {
     if (IsOfKind(*at) && !kinds.contains(at->path().filename().string())) {
-      std::fprintf(stderr, "quorate-sim: %s: was there before, and is of another run\n",
+      std::fprintf(stderr, "quorate-sim: %s: is left over from an earlier run\n",
                    at->path().c_str());
     }
   }

@@ -101,9 +101,9 @@ struct Worker {
 
 std::string HowItDied(int status) {
   if (WIFSIGNALED(status))
-    return Cat("the process died of signal ", WTERMSIG(status), " (", strsignal(WTERMSIG(status)),
-               ")");
-  return Cat("the process ended with code ", WEXITSTATUS(status));
+    return Cat("the process was killed by signal ", WTERMSIG(status), " (",
+               strsignal(WTERMSIG(status)), ")");
+  return Cat("the process exited with code ", WEXITSTATUS(status));
 }
 
 class Pool {
@@ -144,11 +144,11 @@ class Pool {
   absl::Status Start(Worker& worker) {
     int tasks[2];
     int records[2];
-    if (pipe2(tasks, O_CLOEXEC) != 0) return absl::UnavailableError("no more pipes");
+    if (pipe2(tasks, O_CLOEXEC) != 0) return absl::UnavailableError("cannot create a pipe");
     if (pipe2(records, O_CLOEXEC) != 0) {
       close(tasks[0]);
       close(tasks[1]);
-      return absl::UnavailableError("no more pipes");
+      return absl::UnavailableError("cannot create a pipe");
     }
     std::fflush(nullptr);
     const pid_t parent = getpid();
@@ -171,7 +171,7 @@ class Pool {
     worker = Worker{};
     worker.to = tasks[1];
     worker.from = records[0];
-    if (pid < 0) return absl::UnavailableError("no more processes");
+    if (pid < 0) return absl::UnavailableError("cannot create a process");
     worker.pid = pid;
     Give(worker);
     return absl::OkStatus();

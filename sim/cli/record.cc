@@ -204,7 +204,7 @@ absl::StatusOr<RunRecord> DecodeRecord(std::string_view bytes) {
     *counters = TakeCounters(in);
   }
   result.states = TakeStates(in);
-  if (!in.done()) return absl::DataLossError("a record that is none");
+  if (!in.done()) return absl::DataLossError("malformed result from a worker");
   return record;
 }
 

@@ -48,7 +48,7 @@ std::string EventsOf(const std::string& trace) {
 
 std::string TellViolation(const std::string& id, std::uint64_t event, const std::string& what) {
   std::string text = Cat(id, " is violated, at event ", event, ":\n  ", what, "\n");
-  if (const auto check = CheckOf(id)) text += Cat("What should hold: ", MeaningOf(*check), ".\n");
+  if (const auto check = CheckOf(id)) text += Cat("Invariant: ", MeaningOf(*check), ".\n");
   return text;
 }
 
@@ -58,17 +58,17 @@ std::string TellStory(const Shrunk& shrunk, const Scenario& scenario) {
   const RunConfig& config = shrunk.config;
   const Violation& violation = shrunk.violation;
   std::string text = TellViolation(violation.id, violation.event, violation.what);
-  if (scenario.ignored.any()) text += Cat("Looked at with", OptionsOfShrunk(scenario), ".\n");
+  if (scenario.ignored.any()) text += Cat("Run with", OptionsOfShrunk(scenario), ".\n");
   text += Cat("\nShrunk from ", Render(shrunk.before), "\n");
   if (shrunk.elsewhere) {
-    text += Cat("       over ", Render(shrunk.elsewhere->size), "\n            (another run of ",
-                scenario.name, ", by seed ", shrunk.elsewhere->seed,
-                " and in tighter limits, which fails in the same way)\n");
+    text += Cat("        via ", Render(shrunk.elsewhere->size), "\n            (another run of ",
+                scenario.name, ", with seed ", shrunk.elsewhere->seed,
+                " and tighter limits, which fails the same check)\n");
   }
-  text +=
-      Cat("         to ", Render(shrunk.size), "\n     with ", shrunk.tried, " runs; ",
-          shrunk.finished ? "nothing smaller is known" : "the time was out before all was tried",
-          "\n\n");
+  text += Cat("         to ", Render(shrunk.size), "\n     with ", shrunk.tried, " runs; ",
+              shrunk.finished ? "nothing smaller is known"
+                              : "the deadline passed before everything was tried",
+              "\n\n");
   const auto need = [&](std::size_t place) -> std::string {
     const bool known = place < shrunk.needed.size() && shrunk.needed[place].has_value();
     return !known ? "" : *shrunk.needed[place] ? "needed      " : "not needed  ";
@@ -76,16 +76,15 @@ std::string TellStory(const Shrunk& shrunk, const Scenario& scenario) {
   const std::string written = WriteResolved(scenario.name, "story", config);
   const std::vector<std::string> deviations = LinesOf(written, "deviations");
   if (!config.schedule.empty()) {
-    text += "Faults and orders:\n";
+    text += "Scheduled faults and actions:\n";
   } else {
-    text +=
-        deviations.empty() ? "No faults.\n" : "No faults but those of single frames and disks.\n";
+    text += deviations.empty() ? "No faults.\n" : "No scheduled faults.\n";
   }
   const std::size_t faults = config.schedule.size();
   for (std::size_t i = 0; i < std::min(faults, kMostLines); ++i)
     text += Cat("  ", need(i), WriteEntry(config.schedule[i]), "\n");
   text += AndMore(faults);
-  if (!deviations.empty()) text += "Frames and disk operations that went another way:\n";
+  if (!deviations.empty()) text += "Deviations of frames and disk operations:\n";
   for (std::size_t i = 0; i < std::min(deviations.size(), kMostLines); ++i)
     text += Cat("  ", need(faults + i), deviations[i], "\n");
   text += AndMore(deviations.size());
@@ -96,8 +95,11 @@ std::string TellStory(const Shrunk& shrunk, const Scenario& scenario) {
   text += AndMore(operations.size());
   if (!shrunk.last_lines)
     return text +
-           "\nThe time was out before it was run once more: replay --trace tells what happened.\n";
-  return text + Cat("\nThe last that happened (event, seconds, what):\n", *shrunk.last_lines);
+           "\n"
+           "The deadline passed before the final rerun; use replay --trace to see the events.\n";
+  return text + Cat("\n"
+                    "Last events (number, seconds, description):\n",
+                    *shrunk.last_lines);
 }
 
 std::string TellUnshrunk(const Finding& finding, const std::string& replay,
@@ -107,10 +109,15 @@ std::string TellUnshrunk(const Finding& finding, const std::string& replay,
   std::string text = violated ? TellViolation(finding.checker, finding.event, finding.what)
                               : Cat(finding.checker, ": ", finding.what, "\n");
   text +=
-      Cat("\nNot made smaller: this is the run as it was, and this repeats it:\n  ", replay, "\n");
+      Cat("\n"
+          "Not shrunk: this is the original run. To repeat it:\n"
+          "  ",
+          replay, "\n");
   const std::string lines = LastLinesOf(EventsOf(trace));
   if (lines.empty()) return text + "\nIt left no trace.\n";
-  return text + Cat("\nThe last that happened (event, seconds, what):\n", lines);
+  return text + Cat("\n"
+                    "Last events (number, seconds, description):\n",
+                    lines);
 }
 
 absl::Status WriteShrunk(const ShrinkTask& task, const Shrunk& shrunk) {

@@ -46,7 +46,8 @@ absl::StatusOr<std::vector<std::string>> FilesOf(const std::vector<std::string>&
         found.push_back(at->path().string());
     }
     if (error) return absl::InvalidArgumentError(Cat(path, ": cannot be read"));
-    if (found.empty()) return absl::InvalidArgumentError(Cat(path, ": no *.json in this folder"));
+    if (found.empty())
+      return absl::InvalidArgumentError(Cat(path, ": no *.json files in this directory"));
     std::sort(found.begin(), found.end());
     files.insert(files.end(), found.begin(), found.end());
   }
@@ -151,7 +152,9 @@ class Suite {
     if (!out.empty()) status = WriteArtifacts(args_, out, summary_, world_.self);
     if (status.ok() && args_.shrink_s > 0) status = ShrinkFailures(out);
     if (Interrupted() && !before && !args_.quiet)
-      std::printf("\nINTERRUPTED: not all that failed was traced and shrunk\n");
+      std::printf(
+          "\n"
+          "INTERRUPTED: not every failure was traced and shrunk\n");
     if (!status.ok() && args_.out.empty()) {
       // Nobody has asked for these files: what was found is worth more than they are.
       std::fprintf(stderr, "quorate-sim: %s\n", std::string(status.message()).c_str());
@@ -285,7 +288,8 @@ class Suite {
       if (!status.ok()) return status;
     }
     if (left > 0) {
-      std::fprintf(stderr, "quorate-sim: %zu more kinds of failures were not shrunk: %zu at most\n",
+      std::fprintf(stderr,
+                   "quorate-sim: %zu more kinds of failures were not shrunk; the limit is %zu\n",
                    left, kMostShrunk);
     }
     return absl::OkStatus();
@@ -327,7 +331,7 @@ class Suite {
     const Scenario& scenario = scenarios_[first.file];
     const absl::StatusOr<Scenario> now = LoadScenario(scenario.file);
     const std::string why = !now.ok() || now->hash != scenario.hash
-                                ? "the scenario file was changed meanwhile"
+                                ? "the scenario file changed during the run"
                                 : FirstDifference(TwinOfRun(first.file, first.seed));
     summary_.AddTwinMismatch(first, Cat("the digest was ", Render(first.result.digest),
                                         ", and the second time \"", twin.how, "\"; ", why));

@@ -52,10 +52,10 @@ std::string CompareTraces(std::string_view first, std::string_view second) {
     const std::string_view b = TakeLine(second);
     if (a == b) continue;
     const std::string_view event = EventOf(a).empty() ? EventOf(b) : EventOf(a);
-    if (event.empty()) return "two more runs differ, though their traces read the same";
+    if (event.empty()) return "two reruns have different digests but identical traces";
     return Cat("event ", event, " is the first to differ: ", Shown(a), " and ", Shown(b));
   }
-  return "two more runs in fresh processes are equal: what the process had done before made the "
+  return "two reruns in fresh processes are equal, so state left by an earlier run caused the "
          "difference";
 }
 

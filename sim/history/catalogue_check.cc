@@ -29,8 +29,8 @@ std::string Render(const CatalogueReply& reply) {
 std::string Render(const std::vector<CatalogueModel::Namespace>& namespaces) {
   std::string text;
   for (const CatalogueModel::Namespace& one : namespaces)
-    absl::StrAppend(&text, text.empty() ? "" : ", ", one.number.value(), " '", one.name, "' of ",
-                    one.born.value());
+    absl::StrAppend(&text, text.empty() ? "" : ", ", one.number.value(), " '", one.name,
+                    "' created at ", one.born.value());
   return text;
 }
 
@@ -52,7 +52,7 @@ void CatalogueCheck::OnApplied(NodeId node, Index applied, const Catalogue& cata
     const auto entry = of ? written_.find({next, *of}) : written_.end();
     if (!verdicts_.Expect(Check::kApplyOrder, entry != written_.end(), [&] {
           return absl::StrCat("n", node.value(), " applies entry ", next.value(),
-                              " of the system group, which it has not written");
+                              " of the system group without having written it");
         })) {
       return;
     }
@@ -67,14 +67,14 @@ void CatalogueCheck::OnApplied(NodeId node, Index applied, const Catalogue& cata
   for (CatalogueModel::Namespace& one : expected) one.dropped.reset();
   verdicts_.Expect(Check::kLogMakesState, found == expected, [&] {
     return absl::StrCat("n", node.value(), " knows the namespaces ", Render(found), " after entry ",
-                        applied.value(), " of the system group, which makes ", Render(expected));
+                        applied.value(), " of the system group; expected ", Render(expected));
   });
   CatalogueModel::Members members;
   for (const auto& [member, info] : catalogue.members()) members.emplace(member, info.place);
   verdicts_.Expect(Check::kLogMakesState, members == model_.MembersAt(applied), [&] {
-    return absl::StrCat("n", node.value(), " wants ", members.size(), " members after entry ",
-                        applied.value(), " of the system group, which makes ",
-                        model_.MembersAt(applied).size(), ", or others");
+    return absl::StrCat("n", node.value(), " has ", members.size(), " members after entry ",
+                        applied.value(), " of the system group; expected ",
+                        model_.MembersAt(applied).size(), ", and the lists differ");
   });
   if (applied == model_.applied()) CheckMemory(node, applied, catalogue);
 }
@@ -138,10 +138,10 @@ void CatalogueCheck::OnReply(const Told& told) {
     return absl::StrCat(what(), ", but it took effect at index ", effect->took_effect.value());
   });
   verdicts_.Expect(Check::kSerialReply, told.reply == *effect->reply,
-                   [&] { return absl::StrCat(what(), ", it must be ", Render(*effect->reply)); });
+                   [&] { return absl::StrCat(what(), "; expected ", Render(*effect->reply)); });
   verdicts_.Expect(Check::kSerialTime, told.serial > told.shown, [&] {
     return absl::StrCat(what(), ", but index ", told.shown.value(),
-                        " had been shown before it was sent");
+                        " had been seen before it was sent");
   });
   shown_ = std::max(shown_, told.serial);
 }
@@ -149,8 +149,8 @@ void CatalogueCheck::OnReply(const Told& told) {
 void CatalogueCheck::OnAnswer(NodeId node, GroupId group, Index applied, const Outcome& outcome) {
   if (!model_.IsGone(group, applied)) return;
   verdicts_.Expect(Check::kDroppedRefused, outcome.kind == OutcomeKind::kNotApplied, [&] {
-    return absl::StrCat("n", node.value(), " takes a request of namespace ", group.value(),
-                        " though it has applied its drop, and answers ",
+    return absl::StrCat("n", node.value(), " accepts a request for namespace ", group.value(),
+                        " after applying its drop, and replies ",
                         outcome.kind == OutcomeKind::kDone ? "done" : "unknown");
   });
 }

@@ -177,7 +177,7 @@ class EdnReader {
   absl::StatusOr<Edn> Read(std::size_t depth) {
     if (depth > kMaxDepth) return Wrong("nested too deeply");
     if (absl::Status skipped = Skip(depth); !skipped.ok()) return skipped;
-    if (rest_.empty()) return Wrong("cut off: a value is missing");
+    if (rest_.empty()) return Wrong("truncated: a value is missing");
     switch (rest_.front()) {
       case '(':
         return ReadItems(')', Edn::Kind::kSequence, depth);
@@ -212,7 +212,7 @@ class EdnReader {
     for (;;) {
       if (absl::Status skipped = Skip(depth); !skipped.ok()) return skipped;
       if (rest_.empty())
-        return Wrong(absl::StrCat("cut off: '", std::string(1, close), "' is missing"));
+        return Wrong(absl::StrCat("truncated: '", std::string(1, close), "' is missing"));
       if (rest_.front() == close) break;
       absl::StatusOr<Edn> item = Read(depth + 1);
       if (!item.ok()) return item;
@@ -244,10 +244,11 @@ class EdnReader {
       if (c != '\\') {
         value.text.push_back(c);
       } else if (rest_.empty() || !TakeEscape(value.text)) {
-        return Wrong(rest_.empty() ? "cut off: a string has no end" : "an unknown \\ in a string");
+        return Wrong(rest_.empty() ? "truncated: unterminated string"
+                                   : "an unknown escape in a string");
       }
     }
-    if (rest_.empty()) return Wrong("cut off: a string has no end");
+    if (rest_.empty()) return Wrong("truncated: unterminated string");
     Take();
     return value;
   }
@@ -288,7 +289,7 @@ class EdnReader {
     value.kind = Edn::Kind::kSymbol;
     value.line = line_;
     Take();
-    if (rest_.empty() || rest_.front() == '\n') return Wrong("cut off behind '\\'");
+    if (rest_.empty() || rest_.front() == '\n') return Wrong("truncated after '\\'");
     std::string name(1, Take());
     while (!rest_.empty() && !EndsAtom(rest_.front())) name.push_back(Take());
     for (const auto& [known, meant] : kNamedCharacters) {
@@ -321,7 +322,7 @@ class EdnReader {
   // A set, a map whose keys share a namespace, a number without a spelling, or a tag.
   absl::StatusOr<Edn> ReadDispatch(std::size_t depth) {
     Take();
-    if (rest_.empty()) return Wrong("cut off behind '#'");
+    if (rest_.empty()) return Wrong("truncated after '#'");
     if (rest_.front() == '{') return ReadItems('}', Edn::Kind::kSet, depth);
     if (rest_.starts_with("#Inf") || rest_.starts_with("#-Inf") || rest_.starts_with("#NaN")) {
       absl::StatusOr<Edn> number = ReadAtom();
@@ -329,10 +330,10 @@ class EdnReader {
       return number;
     }
     if (rest_.front() == ':') return ReadNamespaced(depth);
-    if (!IsLetter(rest_.front())) return Wrong("not a value: '#' before what is no tag");
+    if (!IsLetter(rest_.front())) return Wrong("not a value: '#' is not followed by a tag");
     const absl::StatusOr<Edn> tag = ReadAtom();
     if (!tag.ok()) return tag;
-    if (tag->kind != Edn::Kind::kSymbol) return Wrong("not a value: '#' before what is no tag");
+    if (tag->kind != Edn::Kind::kSymbol) return Wrong("not a value: '#' is not followed by a tag");
     absl::StatusOr<Edn> value = Read(depth + 1);
     if (value.ok()) value->tag = absl::StrCat("#", tag->text, value->tag);
     return value;

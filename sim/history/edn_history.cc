@@ -67,10 +67,10 @@ ForeignEnd EndOf(Type type) {
 }
 
 absl::Status ReturnsFromElsewhere(std::size_t line) {
-  return WrongLine(line, "returns from another key than was asked for");
+  return WrongLine(line, "the completion has a different key from its invocation");
 }
 absl::Status ReturnsFromAnotherValue(std::size_t line) {
-  return WrongLine(line, "returns from another value than was asked for");
+  return WrongLine(line, "the completion has a different value from its invocation");
 }
 
 // ---- registers ------------------------------------------------------------------------------------------
@@ -135,7 +135,7 @@ std::string MisfitOf(const EdnEvent& event, Shape shape) {
   if (shape.versioned && !versioned) return "not a [nil value], as in the operations before";
   if (event.f == ":cas" && !IsPair(parts->inner)) return "a cas without [old new]";
   if (IsRead(event.f) && AsksInside(parts->inner)) {
-    return "a read of another form than in the operations before";
+    return "a read of a different form from the operations before";
   }
   return "";
 }
@@ -198,8 +198,9 @@ absl::StatusOr<Shape> ShapeOf(const std::vector<EdnEvent>& events, bool by_field
     if (!plain.why.empty() || named.value_or(KeysAreAtoms(events))) return shape;
     // Writes of pairs alone say the same either way; a read that says what it expects does not.
     if (named) {
-      return WrongLine(events.front().line,
-                       "reads are invoked with values of two: [key value], or a value?");
+      return WrongLine(
+          events.front().line,
+          "reads are invoked with two-element values, which could be [key value] or one value");
     }
   }
   if (plain.why.empty()) return kPlain;
@@ -261,7 +262,7 @@ class RegisterReader {
                     ForeignReply& reply) const {
     const bool reads = IsRead(event.f);
     if (!parts && (reads || !IsNil(event.value))) {
-      return WrongLine(event.line, "a value of another form than was asked for");
+      return WrongLine(event.line, "a value of a different form from its invocation");
     }
     if (reads && event.value == nullptr) return WrongLine(event.line, "a read without a value");
     if (!parts || parts->inner == nullptr) return absl::OkStatus();

@@ -222,10 +222,10 @@ void EvidenceBook::CollectScan(std::size_t at, const Range& range, Position posi
     SayRow(at, position, row);
   }
   if (range.limit != 0 && told.rows.size() > range.limit) {
-    return Find("scan", "more rows than asked for", at, at);
+    return Find("scan", "more rows than requested", at, at);
   }
   if (told.continuation && before != nullptr && *told.continuation <= *before) {
-    return Find("scan", "a continuation that goes back", at, at);
+    return Find("scan", "a continuation that goes backwards", at, at);
   }
   const std::string& end = told.continuation ? *told.continuation : range.to;
   for (auto key = evidence_.lower_bound(range.from); key != evidence_.end(); ++key) {
@@ -248,7 +248,7 @@ void EvidenceBook::CollectRefused(std::size_t at, const Command& command) {
     return;
   }
   if (told.rows.size() != 1 || told.rows[0].key != KeyOf(command)) {
-    return Find("effect", "refused without saying what was found", at, at);
+    return Find("effect", "refused without reporting the current row", at, at);
   }
   if (!HadReason(command, told.rows[0])) Find("effect", "refused without a reason", at, at);
 }

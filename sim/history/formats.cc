@@ -38,7 +38,7 @@ absl::StatusOr<Family> Recognise(std::string_view text) {
   if (text.starts_with("{") && second.starts_with("\"")) return Family::kOurs;
   if (text.starts_with("[") && second.starts_with("{") &&
       WithoutBlanks(second.substr(1)).starts_with("\"")) {
-    return WrongLine(1, "a JSON list: of JSON, only Quorate's own lines are read");
+    return WrongLine(1, "a JSON array: the only JSON format supported is Quorate's JSON lines");
   }
   constexpr std::string_view kOpens = "{[(#^";
   if (kOpens.find(text.front()) != std::string_view::npos) return Family::kEdn;
@@ -117,7 +117,7 @@ absl::StatusOr<CheckReport> CheckText(std::string_view text, std::uint64_t budge
 absl::StatusOr<CheckReport> CheckFile(const std::string& path, std::uint64_t budget) {
   std::error_code nothing;
   if (std::filesystem::is_directory(path, nothing)) {
-    return absl::InvalidArgumentError(absl::StrCat(path, ": a folder, not a history"));
+    return absl::InvalidArgumentError(absl::StrCat(path, ": is a directory, not a history"));
   }
   std::ifstream in(path, std::ios::binary);
   if (!in) return absl::NotFoundError(absl::StrCat(path, ": no such file, or not readable"));

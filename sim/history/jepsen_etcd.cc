@@ -69,7 +69,8 @@ absl::Status TakeEtcdInvocation(std::size_t line, const std::string& process, st
     call.kind = ForeignCall::Kind::kCas;
     shaped = TakePair(rest, call);
   }
-  if (!shaped || !AtEnd(rest)) return WrongLine(line, "not an operation on a register (cut off?)");
+  if (!shaped || !AtEnd(rest))
+    return WrongLine(line, "not an operation on a register (truncated?)");
   return foreign.Invoke(line, process, "", std::move(call));
 }
 
@@ -106,11 +107,11 @@ absl::Status TakeEtcdReturn(std::size_t line, const std::string& process, EtcdRe
   ForeignReply reply{end, std::nullopt, std::nullopt};
   if (end == ForeignEnd::kDone && kind == ForeignCall::Kind::kRead &&
       (!TakeValue(rest, reply.seen) || !AtEnd(rest))) {
-    return WrongLine(line, "a read without a value (cut off?)");
+    return WrongLine(line, "a read without a value (truncated?)");
   }
   if (end == ForeignEnd::kDone && kind != ForeignCall::Kind::kRead &&
       kind == foreign.OpenCall(process).kind && !SaysTheSame(rest, foreign.OpenCall(process))) {
-    return WrongLine(line, "returns from another value than was asked for (cut off?)");
+    return WrongLine(line, "the completion has a different value from its invocation (truncated?)");
   }
   return foreign.Return(line, process, kind, reply);
 }
@@ -126,7 +127,7 @@ absl::Status TakeEtcdLine(std::size_t line, std::string_view text, Foreign& fore
   const std::string_view logger = TakeWord(rest);
   if (!IsLogLevel(level)) return WrongLine(line, "not a line of a Jepsen log");
   if (logger != "jepsen.util") {
-    return logger.empty() ? WrongLine(line, "cut off: no logger") : absl::OkStatus();
+    return logger.empty() ? WrongLine(line, "truncated: no logger") : absl::OkStatus();
   }
   const std::string_view dash = TakeWord(rest);
   const std::string_view who = TakeWord(rest);
@@ -134,9 +135,9 @@ absl::Status TakeEtcdLine(std::size_t line, std::string_view text, Foreign& fore
   const std::optional<std::string> process = NumberTextIn(who);
   const std::string_view type = TakeWord(rest);
   const std::string_view f = TakeWord(rest);
-  if (dash != "-" || !process) return WrongLine(line, "no process number (cut off?)");
+  if (dash != "-" || !process) return WrongLine(line, "no process number (truncated?)");
   if (f != ":read" && f != ":write" && f != ":cas") {
-    return WrongLine(line, "not an operation on a register (cut off?)");
+    return WrongLine(line, "not an operation on a register (truncated?)");
   }
   if (type == ":invoke") return TakeEtcdInvocation(line, *process, f, rest, foreign);
   if (type != ":ok" && type != ":fail" && type != ":info") {
@@ -152,7 +153,7 @@ absl::StatusOr<std::vector<Problem>> ReadJepsenEtcd(std::string_view text) {
   for (std::size_t line = 1; !text.empty(); ++line) {
     const std::size_t end = text.find('\n');
     // Nothing else closes a line: "12" cut to "1" would be another value.
-    if (end == std::string_view::npos) return WrongLine(line, "cut off: no end of line");
+    if (end == std::string_view::npos) return WrongLine(line, "truncated: no end of line");
     absl::Status taken = TakeEtcdLine(line, text.substr(0, end), foreign);
     if (!taken.ok()) return taken;
     text.remove_prefix(end + 1);

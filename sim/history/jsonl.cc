@@ -354,10 +354,10 @@ Batch ReadBatch(Fields& fields) {
     Condition condition;
     condition.key = item.Text("k");
     if (item.Has("absent") + item.Has("ver") + item.Has("v") != 1) {
-      item.Fail("a condition has one of absent, ver and v");
+      item.Fail("a condition needs exactly one of absent, ver and v");
     } else if (item.Has("absent")) {
       condition.must_be = std::monostate{};
-      if (!item.Flag("absent")) item.Fail("absent: is true or not there");
+      if (!item.Flag("absent")) item.Fail("absent: must be true or omitted");
     } else if (item.Has("ver")) {
       condition.must_be = item.VersionAt("ver");
     } else {
@@ -418,7 +418,7 @@ class Reader {
   absl::Status TakeLine(std::string_view line, std::size_t number) {
     bool twice = false;
     const Json json = ParseOnce(line, twice);
-    if (json.is_discarded()) return Wrong(number, "not a JSON object (cut off?)");
+    if (json.is_discarded()) return Wrong(number, "not a JSON object (truncated?)");
     if (twice) return Wrong(number, "the same field twice");
     Fields fields(json);
     if (!fields.failed()) Take(json, fields);
@@ -430,7 +430,7 @@ class Reader {
   absl::StatusOr<History> Finish(std::size_t number) && {
     if (!header_seen_) return Wrong(1, "an empty file");
     if (promised_ && seen_ != *promised_) {
-      return Wrong(number, absl::StrCat(seen_ < *promised_ ? "cut off after " : "ends after ",
+      return Wrong(number, absl::StrCat(seen_ < *promised_ ? "truncated after " : "ends after ",
                                         seen_, " events; the header says ", *promised_));
     }
     return std::move(history_);
@@ -462,7 +462,7 @@ class Reader {
 
   void TakeHeader(Fields& fields) {
     if (!fields.Has("quorate_history")) {
-      return fields.Fail("not the header of a history of Quorate; JSON of others is not read");
+      return fields.Fail("not a Quorate history header; other JSON formats are not supported");
     }
     if (fields.Number("quorate_history") != 1) fields.Fail("not a history of format 1");
     history_.header.seed = fields.Number("seed");
@@ -505,7 +505,7 @@ class Reader {
       ReadReply(fields, completion);
       if (fields.failed()) return;
       if (!CanBe(history_.operations[open->second].call, completion.reply.status))
-        return fields.Fail("st: no status that this operation can have");
+        return fields.Fail("st: not a valid status for this operation");
       Fields serial(json["w"]);
       serial.Number("era");
       completion.serial = Index(serial.Number("index"));
@@ -562,7 +562,7 @@ absl::StatusOr<History> ReadHistory(std::string_view text) {
   while (!text.empty()) {
     ++number;
     const std::size_t end = text.find('\n');
-    if (end == std::string_view::npos) return Reader::Wrong(number, "cut off: no end of line");
+    if (end == std::string_view::npos) return Reader::Wrong(number, "truncated: no end of line");
     const std::string_view line = text.substr(0, end);
     text.remove_prefix(end + 1);
     if (line.find_first_not_of(" \t\r") == std::string_view::npos) continue;

@@ -118,18 +118,18 @@ void SerialChecker::State::NoteEffect(GroupId id, Group& group, Index index,
     }
     effects.Add(key, index);
     if (group.failed.contains({effect.session, effect.seq})) {
-      verdicts.Report(
-          Check::kTruthfulFail,
-          absl::StrCat("session ", effect.session.value(), " seq ", effect.seq.value(),
-                       " was told that it certainly failed, and takes effect at ", sim::At(index)));
+      verdicts.Report(Check::kTruthfulFail,
+                      absl::StrCat("session ", effect.session.value(), " seq ", effect.seq.value(),
+                                   " was refused as certainly not applied, but takes effect at ",
+                                   sim::At(index)));
     }
   }
   if (asked != group.asked.end() && asked->second == 1 &&
       group.failed_content.contains(effect.command)) {
-    verdicts.Report(Check::kTruthfulFail,
-                    absl::StrCat("a command that was told that it certainly failed takes "
-                                 "effect at ",
-                                 sim::At(index)));
+    verdicts.Report(
+        Check::kTruthfulFail,
+        absl::StrCat("a command that was refused as certainly not applied takes effect at ",
+                     sim::At(index)));
   }
 }
 
@@ -149,10 +149,9 @@ void SerialChecker::State::CheckRead(const Read& read, const Operation& op, cons
   ++counts.reads;
   const Index serial = op.completion->serial;
   if (!read.stale && serial < open.shown) {
-    verdicts.Report(Check::kSerialTime,
-                    absl::StrCat("a read of the state at ", sim::At(serial),
-                                 ", but an operation that had completed before showed ",
-                                 sim::At(open.shown), ": ", Render(op)));
+    verdicts.Report(Check::kSerialTime, absl::StrCat("a read of the state at ", sim::At(serial),
+                                                     ", but an earlier completed operation saw ",
+                                                     sim::At(open.shown), ": ", Render(op)));
     return;
   }
   if (serial < group.model.horizon()) {
@@ -193,10 +192,9 @@ bool SerialChecker::State::IsOwnEntry(const Operation& op, const Open& open,
 void SerialChecker::State::CheckCommand(const Operation& op, const Open& open, Group& group) {
   const Index serial = op.completion->serial;
   if (serial <= open.shown) {
-    verdicts.Report(Check::kSerialTime,
-                    absl::StrCat("a write at ", sim::At(serial),
-                                 ", but an operation that had completed before showed ",
-                                 sim::At(open.shown), ": ", Render(op)));
+    verdicts.Report(Check::kSerialTime, absl::StrCat("a write at ", sim::At(serial),
+                                                     ", but an earlier completed operation saw ",
+                                                     sim::At(open.shown), ": ", Render(op)));
     return;
   }
   const EntryEffect* effect = group.model.EffectAt(serial);
@@ -219,10 +217,9 @@ void SerialChecker::State::CheckCommand(const Operation& op, const Open& open, G
 void SerialChecker::State::CheckOpening(const Operation& op, const Open& open, Group& group) {
   const Index serial = op.completion->serial;
   if (serial <= open.shown) {
-    verdicts.Report(Check::kSerialTime,
-                    absl::StrCat("a session opened at ", sim::At(serial),
-                                 ", but an operation that had completed before showed ",
-                                 sim::At(open.shown), ": ", Render(op)));
+    verdicts.Report(Check::kSerialTime, absl::StrCat("a session opened at ", sim::At(serial),
+                                                     ", but an earlier completed operation saw ",
+                                                     sim::At(open.shown), ": ", Render(op)));
     return;
   }
   const EntryEffect* effect = group.model.EffectAt(serial);
@@ -238,7 +235,7 @@ void SerialChecker::State::CheckOver(const Operation& op, const Group& group) {
   for (const ReplyRow& row : op.completion->reply.rows) {
     verdicts.Expect(Check::kOverStaysOver, row.expiry_ms == 0 || row.expiry_ms > date_ms, [&] {
       return absl::StrCat(Render(op), ", but at ", sim::At(serial), " ", row.key,
-                          " is over: by then it is ", date_ms);
+                          " has expired: the time there is ", date_ms);
     });
   }
 }
@@ -254,7 +251,8 @@ void SerialChecker::State::CheckOk(const Operation& op, const Open& open, Group&
   const bool known = serial > group.model.start() || (is_read && serial == group.model.start());
   if (serial > group.model.applied() || !known) {
     verdicts.Report(Check::kSerialPlace,
-                    absl::StrCat(Render(op), ": committed is ", sim::At(group.model.applied())));
+                    absl::StrCat(Render(op), ": the log is committed only up to ",
+                                 sim::At(group.model.applied())));
     return;
   }
   CheckOver(op, group);
@@ -327,9 +325,10 @@ void SerialChecker::OnApplied(NodeId node, GroupId id, const ApplyResult& result
   if (id == kSystemGroup) return;
   Group& group = state_->At(id);
   if (result.index > group.model.applied() || result.index <= group.model.start()) {
-    state_->verdicts.Report(Check::kApplyOrder,
-                            absl::StrCat(Who(node, id), "applied ", At(result.index),
-                                         ", committed is ", At(group.model.applied())));
+    state_->verdicts.Report(
+        Check::kApplyOrder,
+        absl::StrCat(Who(node, id), "applied ", At(result.index),
+                     ", but the log is committed only up to ", At(group.model.applied())));
     return;
   }
   for (const Check check : {Check::kModelReply, Check::kExactlyOnce, Check::kSessions,
@@ -345,7 +344,7 @@ void SerialChecker::OnApplied(NodeId node, GroupId id, const ApplyResult& result
     state_->verdicts.Report(
         Check::kExactlyOnce,
         absl::StrCat(Who(node, id), "the command at ", At(result.index), " took effect at ",
-                     At(result.took_effect), ", it must be ", At(trace.took_effect)));
+                     At(result.took_effect), "; expected ", At(trace.took_effect)));
     return;
   }
   const EntryEffect* effect = group.model.EffectAt(result.index);
@@ -358,11 +357,10 @@ void SerialChecker::OnApplied(NodeId node, GroupId id, const ApplyResult& result
     broken = of_reply == Check::kSerialReply ? Check::kModelReply : of_reply;
   }
   state_->verdicts.Report(
-      broken,
-      absl::StrCat(Who(node, id), "the command at ", At(result.index), " was answered ",
-                   told.ok() ? Render(*told) : std::string("with bytes that are no reply"),
-                   effect == nullptr ? std::string(", not as before")
-                                     : absl::StrCat(", it must be ", Render(effect->reply))));
+      broken, absl::StrCat(Who(node, id), "the command at ", At(result.index), " was answered ",
+                           told.ok() ? Render(*told) : std::string("with a malformed reply"),
+                           effect == nullptr ? std::string(", which differs from its first reply")
+                                             : absl::StrCat("; expected ", Render(effect->reply))));
 }
 
 void SerialChecker::OnChunk(NodeId node, GroupId id, const SnapshotChunk& chunk) {
@@ -401,8 +399,8 @@ void SerialChecker::OnChunk(NodeId node, GroupId id, const SnapshotChunk& chunk)
   if (!found->complete) last = found->last.value_or(behind);
   state_->verdicts.Expect(
       Check::kSnapshotContent, found->rows == group.model.RowsBetween(at, behind, last), [&] {
-        return absl::StrCat(where(), " does not hold the rows that are there from '", behind,
-                            "' to ", last ? "'" + *last + "'" : std::string("the end"));
+        return absl::StrCat(where(), " does not hold the expected rows from '", behind, "' to ",
+                            last ? "'" + *last + "'" : std::string("the end"));
       });
   group.chunks.emplace(place, std::move(last));
 }

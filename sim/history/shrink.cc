@@ -216,7 +216,7 @@ std::string RenderCounterexample(const Problem& problem, std::uint64_t budget) {
   }
   if (result.stuck) {
     absl::StrAppend(&out, "  after the longest order (", result.longest.size(),
-                    " operations) this one has no place:\n");
+                    " operations) this one cannot be placed:\n");
     line(*result.stuck);
   }
   return out;

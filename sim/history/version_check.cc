@@ -152,7 +152,7 @@ class GroupCheck {
       }
       if (furthest != nullptr && furthest->lowest > later.highest) {
         return Find("pair",
-                    "the first completed before the second was invoked, but stands behind it",
+                    "the first completed before the second was invoked, but is ordered after it",
                     furthest->op, later.op);
       }
     }
@@ -183,7 +183,7 @@ class GroupCheck {
       const auto makers = std::upper_bound(unknown.begin(), unknown.end(), op(at).completed);
       const auto unclaimed = shown.value() - static_cast<std::uint64_t>(claimed - claimed_.begin());
       if (unclaimed > static_cast<std::uint64_t>(makers - unknown.begin())) {
-        return Find("revision", "a revision that nobody can have made", at, at);
+        return Find("revision", "a revision that no operation can have created", at, at);
       }
     }
   }
@@ -302,7 +302,7 @@ class GroupCheck {
     if (e.version < state.newest) return false;
     const bool same = e.version == state.newest;
     if (same && state.newest_was_gone) {
-      Contradict("version", key, "a row came back from the dead", e, state);
+      Contradict("version", key, "a deleted or replaced row reappeared", e, state);
     } else if ((same && Differ(e.value, state.newest_value)) || Differ(e.value, state.value)) {
       Contradict("value", key, "the row with which the era began has two values", e, state);
     }
@@ -333,7 +333,8 @@ class GroupCheck {
       case Evidence::Kind::kSeenSome: {
         if (state.present) return;
         const bool excused = context.room && context.excuses.MayHavePut(std::nullopt);
-        if (!excused) return Contradict("absent", key, "a row where there is none", e, state);
+        if (!excused)
+          return Contradict("absent", key, "a row was seen that does not exist", e, state);
         state.present = true;
         return;
       }
@@ -342,7 +343,7 @@ class GroupCheck {
         if (state.present && !excused) {
           const bool scans = std::holds_alternative<Read>(op(e.op).call) &&
                              std::holds_alternative<Range>(std::get<Read>(op(e.op).call).query);
-          return Contradict(scans ? "scan" : "absent", key, "a row that is there was not seen", e,
+          return Contradict(scans ? "scan" : "absent", key, "an existing row was not seen", e,
                             state);
         }
         state.present = false;
@@ -365,7 +366,7 @@ class GroupCheck {
       std::int64_t sum = 0;
       const bool right = before && !__builtin_add_overflow(*before, *e.added, &sum) &&
                          e.value == std::to_string(sum);
-      if (!right) return Contradict("effect", key, "not the sum", e, state);
+      if (!right) return Contradict("effect", key, "the result is not the sum", e, state);
     }
     Take(e, state);
   }
@@ -381,13 +382,13 @@ class GroupCheck {
   void CheckSeen(const std::string& key, const Evidence& e, State& state, const Context& context) {
     if (e.version < state.newest) {
       return Find("version",
-                  absl::StrCat("key ", key, ": an older version was seen behind a newer one"),
+                  absl::StrCat("key ", key, ": an older version was seen after a newer one"),
                   state.newest_op, e.op);
     }
     if (e.version == state.newest) {
       // Either it is the state, or something made the row absent or other in between.
       if (!state.present)
-        return Contradict("version", key, "a row came back from the dead", e, state);
+        return Contradict("version", key, "a deleted or replaced row reappeared", e, state);
       if (e.value && state.value && *e.value != *state.value) {
         return Contradict("value", key, "one version, two values", e, state);
       }
@@ -407,7 +408,7 @@ class GroupCheck {
                           (!e.value || !state.value || *e.value == *state.value);
     const bool excused = context.room && context.excuses.MayHavePut(e.value);
     if (!same_row && !excused) {
-      return Contradict("value", key, "a row that nobody can have written", e, state);
+      return Contradict("value", key, "a row that no operation can have written", e, state);
     }
     const std::optional<std::string> value = e.value    ? e.value
                                              : same_row ? state.value

@@ -88,7 +88,8 @@ absl::Status Unknown(std::string_view kind, const std::string& word,
                      const std::vector<std::string>& known) {
   const std::string nearest = NearestOf(word, known, 4);
   return absl::InvalidArgumentError(
-      Cat("\"", word, "\" is no ", kind, nearest.empty() ? "" : Cat("; \"", nearest, "\" is one")));
+      Cat("\"", word, "\" is not a ", kind,
+          nearest.empty() ? "" : Cat("; did you mean \"", nearest, "\"?")));
 }
 
 // The group of shares that would be 0 throughout; empty if there is none.
@@ -123,7 +124,7 @@ absl::StatusOr<CheckSet> ReadIgnored(std::string_view list) {
 absl::StatusOr<std::vector<std::string>> ReadWithout(std::string_view list) {
   std::vector<std::string> paths = Split(list);
   for (const std::string& path : paths) {
-    if (PlacesOf(path).empty()) return Unknown("fault of a scenario", path, EveryPath());
+    if (PlacesOf(path).empty()) return Unknown("scenario fault", path, EveryPath());
   }
   return paths;
 }
@@ -139,7 +140,7 @@ absl::Status Ablate(const Ablation& ablation, Scenario& scenario) {
   }
   const std::string empty = ablation.without.empty() ? "" : EmptyShares(scenario);
   if (empty.empty()) return absl::OkStatus();
-  return absl::InvalidArgumentError(Cat(scenario.file, ": ", empty, ": all shares may be 0"));
+  return absl::InvalidArgumentError(Cat(scenario.file, ": ", empty, ": all weights could be 0"));
 }
 
 std::vector<std::string> OptionsOf(const Ablation& ablation) {

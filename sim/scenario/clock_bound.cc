@@ -94,7 +94,7 @@ class Schedule {
     const std::int64_t length = scenario_.schedule[place].for_ns;
     const std::string path = Under(Under("schedule", place), "for");
     if (length == 0)
-      return Complaint(path, Beyond("is missing: the clock would stand for ever", bound_ns_));
+      return Complaint(path, Beyond("is missing: the clock would be frozen forever", bound_ns_));
     const std::int64_t* const known = Known(place, freeze.node);
     const std::int64_t after = (known == nullptr ? 0 : *known) - length;
     if (IsWithin(after, bound_ns_)) return absl::OkStatus();

@@ -25,7 +25,8 @@ Field& AddMtbf(std::vector<Field>& fields, std::string path, Target target, std:
 }
 
 void AddOff(std::vector<Field>& fields, const std::string& group) {
-  Add(fields, group + ".off", OffShare{}, Chance("0"), "Share of runs that do without this fault.");
+  Add(fields, group + ".off", OffShare{}, Chance("0"),
+      "Share of runs in which this fault is disabled.");
 }
 
 Field& AddShare(std::vector<Field>& fields, std::string path, Target target, std::string fallback,
@@ -41,9 +42,9 @@ void AddEpisode(std::vector<Field>& fields, const std::string& group,
                 std::string_view what) {
   AddMtbf(fields, group + ".mtbf",
           PerNodeOrLink{[at](RunConfig& c, PerEntity v) { at(c).mtbf_ns = std::move(v); }},
-          Cat(what, ": mean time between the end of one and the next."));
+          Cat(what, ": mean time from the end of one occurrence to the next."));
   Add(fields, group + ".for", PerEvent{[at](RunConfig& c, Dist v) { at(c).for_ns = v; }},
-      Span(std::string(lasts)), Cat(what, ": how long it lasts."));
+      Span(std::string(lasts)), Cat(what, ": duration."));
   AddOff(fields, group);
 }
 

@@ -22,33 +22,35 @@ void AddPartition(std::vector<Field>& fields) {
   Add(fields, group + ".one_way", PerRun{Into(Partition, &PartitionConfig::one_way_parts)},
       Chance("0"), "Share of partitions that cut only one direction.");
   Add(fields, group + ".clients", PerRun{Into(Partition, &PartitionConfig::clients_parts)},
-      Chance("0"), "Share of partitions that cut clients off as well.");
+      Chance("0"), "Share of partitions that also affect clients.");
   Add(fields, group + ".flap", PerRun{Into(Partition, &PartitionConfig::flap_parts)}, Chance("0"),
-      "Share of partitions that come and go while they last.");
+      "Share of partitions that flap on and off.");
   Add(fields, group + ".flap_every", PerRun{Into(Partition, &PartitionConfig::flap_every_ns)},
-      {Unit::kDuration, "\"200ms\"", Milliseconds(1).ns, kHour}, "Half a period of flapping.");
+      {Unit::kDuration, "\"200ms\"", Milliseconds(1).ns, kHour},
+      "Time between the changes of a flapping partition.");
   AddOff(fields, group);
   AddShare(fields, group + ".shapes.isolate", PerRun{Into(Partition, &PartitionConfig::isolate)},
-           "3", "Share: one node from all others.");
+           "3", "Weight: one node is isolated from all others.");
   AddShare(fields, group + ".shapes.halves", PerRun{Into(Partition, &PartitionConfig::halves)}, "2",
-           "Share: two groups.");
+           "Weight: two groups.");
   AddShare(fields, group + ".shapes.groups", PerRun{Into(Partition, &PartitionConfig::groups)}, "1",
-           "Share: three groups or more.");
+           "Weight: three or more groups.");
   AddShare(fields, group + ".shapes.ring", PerRun{Into(Partition, &PartitionConfig::ring)}, "1",
-           "Share: every node sees a majority, no two see the same.");
+           "Weight: every node reaches a majority, but no two reach the same one.");
   AddShare(fields, group + ".shapes.bridge", PerRun{Into(Partition, &PartitionConfig::bridge)}, "1",
-           "Share: two groups that have one node in common.");
+           "Weight: two groups with one node in common.");
   AddShare(fields, group + ".shapes.leader", PerRun{Into(Partition, &PartitionConfig::leader)}, "3",
-           "Share: a leader from all others.");
+           "Weight: a leader is isolated from all others.");
 }
 
 void AddFrames(std::vector<Field>& fields) {
   Add(fields, "network.latency", PerEventOfEntity{Into(Net, &NetworkConfig::latency_ns)},
-      Span(kLatency), "Of a frame, per directed link between nodes.");
+      Span(kLatency), "Frame latency, per directed link between nodes.");
   Add(fields, "network.tail", PerNodeOrLink{Into(Net, &NetworkConfig::tail_parts)}, Chance("0"),
       "Share of frames that take network.tail_by longer.");
   Add(fields, "network.tail_by", PerEvent{Into(Net, &NetworkConfig::tail_ns)},
-      Span(R"({"dist":"pareto","mean":"50ms","max":"2s"})"), "See network.tail.");
+      Span(R"({"dist":"pareto","mean":"50ms","max":"2s"})"),
+      "Extra latency of the frames chosen by network.tail.");
   Add(fields, "network.loss", PerNodeOrLink{Into(Net, &NetworkConfig::loss_parts)}, Chance("0"),
       "Share of frames lost, per directed link.");
   Add(fields, "network.duplicate", PerNodeOrLink{Into(Net, &NetworkConfig::duplicate_parts)},
@@ -56,12 +58,13 @@ void AddFrames(std::vector<Field>& fields) {
   Add(fields, "network.reorder", PerNodeOrLink{Into(Net, &NetworkConfig::reorder_parts)},
       Chance("0"), "Share of frames that others may overtake, per directed link.");
   Add(fields, "network.reorder_by", PerEvent{Into(Net, &NetworkConfig::reorder_by_ns)},
-      Span(R"({"dist":"exp","mean":"5ms","max":"500ms"})"), "How much later such a frame arrives.");
+      Span(R"({"dist":"exp","mean":"5ms","max":"500ms"})"), "Extra latency of a reordered frame.");
   Add(fields, "network.corrupt", PerNodeOrLink{Into(Net, &NetworkConfig::corrupt_parts)},
-      Chance("0"), "Share of frames with a changed byte, per directed link.");
+      Chance("0"), "Share of frames with a corrupt byte, per directed link.");
   Field& capacity =
       Add(fields, "network.capacity", PerNodeOrLink{Into(Net, &NetworkConfig::capacity_bytes)},
-          Size("\"unlimited\"", 1), "Bytes under way on a directed link; more is dropped.");
+          Size("\"unlimited\"", 1),
+          "Maximum bytes in flight on a directed link; further frames are dropped.");
   capacity.words = {{"unlimited", 0}};
 }
 
@@ -70,20 +73,20 @@ void AddFrames(std::vector<Field>& fields) {
 void AddClockFields(std::vector<Field>& fields) {
   Add(fields, "clocks.wall_offset", PerNodeOrLink{Into(Clocks, &ClockConfig::wall_offset_ns)},
       {Unit::kDuration, "\"0s\"", -24 * kHour, 24 * kHour},
-      "Of each node's wall clock at the start.");
+      "Initial offset of each node's wall clock.");
   Add(fields, "clocks.drift", PerNodeOrLink{Into(Clocks, &ClockConfig::drift_ppm)},
-      {Unit::kDrift, "\"0ppm\"", -kMostDrift, kMostDrift}, "Of each node's wall clock.");
+      {Unit::kDrift, "\"0ppm\"", -kMostDrift, kMostDrift}, "Drift of each node's wall clock.");
   Add(fields, "clocks.mono_drift", PerNodeOrLink{Into(Clocks, &ClockConfig::mono_drift_ppm)},
-      {Unit::kDrift, "\"0ppm\"", -kMostDrift, kMostDrift}, "Of each node's monotonic clock.");
+      {Unit::kDrift, "\"0ppm\"", -kMostDrift, kMostDrift}, "Drift of each node's monotonic clock.");
   Add(fields, "clocks.step.rate", PerNodeOrLink{Into(Clocks, &ClockConfig::step_rate)},
-      {Unit::kRate, "\"0/s\"", 0, kAnyRate}, "Jumps of each node's wall clock.")
+      {Unit::kRate, "\"0/s\"", 0, kAnyRate}, "Rate of jumps of each node's wall clock.")
       .gate = true;
   Add(fields, "clocks.step.size", PerEvent{Into(Clocks, &ClockConfig::step_by_ns)},
-      {Unit::kDuration, R"(["-1s","1s"])", -24 * kHour, 24 * kHour}, "How far it jumps.");
+      {Unit::kDuration, R"(["-1s","1s"])", -24 * kHour, 24 * kHour}, "Size of a jump.");
   AddOff(fields, "clocks.step");
   AddEpisode(
       fields, "clocks.freeze", [](RunConfig& c) -> Episode& { return c.clocks.freeze; },
-      R"(["100ms","2s"])", "A node's wall clock stands still");
+      R"(["100ms","2s"])", "A node's wall clock freezes");
 }
 
 void AddNetworkFields(std::vector<Field>& fields) {
@@ -92,106 +95,107 @@ void AddNetworkFields(std::vector<Field>& fields) {
       fields, "network.clog", [](RunConfig& c) -> Episode& { return c.network.clog; },
       R"(["50ms","1s"])", "A directed link holds all frames, then delivers them at once");
   AddMtbf(fields, "network.swizzle.mtbf", PerRun{Into(Net, &NetworkConfig::swizzle_mtbf_ns)},
-          "Links clog one by one and are freed in another order: mean time between.");
+          "Mean time between swizzles, in which links clog one by one and are freed in a different "
+          "order.");
   Add(fields, "network.swizzle.for", PerEvent{Into(Net, &NetworkConfig::swizzle_for_ns)},
       Span(R"(["200ms","2s"])"), "How long one swizzle takes.");
   AddOff(fields, "network.swizzle");
   AddEpisode(
       fields, "network.disconnect", [](RunConfig& c) -> Episode& { return c.network.disconnect; },
-      R"(["1ms","500ms"])", "The connection of two nodes breaks");
+      R"(["1ms","500ms"])", "The connection between two nodes breaks");
   AddPartition(fields);
   Add(fields, "network.client_latency",
       PerEventOfEntity{Into(Net, &NetworkConfig::client_latency_ns)}, Span(kLatency),
-      "Between a client and a node.");
+      "Latency between a client and a node.");
   Add(fields, "network.client_loss", PerNodeOrLink{Into(Net, &NetworkConfig::client_loss_parts)},
-      Chance("0"), "Share of requests and of answers that are lost.");
+      Chance("0"), "Share of client requests and replies that are lost.");
 }
 
 void AddDiskFields(std::vector<Field>& fields) {
   Add(fields, "disk.sync", PerEventOfEntity{Into(Disk, &DiskConfig::sync_ns)},
-      Span(R"({"dist":"exp","min":"0.1ms","mean":"1ms","max":"50ms"})"), "A sync of the log.");
+      Span(R"({"dist":"exp","min":"0.1ms","mean":"1ms","max":"50ms"})"), "Duration of a log sync.");
   Add(fields, "disk.read", PerEventOfEntity{Into(Disk, &DiskConfig::read_ns)},
-      Span(R"({"dist":"exp","mean":"0.2ms","max":"20ms"})"), "A read of the log.");
+      Span(R"({"dist":"exp","mean":"0.2ms","max":"20ms"})"), "Duration of a log read.");
   Add(fields, "disk.work", PerEventOfEntity{Into(Disk, &DiskConfig::work_ns)},
       Span(R"({"dist":"exp","mean":"0.05ms","max":"10ms"})"),
-      "One piece of the state machines' work.");
+      "Duration of one unit of state machine work.");
   Add(fields, "disk.flush", PerEventOfEntity{Into(Disk, &DiskConfig::flush_ns)},
-      Span(R"({"dist":"exp","min":"0.5ms","mean":"5ms","max":"200ms"})"), "A flush of the map.");
+      Span(R"({"dist":"exp","min":"0.5ms","mean":"5ms","max":"200ms"})"),
+      "Duration of a state store flush.");
   Field& unsynced =
       Add(fields, "disk.crash_unsynced", PerNodeOrLink{Into(Disk, &DiskConfig::crash_unsynced)},
-          {Unit::kWord, "\"lose-suffix\"", 0, 2},
-          "What a crash does to the batches that were not synced.");
+          {Unit::kWord, "\"lose-suffix\"", 0, 2}, "What a crash does to unsynced batches.");
   unsynced.words = {{"keep", static_cast<std::int64_t>(CrashUnsynced::kKeep)},
                     {"lose-suffix", static_cast<std::int64_t>(CrashUnsynced::kLoseSuffix)},
                     {"lose-all", static_cast<std::int64_t>(CrashUnsynced::kLoseAll)}};
   Add(fields, "disk.self_flush", PerNodeOrLink{Into(Disk, &DiskConfig::self_flush_parts)},
-      Chance("0.01"), "Chance after a piece of work that the map flushes by itself.");
+      Chance("0.01"), "Probability that the state store flushes by itself after a unit of work.");
   Add(fields, "disk.sync_error", PerNodeOrLink{Into(Disk, &DiskConfig::sync_error_parts)},
       Chance("0"),
-      "Share of syncs of the log and of flushes of the map that fail; what was dirty is gone.");
+      "Share of log syncs and state store flushes that fail and lose the unsynced data.");
   Add(fields, "disk.write_error", PerNodeOrLink{Into(Disk, &DiskConfig::write_error_parts)},
-      Chance("0"), "Share of appends to the log that fail.");
+      Chance("0"), "Share of log appends that fail.");
   Add(fields, "disk.map_error", PerNodeOrLink{Into(Disk, &DiskConfig::map_error_parts)},
-      Chance("0"), "Share of writes of the map that fail.");
+      Chance("0"), "Share of state store writes that fail.");
   Add(fields, "disk.corrupt_row", PerNodeOrLink{Into(Disk, &DiskConfig::corrupt_row_parts)},
       Chance("0"),
-      "Share of reads after which a place of the log or the map reads as corrupt for ever; a boot "
-      "reads all of both.");
+      "Share of reads after which a row of the log or state store is corrupt. A boot reads all "
+      "rows.");
   Add(fields, "disk.lying_sync", PerNodeOrLink{Into(Disk, &DiskConfig::lying_sync_parts)},
       Chance("0"),
-      "Share of syncs of the log that say that all is durable, and nothing is. Takes "
+      "Share of log syncs that report success without making anything durable. Requires "
       "budget.over_budget.");
   AddEpisode(
       fields, "disk.full", [](RunConfig& c) -> Episode& { return c.disk.full; },
-      R"(["200ms","3s"])", "A disk has no space left");
+      R"(["200ms","3s"])", "A disk is full");
   AddEpisode(
       fields, "disk.stall", [](RunConfig& c) -> Episode& { return c.disk.stall; },
-      R"(["100ms","3s"])", "A disk finishes nothing");
+      R"(["100ms","3s"])", "A disk stalls");
   AddEpisode(
       fields, "disk.slow", [](RunConfig& c) -> Episode& { return c.disk.slow; },
       R"(["500ms","5s"])", "A disk is slow");
   Add(fields, "disk.slow.factor", PerNodeOrLink{Into(Disk, &DiskConfig::slow_factor)},
-      Number("20", 2, 10'000), "Then everything takes this many times as long.");
+      Number("20", 2, 10'000), "Factor by which a slow disk's operations take longer.");
 }
 
 void AddProcessFields(std::vector<Field>& fields) {
   AddMtbf(fields, "process.crash.mtbf", PerNodeOrLink{Into(Process, &ProcessConfig::crash_mtbf_ns)},
-          "Mean time between the crashes of a node.");
+          "Mean time between crashes of a node.");
   Add(fields, "process.crash.mid_turn",
       PerNodeOrLink{Into(Process, &ProcessConfig::crash_mid_turn_parts)}, Chance("0.5"),
-      "Share of crashes that are to fall between two effects of a turn. Where in the turn is drawn "
-      "before it begins: one that ends sooner is followed by the crash.");
+      "Share of crashes aimed between two effects of an event-loop iteration. If the iteration "
+      "ends before the chosen point, the crash follows it.");
   Add(fields, "process.crash.zone", PerRun{Into(Process, &ProcessConfig::crash_zone_parts)},
-      Chance("0"),
-      "Share of crashes that take the node's zone along, as far as the budget allows.");
+      Chance("0"), "Share of crashes that hit the node's whole zone, within the budget.");
   AddOff(fields, "process.crash");
   Add(fields, "process.aimed_crash",
       PerNodeOrLink{Into(Process, &ProcessConfig::aimed_crash_parts)}, Chance("0"),
-      "Chance that a node crashes within 30ms after it cut off or replaced a part of a log; an "
-      "eighth "
-      "of it after a compaction.");
+      "Probability that a node crashes within 30ms of truncating or replacing part of a log; an "
+      "eighth of it applies after a compaction.");
   Add(fields, "process.restart.after", PerEvent{Into(Process, &ProcessConfig::restart_after_ns)},
       Span(R"({"dist":"log","min":"10ms","max":"5s"})"), "How long a crashed node stays down.");
   AddEpisode(
       fields, "process.pause", [](RunConfig& c) -> Episode& { return c.process.pause; },
-      R"(["10ms","2s"])", "A process does not run, its clocks do");
+      R"(["10ms","2s"])", "A process pauses while its clocks run");
   Add(fields, "process.wipe", PerNodeOrLink{Into(Process, &ProcessConfig::wipe_parts)}, Chance("0"),
-      "Share of crashes that empty the node's disk, as far as budget.wiped allows: it is refused "
-      "from then on.");
+      "Share of crashes that wipe the node's disk, within budget.wiped. The node then refuses to "
+      "start.");
   Add(fields, "process.old_image", PerNodeOrLink{Into(Process, &ProcessConfig::old_image_parts)},
       Chance("0"),
-      "Share of crashes after which the node's disk is what it was in its last image: no node can "
-      "tell. Takes budget.over_budget.");
+      "Share of crashes that undetectably restore the node's disk from its last image. Requires "
+      "budget.over_budget.");
   Add(fields, "process.image_every", PerNodeOrLink{Into(Process, &ProcessConfig::image_mtbf_ns)},
       {Unit::kDuration, "\"1s\"", Milliseconds(1).ns, kHour},
-      "Mean time between images of a node's disk, where process.old_image may put one back.");
-  Field& down = Add(
-      fields, "budget.down", PerRun{[](RunConfig& c, std::int64_t v) { c.budget.down = v; }},
-      Number("\"minority\"", 0, 9), "Nodes that random faults may have out of service at once.");
+      "Mean time between images of a node's disk, for process.old_image.");
+  Field& down =
+      Add(fields, "budget.down", PerRun{[](RunConfig& c, std::int64_t v) { c.budget.down = v; }},
+          Number("\"minority\"", 0, 9),
+          "Maximum nodes that random faults may take out of service at once.");
   down.words = {{"none", 0}, {"minority", kMinority}, {"all", kAllNodes}};
   Field& wiped =
       Add(fields, "budget.wiped", PerRun{[](RunConfig& c, std::int64_t v) { c.budget.wiped = v; }},
-          Number("\"none\"", 0, 9), "Nodes that process.wipe may strike, of those in budget.down.");
+          Number("\"none\"", 0, 9),
+          "Maximum nodes that process.wipe may wipe; they count towards budget.down.");
   wiped.words = {{"none", 0}, {"minority", kMinority}, {"all", kAllNodes}};
   Field& bound = Add(fields, "budget.clock_bound",
                      PerRun{[](RunConfig& c, std::int64_t v) {
@@ -202,14 +206,12 @@ void AddProcessFields(std::vector<Field>& fields) {
                               return c.budget.enforce_clock_bound ? c.budget.clock_bound_ns : 0;
                             }},
                      {Unit::kDuration, "\"none\"", Milliseconds(1).ns, 24 * kHour},
-                     "No wall clock is ever further than this from true time (\"enforce\" = "
-                     "500ms): what is drawn is "
-                     "kept within it, what is ordered beyond it is refused.");
+                     "Maximum error of any wall clock (\"enforce\" = 500ms). Random faults stay "
+                     "within it; fixed or scheduled ones that exceed it are refused.");
   bound.words = {{"none", 0}, {"enforce", Milliseconds(500).ns}};
   Add(fields, "budget.over_budget", YesOrNo{[](RunConfig&, bool) {}}, {Unit::kWord, "false", 0, 0},
-      "Allows faults beyond what is tolerated: wiping all nodes, old images, syncs that lie. Once "
-      "a "
-      "disk has broken its word the weaker checker judges: see docs/simulate/simulator.md.");
+      "Allows faults that Raft cannot tolerate: wiping all nodes, old disk images and lying syncs. "
+      "Once a disk loses durable data, only the checks of single processes apply.");
 }
 
 }  // namespace quorate::sim

@@ -52,7 +52,7 @@ class TreeBuilder {
       return false;
     }
     if (object.Find(name) != nullptr) {
-      status_ = Complaint(Under(Path(Innermost::kItself), name), "stands twice");
+      status_ = Complaint(Under(Path(Innermost::kItself), name), "is given twice");
       return false;
     }
     object.members.push_back({std::move(name), Json{}});
@@ -65,11 +65,11 @@ class TreeBuilder {
     if (text_.find_first_not_of(" \t\r\n") == std::string_view::npos) {
       status_ = Complaint("$", "the file is empty");
     } else if (error.id == kNumberOutOfRange) {
-      status_ = Complaint(Path(), Cat("a number beyond all bounds at ", Position(at)));
+      status_ = Complaint(Path(), Cat("a number out of range at ", Position(at)));
     } else if (text_.find_first_not_of(" \t\r\n", at) == std::string_view::npos) {
-      status_ = Complaint(Path(), Cat("the file ends in the middle, at ", Position(text_.size())));
+      status_ = Complaint(Path(), Cat("the file ends unexpectedly at ", Position(text_.size())));
     } else {
-      status_ = Complaint(Path(), Cat("not JSON at ", Position(at)));
+      status_ = Complaint(Path(), Cat("invalid JSON at ", Position(at)));
     }
     return false;
   }
@@ -181,7 +181,7 @@ const char* NameOf(JsonKind kind) {
     case JsonKind::kNumber:
       return "a number";
     case JsonKind::kText:
-      return "a text";
+      return "a string";
     case JsonKind::kArray:
       return "a list";
     case JsonKind::kObject:

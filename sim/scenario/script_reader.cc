@@ -64,7 +64,7 @@ absl::Status ReadFlag(const std::string& path, const Json& json, bool& out) {
   return absl::OkStatus();
 }
 absl::Status ReadText(const std::string& path, const Json& json, std::string& out) {
-  if (json.kind != JsonKind::kText) return Complaint(path, "must be a text");
+  if (json.kind != JsonKind::kText) return Complaint(path, "must be a string");
   out = json.text;
   return absl::OkStatus();
 }
@@ -103,7 +103,7 @@ class ScriptReader {
     }
     if (!status.ok()) return status;
     if (json.Find("bounds") == nullptr)
-      return Complaint(Under(path, "bounds"), "is missing: what is due, and when");
+      return Complaint(Under(path, "bounds"), "is missing: the liveness bounds are required");
     SortDeviations();
     return std::move(result_);
   }
@@ -194,7 +194,7 @@ class ScriptReader {
     if (link.link == LinkName{}) return Complaint(Under(path, "link"), "is missing");
     if (link.latency_ns < 0) return Complaint(Under(path, "latency"), "is missing");
     if (!latency_.emplace(link.link, link.latency_ns).second)
-      return Complaint(Under(path, "link"), "stands twice");
+      return Complaint(Under(path, "link"), "is given twice");
     script().links.push_back(link);
     return absl::OkStatus();
   }
@@ -269,7 +269,7 @@ class ScriptReader {
           return ReadSite(key, at, value, line);
         });
     if (!status.ok()) return status;
-    if (!named) return Complaint(path, "says nothing of what is different");
+    if (!named) return Complaint(path, "names no deviation");
     script().node_deviations.push_back(line);
     return absl::OkStatus();
   }
@@ -328,7 +328,7 @@ class ScriptReader {
     ScriptedOperation operation;
     const Json* const word = json.Find("do");
     if (word == nullptr || word->kind != JsonKind::kText)
-      return Complaint(Under(path, "do"), "must say what is asked");
+      return Complaint(Under(path, "do"), "must name an operation");
     absl::Status status = ReadWhat(path, word->text, json, operation);
     if (!status.ok()) return status;
     status =
@@ -391,7 +391,8 @@ class ScriptReader {
                             std::optional<std::string>& out) {
     allowed_.insert(key);
     const Json* const found = json.Find(key);
-    if (found == nullptr) return Complaint(Under(path, key), "is missing; null stands for absent");
+    if (found == nullptr)
+      return Complaint(Under(path, key), "is missing; use null for an absent value");
     if (found->kind == JsonKind::kNull) return absl::OkStatus();
     return ReadText(Under(path, key), *found, out.emplace());
   }
@@ -621,7 +622,7 @@ class ScriptReader {
                 const absl::Status status = ReadNode(inner, node, id);
                 if (!status.ok()) return status;
                 if (std::find(core.begin(), core.end(), id) != core.end())
-                  return Complaint(inner, "stands twice");
+                  return Complaint(inner, "is given twice");
                 core.push_back(id);
                 return absl::OkStatus();
               });

@@ -42,7 +42,7 @@ bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 
 // [-]digits[.digits], and e[+-]digits where `exponent_allowed` (JSON's own numbers may have one).
 absl::StatusOr<Decimal> ReadDecimal(std::string_view text, bool exponent_allowed) {
-  const absl::Status too_many = Reason("more digits than fit");
+  const absl::Status too_many = Reason("too many digits");
   Decimal decimal;
   std::size_t at = 0;
   const bool negative = at < text.size() && text[at] == '-';
@@ -100,7 +100,7 @@ absl::StatusOr<std::int64_t> Scale(const Decimal& decimal, const Suffix& by, Rou
   const Wide bottom = PowerOfTen(decimal.decimals) * by.over;
   Wide value = top / bottom;
   const Wide rest = top % bottom;
-  if (rest != 0 && rounding == Rounding::kExact) return Reason("more digits than fit");
+  if (rest != 0 && rounding == Rounding::kExact) return Reason("too many digits");
   if (2 * rest >= bottom) ++value;
   if (2 * rest <= -bottom) --value;
   if (value > std::numeric_limits<std::int64_t>::max() / 4 ||
@@ -124,7 +124,7 @@ absl::StatusOr<std::int64_t> ReadSuffixed(const Json& json, const std::array<Suf
   if (decimal->rest.empty()) return Reason(example);
   // Nine decimals and six are what ns and micro-events can hold; past them a text promises too
   // much.
-  if (unit == Unit::kRate && decimal->decimals > 6) return Reason("more digits than fit");
+  if (unit == Unit::kRate && decimal->decimals > 6) return Reason("too many digits");
   for (const Suffix& suffix : suffixes) {
     if (suffix.text != decimal->rest) continue;
     return Scale(*decimal, suffix, unit == Unit::kRate ? Rounding::kNearest : Rounding::kExact);
@@ -140,7 +140,7 @@ absl::StatusOr<std::int64_t> ReadBare(const Json& json, const Suffix& by, Unit u
   if (!decimal.ok()) return decimal.status();
   if (!decimal->rest.empty()) return Reason("not a number");
   if (unit == Unit::kCount && decimal->decimals > 0) return Reason("must be a whole number");
-  if (decimal->decimals > 9) return Reason("more digits than fit");
+  if (decimal->decimals > 9) return Reason("too many digits");
   return Scale(*decimal, by, unit == Unit::kCount ? Rounding::kExact : Rounding::kNearest);
 }
 
@@ -232,7 +232,7 @@ absl::StatusOr<std::int64_t> ParseScalar(Unit unit, const Json& json) {
     case Unit::kCount:
       return ReadBare(json, Suffix{"", 1}, unit);
     case Unit::kWord:
-      return Reason("must be one of the words of this key");
+      return Reason("must be one of the allowed values");
   }
   return Reason("no such unit");
 }

@@ -58,7 +58,7 @@ class ValueReader {
       if (!status.ok()) return status;
     }
     if (draw.scale == Scale::kLog && draw.low <= 0) {
-      return Complaint(Under(path, "swarm"), "a scale \"log\" must begin above zero");
+      return Complaint(Under(path, "swarm"), "a \"log\" scale must begin above zero");
     }
     return draw;
   }

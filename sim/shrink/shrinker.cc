@@ -272,7 +272,7 @@ bool Shrinker::Pass(const char* name, bool (Shrinker::*pass)()) {
 
 void Shrinker::Run() {
   Pass("truncate", &Shrinker::Truncate);
-  Pass("nodes and times named", &Shrinker::Pin);
+  Pass("fixing nodes and times", &Shrinker::Pin);
   bool first = true;
   for (int round = 0; round < 12 && !out_of_time_(); ++round) {
     bool any = Pass("calm", &Shrinker::Calm);
@@ -299,8 +299,8 @@ void Shrinker::Run() {
     any |= Pass("truncate", &Shrinker::Truncate);
     if (!first || !any) {
       any |= Pass("weaken", &Shrinker::Weaken);
-      any |= Pass("operations made plain", &Shrinker::Simplify);
-      any |= Pass("settings made plain", &Shrinker::Plain);
+      any |= Pass("simplifying operations", &Shrinker::Simplify);
+      any |= Pass("simplifying settings", &Shrinker::Plain);
       any |= Pass("times", &Shrinker::Normalise);
     }
     if (!any && !first) {

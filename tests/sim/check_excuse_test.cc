@@ -49,13 +49,13 @@ TEST_F(ExcuseOfFive, ThatLeavesAQuorumIsForged) {
 }
 TEST_F(ExcuseOfFive, ThatNamesANodeThatWasNeverDamagedIsForged) {
   excuse_.lost[2] = DamageOf(3, 30);
-  EXPECT_EQ(Refuted(), "n3 was never damaged, or mended since");
+  EXPECT_EQ(Refuted(), "n3 was never damaged, or has been repaired");
 }
 TEST_F(ExcuseOfFive, ThatNamesANodeThatWasMendedIsForged) {
   damage_.push_back({NodeId(5), kMended, 40, 40'000});
-  EXPECT_EQ(Refuted(), "n5 was never damaged, or mended since");
+  EXPECT_EQ(Refuted(), "n5 was never damaged, or has been repaired");
   damage_.push_back(DamageOf(5, 50));
-  EXPECT_EQ(Refuted(), "n5 was damaged otherwise than it says");
+  EXPECT_EQ(Refuted(), "n5 was damaged differently from what it says");
   excuse_.lost[2] = DamageOf(5, 50);
   excuse_.since_event = 50;
   excuse_.since_ns = 50'000;
@@ -65,7 +65,7 @@ TEST_F(ExcuseOfFive, ThatNamesANodeWhoseStoresAreWholeIsForged) {
   facts_.whole = {NodeId(1), NodeId(3)};
   EXPECT_EQ(Refuted(), std::nullopt);
   facts_.whole.emplace_back(4);
-  EXPECT_EQ(Refuted(), "n4 is said to be lost, but its stores are whole");
+  EXPECT_EQ(Refuted(), "n4 is listed as lost, but its stores are intact");
 }
 TEST_F(ExcuseOfFive, OfThreeThatVoteHoldsForTheirGroupAlone) {
   facts_.voters = {{GroupId(0), {NodeId(1), NodeId(2), NodeId(4)}},
@@ -88,14 +88,14 @@ TEST_F(ExcuseOfFive, ThatNamesANodeTwiceIsForged) {
 }
 TEST_F(ExcuseOfFive, ThatNamesAnotherFaultIsForged) {
   excuse_.lost[1].fault = "process.crash";
-  EXPECT_EQ(Refuted(), "n4 was damaged otherwise than it says");
+  EXPECT_EQ(Refuted(), "n4 was damaged differently from what it says");
 }
 TEST_F(ExcuseOfFive, ThatNamesAnotherTimeIsForged) {
   excuse_.lost[1].at_ns += 1;
-  EXPECT_EQ(Refuted(), "n4 was damaged otherwise than it says");
+  EXPECT_EQ(Refuted(), "n4 was damaged differently from what it says");
   excuse_.lost[1].at_ns -= 1;
   excuse_.since_event = 20;
-  EXPECT_EQ(Refuted(), "there is no quorum since another moment");
+  EXPECT_EQ(Refuted(), "the quorum was lost at a different time");
 }
 TEST_F(ExcuseOfFive, ThatRaisesTheQuorumIsForged) {
   excuse_.quorum = 4;
@@ -105,7 +105,7 @@ TEST_F(ExcuseOfFive, ThatLeavesOutVotersIsForged) {
   excuse_.voters.pop_back();
   EXPECT_EQ(Refuted(), "it does not name every voter");
   excuse_.voters.emplace_back(6);
-  EXPECT_EQ(Refuted(), "n6 stands where n5 votes");
+  EXPECT_EQ(Refuted(), "n6 is listed in place of n5, a voter");
 }
 TEST_F(ExcuseOfFive, OfAStrangerIsForged) {
   damage_.push_back(DamageOf(6, 40));

@@ -44,23 +44,23 @@ TEST_F(Leftovers, NoneIfEverythingIsPointedTo) { EXPECT_EQ(Left(), std::vector<s
 TEST_F(Leftovers, NamesTheEntriesOfADroppedGroup) {
   log_[EntryKey(GroupId(3), Generation(1), Index(1))] = "";
   log_[EntryKey(GroupId(3), Generation(1), Index(2))] = "";
-  EXPECT_EQ(Left(), std::vector<std::string>{"rows of the log of group 3, which is gone"});
+  EXPECT_EQ(Left(), std::vector<std::string>{"rows of the log of group 3, which was dropped"});
 }
 TEST_F(Leftovers, NamesTheHardStateOfADroppedGroup) {
   log_[GroupKey(LogTag::kHardState, GroupId(0))] = "";
-  EXPECT_EQ(Left(), std::vector<std::string>{"rows of the log of group 0, which is gone"});
+  EXPECT_EQ(Left(), std::vector<std::string>{"rows of the log of group 0, which was dropped"});
 }
 TEST_F(Leftovers, NamesEntriesOfAFormerGeneration) {
   log_[EntryKey(kSystemGroup, Generation(1), Index(1))] = "";
-  EXPECT_EQ(Left(),
-            std::vector<std::string>{"entries of the system group of generation 1, it is at 2"});
+  EXPECT_EQ(Left(), std::vector<std::string>{
+                        "entries of the system group of generation 1; the current one is 2"});
 }
 TEST_F(Leftovers, NamesTheSpaceOfADroppedGroupAndOfAFormerGeneration) {
   map_[RowOf(1, 3)] = "";
   map_[RowOf(2, 1)] = "";
-  EXPECT_EQ(Left(),
-            (std::vector<std::string>{"rows of the map of group 1 of generation 3, it is at 4",
-                                      "rows of the map of group 2, which is gone"}));
+  EXPECT_EQ(Left(), (std::vector<std::string>{
+                        "state store rows of group 1 of generation 3; the current one is 4",
+                        "state store rows of group 2, which was dropped"}));
 }
 TEST_F(Leftovers, AreRefusedAtTheEnd) {
   Verdicts verdicts;

@@ -28,7 +28,7 @@ TEST(Story, AViolationIsItsLastLineWithWhatShouldHold) {
   EXPECT_NE(dies, std::string::npos);
   EXPECT_NE(violated, std::string::npos) << story;
   EXPECT_LT(dies, violated);
-  ExpectSays(story, "what should hold: ");
+  ExpectSays(story, "invariant: ");
 }
 
 TEST(Story, ALeaderThatStepsDownIsToldAndOneThatDiesIsNotToldTwice) {
@@ -38,8 +38,8 @@ TEST(Story, ALeaderThatStepsDownIsToldAndOneThatDiesIsNotToldTwice) {
       "5 3.0 n2   g4294967295 leader term 3 last 2@2\n6 4.0 n2 dies, write 7 survives\n"
       "7 5.0 n2   g4294967295 follower term 3 last 2@2\n");
   ExpectSays(story, "1.000 s  n1 leads namespace 0 in term 2\n");
-  ExpectSays(story, "2.000 s  n1 leads namespace 0 no more\n");
-  EXPECT_EQ(story.find("no more"), story.rfind("no more"));
+  ExpectSays(story, "2.000 s  n1 stops leading namespace 0\n");
+  EXPECT_EQ(story.find("stops leading"), story.rfind("stops leading"));
 }
 
 TEST(Story, ChangesOfMembersAreTold) {
@@ -81,7 +81,7 @@ TEST(Story, OfALongOneTheMiddleIsLeftOut) {
   ExpectSays(story, "life 0\n");
   ExpectSays(story, "life 999\n");
   ExpectSays(story, "I-1 is violated");
-  ExpectSays(story, "602 lines are left out here\n");
+  ExpectSays(story, "602 lines omitted\n");
 }
 
 // What is ordered is told with whom it met, for how long, and its end.
@@ -102,11 +102,11 @@ TEST(Story, OrderedFaultsHaveNodesDurationsAndEnds) {
   settings.trace_to = &trace;
   const RunResult result = RunOnce(*scenario, Draw(*scenario, 3), 3, settings);
   const std::string story = Narrate(trace.str(), result.violation);
-  ExpectSays(story, "as scheduled: pause, for 20ms: nobody leads, and nothing is done\n");
+  ExpectSays(story, "as scheduled: pause, for 20ms: there is no leader, so it is skipped\n");
   ExpectSays(story, "2.000 s  as scheduled: pause n2, for 250ms\n");
-  ExpectSays(story, "2.250 s  scheduled pause n2 is over\n");
+  ExpectSays(story, "2.250 s  scheduled pause n2 ends\n");
   ExpectSays(story, "3.000 s    nothing passes between n3 n4 n5 | n1 n2\n");
-  ExpectSays(story, "3.500 s  scheduled partition is over\n");
+  ExpectSays(story, "3.500 s  scheduled partition ends\n");
   ExpectSays(story, "as scheduled: isolate n3, direction into, for 500ms\n");
   ExpectSays(story, "nothing passes from n1 n2 n4 n5 to n3\n");
   ExpectSays(story, "as scheduled: clock_step n4, by -1s\n");

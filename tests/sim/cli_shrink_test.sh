@@ -57,7 +57,7 @@ echo '{"format":1,"name":"shrinkable../../../evil","about":"x"}' >evil.json
 # ---- what is not needed goes, and the result needs no seed
 expect 1 plain shrink plain.json --seed 5 --deadline 20 -j2 --to small.json
 says out 'I-7 is violated'; says out '2 operations, 0 faults'; says out 'nothing smaller is known'; says out 'No faults.'
-says out 'The last that happened'; says out "small.json; it needs no seed: $sim replay small.json"
+says out 'Last events'; says out "small.json; it needs no seed: $sim replay small.json"
 holds small.json "$operations == 2"
 holds small.json 'all(o["key"] == "k" for o in j["script"]["operations"])'
 expect 1 'of its own result' shrink small.json --deadline 20 -j2
@@ -66,7 +66,7 @@ expect 1 'of its own result' shrink small.json --deadline 20 -j2
 expect 1 quiet shrink plain.json --deadline 20 -j2 -q --to small.json; [ ! -s err ] || fail 'quiet tells no progress'
 expect 64 'nothing to shrink' shrink small.json --ignore-check I-7; says err 'does not fail (pass)'
 expect 1 'another check is not looked at' shrink plain.json --deadline 20 --ignore-check I-9 --to small.json
-says out 'replay small.json --ignore-check I-9'; says out 'Looked at with --ignore-check I-9'
+says out 'replay small.json --ignore-check I-9'; says out 'Run with --ignore-check I-9'
 expect 64 'a check that is none' shrink plain.json --ignore-check I-999
 # A name leads nowhere else.
 mkdir -p a/b/c; cd a/b/c || exit 1
@@ -80,15 +80,15 @@ expect 1 'candidates that die' shrink crash.json --deadline 20 -j2 --to small.js
 holds small.json "$operations == 10"; says out '10 operations'
 expect 1 'candidates that never end' shrink loop.json --deadline 8 -j2 --to small.json
 holds small.json "10 <= $operations <= 20"
-expect 64 'a run that dies' shrink dies.json --to small.json; says err 'the process died of signal 11'
+expect 64 'a run that dies' shrink dies.json --to small.json; says err 'the process was killed by signal 11'
 
 # ---- a deadline holds whatever a run takes
 expect 124 'a run longer than the deadline' shrink never.json --deadline 2 -j1 --to none.json
 says err 'did not end within 2 s'; [ ! -e none.json ] || fail 'nothing is written'
 in_time 'slow runs' shrink slow.json --deadline 5 -j1 --to small.json
-says out 'the time was out before all was tried'
+says out 'the deadline passed before everything was tried'
 in_time 'one slow run' shrink slow.json --deadline 3 -j1 --to small.json
-says out 'The time was out before it was run once more'
+says out 'The deadline passed before the final rerun'
 
 # ---- an interruption is heard at once, and what there is is told
 # begin ARGS...: in the background, as $pid. What the last one said goes first: it would be taken for this one's.
@@ -111,7 +111,7 @@ interrupted() {
 }
 interrupted 'in the first run' 130 shrink never.json --deadline 3600 -j1 --to none.json; says err 'interrupted'
 interrupted 'in a candidate' 130 shrink loop.json --deadline 3600 -j1 --to small.json
-says out 'the time was out before all was tried'; [ -s small.json ] || fail 'what there is is written'
+says out 'the deadline passed before everything was tried'; [ -s small.json ] || fail 'what there is is written'
 # Killed: what was smallest stands there.
 rm -f small.json
 begin shrink loop.json --deadline 3600 -j1 --to small.json
@@ -133,8 +133,8 @@ done
 # What is not made smaller has a story of the run as it was.
 expect 1 'not shrunk' run plain.json --seeds 3 --first-seed 1 --out failures --shrink 0
 story=failures/safety-I-7/story.txt
-says $story 'I-7 is violated, at event'; says $story 'What should hold: '; says $story 'Not made smaller'
-says $story '/plain.json --seed 1 '; says $story 'The last that happened'
+says $story 'I-7 is violated, at event'; says $story 'Invariant: '; says $story 'Not shrunk'
+says $story '/plain.json --seed 1 '; says $story 'Last events'
 [ "$(tail -1 $story)" = '  3 0.1 ends' ] || fail 'a story ends with the last event'
 [ ! -e failures/safety-I-7/shrunk.json ] || fail 'what another run left is taken away'
 # What failed is told before it is shrunk, whatever happens then.
@@ -144,19 +144,19 @@ kill -KILL $pid
 wait $pid 2>/dev/null
 says out 'FAIL safety I-7'
 interrupted 'while a suite shrinks' 1 run never.json --seeds 2 --first-seed 1 --out failures --shrink 3600 -j1
-says out 'INTERRUPTED: not all that failed was traced and shrunk'; says out 'runs         2 of'
+says out 'INTERRUPTED: not every failure was traced and shrunk'; says out 'runs         2 of'
 ! grep -q 'INTERRUPTED: 2 of' out || fail 'all runs were made'
 # Of what another run left.
 echo '{"format":1,"about":"Passes.","checks":{"determinism":0}}' >passes.json
 expect 0 'a run that passes' run passes.json --seeds 1 --first-seed 1 --out failures
-says err 'failures/safety-I-7: was there before, and is of another run'
+says err 'failures/safety-I-7: is left over from an earlier run'
 # Eight kinds are enough.
 mkdir kinds
 for i in 1 2 3 4 5 6 8 9 10 11; do
   echo "{\"format\":1,\"name\":\"shrinkable.$i\",\"about\":\"x\",\"checks\":{\"determinism\":0}}" >kinds/$i.json
 done
 expect 1 'many kinds' run kinds --seeds 10 --first-seed 1 --shrink 3 --out many
-says err '2 more kinds of failures were not shrunk: 8 at most'
+says err '2 more kinds of failures were not shrunk; the limit is 8'
 [ "$(grep -c 'shrunk to' out)" -eq 8 ] || fail 'eight kinds are shrunk'
 
 [ "$failures" -eq 0 ] || exit 1

@@ -43,8 +43,8 @@ echo '{"format":1,"about":"Only transfers.","workload":{"ops":{"transfer":1}}}' 
 echo '{"format":1,"about":"Lossy.","network":{"loss":0.1},"checks":{"determinism":1}}' >lossy.json
 
 # ---- the command line
-expect 64 'no verb'; says err 'needs a verb'
-expect 64 'unknown verb' fly; says err 'unknown verb "fly"'
+expect 64 'no verb'; says err 'needs a subcommand'
+expect 64 'unknown verb' fly; says err 'unknown subcommand "fly"'
 expect 64 'unknown option' run scenarios --sedes 5; says err 'unknown option --sedes'
 expect 64 'no value' run scenarios --seeds; says err '--seeds: needs a value'
 expect 64 'no number' run scenarios --seeds=ten; says err '"ten" is not a number'
@@ -66,13 +66,13 @@ refuses() {
   silent out
   [ "$(wc -l <err)" -eq 1 ] || fail "$1: told in one line"
 }
-refuses 'unknown verb, nearly one' replya; says err '"replay" is one'
-refuses 'unknown option, nearly one' run scenarios --seed 5; says err '--seeds is one'
+refuses 'unknown verb, nearly one' replya; says err 'did you mean "replay"?'
+refuses 'unknown option, nearly one' run scenarios --seed 5; says err 'did you mean --seeds?'
 refuses 'seeds: negative' run scenarios --seeds -5; says err '--seeds: "-5" is not a number'
 refuses 'seeds: none' run scenarios --seeds 0; says err 'must be at least 1'
 refuses 'seeds: too many' run scenarios --seeds 99999999999999999999; says err 'is more than 18446744073709551615'
-refuses 'seeds: beyond the last' run scenarios --seeds 2 --first-seed 18446744073709551615; says err 'go beyond'
-refuses 'seeds: all there are' run scenarios --seeds 18446744073709551615; says err 'go beyond'
+refuses 'seeds: beyond the last' run scenarios --seeds 2 --first-seed 18446744073709551615; says err 'exceed the largest seed'
+refuses 'seeds: all there are' run scenarios --seeds 18446744073709551615; says err 'exceed the largest seed'
 refuses 'seeds: a fraction' run scenarios --seeds 1.5
 refuses 'seeds: empty' run scenarios --seeds=
 refuses 'first seed: negative' run scenarios --first-seed -1
@@ -80,7 +80,7 @@ refuses 'no workers' run scenarios -j0; says err '-j: must be at least 1'
 refuses 'too many workers' run scenarios -j 100000; says err '-j: must be at most 1024'
 refuses 'limit: too long' run scenarios --run-limit 99999999999; says err '--run-limit: must be at most'
 refuses 'limit: too long' run scenarios --time-limit 18446744073709551615
-refuses 'option twice' run scenarios -q -q; says err 'stands twice'
+refuses 'option twice' run scenarios -q -q; says err 'is given twice'
 refuses 'json in no folder' run scenarios --json nowhere/x.json; says err 'nowhere/x.json: cannot be written: No such file'
 refuses 'junit on a folder' run scenarios --junit scenarios; says err 'scenarios: cannot be written: Is a directory'
 refuses 'out on a file' run scenarios --out always.json; says err 'always.json: cannot be made'
@@ -112,16 +112,16 @@ says err 'quorate-sim: bad.json: network.los: unknown key; "loss" is one'
 [ "$(wc -l <err)" -eq 1 ] || fail 'a bad file is told in one line'
 expect 64 'missing file' run nothing.json; says err 'nothing.json: no such file'
 mkdir empty
-expect 64 'empty folder' run empty; says err 'empty: no *.json in this folder'
+expect 64 'empty folder' run empty; says err 'empty: no *.json files in this directory'
 expect 64 'replay of a folder' replay scenarios; says err 'is a directory'
 
 # ---- what is left out
-refuses 'a check that is none' run scenarios --ignore-check I-99; says err '--ignore-check: "I-99" is no check; "I-9" is one'
+refuses 'a check that is none' run scenarios --ignore-check I-99; says err '--ignore-check: "I-99" is not a check; did you mean "I-9"?'
 refuses 'an empty list of checks' run scenarios --ignore-check=
-refuses 'a fault that is none' run scenarios --without network.los; says err '"network.los" is no fault of a scenario; "network.loss" is one'
+refuses 'a fault that is none' run scenarios --without network.los; says err '"network.los" is not a scenario fault; did you mean "network.loss"?'
 refuses 'what is no fault' replay scenarios/one.json --without cluster.nodes
 refuses 'nothing left' run transfers.json --without workload.ops.transfer
-says err 'transfers.json: workload.ops: all shares may be 0'
+says err 'transfers.json: workload.ops: all weights could be 0'
 expect 0 'a check that is passed over' run scenarios/one.json --seeds 1 --first-seed 13 --ignore-check LIVE-1,I-7
 says out 'left out     --ignore-check I-7,LIVE-1'; says out 'violations passed over'
 expect 1 'another check is not' run scenarios/one.json --seeds 1 --first-seed 13 --ignore-check I-8 --without clocks
@@ -148,11 +148,11 @@ says out "FAIL liveness LIVE-1: no leader within the bound | $sim replay $work/s
 expect 5 unknown run scenarios/one.json --seeds 1 --first-seed 29; says out 'out of budget'
 expect 0 excused run scenarios/one.json --seeds 1 --first-seed 23; says out 'excused 1'
 expect 70 crash run scenarios/one.json --seeds 3 --first-seed 30
-says out 'FAIL crash CRASH: the process died of signal 11'
+says out 'FAIL crash CRASH: the process was killed by signal 11'
 says out 'pass 2'
 expect 70 assertion run scenarios/one.json --seeds 3 --first-seed 36
 says out 'INVARIANT failed: seed == 0'
-expect 70 exit run scenarios/one.json --seeds 1 --first-seed 41; says out 'the process ended with code 9'
+expect 70 exit run scenarios/one.json --seeds 1 --first-seed 41; says out 'the process exited with code 9'
 expect 3 twin run always.json --seeds 1 --first-seed 43
 says out 'FAIL non-determinism DETERMINISM'
 says out 'event 2 is the first to differ: "2 0.000000500 gets 85" and "2 0.000000500 gets 170"'
@@ -197,8 +197,8 @@ PY
 grep -q '1 0.000000000 starts' out1/safety-I-7/trace.txt || fail 'the trace is kept'
 grep -q -- '--seed 13' out1/safety-I-7/runs.txt || fail 'the runs are kept'
 story=out1/crash-CRASH/story.txt
-says $story 'CRASH: the process died of signal 11'; says $story 'Not made smaller'
-[ "$(tail -1 $story)" = 'It left no trace.' ] || grep -q '^The last that happened' $story || fail 'what it left'
+says $story 'CRASH: the process was killed by signal 11'; says $story 'Not shrunk'
+[ "$(tail -1 $story)" = 'It left no trace.' ] || grep -q '^Last events' $story || fail 'what it left'
 grep -q 'EngineReplay replay' out1/safety-I-7/engine_case.cc || fail 'the case is kept'
 
 # ---- an end before the end
@@ -252,10 +252,10 @@ expect 0 test replay scenarios/one.json --seed 1 --test t.cc; says t.cc 'IsRepea
 expect 0 history replay scenarios/one.json --seed 1 --history h.jsonl; [ -s h.jsonl ] || fail 'the history is written'
 cp scenarios/one.json own.json
 for what in --history --test; do
-  expect 64 "replay $what over the scenario" replay own.json --seed 1 $what ./own.json; says err './own.json: is what is read'
+  expect 64 "replay $what over the scenario" replay own.json --seed 1 $what ./own.json; says err './own.json: is an input'
 done
 for what in --json --junit; do
-  expect 64 "run $what over the scenario" run own.json --seeds 1 $what own.json; says err 'own.json: is what is read'
+  expect 64 "run $what over the scenario" run own.json --seeds 1 $what own.json; says err 'own.json: is an input'
 done
 cmp -s own.json scenarios/one.json || fail 'a scenario was written over'
 

@@ -73,7 +73,7 @@ TEST(JepsenEdn, PhantomCasIsRefused) {
 
 TEST(HistoryFiles, AFolderIsNoHistory) {
   const std::string folder = PathOf("");
-  EXPECT_EQ(CheckFile(folder).status().message(), folder + ": a folder, not a history");
+  EXPECT_EQ(CheckFile(folder).status().message(), folder + ": is a directory, not a history");
 }
 
 TEST(HistoryFiles, OutOfBudgetIsUnknown) {
@@ -91,30 +91,30 @@ TEST(HistoryFiles, MistakesAreOneLineWithItsNumber) {
   EXPECT_EQ(ErrorOf(""), "line 1: an empty file");
   EXPECT_EQ(ErrorOf("hello\n"), "line 1: not a history of a known format");
   EXPECT_EQ(ErrorOf("{:process 0, :type :invoke, :f :read, :value nil}\n{:process 0, :type"),
-            "line 2: cut off: '}' is missing");
+            "line 2: truncated: '}' is missing");
   EXPECT_EQ(ErrorOf("{:process 0, :type :ok, :f :read, :value 1}"),
             "line 1: process 0 has no operation open");
   EXPECT_EQ(ErrorOf("{:process 0, :type :invoke, :f :txn, :value [[:r 1 nil]]}"),
             "line 1: :txn is not an operation on a register");
   EXPECT_EQ(ErrorOf("{:process 0, :f :read}"), "line 1: an operation needs :process, :type and :f");
   EXPECT_EQ(ErrorOf("{:process 0, :type :invoke, :f :get, :value nil, :key \"a}"),
-            "line 1: cut off: a string has no end");
+            "line 1: truncated: unterminated string");
   EXPECT_EQ(ErrorOf("INFO  jepsen.util - 0\t:invoke\t:write\t1\nINFO  jepsen.util - 0\t:o\n"),
-            "line 2: not an operation on a register (cut off?)");
+            "line 2: not an operation on a register (truncated?)");
   EXPECT_EQ(ErrorOf("INFO  jepsen.util - 0\t:invoke\t:cas\t[1\n"),
-            "line 1: not an operation on a register (cut off?)");
+            "line 1: not an operation on a register (truncated?)");
   EXPECT_EQ(ErrorOf("INFO  jepsen.util - 0\t:invoke\t:write\t1\nINFO  jepsen.util - "
                     "0\t:invoke\t:read\tnil\n"),
             "line 2: process 0 has an operation open");
   EXPECT_EQ(ErrorOf("INFO  jepsen.util - 0\t:invoke\t:write\t12\nINFO  jepsen.util - 0\t:ok"
                     "\t:write\t1"),
-            "line 2: cut off: no end of line");
+            "line 2: truncated: no end of line");
   EXPECT_EQ(ErrorOf("INFO  jepsen.util - 0\t:invoke\t:write\t1\nINFO  jepsen.util - 0\t:ok"
                     "\t:read\t1\n"),
             "line 2: process 0 returns from a read, but asked for a write");
   EXPECT_EQ(ErrorOf("{:process 0, :type :invoke, :f :read, :value [1 nil]}\n"
                     "{:process 0, :type :ok, :f :read, :value [2 3]}"),
-            "line 2: returns from another key than was asked for");
+            "line 2: the completion has a different key from its invocation");
   EXPECT_EQ(ErrorOf("INFO  jepsen.core - nothing\n"), "line 1: no operations");
   EXPECT_EQ(ErrorOf("; a story\n"), "line 1: no operations");
 }
@@ -216,8 +216,8 @@ TEST(OwnHistories, MistakesAreOneLineWithItsNumber) {
   const std::string header =
       "{\"quorate_history\":1,\"seed\":1,\"commit\":\"\",\"scenario\":\"\"}\n";
   EXPECT_EQ(ErrorOf("{\"quorate_history\":2}\n"), "line 1: not a history of format 1");
-  EXPECT_EQ(ErrorOf(header + "{\"i\":1"), "line 2: cut off: no end of line");
-  EXPECT_EQ(ErrorOf(header + "{\"i\":1\n"), "line 2: not a JSON object (cut off?)");
+  EXPECT_EQ(ErrorOf(header + "{\"i\":1"), "line 2: truncated: no end of line");
+  EXPECT_EQ(ErrorOf(header + "{\"i\":1\n"), "line 2: not a JSON object (truncated?)");
   EXPECT_EQ(
       ErrorOf(header + "{\"i\":1,\"t\":0,\"p\":1,\"ty\":\"invoke\",\"f\":\"jump\",\"ns\":0}\n"),
       "line 2: unknown operation \"jump\"");
@@ -239,7 +239,7 @@ TEST(OwnHistories, EveryCutIsRefused) {
   const std::size_t events =
       static_cast<std::size_t>(std::count(text.begin(), text.end(), '\n')) - 1;
   EXPECT_EQ(ErrorOf(text.substr(0, first)),
-            absl::StrCat("line 1: cut off after 0 events; the header says ", events));
+            absl::StrCat("line 1: truncated after 0 events; the header says ", events));
   EXPECT_FALSE(ReadHistory(text + text.substr(first)).ok());
 }
 

@@ -96,14 +96,14 @@ TEST(Ablation, AKindOfOperationIsLeftOutAndTheLastOneIsNot) {
   Scenario only =
       ScenarioOf(R"({"format":1,"about":"Only transfers.","workload":{"ops":{"transfer":1}}})");
   EXPECT_EQ(ErrorOf(Ablate(WithoutFaults("workload.ops.transfer"), only)),
-            "test.json: workload.ops: all shares may be 0");
+            "test.json: workload.ops: all weights could be 0");
 }
 
 TEST(Ablation, WhatIsNoFaultIsRefusedWithTheNearestThatIsOne) {
   EXPECT_EQ(ErrorOf(ReadWithout("network.los").status()),
-            "\"network.los\" is no fault of a scenario; \"network.loss\" is one");
+            "\"network.los\" is not a scenario fault; did you mean \"network.loss\"?");
   EXPECT_EQ(ErrorOf(ReadWithout("network.loss,proces").status()),
-            "\"proces\" is no fault of a scenario; \"process\" is one");
+            "\"proces\" is not a scenario fault; did you mean \"process\"?");
   for (const char* wrong : {"", ",", "network.loss,", "cluster.nodes", "time", "workload.clients",
                             "network.latency", "cluster.options.heartbeat", "network.clog.for",
                             "checks.codec", "process.image_every", "schedule"}) {
@@ -112,7 +112,8 @@ TEST(Ablation, WhatIsNoFaultIsRefusedWithTheNearestThatIsOne) {
 }
 
 TEST(Ablation, ACheckThatIsNoneIsRefusedWithTheNearestThatIsOne) {
-  EXPECT_EQ(ErrorOf(ReadIgnored("LIVE1").status()), "\"LIVE1\" is no check; \"LIVE-1\" is one");
+  EXPECT_EQ(ErrorOf(ReadIgnored("LIVE1").status()),
+            "\"LIVE1\" is not a check; did you mean \"LIVE-1\"?");
   for (const char* wrong : {"", "I-1,", "I-1 ,I-2", "CRASH", "TIME", "DETERMINISM"}) {
     EXPECT_FALSE(ReadIgnored(wrong).ok()) << wrong;
   }

@@ -88,7 +88,7 @@ TEST(ClockBound, RefusesAnOrderedStandstillThatIsTooLong) {
             "x.json: schedule[0].for: leaves a clock \"-501ms\" from true time, and "
             "budget.clock_bound allows \"500ms\"");
   EXPECT_EQ(Refusal(Steps(R"({"at":"1s","do":"clock_freeze","node":1})")),
-            "x.json: schedule[0].for: is missing: the clock would stand for ever, and "
+            "x.json: schedule[0].for: is missing: the clock would be frozen forever, and "
             "budget.clock_bound allows \"500ms\"");
   EXPECT_EQ(Refusal(Steps(R"({"at":"1s","do":"clock_step","node":1,"by":"200ms"},
                              {"at":"2s","do":"clock_freeze","node":1,"for":"700ms"})")),

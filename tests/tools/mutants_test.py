@@ -398,7 +398,7 @@ class Ablations(InFolder):
         self.assertEqual(self.outcome(['--ignore-check', 'I-7'], True), ran)
 
     def test_a_fault_that_the_simulator_does_not_know_is_an_error(self):
-        with self.assertRaisesRegex(mutant_runs.RunError, 'is no fault of a scenario'):
+        with self.assertRaisesRegex(mutant_runs.RunError, 'is not a scenario fault'):
             self.outcome(['--without', 'network.los'])
 
     def test_every_fault_in_the_table_is_one(self):
