@@ -9,8 +9,10 @@
 namespace quorate {
 namespace {
 
-enum class Tag : std::uint8_t { kCreate = 1, kDrop = 2, kMembers = 3 };  // stored: do not renumber
-constexpr std::uint8_t kFormat = 4;                                      // stored: do not renumber
+// Stored: do not renumber. Format 4 is written at cluster version 1, format 5 from version 2 on.
+enum class Tag : std::uint8_t { kCreate = 1, kDrop = 2, kMembers = 3, kCalendar = 4 };
+constexpr std::uint8_t kFormat = 4;
+constexpr std::uint8_t kVersionedFormat = 5;
 constexpr std::size_t kMaxNameBytes = 64;
 constexpr std::string_view kDefaultName = "default";
 
@@ -25,7 +27,21 @@ bool IsName(std::string_view name) {
 
 bool IsStatus(std::uint8_t status) {
   return status >= static_cast<std::uint8_t>(CatalogueStatus::kCreated) &&
-         status <= static_cast<std::uint8_t>(CatalogueStatus::kLastMember);
+         status <= static_cast<std::uint8_t>(CatalogueStatus::kCalendarSet);
+}
+
+void EncodeCalendar(const SetCalendar& calendar, Encoder& out) {
+  out.U64(static_cast<std::uint64_t>(calendar.offset_ms));
+  out.U64(calendar.floor_ms);
+}
+
+SetCalendar DecodeCalendar(Decoder& in) {
+  constexpr std::int64_t kMaxMs = std::int64_t{1} << 42;  // so that nanoseconds do not overflow
+  const SetCalendar calendar{static_cast<std::int64_t>(in.U64()), in.U64()};
+  if (calendar.offset_ms > kMaxMs || calendar.offset_ms < -kMaxMs ||
+      std::cmp_greater(calendar.floor_ms, kMaxMs))
+    in.Fail();
+  return calendar;
 }
 
 }  // namespace
@@ -49,6 +65,10 @@ std::string EncodeCatalogueCommand(const CatalogueCommand& command) {
                    encoder.Bytes(c.place);
                    encoder.U32(c.remove.value());
                    encoder.U8(c.lost ? 1 : 0);
+                 },
+                 [&](const SetCalendar& c) {
+                   encoder.U8(static_cast<std::uint8_t>(Tag::kCalendar));
+                   EncodeCalendar(c, encoder);
                  },
              },
              command);
@@ -80,6 +100,11 @@ absl::StatusOr<CatalogueCommand> DecodeCatalogueCommand(std::string_view bytes) 
       change.lost = lost == 1;
       if (!decoder.done() || lost > 1) return malformed;
       return change;
+    }
+    case Tag::kCalendar: {
+      const SetCalendar calendar = DecodeCalendar(decoder);
+      if (!decoder.done()) return malformed;
+      return calendar;
     }
   }
   return malformed;
@@ -152,6 +177,7 @@ CatalogueReply Catalogue::Apply(Index index, std::string_view command,
                         [&](CreateNamespace& c) { return Create(index, std::move(c), members); },
                         [&](DropNamespace& c) { return Drop(c); },
                         [&](ChangeMembers& c) { return Change(index, std::move(c), members); },
+                        [&](SetCalendar& c) { return Set(c); },
                     },
                     *decoded);
 }
@@ -165,7 +191,7 @@ CatalogueReply Catalogue::Create(Index index, CreateNamespace command,
     return {same ? CatalogueStatus::kExists : CatalogueStatus::kOtherMode, number};
   }
   // The last numbers are not namespaces': see kSystemGroup and kEveryGroup.
-  if (namespaces_.size() >= kMaxNamespaces || next_number_ >= kEveryGroup) {
+  if (namespaces_.size() >= kMaxNamespaces || next_number_ >= kVersionNoticeGroup) {
     return {CatalogueStatus::kLimit, GroupId(0)};
   }
   number = next_number_;
@@ -183,6 +209,19 @@ CatalogueReply Catalogue::Drop(const DropNamespace& command) {
   const bool dropped = namespaces_.erase(command.number) > 0;
   return {dropped ? CatalogueStatus::kDropped : CatalogueStatus::kNotFound, command.number};
 }
+
+// At version 1 the answer is that of a node that does not know the command.
+CatalogueReply Catalogue::Set(const SetCalendar& command) {
+  if (version_ < kClusterVersion2) return {CatalogueStatus::kMalformed, GroupId(0)};
+  calendar_ = {command.offset_ms, std::max(calendar_.floor_ms, command.floor_ms)};
+  return {CatalogueStatus::kCalendarSet, GroupId(0)};
+}
+
+void Catalogue::RaiseVersion(std::string_view payload) {
+  version_ = std::max(version_, DecodeClusterVersion(payload).value_or(version_));
+}
+
+bool Catalogue::NeedsVersion2(std::string_view bytes) { return Decoder(bytes).U8() > kFormat; }
 
 bool Catalogue::HasOrigin(NodeId node) const {
   return std::any_of(origins_.begin(), origins_.end(),
@@ -243,7 +282,11 @@ const NamespaceInfo* Catalogue::Find(std::string_view name, GroupId* number) con
 std::string Catalogue::Encode() const {
   std::string out;
   Encoder encoder(out);
-  encoder.U8(kFormat);
+  encoder.U8(version_ == kClusterVersion1 ? kFormat : kVersionedFormat);
+  if (version_ > kClusterVersion1) {
+    encoder.Bytes(EncodeClusterVersion(version_));
+    EncodeCalendar(calendar_, encoder);
+  }
   encoder.U32(next_number_.value());
   encoder.Varint(namespaces_.size());
   std::string configuration;
@@ -304,7 +347,13 @@ absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
   constexpr std::size_t kLeastBytes = 8;  // of a namespace
   Decoder decoder(bytes);
   Catalogue catalogue;
-  if (decoder.U8() != kFormat) return malformed;
+  const std::uint8_t format = decoder.U8();
+  if (format == kVersionedFormat) {
+    catalogue.RaiseVersion(decoder.Bytes());
+    catalogue.calendar_ = DecodeCalendar(decoder);
+  }
+  if (format != (catalogue.version_ == kClusterVersion1 ? kFormat : kVersionedFormat))
+    return malformed;
   catalogue.next_number_ = GroupId(decoder.U32());
   const std::uint64_t count = decoder.CountOf(kLeastBytes);
   if (count > kMaxNamespaces) return malformed;

@@ -7,6 +7,7 @@
 //   is never given again. The members of a new cluster have theirs from the beginning, others from when they are asked in.
 // Members: what is wanted. Whoever leads a group brings its configuration there (replica_members.cc). A number stands for one
 //   data directory: who was a member once, and is none any more, never is one again under it.
+// Also: the cluster version (version.h), and how cluster time relates to the calendar (cluster_clock.h).
 // Invariants: numbers ascend; names of living namespaces are unique; next_number > every number given.
 // Exactly once: a command comes with a nonce; a second copy of it is answered as the first was. Else a name that
 //   was dropped meanwhile would be created once more by a copy that comes late.
@@ -22,6 +23,7 @@
 #include "engine/kv/nonce_table.h"
 #include "engine/mode/mode.h"
 #include "engine/raft/configuration.h"
+#include "engine/version.h"
 
 namespace quorate {
 
@@ -45,7 +47,13 @@ struct ChangeMembers {
   bool lost = false;
   friend bool operator==(const ChangeMembers&, const ChangeMembers&) = default;
 };
-using CatalogueCommand = std::variant<CreateNamespace, DropNamespace, ChangeMembers>;
+// Cluster time is `offset_ms` ahead of the calendar, and has reached `floor_ms`. Needs cluster version 2.
+struct SetCalendar {
+  std::int64_t offset_ms = 0;  // at most 2^42 either way
+  std::uint64_t floor_ms = 0;  // at most 2^42
+  friend bool operator==(const SetCalendar&, const SetCalendar&) = default;
+};
+using CatalogueCommand = std::variant<CreateNamespace, DropNamespace, ChangeMembers, SetCalendar>;
 
 std::string EncodeCatalogueCommand(const CatalogueCommand& command);
 absl::StatusOr<CatalogueCommand> DecodeCatalogueCommand(std::string_view bytes);
@@ -65,6 +73,7 @@ enum class CatalogueStatus : std::uint8_t {  // stored: do not renumber
   kUsedNumber = 12,      // was a member, and stood for a data directory that has gone
   kNoSuchMember = 13,
   kLastMember = 14,
+  kCalendarSet = 15,
 };
 struct CatalogueReply {
   CatalogueStatus status;
@@ -117,6 +126,11 @@ class Catalogue {
   // that of the namespace made, found or meant; 0 where there is none.
   CatalogueReply Apply(Index index, std::string_view command, const Configuration& members);
 
+  // Applies the payload of an entry of kind kClusterVersion.
+  void RaiseVersion(std::string_view payload);
+
+  ClusterVersion version() const { return version_; }
+  const SetCalendar& calendar() const { return calendar_; }
   const absl::btree_map<GroupId, NamespaceInfo>& namespaces() const { return namespaces_; }
   // Whether the namespace was born and has been dropped. One that this catalogue has not heard of yet is not
   // gone: a boot replays the catalogue while the groups of later entries are already there.
@@ -137,6 +151,8 @@ class Catalogue {
 
   std::string Encode() const;
   static absl::StatusOr<Catalogue> Decode(std::string_view bytes);
+  // Whether an encoded catalogue has a format that needs cluster version 2.
+  static bool NeedsVersion2(std::string_view bytes);
   Digest digest() const { return DigestOf(Encode()); }
   friend bool operator==(const Catalogue&, const Catalogue&) = default;
 
@@ -144,6 +160,7 @@ class Catalogue {
   CatalogueReply Create(Index index, CreateNamespace command, const Configuration& members);
   CatalogueReply Drop(const DropNamespace& command);
   CatalogueReply Change(Index index, ChangeMembers command, const Configuration& members);
+  CatalogueReply Set(const SetCalendar& command);
   bool HasOrigin(NodeId node) const;
   static bool DecodeMembers(Decoder& decoder, Catalogue& catalogue);
 
@@ -154,6 +171,8 @@ class Catalogue {
   NodeSet lost_;
   GroupId next_number_{1};
   NonceTable nonces_;
+  ClusterVersion version_ = kClusterVersion1;
+  SetCalendar calendar_;
 };
 
 }  // namespace quorate

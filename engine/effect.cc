@@ -52,6 +52,7 @@ std::string RecordText(const LogRecord& record) {
                                 r.skips ? " skip-to " : " drop-to ", r.upto.seq.value());
           },
           [](const DropGroup& r) { return absl::StrCat(Show(r.group), " drop-group"); },
+          [](const SetTimeFloor& r) { return absl::StrCat("time floor ", r.time_ms); },
           [](const DropEra& r) { return absl::StrCat(Show(r.group), " drop era ", r.era); },
           [](const ActInMode& r) {
             return absl::StrCat(Show(r.group), " acts in the mode of ", r.index.value());

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/container/btree_set.h"
 #include "engine/eventual/token.h"
 #include "engine/kv/command.h"
+#include "engine/kv/command_view.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/quota.h"
 #include "engine/mode/switch.h"
@@ -40,6 +42,26 @@ Duration Patience(const Options& options) { return options.election_timeout_max 
 MonoTime CameAt(const Options& options, const PendingRequest& pending) {
   const Duration timeout = pending.request.timeout;
   return pending.deadline - (timeout > Duration{} ? timeout : options.request_timeout);
+}
+
+bool SetsExpiry(const ClientRequest& request) {
+  CommandView command;
+  if (request.kind != RequestKind::kWrite || !DecodeCommandView(request.payload.bytes(), command))
+    return false;
+  return command.expiry_ms != 0 ||
+         std::any_of(command.writes.begin(), command.writes.end(),
+                     [](const WriteView& write) { return write.expiry_ms != 0; });
+}
+
+Duration ClockOffset(const StepContext& step) {
+  return {step.clock.DateAt(step.now).ns - step.now.mono.ns};
+}
+
+// Whether the node's estimate of cluster time, from which an expiry time was computed, has proved wrong.
+bool IsMisestimated(const StepContext& step, const PendingRequest& pending) {
+  if (!pending.estimate || !step.clock.verified()) return false;
+  const Duration error = ClockOffset(step) - *pending.estimate;
+  return std::max(error, Duration() - error) > step.options.era.clock.bound / 2;
 }
 
 // The pause until the next repetition to somebody who says nothing.
@@ -118,6 +140,8 @@ void Forwarding::OnRequest(Context& context, const ClientRequest& request) {
       request.timeout > Duration{} ? request.timeout : context.step.options.request_timeout;
   pending.deadline = context.step.now.mono + timeout;
   pending.wake_at = kNever;
+  if (!context.step.clock.verified() && SetsExpiry(request))
+    pending.estimate = ClockOffset(context.step);
   Route(context, pending);
   // Whatever became of it, it is woken by its deadline at the latest.
   if (pending.request.id != request.id) return;
@@ -129,6 +153,27 @@ void Forwarding::SetStage(PendingRequest& pending, RequestStage stage) {
   if (pending.stage == RequestStage::kParked) --parked_;
   pending.stage = stage;
   if (stage == RequestStage::kParked) ++parked_;
+}
+
+// An eventual namespace serves without a majority, so it waits only while cluster time is likely to arrive.
+bool Forwarding::WaitsForClock(const Context& context, const Raft& raft,
+                               const PendingRequest& pending) {
+  const ClusterClock& clock = context.step.clock;
+  if (clock.verified()) return false;
+  if (raft.mode().mode == Mode::kStrong || GoesByTheLog(pending.request))
+    return pending.estimate.has_value();
+  const bool has_just_started =
+      context.step.now.mono - clock.started_at() < ClusterClock::kNoticeEvery;
+  if (pending.estimate && has_just_started) return true;
+  const bool needs_time = pending.request.kind == RequestKind::kWrite ||
+                          context.step.expiries.NextOf(raft.group()) != 0;
+  return needs_time && clock.starts_soon();
+}
+
+void Forwarding::OnClockChanged(Context& context) {
+  absl::btree_set<GroupId> groups;
+  for (const auto& [id, slot] : by_id_) groups.insert(slots_[slot].request.group);
+  for (const GroupId group : groups) RouteWaiting(context, group);
 }
 
 // Gives a request its next push: to the own log, to the leader, among the reads, or nowhere yet.
@@ -146,6 +191,15 @@ void Forwarding::Route(Context& context, PendingRequest& pending) {
     const Mode serves = pending.request.session != SessionId() ? Mode::kStrong : mode.mode;
     if (pending.request.require_mode.value_or(serves) != serves)
       return Finish(context, pending, NotApplied(Refusal::kWrongMode));
+    if (WaitsForClock(context, raft, pending)) {
+      SOMETIMES(true, "clock.request_waited");
+      if (mode.mode == Mode::kStrong && IsCutOff(context, group))
+        return Finish(context, pending, NotApplied(Refusal::kNoLeader));
+      return SetStage(pending, RequestStage::kParked);
+    }
+    if (IsMisestimated(context.step, pending))
+      return Finish(context, pending, NotApplied(Refusal::kClockSkewed));
+    pending.estimate.reset();
     if (mode.mode == Mode::kEventual && !GoesByTheLog(pending.request))
       return HandOver(context, pending);
   }
@@ -557,8 +611,9 @@ void Forwarding::Forget(PendingRequest& pending) {
   DropStaleTimers();
 }
 
-void Forwarding::Answer(Context& context, RequestId id, GroupId group, Outcome outcome) {
-  PersistSeq after = context.step.boot_write;
+void Forwarding::Answer(Context& context, RequestId id, GroupId group, Outcome outcome,
+                        PersistSeq after) {
+  after = std::max(after, context.step.boot_write);
   if (const auto raft = context.groups.find(group); raft != context.groups.end()) {
     outcome.standing = raft->second.standing();
     after = std::max(after, raft->second.acts_since());
@@ -570,8 +625,11 @@ void Forwarding::Finish(Context& context, PendingRequest& pending, Outcome outco
   const RequestId id = pending.request.id;
   const GroupId group = pending.request.group;
   const MonoTime came_at = CameAt(context.step.options, pending);
+  // What a stale read has seen expired stays expired after a restart.
+  const bool is_stale = pending.request.kind == RequestKind::kStaleRead;
+  const PersistSeq after = is_stale ? context.step.expiries.WriteOf(group) : PersistSeq();
   Forget(pending);
-  if (!IsOwn(id)) return Answer(context, id, group, std::move(outcome));
+  if (!IsOwn(id)) return Answer(context, id, group, std::move(outcome), after);
   --own_under_way_;
   if (outcome.kind == OutcomeKind::kDone) return;
   ForgetOpening(group);

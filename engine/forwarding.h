@@ -16,6 +16,8 @@
 //   `election_timeout_max`.
 // Without a leader: who has heard no majority either for two election timeouts is cut off, or the majority is gone. What waits
 //   is refused then, and what comes later at once: its client had better ask another node. While an election goes on it waits.
+// Cluster time: a write that sets an expiry time waits until the node is verified, and is refused if the estimate that it
+//   was computed from proves wrong. A linearizable read waits until the log has expired the keys that were due.
 // Outcomes: *done*; *certainly not applied*, only if no copy ever reached a log or left the node; else
 //   *unknown*, at the deadline, or when the namespace is dropped.
 // Invariants: every request is answered exactly once; every queue has a limit; of a session's numbers, and of
@@ -89,6 +91,8 @@ struct PendingRequest {
   Duration pause;  // the next one, without a word from the leader
   MonoTime deadline;
   MonoTime wake_at;  // to be sent again, or the deadline
+  // Of a write with an expiry time that came before the node was verified: estimated minus monotonic time.
+  std::optional<Duration> estimate;
 };
 
 struct ReadBatch {
@@ -140,6 +144,8 @@ class Forwarding {
   void OnModeChanged(Context& context, GroupId group);
   // The group's applied index has risen.
   void OnApplied(Context& context, GroupId group);
+  // The node is verified now, or may have stopped expecting to be.
+  void OnClockChanged(Context& context);
   // Namespaces may be gone: whoever asked something of them is told.
   void OnCatalogueChanged(Context& context);
   // Nothing will be served any more: whoever waits is told the truth.
@@ -167,6 +173,9 @@ class Forwarding {
   static std::uint32_t EraOf(const Context& context, const PendingRequest& pending);
   std::optional<Refusal> WhyRefused(const Context& context, const ClientRequest& request) const;
   PendingRequest* Find(RequestId id);
+  static bool WaitsForClock(const Context& context, const Raft& raft,
+                            const PendingRequest& pending);
+  static bool WaitsForExpiry(const Context& context, const Raft& raft, const ReadBatch& batch);
   void Route(Context& context, PendingRequest& pending);
   void Send(Context& context, Raft& raft, PendingRequest& pending);
   void Push(Context& context, Raft& raft, PendingRequest& pending);
@@ -181,6 +190,8 @@ class Forwarding {
   void SetStage(PendingRequest& pending, RequestStage stage);
 
   bool TakeNumber(Context& context, PendingRequest& pending);
+  static void Enclose(const Context& context, PendingRequest& pending, SessionId session,
+                      SessionSeq seq);
   bool TakeNonce(Context& context, PendingRequest& pending);
   bool Lend(Context& context, PendingRequest& pending);
   void ReturnNumber(PendingRequest& pending);
@@ -202,7 +213,8 @@ class Forwarding {
   void FinishWrite(Context& context, RequestId id, Index took_effect, const Payload& result);
   void HandOver(Context& context, PendingRequest& pending);
   void Forget(PendingRequest& pending);
-  static void Answer(Context& context, RequestId id, GroupId group, Outcome outcome);
+  static void Answer(Context& context, RequestId id, GroupId group, Outcome outcome,
+                     PersistSeq after = {});
   void Finish(Context& context, PendingRequest& pending, Outcome outcome);
   void OnDeadline(Context& context, PendingRequest& pending);
   void Schedule(PendingRequest& pending, MonoTime at);

@@ -26,10 +26,7 @@ bool Forwarding::TakeNumber(Context& context, PendingRequest& pending) {
   switch (request.kind) {
     case RequestKind::kWrite:
       if (request.session == SessionId()) return Lend(context, pending);
-      pending.payload = Payload(EncodeEnvelope(request.session, request.seq,
-                                               request.payload.bytes(), EraOf(context, pending),
-                                               context.groups.at(request.group).commit()));
-      pending.stage = RequestStage::kReady;
+      Enclose(context, pending, request.session, request.seq);
       return true;
     case RequestKind::kSwitchMode:
     case RequestKind::kSetQuota:
@@ -45,6 +42,17 @@ bool Forwarding::TakeNumber(Context& context, PendingRequest& pending) {
       break;
   }
   UNREACHABLE("reads need no number");
+}
+
+void Forwarding::Enclose(const Context& context, PendingRequest& pending, SessionId session,
+                         SessionSeq seq) {
+  std::optional<SizeLimits> sizes;
+  if (context.catalogue.version() >= kClusterVersion2) sizes = context.step.options.kv.sizes();
+  pending.kind = sizes ? EntryKind::kSizedCommand : EntryKind::kCommand;
+  pending.payload =
+      Payload(EncodeEnvelope(session, seq, pending.request.payload.bytes(), EraOf(context, pending),
+                             context.groups.at(pending.request.group).commit(), sizes));
+  pending.stage = RequestStage::kReady;
 }
 
 bool Forwarding::TakeNonce(Context& context, PendingRequest& pending) {
@@ -68,9 +76,7 @@ bool Forwarding::Lend(Context& context, PendingRequest& pending) {
     if (session.id == SessionId() || !session.numbers.HasRoom(options.kv.session_window)) continue;
     pending.session = session.id;
     pending.number = session.numbers.Take();
-    pending.payload = Payload(EncodeEnvelope(
-        pending.session, pending.number, pending.request.payload.bytes(), EraOf(context, pending)));
-    pending.stage = RequestStage::kReady;
+    Enclose(context, pending, pending.session, pending.number);
     return true;
   }
   const bool opening = !sessions.empty() && sessions.back().id == SessionId();

@@ -84,6 +84,24 @@ void Forwarding::OnSpaceLow(Context& context) {
   for (const RequestId id : in_vain) OnOwnRefusal(context, *Find(id), Refusal::kNoSpace);
 }
 
+// A working leader logs an expiry within the grace period, so reads wait only after an outage or an election. Where a disk
+// is too full to log it, they do not wait.
+bool Forwarding::WaitsForExpiry(const Context& context, const Raft& raft, const ReadBatch& batch) {
+  constexpr Duration kGrace = Milliseconds(100);
+  const StepContext& step = context.step;
+  if (step.expiries.NextOf(raft.group()) == 0 || raft.mode().mode != Mode::kStrong) return false;
+  const Leader* leader = raft.leadership();
+  const auto is_full = [](const Progress& peer) { return peer.paused_until.has_value(); };
+  if (step.space == Space::kLow ||
+      (leader != nullptr && std::any_of(leader->peers.begin(), leader->peers.end(), is_full)))
+    return false;
+  const Duration age = step.now.mono - batch.asked_at + kGrace;
+  const std::uint64_t due_ms = MillisOf(WallTime{step.clock.DateAt(step.now).ns - age.ns});
+  const bool waits = !step.clock.verified() || step.expiries.IsOverdue(raft.group(), due_ms);
+  SOMETIMES(waits, "expiry.read_waited");
+  return waits;
+}
+
 void Forwarding::OnApplied(Context& context, GroupId group) {
   const auto found = reads_.find(group);
   if (found == reads_.end() || found->second.confirmed.empty()) return;
@@ -91,6 +109,7 @@ void Forwarding::OnApplied(Context& context, GroupId group) {
   if (raft == context.groups.end()) return;
   std::deque<ReadBatch>& confirmed = found->second.confirmed;
   while (!confirmed.empty() && confirmed.front().index <= raft->second.applied()) {
+    if (WaitsForExpiry(context, raft->second, confirmed.front())) return;
     const ReadBatch batch = std::move(confirmed.front());
     confirmed.pop_front();
     found->second.complete_at = batch.asked_at;

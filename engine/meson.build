@@ -1,8 +1,8 @@
 # One static library: the protocol and the host. Knows nothing of the other rooms.
 engine_sources = files(
   'catalogue.cc',
+  'cluster_clock.cc',
   'effect.cc',
-  'eventual/agreed_time.cc',
   'eventual/clock.cc',
   'eventual/entry.cc',
   'eventual/era.cc',
@@ -15,6 +15,7 @@ engine_sources = files(
   'eventual/merge.cc',
   'eventual/origin_log.cc',
   'eventual/vector.cc',
+  'expiries.cc',
   'forwarding.cc',
   'forwarding_numbers.cc',
   'forwarding_reads.cc',
@@ -53,8 +54,10 @@ engine_sources = files(
   'replica_groups.cc',
   'replica_members.cc',
   'replica_heartbeats.cc',
+  'replica_notices.cc',
   'replica_switch.cc',
   'sleepers.cc',
+  'version.cc',
 )
 
 # Objects of their own: they alone may ask the processor what it can, print and abort (tests/layers/engine_symbols.txt).

@@ -83,6 +83,9 @@ absl::Status Validate(const Options& options) {
   check.Positive("max_requests", options.max_requests);
   check.Positive("max_reads_per_round", options.max_reads_per_round);
   check.Positive("max_lent_sessions", options.max_lent_sessions);
+  check.Demand(options.max_cluster_version >= kClusterVersion1 &&
+                   options.max_cluster_version <= kLatestClusterVersion,
+               "max_cluster_version", "must be 1 or 2");
   CheckKv(check, options.kv);
   CheckEra(check, options.era);
   return check.status();

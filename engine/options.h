@@ -6,17 +6,30 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 
 #include "absl/status/status.h"
 #include "engine/base/time.h"
 #include "engine/eventual/options.h"
+#include "engine/version.h"
 
 namespace quorate {
 
 // An entry, a message and a row of the store are read whole.
 inline constexpr std::size_t kMostValueBytes = std::size_t{8} << 20;
 
-// Limits of the state machine. Part of the replicated decision: equal on all nodes of a cluster.
+// How large one command may be.
+struct SizeLimits {
+  std::size_t max_key_bytes = 0;
+  std::size_t max_value_bytes = 0;
+  std::size_t max_batch_operations = 0;
+  std::size_t max_batch_bytes = 0;
+  friend bool operator==(const SizeLimits&, const SizeLimits&) = default;
+};
+
+// Limits of the state machine. The four size limits may differ between nodes and boots: those of the node that accepts a
+// command are logged with it. All others, except `lost_kept_ms`, decide replicated state. They are constants of a cluster,
+// and no setting may change them.
 struct KvLimits {
   std::size_t max_key_bytes = 4096;
   std::size_t max_value_bytes = std::size_t{1} << 20;
@@ -32,6 +45,12 @@ struct KvLimits {
   std::size_t nonce_window = 64;  // requests without a session that a node has under way in a group
   // How long a node keeps values that were lost in conflicts of eventual namespaces; 0 = not at all. Its own affair.
   std::uint64_t lost_kept_ms = 0;
+  // For commands logged at cluster version 1, which carry no limits. Equal on all nodes, and never changed. nullopt: as above.
+  std::optional<SizeLimits> version1_sizes = {};
+
+  SizeLimits sizes() const {
+    return {max_key_bytes, max_value_bytes, max_batch_operations, max_batch_bytes};
+  }
 };
 
 struct Options {
@@ -69,6 +88,8 @@ struct Options {
   KvLimits kv;
   EraOptions era;          // of eventual namespaces
   std::uint64_t seed = 0;  // of the randomised election timeouts
+  // The highest cluster version that this node agrees to. It has no effect once the cluster's is higher.
+  ClusterVersion max_cluster_version = kLatestClusterVersion;
 };
 
 // OK, or what is wrong with which field.

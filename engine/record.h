@@ -89,9 +89,14 @@ struct DropGroup {
   GroupId group;
   friend bool operator==(const DropGroup&, const DropGroup&) = default;
 };
+// Cluster time has reached `time_ms`, or is about to (time_floor.h). Needs cluster version 2.
+struct SetTimeFloor {
+  std::uint64_t time_ms = 0;
+  friend bool operator==(const SetTimeFloor&, const SetTimeFloor&) = default;
+};
 using LogRecord =
     std::variant<BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix, ResetLog,
-                 AppendOrigin, DropOriginPrefix, DropGroup, ActInMode, DropEra>;
+                 AppendOrigin, DropOriginPrefix, DropGroup, ActInMode, DropEra, SetTimeFloor>;
 
 // A run of entries of one term: from `first` up to the next run.
 struct TermRun {
@@ -144,8 +149,10 @@ struct Identity {
 
 struct Recovered {
   Identity identity;
-  BootNumber last_boot;                // of the life before this one; 0 = none
-  std::vector<RecoveredGroup> groups;  // by group, ascending; the system group last
+  BootNumber last_boot;                 // of the life before this one; 0 = none
+  std::vector<RecoveredGroup> groups;   // by group, ascending; the system group last
+  std::uint64_t time_floor_ms = 0;      // of the last SetTimeFloor; 0 = none
+  std::uint64_t expired_before_ms = 0;  // the latest by which any namespace has expired keys
   friend bool operator==(const Recovered&, const Recovered&) = default;
 };
 

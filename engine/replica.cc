@@ -12,6 +12,7 @@ namespace {
 GroupId GroupOf(const LogRecord& record) {
   return std::visit(Match{
                         [](const BootRecord&) { return kEveryGroup; },
+                        [](const SetTimeFloor&) { return kEveryGroup; },
                         [](const auto& of_group) { return of_group.group; },
                     },
                     record);
@@ -20,8 +21,15 @@ GroupId GroupOf(const LogRecord& record) {
 }  // namespace
 
 Replica::Replica(const Recovered& recovered, const Options& options)
-    : identity_(recovered.identity), boot_(Next(recovered.last_boot)), options_(options) {
+    : identity_(recovered.identity),
+      boot_(Next(recovered.last_boot)),
+      options_(options),
+      time_floor_(recovered.time_floor_ms) {
   REQUIRE(Validate(options).ok());
+  // A switch to strong expires keys up to the clock bound ahead of cluster time.
+  const auto bound_ms = static_cast<std::uint64_t>(options.era.clock.bound.ns / 1'000'000);
+  recovered_floor_ms_ =
+      std::max(recovered.time_floor_ms, std::max(recovered.expired_before_ms, bound_ms) - bound_ms);
   for (const RecoveredGroup& group : recovered.groups) {
     groups_.emplace(group.group, Raft(identity_.node, boot_, group));
   }
@@ -49,9 +57,12 @@ const Effects& Replica::Start(Now now) {
     return out_.effects_;
   }
   started_ = now.mono;
+  clock_.Start(now.mono);
+  clock_.RaiseFloor(recovered_floor_ms_, now.mono);
   out_.Emit(Persist{});
   boot_write_ = out_.Record(BootRecord{boot_});
   StepContext context = ContextAt(now);
+  FollowCalendar(now.mono);
   for (auto& [id, raft] : groups_) {
     raft.Start(context);
     Touch(id);
@@ -82,7 +93,9 @@ StepContext Replica::ContextAt(Now now) {
           .space = space_,
           .disk_stalled = disk_stalled(now.mono),
           .catalogue = catalogue_bytes_,
-          .sleepers = sleepers_};
+          .sleepers = sleepers_,
+          .clock = clock_,
+          .expiries = expiries_};
 }
 
 bool Replica::disk_stalled(MonoTime now) const {
@@ -156,6 +169,7 @@ void Replica::Take(StepContext& context, const Input& input) {
                  [&](const Applied& in) {
                    NoteNextExpiry(in.group, in.generation, in.next_expiry_ms);
                    to_group(in.group, [&](Raft& raft) { raft.OnApplied(context, in); });
+                   NoteExpired(context, in.group);
                    OnEraApplied(context, in);
                  },
                  [&](const Answered& in) {
@@ -180,6 +194,7 @@ void Replica::Take(StepContext& context, const Input& input) {
                    OnMapReplaced(context, in);
                  },
                  [&](const ClientRequests& in) {
+                   ExpireRowsIfDue(context);
                    Forwarding::Context forwarding = ForwardingAt(context);
                    forwarding_.OnRequests(forwarding, in.requests);
                  },
@@ -207,6 +222,7 @@ void Replica::OnLinkUp(StepContext& context, const LinkUp& up) {
     return context.out.Drop(DropReason::kStaleLink);
   }
   WakeUp(context, sleepers_.With(up.peer));
+  SendNotices(context, link);
   OnEraLinkUp(context, link);
   Forwarding::Context forwarding = ForwardingAt(context);
   for (auto& [id, raft] : groups_) {
@@ -235,6 +251,8 @@ void Replica::OnFrame(StepContext& context, const FrameReceived& frame) {
       OnGossip(context, frame.from, message.group, *gossip);
     } else if (const auto* notice = std::get_if<ClockNotice>(&message.message)) {
       OnClockNotice(context, frame.from, *notice);
+    } else if (const auto* version = std::get_if<VersionNotice>(&message.message)) {
+      peer_versions_.Observe(frame.from, frame.session, version->supported);
     } else if (const auto* seen = std::get_if<InspectReply>(&message.message)) {
       Forwarding::Context forwarding = ForwardingAt(context);
       forwarding_.OnInspected(forwarding, seen->id, seen->inspection);
@@ -246,6 +264,7 @@ void Replica::OnFrame(StepContext& context, const FrameReceived& frame) {
       raft->Send(context, frame.from, InspectReply{asked->id, std::move(inspection)},
                  raft->acts_since());
     } else if (Raft* raft = Find(message.group); raft != nullptr) {
+      if (std::holds_alternative<Forward>(message.message)) ExpireRowsIfDue(context);
       Touch(message.group);
       raft->OnMessage(context, frame.from, message.message);
     } else {
@@ -327,10 +346,13 @@ void Replica::Settle(StepContext& context) {
   do {
     SettleGroups(context);
     if (stopped_) return;
+    UpdateClock(context);
+    RaiseClusterVersion(context);
     FinishEras(context);
     DriveSwitches(context);
     ExpireRows(context);
-  } while (!unsettled_.empty() || !context.out.events.touched.empty());
+  } while (!unsettled_.empty() || !context.out.events.touched.empty() ||
+           !context.out.events.eventual.empty());
   for (const GroupId group : touched_) {
     const Raft* raft = Find(group);
     if (raft != nullptr && raft->leads() && !raft->asleep()) {
@@ -343,7 +365,10 @@ void Replica::Settle(StepContext& context) {
   if (flush_wanted_ && flush_ == PortRequest()) StartFlush(context);
   SendHeartbeats(context);
   AnswerHeartbeats(context);
-  TellClocks(context);
+  for (const Effect& effect : out_.effects_) {
+    if (const auto* apply = std::get_if<Apply>(&effect)) expiries_.OnApply(*apply);
+  }
+  if (!out_.records_.empty()) RefreshTimeFloor(context);  // it costs no sync of its own
   UpdateTimers(context);
 }
 
@@ -392,6 +417,7 @@ void Replica::ActOnEvents(StepContext& context) {
   }
   events.not_confirmed.clear();  // whoever asked asks again when it hears of a leader, or in time
   for (const GroupId group : std::exchange(events.leader_changed, {})) {
+    ExpireRowsOf(context, group);  // before a new leader takes the writes that waited
     forwarding_.OnLeaderChanged(forwarding, group);
   }
   for (const GroupId group : touched_) forwarding_.OnApplied(forwarding, group);
@@ -446,7 +472,7 @@ MonoTime Replica::NextWakeup() const {
   const MonoTime silence = quiet == kNever ? kNever : quiet + options_.election_timeout_min;
   return std::min({heartbeat_at_, group_wakeup_, silence, era_wakeup_, drive_wakeup_, forget_at_,
                    expiry_wakeup_, forwarding_.NextWakeup(),
-                   NeedsDate() ? clock_notice_at_ : kNever});
+                   groups_.at(kSystemGroup).replays() ? kNever : clock_.NextWakeup()});
 }
 
 // Puts the step's records into the place kept for them.

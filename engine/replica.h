@@ -18,8 +18,8 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "engine/catalogue.h"
+#include "engine/cluster_clock.h"
 #include "engine/effect.h"
-#include "engine/eventual/agreed_time.h"
 #include "engine/eventual/era.h"
 #include "engine/forwarding.h"
 #include "engine/inspection.h"
@@ -29,6 +29,8 @@
 #include "engine/raft/raft.h"
 #include "engine/record.h"
 #include "engine/sleepers.h"
+#include "engine/time_floor.h"
+#include "engine/version.h"
 
 namespace quorate {
 
@@ -71,7 +73,12 @@ class Replica {
   Payload Inspect(Now now, GroupId group) const;
   // Whether the group has the members that the catalogue wants, or newer ones.
   bool HasWantedMembers(const Raft& raft) const;
-  const AgreedTime& agreed_time() const { return agreed_time_; }
+  const ClusterClock& clock() const { return clock_; }
+  // The command that makes this node's wall clock the calendar, and moves cluster time past every HLC timestamp here.
+  SetCalendar CalendarFromWallClock(Now now) const;
+  ClusterVersion cluster_version() const { return catalogue_.version(); }
+  // The highest version that the node has agreed to over its current link.
+  ClusterVersion VersionSupportedBy(NodeId node) const;
   PersistSeq last_write() const { return out_.last_seq_; }
   PersistSeq durable_write() const { return durable_; }
   const Effects& last_effects() const { return out_.effects_; }
@@ -182,17 +189,12 @@ class Replica {
   void OnEraLinkDown(NodeId peer);
   void OnEraPersisted(StepContext& context, GroupId group, PersistSeq upto);
   void OnEraMapFlushed(StepContext& context, const MapFlushed& flushed);
-  void OnClockNotice(StepContext& context, NodeId from, const ClockNotice& notice);
-  void AgreeOnTime(const StepContext& context);
-  void TellClocks(StepContext& context);
-  void TellClock(StepContext& context, const PeerLink& link);
   void OnErasTimer(StepContext& context);
   void OnPrepared(StepContext& context, const Prepared& in);
   void OnWasteFound(StepContext& context, const WasteFound& in);
   void OnMerged(StepContext& context, const Merged& in);
   void OnOriginRead(StepContext& context, const OriginRead& in);
-  std::optional<Refusal> WhyNotEventual(const StepContext& context, const EraSlot& slot,
-                                        const ClientRequest& request) const;
+  std::optional<Refusal> WhyNotEventual(const EraSlot& slot, const ClientRequest& request) const;
   void RefuseEventual(StepContext& context, const ClientRequest& request, Refusal refusal) const;
   void OnEntryWaits(StepContext& context, const RaftEvents::Waiting& waiting);
   void OnEventualRequest(StepContext& context, const RaftEvents::Eventual& asked);
@@ -226,9 +228,19 @@ class Replica {
   // ---- replica_expiry.cc
   void NoteNextExpiry(GroupId group, Generation generation, std::uint64_t next_expiry_ms);
   std::uint64_t NextExpiryOf(GroupId group) const;
-  bool NeedsDate() const { return !eras_.empty() || !next_expiries_.empty(); }
+  void NoteExpired(StepContext& context, GroupId group);
+  void ExpireRowsIfDue(StepContext& context);
   void ExpireRows(StepContext& context);
   MonoTime ExpireRowsOf(StepContext& context, GroupId group);
+
+  // ---- replica_notices.cc
+  void OnClockNotice(StepContext& context, NodeId from, const ClockNotice& notice);
+  void UpdateClock(StepContext& context);
+  void FollowCalendar(MonoTime now);
+  void SendNotices(StepContext& context, const PeerLink& link);
+  bool WritesTimeFloor() const;
+  void RefreshTimeFloor(StepContext& context);
+  void RaiseClusterVersion(StepContext& context);
 
   void Settle(StepContext& context);
   void SettleGroups(StepContext& context);
@@ -273,8 +285,12 @@ class Replica {
   std::map<GroupId, Handover> handovers_;  // of groups that this node leads
   Index members_followed_;                 // Catalogue::members_at
   std::vector<GroupId> moved_drives_;      // their eras have
-  AgreedTime agreed_time_;
-  std::map<GroupId, std::uint64_t> next_expiries_;  // of groups that have rows with an expiry
+  PeerVersions peer_versions_;
+  ClusterClock clock_{identity_.node};
+  bool acts_as_verified_ = false;  // requests that waited for cluster time were released
+  TimeFloor time_floor_;
+  std::uint64_t recovered_floor_ms_ = 0;
+  Expiries expiries_;
 
   Outbox out_;
   PersistSeq durable_;
@@ -290,7 +306,6 @@ class Replica {
   MonoTime drive_wakeup_ = kNever;   // no switch is given up before
   MonoTime forget_at_ = kNever;      // what eras have left behind
   MonoTime expiry_wakeup_ = kNever;  // no row of a strong group that this node leads is over before
-  MonoTime clock_notice_at_{};       // of whoever needs the date
   bool beat_due_ = false;
   PortRequest flush_;  // under way; 0 = none
   bool flush_wanted_ = false;

@@ -13,10 +13,6 @@ namespace quorate {
 namespace {
 
 // Nodes tell each other their wall clocks this often; what is older than four times that says nothing any more.
-constexpr Duration kClockNoticeEvery = Seconds(1);
-constexpr Duration kFresh = kClockNoticeEvery * 4;
-// For so long a clock that seems to have been put back may only be that of notices that were under way for long.
-constexpr Duration kSameMoment = kClockNoticeEvery * 2;
 // What eras that are over have left behind costs space only, and a flush is of all namespaces.
 constexpr Duration kForgetEvery = Seconds(1);
 
@@ -319,8 +315,8 @@ void Replica::InEra(StepContext& context, Eras::iterator slot, const Act& act) {
   const Raft& raft = groups_.at(slot->first.first);
   EraContext in{
       .now = context.now.mono,
-      .date = agreed_time_.DateAt(context.now),
-      .verified = agreed_time_.verified(),
+      .date = clock_.DateAt(context.now),
+      .verified = clock_.verified(),
       .options = options_.era,
       .members = slot->second.members,
       .voters = slot->second.voters,
@@ -333,6 +329,7 @@ void Replica::InEra(StepContext& context, Eras::iterator slot, const Act& act) {
       .may_skip = !raft.incoming() || raft.incoming()->phase <= InstallPhase::kWaiting,
       .rows_of = raft.rows_of(),
       .next_expiry_ms = NextExpiryOf(slot->first.first),
+      .read_time_ms = clock_.ReadTimeAt(context.now.mono),
       .out = out};
   act(slot->second.era, in);
   CarryOut(context, slot, out);
@@ -379,6 +376,8 @@ void Replica::CarryOut(StepContext& context, Eras::iterator slot, EraOut& out) {
     last_port_request_ = Next(last_port_request_);
     RunQuery run{.id = last_port_request_, .group = group, .after_applied = {}, .items = {}};
     run.date_ms = query.date_ms;
+    if (WritesTimeFloor() && IsOver(NextExpiryOf(group), query.date_ms))
+      time_floor_.Cover(query.date_ms, context);
     run.items.push_back({query.request, std::move(query.query)});
     context.out.Emit(std::move(run));
   }
@@ -471,7 +470,6 @@ void Replica::OnGossip(StepContext& context, NodeId from, GroupId group, const E
 }
 
 void Replica::OnEraLinkUp(StepContext& context, const PeerLink& link) {
-  if (NeedsDate()) TellClock(context, link);
   for (auto slot = eras_.begin(); slot != eras_.end(); ++slot)
     InEra(context, slot, [&](Era& era, EraContext& in) { era.OnLinkUp(in, link.node); });
 }
@@ -494,37 +492,6 @@ void Replica::OnEraMapFlushed(StepContext& context, const MapFlushed& flushed) {
     if (incoming && incoming->phase > InstallPhase::kWaiting) continue;
     InEra(context, slot, [](Era& era, EraContext& in) { era.OnMapFlushed(in); });
   }
-}
-
-void Replica::OnClockNotice(StepContext& context, NodeId from, const ClockNotice& notice) {
-  agreed_time_.Observe(from, notice.wall, context.now, kSameMoment, notice.agreed);
-  AgreeOnTime(context);
-  // Who needs no date itself says its own when it is told another's: else there might never be a majority.
-  if (NeedsDate() || context.now.mono < clock_notice_at_) return;
-  clock_notice_at_ = context.now.mono + kClockNoticeEvery;
-  for (const PeerLink& link : peers_.links()) TellClock(context, link);
-}
-
-void Replica::AgreeOnTime(const StepContext& context) {
-  const NodeSet members = groups_.at(kSystemGroup).configuration().Members();
-  agreed_time_.Agree(identity_.node, members, context.now, kFresh);
-}
-
-// Whoever has eventual namespaces needs the date, and whoever has rows that will be over one day.
-void Replica::TellClocks(StepContext& context) {
-  if (!NeedsDate() || context.now.mono < clock_notice_at_) return;
-  clock_notice_at_ = context.now.mono + kClockNoticeEvery;
-  AgreeOnTime(context);
-  for (const PeerLink& link : peers_.links()) TellClock(context, link);
-}
-
-void Replica::TellClock(StepContext& context, const PeerLink& link) {
-  if (link.session == LinkSession()) return;
-  context.out.Emit(Send{
-      .to = link.node,
-      .session = link.session,
-      .after = boot_write_,
-      .message = {kEveryGroup, ClockNotice{context.now.wall, agreed_time_.AgreedAt(context.now)}}});
 }
 
 void Replica::OnErasTimer(StepContext& context) {
@@ -623,7 +590,7 @@ void Replica::OnEntryWaits(StepContext& context, const RaftEvents::Waiting& wait
 
 // ---- clients -----------------------------------------------------------------------------------------------------
 
-std::optional<Refusal> Replica::WhyNotEventual(const StepContext& context, const EraSlot& slot,
+std::optional<Refusal> Replica::WhyNotEventual(const EraSlot& slot,
                                                const ClientRequest& request) const {
   if (!Contains(slot.voters, identity_.node)) return Refusal::kNoReplica;  // it comes, or goes
   switch (request.kind) {
@@ -650,9 +617,6 @@ std::optional<Refusal> Replica::WhyNotEventual(const StepContext& context, const
   if (IsTooBig(command, options_.kv)) return Refusal::kTooBig;
   if (space_ == Space::kLow) return Refusal::kNoSpace;
   if (slot.era.own() == OriginId()) return Refusal::kNoReplica;  // it has no name to write under
-  const std::int64_t error = agreed_time_.OwnError(context.now).ns;
-  const std::int64_t most = options_.era.clock.bound.ns / 2;
-  if (error > most || error < -most) return Refusal::kClockSkewed;
   return std::nullopt;
 }
 
@@ -694,7 +658,7 @@ void Replica::OnEventualRequest(StepContext& context, const RaftEvents::Eventual
     return RefuseEventual(context, request, known ? Refusal::kLoading : Refusal::kNoSuchNamespace);
   }
   Token token;
-  std::optional<Refusal> refusal = WhyNotEventual(context, slot->second, request);
+  std::optional<Refusal> refusal = WhyNotEventual(slot->second, request);
   if (!refusal && !Decode(request.token.bytes(), token)) refusal = Refusal::kMalformed;
   if (!refusal && token.era > slot->second.era.era()) refusal = Refusal::kBehind;
   if (refusal) return RefuseEventual(context, request, *refusal);
@@ -732,8 +696,8 @@ bool Replica::OnEraAnswered(StepContext& context, const Answered& answered) {
     const Raft& raft = groups_.at(answered.group);
     outcome.token = Payload(Encode(Token{slot->second.era.era(), answered.merged}));
     outcome.standing = raft.standing();
-    context.out.Emit(
-        Reply{answer.request, std::max(boot_write_, raft.acts_since()), std::move(outcome)});
+    const PersistSeq after = std::max({boot_write_, raft.acts_since(), time_floor_.promised_by()});
+    context.out.Emit(Reply{answer.request, after, std::move(outcome)});
   }
   return known;
 }

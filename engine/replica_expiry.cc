@@ -15,16 +15,26 @@ constexpr Duration kLookAgain = Seconds(1);  // the date may be agreed on anew m
 void Replica::NoteNextExpiry(GroupId group, Generation generation, std::uint64_t next_expiry_ms) {
   const Raft* raft = Find(group);
   if (raft == nullptr || raft->log().start().generation != generation) return;
-  if (next_expiry_ms == 0) {
-    next_expiries_.erase(group);
-  } else {
-    next_expiries_[group] = next_expiry_ms;
-  }
+  expiries_.SetNext(group, next_expiry_ms);
 }
 
-std::uint64_t Replica::NextExpiryOf(GroupId group) const {
-  const auto found = next_expiries_.find(group);
-  return found == next_expiries_.end() ? 0 : found->second;
+std::uint64_t Replica::NextExpiryOf(GroupId group) const { return expiries_.NextOf(group); }
+
+// The state store is flushed lazily. Without the record, a node that restarts alone would not know that the entry is
+// committed, and its stale reads would show the keys again.
+void Replica::NoteExpired(StepContext& context, GroupId group) {
+  const Raft* raft = Find(group);
+  if (raft == nullptr) return;
+  const std::optional<std::uint64_t> time_ms = expiries_.OnApplied(group, raft->applied());
+  if (!time_ms) return;
+  clock_.RaiseFloor(*time_ms, context.now.mono);
+  if (!raft->replays())
+    expiries_.SetWrite(group, context.out.Record(ActInMode{group, raft->applied()}));
+}
+
+// Before writes are logged: the wakeup may come later in this iteration of the event loop.
+void Replica::ExpireRowsIfDue(StepContext& context) {
+  if (context.now.mono >= expiry_wakeup_) ExpireRows(context);
 }
 
 void Replica::ExpireRows(StepContext& context) {
@@ -34,8 +44,8 @@ void Replica::ExpireRows(StepContext& context) {
     expiry_wakeup_ = std::min(expiry_wakeup_, ExpireRowsOf(context, group));
   };
   if (due) {
-    for (const auto& one : next_expiries_) look(one.first);
-  } else if (!next_expiries_.empty()) {
+    for (const auto& one : expiries_.next()) look(one.first);
+  } else if (!expiries_.next().empty()) {
     for (const GroupId group : touched_) look(group);
   }
 }
@@ -47,11 +57,11 @@ MonoTime Replica::ExpireRowsOf(StepContext& context, GroupId group) {
   if (next == 0 || raft == nullptr || !raft->leads() || raft->mode().mode != Mode::kStrong)
     return kNever;
   const MonoTime now = context.now.mono;
-  const WallTime date = agreed_time_.DateAt(context.now);
+  const WallTime date = clock_.DateAt(context.now);
   const Duration left = TimeLeft(next, date);
   if (left > Duration()) return now + std::min(left, kLookAgain);
   // A date that no majority has agreed on may lie far ahead, and what is over stays so.
-  if (!agreed_time_.verified() || space_ == Space::kLow) return now + kLookAgain;
+  if (!clock_.verified() || space_ == Space::kLow) return now + kLookAgain;
   raft->ProposeOwn(context, EntryKind::kExpire, Payload(Encode(Expire{MillisOf(date)})));
   return now + kLookAgain;
 }

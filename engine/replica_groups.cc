@@ -27,6 +27,9 @@ void Replica::ApplyCatalogue(StepContext& context, const RaftEvents::CatalogueEn
                                 options_.kv.nonce_window);
       changed = true;
       applied.results.push_back({at, done.took_effect, Payload(EncodeCatalogueReply(done.reply))});
+    } else if (entry.kind == EntryKind::kClusterVersion) {
+      catalogue_.RaiseVersion(entry.payload.bytes());
+      changed = true;
     } else if (entry.kind == EntryKind::kOpenSession) {
       applied.results.push_back({at, at, Payload()});
     }
@@ -48,6 +51,7 @@ void Replica::FollowCatalogue(StepContext& context, Index applied) {
   if (applied >= std::min(replay_end_, groups_.at(kSystemGroup).log().last().index)) {
     replay_end_ = Index();
   }
+  FollowCalendar(context.now.mono);
   FollowMembers(context);
   for (const auto& [number, info] : catalogue_.namespaces()) {
     // Whoever was asked in may have a catalogue of before: then it does not know yet whose writes its own are.
@@ -97,7 +101,7 @@ void Replica::DropDeadGroup(StepContext& context, GroupId group) {
   std::erase_if(ended_eras_, [&](const EndedEra& one) { return one.key.first == group; });
   drives_.erase(group);
   handovers_.erase(group);
-  next_expiries_.erase(group);
+  expiries_.Forget(group);
   groups_.erase(group);
   led_.erase(group);
   sleepers_.Remove(group);

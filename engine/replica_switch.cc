@@ -90,8 +90,7 @@ Replica::NextStep Replica::NextStepOf(Now now, const Raft& raft, const Era& era)
     Add(next.blockers, GivenUp::kMemberAway, era.Away());
     Add(next.blockers, GivenUp::kMemberAway, OutOfTouch(raft, now.mono, options_.heartbeat * 3));
     Add(next.blockers, GivenUp::kMemberBehind, era.Behind(options_.era.predrain_lag, mode.change));
-    Add(next.blockers, GivenUp::kMemberAhead,
-        era.Ahead(agreed_time_.DateAt(now), options_.era.clock));
+    Add(next.blockers, GivenUp::kMemberAhead, era.Ahead(clock_.DateAt(now), options_.era.clock));
     AddDate(now, next);
     return next;
   }
@@ -116,10 +115,9 @@ Replica::NextStep Replica::NextStepOf(Now now, const Raft& raft, const Era& era)
 // Some member may have left rows out of its reads by a date that is a little ahead: so far the next era is. A date that is
 // not agreed on says nothing, and could end rows long before their time.
 void Replica::AddDate(Now now, NextStep& next) const {
-  if (!agreed_time_.verified()) Add(next.blockers, GivenUp::kMemberAhead, {identity_.node});
+  if (!clock_.verified()) Add(next.blockers, GivenUp::kMemberAhead, {identity_.node});
   if (next.step.kind == StepKind::kComplete)
-    next.step.date_ms =
-        MillisOf(WallTime{agreed_time_.DateAt(now).ns + options_.era.clock.bound.ns});
+    next.step.date_ms = MillisOf(WallTime{clock_.DateAt(now).ns + options_.era.clock.bound.ns});
 }
 
 Duration Replica::PatienceIn(Phase phase) const {
@@ -197,7 +195,7 @@ std::optional<SwitchOutlook> Replica::Outlook(Now now, GroupId group) const {
 std::optional<EraFigures> Replica::Figures(Now now, GroupId group) const {
   const Era* const era = this->era(group);
   if (era == nullptr) return std::nullopt;
-  EraFigures figures = era->Figures(agreed_time_.DateAt(now), groups_.at(group).rows_of());
+  EraFigures figures = era->Figures(clock_.DateAt(now), groups_.at(group).rows_of());
   // What a member has written since it was heard nobody knows. A link may be up for long though nothing comes over it.
   for (const MemberLag& lag : figures.members) {
     if (lag.member == identity_.node) continue;

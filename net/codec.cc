@@ -38,6 +38,9 @@ enum class MessageTag : std::uint8_t {  // stored: do not renumber
   kInspectReply = 18,
   kTransferRequest = 19,
 };
+// Release 0.1.0 closes the connection on an unknown tag, but ignores an inspection of a group that it does not have.
+// So a VersionNotice travels as one, with the version as its ID.
+constexpr MessageTag kVersionNoticeTag = MessageTag::kInspectRequest;
 // Stored: do not renumber.
 enum class EraTag : std::uint8_t { kEntries = 1, kHave = 2, kPull = 3, kAsk = 4 };
 
@@ -61,6 +64,7 @@ MessageTag TagOf(const Message& message) {
                         [](const ClockNotice&) { return MessageTag::kClockNotice; },
                         [](const InspectRequest&) { return MessageTag::kInspectRequest; },
                         [](const InspectReply&) { return MessageTag::kInspectReply; },
+                        [](const VersionNotice&) { return kVersionNoticeTag; },
                         [](const TransferRequest&) { return MessageTag::kTransferRequest; },
                     },
                     message);
@@ -121,7 +125,7 @@ void Get(Decoder& in, VoteKind& kind) { GetEnum(in, kind, VoteKind::kTransferVot
 void Get(Decoder& in, AppendVerdict& verdict) { GetEnum(in, verdict, AppendVerdict::kNoSpace); }
 void Get(Decoder& in, SnapshotVerdict& verdict) { GetEnum(in, verdict, SnapshotVerdict::kNeeds); }
 void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVerdict::kNoSpace); }
-void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kRelease); }
+void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kClusterVersion); }
 
 // 0 = no reason. A reason's place in the list is on the wire: new ones go to its end.
 void PutReason(Encoder& out, DropReason reason) {
@@ -145,6 +149,8 @@ void Get(Decoder& in, Entry& entry) {
   if (entry.kind == EntryKind::kSwitchMode && !DecodeSwitchMode(entry.payload.bytes())) in.Fail();
   if (entry.kind == EntryKind::kSwitchStep && !DecodeSwitchStep(entry.payload.bytes())) in.Fail();
   if (entry.kind == EntryKind::kSetQuota && !DecodeSetQuota(entry.payload.bytes())) in.Fail();
+  if (entry.kind == EntryKind::kClusterVersion && !DecodeClusterVersion(entry.payload.bytes()))
+    in.Fail();
   // The receiver acts on a configuration as soon as it is appended: it must not be a broken one.
   if (entry.kind != EntryKind::kConfiguration) return;
   const absl::StatusOr<Configuration> configuration = DecodeConfiguration(entry.payload.bytes());
@@ -390,6 +396,7 @@ void Get(Decoder& in, ReadIndexReply& m) {
 }
 
 void Put(Encoder& out, const InspectRequest& m) { Put(out, m.id); }
+void Put(Encoder& out, const VersionNotice& m) { Put(out, m.supported); }
 void Put(Encoder& out, const TransferRequest& m) { Put(out, m.target); }
 void Put(Encoder& out, const InspectReply& m) {
   Put(out, m.id);
@@ -580,14 +587,18 @@ bool GetTagged(Decoder& in, std::uint8_t tag, Message& message) {
 bool ConcernsEveryGroup(const Message& message) {
   return std::holds_alternative<Heartbeat>(message) ||
          std::holds_alternative<HeartbeatReply>(message) ||
-         std::holds_alternative<ClockNotice>(message);
+         std::holds_alternative<ClockNotice>(message) ||
+         std::holds_alternative<VersionNotice>(message);
 }
 
 absl::Status Read(Decoder& in, PeerMessage& message) {
   Get(in, message.group);
   const std::uint8_t tag = in.U8();
   if (!in.ok()) return absl::InvalidArgumentError("peer message ends within its head");
-  if (!GetTagged(in, tag, message.message)) {
+  if (message.group == kVersionNoticeGroup && static_cast<MessageTag>(tag) == kVersionNoticeTag) {
+    message.group = kEveryGroup;
+    Get(in, message.message.emplace<VersionNotice>().supported);
+  } else if (!GetTagged(in, tag, message.message)) {
     return absl::InvalidArgumentError(absl::StrCat("peer message of unknown kind ", tag));
   }
   if (!in.ok())
@@ -601,7 +612,8 @@ absl::Status Read(Decoder& in, PeerMessage& message) {
 
 // In here `Put` is the functions above, and not the command.
 void Write(Encoder& out, const PeerMessage& message) {
-  Put(out, message.group);
+  const bool is_version = std::holds_alternative<VersionNotice>(message.message);
+  Put(out, is_version ? kVersionNoticeGroup : message.group);
   out.U8(static_cast<std::uint8_t>(TagOf(message.message)));
   std::visit([&out](const auto& m) { Put(out, m); }, message.message);
 }
@@ -681,6 +693,7 @@ std::size_t ApproximateBytes(const PeerMessage& message) {
                                 [](const ClockNotice&) { return std::size_t{0}; },
                                 [](const InspectRequest&) { return std::size_t{0}; },
                                 [](const InspectReply& m) { return m.inspection.size(); },
+                                [](const VersionNotice&) { return std::size_t{0}; },
                                 [](const TransferRequest&) { return std::size_t{0}; },
                             },
                             message.message);

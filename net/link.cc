@@ -109,7 +109,8 @@ std::optional<RejectReason> Link::IsPast(const HelloFrame& hello) const {
 std::optional<RejectReason> Link::Judge(const HelloFrame& hello) const {
   if (hello.cluster != cluster_) return RejectReason::kOtherCluster;
   if (hello.from != peer_ || hello.to != self_) return RejectReason::kOtherNode;
-  if (hello.protocol != kProtocolVersion) return RejectReason::kOtherProtocol;
+  if (hello.protocol < kProtocolVersion || hello.protocol > kNewestProtocolVersion)
+    return RejectReason::kOtherProtocol;
   if (const std::optional<RejectReason> past = IsPast(hello)) return past;
   if (!hello.seen.has_value()) return std::nullopt;
   if (HasForgotten(*hello.seen, hello.seen_after, conn_)) return RejectReason::kOtherDisk;

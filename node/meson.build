@@ -60,6 +60,7 @@ node_lib = static_library(
   'supervisor.cc',
   'trust.cc',
   'users.cc',
+  'version1_limits.cc',
   cpp_args: version_args,
   include_directories: root_inc,
   dependencies: [engine_dep, rocks_dep, net_dep, tcp_dep, json_dep, gnutls_dep, microhttpd_dep, reply_json_dep, loop_dep, crypto_dep, systemd_dep],

@@ -62,14 +62,15 @@ void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
       {"disk_stalled", host.replica().disk_stalled(now.mono)},
       {"disk_low", gauges.disk_is_low},
       // Who is alone has nobody to ask.
-      {"clock_unverified", !gauges.peers.empty() && !host.replica().agreed_time().verified()},
+      {"clock_unverified", !gauges.peers.empty() && !host.replica().clock().verified()},
+      {"clock_skew", host.replica().clock().IsSkewed(now)},
       {"insecure_listen", gauges.is_open_to_anybody},
   };
   for (const auto& [name, is_on] : alarms) page.Add(Label("alarm", name), is_on ? 1 : 0);
 }
 
 void WritePeers(const Host& host, Now now, const Gauges& gauges, Page& page) {
-  const AgreedTime& agreed = host.replica().agreed_time();
+  const ClusterClock& agreed = host.replica().clock();
   page.Begin(
       "clock_offset_seconds", "gauge",
       "Offset of a member's clock from cluster time. Above one second, check NTP on that member.");
@@ -78,6 +79,16 @@ void WritePeers(const Host& host, Now now, const Gauges& gauges, Page& page) {
   for (const auto& one : gauges.peers) {
     if (const std::optional<Duration> error = agreed.ErrorOf(one.first, now))
       page.Add(Label("member", std::to_string(one.first.value())), SecondsOf(*error));
+  }
+  page.Begin("cluster_version", "gauge",
+             "The cluster version. It rises once every member supports a higher one.");
+  page.Add("", std::uint64_t{host.replica().cluster_version().value()});
+  page.Begin("peer_max_cluster_version", "gauge",
+             "The highest cluster version that the peer has agreed to. Shows which member holds "
+             "back an upgrade.");
+  for (const auto& one : gauges.peers) {
+    page.Add(Label("peer", std::to_string(one.first.value())),
+             std::uint64_t{host.replica().VersionSupportedBy(one.first).value()});
   }
   page.Begin("peer_up", "gauge",
              "1 if this node is connected to the peer. If 0, check the peer and the network.");

@@ -11,6 +11,7 @@
 #include "node/clocks.h"
 #include "node/door/answers.h"
 #include "node/lives.h"
+#include "node/version1_limits.h"
 
 namespace quorate {
 namespace {
@@ -23,6 +24,8 @@ constexpr int kDataLost = 65;
 
 Options EngineOptions(const Settings& settings) {
   Options options = settings.engine;
+  options.max_cluster_version =
+      ClusterVersion(static_cast<std::uint32_t>(settings.max_cluster_version));
   // Nodes must not stand for election at the same moment.
   options.seed = DigestOf(settings.cluster, settings.node.value()).value;
   return options;
@@ -65,8 +68,13 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   if (!trust.ok()) return trust.status();
   absl::StatusOr<Stores> stores = OpenStores(settings);
   if (!stores.ok()) return stores.status();
+  const absl::StatusOr<SizeLimits> pinned =
+      PinVersion1Limits(settings.data, settings.engine.kv.sizes());
+  if (!pinned.ok()) return pinned.status();
+  Settings effective = settings;
+  effective.engine.kv.version1_sizes = *pinned;
   Ports ports{*std::move(peers), *std::move(clients), *std::move(operators)};
-  std::unique_ptr<Node> node(new Node(settings, journal, *std::move(poller), *std::move(stores),
+  std::unique_ptr<Node> node(new Node(effective, journal, *std::move(poller), *std::move(stores),
                                       *std::move(trust), ports));
   absl::StatusOr<std::unique_ptr<Admin>> admin = Admin::Open(
       node->poller_, node->door_, [self = node.get()] { return self->Metrics(); },
@@ -145,6 +153,8 @@ void Node::Turn() {
   poller_.Wait(NextTimer());
   now_ = ReadClocks();
   poller_.Dispatch();
+  // The engine must see an expiry time before it replaces the estimate that the time was computed from.
+  if (!host_.replica().clock().verified()) TakeFromClients();
   if (poller_.TakeHangup()) ReadUsersAgain();
   TakeFromStores();
   peers_.TakeAddresses();
@@ -168,6 +178,7 @@ void Node::Turn() {
   flusher_.StartIfDue();
   peers_.Flush();
   door_.Flush();  // ends waits, those of operators too
+  LogClusterChanges();
   admin_->Turn();
 }
 
@@ -181,6 +192,17 @@ void Node::Feed(const Input& input) {
                                       {"leader", raft->leader().value()},
                                       {"term", raft->term().value()}});
   }
+}
+
+void Node::LogClusterChanges() {
+  const Replica& replica = host_.replica();
+  if (std::exchange(logged_version_, replica.cluster_version()) != replica.cluster_version())
+    journal_.Say("cluster.version", {{"version", logged_version_.value()}});
+  const bool is_skewed = replica.clock().IsSkewed(now_);
+  if (std::exchange(logged_skew_, is_skewed) == is_skewed) return;
+  journal_.Say(
+      is_skewed ? "clock.skewed" : "clock.in_sync",
+      {{"wall_minus_cluster_ms", std::to_string(replica.clock().OwnError(now_).ns / 1'000'000)}});
 }
 
 void Node::FollowMembers() {

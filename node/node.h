@@ -52,6 +52,7 @@ class Node {
   void TakeFromStores();
   void TakeFromPeers();
   void TakeFromClients();
+  void LogClusterChanges();
   void Work();
   MonoTime NextTimer() const;
   bool LeadsAnything() const;
@@ -76,6 +77,8 @@ class Node {
   Host host_;
   std::unique_ptr<Admin> admin_;
   Supervisor supervisor_;
+  ClusterVersion logged_version_ = kClusterVersion1;
+  bool logged_skew_ = false;
   bool is_known_ = false;  // the boot record is durable, and peers may hear of this node
 };
 

@@ -7,6 +7,7 @@
 #include "engine/kv/state_machine.h"
 #include "node/files.h"
 #include "node/stores.h"
+#include "node/version1_limits.h"
 #include "storage/alone.h"
 #include "storage/log_image.h"
 #include "storage/recovery.h"
@@ -87,6 +88,7 @@ absl::Status BeginAlone(const std::string& from, const Settings& settings) {
   if (!old.ok()) return old.status();
   std::error_code error;
   std::filesystem::create_directories(settings.data, error);
+  if (absl::Status copied = CopyVersion1Limits(from, settings.data); !copied.ok()) return copied;
   absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(settings.data + "/log");
   if (!log.ok()) return log.status();
   absl::StatusOr<std::unique_ptr<Kv>> map =

@@ -124,8 +124,14 @@ const Field kFields[] = {
     {"max_requests",
      "maximum number of requests in flight on this node; further requests are rejected with BUSY",
      [](Settings& s) { return Place(&s.engine.max_requests); }},
-    {"max_value_bytes", "maximum size of a value, at most 8388608; must be the same on all nodes",
+    {"max_value_bytes",
+     "largest value that this node accepts in a write; a change takes full effect from cluster "
+     "version 2 on",
      [](Settings& s) { return Place(&s.engine.kv.max_value_bytes); }},
+    {"max_cluster_version",
+     "highest cluster version that this node agrees to; 1 keeps a rollback to release 0.1.0 "
+     "possible after every member is upgraded",
+     [](Settings& s) { return Place(&s.max_cluster_version); }},
     {"snapshot_every", "number of new log entries in a namespace after which its log is compacted",
      [](Settings& s) { return Place(&s.engine.snapshot_every); }},
     {"snapshot_bytes",
@@ -453,6 +459,10 @@ absl::Status Check(const Settings& settings) {
       return At("peer_listen", endpoint.status());
   }
   if (absl::Status apart = CheckPlaces(settings); !apart.ok()) return apart;
+  if (settings.max_cluster_version < 1 ||
+      settings.max_cluster_version > kLatestClusterVersion.value())
+    return WrongValue(absl::StrCat("max_cluster_version: expected a number from 1 to ",
+                                   kLatestClusterVersion.value()));
   if (settings.max_clients == 0) return WrongValue("max_clients: must be at least 1");
   if (settings.cache_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("cache_mb: expected a number from 0 to ", kMostBufferMb));

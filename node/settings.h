@@ -45,6 +45,7 @@ struct Settings {
   std::uint64_t map_buffer_mb = 64;
   std::string map_compression = "none";
   bool allow_faults = false;
+  std::uint64_t max_cluster_version = kLatestClusterVersion.value();
 
   Options engine;
 };

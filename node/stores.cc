@@ -23,7 +23,7 @@ absl::Status Init(const Settings& settings, bool is_newcomer) {
   if (error) return absl::FailedPreconditionError(absl::StrCat(data, ": ", error.message()));
   const absl::StatusOr<bool> holds = HoldsSegments(data + "/log");
   if (!holds.ok()) return holds.status();
-  for (const char* const former : {"/members", "/lives"}) {
+  for (const char* const former : {"/members", "/lives", "/limits"}) {
     if (!*holds) std::filesystem::remove(data + former, error);
   }
   absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(data + "/log");

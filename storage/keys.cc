@@ -75,6 +75,7 @@ std::optional<LogKey> ParseLogKey(std::string_view key) {
     case LogTag::kIdentity:
     case LogTag::kBoot:
     case LogTag::kGroups:
+    case LogTag::kTimeFloor:
       known = true;
       break;
     case LogTag::kHardState:

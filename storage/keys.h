@@ -7,6 +7,7 @@
 //     log:  01              identity and format       map:  01                          identity and format
 //           02              last boot                       10 group generation table key   row
 //           03              list of groups
+//           04              time floor (format 3)
 //           10 group        hard state
 //           11 group        start
 //           12 group        tail
@@ -27,11 +28,14 @@
 namespace quorate {
 
 inline constexpr std::uint8_t kStoreFormat = 2;
+// A log store takes this format with the first thing written to it that needs cluster version 2. Release 0.1.0 refuses it.
+inline constexpr std::uint8_t kVersion2LogFormat = 3;
 
 enum class LogTag : std::uint8_t {  // stored: do not renumber
   kIdentity = 0x01,
   kBoot = 0x02,
   kGroups = 0x03,
+  kTimeFloor = 0x04,
   kHardState = 0x10,
   kStart = 0x11,
   kTail = 0x12,

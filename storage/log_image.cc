@@ -30,6 +30,8 @@ std::string PlaceOf(const LogKey& key) {
       return "boot number";
     case LogTag::kGroups:
       return "list of groups";
+    case LogTag::kTimeFloor:
+      return "time floor";
     case LogTag::kHardState:
       return absl::StrCat(NameOfGroup(key.group), ", hard state");
     case LogTag::kStart:
@@ -69,6 +71,7 @@ class ImageReader {
   absl::Status OnIdentity(std::string_view content);
   absl::Status OnBoot(std::string_view content);
   absl::Status OnGroups(std::string_view content);
+  absl::Status OnTimeFloor(std::string_view content);
   absl::Status OnHardState(const LogKey& key, std::string_view content);
   absl::Status OnStart(const LogKey& key, std::string_view content);
   absl::Status OnTail(const LogKey& key, std::string_view content);
@@ -112,6 +115,8 @@ absl::Status ImageReader::OnRow(const KvRow& row) {
       return OnBoot(*content);
     case LogTag::kGroups:
       return OnGroups(*content);
+    case LogTag::kTimeFloor:
+      return OnTimeFloor(*content);
     case LogTag::kHardState:
       return OnHardState(*key, *content);
     case LogTag::kStart:
@@ -131,11 +136,13 @@ absl::Status ImageReader::OnRow(const KvRow& row) {
 absl::Status ImageReader::OnIdentity(std::string_view content) {
   const std::optional<IdentityRow> row = DecodeIdentity(content);
   if (!row.has_value()) return Loss("identity", "malformed");
-  if (row->format != kStoreFormat) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        "log store: format ", int{row->format}, "; this release knows format ", int{kStoreFormat}));
+  if (row->format != kStoreFormat && row->format != kVersion2LogFormat) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("log store: format ", int{row->format}, "; this release knows format ",
+                     int{kStoreFormat}, " and ", int{kVersion2LogFormat}));
   }
   has_identity_ = true;
+  image_.format = row->format;
   image_.recovered.identity = row->identity;
   seed_ = SeedOf(row->identity);
   return absl::OkStatus();
@@ -146,6 +153,12 @@ absl::Status ImageReader::OnBoot(std::string_view content) {
   image_.recovered.last_boot = BootNumber(in.Varint());
   has_boot_ = true;
   return in.done() ? absl::OkStatus() : Loss("boot number", "malformed");
+}
+
+absl::Status ImageReader::OnTimeFloor(std::string_view content) {
+  Decoder in(content);
+  image_.recovered.time_floor_ms = in.Varint();
+  return in.done() ? absl::OkStatus() : Loss("time floor", "malformed");
 }
 
 absl::Status ImageReader::OnGroups(std::string_view content) {

@@ -19,6 +19,7 @@ struct GroupChain {
   std::uint32_t tail = 0;    // of the last entry; = anchor when there is none
 };
 struct LogImage {
+  std::uint8_t format = 0;
   Recovered recovered;              // `applied` = start of each group
   std::vector<GroupChain> chains;   // of recovered.groups, in its order
   std::vector<OriginsRow> origins;  // likewise

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/base/bytes.h"
 #include "engine/base/match.h"
+#include "engine/catalogue.h"
 #include "engine/raft/codec.h"
 #include "storage/keys.h"
 #include "storage/rows.h"
@@ -53,6 +54,7 @@ absl::StatusOr<LogStore> LogStore::Open(Kv& kv, const Identity& expected) {
   }
   LogStore store(kv, SeedOf(expected));
   store.last_boot_ = found.last_boot;
+  store.format_ = store.stored_format_ = image->format;
   for (std::size_t i = 0; i < found.groups.size(); ++i) {
     const RecoveredGroup& group = found.groups[i];
     const GroupChain& chain = image->chains[i];
@@ -72,9 +74,9 @@ absl::Status LogStore::Format(Kv& kv, const Identity& identity,
     return absl::FailedPreconditionError(
         "log store: not empty; only an empty store can be bootstrapped");
   }
-  LogStore store(kv, kIdentitySeed);
-  store.PutSealed(StoreKey(LogTag::kIdentity), EncodeIdentity(identity));
-  store.seed_ = SeedOf(identity);
+  LogStore store(kv, SeedOf(identity));
+  store.recovered_.identity = identity;
+  store.StageIdentity(identity);
   store.PutSealed(StoreKey(LogTag::kBoot), EncodeBoot(BootNumber{}));
   store.StageGroups();
   if (absl::Status status = store.Append(PersistSeq{1}, records); !status.ok()) return status;
@@ -93,6 +95,7 @@ absl::Status LogStore::Stage(PersistSeq seq, std::span<const LogRecord> records)
   for (const LogRecord& record : records) {
     if (absl::Status status = StageRecord(record); !status.ok()) return Fail(std::move(status));
   }
+  if (format_ != stored_format_) StageIdentity(recovered_.identity);
   return absl::OkStatus();
 }
 
@@ -120,6 +123,7 @@ absl::Status LogStore::StageRecord(const LogRecord& record) {
   return std::visit(
       Match{
           [this](const BootRecord& r) { return StageBoot(r), absl::OkStatus(); },
+          [this](const SetTimeFloor& r) { return StageTimeFloor(r), absl::OkStatus(); },
           [this](const SetHardState& r) { return StageHardState(r), absl::OkStatus(); },
           [this](const TruncateSuffix& r) { return StageTruncate(r); },
           [this](const AppendEntries& r) { return StageAppend(r), absl::OkStatus(); },
@@ -137,6 +141,19 @@ void LogStore::StageBoot(const BootRecord& record) {
   REQUIRE(record.boot > last_boot_);
   last_boot_ = record.boot;
   PutSealed(StoreKey(LogTag::kBoot), EncodeBoot(record.boot));
+}
+
+void LogStore::StageIdentity(const Identity& identity) {
+  const std::string key = StoreKey(LogTag::kIdentity);
+  staged_.push_back(KvPut{key, Seal(key, EncodeIdentity(identity, format_), kIdentitySeed)});
+  stored_format_ = format_;
+}
+
+void LogStore::StageTimeFloor(const SetTimeFloor& record) {
+  format_ = kVersion2LogFormat;
+  std::string content;
+  Encoder(content).Varint(record.time_ms);
+  PutSealed(StoreKey(LogTag::kTimeFloor), std::move(content));
 }
 
 void LogStore::StageHardState(const SetHardState& record) {
@@ -162,6 +179,7 @@ void LogStore::StageAppend(const AppendEntries& record) {
   GroupState& state = StateOf(record.group);
   REQUIRE(record.first == Next(state.last));
   for (const Entry& entry : record.entries) {
+    if (VersionOf(entry.kind) > kClusterVersion1) format_ = kVersion2LogFormat;
     state.last = Next(state.last);
     state.chain = PutSealed(EntryKey(record.group, state.generation, state.last),
                             EncodeEntryRow(state.chain, entry));
@@ -297,6 +315,7 @@ void LogStore::StageDropGroup(const DropGroup& record) {
 }
 
 void LogStore::StageStart(GroupId group, const LogStart& start, std::uint32_t anchor) {
+  if (Catalogue::NeedsVersion2(start.catalogue.bytes())) format_ = kVersion2LogFormat;
   PutSealed(GroupKey(LogTag::kStart, group), EncodeStartRow(StartRow{start, anchor}));
 }
 
@@ -474,6 +493,8 @@ absl::Status LogStore::CopyTo(Kv& kv, const Identity& identity,
     return absl::FailedPreconditionError("log store: cannot copy into a store that is not empty");
   LogStore copy(kv, SeedOf(identity));
   copy.last_boot_ = last_boot_;
+  copy.format_ = format_;
+  if (recovered_.time_floor_ms != 0) copy.StageTimeFloor({recovered_.time_floor_ms});
   copy.PutSealed(StoreKey(LogTag::kBoot), EncodeBoot(last_boot_));
   for (const RecoveredGroup& group : recovered_.groups) {
     copy.StageReset({group.group, group.start});
@@ -485,8 +506,7 @@ absl::Status LogStore::CopyTo(Kv& kv, const Identity& identity,
     if (absl::Status staged = copy.StageRecord(record); !staged.ok()) return staged;
   }
   if (absl::Status written = copy.Commit(); !written.ok()) return written;
-  copy.seed_ = kIdentitySeed;
-  copy.PutSealed(StoreKey(LogTag::kIdentity), EncodeIdentity(identity));
+  copy.StageIdentity(identity);
   if (absl::Status written = copy.Commit(); !written.ok()) return written;
   return copy.Sync();
 }

@@ -82,6 +82,8 @@ class LogStore {
 
   absl::Status StageRecord(const LogRecord& record);
   void StageBoot(const BootRecord& record);
+  void StageTimeFloor(const SetTimeFloor& record);
+  void StageIdentity(const Identity& identity);
   void StageHardState(const SetHardState& record);
   absl::Status StageTruncate(const TruncateSuffix& record);
   void StageAppend(const AppendEntries& record);
@@ -109,6 +111,8 @@ class LogStore {
   std::uint32_t seed_;  // of this store's CRCs
   Recovered recovered_;
   BootNumber last_boot_;
+  std::uint8_t format_ = kStoreFormat;         // that the content needs
+  std::uint8_t stored_format_ = kStoreFormat;  // that the identity row names
   PersistSeq last_seq_;
   absl::btree_map<GroupId, GroupState> groups_;
   std::vector<GroupId> moved_;  // groups whose tail the staged batch changes

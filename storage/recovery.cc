@@ -47,7 +47,8 @@ absl::Status FindMerged(const StateMachine& machine, RecoveredGroup& group) {
 }
 
 // Fills in what the map holds of the group.
-absl::StatusOr<EntryId> AppliedIn(MapStore& map, RecoveredGroup& group, const KvLimits& limits) {
+absl::StatusOr<EntryId> AppliedIn(MapStore& map, RecoveredGroup& group, const KvLimits& limits,
+                                  std::uint64_t& expired_before_ms) {
   const MapSpace space{group.group, group.start.generation};
   const absl::StatusOr<StateMachine> machine =
       StateMachine::Open(map, space, limits, group.start.mode);
@@ -69,6 +70,7 @@ absl::StatusOr<EntryId> AppliedIn(MapStore& map, RecoveredGroup& group, const Kv
   group.mode = machine->mode();
   group.rows = machine->row_digest();
   group.next_expiry_ms = machine->next_expiry_ms();
+  expired_before_ms = std::max(expired_before_ms, machine->expired_before());
   if (absl::Status merged = FindMerged(*machine, group); !merged.ok()) return merged;
   return applied;
 }
@@ -100,7 +102,8 @@ absl::StatusOr<Recovered> ReadNode(const LogStore& log, MapStore& map, const KvL
   Recovered recovered = log.recovered();
   for (RecoveredGroup& group : recovered.groups) {
     if (group.group == kSystemGroup) continue;  // its state machine is in the log's start
-    const absl::StatusOr<EntryId> applied = AppliedIn(map, group, limits);
+    const absl::StatusOr<EntryId> applied =
+        AppliedIn(map, group, limits, recovered.expired_before_ms);
     if (!applied.ok()) return applied.status();
     group.applied = *applied;
   }

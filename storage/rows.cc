@@ -39,10 +39,10 @@ std::uint32_t SealOf(std::string_view value) {
   return Decoder(value.substr(value.size() - kSealBytes)).U32();
 }
 
-std::string EncodeIdentity(const Identity& identity) {
+std::string EncodeIdentity(const Identity& identity, std::uint8_t format) {
   std::string content;
   Encoder out(content);
-  out.U8(kStoreFormat);
+  out.U8(format);
   out.U64(identity.cluster);
   out.U32(identity.node.value());
   out.U32(identity.incarnation.value());
@@ -54,7 +54,7 @@ std::optional<IdentityRow> DecodeIdentity(std::string_view content) {
   IdentityRow row;
   row.format = in.U8();
   if (!in.ok()) return std::nullopt;
-  if (row.format != kStoreFormat) return row;
+  if (row.format != kStoreFormat && row.format != kVersion2LogFormat) return row;
   row.identity.cluster = in.U64();
   row.identity.node = NodeId(in.U32());
   row.identity.incarnation = Incarnation(in.U32());

@@ -11,6 +11,7 @@
 #include <string_view>
 
 #include "engine/record.h"
+#include "storage/keys.h"
 
 namespace quorate {
 
@@ -28,7 +29,7 @@ std::optional<std::string_view> Unseal(std::string_view key, std::string_view va
 std::uint32_t SealOf(std::string_view value);
 
 // Format and identity; the identity row of both stores.
-std::string EncodeIdentity(const Identity& identity);
+std::string EncodeIdentity(const Identity& identity, std::uint8_t format = kStoreFormat);
 struct IdentityRow {
   std::uint8_t format = 0;
   Identity identity;  // only of a format that is known

@@ -51,6 +51,8 @@ using OriginSeq = Strong<struct OriginSeqTag>;  // nth entry of an origin in an 
 inline constexpr GroupId kSystemGroup{0xffff'ffffu};
 // Stands where a message concerns no single group. Stored: do not renumber.
 inline constexpr GroupId kEveryGroup{0xffff'fffeu};
+// Marks a VersionNotice on the wire; no namespace is given it. Stored: do not renumber.
+inline constexpr GroupId kVersionNoticeGroup{0xffff'fffdu};
 inline constexpr GroupId kDefaultNamespace{0};
 // Of every member of a new cluster.
 inline constexpr Incarnation kFirstIncarnation{1};

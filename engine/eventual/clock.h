@@ -7,7 +7,7 @@
 //   promised, further ahead of the date than a quarter of the bound; `promised` <= `last`.
 // Durability: this value knows nothing of it. A stamp leaves the node only with the write that holds it, and
 //   at boot `last` is the greatest that is durably issued, promised or applied.
-// Time: the date is what the nodes agree on (agreed_time.h), not the own wall clock.
+// Time: the date is what the nodes agree on (cluster_clock.h), not the own wall clock.
 // Source: Kulkarni et al., Logical Physical Clocks (2014); the bound and what it forbids are our own.
 #pragma once
 #include <cstdint>

@@ -280,6 +280,8 @@ void Era::Finish(EraContext& context) {
   if (!early_.empty()) TakeEarly(context);
   MergeDue(context);
   ResolveHeld(context);
+  // A fenced node hides no further keys until it knows how the switch ends: the next era might still show them.
+  if (fence_ == Index() && !context.only_wanted) read_date_ms_ = context.read_time_ms;
   if (!reads_.empty() || round_) ServeReads(context);
   if (fence_ != Index()) TellOfFence();
   for (Peer& peer : peers_) {

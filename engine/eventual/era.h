@@ -30,7 +30,7 @@
 //   and is there until the others have what it has written.
 // Invariants: `have` never falls; nothing leaves before the write it rests on is durable (`after`), no dot before
 //   it is synced; before the map holds what the logs held at boot, no vector leaves and no write is taken.
-// Time: monotonic for timers; the date (agreed_time.h) for stamps only.
+// Time: monotonic for timers; the date (cluster_clock.h) for stamps only.
 // Errors: what a peer sends is never asserted on; a fork of an origin's log is damage, and told.
 // Source: our own, over per-origin logs and version vectors; docs/internals/eventual.md.
 #pragma once
@@ -181,6 +181,7 @@ struct EraContext {
   bool may_skip = true;  // no state is about to become this node's that was looked at before
   NodeId rows_of = {};   // whose witness this node is for its rows; 0: its own
   std::uint64_t next_expiry_ms = 0;  // the first that a row in the map has; 0 = none has one
+  std::uint64_t read_time_ms = 0;    // reads hide keys that expired by then; 0 = none
   EraOut& out;
 };
 

@@ -8,6 +8,10 @@ namespace quorate {
 
 void Era::OnRead(EraContext& context, EraRead read) {
   if (!ready_ || spoiled_) return Refuse(context, read.request, EraRefusal::kNotReady);
+  // Restarted while fenced, the node does not know which keys it had hidden.
+  if (fence_ != Index() && read_date_ms_ == 0 &&
+      IsOver(context.next_expiry_ms, context.read_time_ms))
+    return Refuse(context, read.request, EraRefusal::kSwitching);
   if (pending() >= context.options.max_pending)
     return Refuse(context, read.request, EraRefusal::kBusy);
   const RequestId request = read.request;
@@ -92,9 +96,6 @@ void Era::ServeReads(EraContext& context) {
   if (round_ && round_->ask_again_at <= context.now) AskPeers(context);
   StartRound(context);
   if (waiting_.empty()) return;
-  // Once a member has said that it writes no more, it leaves out no more rows either until it is known how the switch ends:
-  // else a row that it has called over could be there again in the next era. Its own clock alone is no reason to do so.
-  if (fence_ == Index() && context.verified) read_date_ms_ = MillisOf(context.date);
   const VersionVector shown = merged();
   std::erase_if(waiting_, [&](RequestId request) {
     const auto found = reads_.find(request);

@@ -63,8 +63,7 @@ struct EraGossip {
   friend bool operator==(const EraGossip&, const EraGossip&) = default;
 };
 
-// The sender's wall clock as it stands, and the date that it goes by if a majority had agreed on one. Of every group: a node
-// tells it to all others, and they agree on the date.
+// The sender's wall clock, and its cluster time if it is verified (cluster_clock.h). Concerns no single group.
 struct ClockNotice {
   WallTime wall;
   std::optional<WallTime> agreed = {};

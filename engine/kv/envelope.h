@@ -5,13 +5,17 @@
 //   life of one node: every copy of it carries the same one. The engine builds these without looking into
 //   commands. A command is of one strong era: a copy that comes in a later one changes nothing.
 //   That of a named session (session_table.h) says after the era what was committed when its node took it.
+//   An entry of kind kSizedCommand has the size limits of the accepting node in front of the envelope.
 // Stored: do not change the layouts.
 #pragma once
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "engine/base/bytes.h"
 #include "engine/base/strong.h"
+#include "engine/options.h"
+#include "engine/raft/types.h"
 
 namespace quorate {
 
@@ -24,14 +28,23 @@ struct Envelope {
   SessionSeq seq;
   std::uint64_t era = 0;
   Index since;  // of a named session: every copy of this envelope stands later in the log
-  std::string_view command;  // points into the bytes it was decoded from
+  std::string_view command;              // points into the bytes it was decoded from
+  std::optional<SizeLimits> sizes = {};  // of a kSizedCommand
 };
 
+// With `sizes` it is the payload of a kSizedCommand.
 inline std::string EncodeEnvelope(SessionId session, SessionSeq seq, std::string_view command,
-                                  std::uint32_t era = 0, Index since = {}) {
+                                  std::uint32_t era = 0, Index since = {},
+                                  const std::optional<SizeLimits>& sizes = {}) {
   std::string out;
-  out.reserve(17 + command.size());
+  out.reserve(32 + command.size());
   Encoder encoder(out);
+  if (sizes) {
+    encoder.Varint(sizes->max_key_bytes);
+    encoder.Varint(sizes->max_value_bytes);
+    encoder.Varint(sizes->max_batch_operations);
+    encoder.Varint(sizes->max_batch_bytes);
+  }
   encoder.U64(session.value());
   encoder.U64(seq.value());
   encoder.Varint(era);
@@ -49,6 +62,15 @@ inline bool DecodeEnvelope(std::string_view bytes, Envelope& envelope) {
   envelope.since = Index(IsNamed(envelope.session) ? decoder.Varint() : 0);
   envelope.command = decoder.Rest();
   return decoder.ok();
+}
+
+// The same for an entry of either kind of command.
+inline bool DecodeEnvelope(const Entry& entry, Envelope& envelope) {
+  Decoder decoder(entry.payload.bytes());
+  envelope.sizes.reset();
+  if (entry.kind == EntryKind::kSizedCommand)
+    envelope.sizes = {decoder.Varint(), decoder.Varint(), decoder.Varint(), decoder.Varint()};
+  return decoder.ok() && DecodeEnvelope(decoder.Rest(), envelope);
 }
 
 // The `seq`-th request without a session that the node made in this group, in this life of its.

@@ -99,6 +99,16 @@ Version Behind(std::uint32_t era, Stamp upto) {
   return {.era = era, .ord = upto.value() + 1, .origin = 0};
 }
 
+// This node's own size limits have no say in what an entry does.
+KvLimits LimitsFor(const Envelope& envelope, KvLimits limits) {
+  const SizeLimits sizes = envelope.sizes.value_or(limits.version1_sizes.value_or(limits.sizes()));
+  limits.max_key_bytes = sizes.max_key_bytes;
+  limits.max_value_bytes = sizes.max_value_bytes;
+  limits.max_batch_operations = sizes.max_batch_operations;
+  limits.max_batch_bytes = sizes.max_batch_bytes;
+  return limits;
+}
+
 Payload Refused(ReplyStatus status, Revision revision) {
   return Payload(ReplyWriter(status, revision).Finish());
 }
@@ -118,12 +128,14 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
     switch (entry.kind) {
       case EntryKind::kBarrier:
       case EntryKind::kConfiguration:
+      case EntryKind::kClusterVersion:
       case EntryKind::kRelease:  // of logs
         break;
       case EntryKind::kOpenSession:
         OpenSession(index, entry, round);
         break;
       case EntryKind::kCommand:
+      case EntryKind::kSizedCommand:
         if (absl::Status applied = ApplyCommand(index, entry, round); !applied.ok()) return applied;
         break;
       case EntryKind::kCollect:
@@ -182,7 +194,7 @@ void StateMachine::OpenSession(Index index, const Entry& entry, Round& round) {
 
 absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& round) {
   Envelope envelope;
-  if (!DecodeEnvelope(entry.payload.bytes(), envelope)) {
+  if (!DecodeEnvelope(entry, envelope)) {
     round.results.push_back({index, index, Refused(ReplyStatus::kMalformed, round.meta.revision)});
     return absl::OkStatus();
   }
@@ -232,7 +244,7 @@ absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& 
   }
   const Version version{.era = mode.era, .ord = index.value(), .origin = 0};
   absl::StatusOr<std::string> reply =
-      Execute(round.command, version, limits_, round.rows, round.meta);
+      Execute(round.command, version, LimitsFor(envelope, limits_), round.rows, round.meta);
   if (!reply.ok()) return reply.status();
   if (has_session) {
     sessions_.Record(envelope.session, envelope.seq, index, *reply, round.changes);

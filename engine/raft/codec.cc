@@ -28,6 +28,8 @@ bool IsKind(std::uint8_t kind) {
     case EntryKind::kExpire:
     case EntryKind::kSetQuota:
     case EntryKind::kRelease:
+    case EntryKind::kSizedCommand:
+    case EntryKind::kClusterVersion:
       return true;
   }
   return false;

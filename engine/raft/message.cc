@@ -184,6 +184,7 @@ std::string Fields(const Message& message) {
           [](const InspectReply& m) {
             return absl::StrCat(" id=", m.id.value(), m.inspection.empty() ? " not-leader" : "");
           },
+          [](const VersionNotice& m) { return absl::StrCat(" supports=", m.supported.value()); },
           [](const TransferRequest& m) { return absl::StrCat(" to=", m.target.value()); },
       },
       message);
@@ -211,6 +212,7 @@ const char* NameOf(const Message& message) {
                         [](const ClockNotice&) { return "ClockNotice"; },
                         [](const InspectRequest&) { return "InspectRequest"; },
                         [](const InspectReply&) { return "InspectReply"; },
+                        [](const VersionNotice&) { return "VersionNotice"; },
                         [](const TransferRequest&) { return "TransferRequest"; },
                     },
                     message);

@@ -205,13 +205,20 @@ struct TransferRequest {
   friend bool operator==(const TransferRequest&, const TransferRequest&) = default;
 };
 
-using Message = std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, CommitNotice,
-                             Heartbeat, HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow,
-                             ReadIndexRequest, ReadIndexReply, Forward, ForwardReply, EraGossip,
-                             ClockNotice, InspectRequest, InspectReply, TransferRequest>;
+// The highest cluster version that the sender agrees to. Sent until the cluster has reached it.
+struct VersionNotice {
+  ClusterVersion supported;
+  friend bool operator==(const VersionNotice&, const VersionNotice&) = default;
+};
+
+using Message =
+    std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, CommitNotice, Heartbeat,
+                 HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow, ReadIndexRequest,
+                 ReadIndexReply, Forward, ForwardReply, EraGossip, ClockNotice, InspectRequest,
+                 InspectReply, TransferRequest, VersionNotice>;
 
 struct PeerMessage {
-  GroupId group;  // kEveryGroup for Heartbeat, HeartbeatReply and ClockNotice
+  GroupId group;  // kEveryGroup for Heartbeat, HeartbeatReply, ClockNotice and VersionNotice
   Message message;
   friend bool operator==(const PeerMessage&, const PeerMessage&) = default;
 };

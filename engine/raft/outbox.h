@@ -10,7 +10,9 @@
 #include <vector>
 
 #include "engine/base/time.h"
+#include "engine/cluster_clock.h"
 #include "engine/effect.h"
+#include "engine/expiries.h"
 #include "engine/options.h"
 #include "engine/peers.h"
 #include "engine/sleepers.h"
@@ -134,6 +136,8 @@ struct StepContext {
   bool disk_stalled = false;  // the oldest write waits for longer than an election timeout
   const Payload& catalogue;   // of the system group, as applied; encoded
   const Sleepers& sleepers;
+  const ClusterClock& clock;
+  const Expiries& expiries;
 };
 
 }  // namespace quorate

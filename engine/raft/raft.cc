@@ -94,6 +94,7 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const HeartbeatReply&) { return hard_.term; },
           [&](const EraGossip&) { return hard_.term; },  // of no term, and no business of Raft's
           [&](const ClockNotice&) { return hard_.term; },
+          [&](const VersionNotice&) { return hard_.term; },
           [&](const InspectRequest&) { return hard_.term; },
           [&](const InspectReply&) { return hard_.term; },
           [&](const TransferRequest&) { return hard_.term; },
@@ -137,6 +138,7 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const HeartbeatReply&) { context.out.Drop(DropReason::kMalformed); },
           [&](const EraGossip&) { context.out.Drop(DropReason::kMalformed); },
           [&](const ClockNotice&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const VersionNotice&) { context.out.Drop(DropReason::kMalformed); },
           [&](const InspectRequest&) { context.out.Drop(DropReason::kMalformed); },
           [&](const InspectReply&) { context.out.Drop(DropReason::kMalformed); },
           [&](const TransferRequest& m) {

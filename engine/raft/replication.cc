@@ -23,6 +23,9 @@ ProposeResult Raft::Propose(StepContext& context, EntryKind kind, Payload payloa
     return voter == self_ || context.peers.SessionOf(voter) != LinkSession();
   });
   if (!has_links) return refuse(ProposeResult::kOutOfContact);
+  // Without cluster time the leader cannot expire the keys that are due, and the command would still find them.
+  if (IsCommand(kind) && !context.clock.verified() && context.expiries.NextOf(group_) != 0)
+    return refuse(ProposeResult::kOutOfContact);
   if (kind == EntryKind::kSwitchMode && !MaySwitchMode()) return refuse(ProposeResult::kBusy);
   Entry entry{.term = hard_.term, .kind = kind, .payload = std::move(payload)};
   // Until it is applied, not only until it is committed: a map that is slower than the network would be
@@ -87,7 +90,7 @@ void Raft::OnForward(StepContext& context, NodeId from, const Forward& forward) 
   for (const ForwardedRequest& request : forward.requests) {
     // The others are a leader's own business, whatever a peer sends. What is of an era that is over is taken, too: the log
     // is where it is found out whether a copy of it was applied.
-    if (request.kind != EntryKind::kCommand && request.kind != EntryKind::kOpenSession &&
+    if (!IsCommand(request.kind) && request.kind != EntryKind::kOpenSession &&
         request.kind != EntryKind::kSwitchMode && request.kind != EntryKind::kSetQuota) {
       context.out.Drop(DropReason::kMalformed);
       continue;

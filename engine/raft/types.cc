@@ -38,6 +38,10 @@ const char* NameOf(EntryKind kind) {
       return "set-quota";
     case EntryKind::kRelease:
       return "release";
+    case EntryKind::kSizedCommand:
+      return "sized-command";
+    case EntryKind::kClusterVersion:
+      return "cluster-version";
   }
   return "unknown";  // a peer or a disk may name a kind that is not ours
 }

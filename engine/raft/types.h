@@ -11,6 +11,7 @@
 #include "engine/eventual/vector.h"
 #include "engine/mode/mode.h"
 #include "engine/raft/configuration.h"
+#include "engine/version.h"
 
 namespace quorate {
 
@@ -32,7 +33,16 @@ enum class EntryKind : std::uint8_t {  // stored: do not renumber
   kExpire = 8,                         // of a strong namespace: an encoded Expire
   kSetQuota = 9,                       // an encoded SetQuota
   kRelease = 10,                       // of an eventual namespace: an encoded Release
+  kSizedCommand = 11,                  // the size limits of the accepting node, then as kCommand
+  kClusterVersion = 12,                // of the system group: raises the cluster version
 };
+constexpr bool IsCommand(EntryKind kind) {
+  return kind == EntryKind::kCommand || kind == EntryKind::kSizedCommand;
+}
+// The cluster version that a node must support to read an entry of this kind.
+constexpr ClusterVersion VersionOf(EntryKind kind) {
+  return kind <= EntryKind::kRelease ? kClusterVersion1 : kClusterVersion2;
+}
 
 struct Entry {
   Term term;

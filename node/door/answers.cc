@@ -36,6 +36,7 @@ std::string TextOf(CatalogueStatus status, const CatalogueCommand& command) {
     case CatalogueStatus::kExists:
     case CatalogueStatus::kDropped:
     case CatalogueStatus::kMembersChanged:
+    case CatalogueStatus::kCalendarSet:
       return "";
     case CatalogueStatus::kNotFound:
       return "NONAMESPACE namespace does not exist; NS.LIST lists the namespaces";

@@ -12,6 +12,7 @@
 
 #include "engine/host.h"
 #include "node/door/client.h"
+#include "node/door/cluster_date.h"
 #include "node/door/scan_cursors.h"
 #include "node/settings.h"
 #include "node/users.h"
@@ -72,7 +73,7 @@ inline ClientRequest RequestOf(const Call& call, RequestKind kind, std::string p
 }
 
 // The date, in milliseconds since 1970, as a majority has it: the own clock may be wrong.
-std::uint64_t DateOf(const Services& services);
+ClusterDate DateOf(const Services& services);
 
 using Then = std::function<void(const Call&, const Outcome&)>;
 
@@ -103,9 +104,10 @@ class Services {
   virtual void Tell(Input input) = 0;
 };
 
-inline std::uint64_t DateOf(const Services& services) {
-  const WallTime date = services.host().replica().agreed_time().DateAt(services.now());
-  return static_cast<std::uint64_t>(date.ns / 1'000'000);
+inline ClusterDate DateOf(const Services& services) {
+  const Replica& replica = services.host().replica();
+  return {MillisOf(replica.clock().DateAt(services.now())),
+          replica.catalogue().calendar().offset_ms};
 }
 
 }  // namespace quorate

@@ -68,7 +68,7 @@ ExpireOptions OptionsOf(Words words) {
 void EvaluateGet(Words words, Rows& rows, RespWriter& out) { Write(rows.At(words[1]).value, out); }
 
 void EvaluateSet(Words words, Rows& rows, RespWriter& out) {
-  const SetWords set = ParseSet(words, rows.date_ms());
+  const SetWords set = ParseSet(words, rows.date());
   if (set.error != nullptr) return out.Error(set.error);
   const bool depends = set.only != SetWords::Only::kAlways || set.returns_old;
   if (depends) rows.DependOnOrder();
@@ -107,7 +107,7 @@ void EvaluateSetNx(Words words, Rows& rows, RespWriter& out) {
 }
 
 void EvaluateSetEx(Words words, Rows& rows, RespWriter& out) {
-  const SetExWords set = ParseSetEx(words, rows.date_ms());
+  const SetExWords set = ParseSetEx(words, rows.date());
   if (set.error != nullptr) return out.Error(set.error);
   rows.Put(words[1], std::string(words[3]), set.expiry_ms);
   out.Simple("OK");
@@ -135,7 +135,7 @@ void EvaluateGetEx(Words words, Rows& rows, RespWriter& out) {
   std::uint64_t expiry_ms = stays ? 0 : before.expiry_ms;
   if (unit) {
     const std::optional<std::int64_t> number = ParseInteger(words[3]);
-    const std::optional<std::uint64_t> expiry = ParseExpiry(words[3], *unit, rows.date_ms());
+    const std::optional<std::uint64_t> expiry = ParseExpiry(words[3], *unit, rows.date());
     if (!number) return out.Error(kNoNumber);
     if (*number <= 0 || !expiry) return out.Error("ERR invalid expire time in 'getex' command");
     expiry_ms = *expiry;
@@ -242,8 +242,8 @@ void EvaluateTtl(Words words, Rows& rows, RespWriter& out) {
   if (!row.value) return out.Integer(-2);
   if (row.expiry_ms == 0) return out.Integer(-1);
   const bool is_absolute = Is(words[0], "EXPIRETIME") || Is(words[0], "PEXPIRETIME");
-  const std::uint64_t from = is_absolute ? 0 : rows.date_ms();
-  const std::uint64_t ms = row.expiry_ms > from ? row.expiry_ms - from : 0;
+  const std::uint64_t left = row.expiry_ms - std::min(row.expiry_ms, rows.date().now_ms);
+  const std::uint64_t ms = is_absolute ? rows.date().ToCalendar(row.expiry_ms) : left;
   const bool in_ms = Is(words[0], "PTTL") || Is(words[0], "PEXPIRETIME");
   out.Integer(static_cast<std::int64_t>(in_ms         ? ms
                                         : is_absolute ? ms / 1'000
@@ -252,7 +252,7 @@ void EvaluateTtl(Words words, Rows& rows, RespWriter& out) {
 
 void EvaluateExpire(Words words, Rows& rows, RespWriter& out) {
   const std::optional<std::uint64_t> expiry =
-      ParseExpiry(words[2], UnitOfCommand(words[0]), rows.date_ms());
+      ParseExpiry(words[2], UnitOfCommand(words[0]), rows.date());
   const ExpireOptions options = OptionsOf(words);
   if (!options.error.empty()) return out.Error(options.error);
   if (!ParseInteger(words[2])) return out.Error(kNoNumber);

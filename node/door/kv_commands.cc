@@ -178,7 +178,7 @@ std::string WhyInVain(const Services& services, const Call& call, const ClientRe
                    request.read_level == ReadLevel::kQuorum ? kQuorumOfCopies : request.copies);
 }
 
-void WriteMeta(const Outcome& outcome, const KvReply& reply, RespWriter& out) {
+void WriteMeta(const Outcome& outcome, const KvReply& reply, ClusterDate date, RespWriter& out) {
   const ReplyRow row = reply.rows.empty() ? ReplyRow{} : reply.rows[0];
   out.Map(5);
   out.Bulk("value");
@@ -190,7 +190,7 @@ void WriteMeta(const Outcome& outcome, const KvReply& reply, RespWriter& out) {
   out.Bulk("version");
   out.Bulk(Show(row.version));
   out.Bulk("expires_ms");
-  out.Integer(static_cast<std::int64_t>(row.expiry_ms));
+  out.Integer(static_cast<std::int64_t>(date.ToCalendar(row.expiry_ms)));
   out.Bulk("revision");
   out.Integer(static_cast<std::int64_t>(reply.revision.value()));
   out.Bulk("token");
@@ -238,7 +238,8 @@ bool RunKvGet(Services& services, const Call& call, Words words) {
                  const std::string failure = FailureText(services, reply.status);
                  if (!failure.empty()) return back.Error(failure);
                  if (meta)
-                   return back.Reply([&](RespWriter& out) { WriteMeta(outcome, reply, out); });
+                   return back.Reply(
+                       [&](RespWriter& out) { WriteMeta(outcome, reply, DateOf(services), out); });
                  if (reply.status == ReplyStatus::kOk) return back.Bulk(*reply.rows.at(0).value);
                  back.Reply([](RespWriter& out) { out.Null(); });
                });

@@ -37,6 +37,7 @@ bool RunConfig(Services& services, const Call& call, Words words);
 bool RunDbsize(Services& services, const Call& call, Words words);
 bool RunTime(Services& services, const Call& call, Words words);
 bool RunClusterStatus(Services& services, const Call& call, Words words);
+bool RunClusterResetClock(Services& services, const Call& call, Words words);
 bool RunClusterCut(Services& services, const Call& call, Words words);
 bool RunClusterTransfer(Services& services, const Call& call, Words words);
 

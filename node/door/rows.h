@@ -13,12 +13,13 @@
 
 #include "engine/base/check.h"
 #include "engine/kv/command.h"
+#include "node/door/cluster_date.h"
 
 namespace quorate {
 
 class Rows {
  public:
-  explicit Rows(std::uint64_t date_ms) : date_ms_(date_ms) {}
+  explicit Rows(ClusterDate date) : date_(date) {}
 
   struct Cell {
     std::optional<std::string> value;  // nullopt: there is no such row
@@ -41,7 +42,7 @@ class Rows {
   }
   // With an expiry that is over already the row goes at once.
   void Put(std::string_view key, std::string value, std::uint64_t expiry_ms) {
-    if (IsOver(expiry_ms, date_ms_)) return Change(key, std::nullopt, 0);
+    if (IsOver(expiry_ms, date_.now_ms)) return Change(key, std::nullopt, 0);
     Change(key, std::move(value), expiry_ms);
   }
   void Delete(std::string_view key) {
@@ -53,7 +54,7 @@ class Rows {
   void DependOnOrder() { depends_on_order_ = true; }
   bool depends_on_order() const { return depends_on_order_; }
 
-  std::uint64_t date_ms() const { return date_ms_; }
+  ClusterDate date() const { return date_; }
   const std::map<std::string, Cell, std::less<>>& cells() const { return cells_; }
 
  private:
@@ -64,7 +65,7 @@ class Rows {
     cell.is_changed = true;
   }
 
-  const std::uint64_t date_ms_;
+  const ClusterDate date_;
   std::map<std::string, Cell, std::less<>> cells_;
   bool depends_on_order_ = false;
 };

@@ -94,9 +94,10 @@ std::vector<const CommandInfo*> Chosen(Words names) {
 std::string InfoText(Services& services, Words wanted) {
   const Replica& replica = services.host().replica();
   const std::pair<const char*, std::string> sections[] = {
-      {"Server", absl::StrCat("redis_version:7.0.0\r\nredis_mode:standalone\r\nquorate_node:",
-                              replica.self().value(),
-                              "\r\ntcp_port:", services.settings().client_listen.port, "\r\n")},
+      {"Server",
+       absl::StrCat("redis_version:7.0.0\r\nredis_mode:standalone\r\nquorate_node:",
+                    replica.self().value(), "\r\ntcp_port:", services.settings().client_listen.port,
+                    "\r\ncluster_version:", replica.cluster_version().value(), "\r\n")},
       {"Clients", absl::StrCat("connected_clients:", services.clients().size(), "\r\n")},
       {"Persistence", "loading:0\r\n"},
       {"Replication", "role:master\r\nconnected_slaves:0\r\n"},
@@ -306,6 +307,31 @@ bool RunClusterStatus(Services& services, const Call& call, Words) {
       out.Bulk("applied");
       out.Integer(static_cast<std::int64_t>(raft.applied().value()));
     }
+  });
+  return true;
+}
+
+bool RunClusterResetClock(Services& services, const Call& call, Words) {
+  const Replica& replica = services.host().replica();
+  if (replica.cluster_version() < kClusterVersion2) {
+    return Done(call,
+                "ERR CLUSTER.RESETCLOCK requires cluster version 2, and the cluster is at version "
+                "1; upgrade and start every member");
+  }
+  const std::optional<Duration> median = replica.clock().MedianError(services.now());
+  if (!median)
+    return Done(call, "CLUSTERDOWN NOQUORUM: not applied: no majority has sent its clock lately");
+  const Duration apart = replica.clock().OwnError(services.now()) - *median;
+  if (std::max(apart, Duration() - apart) > ClusterClock::kMaxSkew) {
+    return Done(
+        call, absl::StrCat(
+                  "CLOCKSKEWED not applied: this node's wall clock differs from the majority's by ",
+                  apart.ns / 1'000'000, " ms; correct the wall clocks first"));
+  }
+  const SetCalendar calendar = replica.CalendarFromWallClock(services.now());
+  const std::int64_t correction_ms = replica.catalogue().calendar().offset_ms - calendar.offset_ms;
+  AskCatalogue(services, call, calendar, [correction_ms](const Call& back, const CatalogueReply&) {
+    back.Integer(correction_ms);
   });
   return true;
 }

@@ -30,28 +30,28 @@ std::optional<TimeUnit> UnitOf(std::string_view option) {
   return std::nullopt;
 }
 
-std::optional<std::uint64_t> ParseExpiry(std::string_view word, TimeUnit unit,
-                                         std::uint64_t date_ms) {
+std::optional<std::uint64_t> ParseExpiry(std::string_view word, TimeUnit unit, ClusterDate date) {
   std::optional<std::int64_t> at = ParseInteger(word);
   std::int64_t ms = 0;
   if (!at || __builtin_mul_overflow(*at, unit.ms, &ms)) return std::nullopt;
-  const std::int64_t from = unit.is_absolute ? 0 : static_cast<std::int64_t>(date_ms);
+  const std::int64_t from =
+      unit.is_absolute ? date.offset_ms : static_cast<std::int64_t>(date.now_ms);
   if (__builtin_add_overflow(ms, from, &ms)) return std::nullopt;
   return ms < 1 ? 1 : static_cast<std::uint64_t>(ms);
 }
 
-SetExWords ParseSetEx(Words words, std::uint64_t date_ms) {
+SetExWords ParseSetEx(Words words, ClusterDate date) {
   const bool in_seconds = Is(words[0], "SETEX");
   const std::optional<std::int64_t> number = ParseInteger(words[2]);
   if (!number) return {0, "ERR value is not an integer or out of range"};
   const std::optional<std::uint64_t> expiry =
-      ParseExpiry(words[2], {in_seconds ? 1'000 : 1, false}, date_ms);
+      ParseExpiry(words[2], {in_seconds ? 1'000 : 1, false}, date);
   if (*number > 0 && expiry) return {*expiry, nullptr};
   return {0, in_seconds ? "ERR invalid expire time in 'setex' command"
                         : "ERR invalid expire time in 'psetex' command"};
 }
 
-SetWords ParseSet(Words words, std::uint64_t date_ms) {
+SetWords ParseSet(Words words, ClusterDate date) {
   SetWords set;
   set.key = words[1];
   set.value = words[2];
@@ -75,7 +75,7 @@ SetWords ParseSet(Words words, std::uint64_t date_ms) {
       set.equal = words[++i];
     } else if (const std::optional<TimeUnit> unit = UnitOf(word);
                unit && has_next && set.expiry_ms == 0 && !set.keeps_expiry) {
-      const std::optional<std::uint64_t> expiry = ParseExpiry(words[++i], *unit, date_ms);
+      const std::optional<std::uint64_t> expiry = ParseExpiry(words[++i], *unit, date);
       const std::optional<std::int64_t> number = ParseInteger(words[i]);
       if (!expiry || *number <= 0) {
         set.error = number ? kTime : "ERR value is not an integer or out of range";

@@ -27,8 +27,8 @@ struct SetExWords {
   std::uint64_t expiry_ms = 0;
   const char* error = nullptr;
 };
-SetExWords ParseSetEx(Words words, std::uint64_t date_ms);
-SetWords ParseSet(Words words, std::uint64_t date_ms);
+SetExWords ParseSetEx(Words words, ClusterDate date);
+SetWords ParseSet(Words words, ClusterDate date);
 
 std::optional<std::int64_t> ParseInteger(std::string_view word);
 
@@ -38,8 +38,7 @@ struct TimeUnit {
   bool is_absolute = false;
 };
 // nullopt: it is no number, or beyond all time. What is over already is at least 1.
-std::optional<std::uint64_t> ParseExpiry(std::string_view word, TimeUnit unit,
-                                         std::uint64_t date_ms);
+std::optional<std::uint64_t> ParseExpiry(std::string_view word, TimeUnit unit, ClusterDate date);
 // nullopt: no such option.
 std::optional<TimeUnit> UnitOf(std::string_view option);
 

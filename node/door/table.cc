@@ -52,6 +52,10 @@ constexpr CommandInfo kCommands[] = {
     {"cluster.replace", -4, kAdmin, kNoKeys, "node new-node host:port [LOST]",
      "Replaces a member with a new node: CLUSTER.ADD and CLUSTER.REMOVE in one step.",
      RunClusterReplace},
+    {"cluster.resetclock", 1, kAdmin, kNoKeys, "",
+     "Recovers from a wrong cluster time: declares the members' wall clocks correct. Keys keep "
+     "their remaining TTL. Returns the correction in milliseconds. Requires cluster version 2.",
+     RunClusterResetClock},
     {"cluster.status", 1, kRead, kNoKeys, "",
      "Returns the members and the leader, term, commit index and applied index of each namespace, "
      "as seen by this node.",

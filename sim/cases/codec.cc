@@ -129,6 +129,8 @@ class Writer {
   void operator()(const T&... fields) {
     (Put(fields), ...);
   }
+  // Whether optional fields follow at the very end of the encoding.
+  static bool HasMore(bool are_set) { return are_set; }
 
  private:
   template <class T>
@@ -194,6 +196,7 @@ class Reader {
   void operator()(T&... fields) {
     (Get(fields), ...);
   }
+  bool HasMore(bool /*are_set*/) const { return in_.left() > 0; }
   bool done() const { return in_.done(); }
 
  private:

@@ -98,7 +98,8 @@ void EngineReplay::Boot(std::uint32_t node, std::int64_t mono, std::int64_t wall
   const Throwing throwing;
   try {
     replicas_.erase(node);
-    Replica& replica = replicas_.emplace(node, Replica(*state, options_)).first->second;
+    Replica& replica =
+        replicas_.emplace(node, Replica(*state, std::exchange(next_boot_, options_))).first->second;
     replica.Start(At(mono, wall));
     Compare(replica, effects);
   } catch (const AssertionFailed& failed) {

@@ -34,8 +34,10 @@ std::ostream& operator<<(std::ostream& out, Course course);
 
 class EngineReplay {
  public:
-  explicit EngineReplay(const Options& options) : options_(options) {}
+  explicit EngineReplay(const Options& options) : options_(options), next_boot_(options) {}
 
+  // The options of the next Boot only.
+  Options& next_boot() { return next_boot_; }
   // A process of `node` starts from `recovered`; what `node` was before is forgotten.
   void Boot(std::uint32_t node, std::int64_t mono, std::int64_t wall, std::string_view what,
             std::string_view recovered, std::uint64_t effects);
@@ -68,6 +70,7 @@ class EngineReplay {
   void Differ(const std::string& how);
 
   Options options_;
+  Options next_boot_;
   absl::btree_map<std::uint32_t, Replica> replicas_;
   std::uint64_t steps_ = 0;
   std::string last_;  // the last of them, for a reader

@@ -173,8 +173,10 @@ void Fields(auto& io, Is<Identity> auto& x) {
   io(cluster, node, incarnation);
 }
 void Fields(auto& io, Is<Recovered> auto& x) {
-  auto& [identity, last_boot, groups] = x;
+  auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms] = x;
   io(identity, last_boot, groups);
+  if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0))
+    io(time_floor_ms, expired_before_ms);
 }
 
 // Records.
@@ -217,6 +219,10 @@ void Fields(auto& io, Is<ActInMode> auto& x) {
 void Fields(auto& io, Is<DropEra> auto& x) {
   auto& [group, era] = x;
   io(group, era);
+}
+void Fields(auto& io, Is<SetTimeFloor> auto& x) {
+  auto& [time_ms] = x;
+  io(time_ms);
 }
 void Fields(auto& io, Is<DropGroup> auto& x) {
   auto& [group] = x;
@@ -385,6 +391,8 @@ template <>
 inline constexpr std::uint8_t kTag<ActInMode> = 10;
 template <>
 inline constexpr std::uint8_t kTag<DropEra> = 11;
+template <>
+inline constexpr std::uint8_t kTag<SetTimeFloor> = 12;
 // Effects. Stored: do not renumber
 template <>
 inline constexpr std::uint8_t kTag<Persist> = 1;

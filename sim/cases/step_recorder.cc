@@ -18,6 +18,8 @@ void StepRecorder::Add(Now now, std::variant<Recovered, Input> given) {
   step.node = recovered_.identity.node;
   step.now = now;
   step.given = std::move(given);
+  if (std::holds_alternative<Recovered>(step.given))
+    step.options = std::make_shared<Options>(options_);
   run_.steps.push_back(std::move(step));
   open_ = true;
 }

@@ -7,6 +7,7 @@
 // Cost: nothing unless RunSettings::steps is set; then a copy of each input.
 #pragma once
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
@@ -23,15 +24,16 @@ struct RecordedStep {
   std::uint64_t event = 0;  // of the run, in which it was made
   NodeId node;
   Now now;
-  std::variant<Recovered, Input> given;  // a boot, or an input of the life before
-  bool done = false;                     // false: an assertion failed in it
+  std::variant<Recovered, Input> given;    // a boot, or an input of the life before
+  std::shared_ptr<const Options> options;  // of a boot
+  bool done = false;                       // false: an assertion failed in it
   Digest effects;
   Digest state;         // of the replica after it
   std::string changed;  // "g0 leader t3, commit 7": empty if nothing did that a reader looks for
 };
 
 struct RecordedRun {
-  Options options;  // of every node
+  Options options;  // of every node, where a boot has no others
   std::vector<RecordedStep> steps;
   std::optional<Violation> violation;
   // Where it comes from, for a reader.
@@ -50,8 +52,9 @@ struct RecordedRun {
 class StepRecorder final : public StepWatch {
  public:
   // `run` and `verdicts` outlive it.
-  StepRecorder(RecordedRun& run, const Verdicts& verdicts, const Recovered& recovered)
-      : run_(run), verdicts_(verdicts), recovered_(recovered) {}
+  StepRecorder(RecordedRun& run, const Verdicts& verdicts, const Recovered& recovered,
+               const Options& options)
+      : run_(run), verdicts_(verdicts), recovered_(recovered), options_(options) {}
 
   void OnStart(Now now) override;
   void OnInput(Now now, const Input& input) override;
@@ -72,6 +75,7 @@ class StepRecorder final : public StepWatch {
   RecordedRun& run_;
   const Verdicts& verdicts_;
   const Recovered recovered_;
+  const Options options_;
   absl::btree_map<GroupId, Seen> seen_;
   bool open_ = false;  // the last step of `run_` is being made here
 };

@@ -101,6 +101,12 @@ std::string Value(Duration span) {
   return Cat("Duration{", Digits(span.ns), "}");
 }
 std::string Value(std::uint64_t number) { return Digits(number); }
+std::string Value(ClusterVersion version) { return Cat("ClusterVersion(", version.value(), ")"); }
+std::string Value(const std::optional<SizeLimits>& sizes) {
+  if (!sizes) return "std::nullopt";
+  return Cat("SizeLimits{", sizes->max_key_bytes, ", ", sizes->max_value_bytes, ", ",
+             sizes->max_batch_operations, ", ", sizes->max_batch_bytes, "}");
+}
 
 using NamedValues = std::vector<std::pair<std::string, std::string>>;
 
@@ -115,7 +121,7 @@ NamedValues ValuesOf(const Options& options) {
                max_unapplied_bytes, max_apply_entries, max_apply_bytes, log_cache_entries,
                log_cache_bytes, snapshot_every, snapshot_bytes, log_keep, max_view_age,
                snapshot_chunk_bytes, max_requests, max_reads_per_round, max_parked_requests,
-               max_lent_sessions, kv, era, seed] = options;
+               max_lent_sessions, kv, era, seed, max_cluster_version] = options;
   add("heartbeat", heartbeat);
   add("election_timeout_min", election_timeout_min);
   add("election_timeout_max", election_timeout_max);
@@ -141,7 +147,7 @@ NamedValues ValuesOf(const Options& options) {
   add("max_lent_sessions", max_lent_sessions);
   const auto& [max_key_bytes, max_value_bytes, max_batch_operations, max_batch_bytes,
                max_range_rows, max_range_bytes, max_sessions, session_window, session_window_bytes,
-               max_expired_rows, nonce_window, lost_kept_ms] = kv;
+               max_expired_rows, nonce_window, lost_kept_ms, version1_sizes] = kv;
   add("kv.max_key_bytes", max_key_bytes);
   add("kv.max_value_bytes", max_value_bytes);
   add("kv.max_batch_operations", max_batch_operations);
@@ -154,6 +160,7 @@ NamedValues ValuesOf(const Options& options) {
   add("kv.max_expired_rows", max_expired_rows);
   add("kv.nonce_window", nonce_window);
   add("kv.lost_kept_ms", lost_kept_ms);
+  add("kv.version1_sizes", version1_sizes);
   const auto& [clock, era_resend, resend_most, notice, collect_every, collect_most, drop_every,
                keep_most, predrain_most, fenced_most, predrain_lag, max_entries, max_bytes,
                max_in_flight, max_pending, max_unmerged_bytes, cache_entries, cache_bytes] = era;
@@ -178,6 +185,7 @@ NamedValues ValuesOf(const Options& options) {
   add("era.cache_entries", cache_entries);
   add("era.cache_bytes", cache_bytes);
   add("seed", seed);
+  add("max_cluster_version", max_cluster_version);
   return values;
 }
 
@@ -188,6 +196,18 @@ std::string OptionsFunction(const Options& options) {
     text += Cat("  options.", name, " = ", value, ";\n");
   }
   return text + "  return options;\n}\n";
+}
+
+// Sets those in which a boot differs from the run.
+std::string OptionsLines(const Options& of_run, const Options& of_boot) {
+  const NamedValues usual = ValuesOf(of_run);
+  const NamedValues own = ValuesOf(of_boot);
+  std::string text;
+  for (std::size_t i = 0; i < own.size(); ++i) {
+    if (own[i] != usual[i])
+      text += Cat("  replay.next_boot().", own[i].first, " = ", own[i].second, ";\n");
+  }
+  return text;
 }
 
 // ---- steps ---------------------------------------------------------------------------------------------
@@ -226,14 +246,18 @@ Chosen Choose(const RecordedRun& run, std::size_t most_of_all) {
 }
 
 // The lines of all steps, in functions of a bearable length if they are many; what calls them is in `calls`.
-std::string Parts(const Chosen& chosen, std::string& calls) {
+std::string Parts(const Chosen& chosen, const Options& options, std::string& calls) {
   std::string lines;
   for (std::size_t first = 0; first < chosen.steps.size(); first += kStepsOfPart) {
     const std::size_t end = std::min(first + kStepsOfPart, chosen.steps.size());
     const std::string name = Cat("Steps", first + 1, "To", end);
     calls += Cat("  ", name, "(replay);\n");
     lines += Cat("void ", name, "(EngineReplay& replay) {\n");
-    for (std::size_t i = first; i < end; ++i) lines += Line(*chosen.steps[i]);
+    for (std::size_t i = first; i < end; ++i) {
+      const RecordedStep& step = *chosen.steps[i];
+      if (step.options) lines += OptionsLines(options, *step.options);
+      lines += Line(step);
+    }
     lines += "}\n\n";
   }
   return lines;
@@ -294,7 +318,7 @@ std::string Verdict(const RecordedRun& run) {
 std::string WriteEngineCase(const RecordedRun& run, std::size_t most_steps_of_all) {
   const Chosen chosen = Choose(run, most_steps_of_all);
   std::string calls;
-  const std::string parts = Parts(chosen, calls);
+  const std::string parts = Parts(chosen, run.options, calls);
   std::string text = Cat(Comment(run, chosen),
                          "#include <gtest/gtest.h>\n\n#include \"sim/cases/engine_replay.h\"\n\n"
                          "namespace quorate::sim {\nnamespace {\n\n",

@@ -20,7 +20,8 @@ void Dates::OnClocks(std::int64_t now_ns, WallTime wall, std::optional<WallTime>
 
 void Dates::CheckAhead(GroupId group, const char* what, std::uint64_t date_ms, Duration allowed) {
   if (!walls_) return;
-  const std::int64_t latest_ns = now_ns_ + walls_->most + allowed.ns;
+  const std::int64_t latest_ns =
+      now_ns_ + walls_->most + allowed.ns + now_ns_ / 1'000'000 * drift_ppm_;
   verdicts_.Expect(Check::kEndsInTime, date_ms <= static_cast<std::uint64_t>(latest_ns / 1'000'000),
                    [&] {
                      return absl::StrCat("g", group.value(), ": ", what, " uses the time ", date_ms,

@@ -25,6 +25,8 @@ class Dates {
 
   // What a node's wall clock shows, and the date that it has agreed on with a majority, if it has.
   void OnClocks(std::int64_t now_ns, WallTime wall, std::optional<WallTime> agreed);
+  // Cluster time runs on the fastest monotonic clock, so it may get ahead of the wall clocks at that rate.
+  void OnDrift(std::int64_t ppm) { drift_ppm_ = std::max(drift_ppm_, ppm); }
   // An entry was written to a log.
   void OnAppended(GroupId group, const Entry& entry);
   // A node reads a state of an eventual era by that date; 0: by none.
@@ -48,6 +50,7 @@ class Dates {
   Verdicts& verdicts_;
   const Duration bound_;
   std::int64_t now_ns_ = 0;
+  std::int64_t drift_ppm_ = 0;
   std::optional<Range> walls_;   // how far ahead of true time they were
   std::optional<Range> agreed_;  // and the dates that nodes went by
   std::map<EraId, Read> reads_;

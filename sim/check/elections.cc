@@ -168,7 +168,8 @@ void Elections::NoteSleep(const StepOf& step, const GroupView& view, Seat& seat)
     const MonoTime heard = TimeOf(step.node.leaders_awake, seat.heard.leader);
     seat.heard.at = std::max(seat.heard.at, heard);
     seat.patient_since = std::max(seat.patient_since, heard);
-    seat.deadline = seat.patient_since + options_.election_timeout_min;  // at the earliest
+    seat.deadline =
+        seat.patient_since + OptionsOf(step.node).election_timeout_min;  // at the earliest
   }
   if (step.frame != nullptr) {
     for (const PeerMessage& message : step.frame->messages) {

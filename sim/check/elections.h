@@ -38,6 +38,7 @@ class Elections {
 
   // The process is a new one: what the last one knew is gone.
   void OnBoot(NodeId node);
+  void OnOptions(NodeId node, const Options& options) { At(node).options = options; }
   // The node's monotonic clock at the steps that follow.
   void OnClock(NodeId node, MonoTime now);
   // After a step. `input` is nullptr at the start of a process.
@@ -81,6 +82,7 @@ class Elections {
     absl::InlinedVector<Peer, 8> peers;  // leading
   };
   struct Node {
+    std::optional<Options> options;  // if they are not those of every node
     bool clock_known = false;
     MonoTime now;
     PersistSeq durable;                                  // as far as the engine was told
@@ -131,6 +133,9 @@ class Elections {
   // Whether its oldest write has been waiting for more than the least election timeout and `more`.
   bool IsStalled(const Node& node, Duration more) const;
   Seat& SeatOf(Node& node, GroupId group);
+  const Options& OptionsOf(const Node& node) const {
+    return node.options ? *node.options : options_;
+  }
   Node& At(NodeId node) { return nodes_[node.value()]; }
   template <class What>
   void Expect(Check check, const StepOf& step, const GroupView& view, bool holds, const What& what);

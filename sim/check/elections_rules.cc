@@ -69,12 +69,12 @@ void Elections::Expect(Check check, const StepOf& step, const GroupView& view, b
 
 bool Elections::HearsLeader(const Node& node, const Seat& seat, NodeId but) const {
   return node.clock_known && seat.heard.leader != NodeId() && seat.heard.leader != but &&
-         node.now - seat.heard.at < options_.election_timeout_min;
+         node.now - seat.heard.at < OptionsOf(node).election_timeout_min;
 }
 
 bool Elections::IsStalled(const Node& node, Duration more) const {
   return node.clock_known && !node.writes.empty() &&
-         node.now - node.writes.front().second > options_.election_timeout_min + more;
+         node.now - node.writes.front().second > OptionsOf(node).election_timeout_min + more;
 }
 
 // ---- campaigns -------------------------------------------------------------------------------------
@@ -198,7 +198,8 @@ void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Se
   const bool followed = AreQuorum(view, [&](NodeId voter) {
     if (voter == step.id) return true;
     return std::any_of(seat.peers.begin(), seat.peers.end(), [&](const Peer& one) {
-      return one.node == voter && step.node.now - one.followed < options_.election_timeout_max;
+      return one.node == voter &&
+             step.node.now - one.followed < OptionsOf(step.node).election_timeout_max;
     });
   });
   Expect(Check::kRoles, step, view, !followed || IsStalled(step.node, Duration()),
@@ -207,7 +208,8 @@ void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Se
 
 void Elections::CheckContact(const StepOf& step, const GroupView& view, const Seat& seat) {
   if (view.role != Role::kLeader || !step.wakes || !step.node.clock_known) return;
-  const Duration patience = options_.election_timeout_max + options_.heartbeat;
+  const Duration patience =
+      OptionsOf(step.node).election_timeout_max + OptionsOf(step.node).heartbeat;
   const bool in_contact = AreQuorum(view, [&](NodeId voter) {
     if (voter == step.id) return true;
     return std::any_of(seat.peers.begin(), seat.peers.end(), [&](const Peer& one) {
@@ -215,12 +217,13 @@ void Elections::CheckContact(const StepOf& step, const GroupView& view, const Se
     });
   });
   // It looks once a heartbeat whether those who vote are there.
-  const bool others_vote = step.node.now - seat.configured_since <= options_.heartbeat;
+  const bool others_vote = step.node.now - seat.configured_since <= OptionsOf(step.node).heartbeat;
   Expect(Check::kRoles, step, view, in_contact || others_vote,
          [&] { return absl::StrCat("goes on leading without having heard from a quorum"); });
   // It looks once a heartbeat, and for the first time one heartbeat after it was elected.
-  const bool has_looked = step.node.now - seat.leads_since > options_.heartbeat;
-  Expect(Check::kRoles, step, view, !has_looked || !IsStalled(step.node, options_.heartbeat),
+  const bool has_looked = step.node.now - seat.leads_since > OptionsOf(step.node).heartbeat;
+  Expect(Check::kRoles, step, view,
+         !has_looked || !IsStalled(step.node, OptionsOf(step.node).heartbeat),
          [&] { return absl::StrCat("goes on leading while its disk stands still"); });
 }
 
@@ -228,7 +231,7 @@ void Elections::CheckContact(const StepOf& step, const GroupView& view, const Se
 
 void Elections::CheckTimer(const StepOf& step, const GroupView& view, const Seat& seat) {
   if (view.role == Role::kLeader || view.wakeup == kNever || !step.node.clock_known) return;
-  const MonoTime latest = seat.patient_since + options_.election_timeout_max;
+  const MonoTime latest = seat.patient_since + OptionsOf(step.node).election_timeout_max;
   Expect(Check::kRoles, step, view, view.wakeup <= latest, [&] {
     return absl::StrCat("has put its election timer off by ", (view.wakeup - latest).ns,
                         " ns, for nothing that may move it");
@@ -241,7 +244,8 @@ void Elections::CheckChance(const StepOf& step, const GroupView& view, const Sea
   constexpr std::size_t kRemembered = 32;
   constexpr int kTooMany = 3;
   const bool asks = view.role == Role::kPreCandidate && seat.role != Role::kPreCandidate;
-  const Duration spread = options_.election_timeout_max - options_.election_timeout_min;
+  const Duration spread =
+      OptionsOf(step.node).election_timeout_max - OptionsOf(step.node).election_timeout_min;
   if (!asks || view.wakeup == kNever || !step.node.clock_known || spread < Milliseconds(10)) return;
   auto drawn = std::find_if(drawn_.begin(), drawn_.end(),
                             [&](const Drawn& one) { return one.group == view.group; });

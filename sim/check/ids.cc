@@ -140,6 +140,16 @@ const char* IdOf(Check check) {
       return "EXP-2";
     case Check::kOverInTheNextEra:
       return "EXP-3";
+    case Check::kTimeKeepsPace:
+      return "EXP-4";
+    case Check::kExpiresInTime:
+      return "EXP-5";
+    case Check::kStaysExpiredHere:
+      return "EXP-6";
+    case Check::kVersionComesFirst:
+      return "VER-1";
+    case Check::kVersionIsSupported:
+      return "VER-2";
     case Check::kLeaderInTime:
       return "LIVE-1";
     case Check::kAnswerInTime:

@@ -81,6 +81,11 @@ enum class Check : std::uint8_t {
   kEndsInTime,              // EXP-1
   kOverStaysOver,           // EXP-2
   kOverInTheNextEra,        // EXP-3
+  kTimeKeepsPace,           // EXP-4
+  kExpiresInTime,           // EXP-5
+  kStaysExpiredHere,        // EXP-6
+  kVersionComesFirst,       // VER-1
+  kVersionIsSupported,      // VER-2
   kLeaderInTime,            // LIVE-1
   kAnswerInTime,            // LIVE-2
   kConvergenceInTime,       // LIVE-3

@@ -15,6 +15,8 @@ Invariants::Invariants(Verdicts& verdicts, const Options& options)
       eras_(verdicts, options.era),
       standings_(verdicts),
       dates_(verdicts, options.era.clock.bound),
+      expiry_(verdicts, options.era.clock.bound),
+      upgrade_(verdicts),
       switch_marks_(options) {}
 
 // ---- common ----------------------------------------------------------------------------------------
@@ -209,7 +211,7 @@ void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, cons
   if (!whole.stopped) standings_.OnStillRunning(id);
   // A node that stops says nothing any more.
   if (!whole.stopped) elections_.OnStep(id, touched, input, effects);
-  Expect(Check::kLimits, whole.requests_under_way <= options_.max_requests, [&] {
+  Expect(Check::kLimits, whole.requests_under_way <= OptionsOf(node).max_requests, [&] {
     return absl::StrCat("n", id.value(), " has ", whole.requests_under_way, " requests under way");
   });
   for (const auto& answered : node.unproved) {

@@ -32,12 +32,14 @@
 #include "sim/check/dates.h"
 #include "sim/check/elections.h"
 #include "sim/check/eras.h"
+#include "sim/check/expiry.h"
 #include "sim/check/ghost_disk.h"
 #include "sim/check/ghost_group.h"
 #include "sim/check/group_view.h"
 #include "sim/check/ids.h"
 #include "sim/check/standings.h"
 #include "sim/check/switch_marks.h"
+#include "sim/check/upgrade.h"
 #include "sim/check/violation.h"
 
 namespace quorate::sim {
@@ -50,6 +52,11 @@ class Invariants {
   // ---- hooks: life of a node --------------------------------------------------------------------------
   // Before the replica is made. The first boot of a node ever may find anything (it becomes its disk).
   void OnBoot(NodeId node, const Recovered& recovered, BootNumber boot);
+  // After OnBoot, if this process has options of its own.
+  void OnOptions(NodeId node, const Options& options) {
+    At(node).options = options;
+    elections_.OnOptions(node, options);
+  }
   // The node's monotonic clock at the steps that follow. Without it, spans of time are not looked at.
   void OnClock(NodeId node, MonoTime now) { elections_.OnClock(node, now); }
   // True time, before the node's start or step. Without it, nothing is said about how old a read may be.
@@ -112,6 +119,8 @@ class Invariants {
   // See there.
   Eras& eras() { return eras_; }
   Dates& dates() { return dates_; }
+  ExpiryCheck& expiry() { return expiry_; }
+  UpgradeCheck& upgrade() { return upgrade_; }
   // The run is over.
   void OnEnd() { eras_.OnEnd(); }
   bool IsEventual(GroupId group) const { return eras_.IsEventual(group); }
@@ -207,6 +216,7 @@ class Invariants {
   struct Node {
     NodeDisk disk;
     Identity identity;
+    std::optional<Options> options;
     absl::btree_map<NodeId, BootNumber> links;  // the peer's life that each link is agreed with
     std::optional<Arrival> arrival;             // of the frame that came last
     absl::btree_set<PortRequest> damaged_reads;
@@ -329,6 +339,9 @@ class Invariants {
   }
 
   std::uint32_t SlotOf(GroupId group);  // made if need be
+  const Options& OptionsOf(const Node& node) const {
+    return node.options ? *node.options : options_;
+  }
   Node& At(NodeId node) { return nodes_[node.value()]; }
   static Seat& SeatOf(Node& node, std::uint32_t slot) { return node.seats[slot]; }
   // Whether the nodes for which `in` holds are a majority of every voter set.
@@ -348,6 +361,8 @@ class Invariants {
   Eras eras_;
   Standings standings_;
   Dates dates_;
+  ExpiryCheck expiry_;
+  UpgradeCheck upgrade_;
   SwitchMarks switch_marks_;
   Places<Node> nodes_;             // by node id
   std::vector<GroupId> groups_;    // by slot

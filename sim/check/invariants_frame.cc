@@ -62,7 +62,9 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
     }
     return;
   }
-  if (std::holds_alternative<ClockNotice>(message.message)) return;
+  if (std::holds_alternative<ClockNotice>(message.message) ||
+      std::holds_alternative<VersionNotice>(message.message))
+    return;
   if (const auto* gossip = std::get_if<EraGossip>(&message.message)) {
     if (!SeatOf(node, SlotOf(message.group)).dropped) eras_.OnLeft(id, message.group, *gossip);
     return;
@@ -79,6 +81,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
                  [](const HeartbeatReply&) {},
                  [](const EraGossip&) {},
                  [](const ClockNotice&) {},
+                 [](const VersionNotice&) {},
                  [](const InspectRequest&) {},
                  [](const InspectReply&) {},
                  [](const TransferRequest&) {},
@@ -107,6 +110,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
           [](const HeartbeatReply&) {},
           [](const EraGossip&) {},
           [](const ClockNotice&) {},
+          [](const VersionNotice&) {},
           [](const InspectRequest&) {},
           [](const InspectReply&) {},
           [](const TransferRequest&) {},

@@ -31,14 +31,15 @@ void Invariants::CheckKept(const StepOf& step, const GroupView& view) {
                         "keeps a snapshot pinned although it is not the leader");
   });
   const bool open = pin && pin->entry != Index();
-  const std::uint64_t oldest = options_.snapshot_every * options_.max_view_age;
+  const std::uint64_t oldest =
+      OptionsOf(step.node).snapshot_every * OptionsOf(step.node).max_view_age;
   Expect(Check::kLimits, !open || view.applied.index.value() <= pin->entry.value() + oldest, [&] {
     return absl::StrCat(Where(step.id, view.group), "keeps the snapshot at ", pin->entry.value(),
                         " pinned and has applied ", view.applied.index.value());
   });
   if (view.receiving || (pin && !open)) return;
   const Index bound = open ? std::min(view.applied.index, pin->entry) : view.applied.index;
-  const std::uint64_t most = options_.snapshot_every + options_.log_keep;
+  const std::uint64_t most = OptionsOf(step.node).snapshot_every + OptionsOf(step.node).log_keep;
   const bool due = bound.value() >= view.start.index.value() + most;
   Expect(Check::kLimits, !due || step.node.flush != PortRequest(), [&] {
     return absl::StrCat(Where(step.id, view.group), "keeps its log after ",

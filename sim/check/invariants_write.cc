@@ -35,6 +35,7 @@ void Invariants::CheckWrite(StepOf& step, const Persist& persist) {
     std::visit(
         Match{
             [](const BootRecord&) {},
+            [](const SetTimeFloor&) {},  // expiry_ looks at what it is for
             [&](const SetHardState& r) {
               const std::uint32_t slot = SlotOf(r.group);
               const HardState& held = node.disk.written(slot).hard;
@@ -135,7 +136,7 @@ void Invariants::CheckMade(StepOf& step, std::uint32_t slot, EntryId at, const E
 // would campaign without it.
 void Invariants::CheckTaken(const StepOf& step, std::uint32_t slot, EntryId at,
                             const Entry& entry) {
-  if (entry.kind != EntryKind::kCommand && entry.kind != EntryKind::kOpenSession) return;
+  if (!IsCommand(entry.kind) && entry.kind != EntryKind::kOpenSession) return;
   const GroupView* view = ViewOf(step.views, groups_[slot]);
   const Before& before = SeatOf(step.node, slot).before;
   if (view == nullptr || !before.known) return;

@@ -38,6 +38,7 @@ std::vector<std::string> LeftOver(
       case LogTag::kIdentity:
       case LogTag::kBoot:
       case LogTag::kGroups:
+      case LogTag::kTimeFloor:
         continue;
       case LogTag::kHardState:
       case LogTag::kStart:

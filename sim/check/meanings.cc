@@ -195,13 +195,28 @@ const char* MeaningOf(Check check) {
              "arrived";
     case Check::kEndsInTime:
       return "no key expires early: the time by which it expires is ahead of no clock in the "
-             "cluster by more than the clock bound";
+             "cluster by more than the clock bound plus drift";
     case Check::kOverStaysOver:
       return "an expired key is never returned again: not after the entry that expired it, not by "
              "a read at a later cluster time, and not after it was garbage-collected";
     case Check::kOverInTheNextEra:
       return "a key that an eventual era hid as expired is absent in the strong era that follows, "
              "provided that the nodes' cluster times are within the clock bound";
+    case Check::kTimeKeepsPace:
+      return "a TTL lasts its duration: between cold starts, cluster time stays within the clock "
+             "bound of true time plus drift and slew, and no strong TTL starts from an unconfirmed "
+             "wall clock";
+    case Check::kExpiresInTime:
+      return "no key expires late: a linearizable or eventual read returns no key that expired "
+             "more than the clock bound before it arrived";
+    case Check::kStaysExpiredHere:
+      return "a node never returns a key that it has shown as expired, not even after a restart";
+    case Check::kVersionComesFirst:
+      return "nothing that needs a cluster version is written or forwarded before that version is "
+             "committed";
+    case Check::kVersionIsSupported:
+      return "a cluster version is logged only while every member is connected to the leader and "
+             "supports it";
     case Check::kLeaderInTime:
       return "the healed core elects a leader in time";
     case Check::kAnswerInTime:

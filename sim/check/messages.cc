@@ -28,6 +28,7 @@ std::optional<Term> TermTold(const PeerMessage& message, GroupId group) {
                         [&](const HeartbeatReply& reply) { return TermAmong(reply.items, group); },
                         [](const EraGossip&) { return std::optional<Term>(); },
                         [](const ClockNotice&) { return std::optional<Term>(); },
+                        [](const VersionNotice&) { return std::optional<Term>(); },
                         [](const InspectRequest&) { return std::optional<Term>(); },
                         [](const InspectReply&) { return std::optional<Term>(); },
                         [](const TransferRequest&) { return std::optional<Term>(); },

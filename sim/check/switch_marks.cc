@@ -88,7 +88,7 @@ void SwitchMarks::OnMode(NodeId node, GroupId group, const ModeState& mode) {
 }
 
 void SwitchMarks::OnApply(NodeId node, GroupId group, Index at, const Entry& entry) {
-  if (entry.kind == EntryKind::kCommand) {
+  if (IsCommand(entry.kind)) {
     const auto name_space = namespaces_.find(group);
     if (name_space == namespaces_.end()) return;
     const auto place = name_space->second.places.find(node);
@@ -111,9 +111,7 @@ void SwitchMarks::OnApply(NodeId node, GroupId group, Index at, const Entry& ent
 void SwitchMarks::NoteDeletes(Place& place, const Entry& entry) const {
   Envelope envelope;
   CommandView command;
-  if (!DecodeEnvelope(entry.payload.bytes(), envelope) ||
-      !DecodeCommandView(envelope.command, command))
-    return;
+  if (!DecodeEnvelope(entry, envelope) || !DecodeCommandView(envelope.command, command)) return;
   const auto note = [&](std::string_view key, bool deletes) {
     if (deletes) {
       place.deleted[std::string(key)] = place.era;

@@ -16,6 +16,7 @@ std::string Render(const std::string& bytes) {
   return std::visit(
       Match{[](const CreateNamespace& c) { return absl::StrCat("create '", c.name, "'"); },
             [](const DropNamespace& c) { return absl::StrCat("drop ", c.number.value()); },
+            [](const SetCalendar& c) { return absl::StrCat("set calendar ", c.offset_ms); },
             [](const ChangeMembers& c) {
               return absl::StrCat("add member ", c.add.value(), ", remove ", c.remove.value());
             }},

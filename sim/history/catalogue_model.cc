@@ -42,6 +42,10 @@ const CatalogueEffect& CatalogueModel::Apply(Index index, const Entry& entry) {
     case EntryKind::kExpire:
     case EntryKind::kSetQuota:
     case EntryKind::kRelease:
+    case EntryKind::kSizedCommand:
+      break;
+    case EntryKind::kClusterVersion:
+      is_version2_ = true;
       break;
     case EntryKind::kCommand:
       effect = Decide(index, entry.payload.bytes());
@@ -100,7 +104,12 @@ CatalogueReply CatalogueModel::Execute(Index index, std::string_view command) {
   if (!decoded.ok()) return {CatalogueStatus::kMalformed, GroupId(0)};
   return std::visit(Match{[&](const CreateNamespace& create) { return Create(index, create); },
                           [&](const DropNamespace& drop) { return Drop(index, drop); },
-                          [&](const ChangeMembers& change) { return Change(index, change); }},
+                          [&](const ChangeMembers& change) { return Change(index, change); },
+                          [&](const SetCalendar&) {
+                            return CatalogueReply{is_version2_ ? CatalogueStatus::kCalendarSet
+                                                               : CatalogueStatus::kMalformed,
+                                                  GroupId(0)};
+                          }},
                     *decoded);
 }
 

@@ -46,7 +46,7 @@ KvReply ReferenceModel::WriteOne(Index index, const std::string& key, const std:
 }
 
 KvReply ReferenceModel::Execute(Index index, const Command& command) {
-  if (ExceedsLimits(command, limits_)) return Refuse(ReplyStatus::kTooBig);
+  if (TooBig(command)) return Refuse(ReplyStatus::kTooBig);
   return std::visit(Match{
                         [&](const Put& c) { return WriteOne(index, c.key, c.value, c.expiry_ms); },
                         [&](const PutIfAbsent& c) {
@@ -78,7 +78,7 @@ KvReply ReferenceModel::Execute(Index index, const Command& command) {
                           const auto sum = number ? Sum(*number, c.by) : std::nullopt;
                           if (!sum) return Found(ReplyStatus::kNotANumber, c.key);
                           const std::string value = std::to_string(*sum);
-                          if (value.size() > limits_.max_value_bytes)
+                          if (value.size() > sizes_.max_value_bytes)
                             return Refuse(ReplyStatus::kTooBig);
                           const std::uint64_t expiry_ms = row.expiry_ms;
                           KvReply reply = WriteOne(index, c.key, value, expiry_ms);
@@ -139,9 +139,9 @@ KvReply ReferenceModel::ExecuteBatch(Index index, const Batch& batch) {
   return reply;
 }
 
-bool ExceedsLimits(const Command& command, const KvLimits& limits) {
+bool ReferenceModel::TooBig(const Command& command) const {
   const auto one = [&](const std::string& key, const std::string& value) {
-    return key.size() > limits.max_key_bytes || value.size() > limits.max_value_bytes;
+    return key.size() > sizes_.max_key_bytes || value.size() > sizes_.max_value_bytes;
   };
   return std::visit(Match{
                         [&](const Put& c) { return one(c.key, c.value); },
@@ -152,12 +152,12 @@ bool ExceedsLimits(const Command& command, const KvLimits& limits) {
                         [&](const Increment& c) { return one(c.key, {}); },
                         [&](const SetExpiry& c) { return one(c.key, {}); },
                         [&](const Batch& c) {
-                          if (c.conditions.size() > limits.max_batch_operations ||
-                              c.writes.size() > limits.max_batch_operations)
+                          if (c.conditions.size() > sizes_.max_batch_operations ||
+                              c.writes.size() > sizes_.max_batch_operations)
                             return true;
                           std::size_t total = 0;
                           for (const Condition& condition : c.conditions) {
-                            if (condition.key.size() > limits.max_key_bytes) return true;
+                            if (condition.key.size() > sizes_.max_key_bytes) return true;
                             total += condition.key.size();
                             if (const auto* value = std::get_if<std::string>(&condition.must_be)) {
                               total += value->size();
@@ -168,7 +168,7 @@ bool ExceedsLimits(const Command& command, const KvLimits& limits) {
                             if (one(write.key, value)) return true;
                             total += write.key.size() + value.size();
                           }
-                          return total > limits.max_batch_bytes;
+                          return total > sizes_.max_batch_bytes;
                         },
                     },
                     command);

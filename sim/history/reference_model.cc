@@ -51,6 +51,7 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
   switch (entry.kind) {
     case EntryKind::kBarrier:
     case EntryKind::kConfiguration:
+    case EntryKind::kClusterVersion:
     case EntryKind::kRelease:
       break;
     case EntryKind::kCollect: {
@@ -73,7 +74,8 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
     case EntryKind::kOpenSession:
       return DecideOpening(index, entry.payload.bytes());
     case EntryKind::kCommand:
-      return DecideCommand(index, entry.payload.bytes());
+    case EntryKind::kSizedCommand:
+      return DecideCommand(index, entry);
     case EntryKind::kSwitchMode:
       return DecideSwitch(index, entry.payload.bytes());
     case EntryKind::kSwitchStep:
@@ -283,13 +285,14 @@ void ReferenceModel::Rebase(const std::vector<ReplyRow>& rows) {
   }
 }
 
-EntryEffect ReferenceModel::DecideCommand(Index index, std::string_view payload) {
+EntryEffect ReferenceModel::DecideCommand(Index index, const Entry& entry) {
   EntryEffect effect;
   effect.took_effect = index;
   effect.kind = EntryEffect::Kind::kMalformed;
   effect.reply = Refuse(ReplyStatus::kMalformed);
   Envelope envelope;
-  if (DecodeEnvelope(payload, envelope)) {
+  if (DecodeEnvelope(entry, envelope)) {
+    sizes_ = envelope.sizes.value_or(limits_.sizes());
     effect.session = envelope.session;
     effect.seq = envelope.seq;
     effect.command = DigestOf(envelope.command);

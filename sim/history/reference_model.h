@@ -66,9 +66,6 @@ struct EntryEffect {
   std::uint64_t date_ms = 0;  // likewise: rows that were to be over by then are
 };
 
-// Whether a key, a value or the batch is larger than the limits allow, in either mode.
-bool ExceedsLimits(const Command& command, const KvLimits& limits);
-
 class ReferenceModel {
  public:
   // The namespace is empty as of `start`.
@@ -142,7 +139,7 @@ class ReferenceModel {
 
   EntryEffect Decide(Index index, const Entry& entry);
   EntryEffect DecideOpening(Index index, std::string_view payload);
-  EntryEffect DecideCommand(Index index, std::string_view payload);
+  EntryEffect DecideCommand(Index index, const Entry& entry);
   EntryEffect DecideSwitch(Index index, std::string_view payload);
   EntryEffect DecideStep(Index index, std::string_view payload);
   EntryEffect DecideQuota(Index index, std::string_view payload);
@@ -155,6 +152,7 @@ class ReferenceModel {
   KvReply Found(ReplyStatus status, const std::string& key) const;
   KvReply WriteOne(Index index, const std::string& key, const std::string& value,
                    std::uint64_t expiry_ms);
+  bool TooBig(const Command& command) const;
 
   const RowVersion& Current(std::string_view key) const;
   static const RowVersion* VersionAt(const std::deque<RowVersion>& versions, Index at);
@@ -174,6 +172,7 @@ class ReferenceModel {
   ModeState mode_;
   Index era_began_;
   KvLimits limits_;
+  SizeLimits sizes_;  // of the command that is being decided
   Index start_;
   Index applied_;
   Index horizon_;

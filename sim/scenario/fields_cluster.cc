@@ -187,6 +187,14 @@ void AddClusterFields(std::vector<Field>& fields) {
   learners.unsupported = "not supported yet";
   Add(fields, "cluster.zones", PerRun{Into(Cluster, &ClusterConfig::zones)}, Number("3", 1, 9),
       "Node n stands in zone (n - 1) mod zones; see process.crash.zone.");
+  Add(fields, "cluster.vary_settings", InOut(Cluster, &ClusterConfig::vary_settings),
+      Number("0", 0, 1),
+      "1: each boot of each node draws its own node settings near those of cluster.options: "
+      "timeouts, size limits, and when the log is compacted.");
+  Add(fields, "cluster.old_release_until", InOut(Cluster, &ClusterConfig::old_release_until_ns),
+      Span("\"0s\""),
+      "Half of the boots before this time support only cluster version 1, as the previous release "
+      "does. Restarts then upgrade and downgrade nodes.");
   AddOptions(fields);
   AddSpecial(
       fields, "cluster.namespaces",

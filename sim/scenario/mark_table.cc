@@ -9,38 +9,17 @@ namespace quorate::sim {
 
 const std::vector<KnownMark>& KnownMarks() {
   static const auto* const marks = new std::vector<KnownMark>{
-      {"burst.bad_disk",
-       "four or more operations of one namespace were pending at a node whose disk was full, "
-       "stalled or slow"},
-      {"burst.isolated_follower",
-       "four or more operations of one namespace were pending at a follower that was partitioned "
-       "from a quorum"},
-      {"burst.isolated_leader",
-       "four or more operations of one namespace were pending at a leader that was partitioned "
-       "from a quorum"},
-      {"burst.joining_member",
-       "four or more operations of one namespace were pending at a learner or a new voter"},
-      {"burst.leader", "four or more operations of one namespace were pending at its leader"},
-      {"burst.leaving_member",
-       "four or more operations of one namespace were pending at a member or voter that was being "
-       "removed"},
-      {"burst.paused", "four or more operations of one namespace were pending at a paused node"},
-      {"burst.restarted",
-       "four or more operations of one namespace were pending at a node within 100 ms of its "
-       "restart"},
-      {"burst.snapshot",
-       "four or more operations of one namespace were pending at a node that was receiving a "
-       "snapshot"},
-      {"burst.switching",
-       "four or more operations of one namespace were pending at a node in a switch from eventual "
-       "to strong"},
       {"candidate.cut_from_leader_only",
        "a node that was cut off from the leader, while both saw everybody else, asked for votes"},
       {"candidate.longer_log_of_older_term",
        "a node with a longer log of an older term than the voter's asked for a vote"},
       {"catalogue.retry_answered",
        "a command to the catalogue that was in the log twice was applied once and answered alike"},
+      {"clock.request_waited", "a request waited until its node had cluster time"},
+      {"clock.started_at_its_floor",
+       "at a cold start, the wall clocks were behind the time on the node's disk"},
       {"clock.stepped_back", "a node's wall clock jumped back"},
+      {"clock.taken_from_a_peer", "a node that had started took cluster time from a peer"},
       {"disk.stalled_on_leader", "the disk of a node that leads stopped finishing anything"},
       {"era.collect_waited_for_merge",
        "a replica had not merged yet what has to be there before it may let go of tombstones"},
@@ -86,6 +65,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"expiry.over_when_it_became_strong",
        "a namespace became strong, and a row of the eventual era was over by the date that came "
        "with it"},
+      {"expiry.read_waited",
+       "a linearizable read waited until the log had expired the keys that were due"},
       {"figure8.shape",
        "a leader held entries of an older term that a quorum had and nobody had committed"},
       {"forward.resent_over_leader_change",
@@ -217,6 +198,7 @@ const std::vector<KnownMark>& KnownMarks() {
        "a leader gave up handing over when the target was in the new term already"},
       {"transfer.done", "a leader handed over to the node that it had chosen"},
       {"transfer.done_for_space", "a leader whose disk was full handed over"},
+      {"version.raised_late", "the cluster version rose after other entries of the system group"},
       {"vote.lost_unsynced", "a node came back without a vote or term that it had written"},
   };
   return *marks;

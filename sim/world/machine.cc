@@ -5,6 +5,7 @@
 
 #include "engine/kv/meta.h"
 #include "engine/kv/row.h"
+#include "sim/world/boot_options.h"
 #include "sim/world/liveness.h"
 #include "sim/world/machine_process.h"
 #include "storage/keys.h"
@@ -114,15 +115,23 @@ void Machine::Boot() {
     const BootNumber boot = Next(node->recovered.last_boot);
     if (shared_.trace.textual()) Say("boots, life " + std::to_string(boot.value()));
     shared_.trace.FoldAll(id_.value(), boot.value());
+    const Options options = OptionsOfBoot(shared_.config.cluster, node->recovered, shared_.now());
+    if (shared_.config.cluster.vary_settings != 0) shared_.injected.Add("process.other_settings");
+    if (options.max_cluster_version == kClusterVersion1)
+      shared_.injected.Add("process.old_release");
     shared_.Watch([&](Invariants& watch) {
       // Recovery has read every row of the log.
       watch.OnLogRead(id_, PortRequest(), !disk_.log.corrupt_keys().empty(), /*ok=*/true);
       watch.OnBoot(id_, node->recovered, boot);
+      watch.OnOptions(id_, options);
+      watch.dates().OnDrift(clock_.drift_ppm());
+      watch.expiry().OnBoot(id_, clock_.drift_ppm());
+      watch.upgrade().OnBoot(id_, boot, options.max_cluster_version);
     });
     landmarks_.OnBoot(id_, node->recovered);
     const Recovered recovered = std::move(node->recovered);
-    process_ = std::make_unique<Process>(shared_, wire_, *this, recovered, std::move(node->log),
-                                         *std::move(map));
+    process_ = std::make_unique<Process>(shared_, wire_, *this, recovered, options,
+                                         std::move(node->log), *std::move(map));
     break;
   }
   shared_.budget.Clear(shared_.EndpointOf(id_), Hurt::kDown);

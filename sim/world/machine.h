@@ -135,6 +135,7 @@ class Machine {
   void EndTurn();
   void AfterTurn();
   void Step(const Input& input);
+  ExpiryCheck::Reading ReadClock() const;
   void AfterStart();
   void AfterStep(const Input* input);
   void LookAtEffects(const Effects& effects);

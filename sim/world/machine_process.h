@@ -55,6 +55,9 @@ class Machine::ClientDoor final : public ClientsPort {
     ClientRequest request = call.request;
     request.id = RequestId(first_ + asked_.size() - 1);
     shared_.edges.OnAsked(machine_.id_, request.id);
+    shared_.Watch([&](Invariants& watch) {
+      watch.expiry().OnRequest(machine_.id_, machine_.ReadClock(), request);
+    });
     return request;
   }
 
@@ -96,7 +99,7 @@ class Machine::ClientDoor final : public ClientsPort {
 
 struct Machine::Process {
   Process(Shared& shared, Wire& wire_to, Machine& machine, const Recovered& recovered,
-          LogStore log_store, MapStore map_store)
+          const Options& options, LogStore log_store, MapStore map_store)
       : log(shared, machine.id_, machine.life_, machine.disk_, std::move(log_store),
             machine.breaker_),
         map(shared, machine.id_, machine.life_, machine.disk_, std::move(map_store),
@@ -105,11 +108,10 @@ struct Machine::Process {
               LinkOptionsOf(shared.config.cluster.options)),
         peers(shared, wire_to, machine.breaker_, machine.id_, links),
         clients(shared, wire_to, machine),
-        recorder(shared.steps == nullptr
-                     ? nullptr
-                     : std::make_unique<StepRecorder>(*shared.steps, shared.verdicts, recovered)),
-        host(recovered, shared.config.cluster.options,
-             HostPorts{log, map, peers, clients, recorder.get()}) {}
+        recorder(shared.steps == nullptr ? nullptr
+                                         : std::make_unique<StepRecorder>(
+                                               *shared.steps, shared.verdicts, recovered, options)),
+        host(recovered, options, HostPorts{log, map, peers, clients, recorder.get()}) {}
 
   SimLog log;
   SimMap map;

@@ -20,7 +20,10 @@ void Machine::ClientDoor::Answer(RequestId request, const Outcome& outcome) {
   if (request.value() < first_ || request.value() >= first_ + asked_.size()) return;
   Asked& asked = asked_[static_cast<std::size_t>(request.value() - first_)];
   if (!std::exchange(asked.open, false)) return;
-  shared_.Watch([&](Invariants& watch) { watch.OnReplyLeft(machine_.id_, request, outcome); });
+  shared_.Watch([&](Invariants& watch) {
+    watch.OnReplyLeft(machine_.id_, request, outcome);
+    watch.expiry().OnReply(machine_.id_, request, outcome, shared_.now());
+  });
   if (outcome.kind == OutcomeKind::kDone && asked.kind != RequestKind::kStaleRead) {
     Demand& demand = demands_[asked.group];
     ++(asked.kind == RequestKind::kRead ? demand.reads_done : demand.writes_done);
@@ -91,6 +94,11 @@ void Machine::NoteEraBegun(GroupId group, const ModeState& mode) {
   });
 }
 
+ExpiryCheck::Reading Machine::ReadClock() const {
+  const ClusterClock& clock = process_->host.replica().clock();
+  return {shared_.now(), now().wall, clock.DateAt(now()), clock.verified()};
+}
+
 void Machine::AfterStart() {
   for (const auto& one : process_->host.replica().groups())
     NoteEraBegun(one.first, one.second.mode());
@@ -99,6 +107,7 @@ void Machine::AfterStart() {
     watch.OnTime(shared_.now());
     watch.OnClock(id_, now().mono);
     watch.OnStart(id_, process_->host.replica(), process_->host.last_effects());
+    watch.expiry().OnClock(id_, ReadClock(), Wakeup{});
   });
 }
 
@@ -110,12 +119,15 @@ void Machine::AfterStep(const Input* input) {
   shared_.Watch([&](Invariants& watch) {
     watch.OnTime(shared_.now());
     watch.OnClock(id_, now().mono);
-    watch.OnClocks(shared_.now(), now().wall,
-                   replica.agreed_time().verified()
-                       ? std::optional(replica.agreed_time().DateAt(now()))
-                       : std::nullopt);
-    watch.OnDate(id_, replica.agreed_time().DateAt(now()), now().mono);
+    watch.OnClocks(
+        shared_.now(), now().wall,
+        replica.clock().verified() ? std::optional(replica.clock().DateAt(now())) : std::nullopt);
+    watch.OnDate(id_, replica.clock().DateAt(now()), now().mono);
     watch.OnStep(id_, replica, input, effects);
+    if (replica.stopped()) return;
+    watch.expiry().OnClock(id_, ReadClock(), *input);
+    watch.expiry().OnEffects(id_, replica, effects);
+    watch.upgrade().OnStep(replica, *input, effects, shared_.catalogue.model().is_version2());
   });
   landmarks_.OnStep(id_, replica);
   shared_.trace.FoldAll(id_.value(), input->index(), effects.size());

@@ -330,7 +330,7 @@ std::int64_t Phases::AheadOfTime() const {
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (!machine->serving()) continue;
     if (InCore(machine->id()))
-      now = std::min(now, machine->replica()->agreed_time().DateAt(machine->now()).ns);
+      now = std::min(now, machine->replica()->clock().DateAt(machine->now()).ns);
     for (const GroupId group : Groups()) {
       const Era* era = machine->replica()->era(group);
       if (era != nullptr) latest = std::max(latest, DateOf(era->clock().last()).ns);

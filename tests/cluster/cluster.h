@@ -84,7 +84,7 @@ class Cluster {
     Node& node = nodes_.at(id);
     if (node.host == nullptr) return false;
     if (node.host->HasWork()) {
-      node.host->RunWork(now_);
+      node.host->RunWork(NowAt(id));
       AfterStep(id);
       return true;
     }
@@ -92,7 +92,7 @@ class Cluster {
       const PortRequest flush = node.flushes.front().first;
       node.flushed = std::move(node.flushes.front().second);
       node.flushes.pop_front();
-      node.host->OnMapFlushed(now_, flush, true);
+      node.host->OnMapFlushed(NowAt(id), flush, true);
       AfterStep(id);
       return true;
     }
@@ -181,6 +181,8 @@ class Cluster {
       group.mode = machine->mode();
       group.rows = machine->row_digest();
       group.next_expiry_ms = machine->next_expiry_ms();
+      recovered.expired_before_ms =
+          std::max(recovered.expired_before_ms, machine->expired_before());
       for (RecoveredOrigin& origin : group.origins) {
         if (origin.era == group.mode.era) origin.merged = machine->merged().Of(origin.origin);
       }
@@ -188,7 +190,7 @@ class Cluster {
     node.ports = std::make_unique<Ports>(*this, id);
     node.host = std::make_unique<Host>(recovered, options_,
                                        HostPorts{node.log, *node.ports, *node.ports, *node.ports});
-    node.host->Start(now_);
+    node.host->Start(NowAt(id));
     AfterStep(id);
     Sync(id);  // the boot record
     for (auto& [other, peer] : nodes_) Link(id, other);
@@ -214,7 +216,7 @@ class Cluster {
   void Feed(NodeId id, const Input& input) {
     Node& node = nodes_.at(id);
     if (node.host == nullptr) return;
-    node.host->Handle(now_, input);
+    node.host->Handle(NowAt(id), input);
     AfterStep(id);
   }
   RequestId Ask(NodeId id, RequestKind kind, GroupId group, std::string payload,
@@ -275,6 +277,10 @@ class Cluster {
   bool IsUp(NodeId id) const { return nodes_.at(id).host != nullptr; }
   Now now() const { return now_; }
   void set_options_seed(std::uint64_t seed) { options_.seed = seed; }
+  // Of the nodes that boot from now on.
+  Options& options() { return options_; }
+  void SetWallError(NodeId id, Duration error) { nodes_.at(id).wall_error = error; }
+  Now NowAt(NodeId id) const { return {now_.mono, {now_.wall.ns + nodes_.at(id).wall_error.ns}}; }
 
  private:
   class Ports final : public WirePort, public ClientsPort, public MapPort {
@@ -318,6 +324,7 @@ class Cluster {
   };
   struct Node {
     FakeLog log;
+    Duration wall_error;
     FakeMap map;
     FakeMap flushed;  // what a crash falls back to
     std::deque<std::pair<PortRequest, FakeMap>>

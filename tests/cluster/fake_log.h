@@ -85,6 +85,7 @@ class FakeLog final : public LogPort {
     Recovered out{.identity = identity, .last_boot = {}, .groups = {}};
     const Image image = Fold();
     out.last_boot = image.boot;
+    out.time_floor_ms = image.time_floor_ms;
     for (const auto& [id, group] : image.groups) {
       RecoveredGroup recovered;
       recovered.group = id;
@@ -148,6 +149,7 @@ class FakeLog final : public LogPort {
   }
   struct Image {
     BootNumber boot;
+    std::uint64_t time_floor_ms = 0;
     std::map<GroupId, Group> groups;
   };
   Image Fold() const {
@@ -156,6 +158,7 @@ class FakeLog final : public LogPort {
       for (const LogRecord& record : batch) {
         std::visit(Match{
                        [&](const BootRecord& r) { image.boot = r.boot; },
+                       [&](const SetTimeFloor& r) { image.time_floor_ms = r.time_ms; },
                        [&](const SetHardState& r) { image.groups[r.group].hard = r.state; },
                        [&](const TruncateSuffix& r) {
                          auto& entries = image.groups[r.group].entries;

@@ -2,6 +2,8 @@
 engine_tests = [
   'bytes_test',
   'catalogue_test',
+  'cluster_clock_test',
+  'cluster_version_test',
   'configuration_test',
   'eventual_test',
   'expiry_test',

@@ -213,6 +213,12 @@ TEST(Codec, EncodingsAreTheStoredOnes) {
   }
 }
 
+// Release 0.1.0 decodes these bytes as an inspection of a group that it does not have, and ignores it.
+TEST(Codec, AVersionNoticeIsHarmlessToTheFirstRelease) {
+  EXPECT_EQ(absl::BytesToHexString(Encoded({kEveryGroup, VersionNotice{kClusterVersion2}})),
+            "fdffffff0f1102");
+}
+
 TEST(Codec, UnknownKindOfMessageIsRefusedByNumber) {
   for (int tag = 0; tag < 256; ++tag) {
     if (tag >= 1 && tag <= 19) continue;
@@ -241,7 +247,7 @@ TEST(Codec, UnknownEnumValuesAreRefused) {
   ExpectEnumAt({g, reply}, 7, 0, static_cast<int>(DropReason::kCount_));
   ExpectEnumAt({g, AppendReply{Term(1), AppendVerdict::kAccepted, {}, {}, {}}}, 3, 1, 4);
   ExpectEnumAt({g, SnapshotReply{Term(1), {}, SnapshotVerdict::kWants, 0, {}}}, 8, 1, 6);
-  ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 10);
+  ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 12);
   ExpectEnumAt({g, ForwardReply{Term(1), {{RequestId(1), ForwardVerdict::kBusy, {}, {}}}}}, 5, 1,
                4);
   // A barrier's kind in an entry; from 4 on they say more, which an empty payload is not.

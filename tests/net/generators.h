@@ -99,7 +99,9 @@ inline SwitchStep AnySwitchStep() {
 }
 
 inline Entry AnyEntry() {
-  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kRelease);
+  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kClusterVersion);
+  if (kind == EntryKind::kClusterVersion)
+    return {Any<Term>(), kind, Payload(EncodeClusterVersion(kClusterVersion2))};
   if (kind == EntryKind::kExpire) return {Any<Term>(), kind, Payload(Encode(Expire{AnyU64()}))};
   if (kind == EntryKind::kSetQuota)
     return {Any<Term>(), kind,
@@ -277,6 +279,8 @@ inline Message MessageOfKind(std::size_t kind) {
                           AnyFlag() ? Payload(Encode(AnyInspection())) : Payload()};
     case 18:
       return TransferRequest{Any<NodeId>()};
+    case 19:
+      return VersionNotice{Any<ClusterVersion>()};
     default:
       UNREACHABLE("kind of message");
   }
@@ -287,7 +291,8 @@ inline PeerMessage PeerMessageOfKind(std::size_t kind) {
   Message message = MessageOfKind(kind);
   const bool of_every_group = std::holds_alternative<Heartbeat>(message) ||
                               std::holds_alternative<HeartbeatReply>(message) ||
-                              std::holds_alternative<ClockNotice>(message);
+                              std::holds_alternative<ClockNotice>(message) ||
+                              std::holds_alternative<VersionNotice>(message);
   GroupId group = kEveryGroup;
   while (!of_every_group && group == kEveryGroup) {
     group = *rc::gen::element(GroupId(0), GroupId(1), GroupId(300), kSystemGroup);

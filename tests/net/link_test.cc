@@ -276,7 +276,7 @@ TEST(LinkRefusal, ForeignHellosChangeNothingAndGetNoAnswer) {
   cases[1].second = "rejected other-node";
   cases[2].first.to = NodeId(3);
   cases[2].second = "rejected other-node";
-  cases[3].first.protocol = kProtocolVersion + 1;
+  cases[3].first.protocol = kNewestProtocolVersion + 1;
   cases[3].second = "rejected other-protocol";
   for (const auto& [hello, verdict] : cases) {
     Side side = Side::Up();

@@ -35,6 +35,7 @@ endif
 
 # Tests of real nodes. They mostly wait, so they run in parallel, each in a network namespace of its own (isolated.sh):
 # a new test may use any ports. Add it to one of the two tables, with the programs that it takes as arguments.
+mock_clock = shared_module('mock_clock', 'mock_clock.cc', override_options: ['b_sanitize=none', 'unity=off'])
 shell_tests = {
   'cli_test': [quorate],
   'client_tls_test': [quorate, quorate_node],
@@ -44,6 +45,7 @@ shell_tests = {
 }
 python_tests = {
   'abuse_test': [quorate],
+  'clocks_and_settings_test': [quorate_node, mock_clock],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
   'network_test': [quorate, quorate_node, quorate_sim],
   'refusals_test': [quorate, quorate_node],

@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "engine/eventual/agreed_time.h"
+#include "engine/cluster_clock.h"
 #include "engine/eventual/clock.h"
 #include "engine/eventual/entry.h"
 #include "engine/eventual/merge.h"
@@ -204,13 +204,14 @@ RC_GTEST_PROP(Clocks, ANewLocalWriteBeatsEverythingThatItsNodeShowed, ()) {
 
 // ---- the date --------------------------------------------------------------------------------------------
 
-// A minority whose clocks stand anywhere moves the date of no other out of what the healthy ones show.
-RC_GTEST_PROP(AgreedDates, AMinorityOffMovesNobody, ()) {
+// At a cold start, a minority of wall clocks may show anything.
+RC_GTEST_PROP(ClusterTime, StartsAmongTheHealthyClocks, ()) {
   const auto nodes = *rc::gen::inRange<std::uint32_t>(1, 8);
   const auto wrong = *rc::gen::inRange<std::uint32_t>(0, (nodes + 1) / 2);
   const Now now{MonoTime{77'000'000'000}, WallTime{1'700'000'000'000'000'000}};
   NodeSet members;
-  AgreedTime time;
+  ClusterClock clock(NodeId(1));
+  clock.Start(now.mono);
   std::int64_t least = now.wall.ns;
   std::int64_t most = now.wall.ns;
   for (std::uint32_t node = 1; node <= nodes; ++node) {
@@ -220,94 +221,48 @@ RC_GTEST_PROP(AgreedDates, AMinorityOffMovesNobody, ()) {
     const std::int64_t off =
         is_wrong ? *rc::gen::inRange<std::int64_t>(-3'600'000'000'000, 3'600'000'000'000)
                  : *rc::gen::inRange<std::int64_t>(-20'000'000, 20'000'000);
-    time.Observe(NodeId(node), WallTime{now.wall.ns + off}, now);
+    clock.Observe(NodeId(node), {WallTime{now.wall.ns + off}}, now);
     if (is_wrong) continue;
     least = std::min(least, now.wall.ns + off);
     most = std::max(most, now.wall.ns + off);
   }
-  RC_ASSERT(time.Agree(NodeId(1), members, now, Seconds(1)));
-  RC_ASSERT(time.DateAt(now).ns >= least);
-  RC_ASSERT(time.DateAt(now).ns <= most);
-  // A step of the own wall clock moves nothing.
-  const Now stepped{MonoTime{now.mono.ns + 5}, WallTime{now.wall.ns - Seconds(9000).ns}};
-  RC_ASSERT(time.DateAt(stepped).ns == time.DateAt(now).ns + 5);
+  clock.Update(members, now);
+  RC_ASSERT(clock.verified());
+  RC_ASSERT(clock.DateAt(now).ns >= least);
+  RC_ASSERT(clock.DateAt(now).ns <= most);
 }
 
-// Clocks that are off, nodes that die and come back without what they knew: as long as those that are off are no more than
-// the others of those that are there, and one of these was never away, the date is what the healthy clocks show.
-RC_GTEST_PROP(AgreedDates, AreKeptWhileOthersDie, ()) {
-  constexpr std::size_t kNodes = 5;
+// Every wall clock jumps anywhere in every round, notices come late, and all nodes but the first restart at random.
+RC_GTEST_PROP(ClusterTime, FollowsTrueTimeWhateverWallClocksDo, ()) {
   constexpr std::int64_t kStart = 1'700'000'000'000'000'000;
-  const auto wrong =
-      *rc::gen::inRange<std::size_t>(0, 3);  // from the last one on; the first never dies
-  std::vector<std::int64_t> off;
-  NodeSet members;
-  for (std::size_t i = 0; i < kNodes; ++i) {
-    const bool is_wrong = i + wrong >= kNodes;
-    off.push_back(is_wrong ? *rc::gen::inRange<std::int64_t>(-600'000'000'000, 600'000'000'000)
-                           : *rc::gen::inRange<std::int64_t>(-20'000'000, 20'000'000));
-    Insert(members, NodeId(static_cast<std::uint32_t>(i + 1)));
-  }
-  std::vector<std::optional<AgreedTime>> nodes(kNodes, AgreedTime());
-  const auto healthy_and_wrong = [&] {
-    std::pair<std::size_t, std::size_t> up;
-    for (std::size_t i = 0; i < kNodes; ++i) {
-      if (nodes[i]) ++(i + wrong >= kNodes ? up.second : up.first);
+  const NodeSet members = {NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(5)};
+  std::vector<ClusterClock> clocks;
+  for (const NodeId node : members) clocks.emplace_back(node).Start({});
+  std::vector<ClockNotice> late;
+  for (std::int64_t round = 0; round < 20; ++round) {
+    const MonoTime mono{Seconds(round).ns};
+    const std::size_t restarts = *rc::gen::inRange<std::size_t>(1, members.size());
+    clocks[restarts] = ClusterClock(members[restarts]);
+    clocks[restarts].Start(mono);
+    std::vector<Now> nows;
+    std::vector<ClockNotice> notices;
+    for (const ClusterClock& clock : clocks) {
+      const std::int64_t error = round == 0 ? 0 : Seconds(*rc::gen::inRange(-90, 90)).ns;
+      nows.push_back({mono, {kStart + mono.ns + error}});
+      notices.push_back(clock.NoticeAt(nows.back()));
     }
-    return up;
-  };
-  const auto changes =
-      *rc::gen::container<std::vector<std::size_t>>(20, rc::gen::inRange<std::size_t>(1, kNodes));
-  for (std::size_t round = 0; round < changes.size(); ++round) {
-    if (round > 0) {  // all were there once
-      std::optional<AgreedTime>& one = nodes[changes[round]];
-      const bool was_up = one.has_value();
-      one = was_up ? std::nullopt : std::optional(AgreedTime());
-      const auto [healthy, off_by_far] = healthy_and_wrong();
-      if (healthy < off_by_far || healthy + off_by_far <= kNodes / 2) one = AgreedTime();
-    }
-    const MonoTime mono{static_cast<std::int64_t>(round + 1) * 10'000'000'000};
-    const auto now_at = [&](std::size_t node) {
-      return Now{mono, WallTime{kStart + mono.ns + off[node]}};
-    };
-    for (int notice = 0; notice < 2; ++notice) {
-      for (std::size_t to = 0; to < kNodes; ++to) {
-        if (!nodes[to]) continue;
-        for (std::size_t from = 0; from < kNodes; ++from) {
-          if (from == to || !nodes[from]) continue;
-          nodes[to]->Observe(NodeId(static_cast<std::uint32_t>(from + 1)), now_at(from).wall,
-                             now_at(to), Duration(), nodes[from]->AgreedAt(now_at(from)));
-        }
-        RC_ASSERT(nodes[to]->Agree(NodeId(static_cast<std::uint32_t>(to + 1)), members, now_at(to),
-                                   Seconds(4)));
-        const std::int64_t error = nodes[to]->DateAt(now_at(to)).ns - kStart - mono.ns;
-        RC_ASSERT(error >= -100'000'000 && error <= 100'000'000);
+    for (std::size_t to = 0; to < clocks.size(); ++to) {
+      for (std::size_t from = 0; from < clocks.size(); ++from) {
+        if (from == to) continue;
+        clocks[to].Observe(members[from], notices[from], nows[to]);
+        if (round > 0) clocks[to].Observe(members[from], *rc::gen::elementOf(late), nows[to]);
       }
+      clocks[to].Update(members, nows[to]);
+      const std::int64_t error = clocks[to].DateAt(nows[to]).ns - kStart - mono.ns;
+      RC_ASSERT(std::abs(error) <= mono.ns / 1000);
     }
+    late.insert(late.end(), notices.begin(), notices.end());
   }
-}
-
-// What was sent into a cut network comes when it is healed, all at once.
-TEST(AgreedDates, AreNotThoseOfNoticesThatWereStuck) {
-  constexpr std::int64_t kStart = 1'700'000'000'000'000'000;
-  const NodeSet members = {NodeId(1), NodeId(2), NodeId(3)};
-  AgreedTime time;
-  const auto hear = [&](Duration at, Duration sent, Duration step = {}) {
-    const Now now{MonoTime{at.ns}, WallTime{kStart + at.ns}};
-    for (const NodeId peer : {NodeId(2), NodeId(3)})
-      time.Observe(peer, WallTime{kStart + sent.ns + step.ns}, now, Seconds(2));
-    EXPECT_TRUE(time.Agree(NodeId(1), members, now, Seconds(4)));
-    return time.OwnError(now);
-  };
-  EXPECT_EQ(hear(Seconds(1), Seconds(1)), Duration());
-  for (const int sent : {2, 3, 4, 5})
-    EXPECT_EQ(hear(Milliseconds(5'900), Seconds(sent)), Duration());
-  EXPECT_EQ(hear(Seconds(6), Seconds(6)), Duration());
-  // A clock that was put back stays there.
-  const Duration back = Milliseconds(-700);
-  EXPECT_EQ(hear(Seconds(7), Seconds(7), back), Duration());
-  EXPECT_EQ(hear(Seconds(8), Seconds(8), back), Duration());
-  EXPECT_EQ(hear(Seconds(9), Seconds(9), back), Milliseconds(700));
 }
 
 // ---- entries ---------------------------------------------------------------------------------------------

@@ -204,13 +204,15 @@ inline RecoveredGroup AnyRecoveredGroup() {
 inline Recovered AnyRecovered() {
   return {{AnyU64(), Any<NodeId>(), Any<Incarnation>()},
           Any<BootNumber>(),
-          Some<std::vector<RecoveredGroup>>(3, AnyRecoveredGroup)};
+          Some<std::vector<RecoveredGroup>>(3, AnyRecoveredGroup),
+          AnyU64(),
+          AnyU64()};
 }
 
 inline constexpr std::size_t kRecordKinds = std::variant_size_v<LogRecord>;
 
 inline LogRecord RecordOfKind(std::size_t kind) {
-  static_assert(kRecordKinds == 11, "draw the new kind of record too");
+  static_assert(kRecordKinds == 12, "draw the new kind of record too");
   switch (kind) {
     case 0:
       return BootRecord{Any<BootNumber>()};
@@ -239,6 +241,8 @@ inline LogRecord RecordOfKind(std::size_t kind) {
       return ActInMode{Any<GroupId>(), Any<Index>()};
     case 10:
       return DropEra{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64())};
+    case 11:
+      return SetTimeFloor{AnyU64()};
     default:
       UNREACHABLE("kind of record");
   }

@@ -3,8 +3,10 @@
 
 #include <gtest/gtest.h>
 
+#include "engine/catalogue.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/state_machine.h"
+#include "storage/keys.h"
 #include "storage/mem_kv.h"
 #include "tests/storage/log_model.h"
 
@@ -199,6 +201,34 @@ TEST(BootstrapOf, AStoreIsOneSyncedBatch) {
   ASSERT_TRUE(Bootstrap(kv, TestIdentity(), TestMembers()).ok());
   EXPECT_EQ(kv.written(), 1u);
   EXPECT_EQ(kv.unsynced(), 0u);
+}
+
+// Release 0.1.0 opens format 2 only, so this decides whether a node can go back to it.
+TEST_F(Recovery, TheLogTakesFormat3WithTheFirstThingOfClusterVersion2) {
+  const auto format = [](const Kv& kv) {
+    return kv.Get(StoreKey(LogTag::kIdentity)).value()->front();
+  };
+  EXPECT_EQ(format(log_), 2);
+  Catalogue raised = Catalogue::Bootstrap(TestMembers());
+  raised.RaiseVersion(EncodeClusterVersion(kClusterVersion2));
+  LogStart snapshot = StartAt(2, 5, 0);
+  snapshot.catalogue = Payload(raised.Encode());
+  const Entry raise{Term(0), EntryKind::kClusterVersion,
+                    Payload(EncodeClusterVersion(kClusterVersion2))};
+  const std::vector<LogRecord> records = {SetTimeFloor{77}, ResetLog{kSystemGroup, snapshot},
+                                          AppendEntries{kSystemGroup, Index(1), {raise}}};
+  for (const LogRecord& record : records) {
+    MemKv kv;
+    ASSERT_TRUE(Bootstrap(kv, TestIdentity(), TestMembers()).ok());
+    LogStore store = LogStore::Open(kv, TestIdentity()).value();
+    ASSERT_TRUE(store.Append(PersistSeq{1}, {&record, 1}).ok());
+    EXPECT_EQ(format(kv), 3);
+    MemKv copy;
+    ASSERT_TRUE(LogStore::Open(kv, TestIdentity()).value().CopyTo(copy, TestIdentity(), {}).ok());
+    EXPECT_EQ(format(copy), 3);
+    EXPECT_EQ(LogStore::Open(copy, TestIdentity()).value().recovered().time_floor_ms,
+              std::holds_alternative<SetTimeFloor>(record) ? 77u : 0u);
+  }
 }
 
 }  // namespace

@@ -1,0 +1,44 @@
+// engine/version.h — the cluster version, and what each peer supports.
+//
+// Model: the catalogue holds the cluster version. It says which entry kinds, messages and stored layouts may be
+//   used. Every cluster starts at version 1. Each node announces the highest version that it supports, and the leader
+//   of the system group logs a higher version once every member has announced it over its current link.
+// Invariants: the cluster version never falls. An announcement counts only for the link session that carried it, so a
+//   node that restarts with an older binary is not counted.
+// Stored: do not renumber; docs/reference/formats.md lists what each version adds.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/container/btree_map.h"
+#include "engine/base/strong.h"
+#include "engine/peers.h"
+
+namespace quorate {
+
+using ClusterVersion = Strong<struct ClusterVersionTag, std::uint32_t>;
+inline constexpr ClusterVersion kClusterVersion1{1};  // release 0.1.0
+inline constexpr ClusterVersion kClusterVersion2{2};
+inline constexpr ClusterVersion kLatestClusterVersion = kClusterVersion2;
+
+// The payload of an entry of kind kClusterVersion. Decoding refuses versions that this release does not support.
+std::string EncodeClusterVersion(ClusterVersion version);
+std::optional<ClusterVersion> DecodeClusterVersion(std::string_view bytes);
+
+class PeerVersions {
+ public:
+  void Observe(NodeId peer, LinkSession session, ClusterVersion supported);
+  // Version 1 for a peer that is unreachable or has announced nothing.
+  ClusterVersion SupportedBy(NodeId peer, const PeerTable& links) const;
+
+ private:
+  struct Announcement {
+    LinkSession session;
+    ClusterVersion supported;
+  };
+  absl::btree_map<NodeId, Announcement> announcements_;
+};
+
+}  // namespace quorate

@@ -1,0 +1,44 @@
+#include "node/version1_limits.h"
+
+#include <sstream>
+
+#include "absl/strings/str_cat.h"
+#include "node/files.h"
+
+namespace quorate {
+namespace {
+
+constexpr const char* kLimitsFile = "/limits";
+
+absl::Status WriteLimits(const std::string& data, const std::string& text) {
+  if (WriteOwnFile(data + kLimitsFile, text, Synced::kYes)) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(data, kLimitsFile, ": cannot be written"));
+}
+
+}  // namespace
+
+absl::StatusOr<SizeLimits> PinVersion1Limits(const std::string& data, const SizeLimits& current) {
+  const absl::StatusOr<std::string> text = ReadOwnFile(data + kLimitsFile);
+  if (!text.ok()) return text.status();
+  if (text->empty()) {
+    const absl::Status written = WriteLimits(
+        data, absl::StrCat(current.max_key_bytes, " ", current.max_value_bytes, " ",
+                           current.max_batch_operations, " ", current.max_batch_bytes, "\n"));
+    if (!written.ok()) return written;
+    return current;
+  }
+  SizeLimits pinned;
+  std::istringstream in(*text);
+  in >> pinned.max_key_bytes >> pinned.max_value_bytes >> pinned.max_batch_operations >>
+      pinned.max_batch_bytes;
+  if (!in) return absl::DataLossError(absl::StrCat(data, kLimitsFile, ": expected four numbers"));
+  return pinned;
+}
+
+absl::Status CopyVersion1Limits(const std::string& from, const std::string& to) {
+  const absl::StatusOr<std::string> text = ReadOwnFile(from + kLimitsFile);
+  if (!text.ok() || text->empty()) return text.status();
+  return WriteLimits(to, *text);
+}
+
+}  // namespace quorate
