@@ -121,6 +121,8 @@ void AddCounters(SuiteTotals& sum, SuiteTotals& more) {
   AddCounters(sum.marks, more.marks);
   for (const auto& [state, step] : more.coverage.states()) sum.coverage.AddState(state, step);
   sum.coverage.AddPairs(more.coverage.pairs());
+  if (!more.meetings) sum.meetings.reset();
+  if (sum.meetings) sum.meetings->Add(*more.meetings);
   sum.digest.value += more.digest.value;
 }
 

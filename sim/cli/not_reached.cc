@@ -104,6 +104,32 @@ std::string RenderNotReached(const Summary& summary) {
   return text.empty() ? "" : "\nnot reached\n" + text;
 }
 
+std::string RenderFeaturePairs(const Summary& summary) {
+  const std::optional<FeatureMeetings>& meetings = summary.totals().meetings;
+  if (!meetings || meetings->pairs() == 0) return "";
+  const auto missing = meetings->NeverMet();
+  std::string text =
+      Cat("\npairs of features that met in one run: ", Grouped(meetings->pairs() - missing.size()),
+          " of ", Grouped(meetings->pairs()), "\n");
+  for (std::size_t i = 0; i < missing.size() && i < kMostPairs; ++i)
+    text += Cat("  never met  ", missing[i].first, " and ", missing[i].second, "\n");
+  if (missing.size() > kMostPairs)
+    text += Cat("  … and ", missing.size() - kMostPairs, " more; --json lists them all\n");
+  return text;
+}
+
+nlohmann::ordered_json FeaturePairsJson(const Summary& summary) {
+  const std::optional<FeatureMeetings>& meetings = summary.totals().meetings;
+  if (!meetings) return nullptr;
+  nlohmann::ordered_json missing = nlohmann::ordered_json::array();
+  for (const auto& [a, b] : meetings->NeverMet())
+    missing.push_back(nlohmann::ordered_json::array({a, b}));
+  return {{"features", meetings->Features()},
+          {"pairs", meetings->pairs()},
+          {"pairs_met", meetings->pairs() - missing.size()},
+          {"never_met", missing}};
+}
+
 nlohmann::ordered_json CoverageJson(const Summary& summary) {
   const CoverageTally& tally = summary.coverage();
   nlohmann::ordered_json growth = nlohmann::ordered_json::array();

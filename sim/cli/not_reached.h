@@ -21,6 +21,11 @@ std::vector<std::string> ChecksNotMade(const Summary& summary);
 std::string RenderCoverage(const Summary& summary);
 std::string RenderNotReached(const Summary& summary);
 
+// Which faults, operations and protocol events never happened in the same run. Empty, or null, if a
+// merged report has no record of them.
+std::string RenderFeaturePairs(const Summary& summary);
+nlohmann::ordered_json FeaturePairsJson(const Summary& summary);
+
 nlohmann::ordered_json CoverageJson(const Summary& summary);
 nlohmann::ordered_json NotReachedJson(const Summary& summary);
 

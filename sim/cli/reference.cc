@@ -112,6 +112,9 @@ std::string ReferencePage() {
       "\n## What a schedule can do\n\n"
       "An entry has `at` (a time) or `on` (a mark and the how-manieth time), `do`, and the keys of "
       "that word.\n"
+      "With `off`, that share of runs omits the entry. Such an entry may name a node that only "
+      "some "
+      "runs have; the others omit it.\n"
       "A node is a number, `\"$leader\"` or `\"$leader:NAMESPACE\"`.\n\n",
       ActionTable(), "\n## Marks\n\n", MarkTable(), "\n## Checks\n\n", CheckTable());
 }

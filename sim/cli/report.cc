@@ -230,6 +230,7 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   text += RenderCounters("violations passed over", summary.ignored());
   text += RenderMarks(summary);
   text += RenderCoverage(summary);
+  text += RenderFeaturePairs(summary);
   text += RenderNotReached(summary);
   std::size_t shown = 0;
   for (const Finding& finding : summary.findings()) {
@@ -328,6 +329,7 @@ std::string RenderJson(const Summary& summary, std::uint64_t first_seed) {
                                  {"missed_gates", summary.MissedGates()},
                                  {"coverage", CoverageJson(summary)},
                                  {"not_reached", NotReachedJson(summary)},
+                                 {"feature_pairs", FeaturePairsJson(summary)},
                                  {"files", files},
                                  {"findings", findings}};
   if (summary.shard()) json["shard"] = ShardJson(summary);

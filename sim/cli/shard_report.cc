@@ -239,6 +239,41 @@ CoverageTally CoverageOf(Reader& in, const ReportJson& shard) {
   return tally;
 }
 
+// An object with one row for each feature, in the order of names: '1' for each that it met.
+std::optional<FeatureMeetings> MeetingsOf(Reader& in, const ReportJson& shard) {
+  constexpr const char* kKey = "features_met";
+  if (!shard.contains(kKey)) return std::nullopt;
+  std::vector<std::string> names;
+  std::vector<std::string> rows;
+  for (const auto& [name, row] : in.Object(shard, kKey).items()) {
+    names.push_back(name);
+    rows.push_back(in.TextOf(row, kKey));
+  }
+  for (const std::string& row : rows) {
+    if (row.size() != names.size() || row.find_first_not_of("01") != std::string::npos)
+      in.Fail(kKey);
+  }
+  FeatureMeetings meetings;
+  for (std::size_t a = 0; in.ok() && a < names.size(); ++a) {
+    for (std::size_t b = a; b < names.size(); ++b) {
+      if (rows[a][b] != rows[b][a] || rows[a][a] != '1') in.Fail(kKey);
+      if (rows[a][b] == '1') meetings.AddRun({names[a], names[b]});
+    }
+  }
+  return meetings;
+}
+
+nlohmann::ordered_json MeetingRows(const FeatureMeetings& meetings) {
+  nlohmann::ordered_json rows = nlohmann::ordered_json::object();
+  const std::vector<std::string> names = meetings.Features();
+  for (const std::string& a : names) {
+    std::string row;
+    for (const std::string& b : names) row += meetings.Met(a, b) ? '1' : '0';
+    rows[a] = row;
+  }
+  return rows;
+}
+
 std::vector<TwinRun> TwinsOf(Reader& in, const ReportJson& shard) {
   std::vector<TwinRun> twins;
   for (const ReportJson& json : in.List(shard, "run_twice")) {
@@ -346,6 +381,7 @@ void ReadInto(Reader& in, const ReportJson& report, const ReportJson& shard, Sha
   totals.ignored = CountersOf(in, report, "ignored");
   totals.marks = MarksOf(in, report);
   totals.coverage = CoverageOf(in, shard);
+  totals.meetings = MeetingsOf(in, shard);
   totals.digest = Digest{in.Hex(report, "digest")};
   if (in.ok()) CheckSums(in, totals);
 }
@@ -378,13 +414,15 @@ nlohmann::ordered_json ShardJson(const Summary& summary) {
   for (std::size_t feature = 0; feature < kFeatures; ++feature) {
     with.push_back(totals.coverage.pairs().With(feature));
   }
-  return {{"index", totals.shard->index},
-          {"of", totals.shard->of},
-          {"program", totals.origin.program},
-          {"files", files},
-          {"run_twice", twins},
-          {"features_with", with},
-          {"states", states}};
+  nlohmann::ordered_json json = {{"index", totals.shard->index},
+                                 {"of", totals.shard->of},
+                                 {"program", totals.origin.program},
+                                 {"files", files},
+                                 {"run_twice", twins},
+                                 {"features_with", with},
+                                 {"states", states}};
+  if (totals.meetings) json["features_met"] = MeetingRows(*totals.meetings);
+  return json;
 }
 
 absl::StatusOr<ShardReport> ParseShardReport(const std::string& path, const std::string& text) {

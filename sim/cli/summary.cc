@@ -97,6 +97,7 @@ void Summary::Add(const RunRecord& record) {
     }
   }
   totals_.coverage.Add(record.number, result.states);
+  if (totals_.meetings) totals_.meetings->AddRun(FeaturesOfRun(result));
   totals_.digest.value += Chain(Digest{record.number}, result.digest.value).value;
 }
 

@@ -16,6 +16,7 @@
 
 #include "sim/cli/coverage_tally.h"
 #include "sim/cli/exit_code.h"
+#include "sim/cli/feature_meetings.h"
 #include "sim/cli/record.h"
 #include "sim/shrink/edits.h"
 
@@ -105,6 +106,8 @@ struct SuiteTotals {
   Counters ignored;
   std::map<std::string, MarkCount> marks;
   CoverageTally coverage;
+  // nullopt: merged from a shard report that has no record of them.
+  std::optional<FeatureMeetings> meetings = FeatureMeetings();
   // Of the digests of all runs, each under its number: equal suites have equal ones, and those of all shards of a
   // suite add up to that of the whole.
   Digest digest;

@@ -46,7 +46,7 @@ KvReply ReferenceModel::WriteOne(Index index, const std::string& key, const std:
 }
 
 KvReply ReferenceModel::Execute(Index index, const Command& command) {
-  if (TooBig(command)) return Refuse(ReplyStatus::kTooBig);
+  if (ExceedsLimits(command, sizes_)) return Refuse(ReplyStatus::kTooBig);
   return std::visit(Match{
                         [&](const Put& c) { return WriteOne(index, c.key, c.value, c.expiry_ms); },
                         [&](const PutIfAbsent& c) {
@@ -139,9 +139,9 @@ KvReply ReferenceModel::ExecuteBatch(Index index, const Batch& batch) {
   return reply;
 }
 
-bool ReferenceModel::TooBig(const Command& command) const {
+bool ExceedsLimits(const Command& command, const SizeLimits& limits) {
   const auto one = [&](const std::string& key, const std::string& value) {
-    return key.size() > sizes_.max_key_bytes || value.size() > sizes_.max_value_bytes;
+    return key.size() > limits.max_key_bytes || value.size() > limits.max_value_bytes;
   };
   return std::visit(Match{
                         [&](const Put& c) { return one(c.key, c.value); },
@@ -152,12 +152,12 @@ bool ReferenceModel::TooBig(const Command& command) const {
                         [&](const Increment& c) { return one(c.key, {}); },
                         [&](const SetExpiry& c) { return one(c.key, {}); },
                         [&](const Batch& c) {
-                          if (c.conditions.size() > sizes_.max_batch_operations ||
-                              c.writes.size() > sizes_.max_batch_operations)
+                          if (c.conditions.size() > limits.max_batch_operations ||
+                              c.writes.size() > limits.max_batch_operations)
                             return true;
                           std::size_t total = 0;
                           for (const Condition& condition : c.conditions) {
-                            if (condition.key.size() > sizes_.max_key_bytes) return true;
+                            if (condition.key.size() > limits.max_key_bytes) return true;
                             total += condition.key.size();
                             if (const auto* value = std::get_if<std::string>(&condition.must_be)) {
                               total += value->size();
@@ -168,7 +168,7 @@ bool ReferenceModel::TooBig(const Command& command) const {
                             if (one(write.key, value)) return true;
                             total += write.key.size() + value.size();
                           }
-                          return total > sizes_.max_batch_bytes;
+                          return total > limits.max_batch_bytes;
                         },
                     },
                     command);

@@ -66,6 +66,9 @@ struct EntryEffect {
   std::uint64_t date_ms = 0;  // likewise: rows that were to be over by then are
 };
 
+// Whether a key, a value or the batch is larger than the limits allow, in either mode.
+bool ExceedsLimits(const Command& command, const SizeLimits& limits);
+
 class ReferenceModel {
  public:
   // The namespace is empty as of `start`.
@@ -152,7 +155,6 @@ class ReferenceModel {
   KvReply Found(ReplyStatus status, const std::string& key) const;
   KvReply WriteOne(Index index, const std::string& key, const std::string& value,
                    std::uint64_t expiry_ms);
-  bool TooBig(const Command& command) const;
 
   const RowVersion& Current(std::string_view key) const;
   static const RowVersion* VersionAt(const std::deque<RowVersion>& versions, Index at);

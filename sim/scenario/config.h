@@ -8,6 +8,7 @@
 //   or probability.
 // Invariants: kept by the reader (ranges, min <= max, nodes that exist).
 #pragma once
+#include <array>
 #include <compare>
 #include <cstdint>
 #include <optional>
@@ -150,6 +151,29 @@ struct BudgetConfig {
       0;  // no wall clock is further from true time than this, if enforced
 };
 
+// The state of a node, in one namespace, that a burst of load can be aimed at.
+enum class BurstTarget : std::uint8_t {
+  kLeader,
+  kIsolatedLeader,
+  kIsolatedFollower,
+  kLeavingMember,
+  kJoiningMember,
+  kRestarted,
+  kSwitching,
+  kSnapshot,
+  kBadDisk,
+  kPaused,
+};
+inline constexpr std::size_t kBurstTargets = 10;
+
+struct BurstConfig {
+  // By target: the chance of a burst each time that a node enters that state.
+  std::array<std::int64_t, kBurstTargets> on_parts{};
+  std::int64_t clients = 0;  // in addition to the workload's; they are idle between bursts
+  Dist operations;           // of each client in one burst
+  Dist gap_ns;               // before each operation
+};
+
 struct WorkloadConfig {
   std::int64_t clients = 0;
   std::int64_t rate = 0;        // operations of all clients together, in micro-events a second
@@ -184,6 +208,7 @@ struct WorkloadConfig {
   std::int64_t set_quota = 0;
   std::int64_t replace_member = 0;       // of the cluster
   std::int64_t change_members_rate = 0;  // orders of the administrator, in micro-events a second
+  BurstConfig burst;
 };
 
 struct CheckConfig {
@@ -377,6 +402,10 @@ struct ScheduleEntry {
   std::variant<AtTime, OnMark> when;
   Action action;
   std::int64_t for_ns = 0;  // 0 = until something else ends it
+  // Only in a scenario, not in a run's configuration: the share of runs that omit the entry, and
+  // the highest node ID that it names. Runs without that node omit it too.
+  std::int64_t off_parts = 0;
+  std::int64_t needs_nodes = 0;
   friend bool operator==(const ScheduleEntry&, const ScheduleEntry&) = default;
 };
 
@@ -397,6 +426,11 @@ struct RunConfig {
   // `budget` and the shares of `workload` say nothing.
   std::optional<Script> script;
 };
+
+// Whether the run may start bursts. In a script their operations are already written out.
+inline bool HasBursts(const RunConfig& config) {
+  return !config.script && config.workload.burst.on_parts != BurstConfig().on_parts;
+}
 
 // One more than the highest number of a client that the script or the schedule speaks of. Requires: a script.
 std::size_t ClientsOf(const RunConfig& config);

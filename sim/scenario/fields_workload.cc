@@ -1,11 +1,13 @@
 // What clients do, and what is checked.
 #include "sim/scenario/field_groups.h"
 #include "sim/scenario/schedule.h"
+#include "sim/scenario/text.h"
 
 namespace quorate::sim {
 namespace {
 
 WorkloadConfig& Work(RunConfig& c) { return c.workload; }
+BurstConfig& Burst(RunConfig& c) { return c.workload.burst; }
 CheckConfig& Checks(RunConfig& c) { return c.checks; }
 
 constexpr const char* kNames =
@@ -51,6 +53,35 @@ void AddOps(std::vector<Field>& fields) {
   }
 }
 
+void AddBursts(std::vector<Field>& fields) {
+  Add(fields, "workload.burst.clients", PerRun{Into(Burst, &BurstConfig::clients)},
+      Number("8", 1, 100),
+      "Extra clients that are idle between bursts. In a burst they all send reads and writes to "
+      "one node and one namespace. A new burst redirects them.");
+  Add(fields, "workload.burst.operations", PerEvent{Into(Burst, &BurstConfig::operations)},
+      Number("[1,4]", 1, 10'000), "Operations that each of these clients sends in one burst.");
+  Add(fields, "workload.burst.gap", PerEvent{Into(Burst, &BurstConfig::gap_ns)},
+      {Unit::kDuration, R"(["10us","2ms"])", 1, kHour}, "Pause before each operation of a burst.");
+  const auto on = [&fields](const char* name, BurstTarget target, const char* when) {
+    Add(fields, Cat("workload.burst.on.", name), PerRun{[target](RunConfig& c, std::int64_t v) {
+          c.workload.burst.on_parts[static_cast<std::size_t>(target)] = v;
+        }},
+        Chance("0"), Cat("Chance of a burst at a node when ", when, "."));
+  };
+  on("leader", BurstTarget::kLeader, "it becomes the leader of a namespace");
+  on("isolated_leader", BurstTarget::kIsolatedLeader,
+     "it is a leader and is partitioned from a quorum");
+  on("isolated_follower", BurstTarget::kIsolatedFollower,
+     "it is not the leader and is partitioned from a quorum");
+  on("leaving_member", BurstTarget::kLeavingMember, "its removal as a member or voter begins");
+  on("joining_member", BurstTarget::kJoiningMember, "it becomes a learner or a new voter");
+  on("restarted", BurstTarget::kRestarted, "it restarts");
+  on("switching", BurstTarget::kSwitching, "it enters a switch from eventual to strong");
+  on("snapshot", BurstTarget::kSnapshot, "it begins to receive a snapshot");
+  on("bad_disk", BurstTarget::kBadDisk, "its disk fills up, stalls or becomes slow");
+  on("paused", BurstTarget::kPaused, "its process is paused");
+}
+
 }  // namespace
 
 void AddWorkloadFields(std::vector<Field>& fields) {
@@ -89,6 +120,7 @@ void AddWorkloadFields(std::vector<Field>& fields) {
       {Unit::kRate, "\"0/s\"", 0, kAnyRate},
       "Orders of an administrator who makes nodes voters, learners or neither in a namespace.");
   AddOps(fields);
+  AddBursts(fields);
   AddSpecial(fields, "schedule", ScheduleSchema(),
              "What happens at a time or when a mark is reached.");
 }

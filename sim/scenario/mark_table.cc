@@ -9,6 +9,31 @@ namespace quorate::sim {
 
 const std::vector<KnownMark>& KnownMarks() {
   static const auto* const marks = new std::vector<KnownMark>{
+      {"burst.bad_disk",
+       "four or more operations of one namespace were pending at a node whose disk was full, "
+       "stalled or slow"},
+      {"burst.isolated_follower",
+       "four or more operations of one namespace were pending at a follower that was partitioned "
+       "from a quorum"},
+      {"burst.isolated_leader",
+       "four or more operations of one namespace were pending at a leader that was partitioned "
+       "from a quorum"},
+      {"burst.joining_member",
+       "four or more operations of one namespace were pending at a learner or a new voter"},
+      {"burst.leader", "four or more operations of one namespace were pending at its leader"},
+      {"burst.leaving_member",
+       "four or more operations of one namespace were pending at a member or voter that was being "
+       "removed"},
+      {"burst.paused", "four or more operations of one namespace were pending at a paused node"},
+      {"burst.restarted",
+       "four or more operations of one namespace were pending at a node within 100 ms of its "
+       "restart"},
+      {"burst.snapshot",
+       "four or more operations of one namespace were pending at a node that was receiving a "
+       "snapshot"},
+      {"burst.switching",
+       "four or more operations of one namespace were pending at a node in a switch from eventual "
+       "to strong"},
       {"candidate.cut_from_leader_only",
        "a node that was cut off from the leader, while both saw everybody else, asked for votes"},
       {"candidate.longer_log_of_older_term",

@@ -41,6 +41,15 @@ std::string UnknownKeyText(std::string_view group, std::string_view key) {
   return best.empty() ? "unknown key" : Cat("unknown key; \"", best, "\" is one");
 }
 
+// The shortest period that may be drawn, other than 0 for "never".
+std::int64_t ShortestOf(const DrawRule& period) {
+  std::int64_t shortest = period.options.empty() ? period.low : HighestOf(period);
+  for (const std::int64_t option : period.options) {
+    if (option > 0) shortest = std::min(shortest, option);
+  }
+  return shortest;
+}
+
 class ScenarioReader {
  public:
   explicit ScenarioReader(std::string_view file) {
@@ -244,6 +253,7 @@ class ScenarioReader {
     scope.most_nodes = HighestOf(Rule("cluster.nodes"));
     scope.horizon_ns = LowestOf(Rule("time.horizon"));
     scope.most_clients = LowestOf(Rule("workload.clients"));
+    scope.resolved = resolved_;
     const Json* const script = json.Find("script");
     if (resolved_ != (script != nullptr))
       return Complaint("script", resolved_ ? "is missing" : "stands only in resolved scenarios");
@@ -294,7 +304,7 @@ class ScenarioReader {
       return Complaint("time.warm_up", "must end before time.horizon");
     }
     const DrawRule& every = Rule("time.quiet.every");
-    if (HighestOf(every) > 0 && HighestOf(Rule("time.quiet.for")) >= LowestOf(every)) {
+    if (HighestOf(every) > 0 && HighestOf(Rule("time.quiet.for")) >= ShortestOf(every)) {
       return Complaint("time.quiet.for", "must be shorter than time.quiet.every");
     }
     const DistRule& election = Value("cluster.options.election_timeout");

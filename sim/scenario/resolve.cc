@@ -40,6 +40,18 @@ std::int64_t DownOf(std::int64_t said, std::int64_t nodes) {
   return std::min(said, nodes);
 }
 
+std::vector<ScheduleEntry> DrawSchedule(const std::vector<ScheduleEntry>& entries,
+                                        std::int64_t nodes, std::uint64_t seed) {
+  std::vector<ScheduleEntry> schedule;
+  for (std::size_t i = 0; i < entries.size(); ++i) {
+    const ScheduleEntry& entry = entries[i];
+    if (entry.needs_nodes > nodes) continue;
+    if (Happens(entry.off_parts, Prf(seed, NameKey("schedule.off"), i, 0))) continue;
+    schedule.push_back({entry.when, entry.action, entry.for_ns});
+  }
+  return schedule;
+}
+
 // Eventual namespaces keep the times and limits that the cluster has anyway.
 void SetEraOptions(Options& options) {
   EraOptions& era = options.era;
@@ -80,7 +92,7 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
   for (std::int64_t i = 1; i <= config.cluster.extra_namespaces; ++i) {
     config.namespaces.push_back({.name = Cat("extra", i)});
   }
-  config.schedule = scenario.schedule;
+  config.schedule = DrawSchedule(scenario.schedule, config.cluster.nodes, seed);
   if (scenario.script) {
     config.seed = 0;
     config.script = scenario.script;

@@ -266,6 +266,7 @@ std::string ScheduleSchema() {
   for (const ActionSpec& spec : ScheduleActions()) {
     std::string properties = Cat(
         R"("do":{"const":")", spec.name, R"("},"at":)", kSpanSchema,
+        R"(,"off":{"type":"number","minimum":0,"maximum":1})",
         R"(,"on":{"type":"object","additionalProperties":false,"required":["mark"],)",
         R"("properties":{"mark":{"$ref":"#/$defs/mark"},"nth":{"type":"integer","minimum":1}}})");
     std::string required = R"("do")";

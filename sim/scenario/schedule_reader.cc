@@ -33,6 +33,8 @@ class EntryReader {
     const auto spec = std::find_if(actions.begin(), actions.end(),
                                    [&](const ActionSpec& each) { return each.name == word->text; });
     if (spec == actions.end()) return Complaint(Under(path_, "do"), Unknown(word->text));
+    const bool optional = json.Find("off") != nullptr;
+    if (optional) scope_.fewest_nodes = scope_.most_nodes;
     for (const auto& [key, value] : json.members) {
       const absl::Status status = ReadKey(*spec, key, value);
       if (!status.ok()) return status;
@@ -45,6 +47,7 @@ class EntryReader {
         return Complaint(Under(path_, key.name), "is missing");
     }
     spec->make(parts_, entry_.action);
+    if (optional) entry_.needs_nodes = highest_node_;
     const DisconnectAction* pair = std::get_if<DisconnectAction>(&entry_.action);
     if (pair != nullptr && pair->node == pair->peer)
       return Complaint(Under(path_, "peer"), "must be another node");
@@ -68,6 +71,7 @@ class EntryReader {
     if (key == "do") return absl::OkStatus();
     if (key == "at") return ReadAt(path, json);
     if (key == "on") return ReadMark(path, json);
+    if (key == "off") return ReadOff(path, json);
     if (key == "for" && spec.lasts) return ReadSpan(path, json, 1, entry_.for_ns);
     for (const ActionKey& known : spec.keys) {
       if (known.name == key) return ReadPart(known.kind, path, json);
@@ -137,6 +141,16 @@ class EntryReader {
     return absl::OkStatus();
   }
 
+  absl::Status ReadOff(const std::string& path, const Json& json) {
+    if (scope_.resolved)
+      return Complaint(path, "is not allowed: a resolved scenario draws nothing");
+    const absl::StatusOr<std::int64_t> parts = ParseScalar(Unit::kProbability, json);
+    if (!parts.ok()) return Complaint(path, std::string(parts.status().message()));
+    if (*parts < 0 || *parts > kWhole) return Complaint(path, "must be between 0 and 1");
+    entry_.off_parts = *parts;
+    return absl::OkStatus();
+  }
+
   absl::Status ReadMark(const std::string& path, const Json& json) {
     if (json.kind != JsonKind::kObject) return Complaint(path, "must be {\"mark\": …, \"nth\": …}");
     OnMark when;
@@ -174,7 +188,7 @@ class EntryReader {
     return absl::OkStatus();
   }
 
-  absl::Status ReadNode(const std::string& path, const Json& json, NodeId& out) const {
+  absl::Status ReadNode(const std::string& path, const Json& json, NodeId& out) {
     if (json.kind != JsonKind::kNumber) return Complaint(path, "must be the number of a node");
     const absl::StatusOr<std::int64_t> value = ParseScalar(Unit::kCount, json);
     if (!value.ok()) return Complaint(path, std::string(value.status().message()));
@@ -184,6 +198,7 @@ class EntryReader {
       return Complaint(path, Cat("node ", *value, " of ", scope_.fewest_nodes, most));
     }
     out = NodeId(static_cast<std::uint32_t>(*value));
+    highest_node_ = std::max(highest_node_, *value);
     return absl::OkStatus();
   }
 
@@ -281,6 +296,9 @@ class EntryReader {
       if (!link.ok()) return link.status();
       if (!seen.insert(*link).second) return Complaint(Under(path, i), "stands twice");
       parts_.links.push_back(*link);
+      for (const LinkEnd& end : {link->from, link->to}) {
+        if (!end.is_client) highest_node_ = std::max<std::int64_t>(highest_node_, end.number);
+      }
     }
     return absl::OkStatus();
   }
@@ -381,7 +399,8 @@ class EntryReader {
   static constexpr std::int64_t kDay = 24 * 3'600'000'000'000;
 
   std::string path_;
-  const ScheduleScope& scope_;
+  ScheduleScope scope_;
+  std::int64_t highest_node_ = 0;
   ScheduleEntry entry_;
   Parts parts_;
 };

@@ -4,7 +4,7 @@
 // Model: an action is a word, the keys that it takes, and how an `Action` is made of what they said. Keys have
 //   kinds; what all of them may say stands in one `Parts`.
 // Invariants: words are unique; a word and its keys are stored in scenarios: never renamed.
-// Included by schedule*.cc only.
+// Included by schedule*.cc, the reference page and tests.
 #pragma once
 #include <string>
 #include <string_view>

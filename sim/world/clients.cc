@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/base/match.h"
 #include "engine/kv/command.h"
+#include "sim/history/reference_model.h"
 #include "sim/world/sim_clock.h"
 
 namespace quorate::sim {
@@ -17,6 +19,29 @@ std::size_t ScheduledOperations(const RunConfig& config) {
     if (std::holds_alternative<OperationAction>(entry.action)) ++count;
   }
   return count;
+}
+
+std::size_t BurstClients(const RunConfig& config) {
+  return HasBursts(config) ? static_cast<std::size_t>(config.workload.burst.clients) : 0;
+}
+
+// The counter of completed operations of this kind; its ending is the key in `workload.ops`.
+const char* CounterOf(const Call& call) {
+  if (const Read* read = std::get_if<Read>(&call)) {
+    if (!std::holds_alternative<Get>(read->query)) return "ok.range";
+    return read->stale ? "ok.stale_get" : "ok.get";
+  }
+  const Command* command = std::get_if<Command>(&call);
+  if (command == nullptr) return "ok.open_session";
+  return std::visit(
+      Match{[](const Put& put) { return put.expiry_ms == 0 ? "ok.put" : "ok.expiring_put"; },
+            [](const PutIfAbsent&) { return "ok.put_if_absent"; },
+            [](const Delete&) { return "ok.delete"; }, [](const CasValue&) { return "ok.cas"; },
+            [](const CasVersion&) { return "ok.cas_version"; },
+            [](const Increment&) { return "ok.increment"; },
+            [](const SetExpiry&) { return "ok.set_expiry"; },
+            [](const Batch&) { return "ok.batch"; }},
+      *command);
 }
 
 bool GivesUp(const ScriptedOperation& script, std::uint32_t refused) {
@@ -70,7 +95,7 @@ std::int64_t ThinkTime(const WorkloadConfig& work) {
 std::size_t Clients::EndpointsOf(const RunConfig& config) {
   const std::size_t count =
       static_cast<std::size_t>(config.workload.clients) + 1 + ScheduledOperations(config);
-  return config.script ? std::max(count, ClientsOf(config)) : count;
+  return config.script ? std::max(count, ClientsOf(config)) : count + BurstClients(config);
 }
 
 Clients::Clients(Shared& shared, Wire& wire) : shared_(shared), wire_(wire) {
@@ -106,7 +131,10 @@ Clients::Clients(Shared& shared, Wire& wire) : shared_(shared), wire_(wire) {
     client.sessions.resize(groups_.size());
     client.seen.resize(groups_.size());
     client.node = nodes_[static_cast<std::size_t>(client.other_node.Below(nodes_.size()))];
-    if (number < static_cast<std::size_t>(config.workload.clients) && !config.script) {
+    if (number >= count - BurstClients(config))
+      client.aim = Aim{Choice(shared.seed, "client.burst_operations", entity)};
+    if (client.aim ||
+        (number < static_cast<std::size_t>(config.workload.clients) && !config.script)) {
       client.uses_sessions = Choice(shared.seed, "client.uses_sessions", entity)
                                  .Chance(config.workload.sessions_parts);
       client.workload.emplace(config, shared.seed, number);
@@ -181,9 +209,31 @@ bool Clients::namespaces_known() const {
                      [](const auto& group) { return group.has_value(); });
 }
 
+void Clients::Burst(NodeId node, std::size_t name_space) {
+  for (Client& client : clients_) {
+    if (!client.aim) continue;
+    client.aim->node = node;
+    client.aim->name_space = name_space;
+    client.aim->operations_left = client.aim->count.From(shared_.config.workload.burst.operations);
+    if (!client.open) NextTurn(client);
+  }
+}
+
+std::vector<std::size_t> Clients::PendingAt(NodeId node) const {
+  std::vector<std::size_t> pending(groups_.size());
+  for (const Client& client : clients_) {
+    if (client.open && client.open->recorded && client.node == node)
+      ++pending[client.open->wanted.name_space];
+  }
+  return pending;
+}
+
 void Clients::Hold(const std::vector<NodeId>& nodes) {
   holding_ = true;
   nodes_ = nodes;
+  for (Client& client : clients_) {
+    if (client.aim) client.aim->operations_left = 0;
+  }
 }
 
 void Clients::Serve(std::int64_t bound_ns) {
@@ -221,7 +271,8 @@ void Clients::NextTurn(Client& client) {
   event.node = client.number;
   event.life = ++client.timer;
   const bool admin = client.number == administrator().number;
-  const std::int64_t pause = admin ? kAdministratorPause : client.gap.From(think_);
+  const Dist& gap = client.aim ? shared_.config.workload.burst.gap_ns : think_;
+  const std::int64_t pause = admin ? kAdministratorPause : client.gap.From(gap);
   shared_.queue.Push(shared_.now() + pause, event);
 }
 
@@ -244,18 +295,28 @@ NodeId Clients::MemberFor(GroupId group, NodeId node) const {
   return members[node.value() % members.size()];
 }
 
+Wanted Clients::Choose(Client& client) {
+  const WallTime date = SimClock().At(shared_.now()).wall;
+  if (client.aim) {
+    --client.aim->operations_left;
+    client.node = client.aim->node;
+    return client.workload->NextIn(client.aim->name_space, date);
+  }
+  const bool stranger = std::find(nodes_.begin(), nodes_.end(), client.node) == nodes_.end();
+  if (client.move.Chance(shared_.config.workload.move_parts) || stranger)
+    client.node = PickNode(client);
+  return client.workload->Next(serving_, date);
+}
+
 bool Clients::OnTurn(Client& client) {
   if (client.open || holding_) return false;
   if (shared_.config.script) return BeginScripted(client);
   if (client.number == administrator().number) {
     return CreateNext(client);
   }
-  if (!client.workload) return false;
-  const bool stranger = std::find(nodes_.begin(), nodes_.end(), client.node) == nodes_.end();
-  if (client.move.Chance(shared_.config.workload.move_parts) || stranger)
-    client.node = PickNode(client);
+  if (!client.workload || (client.aim && client.aim->operations_left == 0)) return false;
   Open open;
-  open.wanted = client.workload->Next(serving_, SimClock().At(shared_.now()).wall);
+  open.wanted = Choose(client);
   if (!groups_[open.wanted.name_space]) open.wanted.name_space = 0;
   const GroupId group = *groups_[open.wanted.name_space];
   client.node = MemberFor(group, client.node);
@@ -496,9 +557,7 @@ void Clients::OnRefused(Client& client, const ClientAnswer& answer) {
                          IsOfFormerEpoch(open, answer.outcome) ||
                          IsFinal(open.request, answer.outcome.refusal);
   // No node takes as much as that, so nobody is to be asked again.
-  const bool too_big =
-      answer.outcome.refusal == Refusal::kTooBig &&
-      open.request.payload.size() > shared_.config.cluster.options.kv.max_batch_bytes;
+  const bool too_big = answer.outcome.refusal == Refusal::kTooBig && IsOversized(open);
   Judge(open,
         busy || gone || too_big || by_design ? EdgeChecks::Served::How::kNoMatter
                                              : EdgeChecks::Served::How::kRefused,
@@ -526,6 +585,15 @@ void Clients::OnRefused(Client& client, const ClientAnswer& answer) {
     return;
   }
   Finish(client, OutcomeClass::kFail, &answer.outcome, answer.node);
+}
+
+// A strong namespace reports a key or value over the limit in its reply; an eventual one refuses it.
+bool Clients::IsOversized(const Open& open) const {
+  const KvLimits& limits = shared_.config.cluster.options.kv;
+  if (open.request.payload.size() > limits.max_batch_bytes) return true;
+  if (!open.recorded) return false;
+  const Command* command = std::get_if<Command>(&shared_.recorder.at(open.record).call);
+  return command != nullptr && ExceedsLimits(*command, limits.sizes());
 }
 
 // Whether it was told that its namespace is gone, and it is.
@@ -588,6 +656,7 @@ void Clients::Finish(Client& client, OutcomeClass outcome, const Outcome* answer
   const Operation& operation = shared_.recorder.at(open.record);
   shared_.serial.OnComplete(open.record, operation);
   shared_.operations.Add(NameOf(outcome));
+  if (outcome == OutcomeClass::kOk) shared_.operations.Add(CounterOf(operation.call));
   ++completed_;
   if (shared_.trace.textual())
     shared_.trace.Say(ClientName(client.number) + " ends " + Render(operation));

@@ -7,7 +7,7 @@
 //   applied"; info otherwise, after which the client goes on as a new process.
 //   In a resolved scenario all of this is written: when each operation begins, where and when it is tried again.
 //   Behind the clients proper stand the administrator, who creates the namespaces, and one client for each
-//   operation of the schedule. A namespace that was dropped is created anew, under another number; whoever asked something
+//   operation of the schedule, and then those that act only in bursts (bursts.h). A namespace that was dropped is created anew, under another number; whoever asked something
 //   of the old one is told that there is no such namespace, and asks elsewhere until the new one is known.
 // Invariants: every operation is told to the recorder and the serial-point check at its beginning and its end.
 // Violations: LIVE-2 an operation of the serve phase that is not answered in time, or refused.
@@ -41,6 +41,12 @@ class Clients {
   bool OnEvent(const Event& event);
   // A scheduled operation. `nth` of the schedule.
   void Issue(std::size_t nth, const OperationAction& action, NodeId node);
+  // Every burst client sends a few operations of the namespace to the node.
+  void Burst(NodeId node, std::size_t name_space);
+  // The node that the client sent its last operation to.
+  NodeId NodeOf(std::size_t client) const { return clients_[client].node; }
+  // By namespace: how many operations are pending at the node.
+  std::vector<std::size_t> PendingAt(NodeId node) const;
 
   // ---- phases ------------------------------------------------------------------------------------------
   // Nobody begins anything new; what is open goes on, at these nodes only.
@@ -84,6 +90,12 @@ class Clients {
     const ScriptedOperation* script = nullptr;  // where everything is written
     std::size_t recorded_as = kNotRecorded;
   };
+  struct Aim {  // of a burst client
+    Choice count;
+    NodeId node{};
+    std::size_t name_space = 0;
+    std::int64_t operations_left = 0;
+  };
   struct Client {
     std::uint16_t number = 0;
     bool uses_sessions = false;
@@ -94,6 +106,7 @@ class Clients {
     std::uint32_t operations = 0;
     std::uint32_t timer = 0;  // which timeout event counts
     std::optional<Workload> workload;
+    std::optional<Aim> aim;
     Choice gap, move, other_node, retry, go_on, reopen;
     std::vector<std::size_t> script;  // its operations
     std::size_t script_next = 0;
@@ -102,12 +115,15 @@ class Clients {
   bool OnTurn(Client& client);
   bool OnTimeout(Client& client, const Event& event);
   bool OnAnswer(std::uint32_t slot);
+  // Chooses the next operation, and the node that it is sent to.
+  Wanted Choose(Client& client);
   void Begin(Client& client, Open open, const Call& call);
   void Attempt(Client& client);
   void SetTimer(Client& client);
   void Finish(Client& client, OutcomeClass outcome, const Outcome* answer, NodeId node);
   void OnDone(Client& client, const ClientAnswer& answer);
   void OnRefused(Client& client, const ClientAnswer& answer);
+  bool IsOversized(const Open& open) const;
   bool IsGone(const Open& open, Refusal refusal) const;
   void NextTurn(Client& client);
   NodeId PickNode(Client& client);

@@ -133,8 +133,12 @@ Quota Workload::MakeQuota() {
 }
 
 Wanted Workload::Next(bool serving, WallTime date) {
+  return Draw(static_cast<std::size_t>(where_.Below(config_.namespaces.size())), serving, date);
+}
+
+Wanted Workload::Draw(std::size_t name_space, bool serving, WallTime date) {
   Wanted wanted;
-  wanted.name_space = static_cast<std::size_t>(where_.Below(config_.namespaces.size()));
+  wanted.name_space = name_space;
   std::vector<std::int64_t> shares = shares_;
   const std::uint64_t kind_bits = kind_.Bits();
   for (const Kind disturbs : {Kind::kTransfer, Kind::kDropNamespace, Kind::kSwitchMode,

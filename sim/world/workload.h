@@ -47,6 +47,8 @@ class Workload {
 
   // `serving`: no leadership is to be handed over any more, no namespace to be dropped.
   Wanted Next(bool serving, WallTime date);
+  // A read or a write in this namespace.
+  Wanted NextIn(std::size_t name_space, WallTime date) { return Draw(name_space, true, date); }
   // What the answer to the client's last operation has shown.
   void Learn(const Wanted& wanted, const KvReply& reply);
 
@@ -56,6 +58,7 @@ class Workload {
     Version version;
     std::optional<std::string> value;
   };
+  Wanted Draw(std::size_t name_space, bool serving, WallTime date);
   std::string NewValue();
   std::string KeyName(std::uint64_t key) const { return "k" + std::to_string(10'000 + key); }
   // Others (the schedule) write keys of their own, and a range shows those, too.

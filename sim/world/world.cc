@@ -66,6 +66,7 @@ World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& set
       wire_(shared_, Clients::EndpointsOf(config)),
       landmarks_(shared_, wire_.net()),
       clients_(shared_, wire_),
+      bursts_(shared_, wire_.net(), machines_, clients_),
       faults_(shared_, wire_, machines_, clients_),
       administrator_(shared_, machines_, clients_),
       phases_(shared_, wire_, machines_, clients_, faults_),
@@ -106,6 +107,7 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
       retries_seen_ = shared_.serial.counts().retries;
       Mark(shared_, "session.retry_answered_from_table");
     }
+    bursts_.OnEvent(event);
     faults_.OnMarks();
     coverage_.OnEvent(event);
     after_event();

@@ -10,6 +10,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "sim/world/administrator.h"
+#include "sim/world/bursts.h"
 #include "sim/world/clients.h"
 #include "sim/world/coverage.h"
 #include "sim/world/faults.h"
@@ -61,6 +62,7 @@ class World {
   Landmarks landmarks_;
   Machines machines_;
   Clients clients_;
+  Bursts bursts_;
   Faults faults_;
   Administrator administrator_;
   Phases phases_;
