@@ -148,6 +148,10 @@ void Replica::ChangeEventual(StepContext& context, Raft& raft, ChangeConfigurati
   const auto comes = std::find_if(now.learners.begin(), now.learners.end(), is_wanted);
   const auto goes = std::find_if_not(now.incoming.begin(), now.incoming.end(), is_wanted);
   if (comes != now.learners.end()) {
+    // It can hold the era's writes while the snapshot is still in flight. As a voter without the log it could block the commit
+    // that a restarted leader waits for before it sends a snapshot (Raft::LacksAnEra).
+    const Progress* peer = raft.progress(*comes);
+    if (peer != nullptr && peer->match < raft.configuration_index()) return;
     change.changes.push_back({ChangeKind::kAddVoter, *comes});
   } else if (goes != now.incoming.end()) {
     change.changes.push_back(
