@@ -92,7 +92,7 @@ foreach part : range(resolve_parts)
     'world_resolve_test_@0@'.format(part),
     program,
     args: 'world_resolve_test',
-    suite: 'unit',
+    suite: ['unit', 'slow'],
     timeout: 120,
     env: {
       'QUORATE_ROOT': meson.project_source_root(),
@@ -114,21 +114,21 @@ test(
   'cli_suite_test',
   find_program('cli_suite_test.sh'),
   args: [fake_quorate_sim, py.full_path(), meson.current_source_dir() / 'histories'],
-  suite: 'unit',
+  suite: ['unit', 'slow'],
   timeout: 120,
 )
 test(
   'cli_shrink_test',
   find_program('cli_shrink_test.sh'),
   args: [fake_quorate_sim, py.full_path()],
-  suite: 'unit',
+  suite: ['unit', 'slow'],
   timeout: 240,
 )
 test(
   'cli_shards_test',
   find_program('cli_shards_test.sh'),
   args: fake_quorate_sim,
-  suite: 'unit',
+  suite: ['unit', 'slow'],
   timeout: 240,
 )
 

@@ -133,7 +133,7 @@ class Shard(Recipe):
         self.assertEqual(list(self.results.glob('out-0/*')), [])
 
     def test_what_is_no_folder_of_shards_is_told_in_one_line(self):
-        for folder, said in ((self.work / 'nowhere', 'no folder'), (self.scenarios, 'no shard-*.json in')):
+        for folder, said in ((self.work / 'nowhere', 'no directory'), (self.scenarios, 'no shard-*.json in')):
             merged = call(CI / 'merge.sh', folder, QUORATE_SIM=SIM)
             self.assertEqual((merged.returncode, merged.stdout), (64, ''))
             self.assertEqual(merged.stderr, f'merge.sh: {said} "{folder}"\n')

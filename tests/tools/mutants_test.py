@@ -64,23 +64,23 @@ class Patches(InFolder):
     def test_an_id_is_a_letter_and_two_digits_and_perhaps_a_letter(self):
         self.assertEqual(self.parse(HEADER.replace('X01', 'D04b')).row, 'D04')
         for wrong in ['1', 'A1', 'A001', 'a01', 'A01B']:
-            self.refuses(HEADER.replace('X01', wrong) + DIFF, 'id is a letter and two digits')
+            self.refuses(HEADER.replace('X01', wrong) + DIFF, 'id must be a letter and two digits')
 
     def test_the_class_says_how_many_seeds_it_is_given(self):
         for klass, seeds in [('E', 1000), ('M', 5000), ('H', 5000)]:
             self.assertEqual(self.parse(HEADER.replace('class: E', f'class: {klass}')).seeds, seeds)
-        self.refuses(HEADER.replace('class: E', 'class: S') + DIFF, 'class is one of E M H')
+        self.refuses(HEADER.replace('class: E', 'class: S') + DIFF, 'class must be one of E M H')
 
     def test_a_bug_of_our_own_may_be_rarer_than_its_class_and_a_row_of_the_catalogue_may_not(self):
         self.assertEqual(self.parse(HEADER + '# rarity: 8\n').seeds, 8000)
-        self.refuses(HEADER + '# rarity: 100\n' + DIFF, 'rarity is a number')
-        self.refuses(HEADER.replace('X01', 'A01') + '# rarity: 2\n' + DIFF, 'rarity is for bugs of our own')
+        self.refuses(HEADER + '# rarity: 100\n' + DIFF, 'rarity must be a number')
+        self.refuses(HEADER.replace('X01', 'A01') + '# rarity: 2\n' + DIFF, 'rarity is not allowed')
 
     def test_its_own_schedule_is_run_twenty_times_or_as_often_as_it_says(self):
         self.assertEqual(self.parse(HEADER).schedule_seeds, 20)
         self.assertEqual(self.parse(HEADER + '# schedule_seeds: 200\n').schedule_seeds, 200)
         for wrong in ['0', '201', 'ten']:
-            self.refuses(HEADER + f'# schedule_seeds: {wrong}\n' + DIFF, 'schedule_seeds is a number')
+            self.refuses(HEADER + f'# schedule_seeds: {wrong}\n' + DIFF, 'schedule_seeds must be a number')
 
     def test_it_touches_engine_and_storage_only(self):
         self.refuses(HEADER + DIFF.replace('engine/a.cc', 'sim/a.cc'), 'touches sim/a.cc')
@@ -125,7 +125,7 @@ class Patches(InFolder):
         reasons['A01'] = reasons['Z01'] = 'x'
         both, none = mutant_patches.wrong_rows([mutant], reasons)
         self.assertRegex(both, '^A01: waiting.json says why there is no mutant, and there is x')
-        self.assertRegex(none, '^Z01: waiting.json names a row that is none')
+        self.assertRegex(none, '^Z01: waiting.json names an unknown bug ID')
 
 
 class Refresh(InFolder):
@@ -457,23 +457,30 @@ class Ablations(InFolder):
 
 
 class Kills(InFolder):
-    """With the fake: seed 13 is the first that fails."""
+    """The mutant is the fake, whose seed 13 is the first that fails."""
 
-    def kills(self, schedule_seeds, seeds):
+    def kills(self, schedule_seeds, seeds, control=None):
         self.write('scenarios/smoke/a.json', '{"format": 1, "about": "A."}')
+        passing = self.write('passes', '#!/bin/sh\nfor last; do :; done\n'
+                                       '[ "$last" = --help ] || echo \'{"runs": 1, "findings": []}\' >"$last"\n')
+        passing.chmod(0o755)
         mutant = mutant_patches.parse('x', f'{HEADER}# schedule_seeds: {schedule_seeds}\n{DIFF}')
         bench = mutants.Bench(mutants.parse_arguments(['--kill', '-j1', '--seeds', str(seeds)]))
         bench.work = bench.suite_folder = self.folder
         bench.runs = mutant_runs.Simulations(mutant_runs.Verdicts(True, self.folder), {}, bench.arguments, ['scenarios/smoke'])
-        bench.programs_of = lambda named: {'x': (FAKE, bench.builder.submit(lambda: FAKE))}
+        bench.programs_of = lambda named: {name: (program, bench.builder.submit(pathlib.Path, program))
+                                           for name, program in [('x', FAKE), ('control', control or passing)]}
         with (unittest.mock.patch.object(mutant_patches, 'schedule_of', return_value=b'{"format": 1, "about": "X."}'),
               contextlib.redirect_stdout(io.StringIO()) as out):
             return mutants.run_kills(bench, [mutant]), ' '.join(out.getvalue().split()[2:])
 
     def test_the_schedule_is_tried_first_then_the_standard_scenarios_and_a_survivor_fails(self):
-        self.assertEqual(self.kills(20, 5), (0, 'killed by I-7 after 13 seeds of its directed schedule'))
+        self.assertEqual(self.kills(20, 5), (0, 'killed by I-7 after 13 seeds of its directed scenario'))
         self.assertEqual(self.kills(5, 20), (0, 'killed by I-7 after 13 seeds of the standard scenarios'))
         self.assertEqual(self.kills(5, 6), (4, 'NOT KILLED (survived) after 6 seeds of the standard scenarios'))
+
+    def test_a_schedule_that_also_fails_without_the_bug_kills_nothing(self):
+        self.assertEqual(self.kills(20, 5, control=FAKE)[0], 4)
 
     def test_the_sample_is_repeatable_and_reaches_every_mutant_as_the_sources_change(self):
         names = list('abcdefgh')
@@ -499,14 +506,14 @@ class CommandLine(unittest.TestCase):
         self.assertEqual(told.getvalue().count('\n'), 1)
 
     def test_wrong_usage_is_told_in_one_line(self):
-        self.refuses(['vote-not-persited'], 'no mutant "vote-not-persited"; "vote-not-persisted" is one')
-        self.refuses(['--seeds', '0'], '"0" is not a number from 1 on')
+        self.refuses(['vote-not-persited'], 'no mutant "vote-not-persited"; did you mean "vote-not-persisted"?')
+        self.refuses(['--seeds', '0'], '"0" is not a positive integer')
         self.refuses(['--sedes', '5'], '--sedes')
-        self.refuses(['--first-seed', '-1'], 'not negative')
+        self.refuses(['--first-seed', '-1'], 'must not be negative')
         self.refuses(['--ablate', 'everything'], "invalid choice: 'everything'")
         self.refuses(['--sample', '2', 'vote-not-persisted'], '--sample chooses the mutants itself')
         self.refuses(['--kill', 'control'], 'cannot be combined')
-        self.refuses(['--markdown', 'x', '--seeds', '5'], '--markdown is of all mutants')
+        self.refuses(['--markdown', 'x', '--seeds', '5'], '--markdown is for all mutants')
 
 
 class Cases(unittest.TestCase):

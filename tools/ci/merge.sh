@@ -13,7 +13,7 @@ set -u
 folder=$1
 sim=${QUORATE_SIM:-build/sim/quorate-sim}
 [ -d "$folder" ] || {
-  printf 'merge.sh: no folder "%s"\n' "$folder" >&2
+  printf 'merge.sh: no directory "%s"\n' "$folder" >&2
   exit 64
 }
 set -- "$folder"/shard-*.json

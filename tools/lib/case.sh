@@ -3,7 +3,7 @@
 # run_cases FILE... — each is one program: the engine, the codec and GoogleTest, no simulator. Exit 1 if one is red.
 run_cases() {
   if [ $# -eq 0 ]; then
-    printf 'tools/dev case: needs a file that quorate-sim replay --test wrote\n' >&2
+    printf 'tools/dev case: needs a file written by quorate-sim replay --test\n' >&2
     exit 64
   fi
   for file in "$@"; do

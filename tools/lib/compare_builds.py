@@ -20,7 +20,7 @@ def run_suite(program, arguments, folder):
                            str(arguments.first_seed), '--json', str(report)], capture_output=True, text=True,
                           check=False)
     if done.returncode != 0 and not report.is_file():
-        sys.exit(f'{program} ended with {done.returncode}\n{done.stdout}{done.stderr}')
+        sys.exit(f'{program} exited with {done.returncode}\n{done.stdout}{done.stderr}')
     return json.loads(report.read_text(encoding='utf-8'))
 
 
@@ -39,7 +39,7 @@ def name_first_difference(programs, files, arguments):
             for program, digest in found.items():
                 print(f'  {digest}  {program}')
             return
-    print('each run by itself is the same in all builds: what differs is how they are added up')
+    print('every single run has the same digest in all builds; only the combined digest differs')
 
 
 def main(argv):

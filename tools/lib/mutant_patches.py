@@ -75,16 +75,16 @@ def check_header(header):
         if key not in header:
             raise BadPatch(f'the header has no line "# {key}: …"')
     if not re.fullmatch('[A-Z][0-9]{2}[a-z]?', header['id']):
-        raise BadPatch(f'id is a letter and two digits, not "{header["id"]}"')
+        raise BadPatch(f'id must be a letter and two digits, not "{header["id"]}"')
     if header['class'] not in SEEDS_OF_CLASS:
-        raise BadPatch(f'class is one of {" ".join(SEEDS_OF_CLASS)}, not "{header["class"]}"')
+        raise BadPatch(f'class must be one of {" ".join(SEEDS_OF_CLASS)}, not "{header["class"]}"')
     if not re.fullmatch('[1-9][0-9]?', header.get('rarity', '1')):
-        raise BadPatch('rarity is a number from 1 to 99')
+        raise BadPatch('rarity must be a number from 1 to 99')
     if 'rarity' in header and header['id'][:3] in rows():
-        raise BadPatch('rarity is for bugs of our own; a row of the catalogue has the seeds of its class')
+        raise BadPatch('rarity is not allowed for the IDs A to G; they get the seeds of their class')
     seeds = header.get('schedule_seeds', '1')
     if not re.fullmatch('[1-9][0-9]{0,2}', seeds) or int(seeds) > MOST_SCHEDULE_SEEDS:
-        raise BadPatch(f'schedule_seeds is a number from 1 to {MOST_SCHEDULE_SEEDS}')
+        raise BadPatch(f'schedule_seeds must be a number from 1 to {MOST_SCHEDULE_SEEDS}')
 
 
 def parse(name, text):
@@ -102,17 +102,17 @@ def parse(name, text):
         if line.startswith(('--- ', '+++ ')):
             path = line[4:].split('\t')[0].strip()
             if path == '/dev/null' or not re.match(r'[ab]/', path):
-                raise BadPatch(f'{path}: a mutant changes files that exist, named a/… and b/…')
+                raise BadPatch(f'{path}: a mutant may change only files that exist, named a/… and b/…')
             files.append(path[2:])
     files = sorted(set(files))
     if not files:
-        raise BadPatch('holds no diff')
+        raise BadPatch('contains no diff')
     for path in files:
         if not path.startswith(MAY_TOUCH):
-            raise BadPatch(f'touches {path}; a mutant touches {" and ".join(MAY_TOUCH)} only')
+            raise BadPatch(f'touches {path}; a mutant may touch {" and ".join(MAY_TOUCH)} only')
     lines = sum(1 for line in diff if line[0] in '+-' and not line.startswith(('--- ', '+++ ')))
     if not 0 < lines <= MAX_LINES:
-        raise BadPatch(f'changes {lines} lines; a mutant changes 1 to {MAX_LINES}')
+        raise BadPatch(f'changes {lines} lines; a mutant may change 1 to {MAX_LINES}')
     return Mutant(name, header, ''.join(diff), lines, files)
 
 
@@ -140,7 +140,7 @@ def schedule_of(name, folder=PATCHES):
     content = file.read_bytes()
     try:
         if not isinstance(json.loads(content), dict):
-            raise BadPatch(f'{name}.json: is no JSON object')
+            raise BadPatch(f'{name}.json: is not a JSON object')
     except ValueError as wrong:
         raise BadPatch(f'{name}.json: {wrong}') from wrong
     return content
@@ -162,7 +162,7 @@ def load_all(folder=PATCHES, root=ROOT):
             apply(mutant, root)
             schedule_of(mutant.name, folder)
             if mutant.id in owner:
-                raise BadPatch(f'has the id of {owner[mutant.id]}; a second patch of a row is called {mutant.row}b')
+                raise BadPatch(f'has the id of {owner[mutant.id]}; give a second patch for one bug the id {mutant.row}b')
             owner[mutant.id] = mutant.name
             good.append(mutant)
         except BadPatch as wrong:
@@ -179,11 +179,11 @@ def wrong_rows(mutants, reasons):
             wrong.append(f'{row}: no mutant, and waiting.json does not say why')
         if row in have and row in reasons:
             wrong.append(f'{row}: waiting.json says why there is no mutant, and there is {have[row]}')
-    wrong += [f'{row}: waiting.json names a row that is none' for row in sorted(set(reasons) - set(rows()))]
+    wrong += [f'{row}: waiting.json names an unknown bug ID' for row in sorted(set(reasons) - set(rows()))]
     return wrong
 
 
 def nearest(name, names):
-    """' "x" is one', or '' if nothing is near."""
+    """'; did you mean "x"?', or '' if nothing is near."""
     near = difflib.get_close_matches(name, names, 1, 0.4)
-    return f'; "{near[0]}" is one' if near else ''
+    return f'; did you mean "{near[0]}"?' if near else ''

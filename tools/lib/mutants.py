@@ -1,14 +1,13 @@
 #!/usr/bin/env python3
-"""Puts known bugs into the engine, one at a time, and sees whether the simulator finds them.
+"""Injects known bugs into the engine, one at a time, and checks that the simulator finds them.
 
-A mutant is a file tests/mutants/NAME.patch (see tests/mutants/README.md). Each is built in build/mutants/tree, while
-the one before it is simulated: the standard scenarios until the first failure, then its own schedule, which has to
-show the bug and has to pass without it. The control, the tree without a patch, must survive the same seeds. A verdict
-is kept until something that it depends on changes, so an interrupted run goes on where it was. With --ablate the
-mutants that were found are looked for again with a check or a fault left out.
+A mutant is a file tests/mutants/NAME.patch (see tests/mutants/README.md). Each is built in build/mutants/tree while the
+previous one is simulated: first the standard scenarios until one fails, then its directed scenario, which must fail with
+the bug and pass without it. The control, the unpatched tree, must pass the same seeds. Verdicts are cached until their
+inputs change, so an interrupted run resumes.
 
-Exit: 0 every mutant was found, its own schedule shows it, and the control survived; 4 not so, or a patch is not what
-it should be; 64 wrong usage; 70 a mutant could not be built or run; 130 interrupted.
+Exit codes: 0 success; 4 a mutant survived, the control failed or a patch is invalid; 64 wrong usage; 70 a mutant could
+not be built or run; 130 interrupted.
 """
 import argparse
 import concurrent.futures
@@ -46,7 +45,7 @@ class Parser(argparse.ArgumentParser):
 
 def positive(text):
     if not text.isdecimal() or int(text) < 1:
-        raise argparse.ArgumentTypeError(f'"{text}" is not a number from 1 on')
+        raise argparse.ArgumentTypeError(f'"{text}" is not a positive integer')
     return int(text)
 
 
@@ -54,36 +53,36 @@ def parse_arguments(argv):
     parser = Parser(prog='tools/dev mutants')
     parser.add_argument('names', nargs='*', metavar='NAME')
     parser.add_argument('--seeds', type=positive, metavar='N',
-                        help='so many for each, whatever its class (E 1000, M and H 5000)')
+                        help='seeds per mutant (default by class: E 1000, M and H 5000)')
     parser.add_argument('--first-seed', type=int, default=1, metavar='N')
     parser.add_argument('-j', dest='jobs', type=positive, default=os.cpu_count() or 1, metavar='N',
-                        help='worker processes (one a core)')
-    parser.add_argument('--list', action='store_true', help='name the mutants and what they are')
-    parser.add_argument('--check', action='store_true', help='only see that patches apply and schedules can be read')
+                        help='worker processes (default: one per core)')
+    parser.add_argument('--list', action='store_true', help='list the mutants')
+    parser.add_argument('--check', action='store_true', help='only check that the patches apply and their scenarios are valid')
     parser.add_argument('--kill', action='store_true',
-                        help='only check that each mutant fails: on its directed schedule, or else on the standard scenarios')
+                        help='only check that each mutant fails: on its directed scenario, or else on the standard scenarios')
     parser.add_argument('--sample', type=positive, metavar='N',
                         help='--kill N mutants; the choice changes with the sources of the simulator')
     parser.add_argument('--refresh', action='store_true',
                         help='rewrite the patches that no longer apply because the code has moved')
     parser.add_argument('--build', action='store_true', help='only build the programs')
     parser.add_argument('--program', metavar='FILE',
-                        help='with --check: the simulator of this tree; own schedules must pass on it')
-    parser.add_argument('--fresh', action='store_true', help='forget earlier verdicts')
+                        help='with --check: an unpatched simulator, which must pass the directed scenarios')
+    parser.add_argument('--fresh', action='store_true', help='ignore cached verdicts')
     parser.add_argument('--shrink', type=int, default=SHRINK_S, metavar='S',
                         help=f'seconds to shrink each first failure ({SHRINK_S}); 0 = off')
-    parser.add_argument('--markdown', metavar='FILE', help='write the table, what waits and known ablations as a page')
+    parser.add_argument('--markdown', metavar='FILE', help='write the results, waived bugs and cached ablations as a page')
     parser.add_argument('--ablate', choices=mutant_ablations.KINDS,
-                        help='which check, or which fault, left out, loses which mutants?')
+                        help='report which mutants are missed without each check or fault')
     arguments = parser.parse_args(argv)
     if arguments.markdown and (arguments.names or arguments.seeds or arguments.ablate):
-        raise Usage('--markdown is of all mutants, each with the seeds of its class')
+        raise Usage('--markdown is for all mutants; it cannot be combined with names, --seeds or --ablate')
     if arguments.sample and arguments.names:
         raise Usage('--sample chooses the mutants itself; to name them, use --kill')
     if (arguments.kill or arguments.sample) and (arguments.markdown or arguments.ablate or CONTROL in arguments.names):
         raise Usage('--kill and --sample cannot be combined with --markdown, --ablate or the control')
     if arguments.first_seed < 0 or arguments.shrink < 0:
-        raise Usage('--first-seed and --shrink are not negative')
+        raise Usage('--first-seed and --shrink must not be negative')
     return arguments
 
 
@@ -142,14 +141,16 @@ class Bench:
                 say(f'[{number}/{len(named)}] {name}: up to {seeds} seeds …')
             yield self.row_of(name, mutant, seeds, programs[name][1], programs[CONTROL][1])
 
-    def kill(self, mutant, program):
-        """(where it was simulated last, the result). The directed schedule comes first because it is the quickest."""
-        content = mutant_patches.schedule_of(mutant.name)
-        if content is not None:
-            folder = mutant_builds.keep(self.work / 'schedules', {f'{mutant.name}.json': content})
-            result = self.runs.run_schedule(program, folder, mutant.name, content, mutant.schedule_seeds)
-            if mutant_runs.verdict_of(result) == 'found' and result['caught_by'] != 'GATE':
-                return 'its directed schedule', result
+    def kill(self, mutant, program, control):
+        """(what was simulated last, the result). The directed scenario comes first because it is the quickest.
+
+        It counts only if the unpatched program `control` passes it.
+        """
+        row = Row(mutant.name, mutant)
+        self.add_schedule(row, program, control)
+        if row.schedule_word.startswith('ok'):
+            return 'its directed scenario', row.schedule
+        say(f'tests/mutants/{mutant.name}.json: {row.schedule_word}')
         return 'the standard scenarios', self.runs.run_suite(program, self.suite_folder, self.arguments.seeds or mutant.seeds)
 
     def losses(self, kind, named):
@@ -206,7 +207,7 @@ class Bench:
         self.builder.shutdown()
 
 
-def check(good, bad, program):
+def check(good, bad, program, seeds=None):
     """What CI asks: do patches apply, can own schedules be read, do they pass without the bug?"""
     wrong = len(bad)
     without = []
@@ -216,20 +217,20 @@ def check(good, bad, program):
             without.append(mutant.name)
         elif program:
             result = mutant_runs.simulate(program, mutant_patches.PATCHES, [f'{mutant.name}.json'],
-                                          ['--seeds', str(mutant.schedule_seeds), '--first-seed', '1', '--fail-fast',
+                                          ['--seeds', str(seeds or mutant.schedule_seeds), '--first-seed', '1', '--fail-fast',
                                            *mutant_runs.unshrunk(program)])
             if result['code'] != mutant_runs.PASS:
                 say(f'tests/mutants/{mutant.name}.json: without the bug, after {result["seeds"]} seeds, '
                     f'{result["caught_by"]}: {result["what"]}')
                 wrong += 1
     if without:
-        say('no schedule of its own: ' + ' '.join(without))
+        say('no directed scenario: ' + ' '.join(without))
     # What is wrong with a patch is told already: that its row has no mutant does not have to be told, too.
     rows = mutant_patches.wrong_rows(good, mutant_patches.waiting()) if not bad else []
     for line in rows:
         say(line)
         wrong += 1
-    say(f'{len(good)} patches apply, {len(bad)} do not')
+    say(f'{len(good)} patches apply, {len(bad)} do not' + ('; try tools/dev mutants --refresh' if bad else ''))
     return GATE if wrong else 0
 
 
@@ -275,10 +276,10 @@ def run_kills(bench, mutants):
     """One line for each mutant. A mutant that cannot be built or run does not stop the others."""
     code = 0
     try:
-        programs = bench.programs_of([(mutant.name, mutant) for mutant in mutants])
+        programs = bench.programs_of([(CONTROL, None), *((mutant.name, mutant) for mutant in mutants)])
         for mutant in mutants:
             try:
-                where, result = bench.kill(mutant, programs[mutant.name][1].result())
+                where, result = bench.kill(mutant, programs[mutant.name][1].result(), programs[CONTROL][1])
             except (mutant_builds.BuildError, mutant_runs.RunError) as wrong:
                 say(f'{mutant.name}: {wrong}')
                 code = SOFTWARE
@@ -354,7 +355,7 @@ def main(argv):
     for name, wrong in bad:
         say(f'tests/mutants/{name}.patch: {wrong}')
     if arguments.check:
-        return check(good, bad, pathlib.Path(arguments.program).resolve() if arguments.program else None)
+        return check(good, bad, pathlib.Path(arguments.program).resolve() if arguments.program else None, arguments.seeds)
     if arguments.list:
         return GATE if bad else 0
     named = [(name, known.get(name)) for name in arguments.names or [CONTROL, *known]
@@ -363,7 +364,7 @@ def main(argv):
     try:
         code = run_all(named, arguments)
     except KeyboardInterrupt:
-        say('interrupted; what was found out is kept')
+        say('interrupted; the verdicts so far are cached')
         return INTERRUPTED
     asked_for = [name for name, _ in bad if not arguments.names or name in arguments.names]
     return code or (GATE if asked_for else 0)

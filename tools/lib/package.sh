@@ -19,7 +19,7 @@ make_package() {
   depends=$(cd "$stage" && dpkg-shlibdeps -O usr/bin/* 2>/dev/null | sed 's/^shlibs:Depends=//')
   rm -r "$stage/debian"
   [ -n "$depends" ] || {
-    echo 'tools/dev: dpkg-shlibdeps does not say which libraries the programs need' >&2
+    echo 'tools/dev: dpkg-shlibdeps could not determine the libraries that the programs need' >&2
     return 70
   }
   cat >"$stage/DEBIAN/control" <<TEXT

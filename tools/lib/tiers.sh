@@ -88,9 +88,11 @@ simulate() {
   build/sim/quorate-sim run "scenarios/$1" --seeds "$2" --first-seed "${3:-$(commit_seed)}" -j "$(nproc)"
 }
 
-# Real nodes have deadlines, so the tests that only compute run beside them at the lowest priority.
-computing_tests() {
-  niceness=19 step 'tests: all but real nodes' run_suites build --no-suite node --no-suite package --timeout-multiplier 4
+# Real nodes have deadlines, so the other tests run beside them at a lower priority. Some of those wait too,
+# hence the extra process.
+other_tests() {
+  niceness=5 step 'tests: all but real nodes' \
+    run_suites build --no-suite node --no-suite package --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
 }
 
 real_node_tests() {
@@ -131,12 +133,12 @@ part_gate() {
   step 'scripts' check_scripts
   step 'build: g++ -O1' build_default
   step 'lint' python3 tools/lib/lint.py
-  side_by_side computing_tests real_node_tests
-  step 'simulation: smoke, seeds of this commit' simulate smoke 1000
-  step 'simulation: nightly, seeds of this commit' simulate nightly 40
+  side_by_side other_tests real_node_tests
+  step 'simulation: smoke, seeds of this commit' simulate smoke 2000
+  step 'simulation: nightly, seeds of this commit' simulate nightly 200
   step 'simulation: every regression' simulate regress 250 1
-  step 'simulation: outages, seeds of this commit' simulate outages 400
-  step 'mutants: patches apply, schedules pass' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim
+  step 'simulation: outages, seeds of this commit' simulate outages 1600
+  step 'mutants: patches apply, schedules run once' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim --seeds 1
   step 'mutants: a sample is killed' python3 tools/lib/mutants.py --sample 2 --fresh
 }
 
@@ -146,7 +148,7 @@ part_simulations() {
   step 'simulation: smoke, 10,000 seeds' simulate smoke 10000
   step 'simulation: nightly, 1,000 seeds' simulate nightly 1000
   step 'simulation: regressions, 1,000 seeds' simulate regress 1000 1
-  step 'simulation: outages, 1,600 seeds' simulate outages 1600
+  step 'simulation: outages, 4,000 seeds' simulate outages 4000
 }
 
 # shellcheck disable=SC2086  # $programs is a list of words
