@@ -14,8 +14,6 @@ nodes-tsan   the tests of real nodes under TSan
 non-unity    every source compiled on its own
 mutants      every mutant built and killed'
 
-programs='node/quorate-node tools/cli/quorate sim/quorate-sim'
-
 # ---- formatting ------------------------------------------------------------------------------------------------------
 
 # Major versions of clang-format lay out some code differently, so only one of them can check the tree.
@@ -71,6 +69,13 @@ build_with_clang() {
 
 build_asan() {
   build_with_clang build-asan address,undefined "$@"
+}
+
+# build_sanitized_nodes DIRECTORY SANITIZERS — what the tests of real nodes use, but not the other test programs.
+build_sanitized_nodes() {
+  build_with_clang "$1" "$2" node/quorate-node
+  # Meson builds the dependencies of the selected tests, and then runs `true` in place of each test.
+  meson test -C "$1" --suite node --wrapper true --quiet >"$1/build.log" 2>&1 || { cat "$1/build.log"; return 1; }
 }
 
 build_non_unity() {
@@ -151,10 +156,9 @@ part_simulations() {
   step 'simulation: outages, 4,000 seeds' simulate outages 4000
 }
 
-# shellcheck disable=SC2086  # $programs is a list of words
 part_package() {
   need_packages build test clients package
-  step 'build: g++ -O2' build_optimized $programs
+  step 'build: g++ -O2' build_optimized node/quorate-node tools/cli/quorate sim/quorate-sim
   step 'tests: package' run_suites build-package --suite package
 }
 
@@ -176,17 +180,15 @@ part_determinism() {
     build/sim/quorate-sim build-package/sim/quorate-sim build-asan/sim/quorate-sim
 }
 
-# shellcheck disable=SC2086
 part_nodes_asan() {
   need_packages build test clients sanitizers
-  step 'build: programs, ASan, UBSan' build_asan $programs
+  step 'build: programs, ASan, UBSan' build_sanitized_nodes build-asan address,undefined
   step 'ASan, UBSan: real nodes' test_sanitized_nodes build-asan
 }
 
-# shellcheck disable=SC2086
 part_nodes_tsan() {
   need_packages build test clients sanitizers
-  step 'build: programs, TSan' build_with_clang build-tsan thread $programs
+  step 'build: programs, TSan' build_sanitized_nodes build-tsan thread
   step 'TSan: real nodes' test_sanitized_nodes build-tsan
 }
 
