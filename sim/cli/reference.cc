@@ -99,7 +99,7 @@ std::string ReferencePage() {
   return Cat(
       "# Reference of scenarios\n\n"
       "Made by `quorate-sim schema --markdown`; a test compares the two. "
-      "[simulator.md](simulator.md) explains what\n"
+      "[The guide](../simulate/simulator.md) explains what\n"
       "is only listed here.\n\n"
       "A *number* has its unit in its text (`\"250ms\"`, `\"20/s\"`, `\"64KiB\"`, `0.03`). A "
       "*draw* is decided once a run, or once for each "

@@ -9,3 +9,4 @@ test('ci_test', py, args: [files('ci_test.py'), fake_quorate_sim], suite: 'tools
 test('docs_test', py, args: [files('docs_test.py'), quorate_sim], suite: 'tools', timeout: 120)
 # The outages of record, with and without what they tell of.
 test('outages_test', py, args: [files('outages_test.py'), quorate_sim], suite: 'tools', timeout: 300)
+test('links_test', py, args: files('links_test.py'), suite: 'unit')
