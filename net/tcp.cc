@@ -245,7 +245,10 @@ std::optional<std::string_view> Stream::Read(std::span<char> room) {
   opened_.clear();
   const bool goes_on = tls_->Open(arrived, opened_);
   tls_->Seal({}, sealed_);  // the beginning, or why it is over
-  if (!Send(sealed_) || !goes_on) return std::nullopt;
+  if (!Send(sealed_)) return std::nullopt;
+  // Data that came together with a close_notify still counts.
+  if (!goes_on && (std::exchange(has_ended_, true) || opened_.empty() || !tls_->error().empty()))
+    return std::nullopt;
   return opened_;
 }
 

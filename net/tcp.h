@@ -100,6 +100,8 @@ class Stream {
   // Takes what has arrived, about as much as there is room for, into that room: the result is good until the next call.
   // Empty: nothing now; nullopt: it is over.
   std::optional<std::string_view> Read(std::span<char> room);
+  // The peer has ended its side with a TLS close_notify: nothing more arrives, but sending still works.
+  bool has_ended() const { return has_ended_; }
   // What is to be sent is appended here.
   std::string& out() { return out_; }
   std::size_t queued() const { return out_.size() + sealed_.size() - sent_; }
@@ -124,6 +126,7 @@ class Stream {
   std::string out_;
   std::string sealed_;
   std::string opened_;
+  bool has_ended_ = false;
   std::size_t sent_ = 0;  // of what is sent as it is, from its beginning
 };
 

@@ -162,7 +162,9 @@ bool Tls::Open(std::string_view arrived, std::string& text) {
       text.append(room, static_cast<std::size_t>(got));
       continue;
     }
-    return SSL_get_error(ssl_, got) == SSL_ERROR_WANT_READ ? true : Fail();
+    const int error = SSL_get_error(ssl_, got);
+    if (error == SSL_ERROR_ZERO_RETURN && is_ready()) return false;  // close_notify is no error
+    return error == SSL_ERROR_WANT_READ ? true : Fail();
   }
 }
 

@@ -1,12 +1,14 @@
 #include "node/files.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <vector>
@@ -53,6 +55,27 @@ absl::Status In(const std::string& path, const absl::Status& status) {
   return absl::Status(status.code(), absl::StrCat(path, ": ", std::string(status.message())));
 }
 
+absl::Status SyncDirectoryAndParents(const std::string& directory) {
+  const auto failed = [](const std::string& path) {
+    return absl::InternalError(absl::StrCat(path, ": fsync failed: ", std::strerror(errno)));
+  };
+  const Fd own(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  struct stat of_own = {};
+  if (!own.is_open() || fstat(own.get(), &of_own) != 0 || fsync(own.get()) != 0)
+    return failed(directory);
+  std::error_code error;
+  std::filesystem::path path = std::filesystem::canonical(directory, error);
+  while (path.has_relative_path()) {
+    path = path.parent_path();
+    const Fd parent(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    struct stat of_parent = {};
+    if (!parent.is_open() || fstat(parent.get(), &of_parent) != 0) continue;
+    if (of_parent.st_dev != of_own.st_dev) break;
+    if (fsync(parent.get()) != 0 && errno != EINVAL && errno != EROFS) return failed(path);
+  }
+  return absl::OkStatus();
+}
+
 absl::StatusOr<std::string> ReadFile(const std::string& path) {
   const std::unique_ptr<std::FILE, int (*)(std::FILE*)> file(std::fopen(path.c_str(), "rb"),
                                                              std::fclose);
@@ -75,8 +98,8 @@ absl::StatusOr<Json> ParseObject(std::string_view text, const std::string& path)
   };
   try {
     Json json = Json::parse(text, look, /*allow_exceptions=*/true, /*ignore_comments=*/true);
-    if (!names.twice().empty()) return Wrong(path, names.twice() + ": stands there twice");
-    if (!json.is_object()) return Wrong(path, "is no JSON object, {\"NAME\": …}");
+    if (!names.twice().empty()) return Wrong(path, names.twice() + ": duplicate key");
+    if (!json.is_object()) return Wrong(path, "expected a JSON object, {\"NAME\": …}");
     return json;
   } catch (const Json::exception& error) {
     // It goes on with what it has read, which may be a password's digest.
@@ -100,8 +123,8 @@ absl::StatusOr<std::string> ReadOwnFile(const std::string& path) {
   if (!all.ok()) return all.status();
   std::string text = all->substr(all->find('\n') + 1);
   if (all->starts_with(absl::StrCat("crc ", Crc32c(text), "\n"))) return text;
-  return absl::DataLossError(
-      path + ": the check value does not match; remove it, and the node makes it anew");
+  return absl::DataLossError(path +
+                             ": checksum mismatch; delete the file, and the node will recreate it");
 }
 
 }  // namespace quorate

@@ -13,6 +13,10 @@ namespace quorate {
 // The same error, led by where it happened.
 absl::Status In(const std::string& path, const absl::Status& status);
 
+// Makes the entries of `directory` durable, and the path to it: calls fsync on it and on its parents in the same file system.
+// Parents that this user cannot open or sync are skipped. Internal: an fsync failed.
+absl::Status SyncDirectoryAndParents(const std::string& directory);
+
 // The whole file.
 absl::StatusOr<std::string> ReadFile(const std::string& path);
 

@@ -102,7 +102,8 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
              PeersOf(members_.places(), settings_, trust_, stores_.node->recovered,
                      Next(boot_from_.last_boot)),
              std::move(ports.peers)),
-      door_(poller_, settings_, members_.places(), now_, counters_, std::move(ports.clients)),
+      door_(poller_, journal_, settings_, members_.places(), now_, counters_,
+            std::move(ports.clients)),
       host_(boot_from_, EngineOptions(settings_), HostPorts{log_, *stores_.map, peers_, door_}) {
   if (users_) door_.SetUsers(&*users_);
   door_.SetTls(trust_.clients);
@@ -135,7 +136,9 @@ int Node::Run() {
     return 0;
   }
   const StopReason reason = *host_.replica().stop_reason();
-  const absl::Status failure = log_.failure().ok() ? flusher_.failure() : log_.failure();
+  absl::Status failure = log_.failure();
+  failure.Update(flusher_.failure());
+  failure.Update(stores_.map_kv->read_failure());
   journal_.Say(
       "node.stopped",
       {{"why", failure.ok() ? NameOf(reason)

@@ -1,6 +1,5 @@
 #include "node/offline.h"
 
-#include <filesystem>
 #include <memory>
 
 #include "absl/strings/str_cat.h"
@@ -13,6 +12,7 @@
 #include "storage/recovery.h"
 #include "storage/rocks_kv.h"
 #include "storage/segment_kv.h"
+#include "storage/verify.h"
 
 namespace quorate {
 namespace {
@@ -41,17 +41,10 @@ absl::StatusOr<OpenFolder> Open(const std::string& folder) {
   return open;
 }
 
-// The rows are read once more, one by one.
-absl::StatusOr<std::string> CheckNamespace(MapStore& map, const RecoveredGroup& group) {
+absl::StatusOr<std::string> DescribeNamespace(MapStore& map, const RecoveredGroup& group) {
   const absl::StatusOr<StateMachine> machine = StateMachine::Open(
       map, MapSpace{group.group, group.start.generation}, KvLimits(), group.start.mode);
   if (!machine.ok()) return machine.status();
-  const absl::StatusOr<Digest> digest = machine->RecomputeDigest();
-  if (!digest.ok()) return digest.status();
-  if (*digest != machine->digest()) {
-    return absl::DataLossError(absl::StrCat("namespace ", group.group.value(),
-                                            ": the rows are not those that were written"));
-  }
   return absl::StrCat("namespace ", group.group.value(), ": ", NameOf(machine->mode().mode), ", ",
                       machine->size().rows, " rows of ", machine->size().bytes, " bytes; log ",
                       group.start.entry.index.value() + 1, " to ", group.last.value(),
@@ -69,11 +62,13 @@ absl::StatusOr<std::string> CheckData(const std::string& folder) {
   if (!map.ok()) return In(folder + "/map", map.status());
   const absl::StatusOr<Recovered> found = ReadNode(*log, *map, KvLimits());
   if (!found.ok()) return In(folder, found.status());
+  if (absl::Status whole = VerifyStates(*map, *found); !whole.ok())
+    return In(folder + "/map", whole);
   std::string text = absl::StrCat("node ", open->identity.node.value(), ", last boot ",
                                   found->last_boot.value(), "\n");
   for (const RecoveredGroup& group : found->groups) {
     if (group.group == kSystemGroup) continue;
-    const absl::StatusOr<std::string> line = CheckNamespace(*map, group);
+    const absl::StatusOr<std::string> line = DescribeNamespace(*map, group);
     if (!line.ok()) return In(folder + "/map", line.status());
     text += *line;
   }
@@ -86,15 +81,16 @@ absl::StatusOr<std::string> CheckData(const std::string& folder) {
 absl::Status BeginAlone(const std::string& from, const Settings& settings) {
   const absl::StatusOr<OpenFolder> old = Open(from);
   if (!old.ok()) return old.status();
-  std::error_code error;
-  std::filesystem::create_directories(settings.data, error);
-  if (absl::Status copied = CopyVersion1Limits(from, settings.data); !copied.ok()) return copied;
   absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(settings.data + "/log");
   if (!log.ok()) return log.status();
   absl::StatusOr<std::unique_ptr<Kv>> map =
       OpenRocksKv(settings.data + "/map", {.compression = settings.map_compression});
   if (!map.ok()) return In(settings.data, map.status());
-  return GoOnAlone({*old->log, *old->map.kv}, old->identity, {**log, **map}, IdentityOf(settings));
+  if (absl::Status copied = CopyVersion1Limits(from, settings.data); !copied.ok()) return copied;
+  if (absl::Status synced = SyncDirectoryAndParents(settings.data); !synced.ok()) return synced;
+  return In(
+      absl::StrCat("copying ", from, " to ", settings.data),
+      GoOnAlone({*old->log, *old->map.kv}, old->identity, {**log, **map}, IdentityOf(settings)));
 }
 
 }  // namespace quorate

@@ -28,6 +28,7 @@ absl::Status Init(const Settings& settings, bool is_newcomer) {
   }
   absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(data + "/log");
   if (!log.ok()) return log.status();
+  if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;
   const Identity identity = IdentityOf(settings);
   const absl::Status begun = is_newcomer ? BootstrapNewcomer(**log, identity)
                                          : Bootstrap(**log, identity, MembersOf(settings));
@@ -58,7 +59,8 @@ absl::StatusOr<UntouchedMap> OpenUntouchedMap(const std::string& data) {
     for (std::filesystem::directory_iterator at(folder, error); !error && at != end(at);
          at.increment(error)) {
       if (at->path().extension() == ".sst")
-        return absl::DataLossError(folder + "/CURRENT: missing");
+        return absl::DataLossError(
+            folder + "/CURRENT: the file is missing, so the state store cannot be opened");
     }
     map.files = std::make_unique<MemKv>();  // the node has not run yet
   }
@@ -70,8 +72,8 @@ absl::Status CheckNotRefused(const std::string& data) {
   if (std::error_code error; !std::filesystem::exists(data + kRefused, error))
     return absl::OkStatus();
   return absl::DataLossError(data +
-                             ": was put back from an earlier state: the members know of promises "
-                             "that this node has forgotten");
+                             ": the data directory is an old copy: a peer has seen a later boot of "
+                             "this node; replace this member");
 }
 
 absl::Status InitStores(const Settings& settings) { return Init(settings, false); }
@@ -82,11 +84,12 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
   const absl::StatusOr<bool> holds = HoldsSegments(data + "/log");
   if (!holds.ok()) return holds.status();
   if (!*holds) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        data,
-        ": holds no data. A new cluster begins with `quorate-node init` on each of its nodes. If "
-        "this node has served before, its data is gone: it must not begin anew under its old "
-        "number, but may come back under another one, with `quorate-node join`"));
+    return absl::FailedPreconditionError(
+        absl::StrCat(data,
+                     ": holds no data. To create a cluster, run `quorate-node init` on each of its "
+                     "nodes. If this node has "
+                     "served before, its data is lost and its node ID must not be reused: run "
+                     "`quorate-node join` with a new ID and replace the old member"));
   }
   if (absl::Status admitted = CheckNotRefused(data); !admitted.ok()) return admitted;
   Stores stores;
@@ -107,6 +110,8 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
   absl::StatusOr<std::unique_ptr<Kv>> map = OpenRocksKv(
       data + "/map", {.cache_bytes = cache / 4, .compression = settings.map_compression});
   if (!map.ok()) return In(data, map.status());
+  // The first start creates the state store, and log compaction relies on it.
+  if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;
   stores.map_disk = *std::move(map);
   stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 4);
   absl::StatusOr<MapStore> opened = MapStore::Open(*stores.map_kv, identity);
@@ -120,7 +125,9 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
 }
 
 void RefuseFromNowOn(const Settings& settings) {
-  std::ofstream(settings.data + kRefused) << "This data was put back from an earlier state.\n";
+  std::ofstream(settings.data + kRefused)
+      << "This data directory is an old copy. Replace this member.\n";
+  SyncDirectoryAndParents(settings.data).IgnoreError();
 }
 
 }  // namespace quorate

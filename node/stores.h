@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "node/settings.h"
+#include "storage/buffered_kv.h"
 #include "storage/recovery.h"
 
 namespace quorate {
@@ -16,7 +17,7 @@ namespace quorate {
 struct Stores {
   std::unique_ptr<Kv> log_kv;
   std::unique_ptr<Kv> map_disk;
-  std::unique_ptr<Kv> map_kv;  // over `map_disk`
+  std::unique_ptr<BufferedKv> map_kv;  // over `map_disk`
   std::unique_ptr<MapStore> map;
   std::optional<RecoveredNode> node;
 };

@@ -10,6 +10,7 @@
 #include "storage/map_store.h"
 #include "storage/mem_kv.h"
 #include "storage/recovery.h"
+#include "storage/verify.h"
 
 namespace quorate {
 namespace {
@@ -37,12 +38,18 @@ void LeaveOneVoter(const RecoveredGroup& group, NodeId node, Index ordered_at,
 absl::Status LacksNothing(const RecoveredGroup& group) {
   for (const RecoveredOrigin& origin : group.origins) {
     if (origin.era < group.mode.era || origin.merged >= origin.dropped.seq) continue;
-    return absl::FailedPreconditionError(absl::StrCat(
-        "going on alone: namespace ", group.group.value(), " lacks entries ",
-        origin.merged.value() + 1, " to ", origin.dropped.seq.value(), " of origin ",
-        origin.origin.value(), ", which it was about to be sent with a state; take another node"));
+    return absl::FailedPreconditionError(
+        absl::StrCat("cannot force a new cluster from this node: namespace ", group.group.value(),
+                     " lacks entries ", origin.merged.value() + 1, " to ",
+                     origin.dropped.seq.value(), " of origin ", origin.origin.value(),
+                     " and was waiting for a snapshot; use the data directory of another node"));
   }
   return absl::OkStatus();
+}
+
+absl::Status VerifyCopy(Kv& copy, const Identity& identity, const Recovered& node) {
+  const absl::StatusOr<MapStore> map = MapStore::Open(copy, identity);
+  return map.ok() ? VerifyStates(*map, node) : map.status();
 }
 
 }  // namespace
@@ -50,7 +57,8 @@ absl::Status LacksNothing(const RecoveredGroup& group) {
 absl::Status GoOnAlone(NodeStores from, const Identity& was, NodeStores to, const Identity& is) {
   if (is.cluster == was.cluster || is.node != was.node || is.incarnation != was.incarnation)
     return absl::InvalidArgumentError(
-        "going on alone: the same node of another cluster is wanted as its successor");
+        "cannot force a new cluster: the settings must have the same node ID and a different "
+        "cluster name");
   const absl::StatusOr<LogStore> log = LogStore::Open(from.log, was);
   if (!log.ok()) return log.status();
   // A map that was never flushed may be empty after a crash: all of it is in the log. To open it would write to it.
@@ -64,6 +72,7 @@ absl::Status GoOnAlone(NodeStores from, const Identity& was, NodeStores to, cons
   for (const RecoveredGroup& group : found->groups) {
     if (absl::Status whole = LacksNothing(group); !whole.ok()) return whole;
   }
+  if (absl::Status whole = VerifyStates(*map, *found); !whole.ok()) return whole;
   std::vector<LogRecord> records;
   // Whatever members the catalogue had been asked for, this is the later order.
   const Index ordered_at = Next(found->groups.back().last);
@@ -71,6 +80,8 @@ absl::Status GoOnAlone(NodeStores from, const Identity& was, NodeStores to, cons
     LeaveOneVoter(group, is.node, ordered_at, records);
   // The log last: without it there is no node.
   if (absl::Status copied = map->CopyTo(to.map, is); !copied.ok()) return copied;
+  if (absl::Status whole = VerifyCopy(to.map, is, *found); !whole.ok())
+    return {whole.code(), absl::StrCat("verifying the new copy: ", whole.message())};
   return log->CopyTo(to.log, is, records);
 }
 

@@ -8,6 +8,7 @@
 //   committed, be it that it never was. That is why nobody does this but by an operator's order, and why each namespace's log
 //   says where it was done: by an entry that leaves one voter.
 // Invariants: the old stores stay as they are. A copy that was not finished is refused by whoever opens it.
+//   Row counts and digests are verified in the old state store, and again in the copy.
 // Errors: InvalidArgument for an identity that is no successor; DataLoss for damaged stores; FailedPrecondition for stores of
 //   another node, or of one that waited for a state in place of entries that it lacks, and where something stands already.
 #pragma once

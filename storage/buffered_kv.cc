@@ -127,29 +127,6 @@ absl::StatusOr<KvPage> ScanThrough(const Layers& layers, const KvReader& leaf,
   }
 }
 
-class PinnedLayers final : public KvReader {
- public:
-  PinnedLayers(Layers layers, std::unique_ptr<KvReader> leaf)
-      : layers_(std::move(layers)), leaf_(std::move(leaf)) {}
-
-  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
-    for (const auto& layer : layers_) {
-      const auto at = layer->rows.find(key);
-      if (at != layer->rows.end()) return at->second->value;
-      if (layer->Drops(key)) return std::nullopt;
-    }
-    return leaf_->Get(key);
-  }
-  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
-                              KvLimit limit) const override {
-    return ScanThrough(layers_, *leaf_, from, to, limit);
-  }
-
- private:
-  Layers layers_;
-  std::unique_ptr<KvReader> leaf_;
-};
-
 // The layer's own rows were written after what it drops.
 KvBatch BatchOf(const Layer& layer) {
   KvBatch batch;
@@ -179,6 +156,43 @@ BufferedKv::~BufferedKv() { Sync().IgnoreError(); }
 
 // ---- reading --------------------------------------------------------------------------------------------
 
+template <class T>
+absl::StatusOr<T> BufferedKv::Noted(absl::StatusOr<T> read) const {
+  if (read.ok()) return read;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  read_failure_.Update(read.status());
+  return read;
+}
+
+absl::Status BufferedKv::read_failure() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return read_failure_;
+}
+
+class BufferedKv::PinnedLayers final : public KvReader {
+ public:
+  PinnedLayers(const BufferedKv& owner, Layers layers, std::unique_ptr<KvReader> leaf)
+      : owner_(owner), layers_(std::move(layers)), leaf_(std::move(leaf)) {}
+
+  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
+    for (const auto& layer : layers_) {
+      const auto at = layer->rows.find(key);
+      if (at != layer->rows.end()) return at->second->value;
+      if (layer->Drops(key)) return std::nullopt;
+    }
+    return owner_.Noted(leaf_->Get(key));
+  }
+  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
+                              KvLimit limit) const override {
+    return owner_.Noted(ScanThrough(layers_, *leaf_, from, to, limit));
+  }
+
+ private:
+  const BufferedKv& owner_;
+  Layers layers_;
+  std::unique_ptr<KvReader> leaf_;
+};
+
 absl::StatusOr<std::optional<std::string>> BufferedKv::Get(std::string_view key) const {
   const auto at = cached_.find(key);
   if (at != cached_.end()) {
@@ -187,7 +201,7 @@ absl::StatusOr<std::optional<std::string>> BufferedKv::Get(std::string_view key)
   }
   if (IsDropped(key)) return std::nullopt;
   // What the leaf is given meanwhile does not speak of this key.
-  absl::StatusOr<std::optional<std::string>> value = leaf_.Get(key);
+  absl::StatusOr<std::optional<std::string>> value = Noted(leaf_.Get(key));
   if (!value.ok() || !value->has_value()) return value;
   const std::lock_guard<std::mutex> lock(mutex_);
   Remember(std::make_shared<Row>(Row{std::string(key), *value}));
@@ -239,7 +253,7 @@ BufferedKv::Layers BufferedKv::LayersNow() const {
 
 absl::StatusOr<KvPage> BufferedKv::Scan(std::string_view from, std::optional<std::string_view> to,
                                         KvLimit limit) const {
-  return ScanThrough(LayersNow(), leaf_, from, to, limit);
+  return Noted(ScanThrough(LayersNow(), leaf_, from, to, limit));
 }
 
 absl::StatusOr<std::unique_ptr<KvReader>> BufferedKv::Pin(
@@ -253,7 +267,7 @@ absl::StatusOr<std::unique_ptr<KvReader>> BufferedKv::Pin(
   layers.erase(layers.begin());
   absl::StatusOr<std::unique_ptr<KvReader>> leaf = leaf_.Pin(from, to);
   if (!leaf.ok()) return leaf.status();
-  return std::unique_ptr<KvReader>(new PinnedLayers(std::move(layers), *std::move(leaf)));
+  return std::unique_ptr<KvReader>(new PinnedLayers(*this, std::move(layers), *std::move(leaf)));
 }
 
 // ---- writing --------------------------------------------------------------------------------------------

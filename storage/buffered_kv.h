@@ -37,6 +37,8 @@ class BufferedKv final : public Kv {
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
                                                 std::optional<std::string_view> to) const override;
   std::size_t unsynced_bytes() const override;
+  // The first error of a read from the leaf, pinned views included, for the report of why a node stopped.
+  absl::Status read_failure() const;
 
   struct Row {
     std::string key;
@@ -56,6 +58,7 @@ class BufferedKv final : public Kv {
   using Layers = std::vector<std::shared_ptr<const Layer>>;  // the newest first
 
  private:
+  class PinnedLayers;
   struct Cached {
     std::size_t hash = 0;  // of the key: a table that grows looks at no row
     mutable RowPtr row;    // always of this key
@@ -84,6 +87,8 @@ class BufferedKv final : public Kv {
     }
   };
 
+  template <class T>
+  absl::StatusOr<T> Noted(absl::StatusOr<T> read) const;
   bool IsDropped(std::string_view key) const;
   Layers LayersNow() const;
   // All need the lock.
@@ -107,6 +112,7 @@ class BufferedKv final : public Kv {
       ended_;                 // and not in the leaf yet, the oldest first
   std::uint64_t synced_ = 0;  // number of the last layer that the leaf has
   absl::Status failed_;
+  mutable absl::Status read_failure_;
 };
 
 }  // namespace quorate

@@ -10,6 +10,7 @@ storage_lib = static_library(
   'mem_kv.cc',
   'recovery.cc',
   'rows.cc',
+  'verify.cc',
   include_directories: root_inc,
   dependencies: [engine_dep, absl_deps],
 )

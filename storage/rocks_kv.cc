@@ -9,8 +9,11 @@
 #include <rocksdb/listener.h>
 #include <rocksdb/options.h>
 #include <rocksdb/snapshot.h>
+#include <rocksdb/sst_file_reader.h>
 #include <rocksdb/sst_file_writer.h>
+#include <rocksdb/statistics.h>
 #include <rocksdb/table.h>
+#include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
@@ -42,7 +45,7 @@ absl::StatusOr<rocksdb::CompressionType> CompressionOf(std::string_view name) {
     absl::StrAppend(&names, names.empty() ? "" : ", ", std::string(known));
   }
   return absl::InvalidArgumentError(
-      absl::StrCat("\"", std::string(name), "\": this program has ", names));
+      absl::StrCat("\"", std::string(name), "\": not supported; choose one of ", names));
 }
 
 rocksdb::Slice SliceOf(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
@@ -67,9 +70,53 @@ absl::StatusOr<std::optional<std::string>> GetFrom(rocksdb::DB& db,
   return std::optional<std::string>(std::move(value));
 }
 
-absl::StatusOr<KvPage> ScanFrom(rocksdb::DB& db, const rocksdb::Snapshot* snapshot,
-                                std::string_view from, std::optional<std::string_view> to,
-                                KvLimit limit) {
+// Some RocksDB releases forget a read error when an iterator moves to the next file of a level, or past a range deletion, and
+// skip the rest of that level (facebook/rocksdb#11782, #11786). From 7.7 to 8.0 this affects only iterators, which `ScanFrom`
+// guards. From 8.1 until the fix compactions lose rows too, which cannot be guarded from outside.
+constexpr int kRocksVersion = ROCKSDB_MAJOR * 10000 + ROCKSDB_MINOR * 100 + ROCKSDB_PATCH;
+constexpr bool kIteratorsLoseErrors = kRocksVersion >= 70700 && kRocksVersion < 80100;
+static_assert(kRocksVersion < 80100 || kRocksVersion >= 80503 || kRocksVersion == 80303 ||
+                  kRocksVersion == 80404,
+              "this RocksDB release can lose rows in a compaction; use 7.8, or 8.5.3 or later");
+
+// Detects failed reads without the iterator's status: each data block that misses the block cache is read and then added to
+// the cache by the same thread, unless reading, its checksum or decompression has failed.
+class FailedBlockReads final : public rocksdb::Statistics {
+ public:
+  FailedBlockReads() { set_stats_level(rocksdb::StatsLevel::kExceptHistogramOrTimers); }
+  static std::uint64_t& OfThisThread() {
+    thread_local std::uint64_t count = 0;
+    return count;
+  }
+
+  void recordTick(std::uint32_t ticker, std::uint64_t count) override {
+    if (ticker == rocksdb::BLOCK_CACHE_DATA_MISS) OfThisThread() += count;
+    if (ticker == rocksdb::BLOCK_CACHE_DATA_ADD) OfThisThread() -= count;
+  }
+
+  const char* Name() const override { return "FailedBlockReads"; }
+  std::uint64_t getTickerCount(std::uint32_t /*ticker*/) const override { return 0; }
+  std::uint64_t getAndResetTickerCount(std::uint32_t /*ticker*/) override { return 0; }
+  void setTickerCount(std::uint32_t /*ticker*/, std::uint64_t /*count*/) override {}
+  void histogramData(std::uint32_t /*type*/, rocksdb::HistogramData* /*data*/) const override {}
+  void recordInHistogram(std::uint32_t /*type*/, std::uint64_t /*value*/) override {}
+};
+
+// An iterator that ignores range deletions avoids the faulty code, so it reports the error, with the name of the file.
+absl::Status FindReadError(rocksdb::DB& db, std::string_view from) {
+  rocksdb::ReadOptions options;
+  options.ignore_range_deletions = true;
+  options.fill_cache = false;
+  const std::unique_ptr<rocksdb::Iterator> at(db.NewIterator(options));
+  for (at->Seek(SliceOf(from)); at->Valid();) at->Next();
+  if (!at->status().ok()) return StatusOf(at->status(), "scan");
+  return absl::InternalError(
+      absl::StrCat("rocksdb: scan: reads in ", db.GetName(), " fail intermittently"));
+}
+
+absl::StatusOr<KvPage> UnguardedScan(rocksdb::DB& db, const rocksdb::Snapshot* snapshot,
+                                     std::string_view from, std::optional<std::string_view> to,
+                                     KvLimit limit) {
   REQUIRE(limit.rows >= 1);
   KvPage page;
   if (to.has_value() && *to <= from) return page;
@@ -89,6 +136,18 @@ absl::StatusOr<KvPage> ScanFrom(rocksdb::DB& db, const rocksdb::Snapshot* snapsh
   }
   if (!at->status().ok()) return StatusOf(at->status(), "scan");
   return page;
+}
+
+absl::StatusOr<KvPage> ScanFrom(rocksdb::DB& db, const rocksdb::Snapshot* snapshot,
+                                std::string_view from, std::optional<std::string_view> to,
+                                KvLimit limit) {
+  // The second attempt spares the search if the error was transient.
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    FailedBlockReads::OfThisThread() = 0;
+    absl::StatusOr<KvPage> page = UnguardedScan(db, snapshot, from, to, limit);
+    if (!page.ok() || FailedBlockReads::OfThisThread() == 0) return page;
+  }
+  return FindReadError(db, from);
 }
 
 class PinnedRocks final : public KvReader {
@@ -154,7 +213,8 @@ class KeptFiles final : public rocksdb::FileSystemWrapper, public rocksdb::Event
 
   rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
                                rocksdb::IODebugContext* debug) override {
-    if (manifest_failed_) return rocksdb::IOStatus::IOError(name, "kept after an error");
+    if (manifest_failed_)
+      return rocksdb::IOStatus::IOError(name, "not deleted, because a manifest write has failed");
     return FileSystemWrapper::DeleteFile(name, options, debug);
   }
 
@@ -240,7 +300,7 @@ absl::Status RocksKv::TakeAsFile(const KvBatch& batch) {
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   if (status.ok()) status = db_->IngestExternalFile({next_file_}, options);
-  return StatusOf(status, "take file");
+  return StatusOf(status, "ingest file");
 }
 
 absl::Status RocksKv::Write(KvBatch batch) {
@@ -271,6 +331,22 @@ absl::Status RocksKv::Sync() {
   return Note(StatusOf(db_->Flush(options), "flush"));
 }
 
+// RocksDB blames its manifest for some corruption in the metadata of an SST file. Returns the file that fails in the same way.
+std::optional<std::string> FindCorruptFile(const rocksdb::Options& options, const std::string& path,
+                                           const rocksdb::Status& open_error) {
+  std::vector<std::string> names;
+  if (!open_error.IsCorruption() || !options.env->GetChildren(path, &names).ok())
+    return std::nullopt;
+  for (const std::string& name : names) {
+    if (!name.ends_with(".sst")) continue;
+    const std::string file = absl::StrCat(path, "/", name);
+    const rocksdb::Status status = rocksdb::SstFileReader(options).Open(file);
+    if (!status.ok() && open_error.ToString().starts_with(status.ToString()))
+      return absl::StrCat(file, ": ", status.ToString());
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 absl::Status CheckCompression(std::string_view name) { return CompressionOf(name).status(); }
@@ -288,6 +364,9 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   options.create_if_missing = !wanted.read_only;
   if (wanted.read_only) options.info_log = std::make_shared<Silence>();  // else it is a file there
   options.paranoid_checks = true;
+  // All files are opened, and their indexes read, up front: a scan can fail only on a data block.
+  options.max_open_files = -1;
+  if (kIteratorsLoseErrors) options.statistics = std::make_shared<FailedBlockReads>();
   options.max_bgerror_resume_count = 0;  // a failed sync is never tried again
   options.avoid_unnecessary_blocking_io = true;
   options.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
@@ -307,6 +386,8 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   // One of its files names another that is gone: starting again will not help.
   if (status.IsPathNotFound() && env->FileExists(path + "/CURRENT").ok())
     return absl::DataLossError(absl::StrCat("rocksdb: open ", path, ": ", status.ToString()));
+  if (const std::optional<std::string> corrupt = FindCorruptFile(options, path, status))
+    return absl::DataLossError("rocksdb: open " + *corrupt);
   if (!status.ok()) return StatusOf(status, absl::StrCat("open ", path));
   return std::unique_ptr<Kv>(
       new RocksKv(std::move(env_with_files), std::unique_ptr<rocksdb::DB>(opened), path));

@@ -3,6 +3,7 @@
 // Model: a chunk is {crc of what follows, rows, in the last one: 0 and the digest of the whole}. The digest of
 //   the whole is the sum over *all* rows, the meta row among them, and travels in the position from chunk
 //   to chunk, so reading a chunk needs no state but its position. Tables go in the order of `kOrder`.
+//   The position also carries the sender's tally, which must match the meta row before the last chunk is returned.
 // Wire format: do not change the layouts.
 #include <algorithm>
 #include <array>
@@ -23,7 +24,46 @@ constexpr std::uint8_t kFooter = 0;  // stands where a row's table would
 constexpr std::size_t kCrcBytes = 4;
 constexpr std::size_t kMostChunkBytes = std::size_t{1} << 30;
 
+// What the sender has read so far. Digests are sums, modulo 2^64.
+struct SentTally {
+  std::uint64_t row_count = 0;
+  std::uint64_t row_digest = 0;
+  std::uint64_t session_digest = 0;
+  std::uint64_t unindexed = 0;  // tombstones and expiry times, minus the index rows that list them
+
+  void Add(Table table, const MapRow& row, std::uint64_t digest) {
+    if (table == Table::kSession || table == Table::kSessionReply) session_digest += digest;
+    if (table == Table::kTombstone || table == Table::kExpiry) --unindexed;
+    RowView view;
+    if (table != Table::kRow || !DecodeRow(row.value, view)) return;
+    ++row_count;
+    row_digest += digest;
+    if (view.tombstone()) ++unindexed;
+    if (view.expiry_ms != 0) ++unindexed;
+  }
+
+  absl::Status Verify(const MapReader& pinned) const {
+    const absl::StatusOr<std::optional<std::string>> stored = pinned.Get(Table::kMeta, kMetaKey);
+    if (!stored.ok()) return stored.status();
+    KvMeta meta;
+    if (stored->has_value() && !DecodeMeta(**stored, meta))
+      return absl::DataLossError("the meta row is corrupt");
+    if (row_count != meta.row_count) {
+      return absl::DataLossError("read " + std::to_string(row_count) + " rows, expected " +
+                                 std::to_string(meta.row_count));
+    }
+    if (row_digest != meta.row_digest)
+      return absl::DataLossError("the rows do not match their digest");
+    if (session_digest != meta.session_digest)
+      return absl::DataLossError("the sessions do not match their digest");
+    if (unindexed != 0)
+      return absl::DataLossError("the tombstone and expiry indexes do not match the rows");
+    return absl::OkStatus();
+  }
+};
+
 struct Position {
+  SentTally tally;
   std::uint64_t sum = 0;  // of the digests of the rows before
   std::size_t at = 0;     // in kOrder
   std::string from;       // key of the next row
@@ -32,6 +72,10 @@ struct Position {
 std::string EncodePosition(const Position& position) {
   std::string out;
   Encoder encoder(out);
+  encoder.U64(position.tally.row_count);
+  encoder.U64(position.tally.row_digest);
+  encoder.U64(position.tally.session_digest);
+  encoder.U64(position.tally.unindexed);
   encoder.U64(position.sum);
   encoder.U8(static_cast<std::uint8_t>(position.at));
   encoder.Raw(position.from);
@@ -41,6 +85,10 @@ std::string EncodePosition(const Position& position) {
 bool DecodePosition(std::string_view bytes, Position& position) {
   if (bytes.empty()) return true;
   Decoder decoder(bytes);
+  position.tally.row_count = decoder.U64();
+  position.tally.row_digest = decoder.U64();
+  position.tally.session_digest = decoder.U64();
+  position.tally.unindexed = decoder.U64();
   position.sum = decoder.U64();
   position.at = decoder.U8();
   position.from = decoder.Rest();
@@ -197,7 +245,9 @@ absl::StatusOr<StateMachine::Chunk> StateMachine::ReadChunk(const MapReader& pin
       encoder.U8(static_cast<std::uint8_t>(table));
       encoder.Bytes(row.key);
       encoder.Bytes(row.value);
-      position.sum += DigestOfMapRow(table, row.key, row.value);
+      const std::uint64_t digest = DigestOfMapRow(table, row.key, row.value);
+      position.sum += digest;
+      position.tally.Add(table, row, digest);
       return ScanStep::kGoOn;
     };
     const std::string begin = std::exchange(position.from, {});
@@ -209,6 +259,7 @@ absl::StatusOr<StateMachine::Chunk> StateMachine::ReadChunk(const MapReader& pin
   if (stopped) {
     chunk.next = EncodePosition(position);
   } else {
+    if (absl::Status whole = position.tally.Verify(pinned); !whole.ok()) return whole;
     encoder.U8(kFooter);
     encoder.U64(position.sum);
   }

@@ -47,6 +47,7 @@ Client::Client(Services& services, std::uint64_t id, std::string from, std::stri
       id_(id),
       from_(std::move(from)),
       out_(out),
+      reply_space_(kMostUnsent),
       sets_(std::make_unique<SetRun>()),
       since_(services.now().mono),
       last_at_(since_) {}
@@ -57,34 +58,57 @@ std::size_t Client::Window() const {
 }
 
 bool Client::is_full() const {
-  return slots_.size() >= Window() || questions >= kMostUnderWay || out_.size() >= kMostUnsent ||
+  return slots_.size() >= Window() || questions >= kMostUnderWay || !has_reply_space() ||
          !reads_behind.empty();
 }
 
 bool Client::HasRoomFor(std::uint64_t number) const {
-  if (is_gone || out_.size() >= kMostUnsent) return false;
+  if (is_gone || !has_reply_space()) return false;
   return number == first_ ||
          (number - first_ < Window() && early_bytes_ + expected_bytes < kMostExpected);
 }
 
+// After the last command input is discarded: a client that is still sending must get to read its replies.
 bool Client::wants_bytes() const {
-  return !is_full() && rest_.size() <= services_.settings().engine.kv.max_batch_bytes + kMostUnsent;
+  return ends_ || (!is_full() && !has_whole_request_ && backlog_.empty());
+}
+
+void Client::NoteUnsent(std::size_t unsent, std::size_t limit) {
+  unsent_ = unsent;
+  limit = std::max(limit, kMostUnsent);
+  reply_space_ = std::min(limit - std::min(unsent, limit), kMostUnsent);
 }
 
 void Client::Take(std::string_view bytes) {
-  if (rest_.empty()) {
+  if (waiting_bytes() == 0) {
     const std::size_t used = CarryOut(bytes);
     rest_.assign(bytes.substr(used));
     return;
   }
-  rest_.append(bytes);
-  rest_.erase(0, CarryOut(rest_));
+  backlog_.Push(bytes);
+  Resume();
+}
+
+// One chunk at a time, so that a long backlog does not hold up the event loop.
+bool Client::Resume() {
+  const bool has_run = has_whole_request_ && RunRest();
+  if (has_whole_request_ || backlog_.empty()) return has_run;
+  rest_.append(backlog_.Pop());
+  RunRest();
+  return true;
+}
+
+bool Client::RunRest() {
+  const std::size_t used = CarryOut(rest_);
+  rest_.erase(0, used);
   if (rest_.size() < rest_.capacity() / 4) rest_.shrink_to_fit();
+  return used > 0;
 }
 
 void Client::Abandon() {
   is_gone = true;
   std::string().swap(rest_);
+  backlog_ = {};
   for (Slot& slot : slots_) std::string().swap(slot.text);
   early_bytes_ = 0;
   transaction = OpenTransaction{};
@@ -106,6 +130,7 @@ RespLimits Client::Limits() const {
 // Returns how many bytes are done with.
 std::size_t Client::CarryOut(std::string_view bytes) {
   std::size_t at = 0;
+  bool is_incomplete = false;
   while (at < bytes.size() && !ends_ && !is_full()) {
     const absl::StatusOr<std::size_t> used = ParseResp(bytes.substr(at), Limits(), words_);
     if (!used.ok()) {
@@ -114,14 +139,17 @@ std::size_t Client::CarryOut(std::string_view bytes) {
     }
     if (IsStranger() &&
         (stranger_asked_ > kOfStrangers.bytes || stranger_told_ > kToldToStrangers)) {
-      CutShort("NOAUTH a client who has not said who he is may not ask for so much");
+      CutShort("NOAUTH too much data before authentication; send AUTH first");
       break;
     }
-    if (*used == 0 || (!words_.empty() && !Begin())) break;
+    is_incomplete = *used == 0;
+    if (is_incomplete || (!words_.empty() && !Begin())) break;
     stranger_asked_ = IsStranger() ? stranger_asked_ + *used : 0;
     at += *used;
   }
   SendSets();
+  has_whole_request_ = at < bytes.size() && !is_incomplete;
+  if (ends_) backlog_ = {};
   return ends_ ? bytes.size() : at;
 }
 

@@ -3,8 +3,8 @@
 // Model: a client sends commands without waiting for their replies. Each takes a slot; what is answered early waits there
 //   until everything before it has left. Commands are begun in order; one whose keys others under way have to do with waits for
 //   these (under_way.h), so that each sees what was sent before it, and nothing later.
-// Limits: bytes that are not sent yet, and commands under way, fewer where replies are large: beyond them nothing more is
-//   read. Who has not logged in has smaller ones, for all that he says.
+// Limits: unsent replies, and commands in flight (fewer if replies are large). Beyond them no command is started; input that
+//   arrives meanwhile is queued, and the caller bounds it (door.h). An unauthenticated client has smaller limits.
 // Errors: bytes that are no request are answered with an error, and the conversation ends once that has left.
 // Threads: one.
 #pragma once
@@ -25,6 +25,7 @@
 #include "engine/kv/command.h"
 #include "engine/mode/mode.h"
 #include "net/resp.h"
+#include "node/door/byte_queue.h"
 #include "node/door/under_way.h"
 
 namespace quorate {
@@ -71,14 +72,19 @@ class Client {
 
   // Carries out the commands in what has arrived, as far as the limits allow; the rest waits.
   void Take(std::string_view bytes);
-  // Nothing more is to be read for now.
+  // Runs more of the queued input. false: nothing could be done.
+  bool Resume();
+  // The caller has taken the replies from `out`. `unsent` bytes of them are still waiting; `limit` may wait in all.
+  void NoteUnsent(std::size_t unsent, std::size_t limit);
+  bool has_reply_space() const { return out_.size() < reply_space_; }
+  // No command can be started for now.
   bool is_full() const;
   // Whether what this command reads could be kept now. For the oldest one it can as soon as `out` has been sent.
   bool HasRoomFor(std::uint64_t number) const;
   // More is to be read: not while what has arrived has to wait.
   bool wants_bytes() const;
   // What waited can go on.
-  bool can_go_on() const { return !rest_.empty() && !is_full() && !ends_; }
+  bool can_go_on() const { return waiting_bytes() > 0 && !is_full() && !ends_; }
   // The connection is to be closed once `out` has been sent.
   bool has_ended() const { return ends_ && slots_.empty(); }
   // The client was cut short: it may be sending still, and is to read why.
@@ -95,12 +101,12 @@ class Client {
   MonoTime since() const { return since_; }
   MonoTime last_at() const { return last_at_; }  // of a command
   const char* last_command() const { return last_command_; }
-  std::size_t waiting_bytes() const { return rest_.size(); }
+  std::size_t waiting_bytes() const { return rest_.size() + backlog_.size(); }
   // What is kept for him beside `out`: requests, replies that wait for earlier ones, rows, his transaction.
   std::size_t held_bytes() const {
-    return rest_.capacity() + early_bytes_ + gathered_bytes + transaction.bytes;
+    return rest_.capacity() + backlog_.size() + early_bytes_ + gathered_bytes + transaction.bytes;
   }
-  std::size_t unsent_bytes() const { return out_.size(); }
+  std::size_t unsent_bytes() const { return out_.size() + unsent_; }
   Manners manners;
   RespVersion version = RespVersion::k2;
   OpenTransaction transaction;
@@ -141,6 +147,7 @@ class Client {
   bool IsStranger() const;
   void CutShort(std::string_view why);
   RespLimits Limits() const;
+  bool RunRest();
   std::size_t CarryOut(std::string_view bytes);
   bool Begin();  // what `words_` say; false: it has to wait
   void SendSets();
@@ -149,7 +156,11 @@ class Client {
   const std::uint64_t id_;
   const std::string from_;
   std::string& out_;
-  std::string rest_;  // arrived, and not carried out yet
+  std::string rest_;                // arrived, and not carried out yet
+  ByteQueue backlog_;               // arrived after `rest_`
+  bool has_whole_request_ = false;  // `rest_` may begin with one, so more input is not needed yet
+  std::size_t unsent_ = 0;
+  std::size_t reply_space_;  // for `out_`
   std::vector<std::string_view> words_;
   std::deque<Slot> slots_;   // of commands whose replies have not left
   std::uint64_t first_ = 0;  // number of the first of them

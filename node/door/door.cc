@@ -6,16 +6,23 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
+#include "node/door/reply_sender.h"
 
 namespace quorate {
 namespace {
 
-constexpr std::size_t kMostUntaken = std::size_t{1} << 20;  // replies that a client does not take
-constexpr std::size_t kReadBytes = 64 << 10;                // of one client in one turn
+constexpr std::size_t kReadBytes = 64 << 10;  // of one client in one turn
 constexpr int kSilenceSeconds = 300;
 constexpr Duration kStrangersTime = Seconds(5);
 constexpr Duration kLingers = Seconds(2);
 constexpr std::size_t kMostDiscarded = std::size_t{64} << 20;
+constexpr int kResumesAtOnce = 4;  // for one client in one event-loop iteration
+// The read-ahead grows with the time that a client has not read, so a slow reader gets little of it.
+constexpr Duration kReadAheadPerKiB = Microseconds(4);
+constexpr Duration kStallPoll = Milliseconds(10);
+constexpr Duration kStallPollPerClient = Microseconds(50);
+constexpr Duration kDeadlockTimeout = Seconds(5);
+constexpr std::size_t kMinHeadroom = std::size_t{12} << 20;  // for one client's commands in flight
 
 }  // namespace
 
@@ -25,7 +32,8 @@ class Door::Connection final : public Waiter {
       : door_(door),
         stream_(std::move(fd),
                 door.tls_ ? std::make_unique<Tls>(door.tls_, TlsSide::kIsDialled) : nullptr),
-        client_(door, id, PeerOf(stream_.fd()), stream_.out()) {
+        replies_(stream_),
+        client_(door, id, PeerOf(stream_.fd()), replies_.out()) {
     door_.poller_.Add(stream_.fd().get(), *this, wants_);
   }
   ~Connection() override { CloseSocket(); }
@@ -34,6 +42,7 @@ class Door::Connection final : public Waiter {
     if (!stream_.fd().is_open()) return;
     door_.poller_.Remove(stream_.fd().get(), *this);
     stream_.Close();
+    replies_.Clear();
     client_.Abandon();
   }
 
@@ -44,6 +53,7 @@ class Door::Connection final : public Waiter {
       // Nothing is asked of the socket after its end: it speaks again only when both ways are over.
       if (!got && std::exchange(is_drained_, true)) return door_.Close(*this);
       if (got && !got->empty()) client_.Take(*got);
+      is_drained_ |= stream_.has_ended();
     }
     client_.is_mute |= ready.to_end || is_drained_;
     door_.Touch(*this);
@@ -52,22 +62,21 @@ class Door::Connection final : public Waiter {
 
   // false: the connection is over.
   bool Flush() {
-    if (!stream_.Flush()) return false;
-    while (client_.can_go_on() && stream_.queued() == 0) {
-      const std::uint64_t before = client_.commands();
-      client_.Take({});
-      if (!stream_.Flush()) return false;
-      if (client_.commands() == before) break;  // the rest of a request is on its way
+    if (!Send()) return false;
+    int resumes = 0;
+    for (; resumes < kResumesAtOnce && client_.can_go_on() && client_.Resume(); ++resumes) {
+      if (!Send()) return false;
     }
-    if (stream_.queued() == 0) door_.AskAgain(client_);
-    if (is_drained_ && !client_.is_owed_a_reply() && stream_.queued() == 0) return false;
-    if (client_.has_ended() && stream_.queued() == 0)
-      return (client_.is_cut_short() || (door_.is_shut_ && HasBytesUnderWay(stream_.fd()))) &&
-             Linger();
+    const bool has_more = resumes == kResumesAtOnce;
+    if (has_more) door_.Revisit(client_, Duration());
+    if (client_.has_reply_space()) door_.AskAgain(client_);
+    if (replies_.unsent_bytes() == 0) {
+      if (is_drained_ && !has_more && !client_.is_owed_a_reply()) return false;
+      if (client_.has_ended())
+        return (client_.is_cut_short() || HasBytesUnderWay(stream_.fd())) && Linger();
+    }
     const Readiness wants{
-        .to_read = !is_drained_ && client_.wants_bytes() && stream_.queued() < kMostUntaken,
-        .to_write = stream_.is_blocked(),
-        .to_end = !client_.is_mute};
+        .to_read = PlanReading(), .to_write = stream_.is_blocked(), .to_end = !client_.is_mute};
     if (wants != wants_) {
       wants_ = wants;
       door_.poller_.Change(stream_.fd().get(), *this, wants_);
@@ -76,11 +85,47 @@ class Door::Connection final : public Waiter {
   }
 
   Client& client() { return client_; }
-  std::size_t held_bytes() const { return client_.held_bytes() + stream_.queued(); }
+  std::size_t held_bytes() const { return client_.held_bytes() + replies_.unsent_bytes(); }
+  bool has_stopped_reading() const {
+    return replies_.stalled_for(door_.now_.mono) >= kDeadlockTimeout;
+  }
+  // It does not read, and there is no memory for what it is trying to send.
+  bool is_deadlocked() const {
+    return starved_since_ != kNever && door_.now_.mono - starved_since_ >= kDeadlockTimeout &&
+           has_stopped_reading();
+  }
   std::size_t weight = 0;  // `held_bytes`, as the door has counted them
   bool is_touched = false;
 
  private:
+  bool Send() {
+    if (!replies_.Send(door_.now_.mono)) return false;
+    if (replies_.stalled_for(door_.now_.mono) == Duration()) starved_since_ = kNever;
+    client_.NoteUnsent(replies_.unsent_bytes(), std::min(ReadAhead(), client_.waiting_bytes()));
+    return true;
+  }
+
+  // How many bytes of requests may be queued now.
+  std::size_t ReadAhead() const {
+    if (!door_.HasSpareMemory()) return 0;
+    const Duration stalled = replies_.stalled_for(door_.now_.mono);
+    return static_cast<std::size_t>(stalled.ns / kReadAheadPerKiB.ns) << 10;
+  }
+
+  // Whether to poll for input. If only the client's reading could make room, and it may be blocked sending, looks again soon.
+  bool PlanReading() {
+    if (is_drained_) return false;
+    if (client_.wants_bytes()) return true;
+    if (client_.has_reply_space() || client_.is_mute) return false;
+    if (client_.waiting_bytes() < ReadAhead()) return true;
+    if (starved_since_ == kNever && !door_.HasSpareMemory() &&
+        WaitFor(stream_.fd(), Direction::kRead, 0))
+      starved_since_ = door_.now_.mono;
+    const auto clients = static_cast<std::int64_t>(door_.connections_.size());
+    door_.Revisit(client_, kStallPoll + kStallPollPerClient * clients);
+    return false;
+  }
+
   // To close a connection while its client sends takes what he was told away from him. So he is left to end it, for a while.
   bool Linger() {
     if (std::exchange(is_lingering_, true)) return true;
@@ -97,17 +142,20 @@ class Door::Connection final : public Waiter {
 
   Door& door_;
   Stream stream_;
+  ReplySender replies_;
   Client client_;
   Readiness wants_{.to_read = true, .to_end = true};
   bool is_drained_ = false;  // all that he will ever send was read
   bool is_lingering_ = false;
   std::size_t discarded_ = 0;
+  MonoTime starved_since_ = kNever;  // since when its input waits for client memory
 };
 
-Door::Door(Poller& poller, const Settings& settings,
+Door::Door(Poller& poller, Journal& journal, const Settings& settings,
            const absl::btree_map<NodeId, Endpoint>& members, const Now& now, Counters& counters,
            Fd listener)
     : poller_(poller),
+      journal_(journal),
       settings_(settings),
       members_(members),
       now_(now),
@@ -164,7 +212,7 @@ MonoTime Door::NextTimer() const {
   MonoTime next = strangers_.empty() ? kNever : strangers_.front().until;
   if (!lingering_.empty()) next = std::min(next, lingering_.front().until);
   if (!paused_.empty()) next = std::min(next, paused_.begin()->first);
-  return std::min(next, waits_.NextTimer());
+  return std::min({next, revisit_at_, waits_.NextTimer()});
 }
 
 void Door::OnTimer() {
@@ -178,6 +226,49 @@ void Door::OnTimer() {
     const auto at = connections_.find(lingering_.front().client);
     if (at != connections_.end()) Close(*at->second);
   }
+  if (revisit_at_ > now_.mono) return;
+  revisit_at_ = kNever;
+  BreakDeadlock();
+  for (const std::uint64_t client : std::exchange(revisits_, {})) {
+    const auto at = connections_.find(client);
+    if (at != connections_.end()) Touch(*at->second);
+  }
+}
+
+void Door::Revisit(const Client& client, Duration delay) {
+  revisits_.insert(client.id());
+  revisit_at_ = std::min(revisit_at_, now_.mono + delay);
+}
+
+bool Door::HasSpareMemory() const {
+  const std::size_t limit = settings_.client_memory_mb << 20;
+  return held_bytes_ + std::max(limit / 16, kMinHeadroom) < limit;
+}
+
+// Closes one client at most: its memory may be enough for the others.
+void Door::BreakDeadlock() {
+  if (HasSpareMemory()) return;
+  bool is_deadlocked = false;
+  Connection* largest = nullptr;
+  for (const auto& [id, connection] : connections_) {
+    if (!connection->has_stopped_reading()) continue;
+    is_deadlocked |= connection->is_deadlocked();
+    if (largest == nullptr || connection->weight > largest->weight) largest = connection.get();
+  }
+  if (!is_deadlocked) return;
+  Evict(*largest,
+        "client buffers have reached client_memory_mb and this client does not read its replies; "
+        "send smaller pipelines, read while sending, or raise client_memory_mb");
+}
+
+void Door::Evict(Connection& connection, std::string_view why) {
+  ++counters_.evicted_clients;
+  journal_.Say("client.evicted", {{"client", connection.client().id()},
+                                  {"address", connection.client().from()},
+                                  {"held_bytes", connection.weight},
+                                  {"client_memory_mb", settings_.client_memory_mb},
+                                  {"why", why}});
+  Close(connection);
 }
 
 void Door::Touch(Connection& connection) {
@@ -189,19 +280,20 @@ void Door::Weigh(Connection& connection) {
   held_bytes_ -= connection.weight;
   connection.weight = connection.held_bytes();
   held_bytes_ += connection.weight;
-  if (held_bytes_ > settings_.client_memory_mb << 20) Evict();
+  if (held_bytes_ > settings_.client_memory_mb << 20) EvictLargest();
 }
 
 // An eighth more than is needed, so that not every next byte has all of them sorted.
-void Door::Evict() {
+void Door::EvictLargest() {
   std::vector<Connection*> all;
   for (const auto& one : connections_) all.push_back(one.second.get());
   std::sort(all.begin(), all.end(),
             [](const Connection* a, const Connection* b) { return a->weight > b->weight; });
   for (Connection* const heaviest : all) {
     if (held_bytes_ <= (settings_.client_memory_mb << 20) / 8 * 7) return;
-    ++counters_.evicted_clients;
-    Close(*heaviest);
+    Evict(*heaviest,
+          "client buffers exceed client_memory_mb and this client holds the most; send smaller "
+          "requests, use fewer connections, or raise client_memory_mb");
   }
 }
 

@@ -4,8 +4,11 @@
 //   there into the client's replies, which leave at the end of the turn.
 //   A read for whose reply there is no room is put off, and asked anew when its client has taken what he was sent.
 //   A client who ends his side of the TCP connection is still answered what he has asked.
-// Limits: connections: one too many is told so and closed. Each client's own (client.h). The bytes that wait, of all together:
-//   beyond them those who hold most are closed.
+//   Many clients send a whole pipeline before they read. While a client is not reading, its requests are therefore read
+//   ahead into memory, and executed as long as the unsent replies are smaller than the queued requests.
+// Limits: connections: one too many is told so and closed. Each client's own (client.h). `client_memory_mb` for the buffers
+//   of all clients: near it nothing more is read ahead, and if a client then stays blocked in both directions, the largest
+//   client that is not reading is closed. Above it the largest clients are closed at once. Each is logged.
 // Threads: one.
 #pragma once
 #include <deque>
@@ -16,9 +19,11 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "node/door/call.h"
 #include "node/door/joined_sets.h"
 #include "node/door/waits.h"
+#include "node/journal.h"
 #include "node/metrics.h"
 #include "node/poller.h"
 
@@ -27,8 +32,9 @@ namespace quorate {
 class Door final : public ClientsPort, public Services, private Waiter {
  public:
   // What is handed in must outlive the object. `Open` before the first turn.
-  Door(Poller& poller, const Settings& settings, const absl::btree_map<NodeId, Endpoint>& members,
-       const Now& now, Counters& counters, Fd listener);
+  Door(Poller& poller, Journal& journal, const Settings& settings,
+       const absl::btree_map<NodeId, Endpoint>& members, const Now& now, Counters& counters,
+       Fd listener);
   ~Door() override;
   void Open(Host& host);
   // nullptr: none. Who has logged in already may do what stands there now, or has to say anew who he is.
@@ -91,7 +97,12 @@ class Door final : public ClientsPort, public Services, private Waiter {
   void OnReady(Readiness ready) override;  // somebody connects
   // Counts what is kept for it now. May close any connection.
   void Weigh(Connection& connection);
-  void Evict();
+  bool HasSpareMemory() const;
+  void EvictLargest();
+  void Evict(Connection& connection, std::string_view why);
+  // Flushes the connection again within `delay`, even if its socket reports nothing.
+  void Revisit(const Client& client, Duration delay);
+  void BreakDeadlock();
   void Touch(Connection& connection);
   void Touch(const Client& client);
   void AskTogether(SetRun run);
@@ -106,6 +117,7 @@ class Door final : public ClientsPort, public Services, private Waiter {
   void Close(Connection& connection);
 
   Poller& poller_;
+  Journal& journal_;
   const Settings& settings_;
   const absl::btree_map<NodeId, Endpoint>& members_;
   const Now& now_;
@@ -124,7 +136,9 @@ class Door final : public ClientsPort, public Services, private Waiter {
     std::uint64_t client;
   };
   std::deque<Leave> strangers_;
-  std::deque<Leave> lingering_;  // were cut short
+  std::deque<Leave> lingering_;              // were cut short
+  absl::btree_set<std::uint64_t> revisits_;  // clients
+  MonoTime revisit_at_ = kNever;
   std::vector<ClientRequest> requests_;
   JoinedSets sets_;
   Waits waits_;

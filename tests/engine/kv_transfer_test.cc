@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "engine/base/bytes.h"
+#include "engine/kv/row.h"
 #include "tests/engine/install_whole.h"
 #include "tests/engine/kv_testing.h"
 
@@ -209,13 +210,49 @@ TEST(KvTransfer, ChunksThatDoNotMakeUpTheWholeAreFoundAtTheLast) {
             absl::StatusCode::kDataLoss);
 }
 
-TEST(KvTransfer, AMachineWhoseKeptDigestIsWrongIsNotTakenOver) {
+absl::Status ReadAllChunks(Bed& bed) {
+  const std::unique_ptr<MapReader> pinned = PinOf(bed);
+  absl::StatusOr<Chunk> chunk = Chunk{};
+  while (chunk.ok() && !chunk->last) chunk = StateMachine::ReadChunk(*pinned, chunk->next, 100);
+  return chunk.status();
+}
+
+TEST(KvTransfer, ASenderThatHasLostARowReturnsNoLastChunk) {
+  for (const Table table : {Table::kRow, Table::kSession, Table::kSessionReply, Table::kMeta}) {
+    Bed bed;
+    Fill(bed);
+    ASSERT_TRUE(ReadAllChunks(bed).ok());
+    auto& rows = bed.map.Raw(kTestSpace, table);
+    rows.erase(rows.begin());
+    EXPECT_EQ(ReadAllChunks(bed).code(), absl::StatusCode::kDataLoss) << static_cast<int>(table);
+  }
+}
+
+TEST(KvTransfer, ASenderVerifiesValuesAndIndexes) {
+  Bed changed;
+  Fill(changed);
+  changed.map.Raw(kTestSpace, Table::kRow)["key1"].back() = '?';
+  EXPECT_EQ(ReadAllChunks(changed).message(), "the rows do not match their digest");
+  Bed stray;
+  Fill(stray);
+  stray.map.Raw(kTestSpace, Table::kExpiry)[ExpiryKey(5, "key1")] = "";
+  EXPECT_EQ(ReadAllChunks(stray).message(),
+            "the tombstone and expiry indexes do not match the rows");
+}
+
+TEST(KvTransfer, AReceiverRefusesAStateThatLacksARowOfItsMetaRow) {
+  // An older sender does not verify: its total matches the rows that it sent.
   Bed bed;
   Fill(bed);
-  bed.map.Raw(kTestSpace, Table::kRow).erase("n");  // its own disk lost a row
-  FakeMap map;
-  EXPECT_EQ(InstallAll(map, bed.machine.applied(), ChunksOf(*PinOf(bed), 100)).code(),
-            absl::StatusCode::kDataLoss);
+  bed.map.Raw(kTestSpace, Table::kRow).erase("n");
+  std::uint64_t total = 0;
+  for (const Table table : {Table::kRow, Table::kSession, Table::kSessionReply, Table::kMeta}) {
+    for (const auto& [key, value] : bed.map.Raw(kTestSpace, table))
+      total += DigestOfMapRow(table, key, value);
+  }
+  StateCheck check(kTestSpace, bed.machine.applied(), total);
+  EXPECT_EQ(check.GoOn(bed.map, 1u << 20).status().message(),
+            "the transferred state is not what its digest says");
 }
 
 TEST(KvTransfer, APositionThatNoChunkGaveOutIsRefused) {

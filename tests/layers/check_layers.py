@@ -49,7 +49,7 @@ BANNED = [
      'only what is used beside the disk knows of threads'),
     ('net/*', JSON, [], 'frames are bytes'),
     ('net/*', CLOCKS + RANDOM + THREADS + FILES, ['net/tcp*'], 'codec and link are pure'),
-    ('*', ROCKSDB, ['storage/rocks_kv.cc', 'tests/contract/faulty_env.cc'],
+    ('*', ROCKSDB, ['storage/rocks_kv.cc', 'tests/contract/faulty_env.cc', 'tests/contract/rocks_damage_test.cc'],
      'RocksDB is known to storage/rocks_kv.cc only, and to the files that its tests give it'),
     ('*', SOCKETS, ['net/tcp.cc', 'node/*', 'tests/*'], 'sockets are known to net/tcp.cc only'),
     ('*', POLLING, ['net/tcp.cc', 'storage/threaded_log*', 'sim/cli/*', 'node/*', 'tests/*'],

@@ -46,8 +46,11 @@ shell_tests = {
 python_tests = {
   'abuse_test': [quorate],
   'clocks_and_settings_test': [quorate_node, mock_clock],
+  'damage_test': [quorate_node],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
+  'fixtures_test': [quorate_node, quorate_sim],
   'network_test': [quorate, quorate_node, quorate_sim],
+  'pipeline_test': [quorate_node],
   'refusals_test': [quorate, quorate_node],
   'rolling_test': [quorate],
   'service_test': [quorate, quorate_node],

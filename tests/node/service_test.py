@@ -169,7 +169,7 @@ class ServiceTest(unittest.TestCase):
         self.quorate('dev', 'restart', 1)
         self.quorate('dev', 'restart', 3)
         self.ends(DAMAGED, 'run', *self.settings(2, 3, 'quorate-dev/node2'), '--cluster', 'dev')
-        self.assertIn('put back', self.ends(DAMAGED, 'check', 'quorate-dev/node2'))
+        self.assertIn('old copy', self.ends(DAMAGED, 'check', 'quorate-dev/node2'))
         self.quorate('dev', 'down')
         # All of one moment.
         put_back(1, 2, 3)

@@ -83,9 +83,9 @@ TEST(Settings, StandInAFileOnce) {
   const TemporaryFolder folder;
   const std::string path = folder / "q.json";
   std::ofstream(path) << R"({"node": 1, "data": "/x", "node": 2})";
-  EXPECT_EQ(ErrorOf({"--config", path}), path + ": /node: stands there twice");
+  EXPECT_EQ(ErrorOf({"--config", path}), path + ": /node: duplicate key");
   std::ofstream(path) << R"({"node": 1, "members": {"1": "127.0.0.1:1", "1": "127.0.0.1:2"}})";
-  EXPECT_EQ(ErrorOf({"--config", path}), path + ": /members/1: stands there twice");
+  EXPECT_EQ(ErrorOf({"--config", path}), path + ": /members/1: duplicate key");
 }
 
 TEST(Settings, OfCertificatesGoTogether) {

@@ -113,8 +113,8 @@ TEST(Users, InAFileThatIsWrongAreNamed) {
     return std::string(Users::Parse(json, "f").status().message());
   };
   EXPECT_EQ(error("[").find("f: "), 0u);
-  EXPECT_EQ(error("[]").find("f: is no JSON object"), 0u);
-  EXPECT_EQ(error(R"({"ann": {}, "ann": {}})"), "f: /ann: stands there twice");
+  EXPECT_EQ(error("[]").find("f: expected a JSON object"), 0u);
+  EXPECT_EQ(error(R"({"ann": {}, "ann": {}})"), "f: /ann: duplicate key");
   EXPECT_EQ(error(R"({"ann": {"password": "sha256:a:b", "mya": {"*": "read"}}})"),
             "f: /ann/mya: unknown field; expected \"password\" or \"may\"");
   EXPECT_EQ(

@@ -143,6 +143,34 @@ TEST(Alone, IsNoCopyOfAnotherNodeNorOverAnything) {
   EXPECT_EQ(go_on(), absl::StatusCode::kFailedPrecondition);  // something stands there
 }
 
+TEST(Alone, RefusesAStateStoreThatLacksARow) {
+  Remains remains = RemainsOf(1);
+  MemKv log(remains.log);
+  Identity is = remains.identity;
+  ++is.cluster;
+  MemKv intact(remains.map);
+  MapStore store = MapStore::Open(intact, remains.identity).value();
+  const Recovered node =
+      ReadNode(LogStore::Open(log, remains.identity).value(), store, KvLimits()).value();
+  int tried = 0;
+  for (const RecoveredGroup& group : node.groups) {
+    const MapSpace space{group.group, group.start.generation};
+    const MapPage page = store.Scan(space, Table::kRow, {}, std::nullopt, {100, 1 << 20}).value();
+    for (const MapRow& row : page.rows) {
+      MemKv map(remains.map);
+      const MapChange lost[] = {{Table::kRow, row.key, std::nullopt}};
+      ASSERT_TRUE(MapStore::Open(map, remains.identity)->Write(space, lost).ok());
+      MemKv new_log;
+      MemKv new_map;
+      const absl::Status done = GoOnAlone({log, map}, remains.identity, {new_log, new_map}, is);
+      EXPECT_EQ(done.code(), absl::StatusCode::kDataLoss) << done;
+      EXPECT_TRUE(new_log.rows().empty() && new_map.rows().empty());
+      ++tried;
+    }
+  }
+  EXPECT_GT(tried, 0);
+}
+
 // It has learned what the others may drop, and lacks it: that will never come.
 TEST(Alone, GoesOnPastWhatWasReleasedAndItNeverGot) {
   int tried = 0;

@@ -1,0 +1,155 @@
+"""Nodes on loopback whose program and settings a test chooses one by one, and a RESP client that can pipeline."""
+import json
+import pathlib
+import signal
+import socket
+import subprocess
+
+from common import request, wait_until
+
+
+class Error(str):
+    """An error reply."""
+
+
+class Client:
+    def __init__(self, port, namespace=None, tls=None):
+        self.socket = socket.create_connection(('127.0.0.1', port), timeout=60)
+        if tls is not None:
+            self.socket = tls.wrap_socket(self.socket, server_hostname='127.0.0.1')
+        self.replies = self.socket.makefile('rb')
+        if namespace is not None:
+            wait_until(lambda: self('NS.USE', namespace) == 'OK', f'port {port} serves {namespace}')
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.replies.close()
+        self.socket.close()
+
+    def __call__(self, *words):
+        return self.pipeline([words])[0]
+
+    def pipeline(self, commands):
+        """Sends all commands before it reads any reply."""
+        self.socket.sendall(b''.join(request(*words) for words in commands))
+        return [self.read() for _ in commands]
+
+    def read(self):
+        return read_reply(self.replies)
+
+    def retry(self, *words):
+        """The first reply that is not an error. Only for commands that may be repeated."""
+        replies = []
+
+        def succeeds():
+            replies.append(self(*words))
+            return not isinstance(replies[-1], Error)
+
+        try:
+            wait_until(succeeds, f'{words} succeeds')
+        except AssertionError as error:
+            raise AssertionError(f'{error}: {replies[-1]}') from None
+        return replies[-1]
+
+    def fields(self, *words):
+        """A reply of names and values, as a dictionary."""
+        reply = self.retry(*words)
+        return {name.decode(): value.decode() if isinstance(value, bytes) else value for name, value in zip(reply[::2], reply[1::2])}
+
+    def rows(self):
+        """All rows of the namespace, as text."""
+        rows, start = {}, ''
+        while start is not None:
+            page, start = self.retry('KV.RANGE', start, '', 'LIMIT', 1000)
+            rows.update((key.decode(), value.decode()) for key, value in zip(page[::2], page[1::2]))
+        return rows
+
+
+def read_reply(stream):
+    line = stream.readline()
+    if not line.endswith(b'\r\n'):
+        raise ConnectionError('the node closed the connection')
+    kind, text = line[:1], line[1:-2].decode()
+    if kind in b'+-':
+        return text if kind == b'+' else Error(text)
+    number = int(text)
+    if kind == b':':
+        return number
+    if number < 0:
+        return None
+    return stream.read(number + 2)[:-2] if kind == b'$' else [read_reply(stream) for _ in range(number)]
+
+
+class Cluster:
+    """Node N has the data directory `directory`/nodeN, and the ports `port` + N (clients), + 10 + N (peers) and + 20 + N (admin)."""
+
+    def __init__(self, directory, port, size=3, **settings):
+        self.directory = pathlib.Path(directory)
+        self.port = port
+        self.ids = range(1, size + 1)
+        self.settings = {'members': {node: f'127.0.0.1:{port + 10 + node}' for node in self.ids}, 'disk_reserve_mb': 16, **settings}
+        self.processes = {}
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.kill()
+
+    def data(self, node):
+        return self.directory / f'node{node}'
+
+    def place(self, node):
+        return f'127.0.0.1:{self.port + node}'
+
+    def arguments(self, node, **overrides):
+        config = self.directory / f'node{node}.json'
+        config.write_text(json.dumps({'node': node, 'data': f'node{node}', 'client_listen': self.place(node),
+                                      'admin_listen': f'127.0.0.1:{self.port + 20 + node}', **self.settings, **overrides}))
+        return ['--config', config.name]
+
+    def run(self, program, *words):
+        """Runs a subcommand of quorate-node in the cluster's directory."""
+        return subprocess.run([program, *words], cwd=self.directory, text=True, capture_output=True, timeout=120, check=False)
+
+    def create(self, program):
+        for node in self.ids:
+            done = self.run(program, 'init', *self.arguments(node))
+            assert done.returncode == 0, done.stderr
+        self.start(program, *self.ids)
+
+    def start(self, program, *nodes):
+        """Returns when each accepts connections."""
+        for node in nodes:
+            with open(self.directory / f'node{node}.log', 'ab') as log:
+                self.processes[node] = subprocess.Popen([program, 'run', *self.arguments(node)], cwd=self.directory, stderr=log)
+        for node in nodes:
+            wait_until(lambda: self.answers(node), f'node {node} answers')
+
+    def answers(self, node):
+        assert self.processes[node].poll() is None, f'node {node} has exited: {self.events(node)[-3:]}'
+        try:
+            socket.create_connection(('127.0.0.1', self.port + node), timeout=10).close()
+        except OSError:
+            return False
+        return True
+
+    def stop(self, node):
+        self.processes[node].terminate()
+        assert self.processes.pop(node).wait(60) == 0, self.events(node)[-3:]
+
+    def kill(self):
+        for process in self.processes.values():
+            process.send_signal(signal.SIGKILL)
+        while self.processes:
+            self.processes.popitem()[1].wait()
+
+    def client(self, node, namespace=None, tls=None):
+        return Client(self.port + node, namespace, tls)
+
+    def events(self, node, name=None):
+        lines = (self.directory / f'node{node}.log').read_text().split('\n')[:-1]
+        events = [json.loads(line) if line.startswith('{') else {'event': None, 'text': line} for line in lines]
+        return [event for event in events if name in (None, event['event'])]
