@@ -137,9 +137,9 @@ absl::Status ImageReader::OnIdentity(std::string_view content) {
   const std::optional<IdentityRow> row = DecodeIdentity(content);
   if (!row.has_value()) return Loss("identity", "malformed");
   if (row->format != kStoreFormat && row->format != kVersion2LogFormat) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("log store: format ", int{row->format}, "; this release knows format ",
-                     int{kStoreFormat}, " and ", int{kVersion2LogFormat}));
+    return absl::FailedPreconditionError(absl::StrCat(
+        "log store: format ", int{row->format}, " is not supported; this release reads formats ",
+        int{kStoreFormat}, " and ", int{kVersion2LogFormat}));
   }
   has_identity_ = true;
   image_.format = row->format;
