@@ -182,6 +182,9 @@ void Forwarding::Route(Context& context, PendingRequest& pending) {
   const auto found = context.groups.find(group);
   if (found == context.groups.end()) return SetStage(pending, RequestStage::kParked);
   Raft& raft = found->second;
+  // A repair takes as long as a snapshot does: the client should try another node.
+  if (raft.state_fault() != StateFault::kNone && !pending.exposed)
+    return OnOwnRefusal(context, pending, Refusal::kLoading);
   if (pending.stage != RequestStage::kReady) {
     if (raft.replays()) return SetStage(pending, RequestStage::kParked);
     const ModeState& mode = raft.mode();
@@ -335,10 +338,14 @@ void Forwarding::RouteWaiting(Context& context, GroupId group) {
   for (const auto& [id, slot] : by_id_) {
     if (slots_[slot].request.group == group) due.push_back(id);
   }
+  const auto raft = context.groups.find(group);
+  const bool awaits_repair =
+      raft != context.groups.end() && raft->second.state_fault() != StateFault::kNone;
   for (const RequestId id : due) {
     PendingRequest* pending = Find(id);
     if (pending == nullptr) continue;
-    if (pending->stage == RequestStage::kParked || pending->stage == RequestStage::kReady)
+    if (pending->stage == RequestStage::kParked || pending->stage == RequestStage::kReady ||
+        awaits_repair)
       Route(context, *pending);
   }
 }

@@ -4,6 +4,7 @@
 //   order. After a crash a *prefix* of the batches is there, at least all that were reported durable.
 // Errors: a store that is damaged is not recovered in part: see `storage/`.
 #pragma once
+#include <algorithm>
 #include <string>
 #include <variant>
 #include <vector>
@@ -130,7 +131,7 @@ struct RecoveredGroup {
   std::vector<TermRun> terms;                       // of the entries in (start, last]
   std::vector<PlacedConfiguration> configurations;  // of the entries in (start, last]
   // What the map holds of generation start.generation (the system group: = start.entry).
-  // Invariant: start.entry.index <= applied.index <= last.
+  // Invariant: applied.index <= last; start.entry.index <= applied.index unless `IsStateLost`.
   EntryId applied;
   std::vector<RecoveredOrigin> origins;  // by era and origin
   ModeState mode = {};                   // of the namespace as of `applied`
@@ -139,6 +140,17 @@ struct RecoveredGroup {
   std::uint64_t next_expiry_ms = 0;      // the first of them; 0 = no row has one
   friend bool operator==(const RecoveredGroup&, const RecoveredGroup&) = default;
 };
+
+// Whether the origin's log has dropped entries that the state store held once and does not hold now.
+inline bool HasGap(const RecoveredGroup& group, const RecoveredOrigin& origin) {
+  return origin.era >= group.mode.era && !origin.skipped && origin.merged < origin.dropped.seq;
+}
+// Whether the logs have dropped entries that the state store does not hold, so that no replay can rebuild it.
+inline bool IsStateLost(const RecoveredGroup& group) {
+  return group.applied.index < group.start.entry.index ||
+         std::any_of(group.origins.begin(), group.origins.end(),
+                     [&](const RecoveredOrigin& origin) { return HasGap(group, origin); });
+}
 
 struct Identity {
   std::uint64_t cluster = 0;

@@ -97,8 +97,9 @@ void Replica::AddEra(const RecoveredGroup& group) {
   // Whoever came later takes no part in the era.
   const Raft& raft = groups_.at(group.group);
   const Configuration members = raft.ConfigurationAt(raft.applied()).configuration;
-  const bool eventual = group.mode.mode == Mode::kEventual;
-  if (eventual) {
+  // Without a usable state an era only keeps its logs, until a snapshot gives it a base.
+  const bool is_lost = raft.state_fault() == StateFault::kLost;
+  if (group.mode.mode == Mode::kEventual && !is_lost) {
     Era& era = eras_
                    .emplace(EraKey(group.group, group.mode.era),
                             MakeEra(group.group, members, group.mode.era, group.origins, true))
@@ -109,7 +110,7 @@ void Replica::AddEra(const RecoveredGroup& group) {
   for (const RecoveredOrigin& origin : group.origins) {
     const EraKey key(group.group, origin.era);
     if (eras_.contains(key)) continue;
-    if (origin.era > group.mode.era) {
+    if (origin.era > group.mode.era || (is_lost && origin.era == group.mode.era)) {
       eras_.emplace(key, MakeEra(group.group, members, origin.era, group.origins, false));
     } else if (ended_eras_.empty() || ended_eras_.back().key != key) {
       ended_eras_.push_back({key, group.applied.index});
@@ -557,9 +558,26 @@ void Replica::OnEntryWaits(StepContext& context, const RaftEvents::Waiting& wait
   Raft* raft = Find(waiting.group);
   if (raft == nullptr) return;  // dropped in this very step
   const auto slot = CurrentEra(waiting.group);
+  // An entry that is replayed was applied here before, so the origin logs held what it needs. If they do not now, they were
+  // dropped with their era, and the state store has since lost what it had merged from them.
+  const auto is_dropped = [&](const VersionVector& needs) {
+    return raft->replays() && !slot->second.era.have().Covers(needs);
+  };
+  const auto discard = [&] {
+    if (!raft->configuration().HasVoterBesides(identity_.node)) {
+      context.out.events.fatal = StopReason::kDataLoss;
+      return;
+    }
+    SOMETIMES(true, "state.loss_found_in_replay");
+    // To peers that lag, its empty logs would look like a disk that broke its promises.
+    EndEras(context, waiting.group, raft->mode().era + std::uint64_t{1}, EraRefusal::kNotReady);
+    raft->DiscardState(context, StateFault::kLost);
+  };
+  if (raft->state_fault() != StateFault::kNone) return;  // a snapshot will replace this entry
   if (slot != eras_.end() && waiting.kind == EntryKind::kCollect) {
     const std::optional<Collect> collect = DecodeCollect(waiting.payload.bytes());
     if (collect && collect->era == slot->second.era.era()) {
+      if (is_dropped(collect->needs)) return discard();
       return InEra(context, slot,
                    [&](Era& era, EraContext& in) { era.OnCollect(in, waiting.index, *collect); });
     }
@@ -569,6 +587,7 @@ void Replica::OnEntryWaits(StepContext& context, const RaftEvents::Waiting& wait
     // Who is alone since a disaster will never get what it lacks.
     const bool alone = raft->configuration().Members().size() == 1;
     if (release && release->era == slot->second.era.era() && !alone) {
+      if (is_dropped(release->upto)) return discard();
       return InEra(context, slot,
                    [&](Era& era, EraContext& in) { era.OnRelease(in, waiting.index, *release); });
     }
@@ -577,6 +596,7 @@ void Replica::OnEntryWaits(StepContext& context, const RaftEvents::Waiting& wait
     const std::optional<SwitchStep> step = DecodeSwitchStep(waiting.payload.bytes());
     SOMETIMES(raft->commit() > waiting.index, "mode.step_followed_late");
     if (step && Follow(*step, waiting.index, raft->mode()).era != raft->mode().era) {
+      if (is_dropped(step->upto)) return discard();
       return InEra(context, slot, [&](Era& era, EraContext& in) {
         const bool alone = raft->configuration().Members().size() == 1;
         era.OnComplete(in, waiting.index, step->upto,

@@ -54,6 +54,7 @@ node_lib = static_library(
   'offline.cc',
   'peers.cc',
   'readiness.cc',
+  'replica_health.cc',
   'resolver.cc',
   'settings.cc',
   'stores.cc',

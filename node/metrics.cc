@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/replica_health.h"
 
 namespace quorate {
 namespace {
@@ -58,6 +59,12 @@ std::string Label(const char* name, std::string_view value) {
 
 void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
   page.Begin("alarm", "gauge", "1 if the alarm is active and needs attention.");
+  const auto any_replica_is = [&](ReplicaHealth health) {
+    const GroupMap& groups = host.replica().groups();
+    return std::any_of(groups.begin(), groups.end(), [&](const auto& one) {
+      return HealthOf(host.replica(), one.second) == health;
+    });
+  };
   const std::pair<const char*, bool> alarms[] = {
       {"disk_stalled", host.replica().disk_stalled(now.mono)},
       {"disk_low", gauges.disk_is_low},
@@ -65,6 +72,8 @@ void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
       {"clock_unverified", !gauges.peers.empty() && !host.replica().clock().verified()},
       {"clock_skew", host.replica().clock().IsSkewed(now)},
       {"insecure_listen", gauges.is_open_to_anybody},
+      {"state_lost", any_replica_is(ReplicaHealth::kLost)},
+      {"replica_diverged", any_replica_is(ReplicaHealth::kDiverged)},
   };
   for (const auto& [name, is_on] : alarms) page.Add(Label("alarm", name), is_on ? 1 : 0);
 }

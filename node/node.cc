@@ -190,6 +190,7 @@ void Node::Feed(const Input& input) {
   for (const GroupId group : host_.replica().touched()) {
     if (group == kSystemGroup) FollowMembers();
     const Raft* const raft = host_.replica().group(group);
+    if (raft != nullptr) health_log_.Look(host_.replica(), *raft);
     if (raft == nullptr || !counters_.groups.Look(*raft, now_.mono)) continue;
     journal_.Say("namespace.leader", {{"namespace", NameOfSpace(door_, group)},
                                       {"leader", raft->leader().value()},

@@ -19,6 +19,7 @@
 #include "node/member_book.h"
 #include "node/peers.h"
 #include "node/poller.h"
+#include "node/replica_health.h"
 #include "node/settings.h"
 #include "node/stores.h"
 #include "node/supervisor.h"
@@ -73,6 +74,7 @@ class Node {
   MapFlusher flusher_;
   Peers peers_;
   Counters counters_;
+  HealthLog health_log_{journal_};
   Door door_;
   Host host_;
   std::unique_ptr<Admin> admin_;

@@ -41,7 +41,8 @@ absl::Status CheckMapFits(const Settings& settings, const LogStore& log) {
   if (!files.ok()) return files.status();
   absl::StatusOr<MapStore> map = MapStore::Open(*files->kv, IdentityOf(settings));
   if (!map.ok()) return In(settings.data + "/map", map.status());
-  return In(settings.data, ReadNode(log, *map, settings.engine.kv).status());
+  return In(settings.data,
+            ReadNode(log, *map, settings.engine.kv, LostState::kRebuildFromPeers).status());
 }
 
 }  // namespace

@@ -26,36 +26,43 @@ absl::Status LossInGroup(const RecoveredGroup& group, std::string_view what) {
                                           group.start.generation.value(), ": ", std::string(what)));
 }
 
-// What of each origin's log the map holds: never less than the log has dropped, but for what a state is to stand for, nor more
-// than it has.
-absl::Status FindMerged(const StateMachine& machine, RecoveredGroup& group) {
+bool MayRebuild(const RecoveredGroup& group, NodeId self, LostState lost) {
+  const Configuration& members = group.configurations.empty()
+                                     ? group.start.configuration
+                                     : group.configurations.back().configuration;
+  return lost == LostState::kRebuildFromPeers && members.HasVoterBesides(self);
+}
+
+// What of each origin's log the map holds: never more than the log has, unless the era has ended and its logs were dropped.
+absl::Status FindMerged(const StateMachine& machine, RecoveredGroup& group, bool may_rebuild) {
   const VersionVector& held = machine.merged();
   VersionVector known;
   for (RecoveredOrigin& origin : group.origins) {
     const bool now = origin.era == group.mode.era;
     if (now) origin.merged = held.Of(origin.origin);
     if (now) known.Raise(origin.origin, origin.last.seq);
-    const bool over = origin.era < group.mode.era;  // the map is past it
-    if (!over && !origin.skipped && origin.merged < origin.dropped.seq)
+    if (!may_rebuild && HasGap(group, origin))
       return LossInGroup(group, absl::StrCat("the log of origin ", origin.origin.value(),
                                              " begins behind what the map holds of it"));
   }
-  if (!known.Covers(held))
+  const bool is_behind = group.applied.index < std::max(group.acted, group.start.entry.index);
+  const bool era_is_dropped = is_behind && known.origins().empty();
+  if (!known.Covers(held) && !(era_is_dropped && may_rebuild))
     return LossInGroup(group, absl::StrCat("the map holds ", Render(held), ", the logs of origins ",
                                            Render(known)));
   return absl::OkStatus();
 }
 
 // Fills in what the map holds of the group.
-absl::StatusOr<EntryId> AppliedIn(MapStore& map, RecoveredGroup& group, const KvLimits& limits,
-                                  std::uint64_t& expired_before_ms) {
+absl::Status ReadState(MapStore& map, RecoveredGroup& group, const KvLimits& limits,
+                       bool may_rebuild, std::uint64_t& expired_before_ms) {
   const MapSpace space{group.group, group.start.generation};
   const absl::StatusOr<StateMachine> machine =
       StateMachine::Open(map, space, limits, group.start.mode);
   if (!machine.ok()) return machine.status();
   const EntryId applied = machine->applied();
   const Index start = group.start.entry.index;
-  if (applied.index < start) {
+  if (applied.index < start && !may_rebuild) {
     return LossInGroup(group, absl::StrCat("the map holds entry ", applied.index.value(),
                                            ", the log begins behind ", start.value()));
   }
@@ -63,16 +70,16 @@ absl::StatusOr<EntryId> AppliedIn(MapStore& map, RecoveredGroup& group, const Kv
     return LossInGroup(group, absl::StrCat("the map holds entry ", applied.index.value(),
                                            ", the log ends at ", group.last.value()));
   }
-  if (applied.term != TermAt(group, applied.index)) {
+  if (applied.index >= start && applied.term != TermAt(group, applied.index)) {
     return LossInGroup(
         group, absl::StrCat("the map and the log hold different entries ", applied.index.value()));
   }
+  group.applied = applied;
   group.mode = machine->mode();
   group.rows = machine->row_digest();
   group.next_expiry_ms = machine->next_expiry_ms();
   expired_before_ms = std::max(expired_before_ms, machine->expired_before());
-  if (absl::Status merged = FindMerged(*machine, group); !merged.ok()) return merged;
-  return applied;
+  return FindMerged(*machine, group, may_rebuild);
 }
 
 }  // namespace
@@ -98,14 +105,14 @@ absl::Status BootstrapNewcomer(Kv& log, const Identity& identity) {
   return LogStore::Format(log, identity, records);
 }
 
-absl::StatusOr<Recovered> ReadNode(const LogStore& log, MapStore& map, const KvLimits& limits) {
+absl::StatusOr<Recovered> ReadNode(const LogStore& log, MapStore& map, const KvLimits& limits,
+                                   LostState lost) {
   Recovered recovered = log.recovered();
   for (RecoveredGroup& group : recovered.groups) {
     if (group.group == kSystemGroup) continue;  // its state machine is in the log's start
-    const absl::StatusOr<EntryId> applied =
-        AppliedIn(map, group, limits, recovered.expired_before_ms);
-    if (!applied.ok()) return applied.status();
-    group.applied = *applied;
+    const bool may_rebuild = MayRebuild(group, recovered.identity.node, lost);
+    absl::Status read = ReadState(map, group, limits, may_rebuild, recovered.expired_before_ms);
+    if (!read.ok()) return read;
   }
   return recovered;
 }
@@ -118,7 +125,7 @@ absl::StatusOr<RecoveredNode> RecoverNode(Kv& log, MapStore& map, const Identity
 }
 
 absl::StatusOr<RecoveredNode> RecoverNode(LogStore store, MapStore& map, const KvLimits& limits) {
-  absl::StatusOr<Recovered> recovered = ReadNode(store, map, limits);
+  absl::StatusOr<Recovered> recovered = ReadNode(store, map, limits, LostState::kRebuildFromPeers);
   if (!recovered.ok()) return recovered.status();
   absl::StatusOr<std::vector<MapSpace>> spaces = map.Spaces();
   if (!spaces.ok()) return spaces.status();

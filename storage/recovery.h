@@ -1,7 +1,8 @@
 // storage/recovery.h — what a node is made of again after its process is gone.
 //
 // Model: the log store says what was promised, the map what of it is applied. A map may be behind the log (it is
-//   replayed), never behind the log's start and never ahead of the log. Spaces of other generations are left
+//   replayed), never ahead of it. One that is behind the log's start is lost (`IsStateLost`): the node starts
+//   only if another voter can send it a snapshot. Spaces of other generations are left
 //   over from a transfer or a switch: they go.
 // Invariants: a pure function of the two images; doing it again, or after a crash in its middle, gives the same
 //   (CHECKERS S18).
@@ -22,8 +23,10 @@ absl::Status Bootstrap(Kv& log, const Identity& identity, const Configuration& m
 // Its number was never a member's. Refused as above.
 absl::Status BootstrapNewcomer(Kv& log, const Identity& identity);
 
+enum class LostState : std::uint8_t { kRefuse, kRebuildFromPeers };
 // What both stores hold, if they fit each other. Changes nothing.
-absl::StatusOr<Recovered> ReadNode(const LogStore& log, MapStore& map, const KvLimits& limits);
+absl::StatusOr<Recovered> ReadNode(const LogStore& log, MapStore& map, const KvLimits& limits,
+                                   LostState lost = LostState::kRefuse);
 
 struct RecoveredNode {
   LogStore log;

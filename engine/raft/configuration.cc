@@ -126,6 +126,12 @@ void Remove(NodeSet& set, NodeId node) {
   if (at != set.end() && *at == node) set.erase(at);
 }
 
+bool Configuration::HasVoterBesides(NodeId node) const {
+  const auto is_other = [node](NodeId voter) { return voter != node; };
+  return std::any_of(incoming.begin(), incoming.end(), is_other) ||
+         std::any_of(outgoing.begin(), outgoing.end(), is_other);
+}
+
 bool Configuration::IsValid() const {
   if (incoming.empty()) return false;
   if (!IsOrdered(incoming) || !IsOrdered(outgoing) || !IsOrdered(learners) ||

@@ -37,6 +37,7 @@ struct Configuration {
   bool joint() const { return !outgoing.empty(); }
   bool IsVoter(NodeId node) const { return Contains(incoming, node) || Contains(outgoing, node); }
   bool IsMember(NodeId node) const { return IsVoter(node) || Contains(learners, node); }
+  bool HasVoterBesides(NodeId node) const;
   bool IsValid() const;
   // Every member once, sorted.
   NodeSet Members() const;

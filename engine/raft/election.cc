@@ -7,6 +7,7 @@ namespace quorate {
 namespace {
 
 constexpr std::int64_t kPatienceBetweenOffers = 4;  // election timeouts
+constexpr int kMaxDeferredCampaigns = 3;
 
 }  // namespace
 
@@ -112,8 +113,17 @@ void Raft::CountVotes(StepContext& context) {
   }
 }
 
+// A replica that cannot apply leaves elections to the others. If none of them wins, it may hold the only log that can: it
+// then campaigns, but leads only to replicate that log and to transfer leadership.
+bool Raft::DefersCampaign() {
+  if (!needs_state_ || deferred_campaigns_ == kMaxDeferredCampaigns) return false;
+  ++deferred_campaigns_;
+  return true;
+}
+
 void Raft::OnTimeoutNow(StepContext& context, NodeId from) {
   if (leads()) return context.out.Drop(DropReason::kNotInThisRole);
+  if (needs_state_) return context.out.Drop(DropReason::kNotPromotable);
   if (!Promotable() || context.disk_stalled) return context.out.Drop(DropReason::kNotPromotable);
   HeardFromLeader(context, from);
   BecomeCandidate(context, VoteKind::kTransferVote);
@@ -156,6 +166,7 @@ bool Raft::StartTransfer(StepContext& context, NodeId target) {
   WakeUp(context);
   if (target == NodeId()) target = BestTarget(context, *leader);
   if (target == self_ || !Contains(configuration().incoming, target)) return false;
+  if (const Progress* peer = progress(target); peer != nullptr && peer->needs_state) return false;
   leader->transfer = {.target = target,
                       .give_up_at = context.now.mono + context.options.election_timeout_max};
   return true;
@@ -181,7 +192,7 @@ void Raft::OfferLeadership(StepContext& context) {
   Leader* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr || leader->transfer) return;
   if (context.space == Space::kEnough && !needs_state_) return;
-  if (context.now.mono < leader->offer_at) return;
+  if (context.now.mono < leader->offer_at && !needs_state_) return;
   if (!StartTransfer(context, NodeId())) return;  // nobody there: at the next beat again
   leader->offer_at = context.now.mono + PauseBetweenOffers(context);
 }

@@ -92,7 +92,8 @@ absl::Status Raft::WhyNotNow(const ChangeConfiguration& change, Replicas replica
     return refuse(DropReason::kWrongMode, "the replicas of an eventual namespace may differ");
   if (applied_.index < maybe_switch_ || mode_.phase != Phase::kSteady)
     return refuse(DropReason::kChangePending, "the namespace may be about to switch its mode");
-  if (leader->transfer) return refuse(DropReason::kHandingOver, "leadership is being handed over");
+  if (leader->transfer || needs_state_)
+    return refuse(DropReason::kHandingOver, "leadership is being handed over");
   if (commit_ < leader->barrier)
     return refuse(DropReason::kChangePending, "the barrier is not committed yet");
   if (configuration_index() > commit_) {

@@ -9,7 +9,10 @@
 namespace quorate {
 namespace {
 
-Index LeastIndex(const EntryId& entry) { return entry.index; }
+// A lost state may be older than the log's start, which was applied once.
+EntryId AppliedAtBoot(const RecoveredGroup& group) {
+  return std::max(group.applied, group.start.entry);
+}
 
 }  // namespace
 
@@ -41,15 +44,17 @@ Raft::Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered)
       log_(recovered.start, recovered.last, recovered.terms),
       configurations_(recovered.configurations),
       // What was applied, or acted on, was committed; what else is, a leader will tell.
-      commit_(std::max(LeastIndex(recovered.applied), recovered.acted)),
-      applied_(recovered.applied),
-      applying_(LeastIndex(recovered.applied)),
+      commit_(std::max(AppliedAtBoot(recovered).index, recovered.acted)),
+      applied_(AppliedAtBoot(recovered)),
+      applying_(applied_.index),
       mode_(recovered.mode),
       acted_(recovered.acted),
       maybe_end_(recovered.group == kSystemGroup ? Index() : recovered.last),
       maybe_switch_(recovered.last),
+      needs_state_(IsStateLost(recovered)),
+      state_fault_(needs_state_ ? StateFault::kLost : StateFault::kNone),
       rows_of_(recovered.start.rows_of) {
-  REQUIRE(applied_.index >= log_.start().entry.index && commit_ <= log_.last().index);
+  REQUIRE(commit_ <= log_.last().index);
 }
 
 void Raft::Start(StepContext& context) {
@@ -202,7 +207,7 @@ void Raft::OnTimer(StepContext& context) {
   // A disk that does not answer can make no vote durable, and a leader without a disk is none.
   if (context.disk_stalled) context.out.Drop(DropReason::kDiskStalled);
   if (!Promotable()) context.out.Drop(DropReason::kNotPromotable);
-  if (context.disk_stalled || !Promotable()) {
+  if (context.disk_stalled || !Promotable() || DefersCampaign()) {
     SetLeader(context, NodeId());
     return ResetElectionTimer(context);
   }
@@ -274,7 +279,7 @@ void Raft::BecomeLeader(StepContext& context) {
   is_counted_on_ = false;
   Leader leader;
   leader.barrier = Next(log_.last().index);
-  if (context.space == Space::kLow || needs_state_)
+  if (context.space == Space::kLow)
     leader.offer_at = context.now.mono + PauseBetweenOffers(context);
   role_ = std::move(leader);
   SetLeader(context, self_);
@@ -309,6 +314,7 @@ void Raft::HeardFromLeader(StepContext& context, NodeId leader) {
   REQUIRE(!leads());
   if (!std::holds_alternative<Follower>(role_)) role_ = Follower{};
   is_counted_on_ = false;
+  deferred_campaigns_ = 0;
   asleep_ = false;
   SetLeader(context, leader);
   leader_contact_ = context.now.mono;
@@ -356,6 +362,7 @@ void Raft::Finish(StepContext& context) {
     Leader& leader = std::get<Leader>(role_);
     for (Progress& peer : leader.peers) SendWhatIsDue(context, leader, peer);
     CloseUnusedView(context, leader);
+    if (needs_state_) OfferLeadership(context);
     DriveTransfer(context);
   }
   // The log got past what was coming in: what is left of it would keep the log from being compacted.

@@ -138,6 +138,13 @@ enum class ProposeResult : std::uint8_t {
 };
 DropReason ReasonOf(ProposeResult refusal);
 
+// Why a replica's state must not be used until a snapshot has replaced it.
+enum class StateFault : std::uint8_t {
+  kNone,
+  kLost,      // the state store was lost or is an old copy, and the logs cannot rebuild it
+  kDiverged,  // a majority has a different state at the same index
+};
+
 class Raft {
  public:
   Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered);
@@ -187,6 +194,9 @@ class Raft {
   // whoever leads. A leader hands over first. Forgotten by a restart: then it is found again.
   void NeedState() { needs_state_ = true; }
   bool needs_state() const { return needs_state_; }
+  // `NeedState`, and clients are refused until the snapshot is in use. Requires: `fault` is not kNone.
+  void DiscardState(StepContext& context, StateFault fault);
+  StateFault state_fault() const { return state_fault_; }
   // Whose witness this node is for its rows: a copy proves nothing about what it was copied from. 0: its own.
   NodeId rows_of() const { return rows_of_; }
   // Most members have them, too: that holds after a restart as well.
@@ -223,10 +233,12 @@ class Raft {
   // Of the namespace, as of `applied`.
   const ModeState& mode() const { return mode_; }
   // What this node had acted on before it was restarted is not applied again yet: it answers no client and takes no write.
-  bool replays() const { return applied_.index < acted_; }
+  // A discarded state counts as not applied.
+  bool replays() const { return applied_.index < acted_ || state_fault_ != StateFault::kNone; }
   // nullopt: it may have told its clients of a later one.
   std::optional<Standing> standing() const {
-    return replays() ? std::nullopt : std::optional(StandingOf(mode_));
+    if (applied_.index < acted_ || state_fault_ == StateFault::kLost) return std::nullopt;
+    return StandingOf(mode_);
   }
   // What the node says of the namespace rests on that write: it says that the log had come to this mode. 0 = none has to.
   PersistSeq acts_since() const { return acts_since_; }
@@ -271,6 +283,7 @@ class Raft {
   void OnTimeoutNow(StepContext& context, NodeId from);
   void AskForVotes(StepContext& context, VoteKind kind, Term proposed);
   void CountVotes(StepContext& context);
+  bool DefersCampaign();
   void OnLeaderTimer(StepContext& context);
   static Duration PauseBetweenOffers(const StepContext& context);
   NodeId BestTarget(const StepContext& context, const Leader& leader) const;
@@ -340,7 +353,7 @@ class Raft {
   void ReplyHolds(StepContext& context, NodeId to, const SnapshotName& name);
   void Answer(StepContext& context, NodeId to, const SnapshotName& name, SnapshotVerdict verdict);
   // Nothing that was applied is taken back.
-  bool IsTooOldForMe(EntryId state) const { return needs_state_ && state.index < applied_.index; }
+  bool IsTooOldForMe(EntryId state) const;
   Index CompactionBound() const;
   void MaybeCompact(StepContext& context);
   void CompactTo(StepContext& context, Index upto);
@@ -388,6 +401,8 @@ class Raft {
   std::optional<Incoming> incoming_;
   std::uint64_t generations_made_ = 0;  // in this boot
   bool needs_state_ = false;
+  StateFault state_fault_ = StateFault::kNone;
+  int deferred_campaigns_ = 0;  // since a leader was last heard
   NodeId rows_of_;
   PortRequest apply_read_;   // entries to be applied are being read; 0 = none
   bool compacting_ = false;  // a flush was asked for, to drop the log's prefix behind it

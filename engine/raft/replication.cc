@@ -17,7 +17,7 @@ ProposeResult Raft::Propose(StepContext& context, EntryKind kind, Payload payloa
   if (leader->proposed.contains(proposer))
     return ProposeResult::kAppended;  // sent again, on its way
   if (context.space == Space::kLow) return refuse(ProposeResult::kNoSpace);
-  if (leader->transfer) return refuse(ProposeResult::kHandingOver);
+  if (leader->transfer || needs_state_) return refuse(ProposeResult::kHandingOver);
   // What nobody could be sent would only be in doubt.
   const bool has_links = IsQuorum(configuration(), [&](NodeId voter) {
     return voter == self_ || context.peers.SessionOf(voter) != LinkSession();
@@ -61,7 +61,7 @@ DropReason ReasonOf(ProposeResult refusal) {
 
 bool Raft::ProposeOwn(StepContext& context, EntryKind kind, Payload payload) {
   Leader* leader = std::get_if<Leader>(&role_);
-  if (leader == nullptr || leader->transfer) return false;
+  if (leader == nullptr || leader->transfer || needs_state_) return false;
   if (applied_.index < leader->own_entry) return false;
   AppendOwn(context, Entry{.term = hard_.term, .kind = kind, .payload = std::move(payload)});
   leader->own_entry = log_.last().index;
@@ -471,6 +471,8 @@ void Raft::OnApplied(StepContext& context, const Applied& applied) {
       (incoming_ && incoming_->phase == InstallPhase::kSwitching)) {
     return context.out.Drop(DropReason::kStaleReply);  // of a state that was replaced
   }
+  // No result of a discarded state is used. Proposers retry with the next leader.
+  if (state_fault_ != StateFault::kNone) return context.out.Drop(DropReason::kStaleReply);
   INVARIANT(log_.TermAt(applying_) == applied.upto.term);
   const bool replayed = replays();
   applied_ = applied.upto;

@@ -204,6 +204,20 @@ bool Raft::IsTooOld(const StepContext& context, const OpenView& view) const {
 
 // ---- the receiver ------------------------------------------------------------------------------------------
 
+void Raft::DiscardState(StepContext& context, StateFault fault) {
+  REQUIRE(fault != StateFault::kNone);
+  needs_state_ = true;
+  state_fault_ = fault;
+  context.out.events.touched.push_back(group_);
+  context.out.events.leader_changed.push_back(group_);  // pending requests are routed again
+}
+
+// After a loss, the origin logs of the eras that ended before `acted_` may be gone: the log cannot be replayed across them.
+bool Raft::IsTooOldForMe(EntryId state) const {
+  if (state_fault_ == StateFault::kLost && state.index < acted_) return true;
+  return needs_state_ && state.index < applied_.index;
+}
+
 void Raft::OnSnapshotChunk(StepContext& context, NodeId from, const SnapshotChunk& chunk) {
   if (leads()) return context.out.Drop(DropReason::kNotInThisRole);
   HeardFromLeader(context, from);
@@ -401,6 +415,9 @@ void Raft::OnGenerationSwitched(StepContext& context, const GenerationSwitched& 
   applied_ = switched.applied;
   applying_ = applied_.index;
   compacting_ = false;
+  // Only now: until the switch, the host answers queries from the old state.
+  SOMETIMES(state_fault_ == StateFault::kLost, "state.rebuilt_after_loss");
+  state_fault_ = StateFault::kNone;
   const Incoming done = *std::exchange(incoming_, std::nullopt);
   ReplyHolds(context, done.from, done.name);
 }

@@ -179,6 +179,17 @@ std::string RefusalText(const Services& services, GroupId group, const Outcome& 
   return absl::StrCat("ERR", in, ": not applied");
 }
 
+bool RefuseDuringRepair(const Services& services, const Call& call, GroupId group) {
+  const Raft* const raft = services.host().replica().group(group);
+  if (raft == nullptr || raft->state_fault() == StateFault::kNone) return false;
+  call.Error(RefusalText(services, group,
+                         {.kind = OutcomeKind::kNotApplied,
+                          .refusal = Refusal::kLoading,
+                          .serial = {},
+                          .result = {}}));
+  return true;
+}
+
 std::string FailureText(const Services& services, ReplyStatus status) {
   switch (status) {
     case ReplyStatus::kOk:

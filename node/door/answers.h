@@ -11,6 +11,9 @@ namespace quorate {
 std::string RefusalText(const Services& services, GroupId group, const Outcome& outcome,
                         std::string_view request = {});
 
+// For commands that read this node's state machine directly: replies LOADING and returns true while it awaits a repair.
+bool RefuseDuringRepair(const Services& services, const Call& call, GroupId group);
+
 // Of a command of the state machine that was decided otherwise than wished; empty for what a command tells by itself.
 std::string FailureText(const Services& services, ReplyStatus status);
 

@@ -7,6 +7,7 @@
 #include "node/door/glob.h"
 #include "node/door/own_commands.h"
 #include "node/readiness.h"
+#include "node/replica_health.h"
 
 namespace quorate {
 namespace {
@@ -256,6 +257,7 @@ bool RunConfig(Services&, const Call& call, Words words) {
 }
 
 bool RunDbsize(Services& services, const Call& call, Words) {
+  if (RefuseDuringRepair(services, call, call.client().manners.space)) return true;
   const StateMachine* const machine = services.host().machine(call.client().manners.space);
   call.Integer(machine == nullptr ? 0 : static_cast<std::int64_t>(machine->size().rows));
   return true;
@@ -295,7 +297,7 @@ bool RunClusterStatus(Services& services, const Call& call, Words) {
     out.Bulk("groups");
     out.Array(replica.groups().size());
     for (const auto& [group, raft] : replica.groups()) {
-      out.Map(5);
+      out.Map(6);
       out.Bulk("name");
       out.Bulk(NameOfSpace(services, group));
       out.Bulk("leader");
@@ -306,6 +308,8 @@ bool RunClusterStatus(Services& services, const Call& call, Words) {
       out.Integer(static_cast<std::int64_t>(raft.commit().value()));
       out.Bulk("applied");
       out.Integer(static_cast<std::int64_t>(raft.applied().value()));
+      out.Bulk("state");
+      out.Bulk(NameOf(HealthOf(replica, raft)));
     }
   });
   return true;

@@ -246,7 +246,7 @@ bool RunSpaceUse(Services& services, const Call& call, Words words) {
 // Without figures: what there is, and what may be.
 bool RunSpaceQuota(Services& services, const Call& call, Words words) {
   const std::optional<GroupId> group = FindSpace(services, call, words[1]);
-  if (!group) return true;
+  if (!group || RefuseDuringRepair(services, call, *group)) return true;
   const StateMachine* const machine = services.host().machine(*group);
   if (machine == nullptr)
     return Done(call, "NOREPLICA this node has no replica of the namespace; try another node");

@@ -57,8 +57,8 @@ constexpr CommandInfo kCommands[] = {
      "their remaining TTL. Returns the correction in milliseconds. Requires cluster version 2.",
      RunClusterResetClock},
     {"cluster.status", 1, kRead, kNoKeys, "",
-     "Returns the members and the leader, term, commit index and applied index of each namespace, "
-     "as seen by this node.",
+     "Returns the members and the leader, term, commit index, applied index and replica state of "
+     "each namespace, as seen by this node.",
      RunClusterStatus},
     {"cluster.transfer", -2, kAdmin, kNoKeys, "namespace [node]",
      "Starts a leadership transfer to the given node. Without a node, a follower requests "

@@ -95,6 +95,9 @@ class Eras {
   }
   // From this step on another map is asked.
   void OnMapChosen(NodeId node, GroupId group) { nodes_[node].stalled.erase(group); }
+  // The node's state store was deleted or replaced by an old copy: it may ask for any state.
+  void OnMapLost(NodeId node) { nodes_[node].lost_map = true; }
+  bool HasLostMap(NodeId node) { return nodes_[node].lost_map; }
   void OnStateAsked(NodeId node, GroupId group);
   // Somebody was given the state of a node whose row it was.
   bool IsPassedOn(GroupId group) const { return passed_on_.contains(group); }
@@ -190,6 +193,7 @@ class Eras {
     std::deque<Written> pending;
     std::map<RequestId, Asked> asked;
     std::set<GroupId> spoiled;
+    bool lost_map = false;
     std::set<GroupId> stalled;     // it has found out itself
     Duration offset{};             // of the date from the monotonic clock
     std::optional<WallTime> date;  // in this step

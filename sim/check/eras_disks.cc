@@ -382,7 +382,7 @@ void Eras::OnSaying(NodeId id, GroupId group, const EraGossip& gossip) {
 }
 
 void Eras::OnStateAsked(NodeId id, GroupId group) {
-  const bool due = ever_spoiled_.contains(group) || ever_lacked_.contains(group);
+  const bool due = ever_spoiled_.contains(group) || ever_lacked_.contains(group) || HasLostMap(id);
   verdicts_.Expect(Check::kMergeOfVector, due, [&] {
     return absl::StrCat(
         "n", id.value(), " g", group.value(),

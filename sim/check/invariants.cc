@@ -184,7 +184,8 @@ void Invariants::OnStep(NodeId id, const Replica& replica, const Input* input,
     const Raft* raft = replica.group(group);
     if (raft == nullptr) continue;
     if (group != kSystemGroup) switch_marks_.OnMode(id, group, raft->mode());
-    if (raft->mode().mode == Mode::kEventual)
+    // The mode of a lost state is that of an old copy, not of the applied index.
+    if (raft->mode().mode == Mode::kEventual && raft->state_fault() != StateFault::kLost)
       eras_.OnMode(id, group, raft->mode(), raft->ConfigurationAt(raft->applied()).configuration);
     ViewOf(*raft, views_[count++]);
   }

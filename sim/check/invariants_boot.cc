@@ -69,11 +69,12 @@ void Invariants::OnBoot(NodeId id, const Recovered& recovered, BootNumber boot) 
     seat.map_known = true;
     seat.map_generation = group.start.generation;
     seat.map_durable = group.applied.index;
-    Expect(Check::kNoGap, group.start.entry.index <= group.applied.index, [&] {
-      return absl::StrCat(Where(id, slot), "the log begins behind ",
-                          group.start.entry.index.value(), " but the map holds only up to ",
-                          group.applied.index.value());
-    });
+    Expect(Check::kNoGap, group.start.entry.index <= group.applied.index || eras_.HasLostMap(id),
+           [&] {
+             return absl::StrCat(Where(id, slot), "the log begins behind ",
+                                 group.start.entry.index.value(), " but the map holds only up to ",
+                                 group.applied.index.value());
+           });
     Expect(Check::kStateMachineSafety, HoldsCommitted(slot, group.applied), [&] {
       return absl::StrCat(Where(id, slot), "recovers as applied what was never committed: ",
                           group.applied.index.value(), "/", group.applied.term.value());

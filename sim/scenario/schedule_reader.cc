@@ -350,8 +350,11 @@ class EntryReader {
       parts_.loss = Loss::kImage;
     } else if (json.text == "row") {
       parts_.loss = Loss::kRow;
+    } else if (json.text == "old_map") {
+      parts_.loss = Loss::kOldMap;
     } else {
-      return Complaint(path, "must be \"log\", \"map\", \"all\", \"to_image\" or \"row\"");
+      return Complaint(path,
+                       "must be \"log\", \"map\", \"all\", \"to_image\", \"row\" or \"old_map\"");
     }
     return absl::OkStatus();
   }

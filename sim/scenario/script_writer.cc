@@ -445,6 +445,7 @@ std::string WriteEntry(const ScheduleEntry& entry) {
                      if (action.lose == Loss::kAll) out.Add("lose", "\"all\"");
                      if (action.lose == Loss::kImage) out.Add("lose", "\"to_image\"");
                      if (action.lose == Loss::kRow) out.Add("lose", "\"row\"");
+                     if (action.lose == Loss::kOldMap) out.Add("lose", "\"old_map\"");
                    },
                    [&](const WipeAction& action) { node(action); },
                    [&](const RestartAction& action) { node(action); },

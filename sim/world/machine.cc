@@ -11,6 +11,17 @@
 #include "storage/keys.h"
 
 namespace quorate::sim {
+namespace {
+
+bool RestoresOldMaps(const RunConfig& config) {
+  return std::any_of(config.schedule.begin(), config.schedule.end(),
+                     [](const ScheduleEntry& entry) {
+                       const auto* crash = std::get_if<CrashAction>(&entry.action);
+                       return crash != nullptr && crash->lose == Loss::kOldMap;
+                     });
+}
+
+}  // namespace
 
 Machine::Machine(Shared& shared, Wire& wire, Landmarks& landmarks, NodeId id)
     : shared_(shared), wire_(wire), landmarks_(landmarks), id_(id), disk_(shared, id) {
@@ -80,6 +91,11 @@ std::optional<RecoveredNode> Machine::Recover(MapStore& map) {
     Refuse(node.status());
     return std::nullopt;
   }
+  for (const RecoveredGroup& group : node->recovered.groups) {
+    if (!IsStateLost(group)) continue;
+    shared_.edges.OnStoreOpened(id_, deceived_ || lost_ == Loss::kMap,
+                                absl::DataLossError("the state store is older than the log"));
+  }
   return *std::move(node);
 }
 
@@ -111,6 +127,7 @@ void Machine::Boot() {
     shared_.edges.OnStoreOpened(id_, /*spoiled=*/false, absl::OkStatus());
     if (!MayStart()) return;
     NoteMended();
+    if (RestoresOldMaps(shared_.config)) map_at_boot_ = disk_.map.DurableImage();
     shared_.edges.OnProcess(id_);
     const BootNumber boot = Next(node->recovered.last_boot);
     if (shared_.trace.textual()) Say("boots, life " + std::to_string(boot.value()));
@@ -168,14 +185,18 @@ std::optional<Kept> Machine::KeptInRecovery() {
 // Its stores were accepted: were they to be?
 bool Machine::MayStart() {
   shared_.edges.OnAccepted(id_, /*log_lost=*/lost_ == Loss::kLog || lost_ == Loss::kAll);
-  if (lost_ == Loss::kNothing) return true;
-  if (lost_ != Loss::kMap) return false;
-  // The log begins at its first entry: everything is applied once more.
+  return lost_ == Loss::kNothing || lost_ == Loss::kMap;
+}
+
+// A node that lost its state store counts as damaged until every namespace is replayed or has received a snapshot.
+void Machine::NoteRebuilt() {
+  if (lost_ != Loss::kMap) return;
+  const GroupMap& groups = process_->host.replica().groups();
+  const auto replays = [](const auto& one) { return one.second.replays(); };
+  if (std::any_of(groups.begin(), groups.end(), replays)) return;
   lost_ = Loss::kNothing;
-  shared_.damage.push_back({id_, kMended, shared_.verdicts.event(), shared_.now()});
   shared_.budget.Clear(shared_.EndpointOf(id_), Hurt::kWiped);
-  shared_.budget.Clear(shared_.EndpointOf(id_), Hurt::kDamaged);
-  return true;
+  NoteMended();
 }
 
 // What was spoiled is gone, and this process never saw it.
@@ -198,9 +219,10 @@ void Machine::LoseNow() {
   if (loss == Loss::kImage) return PutImageBack();
   if (loss == Loss::kRow) return ChangeARow();
   const bool log = loss == Loss::kLog || loss == Loss::kAll;
-  const bool map = loss == Loss::kMap || loss == Loss::kAll;
+  const bool map = loss != Loss::kLog;
   if (log) disk_.log.Replace({});
-  if (map) disk_.map.Replace({});
+  if (map) disk_.map.Replace(loss == Loss::kOldMap ? map_at_boot_ : KvImage());
+  if (map) shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
   lost_ = log || lost_ == Loss::kLog || lost_ == Loss::kAll ? Loss::kAll : Loss::kMap;
   const std::size_t node = shared_.EndpointOf(id_);
   shared_.budget.Set(node, Hurt::kDamaged);

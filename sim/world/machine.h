@@ -56,7 +56,8 @@ class Machine {
   // The crash that comes next leaves this of what was not synced; else the disk decides.
   void KeepInCrash(const Kept& kept) { keep_to_come_ = kept; }
   // The crash that comes next takes this of the disk along. A node without its log is refused from then on; one
-  // without its map is, too, unless the log still has everything. Without a process: now.
+  // without its map rebuilds it, from its log or from a peer. Without a process: now.
+  // kOldMap: its map is what it was at its last boot.
   // kImage: its disk is what it was when its last image was taken, if there is one and it is whole. kRow: nothing is gone,
   // but a row of an eventual namespace is another one, and the digest goes along.
   void LoseInCrash(Loss loss);
@@ -104,6 +105,8 @@ class Machine {
     return !damaged_ && lost_ == Loss::kNothing && disk_.log.corrupt_keys().empty() &&
            disk_.map.corrupt_keys().empty();
   }
+  // Its only damage is a lost map, which it can rebuild from a healthy quorum.
+  bool rebuilds() const { return !damaged_ && lost_ == Loss::kMap && !disk_.HoldsCorruption(); }
   const Host* host() const;
   const Replica* replica() const;
   bool Leads(GroupId group) const;
@@ -164,6 +167,7 @@ class Machine {
   Kept KeptInCrash();
   std::optional<Kept> KeptInRecovery();
   void LoseNow();
+  void NoteRebuilt();
   void PutImageBack();
   void ChangeARow();
   bool MayStart();
@@ -190,6 +194,7 @@ class Machine {
   bool stays_down_ = false;  // whatever restart is under way
   Loss loss_to_come_ = Loss::kNothing;
   Loss lost_ = Loss::kNothing;
+  KvImage map_at_boot_;  // only if the schedule restores old maps
   std::optional<Kept> keep_to_come_;
   std::optional<std::pair<KvImage, KvImage>> image_;  // of the log and of the map
   bool deceived_ = false;  // its disk has forgotten what it had said it would keep

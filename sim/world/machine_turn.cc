@@ -339,6 +339,7 @@ void Machine::AfterTurn() {
     if (!told_stopped_) OnStoppedByItself();
     return;
   }
+  NoteRebuilt();
   if (process_->host.HasWork() && !process_->work_scheduled) {
     process_->work_scheduled = true;
     Push(EventKind::kWork, disk_.WorkEnd());

@@ -97,6 +97,11 @@ void Phases::EnterHealing() {
   do {
     ChooseCore();
     if (core_.empty()) return;
+    // A node that lost its map counts towards no quorum, but the core has to repair it.
+    for (const std::unique_ptr<Machine>& machine : machines_) {
+      if (machine->rebuilds()) core_.push_back(machine->id());
+    }
+    std::sort(core_.begin(), core_.end());
     for (const NodeId node : core_) HealNode(At(node));
     // A store that turns out to be damaged only now: choose anew without it.
   } while (

@@ -24,7 +24,7 @@ class ReplicaFixture {
   explicit ReplicaFixture(std::uint32_t voters = 3, Options options = DefaultOptions())
       : ReplicaFixture(Fresh(voters), options) {}
   ReplicaFixture(const Recovered& recovered, Options options) : replica_(recovered, options) {
-    replica_.Start(now_);
+    start_effects_ = replica_.Start(now_);
     Persist();
     for (const NodeId peer : Group().configuration().Members()) {
       if (peer != NodeId(1)) Link(peer);
@@ -180,6 +180,7 @@ class ReplicaFixture {
 
   const Raft& Group() const { return *replica_.group(kGroup); }
   Replica& replica() { return replica_; }
+  const Effects& start_effects() const { return start_effects_; }
   Now now() const { return now_; }
   LinkSession session() const { return session_; }
   RequestId last_request() const { return last_request_; }
@@ -189,6 +190,7 @@ class ReplicaFixture {
   LinkSession session_{1};
   RequestId last_request_;
   Replica replica_;
+  Effects start_effects_;
 };
 
 }  // namespace quorate

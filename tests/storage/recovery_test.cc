@@ -55,6 +55,16 @@ class Recovery : public testing::Test {
     EXPECT_TRUE(recovered.ok()) << recovered.status();
     return recovered.ok() ? recovered->groups.front().applied : EntryId{};
   }
+  // Offline tools refuse it; a node starts, and knows that it needs a snapshot.
+  void ExpectLostState() {
+    MapStore map = Map();
+    EXPECT_EQ(
+        ReadNode(LogStore::Open(log_, TestIdentity()).value(), map, KvLimits{}).status().code(),
+        absl::StatusCode::kDataLoss);
+    const absl::StatusOr<Recovered> recovered = Recover();
+    ASSERT_TRUE(recovered.ok()) << recovered.status();
+    EXPECT_TRUE(IsStateLost(recovered->groups.front()));
+  }
   LogStart StartAt(std::uint64_t generation, std::uint64_t index, std::uint64_t term) const {
     return LogStart{Generation(generation), {Index(index), Term(term)}, {}, TestMembers(), {}};
   }
@@ -88,6 +98,13 @@ TEST_F(Recovery, AMapThatFellBackIsReplayed) {
 TEST_F(Recovery, AMapBehindTheLogsStartIsLoss) {
   Apply(1);
   Write({DropPrefix{kG, StartAt(1, 2, 1)}});
+  ExpectLostState();
+}
+
+TEST_F(Recovery, ALostMapIsRefusedWithoutAnotherVoter) {
+  LogStart start = StartAt(1, 2, 1);
+  start.configuration = ConfigurationOf({TestIdentity().node});
+  Write({DropPrefix{kG, start}});
   EXPECT_EQ(Recover().status().code(), absl::StatusCode::kDataLoss);
 }
 
@@ -96,7 +113,7 @@ TEST_F(Recovery, ALostMapUnderACompactedLogIsLoss) {
   Write({DropPrefix{kG, StartAt(1, 2, 1)}});
   EXPECT_EQ(AppliedOf(Recover()), (EntryId{Index{3}, Term{2}}));
   map_.Replace({});
-  EXPECT_EQ(Recover().status().code(), absl::StatusCode::kDataLoss);
+  ExpectLostState();
 }
 
 TEST_F(Recovery, AMapAheadOfTheLogIsLoss) {
@@ -153,7 +170,7 @@ TEST_F(Recovery, AfterASwitchOfGenerationTheNewOneCounts) {
 TEST_F(Recovery, ASwitchThatIsDurableBeforeItsRowsIsLoss) {
   Apply(3);
   Write({ResetLog{kG, StartAt(2, 3, 2)}});
-  EXPECT_EQ(Recover().status().code(), absl::StatusCode::kDataLoss);
+  ExpectLostState();
 }
 
 TEST_F(Recovery, DoneTwiceItGivesTheSame) {

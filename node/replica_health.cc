@@ -1,0 +1,53 @@
+#include "node/replica_health.h"
+
+namespace quorate {
+
+const char* NameOf(ReplicaHealth health) {
+  switch (health) {
+    case ReplicaHealth::kOk:
+      return "ok";
+    case ReplicaHealth::kLost:
+      return "lost";
+    case ReplicaHealth::kDiverged:
+      return "diverged";
+  }
+  UNREACHABLE("replica health");
+}
+
+ReplicaHealth HealthOf(const Replica& replica, const Raft& raft) {
+  if (raft.state_fault() == StateFault::kLost) return ReplicaHealth::kLost;
+  const Era* const era = replica.era(raft.group());
+  if (raft.state_fault() == StateFault::kDiverged || (era != nullptr && era->spoiled()))
+    return ReplicaHealth::kDiverged;
+  return ReplicaHealth::kOk;
+}
+
+void HealthLog::Look(const Replica& replica, const Raft& raft) {
+  const ReplicaHealth health = HealthOf(replica, raft);
+  const auto known = unhealthy_.find(raft.group());
+  if (health == (known == unhealthy_.end() ? ReplicaHealth::kOk : known->second)) return;
+  // After a boot the catalogue may not have been replayed up to this namespace yet.
+  const auto info = replica.catalogue().namespaces().find(raft.group());
+  if (info == replica.catalogue().namespaces().end()) return;
+  const std::string_view name = info->second.name;
+  unhealthy_[raft.group()] = health;
+  switch (health) {
+    case ReplicaHealth::kOk:
+      unhealthy_.erase(raft.group());
+      return journal_.Say("namespace.repaired", {{"namespace", name}});
+    case ReplicaHealth::kLost:
+      return journal_.Say("namespace.state_lost",
+                          {{"namespace", name},
+                           {"why",
+                            "the state store is missing or older than the log; requests are "
+                            "refused until the leader has sent a snapshot"}});
+    case ReplicaHealth::kDiverged:
+      return journal_.Say("namespace.diverged",
+                          {{"namespace", name},
+                           {"why",
+                            "a majority of the replicas has a different state; requests are "
+                            "refused until the leader has sent a snapshot"}});
+  }
+}
+
+}  // namespace quorate
