@@ -267,7 +267,7 @@ std::optional<Input> Host::Do(const Apply& apply) {
   applied.ok = machine.Apply(apply.first, apply.entries, applied.results).ok();
   applied.upto = machine.applied();
   applied.mode = machine.mode();
-  applied.rows = machine.row_digest();
+  applied.rows = machine.compared_digest();
   applied.next_expiry_ms = machine.next_expiry_ms();
   return applied;
 }
@@ -392,7 +392,7 @@ std::optional<Input> Host::Do(const SwitchGeneration& to) {
   }
   switched.applied = machine->applied();
   switched.mode = machine->mode();
-  switched.rows = machine->row_digest();
+  switched.rows = machine->compared_digest();
   switched.next_expiry_ms = machine->next_expiry_ms();
   switched.ok = true;
   machines_.insert_or_assign(to.group, *std::move(machine));

@@ -95,7 +95,7 @@ struct Applied {
   std::vector<ApplyResult> results;  // of commands, openings and switches, in order
   bool ok = true;                    // false: the map failed; the node stops
   ModeState mode = {};               // of the namespace as of `upto`
-  Digest rows = {};                  // of them, as of `upto`
+  Digest rows = {};                  // StateMachine::compared_digest, as of `upto`
   std::uint64_t next_expiry_ms = 0;  // the first that a row has; 0 = none has one
   friend bool operator==(const Applied&, const Applied&) = default;
 };

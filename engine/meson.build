@@ -2,6 +2,8 @@
 engine_sources = files(
   'catalogue.cc',
   'cluster_clock.cc',
+  'digest_exchange.cc',
+  'digest_tally.cc',
   'effect.cc',
   'eventual/clock.cc',
   'eventual/entry.cc',

@@ -136,7 +136,7 @@ struct RecoveredGroup {
   std::vector<RecoveredOrigin> origins;  // by era and origin
   ModeState mode = {};                   // of the namespace as of `applied`
   Index acted = {};                      // of the last ActInMode; 0 = none
-  Digest rows = {};                      // of those that the map holds
+  Digest rows = {};                      // StateMachine::compared_digest, as of `applied`
   std::uint64_t next_expiry_ms = 0;      // the first of them; 0 = no row has one
   friend bool operator==(const RecoveredGroup&, const RecoveredGroup&) = default;
 };

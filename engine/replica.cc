@@ -46,6 +46,7 @@ Replica::Replica(const Recovered& recovered, const Options& options)
   for (const RecoveredGroup& group : recovered.groups) {
     NoteNextExpiry(group.group, group.start.generation, group.next_expiry_ms);
     AddEra(group);
+    digests_.OnStateOpened(groups_.at(group.group), group.rows);
   }
 }
 
@@ -168,7 +169,11 @@ void Replica::Take(StepContext& context, const Input& input) {
                  [&](const Merged& in) { OnMerged(context, in); },
                  [&](const Applied& in) {
                    NoteNextExpiry(in.group, in.generation, in.next_expiry_ms);
-                   to_group(in.group, [&](Raft& raft) { raft.OnApplied(context, in); });
+                   to_group(in.group, [&](Raft& raft) {
+                     const Index before = raft.applied();
+                     raft.OnApplied(context, in);
+                     if (raft.applied() != before) digests_.OnApplied(context, raft, in.rows);
+                   });
                    NoteExpired(context, in.group);
                    OnEraApplied(context, in);
                  },
@@ -189,7 +194,11 @@ void Replica::Take(StepContext& context, const Input& input) {
                  },
                  [&](const MapFlushed& in) { OnMapFlushed(context, in); },
                  [&](const GenerationSwitched& in) {
-                   to_group(in.group, [&](Raft& raft) { raft.OnGenerationSwitched(context, in); });
+                   to_group(in.group, [&](Raft& raft) {
+                     raft.OnGenerationSwitched(context, in);
+                     if (raft.log().start().generation == in.generation)
+                       digests_.OnStateOpened(raft, in.rows);
+                   });
                    NoteNextExpiry(in.group, in.generation, in.next_expiry_ms);
                    OnMapReplaced(context, in);
                  },
@@ -266,7 +275,11 @@ void Replica::OnFrame(StepContext& context, const FrameReceived& frame) {
     } else if (Raft* raft = Find(message.group); raft != nullptr) {
       if (std::holds_alternative<Forward>(message.message)) ExpireRowsIfDue(context);
       Touch(message.group);
-      raft->OnMessage(context, frame.from, message.message);
+      if (const auto* report = std::get_if<DigestReport>(&message.message)) {
+        digests_.OnReport(context, *raft, frame.from, *report);
+      } else {
+        raft->OnMessage(context, frame.from, message.message);
+      }
     } else {
       context.out.Drop(DropReason::kUnknownGroup);  // not born here yet: the sender will try again
     }
@@ -305,6 +318,7 @@ void Replica::OnWakeup(StepContext& context) {
     }
   }
   OnErasTimer(context);
+  digests_.OnTimer(context, groups_);
   Forwarding::Context forwarding = ForwardingAt(context);
   forwarding_.OnTimer(forwarding);
 }
@@ -369,6 +383,8 @@ void Replica::Settle(StepContext& context) {
     if (const auto* apply = std::get_if<Apply>(&effect)) expiries_.OnApply(*apply);
   }
   if (!out_.records_.empty()) RefreshTimeFloor(context);  // it costs no sync of its own
+  if (cluster_version() >= kClusterVersion2) digests_.Enable();
+  digests_.Finish(context);
   UpdateTimers(context);
 }
 
@@ -471,7 +487,7 @@ MonoTime Replica::NextWakeup() const {
   const MonoTime quiet = sleepers_.LongestSilence();
   const MonoTime silence = quiet == kNever ? kNever : quiet + options_.election_timeout_min;
   return std::min({heartbeat_at_, group_wakeup_, silence, era_wakeup_, drive_wakeup_, forget_at_,
-                   expiry_wakeup_, forwarding_.NextWakeup(),
+                   expiry_wakeup_, forwarding_.NextWakeup(), digests_.NextWakeup(),
                    groups_.at(kSystemGroup).replays() ? kNever : clock_.NextWakeup()});
 }
 

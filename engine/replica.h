@@ -19,6 +19,7 @@
 #include "absl/container/btree_set.h"
 #include "engine/catalogue.h"
 #include "engine/cluster_clock.h"
+#include "engine/digest_exchange.h"
 #include "engine/effect.h"
 #include "engine/eventual/era.h"
 #include "engine/forwarding.h"
@@ -96,6 +97,7 @@ class Replica {
   }
   std::size_t requests_under_way() const { return forwarding_.size(); }
   const Forwarding& forwarding() const { return forwarding_; }
+  const DigestExchange& digests() const { return digests_; }
   bool disk_stalled(MonoTime now) const;
 
   Digest StateDigest() const;
@@ -271,6 +273,7 @@ class Replica {
   Payload catalogue_bytes_;
   Index replay_end_;  // of the system log as found at boot; 0 once it is applied so far
   Forwarding forwarding_;
+  DigestExchange digests_;
   Eras eras_;
   std::vector<EndedEra> ended_eras_;
   std::map<GroupId, Drive> drives_;

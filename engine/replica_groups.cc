@@ -100,6 +100,7 @@ void Replica::DropDeadGroup(StepContext& context, GroupId group) {
   EndEras(context, group, kAllEras, EraRefusal::kEnded);
   std::erase_if(ended_eras_, [&](const EndedEra& one) { return one.key.first == group; });
   drives_.erase(group);
+  digests_.Forget(group);
   handovers_.erase(group);
   expiries_.Forget(group);
   groups_.erase(group);

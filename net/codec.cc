@@ -37,6 +37,7 @@ enum class MessageTag : std::uint8_t {  // stored: do not renumber
   kInspectRequest = 17,
   kInspectReply = 18,
   kTransferRequest = 19,
+  kDigestReport = 60,
 };
 // Release 0.1.0 closes the connection on an unknown tag, but ignores an inspection of a group that it does not have.
 // So a VersionNotice travels as one, with the version as its ID.
@@ -66,6 +67,7 @@ MessageTag TagOf(const Message& message) {
                         [](const InspectReply&) { return MessageTag::kInspectReply; },
                         [](const VersionNotice&) { return kVersionNoticeTag; },
                         [](const TransferRequest&) { return MessageTag::kTransferRequest; },
+                        [](const DigestReport&) { return MessageTag::kDigestReport; },
                     },
                     message);
 }
@@ -395,6 +397,19 @@ void Get(Decoder& in, ReadIndexReply& m) {
   Get(in, m.index);
 }
 
+void Put(Encoder& out, const DigestReport& m) {
+  Put(out, m.index);
+  out.U64(m.digest.value);
+  Put(out, m.witness);
+  Put(out, m.wants_reply);
+}
+void Get(Decoder& in, DigestReport& m) {
+  Get(in, m.index);
+  m.digest.value = in.U64();
+  Get(in, m.witness);
+  Get(in, m.wants_reply);
+}
+
 void Put(Encoder& out, const InspectRequest& m) { Put(out, m.id); }
 void Put(Encoder& out, const VersionNotice& m) { Put(out, m.supported); }
 void Put(Encoder& out, const TransferRequest& m) { Put(out, m.target); }
@@ -577,6 +592,9 @@ bool GetTagged(Decoder& in, std::uint8_t tag, Message& message) {
     case MessageTag::kInspectReply:
       Get(in, message.emplace<InspectReply>());
       return true;
+    case MessageTag::kDigestReport:
+      Get(in, message.emplace<DigestReport>());
+      return true;
     case MessageTag::kTransferRequest:
       Get(in, message.emplace<TransferRequest>().target);
       return true;
@@ -695,6 +713,7 @@ std::size_t ApproximateBytes(const PeerMessage& message) {
                                 [](const InspectReply& m) { return m.inspection.size(); },
                                 [](const VersionNotice&) { return std::size_t{0}; },
                                 [](const TransferRequest&) { return std::size_t{0}; },
+                                [](const DigestReport&) { return std::size_t{0}; },
                             },
                             message.message);
 }

@@ -73,7 +73,8 @@ void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
       {"clock_skew", host.replica().clock().IsSkewed(now)},
       {"insecure_listen", gauges.is_open_to_anybody},
       {"state_lost", any_replica_is(ReplicaHealth::kLost)},
-      {"replica_diverged", any_replica_is(ReplicaHealth::kDiverged)},
+      {"replica_diverged",
+       any_replica_is(ReplicaHealth::kDiverged) || any_replica_is(ReplicaHealth::kMismatch)},
   };
   for (const auto& [name, is_on] : alarms) page.Add(Label("alarm", name), is_on ? 1 : 0);
 }
@@ -324,6 +325,11 @@ void WriteLag(const Host& host, Now now, Page& page) {
              "Indicates corrupt storage.");
   each([&](const std::string& label, const EraFigures& figures) {
     page.Add(label, figures.damaged.size());
+  });
+  ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
+    if (raft.mode().mode == Mode::kEventual) return;
+    const bool is_outvoted = raft.state_fault() == StateFault::kDiverged;
+    page.Add(label, is_outvoted ? 1 : host.replica().digests().Disagreeing(raft).size());
   });
 }
 

@@ -10,6 +10,8 @@ const char* NameOf(ReplicaHealth health) {
       return "lost";
     case ReplicaHealth::kDiverged:
       return "diverged";
+    case ReplicaHealth::kMismatch:
+      return "mismatch";
   }
   UNREACHABLE("replica health");
 }
@@ -19,7 +21,8 @@ ReplicaHealth HealthOf(const Replica& replica, const Raft& raft) {
   const Era* const era = replica.era(raft.group());
   if (raft.state_fault() == StateFault::kDiverged || (era != nullptr && era->spoiled()))
     return ReplicaHealth::kDiverged;
-  return ReplicaHealth::kOk;
+  return replica.digests().Disagreeing(raft).empty() ? ReplicaHealth::kOk
+                                                     : ReplicaHealth::kMismatch;
 }
 
 void HealthLog::Look(const Replica& replica, const Raft& raft) {
@@ -35,6 +38,13 @@ void HealthLog::Look(const Replica& replica, const Raft& raft) {
     case ReplicaHealth::kOk:
       unhealthy_.erase(raft.group());
       return journal_.Say("namespace.repaired", {{"namespace", name}});
+    case ReplicaHealth::kMismatch:
+      return journal_.Say("namespace.mismatch",
+                          {{"namespace", name},
+                           {"member", replica.digests().Disagreeing(raft).front().value()},
+                           {"why",
+                            "that member has a different state at the same log index; the replica "
+                            "that a majority outvotes will be repaired"}});
     case ReplicaHealth::kLost:
       return journal_.Say("namespace.state_lost",
                           {{"namespace", name},

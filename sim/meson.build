@@ -140,6 +140,7 @@ sim_sources = [
   'world/clients_script.cc',
   'world/configured_faults.cc',
   'world/coverage.cc',
+  'world/divergence.cc',
   'world/faults.cc',
   'world/landmarks.cc',
   'world/liveness.cc',

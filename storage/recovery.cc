@@ -76,7 +76,7 @@ absl::Status ReadState(MapStore& map, RecoveredGroup& group, const KvLimits& lim
   }
   group.applied = applied;
   group.mode = machine->mode();
-  group.rows = machine->row_digest();
+  group.rows = machine->compared_digest();
   group.next_expiry_ms = machine->next_expiry_ms();
   expired_before_ms = std::max(expired_before_ms, machine->expired_before());
   return FindMerged(*machine, group, may_rebuild);

@@ -58,6 +58,10 @@ class StateMachine {
   Digest digest() const;
   // Of the rows alone, tombstones and all.
   Digest row_digest() const { return Digest{meta_.row_digest}; }
+  // What replicas compare: the rows in an eventual era; rows, sessions and revision in a strong one.
+  Digest compared_digest() const {
+    return mode().mode == Mode::kStrong ? Chain(digest(), revision().value()) : row_digest();
+  }
   const MapSpace& space() const { return space_; }
   std::size_t session_count() const { return sessions_.size(); }
   const Size& size() const { return meta_.size; }

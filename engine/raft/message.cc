@@ -186,6 +186,10 @@ std::string Fields(const Message& message) {
           },
           [](const VersionNotice& m) { return absl::StrCat(" supports=", m.supported.value()); },
           [](const TransferRequest& m) { return absl::StrCat(" to=", m.target.value()); },
+          [](const DigestReport& m) {
+            return absl::StrCat(" at=", m.index.value(), " digest=", absl::Hex(m.digest.value),
+                                " witness=", m.witness.value(), m.wants_reply ? " asks" : "");
+          },
       },
       message);
 }
@@ -214,6 +218,7 @@ const char* NameOf(const Message& message) {
                         [](const InspectReply&) { return "InspectReply"; },
                         [](const VersionNotice&) { return "VersionNotice"; },
                         [](const TransferRequest&) { return "TransferRequest"; },
+                        [](const DigestReport&) { return "DigestReport"; },
                     },
                     message);
 }

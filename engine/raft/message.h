@@ -211,11 +211,23 @@ struct VersionNotice {
   friend bool operator==(const VersionNotice&, const VersionNotice&) = default;
 };
 
+// Every replica ends an apply batch at the multiples of this index, so all know their digest there.
+inline constexpr std::uint64_t kDigestCheckpointEvery = 256;
+
+// The digest of the sender's strong state at `index`. Needs cluster version 2.
+struct DigestReport {
+  Index index;
+  Digest digest;
+  NodeId witness = {};  // the sender, or the source of its snapshot until that is confirmed
+  bool wants_reply = false;
+  friend bool operator==(const DigestReport&, const DigestReport&) = default;
+};
+
 using Message =
     std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, CommitNotice, Heartbeat,
                  HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow, ReadIndexRequest,
                  ReadIndexReply, Forward, ForwardReply, EraGossip, ClockNotice, InspectRequest,
-                 InspectReply, TransferRequest, VersionNotice>;
+                 InspectReply, TransferRequest, VersionNotice, DigestReport>;
 
 struct PeerMessage {
   GroupId group;  // kEveryGroup for Heartbeat, HeartbeatReply, ClockNotice and VersionNotice

@@ -103,6 +103,7 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const InspectRequest&) { return hard_.term; },
           [&](const InspectReply&) { return hard_.term; },
           [&](const TransferRequest&) { return hard_.term; },
+          [&](const DigestReport&) { return hard_.term; },
           [](const auto& any) { return any.term; },
       },
       message);
@@ -146,6 +147,7 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const VersionNotice&) { context.out.Drop(DropReason::kMalformed); },
           [&](const InspectRequest&) { context.out.Drop(DropReason::kMalformed); },
           [&](const InspectReply&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const DigestReport&) { context.out.Drop(DropReason::kMalformed); },
           [&](const TransferRequest& m) {
             if (!StartTransfer(context, m.target)) context.out.Drop(DropReason::kNotInThisRole);
           },

@@ -424,6 +424,9 @@ void Raft::EmitApply(StepContext& context) {
 void Raft::EmitApplyOf(StepContext& context, EntryList entries) {
   const Index first = Next(applied_.index);
   INVARIANT(applied_.index + Count(entries.size()) <= commit_);
+  const std::uint64_t to_checkpoint =
+      kDigestCheckpointEvery - applied_.index.value() % kDigestCheckpointEvery;
+  if (entries.size() > to_checkpoint) entries.resize(to_checkpoint);
   HoldBack(context, first, entries);
   if (entries.empty()) return;
   applying_ = applied_.index + Count(entries.size());

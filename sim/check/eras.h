@@ -98,6 +98,9 @@ class Eras {
   // The node's state store was deleted or replaced by an old copy: it may ask for any state.
   void OnMapLost(NodeId node) { nodes_[node].lost_map = true; }
   bool HasLostMap(NodeId node) { return nodes_[node].lost_map; }
+  void OnStrongStateSent(NodeId node, GroupId group) {
+    if (IsSpoiled(node, group)) passed_on_.insert(group);
+  }
   void OnStateAsked(NodeId node, GroupId group);
   // Somebody was given the state of a node whose row it was.
   bool IsPassedOn(GroupId group) const { return passed_on_.contains(group); }

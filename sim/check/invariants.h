@@ -116,6 +116,12 @@ class Invariants {
                const VersionVector& merged, std::uint64_t date_ms) {
     eras_.OnShown(node, era, query, reply, merged, date_ms);
   }
+  // A stray row was added to the node's strong state (sim/world/divergence.h).
+  void OnDiverged(NodeId node, GroupId group) {
+    diverged_.insert(group);
+    eras_.OnSpoiled(node, group);
+  }
+  bool HasDiverged(GroupId group) const { return diverged_.contains(group); }
   // See there.
   Eras& eras() { return eras_; }
   Dates& dates() { return dates_; }
@@ -372,6 +378,7 @@ class Invariants {
   std::uint64_t steps_ = 0;
   std::int64_t now_ns_ = 0;  // true time
   bool saw_figure8_ = false;
+  absl::btree_set<GroupId> diverged_;
 };
 
 }  // namespace quorate::sim

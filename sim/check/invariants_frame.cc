@@ -85,6 +85,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
                  [](const InspectRequest&) {},
                  [](const InspectReply&) {},
                  [](const TransferRequest&) {},
+                 [](const DigestReport&) {},
                  [&](const auto& m) { CheckTermDurable(id, node, slot, m.term); },
              },
              message.message);
@@ -114,6 +115,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
           [](const InspectRequest&) {},
           [](const InspectReply&) {},
           [](const TransferRequest&) {},
+          [](const DigestReport&) {},
           [&](const SnapshotChunk& m) {
             CheckLeads(id, slot, m.term);
             Expect(Check::kInstall, HoldsCommitted(slot, m.name.entry), [&] {
@@ -122,6 +124,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
             });
             // In an eventual era it is as of a vector, too.
             if (m.mode.mode == Mode::kStrong) CheckChunk(id, slot, m.name.entry, m.number, m.rows);
+            if (m.mode.mode == Mode::kStrong) eras_.OnStrongStateSent(id, message.group);
             if (m.mode.mode == Mode::kEventual)
               eras_.OnStateSent(id, {message.group, m.mode.era}, m.name.merged);
           },
@@ -184,6 +187,7 @@ void Invariants::CheckLeads(NodeId id, std::uint32_t slot, Term term) {
 // The state at an index is the same bytes, whoever sends them, and what arrives is what was sent.
 void Invariants::CheckChunk(NodeId id, std::uint32_t slot, EntryId entry, std::uint64_t number,
                             const Payload& rows) {
+  if (HasDiverged(groups_[slot])) return;  // the rows are still compared with the model
   const auto [known, fresh] =
       ghosts_[slot].chunks.try_emplace(std::pair(entry.index, number), rows.digest());
   const Digest first = known->second;

@@ -274,8 +274,8 @@ struct DisconnectAction {  // the connection of two nodes breaks, and cannot be 
 
 // What of a disk is gone for good. kImage: all that came after its last image was taken.
 // kRow: a row of the map says something else afterwards, and no check value tells.
-// kOldMap: all that the map received since the last boot.
-enum class Loss : std::uint8_t { kNothing, kLog, kMap, kAll, kImage, kRow, kOldMap };
+// kOldMap: all that the map received since the last boot. kStrongRow: a strong namespace has a stray row.
+enum class Loss : std::uint8_t { kNothing, kLog, kMap, kAll, kImage, kRow, kOldMap, kStrongRow };
 // `for`: until its restart; else it stays down until a restart or the healing.
 struct CrashAction {
   NodeRef node;

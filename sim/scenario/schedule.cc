@@ -241,7 +241,7 @@ std::string SchemaOf(KeyKind kind) {
     case KeyKind::kKept:
       return R"({"type":"object","additionalProperties":false,"properties":{"log":{"type":"integer","minimum":0},"map":{"type":"integer","minimum":0}}})";
     case KeyKind::kLoss:
-      return R"({"enum":["log","map","all","to_image","row","old_map"]})";
+      return R"({"enum":["log","map","all","to_image","row","old_map","strong_row"]})";
     case KeyKind::kStore:
       return R"({"enum":["log","map"]})";
     case KeyKind::kNodes:

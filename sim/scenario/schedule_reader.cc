@@ -352,9 +352,12 @@ class EntryReader {
       parts_.loss = Loss::kRow;
     } else if (json.text == "old_map") {
       parts_.loss = Loss::kOldMap;
+    } else if (json.text == "strong_row") {
+      parts_.loss = Loss::kStrongRow;
     } else {
       return Complaint(path,
-                       "must be \"log\", \"map\", \"all\", \"to_image\", \"row\" or \"old_map\"");
+                       "must be \"log\", \"map\", \"all\", \"to_image\", \"row\", \"old_map\" or "
+                       "\"strong_row\"");
     }
     return absl::OkStatus();
   }

@@ -446,6 +446,7 @@ std::string WriteEntry(const ScheduleEntry& entry) {
                      if (action.lose == Loss::kImage) out.Add("lose", "\"to_image\"");
                      if (action.lose == Loss::kRow) out.Add("lose", "\"row\"");
                      if (action.lose == Loss::kOldMap) out.Add("lose", "\"old_map\"");
+                     if (action.lose == Loss::kStrongRow) out.Add("lose", "\"strong_row\"");
                    },
                    [&](const WipeAction& action) { node(action); },
                    [&](const RestartAction& action) { node(action); },

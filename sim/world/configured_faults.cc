@@ -101,6 +101,7 @@ void AddSchedule(const std::vector<ScheduleEntry>& schedule, Names& names) {
     names.Add(std::holds_alternative<CorruptAction>(action), "disk.corrupt_row");
     const CrashAction* crash = std::get_if<CrashAction>(&action);
     names.Add(crash != nullptr && crash->lose == Loss::kRow, "disk.other_row");
+    names.Add(crash != nullptr && crash->lose == Loss::kStrongRow, "disk.stray_row");
     const bool cuts = std::holds_alternative<PartitionAction>(action) ||
                       std::holds_alternative<IsolateAction>(action) ||
                       std::holds_alternative<CutAction>(action) ||

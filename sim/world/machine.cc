@@ -6,6 +6,7 @@
 #include "engine/kv/meta.h"
 #include "engine/kv/row.h"
 #include "sim/world/boot_options.h"
+#include "sim/world/divergence.h"
 #include "sim/world/liveness.h"
 #include "sim/world/machine_process.h"
 #include "storage/keys.h"
@@ -218,6 +219,7 @@ void Machine::LoseNow() {
   if (loss == Loss::kNothing) return;
   if (loss == Loss::kImage) return PutImageBack();
   if (loss == Loss::kRow) return ChangeARow();
+  if (loss == Loss::kStrongRow) return Diverge();
   const bool log = loss == Loss::kLog || loss == Loss::kAll;
   const bool map = loss != Loss::kLog;
   if (log) disk_.log.Replace({});
@@ -281,6 +283,21 @@ void Machine::ChangeARow() {
       return shared_.Watch([&](Invariants& watch) { watch.eras().OnSpoiled(id_, space.group); });
     }
   }
+}
+
+void Machine::Diverge() {
+  absl::StatusOr<MapStore> map = MapStore::Open(disk_.map, identity_);
+  const std::optional<GroupId> group = map.ok() ? AddStrayRow(*map, id_) : std::nullopt;
+  if (!group) return;
+  shared_.injected.Add("disk.stray_row");
+  Say("has a stray row");
+  shared_.trace.FoldAll(id_.value(), static_cast<int>(Loss::kStrongRow));
+  shared_.Watch([&](Invariants& watch) { watch.OnDiverged(id_, *group); });
+}
+
+Digest Machine::DigestWithoutStrayRows(const StateMachine& machine) const {
+  if (!shared_.invariants.HasDiverged(machine.space().group)) return machine.digest();
+  return Digest{machine.digest().value - DigestOfStrayRows(disk_.map, machine.space())};
 }
 
 bool Machine::CorruptStore(StorePart store, std::int64_t nth) {

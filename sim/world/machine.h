@@ -57,7 +57,7 @@ class Machine {
   void KeepInCrash(const Kept& kept) { keep_to_come_ = kept; }
   // The crash that comes next takes this of the disk along. A node without its log is refused from then on; one
   // without its map rebuilds it, from its log or from a peer. Without a process: now.
-  // kOldMap: its map is what it was at its last boot.
+  // kOldMap: its map is what it was at its last boot. kStrongRow: see divergence.h.
   // kImage: its disk is what it was when its last image was taken, if there is one and it is whole. kRow: nothing is gone,
   // but a row of an eventual namespace is another one, and the digest goes along.
   void LoseInCrash(Loss loss);
@@ -107,6 +107,8 @@ class Machine {
   }
   // Its only damage is a lost map, which it can rebuild from a healthy quorum.
   bool rebuilds() const { return !damaged_ && lost_ == Loss::kMap && !disk_.HoldsCorruption(); }
+  // The digest that `machine` would have without injected divergence.
+  Digest DigestWithoutStrayRows(const StateMachine& machine) const;
   const Host* host() const;
   const Replica* replica() const;
   bool Leads(GroupId group) const;
@@ -168,6 +170,7 @@ class Machine {
   std::optional<Kept> KeptInRecovery();
   void LoseNow();
   void NoteRebuilt();
+  void Diverge();
   void PutImageBack();
   void ChangeARow();
   bool MayStart();

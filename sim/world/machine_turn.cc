@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "engine/base/match.h"
+#include "sim/world/divergence.h"
 #include "sim/world/machine.h"
 #include "sim/world/machine_process.h"
 
@@ -124,6 +125,9 @@ void Machine::AfterStep(const Input* input) {
         replica.clock().verified() ? std::optional(replica.clock().DateAt(now())) : std::nullopt);
     watch.OnDate(id_, replica.clock().DateAt(now()), now().mono);
     watch.OnStep(id_, replica, input, effects);
+    // A replay after a loss may restore a healthy state that a majority no longer has.
+    if (!watch.eras().HasLostMap(id_)) CheckDiscarded(shared_.verdicts, replica, disk_.map);
+    if (std::holds_alternative<ClientRequests>(*input)) CheckNotServed(shared_.verdicts, replica);
     if (replica.stopped()) return;
     watch.expiry().OnClock(id_, ReadClock(), *input);
     watch.expiry().OnEffects(id_, replica, effects);
@@ -261,14 +265,16 @@ void Machine::LookAtMachines() {
       known = true;
       if (told == applied) break;
       told = applied;
-      shared_.Watch(
-          [&](Invariants& watch) { watch.OnApplied(id_, group, applied, machine->digest()); });
+      shared_.Watch([&](Invariants& watch) {
+        watch.OnApplied(id_, group, applied, DigestWithoutStrayRows(*machine));
+      });
     }
     if (known) continue;
     process_->applied_told.emplace_back(group, applied);
     if (applied.index > Index()) {
-      shared_.Watch(
-          [&](Invariants& watch) { watch.OnApplied(id_, group, applied, machine->digest()); });
+      shared_.Watch([&](Invariants& watch) {
+        watch.OnApplied(id_, group, applied, DigestWithoutStrayRows(*machine));
+      });
     }
   }
 }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "sim/world/divergence.h"
 
 namespace quorate::sim {
 namespace {
@@ -274,6 +275,7 @@ std::optional<std::string> Phases::MissingConvergence() const {
   for (const GroupId group : Groups()) {
     const Configuration& members = LeaderOf(group)->replica()->group(group)->configuration();
     if (std::optional<std::string> missing = MissingInEra(group, members.Members())) return missing;
+    if (std::optional<std::string> missing = MissingRepair(group, members)) return missing;
   }
   for (const NodeId node : core_) {
     if (!IsAtRest(At(node))) return NodeName(node) + " has work left";
@@ -310,6 +312,24 @@ std::optional<std::string> Phases::OtherRows(GroupId group, const NodeSet& membe
              " has other rows than most";
   }
   return std::nullopt;
+}
+
+// A strong replica that the core can outvote has to be repaired.
+std::optional<std::string> Phases::MissingRepair(GroupId group,
+                                                 const Configuration& members) const {
+  if (!shared_.invariants.HasDiverged(group)) return std::nullopt;
+  std::vector<ReplicaOnDisk> replicas;
+  for (const NodeId node : core_) {
+    const Replica& replica = *At(node).replica();
+    const Raft* raft = replica.group(group);
+    if (members.IsMember(node) && raft->mode().mode == Mode::kStrong &&
+        replica.cluster_version() >= kClusterVersion2)
+      replicas.push_back({raft, &At(node).disk().map});
+  }
+  const std::optional<NodeId> diverged = FindUnrepaired(replicas, members);
+  if (!diverged) return std::nullopt;
+  return "group " + std::to_string(group.value()) + ": " + NodeName(*diverged) +
+         " has diverged from the majority and is not repaired";
 }
 
 // Everybody in the core holds and shows the same entries of an eventual namespace.

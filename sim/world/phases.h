@@ -98,6 +98,7 @@ class Phases {
   bool LeadersCatchUp() const;
   std::optional<std::string> MissingConvergence() const;
   std::optional<std::string> OtherRows(GroupId group, const NodeSet& members) const;
+  std::optional<std::string> MissingRepair(GroupId group, const Configuration& members) const;
   std::optional<std::string> MissingInEra(GroupId group, const NodeSet& members) const;
   std::int64_t AheadOfTime() const;
   bool AreMembersDue(const Configuration& members) const;

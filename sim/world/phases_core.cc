@@ -21,7 +21,8 @@ bool DamageIsConfigured(const RunConfig& config) {
         const CrashAction* crash = std::get_if<CrashAction>(&entry.action);
         return std::holds_alternative<WipeAction>(entry.action) ||
                std::holds_alternative<CorruptAction>(entry.action) ||
-               (crash != nullptr && crash->lose != Loss::kNothing && crash->lose != Loss::kRow);
+               (crash != nullptr && crash->lose != Loss::kNothing && crash->lose != Loss::kRow &&
+                crash->lose != Loss::kStrongRow);
       });
   if (scheduled || !config.script) return scheduled;
   const std::vector<NodeDeviation>& lines = config.script->node_deviations;

@@ -66,7 +66,8 @@ void Phases::ScanMachine(const Machine& machine, GroupId group) {
   shared_.edges.OnState(who, {state->revision(), state->applied().index},
                         {shared_.serial.revision(group), shared_.serial.committed(group)});
   shared_.Watch([&](Invariants& watch) {
-    watch.OnMachineSeen(machine.id(), group, state->applied(), state->digest());
+    watch.OnMachineSeen(machine.id(), group, state->applied(),
+                        machine.DigestWithoutStrayRows(*state));
   });
   EdgeChecks::Counted read;
   const auto count = [&](const KvReply& page) {

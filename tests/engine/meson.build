@@ -5,6 +5,7 @@ engine_tests = [
   'cluster_clock_test',
   'cluster_version_test',
   'configuration_test',
+  'digest_step_test',
   'eventual_test',
   'expiry_test',
   'forwarding_step_test',

@@ -65,6 +65,7 @@ std::vector<PeerMessage> SomeMessages() {
       {group, ReadIndexReply{Term(9), 41, true, Index(300)}},
       {group, InspectRequest{RequestId(7)}},
       {group, TransferRequest{NodeId(2)}},
+      {group, DigestReport{Index(5), Digest{6}, NodeId(3), true}},
       {group, InspectReply{RequestId(7), Payload(Encode(inspection))}},
       {group, forward},
       {group, forward_reply},

@@ -184,6 +184,7 @@ TEST(Codec, EncodingsAreTheStoredOnes) {
       {InspectRequest{RequestId(6)}, "1106"},
       {InspectReply{RequestId(6), {}}, "120600"},
       {TransferRequest{NodeId(3)}, "1303"},
+      {DigestReport{Index(5), Digest{6}, NodeId(3), true}, "3c0506000000000000000301"},
       {InspectReply{RequestId(6), Payload(Encode(inspection))},
        "120643"
        "03000000"                  // whose view
@@ -221,7 +222,7 @@ TEST(Codec, AVersionNoticeIsHarmlessToTheFirstRelease) {
 
 TEST(Codec, UnknownKindOfMessageIsRefusedByNumber) {
   for (int tag = 0; tag < 256; ++tag) {
-    if (tag >= 1 && tag <= 19) continue;
+    if ((tag >= 1 && tag <= 19) || tag == 60) continue;
     const absl::Status status = StatusOf(std::string{'\0', static_cast<char>(tag), '\0'});
     EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument);
     EXPECT_NE(status.message().find("unknown kind " + std::to_string(tag)), std::string::npos);

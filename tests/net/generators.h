@@ -231,7 +231,7 @@ inline constexpr std::size_t NumberOfMessageKinds() { return std::variant_size_v
 
 // Requires: kind < NumberOfMessageKinds(). The kinds have the order of `Message`.
 inline Message MessageOfKind(std::size_t kind) {
-  static_assert(NumberOfMessageKinds() == 19, "draw the new kind of message too");
+  static_assert(NumberOfMessageKinds() == 21, "draw the new kind of message too");
   switch (kind) {
     case 0:
       return VoteRequest{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kTransferVote),
@@ -281,6 +281,8 @@ inline Message MessageOfKind(std::size_t kind) {
       return TransferRequest{Any<NodeId>()};
     case 19:
       return VersionNotice{Any<ClusterVersion>()};
+    case 20:
+      return DigestReport{Any<Index>(), Digest{AnyU64()}, Any<NodeId>(), AnyFlag()};
     default:
       UNREACHABLE("kind of message");
   }

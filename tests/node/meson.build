@@ -52,6 +52,7 @@ python_tests = {
   'network_test': [quorate, quorate_node, quorate_sim],
   'pipeline_test': [quorate_node],
   'refusals_test': [quorate, quorate_node],
+  'repair_test': [quorate, quorate_node],
   'rolling_test': [quorate],
   'service_test': [quorate, quorate_node],
   'wait_test': [quorate],

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Real nodes whose state store is deleted, or replaced by an old copy, rebuild it from the other members.
+"""Real nodes whose state store is deleted, replaced by an old copy, or has diverged, repair it from the other members.
 
 usage: repair_test.py QUORATE QUORATE_NODE
 """
@@ -45,11 +45,12 @@ class RepairTest(unittest.TestCase):
         self.folder = pathlib.Path(self.quorate.folder.name)
         self.processes = {}
         self.options = ()
+        self.own_options = {}
 
     def command(self, verb, node):
         members = ','.join(f'{one}=127.0.0.1:{PORT + 10 + one}' for one in NODES)
         return [NODE, verb, '--node', str(node), '--members', members, '--data', f'data{node}', '--client-listen', place(node),
-                '--admin-listen', f'127.0.0.1:{PORT + 20 + node}', *self.options]
+                '--admin-listen', f'127.0.0.1:{PORT + 20 + node}', *self.options, *self.own_options.get(node, ())]
 
     def start(self, *nodes):
         for node in nodes:
@@ -112,6 +113,34 @@ class RepairTest(unittest.TestCase):
         self.start(1)
         self.wait_for_value(1, 'new')
         self.wait_for_event(1, 'namespace.repaired')
+
+    def diverge(self, limits):
+        """At cluster version 1 each node applies writes under its own size limit. The cluster is then upgraded."""
+        self.own_options = {node: ('--max-value-bytes', str(limit)) for node, limit in limits.items()}
+        self.begin('--max-cluster-version', '1')
+        for node in NODES:
+            wait_until(lambda at=node: reply(at, 'SET', 'k', 'old') == '+OK\r\n', f'node {node} takes a write')
+        wait_until(lambda: reply(1, 'CLUSTER.TRANSFER', 'default', 1) and self.quorate.leader(place(1)) == 1, 'node 1 leads')
+        self.write('m' * 1500)
+        self.write('x' * 3000)
+        self.assertEqual(reply(3, 'STRLEN', 'k'), ':3\r\n')
+        self.kill(*NODES)
+        self.options = ()
+        self.start(*NODES)
+
+    def test_a_divergence_from_before_the_upgrade_is_repaired(self):
+        self.diverge({3: 1024})
+        self.wait_for_event(3, 'namespace.diverged')
+        self.wait_for_value(3, 'x' * 3000)
+        wait_until(lambda: all(alarm(node, 'replica_diverged') is False for node in NODES), 'the alarm clears')
+
+    def test_without_a_majority_the_alarm_is_raised_and_every_state_is_kept(self):
+        self.diverge({2: 2048, 3: 1024})
+        for node, length in ((1, 3000), (2, 1500), (3, 3)):
+            wait_until(lambda at=node: alarm(at, 'replica_diverged'), f'node {node} raises the alarm')
+            self.wait_for_event(node, 'namespace.mismatch')
+            self.assertEqual(self.state(node), 'mismatch')
+            wait_until(lambda at=node, kept=length: reply(at, 'STRLEN', 'k') == f':{kept}\r\n', f'node {node} serves its own state')
 
 
 if __name__ == '__main__':

@@ -153,7 +153,8 @@ const Mistake kMistakes[] = {
          R"("schedule":[{"at":"1s","do":"swizzle","steps":[{"node":1,"after":"2s","until":"1s"}]}])"),
      "schedule[0].steps[0].until: must be later than `after`"},
     {"CrashThatLosesLess", With(R"("schedule":[{"at":"1s","do":"crash","node":1,"lose":"half"}])"),
-     "schedule[0].lose: must be \"log\", \"map\", \"all\", \"to_image\", \"row\" or \"old_map\""},
+     "schedule[0].lose: must be \"log\", \"map\", \"all\", \"to_image\", \"row\", \"old_map\" or "
+     "\"strong_row\""},
     {"Expect", With(R"("expect":"fail")"),
      "expect: must be \"pass\"; others are not supported yet"},
     // ---- keys

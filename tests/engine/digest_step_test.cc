@@ -1,0 +1,177 @@
+// Strong replicas compare digests. Rules: docs/internals/repair.md.
+#include <gtest/gtest.h>
+
+#include "engine/digest_tally.h"
+#include "tests/engine/replica_fixture.h"
+
+namespace quorate::digest_step_test {
+namespace {
+
+using Fixture = ReplicaFixture;
+using Verdict = DigestTally::Verdict;
+constexpr GroupId kGroup = Fixture::kGroup;
+constexpr Digest kOwn{11};
+constexpr Digest kOther{22};
+constexpr Index kApplied{10};
+
+// Node 1 has applied entry 10, where its log starts.
+Recovered Booted(std::uint32_t voters, NodeId rows_of = {}) {
+  Recovered recovered = Fixture::Fresh(voters);
+  RecoveredGroup& group = recovered.groups.front();
+  group.hard.term = Term(1);
+  group.applied = group.start.entry = {kApplied, Term(1)};
+  group.last = kApplied;
+  group.rows = kOwn;
+  group.start.rows_of = rows_of;
+  return recovered;
+}
+
+Fixture AtVersion2(Recovered recovered) {
+  Payload& stored = recovered.groups.back().start.catalogue;
+  Catalogue catalogue = Catalogue::Decode(stored.bytes()).value();
+  catalogue.RaiseVersion(EncodeClusterVersion(kClusterVersion2));
+  stored = Payload(catalogue.Encode());
+  return {recovered, Fixture::DefaultOptions()};
+}
+
+Effects Hear(Fixture& f, std::uint32_t from, Digest digest, Index index = kApplied) {
+  return f.From(from, DigestReport{index, digest, NodeId(from)});
+}
+
+// The reports of one interval.
+std::vector<DigestReport> PassInterval(Fixture& f, std::uint32_t to = 0) {
+  return Fixture::Sent<DigestReport>(f.Pass(Fixture::DefaultOptions().election_timeout_max), to);
+}
+
+NodeSet Disagreeing(Fixture& f) { return f.replica().digests().Disagreeing(f.Group()); }
+
+TEST(DigestStep, NothingIsSentOrJudgedAtClusterVersion1) {
+  Fixture f(Booted(3), Fixture::DefaultOptions());
+  EXPECT_TRUE(PassInterval(f).empty());
+  Hear(f, 2, kOther);
+  Hear(f, 3, kOther);
+  EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
+}
+
+TEST(DigestStep, AnIdleNamespaceIsComparedAfterABootAndThenCostsNoMessage) {
+  Fixture f = AtVersion2(Booted(3));
+  const DigestReport asked{kApplied, kOwn, NodeId(1), true};
+  EXPECT_EQ(PassInterval(f), (std::vector{asked, asked}));
+  Hear(f, 2, kOwn);
+  EXPECT_EQ(PassInterval(f).size(), 1U) << "only the silent member is asked again";
+  Hear(f, 3, kOwn);
+  EXPECT_TRUE(PassInterval(f).empty());
+  EXPECT_EQ(f.replica().digests().NextWakeup(), kNever);
+}
+
+TEST(DigestStep, ARequestIsAnsweredAndAnAnswerIsNot) {
+  Fixture f = AtVersion2(Booted(3));
+  EXPECT_EQ(Fixture::Sent<DigestReport>(f.From(2, DigestReport{kApplied, kOwn, NodeId(2), true})),
+            (std::vector{DigestReport{kApplied, kOwn, NodeId(1), false}}));
+  EXPECT_TRUE(Fixture::Sent<DigestReport>(Hear(f, 2, kOwn)).empty());
+}
+
+TEST(DigestStep, AnOutvotedFollowerRefusesItsPendingReadAndAsksForASnapshot) {
+  Fixture f = AtVersion2(Booted(3));
+  const HeartbeatItem beat{kGroup, Term(1), {}, {kApplied, Term(1)}};
+  f.HeartbeatFrom(2, beat);
+  f.Read();
+  Hear(f, 2, kOther);
+  EXPECT_EQ(f.Group().state_fault(), StateFault::kNone) << "one against one";
+  EXPECT_EQ(Fixture::All<Reply>(Hear(f, 3, kOther)).at(0).outcome.refusal, Refusal::kLoading);
+  EXPECT_EQ(f.Group().state_fault(), StateFault::kDiverged);
+  EXPECT_EQ(Fixture::Sent<SnapshotReply>(f.HeartbeatFrom(2, beat)).at(0).verdict,
+            SnapshotVerdict::kNeeds);
+}
+
+TEST(DigestStep, AnOutvotedLeaderTransfersLeadershipAndReturnsNoResult) {
+  Fixture f = AtVersion2(Booted(3));
+  f.Lead();
+  f.Step(Applied{.group = kGroup,
+                 .generation = Generation(1),
+                 .upto = f.Group().log().last(),
+                 .results = {},
+                 .rows = kOwn});
+  const Index compared = f.Group().applied();
+  f.Propose("c");
+  f.Persist();
+  const EntryId write = f.Group().log().last();
+  f.From(2, f.Accepted(write.index));
+  Hear(f, 2, kOther, compared);
+  EXPECT_EQ(Fixture::Sent<TimeoutNow>(Hear(f, 3, kOther, compared), 2).size(), 1U);
+  const Applied late{kGroup, Generation(1), write, {{write.index, write.index, Payload("r")}}};
+  EXPECT_TRUE(Fixture::All<Reply>(f.Step(late)).empty());
+}
+
+TEST(DigestStep, TwoReplicasThatDisagreeKeepTheirStatesUntilTheyAgree) {
+  Fixture f = AtVersion2(Booted(2));
+  Hear(f, 2, kOther);
+  EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
+  EXPECT_EQ(Disagreeing(f), NodeSet{NodeId(2)});
+  EXPECT_EQ(PassInterval(f, 2).size(), 1U);
+  Hear(f, 2, kOwn);
+  EXPECT_TRUE(Disagreeing(f).empty());
+}
+
+TEST(DigestStep, ACopyIsNoSecondWitness) {
+  Fixture f = AtVersion2(Booted(3));
+  Hear(f, 2, kOther);
+  f.From(3, DigestReport{kApplied, kOther, NodeId(2)});
+  EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
+  EXPECT_EQ(Disagreeing(f), (NodeSet{NodeId(2), NodeId(3)}));
+}
+
+TEST(DigestStep, ACopyIsConfirmedByAnIndependentWitness) {
+  Fixture f = AtVersion2(Booted(3, NodeId(2)));
+  EXPECT_TRUE(Fixture::Records<DropPrefix>(Hear(f, 2, kOwn)).empty());
+  EXPECT_EQ(Fixture::Records<DropPrefix>(Hear(f, 3, kOwn)).at(0).start.rows_of, NodeId());
+}
+
+TEST(DigestStep, DigestsOfDifferentIndexesAreNotCompared) {
+  Fixture f = AtVersion2(Booted(3));
+  Hear(f, 2, kOther, Next(kApplied));
+  Hear(f, 3, kOther, Next(kApplied));
+  EXPECT_EQ(f.Group().state_fault(), StateFault::kNone);
+  EXPECT_TRUE(Disagreeing(f).empty());
+}
+
+TEST(DigestStep, ABatchEndsAtACheckpointWhoseDigestIsReported) {
+  Fixture f = AtVersion2(Booted(3));
+  const Index checkpoint(kDigestCheckpointEvery);
+  const std::vector<Term> terms(kDigestCheckpointEvery, Term(1));
+  const Effects appended =
+      f.From(2, f.Append(Term(1), {kApplied, Term(1)}, terms, Next(checkpoint)));
+  EXPECT_EQ(kApplied + Count(Fixture::All<Apply>(appended).at(0).entries.size()), checkpoint);
+  f.Persist();
+  const Effects applied = f.Step(Applied{.group = kGroup,
+                                         .generation = Generation(1),
+                                         .upto = {checkpoint, Term(1)},
+                                         .results = {},
+                                         .rows = kOther});
+  EXPECT_EQ(Fixture::Sent<DigestReport>(applied, 3),
+            (std::vector{DigestReport{checkpoint, kOther, NodeId(1), false}}));
+}
+
+TEST(DigestTallyOf, LearnersDoNotOutvoteAndAJointConfigurationNeedsBothMajorities) {
+  DigestTally tally(NodeId(1));
+  tally.Add(NodeId(1), kApplied, {kOwn, NodeId(1)});
+  for (const NodeId node : {NodeId(2), NodeId(4)}) tally.Add(node, kApplied, {kOther, node});
+  Configuration members = ConfigurationOf({NodeId(1), NodeId(2), NodeId(3)});
+  members.learners = {NodeId(4)};
+  EXPECT_EQ(tally.Compare(members, kApplied), Verdict::kOpen);
+  Configuration joint = ConfigurationOf({NodeId(1), NodeId(2), NodeId(4)});
+  EXPECT_EQ(tally.Compare(joint, kApplied), Verdict::kDiverged);
+  joint.outgoing = members.incoming;
+  EXPECT_EQ(tally.Compare(joint, kApplied), Verdict::kOpen);
+}
+
+TEST(DigestTallyOf, OnlyTheLatestSamplesAreKept) {
+  DigestTally tally(NodeId(1));
+  for (std::uint64_t index = 1; index <= DigestTally::kMaxSamples + 1; ++index)
+    tally.Add(NodeId(2), Index(index), {kOther, NodeId(2)});
+  EXPECT_FALSE(tally.Find(NodeId(2), Index(1)).has_value());
+  EXPECT_TRUE(tally.Find(NodeId(2), Index(2)).has_value());
+}
+
+}  // namespace
+}  // namespace quorate::digest_step_test
