@@ -42,7 +42,7 @@ absl::StatusOr<Addresses> Ask(const Endpoint& endpoint, int flags) {
   addrinfo* found = nullptr;
   const std::string port = std::to_string(endpoint.port);
   const int error = getaddrinfo(endpoint.host.c_str(), port.c_str(), &hints, &found);
-  if (error != 0) return Failed("look up", endpoint, gai_strerror(error));
+  if (error != 0) return Failed("cannot resolve", endpoint, gai_strerror(error));
   return Addresses(found);
 }
 
@@ -77,7 +77,7 @@ absl::StatusOr<Endpoint> ParseEndpoint(std::string_view text) {
   const std::size_t colon = text.rfind(':');
   const auto wrong = [text](std::string_view why) {
     return absl::InvalidArgumentError(
-        absl::StrCat("\"", std::string(text), "\" is no HOST:PORT", std::string(why)));
+        absl::StrCat("\"", std::string(text), "\" is not a valid HOST:PORT", std::string(why)));
   };
   if (colon == std::string_view::npos || colon == 0) return wrong("");
   std::string_view host = text.substr(0, colon);
@@ -85,7 +85,7 @@ absl::StatusOr<Endpoint> ParseEndpoint(std::string_view text) {
   if (host.front() == '[' && host.back() == ']') {
     host = host.substr(1, host.size() - 2);
   } else if (host.find(':') != std::string_view::npos) {
-    return wrong(": an IPv6 address stands in brackets, as in [::1]:7001");
+    return wrong("; put an IPv6 address in brackets, as in [::1]:7001");
   }
   Endpoint endpoint{std::string(host), 0};
   const auto parsed = std::from_chars(port.data(), port.data() + port.size(), endpoint.port);

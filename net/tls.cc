@@ -20,8 +20,8 @@ std::string LastError() {
   const unsigned long code = ERR_get_error();
   ERR_clear_error();
   if (ERR_GET_LIB(code) == ERR_LIB_SSL && ERR_GET_REASON(code) == SSL_R_WRONG_VERSION_NUMBER)
-    return "the other side does not speak TLS";
-  char text[256] = "the other side ended it";
+    return "the remote end does not use TLS";
+  char text[256] = "the remote end closed the connection";
   if (code != 0) ERR_error_string_n(code, text, sizeof(text));
   return text;
 }
@@ -85,7 +85,7 @@ absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(std::string_v
   constexpr std::size_t kLeastBytes = 16;
   if (secret.size() < kLeastBytes)
     return absl::InvalidArgumentError(
-        absl::StrCat("a secret has at least ", kLeastBytes, " bytes"));
+        absl::StrCat("the secret must be at least ", kLeastBytes, " bytes"));
   std::shared_ptr<TlsContext> context(new TlsContext());
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned size = 0;

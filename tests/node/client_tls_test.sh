@@ -104,7 +104,7 @@ expect 64 'no password file' "$quorate" get a --at $guarded --user ann --passwor
 expect 69 'nobody we know' "$quorate" get a --at $tls --tls; says err 'certificate verify failed: '
 expect 69 'another authority' "$quorate" get a --at $tls --cacert theirs.pem; says err 'certificate verify failed: '
 expect 69 'another name' "$quorate" get a --at $other_name --cacert ours.pem; says err 'IP address mismatch'
-expect 69 'no TLS there' "$quorate" get a --at $plain --cacert ours.pem; says err 'does not speak TLS'
+expect 69 'no TLS there' "$quorate" get a --at $plain --cacert ours.pem; says err 'does not use TLS'
 expect 69 'only TLS there' "$quorate" get a --at $tls; says err 'use --tls'
 expect 69 'no certificate of ours' "$quorate" get a --at $strict --cacert ours.pem; says err 'certificate required'
 expect 69 'nor for many' "$quorate" bench --at $strict --cacert ours.pem; says err 'certificate required'

@@ -57,7 +57,8 @@ TEST(Settings, ThatAreWrongAreNamedWithWhereTheyStand) {
   EXPECT_EQ(ErrorOf(And({"--node", "x"})), "--node: expected a number from 0 to 4294967295");
   EXPECT_EQ(ErrorOf(kLeast, {"QUORATE_NIX=1"}),
             "environment: QUORATE_NIX: unknown setting; `quorate-node options` lists the settings");
-  EXPECT_EQ(ErrorOf(And({"--members", "1=nowhere"})), "--members: \"nowhere\" is no HOST:PORT");
+  EXPECT_EQ(ErrorOf(And({"--members", "1=nowhere"})),
+            "--members: \"nowhere\" is not a valid HOST:PORT");
   EXPECT_EQ(ErrorOf(And({"--node", "4"})),
             "members: this node (ID 4) is not listed; add it or correct the node setting");
   EXPECT_NE(ErrorOf(And({"--client-listen", "0.0.0.0:7001"})).find("insecure_listen"),
