@@ -612,7 +612,7 @@ bool ConcernsEveryGroup(const Message& message) {
 absl::Status Read(Decoder& in, PeerMessage& message) {
   Get(in, message.group);
   const std::uint8_t tag = in.U8();
-  if (!in.ok()) return absl::InvalidArgumentError("peer message ends within its head");
+  if (!in.ok()) return absl::InvalidArgumentError("peer message is truncated within its header");
   if (message.group == kVersionNoticeGroup && static_cast<MessageTag>(tag) == kVersionNoticeTag) {
     message.group = kEveryGroup;
     Get(in, message.message.emplace<VersionNotice>().supported);

@@ -42,14 +42,15 @@ absl::Status FindMerged(const StateMachine& machine, RecoveredGroup& group, bool
     if (now) origin.merged = held.Of(origin.origin);
     if (now) known.Raise(origin.origin, origin.last.seq);
     if (!may_rebuild && HasGap(group, origin))
-      return LossInGroup(group, absl::StrCat("the log of origin ", origin.origin.value(),
-                                             " begins behind what the map holds of it"));
+      return LossInGroup(group,
+                         absl::StrCat("the log of origin ", origin.origin.value(),
+                                      " was compacted past the last entry in the state store"));
   }
   const bool is_behind = group.applied.index < std::max(group.acted, group.start.entry.index);
   const bool era_is_dropped = is_behind && known.origins().empty();
   if (!known.Covers(held) && !(era_is_dropped && may_rebuild))
-    return LossInGroup(group, absl::StrCat("the map holds ", Render(held), ", the logs of origins ",
-                                           Render(known)));
+    return LossInGroup(group, absl::StrCat("the state store holds ", Render(held),
+                                           ", but the origin logs hold only ", Render(known)));
   return absl::OkStatus();
 }
 
@@ -63,16 +64,19 @@ absl::Status ReadState(MapStore& map, RecoveredGroup& group, const KvLimits& lim
   const EntryId applied = machine->applied();
   const Index start = group.start.entry.index;
   if (applied.index < start && !may_rebuild) {
-    return LossInGroup(group, absl::StrCat("the map holds entry ", applied.index.value(),
-                                           ", the log begins behind ", start.value()));
+    return LossInGroup(group,
+                       absl::StrCat("the state store has applied entry ", applied.index.value(),
+                                    ", but the log was compacted up to entry ", start.value()));
   }
   if (applied.index > group.last) {
-    return LossInGroup(group, absl::StrCat("the map holds entry ", applied.index.value(),
-                                           ", the log ends at ", group.last.value()));
+    return LossInGroup(group,
+                       absl::StrCat("the state store has applied entry ", applied.index.value(),
+                                    ", but the log ends at ", group.last.value()));
   }
   if (applied.index >= start && applied.term != TermAt(group, applied.index)) {
-    return LossInGroup(
-        group, absl::StrCat("the map and the log hold different entries ", applied.index.value()));
+    return LossInGroup(group,
+                       absl::StrCat("the state store and the log disagree on the term of entry ",
+                                    applied.index.value()));
   }
   group.applied = applied;
   group.mode = machine->mode();

@@ -33,7 +33,7 @@ const char* FormOf(const Field& field) {
             [](const YesOrNo&) { return "true or false"; },
             [](const OfScenario&) { return "number"; },
             [](const OffShare&) { return "share of runs"; },
-            [](const Special&) { return "see below"; }},
+            [](const Special&) { return "a form of its own; see `quorate-sim schema`"; }},
       field.target);
 }
 
