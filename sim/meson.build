@@ -180,6 +180,8 @@ foreach folder : ['cases', 'check', 'cli', 'history', 'scenario', 'shrink', 'wor
     cpp_args: '-DQUORATE_VERSION="@0@"'.format(meson.project_version()),
     include_directories: root_inc,
     dependencies: [absl_deps, json_dep],
+    # Meson 1.0 extracts one object too many if the sources fill the last unity file exactly.
+    override_options: sources.length() % 12 == 0 ? ['unity_size=13'] : [],
   ).extract_all_objects(recursive: false)
 endforeach
 sim_lib = static_library('sim', objects: sim_objects, dependencies: [cases_dep, engine_dep, storage_dep, net_dep])
