@@ -7,6 +7,7 @@
 full_parts='gate         everything that "tools/dev test" runs
 simulations  more seeds of every scenario directory
 package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
+upgrade      a rolling upgrade from the last release, built from git, under load
 sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
 nodes-asan   the tests of real nodes under ASan and UBSan
@@ -160,6 +161,11 @@ part_package() {
   need_packages build test clients package
   step 'build: g++ -O2' build_optimized node/quorate-node tools/cli/quorate sim/quorate-sim
   step 'tests: package' run_suites build-package --suite package
+}
+
+part_upgrade() {
+  need_packages build test
+  step 'rolling upgrade from the last release' run_upgrade
 }
 
 part_sanitizers() {
