@@ -84,13 +84,13 @@ void Elections::CheckCampaign(const StepOf& step, const GroupView& view, const S
   const bool campaigns = view.term > seat.term && view.vote == step.id;
   if (asks) {
     Expect(Check::kRoles, step, view, !HearsLeader(step.node, seat, NodeId()), [&] {
-      return absl::StrCat("asks for votes although it has just heard its leader ",
+      return absl::StrCat("requests votes although it has just heard from its leader ",
                           seat.heard.leader.value());
     });
   }
   if (asks) {
     Expect(Check::kRoles, step, view, !IsStalled(step.node, Duration()),
-           [&] { return absl::StrCat("asks for votes while its disk stands still"); });
+           [&] { return absl::StrCat("requests votes while its disk is stalled"); });
   }
   if (asks || campaigns) {
     Expect(Check::kRoles, step, view, !view.installing,
@@ -98,8 +98,9 @@ void Elections::CheckCampaign(const StepOf& step, const GroupView& view, const S
   }
   if (!campaigns) return;
   Expect(Check::kRoles, step, view,
-         !TakesOrder(step.effects, view.group) || !IsStalled(step.node, Duration()),
-         [&] { return absl::StrCat("campaigns by an order while its disk stands still"); });
+         !TakesOrder(step.effects, view.group) || !IsStalled(step.node, Duration()), [&] {
+           return absl::StrCat("campaigns for a leadership transfer while its disk is stalled");
+         });
   const bool ordered = step.frame != nullptr &&
                        std::any_of(step.frame->messages.begin(), step.frame->messages.end(),
                                    [&](const PeerMessage& message) {
@@ -113,7 +114,7 @@ void Elections::CheckCampaign(const StepOf& step, const GroupView& view, const S
   };
   Expect(Check::kRoles, step, view, ordered || AreQuorum(view, could_win), [&] {
     return absl::StrCat("campaigns in term ", view.term.value(),
-                        " without a pre-vote that was won and without an order");
+                        " without a won pre-vote or a transfer order");
   });
 }
 
@@ -144,7 +145,7 @@ void Elections::CheckOrder(const StepOf& step, const GroupView& view) {
     });
     Expect(Check::kRoles, step, view, holds && Votes(view, send->to), [&] {
       return absl::StrCat("tells node ", send->to.value(),
-                          " to campaign, which does not hold its whole log or has no vote");
+                          " to campaign, but that node lacks entries or is not a voter");
     });
   }
 }
@@ -157,7 +158,7 @@ void Elections::CheckWords(const StepOf& step, std::span<const GroupView> touche
   };
   const auto expect = [&](GroupId group) {
     verdicts_.Expect(Check::kRoles, leads(group), [&] {
-      return absl::StrCat("n", step.id.value(), " speaks as the leader of group ", group.value(),
+      return absl::StrCat("n", step.id.value(), " sends as the leader of group ", group.value(),
                           ", which it is not");
     });
   };
@@ -193,7 +194,7 @@ void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Se
   if (seat.role != Role::kLeader || view.term != seat.term) return;
   const bool may = view.role == Role::kLeader || step.wakes || !Votes(view, step.id);
   Expect(Check::kRoles, step, view, may,
-         [&] { return absl::StrCat("leads no more although nothing told it to leave"); });
+         [&] { return absl::StrCat("steps down without a reason"); });
   if (view.role == Role::kLeader || !step.wakes || !step.node.clock_known) return;
   const bool followed = AreQuorum(view, [&](NodeId voter) {
     if (voter == step.id) return true;
@@ -203,7 +204,7 @@ void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Se
     });
   });
   Expect(Check::kRoles, step, view, !followed || IsStalled(step.node, Duration()),
-         [&] { return absl::StrCat("leads no more although a quorum follows it"); });
+         [&] { return absl::StrCat("steps down although a quorum follows it"); });
 }
 
 void Elections::CheckContact(const StepOf& step, const GroupView& view, const Seat& seat) {
@@ -219,12 +220,12 @@ void Elections::CheckContact(const StepOf& step, const GroupView& view, const Se
   // It looks once a heartbeat whether those who vote are there.
   const bool others_vote = step.node.now - seat.configured_since <= OptionsOf(step.node).heartbeat;
   Expect(Check::kRoles, step, view, in_contact || others_vote,
-         [&] { return absl::StrCat("goes on leading without having heard from a quorum"); });
+         [&] { return absl::StrCat("keeps leading without having heard from a quorum"); });
   // It looks once a heartbeat, and for the first time one heartbeat after it was elected.
   const bool has_looked = step.node.now - seat.leads_since > OptionsOf(step.node).heartbeat;
   Expect(Check::kRoles, step, view,
          !has_looked || !IsStalled(step.node, OptionsOf(step.node).heartbeat),
-         [&] { return absl::StrCat("goes on leading while its disk stands still"); });
+         [&] { return absl::StrCat("keeps leading while its disk is stalled"); });
 }
 
 // ---- timers ----------------------------------------------------------------------------------------
@@ -233,8 +234,8 @@ void Elections::CheckTimer(const StepOf& step, const GroupView& view, const Seat
   if (view.role == Role::kLeader || view.wakeup == kNever || !step.node.clock_known) return;
   const MonoTime latest = seat.patient_since + OptionsOf(step.node).election_timeout_max;
   Expect(Check::kRoles, step, view, view.wakeup <= latest, [&] {
-    return absl::StrCat("has put its election timer off by ", (view.wakeup - latest).ns,
-                        " ns, for nothing that may move it");
+    return absl::StrCat("has postponed its election timer by ", (view.wakeup - latest).ns,
+                        " ns without a valid reason");
   });
 }
 
@@ -260,8 +261,8 @@ void Elections::CheckChance(const StepOf& step, const GroupView& view, const Sea
   drawn->spans.push_back(span);
   if (drawn->spans.size() > kRemembered) drawn->spans.pop_front();
   Expect(Check::kFewTerms, step, view, drawn->repeats < kTooMany, [&] {
-    return absl::StrCat("waits for ", span.ns, " ns, as somebody did before: ", drawn->repeats,
-                        " timeouts have come again");
+    return absl::StrCat("has an election timeout of ", span.ns,
+                        " ns, which was drawn before: ", drawn->repeats, " timeouts have repeated");
   });
 }
 
@@ -302,7 +303,7 @@ void Elections::CheckAnswered(const StepOf& step, const GroupView& view, const S
     }
   }
   Expect(Check::kStaleMessage, step, view, answered, [&] {
-    return absl::StrCat("leaves node ", from.value(), " without an answer to what it said in term ",
+    return absl::StrCat("leaves node ", from.value(), " without a reply to its message of term ",
                         TermTold(message, view.group)->value());
   });
 }
@@ -323,7 +324,7 @@ void Elections::CheckVerdict(const StepOf& step, const GroupView& view, const Se
       seat.role == Role::kLeader || HearsLeader(step.node, seat, step.frame->from);
   Expect(Check::kRoles, step, view, !stands_by, [&] {
     return absl::StrCat("grants node ", step.frame->from.value(), " a vote although it ",
-                        seat.role == Role::kLeader ? "leads" : "has just heard its leader");
+                        seat.role == Role::kLeader ? "leads" : "has just heard from its leader");
   });
 }
 
@@ -346,7 +347,7 @@ void Elections::CheckRefusal(const StepOf& step, const GroupView& view, const Se
   }
   Expect(Check::kUpToDateVote, step, view, holds, [&] {
     return absl::StrCat("refuses node ", step.frame->from.value(),
-                        " a vote for a reason that does not hold: ", NameOf(reason));
+                        " a vote for a false reason: ", NameOf(reason));
   });
 }
 

@@ -43,7 +43,7 @@ void Eras::OnBoot(NodeId id, const Recovered& recovered) {
     const VersionVector& promised = node.promised[era];
     verdicts_.Expect(Check::kVectorStays, held.Covers(promised), [&] {
       return absl::StrCat(Where(id, era), "recovers ", Render(held),
-                          " after it had said that it holds ", Render(promised));
+                          " after it had reported holding ", Render(promised));
     });
     verdicts_.Expect(Check::kRecovery, !node.booted || held == node.durable[era], [&] {
       return absl::StrCat(Where(id, era), "recovers ", Render(held), " where its disk holds ",
@@ -74,8 +74,9 @@ void Eras::OnWrite(NodeId id, PersistSeq seq, const LogRecord& record) {
     const EraId era{over->group, over->era};
     const auto group = groups_.find(era);
     const bool ended = group == groups_.end() || group->second.dropped || group->second.ended;
-    verdicts_.Expect(Check::kFate, ended,
-                     [&] { return Where(id, era) + "lets go of the logs of an era that goes on"; });
+    verdicts_.Expect(Check::kFate, ended, [&] {
+      return Where(id, era) + "drops the logs of an era that has not ended";
+    });
     nodes_[id].pending.push_back({seq, era, {}, {}});
   }
 }
@@ -95,8 +96,9 @@ void Eras::OnDropPrefix(NodeId id, PersistSeq seq, const DropOriginPrefix& prefi
   if (group.dropped || group.ended || AllHold(era, last)) return;
   const std::uint64_t kept = group.logs.at(last.origin).size() - last.seq.value();
   verdicts_.Expect(Check::kCollected, kept >= keep_most_ && IsKept(era), [&] {
-    return absl::StrCat(Where(id, era), "drops ", Show(last), ", which stands on ",
-                        HoldersOf(era, last), " disks, and only ", kept, " were made since");
+    return absl::StrCat(Where(id, era), "drops ", Show(last), ", which is on ",
+                        HoldersOf(era, last), " disks, and only ", kept,
+                        " entries were created since");
   });
   ReachMark("era.entries_dropped_that_a_member_lacks");
 }
@@ -112,8 +114,7 @@ void Eras::OnSkip(NodeId id, PersistSeq seq, const DropOriginPrefix& prefix) {
                     log->second[last.seq.value() - 1].stamp == prefix.upto.stamp;
   const bool own = group.makers.contains(last.origin) && group.makers.at(last.origin) == id;
   verdicts_.Expect(Check::kOneDot, group.dropped || (made && !own && !written.Holds(last)), [&] {
-    return absl::StrCat(Where(id, era), "goes on behind ", Show(last), ", having ",
-                        Render(written));
+    return absl::StrCat(Where(id, era), "resumes after ", Show(last), ", having ", Render(written));
   });
   Skipped& skipped = node.skipped[era].try_emplace(last.origin).first->second;
   if (!skipped.lacked) skipped.from = written.Of(last.origin);
@@ -180,14 +181,14 @@ std::vector<ReplyRow> Eras::OnEnded(EraId era, Index at, const VersionVector& cu
   for (const auto& [node, one] : nodes_) {
     const auto promised = one.promised.find(era);
     if (promised == one.promised.end() || one.lost) continue;
-    expect(
-        Check::kCut, cut.Covers(StillThere(era, promised->second)),
-        absl::StrCat("all that n", node.value(), " had said it holds: ", Render(promised->second)));
+    expect(Check::kCut, cut.Covers(StillThere(era, promised->second)),
+           absl::StrCat("all that n", node.value(),
+                        " had reported holding: ", Render(promised->second)));
   }
   for (const OriginAt& last : cut.origins()) {
     const auto log = group.logs.find(last.origin);
     const bool made = log != group.logs.end() && last.seq.value() <= log->second.size();
-    expect(Check::kCut, made, "anybody having made " + Show(last));
+    expect(Check::kCut, made, "any node having created " + Show(last));
   }
   for (const auto& [key, writes] : group.writes) {
     const Write* latest = Latest(writes, cut);
@@ -216,7 +217,7 @@ void Eras::OnAppend(NodeId id, PersistSeq seq, const AppendOrigin& append) {
     return;
   }
   verdicts_.Expect(Check::kOneDot, append.first == Next(written.Of(append.origin)), [&] {
-    return absl::StrCat(Where(id, era), "writes ", Show({append.origin, append.first}), " behind ",
+    return absl::StrCat(Where(id, era), "writes ", Show({append.origin, append.first}), " after ",
                         written.Of(append.origin).value());
   });
   OriginAt dot{append.origin, append.first};
@@ -225,11 +226,11 @@ void Eras::OnAppend(NodeId id, PersistSeq seq, const AppendOrigin& append) {
     if (dot.seq.value() == log.size() + 1) {
       const NodeId maker = group.makers.try_emplace(append.origin, id).first->second;
       verdicts_.Expect(Check::kOneDot, maker == id, [&] {
-        return absl::StrCat(Where(id, era), "makes ", Show(dot), ", whose entries n", maker.value(),
-                            " makes");
+        return absl::StrCat(Where(id, era), "creates ", Show(dot), ", whose entries n",
+                            maker.value(), " creates");
       });
       verdicts_.Expect(Check::kOneDot, log.empty() || entry.stamp > log.back().stamp, [&] {
-        return absl::StrCat(Where(id, era), "stamps ", Show(dot), " ", entry.stamp.value(),
+        return absl::StrCat(Where(id, era), "timestamps ", Show(dot), " ", entry.stamp.value(),
                             " after ", log.back().stamp.value());
       });
       Make(append.era, group, dot, entry);
@@ -240,14 +241,15 @@ void Eras::OnAppend(NodeId id, PersistSeq seq, const AppendOrigin& append) {
           Check::kOneDot,
           made != nullptr && made->stamp == entry.stamp && made->payload == entry.payload.digest(),
           [&] {
-            return absl::StrCat(Where(id, era), "writes another ", Show(dot), " than was made");
+            return absl::StrCat(Where(id, era), "writes a different ", Show(dot),
+                                " from the one that was created");
           });
       const bool ahead = node.date && !group.due.Holds(dot) &&
                          DateOf(entry.stamp) > WallTime{node.date->ns + bound_.ns};
       verdicts_.Expect(Check::kOfItsTime, !ahead, [&] {
-        return absl::StrCat(Where(id, era), "takes ", Show(dot), ", stamped ",
+        return absl::StrCat(Where(id, era), "accepts ", Show(dot), ", timestamped ",
                             (DateOf(entry.stamp).ns - node.date->ns) / 1'000'000,
-                            "ms ahead of its date");
+                            "ms ahead of its cluster time");
       });
       LookForOldWrites(node, era, dot, entry);
     }
@@ -279,15 +281,15 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
   group.logs[dot.origin].push_back({entry.stamp, entry.payload.digest()});
   const bool is_lost = IsLost(group.makers.at(dot.origin));  // it does not hear how the era goes on
   verdicts_.Expect(Check::kCollected, is_lost || entry.stamp > group.horizon, [&] {
-    return absl::StrCat(Show(dot), " is stamped ", entry.stamp.value(),
-                        ", and tombstones are gone up to ", group.horizon.value());
+    return absl::StrCat(Show(dot), " has timestamp ", entry.stamp.value(),
+                        ", but tombstones were collected up to ", group.horizon.value());
   });
   EventualWrites writes;
   const bool good = DecodeWrites(entry.payload.bytes(), writes);
   verdicts_.Expect(Check::kOneDot, good, [&] { return Show(dot) + " cannot be read"; });
   const Version version{era, entry.stamp.value(), dot.origin.value()};
   verdicts_.Expect(Check::kFate, is_lost || !group.ended,
-                   [&] { return Show(dot) + " is made in an era that is over"; });
+                   [&] { return Show(dot) + " is created in an era that has ended"; });
   for (const EventualWrite& write : writes) {
     std::optional<std::string> value;
     group.expires = group.expires || write.expiry_ms != 0;
@@ -297,7 +299,7 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
           group.puts.find({group.makers.at(dot.origin), std::string(write.key), *value});
       const bool refused = put != group.puts.end() && put->second.asked == 1 && put->second.refused;
       verdicts_.Expect(Check::kTruthfulFail, !refused, [&] {
-        return Show(dot) + " was certainly not applied, as its client knows";
+        return Show(dot) + " exists, but was refused as certainly not applied";
       });
     }
     std::vector<Write>& writes_of_key = group.writes[std::string(write.key)];
@@ -307,7 +309,7 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
                      [&](const Write& earlier) { return earlier.dot.origin == dot.origin; });
     const bool finds = before == writes_of_key.rend() || Finds(group, made, *before);
     verdicts_.Expect(Check::kOneDot, finds, [&] {
-      return absl::StrCat(Show(dot), " does not find ", Show(before->dot), " at ",
+      return absl::StrCat(Show(dot), " does not see ", Show(before->dot), " at ",
                           std::string(write.key));
     });
     writes_of_key.push_back(made);
@@ -386,7 +388,7 @@ void Eras::OnStateAsked(NodeId id, GroupId group) {
   verdicts_.Expect(Check::kMergeOfVector, due, [&] {
     return absl::StrCat(
         "n", id.value(), " g", group.value(),
-        ": asks for another state, and its own is neither spoiled nor lacks anything");
+        ": requests a snapshot although its state has neither diverged nor missed entries");
   });
 }
 

@@ -144,7 +144,7 @@ void Invariants::OnApplied(NodeId id, GroupId group, EntryId upto, Digest machin
   if (known) {
     Expect(Check::kSameState, *known == machine, [&] {
       return absl::StrCat(Where(id, slot), "its state at ", upto.index.value(),
-                          " is another one than the first seen there");
+                          " differs from the first state seen there");
     });
   } else {
     ghost.SetMachine(upto.index, machine);
@@ -213,7 +213,7 @@ void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, cons
   // A node that stops says nothing any more.
   if (!whole.stopped) elections_.OnStep(id, touched, input, effects);
   Expect(Check::kLimits, whole.requests_under_way <= OptionsOf(node).max_requests, [&] {
-    return absl::StrCat("n", id.value(), " has ", whole.requests_under_way, " requests under way");
+    return absl::StrCat("n", id.value(), " has ", whole.requests_under_way, " pending requests");
   });
   for (const auto& answered : node.unproved) {
     // Named one by one: Clang 14 captures no structured binding.

@@ -19,7 +19,8 @@ void Invariants::OnBoot(NodeId id, const Recovered& recovered, BootNumber boot) 
   });
   Expect(Check::kRecovery, !known_disk || boot > node.known_boot, [&] {
     return absl::StrCat("n", id.value(), " boots as ", boot.value(),
-                        ", which it was before: ", node.known_boot.value(), " was durable");
+                        ", a number that it has used before: ", node.known_boot.value(),
+                        " was durable");
   });
   for (const RecoveredGroup& group : recovered.groups) CheckPromises(id, node, group);
   eras_.OnBoot(id, recovered);
@@ -71,9 +72,9 @@ void Invariants::OnBoot(NodeId id, const Recovered& recovered, BootNumber boot) 
     seat.map_durable = group.applied.index;
     Expect(Check::kNoGap, group.start.entry.index <= group.applied.index || eras_.HasLostMap(id),
            [&] {
-             return absl::StrCat(Where(id, slot), "the log begins behind ",
-                                 group.start.entry.index.value(), " but the map holds only up to ",
-                                 group.applied.index.value());
+             return absl::StrCat(
+                 Where(id, slot), "the log begins after ", group.start.entry.index.value(),
+                 " but the state store holds only up to ", group.applied.index.value());
            });
     Expect(Check::kStateMachineSafety, HoldsCommitted(slot, group.applied), [&] {
       return absl::StrCat(Where(id, slot), "recovers as applied what was never committed: ",
@@ -130,7 +131,7 @@ void Invariants::CheckPromises(NodeId id, Node& node, const RecoveredGroup& grou
   const Seat& seat = SeatOf(node, slot);
   Expect(Check::kPromisedVote, group.hard.term >= seat.promised_term, [&] {
     return absl::StrCat(Where(id, slot), "recovers term ", group.hard.term.value(),
-                        " after it had spoken in term ", seat.promised_term.value());
+                        " after it had sent messages in term ", seat.promised_term.value());
   });
   if (!seat.votes.empty()) {
     const Term term = seat.votes.back().first;
@@ -154,7 +155,8 @@ void Invariants::CheckRecovered(NodeId id, Node& node, const RecoveredGroup& gro
   const GroupImage& image = node.disk.durable(slot);
   const auto expect = [&](bool holds, const char* what) {
     return Expect(Check::kRecovery, holds, [&] {
-      return absl::StrCat(Where(id, slot), "recovers another ", what, " than its disk holds");
+      return absl::StrCat(Where(id, slot), "recovers a different ", what,
+                          " from the one on its disk");
     });
   };
   if (!expect(image.exists, "group")) return;
@@ -242,7 +244,7 @@ void Invariants::FoldOne(NodeId id, Node& node) {
       if (acked.index <= image.last()) return;
       // In a later term a leader may prove that it was never committed; within the term it may not go.
       Expect(Check::kAckedIsDurable, image.hard.term > acked.term, [&] {
-        return absl::StrCat(Where(id, op.slot), "loses entries behind ", image.last().value(),
+        return absl::StrCat(Where(id, op.slot), "loses entries after ", image.last().value(),
                             " that it acknowledged up to ", acked.index.value(), " in term ",
                             acked.term.value());
       });
@@ -277,16 +279,14 @@ void Invariants::ForgetOld(std::uint32_t slot) {
 
 void Invariants::OnLogRead(NodeId id, PortRequest request, bool damaged, bool ok) {
   Expect(Check::kCorruptionStops, !damaged || !ok, [&] {
-    return absl::StrCat("n", id.value(),
-                        " reads back what was spoiled in its log as if it were good");
+    return absl::StrCat("n", id.value(), " reads corrupt data from its log as valid");
   });
   if (damaged) At(id).damaged_reads.insert(request);
 }
 
 void Invariants::OnMapRead(NodeId id, bool damaged, bool ok) {
   Expect(Check::kCorruptionStops, !damaged || !ok, [&] {
-    return absl::StrCat("n", id.value(),
-                        " reads back what was spoiled in its map as if it were good");
+    return absl::StrCat("n", id.value(), " reads corrupt data from its state store as valid");
   });
   if (damaged) At(id).damage_read = true;
 }

@@ -32,8 +32,8 @@ void Standings::OnWiped(NodeId node) {
 void Standings::OnEpoch(NodeId node, GroupId group, const Standing& standing) {
   const auto known = epochs_.emplace(std::pair(group, standing.epoch), standing).first;
   verdicts_.Expect(Check::kOneModeAnEra, known->second == standing, [&] {
-    return absl::StrCat("n", node.value(), "/g", group.value(), " says that it is ", Show(standing),
-                        ", and somebody said ", Show(known->second));
+    return absl::StrCat("n", node.value(), "/g", group.value(), " reports that it is ",
+                        Show(standing), ", but another report was ", Show(known->second));
   });
 }
 
@@ -48,7 +48,7 @@ void Standings::OnInspection(NodeId node, GroupId group, const Outcome& outcome)
   const bool refused = outcome.kind == OutcomeKind::kNotApplied;
   verdicts_.Expect(Check::kOneModeAnEra, answered || refused || withheld, [&] {
     return absl::StrCat("n", node.value(), "/g", group.value(),
-                        " was asked how the namespace stands, and its answer makes no sense");
+                        " returned an invalid namespace status");
   });
   if (withheld) withheld_.insert(node);
   if (!answered) return;
@@ -79,7 +79,7 @@ void Standings::OnReply(NodeId node, RequestId request, const Outcome& outcome) 
   if (!outcome.standing) {
     verdicts_.Expect(Check::kStandingStays, !done, [&] {
       return absl::StrCat("n", node.value(), "/g", asked.group.value(),
-                          " answers, and does not say how the namespace stands");
+                          " replies without the namespace status");
     });
     return;
   }
@@ -92,10 +92,10 @@ void Standings::OnReply(NodeId node, RequestId request, const Outcome& outcome) 
   const bool as_asked = !done || asked.switches ||
                         (now.epoch >= asked.epoch && served == asked.mode.value_or(served));
   verdicts_.Expect(Check::kStandingStays, stays && as_asked, [&] {
-    return absl::StrCat("n", node.value(), "/g", asked.group.value(), " says that it is ",
+    return absl::StrCat("n", node.value(), "/g", asked.group.value(), " reports that it is ",
                         Show(now),
-                        stays ? ", which is not what its client asked for"
-                              : absl::StrCat(", and had said ", Show(before)));
+                        stays ? ", which is not what its client requested"
+                              : absl::StrCat(", but had reported ", Show(before)));
   });
   before = now;
 }

@@ -33,14 +33,14 @@ std::string Difference(const ShardReport& one, const ShardReport& other) {
     return Cat("version ", b.origin.version, ", not ", a.origin.version);
   if (b.origin.commit != a.origin.commit)
     return Cat("commit ", b.origin.commit, ", not ", a.origin.commit);
-  if (b.origin.options != a.origin.options) return "other checks or faults are left out";
+  if (b.origin.options != a.origin.options) return "different checks or faults are disabled";
   if (b.files.size() != a.files.size())
     return Cat(b.files.size(), " scenarios, not ", a.files.size());
   for (std::size_t i = 0; i < a.files.size(); ++i) {
     const bool same = b.files[i].hash == a.files[i].hash &&
                       b.files[i].required_marks == a.files[i].required_marks &&
                       b.files[i].marks_after_runs == a.files[i].marks_after_runs;
-    if (!same) return Cat("another text of scenario ", b.files[i].file);
+    if (!same) return Cat("a different text of scenario ", b.files[i].file);
   }
   return "";
 }
@@ -49,8 +49,8 @@ absl::Status CheckShards(const std::vector<ShardReport>& shards) {
   for (std::size_t i = 1; i < shards.size(); ++i) {
     const std::string difference = Difference(shards[0], shards[i]);
     if (!difference.empty()) {
-      return absl::InvalidArgumentError(
-          Cat(shards[i].path, ": is of another suite than ", shards[0].path, ": ", difference));
+      return absl::InvalidArgumentError(Cat(shards[i].path, ": belongs to a different suite than ",
+                                            shards[0].path, ": ", difference));
     }
   }
   return absl::OkStatus();

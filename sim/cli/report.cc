@@ -211,7 +211,7 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
                          " scenarios, seeds from ", first_seed, "\n");
   if (const std::optional<Shard>& shard = summary.shard()) {
     text += Cat("shard        ", shard->index, "/", shard->of,
-                ": marks and excuses are judged by `quorate-sim merge` of all shards\n");
+                ": marks and excused runs are judged by `quorate-sim merge` of all shards\n");
   }
   if (!summary.origin().options.empty()) {
     text += Cat("left out    ", OptionsText(summary.origin()), "\n");
@@ -227,7 +227,7 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   text += RenderCounters("injected", summary.injected());
   text += RenderCounters("checked", summary.checked());
   text += RenderCounters("client operations", summary.operations());
-  text += RenderCounters("violations passed over", summary.ignored());
+  text += RenderCounters("ignored violations", summary.ignored());
   text += RenderMarks(summary);
   text += RenderCoverage(summary);
   text += RenderFeaturePairs(summary);
@@ -247,8 +247,8 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   if (summary.interrupted()) {
     const std::uint64_t asked = AskedFor(summary);
     text += runs < asked ? Cat("\nINTERRUPTED: ", Grouped(runs), " of ", Grouped(asked), " runs\n")
-                         : "\nINTERRUPTED: all runs were made, but not all of those that were to "
-                           "be made twice\n";
+                         : "\n"
+                           "INTERRUPTED: all runs finished, but not all determinism reruns\n";
   }
   if (summary.out_of_time()) text += Cat("\n", kOutOfTime);
   return text;
@@ -266,7 +266,7 @@ std::string RenderResult(const RunResult& result) {
   text += RenderCounters("injected", result.injected);
   text += RenderCounters("checked", result.checked);
   text += RenderCounters("client operations", result.operations);
-  text += RenderCounters("violations passed over", result.ignored);
+  text += RenderCounters("ignored violations", result.ignored);
   text += RenderCounters("marks reached", result.marks);
   return text;
 }

@@ -427,18 +427,18 @@ nlohmann::ordered_json ShardJson(const Summary& summary) {
 
 absl::StatusOr<ShardReport> ParseShardReport(const std::string& path, const std::string& text) {
   const ReportJson report = ReportJson::parse(text, nullptr, /*allow_exceptions=*/false);
-  if (report.is_discarded()) return WrongReport(path, "is no report: cut off, or not JSON");
+  if (report.is_discarded()) return WrongReport(path, "is not a report: truncated, or not JSON");
   if (!report.is_object() || !report.contains("quorate_sim"))
-    return WrongReport(path, "is no report of quorate-sim");
+    return WrongReport(path, "is not a quorate-sim report");
   if (report["quorate_sim"] != kFormat)
-    return WrongReport(path, Cat("is a report of another format than ", kFormat));
+    return WrongReport(path, Cat("is not in report format ", kFormat));
   if (!report.contains("shard"))
     return WrongReport(path, "is the report of a whole suite, not of a shard (run --shard I/N)");
   Reader in;
   ShardReport out;
   out.path = path;
   ReadInto(in, report, report["shard"], out);
-  if (!in.ok()) return WrongReport(path, Cat("is a spoiled report: \"", in.wrong(), "\""));
+  if (!in.ok()) return WrongReport(path, Cat("is a corrupt report: \"", in.wrong(), "\""));
   return out;
 }
 

@@ -92,8 +92,8 @@ class Foreign {
       return WrongLine(line, absl::StrCat("process ", process, " has no operation open"));
     }
     if (open->second.call.kind != kind) {
-      return WrongLine(line, absl::StrCat("process ", process, " returns from a ", NameOf(kind),
-                                          ", but asked for a ", NameOf(open->second.call.kind)));
+      return WrongLine(line, absl::StrCat("process ", process, " completes a ", NameOf(kind),
+                                          ", but invoked a ", NameOf(open->second.call.kind)));
     }
     Add(process, open->second, reply, next_++);
     open_.erase(open);

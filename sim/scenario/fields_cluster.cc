@@ -48,7 +48,7 @@ void AddLimit(std::vector<Field>& fields, const char* name, Unit unit,
 
 void AddTimingOptions(std::vector<Field>& fields) {
   AddOption(fields, "heartbeat", &Options::heartbeat,
-            "A leader that has nothing to say speaks this often.");
+            "Interval between an idle leader's heartbeats.");
   const Options defaults;
   Add(fields, "cluster.options.election_timeout", PerEvent{[](RunConfig& c, Dist v) {
         c.cluster.options.election_timeout_min =
@@ -60,101 +60,99 @@ void AddTimingOptions(std::vector<Field>& fields) {
        "[" + Render(Unit::kDuration, defaults.election_timeout_min.ns) + "," +
            Render(Unit::kDuration, defaults.election_timeout_max.ns) + "]",
        Milliseconds(1).ns, kHour},
-      "[shortest, longest] time without a leader before a campaign; the shortest is at least two "
-      "heartbeats, the longest at least a quarter longer where there are several nodes.");
-  AddOption(fields, "resend", &Options::resend, "What was not answered is sent again after this.");
+      "[minimum, maximum] time without a leader before a campaign. The minimum must be at least "
+      "two heartbeats. With several nodes, the maximum must be at least a quarter longer.");
+  AddOption(fields, "resend", &Options::resend,
+            "Time after which an unanswered message is resent.");
   AddOption(fields, "request_timeout", &Options::request_timeout,
-            "A node answers a request as unknown after this, where the client set no time; at "
-            "least twice the longest election timeout.");
-  Field& pre_vote =
-      Add(fields, "cluster.options.pre_vote", YesOrNo{[](RunConfig&, bool) {}},
-          {Unit::kWord, "true", 0, 0}, "Candidates ask before they campaign. Always on.");
-  pre_vote.unsupported = "only true: pre-vote is always on";
+            "Default time after which a node reports a request's outcome as unknown. At least "
+            "twice the maximum election timeout.");
+  Field& pre_vote = Add(fields, "cluster.options.pre_vote", YesOrNo{[](RunConfig&, bool) {}},
+                        {Unit::kWord, "true", 0, 0},
+                        "Candidates run a pre-vote before they campaign. Always on.");
+  pre_vote.unsupported = "must be true: pre-vote is always on";
 }
 
 void AddOptions(std::vector<Field>& fields) {
   AddTimingOptions(fields);
   AddOption(fields, "max_append_entries", Unit::kCount, &Options::max_append_entries, 1,
-            "Entries in one message to a follower.");
+            "Maximum entries in one message to a follower.");
   AddOption(fields, "max_append_bytes", Unit::kBytes, &Options::max_append_bytes, 1,
-            "Bytes in one message to a follower; a larger single entry still goes.");
+            "Maximum bytes in one message to a follower; a larger single entry is still sent.");
   AddOption(fields, "max_inflight_messages", Unit::kCount, &Options::max_inflight_messages, 1,
-            "Unanswered messages with entries, per follower and group.");
+            "Maximum unacknowledged append messages, per follower and group.");
   AddOption(fields, "max_inflight_bytes", Unit::kBytes, &Options::max_inflight_bytes, 1,
-            "Bytes in unanswered messages, per follower and group.");
+            "Maximum bytes in unacknowledged messages, per follower and group.");
   AddOption(fields, "max_unapplied_bytes", Unit::kBytes, &Options::max_unapplied_bytes, 1,
-            "Proposals are refused beyond this much of a leadership's log that is not applied; a "
-            "larger single entry still goes.");
+            "A leader refuses proposals beyond this many unapplied bytes; a larger single entry is "
+            "still accepted.");
   AddOption(fields, "max_apply_entries", Unit::kCount, &Options::max_apply_entries, 1,
-            "Entries applied in one piece.");
+            "Maximum entries applied in one batch.");
   AddOption(fields, "max_apply_bytes", Unit::kBytes, &Options::max_apply_bytes, 1,
-            "Bytes applied in one piece; a larger single entry still goes.");
+            "Maximum bytes applied in one batch; a larger single entry is still applied.");
   AddOption(fields, "log_cache_entries", Unit::kCount, &Options::log_cache_entries, 0,
             "Durable entries kept in memory per group.");
   AddOption(fields, "log_cache_bytes", Unit::kBytes, &Options::log_cache_bytes, 0,
             "Bytes of durable entries kept in memory per group.");
   AddOption(fields, "snapshot_every", Unit::kCount, &Options::snapshot_every, 1,
-            "Entries between compactions of the log.");
+            "Entries between log compactions.");
   AddOption(fields, "snapshot_bytes", Unit::kBytes, &Options::snapshot_bytes, 1,
-            "Bytes of entries between compactions of the log, if that comes first.");
+            "Bytes of entries between log compactions, if this is reached first.");
   AddOption(fields, "log_keep", Unit::kCount, &Options::log_keep, 0,
-            "Entries kept behind the compaction for slow followers.");
+            "Entries retained after a compaction, for slow followers.");
   AddOption(fields, "max_view_age", Unit::kCount, &Options::max_view_age, 1,
-            "A state that is being sent is given up once it is so many times snapshot_every old.");
+            "A snapshot transfer is restarted once the snapshot is this many times snapshot_every "
+            "entries old.");
   AddOption(fields, "snapshot_chunk_bytes", Unit::kBytes, &Options::snapshot_chunk_bytes, 1,
-            "Bytes of rows in one chunk of a snapshot.");
+            "Maximum bytes of rows in one snapshot chunk.");
   AddOption(fields, "max_requests", Unit::kCount, &Options::max_requests, 1,
-            "Client requests under way at a node.");
+            "Maximum pending client requests per node.");
   AddOption(fields, "max_reads_per_round", Unit::kCount, &Options::max_reads_per_round, 1,
-            "Reads confirmed by one round of heartbeats.");
+            "Maximum reads confirmed by one round of heartbeats.");
   AddOption(fields, "max_parked_requests", Unit::kCount, &Options::max_parked_requests, 0,
-            "Requests that wait for a namespace not known here yet.");
+            "Maximum requests that wait for a namespace that the node does not know yet.");
   AddOption(fields, "max_lent_sessions", Unit::kCount, &Options::max_lent_sessions, 1,
-            "Sessions that a node lends, per group, to clients that bring none.");
-  AddLimit(fields, "max_key_bytes", Unit::kBytes, &KvLimits::max_key_bytes, "Longest key.");
-  AddLimit(fields, "max_value_bytes", Unit::kBytes, &KvLimits::max_value_bytes, "Longest value.");
+            "Maximum implicit sessions per node and group, for clients without a session.");
+  AddLimit(fields, "max_key_bytes", Unit::kBytes, &KvLimits::max_key_bytes, "Maximum key size.");
+  AddLimit(fields, "max_value_bytes", Unit::kBytes, &KvLimits::max_value_bytes,
+           "Maximum value size.");
   AddLimit(fields, "max_batch_operations", Unit::kCount, &KvLimits::max_batch_operations,
-           "Conditions of one batch, and as many writes.");
+           "Maximum conditions in one batch, and maximum writes.");
   AddLimit(fields, "max_batch_bytes", Unit::kBytes, &KvLimits::max_batch_bytes,
-           "Bytes of one batch.");
+           "Maximum size of one batch.");
   AddLimit(fields, "max_range_rows", Unit::kCount, &KvLimits::max_range_rows,
-           "Rows in one answer to a range.");
+           "Maximum rows in the reply to a range read.");
   AddLimit(fields, "max_range_bytes", Unit::kBytes, &KvLimits::max_range_bytes,
-           "Bytes in one answer to a range.");
-  AddLimit(
-      fields, "max_sessions", Unit::kCount, &KvLimits::max_sessions,
-      "Opened sessions of a namespace, and as many named ones; then the least recently used goes.");
+           "Maximum bytes in the reply to a range read.");
+  AddLimit(fields, "max_sessions", Unit::kCount, &KvLimits::max_sessions,
+           "Maximum opened sessions per namespace, and maximum named ones. The least recently used "
+           "is evicted.");
   AddLimit(fields, "session_window", Unit::kCount, &KvLimits::session_window,
-           "Sequence numbers that a session remembers with their answers.");
+           "Sequence numbers for which a session keeps the reply.");
   AddLimit(fields, "session_window_bytes", Unit::kBytes, &KvLimits::session_window_bytes,
-           "Bytes of answers that a session remembers.");
+           "Bytes of replies that a session keeps.");
   AddLimit(fields, "max_expired_rows", Unit::kCount, &KvLimits::max_expired_rows,
-           "Rows that are over, removed by one entry of the log.");
+           "Maximum expired rows removed by one log entry.");
   AddLimit(fields, "nonce_window", Unit::kCount, &KvLimits::nonce_window,
-           "Openings of sessions that a node has under way at once, per group.");
-  AddLimit(
-      fields, "lost_kept_ms", Unit::kCount, &KvLimits::lost_kept_ms,
-      "For so many milliseconds a node keeps values that were lost in conflicts; 0: not at all.",
-      0);
+           "Maximum pending session openings per node and group.");
+  AddLimit(fields, "lost_kept_ms", Unit::kCount, &KvLimits::lost_kept_ms,
+           "Milliseconds for which a node keeps values that lost a conflict; 0 keeps none.", 0);
 }
 
 void AddTime(std::vector<Field>& fields) {
   Add(fields, "time.warm_up", InOut(Time, &TimeConfig::warm_up_ns), Span("\"500ms\""),
-      "Before this nothing goes wrong by chance: no fault begins, no single frame or operation of "
-      "a disk is spoiled.");
+      "Initial period without random faults.");
   Add(fields, "time.horizon", InOut(Time, &TimeConfig::horizon_ns),
       {Unit::kDuration, "\"10s\"", Milliseconds(1).ns, 24 * kHour},
-      "End of warm-up and chaos together; then a core is healed and has to converge.");
+      "Time at which the chaos phase ends. A quorum, the core, is then healed and must converge.");
   Add(fields, "time.serve", InOut(Time, &TimeConfig::serve_ns), Span("\"500ms\""),
-      "Clients go on for this long on the healed core.");
+      "How long clients keep sending requests to the healed core.");
   Field& every =
       AddMtbf(fields, "time.quiet.every", PerRun{Into(Time, &TimeConfig::quiet_every_ns)},
-              "During chaos a quiet window begins this often.");
+              "Interval between quiet windows during the chaos phase.");
   every.help +=
-      " Faults that came by chance end as it begins, even if they were to last longer; in it none "
-      "begins, no frame is lost, doubled, spoiled, overtaken or held up by the tail, and no "
-      "operation of a disk fails, lies or finds a row spoiled. Latencies, capacities and the drift "
-      "of clocks stay as they are, and so does what the schedule says.";
+      " A window ends all random faults and starts none, including those of single frames and disk "
+      "operations. Latencies, capacities, clock drift and the schedule still apply.";
   Add(fields, "time.quiet.for", PerRun{Into(Time, &TimeConfig::quiet_for_ns)}, Span("\"1s\""),
       "Length of a quiet window.");
 }
@@ -162,31 +160,31 @@ void AddTime(std::vector<Field>& fields) {
 }  // namespace
 
 void AddGeneralFields(std::vector<Field>& fields) {
-  AddSpecial(fields, "format", R"({"const":1})", "Version of this format.");
+  AddSpecial(fields, "format", R"({"const":1})", "Format version. Required; must be 1.");
   AddSpecial(fields, "name", R"({"type":"string","minLength":1,"maxLength":100})",
-             "Short name; the name of the file if there is none.");
+             "A short name, as a string. Defaults to the file name.");
   AddSpecial(fields, "about", R"({"type":"string","minLength":1,"maxLength":1000})",
-             "One sentence of story. Required.");
+             "A one-sentence description, as a string. Required.");
   AddSpecial(fields, "resolved", R"({"enum":[0,1]})",
-             "1: nothing is left to chance, `script` says everything that a seed would decide.");
+             "1 for a resolved scenario, whose `script` fixes every random choice.");
   AddSpecial(
       fields, "script", ScriptSchema(),
-      "Of a resolved scenario: links, disks, clocks, deviations from them, operations, and who is "
-      "healed. Made by `quorate-sim shrink` and `quorate-sim resolve`.");
+      "In a resolved scenario, an object with the links, disks, clocks, deviations, operations and "
+      "healed nodes. Written by `quorate-sim shrink` and `quorate-sim resolve`.");
   AddTime(fields);
 }
 
 void AddClusterFields(std::vector<Field>& fields) {
   Add(fields, "cluster.nodes", InOut(Cluster, &ClusterConfig::nodes), Number("3", 1, 9),
-      "Nodes, all of them voters but cluster.spares.");
+      "Number of nodes. All are voters except cluster.spares.");
   Add(fields, "cluster.spares", InOut(Cluster, &ClusterConfig::spares), Number("0", 0, 8),
-      "So many of the nodes, the last ones, are no members until they are asked in by "
-      "workload.ops.replace_member.");
+      "Number of nodes, counted from the last, that are not members until "
+      "workload.ops.replace_member adds them.");
   Field& learners = Add(fields, "cluster.learners", PerRun{[](RunConfig&, std::int64_t) {}},
-                        Number("0", 0, 9), "Nodes that do not vote. Only 0.");
+                        Number("0", 0, 9), "Number of initial learners. Must be 0.");
   learners.unsupported = "not supported yet";
   Add(fields, "cluster.zones", PerRun{Into(Cluster, &ClusterConfig::zones)}, Number("3", 1, 9),
-      "Node n stands in zone (n - 1) mod zones; see process.crash.zone.");
+      "Number of zones. Node n is in zone (n - 1) mod zones; see process.crash.zone.");
   Add(fields, "cluster.vary_settings", InOut(Cluster, &ClusterConfig::vary_settings),
       Number("0", 0, 1),
       "1: each boot of each node draws its own node settings near those of cluster.options: "
@@ -201,9 +199,11 @@ void AddClusterFields(std::vector<Field>& fields) {
       R"({"type":"array","maxItems":32,"items":{"type":"object","additionalProperties":false,)"
       R"("required":["name"],"properties":{"name":{"type":"string","pattern":"^[a-z][a-z0-9._-]{0,63}$"},)"
       R"("mode":{"enum":["strong","eventual"]}}}})",
-      "Namespaces besides \"default\", which is always there, and strong.");
+      "Namespaces besides \"default\", which always exists and starts strong: a list of up to 32 "
+      "objects like `{\"name\": \"carts\", \"mode\": \"eventual\"}`. The default mode is "
+      "\"strong\".");
   Add(fields, "cluster.extra_namespaces", PerRun{Into(Cluster, &ClusterConfig::extra_namespaces)},
-      Number("0", 0, 32), "That many more namespaces: \"extra1\", \"extra2\", ….");
+      Number("0", 0, 32), "Number of additional namespaces, named \"extra1\", \"extra2\", ….");
 }
 
 }  // namespace quorate::sim

@@ -21,31 +21,29 @@ void AddOps(std::vector<Field>& fields) {
     const char* help;
   };
   const Op ops[] = {
-      {"put", &WorkloadConfig::put, "40", "Share: write a value."},
-      {"get", &WorkloadConfig::get, "35", "Share: linearizable read."},
-      {"stale_get", &WorkloadConfig::stale_get, "3", "Share: read whatever the node has applied."},
-      {"cas", &WorkloadConfig::cas, "8", "Share: compare-and-set by value."},
-      {"cas_version", &WorkloadConfig::cas_version, "4", "Share: compare-and-set by version."},
-      {"put_if_absent", &WorkloadConfig::put_if_absent, "3", "Share: write if there is no row."},
+      {"put", &WorkloadConfig::put, "40", "Weight: write a value."},
+      {"get", &WorkloadConfig::get, "35", "Weight: linearizable read."},
+      {"stale_get", &WorkloadConfig::stale_get, "3", "Weight: read what the node has applied."},
+      {"cas", &WorkloadConfig::cas, "8", "Weight: compare-and-set by value."},
+      {"cas_version", &WorkloadConfig::cas_version, "4", "Weight: compare-and-set by version."},
+      {"put_if_absent", &WorkloadConfig::put_if_absent, "3", "Weight: write if the key is absent."},
       {"expiring_put", &WorkloadConfig::expiring_put, "0",
-       "Share: write a value that will be over after workload.ttl. Some writes of batches do so, "
-       "too."},
+       "Weight: write a value that expires after workload.ttl. Some batch writes then expire too."},
       {"set_expiry", &WorkloadConfig::set_expiry, "0",
-       "Share: say anew when a row will be over, or that it stays."},
-      {"increment", &WorkloadConfig::increment, "3", "Share: add to a number."},
-      {"delete", &WorkloadConfig::del, "5", "Share: delete a row."},
-      {"batch", &WorkloadConfig::batch, "3", "Share: several writes under conditions."},
-      {"range", &WorkloadConfig::range, "3", "Share: rows in key order."},
-      {"transfer", &WorkloadConfig::transfer, "1",
-       "Share: hand the leadership of a namespace over."},
+       "Weight: change or remove a key's expiry time."},
+      {"increment", &WorkloadConfig::increment, "3", "Weight: add to a number."},
+      {"delete", &WorkloadConfig::del, "5", "Weight: delete a key."},
+      {"batch", &WorkloadConfig::batch, "3", "Weight: a conditional batch of writes."},
+      {"range", &WorkloadConfig::range, "3", "Weight: read rows in key order."},
+      {"transfer", &WorkloadConfig::transfer, "1", "Weight: transfer a namespace's leadership."},
       {"drop_namespace", &WorkloadConfig::drop_namespace, "0",
-       "Share: drop a namespace; it is made again under its name, empty."},
+       "Weight: drop a namespace and recreate it, empty, under the same name."},
       {"switch_mode", &WorkloadConfig::switch_mode, "0",
-       "Share: switch a namespace to the other mode while it is in use."},
+       "Weight: switch a namespace to the other mode."},
       {"set_quota", &WorkloadConfig::set_quota, "0",
-       "Share: say how much a namespace may hold: less than its keys would fill, or any amount."},
+       "Weight: set a namespace's quota below what its keys would fill, or remove it."},
       {"replace_member", &WorkloadConfig::replace_member, "0",
-       "Share: ask for other members of the cluster: one goes, and one of cluster.spares comes."},
+       "Weight: replace a cluster member with one of cluster.spares."},
   };
   for (const Op& op : ops) {
     AddShare(fields, std::string("workload.ops.") + op.name, PerRun{Into(Work, op.member)},
@@ -86,70 +84,74 @@ void AddBursts(std::vector<Field>& fields) {
 
 void AddWorkloadFields(std::vector<Field>& fields) {
   Add(fields, "workload.clients", InOut(Work, &WorkloadConfig::clients), Number("4", 0, 1'000),
-      "Clients, each with one operation under way at a time.");
+      "Number of clients, each with one pending operation at a time.");
   Add(fields, "workload.rate", PerRun{Into(Work, &WorkloadConfig::rate)},
-      {Unit::kRate, "\"20/s\"", 1, kAnyRate}, "Operations of all clients together.");
+      {Unit::kRate, "\"20/s\"", 1, kAnyRate}, "Total rate of operations of all clients.");
   Add(fields, "workload.keys", PerRun{Into(Work, &WorkloadConfig::keys)},
       Number("20", 1, 1'000'000), "Keys per namespace.");
   Add(fields, "workload.skew", PerRun{Into(Work, &WorkloadConfig::skew_parts)},
-      {Unit::kRatio, "0.9", 0, 4 * kWhole}, "Zipf exponent of the choice of keys; 0 = all alike.");
+      {Unit::kRatio, "0.9", 0, 4 * kWhole}, "Zipf exponent for choosing keys; 0 is uniform.");
   Add(fields, "workload.value_bytes", PerEvent{Into(Work, &WorkloadConfig::value_bytes)},
-      {Unit::kBytes, R"(["8B","64B"])", 0, 1 << 24}, "Length of a value.");
+      {Unit::kBytes, R"(["8B","64B"])", 0, 1 << 24}, "Size of a value.");
   Add(fields, "workload.ttl", PerEvent{Into(Work, &WorkloadConfig::ttl_ns)},
       {Unit::kDuration, R"(["100ms","3s"])", Milliseconds(1).ns, kHour},
-      "How long a row stays that is given an end.");
+      "Time to live of an expiring key.");
   Add(fields, "workload.timeout", InOut(Work, &WorkloadConfig::timeout_ns),
       {Unit::kDuration, "\"2s\"", Milliseconds(1).ns, kHour},
-      "A client gives up after this: the outcome is unknown.");
+      "Time after which a client gives up; the outcome is then unknown.");
   Add(fields, "workload.sessions", PerRun{Into(Work, &WorkloadConfig::sessions_parts)},
-      Chance("0.5"), "Share of clients that open a session and send again under the same number.");
+      Chance("0.5"),
+      "Share of clients that open a session and retry with the same sequence number.");
   Add(fields, "workload.named_clients", InOut(Work, &WorkloadConfig::named_clients),
       {Unit::kCount, "0", 0, 1000},
-      "The first so many clients name their sessions instead of opening them. If they are more "
-      "than max_sessions, they send nothing again.");
+      "Number of clients that use named sessions instead of opening one. If they exceed "
+      "max_sessions, they do not retry.");
   Add(fields, "workload.retry_after", PerEvent{Into(Work, &WorkloadConfig::retry_after_ns)},
       {Unit::kDuration, R"(["100ms","500ms"])", Milliseconds(1).ns, kHour},
-      "A client with a session that has no answer sends again after this.");
+      "Time after which a client with a session retries an unanswered request.");
   Add(fields, "workload.move", PerRun{Into(Work, &WorkloadConfig::move_parts)}, Chance("0.1"),
-      "Chance before each operation that the client goes to another node.");
+      "Probability that a client moves to another node before an operation.");
   Add(fields, "workload.range_limit", PerRun{Into(Work, &WorkloadConfig::range_limit)},
-      Number("10", 1, 1'000), "Most rows that a range asks for.");
+      Number("10", 1, 1'000), "Maximum rows that a range read requests.");
   Add(fields, "workload.batch_size", PerRun{Into(Work, &WorkloadConfig::batch_size)},
-      Number("4", 1, 100), "Most writes of a batch.");
+      Number("4", 1, 100), "Maximum writes in a batch.");
   Add(fields, "workload.change_members", PerRun{Into(Work, &WorkloadConfig::change_members_rate)},
       {Unit::kRate, "\"0/s\"", 0, kAnyRate},
-      "Orders of an administrator who makes nodes voters, learners or neither in a namespace.");
+      "Rate of requests that make nodes voters, learners or non-members of a namespace.");
   AddOps(fields);
   AddBursts(fields);
   AddSpecial(fields, "schedule", ScheduleSchema(),
-             "What happens at a time or when a mark is reached.");
+             "A list of [actions](#schedule-actions), each at a time or when a mark is reached.");
 }
 
 void AddCheckFields(std::vector<Field>& fields) {
-  Field& invariants = Add(fields, "checks.invariants", InOut(Checks, &CheckConfig::invariants),
-                          {Unit::kWord, "\"all\"", 0, 1}, "The invariants checked at every event.");
+  Field& invariants =
+      Add(fields, "checks.invariants", InOut(Checks, &CheckConfig::invariants),
+          {Unit::kWord, "\"all\"", 0, 1}, "Which invariants are checked at every event.");
   invariants.words = {{"all", 1}, {"none", 0}};
   AddSpecial(fields, "checks.linearizable", kNames,
-             "Namespaces whose histories must be linearizable.");
+             "The namespaces whose histories must be linearizable: a list of names, or \"all\" "
+             "(the default).");
   AddSpecial(fields, "checks.converges", kNames,
-             "Namespaces whose replicas must be equal at the end: all, strong or eventual.");
+             "Must be \"all\": the replicas of every namespace must be equal at the end.");
   Add(fields, "checks.codec", InOut(Checks, &CheckConfig::codec_parts), Chance("0.1"),
-      "Share of frames that go through encoding and decoding.");
+      "Share of frames that are encoded and decoded.");
   Add(fields, "checks.search", InOut(Checks, &CheckConfig::search_parts), Chance("0.02"),
-      "Share of runs with a full search for a linearization; a failing run always has one.");
+      "Share of runs with a full search for a linearization. Failing runs always get one.");
   Add(fields, "checks.search_steps", InOut(Checks, &CheckConfig::search_steps),
-      Number("2000000", 1, kAnyCount), "Steps of that search before it answers unknown.");
+      Number("2000000", 1, kAnyCount),
+      "Maximum steps of that search before the verdict is unknown.");
   Add(fields, "checks.determinism",
       OfScenario{[](Scenario& s, std::int64_t v) { s.determinism_parts = v; }}, Chance("0.01"),
-      "Share of runs done twice, in processes that are started differently.");
+      "Share of runs that are rerun in a differently started process to check determinism.");
   AddSpecial(fields, "marks.require",
              R"({"type":"array","uniqueItems":true,"items":{"$ref":"#/$defs/mark"}})",
-             "Marks that all runs of this file together must reach.");
+             "A list of marks, each of which some run of this file must reach.");
   Add(fields, "marks.after_runs",
       OfScenario{[](Scenario& s, std::int64_t v) { s.marks_after_runs = v; }},
       Number("100", 1, kAnyCount),
-      "Required marks are asked for from this many runs of the file on.");
-  AddSpecial(fields, "expect", R"({"const":"pass"})", "The verdict. Only \"pass\".");
+      "Minimum number of runs of this file for marks.require to apply.");
+  AddSpecial(fields, "expect", R"({"const":"pass"})", "The expected verdict. Must be \"pass\".");
 }
 
 }  // namespace quorate::sim

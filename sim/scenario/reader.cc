@@ -38,7 +38,7 @@ std::vector<std::string> KeysOf(std::string_view group) {
 
 std::string UnknownKeyText(std::string_view group, std::string_view key) {
   const std::string best = NearestOf(key, KeysOf(group), 3);
-  return best.empty() ? "unknown key" : Cat("unknown key; \"", best, "\" is one");
+  return best.empty() ? "unknown key" : Cat("unknown key; did you mean \"", best, "\"?");
 }
 
 // The shortest period that may be drawn, other than 0 for "never".
@@ -74,7 +74,8 @@ class ScenarioReader {
     if (status.ok()) status = ReadLater(json);
     if (status.ok()) status = CheckWhole();
     if (!status.ok()) return status;
-    if (scenario_.about.empty()) return Complaint("about", "is missing: one sentence of story");
+    if (scenario_.about.empty())
+      return Complaint("about", "is missing: describe the scenario in one sentence");
     FillOffAndShares();
     for (std::size_t i = 0; i < Fields().size(); ++i) {
       const auto* const target = std::get_if<OfScenario>(&Fields()[i].target);
@@ -112,7 +113,7 @@ class ScenarioReader {
     if (!status.ok()) return status;
     if (gate >= 0 && !named_[static_cast<std::size_t>(gate)]) {
       return Complaint(Fields()[static_cast<std::size_t>(gate)].path,
-                       "is missing: this would never happen");
+                       "is missing: without it this fault never happens");
     }
     return absl::OkStatus();
   }
@@ -159,7 +160,7 @@ class ScenarioReader {
 
   static absl::Status ReadText(const std::string& path, const Json& json, std::size_t most,
                                std::string& out) {
-    if (json.kind != JsonKind::kText) return Complaint(path, "must be a text");
+    if (json.kind != JsonKind::kText) return Complaint(path, "must be a string");
     if (json.text.empty()) return Complaint(path, "must not be empty");
     if (json.text.size() > most) return Complaint(path, Cat("is longer than ", most, " bytes"));
     // It is printed as it is.
@@ -180,7 +181,7 @@ class ScenarioReader {
       const absl::Status status = ReadText(Under(path, i), json.items[i], 100, text);
       if (!status.ok()) return status;
       if (std::find(out.begin(), out.end(), text) != out.end())
-        return Complaint(Under(path, i), "stands twice");
+        return Complaint(Under(path, i), "is given twice");
       out.push_back(std::move(text));
     }
     return absl::OkStatus();
@@ -205,7 +206,8 @@ class ScenarioReader {
       NamespaceConfig name_space;
       const absl::Status status = ReadNamespace(at, json.items[i], name_space);
       if (!status.ok()) return status;
-      if (!seen.insert(name_space.name).second) return Complaint(Under(at, "name"), "stands twice");
+      if (!seen.insert(name_space.name).second)
+        return Complaint(Under(at, "name"), "is given twice");
       if (name_space.name != "default") scenario_.namespaces.push_back(std::move(name_space));
     }
     return absl::OkStatus();
@@ -220,7 +222,7 @@ class ScenarioReader {
         const absl::Status status = ReadText(at, value, 64, out.name);
         if (!status.ok()) return status;
         if (!IsNamespaceName(out.name))
-          return Complaint(at, "must begin with a letter and hold only a-z 0-9 . _ -");
+          return Complaint(at, "must begin with a letter and contain only a-z 0-9 . _ -");
       } else if (key == "mode") {
         if (value.text != "strong" && value.text != "eventual")
           return Complaint(at, "must be \"strong\" or \"eventual\"");
@@ -231,7 +233,8 @@ class ScenarioReader {
     }
     if (out.name.empty()) return Complaint(Under(path, "name"), "is missing");
     if (out.name == "default" && out.mode == Mode::kEventual)
-      return Complaint(Under(path, "mode"), "must be \"strong\": every cluster is born with it");
+      return Complaint(Under(path, "mode"),
+                       "must be \"strong\": the default namespace always starts strong");
     // Those of cluster.extra_namespaces are called so.
     if (out.name.starts_with("extra") && !resolved_)
       return Complaint(Under(path, "name"), "must not begin with \"extra\"");
@@ -256,7 +259,8 @@ class ScenarioReader {
     scope.resolved = resolved_;
     const Json* const script = json.Find("script");
     if (resolved_ != (script != nullptr))
-      return Complaint("script", resolved_ ? "is missing" : "stands only in resolved scenarios");
+      return Complaint("script",
+                       resolved_ ? "is missing" : "is allowed only in resolved scenarios");
     for (const NamespaceConfig& each : scenario_.namespaces) scope.namespaces.push_back(each.name);
     if (script != nullptr) {
       absl::StatusOr<ReadScriptResult> read = ReadScript("script", *script, scope);
@@ -280,7 +284,7 @@ class ScenarioReader {
       if (names == nullptr || (names->kind == JsonKind::kText && names->text == "all")) continue;
       const std::string path = Under("checks", key);
       if (list == &scenario_.converges)
-        return Complaint(path, "must be \"all\": every namespace is strong, and all are compared");
+        return Complaint(path, "must be \"all\": the replicas of every namespace are compared");
       const absl::Status status = ReadList(path, *names, *list);
       if (!status.ok()) return status;
       for (std::size_t i = 0; i < list->size(); ++i) {
@@ -318,10 +322,10 @@ class ScenarioReader {
     const absl::Status timeouts = CheckTimeouts(election);
     if (!timeouts.ok()) return timeouts;
     if (HighestOf(Rule("budget.down")) > LowestOf(Rule("cluster.nodes"))) {
-      return Complaint("budget.down", "more nodes than there may be");
+      return Complaint("budget.down", "exceeds the number of nodes");
     }
     if (HighestOf(Rule("budget.wiped")) > LowestOf(Rule("cluster.nodes"))) {
-      return Complaint("budget.wiped", "more nodes than there may be");
+      return Complaint("budget.wiped", "exceeds the number of nodes");
     }
     const bool wipes = HighestOf(Rule("process.wipe")) > 0;
     const DrawRule& wiped = Rule("budget.wiped");
@@ -343,14 +347,14 @@ class ScenarioReader {
     const std::int64_t longest = fixed ? shortest : LowestOf(election.max);
     if (HighestOf(Rule("cluster.nodes")) > 1 && longest - shortest < shortest / 4) {
       return Complaint("cluster.options.election_timeout",
-                       "the longest must be at least a quarter longer than the shortest: nodes "
-                       "that time out together campaign together, again and again");
+                       "the maximum must be at least a quarter longer than the minimum, or "
+                       "elections keep splitting the vote");
     }
     if (LowestOf(Rule("cluster.options.request_timeout")) <
         2 * HighestOf(fixed ? election.mean : election.max)) {
       return Complaint("cluster.options.request_timeout",
-                       "must be at least twice the longest election timeout: requests would end "
-                       "before there is a leader again");
+                       "must be at least twice the maximum election timeout, or requests time out "
+                       "during every election");
     }
     return absl::OkStatus();
   }
@@ -361,7 +365,7 @@ class ScenarioReader {
     REQUIRE(place >= 0);
     if (resolved_ || scenario_.settings[static_cast<std::size_t>(place)].flag)
       return absl::OkStatus();
-    constexpr const char* kWhy = "takes \"over_budget\": true in budget";
+    constexpr const char* kWhy = "requires \"over_budget\": true in budget";
     for (const char* path : {"process.old_image", "disk.lying_sync"}) {
       if (HighestOf(Rule(path)) > 0) return Complaint(path, kWhy);
     }
@@ -385,10 +389,11 @@ class ScenarioReader {
       const PerRun* const number = std::get_if<PerRun>(&field.target);
       const bool timeout = field.path == "cluster.options.election_timeout";
       if (!timeout && (number == nullptr || !number->get))
-        return Complaint(field.path, "says nothing in a resolved scenario: `script` says it all");
+        return Complaint(field.path, "has no effect in a resolved scenario: `script` decides it");
       const DrawRule& rule = scenario_.settings[i].value.mean;
       if (!timeout && (!IsFixed(rule) || !rule.options.empty()))
-        return Complaint(field.path, "must be a plain number: a resolved scenario draws nothing");
+        return Complaint(field.path,
+                         "must be a plain number: a resolved scenario has no random values");
     }
     return absl::OkStatus();
   }
@@ -405,15 +410,14 @@ class ScenarioReader {
     if (HighestOf(Rule("workload.ops.drop_namespace")) > 0 && scenario_.namespaces.size() == 1 &&
         HighestOf(Rule("cluster.extra_namespaces")) == 0) {
       return Complaint("workload.ops.drop_namespace",
-                       "has no effect without a namespace beside \"default\"");
+                       "has no effect without a namespace besides \"default\"");
     }
     for (std::size_t i = 0; i < scenario_.schedule.size(); ++i) {
       const ScheduleEntry& entry = scenario_.schedule[i];
       const OperationAction* operation = std::get_if<OperationAction>(&entry.action);
       if (operation != nullptr && operation->op == ScheduledOp::kDropNamespace &&
           operation->name_space == "default") {
-        return Complaint(Under(Under("schedule", i), "namespace"),
-                         "\"default\" is always there and cannot be dropped");
+        return Complaint(Under(Under("schedule", i), "namespace"), "\"default\" cannot be dropped");
       }
       const SwizzleAction* swizzle = std::get_if<SwizzleAction>(&entry.action);
       if (swizzle == nullptr || entry.for_ns == 0) continue;
@@ -441,7 +445,7 @@ class ScenarioReader {
         any_named = true;
         any_sure = any_sure || LowestOf(scenario_.settings[i].value.mean) > 0;
       }
-      if (any_named && !any_sure) return Complaint(group, "all shares may be 0");
+      if (any_named && !any_sure) return Complaint(group, "all weights could be 0");
     }
     return absl::OkStatus();
   }

@@ -42,47 +42,44 @@ const std::vector<ActionSpec>& ScheduleActions() {
        [](const Parts& p, Action& out) {
          out = PartitionAction{p.groups, p.one_way};
        },
-       "Groups of nodes lose sight of each other."},
+       "Partitions the nodes into groups."},
       {"isolate",
        true,
        {kNode, {"direction", KeyKind::kDirection, false}},
        [](const Parts& p, Action& out) {
          out = IsolateAction{p.node, p.direction};
        },
-       "A node loses sight of all others."},
+       "Partitions a node from all others; `direction` is `both`, `into` or `out_of`."},
       {"cut",
        true,
        {{"links", KeyKind::kLinks, true}, {"flap", KeyKind::kSpan, false}},
        [](const Parts& p, Action& out) {
          out = CutAction{p.links, p.span_ns};
        },
-       "Nothing passes these links, one direction each (`n1>n2`, `c3>n1`); with `flap` they come "
-       "and "
-       "go."},
+       "Cuts these directed links (`n1>n2`, `c3>n1`); with `flap` they go on and off."},
       {"clog",
        true,
        {{"links", KeyKind::kLinks, true}},
        [](const Parts& p, Action& out) { out = ClogAction{p.links}; },
-       "These links hold what they carry, then deliver it at once."},
+       "These links hold their frames, then deliver them at once."},
       {"swizzle",
        true,
        {{"steps", KeyKind::kSwizzle, true}},
        [](const Parts& p, Action& out) { out = SwizzleAction{p.swizzle}; },
-       "The links of several nodes clog, each node's after a while and until another one, counted "
-       "from "
-       "the beginning."},
+       "Clogs the links of several nodes. Each step has a `node`, and the times `after` and "
+       "`until`, counted from the start of the action."},
       {"disconnect",
        true,
        {{"node", KeyKind::kPlainNode, true}, {"peer", KeyKind::kTarget, true}},
        [](const Parts& p, Action& out) {
          out = DisconnectAction{p.plain_node, p.target};
        },
-       "The connection of two nodes breaks and cannot be made again while it lasts."},
+       "Breaks the connection between two nodes and prevents reconnection."},
       {"heal",
        false,
        {},
        [](const Parts&, Action& out) { out = HealAction{}; },
-       "Partitions, isolations and cuts end."},
+       "Ends all partitions, isolations and cuts."},
       {"crash",
        true,
        {kNode,
@@ -96,26 +93,25 @@ const std::vector<ActionSpec>& ScheduleActions() {
          crash.lose = p.loss;
          out = crash;
        },
-       "A node crashes; after `for` it starts again. With `call` it dies within its next turn, at "
-       "that "
-       "port call from 0; `keep` says how many unsynced batches survive, `lose` what of its disk "
-       "is gone (`row`: nothing, but a row of an eventual namespace says something else, and no "
-       "check value tells)."},
+       "Crashes a node, and restarts it after `for`. With `call` it crashes at that port call "
+       "(from 0) of its next event-loop iteration. `keep` gives the unsynced batches that survive. "
+       "`lose` names the part of the disk that is lost; `row` instead changes a row of an eventual "
+       "namespace without a checksum error."},
       {"wipe",
        true,
        {kNode},
        OnNode<WipeAction>,
-       "A node crashes and its disk is empty; after `for` somebody tries to start it."},
-      {"restart", false, {kNode}, OnNode<RestartAction>, "A crashed node starts."},
-      {"pause", true, {kNode}, OnNode<PauseAction>, "A process does not run."},
+       "Crashes a node and wipes its disk; a restart is attempted after `for`."},
+      {"restart", false, {kNode}, OnNode<RestartAction>, "Restarts a crashed node."},
+      {"pause", true, {kNode}, OnNode<PauseAction>, "Pauses a process."},
       {"clock_step",
        false,
        {kNode, {"by", KeyKind::kOffset, true}},
        [](const Parts& p, Action& out) {
          out = ClockStepAction{p.node, p.by_ns};
        },
-       "A wall clock jumps."},
-      {"clock_freeze", true, {kNode}, OnNode<ClockFreezeAction>, "A wall clock stands still."},
+       "Steps a wall clock."},
+      {"clock_freeze", true, {kNode}, OnNode<ClockFreezeAction>, "Freezes a wall clock."},
       {"disk_slow",
        true,
        {kNode, {"factor", KeyKind::kCount, false}},
@@ -124,43 +120,39 @@ const std::vector<ActionSpec>& ScheduleActions() {
          if (p.count) slow.factor = *p.count;
          out = slow;
        },
-       "A disk takes `factor` (20) times as long for everything."},
-      {"disk_stall", true, {kNode}, OnNode<DiskStallAction>, "A disk finishes nothing."},
-      {"disk_full", true, {kNode}, OnNode<DiskFullAction>, "A disk has no space left."},
+       "Slows a disk by `factor` (default 20)."},
+      {"disk_stall", true, {kNode}, OnNode<DiskStallAction>, "Stalls a disk."},
+      {"disk_full", true, {kNode}, OnNode<DiskFullAction>, "Fills a disk."},
       {"sync_error", false, {kNode}, OnNode<SyncErrorAction>, "The next sync fails."},
-      {"write_error",
-       false,
-       {kNode},
-       OnNode<WriteErrorAction>,
-       "The next append to the log fails."},
-      {"map_error", false, {kNode}, OnNode<MapErrorAction>, "The next write of the map fails."},
+      {"write_error", false, {kNode}, OnNode<WriteErrorAction>, "The next log append fails."},
+      {"map_error", false, {kNode}, OnNode<MapErrorAction>, "The next state store write fails."},
       {"corrupt",
        false,
        {kNode, {"store", KeyKind::kStore, true}, {"nth", KeyKind::kCount, false}},
        [](const Parts& p, Action& out) {
          out = CorruptAction{p.node, p.store, p.count.value_or(0)};
        },
-       "An entry of the log, or a row of the map, reads as corrupt until it is written again: the "
-       "first one, or `nth` (from 0)."},
-      {"image", false, {kNode}, OnNode<ImageAction>, "What is durable on a disk is copied away."},
+       "Corrupts a log entry or state store row until it is rewritten: the first one, or the `nth` "
+       "(from 0)."},
+      {"image", false, {kNode}, OnNode<ImageAction>, "Takes an image of a disk's durable data."},
       {"old_image",
        true,
        {kNode},
        OnNode<OldImageAction>,
-       "A node crashes and its disk is what it was in its last image; after `for` it starts again. "
-       "Takes budget.over_budget."},
+       "Crashes a node, restores its disk from the last image, and restarts it after `for`. "
+       "Requires budget.over_budget."},
       {"lying_sync",
        true,
        {kNode},
        OnNode<LyingSyncAction>,
-       "Syncs of the log say that all is durable, and nothing is. Takes budget.over_budget."},
+       "Log syncs report success without making anything durable. Requires budget.over_budget."},
       {"transfer",
        false,
        {kNamespace, {"to", KeyKind::kTarget, false}},
        [](const Parts& p, Action& out) {
          out = TransferAction{p.name_space, p.target};
        },
-       "The leader of a namespace hands over."},
+       "Transfers a namespace's leadership."},
       {"change_members",
        false,
        {kNamespace,
@@ -178,10 +170,9 @@ const std::vector<ActionSpec>& ScheduleActions() {
          if (p.count) change.epoch = static_cast<std::uint64_t>(*p.count);
          out = std::move(change);
        },
-       "The leader of a namespace, or `node`, is asked to make nodes voters, learners or neither; "
-       "without any, to leave the joint state. It refuses if the configuration in force has "
-       "another "
-       "`epoch`; left out, it is the one that the node asked believes in."},
+       "Asks a namespace's leader, or `node`, to make nodes voters, learners or non-members; with "
+       "no lists, to leave the joint configuration. Refused if the active configuration has a "
+       "different `epoch`, which defaults to the one that the node knows."},
       {"put",
        false,
        {kNode, kNamespace, kKey, {"value", KeyKind::kText, true}},
@@ -197,12 +188,12 @@ const std::vector<ActionSpec>& ScheduleActions() {
        false,
        {kNode, {"namespace", KeyKind::kNamespace, true}},
        Operation<ScheduledOp::kDropNamespace>,
-       "A client drops a namespace; it is made again under its name."},
+       "A client drops a namespace, which is then recreated under the same name."},
       {"switch_mode",
        false,
        {{"node", KeyKind::kNode, false}, kNamespace, {"to", KeyKind::kMode, false}},
        SwitchModeOf,
-       "A client asks for a namespace's other mode, or for the one that it names. Without `node` "
+       "A client switches a namespace to the given mode, by default the other one. Without `node` "
        "it asks the leader."},
   };
   return *actions;

@@ -27,7 +27,7 @@ class EntryReader {
     if (json.kind != JsonKind::kObject) return Complaint(path_, "must be an object");
     const Json* const word = json.Find("do");
     if (word == nullptr || word->kind != JsonKind::kText) {
-      return Complaint(Under(path_, "do"), "must say what is done");
+      return Complaint(Under(path_, "do"), "must name an action");
     }
     const std::vector<ActionSpec>& actions = ScheduleActions();
     const auto spec = std::find_if(actions.begin(), actions.end(),
@@ -63,7 +63,7 @@ class EntryReader {
     for (const ActionSpec& spec : ScheduleActions()) names.emplace_back(spec.name);
     const std::string nearest = NearestOf(word, names, 3);
     return nearest.empty() ? Cat("must be one of ", Names())
-                           : Cat("unknown action; \"", nearest, "\" is one");
+                           : Cat("unknown action; did you mean \"", nearest, "\"?");
   }
 
   absl::Status ReadKey(const ActionSpec& spec, const std::string& key, const Json& json) {
@@ -189,7 +189,7 @@ class EntryReader {
   }
 
   absl::Status ReadNode(const std::string& path, const Json& json, NodeId& out) {
-    if (json.kind != JsonKind::kNumber) return Complaint(path, "must be the number of a node");
+    if (json.kind != JsonKind::kNumber) return Complaint(path, "must be a node ID");
     const absl::StatusOr<std::int64_t> value = ParseScalar(Unit::kCount, json);
     if (!value.ok()) return Complaint(path, std::string(value.status().message()));
     if (*value < 1 || *value > scope_.fewest_nodes) {
@@ -220,7 +220,7 @@ class EntryReader {
       parts_.node = LeaderOf{name};
       return KnownNamespace(path, name);
     }
-    return Complaint(path, "must be the number of a node, \"$leader\" or \"$leader:<namespace>\"");
+    return Complaint(path, "must be a node ID, \"$leader\" or \"$leader:<namespace>\"");
   }
 
   absl::Status ReadGroups(const std::string& path, const Json& json) {
@@ -241,13 +241,13 @@ class EntryReader {
         if (!status.ok()) return status;
         if (!seen.insert(node).second) {
           return Complaint(Under(group_path, i),
-                           Cat("node ", node.value(), " stands in a group already"));
+                           Cat("node ", node.value(), " is already in a group"));
         }
         nodes.push_back(node);
       }
     }
     if (json.items.size() == 1 && seen.size() == static_cast<std::size_t>(scope_.most_nodes))
-      return Complaint(path, "all nodes stand in one group: nothing is cut");
+      return Complaint(path, "all nodes are in one group, so nothing is partitioned");
     return absl::OkStatus();
   }
 
@@ -258,7 +258,7 @@ class EntryReader {
   }
 
   absl::Status ReadText(const std::string& path, const Json& json) {
-    if (json.kind != JsonKind::kText) return Complaint(path, "must be a text");
+    if (json.kind != JsonKind::kText) return Complaint(path, "must be a string");
     const bool is_key = path.ends_with(".key");
     if (is_key && json.text.empty()) return Complaint(path, "must not be empty");
     (is_key ? parts_.key : parts_.value) = json.text;
@@ -294,7 +294,7 @@ class EntryReader {
     for (std::size_t i = 0; i < json.items.size(); ++i) {
       const absl::StatusOr<LinkName> link = ReadLinkName(Under(path, i), json.items[i], scope_);
       if (!link.ok()) return link.status();
-      if (!seen.insert(*link).second) return Complaint(Under(path, i), "stands twice");
+      if (!seen.insert(*link).second) return Complaint(Under(path, i), "is given twice");
       parts_.links.push_back(*link);
       for (const LinkEnd& end : {link->from, link->to}) {
         if (!end.is_client) highest_node_ = std::max<std::int64_t>(highest_node_, end.number);
@@ -375,7 +375,7 @@ class EntryReader {
       if (!status.ok()) return status;
       for (const std::vector<NodeId>* one : {&parts_.voters, &parts_.learners, &parts_.removed}) {
         if (std::find(one->begin(), one->end(), node) != one->end())
-          return Complaint(Under(path, i), Cat("node ", node.value(), " is named already"));
+          return Complaint(Under(path, i), Cat("node ", node.value(), " is already listed"));
       }
       list.push_back(node);
     }
@@ -431,7 +431,7 @@ absl::StatusOr<LinkName> ReadLinkName(std::string_view path, const Json& json,
       !read(text.substr(0, arrow), link.from) || !read(text.substr(arrow + 1), link.to))
     return Complaint(path, "must be a link, like \"n1>n2\" or \"c0>n1\"");
   if (link.from == link.to || (link.from.is_client && link.to.is_client))
-    return Complaint(path, "there is no such link: one end is a node, the other somebody else");
+    return Complaint(path, "no such link: the ends must differ, and one must be a node");
   for (const LinkEnd& end : {link.from, link.to}) {
     const std::int64_t most = end.is_client ? scope.most_clients : scope.fewest_nodes;
     const std::int64_t number = end.number;

@@ -281,30 +281,33 @@ TEST(Merge, ShardsOfDifferentSuitesAreTold) {
     return json.dump();
   };
   const std::string first = TextOf(20, 0, 2);
-  EXPECT_EQ(ErrorOf({first, TextOf(20, 1, 3)}), "b: is of another suite than a: 3 shards, not 2");
-  EXPECT_EQ(ErrorOf({first, TextOf(22, 1, 2)}), "b: is of another suite than a: 22 seeds, not 20");
+  EXPECT_EQ(ErrorOf({first, TextOf(20, 1, 3)}),
+            "b: belongs to a different suite than a: 3 shards, not 2");
+  EXPECT_EQ(ErrorOf({first, TextOf(22, 1, 2)}),
+            "b: belongs to a different suite than a: 22 seeds, not 20");
   EXPECT_EQ(ErrorOf({first, RenderJson(Calm(20, true, Shard{1, 2}), 701)}),
-            "b: is of another suite than a: the first seed is 701, not 700");
+            "b: belongs to a different suite than a: the first seed is 701, not 700");
   EXPECT_EQ(ErrorOf({first, other("commit", "feed")}),
-            "b: is of another suite than a: commit feed, not 0123abcd");
+            "b: belongs to a different suite than a: commit feed, not 0123abcd");
   EXPECT_EQ(ErrorOf({first, other("version", "9")}),
-            "b: is of another suite than a: version 9, not 0.1.0");
+            "b: belongs to a different suite than a: version 9, not 0.1.0");
   EXPECT_EQ(ErrorOf({first, other("left_out", Json::array())}),
-            "b: is of another suite than a: other checks or faults are left out");
+            "b: belongs to a different suite than a: different checks or faults are disabled");
   Json json = Json::parse(TextOf(20, 1, 2));
   json["files"][1]["hash"] = "0000000000000001";
   EXPECT_EQ(ErrorOf({first, json.dump()}),
-            "b: is of another suite than a: another text of scenario two.json");
+            "b: belongs to a different suite than a: a different text of scenario two.json");
 }
 
 TEST(ShardReport, WhatIsNoneIsToldInOneLine) {
   const std::string text = TextOf(20, 0, 2);
   for (std::size_t size = 0; size + 2 < text.size(); size += 97) {
-    EXPECT_EQ(ErrorOf({text.substr(0, size)}), "a: is no report: cut off, or not JSON") << size;
+    EXPECT_EQ(ErrorOf({text.substr(0, size)}), "a: is not a report: truncated, or not JSON")
+        << size;
   }
-  EXPECT_EQ(ErrorOf({"{}"}), "a: is no report of quorate-sim");
-  EXPECT_EQ(ErrorOf({"[1, 2]"}), "a: is no report of quorate-sim");
-  EXPECT_EQ(ErrorOf({R"({"quorate_sim": 2})"}), "a: is a report of another format than 1");
+  EXPECT_EQ(ErrorOf({"{}"}), "a: is not a quorate-sim report");
+  EXPECT_EQ(ErrorOf({"[1, 2]"}), "a: is not a quorate-sim report");
+  EXPECT_EQ(ErrorOf({R"({"quorate_sim": 2})"}), "a: is not in report format 1");
   EXPECT_EQ(ErrorOf({RenderJson(SummaryOf(5), kFirstSeed)}),
             "a: is the report of a whole suite, not of a shard (run --shard I/N)");
 }
@@ -318,15 +321,15 @@ TEST(ShardReport, EveryMemberIsNeededAndOfItsKind) {
     if (made_anew.contains(name) || name == "quorate_sim" || name == "shard") continue;
     Json without = whole;
     without.erase(name);
-    EXPECT_EQ(ErrorOf({without.dump()}), "a: is a spoiled report: \"" + name + "\"");
+    EXPECT_EQ(ErrorOf({without.dump()}), "a: is a corrupt report: \"" + name + "\"");
     Json other = whole;
     other[name] = nullptr;
-    EXPECT_EQ(ErrorOf({other.dump()}), "a: is a spoiled report: \"" + name + "\"");
+    EXPECT_EQ(ErrorOf({other.dump()}), "a: is a corrupt report: \"" + name + "\"");
   }
   for (const auto& [name, value] : whole["shard"].items()) {
     Json other = whole;
     other["shard"][name] = nullptr;
-    EXPECT_EQ(ErrorOf({other.dump()}), "a: is a spoiled report: \"" + name + "\"");
+    EXPECT_EQ(ErrorOf({other.dump()}), "a: is a corrupt report: \"" + name + "\"");
   }
 }
 
@@ -337,17 +340,17 @@ TEST(ShardReport, NumbersThatContradictEachOtherAreRefused) {
     json[Json::json_pointer(pointer)] = value;
     return ErrorOf({json.dump()});
   };
-  EXPECT_EQ(with("/shard/index", 2), "a: is a spoiled report: \"shard\"");
-  EXPECT_EQ(with("/shard/of", 0), "a: is a spoiled report: \"shard\"");
-  EXPECT_EQ(with("/runs", 19), "a: is a spoiled report: \"runs\"");
-  EXPECT_EQ(with("/seeds", 4), "a: is a spoiled report: \"findings\"");
-  EXPECT_EQ(with("/findings/0/number", 4), "a: is a spoiled report: \"findings\"");
-  EXPECT_EQ(with("/findings/0/verdict", "pass"), "a: is a spoiled report: \"findings\"");
-  EXPECT_EQ(with("/findings/0/verdict", "fine"), "a: is a spoiled report: \"verdicts\"");
-  EXPECT_EQ(with("/shard/states/1", "0123"), "a: is a spoiled report: \"states\"");
-  EXPECT_EQ(with("/shard/states/65", ""), "a: is a spoiled report: \"states\"");
-  EXPECT_EQ(with("/digest", "xyz"), "a: is a spoiled report: \"digest\"");
-  EXPECT_EQ(with("/events", -1), "a: is a spoiled report: \"events\"");
+  EXPECT_EQ(with("/shard/index", 2), "a: is a corrupt report: \"shard\"");
+  EXPECT_EQ(with("/shard/of", 0), "a: is a corrupt report: \"shard\"");
+  EXPECT_EQ(with("/runs", 19), "a: is a corrupt report: \"runs\"");
+  EXPECT_EQ(with("/seeds", 4), "a: is a corrupt report: \"findings\"");
+  EXPECT_EQ(with("/findings/0/number", 4), "a: is a corrupt report: \"findings\"");
+  EXPECT_EQ(with("/findings/0/verdict", "pass"), "a: is a corrupt report: \"findings\"");
+  EXPECT_EQ(with("/findings/0/verdict", "fine"), "a: is a corrupt report: \"verdicts\"");
+  EXPECT_EQ(with("/shard/states/1", "0123"), "a: is a corrupt report: \"states\"");
+  EXPECT_EQ(with("/shard/states/65", ""), "a: is a corrupt report: \"states\"");
+  EXPECT_EQ(with("/digest", "xyz"), "a: is a corrupt report: \"digest\"");
+  EXPECT_EQ(with("/events", -1), "a: is a corrupt report: \"events\"");
 }
 
 // What is told twice must agree: sums with their parts, verdicts with findings, second runs with first ones.
@@ -362,18 +365,18 @@ TEST(ShardReport, SumsThatDoNotAddUpAreRefused) {
   const auto more = [&](const char* pointer) {
     return whole[Json::json_pointer(pointer)].get<std::uint64_t>() + 1;
   };
-  EXPECT_EQ(with("/events", more("/events")), "a: is a spoiled report: \"events\"");
-  EXPECT_EQ(with("/files/1/events", more("/files/1/events")), "a: is a spoiled report: \"events\"");
-  EXPECT_EQ(with("/marks", Json::object()), "a: is a spoiled report: \"marks\"");
-  EXPECT_EQ(with("/files/1/marks", Json::object()), "a: is a spoiled report: \"marks\"");
+  EXPECT_EQ(with("/events", more("/events")), "a: is a corrupt report: \"events\"");
+  EXPECT_EQ(with("/files/1/events", more("/files/1/events")), "a: is a corrupt report: \"events\"");
+  EXPECT_EQ(with("/marks", Json::object()), "a: is a corrupt report: \"marks\"");
+  EXPECT_EQ(with("/files/1/marks", Json::object()), "a: is a corrupt report: \"marks\"");
   EXPECT_EQ(with("/marks/leader.changed/times", more("/marks/leader.changed/times")),
-            "a: is a spoiled report: \"marks\"");
+            "a: is a corrupt report: \"marks\"");
   for (const std::uint64_t count : {0ull, 10'000'000'000'000'000'000ull}) {
-    EXPECT_EQ(with("/files/1/verdicts/pass", count), "a: is a spoiled report: \"verdicts\"");
-    EXPECT_EQ(with("/files/1/verdicts/safety", count), "a: is a spoiled report: \"verdicts\"");
+    EXPECT_EQ(with("/files/1/verdicts/pass", count), "a: is a corrupt report: \"verdicts\"");
+    EXPECT_EQ(with("/files/1/verdicts/safety", count), "a: is a corrupt report: \"verdicts\"");
   }
-  EXPECT_EQ(with("/findings", Json::array()), "a: is a spoiled report: \"verdicts\"");
-  EXPECT_EQ(with("/findings/1", whole["findings"][0]), "a: is a spoiled report: \"verdicts\"");
+  EXPECT_EQ(with("/findings", Json::array()), "a: is a corrupt report: \"verdicts\"");
+  EXPECT_EQ(with("/findings/1", whole["findings"][0]), "a: is a corrupt report: \"verdicts\"");
 }
 
 TEST(ShardReport, SecondRunsAreThoseOfItsOwnRunsOnceEach) {
@@ -384,7 +387,7 @@ TEST(ShardReport, SecondRunsAreThoseOfItsOwnRunsOnceEach) {
     change(json["shard"]["run_twice"], json);
     return ErrorOf({json.dump()});
   };
-  const std::string wrong = "a: is a spoiled report: \"run_twice\"";
+  const std::string wrong = "a: is a corrupt report: \"run_twice\"";
   EXPECT_EQ(with([](Json& twice, Json&) { twice.push_back(twice.back()); }), wrong);
   EXPECT_EQ(with([](Json& twice, Json&) { std::swap(twice[0], twice[1]); }), wrong);
   EXPECT_EQ(with([](Json& twice, Json&) { twice[0]["number"] = 1; }), wrong) << "another shard's";
@@ -400,7 +403,7 @@ TEST(ShardReport, MoreRunsThanAnybodyCanHaveMadeAreRefused) {
   absurd["runs"] = absurd["runs"].get<std::uint64_t>() + kMore;
   Json& runs = absurd["files"][0]["runs"];
   runs = runs.get<std::uint64_t>() + kMore;
-  EXPECT_EQ(ErrorOf({absurd.dump()}), "a: is a spoiled report: \"runs\"");
+  EXPECT_EQ(ErrorOf({absurd.dump()}), "a: is a corrupt report: \"runs\"");
 }
 
 // ---- the command line ----------------------------------------------------------------------------------

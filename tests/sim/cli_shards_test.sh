@@ -79,7 +79,7 @@ equal 'a crash' 70 2 --seeds 3 --first-seed 130
 # A mark that is required and that one run alone reaches: no shard fails for it, nor does the whole.
 equal 'a mark of one run' 0 4 --seeds 52 --first-seed 4248
 for i in 0 1 2 3; do [ "$(cat shard-$i.code)" -eq 0 ] || fail "shard $i fails for a mark of another one"; done
-says shard-0.txt 'shard        0/4: marks and excuses are judged by `quorate-sim merge`'
+says shard-0.txt 'shard        0/4: marks and excused runs are judged by `quorate-sim merge`'
 # One that no run reaches: the whole fails, and no shard by itself.
 equal 'a mark of no run' 4 4 --seeds 52 --first-seed 548
 for i in 0 1 2 3; do [ "$(cat shard-$i.code)" -eq 0 ] || fail "shard $i judges a mark"; done
@@ -95,7 +95,7 @@ good=$(printf 'shard-%d.json ' 0 1 2 3)
   refuses 'no report' merge; says err 'merge: needs the reports of all shards'
   refuses 'no such report' merge nothing.json; says err 'nothing.json: no such file'
   refuses 'a folder' merge scenarios; says err 'scenarios: is a directory'
-  refuses 'no report' merge scenarios/one.json; says err 'scenarios/one.json: is no report of quorate-sim'
+  refuses 'no report' merge scenarios/one.json; says err 'scenarios/one.json: is not a quorate-sim report'
   refuses 'a whole suite' merge whole.json; says err 'whole.json: is the report of a whole suite, not of a shard'
   refuses 'one is missing' merge shard-0.json shard-1.json shard-3.json; says err 'a shard is missing: 2/4'
   refuses 'one is there twice' merge $good shard-2.json; says err 'shard-2.json: is given twice'
@@ -103,17 +103,17 @@ good=$(printf 'shard-%d.json ' 0 1 2 3)
   refuses 'one is there twice' merge $good again.json; says err 'is shard 2/4, as '
   head -c 3000 shard-1.json >cut.json
   refuses 'one is cut off' merge shard-0.json cut.json shard-2.json shard-3.json
-  says err 'cut.json: is no report: cut off, or not JSON'
+  says err 'cut.json: is not a report: truncated, or not JSON'
   "$sim" run scenarios --seeds 52 --first-seed 549 --shard 1/4 --json other.json >out 2>err
   refuses 'another first seed' merge shard-0.json other.json shard-2.json shard-3.json
-  says err 'other.json: is of another suite than shard-0.json: the first seed is 549, not 548'
+  says err 'other.json: belongs to a different suite than shard-0.json: the first seed is 549, not 548'
   "$sim" run scenarios --seeds 53 --first-seed 548 --shard 1/4 --json other.json >out 2>err
   refuses 'another number of seeds' merge shard-0.json other.json; says err '53 seeds, not 52'
   "$sim" run scenarios --seeds 52 --first-seed 548 --shard 1/5 --json other.json >out 2>err
   refuses 'another number of shards' merge shard-0.json other.json; says err '5 shards, not 4'
   sed 's/"about":"One."/"about":"1."/' scenarios/one.json >scenarios/new && mv scenarios/new scenarios/one.json
   "$sim" run scenarios --seeds 52 --first-seed 548 --shard 1/4 --json other.json >out 2>err
-  refuses 'another scenario' merge shard-0.json other.json; says err 'another text of scenario scenarios/one.json'
+  refuses 'another scenario' merge shard-0.json other.json; says err 'a different text of scenario scenarios/one.json'
   refuses 'a report in no folder' merge $good --json nowhere/x.json; says err 'nowhere/x.json: cannot be written'
   cp shard-0.json before.json
   refuses 'an input as the report' merge $good --json ./shard-0.json

@@ -108,7 +108,7 @@ fi
 
 # ---- files
 expect 64 'bad file' run bad.json
-says err 'quorate-sim: bad.json: network.los: unknown key; "loss" is one'
+says err 'quorate-sim: bad.json: network.los: unknown key; did you mean "loss"?'
 [ "$(wc -l <err)" -eq 1 ] || fail 'a bad file is told in one line'
 expect 64 'missing file' run nothing.json; says err 'nothing.json: no such file'
 mkdir empty
@@ -123,10 +123,10 @@ refuses 'what is no fault' replay scenarios/one.json --without cluster.nodes
 refuses 'nothing left' run transfers.json --without workload.ops.transfer
 says err 'transfers.json: workload.ops: all weights could be 0'
 expect 0 'a check that is passed over' run scenarios/one.json --seeds 1 --first-seed 13 --ignore-check LIVE-1,I-7
-says out 'left out     --ignore-check I-7,LIVE-1'; says out 'violations passed over'
+says out 'left out     --ignore-check I-7,LIVE-1'; says out 'ignored violations'
 expect 1 'another check is not' run scenarios/one.json --seeds 1 --first-seed 13 --ignore-check I-8 --without clocks
 says out "one.json --seed 13 --ignore-check I-8 --without clocks  # commit 0123abcd"
-expect 0 'the same in a replay' replay scenarios/one.json --seed 13 --ignore-check I-7; says out 'violations passed over'
+expect 0 'the same in a replay' replay scenarios/one.json --seed 13 --ignore-check I-7; says out 'ignored violations'
 expect 0 'a twin leaves out the same' run lossy.json --seeds 3 --first-seed 1 --ignore-check I-7 --without network.loss --json left.json
 "$python" - <<'PY' || fail 'a report says what was left out'
 import json

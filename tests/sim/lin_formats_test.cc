@@ -111,7 +111,7 @@ TEST(HistoryFiles, MistakesAreOneLineWithItsNumber) {
             "line 2: truncated: no end of line");
   EXPECT_EQ(ErrorOf("INFO  jepsen.util - 0\t:invoke\t:write\t1\nINFO  jepsen.util - 0\t:ok"
                     "\t:read\t1\n"),
-            "line 2: process 0 returns from a read, but asked for a write");
+            "line 2: process 0 completes a read, but invoked a write");
   EXPECT_EQ(ErrorOf("{:process 0, :type :invoke, :f :read, :value [1 nil]}\n"
                     "{:process 0, :type :ok, :f :read, :value [2 3]}"),
             "line 2: the completion has a different key from its invocation");

@@ -143,7 +143,7 @@ TEST(ChangeOfMembers, ThatMakesNoSenseIsRefusedWithItsPlace) {
     return scenario.ok() ? "" : std::string(scenario.status().message());
   };
   EXPECT_EQ(complaint(R"("voters":[1],"removed":[1])"),
-            "test.json: schedule[1].removed[0]: node 1 is named already");
+            "test.json: schedule[1].removed[0]: node 1 is already listed");
   EXPECT_EQ(complaint(R"("voters":[4])"), "test.json: schedule[1].voters[0]: node 4 of 3");
   EXPECT_EQ(complaint(R"("voters":[])"),
             "test.json: schedule[1].voters: names no node; leave it out");

@@ -263,7 +263,7 @@ class Programs(InFolder):
     def test_a_schedule_that_the_simulator_refuses_is_told_in_its_words(self):
         refused = self.simulations().run_schedule(FAKE, self.folder, 'bad', b'{', 20)
         self.assertEqual(mutant_runs.verdict_of(refused), 'exit 64')
-        self.assertIn('"about" is one', refused['what'])
+        self.assertIn('did you mean "about"?', refused['what'])
 
     def test_a_program_that_only_ends_is_an_error(self):
         with self.assertRaisesRegex(mutant_runs.RunError, 'wrote no report'):
