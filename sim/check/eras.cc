@@ -132,7 +132,9 @@ void Eras::OnState(NodeId id, EraId number, const VersionVector& merged, Index a
     return;
   if (group->second.dropped) return;
   const VersionVector& durable = nodes_[id].durable[number];
-  verdicts_.Expect(Check::kShownIsDurable, durable.Covers(merged), [&] {
+  // An old copy of the state store may be of an era whose logs the node has since dropped.
+  const bool is_old_copy = HasLostMap(id) && group->second.ended && durable.empty();
+  verdicts_.Expect(Check::kShownIsDurable, is_old_copy || durable.Covers(merged), [&] {
     return absl::StrCat(Where(id, number), "has merged ", Render(merged), ", its disk holds ",
                         Render(durable));
   });
