@@ -168,7 +168,7 @@ TEST(CatalogueCodec, WhatWasEncodedDecodes) {
     const CatalogueReply reply{static_cast<S>(status), GroupId(status * 3u)};
     EXPECT_EQ(*DecodeCatalogueReply(EncodeCatalogueReply(reply)), reply);
   }
-  EXPECT_FALSE(DecodeCatalogueReply(std::string("\x0f\0\0\0\0", 5)).ok());
+  EXPECT_FALSE(DecodeCatalogueReply(std::string("\x10\0\0\0\0", 5)).ok());
   EXPECT_FALSE(DecodeCatalogueReply(std::string(5, '\0')).ok());
   EXPECT_FALSE(DecodeCatalogueReply("\x01").ok());
 }

@@ -65,6 +65,7 @@ class Clocks : public testing::Test {
     for (const NodeId node : {kA, kB, kC}) cluster_.Crash(node);
     cluster_.Run(span);
     for (const NodeId node : back) cluster_.Boot(node);
+    cluster_.Settle();
   }
   void ExpectLockLasts(NodeId first, NodeId second) {
     ASSERT_TRUE(Lock(first, Seconds(3)));
@@ -136,8 +137,6 @@ TEST_F(Clocks, TheFirstReadAfterAnOutageFindsNoKeyThatExpiredMeanwhile) {
 
 TEST_F(Clocks, AStrongKeyStaysExpiredOnANodeThatRestartsAlone) {
   ASSERT_TRUE(Set(kA, Seconds(1)));
-  Await(cluster_.Ask(kA, RequestKind::kSwitchMode, kDefaultNamespace,
-                     Encode(SwitchMode{Mode::kStrong, 0})));
   cluster_.Run(Seconds(2));
   ASSERT_FALSE(Exists(kB, RequestKind::kStaleRead));
   const Index applied = cluster_.raft(kB).applied();

@@ -54,7 +54,10 @@ class Bench final : public WirePort, public ClientsPort {
     Boot();
   }
   void Sync(std::size_t writes = 1'000'000) { Handle(Persisted{log.SyncNext(writes)}); }
-  void Link(std::uint32_t peer) { Handle(LinkUp{NodeId(peer), BootNumber(1), LinkSession(1)}); }
+  void Link(std::uint32_t peer) {
+    Handle(LinkUp{NodeId(peer), BootNumber(1), LinkSession(1)});
+    frames.clear();  // the clock and version notices of a new link
+  }
   void Handle(const Input& input) {
     host->Handle(now, input);
     host->EndTurn();

@@ -230,11 +230,11 @@ TEST(Codec, UnknownKindOfMessageIsRefusedByNumber) {
 }
 
 // Encodes `message`, then puts every value that `last` rules out where the byte at `at` stands.
-void ExpectEnumAt(const PeerMessage& message, std::size_t at, int first, int last) {
+void ExpectEnumAt(const PeerMessage& message, std::size_t at, int first, int last, int also = -1) {
   std::string bytes = Encoded(message);
   for (int value = 0; value < 256; ++value) {
     bytes[at] = static_cast<char>(value);
-    EXPECT_EQ(DecodePeerMessage(bytes).ok(), first <= value && value <= last)
+    EXPECT_EQ(DecodePeerMessage(bytes).ok(), (first <= value && value <= last) || value == also)
         << "value " << value << " at " << at << " of " << absl::BytesToHexString(bytes);
   }
 }
@@ -251,8 +251,9 @@ TEST(Codec, UnknownEnumValuesAreRefused) {
   ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 12);
   ExpectEnumAt({g, ForwardReply{Term(1), {{RequestId(1), ForwardVerdict::kBusy, {}, {}}}}}, 5, 1,
                4);
-  // A barrier's kind in an entry; from 4 on they say more, which an empty payload is not.
-  ExpectEnumAt({g, AppendRequest{Term(1), {}, {}, {{Term(1), EntryKind::kBarrier, {}}}}}, 8, 1, 3);
+  // A barrier's kind in an entry; from 4 on they say more, which an empty payload is not. A command's is
+  // judged when it is applied.
+  ExpectEnumAt({g, AppendRequest{Term(1), {}, {}, {{Term(1), EntryKind::kBarrier, {}}}}}, 8, 1, 3, static_cast<int>(EntryKind::kSizedCommand));
 }
 
 TEST(Codec, CountThatTheBytesLeftCannotHoldIsRefused) {

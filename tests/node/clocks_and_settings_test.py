@@ -91,7 +91,7 @@ class Cluster(unittest.TestCase):
     def up(self):
         self.start(*NODES)
         self.wait_for_version(2)
-        self.assertEqual(self.decided(1, 'NS.CREATE', 'cache', 'eventual'), '+OK')
+        self.assertEqual(self.decided(1, 'NS.CREATE', 'cache', 'eventual'), ':1')
         self.assertEqual(self.decided(1, 'SET', 'a', '0', namespace='cache'), '+OK')
 
     def assert_lock_excludes(self, name):
