@@ -253,7 +253,8 @@ TEST(Codec, UnknownEnumValuesAreRefused) {
                4);
   // A barrier's kind in an entry; from 4 on they say more, which an empty payload is not. A command's is
   // judged when it is applied.
-  ExpectEnumAt({g, AppendRequest{Term(1), {}, {}, {{Term(1), EntryKind::kBarrier, {}}}}}, 8, 1, 3, static_cast<int>(EntryKind::kSizedCommand));
+  ExpectEnumAt({g, AppendRequest{Term(1), {}, {}, {{Term(1), EntryKind::kBarrier, {}}}}}, 8, 1, 3,
+               static_cast<int>(EntryKind::kSizedCommand));
 }
 
 TEST(Codec, CountThatTheBytesLeftCannotHoldIsRefused) {

@@ -168,7 +168,7 @@ TEST(RecordedRun, TakesNoStepAfterAViolation) {
   RecordedRun run;
   Verdicts verdicts;
   const Recovered recovered = std::get<Recovered>(RecordingOf(Crashing(), 3).steps[0].given);
-  StepRecorder recorder(run, verdicts, recovered);
+  StepRecorder recorder(run, verdicts, recovered, Options{});
   Replica replica(recovered, Options{});
   const Now now{MonoTime{1}, WallTime{kReplayEpoch}};
   recorder.OnStart(now);

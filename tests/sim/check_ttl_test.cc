@@ -9,7 +9,7 @@ namespace {
 constexpr NodeId kA{1};
 constexpr NodeId kB{2};
 
-class ClusterTimeCheck : public testing::Test {
+class ClusterTimeCheck : public ::testing::Test {
  protected:
   // At true time `now_ms`, cluster time and the wall clock are ahead by so much.
   static ExpiryCheck::Reading At(std::int64_t now_ms, std::int64_t date_ms,

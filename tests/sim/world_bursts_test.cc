@@ -75,7 +75,7 @@ INSTANTIATE_TEST_SUITE_P(
         Case{"snapshot", R"({"at":"1s","do":"crash","node":2,"for":"2s"})"},
         Case{"bad_disk", R"({"at":"2s","do":"disk_stall","node":2,"for":"500ms"})"},
         Case{"paused", R"({"at":"2s","do":"pause","node":2,"for":"500ms"})"}),
-    [](const auto& info) { return std::string(info.param.target); });
+    [](const auto& test) { return std::string(test.param.target); });
 
 }  // namespace
 }  // namespace quorate::sim::world_bursts_test
