@@ -60,6 +60,12 @@ Raft::Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered)
 void Raft::Start(StepContext& context) {
   leader_changed_at_ = context.now.mono;
   ResetElectionTimer(context);
+  // A crash can keep the state store and lose the record of a switch, or of an era's new members. The node now acts on
+  // them, so the log must say so in case the state store is lost later. Nothing leaves before this step's write.
+  const bool has_changed =
+      mode_.epoch > 0 || (mode_.mode == Mode::kEventual && configuration_index() > Index());
+  if (has_changed && !needs_state_ && acted_ < applied_.index)
+    context.out.Record(ActInMode{group_, applied_.index});
 }
 
 Role Raft::role() const {

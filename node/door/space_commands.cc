@@ -32,11 +32,16 @@ std::optional<GroupId> FindSpace(Services& services, const Call& call, std::stri
   return std::nullopt;
 }
 
+// Whether the mode and epoch may be reported without the engine: a restart cannot take them back.
+bool IsModeDurable(const Replica& replica, const Raft* raft) {
+  return raft != nullptr && !raft->replays() && raft->acts_since() <= replica.durable_write();
+}
+
 // Where nobody leads: what this node knows of it.
 std::optional<Inspection> OwnView(const Services& services, GroupId group) {
   const Replica& replica = services.host().replica();
   const Raft* const raft = replica.group(group);
-  if (raft == nullptr || raft->replays() || raft->leader() != NodeId()) return std::nullopt;
+  if (!IsModeDurable(replica, raft) || raft->leader() != NodeId()) return std::nullopt;
   Inspection seen;
   seen.outlook.now = raft->mode();
   seen.outlook.blockers.push_back({GivenUp::kMemberAway, NodeId()});
@@ -231,7 +236,7 @@ bool RunSpaceUse(Services& services, const Call& call, Words words) {
   if (transaction.begun || !transaction.watched.empty())
     return Done(call, "ERR NS.USE is not allowed during MULTI or WATCH");
   const Raft* const raft = services.host().replica().group(*group);
-  if (mode && raft != nullptr && !raft->replays() && raft->mode().mode != *mode) {
+  if (mode && IsModeDurable(services.host().replica(), raft) && raft->mode().mode != *mode) {
     Outcome other;
     other.kind = OutcomeKind::kNotApplied;
     other.refusal = Refusal::kWrongEpoch;
