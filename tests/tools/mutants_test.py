@@ -63,8 +63,9 @@ class Patches(InFolder):
 
     def test_an_id_is_a_letter_and_two_digits_and_perhaps_a_letter(self):
         self.assertEqual(self.parse(HEADER.replace('X01', 'D04b')).row, 'D04')
+        self.assertEqual([self.parse(HEADER.replace('X01', id)).row for id in ('Q120', 'Q120b')], ['Q120', 'Q120'])
         for wrong in ['1', 'A1', 'A001', 'a01', 'A01B']:
-            self.refuses(HEADER.replace('X01', wrong) + DIFF, 'id must be a letter and two digits')
+            self.refuses(HEADER.replace('X01', wrong) + DIFF, 'id must be a letter and two or three digits')
 
     def test_the_class_says_how_many_seeds_it_is_given(self):
         for klass, seeds in [('E', 1000), ('M', 5000), ('H', 5000)]:

@@ -45,7 +45,7 @@ class Mutant:
     @property
     def row(self):
         """The catalogue's row; several patches of one row have letters behind it: D04, D04b."""
-        return self.id[:3]
+        return self.id[:-1] if self.id[-1].islower() else self.id
 
     @property
     def klass(self):
@@ -74,13 +74,13 @@ def check_header(header):
     for key in ['id', 'about', 'expect', 'source', 'class']:
         if key not in header:
             raise BadPatch(f'the header has no line "# {key}: …"')
-    if not re.fullmatch('[A-Z][0-9]{2}[a-z]?', header['id']):
-        raise BadPatch(f'id must be a letter and two digits, not "{header["id"]}"')
+    if not re.fullmatch('[A-Z][1-9]?[0-9]{2}[a-z]?', header['id']):
+        raise BadPatch(f'id must be a letter and two or three digits, not "{header["id"]}"')
     if header['class'] not in SEEDS_OF_CLASS:
         raise BadPatch(f'class must be one of {" ".join(SEEDS_OF_CLASS)}, not "{header["class"]}"')
     if not re.fullmatch('[1-9][0-9]?', header.get('rarity', '1')):
         raise BadPatch('rarity must be a number from 1 to 99')
-    if 'rarity' in header and header['id'][:3] in rows():
+    if 'rarity' in header and header['id'][0] in CATALOGUE:
         raise BadPatch('rarity is not allowed for the IDs A to G; they get the seeds of their class')
     seeds = header.get('schedule_seeds', '1')
     if not re.fullmatch('[1-9][0-9]{0,2}', seeds) or int(seeds) > MOST_SCHEDULE_SEEDS:
