@@ -22,10 +22,10 @@ def options(about, **numbers):
     """The command line: what all benchmarks take, and `numbers` with their defaults."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # the nodes are ended on the way out
     parser = argparse.ArgumentParser(description=about)
-    parser.add_argument('--build', type=pathlib.Path, default=ROOT / 'build-package', help='where the programs are')
-    parser.add_argument('--dir', default='/var/tmp', help='on the disk that is to be measured (/var/tmp)')
+    parser.add_argument('--build', type=pathlib.Path, default=ROOT / 'build-package', help='build directory (default: build-package)')
+    parser.add_argument('--dir', default='/var/tmp', help='directory on the disk to measure (default: /var/tmp)')
     for name, default in {'port': 19001, **numbers}.items():
-        parser.add_argument(f'--{name}', type=int, default=default, help=f'({default})')
+        parser.add_argument(f'--{name}', type=int, default=default, help=f'default: {default}')
     return parser.parse_args()
 
 
@@ -154,7 +154,7 @@ class Redis(Cluster):
             self.spawn('redis-server', '--bind', '127.0.0.1', '--port', self.given.port + i, '--dir', self.folder / str(i), '--save', '',
                        '--appendonly', 'yes', '--appendfsync', 'always', '--auto-aof-rewrite-percentage', 0,
                        '--repl-diskless-sync-delay', 0, *(['--replicaof', '127.0.0.1', self.given.port] if i else []))
-        wait_until(self.is_whole, 'both replicas of Redis follow')
+        wait_until(self.is_whole, 'both Redis replicas are in sync')
 
     def is_whole(self):
         said = subprocess.run(['redis-cli', '-p', str(self.given.port)], input=b'SET a 1\nWAIT 2 100\n', capture_output=True, check=False)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""How long clients wait: for the next write after the leader was killed, and for a refusal after two nodes were."""
+"""Measures the time until a write succeeds after the leader is killed, and until one is refused after two nodes are killed."""
 import os
 import signal
 import time
@@ -13,7 +13,7 @@ def wait_after_killing(cluster, victims, asked, reply):
     begun = time.monotonic()
     for victim in victims:
         os.kill(processes[victim], signal.SIGKILL)
-    clusters.wait_until(lambda: clusters.ask(cluster.places[asked], 'SET', 'a', 1).startswith(reply), f'a write is answered {reply}')
+    clusters.wait_until(lambda: clusters.ask(cluster.places[asked], 'SET', 'a', 1).startswith(reply), f'a write gets the reply {reply}')
     took = time.monotonic() - begun
     cluster.dev('up')
     return round(took * 1e3)
@@ -36,7 +36,7 @@ def main():
                 clusters.progress(f'{name}, {len(took)} of {tries}: {took[-1]} ms')
             took.sort()
             rows.append([name, tries, took[tries // 2], took[(tries * 95 - 1) // 100], took[-1]])
-    clusters.table(['', 'tries', 'median ms', '95 in 100', 'longest'], rows)
+    clusters.table(['case', 'trials', 'p50 ms', 'p95 ms', 'max ms'], rows)
 
 
 if __name__ == '__main__':

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Quorate, etcd and Redis side by side: three nodes each, every load on one after the other; medians of the rounds."""
+"""Compares three-node clusters of Quorate, etcd and Redis under the same loads, and reports the median of several rounds."""
 import collections
 import contextlib
 import copy
@@ -54,15 +54,16 @@ def bars(medians):
         return medians[Load(what, clients, depth), name]
 
     put = of('strong put')
-    return [("strong puts, times etcd's", put.a_second / of('strong put', 'etcd').a_second, 4, True),
-            ("their p99, times etcd's", put.p99_ms / of('strong put', 'etcd').p99_ms, 1, False),
-            ("strong puts, times Redis's with WAIT 1", put.a_second / of('strong put', 'Redis').a_second, 1, True),
-            ('strong puts at depth 16, thousands a second', of('strong put', depth=16).a_second / 1e3, 50, True),
-            ("linearizable gets, times etcd's", of('linearizable get').a_second / of('linearizable get', 'etcd').a_second, 6, True),
-            ('eventual puts, thousands a second', of('eventual put').a_second / 1e3, 35, True),
-            ('the same at depth 16', of('eventual put', depth=16).a_second / 1e3, 60, True),
-            ("one client's strong put, ms", of('strong put', clients=1).p50_ms, 0.65, False),
-            ('processor time a strong put, all nodes, µs', put.cpu_us, 45, False)]
+    return [("strong write throughput relative to etcd", put.a_second / of('strong put', 'etcd').a_second, 4, True),
+            ("strong write p99 relative to etcd", put.p99_ms / of('strong put', 'etcd').p99_ms, 1, False),
+            ("strong write throughput relative to Redis with WAIT 1", put.a_second / of('strong put', 'Redis').a_second, 1, True),
+            ('strong writes at depth 16, thousands/s', of('strong put', depth=16).a_second / 1e3, 50, True),
+            ("linearizable read throughput relative to etcd",
+             of('linearizable get').a_second / of('linearizable get', 'etcd').a_second, 6, True),
+            ('eventual writes, thousands/s', of('eventual put').a_second / 1e3, 35, True),
+            ('eventual writes at depth 16, thousands/s', of('eventual put', depth=16).a_second / 1e3, 60, True),
+            ("strong write p50 with one client, ms", of('strong put', clients=1).p50_ms, 0.65, False),
+            ('CPU time per strong write, all nodes, µs', put.cpu_us, 45, False)]
 
 
 def main():
@@ -71,13 +72,13 @@ def main():
     for number in range(1, given.rounds + 1):
         for load, name, figures in one_round(given):
             clusters.progress(f'round {number} of {given.rounds}: {load.what}, {load.clients} x {load.depth}, {name}: '
-                              f'{figures.a_second} a second')
+                              f'{figures.a_second} requests/s')
             found[load, name].append(figures)
     medians = {key: Figures(*map(statistics.median, zip(*rounds))) for key, rounds in found.items()}
-    clusters.table(['load', 'clients', 'depth', 'of', 'a second', 'p50 ms', 'p99 ms', 'CPU µs', 'resident MB', 'bytes written'],
+    clusters.table(['load', 'clients', 'depth', 'system', 'requests/s', 'p50 ms', 'p99 ms', 'CPU µs', 'RSS MB', 'disk bytes'],
                    [[*load, name, round(one.a_second), f'{one.p50_ms:.2f}', f'{one.p99_ms:.1f}', f'{one.cpu_us:.1f}',
                      round(one.resident_mb), round(one.written) if load.writes else ''] for (load, name), one in medians.items()])
-    clusters.table(['at 256 clients', 'figure', 'bar', ''],
+    clusters.table(['at 256 clients', 'result', 'target', ''],
                    [[what, f'{figure:.2f}', f'{"≥" if more else "≤"} {bar}', 'met' if (figure >= bar) == more else 'MISSED']
                     for what, figure, bar, more in bars(medians)])
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Ten million keys in one namespace: time and memory of filling it, of a state transfer, of a start, and of both switches."""
+"""Measures time and memory with ten million keys in one namespace: loading, a snapshot transfer, a restart and both mode switches."""
 import socket
 import time
 
@@ -60,14 +60,14 @@ def main():
             cluster.quorate('ns', 'mode', 'default', mode, '--watch', '--at', cluster.places[0])
 
         cluster.dev('kill', 3)
-        step(f'{given.keys} keys written, one node away', lambda: fill(cluster.places[0], range(given.keys)))
-        step('that node is sent the state', start)
+        step(f'write {given.keys} keys with one node down', lambda: fill(cluster.places[0], range(given.keys)))
+        step('that node receives a snapshot', start)
         cluster.dev('kill', 'all')
-        step('all start after kill -9', start)
+        step('restart all nodes after kill -9', start)
         step('switch to eventual', lambda: switch('eventual'))
-        step(f'{more} more keys', lambda: fill(cluster.places[1], range(given.keys, given.keys + more)))
+        step(f'write {more} more keys', lambda: fill(cluster.places[1], range(given.keys, given.keys + more)))
         step('switch to strong', lambda: switch('strong'), lambda: wait_until_whole(cluster, given.keys + more))
-    clusters.table(['', 'seconds', 'most resident MB of a node since its start'], rows)
+    clusters.table(['step', 'seconds', 'peak RSS of a node since its start, MB'], rows)
 
 
 if __name__ == '__main__':

@@ -125,7 +125,7 @@ class Patches(InFolder):
         self.assertRegex(mutant_patches.wrong_rows([], reasons)[0], '^A01: no mutant')
         reasons['A01'] = reasons['Z01'] = 'x'
         both, none = mutant_patches.wrong_rows([mutant], reasons)
-        self.assertRegex(both, '^A01: waiting.json says why there is no mutant, and there is x')
+        self.assertRegex(both, '^A01: waived in waiting.json, but the mutant x exists')
         self.assertRegex(none, '^Z01: waiting.json names an unknown bug ID')
 
 
@@ -347,7 +347,7 @@ class Tables(unittest.TestCase):
 
     def test_a_schedule_that_is_missing_or_finds_nothing_or_fails_without_the_bug_is_not_good(self):
         failing = result(code=1, caught_by='I-1')
-        for word, given in [('no schedule', {'schedule': None}), ('not found', {'schedule': result()}),
+        for word, given in [('no scenario', {'schedule': None}), ('not found', {'schedule': result()}),
                             ('not found', {'schedule': result(code=4, caught_by='GATE')}),
                             ('refused', {'schedule': result(code=64, what='no such key')}),
                             ('control fails', {'control': failing}), ('control fails', {'control': result(code=4)})]:
@@ -437,9 +437,9 @@ class Ablations(InFolder):
 
     def test_the_table_of_losses_begins_with_the_greatest(self):
         lines = self.losses().lines()
-        self.assertEqual(lines[0], 'without I-7: 0 of 2 still found by the same run, 1 by another, 1 lost; now by LIVE-1')
+        self.assertEqual(lines[0], 'without I-7: 0 of 2 still found by the same run, 1 by another, 1 lost; now caught by LIVE-1')
         self.assertEqual(lines[1:3], ['    by another run: x (13 → 17)', '    lost: y'])
-        self.assertRegex(lines[3], '^without I-8: 1 of 1 still found by the same run, 0 by another, 0 lost; now by I-1')
+        self.assertRegex(lines[3], '^without I-8: 1 of 1 still found by the same run, 0 by another, 0 lost; now caught by I-1')
 
     def test_the_page_has_every_mutant_the_control_what_waits_and_what_is_lost(self):
         self.row.schedule, self.row.control = result(code=1, caught_by='I-2'), result()
@@ -451,7 +451,7 @@ class Ablations(InFolder):
                      '| X01 | [x](../../tests/mutants/x.patch) | two is three | E | 13 |',
                      '(expected I-1 I-2) | ok I-2 | - |', '| C02 | no leases |',
                      '| I-7 | 2 | 0 | 1: x (13 → 17) | 1: y | LIVE-1 |',
-                     '| I-8 | 1 | 1 | 0 | 0 | I-1 |', 'Every mutant is found by the same run as before without: clocks.']:
+                     '| I-8 | 1 | 1 | 0 | 0 | I-1 |', 'does not change which run finds a mutant: clocks.']:
             self.assertIn(line, page)
         nothing = [mutant_ablations.Losses(kind) for kind in mutant_ablations.KINDS]
         self.assertNotIn('## Without', mutant_page.page_of(rows, nothing, {}, 1))

@@ -1,8 +1,8 @@
-# A suite on GitHub Actions; copy it to .github/workflows/simulate.yml.
+# Runs a sharded simulation suite on GitHub Actions; copy it to .github/workflows/simulate.yml.
 #
-# The program is built once, so that all shards are runs of the same one. A change takes the seeds of its commit, the
-# nightly run fresh ones and scenarios/nightly besides; either way seeds and scenarios stand in the log of the job "build"
-# and in the summary. The verdict is that of the job "merge": a shard that found something is not red by itself.
+# The simulator is built once and shared by all shards. A push or pull request derives its seeds from the commit. The nightly
+# run draws random seeds and adds scenarios/nightly. The job "build" and the summary show the seeds and scenarios.
+# The job "merge" gives the verdict: a shard that finds a failure still succeeds.
 name: simulate
 on:
   push:
@@ -13,7 +13,7 @@ on:
   workflow_dispatch:
 
 env:
-  SHARDS: "4" # as many as the matrix below has
+  SHARDS: "4" # must match the matrix below
   QUORATE_SIM: build/sim/quorate-sim
 
 jobs:
@@ -106,7 +106,7 @@ jobs:
         run: |
           chmod +x "$QUORATE_SIM"
           tools/ci/merge.sh results
-      - name: Tell
+      - name: Summary
         if: always()
         run: |
           if [ -f results/report.txt ]; then

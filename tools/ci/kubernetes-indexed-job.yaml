@@ -1,15 +1,15 @@
-# A suite as an indexed Job: one pod a shard, and a second Job that waits for all reports and merges them.
+# Runs a simulation suite as an indexed Job with one pod per shard. A second Job waits for all reports and merges them.
 #
-# It needs an image that has this checkout, built (tools/dev build sim/quorate-sim), as its working directory, and a
-# volume that all pods can write (ReadWriteMany). What is to be put in has no default:
+# It needs an image whose working directory is this checkout, built with tools/dev build sim/quorate-sim, and a volume
+# that all pods can write (ReadWriteMany). Fill in the image, the first seed and the scenarios:
 #
 #   sed -e "s|IMAGE|registry/quorate:$(git rev-parse HEAD)|" -e "s|FIRST_SEED_VALUE|$(tools/ci/seed_of_commit.sh)|" \
 #     -e "s|SCENARIO_PATHS|scenarios/smoke|" tools/ci/kubernetes-indexed-job.yaml | kubectl create -f -
 #
-# Nightly: the same with $(tools/ci/seed_of_commit.sh --fresh) and scenarios/smoke scenarios/nightly. The seed stands in all names and in the log of every
-# pod. The verdict is that of the Job quorate-merge-SEED; the volume then holds suite-SEED/ with report.json, report.xml
-# (JUnit), report.txt and out-*/.
-# The number of shards stands in three places: completions, parallelism and SHARDS.
+# For a nightly run, use $(tools/ci/seed_of_commit.sh --fresh) and "scenarios/smoke scenarios/nightly". The seed appears in
+# all object names and pod logs. The Job quorate-merge-SEED gives the verdict; the volume then holds suite-SEED/ with
+# report.json, report.xml (JUnit), report.txt and out-*/.
+# To change the number of shards, set completions, parallelism and SHARDS.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -31,7 +31,7 @@ spec:
   completionMode: Indexed
   completions: 8
   parallelism: 8
-  backoffLimit: 8 # pods that were taken away; a shard that found something ends with 0
+  backoffLimit: 8 # for evicted pods; a shard that finds a failure exits with 0
   template:
     spec:
       restartPolicy: Never
@@ -59,7 +59,7 @@ metadata:
 spec:
   ttlSecondsAfterFinished: 604800
   backoffLimit: 0
-  activeDeadlineSeconds: 7200 # then it is over, whatever is missing
+  activeDeadlineSeconds: 7200 # stop waiting for missing shards
   template:
     spec:
       restartPolicy: Never

@@ -1,9 +1,8 @@
 #!/bin/sh
-# The verdict on a suite whose shards have left their reports in one folder (shard.sh): FOLDER/report.json, .xml (JUnit)
-# and .txt, and the table on standard output.
+# Merges the shard reports in FOLDER (see shard.sh) into report.json, report.xml (JUnit) and report.txt, and prints the last.
 # usage: merge.sh FOLDER
-# environment: QUORATE_SIM, the program (build/sim/quorate-sim).
-# exit: that of `quorate-sim merge`: as if one machine had run everything; 64 if a shard or the folder is missing.
+# environment: QUORATE_SIM, the simulator (default: build/sim/quorate-sim).
+# exit code: the same as for an unsharded run; 64 if a shard or the directory is missing.
 set -u
 
 [ $# -eq 1 ] || {

@@ -1,9 +1,9 @@
 #!/bin/sh
-# The first seed of a suite.
-# usage: seed_of_commit.sh [COMMIT]   of a change: made from the commit's id (HEAD), so that building it again repeats
-#                                     the same runs, and the next commit tries others
-#        seed_of_commit.sh --fresh    of a nightly run: another one each time. Print it: it is all that repeats the run
-# exit: 64 if there is no such commit.
+# Prints the first seed for a suite.
+# usage: seed_of_commit.sh [COMMIT]   derive it from the commit ID (default: HEAD), so that a rebuild repeats the same
+#                                     runs and the next commit tries new ones
+#        seed_of_commit.sh --fresh    draw a random one, for nightly runs; log it, so that the suite can be repeated
+# exit code: 64 if there is no such commit.
 set -eu
 
 if [ "${1-}" = --fresh ]; then

@@ -1,10 +1,10 @@
 #!/bin/sh
-# One shard of a suite: its report and what its failures left, in one folder (FOLDER/shard-I.json, FOLDER/out-I/).
+# Runs shard I of N, and writes its report to FOLDER/shard-I.json and its failure files to FOLDER/out-I/.
 # usage: shard.sh I N SEEDS FIRST_SEED FOLDER SCENARIO...
-# environment: QUORATE_SIM, the program (build/sim/quorate-sim); JOBS, its worker processes (one a core); SHRINK, seconds
-# for making the first failure of each kind small (30; 0 = not at all).
-# exit: 0 if the report is complete, whatever it says. The verdict is that of all shards together (merge.sh), and a
-# scheduler that runs failed tasks again must not do so because a shard found something. Else what the program ended with.
+# environment: QUORATE_SIM, the simulator (default: build/sim/quorate-sim); JOBS, worker processes (default: one per core);
+# SHRINK, seconds to shrink the first failure of each kind (default: 30; 0 disables shrinking).
+# exit code: 0 if the report is complete, even with failures, so that a scheduler does not retry the task; merge.sh gives
+# the verdict. Otherwise the simulator's exit code.
 set -u
 
 [ $# -ge 6 ] || {

@@ -2,15 +2,15 @@
 #SBATCH --job-name=quorate
 #SBATCH --cpus-per-task=4
 #SBATCH --time=02:00:00
-# A suite as a Slurm array: one task a shard, and one job behind all of them that merges.
+# Runs a simulation suite as a Slurm array with one task per shard, followed by a job that merges the reports.
 #
-# usage, in a checkout on a file system that all machines share, with the program built there (tools/dev build):
-#   tools/ci/slurm-array.sh             of a change: the seed is that of the commit
-#   tools/ci/slurm-array.sh --nightly   fresh seeds, and scenarios/nightly besides
-# environment: SHARDS (8), SEEDS (100000), SCENARIOS (scenarios/smoke; nightly scenarios/nightly, too), FOLDER (out/slurm), FIRST_SEED (as above),
-#   QUORATE_SIM (build/sim/quorate-sim).
-# It prints the seed and the number of the job that merges; that job ends with the verdict of the suite, and
-# FOLDER holds report.json, report.xml (JUnit), report.txt, and what failures left (out-*/).
+# usage, in a built checkout (tools/dev build) on a file system that all machines share:
+#   tools/ci/slurm-array.sh             derive the seeds from the commit
+#   tools/ci/slurm-array.sh --nightly   draw random seeds, and add scenarios/nightly
+# environment, with defaults: SHARDS (8), SEEDS (100000), SCENARIOS (scenarios/smoke), FOLDER (out/slurm),
+#   FIRST_SEED (as above), QUORATE_SIM (build/sim/quorate-sim).
+# It prints the first seed and the ID of the merge job, which exits with the suite's verdict. FOLDER then holds
+# report.json, report.xml (JUnit), report.txt and the failure files (out-*/).
 set -eu
 
 folder=${FOLDER:-out/slurm}

@@ -13,25 +13,25 @@ FAULTS = {
     'crashes': 'process.crash',
     'crashes in the middle of a write': 'process.aimed_crash',
     'lost unsynced writes': 'disk.crash_unsynced',
-    'emptied disks': 'process.wipe',
-    'disks that forget': 'disk.lying_sync,process.old_image',
-    'maps that are flushed unasked': 'disk.self_flush',
+    'wiped disks': 'process.wipe',
+    'false syncs and old disk images': 'disk.lying_sync,process.old_image',
+    'spontaneous state store flushes': 'disk.self_flush',
     'pauses': 'process.pause',
     'partitions': 'network.partition',
     'broken connections': 'network.disconnect',
     'clogged links': 'network.clog,network.swizzle',
     'lost frames': 'network.loss',
-    'lost requests and answers': 'network.client_loss',
+    'lost client requests and replies': 'network.client_loss',
     'duplicates': 'network.duplicate',
     'reordering': 'network.reorder',
-    'late and overflowing links': 'network.tail,network.capacity',
-    'damaged frames': 'network.corrupt',
+    'latency tails and limited capacity': 'network.tail,network.capacity',
+    'corrupt frames': 'network.corrupt',
     'failing disks': 'disk.sync_error,disk.write_error,disk.map_error',
     'corrupt rows': 'disk.corrupt_row',
-    'slow, standing and full disks': 'disk.slow,disk.stall,disk.full',
+    'slow, stalled and full disks': 'disk.slow,disk.stall,disk.full',
     'clocks': 'clocks',
-    'transfers': 'workload.ops.transfer',
-    'changes of members': 'workload.change_members',
+    'leadership transfers': 'workload.ops.transfer',
+    'membership changes': 'workload.change_members',
     'small limits': 'cluster.options',
 }
 KINDS = ['checks', 'faults']
@@ -104,7 +104,7 @@ class Losses:
             now = self.catchers(label) if self.kind == 'checks' else ''
             lines.append(f'without {label}: {len(self.names(label, KEPT))} of {total} still found by the same run, '
                          f'{len(self.names(label, LATER))} by another, {len(self.names(label, LOST))} lost'
-                         + (f'; now by {now}' if now else ''))
+                         + (f'; now caught by {now}' if now else ''))
             if self.names(label, LATER):
                 lines.append(f'    by another run: {self.later_text(label)}')
             if self.names(label, LOST):

@@ -16,7 +16,7 @@ easy to reach (class E), and {medium} if it is of medium difficulty (M) or hard 
 one row.
 
 The columns *seeds* and *cpu s* give the runs and CPU time until the first failure, and *by* the check that failed.
-*own schedule* is the result of the mutant's directed scenario, which must fail with the bug and pass without it.
+*directed* is the result of the mutant's directed scenario, which must fail with the bug and pass without it.
 *shrunk to* gives the nodes, client operations, faults and events of the first failure after shrinking.
 
 '''
@@ -49,7 +49,7 @@ def mutants_table(rows):
         told = seeds if verdict == 'found' else f'**{verdict}** {seeds}'
         cells.append([number, f'[{name}](../../tests/mutants/{name}.patch)', row.mutant.header['about'], klass, told, cpu,
                       caught_by, own, size])
-    return table(['id', 'mutant', 'bug', 'class', 'seeds', 'cpu s', 'by', 'own schedule', 'shrunk to'], cells)
+    return table(['id', 'mutant', 'bug', 'class', 'seeds', 'cpu s', 'by', 'directed', 'shrunk to'], cells)
 
 
 def waiting_lines(waiting):
@@ -76,7 +76,7 @@ def losses_table(losses):
     titles = ['disabled', 'mutants', 'found by the same run', 'by another run (seeds before → after)', 'lost']
     lines = table(titles + (['now caught by'] if losses.kind == 'checks' else []), cells) if cells else []
     if harmless:
-        lines += ['', f'Every mutant is found by the same run as before without: {", ".join(harmless)}.']
+        lines += ['', f'Disabling any of these does not change which run finds a mutant: {", ".join(harmless)}.']
     return lines
 
 

@@ -176,9 +176,9 @@ def wrong_rows(mutants, reasons):
     wrong = []
     for row in rows():
         if row not in have and row not in reasons:
-            wrong.append(f'{row}: no mutant, and waiting.json does not say why')
+            wrong.append(f'{row}: no mutant, and waiting.json gives no reason')
         if row in have and row in reasons:
-            wrong.append(f'{row}: waiting.json says why there is no mutant, and there is {have[row]}')
+            wrong.append(f'{row}: waived in waiting.json, but the mutant {have[row]} exists')
     wrong += [f'{row}: waiting.json names an unknown bug ID' for row in sorted(set(reasons) - set(rows()))]
     return wrong
 

@@ -81,7 +81,7 @@ def simulate(program, folder, paths, options, run_limit=RUN_LIMIT_S):
         if code == REFUSED:
             return {'code': code, 'runs': 0, 'seeds': 0, 'cpu_s': 0, 'caught_by': '', 'what': words}
         if not os.path.isfile(report):
-            raise RunError(f'quorate-sim ended with {code} and wrote no report: {words}')
+            raise RunError(f'quorate-sim exited with code {code} and wrote no report: {words}')
         with open(report, encoding='utf-8') as file:
             found = json.load(file)
     return {'code': code, **read_report(found), 'cpu_s': round(cpu, 2)}

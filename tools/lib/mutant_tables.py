@@ -34,7 +34,7 @@ class Row:
         if self.mutant is None:
             return ''
         if self.schedule is None:
-            return 'no schedule'
+            return 'no scenario'
         if verdict_of(self.schedule) != 'found' or self.schedule['caught_by'] == 'GATE':
             return 'refused' if self.schedule['code'] == REFUSED else 'not found'
         if self.control is None or self.control['code'] != PASS:
@@ -63,7 +63,7 @@ class Row:
                 self.suite['caught_by'] if ran else '', expected, self.schedule_word, self.size if mutant else '']
 
 
-TITLES = ['id', 'mutant', 'class', 'verdict', 'seeds', 'cpu s', 'by', 'expected', 'own schedule', 'shrunk to']
+TITLES = ['id', 'mutant', 'class', 'verdict', 'seeds', 'cpu s', 'by', 'expected', 'directed', 'shrunk to']
 WIDTHS = [5, 40, 5, 9, 6, 8, 9, 8, 13, 0]
 RIGHT = {'seeds', 'cpu s'}
 
@@ -90,7 +90,7 @@ def summary_of(rows):
     lines = [f'found: {share(mutants)}; by class: {by_class}']
     own = sum(1 for row in mutants if row.schedule_word.startswith('ok'))
     expected = [row for row in mutants if row.verdict == 'found']
-    lines.append(f'own schedules: {own} of {len(mutants)} show the bug; '
+    lines.append(f'directed scenarios: {own} of {len(mutants)} show the bug; '
                  f'caught by an expected invariant: {sum(1 for row in expected if row.as_expected)} of {len(expected)}')
     sizes = [row.shrunk for row in mutants if row.shrunk]
     if sizes:

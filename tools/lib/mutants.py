@@ -51,10 +51,10 @@ def positive(text):
 
 def parse_arguments(argv):
     parser = Parser(prog='tools/dev mutants')
-    parser.add_argument('names', nargs='*', metavar='NAME')
+    parser.add_argument('names', nargs='*', metavar='NAME', help='mutants to run, or "control" (default: all)')
     parser.add_argument('--seeds', type=positive, metavar='N',
                         help='seeds per mutant (default by class: E 1000, M and H 5000)')
-    parser.add_argument('--first-seed', type=int, default=1, metavar='N')
+    parser.add_argument('--first-seed', type=int, default=1, metavar='N', help='first seed of the standard scenarios (default: 1)')
     parser.add_argument('-j', dest='jobs', type=positive, default=os.cpu_count() or 1, metavar='N',
                         help='worker processes (default: one per core)')
     parser.add_argument('--list', action='store_true', help='list the mutants')
@@ -70,7 +70,7 @@ def parse_arguments(argv):
                         help='with --check: an unpatched simulator, which must pass the directed scenarios')
     parser.add_argument('--fresh', action='store_true', help='ignore cached verdicts')
     parser.add_argument('--shrink', type=int, default=SHRINK_S, metavar='S',
-                        help=f'seconds to shrink each first failure ({SHRINK_S}); 0 = off')
+                        help=f'seconds to shrink each first failure (default: {SHRINK_S}; 0 disables shrinking)')
     parser.add_argument('--markdown', metavar='FILE', help='write the results, waived bugs and cached ablations as a page')
     parser.add_argument('--ablate', choices=mutant_ablations.KINDS,
                         help='report which mutants are missed without each check or fault')
@@ -220,7 +220,7 @@ def check(good, bad, program, seeds=None):
                                           ['--seeds', str(seeds or mutant.schedule_seeds), '--first-seed', '1', '--fail-fast',
                                            *mutant_runs.unshrunk(program)])
             if result['code'] != mutant_runs.PASS:
-                say(f'tests/mutants/{mutant.name}.json: without the bug, after {result["seeds"]} seeds, '
+                say(f'tests/mutants/{mutant.name}.json: fails without the bug after {result["seeds"]} seeds: '
                     f'{result["caught_by"]}: {result["what"]}')
                 wrong += 1
     if without:

@@ -30,10 +30,10 @@ Maintainer: Quorate <quorate@example.invalid>
 Section: database
 Priority: optional
 Depends: $depends, systemd | systemd-standalone-sysusers
-Description: replicated key-value store whose namespaces switch their consistency
- Three nodes hold each namespace strongly (Raft) or eventually consistent, and
- switch it from one to the other while it is in use. Clients speak the protocol
- of Redis. The package has the node, the command line and the simulator.
+Description: replicated key-value store with switchable consistency
+ Each namespace is either strongly consistent (Raft) or eventually consistent,
+ and can be switched between the two under load. Clients use the Redis protocol.
+ This package contains the server, the command-line client and the simulator.
 TEXT
   package=$root/out/quorate_${version}_$(dpkg --print-architecture).deb
   dpkg-deb --root-owner-group -b "$stage" "$package" >&2
