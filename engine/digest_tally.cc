@@ -45,7 +45,10 @@ DigestTally::Verdict DigestTally::Compare(const Configuration& members, Index in
     }
     const bool wins = HasMajority(members.incoming, index, sample->digest) &&
                       (!members.joint() || HasMajority(members.outgoing, index, sample->digest));
-    if (wins) verdict = agrees ? Verdict::kConfirmed : Verdict::kDiverged;
+    if (wins && agrees) verdict = Verdict::kConfirmed;
+    // A single voter is a majority, but one replica against another proves nothing.
+    const bool has_two_voters = members.incoming.size() > 1 || members.outgoing.size() > 1;
+    if (wins && !agrees && has_two_voters) verdict = Verdict::kDiverged;
   }
   return all_agree ? Verdict::kConfirmed : verdict;
 }

@@ -12,14 +12,13 @@ namespace quorate::sim {
 namespace {
 
 constexpr const char* kStrayPrefix = "\xff\xffstray";
+// A snapshot's sender checks that there is one index row for each tombstone and expiry time. The
+// tombstone index would have the stray row collected, so it is listed as expiring in the year 2096.
+constexpr std::uint64_t kNeverDueMs = 4'000'000'000'000;
 
 std::string StrayValue() {
   return EncodeRow(
       {.version = {.era = 0, .ord = 1, .origin = 0}, .flags = kRowTombstone, .value = {}});
-}
-
-bool HasDiverged(const Raft& raft, const MemKv& map) {
-  return DigestOfStrayRows(map, {raft.group(), raft.log().start().generation}) != 0;
 }
 
 }  // namespace
@@ -38,7 +37,9 @@ std::optional<GroupId> AddStrayRow(MapStore& map, NodeId node) {
     meta.row_digest += DigestOfMapRow(Table::kRow, key, StrayValue());
     ++meta.row_count;
     const std::vector<MapChange> changes = {
-        {Table::kRow, key, StrayValue()}, {Table::kMeta, std::string(kMetaKey), EncodeMeta(meta)}};
+        {Table::kRow, key, StrayValue()},
+        {Table::kExpiry, ExpiryKey(kNeverDueMs, key), std::string()},
+        {Table::kMeta, std::string(kMetaKey), EncodeMeta(meta)}};
     if (!map.Write(space, changes).ok() || !map.Flush().ok()) return std::nullopt;
     return space.group;
   }
@@ -53,6 +54,10 @@ std::uint64_t DigestOfStrayRows(const MemKv& map, const MapSpace& space) {
        row != map.rows().end() && row->first.starts_with(prefix); ++row)
     sum += DigestOfMapRow(Table::kRow, row->first.substr(table.size()), StrayValue());
   return sum;
+}
+
+bool HasDiverged(const Raft& raft, const MemKv& map) {
+  return DigestOfStrayRows(map, {raft.group(), raft.log().start().generation}) != 0;
 }
 
 void CheckDiscarded(Verdicts& verdicts, const Replica& replica, const MemKv& map) {
@@ -90,7 +95,8 @@ std::optional<NodeId> FindUnrepaired(std::span<const ReplicaOnDisk> replicas,
       witnesses.insert(raft->rows_of() == NodeId() ? raft->self() : raft->rows_of());
     }
   }
-  const bool is_outvoted = !members.joint() && 2 * witnesses.size() > members.incoming.size();
+  const bool is_outvoted =
+      !members.joint() && witnesses.size() > 1 && 2 * witnesses.size() > members.incoming.size();
   return is_outvoted ? diverged : std::nullopt;
 }
 

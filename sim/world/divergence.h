@@ -20,6 +20,8 @@ namespace quorate::sim {
 std::optional<GroupId> AddStrayRow(MapStore& map, NodeId node);
 // What the stray rows of `space` add to its digest; 0 if it has none.
 std::uint64_t DigestOfStrayRows(const MemKv& map, const MapSpace& space);
+// Whether the replica's current state holds a stray row.
+bool HasDiverged(const Raft& raft, const MemKv& map);
 
 // After a step: a replica discards only a state that has diverged.
 void CheckDiscarded(Verdicts& verdicts, const Replica& replica, const MemKv& map);

@@ -45,6 +45,19 @@ std::vector<DigestReport> PassInterval(Fixture& f, std::uint32_t to = 0) {
 
 NodeSet Disagreeing(Fixture& f) { return f.replica().digests().Disagreeing(f.Group()); }
 
+TEST(DigestTallyOf, ASingleVoterDoesNotOutvoteALearner) {
+  Configuration members = ConfigurationOf({NodeId(2)});
+  members.learners = {NodeId(1)};
+  DigestTally tally(NodeId(1));
+  tally.Add(NodeId(1), kApplied, {kOwn, NodeId(1)});
+  tally.Add(NodeId(2), kApplied, {kOther, NodeId(2)});
+  EXPECT_EQ(tally.Compare(members, kApplied), Verdict::kOpen);
+  EXPECT_EQ(tally.Disagreeing(members), NodeSet{NodeId(2)});
+  members.incoming.push_back(NodeId(3));
+  tally.Add(NodeId(3), kApplied, {kOther, NodeId(3)});
+  EXPECT_EQ(tally.Compare(members, kApplied), Verdict::kDiverged);
+}
+
 TEST(DigestStep, NothingIsSentOrJudgedAtClusterVersion1) {
   Fixture f(Booted(3), Fixture::DefaultOptions());
   EXPECT_TRUE(PassInterval(f).empty());
