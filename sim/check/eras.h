@@ -104,6 +104,8 @@ class Eras {
   void OnStateAsked(NodeId node, GroupId group);
   // Somebody was given the state of a node whose row it was.
   bool IsPassedOn(GroupId group) const { return passed_on_.contains(group); }
+  // Whether the node may hold a row that a fault changed.
+  bool IsSpoiled(NodeId node, GroupId group) const;
   void OnLeft(NodeId node, GroupId group, const EraGossip& gossip);
   // Of an eventual namespace.
   void OnRequest(NodeId node, const ClientRequest& request);
@@ -246,7 +248,6 @@ class Eras {
   // The same; nullptr: nothing stands there.
   static const Write* Winner(const std::vector<Write>& writes, const VersionVector& seen);
   static std::string Where(NodeId node, EraId era);
-  bool IsSpoiled(NodeId node, GroupId group) const;
 
   Verdicts& verdicts_;
   const Duration bound_;  // how far ahead of its date a node takes entries

@@ -184,6 +184,19 @@ std::vector<NodeId> Phases::CoreMembers(GroupId group) const {
   return members;
 }
 
+std::vector<NodeId> Phases::ServingMembers(GroupId group) const {
+  std::vector<NodeId> members = CoreMembers(group);
+  // Nodes outside the core can still outvote a diverged replica, and then it must refuse requests.
+  const auto has_diverged = [&](NodeId node) {
+    const Raft* raft = At(node).replica()->group(group);
+    return shared_.invariants.eras().IsSpoiled(node, group) ||
+           (raft != nullptr && HasDiverged(*raft, At(node).disk().map));
+  };
+  if (!std::all_of(members.begin(), members.end(), has_diverged))
+    std::erase_if(members, has_diverged);
+  return members;
+}
+
 // Whether `node` and those that it sees are a quorum of some group, or of half a joint state of it.
 bool Phases::CouldLead(NodeId node, const std::vector<NodeId>& sees) const {
   const auto in = [&](NodeId voter) {
@@ -322,7 +335,7 @@ std::optional<std::string> Phases::MissingRepair(GroupId group,
   for (const NodeId node : core_) {
     const Replica& replica = *At(node).replica();
     const Raft* raft = replica.group(group);
-    if (members.IsMember(node) && raft->mode().mode == Mode::kStrong &&
+    if (raft != nullptr && members.IsMember(node) && raft->mode().mode == Mode::kStrong &&
         replica.cluster_version() >= kClusterVersion2)
       replicas.push_back({raft, &At(node).disk().map});
   }
@@ -458,7 +471,7 @@ void Phases::Look() {
         deadline_ = shared_.now() + shared_.config.time.serve_ns;
         serving_since_ = shared_.now();
         terms_ = CoreTerms();
-        for (const GroupId group : Groups()) clients_.AskOnly(group, CoreMembers(group));
+        for (const GroupId group : Groups()) clients_.AskOnly(group, ServingMembers(group));
         clients_.Serve(bounds_.operation_ns);
         break;
       }

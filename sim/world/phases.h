@@ -107,6 +107,8 @@ class Phases {
   void LookAtStores(const Machine& machine);
   const Machine* LeaderOf(GroupId group) const;
   std::vector<NodeId> CoreMembers(GroupId group) const;
+  // Those of them that have to answer clients.
+  std::vector<NodeId> ServingMembers(GroupId group) const;
   bool CannotKnow(GroupId group, NodeId node) const;
   bool CouldLead(NodeId node, const std::vector<NodeId>& sees) const;
   std::vector<GroupId> Groups() const;
