@@ -12,6 +12,15 @@ namespace {
 
 enum class PhaseStep : std::uint64_t { kHeal, kLook };
 
+bool SnapshotWaits(const Machine& machine) {
+  if (!machine.serving()) return false;
+  const GroupMap& groups = machine.replica()->groups();
+  return std::any_of(groups.begin(), groups.end(), [](const auto& one) {
+    const std::optional<Incoming>& incoming = one.second.incoming();
+    return incoming && incoming->phase == InstallPhase::kWaiting;
+  });
+}
+
 }  // namespace
 
 Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults)
@@ -456,6 +465,11 @@ void Phases::Look() {
       return;
     case Phase::kElect: {
       const std::optional<std::string> missing = MissingLeader();
+      // A snapshot of an eventual era waits for the writes that it contains, and a write from the future waits for its time.
+      const bool waits = std::any_of(core_.begin(), core_.end(),
+                                     [this](NodeId node) { return SnapshotWaits(At(node)); });
+      if (waits && AheadOfTime() > shared_.config.cluster.options.era.clock.bound.ns)
+        deadline_ = std::max(deadline_, shared_.now() + bounds_.leader_ns);
       shared_.edges.OnDue(Check::kLeaderInTime, missing, shared_.now(),
                           deadline_ + (LeadersCatchUp() ? catch_up_ns_ : 0));
       if (!missing && shared_.now() >= busy_until_) return EnterConverge(Phase::kConverge);
