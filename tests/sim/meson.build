@@ -43,6 +43,7 @@ sim_tests = [
   'scenario_optional_test',
   'scenario_reader_test',
   'scenario_schema_test',
+  'scenario_swarm_test',
   'shrink_test',
   'world_alone_test',
   'world_budget_test',

@@ -164,6 +164,8 @@ TEST(ShippedScenarios, DrawAConfigurationForAnySeedWithinTheEnginesRules) {
       const RunConfig config = Draw(*scenario, seed);
       EXPECT_TRUE(Validate(config.cluster.options).ok())
           << file << " seed " << seed << ": " << Validate(config.cluster.options);
+      // Only the swarm scenario asks for full outages.
+      if (file.filename() == "swarm.json" && config.budget.down == config.cluster.nodes) continue;
       EXPECT_LE(config.budget.down * 2, config.cluster.nodes - 1);
     }
   }
