@@ -63,7 +63,8 @@ std::size_t BootsOfEqualReplay(const RecordedRun& run) {
   for (const RecordedStep& step : run.steps) {
     if (const Recovered* recovered = std::get_if<Recovered>(&step.given)) {
       replicas.erase(step.node);
-      replicas.emplace(step.node, Replica(*recovered, run.options)).first->second.Start(step.now);
+      const Options& options = step.options ? *step.options : run.options;
+      replicas.emplace(step.node, Replica(*recovered, options)).first->second.Start(step.now);
       ++boots;
     } else {
       replicas.at(step.node).Step(step.now, std::get<Input>(step.given));
@@ -82,6 +83,7 @@ void Play(const RecordedStep& step, EngineReplay& replay) {
   const std::uint32_t node = step.node.value();
   const std::int64_t wall = step.now.wall.ns - kReplayEpoch;
   if (const Recovered* recovered = std::get_if<Recovered>(&step.given)) {
+    if (step.options) replay.next_boot() = *step.options;
     return replay.Boot(node, step.now.mono.ns, wall, "boot",
                        absl::BytesToHexString(EncodeRecovered(*recovered)), step.effects.value);
   }
