@@ -244,6 +244,8 @@ void Machine::LookAtCatalogue() {
 }
 
 void Machine::LookAtMerged(GroupId group) {
+  // The last entries of a namespace may be applied after its drop; the node acts on none of them.
+  if (process_->host.replica().group(group) == nullptr) return;
   const StateMachine* machine = process_->host.machine(group);
   if (machine == nullptr || !shared_.config.checks.invariants) return;
   shared_.Watch([&](Invariants& watch) {
