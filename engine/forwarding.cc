@@ -164,10 +164,8 @@ bool Forwarding::WaitsForClock(const Context& context, const Raft& raft,
     return pending.estimate.has_value();
   const bool has_just_started =
       context.step.now.mono - clock.started_at() < ClusterClock::kNoticeEvery;
-  if (pending.estimate && has_just_started) return true;
-  const bool needs_time = pending.request.kind == RequestKind::kWrite ||
-                          context.step.expiries.NextOf(raft.group()) != 0;
-  return needs_time && clock.starts_soon();
+  if (pending.request.kind == RequestKind::kWrite) return has_just_started || clock.starts_soon();
+  return context.step.expiries.NextOf(raft.group()) != 0 && clock.starts_soon();
 }
 
 void Forwarding::OnClockChanged(Context& context) {
@@ -543,6 +541,7 @@ void Forwarding::OnTimer(Context& context) {
     if (IsRead(pending)) {
       const auto reads = reads_.find(pending.request.group);
       if (reads == reads_.end()) continue;
+      OnApplied(context, pending.request.group);  // its wait for an expiry may be over
       if (IsCutOff(context, pending.request.group)) {
         RefuseReads(context, pending.request.group);
         continue;

@@ -3,8 +3,33 @@
 #include <utility>
 
 #include "engine/forwarding.h"
+#include "engine/kv/command.h"
 
 namespace quorate {
+namespace {
+
+// A working leader logs an expiry within the grace period.
+constexpr Duration kExpiryGrace = Milliseconds(100);
+
+Duration LongestExpiryWait(const Options& options) { return options.election_timeout_max * 2; }
+
+// A read that arrived at `asked_at` must not return a key that expired by then.
+std::uint64_t OverdueTime(const StepContext& step, MonoTime asked_at) {
+  const Duration age = step.now.mono - asked_at + kExpiryGrace;
+  return MillisOf(WallTime{step.clock.DateAt(step.now).ns - age.ns});
+}
+
+// Without cluster time, any key with a TTL may be overdue.
+bool ShowsOverdueKey(const StepContext& step, MonoTime asked_at, const Payload& encoded) {
+  const absl::StatusOr<KvReply> reply = DecodeReply(encoded.bytes());
+  const std::uint64_t due_ms =
+      step.clock.verified() ? OverdueTime(step, asked_at) : ~std::uint64_t{0};
+  return reply.ok() &&
+         std::any_of(reply->rows.begin(), reply->rows.end(),
+                     [&](const ReplyRow& row) { return IsOver(row.expiry_ms, due_ms); });
+}
+
+}  // namespace
 
 void Forwarding::OnRequests(Context& context, const std::vector<ClientRequest>& requests) {
   for (auto one = requests.begin(); one != requests.end(); ++one) {
@@ -84,10 +109,8 @@ void Forwarding::OnSpaceLow(Context& context) {
   for (const RequestId id : in_vain) OnOwnRefusal(context, *Find(id), Refusal::kNoSpace);
 }
 
-// A working leader logs an expiry within the grace period, so reads wait only after an outage or an election. Where a disk
-// is too full to log it, they do not wait.
+// Reads wait only after an outage or an election. Where a disk is known to be too full to log the expiry, they do not.
 bool Forwarding::WaitsForExpiry(const Context& context, const Raft& raft, const ReadBatch& batch) {
-  constexpr Duration kGrace = Milliseconds(100);
   const StepContext& step = context.step;
   if (step.expiries.NextOf(raft.group()) == 0 || raft.mode().mode != Mode::kStrong) return false;
   const Leader* leader = raft.leadership();
@@ -95,9 +118,8 @@ bool Forwarding::WaitsForExpiry(const Context& context, const Raft& raft, const 
   if (step.space == Space::kLow ||
       (leader != nullptr && std::any_of(leader->peers.begin(), leader->peers.end(), is_full)))
     return false;
-  const Duration age = step.now.mono - batch.asked_at + kGrace;
-  const std::uint64_t due_ms = MillisOf(WallTime{step.clock.DateAt(step.now).ns - age.ns});
-  const bool waits = !step.clock.verified() || step.expiries.IsOverdue(raft.group(), due_ms);
+  const bool waits = !step.clock.verified() ||
+                     step.expiries.IsOverdue(raft.group(), OverdueTime(step, batch.asked_at));
   SOMETIMES(waits, "expiry.read_waited");
   return waits;
 }
@@ -109,7 +131,13 @@ void Forwarding::OnApplied(Context& context, GroupId group) {
   if (raft == context.groups.end()) return;
   std::deque<ReadBatch>& confirmed = found->second.confirmed;
   while (!confirmed.empty() && confirmed.front().index <= raft->second.applied()) {
-    if (WaitsForExpiry(context, raft->second, confirmed.front())) return;
+    if (WaitsForExpiry(context, raft->second, confirmed.front())) {
+      const MonoTime until =
+          std::max(confirmed.front().asked_at, raft->second.leader_changed_at()) +
+          LongestExpiryWait(context.step.options);
+      PendingRequest& watch = *Find(confirmed.front().requests.front());
+      if (context.step.now.mono < until) return Schedule(watch, std::min(watch.wake_at, until));
+    }
     const ReadBatch batch = std::move(confirmed.front());
     confirmed.pop_front();
     found->second.complete_at = batch.asked_at;
@@ -143,6 +171,19 @@ void Forwarding::OnQueryAnswered(Context& context, const Answered& answered) {
   for (const QueryAnswer& answer : answered.answers) {
     PendingRequest* pending = Find(answer.request);
     if (pending == nullptr) continue;  // its deadline has passed
+    // The leader did not log the expiry in time. Only a read that would show such a key fails.
+    const ClientRequest& request = pending->request;
+    const Options& options = context.step.options;
+    const MonoTime asked_at =
+        pending->deadline -
+        (request.timeout > Duration() ? request.timeout : options.request_timeout);
+    if (request.kind == RequestKind::kRead &&
+        context.step.now.mono - asked_at >= LongestExpiryWait(options) &&
+        WaitsForExpiry(context, context.groups.at(request.group), {0, asked_at, {}, {}}) &&
+        ShowsOverdueKey(context.step, asked_at, answer.reply)) {
+      OnOwnRefusal(context, *pending, Refusal::kTimeout);
+      continue;
+    }
     Finish(context, *pending,
            {.kind = OutcomeKind::kDone,
             .refusal = Refusal::kNone,

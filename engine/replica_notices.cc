@@ -38,9 +38,9 @@ void Replica::UpdateClock(StepContext& context) {
   if (context.now.mono < clock_.NextWakeup() || system.replays()) return;
   if (!clock_.Update(system.configuration().Members(), context.now)) return;
   for (const PeerLink& link : peers_.links()) SendNotices(context, link);
-  const std::uint64_t time_ms = clock_.ReadTimeAt(context.now.mono);
-  for (const auto& [group, next_ms] : expiries_.next()) {
-    if (era(group) != nullptr && IsOver(next_ms, time_ms)) RefreshTimeFloor(context);
+  // A node that restarts alone counts the TTLs of eventual keys on from its floor.
+  for (const auto& one : expiries_.next()) {
+    if (era(one.first) != nullptr) RefreshTimeFloor(context);
   }
   if (acts_as_verified_) return;
   acts_as_verified_ = clock_.verified();
@@ -87,7 +87,10 @@ void Replica::RaiseClusterVersion(StepContext& context) {
   if (!system.leads() || system.applied() < system.log().last().index || space_ == Space::kLow)
     return;
   const auto limit_by = [&](NodeId node) { version = std::min(version, VersionSupportedBy(node)); };
-  for (const auto& member : catalogue_.members()) limit_by(member.first);
+  // A node that was forced into a new cluster still has the members of the old one in its catalogue.
+  if (system.configuration().ordered_at <= catalogue_.members_at()) {
+    for (const auto& member : catalogue_.members()) limit_by(member.first);
+  }
   for (const NodeId node : system.configuration().Members()) limit_by(node);
   if (version <= cluster_version()) return;
   SOMETIMES(system.log().last().index > Index(1), "version.raised_late");

@@ -185,6 +185,48 @@ TEST_F(Clocks, AfterAColdStartWithTheWrongDayLocksExcludeAndOneCommandRecovers) 
   EXPECT_FALSE(Exists(kC));
 }
 
+TEST_F(Clocks, TheFirstEventualWriteOfANodeWithAFastClockIsStampedWithClusterTime) {
+  MakeEventual();
+  cluster_.SetWallError(kC, kDay);
+  cluster_.Restart(kC);
+  while (cluster_.Work(kC) || cluster_.Sync(kC)) continue;
+  ASSERT_FALSE(At(kC).clock().verified());
+  EXPECT_EQ(StatusOf(cluster_.AskPut(kC, "k", "v")), ReplyStatus::kOk);
+  cluster_.Run(Milliseconds(300));
+  EXPECT_TRUE(Exists(kA));
+}
+
+TEST_F(Clocks, AnIdleNodeThatRestartsAloneLosesNoMoreThanASecondOfATtl) {
+  MakeEventual();
+  ASSERT_TRUE(Set(kB, Seconds(15)));
+  cluster_.Run(Seconds(14));
+  Outage({}, {kB});
+  EXPECT_TRUE(Exists(kB));
+  cluster_.Run(Milliseconds(2'100));
+  EXPECT_FALSE(Exists(kB));
+}
+
+TEST(ClocksOfFive, WhileAnExpiryCannotBeLoggedOnlyReadsOfThatKeyFail) {
+  Cluster cluster(5);
+  cluster.Run(Seconds(2));
+  const NodeId leader = cluster.LeaderOf();
+  const NodeId reader = leader == kA ? kB : kA;
+  cluster.Ask(leader, RequestKind::kWrite, kDefaultNamespace,
+              EncodeCommand(Put{"k", "v", MillisOf(cluster.now().wall) + 500}));
+  cluster.Run(Milliseconds(100));
+  for (NodeId node = kA; node <= NodeId(5); node = Next(node)) {
+    if (node != leader && node != reader) cluster.Feed(node, DiskSpace{Space::kLow});
+  }
+  cluster.Run(Seconds(1));
+  const RequestId other = cluster.AskGet(reader, "other");
+  const RequestId overdue = cluster.AskGet(reader, "k");
+  cluster.Run(Seconds(1));
+  ASSERT_NE(cluster.AnswerTo(other), nullptr);
+  EXPECT_EQ(cluster.AnswerTo(other)->outcome.kind, OutcomeKind::kDone);
+  ASSERT_NE(cluster.AnswerTo(overdue), nullptr);
+  EXPECT_EQ(cluster.AnswerTo(overdue)->outcome.kind, OutcomeKind::kNotApplied);
+}
+
 TEST_F(Clocks, EventualWritesGoOnWhateverTheWallClocksShow) {
   MakeEventual();
   SetAllWallErrors(kDay);
