@@ -121,15 +121,10 @@ std::string DefinitionName(const Field& field, std::string_view form) {
 Schema Shared(const Field& field, std::string_view form, Schema (*make)(const Field&),
               Schema& definitions) {
   const std::string name = DefinitionName(field, form);
-  if (name.empty()) return make(field);
-  Field plain = field;
-  plain.words.clear();
-  if (!definitions.contains(name)) definitions[name] = make(plain);
-  const Schema reference = {{"$ref", "#/$defs/" + name}};
-  if (field.words.empty()) return reference;
-  Schema words = Schema::array();
-  for (const auto& [word, value] : field.words) words.push_back(word);
-  return {{"anyOf", {reference, Schema{{"enum", words}}}}};
+  // A field's words are allowed inside its draws too, so such a field cannot share a definition.
+  if (name.empty() || !field.words.empty()) return make(field);
+  if (!definitions.contains(name)) definitions[name] = make(field);
+  return {{"$ref", "#/$defs/" + name}};
 }
 
 Schema FieldSchema(const Field& field, Schema& definitions) {

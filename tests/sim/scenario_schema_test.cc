@@ -164,8 +164,9 @@ TEST(ShippedScenarios, DrawAConfigurationForAnySeedWithinTheEnginesRules) {
       const RunConfig config = Draw(*scenario, seed);
       EXPECT_TRUE(Validate(config.cluster.options).ok())
           << file << " seed " << seed << ": " << Validate(config.cluster.options);
-      // Only the swarm scenario asks for full outages.
-      if (file.filename() == "swarm.json" && config.budget.down == config.cluster.nodes) continue;
+      const bool asks_for_full_outages =
+          file.filename() == "swarm.json" || file.filename() == "ttls_and_clocks.json";
+      if (asks_for_full_outages && config.budget.down == config.cluster.nodes) continue;
       EXPECT_LE(config.budget.down * 2, config.cluster.nodes - 1);
     }
   }
