@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "sim/check/expiry.h"
+#include "tests/sim/fresh_replica.h"
 
 namespace quorate::sim::check_ttl_test {
 namespace {
@@ -21,6 +22,25 @@ class ClusterTimeCheck : public ::testing::Test {
   }
   std::string found() const { return verdicts_.first().value_or(Violation{}).id; }
 
+  // A read of a strong namespace that arrives at `now_ms` and is answered at once from log index `index`.
+  void Read(RequestKind kind, std::int64_t now_ms, Index index, const ReplyRow& row = {}) {
+    ClientRequest read;
+    read.id = RequestId(++requests_);
+    read.group = kDefaultNamespace;
+    read.kind = kind;
+    check_.OnRequest(kA, At(now_ms, 0), read);
+    check_.OnEffects(kA, replica_, {RunQuery{{}, read.group, {}, {{read.id, {}}}}});
+    KvReply reply;
+    reply.rows = {row};
+    Outcome done;
+    done.kind = OutcomeKind::kDone;
+    done.serial = index;
+    done.result = Payload(EncodeReply(reply));
+    check_.OnReply(kA, read.id, done, Milliseconds(now_ms).ns);
+  }
+
+  std::uint64_t requests_ = 0;
+  Replica replica_ = FreshReplica({kA, kB});
   Verdicts verdicts_;
   ExpiryCheck check_{verdicts_, Milliseconds(500)};
 };
@@ -63,6 +83,25 @@ TEST_F(ClusterTimeCheck, ATtlMayNotStartFromAWrongEstimate) {
   done.kind = OutcomeKind::kDone;
   check_.OnReply(kA, write.id, done, estimate.now_ns);
   EXPECT_EQ(found(), "EXP-4");
+}
+
+TEST_F(ClusterTimeCheck, AReadMayNotReturnAKeyThatIsOverdue) {
+  const ReplyRow lock{"lock", {}, "a", 10'000};
+  Read(RequestKind::kRead, 10'499, Index(1), lock);
+  EXPECT_EQ(found(), "");
+  Read(RequestKind::kRead, 10'500, Index(1), lock);
+  EXPECT_EQ(found(), "EXP-5");
+}
+
+TEST_F(ClusterTimeCheck, AStaleReadMayNotGoBackBeforeAnExpiryThatItsNodeHasShown) {
+  const Entry expire{Term(1), EntryKind::kExpire, {}};
+  check_.OnEffects(kA, replica_, {Apply{kDefaultNamespace, {}, {}, Index(5), {expire}}});
+  Read(RequestKind::kStaleRead, 1'000, Index(4));
+  Read(RequestKind::kStaleRead, 2'000, Index(6));
+  Read(RequestKind::kStaleRead, 3'000, Index(5));
+  EXPECT_EQ(found(), "");
+  Read(RequestKind::kStaleRead, 4'000, Index(4));
+  EXPECT_EQ(found(), "EXP-6");
 }
 
 }  // namespace

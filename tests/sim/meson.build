@@ -10,6 +10,7 @@ sim_tests = [
   'check_excuse_test',
   'check_expiry_test',
   'check_ttl_test',
+  'check_upgrade_test',
   'check_election_test',
   'check_eras_test',
   'check_fences_test',
