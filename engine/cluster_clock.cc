@@ -1,7 +1,6 @@
 #include "engine/cluster_clock.h"
 
 #include <algorithm>
-#include <cstdlib>
 
 #include "absl/container/inlined_vector.h"
 #include "engine/base/check.h"
@@ -20,7 +19,7 @@ constexpr Duration kWallClocksAgree = Milliseconds(250);
 constexpr Duration kWaitIfAgreed = Milliseconds(250);
 constexpr Duration kWaitIfDisagreed = Seconds(2);
 
-Duration Magnitude(Duration span) { return {std::abs(span.ns)}; }
+Duration Magnitude(Duration span) { return {std::max(span.ns, -span.ns)}; }
 
 }  // namespace
 

@@ -322,7 +322,7 @@ void WriteLag(const Host& host, Now now, Page& page) {
   });
   page.Begin("namespace_divergent_members", "gauge",
              "Members whose data has diverged although they hold the same entries as the others. "
-             "Indicates corrupt storage.");
+             "Indicates a bug or faulty hardware.");
   each([&](const std::string& label, const EraFigures& figures) {
     page.Add(label, figures.damaged.size());
   });

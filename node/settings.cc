@@ -106,8 +106,8 @@ const Field kFields[] = {
      "enable CLUSTER.CUT, which partitions this node from other members; for testing only",
      [](Settings& s) { return Place(&s.allow_faults); }},
     {"heartbeat_ms",
-     "interval between leader heartbeats; must be longer than a network round trip and the same on "
-     "all nodes",
+     "interval between leader heartbeats; must be longer than a network round trip and at most "
+     "half of every node's `election_timeout_min_ms`",
      [](Settings& s) { return Place(&s.engine.heartbeat); }},
     {"election_timeout_min_ms",
      "minimum election timeout: how long a follower waits without hearing from a leader before it "

@@ -64,9 +64,9 @@ absl::Status ReadState(MapStore& map, RecoveredGroup& group, const KvLimits& lim
   const EntryId applied = machine->applied();
   const Index start = group.start.entry.index;
   if (applied.index < start && !may_rebuild) {
-    return LossInGroup(group,
-                       absl::StrCat("the state store has applied entry ", applied.index.value(),
-                                    ", but the log was compacted up to entry ", start.value()));
+    return LossInGroup(
+        group, absl::StrCat("the state store (map) has applied entry ", applied.index.value(),
+                            ", but the log was compacted up to entry ", start.value()));
   }
   if (applied.index > group.last) {
     return LossInGroup(group,

@@ -149,8 +149,10 @@ const char* MeaningOf(Check check) {
       return "the history of each key is linearizable, judged by versions alone, without log "
              "positions";
     case Check::kSearch:
-      return "a search over all orders finds a linearization (run on sampled and failing runs; the "
-             "result is *unknown* if the search exceeds its budget)";
+      return "a search over all orders finds a linearization (run on sampled and failing runs; "
+             "if it exceeds its budget, a second search verifies the order of the log indexes in "
+             "the "
+             "replies, and if that fails too the result is *unknown*)";
     case Check::kOneModeAnEra:
       return "all nodes agree on the mode and era of each epoch of a namespace";
     case Check::kStandingStays:
@@ -218,7 +220,8 @@ const char* MeaningOf(Check check) {
       return "a cluster version is logged only while every member is connected to the leader and "
              "supports it";
     case Check::kLeaderInTime:
-      return "the healed core elects a leader in time";
+      return "the healed core elects a leader in time; the bound is extended while a snapshot "
+             "waits for eventual writes with future timestamps";
     case Check::kAnswerInTime:
       return "a client's operation is answered in time";
     case Check::kConvergenceInTime:

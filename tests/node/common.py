@@ -41,7 +41,7 @@ def wait_until(holds, what, seconds=60):
         if holds():
             return
         time.sleep(0.02)
-    raise AssertionError(f'waited in vain until {what}')
+    raise AssertionError(f'timed out waiting until {what}')
 
 
 def request(*words):

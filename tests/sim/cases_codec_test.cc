@@ -49,9 +49,15 @@ RC_GTEST_PROP(CaseCodec, EveryTruncationIsRefused, ()) {
   const std::string input = EncodeInput(InputOfKind(AnySize(kInputKinds - 1)));
   for (std::size_t size = 0; size < input.size(); ++size)
     RC_ASSERT(!DecodeInput(std::string_view(input).substr(0, size)).ok());
-  const std::string recovered = EncodeRecovered(AnyRecovered());
-  for (std::size_t size = 0; size < recovered.size(); ++size)
-    RC_ASSERT(!DecodeRecovered(std::string_view(recovered).substr(0, size)).ok());
+  // The layout of release 0.1.0 ends before the times, so exactly that prefix decodes.
+  Recovered state = AnyRecovered();
+  const std::string recovered = EncodeRecovered(state);
+  state.time_floor_ms = state.expired_before_ms = 0;
+  const std::string released = EncodeRecovered(state);
+  for (std::size_t size = 0; size < recovered.size(); ++size) {
+    const std::string_view prefix = std::string_view(recovered).substr(0, size);
+    RC_ASSERT(DecodeRecovered(prefix).ok() == (prefix == released));
+  }
 }
 
 RC_GTEST_PROP(CaseCodec, AByteTooManyIsRefused, (char more)) {

@@ -315,8 +315,8 @@ TEST(ShardReport, WhatIsNoneIsToldInOneLine) {
 TEST(ShardReport, EveryMemberIsNeededAndOfItsKind) {
   const Json whole = Json::parse(TextOf(40, 1, 2));
   // Written for people, and made anew.
-  const std::set<std::string> made_anew = {"exit_code", "verdicts", "missed_gates", "coverage",
-                                           "not_reached"};
+  const std::set<std::string> made_anew = {"exit_code", "verdicts",    "missed_gates",
+                                           "coverage",  "not_reached", "feature_pairs"};
   for (const auto& [name, value] : whole.items()) {
     if (made_anew.contains(name) || name == "quorate_sim" || name == "shard") continue;
     Json without = whole;
