@@ -24,7 +24,6 @@ Era::Era(NodeId self, OriginId own, std::uint32_t era, const std::vector<Recover
 
 void Era::Start(EraContext& context) {
   SyncPeers(context);
-  if (!context.verified) sure_by_ = context.now + context.options.clock.bound;
   ready_ = based_ && merged().Covers(at_boot_);
   context.out.needs_state = based_ && Lacks();
 }
