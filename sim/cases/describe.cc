@@ -88,7 +88,7 @@ std::string Text(const Input& input) {
   return std::visit(
       Match{
           [](const LinkUp& in) {
-            return absl::StrCat("link to n", in.peer.value(), " is up: its life ", in.boot.value(),
+            return absl::StrCat("link to n", in.peer.value(), " is up: boot ", in.boot.value(),
                                 ", session ", in.session.value());
           },
           [](const LinkDown& in) {
@@ -123,7 +123,7 @@ std::string Text(const Input& input) {
                                 Failed(in.ok));
           },
           [](const WasteFound& in) {
-            return absl::StrCat(quorate::Show(in.group), " looked for what may go up to ",
+            return absl::StrCat(quorate::Show(in.group), " scanned for garbage up to ",
                                 in.upto.value(), Failed(in.ok));
           },
           [](const Merged& in) {
@@ -152,7 +152,7 @@ std::string Text(const Input& input) {
                                 Failed(in.ok));
           },
           [](const MapFlushed& in) {
-            return absl::StrCat("map is flushed: ",
+            return absl::StrCat("state store is flushed: ",
                                 Listed(in.groups,
                                        [](const FlushedGroup& one) {
                                          return absl::StrCat(quorate::Show(one.group), " up to ",
@@ -171,11 +171,11 @@ std::string Text(const Input& input) {
                 Listed(in.requests, [](const ClientRequest& request) { return Show(request); }));
           },
           [](const TransferLeadership& in) {
-            return absl::StrCat(quorate::Show(in.group), " is to be handed to n",
+            return absl::StrCat(quorate::Show(in.group), " is asked to transfer leadership to n",
                                 in.target.value());
           },
           [](const ChangeConfiguration& in) {
-            return absl::StrCat(quorate::Show(in.group), " is to change its configuration, ",
+            return absl::StrCat(quorate::Show(in.group), " is asked to change its configuration, ",
                                 in.changes.size(), " changes");
           },
       },

@@ -52,7 +52,7 @@ bool BytesOf(std::string_view text, std::string& bytes) {
   return true;
 }
 
-constexpr const char* kNoDigits = "no pairs of hexadecimal digits";
+constexpr const char* kNoDigits = "not a sequence of hexadecimal bytes";
 
 Now At(std::int64_t mono, std::int64_t wall) {
   return {MonoTime{mono}, WallTime{kReplayEpoch + wall}};
@@ -132,7 +132,7 @@ void EngineReplay::Feed(std::uint32_t node, Now now, std::string_view text,
   const Throwing throwing;
   try {
     found->second.Step(now, *input);
-    if (effects == nullptr) return Differ("no assertion fails any more");
+    if (effects == nullptr) return Differ("the assertion no longer fails");
     Compare(found->second, *effects);
   } catch (const AssertionFailed& failed) {
     if (effects == nullptr) return;
@@ -146,12 +146,13 @@ void EngineReplay::State(std::uint32_t node, std::uint64_t state) {
   const auto found = replicas_.find(node);
   REQUIRE(found != replicas_.end());
   if (found->second.StateDigest().value == state) return;
-  Differ(absl::StrCat("it asks for the same, but is in another state:\n", found->second.Render()));
+  Differ(absl::StrCat("the effects are as recorded, but the state differs:\n",
+                      found->second.Render()));
 }
 
 void EngineReplay::Compare(const Replica& replica, std::uint64_t effects) {
   if (DigestOfEffects(replica.last_effects()).value == effects) return;
-  std::string how = "it asks for something else than then:";
+  std::string how = "the effects differ from the recording; they are now:";
   if (replica.last_effects().empty()) how += " nothing";
   for (const Effect& effect : replica.last_effects()) absl::StrAppend(&how, "\n  ", Render(effect));
   Differ(how);
@@ -174,11 +175,12 @@ std::string EngineReplay::story() const {
   const std::string where = absl::StrCat("step ", difference_.step, " of ", steps_);
   switch (course()) {
     case Course::kRepeated:
-      return absl::StrCat("The engine does at all ", steps_,
-                          " steps what it did in the run. The last one:\n  ", last_);
+      return absl::StrCat("The engine repeats all ", steps_, " recorded steps. The last one:\n  ",
+                          last_);
     case Course::kOtherEnd:
     case Course::kElsewhere:
-      return absl::StrCat("The engine goes another way since ", where, ":", difference_.how);
+      return absl::StrCat("The engine diverges from the recording at ", where, ":",
+                          difference_.how);
     case Course::kAsserts:
       return absl::StrCat("An assertion of the engine fails at ", where, ":", difference_.how);
     case Course::kUnreadable:

@@ -272,25 +272,23 @@ std::string InComment(std::string text) {
 }
 
 std::string Comment(const RecordedRun& run, const Chosen& chosen) {
-  std::string text = Cat(
-      "// Recorded by `quorate-sim replay ", InComment(run.scenario), " --seed ", run.seed,
-      " --test FILE`\n// (commit ", run.commit,
-      run.scenario_hash.empty() ? "" : Cat(", scenario ", run.scenario_hash), "): what the engine",
-      chosen.all ? "s of all nodes were" : Cat(" of n", run.steps.back().node.value(), " was"),
-      " given in that run, ", chosen.steps.size(), " steps in its order");
+  std::string text =
+      Cat("// Recorded by `quorate-sim replay ", InComment(run.scenario), " --seed ", run.seed,
+          " --test FILE`\n// (commit ", run.commit,
+          run.scenario_hash.empty() ? "" : Cat(", scenario ", run.scenario_hash),
+          "): the inputs of ", chosen.all ? "all nodes" : Cat("n", run.steps.back().node.value()),
+          ", ", chosen.steps.size(), " steps in order");
   if (!run.violation) {
     return text +
-           ". No simulator is needed for it: `tools/dev case FILE`.\n"
-           "// PASSES as long as the engine does at every step what it did there.\n";
+           ".\n// It runs without the simulator: `tools/dev case FILE`.\n"
+           "// PASSES while the engine repeats every recorded step.\n";
   }
   text +=
       Cat(" up to the violation at event ", run.violation->event,
-          ".\n// No simulator is needed for it: `tools/dev case FILE`.\n"
-          "// FAILS as long as the engine does at every step what it did there: then what was "
-          "violated still "
-          "is.\n// PASSES once it does something else at the last step. SKIPPED once it goes "
-          "another way before: then "
-          "it was\n// mended, or changed elsewhere, and only the simulation itself can tell.\n");
+          ".\n// It runs without the simulator: `tools/dev case FILE`.\n"
+          "// FAILS while the engine repeats every recorded step, because the violation remains.\n"
+          "// PASSES if the engine differs at the last step.\n"
+          "// SKIPPED if it differs earlier: replay the seed to see whether the bug is fixed.\n");
   return text;
 }
 
@@ -309,7 +307,7 @@ std::string Verdict(const RecordedRun& run) {
   return Cat(
       "  if (replay.course() == Course::kElsewhere) GTEST_SKIP() << replay.story();\n"
       "  EXPECT_EQ(replay.course(), Course::kOtherEnd)\n      << ",
-      Literal(Cat(violation.id, " is to hold: ", HoldsOf(violation.id), ".\n")), "\n      << ",
+      Literal(Cat(violation.id, " must hold: ", HoldsOf(violation.id), ".\n")), "\n      << ",
       Literal(Cat(violation.what, "\n")), "\n      << replay.story();\n");
 }
 
@@ -323,9 +321,9 @@ std::string WriteEngineCase(const RecordedRun& run, std::size_t most_steps_of_al
                          "#include <gtest/gtest.h>\n\n#include \"sim/cases/engine_replay.h\"\n\n"
                          "namespace quorate::sim {\nnamespace {\n\n",
                          OptionsFunction(run.options), "\n",
-                         "// One line a step: node, monotonic and wall clock, event of the run and "
-                         "what it was, its bytes, "
-                         "digest of what\n// it led to. `=>`: what a reader looks for.\n",
+                         "// One line per step: node, monotonic clock, wall clock, event number "
+                         "and description, encoded input,\n"
+                         "// digest of the effects. `=>` marks the important results.\n",
                          parts, "TEST(", Name(StemOf(run.scenario)), "Seed", run.seed, ", ",
                          run.violation ? "Violates" + Name(run.violation->id) : "IsRepeated",
                          ") {\n  EngineReplay replay(OptionsOfTheRun());\n", calls);

@@ -19,9 +19,9 @@ expect() {
   grep -qF -- "$2" "$work/out" || fail "$3 does not say: $2"
   grep -qF -- 'Running 1 test' "$work/out" || fail "$3 is not one test"
 }
-expect 1 'I-1 is to hold: a group has at most one leader per term.' 'ViolatedSeed*'
-expect 1 'The engine does at all ' 'ViolatedSeed*'
+expect 1 'I-1 must hold: a group has at most one leader per term.' 'ViolatedSeed*'
+expect 1 'The engine repeats all ' 'ViolatedSeed*'
 expect 0 '[       OK ] MendedSeed' 'MendedSeed*'
 expect 0 '[  SKIPPED ] ElsewhereSeed' 'ElsewhereSeed*'
-expect 0 'The engine goes another way since step ' 'ElsewhereSeed*'
+expect 0 'The engine diverges from the recording at step ' 'ElsewhereSeed*'
 exit "$failures"

@@ -187,7 +187,7 @@ TEST(RecordedRun, TakesNoStepAfterAViolation) {
 TEST(EngineReplay, RepeatsARunOfTheSameEngine) {
   const EngineReplay replay = Played(RecordingOf(Crashing(), 3));
   EXPECT_EQ(replay.course(), Course::kRepeated);
-  EXPECT_TRUE(Says(replay.story(), "at all ")) << replay.story();
+  EXPECT_TRUE(Says(replay.story(), "repeats all ")) << replay.story();
 }
 
 TEST(EngineReplay, TellsAnotherEndFromAnotherWay) {
@@ -195,7 +195,7 @@ TEST(EngineReplay, TellsAnotherEndFromAnotherWay) {
   run.steps.resize(400);
   run.steps.back().effects.value ^= 1;
   EXPECT_EQ(Played(run).course(), Course::kOtherEnd);
-  EXPECT_TRUE(Says(Played(run).story(), "since step 400 of 400")) << Played(run).story();
+  EXPECT_TRUE(Says(Played(run).story(), "at step 400 of 400")) << Played(run).story();
   run.steps.back().effects.value ^= 1;
   run.steps.back().state.value ^= 1;
   EXPECT_EQ(Played(run).course(), Course::kOtherEnd);
@@ -203,9 +203,9 @@ TEST(EngineReplay, TellsAnotherEndFromAnotherWay) {
   EXPECT_EQ(Played(run).course(), Course::kRepeated);
   run.steps[300].effects.value ^= 1;
   EXPECT_EQ(Played(run).course(), Course::kElsewhere);
-  EXPECT_TRUE(Says(Played(run).story(), "since step 301 of 400")) << Played(run).story();
+  EXPECT_TRUE(Says(Played(run).story(), "at step 301 of 400")) << Played(run).story();
   run.steps[0].effects.value ^= 1;
-  EXPECT_TRUE(Says(Played(run).story(), "since step 1 of 400")) << Played(run).story();
+  EXPECT_TRUE(Says(Played(run).story(), "at step 1 of 400")) << Played(run).story();
 }
 
 // A write that was never made is said to be durable: the engine's own duty of its caller.
@@ -270,7 +270,7 @@ TEST(WrittenCase, OfAViolationSaysWhatIsToHold) {
   ASSERT_TRUE(run.SeenInLastStep());
   const std::string text = WriteEngineCase(run);
   EXPECT_TRUE(Says(text, "TEST(CrashingSeed3, ViolatesI1)"));
-  EXPECT_TRUE(Says(text, R"("I-1 is to hold: a group has at most one leader per term.\n")"));
+  EXPECT_TRUE(Says(text, R"("I-1 must hold: a group has at most one leader per term.\n")"));
   EXPECT_TRUE(Says(text, R"("two \"leaders\"\nin term 3\\\303\251\n")"));
   EXPECT_TRUE(Says(text, "if (replay.course() == Course::kElsewhere) GTEST_SKIP()"));
   EXPECT_TRUE(Says(text, "EXPECT_EQ(replay.course(), Course::kOtherEnd)"));
