@@ -10,9 +10,9 @@ namespace {
 constexpr NodeId kA{1};
 constexpr NodeId kB{2};
 
-class VersionCheck : public ::testing::Test {
+class ClusterVersionCheck : public ::testing::Test {
  protected:
-  VersionCheck() { check_.OnBoot(kA, BootNumber(1), kClusterVersion2); }
+  ClusterVersionCheck() { check_.OnBoot(kA, BootNumber(1), kClusterVersion2); }
 
   void Write(LogRecord record, bool is_raised = false) {
     check_.OnStep(replica_, Wakeup{}, {Persist{PersistSeq(1), {std::move(record)}}}, is_raised);
@@ -31,19 +31,19 @@ class VersionCheck : public ::testing::Test {
   UpgradeCheck check_{verdicts_};
 };
 
-TEST_F(VersionCheck, ANewRecordNeedsTheRaisedVersion) {
+TEST_F(ClusterVersionCheck, ANewRecordNeedsTheRaisedVersion) {
   Write(SetTimeFloor{1}, true);
   EXPECT_EQ(found(), "");
   Write(SetTimeFloor{1}, false);
   EXPECT_EQ(found(), "VER-1");
 }
 
-TEST_F(VersionCheck, TheRiseNeedsEveryMemberConnected) {
+TEST_F(ClusterVersionCheck, TheRiseNeedsEveryMemberConnected) {
   LogTheRise(Term(1));
   EXPECT_EQ(found(), "VER-2");
 }
 
-TEST_F(VersionCheck, TheRiseNeedsTheSupportOfEachMembersCurrentBoot) {
+TEST_F(ClusterVersionCheck, TheRiseNeedsTheSupportOfEachMembersCurrentBoot) {
   ConnectPeer(BootNumber(1), kClusterVersion2);
   LogTheRise(Term(1));
   EXPECT_EQ(found(), "");
