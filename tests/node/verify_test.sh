@@ -5,7 +5,8 @@ set -eu
 quorate=$(realpath "$1")
 work=$(mktemp -d)
 cd "$work"
-"$quorate" verify --phases 3 --seconds 5 --port 17501 || { cat quorate-verify/*.log; exit 1; }
+"$quorate" verify --phases 3 --seconds 5 --port 17501 >out || { cat out quorate-verify/*.log; exit 1; }
+grep ' [1-9][0-9][0-9]* transactions, .* [1-9][0-9][0-9]* multi-key commands, .* [1-9][0-9]* lock grants' out || { cat out; exit 1; }
 
 "$quorate" verify --port 17501 >out 2>&1 &
 verify=$!
@@ -27,9 +28,13 @@ while [ -d quorate-verify ] && ! grep -q 'data and logs are kept in' out; do
   number=$((number + 1))
   "$quorate" del own:0:$number --ns verified --dir quorate-verify >/dev/null 2>&1 || true
   "$quorate" put carried:$((number % 200)) 0 --ns verified --dir quorate-verify >/dev/null 2>&1 || true
+  for key in bank:2:0:0 group:2:0:0; do
+    "$quorate" put $key 123456 --ns verified --dir quorate-verify >/dev/null 2>&1 || true
+  done
   sleep 0.02
 done
 code=0
 wait $verify || code=$?
-[ $code -eq 1 ] && grep -q 'LOST: .* is absent' out && grep -q 'NOT LINEARIZABLE.*carried' out || { echo "FAILED: it has not noticed, and ended with $code"; cat out; exit 1; }
+[ $code -eq 1 ] && grep -q 'LOST: .* is absent' out && grep -q 'NOT LINEARIZABLE.*carried' out &&
+  grep -q 'NOT SERIALIZABLE: bank:2:0' out && grep -q 'NOT ATOMIC: group:2:0' out || { echo "FAILED: it has not noticed, and ended with $code"; cat out; exit 1; }
 cd / && rm -rf "$work"

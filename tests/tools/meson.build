@@ -10,3 +10,14 @@ test('docs_test', py, args: [files('docs_test.py'), quorate_sim], suite: 'tools'
 # The outages of record, with and without what they tell of.
 test('outages_test', py, args: [files('outages_test.py'), quorate_sim], suite: 'tools', timeout: 300)
 test('links_test', py, args: files('links_test.py'), suite: 'unit')
+# The checkers of `quorate verify`.
+test(
+  'verify_checks_test',
+  executable(
+    'verify_checks_test',
+    'verify_checks_test.cc',
+    dependencies: [cli_dep, gtest_dep, gtest_main_dep],
+    override_options: test_options,
+  ),
+  suite: 'unit',
+)

@@ -39,9 +39,9 @@ constexpr Topic kTopics[] = {
      "dev down\ndev down --wipe"},
     {"verify", "[--phases 4] [--seconds 8]", "test the guarantees of a real cluster under faults",
      "Starts a temporary cluster, then kills, pauses and partitions its nodes while a namespace\n"
-     "switches between strong and eventual mode. Checks that no acknowledged write is lost and "
-     "that\n"
-     "strong operations are linearizable. If a check fails, the cluster's directory is kept.\n"
+     "switches between strong and eventual mode. Checks that no acknowledged write is lost,\n"
+     "strong operations are linearizable, transactions are strictly serializable, and a lock has\n"
+     "one holder at a time. If a check fails, the cluster's directory is kept.\n"
      "  --phases N   number of phases; they alternate between strong and eventual mode\n"
      "  --seconds N  duration of each phase after its mode switch\n"
      "  --clients N  number of concurrent clients (default 8)\n"

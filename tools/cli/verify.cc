@@ -13,6 +13,7 @@
 #include "tools/cli/interrupt.h"
 #include "tools/cli/verify_clients.h"
 #include "tools/cli/verify_faults.h"
+#include "tools/cli/verify_workloads.h"
 
 namespace quorate::cli {
 namespace {
@@ -41,9 +42,11 @@ struct PhaseReport {
   std::uint64_t shared_operations = 0;   // 0: there is no order to look for
   std::uint64_t carried_operations = 0;  // through all switches; of the last phase
   std::vector<std::string> broken = {};  // promises
+  std::optional<WorkloadReport> workloads = std::nullopt;  // since they were last checked
 };
 
 void PrintPhase(const PhaseReport& report, Form form) {
+  const WorkloadReport workloads = report.workloads.value_or(WorkloadReport());
   if (form == Form::kJson) {
     return PrintJsonLine({{"mode", report.mode},
                           {"switched_ms", report.switched_ms},
@@ -54,6 +57,9 @@ void PrintPhase(const PhaseReport& report, Form form) {
                           {"converged_ms", report.converged_ms},
                           {"shared_operations", report.shared_operations},
                           {"carried_operations", report.carried_operations},
+                          {"transactions", workloads.transactions},
+                          {"multi_key_operations", workloads.multi_key_operations},
+                          {"lock_grants", workloads.lock_grants},
                           {"broken", report.broken}});
   }
   std::printf(
@@ -66,6 +72,14 @@ void PrintPhase(const PhaseReport& report, Form form) {
     if (report.shared_operations > 0) {
       std::printf("; %llu operations on shared keys, linearizable",
                   static_cast<unsigned long long>(report.shared_operations));
+    }
+    if (report.workloads) {
+      std::printf(
+          "\n          %lld transactions, strictly serializable; %lld multi-key commands, atomic; "
+          "%lld lock grants, exclusive",
+          static_cast<long long>(workloads.transactions),
+          static_cast<long long>(workloads.multi_key_operations),
+          static_cast<long long>(workloads.lock_grants));
     }
     if (report.carried_operations > 0) {
       std::printf("\nacross all switches: %llu operations, linearizable",
@@ -87,6 +101,7 @@ class Verification {
     const std::vector<Endpoint> nodes = cluster.Clients();
     for (std::int64_t i = 0; i < settings.clients; ++i) {
       registers_.push_back(std::make_unique<RegisterClient>(nodes, i, orders_, recorder_));
+      workload_clients_.push_back(std::make_unique<WorkloadClient>(nodes, i, orders_, workloads_));
       if (i % 2 == 0)
         ledgers_.push_back(std::make_unique<LedgerClient>(nodes, i, orders_, carried_));
     }
@@ -133,6 +148,9 @@ class Verification {
       if (absl::Status read = ReadCarried(); !read.ok()) return read;
       report.carried_operations = CheckHistory("history-carried", carried_.Text(), report);
     }
+    if (phase % 2 == 1 || phase == settings_.phases) {
+      if (absl::Status checked = CheckWorkloads(phase, report); !checked.ok()) return checked;
+    }
     PrintPhase(report, form_);
     broken_ += static_cast<int>(report.broken.size());
     return absl::OkStatus();
@@ -164,14 +182,33 @@ class Verification {
   absl::Status ReadCarried() {
     if (absl::Status switched = SwitchTo("strong"); !switched.ok()) return switched;
     carried_.EndEventualWrites();
+    return ReadFinalState(carried_);
+  }
+
+  // Requires: the namespace is strong.
+  template <typename History>
+  absl::Status ReadFinalState(History& history) {
     for (const Clock::time_point start = Clock::now(); Since(start) < kSwitchTime.count();
          Sleep(50)) {
       if (WasInterrupted()) return Interrupted();
-      absl::StatusOr<Connection> connection = LookInto(cluster_.nodes()[0]);
-      if (connection.ok() && carried_.ReadAll(*connection)) return absl::OkStatus();
+      std::optional<Connection> connection =
+          Reach(cluster_.Clients(), 0, {"NS.USE", kVerifiedSpace, "strong"});
+      if (connection && history.ReadAll(*connection)) return absl::OkStatus();
     }
     return absl::DeadlineExceededError(
         "the cluster does not serve linearizable reads after all faults have ended");
+  }
+
+  // Requires: the namespace is strong, and the clients are at rest.
+  absl::Status CheckWorkloads(std::int64_t phase, PhaseReport& report) {
+    if (absl::Status read = ReadFinalState(workloads_); !read.ok()) return read;
+    const WorkloadReport& checked = report.workloads.emplace(workloads_.Check());
+    report.broken.insert(report.broken.end(), checked.violations.begin(), checked.violations.end());
+    if (checked.evidence.empty()) return absl::OkStatus();
+    const std::string path = absl::StrCat(cluster_.folder(), "/history-workloads-", phase, ".txt");
+    std::ofstream(path) << checked.evidence;
+    absl::StrAppend(&report.broken.back(), " (histories in ", path, ")");
+    return absl::OkStatus();
   }
 
   // Nobody writes: each node has to show the same, and nothing that was acknowledged may be missing.
@@ -179,6 +216,9 @@ class Verification {
     orders_.writes = false;
     for (const auto& ledger : ledgers_) {
       while (!ledger->is_at_rest()) Sleep(5);
+    }
+    for (const auto& client : workload_clients_) {
+      while (!client->is_at_rest()) Sleep(5);
     }
     for (const auto& client : registers_) {
       while (!client->is_at_rest()) Sleep(5);
@@ -276,6 +316,8 @@ class Verification {
   Orders orders_;
   Recorder recorder_;
   CarriedHistory carried_;
+  WorkloadHistories workloads_;
+  std::vector<std::unique_ptr<WorkloadClient>> workload_clients_;
   std::vector<std::unique_ptr<LedgerClient>> ledgers_;
   std::vector<std::unique_ptr<RegisterClient>> registers_;
   int broken_ = 0;

@@ -8,6 +8,7 @@
 //       for one order of all phases, in which only the writes of one eventual era are free among each other.
 //     always: writers have keys of their own, most of them written once. At the end of a phase all rows of all nodes are read:
 //       they are equal, what was acknowledged is there, and what was refused is not.
+//     transactions, multi-key commands and locks: see verify_workloads.h. They are checked after each strong phase and the last.
 // Errors: a violation is a result, with the history in a file; a status is that the cluster could not be driven.
 #pragma once
 #include <cstdint>

@@ -21,7 +21,8 @@ constexpr std::size_t kWritesAtANode = 1'000;
 constexpr int kOperationMs = 3'000;
 constexpr milliseconds kPause{2};  // the history is to be checked in seconds, too
 
-// To the nodes in turn. nullopt: nobody is there, or lets us in.
+}  // namespace
+
 std::optional<Connection> Reach(std::vector<Endpoint> nodes, std::int64_t turn,
                                 const std::vector<std::string_view>& use) {
   std::rotate(nodes.begin(), nodes.begin() + turn % static_cast<std::int64_t>(nodes.size()),
@@ -33,12 +34,9 @@ std::optional<Connection> Reach(std::vector<Endpoint> nodes, std::int64_t turn,
   return *std::move(connection);
 }
 
-// Whether nobody knows what became of a write that was answered so.
 bool IsUnknown(const absl::StatusOr<RespReply>& reply) {
   return !reply.ok() || (reply->is_error() && reply->text.starts_with("INDOUBT"));
 }
-
-}  // namespace
 
 void Recorder::Write(std::int64_t process, const char* type, const char* what,
                      const std::string& value) {

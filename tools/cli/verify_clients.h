@@ -15,6 +15,13 @@ namespace quorate::cli {
 
 inline constexpr const char* kVerifiedSpace = "verified";
 
+// Connects to the first node that replies, starting at `turn`, and sends `use`. nullopt: it failed.
+std::optional<Connection> Reach(std::vector<Endpoint> nodes, std::int64_t turn,
+                                const std::vector<std::string_view>& use);
+
+// Whether this reply leaves the outcome of a write unknown.
+bool IsUnknown(const absl::StatusOr<RespReply>& reply);
+
 // What the clients are to do. Written by one thread, read by all.
 struct Orders {
   std::atomic<std::int64_t> strong_phase = 0;  // the namespace is strong; 0: it is not, or changes
