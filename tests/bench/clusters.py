@@ -18,12 +18,15 @@ KEYS = 20_000
 VALUE_BYTES = 256
 
 
-def options(about, **numbers):
-    """The command line: what all benchmarks take, and `numbers` with their defaults."""
+def options(about, paths=None, **numbers):
+    """The command line: what all benchmarks take, optional `paths` with their help texts, and `numbers` with their defaults."""
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # the nodes are ended on the way out
     parser = argparse.ArgumentParser(description=about)
     parser.add_argument('--build', type=pathlib.Path, default=ROOT / 'build-package', help='build directory (default: build-package)')
     parser.add_argument('--dir', default='/var/tmp', help='directory on the disk to measure (default: /var/tmp)')
+    for name, text in {'node': "quorate-node to measure (default: the build directory's)",
+                       'cli': "quorate program that generates the load (default: the build directory's)", **(paths or {})}.items():
+        parser.add_argument(f'--{name}', type=pathlib.Path, help=text)
     for name, default in {'port': 19001, **numbers}.items():
         parser.add_argument(f'--{name}', type=int, default=default, help=f'default: {default}')
     return parser.parse_args()
@@ -80,7 +83,7 @@ class Cluster(contextlib.ExitStack):
         self.processes.append(process.pid)
 
     def quorate(self, *words, **how):
-        return run(self.given.build / 'tools/cli/quorate', *words, **how)
+        return run(self.given.cli or self.given.build / 'tools/cli/quorate', *words, **how)
 
     def resp_load(self, places, load, *more):
         return json.loads(self.quorate('bench', 'set' if load.writes else 'get', '--at', ','.join(places), '--clients', load.clients,
@@ -98,9 +101,12 @@ class Cluster(contextlib.ExitStack):
 
 class Quorate(Cluster):
     def start(self):
-        self.dev('up', '--port', self.given.port)
+        self.dev('up', '--port', self.given.port, '--program', self.program())
         self.callback(self.dev, 'down', '--wipe')
         self.processes = self.running()
+
+    def program(self):
+        return self.given.node or self.given.build / 'node/quorate-node'
 
     def dev(self, *words, **how):
         return self.quorate('dev', *words, '--dir', self.folder / 'cluster', **how)
@@ -118,6 +124,11 @@ class Quorate(Cluster):
         """At the leader, as with the others; with --spread 1 at all nodes."""
         more = {'stale get': ['--stale'], 'eventual put': ['--ns', 'carts']}.get(load.what, [])
         return self.resp_load(self.places if self.given.spread else [self.places[self.leader()]], load, *more)
+
+
+class ReleasedQuorate(Quorate):
+    def program(self):
+        return self.given.released_node
 
 
 class Etcd(Cluster):

@@ -16,7 +16,8 @@ class Load(collections.namedtuple('Load', 'what clients depth')):
 
 
 Figures = collections.namedtuple('Figures', 'a_second p50_ms p99_ms cpu_us resident_mb written')
-SYSTEMS = {'Quorate': clusters.Quorate, 'etcd': clusters.Etcd, 'Redis': clusters.Redis}
+PEERS = {'etcd': clusters.Etcd, 'Redis': clusters.Redis}
+RELEASED = 'Quorate, released'
 # Writes first: they leave what is read.
 LOADS = [Load(what, clients, depth) for what in ('strong put', 'linearizable get', 'stale get', 'eventual put')
          for depth in (1, 16) for clients in (1, 64, 256)]
@@ -34,11 +35,11 @@ def measure(cluster, load):
                    (cluster.written_bytes() - written) / said['sent'])
 
 
-def one_round(given):
+def one_round(given, systems):
     """All are up at once, so that what is compared is measured within seconds: the machine has slow minutes."""
     with contextlib.ExitStack() as stack:
         up = {}
-        for name, kind in SYSTEMS.items():
+        for name, kind in systems:
             own = copy.copy(given)
             own.port += 10 * len(up)
             up[name] = stack.enter_context(kind(own))
@@ -66,11 +67,27 @@ def bars(medians):
             ('CPU time per strong write, all nodes, µs', put.cpu_us, 45, False)]
 
 
+def compare_with_release(found):
+    """Prints the current node's results divided by the released node's, round by round."""
+    def ratios(load, name):
+        return [getattr(new, name) / getattr(old, name) for new, old in zip(found[load, 'Quorate'], found[load, RELEASED])]
+
+    names = ('a_second', 'p50_ms', 'p99_ms', 'cpu_us', 'resident_mb')
+    rows = [[*load, *(f'{statistics.median(ratios(load, name)):.2f}' for name in names),
+             f'{min(ratios(load, "a_second")):.2f} to {max(ratios(load, "a_second")):.2f}'] for load in LOADS]
+    means = [statistics.geometric_mean(statistics.median(ratios(load, name)) for load in LOADS) for name in names]
+    clusters.table(['current / released', 'clients', 'depth', 'requests/s', 'p50', 'p99', 'CPU', 'RSS', 'requests/s, all rounds'],
+                   [*rows, ['geometric mean', '', '', *(f'{mean:.2f}' for mean in means), '']])
+
+
 def main():
-    given = clusters.options(__doc__, rounds=3, seconds=2, spread=0)
+    given = clusters.options(__doc__, {'released-node': 'also measure this quorate-node, and compare the current one with it'},
+                             rounds=3, seconds=2, spread=0, peers=1)
+    versions = [('Quorate', clusters.Quorate), *([(RELEASED, clusters.ReleasedQuorate)] if given.released_node else [])]
     found = collections.defaultdict(list)
     for number in range(1, given.rounds + 1):
-        for load, name, figures in one_round(given):
+        versions.reverse()  # neither always runs first
+        for load, name, figures in one_round(given, [*versions, *(PEERS.items() if given.peers else [])]):
             clusters.progress(f'round {number} of {given.rounds}: {load.what}, {load.clients} x {load.depth}, {name}: '
                               f'{figures.a_second} requests/s')
             found[load, name].append(figures)
@@ -78,6 +95,10 @@ def main():
     clusters.table(['load', 'clients', 'depth', 'system', 'requests/s', 'p50 ms', 'p99 ms', 'CPU µs', 'RSS MB', 'disk bytes'],
                    [[*load, name, round(one.a_second), f'{one.p50_ms:.2f}', f'{one.p99_ms:.1f}', f'{one.cpu_us:.1f}',
                      round(one.resident_mb), round(one.written) if load.writes else ''] for (load, name), one in medians.items()])
+    if given.released_node:
+        compare_with_release(found)
+    if not given.peers:
+        return
     clusters.table(['at 256 clients', 'result', 'target', ''],
                    [[what, f'{figure:.2f}', f'{"≥" if more else "≤"} {bar}', 'met' if (figure >= bar) == more else 'MISSED']
                     for what, figure, bar, more in bars(medians)])

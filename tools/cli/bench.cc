@@ -20,6 +20,30 @@ constexpr Duration kWarmUp = Milliseconds(500);
 constexpr std::string_view kWaitMs = "2000";
 constexpr std::size_t kRoomBytes = 256 << 10;
 
+struct BenchWorkload {
+  std::string_view name;
+  std::string_view key_prefix;
+  // One operation. kKeyWord and kValueWord are replaced. The last reply decides its result.
+  std::vector<std::vector<std::string_view>> commands;
+};
+constexpr std::string_view kKeyWord = "<key>";
+constexpr std::string_view kValueWord = "<value>";
+
+const BenchWorkload* FindBenchWorkload(std::string_view name) {
+  static const std::vector<BenchWorkload> workloads = {
+      {"set", "key:", {{"SET", kKeyWord, kValueWord}}},
+      {"get", "key:", {{"GET", kKeyWord}}},
+      {"incr", "nkey:", {{"INCR", kKeyWord}}},
+      {"append", "akey:", {{"APPEND", kKeyWord, kValueWord}}},
+      {"getex", "key:", {{"GETEX", kKeyWord, "EX", "3600"}}},
+      {"set-xx", "key:", {{"SET", kKeyWord, kValueWord, "XX"}}},
+      {"multi", "mkey:", {{"MULTI"}, {"INCR", kKeyWord}, {"EXPIRE", kKeyWord, "3600"}, {"EXEC"}}},
+  };
+  const auto found = std::find_if(workloads.begin(), workloads.end(),
+                                  [name](const BenchWorkload& one) { return one.name == name; });
+  return found == workloads.end() ? nullptr : &*found;
+}
+
 // How long the reply at the beginning is; 0: it has not arrived in full. Of the short kinds nothing is copied.
 std::size_t SizeOfReply(std::string_view bytes) {
   const std::size_t end = bytes.find("\r\n");
@@ -59,6 +83,7 @@ class LoadConnection final : public Waiter {
   std::string rest_;
   std::deque<MonoTime> due_;
   std::size_t unconfirmed_ = 0;  // of `due_`: answered, and the WAIT behind them is not
+  std::size_t replies_ = 0;      // received for the oldest operation
   bool waits_ = false;
   bool is_broken_ = false;
 };
@@ -67,6 +92,7 @@ class Load {
  public:
   Load(const BenchSettings& settings, Poller poller)
       : settings_(settings),
+        workload_(*FindBenchWorkload(settings.what)),
         poller_(std::move(poller)),
         nodes_(settings.nodes),
         value_(static_cast<std::size_t>(settings.value_bytes), 'v'),
@@ -114,13 +140,11 @@ class Load {
   std::string_view NextCommand() {
     const std::uint64_t key = Mix(++sent_) % static_cast<std::uint64_t>(settings_.keys);
     command_.clear();
-    const std::string name = absl::StrCat("key:", key);
-    if (settings_.what == "get") {
-      WriteRequest({"GET", name}, command_);
-    } else if (settings_.what == "incr") {
-      WriteRequest({"INCR", "n" + name}, command_);
-    } else {
-      WriteRequest({"SET", name, value_}, command_);
+    const std::string name = absl::StrCat(std::string(workload_.key_prefix), key);
+    for (std::vector<std::string_view> words : workload_.commands) {
+      std::replace(words.begin(), words.end(), kValueWord, std::string_view(value_));
+      std::replace(words.begin(), words.end(), kKeyWord, std::string_view(name));
+      WriteRequest(words, command_);
     }
     return command_;
   }
@@ -134,6 +158,7 @@ class Load {
   }
 
   const BenchSettings& settings() const { return settings_; }
+  std::size_t replies_per_operation() const { return workload_.commands.size(); }
   MonoTime now() const { return now_; }
   std::vector<char>& room() { return room_; }
   Poller& poller() { return poller_; }
@@ -217,6 +242,7 @@ class Load {
   }
 
   const BenchSettings settings_;
+  const BenchWorkload& workload_;
   Poller poller_;
   std::vector<Endpoint> nodes_;  // that answered
   const std::string value_;
@@ -257,6 +283,8 @@ void LoadConnection::OnReply(std::string_view reply) {
     return Begin();
   }
   if (due_.empty()) return;  // last words of a server that hangs up
+  if (++replies_ < load_.replies_per_operation()) return;
+  replies_ = 0;
   if (settings.wait > 0 && reply[0] != '-') {
     ++unconfirmed_;
     return;
@@ -307,6 +335,8 @@ void LoadConnection::OnReady(Readiness ready) {
 }
 
 }  // namespace
+
+bool IsBenchWorkload(std::string_view name) { return FindBenchWorkload(name) != nullptr; }
 
 absl::StatusOr<BenchResult> RunBench(const BenchSettings& settings) {
   absl::StatusOr<Poller> poller = Poller::Make({});

@@ -7,6 +7,7 @@
 #pragma once
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -16,11 +17,13 @@ namespace quorate::cli {
 
 inline constexpr std::int64_t kMostRate = 1'000'000;
 
+bool IsBenchWorkload(std::string_view name);
+
 struct BenchSettings {
   std::vector<Endpoint> nodes;
   Credentials as;
   std::string space;
-  std::string what = "set";  // or get, incr
+  std::string what = "set";  // see IsBenchWorkload
   std::int64_t clients = 64;
   std::int64_t depth = 1;
   std::int64_t seconds = 5;

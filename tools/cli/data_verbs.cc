@@ -84,8 +84,8 @@ BenchSettings TakeBench(Args& args, const Asking& asking) {
   settings.reads_stale = args.Has("--stale");
   settings.what = args.WordOr("set");
   args.End();
-  if (settings.what != "set" && settings.what != "get" && settings.what != "incr")
-    throw Usage("bench: expected set, get or incr");
+  if (!IsBenchWorkload(settings.what))
+    throw Usage("bench: expected set, get, incr, append, getex, set-xx or multi");
   if (settings.clients < 1 || settings.depth < 1 || settings.seconds < 1 || settings.keys < 1)
     throw Usage("bench: --clients, --depth, --seconds and --keys must be at least 1");
   if (settings.rate > kMostRate) throw Usage(absl::StrCat("--rate: must be at most ", kMostRate));

@@ -81,7 +81,9 @@ constexpr Topic kTopics[] = {
      "NODE is a node ID and HOST:PORT a peer address. Initialize a new node with\n"
      "`quorate-node join` and start it before adding it; see docs/operate/members.md.",
      "members\nmembers replace 2 4 10.0.0.4:7101 --lost --watch"},
-    {"bench", "[set|get|incr]", "measure throughput and latency",
+    {"bench", "[set|get|incr|…]", "measure throughput and latency",
+     "Further workloads: append, getex, set-xx, and multi (INCR and EXPIRE in one transaction).\n"
+     "get, getex and set-xx use the keys that set writes.\n"
      "  --clients 64    number of connections\n"
      "  --depth 1       pipeline depth: commands in flight per connection\n"
      "  --rate N        instead of --depth, send N commands per second without waiting for "

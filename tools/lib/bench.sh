@@ -1,8 +1,9 @@
 # shellcheck shell=sh
-# tools/lib/bench.sh — `tools/dev bench`. Sourced by tools/dev after setup.sh.
+# tools/lib/bench.sh — `tools/dev bench`. Sourced by tools/dev after setup.sh; uses upgrade.sh.
 : "${root:?}"
 
-# run_cluster_bench NAME [--OPTION...] — runs on the package's programs.
+# run_cluster_bench NAME [--OPTION...] — runs on the package's programs. --with-release builds the last release's node with the
+# same optimization, and becomes --released-node.
 run_cluster_bench() {
   bench=$1
   shift
@@ -13,6 +14,15 @@ run_cluster_bench() {
     build_quietly build-package tests/bench/etcd_load
   fi
   build_quietly build-package node/quorate-node tools/cli/quorate
+  for option in "$@"; do
+    shift
+    if [ "$option" = --with-release ]; then
+      build_released build-package --prefix=/usr
+      set -- "$@" --released-node "$root/${released_tree:?}/build-package/node/quorate-node"
+    else
+      set -- "$@" "$option"
+    fi
+  done
   printf '\n== %s\n' "$bench"
   python3 "$root/tests/bench/${bench}_bench.py" "$@"
 }
@@ -31,7 +41,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' failover peers scale' # many minutes each: only when named
+  of_clusters=' contention failover peers scale' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;
