@@ -7,6 +7,7 @@ import contextlib
 import io
 import pathlib
 import re
+import subprocess
 import sys
 import tempfile
 import types
@@ -17,6 +18,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tools' / '
 import count_cases
 import mutant_ablations
 import mutant_builds
+import mutant_overlay
 import mutant_page
 import mutant_patches
 import mutant_refresh
@@ -347,8 +349,8 @@ class Tables(unittest.TestCase):
 
     def test_a_schedule_that_is_missing_or_finds_nothing_or_fails_without_the_bug_is_not_good(self):
         failing = result(code=1, caught_by='I-1')
-        for word, given in [('no scenario', {'schedule': None}), ('not found', {'schedule': result()}),
-                            ('not found', {'schedule': result(code=4, caught_by='GATE')}),
+        for word, given in [('no scenario', {'schedule': None}), ('misses bug', {'schedule': result()}),
+                            ('misses bug', {'schedule': result(code=4, caught_by='GATE')}),
                             ('refused', {'schedule': result(code=64, what='no such key')}),
                             ('control fails', {'control': failing}), ('control fails', {'control': result(code=4)})]:
             self.assertEqual((self.row(**given).schedule_word, self.row(**given).good), (word, False))
@@ -441,20 +443,22 @@ class Ablations(InFolder):
         self.assertEqual(lines[1:3], ['    by another run: x (13 → 17)', '    lost: y'])
         self.assertRegex(lines[3], '^without I-8: 1 of 1 still found by the same run, 0 by another, 0 lost; now caught by I-1')
 
-    def test_the_page_has_every_mutant_the_control_what_waits_and_what_is_lost(self):
+    def test_the_page_has_the_totals_the_survivors_the_control_what_waits_and_what_is_lost(self):
         self.row.schedule, self.row.control = result(code=1, caught_by='I-2'), result()
-        rows = [mutant_tables.Row('control', suite=result(seeds=5000)), self.row]
+        rows = [mutant_tables.Row('control', suite=result(seeds=5000)), self.row,
+                mutant_tables.Row('y', self.row.mutant, result(), self.row.schedule, self.row.control)]
         faults = mutant_ablations.Losses('faults')
         faults.add('clocks', self.row, (mutant_ablations.KEPT, result(code=1, caught_by='I-7')))
-        page = mutant_page.page_of(rows, [self.losses(), faults], {'C02': 'no leases'}, 1)
+        page = mutant_page.page_of(rows, [self.losses(), faults], {'C02': 'no leases'}, mutants.parse_arguments(['--seeds', '100']))
         for line in ['The unpatched control survived 5000 simulations.',
-                     '| X01 | [x](../../tests/mutants/x.patch) | two is three | E | 13 |',
-                     '(expected I-1 I-2) | ok I-2 | - |', '| C02 | no leases |',
+                     'mutants --seeds 100 --markdown', 'for up to 100 seeds.', '| all | 2 | 2 | 1 | 13 | 0 |',
+                     '| [X01](../../tests/mutants/y.patch) | E | two is three | fails I-2 |', '| C02 | no leases |',
                      '| I-7 | 2 | 0 | 1: x (13 → 17) | 1: y | LIVE-1 |',
                      '| I-8 | 1 | 1 | 0 | 0 | I-1 |', 'does not change which run finds a mutant: clocks.']:
             self.assertIn(line, page)
+        self.assertNotIn('x.patch', page)
         nothing = [mutant_ablations.Losses(kind) for kind in mutant_ablations.KINDS]
-        self.assertNotIn('## Without', mutant_page.page_of(rows, nothing, {}, 1))
+        self.assertNotIn('## Without', mutant_page.page_of(rows, nothing, {}, mutants.parse_arguments([])))
 
 
 class Kills(InFolder):
@@ -498,6 +502,40 @@ class CopyOfTheTree(InFolder):
         self.assertEqual(code, 0, said)
 
 
+class Overlays(InFolder):
+    """A project in which one source calls a function of another that the compiler would inline in their unity object."""
+    FILES = {
+        'meson.build': "project('p', 'cpp', default_options: ['unity=on'])\nsubdir('engine')\nsubdir('sim')\n",
+        'meson_options.txt': "option('tests', type: 'feature')\n",
+        'engine/meson.build': "engine = static_library('engine', 'a.cc', 'b.cc', pic: false, include_directories: '..')\n",
+        'engine/replica.h': '#pragma once\nconstexpr int kFactor = 10;\nint A();\nint B();\n',
+        'engine/a.cc': 'int A();\nint A() { return 1; }\n',
+        'engine/b.cc': '#include "engine/replica.h"\nint B() { return kFactor * A(); }\n',
+        'sim/meson.build': "executable('quorate-sim', 'main.cc', link_with: engine, include_directories: '..')\n",
+        'sim/main.cc': '#include "engine/replica.h"\nint main() { return A() + B(); }\n',
+    }
+
+    def test_a_patch_reaches_every_caller_and_no_other_mutant(self):
+        for path, text in self.FILES.items():
+            self.write(f'project/{path}', text)
+        builds = mutant_builds.Builds(1, work=self.folder / 'work', root=self.folder / 'project')
+        overlay = mutant_overlay.Overlay(builds, mutant_overlay.MIN_MUTANTS_TO_PRECOMPILE)
+
+        def exit_code(*edits):
+            sources = {**builds.base, **{path: builds.base[path].replace(old, new) for path, old, new in edits}}
+            return subprocess.run([overlay.build(sources)], check=False).returncode
+
+        self.assertEqual(exit_code(('engine/a.cc', b'1', b'2')), 22)
+        self.assertEqual(exit_code(('engine/replica.h', b'10', b'20')), 21)
+        self.assertEqual(exit_code(('engine/b.cc', b'*', b'-')), 10)
+        self.assertEqual(exit_code(('engine/a.cc', b'1', b'3'), ('engine/b.cc', b'*', b'+')), 16)
+        # This name clashes with one in the precompiled header, which a.cc does not include.
+        self.assertEqual(exit_code(('engine/a.cc', b'int A() { return 1', b'static int kFactor = 4;\nint A() { return kFactor')), 44)
+        self.assertEqual(exit_code(), 11)
+        with self.assertRaisesRegex(mutant_builds.BuildError, 'engine/a.cc:2'):
+            exit_code(('engine/a.cc', b'1', b'undeclared'))
+
+
 class CommandLine(unittest.TestCase):
     def refuses(self, words, reason):
         told = io.StringIO()
@@ -514,7 +552,7 @@ class CommandLine(unittest.TestCase):
         self.refuses(['--ablate', 'everything'], "invalid choice: 'everything'")
         self.refuses(['--sample', '2', 'vote-not-persisted'], '--sample chooses the mutants itself')
         self.refuses(['--kill', 'control'], 'cannot be combined')
-        self.refuses(['--markdown', 'x', '--seeds', '5'], '--markdown is for all mutants')
+        self.refuses(['--markdown', 'x', 'vote-not-persisted'], '--markdown is for all mutants')
 
 
 class Cases(unittest.TestCase):

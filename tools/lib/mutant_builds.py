@@ -1,8 +1,8 @@
 """One tree in which one mutant after the other is built, and the programs that came out of it.
 
-Model: build/mutants/tree is a copy of the sources with one patch applied; the next patch touches only the files that
-differ, so ninja compiles little and ccache most of that. A program is kept, stripped, under the hash of the sources it
-was made from: build/mutants/bin/HASH. One process at a time uses the tree (a lock file); any number use the programs.
+Model: build/mutants/tree is a copy of the sources, in which the control and the mutants that patch a header are built
+(for the others, see mutant_overlay.py). A program is kept under the hash of the sources it was made
+from: build/mutants/bin/HASH. One process at a time uses the tree (a lock file); any number use the programs.
 """
 import contextlib
 import fcntl
@@ -11,6 +11,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+import threading
 
 from mutant_patches import ROOT, apply
 
@@ -20,12 +21,13 @@ ROOMS = ['engine', 'storage', 'net', 'sim']
 FILES = ['meson.build', 'meson_options.txt']
 ALSO = ['node', 'tools', 'tests', 'docs', 'CHANGELOG.md', 'LICENSE', 'README.md', 'SECURITY.md']
 NOT = 'tests/mutants/'
-MOST_PROGRAMS = 300
-# The compiler flags of the gate's build: ccache then has every object but the one that a patch changes.
+MOST_PROGRAMS = 400
+# The compiler flags of the gate's build: ccache then has every object of the control.
 OPTIONS = ['-Doptimization=1', '-Ddebug=false', '-Dwerror=true', '-Dtests=disabled']
 
 # Compilers that are running now, so that an interrupted run leaves none behind.
 running = set()
+stopping = threading.Event()
 
 
 class BuildError(Exception):
@@ -86,6 +88,8 @@ def sync(folder, wanted):
 
 def call(command, **options):
     """Runs a command to its end; (code, everything it said)."""
+    if stopping.is_set():
+        return 1, 'interrupted'
     with subprocess.Popen(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **options) as process:
         running.add(process)
         try:
@@ -149,11 +153,13 @@ class Builds:
         if code != 0:
             raise BuildError(said)
         os.replace(draft, program)
+        return target
 
     def drop_old(self):
-        programs = sorted((self.work / 'bin').glob('*'), key=lambda file: file.stat().st_mtime)
-        for program in programs[:-MOST_PROGRAMS]:
-            program.unlink(missing_ok=True)
+        with locked(self.work / 'tree.lock'):
+            programs = sorted((self.work / 'bin').glob('*'), key=lambda file: file.stat().st_mtime)
+            for program in programs[:-MOST_PROGRAMS]:
+                program.unlink(missing_ok=True)
 
 
 def keep(folder, files):

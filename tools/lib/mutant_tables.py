@@ -5,6 +5,12 @@ import statistics
 from mutant_runs import PASS, REFUSED, verdict_of
 
 KLASSES = 'EMH'
+SCHEDULE_PROBLEMS = {
+    'no scenario': 'it has no directed scenario',
+    'refused': 'its directed scenario is invalid',
+    'misses bug': 'its directed scenario does not expose the bug',
+    'control fails': 'its directed scenario also fails without the bug',
+}
 
 
 @dataclasses.dataclass
@@ -36,7 +42,7 @@ class Row:
         if self.schedule is None:
             return 'no scenario'
         if verdict_of(self.schedule) != 'found' or self.schedule['caught_by'] == 'GATE':
-            return 'refused' if self.schedule['code'] == REFUSED else 'not found'
+            return 'refused' if self.schedule['code'] == REFUSED else 'misses bug'
         if self.control is None or self.control['code'] != PASS:
             return 'control fails'
         return f'ok {self.schedule["caught_by"]}'

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Injects known bugs into the engine, one at a time, and checks that the simulator finds them.
 
-A mutant is a file tests/mutants/NAME.patch (see tests/mutants/README.md). Each is built in build/mutants/tree while the
+A mutant is a file tests/mutants/NAME.patch (see tests/mutants/README.md). Each is built in build/mutants while the
 previous one is simulated: first the standard scenarios until one fails, then its directed scenario, which must fail with
 the bug and pass without it. The control, the unpatched tree, must pass the same seeds. Verdicts are cached until their
 inputs change, so an interrupted run resumes.
@@ -18,6 +18,7 @@ import sys
 
 import mutant_ablations
 import mutant_builds
+import mutant_overlay
 import mutant_page
 import mutant_patches
 import mutant_refresh
@@ -75,8 +76,8 @@ def parse_arguments(argv):
     parser.add_argument('--ablate', choices=mutant_ablations.KINDS,
                         help='report which mutants are missed without each check or fault')
     arguments = parser.parse_args(argv)
-    if arguments.markdown and (arguments.names or arguments.seeds or arguments.ablate):
-        raise Usage('--markdown is for all mutants; it cannot be combined with names, --seeds or --ablate')
+    if arguments.markdown and (arguments.names or arguments.ablate):
+        raise Usage('--markdown is for all mutants; it cannot be combined with names or --ablate')
     if arguments.sample and arguments.names:
         raise Usage('--sample chooses the mutants itself; to name them, use --kill')
     if (arguments.kill or arguments.sample) and (arguments.markdown or arguments.ablate or CONTROL in arguments.names):
@@ -89,16 +90,17 @@ def parse_arguments(argv):
 class Bench:
     """Builds and runs what the table needs: the next program is built while this one is simulated."""
 
-    def __init__(self, arguments):
+    def __init__(self, arguments, mutant_count=1):
         self.arguments = arguments
         self.work = mutant_builds.WORK
         self.builds = mutant_builds.Builds(arguments.jobs)
+        self.overlay = mutant_overlay.Overlay(self.builds, mutant_count)
         suite = {path: content for path, content in mutant_builds.files_of(
             [path for path in mutant_runs.SUITES if (mutant_builds.ROOT / path).is_dir()]).items()
             if path.endswith('.json')}
         self.runs = mutant_runs.Simulations(mutant_runs.Verdicts(arguments.fresh), suite, arguments)
         self.suite_folder = mutant_builds.keep(self.work / 'suites', suite)
-        self.builder = concurrent.futures.ThreadPoolExecutor(1)
+        self.builder = concurrent.futures.ThreadPoolExecutor(arguments.jobs)
 
     def row_of(self, name, mutant, seeds, program, control):
         """`program`, `control`: futures of the programs. Without `control` only the standard scenarios are run."""
@@ -150,7 +152,7 @@ class Bench:
         self.add_schedule(row, program, control)
         if row.schedule_word.startswith('ok'):
             return 'its directed scenario', row.schedule
-        say(f'tests/mutants/{mutant.name}.json: {row.schedule_word}')
+        say(f'{mutant.name}: {mutant_tables.SCHEDULE_PROBLEMS[row.schedule_word]}; trying the standard scenarios')
         return 'the standard scenarios', self.runs.run_suite(program, self.suite_folder, self.arguments.seeds or mutant.seeds)
 
     def losses(self, kind, named):
@@ -197,14 +199,16 @@ class Bench:
     def build(self, name, sources):
         if not self.builds.program_of(sources).is_file():
             say(f'{name}: building …')
-        return self.builds.build(sources)
+        return self.overlay.build(sources)
 
     def stop(self):
         """Ends what is running, and waits for it."""
         self.builder.shutdown(wait=False, cancel_futures=True)
+        mutant_builds.stopping.set()
         for process in list(mutant_builds.running):
             process.terminate()
         self.builder.shutdown()
+        mutant_builds.stopping.clear()
 
 
 def check(good, bad, program, seeds=None):
@@ -296,7 +300,7 @@ def run_kills(bench, mutants):
 
 def run_all(named, arguments):
     longest = max([mutant.seeds for _, mutant in named if mutant], default=max(mutant_patches.SEEDS_OF_CLASS.values()))
-    bench = Bench(arguments)
+    bench = Bench(arguments, arguments.sample or len(named))
     if arguments.kill or arguments.sample:
         mutants = {name: mutant for name, mutant in named if mutant}
         if arguments.sample:
@@ -326,7 +330,7 @@ def run_all(named, arguments):
         print(line)
     if arguments.markdown:
         losses = [bench.known_losses(kind, rows) for kind in mutant_ablations.KINDS]
-        page = mutant_page.page_of(rows, losses, mutant_patches.waiting(), arguments.first_seed)
+        page = mutant_page.page_of(rows, losses, mutant_patches.waiting(), arguments)
         mutant_builds.write_atomically(pathlib.Path(arguments.markdown), page.encode())
     if any(row.error for row in rows):
         return SOFTWARE
