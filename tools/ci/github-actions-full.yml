@@ -1,7 +1,7 @@
 # The gate and the full test tier on GitHub Actions; copy it to .github/workflows/test.yml.
 #
 # A change runs the gate. The nightly run gives each part of `tools/dev test --full` a machine of its own.
-# The containers are privileged because tests create network namespaces and mounts.
+# The containers are privileged because tests create network namespaces and mounts; --init reaps the nodes that they kill.
 name: test
 on:
   push:
@@ -17,7 +17,7 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: debian:12
-      options: --privileged
+      options: --privileged --init
     steps:
       - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
       - uses: actions/checkout@v4
@@ -35,7 +35,7 @@ jobs:
     runs-on: ubuntu-latest
     container:
       image: debian:12
-      options: --privileged
+      options: --privileged --init
     strategy:
       fail-fast: false
       matrix:

@@ -43,9 +43,7 @@ jobs:
               scenarios=scenarios/smoke
               ;;
           esac
-          echo "first_seed=$first_seed" >>"$GITHUB_OUTPUT"
-          echo "seeds=$seeds" >>"$GITHUB_OUTPUT"
-          echo "scenarios=$scenarios" >>"$GITHUB_OUTPUT"
+          printf '%s\n' "first_seed=$first_seed" "seeds=$seeds" "scenarios=$scenarios" >>"$GITHUB_OUTPUT"
           echo "$seeds seeds from $first_seed: $scenarios" | tee -a "$GITHUB_STEP_SUMMARY"
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
@@ -78,6 +76,7 @@ jobs:
           SCENARIOS: ${{ needs.build.outputs.scenarios }}
         run: |
           chmod +x "$QUORATE_SIM"
+          # shellcheck disable=SC2086  # a list of words
           tools/ci/shard.sh "$SHARD" "$SHARDS" "$SEEDS" "$FIRST_SEED" results $SCENARIOS
       - uses: actions/upload-artifact@v4
         if: always()

@@ -11,13 +11,15 @@ packages_build="g++:command:${CXX:-g++} pkg-config:command:pkg-config meson:comm
   libgnutls28-dev:library:gnutls libssl-dev:library:libssl libsystemd-dev:library:libsystemd libjemalloc-dev:library:jemalloc"
 packages_test='libgtest-dev:library:gtest librapidcheck-dev:header:rapidcheck.h libbenchmark-dev:library:benchmark git:command:git'
 packages_clients='redis-server:command:redis-server redis-tools:command:redis-cli python3-redis:python:redis
-  python3-yaml:python:yaml libhiredis-dev:library:hiredis openssl:command:openssl npm:command:npm iproute2:command:ip'
+  python3-yaml:python:yaml libhiredis-dev:library:hiredis openssl:command:openssl npm:command:npm iproute2:command:ip
+  curl:command:curl'
 packages_format='clang-format:command:clang-format'
 packages_lint='clang-tidy:command:clang-tidy flake8:command:flake8 mypy:command:mypy shellcheck:command:shellcheck'
 packages_sanitizers='clang:command:clang++ libclang-rt-dev:sanitizer:address llvm:command:llvm-symbolizer'
 packages_try='redis-tools:command:redis-cli'
 packages_peers='etcd-server:command:etcd redis-server:command:redis-server libgrpc++-dev:library:grpc++'
 packages_package='dpkg-dev:command:dpkg-shlibdeps'
+packages_install='systemd-standalone-sysusers:command:systemd-sysusers' # the package depends on it
 
 # is_installed KIND NAME
 is_installed() {

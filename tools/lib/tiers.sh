@@ -158,7 +158,7 @@ part_simulations() {
 }
 
 part_package() {
-  need_packages build test clients package
+  need_packages build test clients package install
   step 'build: g++ -O2' build_optimized node/quorate-node tools/cli/quorate sim/quorate-sim
   step 'tests: package' run_suites build-package --suite package
 }
