@@ -208,7 +208,9 @@ class Narrator {
     constexpr std::string_view kGroup = "group ";
     const std::size_t at = line.find(kGroup);
     if (at == std::string_view::npos) return;
-    Say(Cat(line.substr(0, at), "namespace ", line.substr(at + kGroup.size())));
+    const std::string_view rest = line.substr(at + kGroup.size());
+    const std::size_t end = std::min(rest.find_first_of(" :"), rest.size());
+    Say(Cat(line.substr(0, at), NameOfGroup(Cat("g", rest.substr(0, end))), rest.substr(end)));
   }
 
   void OfClient(std::string_view client, std::string_view rest) {

@@ -45,7 +45,9 @@ TEST(Story, ALeaderThatStepsDownIsToldAndOneThatDiesIsNotToldTwice) {
 TEST(Story, ChangesOfMembersAreTold) {
   const std::string story = Told(
       "1 1.000000000 the administrator asks n2 of group 1: n4 votes n5 goes\n"
-      "2 2.500000000 members of group 1 are now (1 2 3 4)\n");
+      "2 2.500000000 members of group 1 are now (1 2 3 4)\n"
+      "3 3.000000000 members of group 4294967295 are now (1 2 3 4)\n");
+  ExpectSays(story, "3.000 s  members of the system group are now (1 2 3 4)\n");
   ExpectSays(story, "1.000 s  the administrator asks n2 of namespace 1: n4 votes n5 goes\n");
   ExpectSays(story, "2.500 s  members of namespace 1 are now (1 2 3 4)\n");
 }
