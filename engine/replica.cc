@@ -5,86 +5,72 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "engine/request/eventual_requests.h"
+#include "engine/status/status.h"
 
 namespace quorate {
-namespace {
-
-GroupId GroupOf(const LogRecord& record) {
-  return std::visit(Match{
-                        [](const BootRecord&) { return kEveryGroup; },
-                        [](const SetTimeFloor&) { return kEveryGroup; },
-                        [](const auto& of_group) { return of_group.group; },
-                    },
-                    record);
-}
-
-}  // namespace
 
 Replica::Replica(const Recovered& recovered, const Options& options)
     : identity_(recovered.identity),
       boot_(Next(recovered.last_boot)),
       options_(options),
-      time_floor_(recovered.time_floor_ms) {
+      groups_(recovered, boot_),
+      heartbeats_(identity_.node),
+      time_(recovered, options) {
   REQUIRE(Validate(options).ok());
-  // A switch to strong expires keys up to the clock bound ahead of cluster time.
-  const auto bound_ms = static_cast<std::uint64_t>(options.era.clock.bound.ns / 1'000'000);
-  recovered_floor_ms_ =
-      std::max(recovered.time_floor_ms, std::max(recovered.expired_before_ms, bound_ms) - bound_ms);
-  for (const RecoveredGroup& group : recovered.groups) {
-    groups_.emplace(group.group, Raft(identity_.node, boot_, group));
-  }
-  const Raft* system = group(kSystemGroup);
-  REQUIRE(system != nullptr);
-  absl::StatusOr<Catalogue> catalogue = Catalogue::Decode(system->log().start().catalogue.bytes());
-  if (!catalogue.ok()) {
+  if (!system_.Recover(groups_.at(kSystemGroup))) {
     stopped_ = StopReason::kDataLoss;
     return;
   }
-  catalogue_ = *std::move(catalogue);
-  catalogue_bytes_ = system->log().start().catalogue;
-  replay_end_ = system->log().last().index;
   for (const RecoveredGroup& group : recovered.groups) {
-    NoteNextExpiry(group.group, group.start.generation, group.next_expiry_ms);
-    AddEra(group);
+    expiry_.SetNext(groups_, group.group, group.start.generation, group.next_expiry_ms);
+    modes_.Recover(view(), group);
     digests_.OnStateOpened(groups_.at(group.group), group.rows);
   }
 }
 
 const Effects& Replica::Start(Now now) {
-  REQUIRE(out_.last_seq_ == PersistSeq());
-  out_.effects_.clear();
+  REQUIRE(out_.last_write() == PersistSeq());
+  out_.ClearEffects();
   if (stopped_) {
     out_.Emit(Stop{*stopped_});
-    return out_.effects_;
+    return out_.effects();
   }
-  started_ = now.mono;
-  clock_.Start(now.mono);
-  clock_.RaiseFloor(recovered_floor_ms_, now.mono);
-  out_.Emit(Persist{});
+  time_.Start(now.mono);
+  out_.BeginStep();
   boot_write_ = out_.Record(BootRecord{boot_});
-  StepContext context = ContextAt(now);
-  FollowCalendar(now.mono);
-  for (auto& [id, raft] : groups_) {
-    raft.Start(context);
-    Touch(id);
+  StepContext step = StepAt(now);
+  ReplicaContext context = ContextOf(step);
+  time_.FollowCalendar(catalogue(), now.mono);
+  for (auto& [id, raft] : groups_.all()) {
+    raft.Start(step);
+    groups_.Touch(id);
   }
-  for (auto slot = eras_.begin(); slot != eras_.end(); ++slot) StartEra(context, slot);
+  modes_.eras().StartAll(context);
   Settle(context);
-  return Seal(now);
+  return EndStep(now);
 }
 
 const Effects& Replica::Step(Now now, const Input& input) {
-  out_.effects_.clear();
-  touched_.clear();
-  if (stopped_) return out_.effects_;
-  out_.Emit(Persist{});  // the step's write stands first; it is filled in, or taken out, at the end
-  StepContext context = ContextAt(now);
-  Take(context, input);
+  out_.ClearEffects();
+  groups_.BeginStep();
+  if (stopped_) return out_.effects();
+  out_.BeginStep();
+  StepContext step = StepAt(now);
+  ReplicaContext context = ContextOf(step);
+  Dispatch(context, input);
   Settle(context);
-  return Seal(now);
+  return EndStep(now);
 }
 
-StepContext Replica::ContextAt(Now now) {
+MonoTime Replica::NextWakeup() const {
+  if (stopped_) return kNever;
+  return std::min({heartbeats_.NextWakeup(options_), groups_.NextWakeup(), modes_.NextWakeup(),
+                   switches_.NextWakeup(), expiry_.NextWakeup(), forwarding_.NextWakeup(),
+                   digests_.NextWakeup(), time_.NextWakeup(groups_)});
+}
+
+StepContext Replica::StepAt(Now now) {
   return {.now = now,
           .options = options_,
           .peers = peers_,
@@ -93,448 +79,443 @@ StepContext Replica::ContextAt(Now now) {
           .boot_write = boot_write_,
           .space = space_,
           .disk_stalled = disk_stalled(now.mono),
-          .catalogue = catalogue_bytes_,
-          .sleepers = sleepers_,
-          .clock = clock_,
-          .expiries = expiries_};
+          .catalogue = system_.bytes(),
+          .sleepers = heartbeats_.sleepers(),
+          .clock = clock(),
+          .expiries = expiry_.expiries()};
 }
 
-bool Replica::disk_stalled(MonoTime now) const {
-  return !pending_writes_.empty() &&
-         now - pending_writes_.front().since > options_.election_timeout_min;
+ReplicaContext Replica::ContextOf(StepContext& step) {
+  return {step, identity_, boot_, groups_, catalogue(), time_.floor(), writes_.durable()};
 }
 
-const Era* Replica::era(GroupId group) const {
-  const auto raft = groups_.find(group);
-  if (raft == groups_.end() || raft->second.mode().mode != Mode::kEventual) return nullptr;
-  const auto found = eras_.find({group, raft->second.mode().era});
-  return found == eras_.end() || !found->second.era.based() ? nullptr : &found->second.era;
-}
-
-const Raft* Replica::group(GroupId group) const {
-  const auto found = groups_.find(group);
-  return found == groups_.end() ? nullptr : &found->second;
-}
-
-Raft* Replica::Find(GroupId group) {
-  const auto found = groups_.find(group);
-  return found == groups_.end() ? nullptr : &found->second;
-}
-
-void Replica::Touch(GroupId group) {
-  if (std::find(unsettled_.begin(), unsettled_.end(), group) == unsettled_.end())
-    unsettled_.push_back(group);
-  if (std::find(touched_.begin(), touched_.end(), group) == touched_.end())
-    touched_.push_back(group);
+ReplicaView Replica::view() const {
+  return {identity_, options_, peers_, groups_, catalogue(), clock(), writes_.durable()};
 }
 
 // ---- inputs ----------------------------------------------------------------------------------------------------
 
-void Replica::Take(StepContext& context, const Input& input) {
-  const auto to_group = [&](GroupId group, const auto& act) {
-    Raft* raft = Find(group);
-    if (raft == nullptr) return context.out.Drop(DropReason::kUnknownGroup);
-    Touch(group);
-    act(*raft);
-  };
-  std::visit(Match{
-                 [&](const LinkUp& in) { OnLinkUp(context, in); },
-                 [&](const LinkDown& in) {
-                   if (peers_.SessionOf(in.peer) != in.session) return;
-                   OnEraLinkDown(in.peer);
-                   peers_.Down(in.peer, in.session);
-                   WakeUp(context, sleepers_.With(in.peer));
-                 },
-                 [&](const FrameReceived& in) { OnFrame(context, in); },
-                 [&](const Wakeup&) { OnWakeup(context); },
-                 [&](const Persisted& in) { OnPersisted(context, in.upto); },
-                 // A failed sync is final: what lies behind it is neither there nor gone.
-                 [&](const PersistFailed&) { Halt(context, StopReason::kStorageFailed); },
-                 [&](const DiskSpace& in) {
-                   context.space = space_ = in.space;
-                   if (space_ == Space::kLow) {
-                     Forwarding::Context forwarding = ForwardingAt(context);
-                     forwarding_.OnSpaceLow(forwarding);
-                   }
-                   for (const GroupId group : GroupsLed()) {
-                     to_group(group, [&](Raft& raft) { raft.OfferLeadership(context); });
-                   }
-                 },
-                 [&](const LogRead& in) {
-                   to_group(in.group, [&](Raft& raft) { raft.OnLogRead(context, in); });
-                 },
-                 [&](const OriginRead& in) { OnOriginRead(context, in); },
-                 [&](const Prepared& in) { OnPrepared(context, in); },
-                 [&](const WasteFound& in) { OnWasteFound(context, in); },
-                 [&](const Merged& in) { OnMerged(context, in); },
-                 [&](const Applied& in) {
-                   NoteNextExpiry(in.group, in.generation, in.next_expiry_ms);
-                   to_group(in.group, [&](Raft& raft) {
-                     const Index before = raft.applied();
-                     raft.OnApplied(context, in);
-                     if (raft.applied() != before) digests_.OnApplied(context, raft, in.rows);
-                   });
-                   NoteExpired(context, in.group);
-                   OnEraApplied(context, in);
-                 },
-                 [&](const Answered& in) {
-                   if (!in.ok) return Halt(context, StopReason::kDataLoss);
-                   if (OnEraAnswered(context, in)) return;
-                   Forwarding::Context forwarding = ForwardingAt(context);
-                   forwarding_.OnQueryAnswered(forwarding, in);
-                 },
-                 [&](const SnapshotOpened& in) {
-                   to_group(in.group, [&](Raft& raft) { raft.OnSnapshotOpened(context, in); });
-                 },
-                 [&](const ChunkRead& in) {
-                   to_group(in.group, [&](Raft& raft) { raft.OnChunkRead(context, in); });
-                 },
-                 [&](const ChunkInstalled& in) {
-                   to_group(in.group, [&](Raft& raft) { raft.OnChunkInstalled(context, in); });
-                 },
-                 [&](const MapFlushed& in) { OnMapFlushed(context, in); },
-                 [&](const GenerationSwitched& in) {
-                   to_group(in.group, [&](Raft& raft) {
-                     raft.OnGenerationSwitched(context, in);
-                     if (raft.log().start().generation == in.generation)
-                       digests_.OnStateOpened(raft, in.rows);
-                   });
-                   NoteNextExpiry(in.group, in.generation, in.next_expiry_ms);
-                   OnMapReplaced(context, in);
-                 },
-                 [&](const ClientRequests& in) {
-                   ExpireRowsIfDue(context);
-                   Forwarding::Context forwarding = ForwardingAt(context);
-                   forwarding_.OnRequests(forwarding, in.requests);
-                 },
-                 [&](const TransferLeadership& in) {
-                   to_group(in.group, [&](Raft& raft) {
-                     // Without a target it is of who gives away his own lead, and may have done so by now.
-                     if (!raft.leads() && raft.leader() != NodeId() && in.target != NodeId())
-                       return raft.Send(context, raft.leader(), TransferRequest{in.target});
-                     if (!raft.StartTransfer(context, in.target))
-                       context.out.Drop(DropReason::kNotInThisRole);
-                   });
-                 },
-                 [&](const ChangeConfiguration& in) {
-                   to_group(in.group, [&](Raft& raft) {
-                     raft.ProposeConfiguration(context, in).IgnoreError();  // it counted why not
-                   });
-                 },
-             },
-             input);
+template <class Act>
+void Replica::InGroup(GroupId group, const Act& act) {
+  Raft* raft = groups_.Find(group);
+  if (raft == nullptr) return out_.Drop(DropReason::kUnknownGroup);
+  groups_.Touch(group);
+  act(*raft);
 }
 
-void Replica::OnLinkUp(StepContext& context, const LinkUp& up) {
-  const PeerLink link{up.peer, up.boot, up.session, context.now.mono};
-  if (up.peer == identity_.node || !peers_.Up(link)) {
-    return context.out.Drop(DropReason::kStaleLink);
-  }
-  WakeUp(context, sleepers_.With(up.peer));
-  SendNotices(context, link);
-  OnEraLinkUp(context, link);
-  Forwarding::Context forwarding = ForwardingAt(context);
-  for (auto& [id, raft] : groups_) {
+void Replica::Dispatch(ReplicaContext& context, const Input& input) {
+  StepContext& step = context.step;
+  EraTable& eras = modes_.eras();
+  const Match handlers{
+      [&](const LinkUp& in) { OnLinkUp(context, in); },
+      [&](const LinkDown& in) { OnLinkDown(context, in); },
+      [&](const FrameReceived& in) { OnFrame(context, in); },
+      [&](const Wakeup&) { OnWakeup(context); },
+      [&](const Persisted& in) { OnPersisted(context, in.upto); },
+      // After a failed sync, it is unknown which writes are on the disk.
+      [&](const PersistFailed&) { Halt(context, StopReason::kStorageFailed); },
+      [&](const DiskSpace& in) {
+        step.space = space_ = in.space;
+        if (space_ == Space::kLow) forwarding_.OnSpaceLow(context);
+        for (const GroupId group : groups_.Led())
+          InGroup(group, [&](Raft& raft) { raft.OfferLeadership(step); });
+      },
+      [&](const LogRead& in) { InGroup(in.group, [&](Raft& raft) { raft.OnLogRead(step, in); }); },
+      [&](const OriginRead& in) {
+        // An era reads only entries that its logs hold, and only this node compacts them.
+        if (!in.ok && eras.Find({in.group, in.era}) != nullptr)
+          return Halt(context, StopReason::kDataLoss);
+        eras.OnOriginRead(context, in);
+      },
+      [&](const Prepared& in) {
+        if (!in.ok) return Halt(context, StopReason::kStorageFailed);
+        eras.OnPrepared(context, in);
+      },
+      [&](const WasteFound& in) {
+        if (!in.ok) return Halt(context, StopReason::kStorageFailed);
+        eras.OnWasteFound(context, in);
+      },
+      [&](const Merged& in) {
+        if (!in.ok) return Halt(context, StopReason::kStorageFailed);
+        expiry_.SetNext(groups_, in.group, in.generation, in.next_expiry_ms);
+        eras.OnMerged(context, in);
+      },
+      [&](const Applied& in) { OnApplied(context, in); },
+      [&](const Answered& in) {
+        if (!in.ok) return Halt(context, StopReason::kDataLoss);
+        if (!AnswerEventualReads(context, eras, in)) forwarding_.OnQueryAnswered(context, in);
+      },
+      [&](const SnapshotOpened& in) {
+        InGroup(in.group, [&](Raft& raft) { raft.OnSnapshotOpened(step, in); });
+      },
+      [&](const ChunkRead& in) {
+        InGroup(in.group, [&](Raft& raft) { raft.OnChunkRead(step, in); });
+      },
+      [&](const ChunkInstalled& in) {
+        InGroup(in.group, [&](Raft& raft) { raft.OnChunkInstalled(step, in); });
+      },
+      [&](const MapFlushed& in) { OnMapFlushed(context, in); },
+      [&](const GenerationSwitched& in) { OnMapReplaced(context, in); },
+      [&](const ClientRequests& in) {
+        expiry_.DriveIfDue(context);
+        forwarding_.OnRequests(context, in.requests);
+      },
+      [&](const TransferLeadership& in) {
+        InGroup(in.group, [&](Raft& raft) {
+          // Without a target, it asks only this node to step down, which it may have done already.
+          if (!raft.leads() && raft.leader() != NodeId() && in.target != NodeId())
+            return raft.Send(step, raft.leader(), TransferRequest{in.target});
+          if (!raft.StartTransfer(step, in.target)) out_.Drop(DropReason::kNotInThisRole);
+        });
+      },
+      [&](const ChangeConfiguration& in) {
+        // The group counts a refusal.
+        InGroup(in.group, [&](Raft& raft) { raft.ProposeConfiguration(step, in).IgnoreError(); });
+      },
+  };
+  std::visit(handlers, input);
+}
+
+void Replica::OnLinkUp(ReplicaContext& context, const LinkUp& up) {
+  const PeerLink link{up.peer, up.boot, up.session, context.step.now.mono};
+  if (up.peer == identity_.node || !peers_.Up(link)) return out_.Drop(DropReason::kStaleLink);
+  heartbeats_.OnLinkChanged(context, up.peer);
+  time_.SendNotices(context, up.peer);
+  modes_.eras().OnLinkUp(context, up.peer);
+  for (auto& [id, raft] : groups_.all()) {
     if (raft.leads()) {
-      raft.OnLinkUp(context, up.peer);
-      Touch(id);
+      raft.OnLinkUp(context.step, up.peer);
+      groups_.Touch(id);
     } else if (raft.leader() == up.peer) {
-      forwarding_.OnLeaderChanged(forwarding, id);
+      forwarding_.OnLeaderChanged(context, id);
     }
   }
 }
 
-void Replica::OnFrame(StepContext& context, const FrameReceived& frame) {
+void Replica::OnLinkDown(ReplicaContext& context, const LinkDown& down) {
+  if (peers_.SessionOf(down.peer) != down.session) return;
+  modes_.eras().OnLinkDown(down.peer);
+  peers_.Down(down.peer, down.session);
+  heartbeats_.OnLinkChanged(context, down.peer);
+}
+
+void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
+  StepContext& step = context.step;
   if (frame.session == LinkSession() || frame.session != peers_.SessionOf(frame.from)) {
-    for (std::size_t i = 0; i < frame.messages.size(); ++i)
-      context.out.Drop(DropReason::kStaleLink);
+    for (std::size_t i = 0; i < frame.messages.size(); ++i) out_.Drop(DropReason::kStaleLink);
     return;
   }
-  peers_.Heard(frame.from, context.now.mono);
+  peers_.Heard(frame.from, step.now.mono);
   for (const PeerMessage& message : frame.messages) {
     if (const auto* heartbeat = std::get_if<Heartbeat>(&message.message)) {
-      OnHeartbeat(context, frame.from, *heartbeat);
+      heartbeats_.OnHeartbeat(context, frame.from, *heartbeat);
     } else if (const auto* reply = std::get_if<HeartbeatReply>(&message.message)) {
-      OnHeartbeatReply(context, frame.from, *reply);
+      heartbeats_.OnReply(context, frame.from, *reply);
     } else if (const auto* gossip = std::get_if<EraGossip>(&message.message)) {
-      OnGossip(context, frame.from, message.group, *gossip);
+      modes_.eras().OnGossip(context, frame.from, message.group, *gossip);
     } else if (const auto* notice = std::get_if<ClockNotice>(&message.message)) {
-      OnClockNotice(context, frame.from, *notice);
+      time_.OnNotice(context, frame.from, *notice);
     } else if (const auto* version = std::get_if<VersionNotice>(&message.message)) {
-      peer_versions_.Observe(frame.from, frame.session, version->supported);
+      versions_.OnNotice(frame.from, frame.session, *version);
     } else if (const auto* seen = std::get_if<InspectReply>(&message.message)) {
-      Forwarding::Context forwarding = ForwardingAt(context);
-      forwarding_.OnInspected(forwarding, seen->id, seen->inspection);
+      forwarding_.OnInspected(context, seen->id, seen->inspection);
     } else if (const auto* asked = std::get_if<InspectRequest>(&message.message)) {
-      Raft* raft = Find(message.group);
+      Raft* raft = groups_.Find(message.group);
       if (raft == nullptr) continue;
-      Payload inspection = Inspect(context.now, message.group);
+      Payload inspection = Inspect(step.now, message.group);
       SOMETIMES(!inspection.empty(), "mode.inspected_from_elsewhere");
-      raft->Send(context, frame.from, InspectReply{asked->id, std::move(inspection)},
+      raft->Send(step, frame.from, InspectReply{asked->id, std::move(inspection)},
                  raft->acts_since());
-    } else if (Raft* raft = Find(message.group); raft != nullptr) {
-      if (std::holds_alternative<Forward>(message.message)) ExpireRowsIfDue(context);
-      Touch(message.group);
+    } else if (Raft* raft = groups_.Find(message.group); raft != nullptr) {
+      if (std::holds_alternative<Forward>(message.message)) expiry_.DriveIfDue(context);
+      groups_.Touch(message.group);
       if (const auto* report = std::get_if<DigestReport>(&message.message)) {
-        digests_.OnReport(context, *raft, frame.from, *report);
+        digests_.OnReport(step, *raft, frame.from, *report);
       } else {
-        raft->OnMessage(context, frame.from, message.message);
+        raft->OnMessage(step, frame.from, message.message);
       }
     } else {
-      context.out.Drop(DropReason::kUnknownGroup);  // not born here yet: the sender will try again
+      out_.Drop(DropReason::kUnknownGroup);  // not created here yet: the sender will retry
     }
   }
 }
 
-void Replica::OnWakeup(StepContext& context) {
-  const MonoTime now = context.now.mono;
-  if (now >= heartbeat_at_) {
-    beat_due_ = true;
-    heartbeat_at_ = now + options_.heartbeat;
-    // Nobody leads on a disk that stands still, not even in his sleep.
-    const std::vector<GroupId> led =
-        context.disk_stalled ? GroupsLed() : std::vector<GroupId>(led_.begin(), led_.end());
-    for (const GroupId group : led) {
-      Touch(group);
-      groups_.at(group).OnTimer(context);
-    }
-    DriveMembers(context);
-  }
-  const MonoTime silent{now.ns - options_.election_timeout_min.ns};
-  if (sleepers_.LongestSilence() <= silent) {
-    SOMETIMES(true, "group.woken_by_silence");
-    const std::vector<GroupId> groups = sleepers_.SilentSince(silent);
-    WakeUp(context, groups);
-    for (const GroupId group : groups) groups_.at(group).OnTimer(context);
-  }
-  if (now >= group_wakeup_) {
-    group_wakeup_ = kNever;
-    for (auto& [id, raft] : groups_) {
-      if (raft.next_wakeup() <= now) {
-        Touch(id);
-        raft.OnTimer(context);
+void Replica::OnWakeup(ReplicaContext& context) {
+  if (heartbeats_.OnTimer(context)) membership_.Drive(context, modes_.eras());
+  heartbeats_.WakeSilent(context);
+  groups_.OnTimer(context.step);
+  modes_.OnTimer(context);
+  digests_.OnTimer(context.step, groups_.all());
+  forwarding_.OnTimer(context);
+}
+
+void Replica::OnPersisted(ReplicaContext& context, PersistSeq upto) {
+  REQUIRE(upto <= out_.last_write());
+  if (upto <= writes_.durable()) return;
+  writes_.SetDurable(upto);
+  if (boot_write_ <= upto) context.step.boot_write = boot_write_ = PersistSeq();
+  while (const std::optional<WriteTracker::Groups> written = writes_.PopDurable()) {
+    for (const GroupId group : *written) {
+      if (Raft* raft = groups_.Find(group); raft != nullptr) {
+        groups_.Touch(group);
+        raft->OnPersisted(context.step, upto);
       }
-      group_wakeup_ = std::min(group_wakeup_, raft.next_wakeup());
-    }
-  }
-  OnErasTimer(context);
-  digests_.OnTimer(context, groups_);
-  Forwarding::Context forwarding = ForwardingAt(context);
-  forwarding_.OnTimer(forwarding);
-}
-
-void Replica::OnPersisted(StepContext& context, PersistSeq upto) {
-  REQUIRE(upto <= out_.last_seq_);
-  if (upto <= durable_) return;
-  durable_ = upto;
-  if (boot_write_ <= upto) context.boot_write = boot_write_ = PersistSeq();
-  while (!pending_writes_.empty() && pending_writes_.front().seq <= upto) {
-    const PendingWrite write = std::move(pending_writes_.front());
-    pending_writes_.pop_front();
-    for (const GroupId group : write.groups) {
-      if (Raft* raft = Find(group); raft != nullptr) {
-        Touch(group);
-        raft->OnPersisted(context, upto);
-      }
-      OnEraPersisted(context, group, upto);
+      modes_.eras().OnPersisted(context, group, upto);
     }
   }
 }
 
-void Replica::OnMapFlushed(StepContext& context, const MapFlushed& flushed) {
-  if (flushed.id != flush_) return context.out.Drop(DropReason::kStaleReply);
-  flush_ = PortRequest();
+void Replica::OnApplied(ReplicaContext& context, const Applied& applied) {
+  expiry_.SetNext(groups_, applied.group, applied.generation, applied.next_expiry_ms);
+  InGroup(applied.group, [&](Raft& raft) {
+    const Index before = raft.applied();
+    raft.OnApplied(context.step, applied);
+    if (raft.applied() != before) digests_.OnApplied(context.step, raft, applied.rows);
+  });
+  if (const std::optional<std::uint64_t> expired_ms = expiry_.OnApplied(context, applied.group))
+    time_.RaiseFloor(*expired_ms, context.step.now.mono);
+  modes_.OnApplied(context, applied);
+}
+
+void Replica::OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed) {
+  if (!groups_.EndFlush(flushed.id)) return out_.Drop(DropReason::kStaleReply);
   if (!flushed.ok) return Halt(context, StopReason::kStorageFailed);
-  for (auto& [id, raft] : groups_) {
-    if (id == kSystemGroup) continue;
-    Touch(id);
-    raft.OnMapFlushed(context, flushed);
-  }
-  OnEraMapFlushed(context, flushed);
+  groups_.OnMapFlushed(context.step, flushed);
+  modes_.OnMapFlushed(context, flushed);
 }
 
-// ---- the end of a step ----------------------------------------------------------------------------------------
+void Replica::OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched) {
+  InGroup(switched.group, [&](Raft& raft) {
+    raft.OnGenerationSwitched(context.step, switched);
+    if (raft.log().start().generation == switched.generation)
+      digests_.OnStateOpened(raft, switched.rows);
+  });
+  expiry_.SetNext(groups_, switched.group, switched.generation, switched.next_expiry_ms);
+  modes_.OnMapReplaced(context, switched);
+}
 
-// Groups send and apply what the input made possible; what they report may touch others, until nothing moves.
-void Replica::Settle(StepContext& context) {
+// ---- the catalogue ---------------------------------------------------------------------------------------------
+
+void Replica::ApplyCatalogue(ReplicaContext& context, const RaftEvents::CatalogueEntries& entries) {
+  Raft& system = groups_.at(kSystemGroup);
+  const auto [applied, changed] = system_.ApplyEntries(system, entries, options_);
+  if (changed || system_.replays()) FollowCatalogue(context, applied.upto.index);
+  groups_.Touch(kSystemGroup);
+  system.OnApplied(context.step, applied);
+  // With this record, a node that restarts alone still knows its namespaces.
+  if (changed && !system.replays()) out_.Record(ActInMode{kSystemGroup, applied.upto.index});
+}
+
+void Replica::FollowCatalogue(ReplicaContext& context, Index applied) {
+  system_.NoteApplied(groups_.at(kSystemGroup), applied);
+  time_.FollowCalendar(catalogue(), context.step.now.mono);
+  if (membership_.OnCatalogueChanged(catalogue())) {
+    modes_.eras().UpdateWriters(catalogue());
+    heartbeats_.WakeUp(context, groups_.Led());
+  }
+  // During the replay, a missing group may be one that a later entry drops. Created again, it would have forgotten its
+  // votes and entries. A new member also waits until its catalogue has an origin for its writes.
+  if (!system_.replays() && catalogue().OriginOf(self(), identity_.incarnation) != OriginId()) {
+    for (const auto& [group, info] : catalogue().namespaces()) {
+      if (groups_.contains(group)) continue;
+      modes_.OnGroupCreated(context, groups_.Create(context.step, group, info));
+      forwarding_.OnLeaderChanged(context, group);
+    }
+  }
+  std::vector<GroupId> dropped;
+  for (const auto& [id, raft] : groups_.all()) {
+    if (id != kSystemGroup && catalogue().IsGone(id)) dropped.push_back(id);
+  }
+  for (const GroupId group : dropped) RemoveGroup(context, group);
+  forwarding_.OnCatalogueChanged(context);
+}
+
+void Replica::RemoveGroup(ReplicaContext& context, GroupId group) {
+  groups_.DropStores(context.step, group);
+  modes_.OnGroupDropped(context, group);
+  switches_.Forget(group);
+  digests_.Forget(group);
+  membership_.Forget(group);
+  expiry_.Forget(group);
+  heartbeats_.Forget(group);
+  groups_.Erase(group);
+}
+
+// ---- the end of a step -----------------------------------------------------------------------------------------
+
+// Groups send and apply what the input made possible. Their events may touch other groups, so this repeats.
+void Replica::Settle(ReplicaContext& context) {
   do {
     SettleGroups(context);
     if (stopped_) return;
-    UpdateClock(context);
-    RaiseClusterVersion(context);
-    FinishEras(context);
-    DriveSwitches(context);
-    ExpireRows(context);
-  } while (!unsettled_.empty() || !context.out.events.touched.empty() ||
-           !context.out.events.eventual.empty());
-  for (const GroupId group : touched_) {
-    const Raft* raft = Find(group);
-    if (raft != nullptr && raft->leads() && !raft->asleep()) {
-      led_.insert(group);
-    } else {
-      led_.erase(group);
+    if (time_.Update(context, modes_.eras())) {
+      if (clock().verified()) expiry_.OnClockVerified(context);
+      forwarding_.OnClockChanged(context);
     }
-    NoteSleep(context, group);
-  }
-  if (flush_wanted_ && flush_ == PortRequest()) StartFlush(context);
-  SendHeartbeats(context);
-  AnswerHeartbeats(context);
-  for (const Effect& effect : out_.effects_) {
-    if (const auto* apply = std::get_if<Apply>(&effect)) expiries_.OnApply(*apply);
-  }
-  if (!out_.records_.empty()) RefreshTimeFloor(context);  // it costs no sync of its own
+    versions_.RaiseClusterVersion(context);
+    switches_.Drive(context, modes_.eras(), modes_.Finish(context));
+    expiry_.Drive(context);
+  } while (groups_.has_unfinished() || !out_.events.touched.empty() ||
+           !out_.events.eventual.empty());
+  heartbeats_.TrackTouchedGroups(context);
+  if (groups_.StartFlush(context.step)) modes_.eras().OnFlushStarted();
+  heartbeats_.SendHeartbeats(context);
+  Heartbeater::SendReplies(context.step);
+  expiry_.OnEffects(out_.effects());
+  if (out_.has_records()) time_.RefreshFloor(context);  // it costs no sync of its own
   if (cluster_version() >= kClusterVersion2) digests_.Enable();
-  digests_.Finish(context);
-  UpdateTimers(context);
+  digests_.Finish(context.step);
+  groups_.UpdateTimer();
 }
 
-void Replica::SettleGroups(StepContext& context) {
+void Replica::SettleGroups(ReplicaContext& context) {
+  const RaftEvents& events = out_.events;
   while (!stopped_) {
-    while (!unsettled_.empty()) {
-      const GroupId group = unsettled_.back();
-      unsettled_.pop_back();
-      if (Raft* raft = Find(group); raft != nullptr) raft->Finish(context);
-    }
-    ActOnEvents(context);
-    if (context.out.events.fatal) return Halt(context, *context.out.events.fatal);
-    if (unsettled_.empty() && context.out.events.eventual.empty() &&
-        context.out.events.inspected.empty())
-      break;
+    groups_.FinishTouched(context.step);
+    DispatchEvents(context);
+    if (events.fatal) return Halt(context, *events.fatal);
+    if (!groups_.has_unfinished() && events.eventual.empty() && events.inspected.empty()) break;
   }
 }
 
-void Replica::ActOnEvents(StepContext& context) {
-  RaftEvents& events = context.out.events;
-  Forwarding::Context forwarding = ForwardingAt(context);
+void Replica::DispatchEvents(ReplicaContext& context) {
+  RaftEvents& events = out_.events;
   if (events.catalogue_installed) {
-    const Payload bytes = *std::exchange(events.catalogue_installed, std::nullopt);
-    absl::StatusOr<Catalogue> catalogue = Catalogue::Decode(bytes.bytes());
-    INVARIANT(catalogue.ok());  // it was looked at before it was taken
-    catalogue_ = *std::move(catalogue);
-    catalogue_bytes_ = bytes;
+    const bool ok = system_.Install(*std::exchange(events.catalogue_installed, std::nullopt));
+    INVARIANT(ok);  // it was validated before the snapshot was accepted
     FollowCatalogue(context, groups_.at(kSystemGroup).log().start().entry.index);
   }
   for (const auto& entries : std::exchange(events.catalogue_entries, {}))
     ApplyCatalogue(context, entries);
-  for (const auto& changed : std::exchange(events.mode_changed, {})) FollowMode(context, changed);
-  for (const auto& installed : std::exchange(events.installed, {})) OnInstalled(context, installed);
-  for (const auto& asked : std::exchange(events.eventual, {})) OnEventualRequest(context, asked);
-  for (const auto& waiting : std::exchange(events.waiting, {})) OnEntryWaits(context, waiting);
+  for (const auto& changed : std::exchange(events.mode_changed, {})) {
+    if (modes_.OnModeChanged(context, changed)) forwarding_.OnModeChanged(context, changed.group);
+  }
+  for (const auto& installed : std::exchange(events.installed, {})) {
+    if (!groups_.contains(installed.group)) continue;
+    modes_.OnInstalled(context, installed);
+    if (installed.same_era) {
+      forwarding_.RouteWaiting(context, installed.group);  // the snapshot may have ended a replay
+    } else {
+      forwarding_.OnModeChanged(context, installed.group);
+    }
+  }
+  for (const auto& asked : std::exchange(events.eventual, {}))
+    AdmitEventual(context, modes_.eras(), asked);
+  for (const auto& waiting : std::exchange(events.waiting, {}))
+    modes_.OnEntryWaits(context, waiting);
   for (const auto& resolved : std::exchange(events.resolved, {})) {
-    Touch(resolved.group);
-    forwarding_.OnResolved(forwarding, resolved);
+    groups_.Touch(resolved.group);
+    forwarding_.OnResolved(context, resolved);
   }
   for (const auto& answered : std::exchange(events.answered, {}))
-    forwarding_.OnAnswered(forwarding, answered);
+    forwarding_.OnAnswered(context, answered);
   for (const auto& inspected : std::exchange(events.inspected, {}))
-    forwarding_.OnInspected(forwarding, inspected.request, Inspect(context.now, inspected.group));
-  for (const auto& confirmed : std::exchange(events.confirmed, {})) {
-    forwarding_.OnConfirmed(forwarding, confirmed);
-  }
-  events.not_confirmed.clear();  // whoever asked asks again when it hears of a leader, or in time
+    forwarding_.OnInspected(context, inspected.request, Inspect(context.step.now, inspected.group));
+  for (const auto& confirmed : std::exchange(events.confirmed, {}))
+    forwarding_.OnConfirmed(context, confirmed);
+  events.not_confirmed.clear();  // those reads retry with the next leader, or by their timer
   for (const GroupId group : std::exchange(events.leader_changed, {})) {
-    ExpireRowsOf(context, group);  // before a new leader takes the writes that waited
-    forwarding_.OnLeaderChanged(forwarding, group);
+    expiry_.DriveGroup(context, group);  // before a new leader logs the writes that waited
+    forwarding_.OnLeaderChanged(context, group);
   }
-  for (const GroupId group : touched_) forwarding_.OnApplied(forwarding, group);
-  for (const GroupId group : std::exchange(events.touched, {})) Touch(group);
-  if (!events.flush_wanted.empty()) flush_wanted_ = true;
+  for (const GroupId group : groups_.touched()) forwarding_.OnApplied(context, group);
+  for (const GroupId group : std::exchange(events.touched, {})) groups_.Touch(group);
+  if (!events.flush_wanted.empty()) groups_.RequestFlush();
   events.flush_wanted.clear();
 }
 
-// One flush at a time for all groups: it covers what was wanted when it begins.
-void Replica::StartFlush(StepContext& context) {
-  flush_wanted_ = false;
-  last_port_request_ = Next(last_port_request_);
-  flush_ = last_port_request_;
-  for (auto& [id, raft] : groups_) raft.OnFlushStarted(flush_);
-  for (auto& [key, slot] : eras_) slot.era.OnFlushStarted();
-  context.out.Emit(FlushMap{flush_});
-}
-
-void Replica::Halt(StepContext& context, StopReason reason) {
+// Only replies leave the last step: every pending request gets its outcome.
+void Replica::Halt(ReplicaContext& context, StopReason reason) {
   if (stopped_) return;
   stopped_ = reason;
-  std::vector<LogRecord>().swap(out_.records_);
-  // Nothing of this step leaves but what clients are told: the truth about what is done, and about what is
-  // under way.
-  out_.effects_.erase(
-      std::remove_if(std::next(out_.effects_.begin()), out_.effects_.end(),
-                     [](const Effect& effect) { return !std::holds_alternative<Reply>(effect); }),
-      out_.effects_.end());
-  for (const RaftEvents::Eventual& asked : context.out.events.eventual)
+  out_.KeepOnlyReplies();
+  for (const RaftEvents::Eventual& asked : out_.events.eventual)
     RefuseEventual(context, asked.request, Refusal::kStopped);
-  context.out.events.Clear();
-  unsettled_.clear();
-  Forwarding::Context forwarding = ForwardingAt(context);
-  forwarding_.OnStop(forwarding);
-  while (!eras_.empty())
-    EndEras(context, eras_.begin()->first.first, kAllEras, EraRefusal::kStopped);
-  context.out.Emit(Stop{reason});
+  out_.events.Clear();
+  groups_.AbandonStep();
+  forwarding_.OnStop(context);
+  modes_.OnStop(context);
+  out_.Emit(Stop{reason});
 }
 
-void Replica::UpdateTimers(StepContext& context) {
-  static_cast<void>(context);
-  for (const GroupId group : touched_) {
-    if (const Raft* raft = Find(group); raft != nullptr) {
-      group_wakeup_ = std::min(group_wakeup_, raft->next_wakeup());
-    }
-  }
+const Effects& Replica::EndStep(Now now) {
+  if (const Persist* persist = out_.EndStep()) writes_.Add(*persist, now.mono);
+  return out_.effects();
 }
 
-MonoTime Replica::NextWakeup() const {
-  if (stopped_) return kNever;
-  const MonoTime quiet = sleepers_.LongestSilence();
-  const MonoTime silence = quiet == kNever ? kNever : quiet + options_.election_timeout_min;
-  return std::min({heartbeat_at_, group_wakeup_, silence, era_wakeup_, drive_wakeup_, forget_at_,
-                   expiry_wakeup_, forwarding_.NextWakeup(), digests_.NextWakeup(),
-                   groups_.at(kSystemGroup).replays() ? kNever : clock_.NextWakeup()});
+// ---- queries ---------------------------------------------------------------------------------------------------
+
+const Era* Replica::era(GroupId group) const {
+  const EraSlot* slot = modes_.eras().Current(groups_, group);
+  return slot == nullptr ? nullptr : &slot->era;
 }
 
-// Puts the step's records into the place kept for them.
-const Effects& Replica::Seal(Now now) {
-  INVARIANT(std::holds_alternative<Persist>(out_.effects_.front()));
-  if (out_.records_.empty()) {
-    out_.effects_.erase(out_.effects_.begin());
-    return out_.effects_;
-  }
-  out_.last_seq_ = Next(out_.last_seq_);
-  PendingWrite write{.seq = out_.last_seq_, .since = now.mono, .groups = {}};
-  for (const LogRecord& record : out_.records_) {
-    const GroupId group = GroupOf(record);
-    if (std::find(write.groups.begin(), write.groups.end(), group) == write.groups.end()) {
-      write.groups.push_back(group);
-    }
-  }
-  pending_writes_.push_back(std::move(write));
-  out_.effects_.front() =
-      Persist{.seq = out_.last_seq_, .records = std::exchange(out_.records_, {})};
-  return out_.effects_;
+std::optional<SwitchOutlook> Replica::Outlook(Now now, GroupId group) const {
+  return switches_.Outlook(view(), modes_.eras(), now, group);
+}
+
+std::optional<EraFigures> Replica::Figures(Now now, GroupId group) const {
+  const Era* current = era(group);
+  if (current == nullptr) return std::nullopt;
+  return MeasureEra(view(), now, groups_.at(group), *current);
+}
+
+Payload Replica::Inspect(Now now, GroupId group) const {
+  std::optional<SwitchOutlook> outlook = Outlook(now, group);
+  if (!outlook) return {};
+  return Payload(Encode(Inspection{
+      .leader = identity_.node, .outlook = *std::move(outlook), .figures = Figures(now, group)}));
+}
+
+std::size_t Replica::HoldersOf(GroupId group, const Payload& token, Index commit) const {
+  const Raft* raft = groups_.Find(group);
+  return raft == nullptr ? 0 : CountHolders(*raft, era(group), token, commit);
+}
+
+std::size_t Replica::VotersInReach(const Raft& raft, MonoTime now) const {
+  return CountReachableVoters(view(), raft, now);
+}
+
+bool Replica::HasWantedMembers(const Raft& raft) const {
+  return MembershipDriver::HasWantedMembers(catalogue(), raft);
+}
+
+SetCalendar Replica::CalendarFromWallClock(Now now) const {
+  return time_.CalendarFromWallClock(modes_.eras(), now);
+}
+
+ClusterVersion Replica::VersionSupportedBy(NodeId node) const {
+  return versions_.SupportedBy(view(), node);
+}
+
+bool Replica::disk_stalled(MonoTime now) const {
+  return writes_.IsStalled(now, options_.election_timeout_min);
 }
 
 Digest Replica::StateDigest() const {
   Digest digest{identity_.node.value()};
   digest = Chain(digest, boot_.value());
-  digest = Chain(digest, out_.last_seq_.value());
-  digest = Chain(digest, durable_.value());
-  digest = Chain(digest, catalogue_bytes_.digest().value);
+  digest = Chain(digest, last_write().value());
+  digest = Chain(digest, durable_write().value());
+  digest = Chain(digest, system_.bytes().digest().value);
   digest = Chain(digest, forwarding_.size());
   digest = Chain(digest, stopped_ ? 1 + static_cast<std::uint64_t>(*stopped_) : 0);
   for (const PeerLink& link : peers_.links()) {
     digest = Chain(digest, link.node.value());
     digest = Chain(digest, link.session.value());
   }
-  for (const auto& [id, raft] : groups_) digest = Chain(digest, raft.StateDigest().value);
-  for (const auto& [key, slot] : eras_) digest = Chain(digest, slot.era.StateDigest().value);
+  for (const auto& [id, raft] : groups()) digest = Chain(digest, raft.StateDigest().value);
+  for (const auto& [key, slot] : modes_.eras().slots())
+    digest = Chain(digest, slot.era.StateDigest().value);
   return digest;
 }
 
 std::string Replica::Render() const {
   std::string out = absl::StrCat("n", identity_.node.value(), " boot=", boot_.value(),
-                                 " writes=", durable_.value(), "/", out_.last_seq_.value(),
+                                 " writes=", durable_write().value(), "/", last_write().value(),
                                  " requests=", forwarding_.size());
   if (stopped_) absl::StrAppend(&out, " STOPPED ", NameOf(*stopped_));
-  for (const auto& [id, raft] : groups_) absl::StrAppend(&out, "\n  ", raft.Render());
+  for (const auto& [id, raft] : groups()) absl::StrAppend(&out, "\n  ", raft.Render());
   return out;
 }
 

@@ -14,7 +14,7 @@
 
 #include "absl/container/btree_map.h"
 #include "engine/base/strong.h"
-#include "engine/peers.h"
+#include "engine/peer/peers.h"
 
 namespace quorate {
 

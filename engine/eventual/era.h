@@ -24,7 +24,7 @@
 //   shows nothing any more and asks for another map; its logs are as good as any.
 // Base: an era builds upon a state. Who has not got that yet, since it lags, holds and passes on what the others write, and
 //   merges and shows nothing.
-// Members: may change while the era goes on (engine/replica_members.cc), one voter at a time, so that majorities of one
+// Members: may change while the era goes on (engine/membership/membership_driver.h), one voter at a time, so that majorities of one
 //   configuration and the next share a member. Who goes by an older one counts nothing that others say who go by a later one, and
 //   nobody goes on to the next before all hold what any of them held in this one. Only voters write: who is to go writes no more,
 //   and is there until the others have what it has written.

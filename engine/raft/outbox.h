@@ -4,18 +4,19 @@
 //   `seq`; effects keep their order. Counters live here too: what was dropped, which proposals were refused,
 //   and why others refused their votes, each by reason.
 #pragma once
+#include <algorithm>
 #include <array>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "engine/base/time.h"
-#include "engine/cluster_clock.h"
 #include "engine/effect.h"
-#include "engine/expiries.h"
 #include "engine/options.h"
-#include "engine/peers.h"
-#include "engine/sleepers.h"
+#include "engine/peer/peers.h"
+#include "engine/peer/sleepers.h"
+#include "engine/time/cluster_clock.h"
+#include "engine/time/expiries.h"
 
 namespace quorate {
 
@@ -109,10 +110,43 @@ class Outbox {
   // A voter said no to a candidacy of this node. What it says may be nothing: it is counted all the same.
   void RefusedVote(DropReason reason) { ++refused_votes_[static_cast<std::size_t>(reason)]; }
 
+  // The number of the latest write of an earlier step.
+  PersistSeq last_write() const { return last_seq_; }
+  bool has_records() const { return !records_.empty(); }
+  const Effects& effects() const { return effects_; }
+  std::uint64_t drops(DropReason reason) const { return drops_[static_cast<std::size_t>(reason)]; }
+  std::uint64_t refused_proposals(DropReason reason) const {
+    return refused_proposals_[static_cast<std::size_t>(reason)];
+  }
+  std::uint64_t refused_votes(DropReason reason) const {
+    return refused_votes_[static_cast<std::size_t>(reason)];
+  }
+
+  void ClearEffects() { effects_.clear(); }
+  // Reserves the first effect for the step's write. Requires: there are no effects.
+  void BeginStep() { effects_.emplace_back(Persist{}); }
+  // Discards the step's records, and all of its effects except replies to clients.
+  void KeepOnlyReplies() {
+    records_.clear();
+    const auto is_no_reply = [](const Effect& one) { return !std::holds_alternative<Reply>(one); };
+    effects_.erase(std::remove_if(std::next(effects_.begin()), effects_.end(), is_no_reply),
+                   effects_.end());
+  }
+  // Moves the records into the reserved effect and returns it. nullptr: the step writes nothing.
+  const Persist* EndStep() {
+    INVARIANT(std::holds_alternative<Persist>(effects_.front()));
+    if (records_.empty()) {
+      effects_.erase(effects_.begin());
+      return nullptr;
+    }
+    last_seq_ = Next(last_seq_);
+    effects_.front() = Persist{.seq = last_seq_, .records = std::exchange(records_, {})};
+    return &std::get<Persist>(effects_.front());
+  }
+
   RaftEvents events;
 
  private:
-  friend class Replica;
   Effects effects_;
   std::vector<LogRecord> records_;
   PersistSeq last_seq_;

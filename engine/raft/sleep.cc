@@ -1,4 +1,4 @@
-// A group in which nothing happens sleeps (engine/sleepers.h). Source: docs/internals/raft.md, rule 18.
+// A group in which nothing happens sleeps (engine/peer/sleepers.h). Source: docs/internals/raft.md, rule 18.
 #include <algorithm>
 
 #include "engine/raft/raft.h"

@@ -1,5 +1,5 @@
 // Cluster time and TTLs under wrong wall clocks, restarts and outages.
-#include "engine/cluster_clock.h"
+#include "engine/time/cluster_clock.h"
 
 #include <gtest/gtest.h>
 

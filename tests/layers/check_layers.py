@@ -19,6 +19,23 @@ ROOMS = {
     'tests': {'engine', 'storage', 'net', 'sim', 'node'},
 }
 
+# The protocol core. Its directories share message and record types, so they may include each other. The files directly
+# in engine/ (inputs, effects, options, ports, the catalogue) belong to it, except for the replica and the host.
+ENGINE_CORE = {'raft', 'eventual', 'mode', 'kv', 'peer', 'time'}
+# The parts of the engine, lowest layer first. A part may include itself and lower layers, but not its neighbours.
+ENGINE_LAYERS = [
+    {'base'},
+    {'core'},
+    {'group', 'repair'},
+    {'era', 'expiry', 'status'},
+    {'request', 'switch', 'membership', 'notice'},
+    {'heartbeat'},
+    {'replica'},
+    {'host'},
+    {'service'},
+]
+ENGINE_LAYER_OF = {part: layer for layer, parts in enumerate(ENGINE_LAYERS) for part in parts}
+
 # The leaves that the simulator replaces: it never sees the real ones.
 REAL_LEAVES = ['storage/rocks_*', 'storage/buffered_kv*', 'storage/segment_files*', 'storage/threaded_log*', 'net/tcp*']
 
@@ -78,6 +95,26 @@ def matches(name, patterns):
     return any(fnmatch.fnmatchcase(name, pattern) for pattern in patterns)
 
 
+def engine_part(path):
+    """The name in ENGINE_LAYERS of a path under engine/, or its directory if that is not listed."""
+    first, *rest = path.split('/')[1:]
+    if rest:
+        return 'core' if first in ENGINE_CORE else first
+    stem = first.split('.')[0]
+    return stem if stem in {'replica', 'host'} else 'core'
+
+
+def check_engine_order(path, target):
+    """What is wrong with one engine file including another; None if nothing is."""
+    own, other = engine_part(path), engine_part(target)
+    for part in (own, other):
+        if part not in ENGINE_LAYER_OF:
+            return f'engine/{part}/ has no layer: add it to ENGINE_LAYERS'
+    if own != other and ENGINE_LAYER_OF[other] >= ENGINE_LAYER_OF[own]:
+        return f'{own} may not include {target}: {other} is not a lower layer of the engine'
+    return None
+
+
 def check_include(path, quote, target):
     """What is wrong with `#include target` in the file `path`; None if nothing is."""
     own = path.split('/')[0]
@@ -91,7 +128,7 @@ def check_include(path, quote, target):
     for files, patterns, exceptions, why in BANNED:
         if matches(path, [files]) and matches(target, patterns) and not matches(path, exceptions):
             return f'{own}/ may not include {target}: {why}'
-    return None
+    return check_engine_order(path, target) if own == room == 'engine' else None
 
 
 def blank(match):

@@ -44,6 +44,25 @@ class Layers(unittest.TestCase):
         self.accepts('sim/a.cc', '#include "storage/log_store.h"\n#include "net/codec.h"\n')
         self.accepts('storage/a.cc', '#include "engine/ports.h"\n')
 
+    def test_a_part_of_the_engine_includes_only_lower_layers(self):
+        for path, target in [('base/a.h', 'options.h'), ('raft/a.cc', 'group/context.h'), ('input.h', 'era/era_table.h'),
+                             ('era/a.cc', 'request/forwarding.h'), ('request/a.cc', 'replica.h'), ('replica.cc', 'host.h'),
+                             ('request/a.cc', 'membership/membership_driver.h'), ('replica_part.cc', 'replica.h')]:
+            self.refuses(f'engine/{path}', f'#include "engine/{target}"\n')
+        for path, target in [('raft/a.cc', 'mode/mode.h'), ('kv/a.cc', 'ports.h'), ('request/a.cc', 'request/a.h'),
+                             ('request/a.cc', 'era/era_table.h'), ('replica.cc', 'replica.h'), ('host.h', 'replica.h')]:
+            self.accepts(f'engine/{path}', f'#include "engine/{target}"\n')
+
+    def test_the_service_is_the_top_of_the_engine(self):
+        for other in ['host.h', 'replica.h', 'input.h', 'request/a.h', 'kv/a.h', 'base/a.h']:
+            self.accepts('engine/service/a.cc', f'#include "engine/{other}"\n')
+            self.refuses(f'engine/{other}', '#include "engine/service/a.h"\n')
+        self.accepts('node/a.cc', '#include "engine/service/a.h"\n')
+
+    def test_a_new_directory_of_the_engine_needs_a_layer(self):
+        self.refuses('engine/new/a.cc', '#include "engine/base/check.h"\n')
+        self.refuses('engine/host.cc', '#include "engine/new/a.h"\n')
+
     def test_every_include_is_written_from_the_root(self):
         self.refuses('engine/a.cc', '#include "a.h"\n')
         self.refuses('engine/raft/a.cc', '#include "../host.h"\n')

@@ -8,12 +8,12 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "engine/cluster_clock.h"
 #include "engine/eventual/clock.h"
 #include "engine/eventual/entry.h"
 #include "engine/eventual/merge.h"
 #include "engine/eventual/vector.h"
 #include "engine/kv/row.h"
+#include "engine/time/cluster_clock.h"
 #include "tests/engine/fake_map.h"
 
 namespace quorate {

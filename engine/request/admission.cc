@@ -1,0 +1,95 @@
+#include "engine/request/admission.h"
+
+#include <algorithm>
+
+#include "engine/kv/command_view.h"
+#include "engine/kv/quota.h"
+#include "engine/mode/switch.h"
+#include "engine/raft/quorum.h"
+
+namespace quorate::admission {
+namespace {
+
+constexpr std::size_t kEnvelopeSlackBytes = 1024;
+
+bool SetsExpiry(const ClientRequest& request) {
+  CommandView command;
+  if (request.kind != RequestKind::kWrite || !DecodeCommandView(request.payload.bytes(), command))
+    return false;
+  return command.expiry_ms != 0 ||
+         std::any_of(command.writes.begin(), command.writes.end(),
+                     [](const WriteView& write) { return write.expiry_ms != 0; });
+}
+
+Duration ClockOffset(const StepContext& step) {
+  return {step.clock.DateAt(step.now).ns - step.now.mono.ns};
+}
+
+}  // namespace
+
+std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTable& table,
+                                  const ClientRequest& request) {
+  const Options& options = context.step.options;
+  if ((request.kind == RequestKind::kCatalogue) != (request.group == kSystemGroup))
+    return Refusal::kMalformed;
+  if (request.group == kEveryGroup) return Refusal::kMalformed;
+  if (request.payload.size() > options.kv.max_batch_bytes + kEnvelopeSlackBytes)
+    return Refusal::kTooBig;
+  if (request.kind == RequestKind::kSwitchMode && !DecodeSwitchMode(request.payload.bytes()))
+    return Refusal::kMalformed;
+  if (request.kind == RequestKind::kSetQuota && !DecodeSetQuota(request.payload.bytes()))
+    return Refusal::kMalformed;
+  if (table.of_clients() >= options.max_requests) return Refusal::kBusy;
+  if (context.groups.contains(request.group)) return std::nullopt;
+  if (context.catalogue.IsGone(request.group)) return Refusal::kNoSuchNamespace;
+  if (table.parked() >= options.max_parked_requests) return Refusal::kBusy;
+  return std::nullopt;
+}
+
+bool NeedsLeader(const ClientRequest& request) {
+  return request.kind == RequestKind::kSwitchMode || request.kind == RequestKind::kSetQuota ||
+         request.kind == RequestKind::kInspect ||
+         (request.kind == RequestKind::kWrite && request.session != SessionId());
+}
+
+std::optional<Duration> ClockEstimate(const StepContext& step, const ClientRequest& request) {
+  if (step.clock.verified() || !SetsExpiry(request)) return std::nullopt;
+  return ClockOffset(step);
+}
+
+// An eventual namespace serves without a majority, so it waits only while cluster time is likely to arrive.
+bool WaitsForClock(const StepContext& step, const Raft& raft, const PendingRequest& pending) {
+  const ClusterClock& clock = step.clock;
+  if (clock.verified()) return false;
+  if (raft.mode().mode == Mode::kStrong || NeedsLeader(pending.request))
+    return pending.estimate.has_value();
+  const bool has_just_started = step.now.mono - clock.started_at() < ClusterClock::kNoticeEvery;
+  if (pending.request.kind == RequestKind::kWrite) return has_just_started || clock.starts_soon();
+  return step.expiries.NextOf(raft.group()) != 0 && clock.starts_soon();
+}
+
+bool IsMisestimated(const StepContext& step, const PendingRequest& pending) {
+  if (!pending.estimate || !step.clock.verified()) return false;
+  const Duration error = ClockOffset(step) - *pending.estimate;
+  return std::max(error, Duration() - error) > step.options.era.clock.bound / 2;
+}
+
+Duration RecoveryTime(const Options& options) { return options.election_timeout_max * 2; }
+
+// A reachable voter replies to a vote request within a heartbeat, if only to refuse. A node that may not campaign sends
+// none, so it waits longer.
+bool IsPartitioned(const ReplicaContext& context, GroupId group) {
+  const Raft* raft = context.groups.Find(group);
+  if (raft == nullptr || raft->leader() != NodeId()) return false;
+  const Options& options = context.step.options;
+  const MonoTime now = context.step.now.mono;
+  const MonoTime long_ago = now - RecoveryTime(options);
+  const bool has_asked = raft->asks_since() <= now - options.heartbeat;
+  if (!has_asked && raft->leader_changed_at() > long_ago) return false;
+  const MonoTime since = has_asked ? std::max(raft->asks_since(), long_ago) : long_ago;
+  return !IsQuorum(raft->configuration(), [&](NodeId voter) {
+    return voter == context.self() || context.step.peers.HeardSince(voter, since);
+  });
+}
+
+}  // namespace quorate::admission

@@ -1,0 +1,124 @@
+#include "engine/request/eventual_requests.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/eventual/token.h"
+#include "engine/kv/executor.h"
+
+namespace quorate {
+namespace {
+
+std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSlot& slot,
+                                      const ClientRequest& request) {
+  if (!Contains(slot.voters, context.self())) return Refusal::kNoReplica;  // joining or leaving
+  switch (request.kind) {
+    case RequestKind::kRead:
+      return std::nullopt;
+    case RequestKind::kStaleRead:
+      // An unreachable member may have accepted writes, so the lag has no bound.
+      if (request.max_lag > Duration()) return Refusal::kWrongMode;
+      return std::nullopt;
+    case RequestKind::kOpenSession:
+    case RequestKind::kCatalogue:
+    case RequestKind::kSwitchMode:
+    case RequestKind::kSetQuota:
+    case RequestKind::kInspect:
+      return Refusal::kWrongMode;
+    case RequestKind::kWrite:
+      break;
+  }
+  if (request.copies == Copies()) return Refusal::kMalformed;
+  CommandView command;
+  if (!DecodeCommandView(request.payload.bytes(), command)) return Refusal::kMalformed;
+  if (!IsUnconditional(command)) return Refusal::kWrongMode;
+  if (command.tag == CommandTag::kBatch && command.writes.empty()) return Refusal::kMalformed;
+  if (IsTooBig(command, context.step.options.kv)) return Refusal::kTooBig;
+  if (context.step.space == Space::kLow) return Refusal::kNoSpace;
+  if (slot.era.own() == OriginId()) return Refusal::kNoReplica;  // it has no origin yet
+  return std::nullopt;
+}
+
+// Removes from `seen` the writes that only a lost disk held. While some member may still have them, the client waits.
+void ForgetLostWrites(const Catalogue& catalogue, const Era& era, const EraContext& context,
+                      VersionVector& seen) {
+  const auto is_lost = [&](const OriginAt& at) {
+    const auto origin = catalogue.origins().find(at.origin);
+    return origin != catalogue.origins().end() && !era.have().Holds(at) &&
+           catalogue.IsLost(origin->second.node) && !Contains(context.members, origin->second.node);
+  };
+  const auto& origins = seen.origins();
+  if (std::none_of(origins.begin(), origins.end(), is_lost) || !era.AreOthersComplete(context))
+    return;
+  VersionVector remaining;
+  for (const OriginAt& at : origins)
+    remaining.Raise(at.origin, is_lost(at) ? era.have().Of(at.origin) : at.seq);
+  seen = std::move(remaining);
+}
+
+}  // namespace
+
+void AdmitEventual(ReplicaContext& context, EraTable& eras, const RaftEvents::Eventual& asked) {
+  const ClientRequest& request = asked.request;
+  EraSlot* slot = eras.Current(context.groups, request.group);
+  if (slot == nullptr) {
+    const bool known = context.groups.contains(request.group);
+    return RefuseEventual(context, request, known ? Refusal::kLoading : Refusal::kNoSuchNamespace);
+  }
+  Token token;
+  std::optional<Refusal> refusal = WhyNotEventual(context, *slot, request);
+  if (!refusal && !Decode(request.token.bytes(), token)) refusal = Refusal::kMalformed;
+  if (!refusal && token.era > slot->era.era()) refusal = Refusal::kBehind;
+  if (refusal) return RefuseEventual(context, request, *refusal);
+  // The state that an era begins with contains all writes of earlier eras.
+  if (token.era < slot->era.era()) token.seen = {};
+  eras.Run(context, *slot, [&](Era& era, EraContext& in) {
+    ForgetLostWrites(context.catalogue, era, in, token.seen);
+    if (request.kind == RequestKind::kWrite) {
+      return era.OnWrite(in, {.request = request.id,
+                              .command = request.payload,
+                              .copies = request.copies,
+                              .seen = std::move(token.seen),
+                              .deadline = asked.deadline});
+    }
+    era.OnRead(in, {.request = request.id,
+                    .query = request.payload,
+                    .level = request.read_level,
+                    .seen = std::move(token.seen),
+                    .deadline = asked.deadline});
+  });
+}
+
+void RefuseEventual(ReplicaContext& context, const ClientRequest& request, Refusal refusal) {
+  Reply reply{request.id,
+              context.step.boot_write,
+              {.kind = OutcomeKind::kNotApplied, .refusal = refusal, .serial = {}, .result = {}}};
+  if (const Raft* raft = context.groups.Find(request.group); raft != nullptr) {
+    reply.after = std::max(reply.after, raft->acts_since());
+    reply.outcome.standing = raft->standing();
+  }
+  context.step.out.Emit(std::move(reply));
+}
+
+bool AnswerEventualReads(ReplicaContext& context, EraTable& eras, const Answered& answered) {
+  EraSlot* slot = eras.Current(context.groups, answered.group);
+  if (slot == nullptr) return false;
+  const Raft& raft = context.groups.at(answered.group);
+  bool known = false;
+  for (const QueryAnswer& answer : answered.answers) {
+    if (!slot->era.OnAnswered(answer.request)) continue;
+    known = true;
+    Outcome outcome{.kind = OutcomeKind::kDone,
+                    .refusal = Refusal::kNone,
+                    .serial = {},
+                    .result = answer.reply};
+    outcome.token = Payload(Encode(Token{slot->era.era(), answered.merged}));
+    outcome.standing = raft.standing();
+    const PersistSeq after =
+        std::max({context.step.boot_write, raft.acts_since(), context.time_floor.promised_by()});
+    context.step.out.Emit(Reply{answer.request, after, std::move(outcome)});
+  }
+  return known;
+}
+
+}  // namespace quorate
