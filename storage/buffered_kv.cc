@@ -353,24 +353,30 @@ void BufferedKv::EndLayer() const {
   ended_.push_back(std::exchange(open_, std::move(next)));
 }
 
-absl::Status BufferedKv::Sync() {
-  std::deque<std::shared_ptr<const Layer>> due;
-  {
-    const std::lock_guard<std::mutex> lock(mutex_);
-    if (!failed_.ok()) return failed_;
-    EndLayer();
-    due = ended_;
-  }
-  absl::Status status;
-  for (std::size_t i = 0; i < due.size() && status.ok(); ++i)
-    status = leaf_.Write(BatchOf(*due[i]));
-  if (status.ok()) status = leaf_.Sync();
+absl::Status BufferedKv::Sync() { return FinishSync(BeginSync()); }
+
+BufferedKv::PendingSync BufferedKv::BeginSync() {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (!status.ok()) return failed_ = std::move(status);
-  if (due.empty()) return status;
-  synced_ = due.back()->number;
-  ended_.erase(ended_.begin(), ended_.begin() + static_cast<std::ptrdiff_t>(due.size()));
-  return status;
+  EndLayer();
+  return {.layers = ended_, .status = failed_};
+}
+
+bool BufferedKv::WriteNextLayer(PendingSync& sync) {
+  if (!sync.status.ok() || sync.written == sync.layers.size()) return false;
+  sync.status = leaf_.Write(BatchOf(*sync.layers[sync.written++]));
+  return sync.status.ok();
+}
+
+absl::Status BufferedKv::FinishSync(PendingSync sync) {
+  while (WriteNextLayer(sync)) {
+  }
+  if (sync.status.ok()) sync.status = leaf_.Sync();
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!sync.status.ok()) return failed_ = std::move(sync.status);
+  if (sync.layers.empty()) return absl::OkStatus();
+  synced_ = sync.layers.back()->number;
+  ended_.erase(ended_.begin(), ended_.begin() + static_cast<std::ptrdiff_t>(sync.layers.size()));
+  return absl::OkStatus();
 }
 
 std::size_t BufferedKv::unsynced_bytes() const {

@@ -57,6 +57,20 @@ class BufferedKv final : public Kv {
   };
   using Layers = std::vector<std::shared_ptr<const Layer>>;  // the newest first
 
+  // `Sync` in steps, so that the simulator can interleave them with the owner's calls without a
+  // thread. Only one sync may be pending.
+  struct PendingSync {
+    std::deque<std::shared_ptr<const Layer>> layers;  // the oldest first
+    std::size_t written = 0;
+    absl::Status status;
+  };
+  // Ends the open layer. The sync covers everything written so far.
+  PendingSync BeginSync();
+  // Writes one layer to the leaf. Returns false if none is left, or after an error.
+  bool WriteNextLayer(PendingSync& sync);
+  // Writes the remaining layers, syncs the leaf and releases the layers.
+  absl::Status FinishSync(PendingSync sync);
+
  private:
   class PinnedLayers;
   struct Cached {

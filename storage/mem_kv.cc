@@ -143,21 +143,25 @@ absl::Status MemKv::SyncUpTo(std::uint64_t upto) {
   return absl::OkStatus();
 }
 
+void MemKv::UndoLastWrite() {
+  REQUIRE(unsynced() > 0);
+  UndoBatch& batch = undo_.back();
+  for (auto undo = batch.rbegin(); undo != batch.rend(); ++undo) {
+    Uncorrupt(undo->key);
+    if (!undo->before.has_value()) {
+      rows_.erase(undo->key);
+      continue;
+    }
+    if (undo->was_corrupt) corrupt_.insert(undo->key);
+    rows_[undo->key] = *std::move(undo->before);
+  }
+  undo_.pop_back();
+  --written_;
+}
+
 void MemKv::Crash(std::uint64_t keep) {
   REQUIRE(keep <= unsynced());
-  for (; undo_.size() > keep; undo_.pop_back()) {
-    UndoBatch& batch = undo_.back();
-    for (auto undo = batch.rbegin(); undo != batch.rend(); ++undo) {
-      Uncorrupt(undo->key);
-      if (!undo->before.has_value()) {
-        rows_.erase(undo->key);
-        continue;
-      }
-      if (undo->was_corrupt) corrupt_.insert(undo->key);
-      rows_[undo->key] = *std::move(undo->before);
-    }
-    --written_;
-  }
+  while (unsynced() > keep) UndoLastWrite();
   undo_.clear();
   durable_ = written_;
   fail_write_ = fail_sync_ = failed_ = absl::OkStatus();

@@ -48,6 +48,8 @@ class MemKv final : public Kv {
   // Power is gone: of the batches that are not durable the first `keep` stay, the rest never was. What is
   // there now is durable, and an injected failure is over. Requires: keep <= unsynced().
   void Crash(std::uint64_t keep);
+  // Reverts the newest batch. Requires: unsynced() > 0.
+  void UndoLastWrite();
 
   // The next Write is not applied, or the next Sync makes nothing durable, and returns `status`; after it the
   // store refuses every Write and Sync. Requires: !status.ok().

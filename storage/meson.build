@@ -3,6 +3,7 @@
 storage_lib = static_library(
   'quorate_storage',
   'alone.cc',
+  'buffered_kv.cc',
   'keys.cc',
   'log_image.cc',
   'log_store.cc',
@@ -10,6 +11,7 @@ storage_lib = static_library(
   'mem_kv.cc',
   'recovery.cc',
   'rows.cc',
+  'segment_kv.cc',
   'verify.cc',
   include_directories: root_inc,
   dependencies: [engine_dep, absl_deps],
@@ -22,10 +24,8 @@ storage_dep = declare_dependency(
 
 rocks_lib = static_library(
   'quorate_rocks',
-  'buffered_kv.cc',
   'rocks_kv.cc',
   'segment_files.cc',
-  'segment_kv.cc',
   'threaded_log.cc',
   include_directories: root_inc,
   dependencies: [storage_dep, rocksdb_dep, threads_dep],

@@ -14,6 +14,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/strings/str_cat.h"
 #include "engine/base/check.h"
+#include "storage/segment_kv.h"
 
 namespace quorate {
 namespace {
@@ -95,6 +96,10 @@ absl::StatusOr<std::vector<SegmentFiles::File>> Folder::List() {
     open_[id] = std::move(file);
   }
   if (error) return absl::InternalError(absl::StrCat(path_, ": ", error.message()));
+  // A process that was killed in `Create` may have left a file whose name is not durable yet.
+  if (flags_ == O_RDWR) {
+    if (absl::Status status = SyncFolder(); !status.ok()) return status;
+  }
   std::vector<File> files;
   for (const auto& [id, size] : found) files.push_back({id, size});
   return files;
@@ -241,6 +246,16 @@ absl::StatusOr<std::unique_ptr<SegmentFiles>> OpenSegmentFiles(const std::string
   auto files = std::make_unique<Folder>(folder, std::move(lock), reads ? O_RDONLY : O_RDWR);
   if (reads) return std::make_unique<Draft>(std::move(files));
   return files;
+}
+
+absl::StatusOr<std::unique_ptr<Kv>> OpenSegmentKv(const std::string& folder, FolderAccess access) {
+  absl::StatusOr<std::unique_ptr<SegmentFiles>> files = OpenSegmentFiles(folder, access);
+  if (!files.ok()) return files.status();
+  absl::StatusOr<std::unique_ptr<SegmentKv>> kv = SegmentKv::Open(*std::move(files));
+  if (!kv.ok())
+    return absl::Status(kv.status().code(),
+                        absl::StrCat(folder, ": ", std::string(kv.status().message())));
+  return std::unique_ptr<Kv>(*std::move(kv));
 }
 
 }  // namespace quorate

@@ -23,7 +23,8 @@ class SegmentFiles {
     std::uint64_t size = 0;
   };
   virtual ~SegmentFiles() = default;
-  virtual absl::StatusOr<std::vector<File>> List() = 0;  // by id
+  // By id. The listed files survive a crash, even one whose `Create` was interrupted.
+  virtual absl::StatusOr<std::vector<File>> List() = 0;
   // Zeros. Once this returns OK the file and all of its space are there after a crash, too. `filled`: they are written now,
   // which takes its time, and spares the first writes to the file the word of the file system.
   virtual absl::Status Create(const File& file, bool filled) = 0;

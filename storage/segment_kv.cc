@@ -473,14 +473,4 @@ absl::Status SegmentKv::MoveOldest(std::size_t most_bytes) {
   return batch.empty() ? absl::OkStatus() : Append(EncodeBatch(batch));
 }
 
-absl::StatusOr<std::unique_ptr<Kv>> OpenSegmentKv(const std::string& folder, FolderAccess access) {
-  absl::StatusOr<std::unique_ptr<SegmentFiles>> files = OpenSegmentFiles(folder, access);
-  if (!files.ok()) return files.status();
-  absl::StatusOr<std::unique_ptr<SegmentKv>> kv = SegmentKv::Open(*std::move(files));
-  if (!kv.ok())
-    return absl::Status(kv.status().code(),
-                        absl::StrCat(folder, ": ", std::string(kv.status().message())));
-  return std::unique_ptr<Kv>(*std::move(kv));
-}
-
 }  // namespace quorate

@@ -118,7 +118,7 @@ class SegmentKv final : public Kv {
   absl::Status failed_;
 };
 
-// The one in a folder.
+// The one in a folder. Defined in segment_files.cc, which the simulator does not link.
 absl::StatusOr<std::unique_ptr<Kv>> OpenSegmentKv(const std::string& folder,
                                                   FolderAccess access = FolderAccess::kWrite);
 

@@ -176,6 +176,10 @@ const char* IdOf(Check check) {
       return "BOOT-2";
     case Check::kLogIsThere:
       return "BOOT-3";
+    case Check::kBackendResult:
+      return "STORE-1";
+    case Check::kBackendRecovery:
+      return "STORE-2";
     case Check::kAnsweredOnce:
       return "ANSWER-1";
     case Check::kWellFormedAnswer:

@@ -99,6 +99,8 @@ enum class Check : std::uint8_t {
   kStoreRecovered,          // BOOT-1
   kStopHasReason,           // BOOT-2
   kLogIsThere,              // BOOT-3
+  kBackendResult,           // STORE-1
+  kBackendRecovery,         // STORE-2
   kAnsweredOnce,            // ANSWER-1
   kWellFormedAnswer,        // ANSWER-2
   kDroppedRefused,          // ANSWER-3

@@ -252,6 +252,11 @@ const char* MeaningOf(Check check) {
       return "a node stops only after a failure";
     case Check::kLogIsThere:
       return "a node that lost its log does not start";
+    case Check::kBackendResult:
+      return "the segment log and the write buffer return what was written, and report disk errors";
+    case Check::kBackendRecovery:
+      return "a crash leaves the segment log and the write buffer at their last sync or a later "
+             "write";
     case Check::kAnsweredOnce:
       return "a request is answered at most once, and only to the process that sent it";
     case Check::kWellFormedAnswer:

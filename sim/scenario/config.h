@@ -125,6 +125,8 @@ struct DiskConfig {
   Episode stall;                // nothing finishes
   Episode slow;                 // everything takes `slow_factor` times as long
   PerEntity slow_factor;
+  // Above 0: nodes run the real segment log and write buffer. Applies to resolved scenarios too.
+  std::int64_t segment_bytes = 0;
 };
 
 struct ProcessConfig {

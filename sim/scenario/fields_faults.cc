@@ -112,6 +112,12 @@ void AddNetworkFields(std::vector<Field>& fields) {
 }
 
 void AddDiskFields(std::vector<Field>& fields) {
+  Field& segment = Add(
+      fields, "disk.segment_bytes", InOut(Disk, &DiskConfig::segment_bytes),
+      {Unit::kBytes, "\"none\"", 256, 1 << 20},
+      "If set, nodes run the real segment log, with files of this size that crashes tear, and the "
+      "real write buffer. A draw with `off` selects a share of the runs.");
+  segment.words = {{"none", 0}};
   Add(fields, "disk.sync", PerEventOfEntity{Into(Disk, &DiskConfig::sync_ns)},
       Span(R"({"dist":"exp","min":"0.1ms","mean":"1ms","max":"50ms"})"), "Duration of a log sync.");
   Add(fields, "disk.read", PerEventOfEntity{Into(Disk, &DiskConfig::read_ns)},

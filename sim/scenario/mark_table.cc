@@ -9,6 +9,9 @@ namespace quorate::sim {
 
 const std::vector<KnownMark>& KnownMarks() {
   static const auto* const marks = new std::vector<KnownMark>{
+      {"buffer.crashed_during_flush",
+       "a node crashed after its write buffer had written rows to the disk, but before their sync"},
+      {"buffer.written_during_flush", "a write buffer accepted a write during a flush"},
       {"burst.bad_disk",
        "four or more operations of one namespace were pending at a node whose disk was full, "
        "stalled or slow"},
@@ -192,6 +195,14 @@ const std::vector<KnownMark>& KnownMarks() {
       {"restart.all_within_election",
        "all nodes were restarted, one by one, within the time of one election"},
       {"restart.lost_suffix", "a node restarted without log entries that it had written"},
+      {"segment.cleaned", "a segment log moved live rows out of its oldest segment"},
+      {"segment.file_reused", "a segment log started a segment in a recycled file"},
+      {"segment.recovered_from_page_cache",
+       "a segment log was recovered after a process kill, which keeps the page cache"},
+      {"segment.recovered_from_rotation",
+       "a segment log was recovered after a crash within a write that started a new segment"},
+      {"segment.recovered_from_torn_write",
+       "a segment log was recovered from files that held only part of the unsynced bytes"},
       {"session.retry_answered_from_table",
        "a client's write that was in the log twice was applied once and got the same reply"},
       {"snapshot.installed", "a node installed a snapshot"},

@@ -523,6 +523,8 @@ std::string WriteResolved(std::string_view name, std::string_view about, const R
               ", \"options\": ", WriteOptions(config));
   if (!namespaces.empty()) text += Cat(", \"namespaces\": ", JoinedLine(namespaces));
   text += "},\n";
+  if (const std::string disk = WriteSettings(config, "disk."); disk != "{}")
+    text += Cat("  \"disk\": ", disk, ",\n");
   if (const std::string budget = WriteSettings(config, "budget."); budget != "{}")
     text += Cat("  \"budget\": ", budget, ",\n");
   text += Cat("  \"workload\": ", WriteSettings(config, "workload."), ",\n");

@@ -303,6 +303,8 @@ std::vector<RunConfig> Plainer(const RunConfig& config) {
     changed.script->links.erase(changed.script->links.begin() + static_cast<std::ptrdiff_t>(i));
     Add(config, changed, out);
   }
+  changed = config;
+  if (std::exchange(changed.disk.segment_bytes, 0) != 0) out.push_back(changed);
   RunConfig usual;
   for (const Field& field : Fields()) {
     const PerRun* const target = std::get_if<PerRun>(&field.target);

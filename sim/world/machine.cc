@@ -87,7 +87,7 @@ void Machine::Refuse(const absl::Status& why) {
 
 std::optional<RecoveredNode> Machine::Recover(MapStore& map) {
   const KvLimits& limits = shared_.config.cluster.options.kv;
-  absl::StatusOr<RecoveredNode> node = RecoverNode(disk_.log, map, identity_, limits);
+  absl::StatusOr<RecoveredNode> node = RecoverNode(disk_.log_backend(), map, identity_, limits);
   if (!node.ok()) {
     Refuse(node.status());
     return std::nullopt;
@@ -106,8 +106,9 @@ void Machine::Boot() {
   ++life_;
   ++boots_;
   if (boots_ > 1) disk_.MaybeCorruptAtRest();
+  if (const absl::Status opened = disk_.Open(); !opened.ok()) return Refuse(opened);
   for (int attempt = 0;; ++attempt) {
-    absl::StatusOr<MapStore> map = MapStore::Open(disk_.map, identity_);
+    absl::StatusOr<MapStore> map = MapStore::Open(disk_.map_backend(), identity_);
     if (!map.ok()) return Refuse(map.status());
     std::optional<RecoveredNode> node = Recover(*map);
     if (!node) return;
@@ -115,10 +116,10 @@ void Machine::Boot() {
     if (kept) {
       // Power fails again in the middle of recovery: doing it once more must find the same.
       const Recovered first = node->recovered;
-      disk_.log.Crash(std::min(kept->log, disk_.log.unsynced()));
-      disk_.map.Crash(std::min(kept->map, disk_.map.unsynced()));
+      disk_.Crash(*kept);
       shared_.injected.Add("process.crash_in_recovery");
-      absl::StatusOr<MapStore> again = MapStore::Open(disk_.map, identity_);
+      if (const absl::Status opened = disk_.Open(); !opened.ok()) return Refuse(opened);
+      absl::StatusOr<MapStore> again = MapStore::Open(disk_.map_backend(), identity_);
       if (!again.ok()) return Refuse(again.status());
       const std::optional<RecoveredNode> second = Recover(*again);
       if (!second) return;
@@ -222,7 +223,7 @@ void Machine::LoseNow() {
   if (loss == Loss::kStrongRow) return Diverge();
   const bool log = loss == Loss::kLog || loss == Loss::kAll;
   const bool map = loss != Loss::kLog;
-  if (log) disk_.log.Replace({});
+  if (log) disk_.ReplaceLog({});
   if (map) disk_.map.Replace(loss == Loss::kOldMap ? map_at_boot_ : KvImage());
   if (map) shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
   lost_ = log || lost_ == Loss::kLog || lost_ == Loss::kAll ? Loss::kAll : Loss::kMap;
@@ -244,7 +245,7 @@ void Machine::PutImageBack() {
       shared_.budget.Is(shared_.EndpointOf(id_), Hurt::kDamaged)) {
     return;
   }
-  disk_.log.Replace(image_->first);
+  disk_.ReplaceLog(image_->first);
   disk_.map.Replace(image_->second);
   shared_.injected.Add("process.old_image");
   Say("has the disk of some time ago");
@@ -376,9 +377,7 @@ void Machine::FinishCrash() {
   breaker_.Disarm();
   crash_in_turn_ = false;
   landmarks_.OnCrash(id_, process_->host.replica());
-  const Kept kept = KeptInCrash();
-  disk_.log.Crash(kept.log);
-  disk_.map.Crash(kept.map);
+  disk_.Crash(KeptInCrash());
   const PersistSeq surviving = process_->log.SeqOfBatch(disk_.log.durable());
   if (shared_.trace.textual())
     Say("dies, write " + std::to_string(surviving.value()) + " survives");

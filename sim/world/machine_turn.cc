@@ -78,7 +78,7 @@ void Machine::RunWork() {
   LookAtMachines();
   if (disk_.FlushesItself() && !disk_.map.failed()) {
     shared_.injected.Add("disk.self_flush");
-    if (disk_.map.SyncUpTo(disk_.map.written()).ok()) TellMapDurable(HeldByMap(), ReceivedStates());
+    if (disk_.SyncMap(disk_.map.written()).ok()) TellMapDurable(HeldByMap(), ReceivedStates());
   }
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "sim/world/quiet.h"
+#include "sim/world/real_backends.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {
@@ -47,6 +48,49 @@ SimDisk::SimDisk(Shared& shared, NodeId node) : shared_(shared), node_(node), fa
   self_flush_choice_ = Choice(seed, "disk.self_flush", entity);
   kept_log_ = Choice(seed, "disk.kept_log", entity);
   kept_map_ = Choice(seed, "disk.kept_map", entity);
+  if (config.segment_bytes == 0) return;
+  segments_ = std::make_unique<SegmentBackend>(shared, node, log);
+  buffer_ = std::make_unique<BufferBackend>(shared, node, map);
+}
+
+SimDisk::~SimDisk() = default;
+
+absl::Status SimDisk::Open() {
+  if (!segments_) return absl::OkStatus();
+  buffer_->Open();
+  return segments_->Open();
+}
+
+Kv& SimDisk::log_backend() { return segments_ ? static_cast<Kv&>(*segments_) : log; }
+Kv& SimDisk::map_backend() { return buffer_ ? static_cast<Kv&>(*buffer_) : map; }
+
+absl::Status SimDisk::SyncLog(std::uint64_t upto) {
+  return segments_ ? segments_->SyncUpTo(upto) : log.SyncUpTo(upto);
+}
+
+absl::Status SimDisk::SyncMap(std::uint64_t upto) {
+  return buffer_ ? buffer_->SyncUpTo(upto) : map.SyncUpTo(upto);
+}
+
+void SimDisk::BeginMapFlush() {
+  if (buffer_) buffer_->BeginFlush();
+}
+
+void SimDisk::Crash(const Kept& kept) {
+  const std::uint64_t of_log = std::min(kept.log, log.unsynced());
+  const std::uint64_t of_map = std::min(kept.map, map.unsynced());
+  if (segments_) {
+    segments_->Crash(of_log);
+    buffer_->Crash(of_map);
+  } else {
+    log.Crash(of_log);
+    map.Crash(of_map);
+  }
+}
+
+void SimDisk::ReplaceLog(KvImage image) {
+  log.Replace(std::move(image));
+  if (segments_) segments_->DiscardFiles();
 }
 
 std::int64_t SimDisk::EndOf(std::int64_t ns) {
@@ -269,7 +313,7 @@ std::optional<Input> SimLog::OnSyncDone(std::uint64_t number) {
   const bool fails = disk_.SyncFails();
   if (fails) disk_.log.FailNextSync(Injected("injected: sync failed"));
   const bool lies = !fails && !disk_.log.failed() && disk_.SyncLies();
-  const absl::Status status = lies ? absl::OkStatus() : disk_.log.SyncUpTo(syncing_->batch);
+  const absl::Status status = lies ? absl::OkStatus() : disk_.SyncLog(syncing_->batch);
   if (!status.ok()) {
     failed_at_ = Next(durable_.seq);
     return PersistFailed{*failed_at_};
@@ -447,6 +491,7 @@ absl::StatusOr<std::unique_ptr<MapReader>> SimMap::Pin(const MapSpace& space) co
 void SimMap::StartFlush(PortRequest id) {
   breaker_.Pass();
   flushes_.push_back(Flush{id, disk_.map.written()});
+  disk_.BeginMapFlush();
   Event event;
   event.kind = EventKind::kFlushDone;
   event.node = static_cast<std::uint16_t>(node_.value());
@@ -468,7 +513,7 @@ std::optional<bool> SimMap::OnFlushDone(PortRequest id) {
   for (auto flush = flushes_.begin(); flush != flushes_.end(); ++flush) {
     if (flush->id != id) continue;
     if (disk_.FlushFails()) disk_.map.FailNextSync(Injected("injected: flush failed"));
-    const bool ok = disk_.map.SyncUpTo(flush->upto).ok();
+    const bool ok = disk_.SyncMap(flush->upto).ok();
     flushes_.erase(flush);
     return ok;
   }

@@ -3,6 +3,7 @@
 // Model: the real stores (key layout, checksums, recovery) over maps in memory that play the disk and outlive
 //   the process. Writes are seen at once and durable later: a sync of the log, or a flush of the map, ends as
 //   an event after its time. A crash takes a suffix of what is not durable.
+//   With `disk.segment_bytes`, the stores run over the real backends instead (real_backends.h).
 //   Every port call is an effect boundary: a process that is to die there is ended by an exception that only
 //   the machine sees, and nothing of that call happens.
 // Invariants: what was reported durable is never lost, unless the sync lied; at most one sync is under way; nothing is reported
@@ -15,6 +16,7 @@
 #include <cstdint>
 #include <deque>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -57,11 +59,30 @@ class Breaker {
   std::uint32_t left_ = 0;
 };
 
+class BufferBackend;
+class SegmentBackend;
+
 // The two stores of one machine, and what is wrong with them. Outlives processes.
 class SimDisk {
  public:
   SimDisk(Shared& shared, NodeId node);
+  ~SimDisk();
 
+  // Opens the backends for a new process. Fails if the segment log cannot be recovered.
+  absl::Status Open();
+  // What the stores of a process read and write: the real backends, or else `log` and `map`.
+  Kv& log_backend();
+  Kv& map_backend();
+  // Make the first `upto` batches durable.
+  absl::Status SyncLog(std::uint64_t upto);
+  absl::Status SyncMap(std::uint64_t upto);
+  void BeginMapFlush();
+  // Loses unsynced batches. Real backends treat `kept` as a target, and may keep more or fewer.
+  void Crash(const Kept& kept);
+  // Requires: no process is running.
+  void ReplaceLog(KvImage image);
+
+  // The rows of both stores, also in a run with real backends.
   MemKv log;
   MemKv map;
   std::int64_t stalled_until = 0;
@@ -147,6 +168,8 @@ class SimDisk {
   Choice write_error_choice_, sync_error_choice_, map_error_choice_, corrupt_choice_,
       self_flush_choice_, at_rest_choice_, flush_error_choice_;
   Choice kept_log_, kept_map_;
+  std::unique_ptr<SegmentBackend> segments_;  // both nullptr in a run without real backends
+  std::unique_ptr<BufferBackend> buffer_;
 };
 
 class SimLog final : public LogPort {

@@ -37,7 +37,8 @@ ENGINE_LAYERS = [
 ENGINE_LAYER_OF = {part: layer for layer, parts in enumerate(ENGINE_LAYERS) for part in parts}
 
 # The leaves that the simulator replaces: it never sees the real ones.
-REAL_LEAVES = ['storage/rocks_*', 'storage/buffered_kv*', 'storage/segment_files*', 'storage/threaded_log*', 'net/tcp*']
+# storage/segment_files.h is the port of its simulated files; it does not link the real ones.
+REAL_LEAVES = ['storage/rocks_*', 'storage/threaded_log*', 'net/tcp*']
 
 HASH_ORDER = ['unordered_map', 'unordered_set', 'absl/container/*hash*', 'absl/container/internal/*hash*',
               'absl/hash/*']

@@ -47,6 +47,7 @@ sim_tests = [
   'scenario_swarm_test',
   'shrink_test',
   'world_alone_test',
+  'world_backends_test',
   'world_budget_test',
   'world_bursts_test',
   'world_clock_test',

@@ -1,0 +1,125 @@
+#include "sim/check/checked_kv.h"
+
+#include <algorithm>
+#include <limits>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr KvLimit kWholeStore{.rows = std::numeric_limits<std::size_t>::max(),
+                              .bytes = std::numeric_limits<std::size_t>::max()};
+
+std::string HexKey(std::string_view key) { return "0x" + absl::BytesToHexString(std::string(key)); }
+
+std::string ErrorSuffix(const absl::Status& status) {
+  return status.ok() ? "" : absl::StrCat(": ", std::string(status.message()));
+}
+
+bool HoldsRows(const MemKv& store, const std::vector<KvRow>& rows) {
+  return std::equal(rows.begin(), rows.end(), store.rows().begin(), store.rows().end(),
+                    [&store](const KvRow& row, const auto& stored) {
+                      return row.key == stored.first &&
+                             (row.value == stored.second || store.corrupt_keys().contains(row.key));
+                    });
+}
+
+}  // namespace
+
+class CheckedKv::View final : public KvReader {
+ public:
+  View(const CheckedKv& owner, std::unique_ptr<KvReader> backend,
+       std::unique_ptr<KvReader> reference)
+      : owner_(owner),
+        backend_(std::move(backend)),
+        reference_(std::move(reference)),
+        corrupt_keys_(owner.reference_.corrupt_keys()) {}
+
+  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
+    return owner_.GetBoth({*backend_, *reference_, corrupt_keys_}, key);
+  }
+  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
+                              KvLimit limit) const override {
+    return owner_.ScanBoth({*backend_, *reference_, corrupt_keys_}, from, to, limit);
+  }
+
+ private:
+  const CheckedKv& owner_;
+  const std::unique_ptr<KvReader> backend_;
+  const std::unique_ptr<KvReader> reference_;
+  const absl::btree_set<std::string> corrupt_keys_;
+};
+
+absl::StatusOr<std::optional<std::string>> CheckedKv::Get(std::string_view key) const {
+  return GetBoth({backend(), reference_, reference_.corrupt_keys()}, key);
+}
+
+absl::StatusOr<KvPage> CheckedKv::Scan(std::string_view from, std::optional<std::string_view> to,
+                                       KvLimit limit) const {
+  return ScanBoth({backend(), reference_, reference_.corrupt_keys()}, from, to, limit);
+}
+
+absl::StatusOr<std::unique_ptr<KvReader>> CheckedKv::Pin(std::string_view from,
+                                                         std::optional<std::string_view> to) const {
+  absl::StatusOr<std::unique_ptr<KvReader>> view = backend().Pin(from, to);
+  if (!view.ok()) return view;
+  return std::make_unique<View>(*this, *std::move(view), *reference_.Pin(from, to));
+}
+
+absl::StatusOr<std::optional<std::string>> CheckedKv::GetBoth(const Readers& readers,
+                                                              std::string_view key) const {
+  absl::StatusOr<std::optional<std::string>> value = readers.backend.Get(key);
+  const std::optional<std::string> expected = *readers.reference.Get(key);
+  if (value.ok() && value->has_value() && readers.corrupt_keys.contains(std::string(key)))
+    *value = expected;
+  verdicts_.Expect(Check::kBackendResult, value.ok() && *value == expected, [&] {
+    return absl::StrCat(name_, " does not return the last write of key ", HexKey(key),
+                        ErrorSuffix(value.status()));
+  });
+  return value;
+}
+
+absl::StatusOr<KvPage> CheckedKv::ScanBoth(const Readers& readers, std::string_view from,
+                                           std::optional<std::string_view> to,
+                                           KvLimit limit) const {
+  absl::StatusOr<KvPage> page = readers.backend.Scan(from, to, limit);
+  const KvPage expected = *readers.reference.Scan(from, to, limit);
+  if (page.ok()) {
+    for (KvRow& row : page->rows) {
+      if (readers.corrupt_keys.contains(row.key))
+        row.value = readers.reference.Get(row.key)->value_or("");
+    }
+  }
+  const bool same = page.ok() && page->rows == expected.rows && page->more == expected.more;
+  verdicts_.Expect(Check::kBackendResult, same, [&] {
+    return absl::StrCat(name_, " does not return the written rows in a scan from key ",
+                        HexKey(from), ErrorSuffix(page.status()));
+  });
+  return page;
+}
+
+void CheckedKv::CheckStatus(const absl::Status& status, bool disk_failed) const {
+  verdicts_.Expect(Check::kBackendResult, status.ok() != disk_failed, [&] {
+    return absl::StrCat(
+        name_, disk_failed ? " reports success after a disk error" : " fails on a healthy disk",
+        ErrorSuffix(status));
+  });
+}
+
+void CheckedKv::CrashReferenceTo(const absl::StatusOr<const KvReader*>& recovered) {
+  const absl::StatusOr<KvPage> page = recovered.ok()
+                                          ? (*recovered)->Scan("", std::nullopt, kWholeStore)
+                                          : absl::StatusOr<KvPage>(recovered.status());
+  const auto matches = [&] { return page.ok() && HoldsRows(reference_, page->rows); };
+  while (reference_.unsynced() > 0 && !matches()) reference_.UndoLastWrite();
+  verdicts_.Expect(Check::kBackendRecovery, matches(), [&] {
+    return absl::StrCat(name_, " does not recover the rows of its last sync or of a later write",
+                        ErrorSuffix(page.status()));
+  });
+  reference_.Crash(reference_.unsynced());
+}
+
+}  // namespace quorate::sim

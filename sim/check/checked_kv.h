@@ -1,0 +1,59 @@
+// sim/check/checked_kv.h — compares a real storage backend with an in-memory reference store.
+//
+// Model: a subclass sends every write to the reference store and to the backend. Reads go to the
+//   backend and are compared with the reference store. A row that the simulator has corrupted reads
+//   as it does in the reference store, so the layers above see the corruption.
+// Reported ids: STORE-1, STORE-2.
+#pragma once
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "sim/check/violation.h"
+#include "storage/mem_kv.h"
+
+namespace quorate::sim {
+
+class CheckedKv : public Kv {
+ public:
+  // `verdicts` and `reference` must outlive it. `name` starts the text of each violation.
+  CheckedKv(Verdicts& verdicts, std::string name, MemKv& reference)
+      : verdicts_(verdicts), name_(std::move(name)), reference_(reference) {}
+
+  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const final;
+  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
+                              KvLimit limit) const final;
+  absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
+                                                std::optional<std::string_view> to) const final;
+
+ protected:
+  virtual const Kv& backend() const = 0;
+  MemKv& reference() const { return reference_; }
+
+  // Checks that a write or sync of the backend fails exactly when its disk has failed.
+  void CheckStatus(const absl::Status& status, bool disk_failed) const;
+  // Checks that `recovered` holds the rows of the last sync or of a later write, and crashes the
+  // reference store at that write.
+  void CrashReferenceTo(const absl::StatusOr<const KvReader*>& recovered);
+
+ private:
+  class View;
+  struct Readers {
+    const KvReader& backend;
+    const KvReader& reference;
+    const absl::btree_set<std::string>& corrupt_keys;
+  };
+
+  absl::StatusOr<std::optional<std::string>> GetBoth(const Readers& readers,
+                                                     std::string_view key) const;
+  absl::StatusOr<KvPage> ScanBoth(const Readers& readers, std::string_view from,
+                                  std::optional<std::string_view> to, KvLimit limit) const;
+
+  Verdicts& verdicts_;
+  const std::string name_;
+  MemKv& reference_;
+};
+
+}  // namespace quorate::sim
