@@ -470,7 +470,7 @@ class Kills(InFolder):
                                        '[ "$last" = --help ] || echo \'{"runs": 1, "findings": []}\' >"$last"\n')
         passing.chmod(0o755)
         mutant = mutant_patches.parse('x', f'{HEADER}# schedule_seeds: {schedule_seeds}\n{DIFF}')
-        bench = mutants.Bench(mutants.parse_arguments(['--kill', '-j1', '--seeds', str(seeds)]))
+        bench = mutants.Bench(mutants.parse_arguments(['--kill', '-j1', '--seeds', str(seeds), '--markdown', str(self.folder / 'page')]))
         bench.work = bench.suite_folder = self.folder
         bench.runs = mutant_runs.Simulations(mutant_runs.Verdicts(True, self.folder), {}, bench.arguments, ['scenarios/smoke'])
         bench.programs_of = lambda named: {name: (program, bench.builder.submit(pathlib.Path, program))
@@ -483,6 +483,12 @@ class Kills(InFolder):
         self.assertEqual(self.kills(20, 5), (0, 'killed by I-7 after 13 seeds of its directed scenario'))
         self.assertEqual(self.kills(5, 20), (0, 'killed by I-7 after 13 seeds of the standard scenarios'))
         self.assertEqual(self.kills(5, 6), (4, 'NOT KILLED (survived) after 6 seeds of the standard scenarios'))
+
+    def test_the_page_says_what_killed_each_class(self):
+        for seeds, totals in [((20, 5), '| all | 1 | 1 | 0 | 0 | 0 |'), ((5, 20), '| all | 1 | 0 | 1 | 0 | 0 |'),
+                              ((5, 6), '| all | 1 | 0 | 0 | 1 | 0 |')]:
+            self.kills(*seeds)
+            self.assertIn(totals, (self.folder / 'page').read_text(encoding='utf-8'))
 
     def test_a_schedule_that_also_fails_without_the_bug_kills_nothing(self):
         self.assertEqual(self.kills(20, 5, control=FAKE)[0], 4)

@@ -76,12 +76,12 @@ def parse_arguments(argv):
     parser.add_argument('--ablate', choices=mutant_ablations.KINDS,
                         help='report which mutants are missed without each check or fault')
     arguments = parser.parse_args(argv)
-    if arguments.markdown and (arguments.names or arguments.ablate):
-        raise Usage('--markdown is for all mutants; it cannot be combined with names or --ablate')
+    if arguments.markdown and (arguments.names or arguments.sample or arguments.ablate):
+        raise Usage('--markdown is for all mutants; it cannot be combined with names, --sample or --ablate')
     if arguments.sample and arguments.names:
         raise Usage('--sample chooses the mutants itself; to name them, use --kill')
-    if (arguments.kill or arguments.sample) and (arguments.markdown or arguments.ablate or CONTROL in arguments.names):
-        raise Usage('--kill and --sample cannot be combined with --markdown, --ablate or the control')
+    if (arguments.kill or arguments.sample) and (arguments.ablate or CONTROL in arguments.names):
+        raise Usage('--kill and --sample cannot be combined with --ablate or the control')
     if arguments.first_seed < 0 or arguments.shrink < 0:
         raise Usage('--first-seed and --shrink must not be negative')
     return arguments
@@ -144,16 +144,23 @@ class Bench:
             yield self.row_of(name, mutant, seeds, programs[name][1], programs[CONTROL][1])
 
     def kill(self, mutant, program, control):
-        """(what was simulated last, the result). The directed scenario comes first because it is the quickest.
+        """The mutant's row. The directed scenario comes first because it is the quickest.
 
         It counts only if the unpatched program `control` passes it.
         """
         row = Row(mutant.name, mutant)
         self.add_schedule(row, program, control)
         if row.schedule_word.startswith('ok'):
-            return 'its directed scenario', row.schedule
+            return row
         say(f'{mutant.name}: {mutant_tables.SCHEDULE_PROBLEMS[row.schedule_word]}; trying the standard scenarios')
-        return 'the standard scenarios', self.runs.run_suite(program, self.suite_folder, self.arguments.seeds or mutant.seeds)
+        row.suite = self.runs.run_suite(program, self.suite_folder, self.arguments.seeds or mutant.seeds)
+        return row
+
+    def write_page(self, rows):
+        if self.arguments.markdown:
+            losses = [] if self.arguments.kill else [self.known_losses(kind, rows) for kind in mutant_ablations.KINDS]
+            page = mutant_page.page_of(rows, losses, mutant_patches.waiting(), self.arguments)
+            mutant_builds.write_atomically(pathlib.Path(self.arguments.markdown), page.encode())
 
     def losses(self, kind, named):
         """What is lost with each check or fault left out, of those (name, mutant) that are found at all."""
@@ -279,15 +286,19 @@ def sample_of(names, count, version):
 def run_kills(bench, mutants):
     """One line for each mutant. A mutant that cannot be built or run does not stop the others."""
     code = 0
+    rows = []
     try:
         programs = bench.programs_of([(CONTROL, None), *((mutant.name, mutant) for mutant in mutants)])
         for mutant in mutants:
             try:
-                where, result = bench.kill(mutant, programs[mutant.name][1].result(), programs[CONTROL][1])
+                row = bench.kill(mutant, programs[mutant.name][1].result(), programs[CONTROL][1])
             except (mutant_builds.BuildError, mutant_runs.RunError) as wrong:
                 say(f'{mutant.name}: {wrong}')
+                rows.append(Row(mutant.name, mutant, error=str(wrong)))
                 code = SOFTWARE
                 continue
+            rows.append(row)
+            where, result = ('the standard scenarios', row.suite) if row.suite else ('its directed scenario', row.schedule)
             verdict = mutant_runs.verdict_of(result)
             word = f'killed by {result["caught_by"]}' if verdict == 'found' else f'NOT KILLED ({verdict})'
             print(f'{mutant.id:5} {mutant.name:40} {word} after {result["seeds"]} seeds of {where}', flush=True)
@@ -295,6 +306,7 @@ def run_kills(bench, mutants):
                 code = code or GATE
     finally:
         bench.stop()
+    bench.write_page(rows)
     return code
 
 
@@ -328,10 +340,7 @@ def run_all(named, arguments):
         bench.stop()
     for line in mutant_tables.summary_of(rows):
         print(line)
-    if arguments.markdown:
-        losses = [bench.known_losses(kind, rows) for kind in mutant_ablations.KINDS]
-        page = mutant_page.page_of(rows, losses, mutant_patches.waiting(), arguments)
-        mutant_builds.write_atomically(pathlib.Path(arguments.markdown), page.encode())
+    bench.write_page(rows)
     if any(row.error for row in rows):
         return SOFTWARE
     return 0 if all(row.good for row in rows) else GATE
