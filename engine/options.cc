@@ -29,6 +29,8 @@ void CheckKv(Checker& check, const KvLimits& kv) {
                "must be at most 8388608");
   check.Positive("kv.max_batch_operations", kv.max_batch_operations);
   check.Positive("kv.max_batch_bytes", kv.max_batch_bytes);
+  check.Positive("kv.max_txn_operations", kv.max_txn_operations);
+  check.Positive("kv.max_txn_bytes", kv.max_txn_bytes);
   check.Positive("kv.max_range_rows", kv.max_range_rows);
   check.Positive("kv.max_range_bytes", kv.max_range_bytes);
   check.Positive("kv.max_sessions", kv.max_sessions);
@@ -85,7 +87,7 @@ absl::Status Validate(const Options& options) {
   check.Positive("max_lent_sessions", options.max_lent_sessions);
   check.Demand(options.max_cluster_version >= kClusterVersion1 &&
                    options.max_cluster_version <= kLatestClusterVersion,
-               "max_cluster_version", "must be 1 or 2");
+               "max_cluster_version", "must be 1, 2 or 3");
   CheckKv(check, options.kv);
   CheckEra(check, options.era);
   return check.status();

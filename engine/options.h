@@ -27,7 +27,7 @@ struct SizeLimits {
   friend bool operator==(const SizeLimits&, const SizeLimits&) = default;
 };
 
-// Limits of the state machine. The four size limits may differ between nodes and boots: those of the node that accepts a
+// Limits of the state machine. The size limits of commands and transactions may differ between nodes and boots: those of the node that accepts a
 // command are logged with it. All others, except `lost_kept_ms`, decide replicated state. They are constants of a cluster,
 // and no setting may change them.
 struct KvLimits {
@@ -47,7 +47,15 @@ struct KvLimits {
   std::uint64_t lost_kept_ms = 0;
   // For commands logged at cluster version 1, which carry no limits. Equal on all nodes, and never changed. nullopt: as above.
   std::optional<SizeLimits> version1_sizes = {};
+  // Of one general transaction (txn.h). Its compares count as operations.
+  std::size_t max_txn_operations = 65'536;
+  std::size_t max_txn_bytes = std::size_t{20} << 20;
 
+  SizeLimits txn_sizes() const {
+    return {max_key_bytes, max_value_bytes, max_txn_operations, max_txn_bytes};
+  }
+  // A longer reply to a batch of transactions is recorded for retries without its results.
+  std::size_t max_recorded_results() const { return max_range_bytes + session_window_bytes; }
   SizeLimits sizes() const {
     return {max_key_bytes, max_value_bytes, max_batch_operations, max_batch_bytes};
   }

@@ -119,8 +119,11 @@ absl::StatusOr<MapPage> MapStore::Scan(const MapSpace& space, Table table, std::
 absl::Status MapStore::Write(const MapSpace& space, std::span<const MapChange> changes) {
   KvBatch batch;
   batch.reserve(changes.size());
-  for (const MapChange& change : changes) {
-    std::string key = TablePrefix(space, change.table) + change.key;
+  std::string prefix;
+  for (std::size_t i = 0; i < changes.size(); ++i) {
+    const MapChange& change = changes[i];
+    if (i == 0 || change.table != changes[i - 1].table) prefix = TablePrefix(space, change.table);
+    std::string key = prefix + change.key;
     if (change.value.has_value()) {
       // It stays in memory: growing by the seal would double its room.
       std::string value;

@@ -126,6 +126,7 @@ void Encoder::BigU32(std::uint32_t v) { Fixed(__builtin_bswap32(v), 4); }
 void Encoder::BigU64(std::uint64_t v) { Fixed(__builtin_bswap64(v), 8); }
 
 void Encoder::Varint(std::uint64_t v) {
+  if (v < 0x80) return U8(static_cast<std::uint8_t>(v));
   char bytes[10];
   std::size_t size = 0;
   while (v >= 0x80) {
@@ -162,6 +163,7 @@ std::uint64_t Decoder::BigU64() {
 }
 
 std::uint64_t Decoder::Varint() {
+  if (!rest_.empty() && static_cast<std::uint8_t>(rest_.front()) < 0x80) return U8();
   std::uint64_t v = 0;
   for (int shift = 0; shift < 64; shift += 7) {
     const std::uint8_t byte = U8();

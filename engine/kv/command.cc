@@ -5,6 +5,7 @@
 
 #include "engine/base/match.h"
 #include "engine/kv/command_view.h"
+#include "engine/kv/txn.h"
 
 namespace quorate {
 namespace {
@@ -13,6 +14,7 @@ namespace {
 constexpr std::uint8_t kReplyEnd = 0;
 constexpr std::uint8_t kReplyRow = 1;
 constexpr std::uint8_t kReplyContinuation = 2;
+constexpr std::uint8_t kReplyResults = 3;
 // What there is of a row in it, besides key and version. Stored: do not renumber.
 constexpr std::uint8_t kRowHasValue = 1;
 constexpr std::uint8_t kRowHasExpiry = 2;
@@ -132,8 +134,15 @@ Command CommandOf(const CommandView& view) {
       return BatchOf(view);
     case CommandTag::kSetExpiry:
       return SetExpiry{std::move(key), view.expiry_ms};
+    case CommandTag::kTransactions:
+      return Transactions{std::move(value)};
   }
   UNREACHABLE("a command's tag was checked when it was decoded");
+}
+
+bool IsTxnBatch(std::string_view bytes) {
+  TxnBatch batch;
+  return DecodeTxnBatch(bytes, batch);
 }
 
 bool IsReplyStatus(std::uint8_t status) {
@@ -205,6 +214,10 @@ std::string EncodeCommand(const Command& command) {
                      if (write.value) encoder.Varint(write.expiry_ms);
                    }
                  },
+                 [&](const Transactions& c) {
+                   encoder.U8(static_cast<std::uint8_t>(CommandTag::kTransactions));
+                   encoder.Raw(c.batch);
+                 },
                  [&](const SetExpiry& c) {
                    begin(CommandTag::kSetExpiry, c.key);
                    encoder.Varint(c.expiry_ms);
@@ -244,6 +257,9 @@ bool DecodeCommandView(std::string_view bytes, CommandView& view) {
       view.key = decoder.Bytes();
       view.by = static_cast<std::int64_t>(decoder.U64());
       return decoder.done();
+    case CommandTag::kTransactions:
+      view.value = decoder.Rest();
+      return decoder.done();
     case CommandTag::kBatch:
       DecodeBatch(decoder, view);
       return decoder.done();
@@ -257,7 +273,8 @@ bool DecodeCommandView(std::string_view bytes, CommandView& view) {
 
 absl::StatusOr<Command> DecodeCommand(std::string_view bytes) {
   CommandView view;
-  if (!DecodeCommandView(bytes, view))
+  if (!DecodeCommandView(bytes, view) ||
+      (view.tag == CommandTag::kTransactions && !IsTxnBatch(view.value)))
     return absl::InvalidArgumentError("these bytes are no command");
   return CommandOf(view);
 }
@@ -269,6 +286,10 @@ std::string EncodeQuery(const Query& query) {
                  [&](const Get& q) {
                    encoder.U8(static_cast<std::uint8_t>(QueryTag::kGet));
                    encoder.Bytes(q.key);
+                 },
+                 [&](const Transactions& q) {
+                   encoder.U8(static_cast<std::uint8_t>(QueryTag::kTransactions));
+                   encoder.Raw(q.batch);
                  },
                  [&](const Range& q) {
                    encoder.U8(static_cast<std::uint8_t>(QueryTag::kRange));
@@ -289,6 +310,9 @@ bool DecodeQueryView(std::string_view bytes, QueryView& view) {
     case QueryTag::kGet:
       view.from = decoder.Bytes();
       return decoder.done();
+    case QueryTag::kTransactions:
+      view.from = decoder.Rest();
+      return decoder.done();
     case QueryTag::kRange:
       view.from = decoder.Bytes();
       view.to = decoder.Bytes();
@@ -300,10 +324,14 @@ bool DecodeQueryView(std::string_view bytes, QueryView& view) {
 
 absl::StatusOr<Query> DecodeQuery(std::string_view bytes) {
   QueryView view;
-  if (!DecodeQueryView(bytes, view)) return absl::InvalidArgumentError("these bytes are no query");
+  if (!DecodeQueryView(bytes, view) ||
+      (view.tag == QueryTag::kTransactions && !IsTxnBatch(view.from)))
+    return absl::InvalidArgumentError("these bytes are no query");
   switch (view.tag) {
     case QueryTag::kGet:
       return Get{std::string(view.from)};
+    case QueryTag::kTransactions:
+      return Transactions{std::string(view.from)};
     case QueryTag::kRange:
       return Range{std::string(view.from), std::string(view.to), view.limit};
   }
@@ -335,6 +363,20 @@ std::string ReplyWriter::FinishWith(std::string_view continuation) && {
   return std::move(bytes_);
 }
 
+std::string ReplyWriter::FinishWithResults(std::string_view results) && {
+  Encoder encoder(bytes_);
+  encoder.U8(kReplyResults);
+  encoder.Raw(results);
+  return std::move(bytes_);
+}
+
+std::string_view ResultsOf(std::string_view reply) {
+  Decoder decoder(reply);
+  decoder.U8();
+  decoder.Varint();
+  return decoder.U8() == kReplyResults ? decoder.Rest() : std::string_view();
+}
+
 std::string EncodeReplyHead(const ReplyHead& head) {
   return ReplyWriter(head.status, head.revision).Finish();
 }
@@ -349,6 +391,7 @@ bool DecodeReplyHead(std::string_view reply, ReplyHead& head) {
 
 std::string EncodeReply(const KvReply& reply) {
   ReplyWriter writer(reply.status, reply.revision);
+  if (!reply.results.empty()) return std::move(writer).FinishWithResults(reply.results);
   for (const ReplyRow& row : reply.rows) writer.Row(row.key, row.version, row.value, row.expiry_ms);
   return reply.continuation.has_value() ? std::move(writer).FinishWith(*reply.continuation)
                                         : std::move(writer).Finish();
@@ -376,7 +419,11 @@ absl::StatusOr<KvReply> DecodeReply(std::string_view bytes) {
     reply.rows.push_back(std::move(row));
   }
   if (tag == kReplyContinuation) reply.continuation = decoder.Bytes();
-  if (!decoder.done() || tag > kReplyContinuation) {
+  if (tag == kReplyResults) {
+    reply.results = decoder.Rest();
+    if (reply.results.empty() || !reply.rows.empty()) decoder.Fail();
+  }
+  if (!decoder.done() || tag > kReplyResults) {
     return absl::InvalidArgumentError("these bytes are no reply");
   }
   return reply;

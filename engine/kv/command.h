@@ -118,8 +118,14 @@ struct Batch {
   friend bool operator==(const Batch&, const Batch&) = default;
 };
 
-using Command =
-    std::variant<Put, PutIfAbsent, Delete, CasValue, CasVersion, Increment, Batch, SetExpiry>;
+// A batch of general transactions, encoded as in txn.h. As a query it must not write.
+struct Transactions {
+  std::string batch;
+  friend bool operator==(const Transactions&, const Transactions&) = default;
+};
+
+using Command = std::variant<Put, PutIfAbsent, Delete, CasValue, CasVersion, Increment, Batch,
+                             SetExpiry, Transactions>;
 
 // kOk: the row with its value. kNotFound: the row {}.
 struct Get {
@@ -134,7 +140,7 @@ struct Range {
   std::uint64_t limit = 0;
   friend bool operator==(const Range&, const Range&) = default;
 };
-using Query = std::variant<Get, Range>;
+using Query = std::variant<Get, Range, Transactions>;
 
 enum class ReplyStatus : std::uint8_t {  // stored: do not renumber
   kOk = 1,
@@ -163,6 +169,7 @@ struct KvReply {
   Revision revision;                        // at which it was evaluated; of a write: after it
   std::vector<ReplyRow> rows;               // the rows written, read, or found instead
   std::optional<std::string> continuation;  // Range: the key to go on from
+  std::string results = {};                 // of Transactions, instead of rows; encoded as in txn.h
   friend bool operator==(const KvReply&, const KvReply&) = default;
 };
 
@@ -176,6 +183,8 @@ std::string EncodeReply(const KvReply& reply);
 absl::StatusOr<KvReply> DecodeReply(std::string_view bytes);
 
 const char* NameOf(ReplyStatus status);
+// Escaped, and shortened if it is long.
+std::string RenderBytes(std::string_view bytes);
 std::string Render(const Command& command);
 std::string Render(const Query& query);
 std::string Render(const KvReply& reply);

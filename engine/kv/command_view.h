@@ -24,10 +24,12 @@ enum class CommandTag : std::uint8_t {  // stored: do not renumber
   kIncrement = 6,
   kBatch = 7,
   kSetExpiry = 8,
+  kTransactions = 9,
 };
 enum class QueryTag : std::uint8_t {  // stored: do not renumber
   kGet = 1,
   kRange = 2,
+  kTransactions = 9,
 };
 enum class ConditionTag : std::uint8_t {  // stored: do not renumber
   kAbsent = 0,
@@ -47,7 +49,7 @@ struct WriteView {
   std::uint64_t expiry_ms = 0;
 };
 
-// Fields that a tag does not name stand at their defaults.
+// Fields that a tag does not name stand at their defaults. Of kTransactions, `value` is the batch, not validated.
 struct CommandView {
   CommandTag tag = CommandTag::kPut;
   std::string_view key;
@@ -74,11 +76,17 @@ bool DecodeCommandView(std::string_view bytes, CommandView& view);
 
 struct QueryView {
   QueryTag tag = QueryTag::kGet;
-  std::string_view from;    // kGet: the key
+  std::string_view from;    // kGet: the key; kTransactions: the batch, not validated
   std::string_view to;      // kRange
   std::uint64_t limit = 0;  // kRange
 };
 bool DecodeQueryView(std::string_view bytes, QueryView& view);
+
+// The batch of an encoded Transactions command or query, not validated; nullopt for any other.
+inline std::optional<std::string_view> TxnBatchOf(std::string_view bytes) {
+  if (!bytes.starts_with(static_cast<char>(CommandTag::kTransactions))) return std::nullopt;
+  return bytes.substr(1);
+}
 
 void EncodeVersion(const Version& version, Encoder& encoder);
 Version DecodeVersion(Decoder& decoder);  // fails the decoder if a part does not fit its type
@@ -91,7 +99,10 @@ struct ReplyHead {
 std::string EncodeReplyHead(const ReplyHead& head);
 bool DecodeReplyHead(std::string_view reply, ReplyHead& head);  // of any reply; reads no further
 
-// Builds an encoded reply in one pass: {status, revision, (1, row)..., 0 or (2, continuation)}.
+// `KvReply::results` of an encoded reply; empty if it has none.
+std::string_view ResultsOf(std::string_view reply);
+
+// Builds an encoded reply in one pass: {status, revision, (1, row)..., 0 or (2, continuation) or (3, results)}.
 class ReplyWriter {
  public:
   ReplyWriter(ReplyStatus status, Revision revision, std::size_t rows_bytes = 0) {
@@ -104,6 +115,7 @@ class ReplyWriter {
            std::uint64_t expiry_ms = 0);
   std::string Finish() &&;
   std::string FinishWith(std::string_view continuation) &&;
+  std::string FinishWithResults(std::string_view results) &&;
 
  private:
   std::string bytes_;

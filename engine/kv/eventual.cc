@@ -6,6 +6,7 @@
 #include "absl/container/inlined_vector.h"
 #include "engine/kv/executor.h"
 #include "engine/kv/state_machine.h"
+#include "engine/kv/txn_batch.h"
 
 namespace quorate {
 namespace {
@@ -44,6 +45,7 @@ EventualWrites WritesOf(const CommandView& command) {
     case CommandTag::kCasVersion:
     case CommandTag::kIncrement:
     case CommandTag::kSetExpiry:
+    case CommandTag::kTransactions:
       break;
   }
   UNREACHABLE("a command that asks what stands there is no eventual one");
@@ -56,12 +58,27 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
   REQUIRE(map_ != nullptr);
   CommandView view;
   const bool is_command = DecodeCommandView(command, view);
-  REQUIRE(is_command && IsUnconditional(view));
-  EventualWrites writes = WritesOf(view);
+  REQUIRE(is_command);
   // What is over when the write is made was not there for it.
   const std::uint64_t date_ms = std::max(meta_.expired_before, MillisOf(Stamp(version.ord)));
   RowOverlay rows(*map_, space_, date_ms);
-  rows.Prefetch(writes);
+  EventualWrites writes;
+  std::string txn_reply;
+  if (view.tag == CommandTag::kTransactions) {
+    TxnBatch batch;
+    const bool is_batch = DecodeTxnBatch(view.value, batch);
+    REQUIRE(is_batch);
+    absl::StatusOr<BlindBatch> blind =
+        PrepareBatch(batch, ContextOf(batch.clock, version, limits_.txn_sizes(), limits_), rows,
+                     prepared_, meta_);
+    if (!blind.ok()) return blind.status();
+    writes = std::move(blind->writes);
+    txn_reply = std::move(blind->reply);
+  } else {
+    REQUIRE(IsUnconditional(view));
+    writes = WritesOf(view);
+    rows.Prefetch(writes);
+  }
   bool found_row = false;
   Size growth;
   absl::InlinedVector<PreparedRows::Row, 1> prepared;
@@ -89,6 +106,9 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
     return PreparedWrites{.over_quota = true, .writes = {}, .reply = {}};
   }
   for (std::size_t i = 0; i < writes.size(); ++i) prepared_.Put(writes[i].key, prepared[i]);
+  if (!txn_reply.empty())
+    return PreparedWrites{.writes = Payload(EncodeWrites(writes)),
+                          .reply = Payload(std::move(txn_reply))};
   // The reply says what a strong namespace would: a delete whether there was a row, as far as this node knows.
   const bool missed = view.tag == CommandTag::kDelete && !found_row;
   ReplyWriter reply(missed ? ReplyStatus::kNotFound : ReplyStatus::kOk, meta_.revision);

@@ -6,23 +6,67 @@
 #include <utility>
 
 #include "engine/kv/scan.h"
+#include "engine/kv/txn_evaluator.h"
 
 namespace quorate {
 
 // ---- the overlay ----------------------------------------------------------------------------------------
 
 absl::StatusOr<RowOverlay::Slot*> RowOverlay::Find(std::string_view key) {
-  const auto [at, is_new] = slots_.try_emplace(key);
-  Slot& slot = at->second;
-  if (!is_new) return &slot;
+  bool is_new = false;
+  Slot* const slot = index_.FindOrAdd(key, [&] {
+    is_new = true;
+    slots_.emplace_back().first = key;
+    return &slots_.back().second;
+  });
+  if (!is_new) return slot;
+  if (absl::Status loaded = Load(key, *slot); !loaded.ok()) return loaded;
+  return slot;
+}
+
+absl::Status RowOverlay::Load(std::string_view key, Slot& slot) const {
   absl::StatusOr<std::optional<std::string>> stored = map_.Get(space_, Table::kRow, key);
   if (!stored.ok()) return stored.status();
-  if (!stored->has_value()) return &slot;
+  slot.kind_ = Slot::Kind::kNone;
+  if (!stored->has_value()) return absl::OkStatus();
   slot.stored_ = *std::move(*stored);
   RowView row;
-  if (!DecodeRow(slot.stored_, row)) return absl::DataLossError("a stored row is none");
+  if (!DecodeRow(slot.stored_, row)) return absl::DataLossError("a stored row is malformed");
   Take(row, slot);
-  return &slot;
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::optional<std::string>> RowOverlay::FirstKey(std::string_view from,
+                                                                std::string_view to) const {
+  std::optional<std::string> first;
+  const auto take = [&](MapRow& stored) -> absl::StatusOr<ScanStep> {
+    RowView row;
+    if (!DecodeRow(stored.value, row)) return absl::DataLossError("a stored row is malformed");
+    if (row.tombstone() || IsOver(row.expiry_ms, date_ms_)) return ScanStep::kGoOn;
+    const Slot* const slot = index_.Find(stored.key);
+    if (slot != nullptr && !slot->present()) return ScanStep::kGoOn;
+    first = std::move(stored.key);
+    return ScanStep::kStop;
+  };
+  const ScanRange range{
+      Table::kRow, from, to.empty() ? std::nullopt : std::optional(to), {.rows = 4, .bytes = 4096}};
+  if (absl::Status scanned = ScanRows(map_, space_, range, take); !scanned.ok()) return scanned;
+  if (!ordered_) {
+    ordered_.emplace();
+    ForEachChanged(
+        [this](std::string_view key, const Slot& slot) { ordered_->emplace(key, &slot); });
+  }
+  for (auto slot = ordered_->lower_bound(from); slot != ordered_->end(); ++slot) {
+    if (first ? slot->first >= *first : !to.empty() && slot->first >= to) break;
+    if (slot->second->present()) return std::string(slot->first);
+  }
+  return first;
+}
+
+void RowOverlay::ForgetUnchanged() {
+  slots_.remove_if([](const auto& slot) { return !slot.second.changed_; });
+  index_.Clear();
+  for (auto& kept : slots_) index_.FindOrAdd(kept.first, [&kept] { return &kept.second; });
 }
 
 // What `slot.stored_` holds.
@@ -41,6 +85,7 @@ void RowOverlay::BeforeChange(std::string_view key, Slot& slot) {
   growth_ -= slot.SizeUnder(key);
   if (slot.changed_) return;
   slot.changed_ = true;
+  if (ordered_) ordered_->emplace(key, &slot);
   slot.was_stored_ = slot.kind_ != Slot::Kind::kNone;
   if (slot.was_stored_) slot.digest_was_ = DigestOfMapRow(Table::kRow, key, slot.stored_);
   if (slot.kind_ == Slot::Kind::kTombstone) slot.tombstone_was_ = slot.version_;
@@ -64,7 +109,7 @@ void RowOverlay::Delete(std::string_view key, Slot& slot) {
   slot.kind_ = Slot::Kind::kNone;
   slot.version_ = Version{};
   slot.replaced_ = Version{};
-  slot.stored_.clear();
+  std::string().swap(slot.stored_);
   slot.value_at_ = 0;
   slot.expiry_ms_ = 0;
 }
@@ -104,8 +149,8 @@ absl::StatusOr<std::vector<std::string>> RowOverlay::OverBetween(std::string_vie
     std::string_view key;
     if (!DecodeExpiryKey(row.key, expiry_ms, key))
       return absl::DataLossError("a stored expiry is none");
-    const auto slot = slots_.find(key);
-    if (slot != slots_.end() && slot->second.changed_) return ScanStep::kGoOn;
+    const Slot* const slot = index_.Find(key);
+    if (slot != nullptr && slot->changed_) return ScanStep::kGoOn;
     found.push_back(std::move(row.key));
     return ++stored < most ? ScanStep::kGoOn : ScanStep::kStop;
   };
@@ -144,6 +189,8 @@ void RowOverlay::Flush(std::vector<MapChange>& changes, KvMeta& meta) {
     change.value = std::move(slot.stored_);
   }
   slots_.clear();
+  index_.Clear();
+  ordered_.reset();
 }
 
 // ---- the commands ---------------------------------------------------------------------------------------
@@ -213,18 +260,10 @@ std::string SetExpiryOf(const Execution& x, Slot& slot) {
   return RowReply(ReplyStatus::kOk, x.revision, x.command.key, x.version, std::nullopt);
 }
 
-bool ParseNumber(std::string_view text, std::int64_t& number) {
-  const char* const end = text.data() + text.size();
-  const std::from_chars_result parsed = std::from_chars(text.data(), end, number);
-  if (parsed.ec != std::errc() || parsed.ptr != end) return false;
-  // "007" and "-0" are texts: what is added to is a number as it would be written.
-  return text[text[0] == '-' ? 1 : 0] != '0' || text.size() == 1;
-}
-
 std::string AddTo(const Execution& x, Slot& slot) {
+  const std::optional<std::int64_t> before = ParseInteger(slot.value().value_or("0"));
   std::int64_t number = 0;
-  const bool is_number = !slot.present() || ParseNumber(*slot.value(), number);
-  if (!is_number || __builtin_add_overflow(number, x.command.by, &number)) {
+  if (!before || __builtin_add_overflow(*before, x.command.by, &number)) {
     return FoundInstead(x, ReplyStatus::kNotANumber, slot);
   }
   char text[24];
@@ -314,6 +353,13 @@ absl::StatusOr<std::string> RunBatch(const Execution& x) {
   return std::move(writer).Finish();
 }
 
+bool IsBlindBatch(std::string_view bytes) {
+  TxnBatch batch;
+  return DecodeTxnBatch(bytes, batch) &&
+         std::all_of(batch.txns.begin(), batch.txns.end(),
+                     [](const Txn& txn) { return !txn.then.empty() && Summarize(txn).is_blind; });
+}
+
 bool BatchIsTooBig(const CommandView& command, const KvLimits& limits) {
   if (std::max(command.conditions.size(), command.writes.size()) > limits.max_batch_operations)
     return true;
@@ -334,6 +380,8 @@ bool BatchIsTooBig(const CommandView& command, const KvLimits& limits) {
 }  // namespace
 
 bool IsTooBig(const CommandView& command, const KvLimits& limits) {
+  // Each transaction of a batch is checked, and refused, by itself.
+  if (command.tag == CommandTag::kTransactions) return false;
   if (command.tag == CommandTag::kBatch) return BatchIsTooBig(command, limits);
   return command.key.size() > limits.max_key_bytes || command.value.size() > limits.max_value_bytes;
 }
@@ -345,6 +393,8 @@ bool IsUnconditional(const CommandView& command) {
       return true;
     case CommandTag::kBatch:
       return command.conditions.empty();
+    case CommandTag::kTransactions:
+      return IsBlindBatch(command.value);
     case CommandTag::kPutIfAbsent:
     case CommandTag::kCasValue:
     case CommandTag::kCasVersion:
@@ -387,6 +437,7 @@ absl::StatusOr<std::string> Execute(const CommandView& command, const Version& v
     case CommandTag::kSetExpiry:
       return SetExpiryOf(x, slot);
     case CommandTag::kBatch:
+    case CommandTag::kTransactions:
       break;
   }
   UNREACHABLE("a command's tag was checked when it was decoded");

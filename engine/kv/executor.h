@@ -9,6 +9,7 @@
 // Errors: a status from the map, or for stored bytes that are no row; the batch is then abandoned.
 #pragma once
 #include <cstdint>
+#include <list>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -18,6 +19,7 @@
 #include "absl/container/inlined_vector.h"
 #include "absl/status/statusor.h"
 #include "engine/kv/command_view.h"
+#include "engine/kv/key_index.h"
 #include "engine/kv/meta.h"
 #include "engine/kv/quota.h"
 #include "engine/kv/row.h"
@@ -29,8 +31,9 @@ namespace quorate {
 class RowOverlay {
  public:
   // Rows that were to be over by `date_ms` are.
-  RowOverlay(const MapPort& map, const MapSpace& space, std::uint64_t date_ms = 0)
-      : map_(map), space_(space), date_ms_(date_ms) {}
+  RowOverlay(const MapPort& map, const MapSpace& space, std::uint64_t date_ms = 0,
+             std::uint64_t index_seed = 0)
+      : map_(map), space_(space), date_ms_(date_ms), index_(index_seed ^ date_ms) {}
 
   class Slot {
    public:
@@ -76,6 +79,19 @@ class RowOverlay {
     for (const auto& write : writes) keys.push_back(write.key);
     map_.Prefetch(space_, Table::kRow, {keys.data(), keys.size()});
   }
+  void PrefetchKeys(std::span<const std::string_view> keys) const {
+    if (keys.size() > 1) map_.Prefetch(space_, Table::kRow, keys);
+  }
+  // So many more keys are about to be found.
+  void Reserve(std::size_t keys) { index_.Reserve(keys); }
+  // The first present key with from <= key < to; `to` empty: no upper bound.
+  absl::StatusOr<std::optional<std::string>> FirstKey(std::string_view from,
+                                                      std::string_view to) const;
+  // The row as the map has it, without keeping it.
+  absl::Status Load(std::string_view key, Slot& slot) const;
+  // Frees the rows that were only read.
+  void ForgetUnchanged();
+  std::uint64_t date_ms() const { return date_ms_; }
   // The row as of now. Valid until the next `Find`.
   absl::StatusOr<Slot*> Find(std::string_view key);
   // All need the slot that `Find(key)` returned last.
@@ -116,7 +132,10 @@ class RowOverlay {
   const MapPort& map_;
   const MapSpace& space_;
   std::uint64_t date_ms_;
-  absl::btree_map<std::string_view, Slot> slots_;
+  std::list<std::pair<std::string_view, Slot>> slots_;  // in the order of their first use
+  KeyIndex<Slot> index_;
+  // The changed slots in key order, kept from the first FirstKey on.
+  mutable std::optional<absl::btree_map<std::string_view, const Slot*>> ordered_;
   Size growth_;
 };
 
@@ -126,7 +145,7 @@ bool IsTooBig(const CommandView& command, const KvLimits& limits);
 bool IsUnconditional(const CommandView& command);
 
 // Decides `command`, whose writes have this version, on `rows` over what `meta` speaks of, and returns the encoded
-// reply. The revision rises if a row changed.
+// reply. The revision rises if a row changed. Requires: it is not Transactions (txn_batch.h).
 absl::StatusOr<std::string> Execute(const CommandView& command, const Version& version,
                                     const KvLimits& limits, RowOverlay& rows, KvMeta& meta);
 

@@ -11,6 +11,7 @@
 #include "engine/kv/expire.h"
 #include "engine/kv/row.h"
 #include "engine/kv/scan.h"
+#include "engine/kv/txn_batch.h"
 #include "engine/mode/switch.h"
 
 namespace quorate {
@@ -71,7 +72,7 @@ Digest StateMachine::digest() const { return Digest{meta_.row_digest + meta_.ses
 struct StateMachine::Round {
   Round(const StateMachine& machine, Index first_index, std::vector<ApplyResult>& out)
       : first(first_index),
-        rows(*machine.map_, machine.space_, machine.meta_.expired_before),
+        rows(*machine.map_, machine.space_, machine.meta_.expired_before, machine.meta_.row_digest),
         meta(machine.meta_),
         results(out),
         results_before(out.size()) {}
@@ -83,7 +84,8 @@ struct StateMachine::Round {
   std::vector<MapChange> changes;
   std::vector<ApplyResult>& results;
   const std::size_t results_before;
-  std::deque<std::string> collected;  // keys that the overlay points to
+  RangeKeys collected;  // keys that the overlay points to
+  TxnBatch batch;
 };
 
 namespace {
@@ -238,15 +240,24 @@ absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& 
     round.results.push_back({index, index, Payload(refused)});
     return absl::OkStatus();
   }
-  if (!DecodeCommandView(envelope.command, round.command)) {
+  const std::optional<std::string_view> batch = TxnBatchOf(envelope.command);
+  if (batch ? !DecodeTxnBatch(*batch, round.batch)
+            : !DecodeCommandView(envelope.command, round.command)) {
     round.results.push_back({index, index, Refused(ReplyStatus::kMalformed, round.meta.revision)});
     return absl::OkStatus();
   }
   const Version version{.era = mode.era, .ord = index.value(), .origin = 0};
+  const KvLimits limits = LimitsFor(envelope, limits_);
   absl::StatusOr<std::string> reply =
-      Execute(round.command, version, LimitsFor(envelope, limits_), round.rows, round.meta);
+      batch ? ApplyBatch(round.batch, ContextOf(round.batch.clock, version, limits.sizes(), limits),
+                         round.rows, round.meta, round.collected)
+            : Execute(round.command, version, limits, round.rows, round.meta);
   if (!reply.ok()) return reply.status();
-  if (has_session) {
+  if (has_session && batch && reply->size() > limits.max_recorded_results()) {
+    ReplyHead head;
+    DecodeReplyHead(*reply, head);
+    sessions_.Record(envelope.session, envelope.seq, index, EncodeReplyHead(head), round.changes);
+  } else if (has_session) {
     sessions_.Record(envelope.session, envelope.seq, index, *reply, round.changes);
   }
   round.results.push_back({index, index, Payload(*std::move(reply))});
@@ -472,8 +483,21 @@ absl::StatusOr<Payload> StateMachine::Answer(std::string_view query, std::uint64
       return AnswerGet(view.from, date_ms);
     case QueryTag::kRange:
       return AnswerRange(view.from, view.to, view.limit, date_ms);
+    case QueryTag::kTransactions:
+      return AnswerTransactions(view.from, date_ms);
   }
   UNREACHABLE("a query's tag was checked when it was decoded");
+}
+
+absl::StatusOr<Payload> StateMachine::AnswerTransactions(std::string_view bytes,
+                                                         std::uint64_t date_ms) const {
+  TxnBatch batch;
+  if (!DecodeTxnBatch(bytes, batch)) return Refused(ReplyStatus::kMalformed, meta_.revision);
+  const RowOverlay rows(*map_, space_, std::max(date_ms, meta_.expired_before));
+  absl::StatusOr<std::string> reply =
+      AnswerBatch(batch, ContextOf(batch.clock, {}, limits_.txn_sizes(), limits_), rows, meta_);
+  if (!reply.ok()) return reply.status();
+  return Payload(*std::move(reply));
 }
 
 bool StateMachine::IsAbsent(const RowView& row, std::uint64_t date_ms) const {

@@ -159,6 +159,7 @@ class StateMachine {
   absl::StatusOr<Payload> RecordedReply(SessionId session, SessionSeq seq, Index took_effect,
                                         const Round& round) const;
   bool IsAbsent(const RowView& row, std::uint64_t date_ms) const;
+  absl::StatusOr<Payload> AnswerTransactions(std::string_view bytes, std::uint64_t date_ms) const;
   absl::StatusOr<Payload> AnswerGet(std::string_view key, std::uint64_t date_ms) const;
   absl::StatusOr<Payload> AnswerRange(std::string_view from, std::string_view to,
                                       std::uint64_t limit, std::uint64_t date_ms) const;

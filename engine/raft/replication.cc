@@ -366,7 +366,9 @@ void Raft::Pause(const StepContext& context, Progress& peer) {
 
 void Raft::ArmResend(const StepContext& context, Progress& peer) {
   if (peer.resend_after < context.options.resend) peer.resend_after = context.options.resend;
-  peer.resend_at = context.now.mono + peer.resend_after;
+  // A large append takes longer to send and sync, and a second copy would only delay it further.
+  const auto large = static_cast<std::int64_t>(peer.in_flight_bytes >> 21);
+  peer.resend_at = context.now.mono + peer.resend_after + context.options.resend * large;
 }
 
 // What was out counts as lost; the pause doubles, so that a slow disk is not buried under repetitions.

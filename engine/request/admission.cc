@@ -4,6 +4,7 @@
 
 #include "engine/kv/command_view.h"
 #include "engine/kv/quota.h"
+#include "engine/kv/txn.h"
 #include "engine/mode/switch.h"
 #include "engine/raft/quorum.h"
 
@@ -16,9 +17,22 @@ bool SetsExpiry(const ClientRequest& request) {
   CommandView command;
   if (request.kind != RequestKind::kWrite || !DecodeCommandView(request.payload.bytes(), command))
     return false;
+  if (command.tag == CommandTag::kTransactions) {
+    TxnBatch batch;
+    return DecodeTxnBatch(command.value, batch) &&
+           std::any_of(batch.txns.begin(), batch.txns.end(),
+                       [](const Txn& txn) { return Summarize(txn).sets_expiry; });
+  }
   return command.expiry_ms != 0 ||
          std::any_of(command.writes.begin(), command.writes.end(),
                      [](const WriteView& write) { return write.expiry_ms != 0; });
+}
+
+std::size_t MaxPayloadBytes(const ClientRequest& request, const KvLimits& limits) {
+  constexpr std::size_t kBytesPerOperation = 64;  // besides its strings
+  if (!TxnBatchOf(request.payload.bytes())) return limits.max_batch_bytes + kEnvelopeSlackBytes;
+  return limits.max_txn_bytes + kBytesPerOperation * limits.max_txn_operations +
+         kEnvelopeSlackBytes;
 }
 
 Duration ClockOffset(const StepContext& step) {
@@ -33,8 +47,7 @@ std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTa
   if ((request.kind == RequestKind::kCatalogue) != (request.group == kSystemGroup))
     return Refusal::kMalformed;
   if (request.group == kEveryGroup) return Refusal::kMalformed;
-  if (request.payload.size() > options.kv.max_batch_bytes + kEnvelopeSlackBytes)
-    return Refusal::kTooBig;
+  if (request.payload.size() > MaxPayloadBytes(request, options.kv)) return Refusal::kTooBig;
   if (request.kind == RequestKind::kSwitchMode && !DecodeSwitchMode(request.payload.bytes()))
     return Refusal::kMalformed;
   if (request.kind == RequestKind::kSetQuota && !DecodeSetQuota(request.payload.bytes()))

@@ -6,6 +6,7 @@
 #include "absl/container/btree_set.h"
 #include "engine/eventual/token.h"
 #include "engine/kv/command.h"
+#include "engine/kv/command_view.h"
 #include "engine/request/admission.h"
 
 namespace quorate {
@@ -123,7 +124,13 @@ bool Forwarding::CheckMode(ReplicaContext& context, const Raft& raft, PendingReq
   }
   if (admission::IsMisestimated(context.step, pending)) return refuse(Refusal::kClockSkewed);
   pending.estimate.reset();
-  if (mode.mode != Mode::kEventual || admission::NeedsLeader(pending.request)) return true;
+  if (mode.mode != Mode::kEventual || admission::NeedsLeader(pending.request)) {
+    const bool logs_transactions =
+        pending.request.kind == RequestKind::kWrite && TxnBatchOf(pending.request.payload.bytes());
+    if (logs_transactions && context.catalogue.version() < kClusterVersion3)
+      return refuse(Refusal::kMalformed);
+    return true;
+  }
   context.step.out.events.eventual.push_back({pending.request, pending.deadline});
   Remove(pending);
   return false;
@@ -240,7 +247,10 @@ void Forwarding::SendIfNewRoute(ReplicaContext& context, Raft& raft, PendingRequ
 // Arms the retry timer even if no leader is reachable.
 void Forwarding::SendToLeader(ReplicaContext& context, Raft& raft, PendingRequest& pending) {
   StepContext& step = context.step;
-  table_.Schedule(pending, std::min(pending.deadline, step.now.mono + pending.pause));
+  // A large write takes longer to commit, and each copy of it costs as much again.
+  const Duration for_size =
+      step.options.resend * static_cast<std::int64_t>(pending.payload.size() >> 20);
+  table_.Schedule(pending, std::min(pending.deadline, step.now.mono + pending.pause + for_size));
   const RequestId id = pending.request.id;
   const NodeId leader = raft.leader();
   const bool inspects = pending.request.kind == RequestKind::kInspect;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/kv/command.h"
+#include "engine/kv/txn.h"
 
 namespace quorate {
 namespace {
@@ -181,9 +182,18 @@ bool ReadBatches::ShowsOverdueKey(const ReplicaContext& context, const PendingRe
   // Without cluster time, any key with a TTL may be overdue.
   const std::uint64_t due_ms =
       step.clock.verified() ? OverdueTime(step, pending.arrived_at) : ~std::uint64_t{0};
-  return decoded.ok() &&
-         std::any_of(decoded->rows.begin(), decoded->rows.end(),
-                     [&](const ReplyRow& row) { return IsOver(row.expiry_ms, due_ms); });
+  const auto has_overdue = [due_ms](const std::vector<ReplyRow>& rows) {
+    return std::any_of(rows.begin(), rows.end(),
+                       [due_ms](const ReplyRow& row) { return IsOver(row.expiry_ms, due_ms); });
+  };
+  std::vector<TxnResult> txns;
+  if (!decoded.ok() || !DecodeTxnResults(decoded->results, txns)) return false;
+  for (const TxnResult& txn : txns) {
+    for (const OpResult& op : txn.results) {
+      if (IsOver(op.expiry_ms, due_ms) || has_overdue(op.rows)) return true;
+    }
+  }
+  return has_overdue(decoded->rows);
 }
 
 // ---- reads that cannot be served -------------------------------------------------------------------------------

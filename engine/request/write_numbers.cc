@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/kv/command_view.h"
 #include "engine/kv/envelope.h"
 
 namespace quorate {
@@ -13,6 +14,7 @@ void Enclose(const ReplicaContext& context, PendingRequest& pending, SessionId s
   const Raft& raft = context.groups.at(pending.request.group);
   std::optional<SizeLimits> sizes;
   if (context.catalogue.version() >= kClusterVersion2) sizes = context.step.options.kv.sizes();
+  if (TxnBatchOf(pending.request.payload.bytes())) sizes = context.step.options.kv.txn_sizes();
   pending.kind = sizes ? EntryKind::kSizedCommand : EntryKind::kCommand;
   pending.payload = Payload(EncodeEnvelope(session, seq, pending.request.payload.bytes(),
                                            raft.mode().era, raft.commit(), sizes));

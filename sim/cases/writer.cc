@@ -147,7 +147,8 @@ NamedValues ValuesOf(const Options& options) {
   add("max_lent_sessions", max_lent_sessions);
   const auto& [max_key_bytes, max_value_bytes, max_batch_operations, max_batch_bytes,
                max_range_rows, max_range_bytes, max_sessions, session_window, session_window_bytes,
-               max_expired_rows, nonce_window, lost_kept_ms, version1_sizes] = kv;
+               max_expired_rows, nonce_window, lost_kept_ms, version1_sizes, max_txn_operations,
+               max_txn_bytes] = kv;
   add("kv.max_key_bytes", max_key_bytes);
   add("kv.max_value_bytes", max_value_bytes);
   add("kv.max_batch_operations", max_batch_operations);
@@ -161,6 +162,8 @@ NamedValues ValuesOf(const Options& options) {
   add("kv.nonce_window", nonce_window);
   add("kv.lost_kept_ms", lost_kept_ms);
   add("kv.version1_sizes", version1_sizes);
+  add("kv.max_txn_operations", max_txn_operations);
+  add("kv.max_txn_bytes", max_txn_bytes);
   const auto& [clock, era_resend, resend_most, notice, collect_every, collect_most, drop_every,
                keep_most, predrain_most, fenced_most, predrain_lag, max_entries, max_bytes,
                max_in_flight, max_pending, max_unmerged_bytes, cache_entries, cache_bytes] = era;

@@ -18,7 +18,8 @@
 //   origin's stamps rise, and what it writes finds what it wrote before · I-67 nobody takes an entry that is stamped far
 //   ahead of its date, but for what a cut names · SW-20b nothing is shown or sent that is not durable at its node · TOKEN-1 nobody is shown less
 //   than it has seen, and writes come after what their client has seen, and find it · TOKEN-2 a quorum read misses
-//   nothing that a majority held when it came in.
+//   nothing that a majority held when it came in · CONN-6 transactions reply and write what follows from the rows that
+//   their node had.
 // Members may change while an era goes on: what all of them or a majority must hold, those of one configuration since it began must.
 //   Whose disk was given up for lost may have been the only one to hold something.
 // A row that was changed behind a replica's back is nobody's fault: its node is not held to SW-16 until its map is another
@@ -40,6 +41,7 @@
 #include "engine/effect.h"
 #include "engine/input.h"
 #include "engine/record.h"
+#include "sim/check/eventual_txns.h"
 #include "sim/check/fences.h"
 #include "sim/check/violation.h"
 
@@ -54,8 +56,9 @@ struct EraId {
 
 class Eras {
  public:
-  explicit Eras(Verdicts& verdicts, const EraOptions& options = {})
+  explicit Eras(Verdicts& verdicts, const EraOptions& options = {}, const KvLimits& limits = {})
       : verdicts_(verdicts),
+        limits_(limits),
         bound_(options.clock.bound),
         keep_most_(options.keep_most),
         fences_(verdicts) {}
@@ -131,17 +134,37 @@ class Eras {
 
   std::uint64_t reads_judged() const { return reads_judged_; }
 
- private:
-  struct Made {  // an entry
-    Stamp stamp;
-    Digest payload;
-  };
+  // ---- for the checkers of connections
   struct Write {  // of a key
     OriginAt dot;
     Version version;
     std::optional<std::string> value;
     Version replaced;  // what stood there, as its node says
     std::uint64_t expiry_ms = 0;
+  };
+  // It has begun, and its namespace was not dropped. The functions below that name an era require this.
+  bool IsTracked(EraId era) const { return IsKnown(era) && !groups_.at(era).dropped; }
+  // The log index at which it ended.
+  std::optional<Index> EndOf(EraId era) const { return groups_.at(era).ended; }
+  // The entry of the write that the node acknowledged with this token.
+  std::optional<OriginAt> DotOf(EraId era, NodeId node, const VersionVector& token) const {
+    return AckedBy(groups_.at(era), node, token);
+  }
+  // nullptr: the entry does not write the key.
+  const Write* WriteIn(EraId era, OriginAt dot, const std::string& key) const;
+  // The row that the merge of `seen` has under the key, perhaps an expired one; nullptr: none.
+  const Write* RowAt(EraId era, const VersionVector& seen, const std::string& key) const;
+  // How many entries of all eras of the namespace put this value under this key.
+  std::size_t EntriesThatPut(GroupId group, const std::string& key, const std::string& value) const;
+  // Whether its disk holds the entry, or was wiped and may have held it.
+  bool HoldsOrLost(NodeId node, EraId era, OriginAt dot) const;
+  // Of what a client has seen, what can be shown to it still.
+  VersionVector StillThere(EraId era, const VersionVector& seen) const;
+
+ private:
+  struct Made {  // an entry
+    Stamp stamp;
+    Digest payload;
   };
   struct Acked {
     OriginAt dot;
@@ -219,6 +242,10 @@ class Eras {
   static std::optional<Asking> PutBy(NodeId node, const ClientRequest& request);
   void CheckWrite(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
                   const VersionVector& seen);
+  void CheckTxnWrites(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
+                      OriginAt dot);
+  void CheckTxnReads(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
+                     const VersionVector& seen);
   void LookForOldWrites(const Node& node, EraId era, OriginAt dot, const OriginEntry& entry);
   void CheckRead(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
                  const VersionVector& seen);
@@ -229,7 +256,6 @@ class Eras {
   static OriginSeq HoldsUpTo(const Node& node, EraId era, OriginId origin);
   static bool Holds(const Node& node, EraId era, OriginAt dot);
   std::size_t HoldersOf(EraId era, OriginAt dot) const;
-  bool HoldsOrLost(NodeId node, EraId era, OriginAt dot) const;
   // All members of some configuration, or a majority of its voters; those whose disks were wiped may have held it when they said so.
   bool AllHold(EraId era, OriginAt dot) const;
   bool MajorityHolds(EraId era, OriginAt dot) const;
@@ -238,8 +264,6 @@ class Eras {
   bool MajorityHoldsNow(EraId era, OriginAt dot) const;
   // A lost node has made it, and none of the members holds it.
   bool StandsOnlyWithLost(EraId era, OriginAt dot) const;
-  // Of what a client has seen, what can be shown to it still.
-  VersionVector StillThere(EraId era, const VersionVector& seen) const;
   std::size_t Wiped() const;
   // A write finds another one of its key that its node has, unless that was deleted and let go of.
   static bool Finds(const Group& group, const Write& write, const Write& other);
@@ -250,6 +274,7 @@ class Eras {
   static std::string Where(NodeId node, EraId era);
 
   Verdicts& verdicts_;
+  const KvLimits limits_;
   const Duration bound_;  // how far ahead of its date a node takes entries
   const std::uint64_t keep_most_;
   Fences fences_;

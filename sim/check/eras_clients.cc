@@ -3,6 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/eventual/token.h"
+#include "engine/kv/command_view.h"
 #include "sim/check/eras.h"
 #include "sim/check/eras_show.h"
 
@@ -61,6 +62,8 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   node.asked.erase(found);
   if (outcome.kind == OutcomeKind::kNotApplied) OnRefused(id, asked);
   if (outcome.kind != OutcomeKind::kDone) return;
+  // A deferred read. The client's side checks that none reaches a client.
+  if (asked.request.kind != RequestKind::kWrite && outcome.result.empty()) return;
   const absl::StatusOr<KvReply> reply = DecodeReply(outcome.result.bytes());
   Token seen;
   const bool good = reply.ok() && Decode(outcome.token.bytes(), seen) &&
@@ -131,6 +134,7 @@ void Eras::CheckWrite(const Group& group, NodeId id, const Asked& asked, const K
   });
   const Stamp stamp = log->second[dot.seq.value() - 1].stamp;
   const Version version{number.era, stamp.value(), dot.origin.value()};
+  CheckTxnWrites(group, id, asked, reply, dot);
   // What was asked is what stands in the entry.
   const absl::StatusOr<Command> command = DecodeCommand(asked.request.payload.bytes());
   std::map<std::string, std::pair<std::optional<std::string>, std::uint64_t>> wanted;
@@ -191,6 +195,84 @@ void Eras::CheckWrite(const Group& group, NodeId id, const Asked& asked, const K
   }
 }
 
+// Each write names the version that it replaced. SW-20 checks that this is not older than the node's own last write.
+void Eras::CheckTxnWrites(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
+                          OriginAt dot) {
+  const std::optional<std::string_view> bytes = TxnBatchOf(asked.request.payload.bytes());
+  TxnBatch batch;
+  if (!bytes || !DecodeTxnBatch(*bytes, batch)) return;
+  MergedRows merged;
+  merged.earliest_ms = MillisOf(group.logs.at(dot.origin)[dot.seq.value() - 1].stamp);
+  merged.latest_ms = std::max(merged.earliest_ms, group.latest_date_ms);
+  ModelWrites written;
+  for (const auto& [key, writes] : group.writes) {
+    const Write* const own = WriteIn(asked.era, dot, key);
+    if (own == nullptr) continue;
+    written[key] = std::nullopt;
+    if (own->value) written[key] = ModelRow{*own->value, Version{}, own->expiry_ms};
+    for (const Write& other : writes) {
+      if (other.value && other.version == own->replaced)
+        merged.rows[key] = {*other.value, other.version, other.expiry_ms};
+    }
+  }
+  verdicts_.Expect(Check::kEventualResult, IsRightReplyToWrites(batch, reply, written, merged),
+                   [&] {
+                     return absl::StrCat(Where(id, asked.era), "the reply ", Render(reply),
+                                         " or the entry ", Show(dot), " does not follow from ",
+                                         Render(Command(Transactions{std::string(*bytes)})));
+                   });
+}
+
+void Eras::CheckTxnReads(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
+                         const VersionVector& seen) {
+  const std::string bytes(*TxnBatchOf(asked.request.payload.bytes()));
+  TxnBatch batch;
+  if (!DecodeTxnBatch(bytes, batch)) return;
+  const auto writes_rows = [](const Txn& txn) { return ShapeOf(txn).writes; };
+  if (std::any_of(batch.txns.begin(), batch.txns.end(), writes_rows)) return;
+  MergedRows merged;
+  merged.earliest_ms = std::max(asked.date_ms, group.date_ms);
+  merged.latest_ms = std::max(merged.earliest_ms, group.latest_date_ms);
+  for (const auto& [key, writes] : group.writes) {
+    const Write* const latest = Latest(writes, seen);
+    if (latest != nullptr && latest->value)
+      merged.rows[key] = {*latest->value, latest->version, latest->expiry_ms};
+    if (latest == nullptr || latest->value || latest->dot == OriginAt{}) ++merged.max_stored_keys;
+  }
+  verdicts_.Expect(Check::kEventualResult, IsRightReplyToReads(batch, reply, merged, limits_), [&] {
+    return absl::StrCat(Where(id, asked.era), "answers ", Render(Query(Transactions{bytes})),
+                        " with ", Render(reply), ", which differs from the merge of ",
+                        Render(seen));
+  });
+}
+
+const Eras::Write* Eras::WriteIn(EraId era, OriginAt dot, const std::string& key) const {
+  const Group& group = groups_.at(era);
+  const auto writes = group.writes.find(key);
+  if (writes == group.writes.end()) return nullptr;
+  const auto write = std::find_if(writes->second.rbegin(), writes->second.rend(),
+                                  [dot](const Write& one) { return one.dot == dot; });
+  return write == writes->second.rend() ? nullptr : &*write;
+}
+
+const Eras::Write* Eras::RowAt(EraId era, const VersionVector& seen, const std::string& key) const {
+  const Group& group = groups_.at(era);
+  const auto writes = group.writes.find(key);
+  return writes == group.writes.end() ? nullptr : Winner(writes->second, seen);
+}
+
+std::size_t Eras::EntriesThatPut(GroupId number, const std::string& key,
+                                 const std::string& value) const {
+  std::size_t count = 0;
+  for (const auto& [era, group] : groups_) {
+    const auto writes = era.group == number ? group.writes.find(key) : group.writes.end();
+    if (writes == group.writes.end()) continue;
+    for (const Write& write : writes->second)
+      count += write.dot != OriginAt{} && write.value == value ? 1 : 0;
+  }
+  return count;
+}
+
 const Eras::Write* Eras::Latest(const std::vector<Write>& writes, const VersionVector& seen) {
   const Write* latest = nullptr;
   for (const Write& write : writes) {
@@ -228,6 +310,8 @@ void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const Kv
   verdicts_.Expect(Check::kShownIsDurable, group.ended || durable.Covers(seen), [&] {
     return absl::StrCat(where(), "shows ", Render(seen), ", its disk holds ", Render(durable));
   });
+  if (TxnBatchOf(asked.request.payload.bytes()))
+    return CheckTxnReads(group, id, asked, reply, seen);
   if (reply.status != ReplyStatus::kOk && reply.status != ReplyStatus::kNotFound) return;
   const absl::StatusOr<Query> query = DecodeQuery(asked.request.payload.bytes());
   if (!query.ok()) return;

@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "engine/kv/command_view.h"
+#include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
 namespace {
@@ -34,8 +36,31 @@ bool StartsTtl(const ClientRequest& request) {
                    [&](const Batch& batch) {
                      return std::any_of(batch.writes.begin(), batch.writes.end(), expires);
                    },
+                   [](const Transactions& transactions) {
+                     TxnBatch batch;
+                     return DecodeTxnBatch(transactions.batch, batch) &&
+                            std::any_of(batch.txns.begin(), batch.txns.end(),
+                                        [](const Txn& txn) { return ShapeOf(txn).sets_expiry; });
+                   },
                    expires},
              *command);
+}
+
+// Every row that is present has a value here, if only an empty one.
+std::vector<ReplyRow> RowsReadBy(const ClientRequest& read, const KvReply& reply) {
+  const std::optional<std::string_view> bytes = TxnBatchOf(read.payload.bytes());
+  TxnBatch batch;
+  std::vector<TxnResult> results;
+  if (!bytes || !DecodeTxnBatch(*bytes, batch) || !DecodeTxnResults(reply.results, results))
+    return reply.rows;
+  std::vector<ReplyRow> rows;
+  for (std::size_t i = 0; i < std::min(batch.txns.size(), results.size()); ++i) {
+    for (ReplyRow& row : RowsSeenBy(batch.txns[i], results[i])) {
+      if (row.version != Version{}) row.value = "";
+      rows.push_back(std::move(row));
+    }
+  }
+  return rows;
 }
 
 }  // namespace
@@ -123,7 +148,7 @@ void ExpiryCheck::OnReply(NodeId node, RequestId id, const Outcome& outcome, std
   if (!reply.ok() || !request.mode || is_strong != (request.mode->mode == Mode::kStrong)) return;
   if (is_strong && request.request.kind == RequestKind::kStaleRead)
     return CheckStaysLogged(node, request, outcome.serial);
-  for (const ReplyRow& row : reply->rows) {
+  for (const ReplyRow& row : RowsReadBy(request.request, *reply)) {
     if (row.expiry_ms != 0) CheckNotLate(node, request, row, now_ns);
     if (!is_strong) CheckStaysHidden(node, request, row);
   }

@@ -150,6 +150,28 @@ const char* IdOf(Check check) {
       return "VER-1";
     case Check::kVersionIsSupported:
       return "VER-2";
+    case Check::kResultOfModel:
+      return "CONN-1";
+    case Check::kResultInRealTime:
+      return "CONN-2";
+    case Check::kAppliedAtMostOnce:
+      return "CONN-3";
+    case Check::kConnectionOrder:
+      return "CONN-4";
+    case Check::kWatchedKeys:
+      return "CONN-5";
+    case Check::kEventualResult:
+      return "CONN-6";
+    case Check::kTtlStart:
+      return "CONN-7";
+    case Check::kDurableCopies:
+      return "CONN-8";
+    case Check::kNoNeedlessError:
+      return "CONN-9";
+    case Check::kBufferedBytes:
+      return "CONN-10";
+    case Check::kConnectionAnswered:
+      return "CONN-11";
     case Check::kLeaderInTime:
       return "LIVE-1";
     case Check::kAnswerInTime:

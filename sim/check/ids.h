@@ -86,6 +86,17 @@ enum class Check : std::uint8_t {
   kStaysExpiredHere,        // EXP-6
   kVersionComesFirst,       // VER-1
   kVersionIsSupported,      // VER-2
+  kResultOfModel,           // CONN-1
+  kResultInRealTime,        // CONN-2
+  kAppliedAtMostOnce,       // CONN-3
+  kConnectionOrder,         // CONN-4
+  kWatchedKeys,             // CONN-5
+  kEventualResult,          // CONN-6
+  kTtlStart,                // CONN-7
+  kDurableCopies,           // CONN-8
+  kNoNeedlessError,         // CONN-9
+  kBufferedBytes,           // CONN-10
+  kConnectionAnswered,      // CONN-11
   kLeaderInTime,            // LIVE-1
   kAnswerInTime,            // LIVE-2
   kConvergenceInTime,       // LIVE-3

@@ -12,7 +12,7 @@ Invariants::Invariants(Verdicts& verdicts, const Options& options)
     : verdicts_(verdicts),
       options_(options),
       elections_(verdicts, options),
-      eras_(verdicts, options.era),
+      eras_(verdicts, options.era, options.kv),
       standings_(verdicts),
       dates_(verdicts, options.era.clock.bound),
       expiry_(verdicts, options.era.clock.bound),
@@ -91,6 +91,15 @@ Index Invariants::committed(GroupId group) const {
     if (groups_[slot] == group) return ghosts_[slot].committed();
   }
   return Index();
+}
+
+bool Invariants::MayHoldDurably(NodeId node, GroupId group, Index index) {
+  const std::uint32_t slot = SlotOf(group);
+  const GroupImage& image = At(node).disk.durable(slot);
+  if (At(node).wiped || ghosts_[slot].dropped || index <= image.start().entry.index) return true;
+  const GhostEntry* const committed = ghosts_[slot].Committed(index);
+  return index <= image.last() &&
+         (committed == nullptr || image.PrefixAt(index) == committed->prefix);
 }
 
 Index Invariants::map_durable(NodeId node, GroupId group) const {

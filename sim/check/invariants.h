@@ -140,6 +140,9 @@ class Invariants {
   std::uint64_t checked(Check check) const { return verdicts_.counts().of(check); }
   // The greatest index known to be committed in the group; 0 if none.
   Index committed(GroupId group) const;
+  // Whether the node's disk holds the committed entry or a later snapshot. True if its disk was wiped, or the
+  // namespace dropped.
+  bool MayHoldDurably(NodeId node, GroupId group, Index index);
   // How much of the map is durable at the node, as it was told; 0 if nothing was.
   Index map_durable(NodeId node, GroupId group) const;
   // The generation of the group in the node's log, as it was written last; nullopt: it holds no such group.

@@ -219,6 +219,37 @@ const char* MeaningOf(Check check) {
     case Check::kVersionIsSupported:
       return "a cluster version is logged only while every member is connected to the leader and "
              "supports it";
+    case Check::kResultOfModel:
+      return "a strong request's result equals the reference model's at its log position, in the "
+             "mode that it required";
+    case Check::kResultInRealTime:
+      return "that position is committed, and follows everything that was committed when the "
+             "request was submitted (for a stale read, everything in its token)";
+    case Check::kAppliedAtMostOnce:
+      return "a transaction takes effect at most once, and never if it was reported as not applied";
+    case Check::kConnectionOrder:
+      return "a request sees every earlier conflicting request of its connection and no later one, "
+             "and the connection's reads never go back; only a stale read may miss a strong write";
+    case Check::kWatchedKeys:
+      return "a transaction runs only if its watched keys have the versions that the first watch "
+             "saw, and is refused after a failed watch";
+    case Check::kEventualResult:
+      return "an eventual transaction's results and writes, including whether a delete found its "
+             "key, follow from the rows that its node had";
+    case Check::kTtlStart:
+      return "a relative TTL counts from a cluster time between the request's submission and its "
+             "result";
+    case Check::kDurableCopies:
+      return "a wait for replicas never reports more copies of the connection's writes than are "
+             "durable";
+    case Check::kNoNeedlessError:
+      return "a mode switch causes no error before the request timeout, and no request fails "
+             "because of another one in its batch";
+    case Check::kBufferedBytes:
+      return "the requests and results that a node buffers for a connection stay within its "
+             "limits, however slowly the client reads";
+    case Check::kConnectionAnswered:
+      return "every request of an open connection gets exactly one result";
     case Check::kLeaderInTime:
       return "the healed core elects a leader in time; the bound is extended while a snapshot "
              "waits for eventual writes with future timestamps";

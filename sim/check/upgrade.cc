@@ -1,6 +1,8 @@
 #include "sim/check/upgrade.h"
 
 #include "absl/strings/str_cat.h"
+#include "engine/kv/command_view.h"
+#include "engine/kv/envelope.h"
 
 namespace quorate::sim {
 namespace {
@@ -16,52 +18,64 @@ void UpgradeCheck::OnBoot(NodeId node, BootNumber boot, ClusterVersion supported
 }
 
 void UpgradeCheck::OnStep(const Replica& replica, const Input& input, const Effects& effects,
-                          bool is_raised) {
+                          ClusterVersion committed) {
+  committed_ = committed;
   if (const auto* up = std::get_if<LinkUp>(&input)) links_[replica.self()][up->peer] = up->boot;
   if (const auto* down = std::get_if<LinkDown>(&input)) links_[replica.self()].erase(down->peer);
   for (const Effect& effect : effects) {
     if (const auto* persist = std::get_if<Persist>(&effect)) {
-      for (const LogRecord& record : persist->records) CheckRecord(replica, record, is_raised);
+      for (const LogRecord& record : persist->records) CheckRecord(replica, record);
     }
     const auto* send = std::get_if<Send>(&effect);
     const auto* forward = send == nullptr ? nullptr : std::get_if<Forward>(&send->message.message);
     if (forward == nullptr) continue;
-    for (const ForwardedRequest& request : forward->requests) {
-      if (!IsKnownToVersion1(request.kind)) ExpectRaised(replica, is_raised, NameOf(request.kind));
-    }
+    for (const ForwardedRequest& request : forward->requests)
+      CheckEntry(replica, send->message.group, {Term(), request.kind, request.payload});
   }
 }
 
-void UpgradeCheck::CheckRecord(const Replica& replica, const LogRecord& record, bool is_raised) {
-  if (std::holds_alternative<SetTimeFloor>(record)) ExpectRaised(replica, is_raised, "time floor");
+void UpgradeCheck::CheckRecord(const Replica& replica, const LogRecord& record) {
+  if (std::holds_alternative<SetTimeFloor>(record))
+    ExpectRaised(replica, kClusterVersion2, "time floor");
   const auto* append = std::get_if<AppendEntries>(&record);
   if (append == nullptr) return;
   for (const Entry& entry : append->entries) {
-    if (entry.kind == EntryKind::kClusterVersion) {
-      if (proposed_in_.insert(entry.term).second) CheckProposal(replica);
-    } else if (!IsKnownToVersion1(entry.kind)) {
-      ExpectRaised(replica, is_raised, NameOf(entry.kind));
+    if (entry.kind != EntryKind::kClusterVersion) {
+      CheckEntry(replica, append->group, entry);
+      continue;
     }
+    const ClusterVersion version =
+        DecodeClusterVersion(entry.payload.bytes()).value_or(kLatestClusterVersion);
+    if (proposed_.emplace(entry.term, version).second) CheckProposal(replica, version);
   }
 }
 
-void UpgradeCheck::CheckProposal(const Replica& replica) {
+void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, const Entry& entry) {
+  if (!IsKnownToVersion1(entry.kind)) ExpectRaised(replica, kClusterVersion2, NameOf(entry.kind));
+  const bool is_command =
+      entry.kind == EntryKind::kCommand || entry.kind == EntryKind::kSizedCommand;
+  Envelope envelope;
+  if (group != kSystemGroup && is_command && DecodeEnvelope(entry, envelope) &&
+      TxnBatchOf(envelope.command))
+    ExpectRaised(replica, kClusterVersion3, "transaction");
+}
+
+void UpgradeCheck::CheckProposal(const Replica& replica, ClusterVersion proposed) {
   const std::map<NodeId, BootNumber>& links = links_[replica.self()];
   for (const NodeId member : replica.group(kSystemGroup)->configuration().Members()) {
     const auto link = links.find(member);
-    const bool supports =
-        link != links.end() && supported_[{member, link->second}] >= kClusterVersion2;
+    const bool supports = link != links.end() && supported_[{member, link->second}] >= proposed;
     verdicts_.Expect(Check::kVersionIsSupported, supports, [&] {
-      return absl::StrCat("n", replica.self().value(), " logs cluster version 2, but n",
-                          member.value(), " is unreachable or does not support it");
+      return absl::StrCat("n", replica.self().value(), " logs cluster version ", proposed.value(),
+                          ", but n", member.value(), " is unreachable or does not support it");
     });
   }
 }
 
-void UpgradeCheck::ExpectRaised(const Replica& replica, bool is_raised, const char* what) {
-  verdicts_.Expect(Check::kVersionComesFirst, is_raised, [&] {
-    return absl::StrCat("n", replica.self().value(), " uses a ", what,
-                        " before cluster version 2 is committed");
+void UpgradeCheck::ExpectRaised(const Replica& replica, ClusterVersion needed, const char* what) {
+  verdicts_.Expect(Check::kVersionComesFirst, committed_ >= needed, [&] {
+    return absl::StrCat("n", replica.self().value(), " uses a ", what, " before cluster version ",
+                        needed.value(), " is committed");
   });
 }
 

@@ -1,7 +1,7 @@
 // sim/check/upgrade.h — the cluster version, against what each process supports.
 //
-// Reported ids: VER-1 a node writes or forwards something of cluster version 2 before that version is committed ·
-//   VER-2 a leader logs version 2 although a member is not linked with it as a process that supports it.
+// Reported ids: VER-1 a node writes or forwards something of a cluster version before that version is committed ·
+//   VER-2 a leader logs a version although a member is not linked with it as a process that supports it.
 // Threads: one. Errors: violations go to `Verdicts`.
 #pragma once
 #include <map>
@@ -18,18 +18,21 @@ class UpgradeCheck {
   explicit UpgradeCheck(Verdicts& verdicts) : verdicts_(verdicts) {}
 
   void OnBoot(NodeId node, BootNumber boot, ClusterVersion supported);
-  // `is_raised`: some node has applied the entry that raises the version.
-  void OnStep(const Replica& replica, const Input& input, const Effects& effects, bool is_raised);
+  // `committed`: the highest version that any node has applied.
+  void OnStep(const Replica& replica, const Input& input, const Effects& effects,
+              ClusterVersion committed);
 
  private:
-  void CheckRecord(const Replica& replica, const LogRecord& record, bool is_raised);
-  void CheckProposal(const Replica& replica);
-  void ExpectRaised(const Replica& replica, bool is_raised, const char* what);
+  void CheckRecord(const Replica& replica, const LogRecord& record);
+  void CheckEntry(const Replica& replica, GroupId group, const Entry& entry);
+  void CheckProposal(const Replica& replica, ClusterVersion proposed);
+  void ExpectRaised(const Replica& replica, ClusterVersion needed, const char* what);
 
   Verdicts& verdicts_;
   std::map<std::pair<NodeId, BootNumber>, ClusterVersion> supported_;
   std::map<NodeId, std::map<NodeId, BootNumber>> links_;  // of each node; itself included
-  std::set<Term> proposed_in_;
+  std::set<std::pair<Term, ClusterVersion>> proposed_;
+  ClusterVersion committed_ = kClusterVersion1;
 };
 
 }  // namespace quorate::sim

@@ -45,7 +45,7 @@ const CatalogueEffect& CatalogueModel::Apply(Index index, const Entry& entry) {
     case EntryKind::kSizedCommand:
       break;
     case EntryKind::kClusterVersion:
-      is_version2_ = true;
+      version_ = std::max(version_, DecodeClusterVersion(entry.payload.bytes()).value_or(version_));
       break;
     case EntryKind::kCommand:
       effect = Decide(index, entry.payload.bytes());
@@ -106,8 +106,9 @@ CatalogueReply CatalogueModel::Execute(Index index, std::string_view command) {
                           [&](const DropNamespace& drop) { return Drop(index, drop); },
                           [&](const ChangeMembers& change) { return Change(index, change); },
                           [&](const SetCalendar&) {
-                            return CatalogueReply{is_version2_ ? CatalogueStatus::kCalendarSet
-                                                               : CatalogueStatus::kMalformed,
+                            return CatalogueReply{version_ >= kClusterVersion2
+                                                      ? CatalogueStatus::kCalendarSet
+                                                      : CatalogueStatus::kMalformed,
                                                   GroupId(0)};
                           }},
                     *decoded);

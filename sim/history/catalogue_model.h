@@ -20,6 +20,7 @@
 
 #include "engine/catalogue.h"
 #include "engine/raft/types.h"
+#include "engine/version.h"
 
 namespace quorate::sim {
 
@@ -77,7 +78,7 @@ class CatalogueModel {
   // Nobody waits for what it holds.
   bool IsLost(NodeId node) const { return Contains(lost_, node); }
   const NodeSet& lost() const { return lost_; }
-  bool is_version2() const { return is_version2_; }
+  ClusterVersion version() const { return version_; }
   // Entries whose commands must be answered as before if they come once more now, ascending.
   std::vector<Index> Remembered() const;
 
@@ -101,7 +102,7 @@ class CatalogueModel {
   NodeSet configured_;  // by the last configuration
   NodeSet ever_;        // were members, or were to be
   NodeSet lost_;
-  bool is_version2_ = false;
+  ClusterVersion version_ = kClusterVersion1;
 };
 
 }  // namespace quorate::sim

@@ -39,6 +39,7 @@ std::vector<std::string> KeysOf(const Command& command) {
                           return keys;
                         },
                         [](const SetExpiry& c) { return std::vector{c.key}; },
+                        [](const Transactions&) { return std::vector<std::string>(); },
                     },
                     command);
 }
@@ -47,7 +48,8 @@ std::vector<std::string> KeysOf(const Command& command) {
 enum class Part : std::uint8_t { kNone, kTold, kMaybe };
 
 Part PartOf(const Operation& op) {
-  if (std::holds_alternative<SessionOpening>(op.call)) return Part::kNone;
+  if (std::holds_alternative<SessionOpening>(op.call) || HasTransactions(op.call))
+    return Part::kNone;
   const Read* read = std::get_if<Read>(&op.call);
   switch (op.outcome()) {
     case OutcomeClass::kFail:
@@ -209,7 +211,8 @@ class Builder {
                      out.writes.push_back(write);
                    },
                    [&](const Batch& c) { BuildBatch(c, out); },
-                   [](const SetExpiry&) {},  // its key is left out
+                   [](const SetExpiry&) {},     // its key is left out
+                   [](const Transactions&) {},  // so are theirs
                },
                command);
   }

@@ -37,6 +37,7 @@ std::string KeyOf(const Command& command) {
                         [](const CasVersion& c) { return c.key; },
                         [](const Increment& c) { return c.key; },
                         [](const Batch&) { return std::string(); },
+                        [](const Transactions&) { return std::string(); },
                         [](const SetExpiry& c) { return c.key; },
                     },
                     command);
@@ -58,6 +59,7 @@ bool IsTold(const Operation& op) {
 
 Change ChangeOf(const Operation& op) {
   const Command* command = std::get_if<Command>(&op.call);
+  if (command != nullptr && HasTransactions(op.call)) return Change::kPerhaps;
   if (command == nullptr || op.completion->reply.status != ReplyStatus::kOk) return Change::kNone;
   const Batch* batch = std::get_if<Batch>(command);
   if (batch == nullptr) return Change::kSure;
@@ -111,7 +113,8 @@ void EvidenceBook::Excuse(const Command& command) {
                      if (!write.value) excuses.erased = true;
                    }
                  },
-                 [](const SetExpiry&) {},  // nothing is asked of its key
+                 [](const SetExpiry&) {},     // nothing is asked of its key
+                 [](const Transactions&) {},  // nor of theirs
              },
              command);
 }
@@ -184,7 +187,7 @@ void EvidenceBook::SayVersion(std::size_t at, Position position, const std::stri
 
 void EvidenceBook::CollectOne(std::size_t at) {
   ++counts_.operations;
-  if (!ShowsRows(reply(at).status)) return;
+  if (!ShowsRows(reply(at).status) || HasTransactions(op(at).call)) return;
   if (const Read* read = std::get_if<Read>(&op(at).call)) return CollectRead(at, *read);
   const Command& command = std::get<Command>(op(at).call);
   if (IsWithoutRows(op(at))) return;
@@ -278,6 +281,7 @@ bool EvidenceBook::HadReason(const Command& command, const ReplyRow& row) {
                           return !number || __builtin_add_overflow(*number, c.by, &sum);
                         },
                         [](const Batch&) { return true; },
+                        [](const Transactions&) { return true; },
                         [&](const SetExpiry&) { return !present; },
                     },
                     command);
@@ -319,7 +323,7 @@ void EvidenceBook::CollectWrite(std::size_t at, const Command& command) {
                    put.value = row.value;
                    put.added = c.by;
                  },
-                 [](const Batch&) {},
+                 [](const Batch&) {}, [](const Transactions&) {},
                  [](const SetExpiry&) {},  // the value is that before, whatever it was
              },
              command);

@@ -38,7 +38,7 @@ class Shown {
 };
 
 bool IsUnresolvedWrite(const Operation& op) {
-  if (!std::holds_alternative<Command>(op.call)) return false;
+  if (!std::holds_alternative<Command>(op.call) || HasTransactions(op.call)) return false;
   if (op.outcome() == OutcomeClass::kInfo) return true;
   return op.ok() && op.completion->reply.status == ReplyStatus::kSessionUnknown;
 }
@@ -74,6 +74,13 @@ std::string Render(const Call& call) {
                         [](const SessionOpening&) { return std::string("open-session"); },
                     },
                     call);
+}
+
+bool HasTransactions(const Call& call) {
+  if (const Read* const read = std::get_if<Read>(&call))
+    return std::holds_alternative<Transactions>(read->query);
+  const Command* const command = std::get_if<Command>(&call);
+  return command != nullptr && std::holds_alternative<Transactions>(*command);
 }
 
 std::string Render(const Operation& operation) {

@@ -51,6 +51,7 @@ struct Read {
 };
 using Call = std::variant<Command, Read, SessionOpening>;
 std::string Render(const Call& call);
+bool HasTransactions(const Call& call);
 
 // What a client wants, as the world hands it to the recorder.
 struct Invocation {

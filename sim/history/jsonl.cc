@@ -75,6 +75,10 @@ std::string WrittenList(const List& list, Writer writer) {
   return out;
 }
 
+std::string WrittenTransactions(const char* f, const Transactions& transactions) {
+  return absl::StrCat("\"f\":\"", f, "\",\"batch\":", Quoted(transactions.batch));
+}
+
 // "f" and the arguments.
 std::string WrittenCommand(const Command& command) {
   return std::visit(
@@ -109,6 +113,7 @@ std::string WrittenCommand(const Command& command) {
                                       WrittenExpiry(write.expiry_ms), "}");
                 }));
           },
+          [](const Transactions& c) { return WrittenTransactions("txn", c); },
           [](const SetExpiry& c) {
             return absl::StrCat("\"f\":\"expire\",\"k\":", Quoted(c.key),
                                 WrittenExpiry(c.expiry_ms));
@@ -121,6 +126,7 @@ std::string WrittenRead(const Read& read) {
   std::string out = std::visit(
       Match{
           [](const Get& q) { return absl::StrCat("\"f\":\"get\",\"k\":", Quoted(q.key)); },
+          [](const Transactions& q) { return WrittenTransactions("txn_read", q); },
           [](const Range& q) {
             return absl::StrCat("\"f\":\"scan\",\"from\":", Quoted(q.from),
                                 ",\"to\":", Quoted(q.to), ",\"limit\":", q.limit);
@@ -161,6 +167,8 @@ void WriteCompletion(const Operation& op, std::string& out) {
                           "{\"k\":", Quoted(row.key), ",\"ver\":", Written(row.version),
                           ",\"v\":", Written(row.value), WrittenExpiry(row.expiry_ms), "}");
                     }));
+    if (!done.reply.results.empty())
+      absl::StrAppend(&out, ",\"results\":", Quoted(done.reply.results));
     if (done.reply.continuation) {
       absl::StrAppend(&out, ",\"next\":", Quoted(*done.reply.continuation));
     }
@@ -190,6 +198,7 @@ bool CanBe(const Call& call, ReplyStatus status) {
     return false;
   };
   using enum ReplyStatus;
+  if (HasTransactions(call)) return one_of({kOk, kConditionFailed});
   return std::visit(Match{[&](const Command& command) {
                             return std::visit(Match{[&](const Put&) { return one_of({kOk}); },
                                                     [&](const PutIfAbsent&) {
@@ -210,6 +219,7 @@ bool CanBe(const Call& call, ReplyStatus status) {
                                                     [&](const Batch&) {
                                                       return one_of({kOk, kConditionFailed});
                                                     },
+                                                    [](const Transactions&) { return false; },
                                                     [&](const SetExpiry&) {
                                                       return one_of({kOk, kNotFound});
                                                     }},
@@ -393,6 +403,8 @@ Call ReadCall(Fields& fields) {
   if (f == "incr") return Command(Increment{fields.Text("k"), fields.Signed("by")});
   if (f == "batch") return Command(ReadBatch(fields));
   if (f == "expire") return Command(SetExpiry{fields.Text("k"), fields.Expiry()});
+  if (f == "txn") return Command(Transactions{fields.Text("batch")});
+  if (f == "txn_read") return Read{Transactions{fields.Text("batch")}, stale};
   if (f == "open") return SessionOpening{};
   fields.Fail(absl::StrCat("unknown operation ", Quoted(f)));
   return SessionOpening{};
@@ -409,6 +421,7 @@ void ReadReply(Fields& fields, Completion& completion) {
                                      .value = row.TextOrNull("v"),
                                      .expiry_ms = row.Expiry()});
   });
+  if (fields.Has("results")) completion.reply.results = fields.Text("results");
   if (fields.Has("next")) completion.reply.continuation = fields.Text("next");
   if (!fields.Has("w")) fields.Fail("field \"w\" is missing");
 }

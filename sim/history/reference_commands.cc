@@ -88,6 +88,7 @@ KvReply ReferenceModel::Execute(Index index, const Command& command) {
                           return reply;
                         },
                         [&](const Batch& c) { return ExecuteBatch(index, c); },
+                        [&](const Transactions& c) { return ExecuteTransactions(index, c); },
                         [&](const SetExpiry& c) {
                           const std::optional<std::string> value = Current(c.key).value;
                           if (!value) return Found(ReplyStatus::kNotFound, c.key);
@@ -139,6 +140,78 @@ KvReply ReferenceModel::ExecuteBatch(Index index, const Batch& batch) {
   return reply;
 }
 
+ModelRows ReferenceModel::RowsFor(const Txn& txn, Index at) const {
+  ModelRows rows;
+  const auto add = [&](const Rows::value_type& stored) {
+    if (const RowVersion* const row = VersionAt(stored.second, at))
+      rows[stored.first] = {*row->value, row->version, row->expiry_ms};
+  };
+  const TxnShape shape = ShapeOf(txn);
+  if (shape.has_unnamed_keys) std::for_each(rows_.begin(), rows_.end(), add);
+  for (const std::string& key : shape.keys) {
+    if (const auto stored = rows_.find(key); stored != rows_.end()) add(*stored);
+  }
+  return rows;
+}
+
+bool ReferenceModel::StoreWrites(Index index, const ModelTxn& txn) {
+  std::map<std::string, std::optional<std::uint64_t>> sizes;
+  for (const auto& [key, row] : txn.writes) {
+    sizes[key] = std::nullopt;
+    if (row) sizes[key] = row->value.size();
+  }
+  if (!size_.Admits(sizes)) return false;
+  bool has_changed = false;
+  for (const auto& [key, row] : txn.writes) {
+    if (!row && !Current(key).value) continue;
+    Write(index, key, row ? std::optional(row->value) : std::nullopt, row ? row->expiry_ms : 0);
+    has_changed = true;
+  }
+  if (has_changed) revision_ = Next(revision_);
+  return true;
+}
+
+KvReply ReferenceModel::ExecuteTransactions(Index index, const Transactions& transactions) {
+  TxnBatch batch;
+  if (!DecodeTxnBatch(transactions.batch, batch)) return Refuse(ReplyStatus::kMalformed);
+  TxnRules rules{batch.clock, Version{mode_.era, index.value(), 0}, sizes_, limits_.max_range_rows,
+                 limits_.max_range_bytes};
+  std::vector<TxnResult> results;
+  for (const Txn& txn : batch.txns) {
+    rules.stored_keys = size_.rows();
+    ModelTxn done = RunReferenceTxn(txn, RowsFor(txn, index), rules);
+    if (!StoreWrites(index, done)) done = {.result = {.status = ReplyStatus::kOverQuota}};
+    rules.bytes_returned += done.bytes_returned;
+    done.result.revision = revision_;
+    results.push_back(std::move(done.result));
+  }
+  return ReplyToBatch(results);
+}
+
+KvReply ReferenceModel::AnswerTransactions(const Transactions& transactions, Index at) const {
+  KvReply malformed;
+  malformed.status = ReplyStatus::kMalformed;
+  malformed.revision = RevisionAt(at);
+  TxnBatch batch;
+  const auto writes = [](const Txn& txn) { return ShapeOf(txn).writes; };
+  if (!DecodeTxnBatch(transactions.batch, batch) ||
+      std::any_of(batch.txns.begin(), batch.txns.end(), writes))
+    return malformed;
+  TxnRules rules{batch.clock, Version{}, limits_.txn_sizes(), limits_.max_range_rows,
+                 limits_.max_range_bytes};
+  rules.stored_keys = std::prev(stored_keys_.upper_bound(at))->second;
+  std::vector<TxnResult> results;
+  std::size_t bytes = 0;
+  for (const Txn& txn : batch.txns) {
+    if (bytes >= BytesOfAQuery(limits_)) break;
+    ModelTxn done = RunReferenceTxn(txn, RowsFor(txn, at), rules);
+    bytes += std::max(done.bytes_looked_up, done.bytes_returned);
+    done.result.revision = RevisionAt(at);
+    results.push_back(std::move(done.result));
+  }
+  return ReplyToBatch(results);
+}
+
 bool ExceedsLimits(const Command& command, const SizeLimits& limits) {
   const auto one = [&](const std::string& key, const std::string& value) {
     return key.size() > limits.max_key_bytes || value.size() > limits.max_value_bytes;
@@ -151,6 +224,7 @@ bool ExceedsLimits(const Command& command, const SizeLimits& limits) {
                         [&](const CasVersion& c) { return one(c.key, c.value); },
                         [&](const Increment& c) { return one(c.key, {}); },
                         [&](const SetExpiry& c) { return one(c.key, {}); },
+                        [](const Transactions&) { return false; },  // each is checked by itself
                         [&](const Batch& c) {
                           if (c.conditions.size() > limits.max_batch_operations ||
                               c.writes.size() > limits.max_batch_operations)

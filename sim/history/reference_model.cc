@@ -18,6 +18,7 @@ constexpr std::size_t kMaxAskers = 64;
 KvReply WithoutRows(KvReply reply) {
   reply.rows.clear();
   reply.continuation.reset();
+  reply.results.clear();
   return reply;
 }
 
@@ -31,6 +32,8 @@ ReferenceModel::ReferenceModel(const KvLimits& limits, Index start)
     : limits_(limits), start_(start), applied_(start), horizon_(start) {
   revisions_.push_back({start, Revision(0)});
   dates_.push_back({start, 0});
+  stored_keys_[start] = 0;
+  strong_eras_[Index()] = 0;
 }
 
 // ---- entries ------------------------------------------------------------------------------------------
@@ -41,6 +44,7 @@ const EntryEffect& ReferenceModel::Apply(Index index, const Entry& entry) {
   effects_.push_back(Decide(index, entry));
   applied_ = index;
   if (revision_ != before) revisions_.push_back({index, revision_});
+  if (size_.rows() != stored_keys_.rbegin()->second) stored_keys_[index] = size_.rows();
   const EntryEffect& effect = effects_.back();
   traces_.push_back({effect.took_effect, effect.reply_bytes});
   return effect;
@@ -101,6 +105,10 @@ std::uint64_t ReferenceModel::DateAt(Index at) const {
                                        [](Index i, const DateSince& one) { return i < one.since; });
   INVARIANT(behind != dates_.begin());
   return std::prev(behind)->date_ms;
+}
+
+std::uint32_t ReferenceModel::StrongEraAt(Index at) const {
+  return std::prev(strong_eras_.upper_bound(at))->second;
 }
 
 EntryEffect ReferenceModel::DecideOpening(Index index, std::string_view payload) {
@@ -252,6 +260,7 @@ EntryEffect ReferenceModel::DecideStep(Index index, std::string_view payload) {
     era_began_ = index;
     revision_ = Next(revision_);
     effect.kind = EntryEffect::Kind::kEraEnded;
+    strong_eras_[index] = mode_.era;
     effect.cut = step->upto;
     effect.date_ms = step->date_ms;
     dates_.push_back({index, std::max(dates_.back().date_ms, step->date_ms)});
@@ -266,6 +275,7 @@ void ReferenceModel::Rebase(const std::vector<ReplyRow>& rows) {
     if (row.value && !is_over) wanted.emplace(row.key, &row);
   }
   size_.Rebase(rows, collected_);
+  stored_keys_[applied_] = size_.rows();
   collected_.clear();
   const auto put = [&](const std::string& key, RowVersion row) {
     const auto at = rows_.try_emplace(key).first;
@@ -400,6 +410,7 @@ void ReferenceModel::Forget(Index horizon) {
   }
   while (revisions_.size() > 1 && revisions_[1].since <= horizon) revisions_.pop_front();
   while (dates_.size() > 1 && dates_[1].since <= horizon) dates_.pop_front();
+  stored_keys_.erase(stored_keys_.begin(), std::prev(stored_keys_.upper_bound(horizon)));
 }
 
 // ---- questions ----------------------------------------------------------------------------------------
@@ -426,6 +437,7 @@ KvReply ReferenceModel::Answer(const Query& query, Index at) const {
                           return reply;
                         },
                         [&](const Range& range) { return AnswerRange(range, at); },
+                        [&](const Transactions& batch) { return AnswerTransactions(batch, at); },
                     },
                     query);
 }
@@ -514,9 +526,13 @@ void ReferenceModel::Remember(SessionId id, SessionSeq seq, const EntryEffect& e
   Session& session = sessions_.at(id);
   Use(id, session, effect.took_effect);
   const std::string bare = EncodeReply(WithoutRows(effect.reply));
-  session.window[seq] = {effect.took_effect, reply_size - bare.size(), effect.reply_bytes,
+  const bool is_too_long = !effect.reply.results.empty() &&
+                           reply_size > limits_.max_range_bytes + limits_.session_window_bytes;
+  session.window[seq] =
+      is_too_long ? Done{effect.took_effect, 0, DigestOf(bare), WithoutRows(effect.reply), true}
+                  : Done{effect.took_effect, reply_size - bare.size(), effect.reply_bytes,
                          effect.reply, false};
-  session.bytes += reply_size - bare.size();
+  session.bytes += session.window[seq].bytes;
   session.highest = std::max(session.highest, seq);
   const std::uint64_t width = std::max<std::uint64_t>(limits_.session_window, 1);
   if (session.highest.value() > width) {

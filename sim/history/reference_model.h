@@ -36,6 +36,7 @@
 #include "engine/mode/mode.h"
 #include "engine/options.h"
 #include "engine/raft/types.h"
+#include "sim/history/reference_txn.h"
 #include "sim/history/size_model.h"
 
 namespace quorate::sim {
@@ -83,6 +84,10 @@ class ReferenceModel {
   // The mode that the log has come to, and where the era began; `start` = it is the first one.
   const ModeState& mode() const { return mode_; }
   Index era_began() const { return era_began_; }
+  // The latest strong era that had begun by that index.
+  std::uint32_t StrongEraAt(Index at) const;
+  // Requires: horizon <= at <= applied.
+  Revision RevisionAt(Index at) const;
   // Rows that were to be over by then are, as of `at`. Requires: horizon <= at <= applied.
   std::uint64_t DateAt(Index at) const;
   // Keys of which a row was over, and may still be in a map.
@@ -95,6 +100,8 @@ class ReferenceModel {
 
   // What `query` must be told as of `at`. Requires: horizon <= at <= applied.
   KvReply Answer(const Query& query, Index at) const;
+  // The rows as of `at` that the transaction can reach. Requires: horizon <= at <= applied.
+  ModelRows RowsFor(const Txn& txn, Index at) const;
   // The rows with behind < key <= last (nullopt: to the end; "" as `behind`: from the beginning), with their
   // values. Requires: horizon <= at <= applied.
   std::vector<ReplyRow> RowsBetween(Index at, const std::string& behind,
@@ -151,6 +158,9 @@ class ReferenceModel {
   void EndSwitch();
   KvReply Execute(Index index, const Command& command);
   KvReply ExecuteBatch(Index index, const Batch& batch);
+  KvReply ExecuteTransactions(Index index, const Transactions& transactions);
+  // Returns whether the quota admits them.
+  bool StoreWrites(Index index, const ModelTxn& txn);
   KvReply Refuse(ReplyStatus status) const;
   KvReply Found(ReplyStatus status, const std::string& key) const;
   KvReply WriteOne(Index index, const std::string& key, const std::string& value,
@@ -162,8 +172,8 @@ class ReferenceModel {
              std::uint64_t expiry_ms);
   void Store(Index index, const std::string& key, std::optional<std::string> value,
              std::uint64_t expiry_ms);
-  Revision RevisionAt(Index at) const;
   KvReply AnswerRange(const Range& range, Index at) const;
+  KvReply AnswerTransactions(const Transactions& transactions, Index at) const;
 
   void OpenSession(SessionId id, Index index);
   bool IsRefused(const Envelope& envelope) const;
@@ -186,6 +196,8 @@ class ReferenceModel {
     Revision revision;
   };
   std::deque<RevisionSince> revisions_;
+  std::map<Index, std::uint64_t> stored_keys_;  // since that index
+  std::map<Index, std::uint32_t> strong_eras_;  // likewise
   struct DateSince {
     Index since;
     std::uint64_t date_ms;

@@ -208,6 +208,7 @@ void SerialChecker::State::CheckCommand(const Operation& op, const Open& open, G
   // A retry may have been answered when there was no room any more for the rows.
   KvReply head = effect->reply;
   head.rows.clear();
+  head.results.clear();
   if (op.completion->reply == head && group.answered_without_rows.contains(serial)) return;
   verdicts.Report(CheckOfDifference(op.completion->reply, effect->reply),
                   absl::StrCat(Render(op), ", but the command at ", sim::At(serial), " gives ",
@@ -438,6 +439,16 @@ void SerialChecker::OnComplete(OpId id, const Operation& operation) {
   }
   group.open.erase(found);
   state_->ForgetWhatIsOver(group);
+}
+
+const ReferenceModel* SerialChecker::model(GroupId group) const {
+  const Group* const found = state_->Find(group);
+  return found == nullptr || found->blind ? nullptr : &found->model;
+}
+
+bool SerialChecker::WasInvoked(GroupId group, Digest command) const {
+  const Group* const found = state_->Find(group);
+  return found != nullptr && found->asked.contains(command);
 }
 
 Revision SerialChecker::revision(GroupId group) const {

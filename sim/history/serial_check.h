@@ -34,6 +34,8 @@
 
 namespace quorate::sim {
 
+class ReferenceModel;
+
 class SerialChecker {
  public:
   static constexpr std::uint64_t kKeepEntries = 4096;
@@ -79,6 +81,11 @@ class SerialChecker {
   // As the recorder was told, right after it.
   void OnInvoke(OpId id, const Operation& operation);
   void OnComplete(OpId id, const Operation& operation);
+
+  // nullptr: nothing is known about the group's rows.
+  const ReferenceModel* model(GroupId group) const;
+  // Whether `OnInvoke` was told of a command with this digest.
+  bool WasInvoked(GroupId group, Digest command) const;
 
   // Revision of the model at the last committed entry; for end checks against the replicas.
   Revision revision(GroupId group) const;

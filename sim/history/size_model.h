@@ -33,6 +33,7 @@ class SizeModel {
   // An eventual era has ended with these rows, and without those that have no value.
   void Rebase(const std::vector<ReplyRow>& rows, const std::vector<Collected>& collected);
 
+  std::uint64_t rows() const { return held_.size(); }
   void SetQuota(std::uint64_t rows, std::uint64_t bytes) { quota_ = {rows, bytes}; }
   // Whether it may hold these values instead (nullopt: none) of what it has under their keys.
   bool Admits(const std::map<std::string, std::optional<std::uint64_t>>& values) const;

@@ -26,8 +26,8 @@ class GroupCheck {
     book_.Collect(members_);
     if (!found()) CheckRevisions();
     if (!found()) CheckPairs();
-    std::set<std::string> expiring;
-    for (const std::size_t at : members_) AddExpiringKeys(op(at), expiring);
+    UnjudgedKeys expiring;
+    for (const std::size_t at : members_) expiring.Add(op(at));
     for (auto& [key, evidence] : book_.evidence()) {
       if (!found() && !expiring.contains(key)) CheckKey(key, evidence);
     }
@@ -63,6 +63,9 @@ class GroupCheck {
     }
     std::stable_sort(made.begin(), made.end(),
                      [](const Made& a, const Made& b) { return a.revision < b.revision; });
+    // Transactions share a log entry, so their revisions need no index of their own.
+    std::uint64_t shared = 0;
+    for (const std::size_t at : members_) shared += MaxRevisionsOfTransactions(op(at));
     std::optional<std::size_t> newest;
     for (std::size_t i = 0; i < made.size(); ++i) {
       // What a change without rows wrote, nobody was told: its revision leaves room for it.
@@ -79,7 +82,7 @@ class GroupCheck {
       const Version before = newest ? NewVersionOf(reply(*newest)) : Version{};
       const Revision since = newest ? reply(*newest).revision : Revision(0);
       if (version.era == before.era &&
-          version.ord - before.ord < made[i].revision.value() - since.value()) {
+          version.ord - before.ord + shared < made[i].revision.value() - since.value()) {
         return Find("version", "its version leaves no room for the revisions before it",
                     newest.value_or(made[i].op), made[i].op);
       }
@@ -171,10 +174,11 @@ class GroupCheck {
                             IsWithoutRows(op(at)) || ChangeOf(op(at)) == Change::kPerhaps)));
       if (may_change) unknown.push_back(op(at).invoked);
       // Each row that is over one day may raise the revision then, be it in a later era than that which made it.
-      std::set<std::string> expiring;
+      UnjudgedKeys expiring;
       const bool eventual = op(at).completion && op(at).completion->eventual;
-      if (op(at).outcome() != OutcomeClass::kFail || eventual) AddExpiringKeys(op(at), expiring);
-      unknown.insert(unknown.end(), expiring.size(), op(at).invoked);
+      if (op(at).outcome() != OutcomeClass::kFail || eventual) expiring.Add(op(at));
+      unknown.insert(unknown.end(), expiring.named() + MaxRevisionsOfTransactions(op(at)),
+                     op(at).invoked);
     }
     for (const std::size_t at : members_) {
       if (!IsTold(op(at))) continue;

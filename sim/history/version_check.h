@@ -16,6 +16,7 @@
 //              that was there in its range.
 //   A key that was ever given an expiry is left out of `rows` and `effects`: when its row is over nobody is told. Each of
 //   these gifts makes room for one revision.
+//   So is a key that a transaction may write. Transactions make room for revisions, and tell nothing else.
 //     bases    a strong era that followed an eventual one (`History::based_eras`) begins with at most one row a key, with
 //              a version of an earlier era, and not one that was gone or replaced before. The first that is said of the
 //              key tells which; the revision with which the era began was made by nobody.

@@ -41,6 +41,19 @@ struct TimeConfig {
   std::int64_t quiet_for_ns = 0;  // nothing new is injected in a quiet window
 };
 
+// The limits of engine/service/request.h, and the pace of a node's event loop.
+struct ServiceConfig {
+  std::int64_t max_pipeline = 1;
+  std::int64_t max_buffered_bytes = 1;
+  std::int64_t max_returned_values = 1;
+  std::int64_t max_evaluated_bytes = 1;
+  std::int64_t max_write_bytes = 1;
+  std::int64_t max_batch_txns = 1;
+  std::int64_t max_batch_bytes = 1;
+  std::int64_t max_optimistic_attempts = 1;
+  std::int64_t iteration_ns = 1;
+};
+
 struct ClusterConfig {
   std::int64_t nodes = 0;             // 1 … 9
   std::int64_t spares = 0;            // of these, the last ones; all others vote in the beginning
@@ -49,6 +62,7 @@ struct ClusterConfig {
   std::int64_t vary_settings = 0;     // 1: each boot of each node draws its own (boot_options.h)
   std::int64_t old_release_until_ns = 0;  // earlier boots may run the previous release
   Options options;                        // seed filled in too
+  ServiceConfig service;
 };
 
 struct NamespaceConfig {
@@ -176,6 +190,41 @@ struct BurstConfig {
   Dist gap_ns;               // before each operation
 };
 
+// What connection clients send; fields_connections.cc describes each.
+enum class ConnectionOp : std::uint8_t {
+  kSet,
+  kSetIf,
+  kGetAndWrite,
+  kExpire,
+  kIncrement,
+  kAppend,
+  kSetMany,
+  kDelete,
+  kGet,
+  kCount,
+  kMulti,
+  kWatch,
+  kWait,
+  kRead,
+  kWrite,
+  kTransaction,
+};
+inline constexpr std::size_t kConnectionOps = 16;
+
+struct ConnectionsConfig {
+  std::int64_t clients = 0;
+  Dist gap_ns;  // between two pipelines of a client
+  Dist pipeline;
+  // Before a pipeline:
+  std::int64_t close_parts = 0;
+  std::int64_t slow_parts = 0;
+  Dist slow_for_ns;
+  // When a client selects a namespace:
+  std::int64_t stale_parts = 0;
+  std::int64_t pinned_parts = 0;
+  std::array<std::int64_t, kConnectionOps> shares{};
+};
+
 struct WorkloadConfig {
   std::int64_t clients = 0;
   std::int64_t rate = 0;        // operations of all clients together, in micro-events a second
@@ -211,6 +260,7 @@ struct WorkloadConfig {
   std::int64_t replace_member = 0;       // of the cluster
   std::int64_t change_members_rate = 0;  // orders of the administrator, in micro-events a second
   BurstConfig burst;
+  ConnectionsConfig connections;
 };
 
 struct CheckConfig {

@@ -16,7 +16,9 @@ void AddNetworkFields(std::vector<Field>& fields);
 void AddDiskFields(std::vector<Field>& fields);
 void AddProcessFields(std::vector<Field>& fields);  // and budget
 void AddWorkloadFields(std::vector<Field>& fields);
-void AddCheckFields(std::vector<Field>& fields);  // and marks
+void AddServiceFields(std::vector<Field>& fields);     // part of the cluster's
+void AddConnectionFields(std::vector<Field>& fields);  // part of the workload's
+void AddCheckFields(std::vector<Field>& fields);       // and marks
 
 // ---- helpers that they share
 // ----------------------------------------------------------------------------

@@ -120,6 +120,10 @@ void AddOptions(std::vector<Field>& fields) {
            "Maximum conditions in one batch, and maximum writes.");
   AddLimit(fields, "max_batch_bytes", Unit::kBytes, &KvLimits::max_batch_bytes,
            "Maximum size of one batch.");
+  AddLimit(fields, "max_txn_operations", Unit::kCount, &KvLimits::max_txn_operations,
+           "Maximum compares and operations in one transaction.");
+  AddLimit(fields, "max_txn_bytes", Unit::kBytes, &KvLimits::max_txn_bytes,
+           "Maximum size of one transaction.");
   AddLimit(fields, "max_range_rows", Unit::kCount, &KvLimits::max_range_rows,
            "Maximum rows in the reply to a range read.");
   AddLimit(fields, "max_range_bytes", Unit::kBytes, &KvLimits::max_range_bytes,
@@ -194,6 +198,7 @@ void AddClusterFields(std::vector<Field>& fields) {
       "Half of the boots before this time support only cluster version 1, as the previous release "
       "does. Restarts then upgrade and downgrade nodes.");
   AddOptions(fields);
+  AddServiceFields(fields);
   AddSpecial(
       fields, "cluster.namespaces",
       R"({"type":"array","maxItems":32,"items":{"type":"object","additionalProperties":false,)"

@@ -120,6 +120,7 @@ void AddWorkloadFields(std::vector<Field>& fields) {
       "Rate of requests that make nodes voters, learners or non-members of a namespace.");
   AddOps(fields);
   AddBursts(fields);
+  AddConnectionFields(fields);
   AddSpecial(fields, "schedule", ScheduleSchema(),
              "A list of [actions](#schedule-actions), each at a time or when a mark is reached.");
 }

@@ -19,6 +19,7 @@
 #include "engine/catalogue.h"
 #include "engine/kv/command.h"
 #include "engine/kv/quota.h"
+#include "sim/history/connection_request.h"
 
 namespace quorate::sim {
 
@@ -141,6 +142,15 @@ struct ScriptedMembers {  // of the cluster
   ChangeMembers change;
   friend bool operator==(const ScriptedMembers&, const ScriptedMembers&) = default;
 };
+// The steps of a connection client are these two and its requests. Those with the same time are one pipeline.
+struct ScriptedClose {
+  friend bool operator==(const ScriptedClose&, const ScriptedClose&) = default;
+};
+struct ScriptedSlowReading {
+  std::int64_t for_ns = 0;
+  std::int64_t every_ns = 0;  // between two results; 0: it takes none
+  friend bool operator==(const ScriptedSlowReading&, const ScriptedSlowReading&) = default;
+};
 struct ScriptedRetry {
   std::int64_t after_ns = 0;  // from the attempt before, if nobody has answered
   NodeId node;
@@ -153,7 +163,8 @@ struct ScriptedOperation {
   NodeId node;                 // of the first attempt
   std::size_t name_space = 0;  // place in the list of namespaces
   std::variant<Command, ScriptedRead, ScriptedOpening, ScriptedTransfer, ScriptedCreation,
-               ScriptedDrop, ScriptedSwitch, ScriptedQuota, ScriptedMembers>
+               ScriptedDrop, ScriptedSwitch, ScriptedQuota, ScriptedMembers, ConnectionRequest,
+               ScriptedClose, ScriptedSlowReading>
       what;
   bool in_session = false;  // of a command: under the client's session, if it has one
   bool may_retry = false;   // as many times as `retries` says, then at its last pace and node
@@ -161,6 +172,12 @@ struct ScriptedOperation {
   std::vector<std::uint32_t> gives_up_at;  // refusals, from 1, that end it
   friend bool operator==(const ScriptedOperation&, const ScriptedOperation&) = default;
 };
+
+inline bool IsOfConnection(const ScriptedOperation& operation) {
+  return std::holds_alternative<ConnectionRequest>(operation.what) ||
+         std::holds_alternative<ScriptedClose>(operation.what) ||
+         std::holds_alternative<ScriptedSlowReading>(operation.what);
+}
 
 // ---- the end -------------------------------------------------------------------------------------------
 struct ScriptedOutsider {

@@ -5,8 +5,10 @@
 #include <set>
 
 #include "absl/functional/function_ref.h"
+#include "absl/strings/escaping.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
+#include "sim/scenario/txn_text.h"
 #include "sim/scenario/units.h"
 
 namespace quorate::sim {
@@ -81,6 +83,52 @@ absl::Status ReadHex(const std::string& path, const Json& json, std::uint64_t& o
   return absl::OkStatus();
 }
 constexpr std::int64_t kAnyNumber = 1'000'000'000'000;
+
+absl::Status ReadRequestKey(const std::string& key, const std::string& at, const Json& value,
+                            ConnectionRequest& out) {
+  if (key == "stale") return ReadFlag(at, value, out.reads_stale);
+  if (key == "at_least") return ReadFlag(at, value, out.at_least);
+  if (key == "count") return ReadCount(at, value, 0, 65'535, out.count);
+  if (key == "span") return ReadSpan(at, value, out.span_ns);
+  if (key == "txn") {
+    const absl::StatusOr<std::string> txn = ReadTxn(at, value);
+    out.txn = txn.value_or("");
+    return txn.status();
+  }
+  if (key == "mode") {
+    out.required_mode = value.text == "strong" ? Mode::kStrong : Mode::kEventual;
+    if (value.text != NameOf(*out.required_mode))
+      return Complaint(at, "must be strong or eventual");
+  }
+  if (key == "level") {
+    const auto place =
+        std::find(kLevelWords.begin(), kLevelWords.end(), value.text) - kLevelWords.begin();
+    if (place == std::ssize(kLevelWords))
+      return Complaint(at, "must be default, linearizable, quorum or local");
+    out.level = static_cast<ConnectionRequest::Level>(place);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ReadRequest(const std::string& path, const Json& json, ConnectionRequest& out) {
+  using enum ConnectionRequest::Kind;
+  const absl::Status status =
+      EachKey(path, json, [&](const std::string& key, const std::string& at, const Json& value) {
+        return ReadRequestKey(key, at, value, out);
+      });
+  if (!status.ok()) return status;
+  const Txn txn = DecodedTxn(out.txn);
+  if (out.kind == kRead && !AsQuery(txn))
+    return Complaint(Under(path, "txn"), "must be one get or range");
+  if (out.kind == kWrite && !AsCommand(txn))
+    return Complaint(Under(path, "txn"), "must be one put without a TTL, delete or increment");
+  if (out.kind == kWrite && out.count == 0)
+    return Complaint(Under(path, "count"), "is missing: the copies");
+  if (out.kind != kRead && (out.at_least || out.level != ConnectionRequest::Level::kDefault ||
+                            (out.span_ns != 0 && out.kind != kWait)))
+    return Complaint(path, "has an option that only a read can have");
+  return absl::OkStatus();
+}
 
 class ScriptReader {
  public:
@@ -475,6 +523,27 @@ class ScriptReader {
       return status;
     }
     if (word == "range") return ReadRange(path, json, out);
+    if (word == "transactions" || word == "read_transactions")
+      return ReadTransactions(path, word, json, out);
+    for (auto kind = ConnectionRequest::Kind::kExecute; kind <= ConnectionRequest::Kind::kWrite;
+         kind = static_cast<ConnectionRequest::Kind>(static_cast<int>(kind) + 1)) {
+      if (word != NameOf(kind)) continue;
+      allowed_.insert({"txn", "mode", "stale", "at_least", "level", "count", "span"});
+      return ReadRequest(path, json, out.what.emplace<ConnectionRequest>(ConnectionRequest{kind}));
+    }
+    if (word == "close") {
+      out.what = ScriptedClose{};
+      return absl::OkStatus();
+    }
+    if (word == "read_slowly") {
+      allowed_.insert({"for", "every"});
+      ScriptedSlowReading& slow = out.what.emplace<ScriptedSlowReading>();
+      return EachKey(
+          path, json, [&](const std::string& key, const std::string& at, const Json& value) {
+            if (key == "for") return ReadSpan(at, value, slow.for_ns);
+            return key == "every" ? ReadSpan(at, value, slow.every_ns) : absl::OkStatus();
+          });
+    }
     if (word == "open_session") {
       out.what = ScriptedOpening{};
       return absl::OkStatus();
@@ -526,7 +595,26 @@ class ScriptReader {
         Under(path, "do"),
         "must be one of put, put_if_absent, delete, cas, cas_version, increment, set_expiry, "
         "batch, get, range, open_session, create_namespace, drop_namespace, "
-        "switch_mode, set_quota, replace_member, transfer");
+        "switch_mode, set_quota, replace_member, transfer, transactions, read_transactions, "
+        "execute, execute_watched, watch, unwatch, wait, read, write, close, read_slowly");
+  }
+
+  absl::Status ReadTransactions(const std::string& path, const std::string& word, const Json& json,
+                                ScriptedOperation& out) {
+    std::string hex;
+    const absl::Status status = Take(path, json, "batch", hex);
+    if (!status.ok()) return status;
+    const Transactions transactions{absl::HexStringToBytes(hex)};
+    TxnBatch batch;
+    if (absl::BytesToHexString(transactions.batch) != hex ||
+        !DecodeTxnBatch(transactions.batch, batch))
+      return Complaint(Under(path, "batch"),
+                       "must be an encoded batch of transactions, in hexadecimal");
+    if (word == "read_transactions")
+      return ReadStale(path, json,
+                       out.what.emplace<ScriptedRead>(ScriptedRead{transactions}).stale);
+    out.what = Command(transactions);
+    return absl::OkStatus();
   }
 
   // 0 if it is left out.

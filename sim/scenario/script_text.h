@@ -4,6 +4,7 @@
 //   file; the reader of scenarios reads the same configuration from it.
 // Errors: a complaint with the path, as in reader.cc.
 #pragma once
+#include <array>
 #include <string>
 #include <string_view>
 
@@ -15,6 +16,10 @@ namespace quorate::sim {
 
 // The version that this program writes, and the only one that it reads. Stored: raise it when a meaning changes.
 inline constexpr int kResolvedVersion = 1;
+
+// By ConnectionRequest::Level.
+inline constexpr std::array<std::string_view, 4> kLevelWords = {"default", "linearizable", "quorum",
+                                                                "local"};
 
 struct ReadScriptResult {
   std::uint64_t engine_seed = 0;

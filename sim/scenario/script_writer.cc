@@ -2,10 +2,12 @@
 #include <algorithm>
 #include <map>
 
+#include "absl/strings/escaping.h"
 #include "engine/base/match.h"
 #include "sim/scenario/fields.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
+#include "sim/scenario/txn_text.h"
 #include "sim/scenario/units.h"
 
 namespace quorate::sim {
@@ -103,50 +105,68 @@ void WriteBatch(const Batch& batch, Object& out) {
   out.AddIf(!conditions.empty(), "if", JoinedLine(conditions)).Add("writes", JoinedLine(writes));
 }
 
+void WriteTransactions(const char* word, const Transactions& transactions, Object& out) {
+  out.Add("do", QuoteJson(word))
+      .Add("batch", QuoteJson(absl::BytesToHexString(transactions.batch)));
+}
+
+void WriteRequest(const ConnectionRequest& request, Object& out) {
+  out.Add("do", QuoteJson(NameOf(request.kind)));
+  if (!request.txn.empty()) out.Add("txn", WriteTxn(request.txn));
+  if (request.required_mode) out.Add("mode", QuoteJson(NameOf(*request.required_mode)));
+  out.AddIf(request.reads_stale, "stale", "true").AddIf(request.at_least, "at_least", "true");
+  out.AddIf(request.level != ConnectionRequest::Level::kDefault, "level",
+            QuoteJson(kLevelWords[static_cast<std::size_t>(request.level)]));
+  out.AddIf(request.count != 0, "count", std::to_string(request.count));
+  out.AddIf(request.span_ns != 0, "span", DurationText(request.span_ns));
+}
+
 void WriteCommand(const Command& command, Object& out) {
-  std::visit(Match{[&](const Put& put) {
-                     out.Add("do", "\"put\"")
-                         .Add("key", QuoteJson(put.key))
-                         .Add("value", QuoteJson(put.value));
-                     WriteExpiry(put.expiry_ms, out);
-                   },
-                   [&](const PutIfAbsent& put) {
-                     out.Add("do", "\"put_if_absent\"")
-                         .Add("key", QuoteJson(put.key))
-                         .Add("value", QuoteJson(put.value));
-                     WriteExpiry(put.expiry_ms, out);
-                   },
-                   [&](const Delete& erase) {
-                     out.Add("do", "\"delete\"").Add("key", QuoteJson(erase.key));
-                   },
-                   [&](const CasValue& cas) {
-                     out.Add("do", "\"cas\"")
-                         .Add("key", QuoteJson(cas.key))
-                         .Add("expected", WriteOptional(cas.expected))
-                         .Add("value", QuoteJson(cas.value));
-                     WriteExpiry(cas.expiry_ms, out);
-                   },
-                   [&](const CasVersion& cas) {
-                     out.Add("do", "\"cas_version\"")
-                         .Add("key", QuoteJson(cas.key))
-                         .Add("expected", WriteVersion(cas.expected))
-                         .Add("value", QuoteJson(cas.value));
-                     WriteExpiry(cas.expiry_ms, out);
-                   },
-                   [&](const Increment& increment) {
-                     out.Add("do", "\"increment\"")
-                         .Add("key", QuoteJson(increment.key))
-                         .Add("by", std::to_string(increment.by));
-                   },
-                   [&](const Batch& batch) {
-                     out.Add("do", "\"batch\"");
-                     WriteBatch(batch, out);
-                   },
-                   [&](const SetExpiry& expiry) {
-                     out.Add("do", "\"set_expiry\"").Add("key", QuoteJson(expiry.key));
-                     WriteExpiry(expiry.expiry_ms, out);
-                   }},
-             command);
+  std::visit(
+      Match{[&](const Put& put) {
+              out.Add("do", "\"put\"")
+                  .Add("key", QuoteJson(put.key))
+                  .Add("value", QuoteJson(put.value));
+              WriteExpiry(put.expiry_ms, out);
+            },
+            [&](const PutIfAbsent& put) {
+              out.Add("do", "\"put_if_absent\"")
+                  .Add("key", QuoteJson(put.key))
+                  .Add("value", QuoteJson(put.value));
+              WriteExpiry(put.expiry_ms, out);
+            },
+            [&](const Delete& erase) {
+              out.Add("do", "\"delete\"").Add("key", QuoteJson(erase.key));
+            },
+            [&](const CasValue& cas) {
+              out.Add("do", "\"cas\"")
+                  .Add("key", QuoteJson(cas.key))
+                  .Add("expected", WriteOptional(cas.expected))
+                  .Add("value", QuoteJson(cas.value));
+              WriteExpiry(cas.expiry_ms, out);
+            },
+            [&](const CasVersion& cas) {
+              out.Add("do", "\"cas_version\"")
+                  .Add("key", QuoteJson(cas.key))
+                  .Add("expected", WriteVersion(cas.expected))
+                  .Add("value", QuoteJson(cas.value));
+              WriteExpiry(cas.expiry_ms, out);
+            },
+            [&](const Increment& increment) {
+              out.Add("do", "\"increment\"")
+                  .Add("key", QuoteJson(increment.key))
+                  .Add("by", std::to_string(increment.by));
+            },
+            [&](const Batch& batch) {
+              out.Add("do", "\"batch\"");
+              WriteBatch(batch, out);
+            },
+            [&](const Transactions& batch) { WriteTransactions("transactions", batch, out); },
+            [&](const SetExpiry& expiry) {
+              out.Add("do", "\"set_expiry\"").Add("key", QuoteJson(expiry.key));
+              WriteExpiry(expiry.expiry_ms, out);
+            }},
+      command);
 }
 
 std::string WriteOperation(const ScriptedOperation& operation, const RunConfig& config) {
@@ -160,6 +180,8 @@ std::string WriteOperation(const ScriptedOperation& operation, const RunConfig& 
             [&](const ScriptedRead& read) {
               if (const Get* get = std::get_if<Get>(&read.query)) {
                 out.Add("do", "\"get\"").Add("key", QuoteJson(get->key));
+              } else if (const auto* batch = std::get_if<Transactions>(&read.query)) {
+                WriteTransactions("read_transactions", *batch, out);
               } else {
                 const Range& range = std::get<Range>(read.query);
                 out.Add("do", "\"range\"")
@@ -168,6 +190,12 @@ std::string WriteOperation(const ScriptedOperation& operation, const RunConfig& 
                     .AddIf(range.limit != 0, "limit", NumberText(range.limit));
               }
               out.AddIf(read.stale, "stale", "true");
+            },
+            [&](const ConnectionRequest& request) { WriteRequest(request, out); },
+            [&](const ScriptedClose&) { out.Add("do", "\"close\""); },
+            [&](const ScriptedSlowReading& slow) {
+              out.Add("do", "\"read_slowly\"").Add("for", DurationText(slow.for_ns));
+              out.AddIf(slow.every_ns != 0, "every", DurationText(slow.every_ns));
             },
             [&](const ScriptedOpening&) { out.Add("do", "\"open_session\""); },
             [&](const ScriptedTransfer& transfer) {
@@ -521,6 +549,8 @@ std::string WriteResolved(std::string_view name, std::string_view about, const R
   const std::string cluster = WriteSettings(config, "cluster.");
   text += Cat("  \"cluster\": ", cluster.substr(0, cluster.size() - 1),
               ", \"options\": ", WriteOptions(config));
+  if (const std::string service = WriteSettings(config, "cluster.service."); service != "{}")
+    text += Cat(", \"service\": ", service);
   if (!namespaces.empty()) text += Cat(", \"namespaces\": ", JoinedLine(namespaces));
   text += "},\n";
   if (const std::string disk = WriteSettings(config, "disk."); disk != "{}")

@@ -22,6 +22,8 @@ void FewClients(RunConfig& config, std::uint64_t bits) {
   config.workload.clients = std::min<std::int64_t>(before, 1 + static_cast<std::int64_t>(bits % 3));
   config.workload.rate = config.workload.rate * config.workload.clients / before;
   config.namespaces.resize(1);
+  std::int64_t& connections = config.workload.connections.clients;
+  connections = std::min<std::int64_t>(connections, 2);
   std::vector<std::string>& judged = config.checks.linearizable;
   judged.erase(std::remove_if(judged.begin(), judged.end(),
                               [&](const std::string& name) {

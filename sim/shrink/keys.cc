@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/base/match.h"
+#include "sim/history/reference_txn.h"
 #include "sim/shrink/edits.h"
 
 namespace quorate::sim {
@@ -23,8 +24,11 @@ void EachKey(const ScriptedOperation& operation, const Visit& visit) {
               [&](const Delete& it) { visit(it.key); }, [&](const CasValue& it) { visit(it.key); },
               [&](const CasVersion& it) { visit(it.key); },
               [&](const Increment& it) { visit(it.key); },
-              [&](const SetExpiry& it) { visit(it.key); }},
+              [&](const SetExpiry& it) { visit(it.key); }, [](const Transactions&) {}},
         *command);
+  }
+  if (const auto* const request = std::get_if<ConnectionRequest>(&operation.what)) {
+    for (const std::string& key : ShapeOf(DecodedTxn(request->txn)).keys) visit(key);
   }
   if (const ScriptedRead* read = std::get_if<ScriptedRead>(&operation.what)) {
     if (const Get* get = std::get_if<Get>(&read->query)) visit(get->key);

@@ -25,6 +25,27 @@ std::vector<LinkName> BothWays(const std::vector<LinkName>& links) {
   return {all.begin(), all.end()};
 }
 
+// The request without one of its compares, operations or settings.
+std::vector<ConnectionRequest> SmallerRequests(const ConnectionRequest& request) {
+  std::vector<ConnectionRequest> smaller;
+  const Txn txn = DecodedTxn(request.txn);
+  const auto without_each = [&](auto list) {
+    if (txn.compares.size() + txn.then.size() + txn.otherwise.size() < 2) return;
+    for (std::ptrdiff_t i = 0; i < std::ssize(txn.*list); ++i) {
+      Txn less = txn;
+      (less.*list).erase((less.*list).begin() + i);
+      smaller.emplace_back(request).txn = EncodedTxn(less);
+    }
+  };
+  without_each(&Txn::compares);
+  without_each(&Txn::then);
+  without_each(&Txn::otherwise);
+  smaller.emplace_back(request).reads_stale = false;
+  smaller.emplace_back(request).required_mode.reset();
+  smaller.emplace_back(request).at_least = false;
+  return smaller;
+}
+
 void WeakenCrash(const RunConfig& config, std::size_t fault, const CrashAction& crash,
                  std::vector<RunConfig>& out) {
   if (config.schedule[fault].for_ns > 0)
@@ -250,6 +271,10 @@ std::vector<RunConfig> Simplified(const RunConfig& config, std::size_t place) {
     with([](ScriptedOperation& it) {
       std::get<Get>(std::get<ScriptedRead>(it.what).query).key = "k";
     });
+  if (const auto* const request = std::get_if<ConnectionRequest>(&now.what)) {
+    for (const ConnectionRequest& smaller : SmallerRequests(*request))
+      with([&smaller](ScriptedOperation& it) { it.what = smaller; });
+  }
   with([](ScriptedOperation& it) {
     it.in_session = it.may_retry = false;
     it.retries.clear();

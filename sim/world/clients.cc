@@ -27,6 +27,7 @@ std::size_t BurstClients(const RunConfig& config) {
 
 // The counter of completed operations of this kind; its ending is the key in `workload.ops`.
 const char* CounterOf(const Call& call) {
+  if (HasTransactions(call)) return "ok.transactions";
   if (const Read* read = std::get_if<Read>(&call)) {
     if (!std::holds_alternative<Get>(read->query)) return "ok.range";
     return read->stale ? "ok.stale_get" : "ok.get";
@@ -40,6 +41,7 @@ const char* CounterOf(const Call& call) {
             [](const CasVersion&) { return "ok.cas_version"; },
             [](const Increment&) { return "ok.increment"; },
             [](const SetExpiry&) { return "ok.set_expiry"; },
+            [](const Transactions&) { return "ok.transactions"; },
             [](const Batch&) { return "ok.batch"; }},
       *command);
 }

@@ -16,8 +16,9 @@ constexpr std::int64_t kPace = 200'000'000;  // of retries that no line speaks o
 
 void Clients::TakeScript() {
   const std::vector<ScriptedOperation>& operations = shared_.config.script->operations;
-  for (std::size_t i = 0; i < operations.size(); ++i)
-    clients_[operations[i].client].script.push_back(i);
+  for (std::size_t i = 0; i < operations.size(); ++i) {
+    if (!IsOfConnection(operations[i])) clients_[operations[i].client].script.push_back(i);
+  }
 }
 
 const ScriptedOperation* Clients::ScriptOf(const Client& client) const {
@@ -88,6 +89,8 @@ bool Clients::BeginScripted(Client& client) {
             },
             [&](const ScriptedSwitch&) { BeginSwitch(client, std::move(open)); },
             [&](const ScriptedQuota& set) { BeginQuota(client, std::move(open), set.quota); },
+            [](const ConnectionRequest&) {}, [](const ScriptedClose&) {},
+            [](const ScriptedSlowReading&) {},
             [&](const ScriptedMembers& members) {
               BeginCatalogue(client, std::move(open), members.change);
             }},

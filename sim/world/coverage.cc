@@ -65,6 +65,7 @@ void Coverage::OnEvent(const Event& event) {
     case EventKind::kEndTurn:
     case EventKind::kRestart:
     case EventKind::kRequest:
+    case EventKind::kService:
       of_node = true;
       break;
     case EventKind::kFault:
@@ -75,6 +76,7 @@ void Coverage::OnEvent(const Event& event) {
       break;
     case EventKind::kAnswer:
     case EventKind::kClientTurn:
+    case EventKind::kConnectionTurn:
     case EventKind::kClientTimeout:
     case EventKind::kResume:
     case EventKind::kCrash:

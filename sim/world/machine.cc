@@ -387,6 +387,7 @@ void Machine::FinishCrash() {
     shared_.BreakPromise();
   }
   shared_.Watch([&](Invariants& watch) { watch.OnCrash(id_, surviving); });
+  process_->adapter.CloseAll();
   process_.reset();
   LoseNow();
   if (!damaged_) shared_.budget.Set(shared_.EndpointOf(id_), Hurt::kDown);
@@ -526,6 +527,8 @@ bool Machine::OnEvent(const Event& event) {
     case EventKind::kRequest:
       OnRequest(event.slot);
       return true;
+    case EventKind::kService:
+      return OnService(event);
     case EventKind::kWakeup:
       return OnWakeup(event);
     case EventKind::kLinkTimer:
@@ -549,6 +552,7 @@ bool Machine::OnEvent(const Event& event) {
     case EventKind::kCrash:
     case EventKind::kAnswer:
     case EventKind::kClientTurn:
+    case EventKind::kConnectionTurn:
     case EventKind::kClientTimeout:
     case EventKind::kFault:
     case EventKind::kFaultEnd:
@@ -578,10 +582,20 @@ void Machine::OnRequest(std::uint32_t slot) {
       Step(TransferLeadership{call->request.group, *call->transfer_to});
       return;
     }
-    ClientRequests requests;
-    requests.requests.push_back(process_->clients.Take(*call));
-    Step(std::move(requests));
+    StepRequests(process_->adapter.Accept(*call, now()));
   });
+}
+
+bool Machine::OnService(const Event& event) {
+  if (event.a != process_->service_plans || !serving()) return false;
+  process_->service_at = kNoTime;
+  std::vector<ClientRequest> requests = process_->adapter.Iterate(now());
+  if (requests.empty()) {
+    ScheduleService();
+  } else {
+    Turn([this, &requests] { StepRequests(std::move(requests)); });
+  }
+  return true;
 }
 
 void Machine::OnSyncDone(const Event& event) {
@@ -653,6 +667,7 @@ bool Machine::OnLinkTimer(const Event& event) {
 }
 
 bool Machine::serving() const { return process_ != nullptr && !process_->host.stopped(); }
+Adapter& Machine::adapter() { return process_->adapter; }
 const Host* Machine::host() const { return process_ == nullptr ? nullptr : &process_->host; }
 const Replica* Machine::replica() const {
   return process_ == nullptr ? nullptr : &process_->host.replica();

@@ -32,6 +32,8 @@
 
 namespace quorate::sim {
 
+class Adapter;
+
 class Machine {
  public:
   Machine(Shared& shared, Wire& wire, Landmarks& landmarks, NodeId id);
@@ -85,6 +87,12 @@ class Machine {
   void Disconnect(NodeId peer);
   // The clock was changed: whoever waits for it must be looked at anew.
   void OnClockChanged();
+
+  // ---- connections -------------------------------------------------------------------------------------
+  // Requires: it runs.
+  Adapter& adapter();
+  // After a client has changed its socket.
+  void ScheduleService();
 
   // ---- state -------------------------------------------------------------------------------------------
   NodeId id() const { return id_; }
@@ -157,6 +165,8 @@ class Machine {
   void Carry(LinkOutputs& outputs);
   void RunWork();
   void OnRequest(std::uint32_t slot);
+  bool OnService(const Event& event);
+  void StepRequests(std::vector<ClientRequest> requests);
   void OnFrame(std::uint32_t slot);
   void OnSyncDone(const Event& event);
   void OnFlushDone(const Event& event);

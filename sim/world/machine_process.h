@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "sim/cases/step_recorder.h"
+#include "sim/world/adapter.h"
 #include "sim/world/liveness.h"
 #include "sim/world/machine.h"
 
@@ -43,25 +44,30 @@ class Machine::PeerDoor final : public WirePort {
   LinkTable& links_;
 };
 
+// Stands between the host and the service, and tells the checkers what passes.
 class Machine::ClientDoor final : public ClientsPort {
  public:
-  ClientDoor(Shared& shared, Wire& wire, Machine& machine)
-      : shared_(shared), wire_(wire), machine_(machine) {}
+  ClientDoor(Shared& shared, Adapter& adapter, Machine& machine)
+      : shared_(shared), adapter_(adapter), machine_(machine) {}
 
-  // The request as the engine is to get it, with a number of this process.
-  ClientRequest Take(const ClientCall& call) {
-    asked_.push_back(Asked{call.client, call.operation, call.attempt, call.request.group,
-                           call.request.kind, shared_.now(), machine_.AppliedOfCatalogue(), true});
-    ClientRequest request = call.request;
-    request.id = RequestId(first_ + asked_.size() - 1);
+  void OnRequest(const ClientRequest& request) {
+    REQUIRE(request.id.value() == first_ + asked_.size());
+    asked_.push_back(
+        Asked{request.group, request.kind, shared_.now(), machine_.AppliedOfCatalogue(), true});
     shared_.edges.OnAsked(machine_.id_, request.id);
     shared_.Watch([&](Invariants& watch) {
       watch.expiry().OnRequest(machine_.id_, machine_.ReadClock(), request);
     });
-    return request;
   }
 
   void Answer(RequestId request, const Outcome& outcome) override;
+  // A read that has timed out is evaluated all the same: directed scenarios count the reads of the state store.
+  bool HasRoomFor(RequestId read) override {
+    return !IsOpen(read) || adapter_.service().HasRoomFor(read);
+  }
+  void Expect(RequestId read, std::size_t bytes) override {
+    if (IsOpen(read)) adapter_.service().Expect(read, bytes);
+  }
 
   const absl::btree_map<GroupId, Demand>& demands() {
     for (auto& [group, demand] : demands_) {
@@ -80,17 +86,20 @@ class Machine::ClientDoor final : public ClientsPort {
 
  private:
   struct Asked {
-    std::uint16_t client;
-    std::uint32_t operation;
-    std::uint32_t attempt;
     GroupId group;
     RequestKind kind;
     std::int64_t since;
     Index catalogue;  // what was applied of it when the request came
     bool open;
   };
+  bool IsOpen(RequestId request) const {
+    const std::uint64_t number = request.value();
+    return number >= first_ && number < first_ + asked_.size() &&
+           asked_[static_cast<std::size_t>(number - first_)].open;
+  }
+
   Shared& shared_;
-  Wire& wire_;
+  Adapter& adapter_;
   Machine& machine_;
   std::uint64_t first_ = 1;  // number of the front of `asked_`
   std::deque<Asked> asked_;
@@ -107,16 +116,20 @@ struct Machine::Process {
         links(machine.identity_, Next(recovered.last_boot),
               LinkOptionsOf(shared.config.cluster.options)),
         peers(shared, wire_to, machine.breaker_, machine.id_, links),
-        clients(shared, wire_to, machine),
+        adapter(shared, wire_to, machine.id_, options),
+        clients(shared, adapter, machine),
         recorder(shared.steps == nullptr ? nullptr
                                          : std::make_unique<StepRecorder>(
                                                *shared.steps, shared.verdicts, recovered, options)),
-        host(recovered, options, HostPorts{log, map, peers, clients, recorder.get()}) {}
+        host(recovered, options, HostPorts{log, map, peers, clients, recorder.get()}) {
+    adapter.Attach(host);
+  }
 
   SimLog log;
   SimMap map;
   LinkTable links;
   PeerDoor peers;
+  Adapter adapter;
   ClientDoor clients;
   std::unique_ptr<StepRecorder> recorder;  // nullptr: this run is not recorded
   Host host;
@@ -128,6 +141,8 @@ struct Machine::Process {
   bool work_scheduled = false;
   std::int64_t wakeup_at = kNoTime;
   std::int64_t link_timer_at = kNoTime;
+  std::int64_t service_at = kNoTime;
+  std::uint64_t service_plans = 0;  // only the event of the last one counts
   std::vector<std::pair<GroupId, EntryId>> applied_told;
   Index catalogue_told;
   absl::btree_map<Index, Term> system_appended;  // to the log of the system group, by this step

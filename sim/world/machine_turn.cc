@@ -18,9 +18,9 @@ constexpr Dist kSoonAfter{DistKind::kLog, 10'000, 0, 30'000'000};
 void Machine::ClientDoor::Answer(RequestId request, const Outcome& outcome) {
   machine_.breaker_.Pass();
   shared_.edges.OnAnswered(machine_.id_, request);
-  if (request.value() < first_ || request.value() >= first_ + asked_.size()) return;
+  if (!IsOpen(request)) return;
   Asked& asked = asked_[static_cast<std::size_t>(request.value() - first_)];
-  if (!std::exchange(asked.open, false)) return;
+  asked.open = false;
   shared_.Watch([&](Invariants& watch) {
     watch.OnReplyLeft(machine_.id_, request, outcome);
     watch.expiry().OnReply(machine_.id_, request, outcome, shared_.now());
@@ -39,13 +39,7 @@ void Machine::ClientDoor::Answer(RequestId request, const Outcome& outcome) {
       !machine_.Leads(asked.group)) {
     Mark(shared_, "read.follower");
   }
-  ClientAnswer answer;
-  answer.client = asked.client;
-  answer.operation = asked.operation;
-  answer.attempt = asked.attempt;
-  answer.node = machine_.id_;
-  answer.outcome = outcome;
-  wire_.Send(answer);
+  adapter_.OnAnswer(request, outcome, machine_.now());
   while (!asked_.empty() && !asked_.front().open) {
     asked_.pop_front();
     ++first_;
@@ -55,6 +49,11 @@ void Machine::ClientDoor::Answer(RequestId request, const Outcome& outcome) {
 void Machine::Step(const Input& input) {
   if (shared_.trace.textual()) Say(NameOf(input));
   IntoHost([&] { process_->host.Handle(now(), input); }, [&] { AfterStep(&input); });
+}
+
+void Machine::StepRequests(std::vector<ClientRequest> requests) {
+  for (const ClientRequest& request : requests) process_->clients.OnRequest(request);
+  Step(ClientRequests{std::move(requests)});
 }
 
 void Machine::RunWork() {
@@ -131,8 +130,9 @@ void Machine::AfterStep(const Input* input) {
     if (replica.stopped()) return;
     watch.expiry().OnClock(id_, ReadClock(), *input);
     watch.expiry().OnEffects(id_, replica, effects);
-    watch.upgrade().OnStep(replica, *input, effects, shared_.catalogue.model().is_version2());
+    watch.upgrade().OnStep(replica, *input, effects, shared_.catalogue.model().version());
   });
+  process_->adapter.OnStep();
   landmarks_.OnStep(id_, replica);
   shared_.trace.FoldAll(id_.value(), input->index(), effects.size());
   for (const GroupId group : replica.touched()) {
@@ -344,6 +344,7 @@ void Machine::EndTurn() {
 
 void Machine::AfterTurn() {
   if (process_->host.stopped()) {
+    process_->adapter.CloseAll();
     if (!told_stopped_) OnStoppedByItself();
     return;
   }
@@ -353,6 +354,25 @@ void Machine::AfterTurn() {
     Push(EventKind::kWork, disk_.WorkEnd());
   }
   ScheduleWakeups();
+  ScheduleService();
+}
+
+void Machine::ScheduleService() {
+  if (!serving()) return;
+  Adapter& adapter = process_->adapter;
+  std::int64_t due = adapter.NextRead().value_or(kNoTime);
+  if (const MonoTime wanted = adapter.service().NextWakeup(); wanted != kNever)
+    due = std::min(due, clock_.Due(wanted, shared_.now()));
+  if (adapter.HasWork())
+    due = std::min(due, shared_.now() + shared_.config.cluster.service.iteration_ns);
+  if (due >= process_->service_at) return;
+  process_->service_at = due;
+  Event event;
+  event.kind = EventKind::kService;
+  event.node = static_cast<std::uint16_t>(id_.value());
+  event.life = life_;
+  event.a = ++process_->service_plans;
+  shared_.queue.Push(due, event);
 }
 
 void Machine::ScheduleWakeups() {

@@ -23,11 +23,13 @@ bool SnapshotWaits(const Machine& machine) {
 
 }  // namespace
 
-Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults)
+Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients,
+               Connections& connections, Faults& faults)
     : shared_(shared),
       wire_(wire),
       machines_(machines),
       clients_(clients),
+      connections_(connections),
       faults_(faults),
       bounds_(shared.config.script ? BoundsOf(*shared.config.script) : BoundsOf(shared.config)),
       calm_(shared.verdicts),
@@ -121,6 +123,7 @@ void Phases::EnterHealing() {
     if (!InCore(machine->id())) Place(*machine, ChoosePlace(*machine));
   }
   clients_.Hold(core_);
+  connections_.Hold(core_);
   phase_ = Phase::kElect;
   // What disks had begun before ends when it was to end: whoever leads now may have to give way to it, outside the
   // core, too.
@@ -477,6 +480,8 @@ void Phases::Look() {
     }
     case Phase::kConverge:
     case Phase::kSettle: {
+      // The time for convergence begins when the last request of a connection has ended.
+      if (!connections_.Drain(bounds_.operation_ns)) return EnterConverge(phase_);
       const std::optional<std::string> missing = MissingConvergence();
       shared_.edges.OnDue(Check::kConvergenceInTime, missing, shared_.now(), deadline_);
       if (!missing) {

@@ -37,6 +37,7 @@
 #include "sim/check/standstill.h"
 #include "sim/check/switch_watch.h"
 #include "sim/world/clients.h"
+#include "sim/world/connections.h"
 #include "sim/world/faults.h"
 #include "sim/world/liveness.h"
 #include "sim/world/machine.h"
@@ -46,7 +47,8 @@ namespace quorate::sim {
 
 class Phases {
  public:
-  Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults);
+  Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Connections& connections,
+         Faults& faults);
 
   void Start();
   // An event of kind kPhase.
@@ -124,6 +126,7 @@ class Phases {
   Wire& wire_;
   Machines& machines_;
   Clients& clients_;
+  Connections& connections_;
   Faults& faults_;
   LivenessBounds bounds_;
   Phase phase_ = Phase::kChaos;

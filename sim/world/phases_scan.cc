@@ -21,6 +21,7 @@ void Phases::Scan() {
   }
   for (const NodeId node : core_) LookAtStores(At(node));
   shared_.Watch([&](Invariants& watch) { watch.OnEnd(); });
+  shared_.WatchConnections([](ConnectionCheck& check) { check.OnEnd(); });
 }
 
 void Phases::LookAtStores(const Machine& machine) {

@@ -21,6 +21,7 @@ void CommittedStream::OnApply(const Apply& apply) {
   for (const Entry& entry : apply.entries) {
     if (index > last) {
       serial_.OnCommitted(apply.group, index, entry);
+      connections_.OnCommitted(apply.group, index, entry);
       last = index;
     }
     index = Next(index);
@@ -41,6 +42,18 @@ NodeSet FirstMembers(const RunConfig& config) {
   return members;
 }
 
+service::Limits LimitsOf(const ServiceConfig& config) {
+  const auto size = [](std::int64_t value) { return static_cast<std::size_t>(value); };
+  return {.max_pipeline = size(config.max_pipeline),
+          .max_buffered_bytes = size(config.max_buffered_bytes),
+          .max_returned_values = size(config.max_returned_values),
+          .max_evaluated_bytes = size(config.max_evaluated_bytes),
+          .max_batch_txns = size(config.max_batch_txns),
+          .max_write_bytes = size(config.max_write_bytes),
+          .max_batch_bytes = size(config.max_batch_bytes),
+          .max_optimistic_attempts = size(config.max_optimistic_attempts)};
+}
+
 Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSettings& settings)
     : config(run_config),
       seed(run_seed),
@@ -51,7 +64,14 @@ Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSet
       invariants(verdicts, run_config.cluster.options),
       recorder(HistoryHeader{run_seed, settings.commit, settings.scenario}),
       serial(run_config.cluster.options.kv, verdicts),
-      committed(serial, verdicts),
+      connections(
+          verdicts, serial, invariants.eras(),
+          {.nodes = nodes,
+           .kv = run_config.cluster.options.kv,
+           .limits = LimitsOf(run_config.cluster.service),
+           .holds = [this](NodeId node, GroupId group,
+                           Index index) { return invariants.MayHoldDurably(node, group, index); }}),
+      committed(serial, connections, verdicts),
       catalogue(run_config.cluster.options.kv.nonce_window, verdicts, FirstMembers(run_config)),
       budget(nodes, static_cast<std::size_t>(run_config.budget.down),
              static_cast<std::size_t>(run_config.budget.wiped)),

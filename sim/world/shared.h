@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "sim/check/connections.h"
 #include "sim/check/edges.h"
 #include "sim/check/excuse.h"
 #include "sim/check/invariants.h"
@@ -33,13 +34,14 @@ namespace quorate::sim {
 // asks for shows it.
 class CommittedStream {
  public:
-  CommittedStream(SerialChecker& serial, Verdicts& verdicts)
-      : serial_(serial), verdicts_(verdicts) {}
+  CommittedStream(SerialChecker& serial, ConnectionCheck& connections, Verdicts& verdicts)
+      : serial_(serial), connections_(connections), verdicts_(verdicts) {}
   void OnApply(const Apply& apply);
   Index last(GroupId group) const;
 
  private:
   SerialChecker& serial_;
+  ConnectionCheck& connections_;
   Verdicts& verdicts_;
   absl::btree_map<GroupId, Index> last_;
 };
@@ -59,6 +61,7 @@ class Tally {
 
 // Of the new cluster.
 NodeSet FirstMembers(const RunConfig& config);
+service::Limits LimitsOf(const ServiceConfig& config);
 
 struct Shared {
   Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSettings& settings);
@@ -68,6 +71,10 @@ struct Shared {
   template <class Tell>
   void Watch(const Tell& tell) {
     if (config.checks.invariants && !promise_broken) tell(invariants);
+  }
+  template <class Tell>
+  void WatchConnections(const Tell& tell) {
+    if (config.checks.invariants && !promise_broken) tell(connections);
   }
   // A disk has lost what it had said it would keep, and its node cannot know.
   void BreakPromise();
@@ -88,6 +95,7 @@ struct Shared {
   Invariants invariants;
   Recorder recorder;
   SerialChecker serial;
+  ConnectionCheck connections;
   CommittedStream committed;
   CatalogueCheck catalogue;
   MarkCounter unheard;  // of what checkers make the engine's code do

@@ -246,7 +246,7 @@ void Workload::Learn(const Wanted& wanted, const KvReply& reply) {
                    [&](const PutIfAbsent& put) { wrote(put.key, put.value); }, [](const Delete&) {},
                    [&](const CasValue& cas) { wrote(cas.key, cas.value); },
                    [&](const CasVersion& cas) { wrote(cas.key, cas.value); },
-                   [](const Increment&) {}, [](const SetExpiry&) {},
+                   [](const Increment&) {}, [](const SetExpiry&) {}, [](const Transactions&) {},
                    [&](const Batch& batch) {
                      for (const BatchWrite& write : batch.writes) {
                        SightOf(wanted.name_space, write.key).value = write.value;

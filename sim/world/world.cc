@@ -46,6 +46,10 @@ const char* NameOf(EventKind kind) {
       return "administrator";
     case EventKind::kPhase:
       return "phase";
+    case EventKind::kService:
+      return "service";
+    case EventKind::kConnectionTurn:
+      return "connection turn";
   }
   return "?";
 }
@@ -66,10 +70,11 @@ World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& set
       wire_(shared_, Clients::EndpointsOf(config)),
       landmarks_(shared_, wire_.net()),
       clients_(shared_, wire_),
+      connections_(shared_, machines_, clients_),
       bursts_(shared_, wire_.net(), machines_, clients_),
       faults_(shared_, wire_, machines_, clients_),
       administrator_(shared_, machines_, clients_),
-      phases_(shared_, wire_, machines_, clients_, faults_),
+      phases_(shared_, wire_, machines_, clients_, connections_, faults_),
       coverage_(shared_, landmarks_, machines_) {
   if (settings.resolve) {
     recording_.emplace(shared_.nodes);
@@ -88,6 +93,7 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
   shared_.trace.Begin(0, 0);
   for (const std::unique_ptr<Machine>& machine : machines_) machine->Boot();
   clients_.Start();
+  connections_.Start();
   faults_.Start();
   administrator_.Start();
   phases_.Start();
@@ -127,11 +133,14 @@ bool World::Hand(const Event& event) {
     case EventKind::kEndTurn:
     case EventKind::kRestart:
     case EventKind::kRequest:
+    case EventKind::kService:
       return machines_[event.node - 1u]->OnEvent(event);
     case EventKind::kAnswer:
     case EventKind::kClientTurn:
     case EventKind::kClientTimeout:
       return clients_.OnEvent(event);
+    case EventKind::kConnectionTurn:
+      return connections_.OnEvent(event);
     case EventKind::kFault:
     case EventKind::kFaultEnd:
       return faults_.OnEvent(event);

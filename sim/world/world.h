@@ -12,6 +12,7 @@
 #include "sim/world/administrator.h"
 #include "sim/world/bursts.h"
 #include "sim/world/clients.h"
+#include "sim/world/connections.h"
 #include "sim/world/coverage.h"
 #include "sim/world/faults.h"
 #include "sim/world/landmarks.h"
@@ -62,6 +63,7 @@ class World {
   Landmarks landmarks_;
   Machines machines_;
   Clients clients_;
+  Connections connections_;
   Bursts bursts_;
   Faults faults_;
   Administrator administrator_;

@@ -14,12 +14,14 @@ namespace quorate {
 
 class LoneNode {
  public:
-  // The stores must outlive it.
-  LoneNode(Kv& log, Kv& map, const Identity& identity, const Options& options)
+  // The stores must outlive it. With `clients`, answers go there, and `Ask` has none.
+  LoneNode(Kv& log, Kv& map, const Identity& identity, const Options& options,
+           ClientsPort* clients = nullptr)
       : map_(MapStore::Open(map, identity).value()),
         found_(RecoverNode(log, map_, identity, options.kv).value()),
         log_(std::move(found_.log)),
-        host_(found_.recovered, options, HostPorts{log_, map_, wire_, clients_}) {
+        host_(found_.recovered, options,
+              HostPorts{log_, map_, wire_, clients != nullptr ? *clients : clients_}) {
     host_.Start(now_);
     Turn();
   }
@@ -33,18 +35,21 @@ class LoneNode {
       Turn();
     }
   }
+  void Handle(const Input& input) {
+    host_.Handle(now_, input);
+    Turn();
+  }
   // What it is told within a second.
   Outcome Ask(ClientRequest request) {
     request.id = last_ = Next(last_);
-    host_.Handle(now_, ClientRequests{{request}});
-    Turn();
+    Handle(ClientRequests{{request}});
     Run(Seconds(1));
     const auto found = clients_.answers.find(last_);
     return found == clients_.answers.end() ? Outcome{} : found->second;
   }
 
   const Host& host() const { return host_; }
-  Now now() const { return now_; }
+  const Now& now() const { return now_; }
 
  private:
   class Log final : public LogPort {

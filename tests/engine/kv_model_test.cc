@@ -99,6 +99,7 @@ class Model {
                             const ReplyRow row = RowAt(q.key);
                             return Reply(row.value.has_value() ? S::kOk : S::kNotFound, {row});
                           },
+                          [](const Transactions&) -> KvReply { UNREACHABLE("not generated here"); },
                           [&](const Range& q) {
                             KvReply reply = Reply(S::kOk, {});
                             std::size_t limit = limits_.max_range_rows;
@@ -190,6 +191,7 @@ class Model {
             },
             [&](const Increment& c) { return Add(index, c); },
             [&](const Batch& c) { return All(index, c); },
+            [](const Transactions&) -> KvReply { UNREACHABLE("not generated here"); },
             [&](const SetExpiry& c) {
               if (!Fits(c.key, "")) return Reply(S::kTooBig, {});
               const ReplyRow row = RowAt(c.key);

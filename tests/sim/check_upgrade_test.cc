@@ -1,6 +1,7 @@
 // The checker of the cluster version reports what no correct cluster does, and nothing else.
 #include <gtest/gtest.h>
 
+#include "engine/kv/envelope.h"
 #include "sim/check/upgrade.h"
 #include "tests/sim/fresh_replica.h"
 
@@ -14,15 +15,16 @@ class ClusterVersionCheck : public ::testing::Test {
  protected:
   ClusterVersionCheck() { check_.OnBoot(kA, BootNumber(1), kClusterVersion2); }
 
-  void Write(LogRecord record, bool is_raised = false) {
-    check_.OnStep(replica_, Wakeup{}, {Persist{PersistSeq(1), {std::move(record)}}}, is_raised);
+  void Write(LogRecord record, ClusterVersion committed = kClusterVersion1) {
+    check_.OnStep(replica_, Wakeup{}, {Persist{PersistSeq(1), {std::move(record)}}}, committed);
   }
-  void LogTheRise(Term term) {
-    Write(AppendEntries{kSystemGroup, Index(1), {{term, EntryKind::kClusterVersion, {}}}});
+  void LogTheRise(Term term, ClusterVersion to = kClusterVersion2) {
+    const Entry rise{term, EntryKind::kClusterVersion, Payload(EncodeClusterVersion(to))};
+    Write(AppendEntries{kSystemGroup, Index(1), {rise}});
   }
   void ConnectPeer(BootNumber boot, ClusterVersion supported) {
     check_.OnBoot(kB, boot, supported);
-    check_.OnStep(replica_, LinkUp{kB, boot, LinkSession(1)}, {}, false);
+    check_.OnStep(replica_, LinkUp{kB, boot, LinkSession(1)}, {}, kClusterVersion1);
   }
   std::string found() const { return verdicts_.first().value_or(Violation{}).id; }
 
@@ -32,10 +34,29 @@ class ClusterVersionCheck : public ::testing::Test {
 };
 
 TEST_F(ClusterVersionCheck, ANewRecordNeedsTheRaisedVersion) {
-  Write(SetTimeFloor{1}, true);
+  Write(SetTimeFloor{1}, kClusterVersion2);
   EXPECT_EQ(found(), "");
-  Write(SetTimeFloor{1}, false);
+  Write(SetTimeFloor{1}, kClusterVersion1);
   EXPECT_EQ(found(), "VER-1");
+}
+
+TEST_F(ClusterVersionCheck, ATransactionNeedsVersion3) {
+  const std::string envelope = EncodeEnvelope(SessionId(1), SessionSeq(1),
+                                              EncodeCommand(Transactions{}), 0, {}, SizeLimits{});
+  const AppendEntries append{
+      kDefaultNamespace, Index(1), {{Term(1), EntryKind::kSizedCommand, Payload(envelope)}}};
+  Write(append, kClusterVersion3);
+  EXPECT_EQ(found(), "");
+  Write(append, kClusterVersion2);
+  EXPECT_EQ(found(), "VER-1");
+}
+
+TEST_F(ClusterVersionCheck, EachVersionNeedsItsOwnSupport) {
+  ConnectPeer(BootNumber(1), kClusterVersion2);
+  LogTheRise(Term(1), kClusterVersion2);
+  EXPECT_EQ(found(), "");
+  LogTheRise(Term(1), kClusterVersion3);
+  EXPECT_EQ(found(), "VER-2");
 }
 
 TEST_F(ClusterVersionCheck, TheRiseNeedsEveryMemberConnected) {

@@ -389,6 +389,7 @@ bool Run(const Command& command, Rows& rows, std::string& result) {
           },
           [&](const CasVersion&) { return false; },
           [&](const SetExpiry&) { return false; },
+          [&](const Transactions&) { return false; },
           [&](const Increment& c) {
             std::int64_t number = 0;
             const std::string text = value(c.key).value_or("0");
@@ -438,7 +439,8 @@ KvReply ReplyOf(const Call& call, Rows& rows) {
     return reply;
   }
   const std::string key = std::visit(
-      Match{[](const Batch&) { return std::string(); }, [](const auto& c) { return c.key; }},
+      Match{[](const Batch&) { return std::string(); },
+            [](const Transactions&) { return std::string(); }, [](const auto& c) { return c.key; }},
       command);
   if (done) {
     reply = Done(key);

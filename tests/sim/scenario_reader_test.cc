@@ -126,7 +126,8 @@ const Mistake kMistakes[] = {
      With(R"("resolved":1,"script":{"operations":[{"at":"1s","client":0,"node":1,"do":"stop"}]})"),
      "script.operations[0].do: must be one of put, put_if_absent, delete, cas, cas_version, "
      "increment, set_expiry, batch, get, range, open_session, create_namespace, drop_namespace, "
-     "switch_mode, set_quota, replace_member, transfer"},
+     "switch_mode, set_quota, replace_member, transfer, transactions, read_transactions, "
+     "execute, execute_watched, watch, unwatch, wait, read, write, close, read_slowly"},
     {"ScriptOperationOfNobody",
      With(R"("resolved":1,"script":{"operations":[{"at":"1s","do":"get","key":"k"}]})"),
      "script.operations[0].node: is missing"},

@@ -16,6 +16,7 @@ FAULTS = {
     'wiped disks': 'process.wipe',
     'false syncs and old disk images': 'disk.lying_sync,process.old_image',
     'spontaneous state store flushes': 'disk.self_flush',
+    'the segment log with torn writes': 'disk.segment_bytes',
     'pauses': 'process.pause',
     'partitions': 'network.partition',
     'broken connections': 'network.disconnect',

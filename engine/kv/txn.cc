@@ -1,0 +1,327 @@
+#include "engine/kv/txn.h"
+
+#include <algorithm>
+#include <limits>
+#include <type_traits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "engine/kv/command_view.h"
+
+namespace quorate {
+namespace {
+
+// An operation's tag is its position in TxnOp plus kFirstOpTag. Stored: do not renumber.
+constexpr std::uint8_t kCompareTag = 0;
+constexpr std::uint8_t kElseTag = 1;
+constexpr std::uint8_t kFirstOpTag = 2;
+
+// Which parts of an OpResult follow its status. Stored: do not renumber.
+constexpr unsigned kHasNumber = 1;
+constexpr unsigned kHasVersion = 2;
+constexpr unsigned kHasExpiry = 4;
+constexpr unsigned kHasValue = 8;
+constexpr unsigned kHasRows = 16;
+
+template <class Enum>
+concept TxnEnum = std::is_enum_v<Enum>;
+
+constexpr auto LastOf(Ttl::Kind) { return Ttl::Kind::kUnixTime; }
+constexpr auto LastOf(TxnCompare::Test) { return TxnCompare::Test::kValue; }
+constexpr auto LastOf(TxnCompare::Relation) { return TxnCompare::Relation::kGreater; }
+constexpr auto LastOf(OpStatus) { return OpStatus::kSkipped; }
+
+struct FieldEncoder {
+  Encoder out;
+
+  void Write(std::string_view bytes) { out.Bytes(bytes); }
+  void Write(bool flag) { out.U8(flag ? 1 : 0); }
+  void Write(std::uint64_t number) { out.Varint(number); }
+  void Write(std::int64_t number) {  // zigzag
+    const auto bits = static_cast<std::uint64_t>(number);
+    out.Varint(number < 0 ? ~(bits << 1) : bits << 1);
+  }
+  void Write(const Version& version) { EncodeVersion(version, out); }
+  void Write(TxnEnum auto value) { out.U8(static_cast<std::uint8_t>(value)); }
+  void Write(const Ttl& ttl) {
+    Write(ttl.kind);
+    if (ttl.has_time()) Write(ttl.ms);
+  }
+  void operator()(const char* /*name*/, const auto& field, FieldRole /*role*/) { Write(field); }
+};
+
+struct FieldDecoder {
+  Decoder in;
+
+  void Read(std::string_view& bytes) { bytes = in.Bytes(); }
+  void Read(bool& flag) {
+    const std::uint8_t byte = in.U8();
+    if (byte > 1) in.Fail();
+    flag = byte == 1;
+  }
+  void Read(std::uint64_t& number) { number = in.Varint(); }
+  void Read(std::int64_t& number) {
+    const std::uint64_t bits = in.Varint();
+    number = static_cast<std::int64_t>(bits % 2 == 1 ? ~(bits >> 1) : bits >> 1);
+  }
+  void Read(Version& version) { version = DecodeVersion(in); }
+  template <TxnEnum Enum>
+  void Read(Enum& value) {
+    value = static_cast<Enum>(in.U8());
+    if (value > LastOf(value)) in.Fail();
+  }
+  void Read(Ttl& ttl) {
+    Read(ttl.kind);
+    if (ttl.has_time()) Read(ttl.ms);
+  }
+  void operator()(const char* /*name*/, auto& field, FieldRole /*role*/) { Read(field); }
+};
+
+template <std::size_t kIndex = 0>
+void DecodeOperation(std::size_t index, FieldDecoder& decoder, TxnOp& op) {
+  if constexpr (kIndex == std::variant_size_v<TxnOp>) {
+    decoder.in.Fail();
+  } else if (index == kIndex) {
+    std::variant_alternative_t<kIndex, TxnOp>::Fields(op.emplace<kIndex>(), decoder);
+  } else {
+    DecodeOperation<kIndex + 1>(index, decoder, op);
+  }
+}
+
+struct FieldSummarizer {
+  TxnSummary& summary;
+
+  void operator()(const char* /*name*/, std::string_view bytes, FieldRole role) {
+    summary.bytes += bytes.size();
+    if (role == FieldRole::kValue)
+      summary.longest_value = std::max(summary.longest_value, bytes.size());
+    if (role != FieldRole::kKey) return;
+    summary.longest_key = std::max(summary.longest_key, bytes.size());
+    summary.keys.push_back(bytes);
+  }
+  void operator()(const char* /*name*/, const Ttl& ttl, FieldRole /*role*/) {
+    summary.sets_expiry |= ttl.has_time();
+  }
+  void operator()(const char* /*name*/, const auto& /*field*/, FieldRole /*role*/) {}
+
+  template <class Op>
+  void Add(const Op& op) {
+    Op::Fields(op, *this);
+    summary.writes |= Op::kClass != OpClass::kRead;
+    summary.is_blind &= Op::kClass == OpClass::kBlindWrite;
+    summary.has_range |= !std::is_same_v<Op, GuardOp> && !requires { op.key; };
+    if constexpr (std::is_same_v<Op, GetOp>) summary.values_returned += op.with_value ? 1 : 0;
+  }
+};
+
+// Fields at their defaults are left out.
+struct FieldRenderer {
+  std::string& out;
+
+  static std::string Text(std::string_view bytes) {
+    return bytes.empty() ? "" : RenderBytes(bytes);
+  }
+  static std::string Text(const Version& version) {
+    return version == Version{} ? "" : absl::StrCat(version.era, ".", version.ord);
+  }
+  static std::string Text(const Ttl& ttl) {
+    if (!ttl.has_time()) return ttl.kind == Ttl::Kind::kKeep ? "keep" : "";
+    return absl::StrCat(ttl.kind == Ttl::Kind::kRelative ? "+" : "@", ttl.ms);
+  }
+  static std::string Text(TxnCompare::Test test) {
+    constexpr const char* kNames[] = {"absent", "present", "version", "value"};
+    return kNames[static_cast<std::size_t>(test)];
+  }
+  static std::string Text(TxnCompare::Relation relation) {
+    constexpr const char* kNames[] = {"", "not_equal", "less", "greater"};
+    return kNames[static_cast<std::size_t>(relation)];
+  }
+  static std::string Text(std::integral auto number) { return number ? absl::StrCat(+number) : ""; }
+  void operator()(const char* name, const auto& field, FieldRole /*role*/) {
+    const std::string text = Text(field);
+    if (!text.empty()) absl::StrAppend(&out, " ", name, "=", text);
+  }
+  void Add(const TxnOp& op) {
+    std::visit(
+        [this](const auto& one) {
+          absl::StrAppend(&out, " (", one.kName);
+          one.Fields(one, *this);
+          out += ")";
+        },
+        op);
+  }
+};
+
+void AppendOpResult(const OpResult& result, FieldEncoder& encoder) {
+  const unsigned parts = (result.number != 0 ? kHasNumber : 0) |
+                         (result.version != Version{} ? kHasVersion : 0) |
+                         (result.expiry_ms != 0 ? kHasExpiry : 0) | (result.value ? kHasValue : 0) |
+                         (result.rows.empty() ? 0 : kHasRows);
+  encoder.Write(result.status);
+  encoder.out.U8(static_cast<std::uint8_t>(parts));
+  if ((parts & kHasNumber) != 0) encoder.Write(result.number);
+  if ((parts & kHasVersion) != 0) encoder.Write(result.version);
+  if ((parts & kHasExpiry) != 0) encoder.Write(result.expiry_ms);
+  if (result.value) encoder.out.Bytes(*result.value);
+  if (result.rows.empty()) return;
+  encoder.out.Varint(result.rows.size());
+  for (const ReplyRow& row : result.rows) {
+    encoder.out.Bytes(row.key);
+    encoder.Write(row.version);
+    encoder.Write(row.expiry_ms);
+    encoder.out.Bytes(row.value ? std::string_view(*row.value) : std::string_view());
+  }
+}
+
+void DecodeOpResult(FieldDecoder& decoder, OpResult& result) {
+  decoder.Read(result.status);
+  const unsigned parts = decoder.in.U8();
+  if (parts >= 2 * kHasRows) decoder.in.Fail();
+  if ((parts & kHasNumber) != 0) decoder.Read(result.number);
+  if ((parts & kHasVersion) != 0) decoder.Read(result.version);
+  if ((parts & kHasExpiry) != 0) decoder.Read(result.expiry_ms);
+  if ((parts & kHasValue) != 0) result.value = decoder.in.Bytes();
+  if ((parts & kHasRows) == 0) return;
+  constexpr std::size_t kMinRowBytes = 6;
+  result.rows.resize(decoder.in.CountOf(kMinRowBytes));
+  for (ReplyRow& row : result.rows) {
+    row.key = decoder.in.Bytes();
+    decoder.Read(row.version);
+    decoder.Read(row.expiry_ms);
+    row.value = decoder.in.Bytes();
+  }
+}
+
+}  // namespace
+
+void AppendCompare(const TxnCompare& compare, std::string& txn) {
+  Encoder(txn).U8(kCompareTag);
+  TxnCompare::Fields(compare, FieldEncoder{Encoder(txn)});
+}
+
+void AppendOperation(const TxnOp& op, std::string& txn) {
+  Encoder(txn).U8(static_cast<std::uint8_t>(kFirstOpTag + op.index()));
+  FieldEncoder encoder{Encoder(txn)};
+  std::visit([&encoder](const auto& one) { one.Fields(one, encoder); }, op);
+}
+
+void AppendElse(std::string& txn) { Encoder(txn).U8(kElseTag); }
+
+bool DecodeTxn(std::string_view bytes, Txn& txn) {
+  txn.compares.clear();
+  txn.then.clear();
+  txn.otherwise.clear();
+  FieldDecoder decoder{Decoder(bytes)};
+  bool is_else = false;
+  while (decoder.in.left() > 0) {
+    const std::uint8_t tag = decoder.in.U8();
+    if (tag == kCompareTag) {
+      if (is_else || !txn.then.empty()) return false;
+      TxnCompare::Fields(txn.compares.emplace_back(), decoder);
+    } else if (tag == kElseTag) {
+      if (std::exchange(is_else, true)) return false;
+    } else {
+      DecodeOperation(std::size_t{tag} - kFirstOpTag, decoder,
+                      is_else ? txn.otherwise.emplace_back() : txn.then.emplace_back());
+    }
+  }
+  return decoder.in.done();
+}
+
+TxnSummary Summarize(const Txn& txn) {
+  TxnSummary summary;
+  summary.operations = txn.compares.size() + txn.then.size() + txn.otherwise.size();
+  summary.is_blind = txn.compares.empty() && txn.otherwise.empty();
+  FieldSummarizer summarizer{summary};
+  const auto add = [&summarizer](const auto& op) { summarizer.Add(op); };
+  for (const TxnCompare& compare : txn.compares) TxnCompare::Fields(compare, summarizer);
+  for (const TxnOp& op : txn.then) std::visit(add, op);
+  for (const TxnOp& op : txn.otherwise) std::visit(add, op);
+  return summary;
+}
+
+std::uint64_t TxnClock::Resolve(const Ttl& ttl) const {
+  REQUIRE(ttl.has_time());
+  constexpr std::int64_t kLatest = std::numeric_limits<std::int64_t>::max();
+  const std::int64_t base =
+      ttl.kind == Ttl::Kind::kRelative ? static_cast<std::int64_t>(now_ms) : offset_ms;
+  std::int64_t at = 0;
+  if (__builtin_add_overflow(ttl.ms, base, &at)) at = ttl.ms > 0 ? kLatest : 1;
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(at, 1));
+}
+
+void AppendClock(const TxnClock& clock, std::string& batch) {
+  FieldEncoder encoder{Encoder(batch)};
+  encoder.Write(clock.now_ms);
+  encoder.Write(clock.offset_ms);
+}
+
+void AppendTxn(std::string_view txn, std::string& batch) { Encoder(batch).Bytes(txn); }
+
+bool DecodeTxnBatch(std::string_view bytes, TxnBatch& batch) {
+  FieldDecoder decoder{Decoder(bytes)};
+  decoder.Read(batch.clock.now_ms);
+  decoder.Read(batch.clock.offset_ms);
+  batch.txns.clear();
+  while (decoder.in.left() > 0) {
+    if (!DecodeTxn(decoder.in.Bytes(), batch.txns.emplace_back())) return false;
+  }
+  return decoder.in.done() && !batch.txns.empty();
+}
+
+std::string Render(const Txn& txn) {
+  std::string out = "txn";
+  FieldRenderer renderer{out};
+  for (const TxnCompare& compare : txn.compares) {
+    out += " (if";
+    TxnCompare::Fields(compare, renderer);
+    out += ")";
+  }
+  for (const TxnOp& op : txn.then) renderer.Add(op);
+  if (!txn.otherwise.empty()) out += " else";
+  for (const TxnOp& op : txn.otherwise) renderer.Add(op);
+  return out;
+}
+
+void AppendResult(const TxnResult& result, std::string& results) {
+  FieldEncoder encoder{Encoder(results)};
+  encoder.Write(result.status);
+  encoder.Write(result.revision.value());
+  encoder.out.Varint(result.results.size());
+  for (const OpResult& one : result.results) AppendOpResult(one, encoder);
+}
+
+bool DecodeTxnResults(std::string_view bytes, std::vector<TxnResult>& results) {
+  constexpr std::size_t kMinResultBytes = 2;
+  results.clear();
+  FieldDecoder decoder{Decoder(bytes)};
+  while (decoder.in.left() > 0) {
+    TxnResult& result = results.emplace_back();
+    result.status = static_cast<ReplyStatus>(decoder.in.U8());
+    if (result.status < ReplyStatus::kOk || result.status > ReplyStatus::kOverQuota) return false;
+    result.revision = Revision(decoder.in.Varint());
+    result.results.resize(decoder.in.CountOf(kMinResultBytes));
+    for (OpResult& one : result.results) DecodeOpResult(decoder, one);
+  }
+  return decoder.in.done();
+}
+
+std::string Render(const TxnResult& result) {
+  constexpr const char* kNames[] = {"ok",           "not_found", "condition_failed",
+                                    "not_a_number", "overflow",  "skipped"};
+  std::string out = absl::StrCat(NameOf(result.status), " rev=", result.revision.value());
+  FieldRenderer field{out};
+  for (const OpResult& one : result.results) {
+    absl::StrAppend(&out, " (", kNames[static_cast<std::size_t>(one.status)]);
+    field("number", one.number, FieldRole::kOther);
+    field("version", one.version, FieldRole::kOther);
+    field("expiry", one.expiry_ms, FieldRole::kOther);
+    if (one.value) absl::StrAppend(&out, " value=", RenderBytes(*one.value));
+    for (const ReplyRow& row : one.rows)
+      absl::StrAppend(&out, " ", RenderBytes(row.key), "=", RenderBytes(row.value.value_or("")));
+    out += ")";
+  }
+  return out;
+}
+
+}  // namespace quorate

@@ -1,0 +1,296 @@
+// engine/kv/txn.h — the general transaction: compares, then one of two lists of operations.
+//
+// Model: if every compare holds, `then` runs, otherwise `otherwise`. Each operation sees the writes of the operations
+//   before it, and yields one result. All writes take effect together, or none does.
+//   A *batch* is a list of independent transactions in one command. They run in order, and each has its own status.
+// Ownership: transactions are views. They point into the bytes that they were decoded from, or that the caller holds.
+// Adding an operation: append a struct to `TxnOp`, and a `Run` overload to txn_evaluator.cc. Encoding, rendering and
+//   size limits follow from its `Fields`.
+// Units: milliseconds. Stored: do not change the layouts, or reorder `TxnOp`. Logged from cluster version 3 on.
+// Errors: `false` for bytes that the encoders would not have written.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "absl/container/inlined_vector.h"
+#include "engine/kv/command.h"
+#include "engine/options.h"
+
+namespace quorate {
+
+// An expiry time as the client gave it. The batch carries the cluster time that it is resolved against.
+struct Ttl {
+  enum class Kind : std::uint8_t { kNone, kKeep, kRelative, kUnixTime };
+  Kind kind = Kind::kNone;
+  std::int64_t ms = 0;  // of kRelative and kUnixTime
+
+  bool has_time() const { return kind == Kind::kRelative || kind == Kind::kUnixTime; }
+};
+
+// Which size limit applies to a field. Every string counts towards the size of its transaction.
+enum class FieldRole : std::uint8_t { kOther, kKey, kValue };
+
+enum class OpClass : std::uint8_t {
+  kRead,
+  kBlindWrite,  // allowed in eventual namespaces too
+  kUpdate,      // what it writes depends on the current state
+};
+
+// An absent key has version {}, and fails every test of its value.
+struct TxnCompare {
+  enum class Test : std::uint8_t { kAbsent, kPresent, kVersion, kValue };
+  enum class Relation : std::uint8_t { kEqual, kNotEqual, kLess, kGreater };
+  std::string_view key;
+  Test test = Test::kAbsent;
+  Relation relation = Relation::kEqual;  // of the stored version or value to the given one
+  Version version = {};
+  std::string_view value = {};
+
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("test", self.test, FieldRole::kOther);
+    field("relation", self.relation, FieldRole::kOther);
+    field("version", self.version, FieldRole::kOther);
+    field("value", self.value, FieldRole::kOther);
+  }
+};
+
+// kOk: version, expiry, the length as `number`, and the value if it was requested. Otherwise kNotFound.
+struct GetOp {
+  static constexpr const char* kName = "get";
+  static constexpr OpClass kClass = OpClass::kRead;
+  std::string_view key;
+  bool with_value = true;
+
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("with_value", self.with_value, FieldRole::kOther);
+  }
+};
+
+// The rows with from <= key < to (`to` empty: no upper bound), limited like a `Range` query. If more follow, `value` is
+// the key to continue from.
+struct RangeOp {
+  static constexpr const char* kName = "range";
+  static constexpr OpClass kClass = OpClass::kRead;
+  std::string_view from;
+  std::string_view to;
+  std::uint64_t limit = 0;
+
+  static void Fields(auto& self, auto&& field) {
+    field("from", self.from, FieldRole::kOther);
+    field("to", self.to, FieldRole::kOther);
+    field("limit", self.limit, FieldRole::kOther);
+  }
+};
+
+// `number`: the keys stored before this transaction, as the quota counts them (quota.h).
+struct CountOp {
+  static constexpr const char* kName = "count";
+  static constexpr OpClass kClass = OpClass::kRead;
+
+  static void Fields(auto& /*self*/, auto&& /*field*/) {}
+};
+
+// kOk if the compare holds at this point. Otherwise kConditionFailed, and the next `skip` operations are kSkipped.
+struct GuardOp {
+  static constexpr const char* kName = "guard";
+  static constexpr OpClass kClass = OpClass::kRead;
+  TxnCompare compare;
+  std::uint64_t skip = 1;
+
+  static void Fields(auto& self, auto&& field) {
+    TxnCompare::Fields(self.compare, field);
+    field("skip", self.skip, FieldRole::kOther);
+  }
+};
+
+// Always kOk. An expiry time that is not after the batch's time deletes the key.
+struct PutOp {
+  static constexpr const char* kName = "put";
+  static constexpr OpClass kClass = OpClass::kBlindWrite;
+  std::string_view key;
+  std::string_view value;
+  Ttl ttl = {};
+
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("value", self.value, FieldRole::kValue);
+    field("ttl", self.ttl, FieldRole::kOther);
+  }
+};
+
+// kOk if the key was present, otherwise kNotFound.
+struct DeleteOp {
+  static constexpr const char* kName = "delete";
+  static constexpr OpClass kClass = OpClass::kBlindWrite;
+  std::string_view key;
+
+  static void Fields(auto& self, auto&& field) { field("key", self.key, FieldRole::kKey); }
+};
+
+// Bounds as in RangeOp. `number`: how many keys it deleted.
+struct DeleteRangeOp {
+  static constexpr const char* kName = "delete_range";
+  static constexpr OpClass kClass = OpClass::kUpdate;
+  std::string_view from;
+  std::string_view to;
+
+  static void Fields(auto& self, auto&& field) {
+    field("from", self.from, FieldRole::kOther);
+    field("to", self.to, FieldRole::kOther);
+  }
+};
+
+// As the `Increment` command. kOk: the sum as `number`. kNotANumber and kOverflow write nothing.
+struct IncrementOp {
+  static constexpr const char* kName = "increment";
+  static constexpr OpClass kClass = OpClass::kUpdate;
+  std::string_view key;
+  std::int64_t by = 0;
+
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("by", self.by, FieldRole::kOther);
+  }
+};
+
+// An absent key counts as empty; the expiry time stays. `number`: the new length.
+struct AppendOp {
+  static constexpr const char* kName = "append";
+  static constexpr OpClass kClass = OpClass::kUpdate;
+  std::string_view key;
+  std::string_view suffix;
+
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("suffix", self.suffix, FieldRole::kValue);
+  }
+};
+
+// Rewrites the row with another expiry time, as PutOp would. kNotFound; kConditionFailed unless every condition that is
+// set holds. No expiry time counts as later than any.
+struct ExpireOp {
+  static constexpr const char* kName = "expire";
+  static constexpr OpClass kClass = OpClass::kUpdate;
+  std::string_view key;
+  Ttl ttl = {};
+  bool if_persistent = false;
+  bool if_expiring = false;
+  bool if_later = false;
+  bool if_earlier = false;
+
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("ttl", self.ttl, FieldRole::kOther);
+    field("if_persistent", self.if_persistent, FieldRole::kOther);
+    field("if_expiring", self.if_expiring, FieldRole::kOther);
+    field("if_later", self.if_later, FieldRole::kOther);
+    field("if_earlier", self.if_earlier, FieldRole::kOther);
+  }
+};
+
+using TxnOp = std::variant<GetOp, RangeOp, CountOp, GuardOp, PutOp, DeleteOp, DeleteRangeOp,
+                           IncrementOp, AppendOp, ExpireOp>;
+using TxnOps = absl::InlinedVector<TxnOp, 1>;
+
+struct Txn {
+  std::vector<TxnCompare> compares;
+  TxnOps then;
+  std::vector<TxnOp> otherwise;
+};
+
+// An encoded transaction is its compares, its operations, and optionally the else mark and more operations. Appending
+// in this order builds one.
+void AppendCompare(const TxnCompare& compare, std::string& txn);
+void AppendOperation(const TxnOp& op, std::string& txn);
+void AppendElse(std::string& txn);
+bool DecodeTxn(std::string_view bytes, Txn& txn);
+
+// What limits, scheduling and routing need to know. It covers the compares and both branches.
+struct TxnSummary {
+  absl::InlinedVector<std::string_view, 2> keys;  // with repetitions; without those of ranges
+  std::size_t operations = 0;                     // compares too
+  std::size_t bytes = 0;                          // of all strings
+  std::size_t longest_key = 0;
+  std::size_t longest_value = 0;
+  std::size_t values_returned = 0;  // by GetOps
+  bool writes = false;
+  bool is_blind = true;    // nothing but blind writes
+  bool has_range = false;  // or a count: it depends on keys that it does not name
+  bool sets_expiry = false;
+
+  bool Exceeds(const SizeLimits& limits) const {
+    return operations > limits.max_batch_operations || bytes > limits.max_batch_bytes ||
+           longest_key > limits.max_key_bytes || longest_value > limits.max_value_bytes;
+  }
+};
+TxnSummary Summarize(const Txn& txn);
+
+// Cluster time at the node that accepted a batch.
+struct TxnClock {
+  std::uint64_t now_ms = 0;
+  std::int64_t offset_ms = 0;  // cluster time minus calendar time
+
+  // The expiry time in cluster time: at least 1, and saturated. Requires: ttl.has_time().
+  std::uint64_t Resolve(const Ttl& ttl) const;
+  // Of a stored expiry time; 0 (none) stays 0.
+  std::uint64_t ToCalendar(std::uint64_t expiry_ms) const {
+    return expiry_ms == 0 ? 0 : expiry_ms - static_cast<std::uint64_t>(offset_ms);
+  }
+};
+
+struct TxnBatch {
+  TxnClock clock;
+  absl::InlinedVector<Txn, 1> txns;  // at least one
+};
+
+// The content of a `Transactions` command or query: the clock, then each encoded transaction.
+void AppendClock(const TxnClock& clock, std::string& batch);
+void AppendTxn(std::string_view txn, std::string& batch);
+bool DecodeTxnBatch(std::string_view bytes, TxnBatch& batch);
+std::string Render(const Txn& txn);
+
+// ---- results -------------------------------------------------------------------------------------------
+
+enum class OpStatus : std::uint8_t {
+  kOk,
+  kNotFound,
+  kConditionFailed,
+  kNotANumber,
+  kOverflow,
+  kSkipped,
+};
+
+// A row that the transaction itself has written has version {}.
+struct OpResult {
+  OpStatus status = OpStatus::kOk;
+  std::int64_t number = 0;
+  Version version = {};
+  std::uint64_t expiry_ms = 0;
+  std::optional<std::string> value = {};
+  std::vector<ReplyRow> rows = {};
+  friend bool operator==(const OpResult&, const OpResult&) = default;
+};
+
+// kOk: `then` ran. kConditionFailed: `otherwise` ran. kTooBig and kOverQuota: nothing changed, and there are no results.
+struct TxnResult {
+  ReplyStatus status = ReplyStatus::kOk;
+  Revision revision = {};  // after it; one more than before if it changed a row
+  std::vector<OpResult> results = {};
+  friend bool operator==(const TxnResult&, const TxnResult&) = default;
+};
+
+// `KvReply::results` is one TxnResult for each transaction of the batch; a query may stop early (txn_batch.h).
+// The reply's own status is kOk if all of theirs
+// are, and otherwise kConditionFailed.
+void AppendResult(const TxnResult& result, std::string& results);
+bool DecodeTxnResults(std::string_view bytes, std::vector<TxnResult>& results);
+std::string Render(const TxnResult& result);
+
+}  // namespace quorate

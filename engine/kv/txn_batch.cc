@@ -1,0 +1,237 @@
+#include "engine/kv/txn_batch.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate {
+namespace {
+
+absl::StatusOr<std::optional<std::string_view>> KeepKey(
+    absl::StatusOr<std::optional<std::string>> key, RangeKeys& keys) {
+  if (!key.ok()) return key.status();
+  if (!*key) return std::nullopt;
+  return keys.emplace_back(**std::move(key));
+}
+
+class OverlaySource final : public TxnSource {
+ public:
+  OverlaySource(RowOverlay& rows, const KvMeta& meta, RangeKeys& keys)
+      : rows_(rows), meta_(meta), keys_(keys) {}
+
+  absl::StatusOr<TxnRow> Find(std::string_view key) override {
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows_.Find(key);
+    if (!slot.ok()) return slot.status();
+    return TxnRow{(*slot)->value(), (*slot)->version(), (*slot)->expiry_ms()};
+  }
+  absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
+                                                           std::string_view to) override {
+    return KeepKey(rows_.FirstKey(from, to), keys_);
+  }
+  std::uint64_t StoredKeys() const override { return (meta_.size + rows_.growth()).rows; }
+
+ private:
+  RowOverlay& rows_;
+  const KvMeta& meta_;
+  RangeKeys& keys_;
+};
+
+// Keeps only the last row: a query may look up many.
+class QuerySource final : public TxnSource {
+ public:
+  QuerySource(const RowOverlay& rows, const KvMeta& meta) : rows_(rows), meta_(meta) {}
+
+  absl::StatusOr<TxnRow> Find(std::string_view key) override {
+    if (absl::Status loaded = rows_.Load(key, last_); !loaded.ok()) return loaded;
+    return TxnRow{last_.value(), last_.version(), last_.expiry_ms()};
+  }
+  absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
+                                                           std::string_view to) override {
+    return KeepKey(rows_.FirstKey(from, to), keys_);
+  }
+  std::uint64_t StoredKeys() const override { return meta_.size.rows; }
+
+ private:
+  const RowOverlay& rows_;
+  const KvMeta& meta_;
+  RowOverlay::Slot last_;
+  RangeKeys keys_;
+};
+
+// Blind writes ask only whether a key is present and when it expires, so the values are left out.
+class UnmergedSource final : public TxnSource {
+ public:
+  UnmergedSource(RowOverlay& rows, const PreparedRows& prepared,
+                 const KeyIndex<EventualWrite>& earlier)
+      : rows_(rows), prepared_(prepared), earlier_(earlier) {}
+
+  absl::StatusOr<TxnRow> Find(std::string_view key) override {
+    if (const EventualWrite* const own = earlier_.Find(key))
+      return own->value ? Present(own->expiry_ms) : TxnRow{};
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows_.Find(key);
+    if (!slot.ok()) return slot.status();
+    const PreparedRows::Row* const own = prepared_.Find(key);
+    if (own == nullptr || own->version <= (*slot)->stored_version())
+      return TxnRow{(*slot)->value(), (*slot)->version(), (*slot)->expiry_ms()};
+    SOMETIMES(true, "txn.saw_unmerged_write");
+    const bool is_present = own->is_row && !IsOver(own->expiry_ms, rows_.date_ms());
+    return is_present ? Present(own->expiry_ms) : TxnRow{};
+  }
+  absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view /*from*/,
+                                                           std::string_view /*to*/) override {
+    UNREACHABLE("blind writes have no ranges");
+  }
+  std::uint64_t StoredKeys() const override { UNREACHABLE("blind writes count nothing"); }
+
+ private:
+  static TxnRow Present(std::uint64_t expiry_ms) { return {.value = "", .expiry_ms = expiry_ms}; }
+
+  RowOverlay& rows_;
+  const PreparedRows& prepared_;
+  const KeyIndex<EventualWrite>& earlier_;
+};
+
+// Evaluates the transactions of one batch in turn, and builds the reply.
+class BatchRun {
+ public:
+  BatchRun(const TxnBatch& batch, const RowOverlay& rows, const SizeLimits& sizes) : batch_(batch) {
+    absl::InlinedVector<std::string_view, 8> keys;
+    for (const Txn& txn : batch.txns) {
+      const TxnSummary summary = Summarize(txn);
+      is_too_big_.push_back(summary.Exceeds(sizes));
+      writes_ |= summary.writes;
+      for (const std::string_view key : summary.keys) keys.push_back(key);
+    }
+    rows.PrefetchKeys(keys);
+    key_count_ = keys.size();
+  }
+
+  bool writes() const { return writes_; }
+  std::size_t key_count() const { return key_count_; }
+  bool has_next() const { return next_ < batch_.txns.size(); }
+  // Of the transaction that was evaluated last. The caller may still refuse it.
+  TxnEffect& effect() { return effect_; }
+
+  absl::Status EvaluateNext(const TxnContext& context, TxnSource& source) {
+    const std::size_t i = next_++;
+    if (!is_too_big_[i]) return Evaluate(batch_.txns[i], context, source, effect_);
+    effect_.Reset(ReplyStatus::kTooBig);
+    return absl::OkStatus();
+  }
+  void AddResult(Revision revision) {
+    const ReplyStatus status = effect_.result.status;
+    SOMETIMES(status == ReplyStatus::kTooBig, "txn.too_big");
+    SOMETIMES(status == ReplyStatus::kConditionFailed, "txn.else_branch");
+    if (status != ReplyStatus::kOk) head_.status = ReplyStatus::kConditionFailed;
+    head_.revision = effect_.result.revision = revision;
+    AppendResult(effect_.result, results_);
+  }
+  std::string Reply() const {
+    return ReplyWriter(head_.status, head_.revision, results_.size()).FinishWithResults(results_);
+  }
+
+ private:
+  const TxnBatch& batch_;
+  absl::InlinedVector<bool, 8> is_too_big_;
+  bool writes_ = false;
+  std::size_t key_count_ = 0;
+  std::size_t next_ = 0;
+  TxnEffect effect_;
+  ReplyHead head_;
+  std::string results_;
+};
+
+absl::StatusOr<bool> FitsQuota(const TxnWrites& writes, RowOverlay& rows, const KvMeta& meta) {
+  if (!meta.quota.quota.is_limited()) return true;
+  const Size before = meta.size + rows.growth();
+  Size after = before;
+  for (const auto& [key, write] : writes) {
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key);
+    if (!slot.ok()) return slot.status();
+    after -= (*slot)->SizeUnder(key);
+    if (write.value()) after += SizeOfRow(key, *write.value());
+  }
+  return meta.quota.quota.Allows(before, after);
+}
+
+// Returns whether a row changed.
+absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version,
+                                 RowOverlay& rows) {
+  bool has_changed = false;
+  for (const auto& [key, write] : writes) {
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key);
+    if (!slot.ok()) return slot.status();
+    if (!write.value() && !(*slot)->present()) continue;
+    has_changed = true;
+    if (write.value()) {
+      rows.Put(key, **slot, version, *write.value(), write.expiry_ms);
+    } else {
+      rows.Delete(key, **slot);
+    }
+  }
+  return has_changed;
+}
+
+}  // namespace
+
+absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context, RowOverlay& rows,
+                                       KvMeta& meta, RangeKeys& keys) {
+  OverlaySource source(rows, meta, keys);
+  BatchRun run(batch, rows, context.sizes);
+  rows.Reserve(run.key_count());
+  while (run.has_next()) {
+    if (absl::Status evaluated = run.EvaluateNext(context, source); !evaluated.ok())
+      return evaluated;
+    TxnEffect& effect = run.effect();
+    const absl::StatusOr<bool> fits = FitsQuota(effect.writes, rows, meta);
+    if (!fits.ok()) return fits.status();
+    SOMETIMES(!*fits, "txn.over_quota");
+    if (!*fits) effect.Reset(ReplyStatus::kOverQuota);
+    const absl::StatusOr<bool> has_changed = StoreWrites(effect.writes, context.version, rows);
+    if (!has_changed.ok()) return has_changed.status();
+    if (*has_changed) meta.revision = Next(meta.revision);
+    // Otherwise a run of transactions could fill memory with the rows that they only looked up.
+    if (effect.read_bytes > context.sizes.max_batch_bytes) rows.ForgetUnchanged();
+    context.reply_space -= effect.reply_bytes;
+    run.AddResult(meta.revision);
+  }
+  return run.Reply();
+}
+
+absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext& context,
+                                        const RowOverlay& rows, const KvMeta& meta) {
+  QuerySource source(rows, meta);
+  BatchRun run(batch, rows, context.sizes);
+  if (run.writes()) return ReplyWriter(ReplyStatus::kMalformed, meta.revision).Finish();
+  for (std::size_t spent = 0; run.has_next() && spent < QueryBudget(context.max_range_bytes);) {
+    if (absl::Status evaluated = run.EvaluateNext(context, source); !evaluated.ok())
+      return evaluated;
+    spent += std::max(run.effect().read_bytes, run.effect().reply_bytes);
+    run.AddResult(meta.revision);
+  }
+  return run.Reply();
+}
+
+absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext context, RowOverlay& rows,
+                                        const PreparedRows& prepared, const KvMeta& meta) {
+  BlindBatch blind;
+  BatchRun run(batch, rows, context.sizes);
+  rows.Reserve(run.key_count());
+  blind.writes.reserve(run.key_count());  // so that they stay in place
+  KeyIndex<EventualWrite> written(context.version.ord);
+  written.Reserve(run.key_count());
+  UnmergedSource source(rows, prepared, written);
+  while (run.has_next()) {
+    if (absl::Status evaluated = run.EvaluateNext(context, source); !evaluated.ok())
+      return evaluated;
+    for (const auto& [key, write] : run.effect().writes) {
+      *written.FindOrAdd(key, [&blind] { return &blind.writes.emplace_back(); }) = {
+          .key = key, .value = write.given, .expiry_ms = write.expiry_ms, .replaced = {}};
+    }
+    if (run.effect().read_bytes > context.sizes.max_batch_bytes) rows.ForgetUnchanged();
+    run.AddResult(meta.revision);
+  }
+  blind.reply = run.Reply();
+  return blind;
+}
+
+}  // namespace quorate

@@ -1,0 +1,274 @@
+#include "engine/kv/txn_evaluator.h"
+
+#include <algorithm>
+#include <charconv>
+#include <limits>
+#include <span>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorate {
+namespace {
+
+bool Relates(TxnCompare::Relation relation, const auto& stored, const auto& given) {
+  switch (relation) {
+    case TxnCompare::Relation::kEqual:
+      return stored == given;
+    case TxnCompare::Relation::kNotEqual:
+      return stored != given;
+    case TxnCompare::Relation::kLess:
+      return stored < given;
+    case TxnCompare::Relation::kGreater:
+      return stored > given;
+  }
+  UNREACHABLE("a relation was checked when it was decoded");
+}
+
+// After a failure of the source or an exceeded limit, lookups find nothing and the run ends.
+class TxnEvaluator {
+ public:
+  TxnEvaluator(const TxnContext& context, TxnSource& source, TxnEffect& effect)
+      : context_(context), source_(source), effect_(effect) {}
+
+  absl::Status Run(const Txn& txn) {
+    effect_.Reset(ReplyStatus::kOk);
+    effect_.read_bytes = 0;
+    const bool holds = std::all_of(txn.compares.begin(), txn.compares.end(),
+                                   [this](const TxnCompare& compare) { return Holds(compare); });
+    effect_.result.status = holds ? ReplyStatus::kOk : ReplyStatus::kConditionFailed;
+    const auto ops =
+        holds ? std::span<const TxnOp>(txn.then) : std::span<const TxnOp>(txn.otherwise);
+    effect_.result.results.reserve(ops.size());
+    for (const TxnOp& op : ops) {
+      if (has_failed()) break;
+      OpResult& result = effect_.result.results.emplace_back();
+      if (to_skip_ > 0) {
+        --to_skip_;
+        result.status = OpStatus::kSkipped;
+        continue;
+      }
+      std::visit([&](const auto& one) { Run(one, result); }, op);
+    }
+    if (is_too_big_) effect_.Reset(ReplyStatus::kTooBig);
+    return failure_;
+  }
+
+ private:
+  void Run(const GetOp& op, OpResult& result) {
+    const TxnRow row = Find(op.key);
+    if (!row.value) {
+      result.status = OpStatus::kNotFound;
+      return;
+    }
+    result.number = static_cast<std::int64_t>(row.value->size());
+    result.version = row.version;
+    result.expiry_ms = row.expiry_ms;
+    if (op.with_value) result.value = Returned(*row.value);
+  }
+
+  void Run(const RangeOp& op, OpResult& result) {
+    const std::uint64_t max_rows = std::max<std::uint64_t>(context_.max_range_rows, 1);
+    const std::uint64_t limit = op.limit == 0 ? max_rows : std::min(op.limit, max_rows);
+    std::size_t bytes = 0;
+    for (auto key = FirstKey(op.from, op.to); key; key = NextKey(*key, op.to)) {
+      if (result.rows.size() == limit || (bytes > 0 && bytes >= context_.max_range_bytes)) {
+        result.value = Returned(*key);
+        return;
+      }
+      const TxnRow row = Visit(*key);
+      if (!row.value) return;
+      bytes += key->size() + row.value->size();
+      result.rows.push_back({Returned(*key), row.version, Returned(*row.value), row.expiry_ms});
+    }
+  }
+
+  void Run(const CountOp& /*op*/, OpResult& result) {
+    result.number = static_cast<std::int64_t>(source_.StoredKeys());
+  }
+
+  void Run(const GuardOp& op, OpResult& result) {
+    if (Holds(op.compare)) return;
+    result.status = OpStatus::kConditionFailed;
+    to_skip_ = op.skip;
+  }
+
+  void Run(const PutOp& op, OpResult& /*result*/) {
+    const std::uint64_t expiry_ms = ExpiryOf(op.ttl, Find(op.key));
+    if (IsDue(op.ttl, expiry_ms)) return Erase(op.key);
+    effect_.writes[op.key] = {.given = op.value, .expiry_ms = expiry_ms};
+  }
+
+  void Run(const DeleteOp& op, OpResult& result) {
+    if (!Find(op.key).value) result.status = OpStatus::kNotFound;
+    Erase(op.key);
+  }
+
+  void Run(const DeleteRangeOp& op, OpResult& result) {
+    for (auto key = FirstKey(op.from, op.to); key; key = NextKey(*key, op.to)) {
+      Visit(*key);
+      Erase(*key);
+      ++result.number;
+    }
+  }
+
+  void Run(const IncrementOp& op, OpResult& result) {
+    const TxnRow row = Find(op.key);
+    const std::optional<std::int64_t> number = ParseInteger(row.value.value_or("0"));
+    std::int64_t sum = 0;
+    if (!number || __builtin_add_overflow(*number, op.by, &sum)) {
+      result.status = number ? OpStatus::kOverflow : OpStatus::kNotANumber;
+      return;
+    }
+    result.number = sum;
+    std::string value = absl::StrCat(sum);
+    is_too_big_ |= value.size() > context_.sizes.max_value_bytes;
+    effect_.writes[op.key] = {.computed = std::move(value), .expiry_ms = row.expiry_ms};
+  }
+
+  void Run(const AppendOp& op, OpResult& result) {
+    std::string& value = *Rewrite(op.key, Find(op.key)).computed;
+    value.append(op.suffix);
+    is_too_big_ |= value.size() > context_.sizes.max_value_bytes;
+    result.number = static_cast<std::int64_t>(value.size());
+  }
+
+  void Run(const ExpireOp& op, OpResult& result) {
+    const TxnRow row = Find(op.key);
+    if (!row.value) {
+      result.status = OpStatus::kNotFound;
+      return;
+    }
+    const std::uint64_t expiry_ms = ExpiryOf(op.ttl, row);
+    constexpr std::uint64_t kLatest = std::numeric_limits<std::uint64_t>::max();
+    const std::uint64_t before = row.expiry_ms == 0 ? kLatest : row.expiry_ms;
+    const std::uint64_t after = expiry_ms == 0 ? kLatest : expiry_ms;
+    if ((op.if_persistent && before != kLatest) || (op.if_expiring && before == kLatest) ||
+        (op.if_later && after <= before) || (op.if_earlier && after >= before)) {
+      result.status = OpStatus::kConditionFailed;
+      return;
+    }
+    if (IsDue(op.ttl, expiry_ms)) return Erase(op.key);
+    Rewrite(op.key, row).expiry_ms = expiry_ms;
+  }
+
+  bool Holds(const TxnCompare& compare) {
+    const TxnRow row = Find(compare.key);
+    switch (compare.test) {
+      case TxnCompare::Test::kAbsent:
+        return !row.value;
+      case TxnCompare::Test::kPresent:
+        return row.value.has_value();
+      case TxnCompare::Test::kVersion: {
+        const bool is_own = row.value && effect_.writes.contains(compare.key);
+        return Relates(compare.relation, is_own ? context_.version : row.version, compare.version);
+      }
+      case TxnCompare::Test::kValue:
+        return row.value && Relates(compare.relation, *row.value, compare.value);
+    }
+    UNREACHABLE("a test was checked when it was decoded");
+  }
+
+  std::uint64_t ExpiryOf(const Ttl& ttl, const TxnRow& row) const {
+    if (ttl.has_time()) return context_.clock.Resolve(ttl);
+    return ttl.kind == Ttl::Kind::kKeep ? row.expiry_ms : 0;
+  }
+  bool IsDue(const Ttl& ttl, std::uint64_t expiry_ms) const {
+    return ttl.has_time() && IsOver(expiry_ms, context_.clock.now_ms);
+  }
+
+  // The row as the transaction sees it now.
+  TxnRow Find(std::string_view key) {
+    const auto written = effect_.writes.find(key);
+    if (written != effect_.writes.end())
+      return {.value = written->second.value(), .expiry_ms = written->second.expiry_ms};
+    if (has_failed()) return {};
+    const absl::StatusOr<TxnRow> row = source_.Find(key);
+    if (!row.ok()) failure_ = row.status();
+    if (!row.ok() || !row->value) return {};
+    effect_.read_bytes += row->value->size();
+    is_too_big_ |= effect_.read_bytes > kTxnReadFactor * context_.sizes.max_batch_bytes;
+    return *row;
+  }
+
+  TxnRow Visit(std::string_view key) {
+    is_too_big_ |= ++visited_ > context_.sizes.max_batch_operations;
+    return Find(key);
+  }
+
+  std::optional<std::string_view> FirstKey(std::string_view from, std::string_view to) {
+    if (!to.empty() && from >= to) return std::nullopt;
+    const std::optional<std::string_view> stored = FirstUnwrittenKey(from, to);
+    if (has_failed()) return std::nullopt;
+    for (auto own = effect_.writes.lower_bound(from); own != effect_.writes.end(); ++own) {
+      if (stored ? own->first > *stored : !to.empty() && own->first >= to) break;
+      if (own->second.value()) return own->first;
+    }
+    return stored;
+  }
+  std::optional<std::string_view> NextKey(std::string_view key, std::string_view to) {
+    return FirstKey(std::string(key) + '\0', to);
+  }
+  std::optional<std::string_view> FirstUnwrittenKey(std::string_view from, std::string_view to) {
+    for (std::string next(from); !has_failed();) {
+      const absl::StatusOr<std::optional<std::string_view>> key = source_.FirstKey(next, to);
+      failure_ = key.status();
+      if (!key.ok() || !*key) break;
+      if (!effect_.writes.contains(**key)) return *key;
+      next = std::string(**key) + '\0';
+    }
+    return std::nullopt;
+  }
+
+  // A write of the row as it is, whose value can be changed in place: repeated updates copy it only once.
+  TxnWrite& Rewrite(std::string_view key, const TxnRow& row) {
+    const auto written = effect_.writes.find(key);
+    if (written != effect_.writes.end() && written->second.computed) return written->second;
+    TxnWrite write{.computed = std::string(row.value.value_or("")), .expiry_ms = row.expiry_ms};
+    return effect_.writes[key] = std::move(write);
+  }
+  void Erase(std::string_view key) { effect_.writes[key] = {}; }
+
+  std::string Returned(std::string_view bytes) {
+    effect_.reply_bytes += bytes.size();
+    is_too_big_ |= effect_.reply_bytes > context_.reply_space;
+    return std::string(bytes);
+  }
+  bool has_failed() const { return is_too_big_ || !failure_.ok(); }
+
+  const TxnContext& context_;
+  TxnSource& source_;
+  TxnEffect& effect_;
+  absl::Status failure_;
+  bool is_too_big_ = false;
+  std::size_t visited_ = 0;
+  std::uint64_t to_skip_ = 0;
+};
+
+}  // namespace
+
+TxnContext ContextOf(const TxnClock& clock, const Version& version, const SizeLimits& sizes,
+                     const KvLimits& limits) {
+  return {.clock = clock,
+          .version = version,
+          .sizes = sizes,
+          .max_range_rows = limits.max_range_rows,
+          .max_range_bytes = limits.max_range_bytes,
+          .reply_space = kTxnReplyFactor * sizes.max_batch_bytes};
+}
+
+absl::Status Evaluate(const Txn& txn, const TxnContext& context, TxnSource& source,
+                      TxnEffect& effect) {
+  return TxnEvaluator(context, source, effect).Run(txn);
+}
+
+std::optional<std::int64_t> ParseInteger(std::string_view text) {
+  std::int64_t number = 0;
+  const char* const end = text.data() + text.size();
+  const std::from_chars_result parsed = std::from_chars(text.data(), end, number);
+  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
+  if (text[text[0] == '-' ? 1 : 0] == '0' && text.size() > 1) return std::nullopt;
+  return number;
+}
+
+}  // namespace quorate

@@ -1,0 +1,93 @@
+// engine/kv/txn_evaluator.h — what each operation of a transaction does. This is the only implementation.
+//
+// Model: evaluates one transaction over a read-only source of rows, and returns its results and its writes. The caller
+//   applies the writes: to the state of a strong namespace, to an origin's log, or as a conditional batch.
+// Limits: besides those of `TxnSummary::Exceeds`, a transaction is kTooBig if it
+//   * makes a value longer than max_value_bytes;
+//   * visits more than max_batch_operations keys in ranges;
+//   * looks up more than kTxnReadFactor times max_batch_bytes of stored values. Each compare, each operation on a key and
+//     each key visited in a range is one lookup, which is free if the transaction has written that key;
+//   * returns more bytes of values and range keys than `reply_space`.
+// Errors: a status from the source.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/container/btree_map.h"
+#include "absl/status/statusor.h"
+#include "engine/kv/txn.h"
+
+namespace quorate {
+
+inline constexpr std::size_t kTxnReadFactor = 8;
+// A batch may return this many times max_batch_bytes.
+inline constexpr std::size_t kTxnReplyFactor = 2;
+
+struct TxnRow {
+  std::optional<std::string_view> value = {};  // nullopt: absent
+  Version version = {};
+  std::uint64_t expiry_ms = 0;
+};
+
+class TxnSource {
+ public:
+  virtual ~TxnSource() = default;
+  // The value is valid until the next call.
+  virtual absl::StatusOr<TxnRow> Find(std::string_view key) = 0;
+  // The first present key with from <= key < to (`to` empty: no upper bound). It stays valid as long as the source.
+  virtual absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
+                                                                   std::string_view to) = 0;
+  virtual std::uint64_t StoredKeys() const = 0;
+};
+
+// The last write of a transaction to one key.
+struct TxnWrite {
+  std::optional<std::string_view> given = {};  // by the transaction
+  std::optional<std::string> computed = {};    // instead
+  std::uint64_t expiry_ms = 0;
+
+  // nullopt: a delete, possibly of an absent key.
+  std::optional<std::string_view> value() const {
+    return computed ? std::optional<std::string_view>(*computed) : given;
+  }
+};
+using TxnWrites = absl::btree_map<std::string_view, TxnWrite>;
+
+struct TxnContext {
+  TxnClock clock;
+  Version version;  // that compares see for a row that the transaction has written
+  SizeLimits sizes;
+  std::size_t max_range_rows = 0;
+  std::size_t max_range_bytes = 0;
+  std::size_t reply_space = 0;
+};
+// For the first transaction of a batch.
+TxnContext ContextOf(const TxnClock& clock, const Version& version, const SizeLimits& sizes,
+                     const KvLimits& limits);
+
+struct TxnEffect {
+  TxnResult result;  // without its revision
+  TxnWrites writes;
+  std::size_t reply_bytes = 0;  // used of `reply_space`
+  std::size_t read_bytes = 0;   // of stored values
+
+  // Keeps the allocated memory.
+  void Reset(ReplyStatus status) {
+    result.status = status;
+    result.results.clear();
+    writes.clear();
+    reply_bytes = 0;
+  }
+};
+
+// Overwrites `effect`. Requires: the transaction's summary does not exceed `context.sizes`.
+absl::Status Evaluate(const Txn& txn, const TxnContext& context, TxnSource& source,
+                      TxnEffect& effect);
+
+// A decimal signed 64-bit number in its canonical form: "7", but not "007" or "-0".
+std::optional<std::int64_t> ParseInteger(std::string_view text);
+
+}  // namespace quorate

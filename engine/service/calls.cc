@@ -1,0 +1,126 @@
+#include "engine/service/calls.h"
+
+#include <utility>
+
+#include "engine/service/consistency.h"
+
+namespace quorate::service {
+namespace {
+
+using Planned = std::variant<ClientRequest, Result>;
+
+Planned PlanQuota(const Context& context, const LimitNamespace& request) {
+  const StateMachine* const machine = context.host.machine(request.group);
+  if (machine == nullptr) return NotApplied(Refusal::kNoReplica);
+  return RequestIn({request.group}, RequestKind::kSetQuota,
+                   Encode(SetQuota{request.quota, machine->quota().change}));
+}
+
+Planned PlanCall(const Context& context, const Scope& scope, const Request& request) {
+  if (const auto* const write = std::get_if<Write>(&request)) return Plan(context, scope, *write);
+  if (const auto* const raw = std::get_if<Passthrough>(&request)) return raw->request;
+  if (const auto* const limit = std::get_if<LimitNamespace>(&request))
+    return PlanQuota(context, *limit);
+  if (const auto* const change = std::get_if<ChangeCatalogue>(&request))
+    return RequestIn(scope, RequestKind::kCatalogue, EncodeCatalogueCommand(change->command));
+  // A switch begins with an inspection too, to learn the current epoch.
+  return RequestIn(scope, RequestKind::kInspect, "");
+}
+
+std::optional<Inspection> LeaderlessView(const Context& context, GroupId group) {
+  const Replica& replica = context.replica();
+  if (!IsModeDurable(replica, group) || replica.group(group)->leader() != NodeId())
+    return std::nullopt;
+  Inspection seen;
+  seen.outlook.now = replica.group(group)->mode();
+  seen.outlook.blockers.push_back({GivenUp::kMemberAway, NodeId()});
+  seen.figures = replica.Figures(context.now, group);
+  return seen;
+}
+
+// The reply was written by this node, or came with a checksum.
+template <class Reply>
+auto Decoded(Reply reply) {
+  if constexpr (requires { reply.ok(); }) {
+    REQUIRE(reply.ok());
+  } else {
+    REQUIRE(reply.has_value());
+  }
+  return *std::move(reply);
+}
+
+}  // namespace
+
+void Calls::Start(const Context& context, Ticket ticket, const Scope& scope, Request request) {
+  Planned planned = PlanCall(context, scope, request);
+  if (auto* const result = std::get_if<Result>(&planned))
+    return context.Finish(ticket, std::move(*result));
+  Send(context, ticket, {scope, std::move(request), std::get<ClientRequest>(std::move(planned))});
+}
+
+void Calls::Send(const Context& context, Ticket ticket, Call call) {
+  context.engine.Send(Part::kCalls, ticket, call.sent, context.now.mono);
+  calls_.emplace(ticket, std::move(call));
+}
+
+void Calls::OnWakeup(const Context& context, Ticket ticket) {
+  context.engine.Send(Part::kCalls, ticket, calls_.at(ticket).sent, context.now.mono);
+}
+
+void Calls::OnOutcome(const Context& context, Ticket ticket, const Outcome& outcome, Waits& waits) {
+  Call call = std::move(calls_.extract(ticket).mapped());
+  if (std::holds_alternative<Passthrough>(call.request))
+    return context.Finish(ticket, {.outcome = outcome});
+  const RequestKind kind = call.sent.kind;
+  if (kind == RequestKind::kInspect) return OnInspected(context, ticket, std::move(call), outcome);
+  // A write under a session has used up its number when the log refuses it.
+  if (kind == RequestKind::kWrite && call.sent.session == SessionId()) {
+    if (const std::optional<MonoTime> at = call.retries.Next(context, call.scope, outcome)) {
+      context.engine.Sleep(Part::kCalls, ticket, *at);
+      calls_.emplace(ticket, std::move(call));
+      return;
+    }
+  }
+  Result result = ResultOf(call.scope, outcome);
+  if (!result.is_done()) return context.Finish(ticket, std::move(result));
+  const std::string_view reply = outcome.result.bytes();
+  if (kind == RequestKind::kCatalogue) {
+    // The reply is the leader's, but the connection's next request is resolved by this node's catalogue.
+    result.body = Decoded(DecodeCatalogueReply(reply));
+    return waits.ForCatalogue(context, ticket, std::move(result));
+  }
+  if (kind == RequestKind::kWrite) result.body = Decoded(DecodeReply(reply));
+  if (kind == RequestKind::kSwitchMode) result.body = Decoded(DecodeSwitchReply(reply));
+  if (kind == RequestKind::kSetQuota) result.body = Decoded(DecodeQuotaReply(reply));
+  context.Finish(ticket, std::move(result));
+}
+
+void Calls::OnInspected(const Context& context, Ticket ticket, Call call, const Outcome& outcome) {
+  Result result = ResultOf(call.scope, outcome);
+  const auto* const wanted = std::get_if<SwitchNamespace>(&call.request);
+  if (!result.is_done()) {
+    std::optional<Inspection> own;
+    if (wanted == nullptr) own = LeaderlessView(context, call.scope.group);
+    if (own) {
+      result = Done();
+      result.body = *std::move(own);
+    }
+    return context.Finish(ticket, std::move(result));
+  }
+  Inspection seen = Decoded(DecodeInspection(outcome.result.bytes()));
+  if (wanted == nullptr) {
+    result.body = std::move(seen);
+    return context.Finish(ticket, std::move(result));
+  }
+  const ModeState& now = seen.outlook.now;
+  const std::uint32_t epoch = wanted->epoch.value_or(now.epoch);
+  if (now.mode == wanted->mode && now.phase == Phase::kSteady && epoch == now.epoch) {
+    result.body = SwitchReply{SwitchStatus::kSwitched, now};
+    return context.Finish(ticket, std::move(result));
+  }
+  call.sent =
+      RequestIn(call.scope, RequestKind::kSwitchMode, Encode(SwitchMode{wanted->mode, epoch}));
+  Send(context, ticket, std::move(call));
+}
+
+}  // namespace quorate::service

@@ -1,0 +1,116 @@
+// engine/service/connection.h — one client's requests: their order, its tokens and watches, and its buffer space.
+//
+// Model: requests start in order, and their results are taken in order. A request waits while an earlier one that conflicts
+//   with it is in flight (key_locks.h), so it sees the effects of all earlier requests and of no later one. Consecutive
+//   writes that share a batch do not wait for each other, because a batch runs in order.
+// Limits: see `Limits`. The caller stops submitting while the connection is full.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "absl/container/btree_map.h"
+#include "engine/service/calls.h"
+#include "engine/service/key_locks.h"
+#include "engine/service/reads.h"
+#include "engine/service/waits.h"
+#include "engine/service/watches.h"
+#include "engine/service/writes.h"
+
+namespace quorate::service {
+
+// The parts that serve all connections.
+struct SharedParts {
+  Reads reads;
+  Writes writes;
+  Calls calls;
+  Waits waits;
+};
+
+class Connection {
+ public:
+  Connection(ConnectionId id, const Limits& limits) : id_(id), limits_(limits) {}
+
+  // ---- for protocol adapters
+  const Scope& scope() const { return scope_; }
+  bool is_full() const;
+  // Every result has been taken.
+  bool is_idle() const { return slots_.empty(); }
+  // As of the last submitted request.
+  bool is_watching() const { return is_watching_; }
+  // Of watches, requests that have not started, and results.
+  std::size_t held_bytes() const { return queued_bytes_ + result_bytes_ + watches_.held_bytes(); }
+
+  // ---- for the service
+  void SetScope(const Scope& scope) { scope_ = scope; }
+  // Waits for replicas last at most this long from now on.
+  void LimitWaits(Duration limit) { wait_limit_ = limit; }
+  void Submit(Request&& request);
+  std::optional<Result> TakeResult();
+  bool has_result() const { return !slots_.empty() && slots_.front().result; }
+  bool has_unstarted() const {
+    return next_ < first_ + slots_.size() || (reads_in_flight_ == 0 && !reads_.empty());
+  }
+  // Starts all requests that may start.
+  void Start(const Context& context, SharedParts& parts);
+  void Finish(std::uint64_t number, Result&& result);
+  void DeferRead();
+
+ private:
+  struct Slot {
+    Slot(Request&& submitted, const Scope& in, std::size_t bytes)
+        : request(std::move(submitted)), scope(in), request_bytes(bytes) {}
+
+    Request request;  // emptied when it starts; the alternative stays
+    Scope scope;
+    std::size_t request_bytes;
+    bool is_analyzed = false;
+    Footprint footprint;
+    PendingWrite write;  // of a writing transaction
+    bool holds_locks = false;
+    std::optional<Result> result;
+    std::size_t result_bytes = 0;
+  };
+
+  Slot& SlotOf(std::uint64_t number) { return slots_[static_cast<std::size_t>(number - first_)]; }
+  std::size_t FreeResultBytes() const;
+  Payload TokenOf(GroupId group) const;
+  // Computes the footprint. false: it has finished the request.
+  bool Analyze(const Context& context, Slot& slot);
+  bool AnalyzeTxn(const Context& context, Slot& slot, Execute& execute);
+  bool TryStart(const Context& context, SharedParts& parts, Slot& slot);
+  bool TryStartWrite(const Context& context, SharedParts& parts, Slot& slot);
+  bool IsUnblocked(const Slot& slot);
+  void LockStarted();
+  void Dispatch(const Context& context, SharedParts& parts, Slot& slot);
+  void SendReads(const Context& context, Reads& reads);
+  void FinishRead(const Slot& slot, Result& result);
+
+  const ConnectionId id_;
+  const Limits& limits_;
+  Scope scope_;
+  std::optional<Duration> wait_limit_;
+  std::deque<Slot> slots_;
+  std::uint64_t first_ = 0;  // the number of slots_.front()
+  std::uint64_t next_ = 0;   // of the first request that has not started
+  // Locks are taken only when a later request could conflict. The requests from here to `next_` hold none yet: either
+  // they are all reads, or one other request, or writes of one batch.
+  std::uint64_t unlocked_ = 0;
+  bool unlocked_write_ = false;
+  std::optional<Scope> batching_in_;  // these are writes of the scope's open batch
+  KeyLocks locks_;
+  std::deque<PendingRead> reads_;  // that have started; the first `reads_in_flight_` are in a batch
+  std::size_t reads_in_flight_ = 0;
+  std::size_t typical_read_bytes_ = 1024;  // of a large recent result
+  Watches watches_;
+  bool is_watching_ = false;
+  absl::btree_map<GroupId, Payload> tokens_;  // what it has seen of eventual namespaces
+  std::size_t request_bytes_ = 0;             // of unfinished requests
+  std::size_t queued_bytes_ = 0;              // of those that have not started
+  std::size_t result_bytes_ = 0;
+  std::size_t returned_values_ = 0;                 // by writes in flight
+  std::optional<std::size_t> typical_value_bytes_;  // of these; until it is known, the limit counts
+};
+
+}  // namespace quorate::service

@@ -1,0 +1,111 @@
+#include "engine/service/consistency.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::service {
+namespace {
+
+constexpr OriginId kLogOrigin{0};
+
+// An eventual namespace would otherwise wait until the timeout for members that are known to be unreachable.
+std::optional<Replicas> ShortfallOf(const Replica& replica, GroupId group, Copies copies) {
+  const Raft* const raft = replica.group(group);
+  if (copies == kOneCopy || raft == nullptr || raft->mode().mode != Mode::kEventual)
+    return std::nullopt;
+  const NodeSet& voters = raft->configuration().incoming;
+  Replicas replicas{.count = 0, .voters = voters.size(), .needed = copies.value()};
+  if (copies == kAllCopies) replicas.needed = voters.size();
+  if (copies == kQuorumOfCopies) replicas.needed = voters.size() / 2 + 1;
+  for (const NodeId voter : voters)
+    replicas.count += voter == replica.self() || replica.IsLinkedWith(voter) ? 1 : 0;
+  if (replicas.count >= replicas.needed || replicas.needed > voters.size()) return std::nullopt;
+  return replicas;
+}
+
+// `required_mode`: what the scope and the request's options require together.
+std::optional<Result> WhyInVain(const Context& context, const Scope& scope,
+                                std::optional<Mode> required_mode, Copies copies) {
+  if (scope.required_mode && required_mode != scope.required_mode)
+    return NotApplied(Refusal::kWrongMode, Failure::kOptionsNeedMode);
+  if (required_mode == Mode::kStrong) return std::nullopt;
+  const std::optional<Replicas> shortfall = ShortfallOf(context.replica(), scope.group, copies);
+  if (!shortfall) return std::nullopt;
+  Result result = NotApplied(Refusal::kNoLeader, Failure::kTooFewReachable);
+  result.body = *shortfall;
+  return result;
+}
+
+KvReply ReplyToGet(const Get& get, TxnResult txn) {
+  KvReply reply{.status = txn.status, .revision = txn.revision, .rows = {}, .continuation = {}};
+  if (txn.status != ReplyStatus::kOk) return reply;
+  OpResult& row = txn.results.front();
+  if (row.status != OpStatus::kOk) reply.status = ReplyStatus::kNotFound;
+  reply.rows.push_back({get.key, row.version, std::move(row.value), row.expiry_ms});
+  return reply;
+}
+
+}  // namespace
+
+std::variant<PendingRead, Result> Plan(const Context& context, Ticket ticket, const Scope& scope,
+                                       const Read& read) {
+  // Transactions are for `Execute`, which checks them.
+  if (std::holds_alternative<Transactions>(read.query)) return NotApplied(Refusal::kMalformed);
+  PendingRead pending{
+      ticket, {.scope = scope, .max_lag = read.max_lag, .required_mode = scope.required_mode}};
+  ReadOptions& options = pending.options;
+  if (read.max_lag > Duration() || read.consistency == Consistency::kLocal ||
+      (read.consistency == Consistency::kDefault && scope.reads_stale))
+    options.kind = RequestKind::kStaleRead;
+  if (read.consistency == Consistency::kQuorum) options.level = ReadLevel::kQuorum;
+  if (read.consistency == Consistency::kLinearizable || read.max_lag > Duration())
+    options.required_mode = Mode::kStrong;
+  if (read.at_least) {
+    pending.at_least = Payload(Encode(*read.at_least));
+    // A replica that has not applied that much yet asks its leader. It may still be in an earlier era.
+    const Raft* const raft = context.replica().group(scope.group);
+    const Index applied = raft == nullptr ? Index() : raft->applied();
+    if (read.at_least->seen.Of(kLogOrigin).value() > applied.value())
+      options.kind = RequestKind::kRead;
+  }
+  const Copies copies = options.level == ReadLevel::kQuorum ? kQuorumOfCopies : kOneCopy;
+  if (std::optional<Result> refused = WhyInVain(context, scope, options.required_mode, copies))
+    return *std::move(refused);
+  if (const auto* const get = std::get_if<Get>(&read.query)) {
+    AppendOperation(GetOp{get->key}, pending.txn);
+  } else {
+    pending.query = Payload(EncodeQuery(read.query));
+  }
+  return pending;
+}
+
+std::variant<ClientRequest, Result> Plan(const Context& context, const Scope& scope,
+                                         const Write& write) {
+  ClientRequest request = RequestIn(scope, RequestKind::kWrite, EncodeCommand(write.command));
+  request.copies = write.copies;
+  request.session = write.session;
+  request.seq = write.seq;
+  // A strong write is acknowledged at a majority, and cannot wait for more.
+  const Raft* const raft = context.replica().group(scope.group);
+  const std::size_t voters = raft == nullptr ? 0 : raft->configuration().incoming.size();
+  if (write.copies != kQuorumOfCopies && write.copies.value() > voters / 2 + 1)
+    request.require_mode = Mode::kEventual;
+  // A write under a session goes by the log in either mode.
+  const Copies copies = write.session == SessionId() ? write.copies : kOneCopy;
+  if (std::optional<Result> refused = WhyInVain(context, scope, request.require_mode, copies))
+    return *std::move(refused);
+  return request;
+}
+
+void CompleteRead(const Read& read, Result& result) {
+  if (const auto* const get = std::get_if<Get>(&read.query))
+    result.body = ReplyToGet(*get, std::get<TxnResult>(std::move(result.body)));
+  Outcome& outcome = result.outcome;
+  if (!outcome.token.empty() || !outcome.standing || outcome.standing->mode != Mode::kStrong)
+    return;
+  Token token{.era = outcome.standing->era, .seen = {}};
+  if (outcome.serial != Index()) token.seen.Raise(kLogOrigin, OriginSeq(outcome.serial.value()));
+  outcome.token = Payload(Encode(token));
+}
+
+}  // namespace quorate::service

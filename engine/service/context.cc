@@ -1,0 +1,138 @@
+#include "engine/service/context.h"
+
+#include <algorithm>
+
+#include "engine/kv/command_view.h"
+
+namespace quorate::service {
+namespace {
+
+bool IsCausedBySwitch(const Context& context, const Scope& scope, const Outcome& outcome) {
+  if (outcome.kind != OutcomeKind::kNotApplied) return false;
+  if (outcome.refusal == Refusal::kSwitching) return true;
+  if (outcome.refusal == Refusal::kWrongEpoch) return !scope.required_mode;
+  const Raft* const raft = context.replica().group(scope.group);
+  if (raft == nullptr || raft->mode().mode != Mode::kEventual) return false;
+  // Writes are throttled while the members catch up for a switch, and a new era takes a moment to become ready.
+  if (outcome.refusal == Refusal::kBusy) return raft->mode().phase != Phase::kSteady;
+  return outcome.refusal == Refusal::kLoading && raft->mode().era > 0 &&
+         raft->state_fault() == StateFault::kNone;
+}
+
+}  // namespace
+
+void EngineQueue::Send(Part part, Ticket ticket, ClientRequest request, MonoTime now) {
+  request.id = last_ = Next(last_);
+  const bool is_read =
+      request.kind == RequestKind::kRead || request.kind == RequestKind::kStaleRead;
+  in_flight_.emplace_hint(in_flight_.end(), last_, Sender{part, ticket, is_read, now});
+  requests_.push_back(std::move(request));
+}
+
+void EngineQueue::Sleep(Part part, Ticket ticket, MonoTime until) {
+  sleeping_.emplace(until, Sender{.part = part, .ticket = ticket, .is_read = false, .since = {}});
+}
+
+const Sender* EngineQueue::Find(RequestId request) const {
+  const auto found = in_flight_.find(request);
+  return found == in_flight_.end() ? nullptr : &found->second;
+}
+
+std::optional<Sender> EngineQueue::TakeSender(RequestId request) {
+  const auto found = in_flight_.find(request);
+  if (found == in_flight_.end()) return std::nullopt;
+  const Sender sender = found->second;
+  in_flight_.erase(found);
+  return sender;
+}
+
+std::optional<Sender> EngineQueue::TakeDue(MonoTime now) {
+  if (NextWakeup() > now) return std::nullopt;
+  const Sender sender = sleeping_.begin()->second;
+  sleeping_.erase(sleeping_.begin());
+  return sender;
+}
+
+TxnClock ClockOf(const Replica& replica, Now now) {
+  return {MillisOf(replica.clock().DateAt(now)), replica.catalogue().calendar().offset_ms};
+}
+
+bool IsModeDurable(const Replica& replica, GroupId group) {
+  const Raft* const raft = replica.group(group);
+  return raft != nullptr && !raft->replays() && raft->acts_since() <= replica.durable_write();
+}
+
+// Outcomes overtake each other: that of a write which waited for other members knows nothing of later ones.
+Payload MergeTokens(const Payload& a, const Payload& b) {
+  if (b.empty() || a == b) return a;
+  Token first;
+  Token second;
+  const bool are_tokens = Decode(a.bytes(), first) && Decode(b.bytes(), second);
+  REQUIRE(are_tokens);
+  if (second.era < first.era) return a;
+  if (second.era > first.era || second.seen.Covers(first.seen)) return b;
+  SOMETIMES(true, "service.tokens_joined");
+  second.seen.Join(first.seen);
+  return Payload(Encode(second));
+}
+
+ClientRequest RequestIn(const Scope& scope, RequestKind kind, std::string payload) {
+  ClientRequest request;
+  request.group = scope.group;
+  request.kind = kind;
+  request.payload = Payload(std::move(payload));
+  request.require_mode = scope.required_mode;
+  return request;
+}
+
+std::string EncodeTransactions(const TxnClock& clock, std::string_view txn) {
+  std::string bytes;
+  bytes.reserve(txn.size() + 24);
+  Encoder(bytes).U8(static_cast<std::uint8_t>(CommandTag::kTransactions));
+  AppendClock(clock, bytes);
+  AppendTxn(txn, bytes);
+  return bytes;
+}
+
+Result Done() {
+  Result result;
+  result.outcome.kind = OutcomeKind::kDone;
+  return result;
+}
+
+Result NotApplied(Refusal refusal, Failure failure) {
+  Result result;
+  result.outcome.kind = OutcomeKind::kNotApplied;
+  result.outcome.refusal = refusal;
+  result.failure = failure;
+  return result;
+}
+
+Result ResultOf(const Scope& scope, const Outcome& outcome) {
+  Result result{.outcome = {.kind = outcome.kind,
+                            .refusal = outcome.refusal,
+                            .serial = outcome.serial,
+                            .result = {},
+                            .token = outcome.token,
+                            .unverified = outcome.unverified,
+                            .standing = outcome.standing}};
+  if (outcome.refusal == Refusal::kWrongMode && scope.required_mode && outcome.standing &&
+      outcome.standing->mode != *scope.required_mode)
+    result.outcome.refusal = Refusal::kWrongEpoch;
+  return result;
+}
+
+std::optional<MonoTime> SwitchRetries::Next(const Context& context, const Scope& scope,
+                                            const Outcome& outcome) {
+  if (!IsCausedBySwitch(context, scope, outcome)) return std::nullopt;
+  const MonoTime now = context.now.mono;
+  if (first_refused_at_ == kNever) first_refused_at_ = now;
+  const Duration waited = now - first_refused_at_;
+  if (waited >= context.options.request_timeout) return std::nullopt;
+  SOMETIMES(outcome.refusal == Refusal::kSwitching, "service.waited_for_switch");
+  SOMETIMES(outcome.refusal == Refusal::kWrongEpoch, "service.retried_in_new_mode");
+  // The pause grows: at a node that has not heard of the switch, each attempt costs a log entry.
+  return now + std::min(Microseconds(500) + waited / 4, context.options.heartbeat);
+}
+
+}  // namespace quorate::service

@@ -1,0 +1,113 @@
+// engine/service/context.h — what the parts of the service share: the view of the node, and the way to the engine.
+//
+// Model: a part sends an engine request or sleeps on behalf of a client's request, named by its `Ticket`. The service
+//   hands the outcome, or the wake-up, back to that part.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "engine/host.h"
+#include "engine/service/request.h"
+
+namespace quorate::service {
+
+struct Ticket {
+  ConnectionId connection;
+  std::uint64_t number = 0;  // of the request on its connection
+  friend constexpr auto operator<=>(const Ticket&, const Ticket&) = default;
+};
+
+// The settings of a connection that a request was submitted under.
+struct Scope {
+  GroupId group = kDefaultNamespace;
+  std::optional<Mode> required_mode = {};
+  bool reads_stale = false;
+  friend bool operator==(const Scope&, const Scope&) = default;
+};
+
+enum class Part : std::uint8_t { kReads, kWrites, kCalls };
+
+struct Sender {
+  Part part = Part::kReads;
+  Ticket ticket;
+  bool is_read = false;
+  MonoTime since;
+};
+
+class EngineQueue {
+ public:
+  void Send(Part part, Ticket ticket, ClientRequest request, MonoTime now);
+  void Sleep(Part part, Ticket ticket, MonoTime until);
+
+  std::vector<ClientRequest> TakeRequests() { return std::exchange(requests_, {}); }
+  // nullptr: it was answered.
+  const Sender* Find(RequestId request) const;
+  std::optional<Sender> TakeSender(RequestId request);
+  // One whose sleep has ended.
+  std::optional<Sender> TakeDue(MonoTime now);
+
+  bool has_requests() const { return !requests_.empty(); }
+  std::size_t size() const { return in_flight_.size() + sleeping_.size(); }
+  MonoTime NextWakeup() const { return sleeping_.empty() ? kNever : sleeping_.begin()->first; }
+
+ private:
+  RequestId last_;
+  std::vector<ClientRequest> requests_;
+  absl::btree_map<RequestId, Sender> in_flight_;
+  absl::btree_multimap<MonoTime, Sender> sleeping_;
+};
+
+// Where results go. A ticket of a closed connection is ignored.
+class ResultSink {
+ public:
+  virtual ~ResultSink() = default;
+  virtual void Finish(Ticket ticket, Result&& result) = 0;
+  // The read was not evaluated.
+  virtual void Defer(Ticket ticket) = 0;
+};
+
+struct Context {
+  const Host& host;
+  const Options& options;
+  const Limits& limits;
+  Now now;
+  TxnClock clock;
+  EngineQueue& engine;
+  ResultSink& sink;
+
+  const Replica& replica() const { return host.replica(); }
+  void Finish(Ticket ticket, Result result) const {
+    result.clock = clock;
+    sink.Finish(ticket, std::move(result));
+  }
+};
+
+TxnClock ClockOf(const Replica& replica, Now now);
+// Whether the group's mode may be reported without the engine: a restart cannot take it back.
+bool IsModeDurable(const Replica& replica, GroupId group);
+// The token that covers both.
+Payload MergeTokens(const Payload& a, const Payload& b);
+
+ClientRequest RequestIn(const Scope& scope, RequestKind kind, std::string payload);
+std::string EncodeTransactions(const TxnClock& clock, std::string_view txn);
+
+Result Done();
+Result NotApplied(Refusal refusal, Failure failure = Failure::kNone);
+// The outcome without its payload. A refusal for the mode that the scope requires is reported as kWrongEpoch.
+Result ResultOf(const Scope& scope, const Outcome& outcome);
+
+// Decides whether a request that a mode switch has refused is sent again. It is, until the request timeout.
+class SwitchRetries {
+ public:
+  // When to send it again; nullopt: the outcome is final.
+  std::optional<MonoTime> Next(const Context& context, const Scope& scope, const Outcome& outcome);
+
+ private:
+  MonoTime first_refused_at_ = kNever;
+};
+
+}  // namespace quorate::service

@@ -1,0 +1,237 @@
+#include "engine/service/legacy_write.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "engine/kv/command_view.h"
+#include "engine/kv/txn_evaluator.h"
+
+namespace quorate::service {
+namespace {
+
+const PutOp* AsPlainPut(const TxnOp& op) {
+  const auto* const put = std::get_if<PutOp>(&op);
+  return put != nullptr && put->ttl.kind != Ttl::Kind::kKeep ? put : nullptr;
+}
+
+bool IsOnlyDeletes(const Txn& txn) {
+  return txn.compares.empty() && std::all_of(txn.then.begin(), txn.then.end(), [](const TxnOp& op) {
+           return std::holds_alternative<DeleteOp>(op);
+         });
+}
+
+std::uint64_t LegacyExpiry(const PutOp& put, const TxnClock& clock) {
+  return put.ttl.has_time() ? clock.Resolve(put.ttl) : 0;
+}
+
+// The put deletes its key instead.
+bool IsDue(std::uint64_t expiry_ms, const TxnClock& clock) {
+  return expiry_ms != 0 && expiry_ms <= clock.now_ms;
+}
+
+BatchWrite WriteOf(const PutOp& put, const TxnClock& clock) {
+  const std::uint64_t expiry_ms = LegacyExpiry(put, clock);
+  if (IsDue(expiry_ms, clock)) return {std::string(put.key), std::nullopt};
+  return {std::string(put.key), std::string(put.value), expiry_ms};
+}
+
+std::optional<Command> GuardedPut(const GuardOp& guard, const PutOp& put, const TxnClock& clock) {
+  const TxnCompare& compare = guard.compare;
+  const std::uint64_t expiry_ms = LegacyExpiry(put, clock);
+  if (guard.skip != 1 || compare.key != put.key || IsDue(expiry_ms, clock)) return std::nullopt;
+  if (compare.test == TxnCompare::Test::kAbsent)
+    return PutIfAbsent{std::string(put.key), std::string(put.value), expiry_ms};
+  if (compare.test != TxnCompare::Test::kValue || compare.relation != TxnCompare::Relation::kEqual)
+    return std::nullopt;
+  return CasValue{std::string(put.key), std::string(compare.value), std::string(put.value),
+                  expiry_ms};
+}
+
+// The older command that does the same, if there is one.
+std::optional<Command> DirectCommand(const Txn& txn, const TxnClock& clock) {
+  if (!txn.compares.empty() || txn.then.empty()) return std::nullopt;
+  if (IsOnlyPuts(txn)) {
+    Batch batch;
+    for (const TxnOp& op : txn.then) batch.writes.push_back(WriteOf(std::get<PutOp>(op), clock));
+    return batch;
+  }
+  const TxnOp& first = txn.then.front();
+  if (txn.then.size() == 2 && std::holds_alternative<GuardOp>(first) && AsPlainPut(txn.then[1]))
+    return GuardedPut(std::get<GuardOp>(first), std::get<PutOp>(txn.then[1]), clock);
+  if (txn.then.size() != 1) return std::nullopt;
+  if (const auto* const op = std::get_if<DeleteOp>(&first)) return Delete{std::string(op->key)};
+  if (const auto* const op = std::get_if<IncrementOp>(&first))
+    return Increment{std::string(op->key), op->by};
+  return std::nullopt;
+}
+
+// The results of a transaction that was sent as its DirectCommand. nullopt: a retry found them evicted.
+std::optional<TxnResult> DirectResult(const Txn& txn, const KvReply& reply) {
+  TxnResult result{.revision = reply.revision};
+  result.results.resize(txn.then.size());
+  OpResult& first = result.results.front();
+  if (reply.status == ReplyStatus::kNotFound) first.status = OpStatus::kNotFound;
+  if (reply.status == ReplyStatus::kConditionFailed) {
+    first.status = OpStatus::kConditionFailed;
+    result.results.back().status = OpStatus::kSkipped;
+  }
+  if (!std::holds_alternative<IncrementOp>(txn.then.front())) return result;
+  if (reply.rows.empty()) return std::nullopt;
+  const std::optional<std::int64_t> number = ParseInteger(reply.rows[0].value.value_or(""));
+  if (reply.status == ReplyStatus::kNotANumber) {
+    first.status = number ? OpStatus::kOverflow : OpStatus::kNotANumber;
+  } else {
+    first.number = number.value_or(0);
+  }
+  return result;
+}
+
+// The rows that were read. Any other key is only overwritten, so it counts as absent.
+class CopiedRows final : public TxnSource {
+ public:
+  void Add(std::string_view key, const OpResult& row) { rows_.emplace(key, &row); }
+
+  absl::StatusOr<TxnRow> Find(std::string_view key) override {
+    const auto found = rows_.find(key);
+    if (found == rows_.end() || found->second->status != OpStatus::kOk) return TxnRow{};
+    const OpResult& row = *found->second;
+    return TxnRow{row.value ? std::string_view(*row.value) : "", row.version, row.expiry_ms};
+  }
+  absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view /*from*/,
+                                                           std::string_view /*to*/) override {
+    UNREACHABLE("ranges were refused");
+  }
+  std::uint64_t StoredKeys() const override { UNREACHABLE("counts were refused"); }
+
+ private:
+  absl::btree_map<std::string_view, const OpResult*> rows_;
+};
+
+}  // namespace
+
+bool IsOnlyPuts(const Txn& txn) {
+  return txn.compares.empty() && std::all_of(txn.then.begin(), txn.then.end(), AsPlainPut);
+}
+
+LegacyWrite::LegacyWrite(GroupId group, std::string txn) : group_(group), bytes_(std::move(txn)) {
+  const bool is_txn = DecodeTxn(bytes_, whole_);
+  REQUIRE(is_txn);
+}
+
+bool LegacyWrite::IsDirect(const Context& context) const {
+  return !Summarize(whole_).Exceeds(context.options.kv.sizes()) && DirectCommand(whole_, {});
+}
+
+ClientRequest LegacyWrite::StrongRequest(RequestKind kind, std::string payload) const {
+  return RequestIn({.group = group_, .required_mode = Mode::kStrong}, kind, std::move(payload));
+}
+
+LegacyWrite::Step LegacyWrite::Start(const Context& context) {
+  clock_ = context.clock;
+  if (const std::optional<Command> command = DirectCommand(whole_, clock_))
+    return StrongRequest(RequestKind::kWrite, EncodeCommand(*command));
+  if (Summarize(whole_).has_range) return NotApplied(Refusal::kMalformed);
+  return ReadKeys(context);
+}
+
+LegacyWrite::Step LegacyWrite::ReadKeys(const Context& context) {
+  if (++attempts_ > context.limits.max_optimistic_attempts)
+    return NotApplied(Refusal::kBusy, Failure::kContention);
+  if (IsOnlyDeletes(whole_)) {
+    const std::size_t done = finished_parts_.results.size();
+    const std::size_t count =
+        std::min(whole_.then.size() - done, context.options.kv.max_batch_operations);
+    part_.then.assign(whole_.then.data() + done, whole_.then.data() + done + count);
+  } else {
+    part_ = whole_;
+  }
+  needs_value_.clear();
+  const auto add = [this](const TxnOp& op) {
+    if (AsPlainPut(op) != nullptr) return;
+    const TxnSummary summary = Summarize({.compares = {}, .then = {op}, .otherwise = {}});
+    for (const std::string_view key : summary.keys) needs_value_[key] |= !summary.is_blind;
+  };
+  for (const TxnCompare& compare : part_.compares)
+    needs_value_[compare.key] |= compare.test == TxnCompare::Test::kValue;
+  std::for_each(part_.then.begin(), part_.then.end(), add);
+  std::for_each(part_.otherwise.begin(), part_.otherwise.end(), add);
+  std::string gets;
+  for (const auto& [key, with_value] : needs_value_) AppendOperation(GetOp{key, with_value}, gets);
+  phase_ = Phase::kReading;
+  return StrongRequest(RequestKind::kRead, EncodeTransactions({}, gets));
+}
+
+LegacyWrite::Step LegacyWrite::OnReply(const Context& context, const Outcome& outcome) {
+  if (phase_ == Phase::kReading) return Commit(context, outcome);
+  const absl::StatusOr<KvReply> reply = DecodeReply(outcome.result.bytes());
+  REQUIRE(reply.ok());
+  if (reply->status >= ReplyStatus::kTooBig)
+    return Finished(outcome, {.status = reply->status, .revision = reply->revision});
+  if (phase_ == Phase::kDirect) {
+    if (std::optional<TxnResult> result = DirectResult(whole_, *reply))
+      return Finished(outcome, *std::move(result));
+    return Result{.outcome = {}, .failure = Failure::kResultLost};
+  }
+  SOMETIMES(reply->status == ReplyStatus::kConditionFailed, "service.optimistic_conflict");
+  if (reply->status == ReplyStatus::kConditionFailed) return ReadKeys(context);
+  evaluated_.revision = reply->revision;
+  return FinishPart(context, outcome, std::move(evaluated_));
+}
+
+LegacyWrite::Step LegacyWrite::Commit(const Context& context, const Outcome& read) {
+  std::vector<TxnResult> results;
+  const bool has_results = DecodeTxnResults(ResultsOf(read.result.bytes()), results);
+  REQUIRE(has_results && results.size() == 1);
+  const TxnResult& copies = results.front();
+  if (copies.status != ReplyStatus::kOk) return Finished(read, copies);
+
+  CopiedRows rows;
+  Batch batch;
+  for (const auto& [key, with_value] : needs_value_) {
+    const OpResult& row = copies.results[batch.conditions.size()];
+    rows.Add(key, row);
+    Condition& unchanged = batch.conditions.emplace_back();
+    unchanged.key = key;
+    if (row.status == OpStatus::kOk) unchanged.must_be = row.version;
+  }
+  clock_ = context.clock;
+  const Version newest{.era = std::numeric_limits<std::uint32_t>::max()};
+  const KvLimits& limits = context.options.kv;
+  TxnEffect effect;
+  const absl::Status evaluated =
+      Evaluate(part_, ContextOf(clock_, newest, limits.txn_sizes(), limits), rows, effect);
+  REQUIRE(evaluated.ok());
+  for (const auto& [key, write] : effect.writes) {
+    const bool was_absent = needs_value_.contains(key) && !rows.Find(key)->value;
+    if (!write.value() && was_absent) continue;
+    batch.writes.push_back(
+        {std::string(key), std::optional<std::string>(write.value()), write.expiry_ms});
+  }
+  evaluated_ = std::move(effect.result);
+  evaluated_.revision = copies.revision;
+  if (batch.writes.empty()) return FinishPart(context, read, std::move(evaluated_));
+  phase_ = Phase::kCommitting;
+  return StrongRequest(RequestKind::kWrite, EncodeCommand(batch));
+}
+
+LegacyWrite::Step LegacyWrite::FinishPart(const Context& context, const Outcome& outcome,
+                                          TxnResult part) {
+  if (part_.then.size() == whole_.then.size() || part.status != ReplyStatus::kOk)
+    return Finished(outcome, std::move(part));
+  SOMETIMES(true, "service.delete_in_parts");
+  finished_parts_.revision = part.revision;
+  for (OpResult& result : part.results) finished_parts_.results.push_back(std::move(result));
+  attempts_ = 0;
+  if (finished_parts_.results.size() < whole_.then.size()) return ReadKeys(context);
+  return Finished(outcome, std::exchange(finished_parts_, {}));
+}
+
+Result LegacyWrite::Finished(const Outcome& outcome, TxnResult result) const {
+  Result finished = ResultOf({}, outcome);
+  finished.body = std::move(result);
+  finished.started_ms = clock_.now_ms;
+  return finished;
+}
+
+}  // namespace quorate::service

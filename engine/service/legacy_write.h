@@ -1,0 +1,58 @@
+// engine/service/legacy_write.h — a writing transaction in a strong namespace below cluster version 3.
+//
+// Model: such a cluster has members that cannot apply transactions. One that equals an older command is sent as that
+//   command. Any other runs optimistically: its keys are read, it is evaluated on this node, and its writes are sent as a
+//   `Batch` on the condition that those keys are unchanged. After a conflict it starts again.
+//   A delete of more keys than a `Batch` holds runs in parts, and is not atomic.
+// Limits: those of a `Batch`. Ranges and counts are refused as malformed.
+#pragma once
+#include <cstddef>
+#include <string>
+#include <variant>
+
+#include "engine/service/context.h"
+
+namespace quorate::service {
+
+class LegacyWrite {
+ public:
+  // The next request for the engine, or the result.
+  using Step = std::variant<ClientRequest, Result>;
+
+  // Requires: `txn` is an encoded transaction.
+  LegacyWrite(GroupId group, std::string txn);
+  LegacyWrite(const LegacyWrite&) = delete;
+  LegacyWrite& operator=(const LegacyWrite&) = delete;
+
+  // Whether it takes one request, within the limits.
+  bool IsDirect(const Context& context) const;
+  Step Start(const Context& context);
+  // Requires: the outcome is done.
+  Step OnReply(const Context& context, const Outcome& outcome);
+  bool is_partly_applied() const { return !finished_parts_.results.empty(); }
+
+ private:
+  enum class Phase : std::uint8_t { kDirect, kReading, kCommitting };
+
+  ClientRequest StrongRequest(RequestKind kind, std::string payload) const;
+  Step ReadKeys(const Context& context);
+  Step Commit(const Context& context, const Outcome& read);
+  Step FinishPart(const Context& context, const Outcome& outcome, TxnResult part);
+  Result Finished(const Outcome& outcome, TxnResult result) const;
+
+  const GroupId group_;
+  const std::string bytes_;
+  Txn whole_;
+  Txn part_;  // all of it, unless it is a large delete
+  Phase phase_ = Phase::kDirect;
+  TxnClock clock_;
+  std::size_t attempts_ = 0;
+  absl::btree_map<std::string_view, bool> needs_value_;  // of the keys that are read
+  TxnResult evaluated_;                                  // stands if the commit succeeds
+  TxnResult finished_parts_;
+};
+
+// Whether it only puts values, without reading any row.
+bool IsOnlyPuts(const Txn& txn);
+
+}  // namespace quorate::service

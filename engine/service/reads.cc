@@ -1,0 +1,114 @@
+#include "engine/service/reads.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/kv/txn_batch.h"
+
+namespace quorate::service {
+
+bool Reads::HasRoom(const Context& context, const ReadBatch& batch, const PendingRead& read) {
+  const KvLimits& kv = context.options.kv;
+  return read.is_batchable() && read.options == batch.options &&
+         batch.tickets.size() < context.limits.max_batch_txns &&
+         batch.expected_bytes < QueryBudget(kv.max_range_bytes) &&
+         batch.transactions.size() + read.txn.size() <=
+             std::min(context.limits.max_batch_bytes, kv.max_txn_bytes);
+}
+
+std::size_t Reads::Add(const Context& context, const std::deque<PendingRead>& reads,
+                       std::size_t max_count, const Payload& token, std::size_t result_bytes) {
+  const PendingRead& first = reads.front();
+  auto open = std::find_if(open_.begin(), open_.end(),
+                           [&](const ReadBatch& batch) { return batch.options == first.options; });
+  if (open == open_.end()) {
+    open = open_.insert(open, {first.options});
+  } else if (!HasRoom(context, *open, first)) {
+    Send(context, std::exchange(*open, {first.options}));
+  }
+  ReadBatch& batch = *open;
+  SOMETIMES(!batch.tickets.empty(), "service.reads_of_connections");
+  // Connections' tokens come from this node, so the batch waits at most for this node's own writes to be merged.
+  batch.request.token = MergeTokens(MergeTokens(batch.request.token, token), first.at_least);
+  batch.request.payload = first.query;
+  std::size_t count = 0;
+  for (const PendingRead& read : reads) {
+    if (count > 0 &&
+        (count >= max_count || !first.is_batchable() || !HasRoom(context, batch, read)))
+      break;
+    if (batch.tickets.empty()) {
+      batch.transactions = EncodeTransactions({}, read.txn);
+    } else {
+      AppendTxn(read.txn, batch.transactions);
+    }
+    batch.tickets.push_back(read.ticket);
+    batch.expected_bytes += result_bytes;
+    ++count;
+  }
+  if (first.is_batchable()) return count;
+  Send(context, std::move(batch));
+  open_.erase(open);
+  return count;
+}
+
+void Reads::Flush(const Context& context) {
+  for (ReadBatch& batch : open_) Send(context, std::move(batch));
+  open_.clear();
+}
+
+void Reads::Send(const Context& context, ReadBatch batch) {
+  ClientRequest& request = batch.request;
+  request.group = batch.options.scope.group;
+  request.kind = batch.options.kind;
+  request.read_level = batch.options.level;
+  request.max_lag = batch.options.max_lag;
+  request.require_mode = batch.options.required_mode;
+  if (request.payload.empty()) request.payload = Payload(std::move(batch.transactions));
+  const Ticket ticket = batch.tickets.front();
+  context.engine.Send(Part::kReads, ticket, request, context.now.mono);
+  sent_.emplace(ticket, std::move(batch));
+}
+
+void Reads::OnWakeup(const Context& context, Ticket batch) {
+  context.engine.Send(Part::kReads, batch, sent_.at(batch).request, context.now.mono);
+}
+
+void Reads::OnOutcome(const Context& context, Ticket batch, const Outcome& outcome) {
+  const auto sent = sent_.find(batch);
+  REQUIRE(sent != sent_.end());
+  if (const auto at = sent->second.retries.Next(context, sent->second.options.scope, outcome))
+    return context.engine.Sleep(Part::kReads, batch, *at);
+  Finish(context, sent->second, outcome);
+  sent_.erase(sent);
+}
+
+void Reads::Finish(const Context& context, const ReadBatch& batch, const Outcome& outcome) {
+  const Scope& scope = batch.options.scope;
+  if (outcome.kind != OutcomeKind::kDone) {
+    for (const Ticket ticket : batch.tickets) context.Finish(ticket, ResultOf(scope, outcome));
+    return;
+  }
+  if (!outcome.result.empty() && !TxnBatchOf(batch.request.payload.bytes())) {
+    absl::StatusOr<KvReply> reply = DecodeReply(outcome.result.bytes());
+    REQUIRE(reply.ok());
+    Result result = ResultOf(scope, outcome);
+    result.body = *std::move(reply);
+    return context.Finish(batch.tickets.front(), std::move(result));
+  }
+  std::vector<TxnResult> results;
+  results.reserve(batch.tickets.size());
+  const bool are_results = DecodeTxnResults(ResultsOf(outcome.result.bytes()), results);
+  REQUIRE(are_results && results.empty() == outcome.result.empty());
+  for (std::size_t i = 0; i < batch.tickets.size(); ++i) {
+    if (i >= results.size()) {
+      SOMETIMES(true, "service.read_deferred");
+      context.sink.Defer(batch.tickets[i]);
+      continue;
+    }
+    Result result = ResultOf(scope, outcome);
+    result.body.emplace<TxnResult>(std::move(results[i]));
+    context.Finish(batch.tickets[i], std::move(result));
+  }
+}
+
+}  // namespace quorate::service

@@ -1,0 +1,69 @@
+// engine/service/reads.h — reads, from batching to their results.
+//
+// Model: the reads that start in one event-loop iteration with the same options, on any connections, share one query, which
+//   is evaluated at one state. A connection has reads in at most one batch at a time, so a later read never shows an older
+//   state. A few bytes of a read can ask for megabytes, so the state machine stops after a limit (txn_batch.h). The
+//   remaining reads are *deferred*: their connections send them again once they have buffer space.
+#pragma once
+#include <cstddef>
+#include <deque>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "engine/service/context.h"
+
+namespace quorate::service {
+
+struct ReadOptions {
+  Scope scope;
+  RequestKind kind = RequestKind::kRead;
+  ReadLevel level = ReadLevel::kLocal;
+  Duration max_lag = {};
+  std::optional<Mode> required_mode = {};  // by the scope, or by the read itself
+  friend bool operator==(const ReadOptions&, const ReadOptions&) = default;
+};
+
+struct PendingRead {
+  Ticket ticket;
+  ReadOptions options;
+  std::string txn = {};   // encoded. Result: TxnResult
+  Payload query = {};     // instead. Result: KvReply
+  Payload at_least = {};  // a token that the client brought, which this node may not have reached
+
+  bool is_batchable() const { return query.empty() && at_least.empty(); }
+};
+
+class Reads {
+ public:
+  // Puts the first reads of one connection into one batch, and returns how many: at least one, and at most `max_count`.
+  // `token`: what the connection has seen. `result_bytes`: the expected size of each result.
+  std::size_t Add(const Context& context, const std::deque<PendingRead>& reads,
+                  std::size_t max_count, const Payload& token, std::size_t result_bytes);
+  // Sends the open batches.
+  void Flush(const Context& context);
+
+  void OnOutcome(const Context& context, Ticket batch, const Outcome& outcome);
+  void OnWakeup(const Context& context, Ticket batch);
+
+ private:
+  // Named by the ticket of its first read.
+  struct ReadBatch {
+    ReadOptions options;
+    std::vector<Ticket> tickets = {};
+    std::string transactions = {};  // the query, while it is open
+    std::size_t expected_bytes = 0;
+    ClientRequest request = {};
+    SwitchRetries retries = {};
+  };
+
+  static bool HasRoom(const Context& context, const ReadBatch& batch, const PendingRead& read);
+  void Send(const Context& context, ReadBatch batch);
+  static void Finish(const Context& context, const ReadBatch& batch, const Outcome& outcome);
+
+  std::vector<ReadBatch> open_;  // at most one for each set of options
+  absl::btree_map<Ticket, ReadBatch> sent_;
+};
+
+}  // namespace quorate::service

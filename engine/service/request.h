@@ -1,0 +1,150 @@
+// engine/service/request.h — what a connection can ask of the service, and what it gets back.
+//
+// Model: typed values that know no protocol. Every request yields exactly one `Result`, in the order of submission.
+//   Requests without a `group` apply to the namespace that their connection had selected when they were submitted.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "engine/catalogue.h"
+#include "engine/effect.h"
+#include "engine/eventual/token.h"
+#include "engine/inspection.h"
+#include "engine/kv/quota.h"
+#include "engine/kv/txn.h"
+#include "engine/mode/switch.h"
+
+namespace quorate::service {
+
+using ConnectionId = Strong<struct ConnectionIdTag>;  // from 1, never reused in a boot
+
+// Runs a transaction. Result: TxnResult.
+struct Execute {
+  std::string txn;  // encoded, see txn.h
+  // Compares the versions of the connection's watched keys first, and stops watching them.
+  bool uses_watches = false;
+};
+
+// Records the current versions of keys. For a key that is watched already, the first version counts.
+struct Watch {
+  std::vector<std::string> keys;
+};
+struct Unwatch {};
+
+// Waits until `count` other members hold the connection's earlier writes. Result: Replicas.
+struct AwaitReplicas {
+  std::int64_t count = 0;
+  std::optional<Duration> timeout;
+};
+
+enum class Consistency : std::uint8_t {
+  kDefault,  // as the connection has set it
+  kLinearizable,
+  kQuorum,
+  kLocal,
+};
+
+// A Get or Range with explicit consistency. Result: KvReply, and a token for `at_least`.
+struct Read {
+  Query query;
+  Consistency consistency = Consistency::kDefault;
+  Duration max_lag = {};
+  std::optional<Token> at_least = {};
+};
+
+// A write with explicit durability, optionally exactly once under a session. It is never batched. Result: KvReply.
+struct Write {
+  Command command;
+  Copies copies = kOneCopy;
+  SessionId session = {};
+  SessionSeq seq = {};
+};
+
+// Result: CatalogueReply, once this node has applied the change too.
+struct ChangeCatalogue {
+  CatalogueCommand command;
+};
+// Result: Inspection. Without a leader it is this node's own view.
+struct InspectNamespace {
+  GroupId group;
+};
+// Ends `epoch`, or else the current one. Result: SwitchReply.
+struct SwitchNamespace {
+  GroupId group;
+  Mode mode = Mode::kStrong;
+  std::optional<std::uint32_t> epoch;
+};
+// Result: QuotaReply.
+struct LimitNamespace {
+  GroupId group;
+  Quota quota;
+};
+
+// For clients that manage sessions, tokens and retries themselves: sent once and unchanged, except for its ID. The result's
+// outcome is the engine's.
+struct Passthrough {
+  ClientRequest request;
+};
+
+using Request = std::variant<Execute, Watch, Unwatch, AwaitReplicas, Read, Write, ChangeCatalogue,
+                             InspectNamespace, SwitchNamespace, LimitNamespace, Passthrough>;
+
+// Why a request is not done, where the reason is the service's and not a `Refusal` of the engine.
+enum class Failure : std::uint8_t {
+  kNone,
+  kResultLost,   // unknown: it was decided, but a retry found its result evicted from the session
+  kWatchFailed,  // not applied: an earlier Watch did not succeed
+  kOptionsNeedMode,  // not applied: its options contradict the mode that the connection requires
+  kTooFewReachable,  // not applied; the body is Replicas
+  kContention,       // not applied; only below cluster version 3
+  kPartlyApplied,    // unknown: a large delete failed midway; only below cluster version 3
+};
+
+struct Replicas {
+  std::size_t count = 0;
+  std::size_t voters = 0;  // of kTooFewReachable
+  std::size_t needed = 0;  // likewise
+};
+
+struct Result {
+  // `result` is empty except for a Passthrough. `serial` of a transaction is that of its batch.
+  Outcome outcome;
+  Failure failure = Failure::kNone;
+  // Of a request that is done. Its status may still be a refusal by the state machine, such as kOverQuota.
+  std::variant<std::monostate, TxnResult, KvReply, Replicas, CatalogueReply, Inspection,
+               SwitchReply, QuotaReply>
+      body = {};
+  GroupId group = {};
+  TxnClock clock = {};           // when it finished
+  std::uint64_t started_ms = 0;  // the cluster time that a transaction's relative TTLs count from
+
+  bool is_done() const { return outcome.kind == OutcomeKind::kDone; }
+  // The remaining time to live of a row that a GetOp found. Requires: the row has an expiry time.
+  std::uint64_t RemainingMs(const OpResult& row) const {
+    const std::uint64_t now_ms = row.version == Version{} ? started_ms : clock.now_ms;
+    return row.expiry_ms > now_ms ? row.expiry_ms - now_ms : 0;
+  }
+};
+
+// The simulator draws tiny ones. Each must be at least 1.
+struct Limits {
+  // Of one connection:
+  std::size_t max_pipeline = 1024;  // requests whose result was not taken
+  std::size_t max_buffered_bytes = std::size_t{4}
+                                   << 20;  // of these requests, and as many of their results
+  std::size_t max_returned_values = 32;    // by its writes in flight
+  // Of the node:
+  std::size_t max_evaluated_bytes = std::size_t{32}
+                                    << 20;  // of reads between two calls of `Advance`
+  std::size_t max_batch_txns = 256;
+  // Of large batches of writes in flight, and of the values that they are expected to return.
+  std::size_t max_write_bytes = std::size_t{16} << 20;
+  std::size_t max_batch_bytes = std::size_t{1} << 20;  // a larger transaction is sent alone
+  std::size_t max_optimistic_attempts = 100;           // below cluster version 3
+};
+
+}  // namespace quorate::service

@@ -1,0 +1,177 @@
+#include "engine/service/service.h"
+
+#include <algorithm>
+
+namespace quorate::service {
+namespace {
+
+auto PositionOf(auto& connections, ConnectionId id) {
+  return std::partition_point(connections.begin(), connections.end(),
+                              [id](const auto& one) { return one.first.value() < id.value(); });
+}
+
+}  // namespace
+
+Context Service::ContextAt(Now now) {
+  REQUIRE(host_ != nullptr);
+  return {*host_, options_, limits_, now, ClockOf(host_->replica(), now), engine_, *this};
+}
+
+Service::Tracked* Service::Find(ConnectionId id) const {
+  const auto found = PositionOf(connections_, id);
+  return found == connections_.end() || found->first != id ? nullptr : found->second.get();
+}
+
+Service::Tracked& Service::At(ConnectionId id) const {
+  Tracked* const tracked = Find(id);
+  REQUIRE(tracked != nullptr);
+  return *tracked;
+}
+
+void Service::MarkStartable(ConnectionId id, Tracked& tracked) {
+  if (tracked.connection.has_unstarted() && !std::exchange(tracked.is_startable, true))
+    startable_.push_back(id);
+}
+
+// ---- adapters ------------------------------------------------------------------------------------------
+
+ConnectionId Service::Open() {
+  last_connection_ = Next(last_connection_);
+  connections_.emplace_back(last_connection_, std::make_unique<Tracked>(last_connection_, limits_));
+  return last_connection_;
+}
+
+void Service::Close(ConnectionId id) {
+  SOMETIMES(!At(id).connection.is_idle(), "service.closed_with_requests");
+  connections_.erase(PositionOf(connections_, id));
+  parts_.waits.Shorten(id, MonoTime());
+}
+
+std::optional<Standing> Service::Select(ConnectionId id, const Scope& scope) {
+  const Replica& replica = host_->replica();
+  if (scope.required_mode && IsModeDurable(replica, scope.group) &&
+      replica.group(scope.group)->mode().mode != *scope.required_mode)
+    return replica.group(scope.group)->standing();
+  At(id).connection.SetScope(scope);
+  return std::nullopt;
+}
+
+void Service::SetStaleReads(ConnectionId id, bool reads_stale) {
+  Connection& connection = At(id).connection;
+  Scope scope = connection.scope();
+  scope.reads_stale = reads_stale;
+  connection.SetScope(scope);
+}
+
+void Service::LimitWaits(ConnectionId id, Duration limit, MonoTime now) {
+  At(id).connection.LimitWaits(limit);
+  parts_.waits.Shorten(id, now + limit);
+}
+
+void Service::Submit(ConnectionId id, Request&& request) {
+  Tracked& tracked = At(id);
+  tracked.connection.Submit(std::move(request));
+  MarkStartable(id, tracked);
+}
+
+std::optional<Result> Service::TakeResult(ConnectionId id) {
+  Tracked& tracked = At(id);
+  std::optional<Result> result = tracked.connection.TakeResult();
+  if (result) MarkStartable(id, tracked);  // there is buffer space again
+  return result;
+}
+
+std::vector<ConnectionId> Service::TakeReady() {
+  std::erase_if(ready_, [this](ConnectionId id) {
+    Tracked* const tracked = Find(id);
+    if (tracked != nullptr) tracked->is_ready = false;
+    return tracked == nullptr;
+  });
+  return std::exchange(ready_, {});
+}
+
+// ---- the driver ----------------------------------------------------------------------------------------
+
+std::vector<ClientRequest> Service::TakeRequests(Now now) {
+  const Context context = ContextAt(now);
+  for (const ConnectionId id : std::exchange(startable_, {})) {
+    Tracked* const tracked = Find(id);
+    if (tracked == nullptr) continue;
+    tracked->is_startable = false;
+    tracked->connection.Start(context, parts_);
+  }
+  parts_.writes.Flush(context);
+  parts_.reads.Flush(context);
+  return engine_.TakeRequests();
+}
+
+void Service::Advance(Now now) {
+  const Context context = ContextAt(now);
+  for (const auto& [sender, outcome] : outcomes_) OnOutcome(context, sender, outcome);
+  outcomes_.clear();
+  evaluated_bytes_ = 0;
+  while (const std::optional<Sender> sender = engine_.TakeDue(now.mono)) OnWakeup(context, *sender);
+  parts_.waits.Poll(context);
+}
+
+void Service::OnOutcome(const Context& context, const Sender& sender, const Outcome& outcome) {
+  if (observer_ != nullptr) {
+    const Duration latency = context.now.mono - sender.since;
+    const bool is_deferred = outcome.kind == OutcomeKind::kDone && outcome.result.empty();
+    if (!sender.is_read) observer_->OnWrite(outcome, latency);
+    if (sender.is_read && !is_deferred) observer_->OnRead(outcome, latency);
+  }
+  const Ticket ticket = sender.ticket;
+  switch (sender.part) {
+    case Part::kWrites:
+      return parts_.writes.OnOutcome(context, ticket, outcome);
+    case Part::kCalls:
+      return parts_.calls.OnOutcome(context, ticket, outcome, parts_.waits);
+    case Part::kReads:
+      return parts_.reads.OnOutcome(context, ticket, outcome);
+  }
+}
+
+void Service::OnWakeup(const Context& context, const Sender& sender) {
+  const Ticket ticket = sender.ticket;
+  switch (sender.part) {
+    case Part::kWrites:
+      return parts_.writes.OnWakeup(context, ticket);
+    case Part::kCalls:
+      return parts_.calls.OnWakeup(context, ticket);
+    case Part::kReads:
+      return parts_.reads.OnWakeup(context, ticket);
+  }
+}
+
+void Service::Finish(Ticket ticket, Result&& result) {
+  Tracked* const tracked = Find(ticket.connection);
+  if (tracked == nullptr) return;
+  tracked->connection.Finish(ticket.number, std::move(result));
+  MarkStartable(ticket.connection, *tracked);
+  if (!std::exchange(tracked->is_ready, true)) ready_.push_back(ticket.connection);
+}
+
+void Service::Defer(Ticket ticket) {
+  Tracked* const tracked = Find(ticket.connection);
+  if (tracked == nullptr) return;
+  tracked->connection.DeferRead();
+  MarkStartable(ticket.connection, *tracked);
+}
+
+// ---- the host ------------------------------------------------------------------------------------------
+
+void Service::Answer(RequestId request, const Outcome& outcome) {
+  if (const std::optional<Sender> sender = engine_.TakeSender(request))
+    outcomes_.emplace_back(*sender, outcome);
+}
+
+bool Service::HasRoomFor(RequestId read) {
+  const Sender* const sender = engine_.Find(read);
+  return sender != nullptr &&
+         (sender->part != Part::kReads || evaluated_bytes_ < limits_.max_evaluated_bytes);
+}
+
+void Service::Expect(RequestId /*read*/, std::size_t bytes) { evaluated_bytes_ += bytes; }
+
+}  // namespace quorate::service

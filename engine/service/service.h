@@ -1,0 +1,107 @@
+// engine/service/service.h — the request path between protocol adapters and the engine's host.
+//
+// Model: adapters submit typed requests on connections and take typed results. The service decides everything in between:
+//   order, batching, tokens, watches, retries across a mode switch and backpressure. It is pure, like the rest of the engine,
+//   so the simulator runs it too. In each event-loop iteration the driver
+//     1. lets adapters `Submit`, and feeds `TakeRequests` to the host;
+//     2. runs the host, which answers through `ClientsPort`;
+//     3. calls `Advance`, and lets adapters take the results of the connections that `TakeReady` names.
+//   A client that reads slowly is an adapter that does not take results: its connection fills, and its reads are deferred.
+// Invariants: every request yields one result, unless its connection is closed first.
+// Threads: one.
+#pragma once
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "engine/service/connection.h"
+
+namespace quorate::service {
+
+// Sees every outcome of the engine except deferrals, for metrics. Changes nothing.
+class OutcomeObserver {
+ public:
+  virtual ~OutcomeObserver() = default;
+  virtual void OnRead(const Outcome& outcome, Duration latency) = 0;
+  virtual void OnWrite(const Outcome& outcome, Duration latency) = 0;
+};
+
+class Service final : public ClientsPort, private ResultSink {
+ public:
+  // `options`: those of the host. `observer` may be nullptr.
+  Service(const Options& options, const Limits& limits, OutcomeObserver* observer = nullptr)
+      : options_(options), limits_(limits), observer_(observer) {}
+  // Once, before the first `TakeRequests`. The host must outlive the service's use.
+  void Attach(const Host& host) { host_ = &host; }
+
+  // ---- for adapters. A connection must be open.
+  ConnectionId Open();
+  // Requests that have not started are dropped. Those in flight may still take effect.
+  void Close(ConnectionId id);
+  // The reference is valid until the connection is closed.
+  const Connection& connection(ConnectionId id) const { return At(id).connection; }
+  // For later requests. If the namespace is known to be in another mode than the scope requires, nothing changes, and
+  // its status is returned.
+  std::optional<Standing> Select(ConnectionId id, const Scope& scope);
+  void SetStaleReads(ConnectionId id, bool reads_stale);
+  // For a client that may be gone: the connection's waits, present and future, last at most `limit`.
+  void LimitWaits(ConnectionId id, Duration limit, MonoTime now);
+  // Requires for bounded memory: the connection is not full.
+  void Submit(ConnectionId id, Request&& request);
+  void Submit(ConnectionId id, const Request& request) { Submit(id, Request(request)); }
+  // The result of the oldest request, if it has one.
+  std::optional<Result> TakeResult(ConnectionId id);
+  // Connections in which a request has finished since the last call.
+  std::vector<ConnectionId> TakeReady();
+
+  // ---- for the driver
+  std::vector<ClientRequest> TakeRequests(Now now);
+  void Advance(Now now);
+  // Whether `TakeRequests`, `Advance` or `TakeReady` has something to do now.
+  bool HasWork() const {
+    return !startable_.empty() || engine_.has_requests() || !outcomes_.empty() || !ready_.empty();
+  }
+  // When `Advance` is due at the latest.
+  MonoTime NextWakeup() const { return std::min(engine_.NextWakeup(), parts_.waits.NextWakeup()); }
+  // Engine requests that are unanswered, or that wait to be sent again.
+  std::size_t requests_in_flight() const { return engine_.size(); }
+
+  // ---- ClientsPort
+  void Answer(RequestId request, const Outcome& outcome) override;
+  bool HasRoomFor(RequestId read) override;
+  void Expect(RequestId read, std::size_t bytes) override;
+
+ private:
+  struct Tracked {
+    Tracked(ConnectionId id, const Limits& limits) : connection(id, limits) {}
+    Connection connection;
+    bool is_startable = false;
+    bool is_ready = false;
+  };
+
+  Context ContextAt(Now now);
+  Tracked* Find(ConnectionId id) const;
+  Tracked& At(ConnectionId id) const;
+  void MarkStartable(ConnectionId id, Tracked& tracked);
+  void OnOutcome(const Context& context, const Sender& sender, const Outcome& outcome);
+  void OnWakeup(const Context& context, const Sender& sender);
+  void Finish(Ticket ticket, Result&& result) override;
+  void Defer(Ticket ticket) override;
+
+  const Options options_;
+  const Limits limits_;
+  OutcomeObserver* const observer_;
+  const Host* host_ = nullptr;
+  EngineQueue engine_;
+  SharedParts parts_;
+  ConnectionId last_connection_;
+  std::vector<std::pair<ConnectionId, std::unique_ptr<Tracked>>> connections_;  // by ID
+  std::vector<ConnectionId> startable_;
+  std::vector<ConnectionId> ready_;
+  std::vector<std::pair<Sender, Outcome>> outcomes_;  // since the last `Advance`
+  std::size_t evaluated_bytes_ = 0;                   // likewise
+};
+
+}  // namespace quorate::service

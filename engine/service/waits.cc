@@ -1,0 +1,72 @@
+#include "engine/service/waits.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::service {
+
+void Waits::ForReplicas(const Context& context, Ticket ticket, const AwaitReplicas& request,
+                        GroupId group, const Payload& token) {
+  const Raft* const raft = context.replica().group(group);
+  const Holders holders{group, token, raft == nullptr ? Index() : raft->commit(), request.count};
+  Add(context, ticket, {holders, request.timeout ? context.now.mono + *request.timeout : kNever});
+}
+
+void Waits::ForCatalogue(const Context& context, Ticket ticket, Result result) {
+  Add(context, ticket,
+      {std::move(result), context.now.mono + context.options.election_timeout_max});
+}
+
+void Waits::Add(const Context& context, Ticket ticket, Wait wait) {
+  if (TryFinish(context, ticket, wait)) return;
+  SOMETIMES(std::holds_alternative<Holders>(wait.what), "service.waited_for_replicas");
+  due_ = std::min(due_, std::max(wait.until, next_poll_));
+  waits_.emplace(ticket, std::move(wait));
+}
+
+void Waits::Shorten(ConnectionId connection, MonoTime until) {
+  for (auto wait = waits_.lower_bound({connection, 0});
+       wait != waits_.end() && wait->first.connection == connection; ++wait) {
+    wait->second.until = std::min(wait->second.until, until);
+    due_ = std::min(due_, std::max(until, next_poll_));
+  }
+}
+
+bool Waits::TryFinish(const Context& context, Ticket ticket, Wait& wait) {
+  const Replica& replica = context.replica();
+  const bool is_due = context.now.mono >= wait.until;
+  if (auto* const result = std::get_if<Result>(&wait.what)) {
+    if (!is_due && replica.group(kSystemGroup)->applied() < result->outcome.serial) return false;
+    context.Finish(ticket, std::move(*result));
+    return true;
+  }
+  const auto& wanted = std::get<Holders>(wait.what);
+  const std::size_t count = replica.HoldersOf(wanted.group, wanted.token, wanted.commit);
+  const Raft* const raft = replica.group(wanted.group);
+  const bool may_learn_more =
+      raft != nullptr && (raft->mode().mode == Mode::kEventual || raft->leads());
+  if (!is_due && may_learn_more && std::cmp_less(count, wanted.count)) return false;
+  Result result = Done();
+  result.body = Replicas{.count = count};
+  context.Finish(ticket, std::move(result));
+  return true;
+}
+
+void Waits::Poll(const Context& context) {
+  constexpr Duration kPausePerWait = Microseconds(2);
+  if (context.now.mono < next_poll_) {
+    due_ = waits_.empty() ? kNever : next_poll_;
+    return;
+  }
+  due_ = kNever;
+  for (auto wait = waits_.begin(); wait != waits_.end();) {
+    if (TryFinish(context, wait->first, wait->second)) {
+      wait = waits_.erase(wait);
+    } else {
+      due_ = std::min(due_, (wait++)->second.until);
+    }
+  }
+  next_poll_ = context.now.mono + kPausePerWait * static_cast<std::int64_t>(waits_.size());
+}
+
+}  // namespace quorate::service

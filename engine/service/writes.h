@@ -1,0 +1,88 @@
+// engine/service/writes.h — writing transactions, from batching to their results.
+//
+// Model: the transactions that start in one event-loop iteration, on any connections, share a batch and so one log entry
+//   (docs/internals/adr/0012-plain-writes-travel-together.md). A batch runs in order, and is retried as a whole, which
+//   keeps the order of each connection. If it is refused for a reason that may concern only some of its transactions, each
+//   connection's are sent again one after the other.
+// Invariants: a batch is sent again only after an outcome that says it was not applied.
+// Limits: every replica pays for the bytes that a batch carries and returns, so large batches queue for a budget of the
+//   node. One is refused as busy after the request timeout, or at once if the queue holds 16 times the budget.
+#pragma once
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "engine/service/context.h"
+#include "engine/service/legacy_write.h"
+
+namespace quorate::service {
+
+struct PendingWrite {
+  Ticket ticket;
+  std::string txn;
+  std::size_t operations = 0;
+  std::size_t values_returned = 0;
+  std::size_t expected_bytes = 0;  // of those values
+  bool is_blind = false;
+  bool is_only_puts = false;
+  bool has_range = false;
+};
+
+class Writes {
+ public:
+  // Whether `Add` would put it into the batch that the scope's previous write went into.
+  bool JoinsOpenBatch(const Context& context, const Scope& scope, const PendingWrite& write) const;
+  void Add(const Context& context, const Scope& scope, PendingWrite&& write);
+  // Sends the open batches.
+  void Flush(const Context& context);
+
+  void OnOutcome(const Context& context, Ticket batch, const Outcome& outcome);
+  void OnWakeup(const Context& context, Ticket batch);
+
+ private:
+  // Named by the ticket of its first write.
+  struct WriteBatch {
+    Scope scope;
+    std::vector<PendingWrite> writes = {};
+    std::vector<PendingWrite> queued = {};  // of a split batch: sent one at a time, from the back
+    std::size_t bytes = 0;
+    std::size_t operations = 0;
+    std::size_t values_returned = 0;
+    std::size_t expected_bytes = 0;
+    MonoTime since = {};
+    SwitchRetries retries = {};
+    // Of the attempt in flight:
+    std::size_t budget = 0;
+    std::optional<Mode> assumed_mode = {};
+    std::uint64_t started_ms = 0;
+    std::unique_ptr<LegacyWrite> legacy = {};
+
+    void Append(PendingWrite&& write);
+    // What it needs of the budget. Small batches need none, so they never wait behind large ones.
+    std::size_t Cost(const Limits& limits) const;
+  };
+
+  void Send(const Context& context, WriteBatch batch);
+  void SendNow(const Context& context, WriteBatch batch);
+  void SendWaiting(const Context& context);
+  void SendLegacy(const Context& context, WriteBatch batch);
+  void Continue(const Context& context, WriteBatch batch, LegacyWrite::Step step);
+  void OnRefused(const Context& context, WriteBatch batch, const Outcome& outcome);
+  void OnDone(const Context& context, WriteBatch batch, const Outcome& outcome);
+  void Split(const Context& context, WriteBatch batch);
+  void FinishAll(const Context& context, WriteBatch batch, const Result& result);
+  void SendNextQueued(const Context& context, const Scope& scope, std::vector<PendingWrite> queued);
+  void Sleep(const Context& context, WriteBatch batch, MonoTime until);
+  WriteBatch Take(Ticket batch);
+
+  std::vector<WriteBatch> open_;  // at most one for each scope
+  absl::btree_map<Ticket, WriteBatch> sent_;
+  std::deque<WriteBatch> waiting_;  // for the budget
+  std::size_t waiting_bytes_ = 0;
+  std::size_t used_budget_ = 0;
+};
+
+}  // namespace quorate::service

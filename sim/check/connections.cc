@@ -1,0 +1,259 @@
+#include "sim/check/connections.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorate::sim {
+namespace {
+
+using RequestForm = ConnectionRequest::Kind;
+
+// Of values, and of the keys of ranges.
+std::size_t ReturnedBytes(const service::Result& result) {
+  std::size_t bytes = 0;
+  const auto add = [&bytes](const std::vector<ReplyRow>& rows) {
+    for (const ReplyRow& row : rows) bytes += row.key.size() + row.value.value_or("").size();
+  };
+  if (const auto* const reply = std::get_if<KvReply>(&result.body)) add(reply->rows);
+  if (const auto* const txn = std::get_if<TxnResult>(&result.body)) {
+    for (const OpResult& op : txn->results) {
+      bytes += op.value.value_or("").size();
+      add(op.rows);
+    }
+  }
+  return bytes;
+}
+
+// Whether both modes serve it.
+bool SuitsEveryMode(const ConnectionRequest& request, const TxnShape& shape) {
+  if (request.required_mode || (shape.writes && !shape.is_blind)) return false;
+  if (request.kind == RequestForm::kWrite)
+    return request.count == 1 || request.count == kQuorumOfCopies.value();
+  return request.level != ConnectionRequest::Level::kLinearizable && request.span_ns == 0;
+}
+
+}  // namespace
+
+ConnectionCheck::ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
+                                 Cluster cluster)
+    : verdicts_(verdicts),
+      serial_(serial),
+      eras_(eras),
+      cluster_(std::move(cluster)),
+      ledger_(verdicts, serial, eras),
+      results_(verdicts, serial, eras, ledger_, cluster_.kv) {}
+
+void ConnectionCheck::OnSubmitted(std::uint32_t client, SubmittedRequest submitted) {
+  std::deque<SubmittedRequest>& pending = connections_[client].pending;
+  verdicts_.Expect(Check::kBufferedBytes, pending.size() < cluster_.limits.max_pipeline, [&] {
+    return absl::StrCat(Render(submitted), " is accepted after ", pending.size(),
+                        " unanswered requests");
+  });
+  const Txn txn = DecodedTxn(submitted.request.txn);
+  if (ShapeOf(txn).writes) ledger_.OnSubmitted(submitted.group, txn);
+  submitted.committed = serial_.committed(submitted.group);
+  pending.push_back(std::move(submitted));
+}
+
+void ConnectionCheck::OnClusterTime(std::uint32_t client, std::uint64_t now_ms) {
+  for (SubmittedRequest& submitted : connections_[client].pending) {
+    submitted.earliest_ms = std::min(submitted.earliest_ms, now_ms);
+    submitted.latest_ms = std::max(submitted.latest_ms, now_ms);
+  }
+}
+
+void ConnectionCheck::OnResults(std::uint32_t client, std::span<const service::Result> results,
+                                MonoTime now) {
+  Connection& connection = connections_[client];
+  if (!verdicts_.Expect(
+          Check::kConnectionAnswered, results.size() <= connection.pending.size(),
+          [&] { return absl::StrCat("c", client, " gets more results than it sent requests"); }))
+    return;
+  CheckBuffered(connection, results);
+  for (const service::Result& result : results) OnResult(connection, result, now);
+}
+
+void ConnectionCheck::OnStalled(std::uint32_t client) {
+  const std::deque<SubmittedRequest>& pending = connections_[client].pending;
+  verdicts_.Expect(Check::kConnectionAnswered, pending.empty(),
+                   [&] { return absl::StrCat(Render(pending.front()), " is never answered"); });
+}
+
+void ConnectionCheck::OnResult(Connection& connection, const service::Result& result,
+                               MonoTime now) {
+  SubmittedRequest submitted = std::move(connection.pending.front());
+  connection.pending.pop_front();
+  const RequestForm kind = submitted.request.kind;
+  if (kind == RequestForm::kWait) return CheckWait(connection, submitted, result);
+  if (kind == RequestForm::kUnwatch) {
+    connection.watched.clear();
+    connection.has_failed_watch = false;
+    return;
+  }
+  if (kind == RequestForm::kWatch) DropWatchedKeys(connection, submitted.request);
+  if (kind == RequestForm::kExecuteWatched) UseWatches(connection, submitted, result);
+  const TxnShape shape = ShapeOf(DecodedTxn(submitted.request.txn));
+  if (kind == RequestForm::kWatch) NoteWatch(connection, DecodedTxn(submitted.request.txn), result);
+  if (result.outcome.kind == OutcomeKind::kNotApplied) {
+    CheckRefusal(submitted, result, now);
+    if (shape.writes) ledger_.OnSettled(submitted.group, DecodedTxn(submitted.request.txn), {});
+  }
+  if (!result.is_done() || shape.operations == 0) return;
+  const std::optional<SerialPoint> point = results_.Locate(submitted, result);
+  if (!point) return;
+  Finished later{std::move(submitted), *point, shape.writes, std::nullopt};
+  if (!shape.has_unnamed_keys) later.keys.emplace(shape.keys.begin(), shape.keys.end());
+  for (const Finished& earlier : connection.finished) CheckOrder(earlier, later);
+  if (connection.finished.size() == kRemembered) connection.finished.pop_front();
+  connection.finished.push_back(std::move(later));
+}
+
+// ---- watches -------------------------------------------------------------------------------------------
+
+// Leaves the read of the keys that are not watched yet.
+void ConnectionCheck::DropWatchedKeys(const Connection& connection, ConnectionRequest& watch) {
+  std::set<std::string> added;
+  std::string gets;
+  for (const std::string& key : ShapeOf(DecodedTxn(watch.txn)).keys) {
+    if (!connection.watched.contains(key) && added.insert(key).second)
+      AppendOperation(GetOp{key, false}, gets);
+  }
+  watch.txn = std::move(gets);
+}
+
+void ConnectionCheck::NoteWatch(Connection& connection, const Txn& gets,
+                                const service::Result& result) {
+  const auto* const read = std::get_if<TxnResult>(&result.body);
+  if (!result.is_done() || (read != nullptr && read->status != ReplyStatus::kOk)) {
+    connection.watched.clear();
+    connection.has_failed_watch = true;
+  } else if (read != nullptr) {
+    for (const ReplyRow& row : RowsSeenBy(gets, *read)) connection.watched[row.key] = row.version;
+  }
+}
+
+void ConnectionCheck::UseWatches(Connection& connection, SubmittedRequest& submitted,
+                                 const service::Result& result) {
+  const bool has_failed = std::exchange(connection.has_failed_watch, false);
+  const bool is_refused = result.failure == service::Failure::kWatchFailed &&
+                          result.outcome.kind == OutcomeKind::kNotApplied;
+  verdicts_.Expect(Check::kWatchedKeys, is_refused == has_failed, [&] {
+    return absl::StrCat(
+        Render(submitted), " -> ", Render(result),
+        has_failed ? ", although a watch had failed" : ", although no watch had failed");
+  });
+  std::string compares;
+  for (const auto& [key, version] : std::exchange(connection.watched, {}))
+    AppendCompare({.key = key, .test = TxnCompare::Test::kVersion, .version = version}, compares);
+  submitted.has_watched_keys = !compares.empty();
+  submitted.request.txn.insert(0, compares);
+}
+
+// ---- refusals, order and waits -------------------------------------------------------------------------
+
+void ConnectionCheck::CheckRefusal(const SubmittedRequest& submitted, const service::Result& result,
+                                   MonoTime now) {
+  const ConnectionRequest& request = submitted.request;
+  const Refusal refusal = result.outcome.refusal;
+  const TxnShape shape = ShapeOf(DecodedTxn(request.txn));
+  const auto expect = [&](bool holds, const char* why) {
+    verdicts_.Expect(Check::kNoNeedlessError, holds,
+                     [&] { return absl::StrCat(Render(submitted), " -> ", Render(result), why); });
+  };
+  if (refusal == Refusal::kSwitching || (refusal == Refusal::kWrongEpoch && !request.required_mode))
+    expect(now >= submitted.timeout_at, " before the request timeout");
+  if (refusal == Refusal::kWrongMode)
+    expect(!SuitsEveryMode(request, shape), ", but both modes serve it");
+  if (refusal == Refusal::kMalformed)
+    expect(submitted.is_below_version3 && shape.has_unnamed_keys, ", but it is well-formed");
+}
+
+void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later) {
+  const auto is_shared = [&later](const std::string& key) { return later.keys->contains(key); };
+  const bool overlap = !earlier.keys || !later.keys ||
+                       std::any_of(earlier.keys->begin(), earlier.keys->end(), is_shared);
+  const bool both_read = !earlier.writes && !later.writes;
+  if (earlier.submitted.group != later.submitted.group || (!both_read && !overlap)) return;
+  const SerialPoint& a = earlier.point;
+  const SerialPoint& b = later.point;
+  // The leader acknowledges a strong write before this node has applied it.
+  if (earlier.writes && !a.is_eventual && !later.writes && !b.is_eventual &&
+      later.submitted.may_be_stale())
+    return;
+  bool is_in_order = a.position <= b.position;
+  if (a.era != b.era) {
+    is_in_order = a.era < b.era;
+  } else if (a.is_eventual && !later.writes) {
+    is_in_order = earlier.writes ? b.seen.Holds(a.dot) : b.seen.Covers(a.seen);
+  } else if (a.is_eventual && !earlier.writes) {
+    is_in_order = !a.seen.Holds(b.dot);
+  } else if (a.is_eventual) {
+    is_in_order = a.dot < b.dot ||
+                  (a.dot == b.dot && std::none_of(a.stored.begin(), a.stored.end(), is_shared));
+  }
+  verdicts_.Expect(Check::kConnectionOrder, is_in_order, [&] {
+    return absl::StrCat(Render(later.submitted), " takes effect before its connection's earlier ",
+                        Render(earlier.submitted.request));
+  });
+}
+
+bool ConnectionCheck::MayHold(NodeId node, GroupId group, const SerialPoint& write) const {
+  if (!write.is_eventual) return cluster_.holds(node, group, write.index);
+  const EraId era{group, write.era};
+  if (!eras_.IsTracked(era) || eras_.HoldsOrLost(node, era, write.dot)) return true;
+  const std::optional<Index> end = eras_.EndOf(era);
+  return end && cluster_.holds(node, group, *end);
+}
+
+void ConnectionCheck::CheckWait(const Connection& connection, const SubmittedRequest& wait,
+                                const service::Result& result) {
+  const auto* const replicas = std::get_if<service::Replicas>(&result.body);
+  std::size_t holders = 0;
+  for (std::uint32_t number = 1; number <= cluster_.nodes; ++number) {
+    const NodeId node(number);
+    const auto is_held = [&](const Finished& one) {
+      // A strong result with an odd position has changed nothing.
+      const bool has_effect = one.writes && one.point.position.first % 2 == 0;
+      return !has_effect || one.submitted.group != wait.group ||
+             MayHold(node, wait.group, one.point);
+    };
+    if (node != wait.node &&
+        std::all_of(connection.finished.begin(), connection.finished.end(), is_held))
+      ++holders;
+  }
+  verdicts_.Expect(Check::kDurableCopies, replicas != nullptr && replicas->count <= holders, [&] {
+    return absl::StrCat(Render(wait), " -> ", Render(result), ", but only ", holders,
+                        " other disks hold the connection's writes");
+  });
+}
+
+// Results that are taken at once were buffered together. A query is sent while there is space, so it may overshoot with
+// its limit and its last read, and so may the oldest request. Writes start while there is space, a limited number at a time.
+void ConnectionCheck::CheckBuffered(const Connection& connection,
+                                    std::span<const service::Result> results) {
+  for (const bool writes : {false, true}) {
+    std::size_t total = 0;
+    std::size_t largest = 0;
+    for (std::size_t i = 0; i < results.size(); ++i) {
+      const std::size_t bytes = ReturnedBytes(results[i]);
+      if (bytes == 0 || ShapeOf(DecodedTxn(connection.pending[i].request.txn)).writes != writes)
+        continue;
+      total += bytes;
+      largest = std::max(largest, bytes);
+    }
+    const std::size_t overshoot = writes ? (cluster_.limits.max_returned_values + 1) * largest
+                                         : BytesOfAQuery(cluster_.kv) + 2 * largest;
+    verdicts_.Expect(
+        Check::kBufferedBytes, total <= cluster_.limits.max_buffered_bytes + overshoot, [&] {
+          return absl::StrCat("n", connection.pending.front().node.value(), " has buffered ", total,
+                              " bytes of results of ", writes ? "writes" : "reads",
+                              " for a connection; the limit is ",
+                              cluster_.limits.max_buffered_bytes, " and the largest has ", largest);
+        });
+  }
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,330 @@
+#include "sim/check/request_results.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "sim/history/reference_model.h"
+
+namespace quorate::sim {
+namespace {
+
+using RequestLevel = ConnectionRequest::Level;
+
+// The origin under which a strong namespace's token names a log index (engine/service/consistency.h).
+constexpr OriginId kOriginOfTheLog{0};
+
+SerialPoint PointOfRevision(Revision before, Revision after, std::size_t place = 0) {
+  return {.position = {2 * after.value() + (before == after ? 1 : 0), place}};
+}
+
+bool HasRun(const TxnResult& result) {
+  return result.status == ReplyStatus::kOk || result.status == ReplyStatus::kConditionFailed;
+}
+
+// The compares may come in any order.
+bool IsSameTxn(const Txn& a, const Txn& b) {
+  const auto canonical = [](Txn txn) {
+    std::multiset<std::string> compares;
+    for (const TxnCompare& compare : std::exchange(txn.compares, {}))
+      compares.insert(EncodedTxn({.compares = {compare}, .then = {}, .otherwise = {}}));
+    return std::pair(compares, EncodedTxn(txn));
+  };
+  return canonical(a) == canonical(b);
+}
+
+TxnClock StartOf(const service::Result& result) {
+  return {result.started_ms, result.clock.offset_ms};
+}
+
+BatchWrite AsBatchWrite(const std::string& key, const std::optional<ModelRow>& row) {
+  return row ? BatchWrite{key, row->value, row->expiry_ms} : BatchWrite{key, std::nullopt};
+}
+
+}  // namespace
+
+bool SubmittedRequest::may_be_stale() const {
+  if (request.kind == ConnectionRequest::Kind::kWatch) return false;
+  if (request.kind != ConnectionRequest::Kind::kRead) return request.reads_stale;
+  return request.span_ns > 0 || request.level == RequestLevel::kLocal ||
+         (request.level == RequestLevel::kDefault && request.reads_stale);
+}
+
+bool ResultCheck::Expect(Check check, bool holds, const Case& c, const char* what) {
+  if (check == Check::kResultOfModel && c.submitted.has_watched_keys) check = Check::kWatchedKeys;
+  verdicts_.Expect(check, holds, [&] {
+    return absl::StrCat(Render(c.submitted), " -> ", Render(c.result), ": ", what);
+  });
+  return holds;
+}
+
+std::optional<SerialPoint> ResultCheck::Locate(const SubmittedRequest& submitted,
+                                               const service::Result& result) {
+  const ConnectionRequest& request = submitted.request;
+  Case c{submitted, result, DecodedTxn(request.txn), {}};
+  c.shape = ShapeOf(c.txn);
+  const bool is_command = request.kind == ConnectionRequest::Kind::kRead ||
+                          request.kind == ConnectionRequest::Kind::kWrite;
+  const bool has_body = is_command ? std::holds_alternative<KvReply>(result.body)
+                                   : std::holds_alternative<TxnResult>(result.body);
+  Token token;
+  if (!Expect(Check::kResultOfModel, has_body && Decode(result.outcome.token.bytes(), token), c,
+              "the result is malformed"))
+    return std::nullopt;
+  const bool is_eventual =
+      !result.outcome.token.empty() && eras_.IsKnown({submitted.group, token.era});
+  const Mode mode = is_eventual ? Mode::kEventual : Mode::kStrong;
+  const bool needs_strong = request.level == RequestLevel::kLinearizable || request.span_ns > 0;
+  Expect(Check::kResultOfModel,
+         request.required_mode.value_or(mode) == mode && !(needs_strong && is_eventual), c,
+         "it ran in a mode that it had excluded");
+  if (c.shape.has_relative_ttl) {
+    Expect(Check::kTtlStart,
+           submitted.earliest_ms <= result.started_ms && result.started_ms <= submitted.latest_ms,
+           c, "its TTL counts from a time outside the request");
+  }
+  if (!is_eventual) return LocateStrong(c);
+  if (!eras_.IsTracked({submitted.group, token.era})) return std::nullopt;
+  return c.shape.writes ? EventualWrite(c, token) : EventualRead(c, token);
+}
+
+// ---- strong eras ---------------------------------------------------------------------------------------
+
+std::optional<SerialPoint> ResultCheck::LocateStrong(const Case& c) {
+  const ReferenceModel* const model = serial_.model(c.submitted.group);
+  const Index serial = c.result.outcome.serial;
+  if (model == nullptr) return std::nullopt;
+  const bool is_stale = !c.shape.writes && c.submitted.may_be_stale();
+  Index floor = is_stale ? Index() : c.submitted.committed;
+  if (c.submitted.at_least)
+    floor = std::max(floor, Index(c.submitted.at_least->seen.Of(kOriginOfTheLog).value()));
+  if (!Expect(Check::kResultInRealTime, serial >= floor, c,
+              "it misses entries that it had to see") ||
+      !Expect(Check::kResultInRealTime, serial <= model->applied(), c,
+              "that index is not committed"))
+    return std::nullopt;
+  if (serial <= model->horizon() && model->horizon() != model->start()) return std::nullopt;
+  std::optional<SerialPoint> point;
+  if (!c.shape.writes) {
+    point = StrongRead(c, *model);
+  } else if (c.submitted.request.kind == ConnectionRequest::Kind::kWrite) {
+    point = StrongCommand(c);
+  } else {
+    point = StrongTxn(c, *model);
+  }
+  if (!point) return std::nullopt;
+  point->era = model->StrongEraAt(serial);
+  point->index = serial;
+  return point;
+}
+
+std::optional<SerialPoint> ResultCheck::StrongRead(const Case& c, const ReferenceModel& model) {
+  const auto* const reply = std::get_if<KvReply>(&c.result.body);
+  const Query query = reply != nullptr ? *AsQuery(c.txn) : BatchOfOne(c.submitted.request.txn);
+  const KvReply told =
+      reply != nullptr ? *reply : ReplyToBatch({std::get<TxnResult>(c.result.body)});
+  const KvReply expected = model.Answer(query, c.result.outcome.serial);
+  if (!Expect(Check::kResultOfModel, told == expected, c,
+              "the state at that index gives another result"))
+    return std::nullopt;
+  return PointOfRevision(expected.revision, expected.revision);
+}
+
+std::optional<SerialPoint> ResultCheck::StrongCommand(const Case& c) {
+  const Index serial = c.result.outcome.serial;
+  LoggedCommand* const logged =
+      serial > c.submitted.committed ? ledger_.Find(c.submitted.group, serial) : nullptr;
+  const bool is_own =
+      logged != nullptr && logged->command == AsCommand(c.txn) && logged->claimed.insert(0).second;
+  Expect(Check::kResultOfModel, is_own, c, "the entry at that index is not its own");
+  if (!is_own) return std::nullopt;
+  const auto& told = std::get<KvReply>(c.result.body);
+  KvReply expected = logged->reply;
+  if (logged->results_were_evicted && told.rows.empty()) expected.rows.clear();
+  Expect(Check::kResultOfModel, told == expected, c,
+         "the entry at that index gives another result");
+  WriteFate fate{WriteFate::Kind::kOlderCommand};
+  for (const BatchWrite& write : WritesOf(*logged)) fate.keys.push_back(write.key);
+  ledger_.OnSettled(c.submitted.group, c.txn, fate);
+  return PointOfRevision(logged->revision_before, expected.revision);
+}
+
+std::optional<SerialPoint> ResultCheck::StrongTxn(const Case& c, const ReferenceModel& model) {
+  const auto& told = std::get<TxnResult>(c.result.body);
+  std::optional<SerialPoint> point = MatchLogged(c, told);
+  if (!point && c.submitted.is_below_version3) {
+    const auto is_delete = [](const TxnOp& op) { return std::holds_alternative<DeleteOp>(op); };
+    if (c.txn.compares.empty() && c.txn.then.size() > limits_.max_batch_operations &&
+        std::all_of(c.txn.then.begin(), c.txn.then.end(), is_delete))
+      return std::nullopt;
+    if (!HasRun(told)) {  // refused by the limits of older commands
+      ledger_.OnSettled(c.submitted.group, c.txn, {});
+      return std::nullopt;
+    }
+    point = MatchOlderCommand(c, told, model);
+    if (!point) point = MatchNoEffect(c, told, model);
+  }
+  Expect(Check::kResultOfModel, point.has_value(), c, "nothing at that index gives this result");
+  return point;
+}
+
+std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResult& told) {
+  const Index serial = c.result.outcome.serial;
+  LoggedCommand* const logged = ledger_.Find(c.submitted.group, serial);
+  const auto* const transactions =
+      logged == nullptr ? nullptr : std::get_if<Transactions>(&logged->command);
+  TxnBatch batch;
+  std::vector<TxnResult> results;
+  if (transactions == nullptr || serial <= c.submitted.committed ||
+      !DecodeTxnBatch(transactions->batch, batch) ||
+      !DecodeTxnResults(logged->reply.results, results))
+    return std::nullopt;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    TxnResult expected = results[i];
+    // What is left of an evicted reply has only the revision after the whole batch.
+    if (logged->results_were_evicted && told.revision == logged->reply.revision)
+      expected.revision = told.revision;
+    if (told != expected || !IsSameTxn(batch.txns[i], c.txn)) continue;
+    const Revision before = i == 0 ? logged->revision_before : results[i - 1].revision;
+    const bool has_changed = before != results[i].revision;
+    if (has_changed && !logged->claimed.insert(i).second) continue;
+    if (c.shape.has_relative_ttl)
+      Expect(Check::kTtlStart, batch.clock.now_ms == c.result.started_ms, c,
+             "its entry has another start time");
+    ledger_.OnSettled(c.submitted.group, c.txn,
+                      {has_changed ? WriteFate::Kind::kTransaction : WriteFate::Kind::kNoEffect});
+    return PointOfRevision(before, results[i].revision);
+  }
+  return std::nullopt;
+}
+
+std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const TxnResult& told,
+                                                          const ReferenceModel& model) {
+  const Index serial = c.result.outcome.serial;
+  LoggedCommand* const logged = ledger_.Find(c.submitted.group, serial);
+  if (logged == nullptr) return std::nullopt;
+  const std::vector<BatchWrite> writes = WritesOf(*logged);
+  if (writes.empty() || serial <= c.submitted.committed) return std::nullopt;
+  const ModelRows rows = model.RowsFor(c.txn, Index(serial.value() - 1));
+  ModelTxn expected = RunReferenceTxn(
+      c.txn, rows,
+      {.clock = StartOf(c.result), .version = {model.StrongEraAt(serial), serial.value(), 0}});
+  expected.result.revision = logged->reply.revision;
+  if (told != expected.result) return std::nullopt;
+  std::set<std::size_t> own;
+  for (const auto& [key, row] : expected.writes) {
+    std::size_t i = 0;
+    while (i < writes.size() &&
+           (writes[i] != AsBatchWrite(key, row) || logged->claimed.contains(i)))
+      ++i;
+    if (i < writes.size()) own.insert(i);
+    if (i == writes.size() && (row || rows.contains(key))) return std::nullopt;
+  }
+  // A batch without conditions holds the puts of several transactions, one write for each.
+  const auto* const batch = std::get_if<Batch>(&logged->command);
+  const bool is_shared = batch != nullptr && batch->conditions.empty();
+  if (own.empty() || (!is_shared && own.size() != writes.size())) return std::nullopt;
+  WriteFate fate{WriteFate::Kind::kOlderCommand};
+  for (const std::size_t i : own) fate.keys.push_back(writes[i].key);
+  if (is_shared) fate.keys = c.shape.keys;
+  logged->claimed.insert(own.begin(), own.end());
+  ledger_.OnSettled(c.submitted.group, c.txn, fate);
+  return PointOfRevision(logged->revision_before, logged->reply.revision, *own.rbegin());
+}
+
+// A transaction that changes nothing may have been decided by its read, or by a command that was refused.
+std::optional<SerialPoint> ResultCheck::MatchNoEffect(const Case& c, const TxnResult& told,
+                                                      const ReferenceModel& model) {
+  const Index serial = c.result.outcome.serial;
+  const ModelRows rows = model.RowsFor(c.txn, serial);
+  ModelTxn expected = RunReferenceTxn(
+      c.txn, rows,
+      {.clock = StartOf(c.result), .version = {model.StrongEraAt(serial), serial.value() + 1, 0}});
+  expected.result.revision = model.RevisionAt(serial);
+  const auto changes = [&](const auto& write) {
+    return write.second || rows.contains(write.first);
+  };
+  if (told != expected.result ||
+      std::any_of(expected.writes.begin(), expected.writes.end(), changes))
+    return std::nullopt;
+  ledger_.OnSettled(c.submitted.group, c.txn, {});
+  return PointOfRevision(told.revision, told.revision);
+}
+
+// ---- eventual eras -------------------------------------------------------------------------------------
+// `Eras` checks the engine's replies in full. Here it matters that a request gets the reply that is its own.
+
+std::optional<SerialPoint> ResultCheck::EventualRead(const Case& c, const Token& token) {
+  const EraId era{c.submitted.group, token.era};
+  const auto* const reply = std::get_if<KvReply>(&c.result.body);
+  for (const ReplyRow& row :
+       reply != nullptr ? reply->rows : RowsSeenBy(c.txn, std::get<TxnResult>(c.result.body))) {
+    const Eras::Write* const merged = eras_.RowAt(era, token.seen, row.key);
+    const bool is_right = merged == nullptr
+                              ? row.version == Version{}
+                              : row.version == merged->version ||
+                                    (row.version == Version{} && merged->expiry_ms != 0);
+    Expect(Check::kEventualResult, is_right, c,
+           "a row differs from the merge of the entries that its token names");
+  }
+  if (const std::optional<Token>& at_least = c.submitted.at_least) {
+    const bool covers = at_least->era == token.era
+                            ? token.seen.Covers(eras_.StillThere(era, at_least->seen))
+                            : at_least->era < token.era;
+    Expect(Check::kResultInRealTime, covers, c, "it misses entries that it had to see");
+  }
+  return SerialPoint{.era = token.era, .is_eventual = true, .seen = token.seen};
+}
+
+std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token& token) {
+  const EraId era{c.submitted.group, token.era};
+  const auto* const told = std::get_if<TxnResult>(&c.result.body);
+  if (told != nullptr && !HasRun(*told)) {
+    ledger_.OnSettled(era.group, c.txn, {});
+    return std::nullopt;
+  }
+  const std::optional<OriginAt> dot = eras_.DotOf(era, c.submitted.node, token.seen);
+  const bool has_results = told == nullptr || told->results.size() == c.shape.operations;
+  if (!Expect(Check::kEventualResult, dot && c.shape.is_blind && has_results, c,
+              "it is no result of this write"))
+    return std::nullopt;
+  SerialPoint point{.era = token.era, .is_eventual = true, .dot = *dot};
+  for (const auto& [key, row] : RunReferenceTxn(c.txn, {}, {.clock = StartOf(c.result)}).writes) {
+    const Eras::Write* const write = eras_.WriteIn(era, *dot, key);
+    Expect(Check::kEventualResult, write != nullptr, c, "its entry lacks one of its keys");
+    if (write == nullptr) return std::nullopt;
+    if (!row || write->value != row->value) continue;
+    point.stored.insert(key);
+    if (row->expiry_ms != 0)
+      Expect(Check::kTtlStart, write->expiry_ms == row->expiry_ms, c,
+             "its entry has another expiry time");
+  }
+  ledger_.OnSettled(era.group, c.txn, {WriteFate::Kind::kEventual});
+  return point;
+}
+
+std::string Render(const service::Result& result) {
+  const Outcome& outcome = result.outcome;
+  std::string text = NameOf(outcome.kind);
+  if (outcome.refusal != Refusal::kNone) absl::StrAppend(&text, " ", NameOf(outcome.refusal));
+  if (result.failure != service::Failure::kNone)
+    absl::StrAppend(&text, " failure=", static_cast<int>(result.failure));
+  if (const auto* const txn = std::get_if<TxnResult>(&result.body))
+    absl::StrAppend(&text, " ", Render(*txn));
+  if (const auto* const reply = std::get_if<KvReply>(&result.body))
+    absl::StrAppend(&text, " ", Render(*reply));
+  if (const auto* const replicas = std::get_if<service::Replicas>(&result.body))
+    absl::StrAppend(&text, " replicas=", replicas->count);
+  if (outcome.serial != Index()) absl::StrAppend(&text, " @", outcome.serial.value());
+  Token token;
+  if (!outcome.token.empty() && Decode(outcome.token.bytes(), token))
+    absl::StrAppend(&text, " era ", token.era, " ", Render(token.seen));
+  return text;
+}
+
+std::string Render(const SubmittedRequest& submitted) {
+  return absl::StrCat("n", submitted.node.value(), " g", submitted.group.value(), ": ",
+                      Render(submitted.request));
+}
+
+}  // namespace quorate::sim

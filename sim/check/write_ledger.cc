@@ -1,0 +1,122 @@
+#include "sim/check/write_ledger.h"
+
+#include "absl/strings/str_cat.h"
+#include "engine/base/match.h"
+#include "sim/history/connection_request.h"
+#include "sim/history/reference_model.h"
+
+namespace quorate::sim {
+namespace {
+
+// The service puts the compares of watched keys in front.
+std::string WithoutCompares(Txn txn) {
+  txn.compares.clear();
+  return EncodedTxn(txn);
+}
+
+}  // namespace
+
+std::vector<BatchWrite> WritesOf(const LoggedCommand& logged) {
+  using Writes = std::vector<BatchWrite>;
+  if (logged.reply.status != ReplyStatus::kOk) return {};
+  return std::visit(Match{[](const Batch& batch) { return batch.writes; },
+                          [](const Delete& erase) {
+                            return Writes{{erase.key, std::nullopt}};
+                          },
+                          [&](const Increment& increment) {
+                            const ReplyRow& row = logged.reply.rows.front();
+                            return Writes{{increment.key, row.value, row.expiry_ms}};
+                          },
+                          [](const SetExpiry&) { return Writes(); },  // the service never sends it
+                          [](const Transactions&) { return Writes(); },
+                          [](const auto& put) {
+                            return Writes{{put.key, put.value, put.expiry_ms}};
+                          }},
+                    logged.command);
+}
+
+std::vector<WriteLedger::Content> WriteLedger::ContentsOf(GroupId group, const Txn& txn) {
+  const std::string operations = WithoutCompares(txn);
+  const TxnShape shape = ShapeOf(DecodedTxn(operations));
+  std::vector<Content> contents{{group, Form::kTransaction, operations, ""}};
+  for (const std::string& key : shape.keys) contents.emplace_back(group, Form::kKey, key, "");
+  for (const auto& [key, value] : shape.puts)
+    contents.emplace_back(group, Form::kValue, key, value);
+  return contents;
+}
+
+void WriteLedger::OnSubmitted(GroupId group, const Txn& txn) {
+  for (const Content& content : ContentsOf(group, txn)) ++accounts_[content].permits;
+}
+
+void WriteLedger::OnCommitted(GroupId group, Index index, const Entry& entry) {
+  const ReferenceModel* const model = accounts_.empty() ? nullptr : serial_.model(group);
+  const EntryEffect* const effect = model == nullptr ? nullptr : model->EffectAt(index);
+  if (effect == nullptr) return;
+  if (LoggedCommand* const first = Find(group, effect->took_effect))
+    first->results_were_evicted |= effect->without_rows;
+  Envelope envelope;
+  if (effect->kind != EntryEffect::Kind::kApplied || !DecodeEnvelope(entry, envelope)) return;
+  const LoggedCommand& logged = logged_[{group, index}] = {
+      *DecodeCommand(envelope.command), effect->reply, model->RevisionAt(Index(index.value() - 1))};
+  if (serial_.WasInvoked(group, effect->command)) return;  // not by a connection client
+  for (const BatchWrite& write : WritesOf(logged)) AddEffect({group, Form::kKey, write.key, ""});
+  const auto* const transactions = std::get_if<Transactions>(&logged.command);
+  TxnBatch batch;
+  std::vector<TxnResult> results;
+  if (transactions == nullptr || !DecodeTxnBatch(transactions->batch, batch) ||
+      !DecodeTxnResults(logged.reply.results, results))
+    return;
+  Revision revision = logged.revision_before;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    if (std::exchange(revision, results[i].revision) != results[i].revision)
+      AddEffect({group, Form::kTransaction, WithoutCompares(batch.txns[i]), ""});
+  }
+}
+
+void WriteLedger::OnSettled(GroupId group, const Txn& txn, const WriteFate& fate) {
+  std::multiset<std::string> written(fate.keys.begin(), fate.keys.end());
+  for (const Content& content : ContentsOf(group, txn)) {
+    const Form form = std::get<Form>(content);
+    const bool is_used =
+        (form == Form::kTransaction && fate.kind == WriteFate::Kind::kTransaction) ||
+        (form == Form::kValue && fate.kind == WriteFate::Kind::kEventual) ||
+        (form == Form::kKey && !written.extract(std::get<2>(content)).empty());
+    Account& account = accounts_[content];
+    if (!is_used) --account.permits;
+    CheckAccount(content, account);
+  }
+}
+
+void WriteLedger::OnEnd() {
+  for (const auto& [content, account] : accounts_) CheckAccount(content, account);
+}
+
+LoggedCommand* WriteLedger::Find(GroupId group, Index index) {
+  const auto found = logged_.find({group, index});
+  return found == logged_.end() ? nullptr : &found->second;
+}
+
+void WriteLedger::AddEffect(const Content& content) {
+  Account& account = accounts_[content];
+  ++account.effects;
+  CheckAccount(content, account);
+}
+
+void WriteLedger::CheckAccount(const Content& content, const Account& account) {
+  const GroupId group = std::get<GroupId>(content);
+  const Form form = std::get<Form>(content);
+  const std::string& name = std::get<2>(content);
+  const std::string& value = std::get<3>(content);
+  const std::size_t effects =
+      form == Form::kValue ? eras_.EntriesThatPut(group, name, value) : account.effects;
+  verdicts_.Expect(Check::kAppliedAtMostOnce, effects <= account.permits, [&] {
+    std::string what = absl::StrCat("a write of ", RenderBytes(name));
+    if (form == Form::kTransaction) what = Render(DecodedTxn(name));
+    if (form == Form::kValue) absl::StrAppend(&what, " to ", RenderBytes(value));
+    return absl::StrCat("g", group.value(), ": ", what, " took effect ", effects,
+                        " times, but only ", account.permits, " requests can account for it");
+  });
+}
+
+}  // namespace quorate::sim

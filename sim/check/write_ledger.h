@@ -1,0 +1,79 @@
+// sim/check/write_ledger.h — every effect of a connection's write has one request behind it.
+//
+// Model: bookkeeping by content, since equal requests cannot be told apart in a log. A submitted write permits one effect
+//   in each form that it can take: as a logged transaction, as writes to its keys by an older command, and as values in
+//   an eventual era's entries. Its result withdraws the permits that it has not used; an unknown outcome withdraws none.
+// Reported ids: CONN-3 more effects than permits.
+// Cost: O(log n) a key; the commands that were logged are kept.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "sim/check/eras.h"
+#include "sim/check/violation.h"
+#include "sim/history/reference_txn.h"
+#include "sim/history/serial_check.h"
+
+namespace quorate::sim {
+
+// A command that a strong era has applied, with the reference model's reply.
+struct LoggedCommand {
+  Command command;
+  KvReply reply;
+  Revision revision_before;
+  bool results_were_evicted = false;  // a retry was answered without them
+  // The transactions, or else the writes, that results have been matched with.
+  std::set<std::size_t> claimed = {};
+};
+
+// What an older command has written; empty if it was refused.
+std::vector<BatchWrite> WritesOf(const LoggedCommand& logged);
+
+// What a write's result says became of it.
+struct WriteFate {
+  enum class Kind : std::uint8_t { kNoEffect, kTransaction, kOlderCommand, kEventual };
+  Kind kind = Kind::kNoEffect;
+  std::vector<std::string> keys = {};  // that the older command wrote for it, with repetitions
+};
+
+class WriteLedger {
+ public:
+  WriteLedger(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras)
+      : verdicts_(verdicts), serial_(serial), eras_(eras) {}
+
+  void OnSubmitted(GroupId group, const Txn& txn);
+  // After the serial-point check was told.
+  void OnCommitted(GroupId group, Index index, const Entry& entry);
+  void OnSettled(GroupId group, const Txn& txn, const WriteFate& fate);
+  void OnEnd();
+
+  // nullptr: no command was applied there since the first write was submitted.
+  LoggedCommand* Find(GroupId group, Index index);
+
+ private:
+  enum class Form : std::uint8_t { kTransaction, kKey, kValue };
+  // The transaction without its compares; the key; or the key and the value.
+  using Content = std::tuple<GroupId, Form, std::string, std::string>;
+  struct Account {
+    std::size_t permits = 0;
+    std::size_t effects = 0;  // eventual ones are counted by `Eras`
+  };
+
+  static std::vector<Content> ContentsOf(GroupId group, const Txn& txn);
+  void AddEffect(const Content& content);
+  void CheckAccount(const Content& content, const Account& account);
+
+  Verdicts& verdicts_;
+  const SerialChecker& serial_;
+  const Eras& eras_;
+  std::map<Content, Account> accounts_;
+  std::map<std::pair<GroupId, Index>, LoggedCommand> logged_;
+};
+
+}  // namespace quorate::sim

@@ -1,0 +1,53 @@
+// sim/history/connection_request.h — a request of a connection client, as scripts and checkers see it.
+//
+// Model: one shape for all requests of engine/service/request.h that connection clients send. Keys and values are always
+//   an encoded transaction, so nothing that handles requests has to know the individual operations.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "engine/kv/txn.h"
+#include "engine/mode/mode.h"
+
+namespace quorate::sim {
+
+struct ConnectionRequest {
+  enum class Kind : std::uint8_t {
+    kExecute,
+    kExecuteWatched,  // as EXEC: it uses the connection's watches
+    kWatch,           // the keys that `txn` names
+    kUnwatch,
+    kWait,   // for `count` replicas, at most `span_ns` unless that is 0
+    kRead,   // `txn` is one get or range; `span_ns` is the maximum lag
+    kWrite,  // `txn` is one put without a TTL, delete or increment; `count` is the copies
+  };
+  enum class Level : std::uint8_t { kDefault, kLinearizable, kQuorum, kLocal };
+
+  Kind kind = Kind::kExecute;
+  std::string txn = {};
+  // The connection's settings:
+  bool reads_stale = false;
+  std::optional<Mode> required_mode = {};
+  // Of kRead:
+  Level level = Level::kDefault;
+  bool at_least = false;  // it carries the token of the client's last kRead in the namespace
+  std::int64_t count = 0;
+  std::int64_t span_ns = 0;
+  friend bool operator==(const ConnectionRequest&, const ConnectionRequest&) = default;
+};
+
+// Requires: `bytes` is an encoded transaction, and outlives the result.
+Txn DecodedTxn(std::string_view bytes);
+std::string EncodedTxn(const Txn& txn);
+// A batch of this transaction alone.
+Transactions BatchOfOne(std::string_view txn);
+
+// What a kRead or a kWrite sends; nullopt: the transaction has no such form.
+std::optional<Query> AsQuery(const Txn& txn);
+std::optional<Command> AsCommand(const Txn& txn);
+
+const char* NameOf(ConnectionRequest::Kind kind);
+std::string Render(const ConnectionRequest& request);
+
+}  // namespace quorate::sim

@@ -1,0 +1,309 @@
+#include "sim/history/reference_txn.h"
+
+#include <algorithm>
+#include <compare>
+#include <span>
+#include <type_traits>
+
+#include "sim/history/evidence.h"
+
+namespace quorate::sim {
+namespace {
+
+// Multiples of a transaction's byte limit, from txn_evaluator.h.
+constexpr std::size_t kLookupBudget = 8;
+constexpr std::size_t kReplyBudget = 2;
+constexpr std::int64_t kMaxInteger = std::numeric_limits<std::int64_t>::max();
+constexpr std::int64_t kMinInteger = std::numeric_limits<std::int64_t>::min();
+
+struct ShapeBuilder {
+  TxnShape shape;
+
+  template <class Field>
+  void operator()(const char* /*name*/, const Field& field, [[maybe_unused]] FieldRole role) {
+    if constexpr (std::is_same_v<Field, std::string_view>) {
+      SizeLimits& sizes = shape.sizes;
+      sizes.max_batch_bytes += field.size();
+      if (role == FieldRole::kValue)
+        sizes.max_value_bytes = std::max(sizes.max_value_bytes, field.size());
+      if (role != FieldRole::kKey) return;
+      sizes.max_key_bytes = std::max(sizes.max_key_bytes, field.size());
+      shape.keys.emplace_back(field);
+    } else if constexpr (std::is_same_v<Field, Ttl>) {
+      shape.has_relative_ttl |= field.kind == Ttl::Kind::kRelative;
+      shape.sets_expiry |= field.kind == Ttl::Kind::kRelative || field.kind == Ttl::Kind::kUnixTime;
+    }
+  }
+
+  template <class Op>
+  void Add(const Op& op) {
+    const std::size_t keys_before = shape.keys.size();
+    Op::Fields(op, *this);
+    shape.has_unnamed_keys |= shape.keys.size() == keys_before;
+    shape.writes |= Op::kClass != OpClass::kRead;
+    shape.is_blind &= Op::kClass == OpClass::kBlindWrite;
+    if constexpr (std::is_same_v<Op, PutOp>) shape.puts.emplace_back(op.key, op.value);
+    if constexpr (std::is_same_v<Op, DeleteRangeOp>)
+      shape.deleted_ranges.emplace_back(op.from, op.to);
+  }
+};
+
+std::span<const TxnOp> BranchOf(const Txn& txn, ReplyStatus status) {
+  if (status == ReplyStatus::kOk) return txn.then;
+  return txn.otherwise;
+}
+
+bool SumOverflows(std::int64_t a, std::int64_t b) {
+  return b > 0 ? a > kMaxInteger - b : a < kMinInteger - b;
+}
+
+bool Satisfies(std::strong_ordering order, TxnCompare::Relation relation) {
+  using enum TxnCompare::Relation;
+  if (std::is_eq(order)) return relation == kEqual;
+  return relation == kNotEqual || relation == (std::is_lt(order) ? kLess : kGreater);
+}
+
+// Changes its copy of the rows as it runs. A row that it has written has version {}.
+class ReferenceRun {
+ public:
+  ReferenceRun(ModelRows rows, const TxnRules& rules) : rows_(std::move(rows)), rules_(rules) {}
+
+  ModelTxn Run(const Txn& txn) && {
+    for (const TxnCompare& compare : txn.compares) {
+      if (IsTrue(compare)) continue;
+      done_.result.status = ReplyStatus::kConditionFailed;
+      break;
+    }
+    for (const TxnOp& op : BranchOf(txn, done_.result.status)) {
+      OpResult result{.status = OpStatus::kSkipped};
+      if (skipped_ == 0) {
+        result = std::visit([this](const auto& one) { return Do(one); }, op);
+      } else {
+        --skipped_;
+      }
+      done_.result.results.push_back(std::move(result));
+    }
+    const SizeLimits& sizes = rules_.sizes;
+    if (longest_value_ > sizes.max_value_bytes || visits_ > sizes.max_batch_operations ||
+        done_.bytes_looked_up > kLookupBudget * sizes.max_batch_bytes ||
+        rules_.bytes_returned + done_.bytes_returned > kReplyBudget * sizes.max_batch_bytes)
+      return {.result = {.status = ReplyStatus::kTooBig}, .bytes_looked_up = done_.bytes_looked_up};
+    return std::move(done_);
+  }
+
+ private:
+  OpResult Do(const GetOp& op) {
+    const ModelRow* const row = LookUp(op.key);
+    if (row == nullptr) return {.status = OpStatus::kNotFound};
+    OpResult result{
+        .number = std::ssize(row->value), .version = row->version, .expiry_ms = row->expiry_ms};
+    if (op.with_value) {
+      result.value = row->value;
+      done_.bytes_returned += row->value.size();
+    }
+    return result;
+  }
+
+  OpResult Do(const RangeOp& op) {
+    OpResult result;
+    std::size_t page_bytes = 0;
+    for (const std::string& key : KeysBetween(op.from, op.to)) {
+      const std::size_t count = result.rows.size();
+      if (count > 0 && (count == op.limit || count >= rules_.max_range_rows ||
+                        page_bytes >= rules_.max_range_bytes)) {
+        result.value = key;
+        done_.bytes_returned += key.size();
+        break;
+      }
+      ++visits_;
+      const ModelRow& row = *LookUp(key);
+      page_bytes += key.size() + row.value.size();
+      result.rows.push_back({key, row.version, row.value, row.expiry_ms});
+    }
+    done_.bytes_returned += page_bytes;
+    return result;
+  }
+
+  OpResult Do(const CountOp& /*op*/) const {
+    return {.number = static_cast<std::int64_t>(rules_.stored_keys)};
+  }
+
+  OpResult Do(const GuardOp& op) {
+    if (IsTrue(op.compare)) return {};
+    skipped_ = op.skip;
+    return {.status = OpStatus::kConditionFailed};
+  }
+
+  OpResult Do(const PutOp& op) {
+    StoreWithTtl(op.key, std::string(op.value), op.ttl, LookUp(op.key));
+    return {};
+  }
+
+  OpResult Do(const DeleteOp& op) {
+    const bool is_present = LookUp(op.key) != nullptr;
+    Remove(op.key);
+    return {.status = is_present ? OpStatus::kOk : OpStatus::kNotFound};
+  }
+
+  OpResult Do(const DeleteRangeOp& op) {
+    const std::vector<std::string> keys = KeysBetween(op.from, op.to);
+    visits_ += keys.size();
+    for (const std::string& key : keys) Do(DeleteOp{key});
+    return {.number = std::ssize(keys)};
+  }
+
+  OpResult Do(const IncrementOp& op) {
+    const ModelRow* const row = LookUp(op.key);
+    const std::optional<std::int64_t> number = NumberIn(row == nullptr ? "0" : row->value);
+    if (!number) return {.status = OpStatus::kNotANumber};
+    if (SumOverflows(*number, op.by)) return {.status = OpStatus::kOverflow};
+    Update(op.key, std::to_string(*number + op.by), row);
+    return {.number = *number + op.by};
+  }
+
+  OpResult Do(const AppendOp& op) {
+    const ModelRow* const row = LookUp(op.key);
+    const std::string value = (row == nullptr ? "" : row->value) + std::string(op.suffix);
+    Update(op.key, value, row);
+    return {.number = std::ssize(value)};
+  }
+
+  OpResult Do(const ExpireOp& op) {
+    const ModelRow* const row = LookUp(op.key);
+    if (row == nullptr) return {.status = OpStatus::kNotFound};
+    const auto is_before = [](std::uint64_t a, std::uint64_t b) {
+      return a != 0 && (b == 0 || a < b);
+    };
+    const std::uint64_t has = row->expiry_ms;
+    const std::uint64_t gets = ExpiryFor(op.ttl, row);
+    const bool is_allowed = (!op.if_persistent || has == 0) && (!op.if_expiring || has != 0) &&
+                            (!op.if_later || is_before(has, gets)) &&
+                            (!op.if_earlier || is_before(gets, has));
+    if (!is_allowed) return {.status = OpStatus::kConditionFailed};
+    StoreWithTtl(op.key, row->value, op.ttl, row);
+    return {};
+  }
+
+  bool IsTrue(const TxnCompare& compare) {
+    const ModelRow* const row = LookUp(compare.key);
+    if (compare.test == TxnCompare::Test::kAbsent) return row == nullptr;
+    if (compare.test == TxnCompare::Test::kPresent) return row != nullptr;
+    if (compare.test == TxnCompare::Test::kValue)
+      return row != nullptr && Satisfies(row->value.compare(compare.value) <=> 0, compare.relation);
+    Version version;
+    if (row != nullptr) version = IsWritten(compare.key) ? rules_.version : row->version;
+    return Satisfies(version <=> compare.version, compare.relation);
+  }
+
+  std::uint64_t ExpiryFor(const Ttl& ttl, const ModelRow* row) const {
+    if (ttl.kind == Ttl::Kind::kNone) return 0;
+    if (ttl.kind == Ttl::Kind::kKeep) return row == nullptr ? 0 : row->expiry_ms;
+    const std::int64_t start = ttl.kind == Ttl::Kind::kUnixTime
+                                   ? rules_.clock.offset_ms
+                                   : static_cast<std::int64_t>(rules_.clock.now_ms);
+    if (SumOverflows(start, ttl.ms)) return ttl.ms > 0 ? kMaxInteger : 1;
+    return start + ttl.ms < 1 ? 1 : static_cast<std::uint64_t>(start + ttl.ms);
+  }
+
+  void StoreWithTtl(std::string_view key, std::string value, const Ttl& ttl, const ModelRow* row) {
+    const std::uint64_t expiry_ms = ExpiryFor(ttl, row);
+    if (ttl.kind != Ttl::Kind::kKeep && expiry_ms != 0 && expiry_ms <= rules_.clock.now_ms)
+      return Remove(key);
+    Store(key, std::move(value), expiry_ms);
+  }
+  void Update(std::string_view key, std::string value, const ModelRow* row) {
+    longest_value_ = std::max(longest_value_, value.size());
+    Store(key, std::move(value), row == nullptr ? 0 : row->expiry_ms);
+  }
+  void Store(std::string_view key, std::string value, std::uint64_t expiry_ms) {
+    done_.writes[std::string(key)] = ModelRow{value, rules_.version, expiry_ms};
+    rows_[std::string(key)] = {std::move(value), Version{}, expiry_ms};
+  }
+  void Remove(std::string_view key) {
+    done_.writes[std::string(key)] = std::nullopt;
+    rows_.erase(std::string(key));
+  }
+
+  bool IsWritten(std::string_view key) const { return done_.writes.contains(std::string(key)); }
+  const ModelRow* LookUp(std::string_view key) {
+    const auto row = rows_.find(key);
+    if (row == rows_.end()) return nullptr;
+    if (!IsWritten(key)) done_.bytes_looked_up += row->second.value.size();
+    return &row->second;
+  }
+  std::vector<std::string> KeysBetween(std::string_view from, std::string_view to) const {
+    std::vector<std::string> keys;
+    for (const auto& [key, row] : rows_) {
+      if (key >= from && (to.empty() || key < to)) keys.push_back(key);
+    }
+    return keys;
+  }
+
+  ModelRows rows_;
+  const TxnRules& rules_;
+  ModelTxn done_;
+  std::uint64_t skipped_ = 0;  // operations still to skip
+  std::size_t longest_value_ = 0;
+  std::size_t visits_ = 0;
+};
+
+}  // namespace
+
+bool TxnShape::Fits(const SizeLimits& limits) const {
+  return sizes.max_key_bytes <= limits.max_key_bytes &&
+         sizes.max_value_bytes <= limits.max_value_bytes &&
+         sizes.max_batch_operations <= limits.max_batch_operations &&
+         sizes.max_batch_bytes <= limits.max_batch_bytes;
+}
+
+TxnShape ShapeOf(const Txn& txn) {
+  ShapeBuilder builder;
+  const auto add = [&builder](const auto& op) { builder.Add(op); };
+  for (const TxnCompare& compare : txn.compares) TxnCompare::Fields(compare, builder);
+  for (const TxnOp& op : txn.then) std::visit(add, op);
+  for (const TxnOp& op : txn.otherwise) std::visit(add, op);
+  TxnShape& shape = builder.shape;
+  shape.operations = txn.compares.size() + txn.then.size() + txn.otherwise.size();
+  shape.sizes.max_batch_operations = shape.operations;
+  shape.is_blind &= shape.operations == txn.then.size();
+  return std::move(shape);
+}
+
+ModelTxn RunReferenceTxn(const Txn& txn, ModelRows rows, const TxnRules& rules) {
+  if (!ShapeOf(txn).Fits(rules.sizes)) return {.result = {.status = ReplyStatus::kTooBig}};
+  return ReferenceRun(std::move(rows), rules).Run(txn);
+}
+
+KvReply ReplyToBatch(const std::vector<TxnResult>& results) {
+  KvReply reply;
+  reply.revision = results.back().revision;
+  for (const TxnResult& result : results) {
+    if (result.status != ReplyStatus::kOk) reply.status = ReplyStatus::kConditionFailed;
+    AppendResult(result, reply.results);
+  }
+  return reply;
+}
+
+std::vector<ReplyRow> RowsSeenBy(const Txn& txn, const TxnResult& result) {
+  const std::span<const TxnOp> ops = BranchOf(txn, result.status);
+  std::vector<ReplyRow> rows;
+  for (std::size_t i = 0; i < std::min(ops.size(), result.results.size()); ++i) {
+    const OpResult& one = result.results[i];
+    const auto* const get = std::get_if<GetOp>(&ops[i]);
+    if (get != nullptr && one.status != OpStatus::kSkipped)
+      rows.push_back({std::string(get->key), one.version, one.value, one.expiry_ms});
+    rows.insert(rows.end(), one.rows.begin(), one.rows.end());
+  }
+  return rows;
+}
+
+std::optional<std::uint64_t> CountSeenBy(const Txn& txn, const TxnResult& result) {
+  const std::span<const TxnOp> ops = BranchOf(txn, result.status);
+  for (std::size_t i = 0; i < std::min(ops.size(), result.results.size()); ++i) {
+    if (std::holds_alternative<CountOp>(ops[i]) && result.results[i].status == OpStatus::kOk)
+      return static_cast<std::uint64_t>(result.results[i].number);
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::sim

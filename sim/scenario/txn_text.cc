@@ -1,0 +1,184 @@
+#include "sim/scenario/txn_text.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <concepts>
+#include <set>
+#include <type_traits>
+#include <vector>
+
+#include "sim/history/connection_request.h"
+#include "sim/scenario/script_text.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+// In the order of the enumerators. Stored: do not rename.
+constexpr std::array<std::string_view, 4> WordsOf(TxnCompare::Test /*test*/) {
+  return {"absent", "present", "version", "value"};
+}
+constexpr std::array<std::string_view, 4> WordsOf(TxnCompare::Relation /*relation*/) {
+  return {"equal", "not_equal", "less", "greater"};
+}
+constexpr std::array<std::string_view, 4> WordsOf(Ttl::Kind /*kind*/) {
+  return {"none", "keep", "relative", "unix_time"};
+}
+
+template <class T>
+concept NamedByWord = requires(T value) {
+  WordsOf(value);
+};
+
+// Collects each field as a member of an object.
+struct TxnFieldWriter {
+  std::vector<std::string> members;
+
+  static std::string Text(std::string_view bytes) { return QuoteJson(bytes); }
+  static std::string Text(bool flag) { return flag ? "true" : "false"; }
+  static std::string Text(std::integral auto number) { return std::to_string(number); }
+  static std::string Text(NamedByWord auto value) {
+    return QuoteJson(WordsOf(value)[static_cast<std::size_t>(value)]);
+  }
+  static std::string Text(const Version& version) {
+    return Cat("[", version.era, ", ", version.ord, ", ", version.origin, "]");
+  }
+  static std::string Text(const Ttl& ttl) { return Cat("[", Text(ttl.kind), ", ", ttl.ms, "]"); }
+  void operator()(const char* name, const auto& field, FieldRole /*role*/) {
+    members.push_back(Cat("\"", name, "\": ", Text(field)));
+  }
+};
+
+std::string JoinedBetween(const char* open, const std::vector<std::string>& items,
+                          const char* close) {
+  std::string text;
+  for (const std::string& item : items) text += Cat(text.empty() ? "" : ", ", item);
+  return Cat(open, text, close);
+}
+
+template <class Item>
+std::string WriteTxnItem(const Item& item) {
+  TxnFieldWriter written;
+  TxnFieldWriter defaults;
+  const Item usual{};
+  Item::Fields(item, written);
+  Item::Fields(usual, defaults);
+  std::vector<std::string> members;
+  if constexpr (requires { Item::kName; }) members.push_back(Cat("\"op\": \"", Item::kName, "\""));
+  for (std::size_t i = 0; i < written.members.size(); ++i) {
+    if (written.members[i] != defaults.members[i]) members.push_back(written.members[i]);
+  }
+  return JoinedBetween("{", members, "}");
+}
+
+std::string WriteTxnItem(const TxnOp& op) {
+  return std::visit([](const auto& one) { return WriteTxnItem(one); }, op);
+}
+
+// Strings point into the JSON.
+struct TxnFieldReader {
+  const std::string& path;
+  const Json& object;
+  std::set<std::string_view> names = {};
+  absl::Status status = {};
+
+  static bool Read(const Json& json, std::string_view& bytes) {
+    bytes = json.text;
+    return json.kind == JsonKind::kText;
+  }
+  static bool Read(const Json& json, bool& flag) {
+    flag = json.flag;
+    return json.kind == JsonKind::kBool;
+  }
+  static bool Read(const Json& json, std::integral auto& number) {
+    const char* const end = json.text.data() + json.text.size();
+    const std::from_chars_result parsed = std::from_chars(json.text.data(), end, number);
+    return json.kind == JsonKind::kNumber && parsed.ec == std::errc() && parsed.ptr == end;
+  }
+  template <NamedByWord Enum>
+  static bool Read(const Json& json, Enum& value) {
+    const auto words = WordsOf(value);
+    const auto place = std::find(words.begin(), words.end(), json.text) - words.begin();
+    if (place == std::ssize(words)) return false;
+    value = static_cast<Enum>(place);
+    return true;
+  }
+  static bool Read(const Json& json, Version& version) {
+    return json.items.size() == 3 && Read(json.items[0], version.era) &&
+           Read(json.items[1], version.ord) && Read(json.items[2], version.origin);
+  }
+  static bool Read(const Json& json, Ttl& ttl) {
+    return json.items.size() == 2 && Read(json.items[0], ttl.kind) && Read(json.items[1], ttl.ms);
+  }
+  void operator()(const char* name, auto& field, FieldRole /*role*/) {
+    names.insert(name);
+    const Json* const json = object.Find(name);
+    if (json != nullptr && !Read(*json, field))
+      status.Update(
+          Complaint(Under(path, name), Cat("must have the form of ", TxnFieldWriter::Text(field))));
+  }
+};
+
+template <class Item>
+absl::Status ReadTxnItem(const std::string& path, const Json& json, Item& item) {
+  if (json.kind != JsonKind::kObject) return Complaint(path, "must be an object");
+  TxnFieldReader reader{path, json};
+  if constexpr (requires { Item::kName; }) reader.names.insert("op");
+  Item::Fields(item, reader);
+  for (const JsonMember& member : json.members) {
+    if (!reader.names.contains(member.key))
+      return Complaint(Under(path, member.key), "unknown key");
+  }
+  return reader.status;
+}
+
+template <std::size_t kIndex = 0>
+absl::Status ReadTxnOperation(const std::string& path, const Json& json, TxnOp& op) {
+  if constexpr (kIndex == std::variant_size_v<TxnOp>) {
+    return Complaint(Under(path, "op"), "must name an operation of a transaction");
+  } else {
+    const Json* const name = json.Find("op");
+    if (name == nullptr || name->text != std::variant_alternative_t<kIndex, TxnOp>::kName)
+      return ReadTxnOperation<kIndex + 1>(path, json, op);
+    return ReadTxnItem(path, json, op.emplace<kIndex>());
+  }
+}
+
+}  // namespace
+
+std::string WriteTxn(std::string_view encoded) {
+  std::vector<std::string> members;
+  const auto add = [&members](const char* name, const auto& list) {
+    std::vector<std::string> items;
+    items.reserve(list.size());
+    for (const auto& item : list) items.push_back(WriteTxnItem(item));
+    if (!items.empty()) members.push_back(Cat("\"", name, "\": ", JoinedBetween("[", items, "]")));
+  };
+  const Txn txn = DecodedTxn(encoded);
+  add("if", txn.compares);
+  add("then", txn.then);
+  add("else", txn.otherwise);
+  return JoinedBetween("{", members, "}");
+}
+
+absl::StatusOr<std::string> ReadTxn(const std::string& path, const Json& json) {
+  if (json.kind != JsonKind::kObject) return Complaint(path, "must be an object");
+  Txn txn;
+  for (const auto& [key, list] : json.members) {
+    const std::string at = Under(path, key);
+    if (key != "if" && key != "then" && key != "else") return Complaint(at, "unknown key");
+    if (list.kind != JsonKind::kArray) return Complaint(at, "must be a list");
+    for (std::size_t i = 0; i < list.items.size(); ++i) {
+      const absl::Status status =
+          key == "if" ? ReadTxnItem(Under(at, i), list.items[i], txn.compares.emplace_back())
+                      : ReadTxnOperation(
+                            Under(at, i), list.items[i],
+                            key == "then" ? txn.then.emplace_back() : txn.otherwise.emplace_back());
+      if (!status.ok()) return status;
+    }
+  }
+  return EncodedTxn(txn);
+}
+
+}  // namespace quorate::sim

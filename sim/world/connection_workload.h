@@ -1,0 +1,70 @@
+// sim/world/connection_workload.h — what one connection client does next.
+//
+// Model: the transactions that the Redis adapter builds for its commands, and general ones. Keys are "s…", and "t…" for
+//   counters; plain clients use others, so that their histories can still be checked key by key. Values are unique.
+// Invariants: the choices of one client depend on no other client's.
+// Units: virtual nanoseconds.
+#pragma once
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sim/scenario/config.h"
+#include "sim/world/choice.h"
+
+namespace quorate::sim {
+
+class ConnectionWorkload {
+ public:
+  // `nth` keys its choices; `client` is its number in traces and scripts.
+  ConnectionWorkload(const RunConfig& config, std::uint64_t seed, std::int64_t nth,
+                     std::uint32_t client);
+
+  std::int64_t NextTurnAfter(std::int64_t now_ns);
+  // Its next requests are for a new connection.
+  void OnDisconnected();
+  // At least one step.
+  std::vector<ScriptedOperation> Turn(std::int64_t now_ns, WallTime date);
+
+ private:
+  void ChangeScope();
+  ConnectionRequest NextRequest();
+  void AddCommand(ConnectionOp op, TxnOps& ops);
+  void AddGetAndWrite(TxnOps& ops);
+  Txn GeneralTxn();
+  ConnectionRequest ReadWithOptions();
+  ConnectionRequest WriteWithOptions();
+
+  // The views are valid until the next request.
+  std::string_view Keep(std::string text) { return texts_.emplace_back(std::move(text)); }
+  std::string_view Key(char prefix = 's');
+  std::string_view CounterKey() { return Key(OneIn(12) ? 's' : 't'); }
+  std::string_view Value(std::string_view key);
+  std::int64_t KeyCount();
+  Ttl ExpiringTtl();
+  PutOp PutOf(std::string_view key);
+  ExpireOp ExpireOf(std::string_view key);
+  TxnCompare CompareOf(std::string_view key);
+  RangeOp KeyRange();
+  bool OneIn(std::uint64_t n) { return detail_.Below(n) == 0; }
+
+  const RunConfig& config_;
+  const ConnectionsConfig& own_;
+  const std::uint32_t client_;
+  const SkewTable keys_;
+  Choice gap_, step_, kind_, detail_;
+  NodeId node_;
+  std::size_t name_space_ = 0;
+  bool reads_stale_ = false;
+  std::optional<Mode> required_mode_;
+  bool is_watching_ = false;
+  WallTime date_;
+  std::uint64_t values_ = 0;
+  std::map<std::string, std::string, std::less<>> last_put_;  // by key, in any namespace
+  std::deque<std::string> texts_;
+};
+
+}  // namespace quorate::sim

@@ -1,0 +1,172 @@
+// The general transaction, applied by a state machine.
+#include <gtest/gtest.h>
+
+#include "absl/strings/escaping.h"
+#include "engine/kv/txn.h"
+#include "tests/engine/kv_testing.h"
+
+namespace quorate::kv_txn_test {
+namespace {
+
+using S = ReplyStatus;
+using Condition = TxnCompare::Test;
+using Relation = TxnCompare::Relation;
+
+constexpr TxnClock kClock{.now_ms = 1000, .offset_ms = 7};
+
+std::string TxnOf(const std::vector<TxnOp>& then, const std::vector<TxnCompare>& compares = {},
+                  const std::vector<TxnOp>& otherwise = {}) {
+  std::string txn;
+  for (const TxnCompare& compare : compares) AppendCompare(compare, txn);
+  for (const TxnOp& op : then) AppendOperation(op, txn);
+  if (!otherwise.empty()) AppendElse(txn);
+  for (const TxnOp& op : otherwise) AppendOperation(op, txn);
+  return txn;
+}
+
+Transactions BatchOf(const std::vector<std::string>& txns) {
+  Transactions transactions;
+  AppendClock(kClock, transactions.batch);
+  for (const std::string& txn : txns) AppendTxn(txn, transactions.batch);
+  return transactions;
+}
+
+std::vector<TxnResult> ResultsIn(const KvReply& reply) {
+  std::vector<TxnResult> results;
+  EXPECT_TRUE(DecodeTxnResults(reply.results, results));
+  return results;
+}
+
+TxnResult RunOne(Bed& bed, const std::string& txn) {
+  return ResultsIn(bed.Do(BatchOf({txn}))).at(0);
+}
+
+std::string KeysIn(const OpResult& range) {
+  std::string keys;
+  for (const ReplyRow& row : range.rows) keys += row.key;
+  return keys;
+}
+
+TEST(KvTxn, ComparesChooseTheBranch) {
+  Bed bed;
+  bed.Do(Put{"a", "m"});
+  const auto holds = [&bed](const TxnCompare& compare) {
+    const TxnResult result = RunOne(bed, TxnOf({GetOp{"a"}}, {compare}, {GetOp{"b"}}));
+    EXPECT_EQ(result.results.at(0).status == OpStatus::kOk, result.status == S::kOk);
+    return result.status == S::kOk;
+  };
+  EXPECT_TRUE(holds({"a", Condition::kPresent}));
+  EXPECT_FALSE(holds({"a", Condition::kAbsent}));
+  EXPECT_TRUE(holds({"a", Condition::kVersion, Relation::kEqual, At(1)}));
+  EXPECT_TRUE(holds({"a", Condition::kVersion, Relation::kLess, At(2)}));
+  EXPECT_FALSE(holds({"a", Condition::kVersion, Relation::kGreater, At(1)}));
+  EXPECT_TRUE(holds({"b", Condition::kVersion, Relation::kEqual, {}}));
+  EXPECT_TRUE(holds({"a", Condition::kValue, Relation::kGreater, {}, "l"}));
+  EXPECT_FALSE(holds({"b", Condition::kValue, Relation::kNotEqual, {}, "m"}));
+  EXPECT_EQ(bed.machine.revision(), Revision(1));
+}
+
+TEST(KvTxn, OperationsSeeEarlierOnesAndRaiseTheRevisionOnce) {
+  Bed bed;
+  EXPECT_EQ(Render(RunOne(bed, TxnOf({IncrementOp{"n", 4}, AppendOp{"n", "2"}, IncrementOp{"n", 1},
+                                      ExpireOp{"n", {Ttl::Kind::kRelative, 50}}, GetOp{"n"},
+                                      GuardOp{{"n", Condition::kAbsent}}, DeleteOp{"n"},
+                                      PutOp{"x", "v", {Ttl::Kind::kUnixTime, 993}}, GetOp{"x"}}))),
+            "ok rev=1 (ok number=4) (ok number=2) (ok number=43) (ok) (ok number=2 expiry=1050 "
+            "value=\"43\")"
+            " (condition_failed) (skipped) (ok) (not_found)");
+  EXPECT_EQ(bed.Ask(Get{"n"}).rows.at(0), (ReplyRow{"n", At(1), "43", 1050}));
+  bed.ExpectDigestFromScratch();
+}
+
+TEST(KvTxn, RangesMergeStoredRowsWithEarlierWritesOfTheBatchAndTheTransaction) {
+  Bed bed;
+  for (const char* const key : {"a", "c", "e", "g"}) bed.Do(Put{key, "v"});
+  const std::vector<TxnResult> results = ResultsIn(
+      bed.Do(BatchOf({TxnOf({PutOp{"b", "v"}, DeleteOp{"c"}}),
+                      TxnOf({PutOp{"d", "v"}, DeleteOp{"e"}, RangeOp{"", ""}, RangeOp{"b", "", 1},
+                             DeleteRangeOp{"b", "g"}, RangeOp{"", ""}})})));
+  const auto& ops = results.at(1).results;
+  EXPECT_EQ(KeysIn(ops.at(2)), "abdg");
+  EXPECT_EQ(KeysIn(ops.at(3)), "b");
+  EXPECT_EQ(ops.at(3).value, "d");
+  EXPECT_EQ(ops.at(4).number, 2);
+  EXPECT_EQ(KeysIn(ops.at(5)), "ag");
+  EXPECT_EQ(bed.machine.size().rows, 2U);
+  bed.ExpectDigestFromScratch();
+}
+
+TEST(KvTxn, OneThatExceedsALimitChangesNothingAndSparesItsBatch) {
+  KvLimits limits;
+  limits.max_value_bytes = 10;
+  limits.max_batch_operations = 20;
+  limits.max_batch_bytes = 22;
+  const PutOp marker{"m", "1"};
+  const auto after_marker = [&marker](std::size_t count, const TxnOp& op) {
+    std::vector<TxnOp> ops(count + 1, op);
+    ops[0] = marker;
+    return TxnOf(ops);
+  };
+  for (const std::string& too_big :
+       {after_marker(1, AppendOp{"k", "x"}), after_marker(20, CountOp{}),
+        after_marker(5, GetOp{"k"}), after_marker(18, GetOp{"k", false}),
+        after_marker(3, PutOp{"k", "0123456789"})}) {
+    Bed bed(limits);
+    bed.Do(Put{"k", "0123456789"});
+    const KvReply reply = bed.Do(BatchOf({too_big, TxnOf({PutOp{"other", "1"}})}));
+    EXPECT_EQ(Render(reply), "condition_failed rev=2 [too_big rev=1] [ok rev=2 (ok)]");
+    EXPECT_EQ(bed.Ask(Get{"m"}).status, S::kNotFound);
+  }
+}
+
+TEST(KvTxn, ARetryGetsTheFirstResultsUnlessTheyWereTooLargeToRecord) {
+  KvLimits limits;
+  limits.max_range_bytes = limits.session_window_bytes = 100;
+  Bed bed(limits);
+  const std::uint64_t session = bed.OpenSession();
+  const Transactions small = BatchOf({TxnOf({IncrementOp{"n", 1}})});
+  const KvReply first = bed.Do(small, session, 1);
+  EXPECT_EQ(bed.Do(small, session, 1), first);
+  bed.Do(Put{"k", std::string(300, 'v')});
+  const Transactions large = BatchOf({TxnOf({GetOp{"k"}, IncrementOp{"n", 1}})});
+  EXPECT_EQ(ResultsIn(bed.Do(large, session, 2)).at(0).results.at(1).number, 2);
+  bed.Reopen();
+  EXPECT_EQ(Render(bed.Do(large, session, 2)), "ok rev=3");
+  EXPECT_EQ(bed.Ask(Get{"n"}).rows.at(0).value, "2");
+}
+
+TEST(KvTxn, AQueryMustNotWrite) {
+  const Bed bed;
+  EXPECT_EQ(bed.Ask(BatchOf({TxnOf({PutOp{"k", "v"}})})).status, S::kMalformed);
+  EXPECT_EQ(Render(bed.Ask(BatchOf({TxnOf({GetOp{"k"}, CountOp{}})}))),
+            "ok rev=0 [ok rev=0 (not_found) (ok)]");
+}
+
+// Logs and session windows hold these bytes.
+TEST(KvTxn, KeepsItsStoredLayout) {
+  const Transactions batch = BatchOf(
+      {TxnOf({GetOp{"a"}, RangeOp{"a", "b", 3}, CountOp{}, GuardOp{{"a", Condition::kPresent}, 0},
+              PutOp{"a", "1", {Ttl::Kind::kRelative, 2}}, GetOp{"a"}, IncrementOp{"a", -2},
+              AppendOp{"a", "0"}, ExpireOp{.key = "a", .if_later = true}, DeleteRangeOp{"b", "c"}},
+             {{"a", Condition::kVersion, Relation::kLess, At(5)}}, {DeleteOp{"a"}})});
+  EXPECT_EQ(absl::BytesToHexString(EncodeCommand(batch)),
+            "09e8070e43"
+            "000161020200050000"
+            "02016101"
+            "030161016203"
+            "04"
+            "05016101000000000000"
+            "06016101310204"
+            "02016101"
+            "09016103"
+            "0a01610130"
+            "0b01610000000100"
+            "0801620163"
+            "01070161");
+  Bed bed;
+  EXPECT_EQ(absl::BytesToHexString(EncodeReply(bed.Do(batch))),
+            "01010301010a01000000000002000000000d02ea07013100010100010600000000");
+}
+
+}  // namespace
+}  // namespace quorate::kv_txn_test
