@@ -1,7 +1,10 @@
 #include "net/resp.h"
 
+#include <algorithm>
 #include <charconv>
+#include <limits>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 
@@ -11,6 +14,10 @@ namespace {
 constexpr std::string_view kLineEnd = "\r\n";
 constexpr std::size_t kMaxHeaderBytes = 32;   // of a line that announces a number
 constexpr std::size_t kMaxLineBytes = 16384;  // that a person typed
+// Beyond these a length is taken for garbage, as Redis does.
+constexpr std::size_t kMaxSkippedWords = std::numeric_limits<std::int32_t>::max();
+constexpr std::size_t kMaxSkippedBulk = std::size_t{512} << 20;
+constexpr std::size_t kKeptSpans = 1024;
 
 absl::Status Broken(std::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("Protocol error: ", std::string(what)));
@@ -24,6 +31,19 @@ struct Reader {
   // The number behind the mark at `at`, which ends its line. nullopt: it has not arrived in full.
   absl::StatusOr<std::optional<std::int64_t>> Number(std::string_view what) {
     const std::string_view rest = bytes.substr(at + 1);
+    // Nearly all are a few digits.
+    constexpr std::size_t kShortDigits = 9;
+    std::int64_t value = 0;
+    std::size_t digits = 0;
+    for (;
+         digits < std::min(rest.size(), kShortDigits) && rest[digits] >= '0' && rest[digits] <= '9';
+         ++digits)
+      value = value * 10 + (rest[digits] - '0');
+    if (digits > 0 && digits + 1 < rest.size() && rest[digits] == '\r' &&
+        rest[digits + 1] == '\n') {
+      at += 1 + digits + kLineEnd.size();
+      return value;
+    }
     const std::size_t end = rest.substr(0, kMaxHeaderBytes).find(kLineEnd);
     if (end == std::string_view::npos) {
       if (rest.size() < kMaxHeaderBytes) return std::nullopt;
@@ -36,42 +56,18 @@ struct Reader {
     at += 1 + end + kLineEnd.size();
     return number;
   }
-};
 
-absl::StatusOr<std::size_t> ParseArray(std::string_view bytes, const RespLimits& limits,
-                                       std::vector<std::string_view>& words) {
-  Reader reader{bytes};
-  const absl::StatusOr<std::optional<std::int64_t>> count = reader.Number("multibulk");
-  if (!count.ok()) return count.status();
-  if (!count->has_value()) return 0;
-  if (**count <= 0) return reader.at;
-  const std::size_t wanted = static_cast<std::size_t>(**count);
-  if (wanted > limits.words) {
-    return Broken(absl::StrCat("invalid multibulk length: ", wanted, " arguments, the limit is ",
-                               limits.words));
+  // The length of the bulk string at `at`.
+  absl::StatusOr<std::optional<std::int64_t>> BulkLength() {
+    if (at == bytes.size()) return std::nullopt;
+    if (bytes[at] != '$')
+      return Broken(absl::StrCat("expected '$', got '", std::string(1, bytes[at]), "'"));
+    absl::StatusOr<std::optional<std::int64_t>> length = Number("bulk");
+    if (length.ok() && static_cast<std::uint64_t>(length->value_or(0)) > kMaxSkippedBulk)
+      return Broken("invalid bulk length");
+    return length;
   }
-  std::size_t total = 0;
-  while (words.size() < wanted) {
-    if (reader.at == bytes.size()) return 0;
-    if (bytes[reader.at] != '$') {
-      return Broken(absl::StrCat("expected '$', got '", std::string(1, bytes[reader.at]), "'"));
-    }
-    const absl::StatusOr<std::optional<std::int64_t>> length = reader.Number("bulk");
-    if (!length.ok()) return length.status();
-    if (!length->has_value()) return 0;
-    if (**length < 0) return Broken("invalid bulk length");
-    const std::size_t size = static_cast<std::size_t>(**length);
-    if (size > limits.bytes || (total += size) > limits.bytes)
-      return Broken(
-          absl::StrCat("invalid bulk length: a request is limited to ", limits.bytes, " bytes"));
-    if (bytes.size() - reader.at < size + kLineEnd.size()) return 0;
-    if (bytes.substr(reader.at + size, kLineEnd.size()) != kLineEnd)
-      return Broken("expected CRLF at the end of a bulk string");
-    words.push_back(bytes.substr(reader.at, size));
-    reader.at += size + kLineEnd.size();
-  }
-  return reader.at;
-}
+};
 
 bool IsBlank(char c) { return c == ' ' || c == '\t' || c == '\r'; }
 
@@ -109,11 +105,75 @@ absl::StatusOr<std::size_t> ParseLine(std::string_view bytes, const RespLimits& 
 
 }  // namespace
 
-absl::StatusOr<std::size_t> ParseResp(std::string_view bytes, const RespLimits& limits,
-                                      std::vector<std::string_view>& words) {
+absl::StatusOr<RespReader::Step> RespReader::Read(std::string_view bytes, const RespLimits& limits,
+                                                  std::vector<std::string_view>& words) {
   words.clear();
-  if (bytes.empty()) return 0;
-  return bytes[0] == '*' ? ParseArray(bytes, limits, words) : ParseLine(bytes, limits, words);
+  if (bytes.empty()) return Step{};
+  if (words_to_skip_ > 0 || bytes_to_skip_ > 0) return Skip(bytes);
+  if (bytes[0] != '*') {
+    const absl::StatusOr<std::size_t> used = ParseLine(bytes, limits, words);
+    if (!used.ok()) return used.status();
+    return Step{*used, words.empty() ? Found::kNothing : Found::kRequest};
+  }
+  absl::StatusOr<Step> step = ReadArray(bytes, limits);
+  if (!step.ok() || step->used == 0) return step;
+  for (const Span& span : spans_) words.push_back(bytes.substr(span.offset, span.size));
+  at_ = missing_words_ = total_bytes_ = 0;
+  spans_.clear();
+  if (spans_.capacity() > kKeptSpans) spans_.shrink_to_fit();
+  return step;
+}
+
+absl::StatusOr<RespReader::Step> RespReader::ReadArray(std::string_view bytes,
+                                                       const RespLimits& limits) {
+  Reader reader{bytes, at_};
+  if (at_ == 0) {
+    const absl::StatusOr<std::optional<std::int64_t>> count = reader.Number("multibulk");
+    if (!count.ok()) return count.status();
+    if (!count->has_value()) return Step{};
+    if (**count <= 0) return Step{reader.at};
+    missing_words_ = static_cast<std::size_t>(**count);
+    if (missing_words_ > (limits.skips_oversized ? kMaxSkippedWords : limits.words))
+      return Broken(absl::StrCat("invalid multibulk length: ", missing_words_,
+                                 " arguments, the limit is ", limits.words));
+    at_ = reader.at;
+  }
+  for (; missing_words_ > 0; --missing_words_) {
+    // The command's name is read even so, because the caller may need it.
+    if (!spans_.empty() && spans_.size() + missing_words_ > limits.words) break;
+    const absl::StatusOr<std::optional<std::int64_t>> length = reader.BulkLength();
+    if (!length.ok()) return length.status();
+    if (!length->has_value()) return Step{};
+    const auto size = static_cast<std::size_t>(**length);
+    if (total_bytes_ + size > limits.bytes) {
+      if (limits.skips_oversized) break;
+      return Broken(
+          absl::StrCat("invalid bulk length: a request is limited to ", limits.bytes, " bytes"));
+    }
+    if (bytes.size() - reader.at < size + kLineEnd.size()) return Step{};
+    if (bytes.substr(reader.at + size, kLineEnd.size()) != kLineEnd)
+      return Broken("expected CRLF at the end of a bulk string");
+    spans_.push_back({reader.at, size});
+    total_bytes_ += size;
+    at_ = reader.at += size + kLineEnd.size();
+  }
+  words_to_skip_ = missing_words_;
+  return Step{at_, missing_words_ == 0 ? Found::kRequest : Found::kOversized};
+}
+
+absl::StatusOr<RespReader::Step> RespReader::Skip(std::string_view bytes) {
+  Reader reader{bytes};
+  for (;; --words_to_skip_) {
+    const std::size_t skipped = std::min(bytes_to_skip_, bytes.size() - reader.at);
+    reader.at += skipped;
+    bytes_to_skip_ -= skipped;
+    if (words_to_skip_ == 0) break;
+    const absl::StatusOr<std::optional<std::int64_t>> length = reader.BulkLength();
+    if (!length.ok()) return length.status();
+    if (!length->has_value()) break;
+    bytes_to_skip_ = static_cast<std::size_t>(**length) + kLineEnd.size();
+  }
+  return Step{reader.at};
 }
 
 void RespWriter::Line(char kind, std::string_view text) {

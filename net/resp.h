@@ -13,38 +13,73 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "net/value_writer.h"
 
 namespace quorate {
 
 struct RespLimits {
   std::size_t words = 0;  // of one request
   std::size_t bytes = 0;  // of all its words
+  // A request beyond these is skipped, instead of being an error. Lengths that Redis refuses stay errors.
+  bool skips_oversized = false;
 };
 
-// Reads the request at the beginning of `bytes`: its words point into them. Returns how many bytes it takes; 0 if it has not
-// arrived in full. An empty line and an empty array are requests without words.
-absl::StatusOr<std::size_t> ParseResp(std::string_view bytes, const RespLimits& limits,
-                                      std::vector<std::string_view>& words);
+// Finds requests in a stream. It remembers how far it has come, so a large request is scanned only once.
+class RespReader {
+ public:
+  enum class Found : std::uint8_t {
+    kNothing,    // an empty request, or a part of one that is being skipped
+    kRequest,    // `words` are its arguments
+    kOversized,  // `words` are those before the limit; later calls skip the rest
+  };
+  struct Step {
+    std::size_t used = 0;  // 0: more bytes are needed; call again with the same ones and more
+    Found found = Found::kNothing;
+  };
+
+  // Reads from the beginning of `bytes`; `words` point into them.
+  absl::StatusOr<Step> Read(std::string_view bytes, const RespLimits& limits,
+                            std::vector<std::string_view>& words);
+  std::size_t held_bytes() const { return spans_.capacity() * sizeof(Span); }
+
+ private:
+  struct Span {
+    std::size_t offset = 0;
+    std::size_t size = 0;
+  };
+
+  absl::StatusOr<Step> ReadArray(std::string_view bytes, const RespLimits& limits);
+  absl::StatusOr<Step> Skip(std::string_view bytes);
+
+  // Of the request that has partly arrived:
+  std::size_t at_ = 0;
+  std::size_t missing_words_ = 0;
+  std::size_t total_bytes_ = 0;
+  std::vector<Span> spans_;
+  // Of the one that is being skipped:
+  std::size_t words_to_skip_ = 0;
+  std::size_t bytes_to_skip_ = 0;
+};
 
 enum class RespVersion : std::uint8_t { k2 = 2, k3 = 3 };
 
 // Appends one reply; of an array, a map or a set its parts follow.
-class RespWriter {
+class RespWriter final : public ValueWriter {
  public:
   RespWriter(std::string& out, RespVersion version) : out_(out), version_(version) {}
 
-  void Simple(std::string_view text) { Line('+', text); }
+  void Simple(std::string_view text) override { Line('+', text); }
   // By custom its first word, in capitals, is for programs. Line ends become blanks.
-  void Error(std::string_view text) { Line('-', text); }
-  void Integer(std::int64_t number);
-  void Bulk(std::string_view bytes);
-  void Null();
-  void NullArray();
-  void Array(std::size_t count) { Header('*', count); }
-  void Map(std::size_t pairs);
+  void Error(std::string_view text) override { Line('-', text); }
+  void Integer(std::int64_t number) override;
+  void Bulk(std::string_view bytes) override;
+  void Null() override;
+  void NullArray() override;
+  void Array(std::size_t count) override { Header('*', count); }
+  void Map(std::size_t pairs) override;
   void Set(std::size_t count) { Header(version_ == RespVersion::k3 ? '~' : '*', count); }
   // A text for people: of its own kind in version 3.
-  void Text(std::string_view text);
+  void Text(std::string_view text) override;
 
   RespVersion version() const { return version_; }
 

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "node/door/table.h"
 #include "node/journal.h"
 #include "node/node.h"
 #include "node/offline.h"
+#include "node/resp/table.h"
 #include "node/trust.h"
 #include "node/users.h"
 

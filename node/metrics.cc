@@ -335,6 +335,17 @@ void WriteLag(const Host& host, Now now, Page& page) {
 
 }  // namespace
 
+void Counters::OnRead(const Outcome& outcome, Duration latency) {
+  reads.Add(latency);
+  if (outcome.kind == OutcomeKind::kNotApplied) ++refused_reads[outcome.refusal];
+}
+
+void Counters::OnWrite(const Outcome& outcome, Duration latency) {
+  writes.Add(latency);
+  if (outcome.kind == OutcomeKind::kUnknown) ++unknown_outcomes;
+  if (outcome.kind == OutcomeKind::kNotApplied) ++refused_writes[outcome.refusal];
+}
+
 std::string MetricsText(const Host& host, Now now, const Counters& counters, const Gauges& gauges) {
   Page page;
   WriteAlarms(host, now, gauges, page);

@@ -10,12 +10,16 @@
 
 #include "absl/container/btree_map.h"
 #include "engine/host.h"
+#include "engine/service/service.h"
 #include "node/group_watch.h"
 #include "node/histogram.h"
 
 namespace quorate {
 
-struct Counters {
+struct Counters final : service::OutcomeObserver {
+  void OnRead(const Outcome& outcome, Duration latency) override;
+  void OnWrite(const Outcome& outcome, Duration latency) override;
+
   Histogram reads;   // from the question to the engine's answer
   Histogram writes;  // likewise
   absl::btree_map<Refusal, std::uint64_t> refused_reads;

@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "node/api/errors.h"
 #include "node/clocks.h"
-#include "node/door/answers.h"
 #include "node/lives.h"
 #include "node/version1_limits.h"
 
@@ -77,7 +77,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   std::unique_ptr<Node> node(new Node(effective, journal, *std::move(poller), *std::move(stores),
                                       *std::move(trust), ports));
   absl::StatusOr<std::unique_ptr<Admin>> admin = Admin::Open(
-      node->poller_, node->door_, [self = node.get()] { return self->Metrics(); },
+      node->poller_, node->context_, [self = node.get()] { return self->Metrics(); },
       settings.client_tls, std::move(ports.admin));
   if (!admin.ok()) return admin.status();
   node->admin_ = *std::move(admin);
@@ -102,11 +102,12 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
              PeersOf(members_.places(), settings_, trust_, stores_.node->recovered,
                      Next(boot_from_.last_boot)),
              std::move(ports.peers)),
-      door_(poller_, journal_, settings_, members_.places(), now_, counters_,
-            std::move(ports.clients)),
-      host_(boot_from_, EngineOptions(settings_), HostPorts{log_, *stores_.map, peers_, door_}) {
-  if (users_) door_.SetUsers(&*users_);
-  door_.SetTls(trust_.clients);
+      service_(EngineOptions(settings_), {}, &counters_),
+      host_(boot_from_, EngineOptions(settings_), HostPorts{log_, *stores_.map, peers_, service_}),
+      context_{settings_, members_.places(), now_, service_, host_, users_ ? &*users_ : nullptr},
+      clients_(poller_, journal_, context_, counters_, std::move(ports.clients)) {
+  service_.Attach(host_);
+  clients_.SetTls(trust_.clients);
 }
 
 int Node::Run() {
@@ -120,7 +121,7 @@ int Node::Run() {
                                     "other machines without authentication"}});
   host_.Start(now_);
   host_.EndTurn();
-  door_.Open(host_);
+  clients_.Open();
   FollowMembers();
   while (poller_.signal() == 0 && !host_.stopped() && !peers_.has_forgotten()) Turn();
   if (peers_.has_forgotten()) {
@@ -147,17 +148,18 @@ int Node::Run() {
 }
 
 MonoTime Node::NextTimer() const {
-  if ((host_.HasWork() && !flusher_.IsBehind()) || door_.has_more()) return MonoTime{};
-  return std::min({host_.NextWakeup(), door_.NextTimer(), supervisor_.NextTimer(),
-                   disk_.NextTimer(), peers_.NextTimer(), admin_->NextTimer(now_.mono)});
+  if ((host_.HasWork() && !flusher_.IsBehind()) || service_.HasWork() || context_.partition ||
+      !context_.inputs.empty())
+    return MonoTime{};
+  return std::min({host_.NextWakeup(), service_.NextWakeup(), clients_.NextTimer(),
+                   supervisor_.NextTimer(), disk_.NextTimer(), peers_.NextTimer(),
+                   admin_->NextTimer(now_.mono)});
 }
 
 void Node::Turn() {
   poller_.Wait(NextTimer());
   now_ = ReadClocks();
   poller_.Dispatch();
-  // The engine must see an expiry time before it replaces the estimate that the time was computed from.
-  if (!host_.replica().clock().verified()) TakeFromClients();
   if (poller_.TakeHangup()) ReadUsersAgain();
   TakeFromStores();
   peers_.TakeAddresses();
@@ -168,7 +170,7 @@ void Node::Turn() {
     }
   }
   if (peers_.NextTimer() <= now_.mono) peers_.OnTimer();
-  if (door_.NextTimer() <= now_.mono) door_.OnTimer();
+  if (clients_.NextTimer() <= now_.mono) clients_.OnTimer();
   if (supervisor_.NextTimer() <= now_.mono) supervisor_.OnTimer(now_.mono);
   TakeFromPeers();
   TakeFromClients();
@@ -180,9 +182,8 @@ void Node::Turn() {
   host_.EndTurn();
   flusher_.StartIfDue();
   peers_.Flush();
-  door_.Flush();  // ends waits, those of operators too
+  AnswerClients();
   LogClusterChanges();
-  admin_->Turn();
 }
 
 void Node::Feed(const Input& input) {
@@ -192,7 +193,7 @@ void Node::Feed(const Input& input) {
     const Raft* const raft = host_.replica().group(group);
     if (raft != nullptr) health_log_.Look(host_.replica(), *raft);
     if (raft == nullptr || !counters_.groups.Look(*raft, now_.mono)) continue;
-    journal_.Say("namespace.leader", {{"namespace", NameOfSpace(door_, group)},
+    journal_.Say("namespace.leader", {{"namespace", NameOfSpace(context_, group)},
                                       {"leader", raft->leader().value()},
                                       {"term", raft->term().value()}});
   }
@@ -227,14 +228,15 @@ void Node::ReadUsersAgain() {
   if (!users.ok())
     return journal_.Say("users.refused", {{"why", std::string(users.status().message())}});
   users_ = *std::move(users);
-  door_.SetUsers(&*users_);
+  context_.users = &*users_;
+  clients_.OnUsersChanged();
   journal_.Say("users.read", {{"file", settings_.users_file}});
 }
 
 std::string Node::Metrics() {
   const ThreadedLog::SyncFigures syncs = log_.sync_figures();
-  Gauges gauges{.clients = door_.client_count(),
-                .questions = door_.questions_under_way(),
+  Gauges gauges{.clients = clients_.client_count(),
+                .questions = service_.requests_in_flight(),
                 .lost_frames = peers_.lost_frames(),
                 .log_syncs = syncs.syncs,
                 .log_sync_time = syncs.time,
@@ -278,11 +280,17 @@ void Node::TakeFromPeers() {
 }
 
 void Node::TakeFromClients() {
-  if (std::optional<std::vector<NodeId>> cut = door_.TakeCut()) peers_.Cut(*std::move(cut));
-  for (const Input& input : door_.TakeTold()) Feed(input);
-  std::vector<ClientRequest> requests = door_.TakeRequests();
-  now_ = ReadClocks();  // how old an answer may be counts from here
+  if (context_.partition) peers_.Cut(*std::exchange(context_.partition, std::nullopt));
+  for (const Input& input : std::exchange(context_.inputs, {})) Feed(input);
+  now_ = ReadClocks();  // TTLs, and how old an answer may be, count from here
+  std::vector<ClientRequest> requests = service_.TakeRequests(now_);
   if (!requests.empty()) Feed(Input(ClientRequests{std::move(requests)}));
+}
+
+void Node::AnswerClients() {
+  service_.Advance(now_);
+  clients_.Flush(service_.TakeReady());
+  admin_->Turn();
 }
 
 void Node::Work() {
@@ -311,8 +319,8 @@ bool Node::KnowsAllLeaders() const {
 void Node::HandOver() {
   supervisor_.Ending();
   journal_.Say("node.ends", {{"signal", poller_.signal()}});
-  door_.Shut();
-  door_.Flush();
+  clients_.Shut();
+  AnswerClients();
   const MonoTime until = now_.mono + kLongestEnd;
   MonoTime readers_until = now_.mono + kTimeToRead;
   MonoTime ask_at = now_.mono;
@@ -321,13 +329,13 @@ void Node::HandOver() {
     const bool leads = LeadsAnything();
     if (leads) votes_until = now_.mono + settings_.engine.election_timeout_min;
     const bool is_needed = leads || (now_.mono < votes_until && !KnowsAllLeaders());
-    if (door_.questions_under_way() > 0) readers_until = now_.mono + kTimeToRead;
-    const bool is_read = now_.mono < readers_until && door_.client_count() > 0;
-    if (!is_needed && !is_read && door_.questions_under_way() == 0) return;
+    if (service_.requests_in_flight() > 0) readers_until = now_.mono + kTimeToRead;
+    const bool is_read = now_.mono < readers_until && clients_.client_count() > 0;
+    if (!is_needed && !is_read && service_.requests_in_flight() == 0) return;
     if (ask_at <= now_.mono) {
       ask_at = now_.mono + settings_.engine.heartbeat * 5;
       for (const auto& [group, raft] : host_.replica().groups()) {
-        if (raft.leads()) door_.Tell(TransferLeadership{group, NodeId()});
+        if (raft.leads()) context_.inputs.emplace_back(TransferLeadership{group, NodeId()});
       }
     }
     Turn();

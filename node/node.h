@@ -11,15 +11,15 @@
 
 #include "absl/status/statusor.h"
 #include "engine/host.h"
-#include "node/admin.h"
 #include "node/disk_watch.h"
-#include "node/door/door.h"
+#include "node/http/admin.h"
 #include "node/journal.h"
 #include "node/map_flusher.h"
 #include "node/member_book.h"
 #include "node/peers.h"
 #include "node/poller.h"
 #include "node/replica_health.h"
+#include "node/resp/server.h"
 #include "node/settings.h"
 #include "node/stores.h"
 #include "node/supervisor.h"
@@ -53,6 +53,7 @@ class Node {
   void TakeFromStores();
   void TakeFromPeers();
   void TakeFromClients();
+  void AnswerClients();
   void LogClusterChanges();
   void Work();
   MonoTime NextTimer() const;
@@ -75,8 +76,10 @@ class Node {
   Peers peers_;
   Counters counters_;
   HealthLog health_log_{journal_};
-  Door door_;
+  service::Service service_;
   Host host_;
+  NodeContext context_;
+  RespServer clients_;
   std::unique_ptr<Admin> admin_;
   Supervisor supervisor_;
   ClusterVersion logged_version_ = kClusterVersion1;

@@ -1,4 +1,4 @@
-// node/reply_json.h — replies to commands as JSON: for the admin door and the command line.
+// node/reply_json.h — replies to commands as JSON: for the admin API and the command line.
 #pragma once
 #include <string>
 #include <string_view>

@@ -4,6 +4,7 @@
 #include "engine/catalogue.h"
 #include "engine/kv/command.h"
 #include "engine/kv/envelope.h"
+#include "engine/kv/txn.h"
 #include "engine/raft/codec.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -26,6 +27,22 @@ std::vector<std::string> Examples() {
             {{"a", "1"}, {"b", std::nullopt}}},
   };
   for (const Command& command : commands) examples.push_back(EncodeCommand(command));
+  std::string txn;
+  AppendCompare({.key = "a", .test = TxnCompare::Test::kVersion, .version = version}, txn);
+  for (const TxnOp& op : {TxnOp(GuardOp{{.key = "a"}}),
+                          TxnOp(PutOp{"a", "1", {Ttl::Kind::kRelative, 9}}), TxnOp(ExpireOp{"a"})})
+    AppendOperation(op, txn);
+  AppendElse(txn);
+  AppendOperation(RangeOp{"a", "z"}, txn);
+  Transactions transactions;
+  AppendClock({1'700'000'000'000, -5}, transactions.batch);
+  AppendTxn(txn, transactions.batch);
+  examples.push_back(EncodeCommand(transactions));
+  KvReply with_results;
+  AppendResult(
+      {.results = {{.number = 1, .version = version, .value = "1", .rows = {{"a", version, "1"}}}}},
+      with_results.results);
+  examples.push_back(EncodeReply(with_results));
   examples.push_back(EncodeQuery(Get{"key"}));
   examples.push_back(EncodeQuery(Range{"a", "z", 10}));
   examples.push_back(EncodeReply(
@@ -63,6 +80,7 @@ bool Try(std::string_view bytes) {
     understood = true;
     const auto again = DecodeReply(EncodeReply(*reply));
     REQUIRE(again.ok() && *again == *reply);
+    REQUIRE(!Render(*reply).empty());
   }
   if (const auto command = DecodeCatalogueCommand(bytes); command.ok()) {
     understood = true;

@@ -3,7 +3,7 @@
 // Promises: whatever comes is answered or waits for more; it makes no difference in which pieces it comes; nothing is left
 // under way.
 #include "tests/fuzz/fuzz.h"
-#include "tests/node/conversation.h"
+#include "tests/node/test_client.h"
 
 namespace quorate::fuzz {
 
@@ -44,12 +44,12 @@ std::vector<std::string> Examples() {
 }
 
 bool Try(std::string_view bytes) {
-  Conversation whole;
+  TestClient whole;
   const std::string replies = whole.Send(bytes);
-  Conversation in_pieces;
+  TestClient in_pieces;
   std::string same = in_pieces.Send(bytes.substr(0, bytes.size() / 2));
   same += in_pieces.Send(bytes.substr(bytes.size() / 2));
-  REQUIRE(whole.client().questions == 0 && in_pieces.client().questions == 0);
+  REQUIRE(whole.session().connection().is_idle() && in_pieces.session().connection().is_idle());
   REQUIRE(replies == same || TellsTheTime(bytes));
   RespReply reply;
   std::string_view rest = replies;

@@ -16,7 +16,7 @@ ROOMS = {
     'sim': {'engine', 'storage', 'net'},
     'node': {'engine', 'storage', 'net'},
     'tools': {'engine', 'storage', 'net', 'sim', 'node'},
-    'tests': {'engine', 'storage', 'net', 'sim', 'node'},
+    'tests': {'engine', 'storage', 'net', 'sim', 'node', 'tools'},
 }
 
 # The protocol core. Its directories share message and record types, so they may include each other. The files directly

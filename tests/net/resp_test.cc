@@ -12,6 +12,13 @@ using Words = std::vector<std::string_view>;
 
 constexpr RespLimits kLimits{8, 100};
 
+absl::StatusOr<std::size_t> ParseResp(std::string_view bytes, const RespLimits& limits,
+                                      Words& words) {
+  const absl::StatusOr<RespReader::Step> step = RespReader().Read(bytes, limits, words);
+  if (!step.ok()) return step.status();
+  return step->used;
+}
+
 std::string ErrorOf(std::string_view bytes) {
   Words words;
   const absl::StatusOr<std::size_t> used = ParseResp(bytes, kLimits, words);
@@ -30,6 +37,36 @@ RC_GTEST_PROP(RespRequest, IsReadAsItWasWrittenHoweverItArrives,
   const std::string more = bytes + rest;
   RC_ASSERT(ParseResp(more, {50, 1 << 20}, words).value() == bytes.size());
   RC_ASSERT(words == Words(texts.begin(), texts.end()));
+}
+
+RC_GTEST_PROP(RespRequest, BeyondTheLimitsIsSkippedInPiecesOfAnySize,
+              (const std::vector<std::vector<std::string>>& requests)) {
+  constexpr RespLimits kSkipping{.words = 8, .bytes = 100, .skips_oversized = true};
+  const auto piece = *rc::gen::inRange<std::size_t>(1, 50);
+  std::string stream;
+  std::vector<std::vector<std::string>> expected;  // empty: oversized
+  for (const std::vector<std::string>& texts : requests) {
+    WriteRequest({texts.begin(), texts.end()}, stream);
+    std::size_t bytes = 0;
+    for (const std::string& text : texts) bytes += text.size();
+    if (!texts.empty())
+      expected.push_back(texts.size() <= 8 && bytes <= 100 ? texts : std::vector<std::string>());
+  }
+  RespReader reader;
+  std::vector<std::vector<std::string>> found;
+  std::string buffered;
+  for (std::size_t at = 0; at < stream.size(); at += piece) {
+    buffered += stream.substr(at, piece);
+    Words words;
+    for (RespReader::Step step; (step = reader.Read(buffered, kSkipping, words).value()).used > 0;
+         buffered.erase(0, step.used)) {
+      if (step.found == RespReader::Found::kRequest) found.emplace_back(words.begin(), words.end());
+      if (step.found == RespReader::Found::kOversized) found.emplace_back();
+    }
+    RC_ASSERT(buffered.size() < 200U);
+  }
+  RC_ASSERT(found == expected);
+  RC_ASSERT(buffered.empty());
 }
 
 TEST(RespRequest, IsALineThatAPersonTypes) {

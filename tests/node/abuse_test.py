@@ -66,10 +66,15 @@ class AbuseTest(unittest.TestCase):
 
     def test_a_header_of_a_hundred_mebibytes_is_refused_at_once(self):
         before = self.memory()
-        for header in (b'*1\r\n$104857600\r\n', b'*1000000\r\n', b'*1\r\n$99999999999999999999\r\n'):
+        for header in (b'*1\r\n$1048576000\r\n', b'*10000000000\r\n', b'*1\r\n$99999999999999999999\r\n'):
             connection = self.connect()
             connection.sendall(header)
             self.assertIn(b'-ERR Protocol error', self.end_of(connection))
+        connection = self.connect()
+        connection.sendall(b'*1\r\n$104857600\r\n')
+        self.assertTrue(connection.recv(1000).startswith(b'-TOOBIG'))
+        connection.sendall(bytes(104857600) + b'\r\nPING\r\n')
+        self.assertEqual(connection.recv(100), b'+PONG\r\n')
         self.assertLess(self.memory() - before, 20)
         self.works()
 

@@ -1,12 +1,12 @@
-// What each command replies, and that the short way of a command says the same as the long one.
+// What each command replies.
 #include <gtest/gtest.h>
 
 #include <algorithm>
 #include <tuple>
 
-#include "node/door/glob.h"
-#include "node/door/table.h"
-#include "tests/node/conversation.h"
+#include "node/resp/glob.h"
+#include "node/resp/table.h"
+#include "tests/node/test_client.h"
 
 namespace quorate::commands_test {
 namespace {
@@ -14,7 +14,7 @@ namespace {
 using Line = std::vector<std::string>;
 
 TEST(Commands, AreAskedInOneGoAndAnsweredInOrder) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Send("SET a 1\r\nPING\r\nINCR a\r\nGET a\r\nNIX\r\nGET\r\n"),
             "+OK\r\n+PONG\r\n:2\r\n$1\r\n2\r\n"
             "-ERR unknown command 'NIX', with args beginning with: \r\n"
@@ -22,7 +22,7 @@ TEST(Commands, AreAskedInOneGoAndAnsweredInOrder) {
 }
 
 TEST(Commands, WaitForTheRestOfARequest) {
-  Conversation talk;
+  TestClient talk;
   std::string bytes;
   WriteRequest({"SET", "key", std::string(1000, 'v')}, bytes);
   WriteRequest({"STRLEN", "key"}, bytes);
@@ -32,21 +32,21 @@ TEST(Commands, WaitForTheRestOfARequest) {
 }
 
 TEST(Commands, ThatAreNoRequestsEndTheConnection) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Send("PING\r\n*1\r\n+x\r\nPING\r\n"),
             "+PONG\r\n-ERR Protocol error: expected '$', got '+'\r\n");
-  EXPECT_TRUE(talk.client().has_ended());
+  EXPECT_TRUE(talk.session().has_ended());
 }
 
 TEST(Commands, HelloChoosesTheVersion) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Send("GET nix\r\nHELLO 3\r\nGET nix\r\n").substr(0, 9), "$-1\r\n%7\r\n");
   EXPECT_EQ(talk.Say({"GET", "nix"}), "_\r\n");
   EXPECT_EQ(talk.Say({"HELLO", "4"}), "-NOPROTO unsupported protocol version\r\n");
 }
 
 TEST(Commands, ScanGoesOnWhereItWas) {
-  Conversation talk;
+  TestClient talk;
   for (int i = 0; i < 25; ++i) talk.Say({"SET", "key" + std::to_string(i), "v"});
   talk.Say({"SET", "other", "v"});
   std::vector<std::string> found;
@@ -65,7 +65,7 @@ TEST(Commands, ScanGoesOnWhereItWas) {
 }
 
 TEST(Commands, TransactionsTakeEffectTogether) {
-  Conversation talk;
+  TestClient talk;
   talk.Say({"SET", "a", "1"});
   EXPECT_EQ(talk.Send("MULTI\r\nINCR a\r\nGET a\r\nSET b x\r\nDEL a b\r\nMGET a b\r\nEXEC\r\n"),
             "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n"
@@ -75,7 +75,7 @@ TEST(Commands, TransactionsTakeEffectTogether) {
 }
 
 TEST(Commands, WatchSpoilsATransactionWhoseKeysChange) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Send("WATCH a\r\nSET a 1\r\nMULTI\r\nSET b 1\r\nEXEC\r\n"),
             "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n*-1\r\n");
   EXPECT_EQ(talk.Send("WATCH a\r\nMULTI\r\nSET b 1\r\nEXEC\r\n"),
@@ -83,7 +83,7 @@ TEST(Commands, WatchSpoilsATransactionWhoseKeysChange) {
 }
 
 TEST(Commands, OfOrderHaveNoMeaningInAnEventualNamespace) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Say({"NS.CREATE", "carts", "eventual"}), ":1\r\n");
   EXPECT_EQ(talk.Say({"NS.USE", "carts"}), "+OK\r\n");
   EXPECT_EQ(talk.Say({"SET", "a", "1"}), "+OK\r\n");
@@ -104,7 +104,7 @@ TEST(Commands, OfOrderHaveNoMeaningInAnEventualNamespace) {
 }
 
 TEST(Commands, WaitForWhatChangesTheConnection) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Say({"NS.CREATE", "other", "strong"}), ":1\r\n");
   EXPECT_EQ(talk.Send("GETSET k x\r\nSELECT 1\r\nGET k\r\nSET k y\r\nSELECT 0\r\nGET k\r\n"),
             "$-1\r\n+OK\r\n$-1\r\n+OK\r\n+OK\r\n$1\r\nx\r\n");
@@ -113,7 +113,7 @@ TEST(Commands, WaitForWhatChangesTheConnection) {
 }
 
 TEST(Commands, TakeManyKeys) {
-  Conversation talk;
+  TestClient talk;
   std::vector<std::string> del = {"DEL"};
   std::string sets = "MULTI\r\n";
   for (int i = 0; i < 100; ++i) {
@@ -128,7 +128,7 @@ TEST(Commands, TakeManyKeys) {
 
 // Small numbers are those of the sessions that the node lends to plain writes.
 TEST(Commands, ClientsChooseTheirNamesAndMeetNobodyElse) {
-  Conversation talk;
+  TestClient talk;
   talk.Say({"SET", "k", "0"});
   for (const std::string name : {"1", "2", "3", "4", "till-7", "10.0.0.1:4711"}) {
     for (const char* number : {":0", ":1", ":3", ":2", ":1700000000000"}) {
@@ -144,7 +144,7 @@ TEST(Commands, ClientsChooseTheirNamesAndMeetNobodyElse) {
 }
 
 TEST(Commands, AnEventualNamespaceKnowsFormerRequestsAndTakesNoNewOnes) {
-  Conversation talk;
+  TestClient talk;
   talk.Send("NS.CREATE n strong\r\nNS.USE n\r\n");
   const std::string once = talk.Send("KV.PUT k 1 REQID a:1\r\n");
   talk.Send("NS.MODE n eventual\r\n");
@@ -154,7 +154,7 @@ TEST(Commands, AnEventualNamespaceKnowsFormerRequestsAndTakesNoNewOnes) {
 }
 
 TEST(Commands, SayExactlyWhatTheyWant) {
-  Conversation talk;
+  TestClient talk;
   const std::string session = "me";
   const std::string once = talk.Say({"KV.PUT", "k", "1", "REQID", session + ":1"});
   EXPECT_EQ(once.substr(0, 1), "$");
@@ -179,14 +179,14 @@ TEST(Commands, SayExactlyWhatTheyWant) {
 }
 
 TEST(Commands, CountARange) {
-  Conversation talk;
+  TestClient talk;
   talk.Say({"MSET", "a", "1", "b", "2", "c", "3"});
   EXPECT_EQ(talk.Say({"KV.RANGE", "a", "c", "COUNTONLY"}), "*2\r\n:2\r\n$-1\r\n");
   EXPECT_EQ(talk.Say({"KV.RANGE", "a", "", "COUNTONLY", "LIMIT", "2"}), "*2\r\n:2\r\n$1\r\nc\r\n");
 }
 
 TEST(Commands, ReadWhatIsRecentEnough) {
-  Conversation talk;
+  TestClient talk;
   talk.Say({"SET", "k", "v"});
   EXPECT_EQ(talk.Say({"KV.GET", "k", "MAXLAG", "100"}), "$1\r\nv\r\n");
   EXPECT_EQ(talk.Say({"KV.GET", "k", "MAXLAG", "9", "CONSISTENCY", "linearizable"}).substr(0, 11),
@@ -201,7 +201,7 @@ TEST(Commands, ReadWhatIsRecentEnough) {
 }
 
 TEST(Commands, WaitForCopies) {
-  Conversation talk;  // the only member
+  TestClient talk;  // the only member
   talk.Say({"SET", "k", "v"});
   EXPECT_EQ(talk.Say({"WAIT", "0", "0"}), ":0\r\n");
   EXPECT_EQ(talk.Say({"WAIT", "1", "1"}), ":0\r\n");
@@ -214,9 +214,9 @@ std::string Long(std::size_t bytes) { return std::string(bytes, 'x'); }
 
 TEST(Commands, NameTheLimitsThatTheyAreBeyond) {
   const std::string limits =
-      "the limits are 4096 bytes per key, 1048576 bytes per value, and 128 writes and 4194304 "
-      "bytes per transaction";
-  Conversation talk;
+      "the limits are 4096 bytes per key, 1048576 bytes per value, and per command or transaction "
+      "65536 keys and conditions, 20971520 bytes sent";
+  TestClient talk;
   for (const Line& line : std::vector<Line>{{"DEL", Long(4097)},
                                             {"DEL", Long(4097), "a"},
                                             {"GET", Long(4097)},
@@ -229,20 +229,13 @@ TEST(Commands, NameTheLimitsThatTheyAreBeyond) {
     EXPECT_EQ(reply.substr(0, 7), "-TOOBIG") << line[0];
     EXPECT_NE(reply.find(limits), std::string::npos) << line[0] << reply;
   }
-  talk.Say({"UNWATCH"});
-  Line sets = {"MSET"};
-  for (int i = 0; i < 129; ++i) sets.insert(sets.end(), {"k" + std::to_string(i), "v"});
-  EXPECT_EQ(talk.Say(sets).substr(0, 7), "-TOOBIG");
-  sets.resize(257);
-  sets[0] = "MSETNX";  // a condition for each, too
-  EXPECT_EQ(talk.Say(sets), ":1\r\n");
 }
 
 TEST(Commands, OfAValueAsLargeAsItMayBeAreTaken) {
   Settings settings;
   settings.engine.kv.max_value_bytes = 8 << 20;
   settings.engine.kv.max_batch_bytes = (16 << 20) + 4096;  // as ReadSettings has it
-  Conversation talk(settings);
+  TestClient talk(settings);
   const std::string value = Long(8 << 20);
   EXPECT_EQ(talk.Say({"SET", "a", value}), "+OK\r\n");
   EXPECT_EQ(talk.Say({"SET", "a", value, "IFEQ", value}), "+OK\r\n");
@@ -252,18 +245,19 @@ TEST(Commands, OfAValueAsLargeAsItMayBeAreTaken) {
 }
 
 TEST(Commands, OfWhoHasNotSaidWhoHeIsAreFew) {
-  Conversation talk;
-  talk.SetUsers(Users::Parse(R"({"ann": {"password": "sha256:a:b", "may": {}}})", "users").value());
+  TestClient talk;
+  talk.node().SetUsers(
+      Users::Parse(R"({"ann": {"password": "sha256:a:b", "may": {}}})", "users").value());
   std::string pings;
   for (int i = 0; i < 2'000; ++i) pings += "PING\r\n";
   const std::string replies = talk.Send(pings);
   EXPECT_NE(replies.find("-NOAUTH"), std::string::npos);
   EXPECT_LT(replies.size(), 20'000u);
-  EXPECT_TRUE(talk.client().has_ended());
+  EXPECT_TRUE(talk.session().has_ended());
 }
 
 TEST(Commands, LogInWhereThereAreNoUsers) {
-  Conversation talk;
+  TestClient talk;
   talk.Say({"NS.CREATE", "carts", "eventual"});
   EXPECT_EQ(talk.Say({"AUTH", "default", "any"}), "+OK\r\n");
   EXPECT_EQ(talk.Say({"AUTH", "any"}).substr(0, 27), "-ERR AUTH <password> called");
@@ -274,7 +268,7 @@ TEST(Commands, LogInWhereThereAreNoUsers) {
 }
 
 TEST(Commands, ThatDependOnOrderAreRefusedWhateverTheRowsAre) {
-  Conversation talk;
+  TestClient talk;
   ASSERT_EQ(talk.Send("NS.USE default strong\nNS.MODE default eventual\n"), "+OK\r\n+OK\r\n");
   EXPECT_EQ(talk.Say({"KV.PUT", "k", "1", "W", "all"}).substr(0, 10), "-WRONGMODE");
   ASSERT_EQ(talk.Send("AUTH ann@default x\nGET k\n"), "+OK\r\n$-1\r\n");
@@ -283,7 +277,7 @@ TEST(Commands, ThatDependOnOrderAreRefusedWhateverTheRowsAre) {
 }
 
 TEST(Commands, TakeNoPartOfAWordForTheWhole) {
-  Conversation talk;
+  TestClient talk;
   for (const char* const line :
        {"KV.PUT k v IFREV 4294967296.0\n", "KV.PUT k v IFREV 0.0.65536\n",
         "KV.PUT k v IFREV 0.0.0.x\n", "NS.MODE default eventual EPOCH 4294967296\n",
@@ -292,20 +286,18 @@ TEST(Commands, TakeNoPartOfAWordForTheWhole) {
 }
 
 TEST(Commands, HaveLimitsWhereFewBytesWouldCostMuch) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Say({"COMMAND", "LIST", "FILTERBY", "PATTERN", std::string(65, '*')}).substr(0, 4),
             "-ERR");
-  for (int i = 0; i < 128; ++i) ASSERT_EQ(talk.Say({"WATCH", "0", std::to_string(i)}), "+OK\r\n");
-  EXPECT_EQ(talk.Say({"WATCH", "one more"}).substr(0, 7), "-TOOBIG");
-  EXPECT_EQ(talk.Send("MULTI\nEXEC\n").substr(0, 15), "+OK\r\n-EXECABORT");
-  const Line many(4096, "EXISTS");
+  EXPECT_EQ(talk.Say(Line(4097, "COMMAND")).substr(0, 7), "-TOOBIG");
+  const Line many(30'000, "EXISTS");
   talk.Say({"MULTI"});
   for (const char* const reply : {"+QUEUED", "+QUEUED", "-TOOBIG"})
     EXPECT_EQ(talk.Say(many).substr(0, 7), reply);
 }
 
 TEST(Commands, ScanWithACostlyPatternHasShortPagesAndMissesNothing) {
-  Conversation talk;
+  TestClient talk;
   const std::string stem(4000, 'a');
   talk.Say({"MSET", stem + "1", "", stem + "2", ""});
   std::string cursor = "0";
@@ -321,7 +313,7 @@ TEST(Commands, ScanWithACostlyPatternHasShortPagesAndMissesNothing) {
 }
 
 TEST(Commands, ShowWhatTheirTokenHasSeen) {
-  Conversation talk;
+  TestClient talk;
   talk.Say({"SET", "k", "1"});
   RespReply meta;
   ParseReply(talk.Say({"KV.GET", "k", "META"}), meta).value();
@@ -334,7 +326,7 @@ TEST(Commands, ShowWhatTheirTokenHasSeen) {
 }
 
 TEST(Commands, DescribeAndEndConnections) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Say({"CLIENT", "GETNAME"}), "$-1\r\n");
   talk.Say({"CLIENT", "SETNAME", "me"});
   const std::string info = talk.Say({"CLIENT", "INFO"});
@@ -351,7 +343,7 @@ TEST(Commands, DescribeAndEndConnections) {
   EXPECT_EQ(talk.Say({"CLIENT", "LIST", "ID", "1", "2"}).substr(0, 1), "$");
   EXPECT_EQ(talk.Say({"CLIENT", "ID", "x"}).substr(0, 4), "-ERR");
   EXPECT_EQ(talk.Say({"CLIENT", "KILL", "USER", "default", "SKIPME", "no"}), ":1\r\n");
-  EXPECT_TRUE(talk.client().has_ended());
+  EXPECT_TRUE(talk.session().has_ended());
 }
 
 TEST(Glob, MatchesAsRedisDoes) {
@@ -386,7 +378,7 @@ TEST(Glob, MatchesAsRedisDoes) {
 }
 
 TEST(Commands, SetNothingThatIsNotSo) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Say({"CONFIG", "SET", "appendonly", "yes", "save", ""}), "+OK\r\n");
   EXPECT_EQ(talk.Say({"CONFIG", "SET", "appendonly", "no"}).substr(0, 40),
             "-ERR CONFIG SET failed: 'appendonly' can");
@@ -394,14 +386,14 @@ TEST(Commands, SetNothingThatIsNotSo) {
 }
 
 TEST(Commands, OfAWebPageEndTheConnection) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Send("POST / HTTP/1.1\r\nHost: x\r\n\r\nSET a 1\r\n").substr(0, 26),
             "-ERR unknown command 'POST");
-  EXPECT_TRUE(talk.client().has_ended());
+  EXPECT_TRUE(talk.session().has_ended());
 }
 
-// A transaction of one command goes the long way.
-TEST(Commands, SayTheSameBothWays) {
+// At cluster version 1 each of these is sent as an older command of the state machine.
+TEST(Commands, ReplyTheSameInATransactionAndAtClusterVersion1) {
   const std::vector<Line> lines = {
       {"SET", "a", "5"},
       {"GET", "a"},
@@ -428,10 +420,10 @@ TEST(Commands, SayTheSameBothWays) {
       {"SET", "a", "1", "NX", "XX"},
       {"GET", "h"},
   };
-  Conversation short_way;
-  Conversation long_way;
+  TestClient short_way(AtClusterVersion1());
+  TestClient long_way;
   for (const Line& line : lines) {
-    ASSERT_NE(FindCommand(line[0])->evaluate, nullptr) << line[0];
+    ASSERT_NE(FindCommand(line[0])->translate, nullptr) << line[0];
     long_way.Say({"MULTI"});
     ASSERT_EQ(long_way.Say(line), "+QUEUED\r\n");
     EXPECT_EQ("*1\r\n" + short_way.Say(line), long_way.Say({"EXEC"})) << line[0] << " " << line[1];
@@ -439,7 +431,7 @@ TEST(Commands, SayTheSameBothWays) {
 }
 
 TEST(Commands, MembershipErrorsNameTheNode) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_EQ(talk.Say({"CLUSTER.REMOVE", "9"}),
             "-ERR node 9 is not a member; CLUSTER.MEMBERS lists the members\r\n");
   EXPECT_EQ(talk.Say({"CLUSTER.REMOVE", "1"}),
@@ -450,7 +442,7 @@ TEST(Commands, MembershipErrorsNameTheNode) {
 
 // Released versions of `quorate dev up` and `quorate verify` match this prefix.
 TEST(Commands, CreatingANamespaceInTheOtherModeKeepsItsErrorPrefix) {
-  Conversation talk;
+  TestClient talk;
   EXPECT_TRUE(
       talk.Say({"NS.CREATE", "default", "eventual"}).starts_with("-ERR it is there already"));
 }
@@ -458,7 +450,7 @@ TEST(Commands, CreatingANamespaceInTheOtherModeKeepsItsErrorPrefix) {
 TEST(Commands, AllHaveHelpAndTakeTheirOwnSyntax) {
   for (const CommandInfo& info : Commands()) {
     EXPECT_EQ(FindCommand(info.name), &info);
-    EXPECT_TRUE(info.run != nullptr || info.evaluate != nullptr) << info.name;
+    EXPECT_TRUE(info.run != nullptr || info.translate != nullptr) << info.name;
     EXPECT_GT(std::string_view(info.about).size(), 3u) << info.name;
   }
 }

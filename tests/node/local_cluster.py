@@ -53,6 +53,10 @@ class Client:
             raise AssertionError(f'{error}: {replies[-1]}') from None
         return replies[-1]
 
+    def switch(self, namespace, mode):
+        """Returns when the switch is complete."""
+        wait_until(lambda: self('NS.MODE', namespace, mode) == 'OK', f'{namespace} is {mode}')
+
     def fields(self, *words):
         """A reply of names and values, as a dictionary."""
         reply = self.retry(*words)

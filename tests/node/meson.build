@@ -1,4 +1,4 @@
-node_tests = ['admin_test', 'commands_test', 'journal_test', 'map_flusher_test', 'settings_test', 'users_test']
+node_tests = ['admin_test', 'commands_test', 'journal_test', 'map_flusher_test', 'request_path_test', 'settings_test', 'users_test']
 
 sources = []
 foreach name : node_tests
@@ -55,6 +55,7 @@ python_tests = {
   'repair_test': [quorate, quorate_node],
   'rolling_test': [quorate],
   'service_test': [quorate, quorate_node],
+  'transactions_test': [quorate_node],
   'wait_test': [quorate],
 }
 
@@ -83,6 +84,14 @@ if find_program('redis-cli', required: false).found()
       files('isolated.sh', 'clients_test.sh'),
       [quorate, quorate_node, meson.current_source_dir(), meson.project_build_root()],
     ],
+    kwargs: real_nodes,
+  )
+  # A directory of its own, because the two tests may install at the same time.
+  switches_modules = meson.project_build_root() / 'node-clients-switches'
+  test(
+    'switches_test',
+    find_program('clients/npm_install.sh'),
+    args: [switches_modules, files('isolated.sh'), py.full_path(), files('switches_test.py'), quorate_node, switches_modules],
     kwargs: real_nodes,
   )
 endif

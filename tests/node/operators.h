@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
-#include "node/admin.h"
 #include "node/clocks.h"
-#include "tests/node/conversation.h"
+#include "node/http/admin.h"
+#include "tests/node/test_client.h"
 
 namespace quorate {
 
@@ -16,7 +16,8 @@ class DoorForOperators {
     Fd listener = Listen({"127.0.0.1", 0}).value();
     at_ = {"127.0.0.1", PortOf(listener)};
     admin_ = Admin::Open(
-                 poller_, talk_, [] { return std::string("metrics"); }, {}, std::move(listener))
+                 poller_, node_.context(), [] { return std::string("metrics"); }, {},
+                 std::move(listener))
                  .value();
   }
 
@@ -27,7 +28,7 @@ class DoorForOperators {
   }
   void Turn() {
     TurnBeforeTheEngine();
-    talk_.Send("");  // the engine answers
+    node_.Turn();  // the engine answers
     admin_->Turn();
   }
   void TurnBeforeTheEngine() {
@@ -55,7 +56,7 @@ class DoorForOperators {
   }
 
  private:
-  Conversation talk_;
+  TestNode node_;
   Poller poller_;
   Endpoint at_;
   std::unique_ptr<Admin> admin_;

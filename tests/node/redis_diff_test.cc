@@ -11,7 +11,7 @@
 
 #include "net/tcp.h"
 #include "tests/contract/stores.h"
-#include "tests/node/conversation.h"
+#include "tests/node/test_client.h"
 
 namespace quorate {
 namespace {
@@ -138,10 +138,10 @@ RC_GTEST_PROP(Replies, AreThoseOfRedis, ()) {
   const auto lines = *rc::gen::container<std::vector<Line>>(AnyLine());
   redis.Connect();
   redis.Say({"FLUSHALL"});
-  Conversation node;
+  TestClient node(*rc::gen::inRange(0, 3) == 0 ? AtClusterVersion1() : Settings());
   bool watches_absent = false;  // a key
   for (const Line& line : lines) {
-    const bool begun = node.client().transaction.begun;
+    const bool begun = node.session().state().multi.is_open;
     if (line[0] == "WATCH" && !begun && redis.Say({"EXISTS", line[1]}) == ":0\r\n")
       watches_absent = true;
     const std::string expected = redis.Say(line);

@@ -119,8 +119,11 @@ class RefusalsTest(unittest.TestCase):
     def test_a_client_that_sends_too_much_reads_why(self):
         self.up()
         with socket.create_connection(('127.0.0.1', PORT), timeout=30) as client:
-            client.sendall(request('SET', 'a', b'x' * (10 << 20)))
-            self.assertIn(b'-ERR Protocol error: invalid bulk length: a request is limited to ', client.recv(4096))
+            for size in (10 << 20, 50 << 20):
+                client.sendall(request('SET', 'a', b'x' * size))
+                self.assertRegex(client.recv(4096), rb'^-TOOBIG .* 1048576 bytes per value')
+            client.sendall(b'*1\r\n$1000000000\r\n' + b'x' * (10 << 20))
+            self.assertIn(b'-ERR Protocol error: invalid bulk length', client.recv(4096))
 
     def test_a_disk_that_is_full_from_the_start(self):
         """Below its reserve a node takes nothing new, in either mode."""

@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
-"""A rolling upgrade of three nodes under load, with one node rolled back midway. No acknowledged write is lost, locks exclude
-each other throughout, and the cluster version rises only after the last node. `tools/dev upgrade` builds both programs.
+"""A rolling upgrade of three nodes under load, with one node rolled back midway. No acknowledged write is lost, transactions
+stay atomic, locks exclude each other throughout, and the cluster version rises only after the last node. `tools/dev upgrade` builds
+both programs.
 
 usage: upgrade_test.py RELEASED_QUORATE_NODE QUORATE_NODE
 """
+import collections
 import hashlib
 import itertools
 import pathlib
@@ -16,10 +18,11 @@ import unittest
 
 import common
 from common import wait_until
-from local_cluster import Cluster
+from local_cluster import Cluster, Error
 
 OLD, NEW = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PORT = 16100
+CLUSTER_VERSION = 3
 LOCK_MS = 1500
 LOCK_TOLERANCE_MS = 250  # cluster time may lag the clocks by this much
 
@@ -47,6 +50,94 @@ class Locker(threading.Thread):
                 time.sleep(0.02)
 
 
+class Failed(Exception):
+    """A request was refused, or its outcome is unknown."""
+
+
+class Transactor(threading.Thread):
+    """Runs transactions, read-modify-write commands and multi-key commands at one node, on keys that all transactors share."""
+    GROUP = [f'group:{number}' for number in range(20)]
+    # What a restart or contention may cause. Any other error fails the test.
+    TEMPORARY = ('INDOUBT', 'TRYAGAIN', 'CLUSTERDOWN', 'LOADING', 'BUSY', 'STOPPED')
+
+    def __init__(self, cluster, node):
+        super().__init__(daemon=True)
+        self.cluster = cluster
+        self.node = node
+        self.steps = [self.increment, self.transfer, self.append, self.overwrite, self.set_group, self.delete_group, self.audit]
+        self.done = collections.Counter()  # by step
+        self.sent = collections.defaultdict(dict)  # for each step, the outcome by token: 'applied', 'refused' or 'in doubt'
+        self.failure = None
+        self.ends = False
+
+    def run(self):
+        schedule = zip(itertools.cycle(self.steps), (f'{self.node}.{number},' for number in itertools.count()))
+        while not self.ends:
+            try:
+                with self.cluster.client(self.node) as self.client:
+                    while not self.ends:
+                        step, token = next(schedule)
+                        step(token)
+                        self.done[step.__name__] += 1
+                        time.sleep(0.005)
+            except (OSError, Failed):
+                time.sleep(0.02)
+            except Exception as error:
+                self.failure = error
+                raise
+
+    def send(self, *commands, outcomes=None, token=None):
+        """Returns the last reply. Records its outcome in `outcomes`; a null reply counts as refused."""
+        outcomes = {} if outcomes is None else outcomes
+        outcomes[token] = 'in doubt'
+        replies = self.client.pipeline(commands)
+        errors = [reply for reply in replies if isinstance(reply, Error)]
+        assert not errors or errors[0].startswith(self.TEMPORARY), (commands, replies)
+        if not any(error.startswith('INDOUBT') for error in errors):
+            outcomes[token] = 'refused' if errors or replies[-1] is None else 'applied'
+        if errors:
+            raise Failed
+        return replies[-1]
+
+    def increment(self, token):
+        first, second = self.send(('MULTI',), ('INCR', 'first'), ('INCR', 'second'), ('EXEC',), outcomes=self.sent['first'], token=token)
+        assert first == second, (first, second)
+
+    def transfer(self, token):
+        self.send(('WATCH', 'debit', 'credit'))
+        debit, credit = (int(value or 0) for value in self.send(('MGET', 'debit', 'credit')))
+        self.send(('MULTI',), ('SET', 'debit', debit - 1), ('SET', 'credit', credit + 1), ('EXEC',),
+                  outcomes=self.sent['credit'], token=token)
+
+    def append(self, token):
+        self.send(('APPEND', 'log', token), outcomes=self.sent['log'], token=token)
+
+    def overwrite(self, token):
+        own = f'own:{self.node}'
+        self.send(('SET', own, 'old'))
+        assert self.send(('SET', own, token, 'XX')) == 'OK'
+        assert self.send(('GETEX', own, 'EX', 3600)) == token.encode()
+        assert self.send(('TTL', own)) > 0
+        assert self.send(('SET', 'absent', token, 'XX')) is None
+
+    def set_group(self, token):
+        self.send(('MSET', *(word for key in self.GROUP for word in (key, token))))
+
+    def delete_group(self, _token):
+        deleted = self.send(('DEL', *self.GROUP))
+        assert deleted in (0, len(self.GROUP)), deleted
+
+    def audit(self, _token):
+        first, second, debit, credit, *group = values = self.send(('MGET', 'first', 'second', 'debit', 'credit', *self.GROUP))
+        assert first == second and int(debit or 0) == -int(credit or 0) and len(set(group)) == 1, values
+
+    def wait_for_each_step(self):
+        before = self.done.copy()
+        wait_until(lambda: self.failure or all(self.done[step.__name__] >= before[step.__name__] + 5 for step in self.steps),
+                   f'every kind of command succeeds at node {self.node}')
+        assert self.failure is None, self.failure
+
+
 class UpgradeTest(unittest.TestCase):
     def setUp(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
@@ -62,9 +153,11 @@ class UpgradeTest(unittest.TestCase):
         self.writers = [common.Writer(f'{namespace}:{first}', places[first:] + places[:first], namespace)
                         for namespace in ('default', 'carts') for first in range(3)]
         self.lockers = [Locker(cluster, node) for node in cluster.ids]
-        for thread in self.writers + self.lockers:
+        self.transactors = [Transactor(cluster, node) for node in cluster.ids]
+        self.threads = self.writers + self.lockers + self.transactors
+        for thread in self.threads:
             thread.start()
-        self.addCleanup(common.end, self.writers + self.lockers)
+        self.addCleanup(common.end, self.threads)
 
     def cluster_version(self, node):
         with self.cluster.client(node) as client:
@@ -95,6 +188,29 @@ class UpgradeTest(unittest.TestCase):
         before = len(self.grants())
         common.wait_for_progress(self.writers)
         wait_until(lambda: len(self.grants()) >= before + 2, 'the lock expires and is taken again')
+        for transactor in self.transactors:
+            transactor.wait_for_each_step()
+
+    def large_mset(self, node):
+        """The reply to an MSET that is too large for the released program."""
+        with self.cluster.client(node) as client:
+            return client('MSET', *(word for number in range(129) for word in (f'large:{number}', node)))
+
+    def check_transactions(self):
+        self.assertEqual([transactor.failure for transactor in self.transactors], [None] * 3)
+
+        def tokens(key, *outcomes):
+            return {token for one in self.transactors for token, outcome in one.sent[key].items() if outcome in outcomes}
+
+        with self.cluster.client(1) as client:
+            for key in ('first', 'credit'):
+                least, most = len(tokens(key, 'applied')), len(tokens(key, 'applied', 'in doubt'))
+                self.assertIn(int(client.retry('GET', key)), range(least, most + 1), key)
+            log = re.findall('.*?,', client.retry('GET', 'log').decode())
+        self.assertEqual(len(set(log)), len(log), 'an APPEND was applied twice')
+        self.assertEqual(tokens('log', 'applied') - set(log), set(), 'acknowledged APPENDs are lost')
+        self.assertEqual(set(log) - tokens('log', 'applied', 'in doubt'), set(), 'refused APPENDs were applied')
+        print(f'{sum(one.done.total() for one in self.transactors)} transactions and multi-key or conditional commands checked')
 
     def stored(self, node):
         """The log is compared by what it holds: any program that opens it writes to its segment files."""
@@ -119,12 +235,15 @@ class UpgradeTest(unittest.TestCase):
         for node, program in ((1, NEW), (2, NEW), (1, OLD), (1, NEW)):
             self.restart(node, program)
             self.assertEqual({self.cluster_version(one) for one in self.cluster.ids if self.programs[one] == NEW}, {1})
+            self.assertEqual({self.large_mset(one).split()[0] for one in self.cluster.ids}, {'TOOBIG'})
         self.restart(3, NEW)
-        wait_until(lambda: all(self.cluster_version(node) == 2 for node in self.cluster.ids), 'the cluster version rises', 30)
+        wait_until(lambda: all(self.cluster_version(node) == CLUSTER_VERSION for node in self.cluster.ids), 'the cluster version rises', 30)
+        self.assertEqual({self.large_mset(node) for node in self.cluster.ids}, {'OK'})
         for node in self.cluster.ids:
             self.old_program_refuses(node)
-        common.end(self.writers + self.lockers)
+        common.end(self.threads)
 
+        self.check_transactions()
         for writer, node in itertools.product(self.writers, self.cluster.ids):
             with self.cluster.client(node, writer.namespace) as client:
                 wait_until(lambda: writer.written().items() <= client.rows().items(), f'node {node} has all writes of {writer.name}')

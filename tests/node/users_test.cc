@@ -3,8 +3,8 @@
 
 #include <gtest/gtest.h>
 
-#include "node/door/table.h"
-#include "tests/node/conversation.h"
+#include "node/resp/table.h"
+#include "tests/node/test_client.h"
 
 namespace quorate::users_test {
 namespace {
@@ -36,8 +36,8 @@ std::vector<std::string> WordsOf(const CommandInfo& info) {
 }
 
 std::string FirstWordAs(const std::string& user, const CommandInfo& info) {
-  Conversation talk;
-  talk.SetUsers(SomeUsers());
+  TestClient talk;
+  talk.node().SetUsers(SomeUsers());
   if (!user.empty()) {
     EXPECT_EQ(talk.Say({"AUTH", user, "secret"}), "+OK\r\n");
   }
@@ -81,15 +81,15 @@ TEST(Users, MayDoWhatTheyAreGranted) {
 }
 
 TEST(Users, SayWhoTheyAreInEveryWayThatClientsKnow) {
-  Conversation talk;
-  talk.SetUsers(SomeUsers());
+  TestClient talk;
+  talk.node().SetUsers(SomeUsers());
   EXPECT_EQ(talk.Say({"AUTH", "reader", "wrong"}).substr(0, 10), "-WRONGPASS");
   EXPECT_EQ(talk.Say({"AUTH", "nobody", "secret"}).substr(0, 10), "-WRONGPASS");
   EXPECT_EQ(talk.Say({"HELLO", "3"}).substr(0, 7), "-NOAUTH");
   EXPECT_EQ(talk.Say({"HELLO", "3", "AUTH", "admin", "secret"}).substr(0, 2), "%7");
   EXPECT_EQ(talk.Say({"NS.CREATE", "carts", "eventual"}), ":1\r\n");
   EXPECT_EQ(talk.Say({"AUTH", "admin@carts", "secret"}), "+OK\r\n");
-  EXPECT_EQ(talk.client().manners.space, GroupId(1));
+  EXPECT_EQ(talk.session().connection().scope().group, GroupId(1));
   EXPECT_EQ(talk.Say({"CLIENT", "LIST"}).substr(0, 1), "$");
   EXPECT_EQ(talk.Say({"AUTH", "reader", "secret"}), "+OK\r\n");
   EXPECT_EQ(talk.Say({"CLIENT", "LIST"}).substr(0, 7), "-NOPERM");

@@ -1,0 +1,43 @@
+#include "node/api/call.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "node/api/errors.h"
+
+namespace quorate {
+
+void Call::Ask(service::Request&& request, Formatter format) {
+  Submit(std::move(request), [&node = node_, format = std::move(format)](
+                                 const service::Result& result, ValueWriter& out) {
+    const std::string error = ErrorText(node, result);
+    if (!error.empty()) return out.Error(error);
+    format(result, out);
+  });
+}
+
+void FormatOk(const service::Result& /*result*/, ValueWriter& out) { out.Simple("OK"); }
+
+const char* WhyForbidden(const NodeContext& node, const User* user, Access access,
+                         std::string_view name_space) {
+  if (node.users == nullptr || access == Access::kStranger) return nullptr;
+  if (user == nullptr) return "NOAUTH Authentication required.";
+  const Grant grant = user->In(name_space);
+  const bool is_allowed =
+      access == Access::kOpen ||
+      (access == Access::kRead && (name_space == kWholeCluster || grant >= Grant::kRead)) ||
+      (access == Access::kWrite && grant >= Grant::kWrite) ||
+      (access == Access::kAdmin && grant >= Grant::kAdmin);
+  if (is_allowed) return nullptr;
+  return "NOPERM this user lacks the permission for this command in this namespace; see users_file";
+}
+
+bool Is(std::string_view word, std::string_view name) {
+  return std::equal(word.begin(), word.end(), name.begin(), name.end(),
+                    [](unsigned char a, unsigned char b) {
+                      return absl::ascii_tolower(a) == absl::ascii_tolower(b);
+                    });
+}
+
+}  // namespace quorate

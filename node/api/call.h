@@ -1,0 +1,76 @@
+// node/api/call.h — one command being handled, whichever protocol it came by.
+//
+// Model: a handler either replies at once, or submits one request to the service together with the function that formats
+//   its result. It does exactly one of the two before it returns.
+// Threads: one.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "engine/service/service.h"
+#include "net/value_writer.h"
+#include "node/settings.h"
+#include "node/users.h"
+
+namespace quorate {
+
+// The node as its protocol adapters see it.
+struct NodeContext {
+  const Settings& settings;
+  const absl::btree_map<NodeId, Endpoint>& members;  // their peer addresses
+  const Now& now;
+  service::Service& service;
+  const Host& host;
+  const Users* users = nullptr;  // nullptr: no authentication
+
+  // For the event loop, which takes them.
+  std::vector<Input> inputs = {};                     // for the engine; nothing waits for them
+  std::optional<std::vector<NodeId>> partition = {};  // the members to disconnect from
+
+  const Replica& replica() const { return host.replica(); }
+};
+
+using Formatter = std::function<void(const service::Result&, ValueWriter&)>;
+
+class Call {
+ public:
+  explicit Call(NodeContext& node) : node_(node) {}
+  virtual ~Call() = default;
+
+  NodeContext& node() const { return node_; }
+  // For an immediate reply.
+  virtual ValueWriter& reply() = 0;
+  // `format` is called with the result, whatever it is, unless the client has disconnected.
+  virtual void Submit(service::Request&& request, Formatter format) = 0;
+
+  // As `Submit`, but failures are replied as errors without calling `format`.
+  void Ask(service::Request&& request, Formatter format);
+  void Ok() { reply().Simple("OK"); }
+  void Error(std::string_view text) { reply().Error(text); }
+
+ private:
+  NodeContext& node_;
+};
+
+void FormatOk(const service::Result& result, ValueWriter& out);
+
+enum class Access : std::uint8_t {
+  kStranger,  // any connection
+  kOpen,      // any authenticated user
+  kRead,      // these three need the grant on the namespace
+  kWrite,
+  kAdmin,
+};
+inline constexpr std::string_view kWholeCluster = "*";
+
+// The error for a user (nullptr: not authenticated) who lacks the access to that namespace; nullptr: it is allowed.
+const char* WhyForbidden(const NodeContext& node, const User* user, Access access,
+                         std::string_view name_space);
+
+// Equal except for the case of ASCII letters.
+bool Is(std::string_view word, std::string_view name);
+
+}  // namespace quorate

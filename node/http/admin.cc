@@ -1,0 +1,376 @@
+#include "node/http/admin.h"
+
+#include <gnutls/gnutls.h>
+#include <gnutls/x509.h>
+#include <microhttpd.h>
+
+#include <algorithm>
+#include <cstring>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "node/files.h"
+#include "node/http/json_call.h"
+#include "node/http/routes.h"
+#include "node/readiness.h"
+#include "node/reply_json.h"
+
+namespace quorate {
+namespace {
+
+constexpr unsigned kMostConnections = 128;
+// Requests that wait for the engine, which may take its time: others need room.
+constexpr std::ptrdiff_t kMostQuestions = 64;
+constexpr unsigned kIdleSeconds = 30;
+// While somebody does not go on with his handshake the library wants to run all the time.
+constexpr Duration kBetweenRuns = Milliseconds(1);
+constexpr std::size_t kConnectionBytes = 32 << 10;
+// Tools of operators may be older than clients.
+constexpr const char* kTls = "NORMAL:-VERS-ALL:+VERS-TLS1.3:+VERS-TLS1.2";
+
+struct Answer {
+  unsigned status = MHD_HTTP_OK;
+  std::string text;
+  const char* type = "application/json";
+  std::string allow = {};  // what can be done there, where it was something else
+};
+
+std::string ErrorJson(std::string_view why) {
+  RespReply reply;
+  reply.kind = RespReply::Kind::kError;
+  reply.text = std::string(why);
+  return JsonOf(reply);
+}
+
+unsigned StatusOfError(std::string_view error) {
+  const std::string_view word = error.substr(0, error.find(' '));
+  if (word == "NONAMESPACE") return MHD_HTTP_NOT_FOUND;
+  if (word == "WRONGEPOCH" || word == "WRONGMODE") return MHD_HTTP_CONFLICT;
+  if (word == "NOPERM" || word == "NOAUTH") return MHD_HTTP_FORBIDDEN;
+  return word == "ERR" ? MHD_HTTP_BAD_REQUEST : MHD_HTTP_SERVICE_UNAVAILABLE;
+}
+
+std::string Argument(MHD_Connection* connection, const char* name) {
+  const char* value = nullptr;
+  std::size_t size = 0;
+  MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, name, std::strlen(name), &value,
+                                &size);
+  return value == nullptr ? "" : std::string(value, size);
+}
+
+// Nothing here has that name, or it is there for something else.
+Answer Nothing(std::string_view path) {
+  std::string allow;
+  for (const char* const method : {"GET", "PUT", "POST", "DELETE"}) {
+    if (FindRoute(method, path)) absl::StrAppend(&allow, allow.empty() ? "" : ", ", method);
+  }
+  for (const std::string_view page : {"/livez", "/readyz", "/metrics", "/version"}) {
+    if (path == page) allow = "GET";
+  }
+  if (allow.empty())
+    return {MHD_HTTP_NOT_FOUND,
+            ErrorJson("unknown path; the admin API serves /livez, /readyz, /metrics, /version, "
+                      "/api/status, /api/members and /api/namespaces")};
+  return {MHD_HTTP_METHOD_NOT_ALLOWED, ErrorJson("method not allowed for this path; use " + allow),
+          "application/json", allow};
+}
+
+Answer Readyz(const NodeContext& node, bool verbose) {
+  std::string text;
+  bool is_ready = true;
+  for (const ReadinessCheck& check : CheckReadiness(node.host, node.now)) {
+    is_ready = is_ready && check.holds;
+    absl::StrAppend(&text, check.holds ? "[+] " : "[-] ", check.what, "\n");
+  }
+  if (node.settings.is_open_to_anybody)
+    text +=
+        "[!] insecure_listen: a port of this node is reachable from other machines without "
+        "authentication\n";
+  return {is_ready ? unsigned{MHD_HTTP_OK} : unsigned{MHD_HTTP_SERVICE_UNAVAILABLE},
+          verbose    ? text
+          : is_ready ? "ok\n"
+                     : "not ready\n",
+          "text/plain"};
+}
+
+MHD_Result Respond(MHD_Connection* connection, const Answer& answer) {
+  MHD_Response* const response = MHD_create_response_from_buffer(
+      answer.text.size(), const_cast<char*>(answer.text.data()), MHD_RESPMEM_MUST_COPY);
+  if (response == nullptr) return MHD_NO;
+  MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, answer.type);
+  if (!answer.allow.empty())
+    MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, answer.allow.c_str());
+  const MHD_Result queued = MHD_queue_response(connection, answer.status, response);
+  MHD_destroy_response(response);
+  return queued;
+}
+
+int FdOf(MHD_Connection* connection) {
+  return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+}  // namespace
+
+class Admin::Request {
+ public:
+  explicit Request(NodeContext& node) : call(node) {}
+
+  // Requires: it is answered.
+  Answer Take() {
+    const RespReply& reply = call.Poll().value();
+    return {reply.is_error() ? StatusOfError(reply.text) : unsigned{MHD_HTTP_OK}, JsonOf(reply)};
+  }
+
+  JsonCall call;
+  std::shared_ptr<const User> user;
+  bool is_asked = false;
+  bool is_ended = false;
+  MHD_Connection* waits = nullptr;  // for the reply
+};
+
+// What the library calls.
+class AdminCalls {
+ public:
+  static void Connect(void* admin, MHD_Connection* connection, void** /*kept*/,
+                      MHD_ConnectionNotificationCode code) {
+    Admin& self = *static_cast<Admin*>(admin);
+    if (code == MHD_CONNECTION_NOTIFY_CLOSED) {
+      std::erase(self.silent_, FdOf(connection));
+      return;
+    }
+    self.IsHeardOf(FdOf(connection));
+    if (self.asks_for_certificates_) AskForCertificate(connection);
+  }
+
+  // A path comes without its size. One with a zero byte would end there, and stays as it was written: nothing has that name.
+  static std::size_t Unescape(void* /*admin*/, MHD_Connection* /*connection*/, char* text) {
+    const bool is_cut = text[0] == '/' && std::strstr(text, "%00") != nullptr;
+    return is_cut ? std::strlen(text) : MHD_http_unescape(text);
+  }
+
+  static MHD_Result Handle(void* admin, MHD_Connection* connection, const char* url,
+                           const char* method, const char* /*version*/, const char* /*upload*/,
+                           std::size_t* upload_size, void** kept) {
+    Admin& self = *static_cast<Admin*>(admin);
+    if (*kept == nullptr) {
+      self.requests_.push_back(std::make_unique<Admin::Request>(self.node_));
+      *kept = self.requests_.back().get();
+      self.IsHeardOf(FdOf(connection));
+      return MHD_YES;
+    }
+    if (*upload_size > 0) {  // nothing here takes a body
+      *upload_size = 0;
+      return MHD_YES;
+    }
+    Admin::Request& request = *static_cast<Admin::Request*>(*kept);
+    if (!request.is_asked) {
+      // A HEAD is a GET whose text the library leaves out.
+      const std::string_view wanted = method;
+      return Begin(self, request, connection, {wanted == "HEAD" ? "GET" : wanted, url});
+    }
+    return Respond(connection, request.Take());
+  }
+
+  static void End(void* /*admin*/, MHD_Connection* /*connection*/, void** kept,
+                  MHD_RequestTerminationCode /*code*/) {
+    if (*kept == nullptr) return;
+    Admin::Request& request = *static_cast<Admin::Request*>(*kept);
+    request.is_ended = true;
+    request.waits = nullptr;
+  }
+
+ private:
+  struct Asked {
+    std::string_view method;
+    std::string_view path;
+  };
+
+  // By itself the library takes any certificate, or none.
+  static void AskForCertificate(MHD_Connection* connection) {
+    const MHD_ConnectionInfo* const info =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
+    gnutls_session_set_verify_function(static_cast<gnutls_session_t>(info->tls_session),
+                                       IsOfTheAuthority);
+  }
+  static int IsOfTheAuthority(gnutls_session_t session) {
+    std::string client = GNUTLS_KP_TLS_WWW_CLIENT;
+    gnutls_typed_vdata_st purpose = {GNUTLS_DT_KEY_PURPOSE_OID,
+                                     reinterpret_cast<unsigned char*>(client.data()), 0};
+    unsigned wrong = 0;
+    if (gnutls_certificate_verify_peers(session, &purpose, 1, &wrong) == 0 && wrong == 0) return 0;
+    gnutls_alert_send(session, GNUTLS_AL_FATAL, GNUTLS_A_CERTIFICATE_REQUIRED);
+    return GNUTLS_E_CERTIFICATE_ERROR;
+  }
+
+  // What follows is for users only, if there are any. false: it is none.
+  static bool LogIn(const NodeContext& node, Admin::Request& request, MHD_Connection* connection) {
+    if (node.users == nullptr) return true;
+    char* password = nullptr;
+    char* const name = MHD_basic_auth_get_username_password(connection, &password);
+    if (name != nullptr && password != nullptr) request.user = node.users->Check(name, password);
+    MHD_free(name);
+    MHD_free(password);
+    return request.user != nullptr;
+  }
+  static MHD_Result AskForLogin(MHD_Connection* connection) {
+    const std::string text = ErrorJson(
+        "NOAUTH authentication required; send a valid user name and password with HTTP Basic "
+        "authentication");
+    MHD_Response* const response = MHD_create_response_from_buffer(
+        text.size(), const_cast<char*>(text.data()), MHD_RESPMEM_MUST_COPY);
+    const MHD_Result queued = MHD_queue_basic_auth_fail_response(connection, "quorate", response);
+    MHD_destroy_response(response);
+    return queued;
+  }
+
+  static MHD_Result Begin(Admin& self, Admin::Request& request, MHD_Connection* connection,
+                          Asked asked) {
+    request.is_asked = true;
+    const bool reads = asked.method == "GET";
+    if (!reads && MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Origin") != nullptr)
+      return Respond(
+          connection,
+          {MHD_HTTP_FORBIDDEN,
+           ErrorJson("requests from web pages (with an Origin header) may only use GET or HEAD")});
+    if (reads && asked.path == "/livez")
+      return Respond(connection, {MHD_HTTP_OK, "ok\n", "text/plain"});
+    if (reads && asked.path == "/readyz") {
+      const bool verbose = MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND,
+                                                         "verbose", 7, nullptr, nullptr) == MHD_YES;
+      return Respond(connection, Readyz(self.node_, verbose));
+    }
+    if (!LogIn(self.node_, request, connection)) return AskForLogin(connection);
+    if (reads && asked.path == "/metrics")
+      return Respond(connection, {MHD_HTTP_OK, self.metrics_(), "text/plain; version=0.0.4"});
+    if (reads && asked.path == "/version")
+      return Respond(
+          connection,
+          {MHD_HTTP_OK, "{\"name\": \"quorate\", \"version\": \"" QUORATE_VERSION "\"}\n"});
+    const std::optional<Route> route = FindRoute(asked.method, asked.path);
+    if (!route) return Respond(connection, Nothing(asked.path));
+    const auto asks = [](const auto& other) { return other->call.is_waiting(); };
+    if (std::count_if(self.requests_.begin(), self.requests_.end(), asks) >= kMostQuestions)
+      return Respond(connection,
+                     {MHD_HTTP_SERVICE_UNAVAILABLE,
+                      ErrorJson(absl::StrCat("BUSY ", kMostQuestions,
+                                             " admin requests are in flight; retry later"))});
+    if (const char* const why =
+            WhyForbidden(self.node_, request.user.get(), route->access, route->name_space)) {
+      request.call.Error(why);
+    } else {
+      route->run(request.call,
+                 [connection](const char* name) { return Argument(connection, name); });
+    }
+    if (request.call.Poll()) return Respond(connection, request.Take());
+    request.waits = connection;
+    std::erase(self.silent_, FdOf(connection));
+    MHD_suspend_connection(connection);
+    return MHD_YES;
+  }
+};
+
+absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, NodeContext& node,
+                                                   std::function<std::string()> metrics,
+                                                   const TlsFiles& tls, Fd listener) {
+  std::unique_ptr<Admin> admin(new Admin(poller, node, std::move(metrics), std::move(listener)));
+  std::vector<MHD_OptionItem> options = {
+      {MHD_OPTION_CONNECTION_LIMIT, kMostConnections, nullptr},
+      {MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds, nullptr},
+      {MHD_OPTION_CONNECTION_MEMORY_LIMIT, kConnectionBytes, nullptr},
+      {MHD_OPTION_NOTIFY_COMPLETED, reinterpret_cast<intptr_t>(AdminCalls::End), admin.get()},
+      {MHD_OPTION_NOTIFY_CONNECTION, reinterpret_cast<intptr_t>(AdminCalls::Connect), admin.get()},
+      {MHD_OPTION_UNESCAPE_CALLBACK, reinterpret_cast<intptr_t>(AdminCalls::Unescape), admin.get()},
+  };
+  // It would take no connection any more after one too many.
+  unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
+  std::string files[3];
+  admin->asks_for_certificates_ = !tls.authority.empty();
+  if (!tls.certificate.empty()) {
+    flags |= MHD_USE_TLS;
+    options.push_back({MHD_OPTION_HTTPS_PRIORITIES, 0, const_cast<char*>(kTls)});
+    const std::pair<const std::string&, MHD_OPTION> wanted[] = {
+        {tls.certificate, MHD_OPTION_HTTPS_MEM_CERT},
+        {tls.key, MHD_OPTION_HTTPS_MEM_KEY},
+        {tls.authority, MHD_OPTION_HTTPS_MEM_TRUST}};
+    for (std::size_t i = 0; i < std::size(wanted); ++i) {
+      if (wanted[i].first.empty()) continue;
+      absl::StatusOr<std::string> text = ReadFile(wanted[i].first);
+      if (!text.ok()) return text.status();
+      files[i] = *std::move(text);
+      options.push_back({wanted[i].second, 0, files[i].data()});
+    }
+  }
+  options.push_back({MHD_OPTION_END, 0, nullptr});
+  admin->daemon_ = MHD_start_daemon(flags, 0, nullptr, nullptr, AdminCalls::Handle, admin.get(),
+                                    MHD_OPTION_ARRAY, options.data(), MHD_OPTION_END);
+  if (admin->daemon_ == nullptr && !tls.certificate.empty())
+    return absl::InvalidArgumentError(absl::StrCat(
+        tls.certificate, ": GnuTLS cannot use this certificate or its key for the admin API"));
+  if (admin->daemon_ == nullptr)
+    return absl::ResourceExhaustedError("cannot start the HTTP server of the admin API");
+  admin->epoll_fd_ = MHD_get_daemon_info(admin->daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+  poller.Add(admin->epoll_fd_, *admin, {.to_read = true});
+  poller.Add(admin->listener_.get(), *admin, {.to_read = true});
+  return admin;
+}
+
+Admin::Admin(Poller& poller, NodeContext& node, std::function<std::string()> metrics, Fd listener)
+    : poller_(poller), node_(node), metrics_(std::move(metrics)), listener_(std::move(listener)) {}
+
+Admin::~Admin() {
+  if (daemon_ == nullptr) return;
+  poller_.Remove(epoll_fd_, *this);
+  poller_.Remove(listener_.get(), *this);
+  for (const std::unique_ptr<Request>& request : requests_) {
+    if (request->waits != nullptr) MHD_resume_connection(std::exchange(request->waits, nullptr));
+  }
+  MHD_stop_daemon(daemon_);
+}
+
+void Admin::OnReady(Readiness /*ready*/) {
+  if (std::optional<Fd> connection = Accept(listener_)) Welcome(*std::move(connection));
+  MHD_run(daemon_);
+}
+
+void Admin::Welcome(Fd connection) {
+  const MHD_DaemonInfo* const taken =
+      MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_CURRENT_CONNECTIONS);
+  if (taken->num_connections >= kMostConnections && !silent_.empty()) {
+    HangUp(silent_.front());
+    MHD_run(daemon_);
+  }
+  const sockaddr from = {};  // nobody asks for it
+  // It closes the connection if there is still no room.
+  MHD_add_connection(daemon_, connection.Release(), &from, sizeof(from));
+}
+
+void Admin::IsHeardOf(int connection) {
+  std::erase(silent_, connection);
+  silent_.push_back(connection);
+}
+
+void Admin::Turn() {
+  bool resumed = false;
+  for (const std::unique_ptr<Request>& request : requests_) {
+    if (request->waits == nullptr || !request->call.Poll()) continue;
+    IsHeardOf(FdOf(request->waits));
+    MHD_resume_connection(std::exchange(request->waits, nullptr));
+    resumed = true;
+  }
+  MHD_UNSIGNED_LONG_LONG ms = 0;
+  const MonoTime now = node_.now.mono;
+  const bool is_due = MHD_get_timeout(daemon_, &ms) == MHD_YES && ms == 0 && now >= run_at_;
+  if (resumed || is_due) MHD_run(daemon_);
+  if (is_due) run_at_ = now + kBetweenRuns;
+  requests_.remove_if([](const std::unique_ptr<Request>& request) { return request->is_ended; });
+}
+
+MonoTime Admin::NextTimer(MonoTime now) const {
+  MHD_UNSIGNED_LONG_LONG ms = 0;
+  if (MHD_get_timeout(daemon_, &ms) != MHD_YES) return kNever;
+  return std::max(now + Milliseconds(static_cast<std::int64_t>(ms)), run_at_);
+}
+
+}  // namespace quorate

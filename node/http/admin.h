@@ -1,0 +1,56 @@
+// node/http/admin.h — the admin API: HTTP/1.1 on its own port.
+//
+// Model: /livez, /readyz, /version and /metrics are answered at once. Paths under /api run management commands (routes.h),
+//   and reply with JSON. GNU libmicrohttpd parses HTTP; it neither blocks nor has a thread.
+// Limits: connections, and the size and time of each request. If all connections are in use, the one that has been idle
+//   longest is closed for the new one, so a health check gets through. A request from a web page may not change anything.
+// Errors: 4xx and 5xx with {"error": …}. Threads: one.
+#pragma once
+#include <functional>
+#include <list>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "node/api/call.h"
+#include "node/poller.h"
+
+struct MHD_Daemon;
+
+namespace quorate {
+
+class Admin final : private Waiter {
+ public:
+  // `node` must outlive it. `tls`: without a certificate it is plain HTTP.
+  static absl::StatusOr<std::unique_ptr<Admin>> Open(Poller& poller, NodeContext& node,
+                                                     std::function<std::string()> metrics,
+                                                     const TlsFiles& tls, Fd listener);
+  ~Admin() override;
+
+  // Sends what has been answered in this turn.
+  void Turn();
+  MonoTime NextTimer(MonoTime now) const;
+
+  class Request;
+
+ private:
+  Admin(Poller& poller, NodeContext& node, std::function<std::string()> metrics, Fd listener);
+  void OnReady(Readiness ready) override;
+  void Welcome(Fd connection);
+  void IsHeardOf(int connection);
+
+  Poller& poller_;
+  NodeContext& node_;
+  MonoTime run_at_;  // the library, if nothing but time asks for it
+  const std::function<std::string()> metrics_;
+  Fd listener_;
+  MHD_Daemon* daemon_ = nullptr;
+  int epoll_fd_ = -1;
+  bool asks_for_certificates_ = false;
+  std::vector<int> silent_;  // connections that wait for no answer; who has asked last stands last
+  std::list<std::unique_ptr<Request>> requests_;
+
+  friend class AdminCalls;
+};
+
+}  // namespace quorate

@@ -1,0 +1,85 @@
+// node/http/json_call.h — a management command whose reply becomes JSON.
+//
+// Model: it has a connection of the service only while it waits for a result.
+#pragma once
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "net/resp_reply.h"
+#include "node/api/call.h"
+
+namespace quorate {
+
+// Builds the tree that `JsonOf` prints.
+class TreeWriter final : public ValueWriter {
+ public:
+  void Simple(std::string_view text) override { Bulk(text); }
+  void Error(std::string_view text) override { Add(RespReply::Kind::kError).text = text; }
+  void Integer(std::int64_t number) override { Add(RespReply::Kind::kInteger).integer = number; }
+  void Bulk(std::string_view bytes) override { Add(RespReply::Kind::kText).text = bytes; }
+  void Text(std::string_view text) override { Bulk(text); }
+  void Null() override { Add(RespReply::Kind::kNull); }
+  void NullArray() override { Null(); }
+  void Array(std::size_t count) override { Begin(RespReply::Kind::kArray, count); }
+  void Map(std::size_t pairs) override { Begin(RespReply::Kind::kMap, 2 * pairs); }
+
+  // nullopt: nothing was written.
+  const std::optional<RespReply>& tree() const { return root_; }
+
+ private:
+  RespReply& Add(RespReply::Kind kind) {
+    RespReply* value = nullptr;
+    if (unwritten_.empty()) {
+      value = &root_.emplace();
+    } else {
+      value = unwritten_.back();
+      unwritten_.pop_back();
+    }
+    value->kind = kind;
+    return *value;
+  }
+  void Begin(RespReply::Kind kind, std::size_t count) {
+    std::vector<RespReply>& parts = Add(kind).parts;
+    parts.resize(count);
+    for (auto part = parts.rbegin(); part != parts.rend(); ++part) unwritten_.push_back(&*part);
+  }
+
+  std::optional<RespReply> root_;
+  std::vector<RespReply*> unwritten_;  // the next one last
+};
+
+class JsonCall final : public Call {
+ public:
+  using Call::Call;
+  JsonCall(const JsonCall&) = delete;
+  JsonCall& operator=(const JsonCall&) = delete;
+  ~JsonCall() override {
+    if (connection_) node().service.Close(*connection_);
+  }
+
+  ValueWriter& reply() override { return writer_; }
+  void Submit(service::Request&& request, Formatter format) override {
+    connection_ = node().service.Open();
+    format_ = std::move(format);
+    node().service.Submit(*connection_, std::move(request));
+  }
+
+  bool is_waiting() const { return connection_.has_value(); }
+  // The reply, once there is one.
+  const std::optional<RespReply>& Poll() {
+    if (!connection_) return writer_.tree();
+    if (const std::optional<service::Result> result = node().service.TakeResult(*connection_)) {
+      format_(*result, writer_);
+      node().service.Close(*std::exchange(connection_, std::nullopt));
+    }
+    return writer_.tree();
+  }
+
+ private:
+  TreeWriter writer_;
+  std::optional<service::ConnectionId> connection_;
+  Formatter format_;
+};
+
+}  // namespace quorate

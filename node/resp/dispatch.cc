@@ -1,0 +1,118 @@
+// From a parsed request to its handler: arity, permission, MULTI and redirects.
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "node/api/errors.h"
+#include "node/resp/own_commands.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kShownBytes = 128;  // of what a client sent, in an error
+constexpr std::size_t kMaxKeylessWords = 4096;
+constexpr std::size_t kBytesPerArgument = 4;  // that its encoding usually adds
+
+std::string UnknownText(Words words) {
+  std::string text =
+      absl::StrCat("ERR unknown command '", std::string(words[0].substr(0, kShownBytes)),
+                   "', with args beginning with: ");
+  for (const std::string_view word : words.subspan(1)) {
+    if (text.size() > kShownBytes) break;
+    absl::StrAppend(&text, "'", std::string(word.substr(0, kShownBytes)), "' ");
+  }
+  return text;
+}
+
+// A refused command makes the transaction that it was meant for fail.
+void RefuseCommand(Session& session, std::string_view why) {
+  session.state().multi.has_failed |= session.state().multi.is_open;
+  session.Error(why);
+}
+
+bool RunsDuringMulti(const CommandInfo& info) {
+  return info.run == RunMulti || info.run == RunExec || info.run == RunWatch ||
+         info.run == RunQuit || info.run == RunReset ||
+         (info.run == RunDiscard && info.translate == nullptr);
+}
+
+const char* WhyNotPermitted(const Session& session, const CommandInfo& info, Words words) {
+  const NodeContext& node = session.node();
+  if (node.users == nullptr) return nullptr;
+  const User* const user = session.state().user.get();
+  const std::string_view name = info.name;
+  // Its answers are constants.
+  if (info.run == RunConfig && Is(words[1], "GET"))
+    return WhyForbidden(node, user, Access::kOpen, kWholeCluster);
+  if (name.starts_with("ns.") && words.size() > 1)
+    return WhyForbidden(node, user, info.access, words[1]);
+  if (name.starts_with("ns.") || name.starts_with("cluster.") || name == "config")
+    return WhyForbidden(node, user, info.access, kWholeCluster);
+  return WhyForbidden(node, user, info.access,
+                      NameOfSpace(node, session.connection().scope().group));
+}
+
+// Where the client should send its writes instead; nullptr: this node takes them. Watches belong to the connection.
+const Endpoint* RedirectOf(const Session& session) {
+  if (!session.state().wants_redirects || session.connection().is_watching()) return nullptr;
+  const Raft* const raft = session.node().replica().group(session.connection().scope().group);
+  if (raft == nullptr || raft->leads() || raft->mode().mode != Mode::kStrong) return nullptr;
+  const auto& addresses = session.node().settings.client_addresses;
+  const auto leader = addresses.find(raft->leader());
+  return leader == addresses.end() ? nullptr : &leader->second;
+}
+
+void RunAsTransaction(Session& session, const CommandInfo& info, Words words) {
+  TxnDraft draft{service::ClockOf(session.node().replica(), session.node().now)};
+  std::size_t bytes = 0;
+  for (const std::string_view word : words.subspan(1)) bytes += word.size() + kBytesPerArgument;
+  draft.txn.reserve(bytes);
+  OpsFormatter format = info.translate(words, draft);
+  if (draft.operations == 0) return format({}, {}, session.reply());
+  session.Execute(std::move(draft.txn), std::move(format));
+}
+
+}  // namespace
+
+bool WaitsForEarlier(const Session& session, const CommandInfo& info) {
+  if (info.run == nullptr || session.state().multi.is_open) return false;
+  if (info.access >= Access::kRead)
+    return info.keys.first == 0 && info.run != RunKvRange && info.run != RunDbsize;
+  // These look up a namespace, which an earlier command may be creating.
+  return info.run == RunAuth || info.run == RunHello || info.run == RunSelect ||
+         info.run == RunSpaceUse;
+}
+
+void RunCommand(Session& session, const CommandInfo* info, Words words) {
+  if (info == nullptr) {
+    // A web page can post a form to any port, and its content would be taken for commands.
+    if (Is(words[0], "POST") || Is(words[0], "HOST:")) session.End();
+    return RefuseCommand(session, UnknownText(words));
+  }
+  session.NoteCommand(info->name);
+  if (!HasArity(*info, words.size()))
+    return RefuseCommand(
+        session, absl::StrCat("ERR wrong number of arguments for '", info->name, "' command"));
+  if (const char* const why = WhyNotPermitted(session, *info, words))
+    return RefuseCommand(session, why);
+  if (info->keys.first == 0 && words.size() > kMaxKeylessWords)
+    return RefuseCommand(session, absl::StrCat("TOOBIG '", info->name, "' takes at most ",
+                                               kMaxKeylessWords, " arguments"));
+  if (session.state().multi.is_open && !RunsDuringMulti(*info)) {
+    if (info->translate != nullptr) return QueueCommand(session, *info, words);
+    return RefuseCommand(session,
+                         absl::StrCat("ERR '", info->name, "' is not allowed in a transaction"));
+  }
+  const Endpoint* const leader = info->access == Access::kWrite ? RedirectOf(session) : nullptr;
+  if (leader != nullptr) return session.Error("MOVED 0 " + Render(*leader));  // there are no slots
+  if (info->run != nullptr) return info->run(session, words);
+  RunAsTransaction(session, *info, words);
+}
+
+void RefuseOversized(Session& session, Words words) {
+  // The transaction that follows would run without the protection that its client expects.
+  if (!words.empty() && Is(words[0], "WATCH")) session.state().multi.has_failed = true;
+  RefuseCommand(session, "TOOBIG not applied: " + LimitsText(session.node()));
+}
+
+}  // namespace quorate

@@ -1,0 +1,62 @@
+// node/resp/own_commands.h — the handlers of commands that are not transactions. table.cc describes their arguments.
+#pragma once
+#include "node/resp/table.h"
+
+namespace quorate {
+
+// ---- connection_commands.cc
+void RunQuit(Session& call, Words words);
+void RunReset(Session& call, Words words);
+void RunHello(Session& call, Words words);
+void RunAuth(Session& call, Words words);
+void RunSelect(Session& call, Words words);
+void RunSpaceUse(Session& call, Words words);
+void RunReadOnly(Session& call, Words words);
+void RunWait(Session& call, Words words);
+
+// ---- multi_commands.cc
+void RunMulti(Session& call, Words words);
+void RunExec(Session& call, Words words);
+void RunDiscard(Session& call, Words words);
+void RunWatch(Session& call, Words words);
+void QueueCommand(Session& call, const CommandInfo& info, Words words);
+// Drops the queued commands and the watches, then replies with `format`.
+void DiscardTransaction(Session& call, const Formatter& format);
+
+// ---- client_command.cc
+void RunClient(Session& call, Words words);
+bool IsClientName(std::string_view word);
+
+// ---- server_commands.cc
+void RunCommandCommand(Session& call, Words words);
+void RunInfo(Session& call, Words words);
+void RunConfig(Session& call, Words words);
+void RunTime(Session& call, Words words);
+
+// ---- management_commands.cc
+void RunClusterStatus(Session& call, Words words);
+void RunClusterResetClock(Session& call, Words words);
+void RunClusterCut(Session& call, Words words);
+void RunClusterTransfer(Session& call, Words words);
+void RunClusterMembers(Session& call, Words words);
+void RunClusterAdd(Session& call, Words words);
+void RunClusterRemove(Session& call, Words words);
+void RunClusterReplace(Session& call, Words words);
+void RunSpaceCreate(Session& call, Words words);
+void RunSpaceDrop(Session& call, Words words);
+void RunSpaceList(Session& call, Words words);
+void RunSpaceInfo(Session& call, Words words);
+void RunSpaceMode(Session& call, Words words);
+void RunSpaceQuota(Session& call, Words words);
+void RunSpaceConflicts(Session& call, Words words);
+
+// ---- kv_commands.cc
+void RunKvGet(Session& call, Words words);
+void RunKvPut(Session& call, Words words);
+
+// ---- range_commands.cc
+void RunDbsize(Session& call, Words words);
+void RunKvRange(Session& call, Words words);
+void RunScan(Session& call, Words words);
+
+}  // namespace quorate

@@ -1,0 +1,327 @@
+#include "node/resp/server.h"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "node/resp/reply_sender.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kReadBytes = 64 << 10;  // of one client in one turn
+constexpr int kSilenceSeconds = 300;
+constexpr Duration kStrangersTime = Seconds(5);
+// A client that has half-closed may be gone, and only a reply would tell.
+constexpr Duration kWaitOfHalfClosed = Seconds(1);
+constexpr Duration kLingers = Seconds(2);
+constexpr std::size_t kMostDiscarded = std::size_t{64} << 20;
+constexpr int kResumesAtOnce = 4;  // for one client in one event-loop iteration
+// The read-ahead grows with the time that a client has not read, so a slow reader gets little of it.
+constexpr Duration kReadAheadPerKiB = Microseconds(4);
+constexpr Duration kStallPoll = Milliseconds(10);
+constexpr Duration kStallPollPerClient = Microseconds(50);
+constexpr Duration kDeadlockTimeout = Seconds(5);
+constexpr std::size_t kMinHeadroom = std::size_t{12} << 20;  // for one client's commands in flight
+
+}  // namespace
+
+class RespServer::Connection final : public Waiter {
+ public:
+  Connection(RespServer& server, Fd fd)
+      : server_(server),
+        stream_(std::move(fd),
+                server.tls_ ? std::make_unique<Tls>(server.tls_, TlsSide::kIsDialled) : nullptr),
+        replies_(stream_),
+        session_(server.node_, server.sessions_, PeerOf(stream_.fd()), replies_.out()) {
+    server_.poller_.Add(stream_.fd().get(), *this, wants_);
+  }
+  ~Connection() override { CloseSocket(); }
+
+  void CloseSocket() {
+    if (!stream_.fd().is_open()) return;
+    server_.poller_.Remove(stream_.fd().get(), *this);
+    stream_.Close();
+    replies_.Clear();
+    session_.End();
+  }
+
+  void OnReady(Readiness ready) override {
+    if (is_lingering_) return Discard();
+    if (ready.to_read) {
+      const std::optional<std::string_view> got = stream_.Read(server_.room_);
+      // Nothing is asked of the socket after its end: it speaks again only when both ways are over.
+      if (!got && std::exchange(is_drained_, true)) return server_.Close(*this);
+      if (got && !got->empty()) session_.Receive(*got);
+      is_drained_ |= stream_.has_ended();
+    }
+    if ((ready.to_end || is_drained_) && !std::exchange(is_half_closed_, true))
+      server_.node_.service.LimitWaits(session_.id(), kWaitOfHalfClosed, server_.now_.mono);
+    server_.Touch(*this);
+    server_.Weigh(*this);
+  }
+
+  // false: the connection is over.
+  bool Flush() {
+    if (!Send()) return false;
+    int resumes = 0;
+    for (; resumes < kResumesAtOnce && session_.Resume(); ++resumes) {
+      if (!Send()) return false;
+    }
+    const bool has_more = resumes == kResumesAtOnce;
+    if (has_more) server_.Revisit(session_.id(), Duration());
+    if (replies_.unsent_bytes() == 0) {
+      if (is_drained_ && !has_more && !session_.is_owed_a_reply()) return false;
+      if (session_.has_ended())
+        return (session_.is_cut_short() || HasBytesUnderWay(stream_.fd())) && Linger();
+    }
+    const Readiness wants{
+        .to_read = PlanReading(), .to_write = stream_.is_blocked(), .to_end = !is_half_closed_};
+    if (wants != wants_) {
+      wants_ = wants;
+      server_.poller_.Change(stream_.fd().get(), *this, wants_);
+    }
+    return true;
+  }
+
+  Session& session() { return session_; }
+  bool is_closed() const { return !stream_.fd().is_open(); }
+  std::size_t held_bytes() const { return session_.held_bytes() + replies_.unsent_bytes(); }
+  bool has_stopped_reading() const {
+    return replies_.stalled_for(server_.now_.mono) >= kDeadlockTimeout;
+  }
+  // It does not read, and there is no memory for what it is trying to send.
+  bool is_deadlocked() const {
+    return starved_since_ != kNever && server_.now_.mono - starved_since_ >= kDeadlockTimeout &&
+           has_stopped_reading();
+  }
+  std::size_t weight = 0;  // `held_bytes`, as the server has counted them
+  bool is_touched = false;
+
+ private:
+  bool Send() {
+    if (!replies_.Send(server_.now_.mono)) return false;
+    if (replies_.stalled_for(server_.now_.mono) == Duration()) starved_since_ = kNever;
+    session_.NoteUnsent(replies_.unsent_bytes(), std::min(ReadAhead(), session_.waiting_bytes()));
+    return true;
+  }
+
+  // How many bytes of requests may be queued now.
+  std::size_t ReadAhead() const {
+    if (!server_.HasSpareMemory()) return 0;
+    const Duration stalled = replies_.stalled_for(server_.now_.mono);
+    return static_cast<std::size_t>(stalled.ns / kReadAheadPerKiB.ns) << 10;
+  }
+
+  // Whether to poll for input. If only the client's reading could make room, and it may be blocked sending, looks again soon.
+  bool PlanReading() {
+    if (is_drained_) return false;
+    if (session_.wants_bytes()) return true;
+    if (session_.has_reply_space() || is_half_closed_) return false;
+    if (session_.waiting_bytes() < ReadAhead()) return true;
+    if (starved_since_ == kNever && !server_.HasSpareMemory() &&
+        WaitFor(stream_.fd(), Direction::kRead, 0))
+      starved_since_ = server_.now_.mono;
+    const auto clients = static_cast<std::int64_t>(server_.connections_.size());
+    server_.Revisit(session_.id(), kStallPoll + kStallPollPerClient * clients);
+    return false;
+  }
+
+  // Closing while the client is sending would reset the connection and discard its replies, so it gets time to close first.
+  bool Linger() {
+    if (std::exchange(is_lingering_, true)) return true;
+    shutdown(stream_.fd().get(), SHUT_WR);
+    server_.lingering_.push_back({server_.now_.mono + kLingers, session_.id()});
+    wants_ = {.to_read = true};
+    server_.poller_.Change(stream_.fd().get(), *this, wants_);
+    return true;
+  }
+  void Discard() {
+    const std::optional<std::string_view> got = stream_.Read(server_.room_);
+    if (!got || (discarded_ += got->size()) > kMostDiscarded) server_.Close(*this);
+  }
+
+  RespServer& server_;
+  Stream stream_;
+  ReplySender replies_;
+  Session session_;
+  Readiness wants_{.to_read = true, .to_end = true};
+  bool is_drained_ = false;  // all that the client will ever send was read
+  bool is_half_closed_ = false;
+  bool is_lingering_ = false;
+  std::size_t discarded_ = 0;
+  MonoTime starved_since_ = kNever;  // since when its input waits for client memory
+};
+
+RespServer::RespServer(Poller& poller, Journal& journal, NodeContext& node, Counters& counters,
+                       Fd listener)
+    : poller_(poller),
+      journal_(journal),
+      node_(node),
+      settings_(node.settings),
+      now_(node.now),
+      counters_(counters),
+      listener_(std::move(listener)),
+      sessions_{ScanCursors(node.settings.node, node.now.wall)},
+      room_(kReadBytes) {}
+
+RespServer::~RespServer() { Shut(); }
+
+void RespServer::Open() {
+  is_open_ = true;
+  poller_.Add(listener_.get(), *this, {.to_read = true});
+}
+
+void RespServer::OnUsersChanged() {
+  for (const auto& [id, session] : sessions_.open) {
+    ClientState& state = session->state();
+    if (state.user == nullptr) continue;
+    state.user = node_.users == nullptr ? nullptr : node_.users->Again(*state.user);
+    // The queued commands were permitted by the former file.
+    state.multi.has_failed |= state.multi.is_open;
+  }
+}
+
+void RespServer::Shut() {
+  if (!std::exchange(is_open_, false)) return;
+  poller_.Remove(listener_.get(), *this);
+  for (const auto& [id, connection] : connections_) {
+    connection->session().End();
+    Touch(*connection);
+  }
+}
+
+RespServer::Connection* RespServer::Find(ClientId client) const {
+  const auto found = connections_.find(client);
+  return found == connections_.end() ? nullptr : found->second.get();
+}
+
+void RespServer::OnReady(Readiness /*ready*/) {
+  while (std::optional<Fd> fd = Accept(listener_)) {
+    if (connections_.size() >= settings_.max_clients) {
+      ++counters_.refused_clients;
+      Stream refused(*std::move(fd));
+      refused.out() =
+          absl::StrCat("-ERR max number of clients reached: ", settings_.max_clients, "\r\n");
+      refused.Flush();
+      continue;
+    }
+    EndWhenSilent(*fd, kSilenceSeconds);
+    auto connection = std::make_unique<Connection>(*this, *std::move(fd));
+    const ClientId id = connection->session().id();
+    if (node_.users != nullptr) strangers_.push_back({now_.mono + kStrangersTime, id});
+    connections_.emplace(id, std::move(connection));
+  }
+}
+
+MonoTime RespServer::NextTimer() const {
+  if (!sessions_.killed.empty()) return MonoTime();
+  return std::min({revisit_at_, strangers_.empty() ? kNever : strangers_.front().until,
+                   lingering_.empty() ? kNever : lingering_.front().until});
+}
+
+void RespServer::OnTimer() {
+  for (const ClientId client : std::exchange(sessions_.killed, {})) {
+    if (Connection* const connection = Find(client)) Close(*connection);
+  }
+  for (; !strangers_.empty() && strangers_.front().until <= now_.mono; strangers_.pop_front()) {
+    Connection* const connection = Find(strangers_.front().client);
+    if (connection != nullptr && connection->session().state().user == nullptr) Close(*connection);
+  }
+  for (; !lingering_.empty() && lingering_.front().until <= now_.mono; lingering_.pop_front()) {
+    if (Connection* const connection = Find(lingering_.front().client)) Close(*connection);
+  }
+  if (revisit_at_ > now_.mono) return;
+  revisit_at_ = kNever;
+  BreakDeadlock();
+  for (const ClientId client : std::exchange(revisits_, {})) {
+    if (Connection* const connection = Find(client)) Touch(*connection);
+  }
+}
+
+void RespServer::Revisit(ClientId client, Duration delay) {
+  revisits_.insert(client);
+  revisit_at_ = std::min(revisit_at_, now_.mono + delay);
+}
+
+bool RespServer::HasSpareMemory() const {
+  const std::size_t limit = settings_.client_memory_mb << 20;
+  return held_bytes_ + std::max(limit / 16, kMinHeadroom) < limit;
+}
+
+// Closes one client at most: its memory may be enough for the others.
+void RespServer::BreakDeadlock() {
+  if (HasSpareMemory()) return;
+  bool is_deadlocked = false;
+  Connection* largest = nullptr;
+  for (const auto& [id, connection] : connections_) {
+    if (!connection->has_stopped_reading()) continue;
+    is_deadlocked |= connection->is_deadlocked();
+    if (largest == nullptr || connection->weight > largest->weight) largest = connection.get();
+  }
+  if (!is_deadlocked) return;
+  Evict(*largest,
+        "client buffers have reached client_memory_mb and this client does not read its replies; "
+        "send smaller pipelines, read while sending, or raise client_memory_mb");
+}
+
+void RespServer::Evict(Connection& connection, std::string_view why) {
+  ++counters_.evicted_clients;
+  journal_.Say("client.evicted", {{"client", connection.session().id().value()},
+                                  {"address", connection.session().address()},
+                                  {"held_bytes", connection.weight},
+                                  {"client_memory_mb", settings_.client_memory_mb},
+                                  {"why", why}});
+  Close(connection);
+}
+
+void RespServer::Touch(Connection& connection) {
+  if (!std::exchange(connection.is_touched, true)) touched_.push_back(&connection);
+}
+
+void RespServer::Weigh(Connection& connection) {
+  if (connection.is_closed()) return;
+  held_bytes_ -= connection.weight;
+  connection.weight = connection.held_bytes();
+  held_bytes_ += connection.weight;
+  if (held_bytes_ > settings_.client_memory_mb << 20) EvictLargest();
+}
+
+// An eighth more than is needed, so that not every next byte has all of them sorted.
+void RespServer::EvictLargest() {
+  std::vector<Connection*> all;
+  for (const auto& one : connections_) all.push_back(one.second.get());
+  std::sort(all.begin(), all.end(),
+            [](const Connection* a, const Connection* b) { return a->weight > b->weight; });
+  for (Connection* const heaviest : all) {
+    if (held_bytes_ <= (settings_.client_memory_mb << 20) / 8 * 7) return;
+    Evict(*heaviest,
+          "client buffers exceed client_memory_mb and this client holds the most; send smaller "
+          "requests, use fewer connections, or raise client_memory_mb");
+  }
+}
+
+void RespServer::Close(Connection& connection) {
+  if (connection.is_closed()) return;
+  held_bytes_ -= std::exchange(connection.weight, 0);
+  connection.CloseSocket();
+  sessions_.open.erase(connection.session().id());
+  closed_.push_back(std::move(connections_.extract(connection.session().id()).mapped()));
+}
+
+void RespServer::Flush(std::span<const service::ConnectionId> ready) {
+  for (const ClientId client : ready) {
+    if (Connection* const connection = Find(client)) Touch(*connection);
+  }
+  for (Connection* const connection : touched_) {
+    connection->is_touched = false;
+    if (!connection->is_closed() && !connection->Flush()) Close(*connection);
+    Weigh(*connection);
+  }
+  touched_.clear();
+  closed_.clear();
+}
+
+}  // namespace quorate

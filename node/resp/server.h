@@ -1,0 +1,90 @@
+// node/resp/server.h — the client port: sockets around RESP sessions, and the memory that they share.
+//
+// Model: replies leave at the end of each event-loop iteration. A client that half-closes its connection still gets the
+//   replies to what it has sent.
+//   Many clients send a whole pipeline before they read. While a client is not reading, its requests are therefore read
+//   ahead into memory, and executed as long as the unsent replies are smaller than the queued requests.
+// Limits: `max_clients`: one too many gets an error and is closed. Each session's own (session.h). `client_memory_mb` for the
+//   buffers of all clients: near it nothing more is read ahead, and if a client then stays blocked in both directions, the
+//   largest client that is not reading is closed. Above it the largest clients are closed at once. Each is logged.
+// Threads: one.
+#pragma once
+#include <cstddef>
+#include <deque>
+#include <memory>
+#include <span>
+#include <vector>
+
+#include "absl/container/btree_set.h"
+#include "node/journal.h"
+#include "node/metrics.h"
+#include "node/poller.h"
+#include "node/resp/session.h"
+
+namespace quorate {
+
+class RespServer final : private Waiter {
+ public:
+  // The references must outlive the server.
+  RespServer(Poller& poller, Journal& journal, NodeContext& node, Counters& counters, Fd listener);
+  ~RespServer() override;
+
+  // Starts accepting connections.
+  void Open();
+  // The node's users have changed. A client keeps its login only if the user still has the same password.
+  void OnUsersChanged();
+  // Of connections from now on; nullptr: not encrypted.
+  void SetTls(std::shared_ptr<const TlsContext> tls) { tls_ = std::move(tls); }
+  void OnTimer();
+  MonoTime NextTimer() const;
+  // Accepts no more connections or commands. Each connection ends with its last reply.
+  void Shut();
+  // Sends replies, and resumes clients that had to wait. `ready`: the service's connections with new results.
+  void Flush(std::span<const service::ConnectionId> ready);
+
+  std::size_t client_count() const { return connections_.size(); }
+
+ private:
+  class Connection;
+  using ClientId = service::ConnectionId;
+  struct Deadline {
+    MonoTime until;
+    ClientId client;
+  };
+
+  void OnReady(Readiness ready) override;  // a client connects
+  // nullptr: it is closed.
+  Connection* Find(ClientId client) const;
+  // Updates its share of the memory. May close any connection.
+  void Weigh(Connection& connection);
+  bool HasSpareMemory() const;
+  void EvictLargest();
+  void Evict(Connection& connection, std::string_view why);
+  // Flushes the connection again within `delay`, even if its socket reports nothing.
+  void Revisit(ClientId client, Duration delay);
+  void BreakDeadlock();
+  void Touch(Connection& connection);
+  void Close(Connection& connection);
+
+  Poller& poller_;
+  Journal& journal_;
+  NodeContext& node_;
+  const Settings& settings_;
+  const Now& now_;
+  Counters& counters_;
+  Fd listener_;
+  std::shared_ptr<const TlsContext> tls_;
+  Sessions sessions_;
+  absl::btree_map<ClientId, std::unique_ptr<Connection>> connections_;
+  std::vector<std::unique_ptr<Connection>> closed_;  // destroyed at the end of the iteration
+  std::vector<Connection*> touched_;                 // in this iteration
+  std::deque<Deadline> strangers_;                   // have to authenticate by then
+  std::deque<Deadline> lingering_;                   // have to close their side by then
+  absl::btree_set<ClientId> revisits_;
+  MonoTime revisit_at_ = kNever;
+  std::size_t held_bytes_ = 0;  // the weights of all connections
+  std::vector<char> room_;
+  bool is_open_ = false;
+};
+
+}  // namespace quorate

@@ -1,0 +1,192 @@
+#include "node/resp/session.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "node/api/errors.h"
+#include "node/resp/table.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kMaxUnsent = std::size_t{1} << 20;
+constexpr RespLimits kStrangerLimits{10, 16 << 10};
+constexpr std::size_t kMaxToldToStranger = 4 << 10;
+constexpr std::size_t kBytesBesideTxn = 64 << 10;  // the command's name and options
+constexpr std::size_t kKeptWords = 1024;
+
+}  // namespace
+
+Session::Session(NodeContext& node, Sessions& sessions, std::string address, std::string& out)
+    : Call(node),
+      sessions_(sessions),
+      id_(node.service.Open()),
+      connection_(node.service.connection(id_)),
+      address_(std::move(address)),
+      out_(out),
+      reply_space_(kMaxUnsent),
+      since_(node.now.mono),
+      last_at_(since_) {
+  sessions_.open.emplace(id_, this);
+}
+
+Session::~Session() {
+  sessions_.open.erase(id_);
+  node().service.Close(id_);
+}
+
+bool Session::is_full() const {
+  return connection_.is_full() || !has_reply_space() ||
+         (!pending_.empty() && early_bytes_ + pending_.back().after.size() >= kMaxUnsent);
+}
+
+// After the last command input is discarded: a client that is still sending must get to read its replies.
+bool Session::wants_bytes() const {
+  return is_ending_ || (!is_full() && !has_whole_request_ && backlog_.empty());
+}
+
+std::size_t Session::held_bytes() const {
+  return rest_.capacity() + backlog_.size() + reader_.held_bytes() + early_bytes_ +
+         (pending_.empty() ? 0 : pending_.back().after.size()) + state_.multi.bytes +
+         state_.multi.commands.size() * sizeof(Multi::Queued) + connection_.held_bytes();
+}
+
+void Session::NoteUnsent(std::size_t unsent, std::size_t limit) {
+  unsent_ = unsent;
+  limit = std::max(limit, kMaxUnsent);
+  reply_space_ = std::min(limit - std::min(unsent, limit), kMaxUnsent);
+}
+
+void Session::End() {
+  is_ending_ = true;
+  node().service.LimitWaits(id_, Duration(), node().now.mono);
+}
+
+// ---- input ---------------------------------------------------------------------------------------------
+
+void Session::Receive(std::string_view bytes) {
+  if (is_ending_) return;
+  if (waiting_bytes() == 0) {
+    const std::size_t used = RunCommands(bytes);
+    rest_.assign(bytes.substr(used));
+    return;
+  }
+  backlog_.Push(bytes);
+  Resume();
+}
+
+// One chunk at a time, so that a long backlog does not hold up the event loop.
+bool Session::Resume() {
+  bool has_progressed = FormatResults();
+  if (is_ending_ || is_full()) return has_progressed;
+  if (has_whole_request_) has_progressed |= RunRest();
+  if (has_whole_request_ || backlog_.empty()) return has_progressed;
+  rest_.append(backlog_.Pop());
+  RunRest();
+  return true;
+}
+
+bool Session::RunRest() {
+  const std::size_t used = RunCommands(rest_);
+  rest_.erase(0, used);
+  if (rest_.size() < rest_.capacity() / 4) rest_.shrink_to_fit();
+  return used > 0;
+}
+
+RespLimits Session::Limits() const {
+  if (IsStranger()) return kStrangerLimits;
+  const KvLimits& limits = node().settings.engine.kv;
+  return {.words = 2 * limits.max_txn_operations + 1,
+          .bytes = limits.max_txn_bytes + kBytesBesideTxn,
+          .skips_oversized = true};
+}
+
+// Returns how many bytes are done with.
+std::size_t Session::RunCommands(std::string_view bytes) {
+  std::size_t at = 0;
+  bool is_incomplete = false;
+  while (at < bytes.size() && !is_ending_ && !is_full()) {
+    const absl::StatusOr<RespReader::Step> step = reader_.Read(bytes.substr(at), Limits(), words_);
+    if (!step.ok()) {
+      CutShort("ERR " + std::string(step.status().message()));
+      break;
+    }
+    if (IsStranger() &&
+        (stranger_asked_ > kStrangerLimits.bytes || stranger_told_ > kMaxToldToStranger)) {
+      CutShort("NOAUTH too much data before authentication; send AUTH first");
+      break;
+    }
+    is_incomplete = step->used == 0;
+    const std::size_t told_before = out_.size();
+    if (is_incomplete || !Run(step->found)) break;
+    stranger_asked_ = IsStranger() ? stranger_asked_ + step->used : 0;
+    stranger_told_ = IsStranger() ? stranger_told_ + out_.size() - told_before : 0;
+    at += step->used;
+  }
+  if (words_.capacity() > kKeptWords) words_ = std::vector<std::string_view>();
+  has_whole_request_ = at < bytes.size() && !is_incomplete;
+  if (is_ending_) backlog_ = {};
+  return is_ending_ ? bytes.size() : at;
+}
+
+bool Session::Run(RespReader::Found found) {
+  if (found == RespReader::Found::kNothing) return true;
+  const CommandInfo* const info =
+      found == RespReader::Found::kRequest ? FindCommand(words_[0]) : nullptr;
+  if (info != nullptr && !pending_.empty() && WaitsForEarlier(*this, *info)) return false;
+  ++commands_;
+  last_at_ = node().now.mono;
+  if (found == RespReader::Found::kRequest) {
+    RunCommand(*this, info, words_);
+  } else {
+    RefuseOversized(*this, words_);
+  }
+  return true;
+}
+
+void Session::CutShort(std::string_view why) {
+  Error(why);
+  End();
+  is_cut_short_ = true;
+}
+
+// ---- output --------------------------------------------------------------------------------------------
+
+ValueWriter& Session::reply() {
+  return writer_.emplace(pending_.empty() ? out_ : pending_.back().after, state_.version);
+}
+
+void Session::Submit(service::Request&& request, Formatter format) {
+  if (!pending_.empty()) early_bytes_ += pending_.back().after.size();
+  pending_.push_back({state_.version, std::move(format), nullptr});
+  node().service.Submit(id_, std::move(request));
+}
+
+void Session::Execute(std::string txn, OpsFormatter format) {
+  Submit(service::Execute{std::move(txn)}, nullptr);
+  pending_.back().format_ops = std::move(format);
+}
+
+bool Session::FormatResults() {
+  bool has_formatted = false;
+  while (has_reply_space() && connection_.has_result()) {
+    const std::optional<service::Result> taken = node().service.TakeResult(id_);
+    const service::Result& result = taken.value();
+    const Pending& pending = pending_.front();
+    RespWriter out(out_, pending.version);
+    if (pending.format) {
+      pending.format(result, out);
+    } else if (const std::string error = ErrorText(node(), result); !error.empty()) {
+      out.Error(error);
+    } else {
+      pending.format_ops(std::get<TxnResult>(result.body).results, result, out);
+    }
+    out_.append(pending.after);
+    if (pending_.size() > 1) early_bytes_ -= pending.after.size();
+    pending_.pop_front();
+    has_formatted = true;
+  }
+  return has_formatted;
+}
+
+}  // namespace quorate

@@ -1,0 +1,153 @@
+// node/resp/session.h — one RESP connection without its socket: bytes in, service requests out, and results back to bytes.
+//
+// Model: commands are parsed and submitted in order. Results are taken from the service, and formatted, only while the
+//   output has space. A reply that needs no request waits behind those that do.
+// Limits: unsent replies, and the service's pipeline. Beyond them no command is parsed; input that arrives meanwhile is
+//   queued, and the caller bounds it (server.h). An unauthenticated client has smaller limits.
+// Errors: an oversized request is skipped and gets an error. Bytes that are no request get an error, and end the session.
+// Threads: one.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "net/resp.h"
+#include "node/api/call.h"
+#include "node/resp/byte_queue.h"
+#include "node/resp/data_commands.h"
+#include "node/resp/scan_cursors.h"
+
+namespace quorate {
+
+class Session;
+
+// What the sessions of a node share.
+struct Sessions {
+  ScanCursors cursors;
+  absl::btree_map<service::ConnectionId, Session*> open = {};
+  std::vector<service::ConnectionId> killed = {};  // by CLIENT KILL; the server closes them
+};
+
+// The commands between MULTI and EXEC.
+struct Multi {
+  struct Queued {
+    OpsFormatter format;
+    std::size_t operations = 0;
+  };
+  bool is_open = false;
+  bool has_failed = false;  // a command was refused, so EXEC will be
+  TxnDraft draft = {};
+  std::vector<Queued> commands = {};
+  std::size_t bytes = 0;  // of their arguments
+};
+
+// What a client has set on its connection, beyond what the service keeps.
+struct ClientState {
+  std::string name;
+  std::string library;
+  RespVersion version = RespVersion::k2;
+  bool wants_redirects = false;
+  std::shared_ptr<const User> user;  // nullptr: not authenticated
+  Multi multi;
+};
+
+class Session final : public Call {
+ public:
+  // `out` receives the replies. All three must outlive the session.
+  Session(NodeContext& node, Sessions& sessions, std::string address, std::string& out);
+  ~Session() override;
+  Session(const Session&) = delete;
+  Session& operator=(const Session&) = delete;
+
+  // ---- for the server
+  // Runs the commands in what has arrived, as far as the limits allow, and queues the rest.
+  void Receive(std::string_view bytes);
+  // Formats results, and runs more of the queued input. false: nothing could be done.
+  bool Resume();
+  // The caller has taken the replies from `out`. `unsent` bytes of them are still waiting; `limit` may wait in all.
+  void NoteUnsent(std::size_t unsent, std::size_t limit);
+  bool has_reply_space() const { return out_.size() < reply_space_; }
+  bool wants_bytes() const;
+  bool is_owed_a_reply() const { return !pending_.empty(); }
+  // The connection is to be closed once `out` has been sent.
+  bool has_ended() const { return is_ending_ && pending_.empty(); }
+  // It ended with a protocol error: the client may still be sending, and should get to read why.
+  bool is_cut_short() const { return is_cut_short_; }
+  std::size_t waiting_bytes() const { return rest_.size() + backlog_.size(); }
+  // Memory besides `out`.
+  std::size_t held_bytes() const;
+  std::size_t unsent_bytes() const { return out_.size() + unsent_; }
+
+  // ---- for commands
+  ValueWriter& reply() override;
+  void Submit(service::Request&& request, Formatter format) override;
+  // A transaction of one command.
+  void Execute(std::string txn, OpsFormatter format);
+  // No further command runs.
+  void End();
+  void NoteCommand(const char* name) { last_command_ = name; }
+
+  service::ConnectionId id() const { return id_; }
+  const service::Connection& connection() const { return connection_; }
+  ClientState& state() { return state_; }
+  const ClientState& state() const { return state_; }
+  Sessions& sessions() const { return sessions_; }
+  const std::string& address() const { return address_; }
+  std::uint64_t commands() const { return commands_; }
+  MonoTime since() const { return since_; }
+  MonoTime last_at() const { return last_at_; }  // of a command
+  const char* last_command() const { return last_command_; }
+
+ private:
+  // A request at the service.
+  struct Pending {
+    RespVersion version;
+    Formatter format;
+    OpsFormatter format_ops;  // instead
+    std::string after = {};   // the immediate replies that follow its own
+  };
+
+  bool is_full() const;
+  bool IsStranger() const { return node().users != nullptr && state_.user == nullptr; }
+  RespLimits Limits() const;
+  bool FormatResults();
+  bool RunRest();
+  std::size_t RunCommands(std::string_view bytes);
+  bool Run(RespReader::Found found);  // false: it has to wait
+  void CutShort(std::string_view why);
+
+  Sessions& sessions_;
+  const service::ConnectionId id_;
+  const service::Connection& connection_;
+  const std::string address_;
+  ClientState state_;
+
+  RespReader reader_;
+  std::vector<std::string_view> words_;
+  std::string rest_;                // arrived, and not run yet
+  ByteQueue backlog_;               // arrived after `rest_`
+  bool has_whole_request_ = false;  // `rest_` may begin with one, so more input is not needed yet
+
+  std::string& out_;
+  std::optional<RespWriter> writer_;
+  std::deque<Pending> pending_;
+  std::size_t early_bytes_ = 0;  // of `after`, in all but the last of `pending_`
+  std::size_t unsent_ = 0;
+  std::size_t reply_space_;  // for `out_`
+
+  bool is_ending_ = false;
+  bool is_cut_short_ = false;
+  const MonoTime since_;
+  MonoTime last_at_;
+  std::uint64_t commands_ = 0;
+  const char* last_command_ = "NULL";
+  std::size_t stranger_asked_ = 0;  // bytes, before authentication
+  std::size_t stranger_told_ = 0;
+};
+
+}  // namespace quorate
