@@ -74,11 +74,15 @@ std::optional<Duration> ClockEstimate(const StepContext& step, const ClientReque
 bool WaitsForClock(const StepContext& step, const Raft& raft, const PendingRequest& pending) {
   const ClusterClock& clock = step.clock;
   if (clock.verified()) return false;
+  const bool awaits_expiries = step.expiries.NextOf(raft.group()) != 0 && clock.starts_soon();
+  // A cold start can take longer than a read waits for the log to expire keys.
+  if (raft.mode().mode == Mode::kStrong && pending.request.kind == RequestKind::kRead)
+    return awaits_expiries;
   if (raft.mode().mode == Mode::kStrong || NeedsLeader(pending.request))
     return pending.estimate.has_value();
   const bool has_just_started = step.now.mono - clock.started_at() < ClusterClock::kNoticeEvery;
   if (pending.request.kind == RequestKind::kWrite) return has_just_started || clock.starts_soon();
-  return step.expiries.NextOf(raft.group()) != 0 && clock.starts_soon();
+  return awaits_expiries;
 }
 
 bool IsMisestimated(const StepContext& step, const PendingRequest& pending) {

@@ -369,10 +369,12 @@ void Forwarding::OnQueryAnswered(ReplicaContext& context, const Answered& answer
   for (const QueryAnswer& answer : answered.answers) {
     PendingRequest* pending = table_.Find(answer.request);
     if (pending == nullptr) continue;  // its deadline has passed
-    if (ReadBatches::ShowsOverdueKey(context, *pending, answer.reply)) {
-      RefuseUnlessExposed(context, *pending, Refusal::kTimeout);
-    } else {
+    if (!ReadBatches::ShowsOverdueKey(context, *pending, answer.reply)) {
       Finish(context, *pending, DoneAt(answered.at.index, answer.reply));
+    } else if (context.step.clock.starts_soon()) {
+      table_.SetStage(*pending, RequestStage::kParked);  // it is read again with cluster time
+    } else {
+      RefuseUnlessExposed(context, *pending, Refusal::kTimeout);
     }
   }
 }
