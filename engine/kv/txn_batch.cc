@@ -108,6 +108,7 @@ class BatchRun {
   bool writes() const { return writes_; }
   std::size_t key_count() const { return key_count_; }
   bool has_next() const { return next_ < batch_.txns.size(); }
+  const Txn& next() const { return batch_.txns[next_]; }
   // Of the transaction that was evaluated last. The caller may still refuse it.
   TxnEffect& effect() { return effect_; }
 
@@ -139,6 +140,11 @@ class BatchRun {
   ReplyHead head_;
   std::string results_;
 };
+
+bool IsOneGet(const Txn& txn) {
+  return txn.compares.empty() && txn.then.size() == 1 &&
+         std::holds_alternative<GetOp>(txn.then.front());
+}
 
 absl::StatusOr<bool> FitsQuota(const TxnWrites& writes, RowOverlay& rows, const KvMeta& meta) {
   if (!meta.quota.quota.is_limited()) return true;
@@ -202,8 +208,12 @@ absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext&
   QuerySource source(rows, meta);
   BatchRun run(batch, rows, context.sizes);
   if (run.writes()) return ReplyWriter(ReplyStatus::kMalformed, meta.revision).Finish();
+  // A stored value can always be read on its own, whatever the limits of transactions are.
+  TxnContext of_one_value = context;
+  of_one_value.reply_space = of_one_value.sizes.max_batch_bytes = kMostValueBytes;
   for (std::size_t spent = 0; run.has_next() && spent < QueryBudget(context.max_range_bytes);) {
-    if (absl::Status evaluated = run.EvaluateNext(context, source); !evaluated.ok())
+    const TxnContext& limits = IsOneGet(run.next()) ? of_one_value : context;
+    if (absl::Status evaluated = run.EvaluateNext(limits, source); !evaluated.ok())
       return evaluated;
     spent += std::max(run.effect().read_bytes, run.effect().reply_bytes);
     run.AddResult(meta.revision);

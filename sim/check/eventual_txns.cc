@@ -37,7 +37,8 @@ bool IsRightReplyToReads(const TxnBatch& batch, const KvReply& reply, const Merg
     TxnRules rules{.clock = batch.clock,
                    .sizes = limits.txn_sizes(),
                    .max_range_rows = limits.max_range_rows,
-                   .max_range_bytes = limits.max_range_bytes};
+                   .max_range_bytes = limits.max_range_bytes,
+                   .is_query = true};
     if (results.empty() || results.size() > batch.txns.size()) return false;
     std::size_t bytes = 0;
     for (std::size_t i = 0; i < results.size(); ++i) {

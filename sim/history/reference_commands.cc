@@ -200,6 +200,7 @@ KvReply ReferenceModel::AnswerTransactions(const Transactions& transactions, Ind
   TxnRules rules{batch.clock, Version{}, limits_.txn_sizes(), limits_.max_range_rows,
                  limits_.max_range_bytes};
   rules.stored_keys = std::prev(stored_keys_.upper_bound(at))->second;
+  rules.is_query = true;
   std::vector<TxnResult> results;
   std::size_t bytes = 0;
   for (const Txn& txn : batch.txns) {

@@ -83,6 +83,9 @@ class ReferenceRun {
       }
       done_.result.results.push_back(std::move(result));
     }
+    const bool is_lone_get =
+        txn.compares.empty() && txn.then.size() == 1 && std::holds_alternative<GetOp>(txn.then[0]);
+    if (rules_.is_query && is_lone_get) return std::move(done_);
     const SizeLimits& sizes = rules_.sizes;
     if (longest_value_ > sizes.max_value_bytes || visits_ > sizes.max_batch_operations ||
         done_.bytes_looked_up > kLookupBudget * sizes.max_batch_bytes ||

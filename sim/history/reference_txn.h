@@ -53,6 +53,7 @@ struct TxnRules {
   std::size_t max_range_bytes = kAnySize;
   std::size_t bytes_returned = 0;  // by the earlier transactions of its batch
   std::uint64_t stored_keys = 0;
+  bool is_query = false;  // then a lone get may return a value of any size
 };
 
 struct ModelTxn {

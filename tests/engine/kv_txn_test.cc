@@ -142,6 +142,18 @@ TEST(KvTxn, AQueryMustNotWrite) {
             "ok rev=0 [ok rev=0 (not_found) (ok)]");
 }
 
+TEST(KvTxn, AStoredValueCanBeReadWhateverTheLimitsOfTransactions) {
+  KvLimits limits;
+  limits.max_txn_bytes = 10;
+  Bed bed(limits);
+  const std::string value(100, 'v');
+  bed.Do(Put{"k", value});
+  const std::vector<TxnResult> results =
+      ResultsIn(bed.Ask(BatchOf({TxnOf({GetOp{"k"}}), TxnOf({GetOp{"k"}, GetOp{"k"}})})));
+  EXPECT_EQ(results.at(0).results.at(0).value, value);
+  EXPECT_EQ(results.at(1).status, S::kTooBig);
+}
+
 // Logs and session windows hold these bytes.
 TEST(KvTxn, KeepsItsStoredLayout) {
   const Transactions batch = BatchOf(
