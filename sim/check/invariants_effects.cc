@@ -103,7 +103,9 @@ void Invariants::NoteHeartbeat(StepOf& step, const FrameReceived& frame,
     Seat& seat = SeatOf(step.node, SlotOf(item.group));
     if (view == nullptr || (view->role == Role::kLeader && view->term == item.term)) continue;
     const Term before = seat.before.known ? seat.before.term : view->term;
-    if (item.term < TermWhenReached(frame, message, item.group, before)) continue;
+    // A node may ignore an order to campaign, and terms never fall: it was in no later term than it is in now.
+    const Term reached = std::min(TermWhenReached(frame, message, item.group, before), view->term);
+    if (item.term < reached) continue;
     if (view->term >= item.term) seat.spoke_up = steps_;
   }
 }

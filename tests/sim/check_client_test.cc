@@ -49,6 +49,31 @@ TEST(ReadChecks, AReadWithoutARoundOfConfirmationIsRefused) {
   EXPECT_VIOLATES(play, "I-17");
 }
 
+TEST(ReadChecks, AHeartbeatAfterTimeoutNowConfirmsOnlyIfTheNodeDidNotCampaign) {
+  for (const bool campaigns : {false, true}) {
+    Play play;
+    play.SettleWithCommands();
+    const Input read = Requests(RequestKind::kRead, 1);
+    play.Step(1, &read);
+    Heartbeat heartbeat;
+    heartbeat.items.push_back({kGroup, Term(1), ReadCounter(1), At(1, 1)});
+    Input frame = play.From(1, TimeoutNow{Term(1)});
+    std::get<FrameReceived>(frame).messages.push_back({kGroup, heartbeat});
+    const Input link = LinkUp{NodeId(1), BootNumber(1), LinkSession(1)};
+    play.Step(2, &link);
+    if (campaigns) play.SetHardState(2, 2, 2);
+    play.Step(2, &frame);
+    EXPECT_CLEAN(play);
+    play.Ask(1, RunQuery{PortRequest(1), kGroup, Index(3), {{RequestId(1), {}}}});
+    play.Step(1);
+    if (campaigns) {
+      EXPECT_VIOLATES(play, "I-17");
+    } else {
+      EXPECT_CLEAN(play);
+    }
+  }
+}
+
 TEST(ReadChecks, AReadAtOrBehindWhatWasCommittedPasses) {
   Play play;
   play.SettleWithCommands();
