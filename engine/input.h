@@ -231,7 +231,7 @@ struct TransferLeadership {
   NodeId target;  // 0 = whoever is best
   friend bool operator==(const TransferLeadership&, const TransferLeadership&) = default;
 };
-// Changes who votes, in one group, at once. Whoever asks for other members asks the catalogue (engine/membership/).
+// Changes the voters of one group at once. Clients change the members through the catalogue (engine/membership/).
 struct ChangeConfiguration {
   GroupId group;
   absl::InlinedVector<MemberChange, 4> changes;  // empty: leave the joint state
