@@ -327,6 +327,7 @@ void Raft::OnChunkInstalled(StepContext& context, const ChunkInstalled& installe
 void Raft::RefuseWaitingState(StepContext& context) {
   Answer(context, incoming_->from, incoming_->name, SnapshotVerdict::kTooOld);
   AbandonIncoming(context);
+  context.out.events.touched.push_back(group_);  // compaction has waited for that state
 }
 
 bool Raft::TakeWaitingState() {
