@@ -207,7 +207,9 @@ NodeSet Era::Damaged(NodeId rows_of) const {
 void Era::CompareRows(EraContext& context, const EraHave& theirs) {
   if (!rows_ || spoiled_) return;
   if (theirs.rows != *rows_) {
-    if (Contains(Damaged(context.rows_of), self_)) NoteSpoiled(context);
+    // Snapshots come from a leader, so the only voter could never replace a discarded state.
+    const bool is_only_voter = context.voters.size() == 1 && Contains(context.voters, self_);
+    if (!is_only_voter && Contains(Damaged(context.rows_of), self_)) NoteSpoiled(context);
     return;
   }
   if (context.rows_of == NodeId()) return;

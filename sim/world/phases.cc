@@ -325,9 +325,11 @@ std::optional<std::string> Phases::OtherRows(GroupId group, const NodeSet& membe
     std::optional<NodeId> odd;
     for (const NodeId node : core_) {
       if (!Contains(members, node) || !are_at_one_place(node, candidate)) continue;
-      const NodeId rows_of = At(node).replica()->group(group)->rows_of();
+      const Raft& raft = *At(node).replica()->group(group);
+      const NodeId rows_of = raft.rows_of();
       if (machine_of(node)->row_digest() != machine_of(candidate)->row_digest()) {
-        odd = node;
+        // No other node can lead and send the only voter a snapshot.
+        if (raft.configuration().incoming != NodeSet{node}) odd = node;
       } else {
         Insert(witnesses, rows_of == NodeId() ? node : rows_of);
       }
