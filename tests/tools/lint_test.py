@@ -61,6 +61,17 @@ class LintTest(unittest.TestCase):
         for files in ([], ['engine/a.cc'], ['engine/a.h']):
             self.lints(1, r'engine/a.h:2:.*bugprone-integer-division', *files)
 
+    def test_a_batch_hides_no_finding_and_a_name_clash_is_none(self):
+        self.write('engine/a.cc', 'int One() { return 1; }\n')
+        for check, text in (('clang-analyzer-core.NullDereference', 'int Two() { int* none = nullptr; return *none; }\n'),
+                            ('bugprone-integer-division', 'double Two(int n) { return 1.0 * (n / 2); }\n')):
+            self.write('engine/b.cc', text)
+            self.write('engine/c.cc', f'// {check}\n')
+            self.lints(1, rf'engine/b.cc:1:.*{check}')
+        self.write('engine/b.cc', 'int One() { return 1; }\n')
+        self.write('engine/c.cc', 'int One() { return 2; }\n')
+        self.lints(0, 'clang-tidy: 3 files')
+
 
 if __name__ == '__main__':
     if not all(map(shutil.which, ('clang-tidy', 'flake8', 'mypy', 'shellcheck'))):

@@ -1,4 +1,7 @@
-"""Runs clang-tidy on C++ files one by one, although the build compiles them in unity files.
+"""Runs clang-tidy on C++ files.
+
+Most of its time goes to library headers, so the sources of a module are first checked together, in batches. The files
+of a batch that fails are then checked one by one, and only those findings are reported.
 
 A header is checked through a source that includes it, or alone if no selected source does. A file that passed is
 recorded in the user's cache directory, and is checked again only when it, a project header that it includes, the
@@ -12,8 +15,10 @@ import pathlib
 import re
 import shlex
 import subprocess
+import tempfile
 
 MAX_CACHE_ENTRIES = 5000
+MAX_BATCH_FILES = 12
 # The static analyzer follows calls into small functions only. Its deep mode takes up to ten times as long.
 SHALLOW_ANALYSIS = ['-Xclang', '-analyzer-config', '-Xclang', 'mode=shallow']
 
@@ -52,25 +57,59 @@ class Tidy:
         self.cache = pathlib.Path(os.environ.get('XDG_CACHE_HOME') or pathlib.Path.home() / '.cache') / 'quorate' / 'clang-tidy'
         self.cache.mkdir(parents=True, exist_ok=True)
 
+    def command(self, path: str, reported: set[str]) -> list[str]:
+        names = '|'.join(re.escape(name) for name in sorted(reported))
+        return ['clang-tidy', '--quiet', '--config-file=.clang-tidy', f'--header-filter=(^|/)({names or "none"})$', path, '--', *self.flags]
+
+    def record_of(self, path: str) -> pathlib.Path:
+        """The cache entry that exists if `path` has passed in its present state."""
+        inputs = included_by(self.root, path)
+        command = ' '.join(self.command(path, inputs & self.headers))
+        digest = hashlib.sha256(self.setup + command.replace(str(self.root), '').encode())
+        for name in sorted(inputs):
+            digest.update(hashlib.sha256((self.root / name).read_bytes()).digest())
+        return self.cache / digest.hexdigest()
+
+    def run(self, path: str, reported: set[str]) -> str:
+        done = subprocess.run(self.command(path, reported), cwd=self.root, text=True, capture_output=True, check=False)
+        if done.returncode == 0:
+            return ''
+        return done.stdout or f'{path}: clang-tidy exited with {done.returncode}\n{done.stderr}'
+
+    def try_batch(self, sources: list[str]) -> None:
+        """Records a pass for each of `sources` if they have no findings as one translation unit."""
+        records = [self.record_of(path) for path in sources]
+        reported = {name for path in sources for name in included_by(self.root, path) & self.headers}
+        with tempfile.TemporaryDirectory() as directory:
+            # The static analyzer looks into included sources only if the main file has this name.
+            batch = pathlib.Path(directory) / 'UnifiedSource.cc'
+            batch.write_text(''.join(f'#include "{path}"  // NOLINT(bugprone-suspicious-include)\n' for path in sources), encoding='utf-8')
+            if self.run(str(batch), reported | set(sources)):
+                return
+        for record in records:
+            record.touch()
+
     def findings(self, path: str) -> str:
         """Empty if the file passes."""
-        inputs = sorted(included_by(self.root, path))
-        reported = '|'.join(re.escape(name) for name in inputs if name in self.headers)
-        command = ['clang-tidy', '--quiet', f'--header-filter=(^|/)({reported or "none"})$', path, '--', *self.flags]
-        digest = hashlib.sha256(self.setup + ' '.join(command).replace(str(self.root), '').encode())
-        for name in inputs:
-            digest.update(hashlib.sha256((self.root / name).read_bytes()).digest())
-        passed = self.cache / digest.hexdigest()
-        if not passed.exists():
-            done = subprocess.run(command, cwd=self.root, text=True, capture_output=True, check=False)
-            if done.returncode != 0:
-                return done.stdout or f'{path}: clang-tidy exited with {done.returncode}\n{done.stderr}'
-        passed.touch()
-        return ''
+        record = self.record_of(path)
+        found = '' if record.exists() else self.run(path, included_by(self.root, path) & self.headers)
+        if not found:
+            record.touch()
+        return found
 
     def trim_cache(self) -> None:
         for entry in sorted(self.cache.iterdir(), key=lambda entry: entry.stat().st_mtime)[:-MAX_CACHE_ENTRIES]:
             entry.unlink(missing_ok=True)
+
+
+def batches(sources: list[str]) -> list[list[str]]:
+    """Groups of two or more sources that can be compiled together, as in the unity build."""
+    modules: dict[tuple[str, ...], list[str]] = {}
+    for path in sources:
+        directories = pathlib.PurePath(path).parent.parts
+        modules.setdefault(directories if path.startswith(('sim/', 'tests/', 'tools/')) else directories[:1], []).append(path)
+    groups = [paths[at:at + MAX_BATCH_FILES] for paths in modules.values() for at in range(0, len(paths), MAX_BATCH_FILES)]
+    return [group for group in groups if len(group) > 1]
 
 
 def check(root: pathlib.Path, selected: list[str], new: list[str]) -> bool:
@@ -83,6 +122,7 @@ def check(root: pathlib.Path, selected: list[str], new: list[str]) -> bool:
     tidy = Tidy(root, {path for path in new if path.endswith('.h')})
     good = True
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        list(pool.map(tidy.try_batch, batches([path for path in sources if not tidy.record_of(path).exists()])))
         for findings in pool.map(tidy.findings, sources + [path for path in selected if path not in covered]):
             print(findings, end='', flush=True)
             good = good and not findings
