@@ -19,6 +19,7 @@ net_dep = declare_dependency(
 # Sockets: only real nodes and their clients have them.
 tcp_lib = static_library(
   'quorate_tcp',
+  'secret_text.cc',
   'tcp.cc',
   'tls.cc',
   include_directories: root_inc,

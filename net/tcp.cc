@@ -67,6 +67,68 @@ Address AddressOf(const addrinfo& found) {
           IsLoopbackAddress(*found.ai_addr)};
 }
 
+std::vector<Address> AddressesOf(const Addresses& found) {
+  std::vector<Address> all;
+  for (const addrinfo* at = found.get(); at != nullptr; at = at->ai_next) {
+    Address address = AddressOf(*at);
+    const auto is_same = [&address](const Address& other) { return other.bytes == address.bytes; };
+    if (std::none_of(all.begin(), all.end(), is_same)) all.push_back(std::move(address));
+  }
+  return all;
+}
+
+sockaddr_storage StorageOf(const Address& address) {
+  sockaddr_storage storage = {};
+  std::memcpy(&storage, address.bytes.data(), std::min(address.bytes.size(), sizeof(storage)));
+  return storage;
+}
+
+std::string NumericText(const sockaddr_storage& address, socklen_t size) {
+  char host[NI_MAXHOST];
+  char port[NI_MAXSERV];
+  if (getnameinfo(reinterpret_cast<const sockaddr*>(&address), size, host, sizeof(host), port,
+                  sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
+    return "";
+  }
+  const bool is_v6 = std::strchr(host, ':') != nullptr;
+  return absl::StrCat(is_v6 ? "[" : "", host, is_v6 ? "]:" : ":", port);
+}
+
+// Returns errno, or 0.
+int ListenOn(const Address& at, Fd& fd) {
+  const sockaddr_storage address = StorageOf(at);
+  fd = Fd(socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!fd.is_open()) return errno;
+  Set(fd, SOL_SOCKET, SO_REUSEADDR, 1);
+  const bool listens = bind(fd.get(), reinterpret_cast<const sockaddr*>(&address),
+                            static_cast<socklen_t>(at.bytes.size())) == 0 &&
+                       listen(fd.get(), kBacklog) == 0;
+  return listens ? 0 : errno;
+}
+
+absl::StatusOr<std::vector<Fd>> ListenOnUpTo(const Endpoint& at, std::size_t most) {
+  const absl::StatusOr<Addresses> found = Ask(at, AI_PASSIVE);
+  if (!found.ok()) return found.status();
+  std::vector<Fd> listeners;
+  int error = 0;
+  for (const Address& address : AddressesOf(*found)) {
+    Fd fd;
+    error = ListenOn(address, fd);
+    // Not an address of this machine; EINVAL is for a link-local one without its interface.
+    if (error == EADDRNOTAVAIL || error == EAFNOSUPPORT || error == EINVAL) continue;
+    if (error != 0) {
+      listeners.clear();
+      break;
+    }
+    listeners.push_back(std::move(fd));
+    if (listeners.size() == most) break;
+  }
+  if (!listeners.empty()) return listeners;
+  const absl::Status failed = Failed("listen on", at, std::strerror(error));
+  // This one does not pass by itself.
+  return error == EACCES ? absl::InvalidArgumentError(failed.message()) : failed;
+}
+
 }  // namespace
 
 Fd::~Fd() {
@@ -109,19 +171,13 @@ bool IsLoopback(const Endpoint& endpoint) {
 }
 
 absl::StatusOr<Fd> Listen(const Endpoint& at) {
-  const absl::StatusOr<Addresses> found = Ask(at, AI_PASSIVE);
-  if (!found.ok()) return found.status();
-  const addrinfo& address = **found;
-  Fd fd(socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (!fd.is_open()) return Failed("listen on", at, std::strerror(errno));
-  Set(fd, SOL_SOCKET, SO_REUSEADDR, 1);
-  if (bind(fd.get(), address.ai_addr, address.ai_addrlen) != 0 || listen(fd.get(), kBacklog) != 0) {
-    const int error = errno;
-    const absl::Status failed = Failed("listen on", at, std::strerror(error));
-    // This one does not pass by itself.
-    return error == EACCES ? absl::InvalidArgumentError(failed.message()) : failed;
-  }
-  return fd;
+  absl::StatusOr<std::vector<Fd>> listeners = ListenOnUpTo(at, 1);
+  if (!listeners.ok()) return listeners.status();
+  return std::move(listeners->front());
+}
+
+absl::StatusOr<std::vector<Fd>> ListenOnAll(const Endpoint& at) {
+  return ListenOnUpTo(at, SIZE_MAX);
 }
 
 std::uint16_t PortOf(const Fd& listener) {
@@ -151,15 +207,8 @@ std::optional<Fd> Accept(const Fd& listener) {
 std::string PeerOf(const Fd& connection) {
   sockaddr_storage address = {};
   socklen_t size = sizeof(address);
-  char host[NI_MAXHOST];
-  char port[NI_MAXSERV];
-  if (getpeername(connection.get(), reinterpret_cast<sockaddr*>(&address), &size) != 0 ||
-      getnameinfo(reinterpret_cast<sockaddr*>(&address), size, host, sizeof(host), port,
-                  sizeof(port), NI_NUMERICHOST | NI_NUMERICSERV) != 0) {
-    return "";
-  }
-  const bool is_v6 = std::strchr(host, ':') != nullptr;
-  return absl::StrCat(is_v6 ? "[" : "", host, is_v6 ? "]:" : ":", port);
+  if (getpeername(connection.get(), reinterpret_cast<sockaddr*>(&address), &size) != 0) return "";
+  return NumericText(address, size);
 }
 
 void HangUp(int connection) { shutdown(connection, SHUT_RDWR); }
@@ -171,10 +220,14 @@ int RoundTripUs(const Fd& connection) {
   return static_cast<int>(info.tcpi_rtt);
 }
 
-absl::StatusOr<Address> LookUp(const Endpoint& endpoint) {
+std::string Render(const Address& address) {
+  return NumericText(StorageOf(address), static_cast<socklen_t>(address.bytes.size()));
+}
+
+absl::StatusOr<std::vector<Address>> LookUp(const Endpoint& endpoint) {
   const absl::StatusOr<Addresses> found = Ask(endpoint, 0);
   if (!found.ok()) return found.status();
-  return AddressOf(**found);
+  return AddressesOf(*found);
 }
 
 std::optional<Address> NumericAddress(const Endpoint& endpoint) {
@@ -183,8 +236,7 @@ std::optional<Address> NumericAddress(const Endpoint& endpoint) {
 }
 
 absl::StatusOr<Fd> StartConnect(const Address& to) {
-  sockaddr_storage address = {};
-  std::memcpy(&address, to.bytes.data(), std::min(to.bytes.size(), sizeof(address)));
+  sockaddr_storage address = StorageOf(to);
   Fd fd(socket(address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   if (!fd.is_open()) return absl::UnavailableError(std::strerror(errno));
   Set(fd, IPPROTO_TCP, TCP_NODELAY, 1);
@@ -197,9 +249,9 @@ absl::StatusOr<Fd> StartConnect(const Address& to) {
 }
 
 absl::StatusOr<Fd> StartConnect(const Endpoint& to) {
-  const absl::StatusOr<Address> address = LookUp(to);
-  if (!address.ok()) return address.status();
-  absl::StatusOr<Fd> fd = StartConnect(*address);
+  const absl::StatusOr<std::vector<Address>> addresses = LookUp(to);
+  if (!addresses.ok()) return addresses.status();
+  absl::StatusOr<Fd> fd = StartConnect(addresses->front());
   return fd.ok() ? std::move(fd) : Failed("connect to", to, std::string(fd.status().message()));
 }
 
@@ -233,6 +285,14 @@ bool WaitFor(const Fd& connection, Direction direction, int most_ms) {
   return poll(&polled, 1, most_ms) > 0;
 }
 
+std::optional<std::size_t> WaitUntilAnyIsWritable(std::span<const Fd> connections, int most_ms) {
+  std::vector<pollfd> polled;
+  for (const Fd& connection : connections) polled.push_back({connection.get(), POLLOUT, 0});
+  if (poll(polled.data(), polled.size(), most_ms) <= 0) return std::nullopt;
+  const auto is_ready = [](const pollfd& one) { return one.revents != 0; };
+  return std::find_if(polled.begin(), polled.end(), is_ready) - polled.begin();
+}
+
 std::optional<std::string_view> Stream::Read(std::span<char> room) {
   ssize_t got = 0;
   do {
@@ -259,7 +319,14 @@ bool Stream::Flush() {
   return Send(sealed_) && tls_->error().empty();
 }
 
+void Stream::SendCloseNotify() {
+  if (tls_ == nullptr || !fd_.is_open() || queued() > 0) return;
+  tls_->CloseNotify(sealed_);
+  Send(sealed_);
+}
+
 void Stream::Close() {
+  SendCloseNotify();
   fd_ = Fd();
   sent_ = 0;
   std::string().swap(out_);

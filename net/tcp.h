@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -51,8 +52,10 @@ std::string Render(const Endpoint& endpoint);
 // Whether only this machine can reach it. A name that cannot be looked up is not.
 bool IsLoopback(const Endpoint& endpoint);
 
-// Port 0: any that is free, see PortOf.
+// On the first address of the name that this machine has. Port 0: any that is free, see PortOf.
 absl::StatusOr<Fd> Listen(const Endpoint& at);
+// On every address of the name that this machine has; at least one.
+absl::StatusOr<std::vector<Fd>> ListenOnAll(const Endpoint& at);
 std::uint16_t PortOf(const Fd& listener);
 // The next one that has come in; nullopt: there is none, or no descriptor is left for it.
 std::optional<Fd> Accept(const Fd& listener);
@@ -70,14 +73,15 @@ struct Address {
   std::string bytes;  // a sockaddr
   bool is_loopback = false;
 };
-// May wait for a name server, for many seconds.
-absl::StatusOr<Address> LookUp(const Endpoint& endpoint);
+std::string Render(const Address& address);
+// All addresses of the name, at least one, in the system's order of preference. May wait for a name server, for many seconds.
+absl::StatusOr<std::vector<Address>> LookUp(const Endpoint& endpoint);
 // Without waiting; nullopt: it is a name.
 std::optional<Address> NumericAddress(const Endpoint& endpoint);
 
 // Begins a connection; it is there, or has failed, once the descriptor can be written to.
 absl::StatusOr<Fd> StartConnect(const Address& to);
-absl::StatusOr<Fd> StartConnect(const Endpoint& to);  // looks up first
+absl::StatusOr<Fd> StartConnect(const Endpoint& to);  // to the first address of the name
 absl::Status EndConnect(const Fd& connection);
 
 // Silence of the other machine for so long ends a connection, whether something was sent or not.
@@ -89,12 +93,17 @@ enum class Direction : std::uint8_t { kRead, kWrite };
 // Waits until the connection can be read from (or is over), or written to. false: not in that time. For programs that have
 // one conversation at a time.
 bool WaitFor(const Fd& connection, Direction direction, int most_ms);
+// The index of a connection that can be written to; nullopt: none in that time.
+std::optional<std::size_t> WaitUntilAnyIsWritable(std::span<const Fd> connections, int most_ms);
 
 class Stream {
  public:
   // `tls`: what travels is sealed; nullptr: it is not.
   explicit Stream(Fd fd, std::unique_ptr<Tls> tls = nullptr)
       : fd_(std::move(fd)), tls_(std::move(tls)) {}
+  Stream(Stream&&) = default;
+  Stream& operator=(Stream&&) = default;
+  ~Stream() { Close(); }
 
   const Fd& fd() const { return fd_; }
   // Takes what has arrived, about as much as there is room for, into that room: the result is good until the next call.
@@ -109,7 +118,10 @@ class Stream {
   bool is_blocked() const { return (tls_ ? sealed_ : out_).size() > sent_; }
   // Sends what goes without waiting. false: it is over.
   bool Flush();
-  // What was not sent is lost.
+  // Sends a TLS close_notify if all else has been sent, so that a truncated stream never looks complete. Nothing may be
+  // appended to `out` after it. The alert counts as `queued` until the socket accepts it.
+  void SendCloseNotify();
+  // What was not sent is lost. Includes `SendCloseNotify`.
   void Close();
   // Both sides have proved themselves, if they have to.
   bool is_ready() const { return tls_ == nullptr || tls_->is_ready(); }

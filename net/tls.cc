@@ -14,7 +14,9 @@
 namespace quorate {
 namespace {
 
-constexpr const char* kIdentity = "quorate";
+// Identities of pre-shared keys. On the wire: do not rename.
+constexpr const char* kLegacyIdentity = "quorate";
+constexpr const char* kTextIdentity = "quorate-text";
 
 std::string LastError() {
   const unsigned long code = ERR_get_error();
@@ -46,27 +48,40 @@ absl::Status AskForCertificate(SSL_CTX* context, const std::string& authority) {
                          ? SSL_CTX_set_default_verify_paths(context)
                          : SSL_CTX_load_verify_locations(context, authority.c_str(), nullptr);
   if (loaded != 1) return Wrong(authority);
+  // Otherwise OpenSSL accepts only a self-signed certificate as the trust anchor.
+  if (!authority.empty())
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
   return absl::OkStatus();
 }
 
-unsigned CopySecret(const SSL* ssl, unsigned char* psk, unsigned most) {
-  const auto* const context =
-      static_cast<const TlsContext*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)));
-  const std::string& secret = context->secret();
-  if (secret.size() > most) return 0;
-  std::memcpy(psk, secret.data(), secret.size());
-  return static_cast<unsigned>(secret.size());
+std::string DigestOfSecret(std::string_view secret) {
+  unsigned char digest[EVP_MAX_MD_SIZE];
+  unsigned size = 0;
+  REQUIRE(EVP_Digest(secret.data(), secret.size(), digest, &size, EVP_sha256(), nullptr) == 1);
+  return std::string(reinterpret_cast<char*>(digest), size);
+}
+
+unsigned CopyKey(const PresharedKey& key, unsigned char* psk, unsigned most) {
+  if (key.digest.size() > most) return 0;
+  std::memcpy(psk, key.digest.data(), key.digest.size());
+  return static_cast<unsigned>(key.digest.size());
 }
 
 unsigned SecretOfClient(SSL* ssl, const char*, char* identity, unsigned identity_most,
                         unsigned char* psk, unsigned most) {
-  if (std::strlen(kIdentity) + 1 > identity_most) return 0;
-  std::strcpy(identity, kIdentity);
-  return CopySecret(ssl, psk, most);
+  const auto& key = *static_cast<const PresharedKey*>(SSL_get_app_data(ssl));
+  if (std::strlen(key.identity) + 1 > identity_most) return 0;
+  std::strcpy(identity, key.identity);
+  return CopyKey(key, psk, most);
 }
 unsigned SecretOfServer(SSL* ssl, const char* identity, unsigned char* psk, unsigned most) {
-  return std::strcmp(identity, kIdentity) == 0 ? CopySecret(ssl, psk, most) : 0;
+  const auto* const context =
+      static_cast<const TlsContext*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)));
+  for (const PresharedKey& key : context->keys()) {
+    if (std::strcmp(identity, key.identity) == 0) return CopyKey(key, psk, most);
+  }
+  return 0;
 }
 
 }  // namespace
@@ -81,16 +96,26 @@ TlsContext::TlsContext() : context_(SSL_CTX_new(TLS_method())) {
 }
 TlsContext::~TlsContext() { SSL_CTX_free(context_); }
 
-absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(std::string_view secret) {
+absl::Status TlsContext::CheckSecret(std::string_view secret) {
   constexpr std::size_t kLeastBytes = 16;
-  if (secret.size() < kLeastBytes)
-    return absl::InvalidArgumentError(
-        absl::StrCat("the secret must be at least ", kLeastBytes, " bytes"));
+  if (secret.size() >= kLeastBytes) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("the secret must be at least ", kLeastBytes, " bytes"));
+}
+
+absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(std::string_view secret) {
+  return WithSecret(SecretText{std::string(secret), std::string(secret)});
+}
+
+absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(const SecretText& secret) {
+  if (absl::Status checked = CheckSecret(secret.legacy); !checked.ok()) return checked;
   std::shared_ptr<TlsContext> context(new TlsContext());
-  unsigned char digest[EVP_MAX_MD_SIZE];
-  unsigned size = 0;
-  REQUIRE(EVP_Digest(secret.data(), secret.size(), digest, &size, EVP_sha256(), nullptr) == 1);
-  context->secret_.assign(reinterpret_cast<char*>(digest), size);
+  // The first works with any node that has the same file, and the second with a node after 0.1.0 whose file was saved
+  // differently. The third is only offered: it works with a node of 0.1.0 whose file is plain.
+  context->keys_ = {{kLegacyIdentity, DigestOfSecret(secret.legacy)},
+                    {kTextIdentity, DigestOfSecret(secret.text)}};
+  if (secret.text != secret.legacy)
+    context->keys_.push_back({kLegacyIdentity, DigestOfSecret(secret.text)});
   // The one whose hash goes with a key of this kind.
   REQUIRE(SSL_CTX_set_ciphersuites(context->context_, "TLS_AES_128_GCM_SHA256") == 1);
   SSL_CTX_set_psk_client_callback(context->context_, SecretOfClient);
@@ -100,6 +125,8 @@ absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(std::string_v
 
 absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithCertificate(const TlsFiles& files) {
   std::shared_ptr<TlsContext> context(new TlsContext());
+  // For an encrypted key OpenSSL would prompt for a passphrase, and so block the node.
+  SSL_CTX_set_default_passwd_cb(context->context_, [](char*, int, int, void*) { return -1; });
   absl::Status used = UseCertificate(context->context_, files);
   if (used.ok() && !files.authority.empty())
     used = AskForCertificate(context->context_, files.authority);
@@ -125,7 +152,10 @@ Tls::Tls(std::shared_ptr<const TlsContext> context, TlsSide side, const std::str
   if (side == TlsSide::kDials) {
     SSL_set_connect_state(ssl_);
     // Who has not the secret could show a certificate instead: none is believed.
-    if (!context_->secret().empty()) SSL_set_verify(ssl_, SSL_VERIFY_PEER, nullptr);
+    if (!context_->keys().empty()) {
+      SSL_set_verify(ssl_, SSL_VERIFY_PEER, nullptr);
+      OfferKey(0);
+    }
   } else {
     SSL_set_accept_state(ssl_);
   }
@@ -135,6 +165,17 @@ Tls::Tls(std::shared_ptr<const TlsContext> context, TlsSide side, const std::str
   SSL_set_tlsext_host_name(ssl_, host.c_str());  // there may be a certificate for each name
 }
 Tls::~Tls() { SSL_free(ssl_); }
+
+void Tls::OfferKey(std::size_t index) {
+  SSL_set_app_data(ssl_, const_cast<PresharedKey*>(&context_->keys().at(index)));
+}
+
+void Tls::CloseNotify(std::string& out) {
+  if (!is_ready() || !error_.empty() || (SSL_get_shutdown(ssl_) & SSL_SENT_SHUTDOWN) != 0) return;
+  SSL_shutdown(ssl_);
+  ERR_clear_error();
+  TakeOut(out);
+}
 
 bool Tls::is_ready() const { return SSL_is_init_finished(ssl_) == 1; }
 

@@ -11,8 +11,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
+#include "net/secret_text.h"
 
 struct ssl_ctx_st;
 struct ssl_st;
@@ -22,15 +24,25 @@ namespace quorate {
 struct TlsFiles {
   std::string certificate;  // PEM, with those that lead to its authority
   std::string key;          // PEM
-  std::string authority;    // PEM; "" = nobody has to show a certificate
+  std::string
+      authority;  // PEM; each is a trust anchor, root or not; "" = nobody has to show a certificate
 };
 
 enum class TlsSide : std::uint8_t { kDials, kIsDialled };
+
+struct PresharedKey {
+  const char* identity;
+  std::string digest;  // of the secret
+};
 
 class TlsContext {
  public:
   // Both sides know the secret.
   static absl::StatusOr<std::shared_ptr<TlsContext>> WithSecret(std::string_view secret);
+  // Also connects with a node of release 0.1.0 that has the same file. Only the legacy form has to be long enough.
+  static absl::StatusOr<std::shared_ptr<TlsContext>> WithSecret(const SecretText& secret);
+  // InvalidArgument: it is too short.
+  static absl::Status CheckSecret(std::string_view secret);
   static absl::StatusOr<std::shared_ptr<TlsContext>> WithCertificate(const TlsFiles& files);
   // Of a client: the other side has to show a certificate of the authority, or of one that this machine trusts if none is
   // named. A certificate of its own is shown if there is one.
@@ -40,12 +52,13 @@ class TlsContext {
   TlsContext& operator=(const TlsContext&) = delete;
 
   ssl_ctx_st* get() const { return context_; }
-  const std::string& secret() const { return secret_; }
+  // A handshake can offer only one key, so the dialling side tries them in this order. Empty: certificates are used.
+  const std::vector<PresharedKey>& keys() const { return keys_; }
 
  private:
   TlsContext();
   ssl_ctx_st* context_;
-  std::string secret_;  // digest of it; "" = certificates
+  std::vector<PresharedKey> keys_;
 };
 
 class Tls {
@@ -56,11 +69,16 @@ class Tls {
   Tls(const Tls&) = delete;
   Tls& operator=(const Tls&) = delete;
 
+  // Before the handshake of the dialling side: offers this one of the context's keys instead of the first.
+  void OfferKey(std::size_t index);
+
   // Appends what `arrived` means to `text`. false: it is over.
   bool Open(std::string_view arrived, std::string& text);
   // Appends what is to be sent for it to `out`; nothing before both sides have proved themselves: then `text` has to be
   // brought again. Returns whether it was taken. Call it with an empty text to let the beginning go on.
   bool Seal(std::string_view text, std::string& out);
+  // Appends a close_notify alert to `out`, once, unless the connection has failed. Nothing may be sealed after it.
+  void CloseNotify(std::string& out);
   bool is_ready() const;
   const std::string& error() const { return error_; }
 

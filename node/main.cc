@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <iostream>
 #include <string>
 #include <vector>
 
+#include "net/secret_text.h"
 #include "node/journal.h"
 #include "node/node.h"
 #include "node/offline.h"
@@ -76,11 +78,11 @@ int Misused(std::string_view verb, const char* why) {
 }
 
 int Password() {
-  std::string password;
-  for (int c = std::getchar(); c != EOF && c != '\n'; c = std::getchar())
-    password.push_back(static_cast<char>(c));
+  const std::string password = ReadPassword(std::cin).text;
   if (password.empty()) return Misused("password", "expected a password on standard input");
-  std::printf("%s\n", DigestOfPassword(password, NewSalt()).c_str());
+  const std::string hash = HashPassword(password);
+  if (hash.empty()) return Fail(absl::ResourceExhaustedError("password: out of memory"));
+  std::puts(hash.c_str());
   return 0;
 }
 
@@ -152,8 +154,8 @@ int Main(std::vector<std::string_view> words) {
     return verb == "run" ? FailToRun(journal, settings.status()) : Fail(settings.status());
   if (verb == "config") std::fputs(Print(*settings).c_str(), stdout);
   if (verb == "config" || verb == "check-config") {
-    const absl::StatusOr<Trust> files = LoadTrust(*settings);
-    return files.ok() ? 0 : Fail(files.status());
+    const absl::Status files = CheckTrust(*settings);
+    return files.ok() ? 0 : Fail(files);
   }
   if (verb == "init" || verb == "join" || verb == "alone") {
     const absl::Status begun = verb == "init"   ? InitStores(*settings)

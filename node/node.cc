@@ -58,7 +58,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   // Before any thread: each would take the signals.
   absl::StatusOr<Poller> poller = Poller::Make({SIGTERM, SIGINT, SIGHUP});
   if (!poller.ok()) return poller.status();
-  absl::StatusOr<Fd> peers = Listen(PeerListenOf(settings));
+  absl::StatusOr<std::vector<Fd>> peers = ListenOnAll(PeerListenOf(settings));
   if (!peers.ok()) return peers.status();
   absl::StatusOr<Fd> clients = Listen(settings.client_listen);
   if (!clients.ok()) return clients.status();
@@ -78,7 +78,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
                                       *std::move(trust), ports));
   absl::StatusOr<std::unique_ptr<Admin>> admin = Admin::Open(
       node->poller_, node->context_, [self = node.get()] { return self->Metrics(); },
-      settings.client_tls, std::move(ports.admin));
+      node->trust_.admin, std::move(ports.admin));
   if (!admin.ok()) return admin.status();
   node->admin_ = *std::move(admin);
   return node;
@@ -108,6 +108,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
       clients_(poller_, journal_, context_, counters_, std::move(ports.clients)) {
   service_.Attach(host_);
   clients_.SetTls(trust_.clients);
+  context_.authenticator = &authenticator_;
 }
 
 int Node::Run() {
@@ -119,6 +120,8 @@ int Node::Run() {
     journal_.Say("node.insecure", {{"why",
                                     "insecure_listen is set: a port of this node is reachable from "
                                     "other machines without authentication"}});
+  for (const absl::Status& defect : trust_.defects)
+    journal_.Say("tls.invalid", {{"why", std::string(defect.message())}});
   host_.Start(now_);
   host_.EndTurn();
   clients_.Open();
@@ -153,14 +156,15 @@ MonoTime Node::NextTimer() const {
     return MonoTime{};
   return std::min({host_.NextWakeup(), service_.NextWakeup(), clients_.NextTimer(),
                    supervisor_.NextTimer(), disk_.NextTimer(), peers_.NextTimer(),
-                   admin_->NextTimer(now_.mono)});
+                   admin_->NextTimer(now_.mono), authenticator_.NextTimer()});
 }
 
 void Node::Turn() {
   poller_.Wait(NextTimer());
   now_ = ReadClocks();
   poller_.Dispatch();
-  if (poller_.TakeHangup()) ReadUsersAgain();
+  if (poller_.TakeHangup()) Reload();
+  authenticator_.Turn();
   TakeFromStores();
   peers_.TakeAddresses();
   if (disk_.NextTimer() <= now_.mono) {
@@ -219,16 +223,25 @@ void Node::FollowMembers() {
   peers_.SetMembers(members_.places());
 }
 
+void Node::Reload() {
+  const bool has_certificates = ReloadCertificates(settings_, journal_, trust_);
+  peers_.SetTls(trust_.peers);
+  clients_.SetTls(trust_.clients);
+  admin_->SetTls(trust_.admin);
+  if (!settings_.users_file.empty()) return ReadUsersAgain();
+  if (!has_certificates)
+    journal_.Say("users.none",
+                 {{"why", "nothing to reload: this node was started without users_file"}});
+}
+
 // A file that is wrong changes nothing.
 void Node::ReadUsersAgain() {
-  if (settings_.users_file.empty())
-    return journal_.Say("users.none",
-                        {{"why", "nothing to reload: this node was started without users_file"}});
   absl::StatusOr<Users> users = Users::Load(settings_.users_file);
   if (!users.ok())
     return journal_.Say("users.refused", {{"why", std::string(users.status().message())}});
   users_ = *std::move(users);
   context_.users = &*users_;
+  authenticator_.OnUsersChanged(*users_);
   clients_.OnUsersChanged();
   journal_.Say("users.read", {{"file", settings_.users_file}});
 }
@@ -245,7 +258,8 @@ std::string Node::Metrics() {
                 .peers = {}};
   for (const auto& [peer, link] : peers_.links().links())
     gauges.peers[peer] = {link.up(), peers_.RoundTripTo(peer)};
-  return MetricsText(host_, now_, counters_, gauges);
+  return MetricsText(host_, now_, counters_, gauges) + CertificateMetrics(trust_, now_.wall) +
+         authenticator_.Metrics();
 }
 
 void Node::TakeFromStores() {

@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "engine/host.h"
+#include "node/authenticator.h"
 #include "node/disk_watch.h"
 #include "node/http/admin.h"
 #include "node/journal.h"
@@ -37,7 +38,7 @@ class Node {
 
  private:
   struct Ports {
-    Fd peers;
+    std::vector<Fd> peers;
     Fd clients;
     Fd admin;
   };
@@ -49,6 +50,7 @@ class Node {
   void Feed(const Input& input);
   std::string Metrics();
   void FollowMembers();
+  void Reload();
   void ReadUsersAgain();
   void TakeFromStores();
   void TakeFromPeers();
@@ -67,8 +69,9 @@ class Node {
   Poller poller_;
   Stores stores_;
   const Recovered boot_from_;
-  const Trust trust_;
+  Trust trust_;
   std::optional<Users> users_;
+  Authenticator authenticator_{journal_, now_, poller_.wake_fd()};
   MemberBook members_;
   DiskWatch disk_;
   ThreadedLog log_;

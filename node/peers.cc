@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
 
 namespace quorate {
@@ -14,6 +15,7 @@ constexpr std::size_t kMostToPeer = std::size_t{64} << 20;  // to one member
 constexpr std::size_t kMostStrangers = 64;
 constexpr std::size_t kHelloBytes = 4096;
 constexpr Duration kHelloTime = Seconds(5);
+constexpr Duration kConnectTimeBeforeNextAddress = Seconds(1);
 constexpr Duration kBetweenStrangersLines = Milliseconds(200);
 constexpr Duration kFirstPause = Milliseconds(50);
 constexpr Duration kLongestPause = Seconds(1);
@@ -28,9 +30,10 @@ class Peers::Carrier final : public Waiter {
   Carrier(Peers& peers, Fd fd, NodeId peer, bool connecting)
       : peer_(peer),
         connecting_(connecting),
-        since_(peers.now_.mono),
+        is_attempt_(connecting),
+        deadline_(peers.now_.mono + kHelloTime),
         peers_(peers),
-        stream_(std::move(fd), peers.NewTls(connecting ? TlsSide::kDials : TlsSide::kIsDialled)) {
+        stream_(std::move(fd), peers.NewTls(peer)) {
     EndWhenSilent(stream_.fd(), kPeerSilenceSeconds);
     peers_.poller_.Add(stream_.fd().get(), *this, Wants());
   }
@@ -39,6 +42,7 @@ class Peers::Carrier final : public Waiter {
   void Close() {
     if (!std::exchange(open_, false)) return;
     peers_.poller_.Remove(stream_.fd().get(), *this);
+    stream_.Close();
     stream_ = Stream(Fd());
   }
   // false: it broke.
@@ -55,18 +59,20 @@ class Peers::Carrier final : public Waiter {
     if (connecting_) {
       if (!ready.to_write) return;
       const absl::Status made = EndConnect(stream_.fd());
-      if (!made.ok()) return peers_.Drop(*this, "");
+      if (!made.ok()) return peers_.Fail(*this, std::string(made.message()));
       connecting_ = false;
+      deadline_ = peers_.now_.mono + kHelloTime;
       peers_.poller_.Change(stream_.fd().get(), *this, Wants());
       return peers_.OnConnected(*this);
     }
-    if (ready.to_write && !Flush()) return peers_.Drop(*this, "write to the connection failed");
+    if (ready.to_write && !Flush()) return peers_.Fail(*this, "write to the connection failed");
     if (!ready.to_read) return;
     const std::size_t most = peer_ == NodeId() ? kHelloBytes : peers_.room_.size();
     const std::optional<std::string_view> got = stream_.Read(std::span(peers_.room_).first(most));
     if (!got)
-      return peers_.Drop(*this, stream_.error().empty() ? "connection closed" : stream_.error());
+      return peers_.Fail(*this, stream_.error().empty() ? "connection closed" : stream_.error());
     if (!got->empty()) peers_.OnBytes(*this, *got);
+    if (stream_.has_ended()) peers_.Fail(*this, "connection closed");
   }
 
   const Stream& stream() const { return stream_; }
@@ -76,7 +82,8 @@ class Peers::Carrier final : public Waiter {
   NodeId peer_;  // 0: it has not said
   FrameParser parser_;
   bool connecting_;
-  MonoTime since_;
+  bool is_attempt_;    // dialled, and the peer has not answered yet
+  MonoTime deadline_;  // for the handshake; kNever: it is complete
   std::size_t received_ = 0;
 
  private:
@@ -88,12 +95,13 @@ class Peers::Carrier final : public Waiter {
   bool blocked_ = false;
 };
 
-Peers::Peers(Poller& poller, Journal& journal, const Now& now, PeerSettings settings, Fd listener)
+Peers::Peers(Poller& poller, Journal& journal, const Now& now, PeerSettings settings,
+             std::vector<Fd> listeners)
     : poller_(poller),
       journal_(journal),
       now_(now),
       settings_(std::move(settings)),
-      listener_(std::move(listener)),
+      listeners_(std::move(listeners)),
       links_(settings_.self, settings_.boot, settings_.link),
       room_(kPeerReadBytes),
       resolver_(poller.wake_fd()) {
@@ -150,16 +158,21 @@ void Peers::SetMembers(const absl::btree_map<NodeId, Endpoint>& members) {
 }
 
 Peers::~Peers() {
-  if (enabled_) poller_.Remove(listener_.get(), *this);
+  if (!enabled_) return;
+  for (const Fd& listener : listeners_) poller_.Remove(listener.get(), *this);
 }
 
-std::unique_ptr<Tls> Peers::NewTls(TlsSide side) const {
-  return settings_.tls == nullptr ? nullptr : std::make_unique<Tls>(settings_.tls, side);
+std::unique_ptr<Tls> Peers::NewTls(NodeId dialled) const {
+  if (settings_.tls == nullptr) return nullptr;
+  if (dialled == NodeId()) return std::make_unique<Tls>(settings_.tls, TlsSide::kIsDialled);
+  auto tls = std::make_unique<Tls>(settings_.tls, TlsSide::kDials);
+  if (!settings_.tls->keys().empty()) tls->OfferKey(peers_.at(dialled).plan.key());
+  return tls;
 }
 
 void Peers::Enable() {
   enabled_ = true;
-  poller_.Add(listener_.get(), *this, {.to_read = true});
+  for (const Fd& listener : listeners_) poller_.Add(listener.get(), *this, {.to_read = true});
   links_.Enable(now_.mono, fresh_);
   SortOutputs();
   // Whoever's turn it is: those who have dialled this node in vain are in a long pause by now.
@@ -169,9 +182,8 @@ void Peers::Enable() {
 MonoTime Peers::NextTimer() const {
   MonoTime next = links_.NextTimer();
   for (const auto& [id, peer] : peers_) next = std::min(next, peer.dial_at);
-  for (const std::unique_ptr<Carrier>& carrier : carriers_) {
-    if (carrier->peer_ == NodeId()) next = std::min(next, carrier->since_ + kHelloTime);
-  }
+  for (const std::unique_ptr<Carrier>& carrier : carriers_)
+    next = std::min(next, carrier->deadline_);
   return next;
 }
 
@@ -183,20 +195,22 @@ void Peers::OnTimer() {
   }
   for (auto at = carriers_.begin(); at != carriers_.end();) {
     Carrier& carrier = **at++;
-    if (carrier.peer_ == NodeId() && carrier.since_ + kHelloTime <= now_.mono)
-      Drop(carrier, "handshake timed out");
+    if (carrier.deadline_ <= now_.mono)
+      Fail(carrier, carrier.connecting_ ? "Connection timed out" : "handshake timed out");
   }
 }
 
 // Whoever has waited longest without saying who it is makes room.
 void Peers::OnReady(Readiness /*ready*/) {
-  while (std::optional<Fd> fd = Accept(listener_)) {
-    carriers_.push_back(std::make_unique<Carrier>(*this, *std::move(fd), NodeId(), false));
-    const auto is_stranger = [](const auto& one) { return one->peer_ == NodeId(); };
-    const auto strangers = std::count_if(carriers_.begin(), carriers_.end(), is_stranger);
-    if (static_cast<std::size_t>(strangers) <= kMostStrangers) continue;
-    Drop(**std::find_if(carriers_.begin(), carriers_.end(), is_stranger),
-         "too many connections are waiting for a handshake");
+  for (const Fd& listener : listeners_) {
+    while (std::optional<Fd> fd = Accept(listener)) {
+      carriers_.push_back(std::make_unique<Carrier>(*this, *std::move(fd), NodeId(), false));
+      const auto is_stranger = [](const auto& one) { return one->peer_ == NodeId(); };
+      const auto strangers = std::count_if(carriers_.begin(), carriers_.end(), is_stranger);
+      if (static_cast<std::size_t>(strangers) <= kMostStrangers) continue;
+      Drop(**std::find_if(carriers_.begin(), carriers_.end(), is_stranger),
+           "too many connections are waiting for a handshake");
+    }
   }
 }
 
@@ -212,7 +226,9 @@ void Peers::Dial(NodeId id, Peer& peer) {
   peer.dial_at = kNever;
   // It is there already, or came by itself and is about to be known.
   if (peer.carrier != nullptr || peer.is_cut || peer.at.host.empty()) return;
-  if (peer.number) return Connect(id, peer, *peer.number);
+  if (peer.number && peer.plan.addresses_left() == 0) peer.plan.BeginRound({*peer.number});
+  if (peer.plan.addresses_left() > 0) return Connect(id, peer);
+  if (std::exchange(peer.is_resolving, true)) return;
   ++lookups_;
   resolver_.Ask(id, peer.at);
 }
@@ -224,21 +240,44 @@ void Peers::TakeAddresses() {
     const auto member = peers_.find(answer.member);
     if (member == peers_.end()) continue;  // it has left meanwhile
     Peer& peer = member->second;
-    if (!answer.address.ok()) {
-      journal_.Say("peer.not_found", {{"peer", answer.member.value()},
-                                      {"why", std::string(answer.address.status().message())}});
-      DialLater(peer);
-    } else if (peer.carrier == nullptr && !peer.is_cut) {
-      Connect(answer.member, peer, *answer.address);
+    peer.is_resolving = false;
+    if (peer.carrier != nullptr || peer.is_cut) continue;
+    if (answer.addresses.ok()) {
+      peer.plan.BeginRound(*answer.addresses);
+      Connect(answer.member, peer);
+      continue;
     }
+    const std::string why(answer.addresses.status().message());
+    peer.plan.FailLookUp(why);
+    if (DialNext(answer.member, peer))
+      journal_.Say("peer.not_found", {{"peer", answer.member.value()}, {"why", why}});
   }
 }
 
-void Peers::Connect(NodeId id, Peer& peer, const Address& address) {
-  absl::StatusOr<Fd> fd = StartConnect(address);
-  if (!fd.ok()) return DialLater(peer);
+void Peers::Connect(NodeId id, Peer& peer) {
+  absl::StatusOr<Fd> fd = StartConnect(peer.plan.address());
+  if (!fd.ok()) {
+    peer.plan.FailAddress(std::string(fd.status().message()));
+    DialNext(id, peer);
+    return;
+  }
   carriers_.push_back(std::make_unique<Carrier>(*this, *std::move(fd), id, true));
   peer.carrier = carriers_.back().get();
+  if (peer.plan.addresses_left() > 1)
+    peer.carrier->deadline_ = now_.mono + kConnectTimeBeforeNextAddress;
+}
+
+bool Peers::DialNext(NodeId id, Peer& peer) {
+  if (peer.plan.addresses_left() > 0) {
+    peer.dial_at = now_.mono;
+    return false;
+  }
+  const std::optional<std::string> why = peer.plan.TakeReport(now_.mono);
+  if (why)
+    journal_.Say("peer.unreachable",
+                 {{"peer", id.value()}, {"address", Render(peer.at)}, {"why", *why}});
+  DialLater(peer);
+  return why.has_value();
 }
 
 void Peers::DialLater(Peer& peer) {
@@ -262,7 +301,7 @@ void Peers::OnBytes(Carrier& carrier, std::string_view bytes) {
   carrier.parser_.Feed(bytes);
   while (carrier.is_open()) {
     absl::StatusOr<std::optional<Frame>> frame = carrier.parser_.Next();
-    if (!frame.ok()) return Drop(carrier, std::string(frame.status().message()));
+    if (!frame.ok()) return Fail(carrier, std::string(frame.status().message()));
     if (!frame->has_value()) break;
     if (!OnFrame(carrier, **std::move(frame))) return;
   }
@@ -273,10 +312,14 @@ void Peers::OnBytes(Carrier& carrier, std::string_view bytes) {
 bool Peers::OnFrame(Carrier& carrier, Frame frame) {
   if (carrier.peer_ == NodeId() && !Bind(carrier, frame)) return false;
   if (SenderOf(frame) != carrier.peer_) {
-    Drop(carrier, "received a frame with the node ID of a different sender");
+    Fail(carrier, "received a frame with the node ID of a different sender");
     return false;
   }
-  peers_.at(carrier.peer_).pause = kFirstPause;
+  Peer& peer = peers_.at(carrier.peer_);
+  peer.pause = kFirstPause;
+  if (std::exchange(carrier.deadline_, kNever) != kNever)
+    peer.plan.Reached(std::exchange(carrier.is_attempt_, false) ? DialPlan::Link::kDialled
+                                                                : DialPlan::Link::kAccepted);
   links_.OnFrame(now_.mono, std::move(frame), fresh_);
   SortOutputs();
   return true;
@@ -347,6 +390,26 @@ void Peers::SayEnded(const Carrier& carrier, std::string_view why) {
       {{"peer", carrier.peer_.value()}, {"from", PeerOf(carrier.stream().fd())}, {"why", why}});
 }
 
+void Peers::Fail(Carrier& carrier, std::string_view why) {
+  if (!carrier.is_open() || !carrier.is_attempt_) return Drop(carrier, why);
+  DialPlan& plan = peers_.at(carrier.peer_).plan;
+  const bool is_tls_error = !carrier.stream().error().empty();
+  const std::size_t keys = settings_.tls == nullptr ? 0 : settings_.tls->keys().size();
+  if (is_tls_error && plan.key() + 1 < keys) {
+    plan.NextKey();
+    return Drop(carrier, "");
+  }
+  std::string reason(why);
+  if (is_tls_error) {
+    reason = absl::StrCat("TLS: ", std::string(carrier.stream().error()),
+                          keys > 0 ? " (compare peer_secret_file on both nodes)" : "");
+  } else if (!carrier.connecting_) {
+    reason += " (the peer did not answer the handshake; see its log)";
+  }
+  plan.FailAddress(reason);
+  Drop(carrier, carrier.connecting_ || plan.has_reported() ? "" : why);
+}
+
 void Peers::Drop(Carrier& carrier, std::string_view why) {
   if (!carrier.is_open()) return;
   if (!why.empty()) SayEnded(carrier, why);
@@ -358,7 +421,7 @@ void Peers::Drop(Carrier& carrier, std::string_view why) {
   const auto peer = peers_.find(carrier.peer_);
   if (peer == peers_.end() || peer->second.carrier != &carrier) return;
   peer->second.carrier = nullptr;
-  DialLater(peer->second);
+  DialNext(peer->first, peer->second);
   links_.Reset(now_.mono, carrier.peer_, fresh_);
   SortOutputs();
 }
@@ -401,7 +464,7 @@ void Peers::SortOutputs() {
 void Peers::Flush() {
   for (auto& [id, peer] : peers_) {
     if (peer.carrier != nullptr && !peer.carrier->Flush())
-      Drop(*peer.carrier, "write to the connection failed");
+      Fail(*peer.carrier, "write to the connection failed");
   }
   dropped_.clear();
 }

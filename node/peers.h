@@ -7,6 +7,7 @@
 // Limits: what waits to be sent to one member; connections that have not said whose they are, in number, bytes and time.
 //   What does not fit is lost, as on any bad line: the protocol sends it again.
 // Errors: a connection that breaks, or sends what is no frame, is closed, and dialled again after a pause that doubles.
+//   Every address of a name is tried before the pause (dial_plan.h).
 // Time: the node's, as of this turn. Threads: one.
 #pragma once
 #include <list>
@@ -17,6 +18,7 @@
 #include "absl/container/btree_set.h"
 #include "net/frame.h"
 #include "net/link_table.h"
+#include "node/dial_plan.h"
 #include "node/journal.h"
 #include "node/poller.h"
 #include "node/resolver.h"
@@ -36,7 +38,8 @@ struct PeerSettings {
 class Peers final : public WirePort, private Waiter {
  public:
   // `now` is read whenever something happens. What is handed in must outlive the object.
-  Peers(Poller& poller, Journal& journal, const Now& now, PeerSettings settings, Fd listener);
+  Peers(Poller& poller, Journal& journal, const Now& now, PeerSettings settings,
+        std::vector<Fd> listeners);
   ~Peers() override;
 
   // The boot record is durable: from now on others may hear of this node.
@@ -50,6 +53,9 @@ class Peers final : public WirePort, private Waiter {
   void SetMembers(const absl::btree_map<NodeId, Endpoint>& members);
   // No connection with these members from now on; those that are not named may be reached again.
   void Cut(std::vector<NodeId> members);
+
+  // For connections from now on.
+  void SetTls(std::shared_ptr<const TlsContext> tls) { settings_.tls = std::move(tls); }
 
   void Send(Outgoing frame) override;
   // What the links have to tell the host since the last call: LinkUp, LinkDown, FrameReceived.
@@ -75,13 +81,17 @@ class Peers final : public WirePort, private Waiter {
     Carrier* carrier = nullptr;
     MonoTime dial_at = kNever;
     Duration pause;
+    DialPlan plan = {};
+    bool is_resolving = false;
   };
 
   void OnReady(Readiness ready) override;  // somebody dials
   void Add(NodeId id, const Endpoint& at);
-  std::unique_ptr<Tls> NewTls(TlsSide side) const;
+  std::unique_ptr<Tls> NewTls(NodeId dialled) const;  // 0: for an accepted connection
   void Dial(NodeId id, Peer& peer);
-  void Connect(NodeId id, Peer& peer, const Address& address);
+  void Connect(NodeId id, Peer& peer);
+  // Schedules the next address at once, or the next round after a pause. true: it logged that the peer is unreachable.
+  bool DialNext(NodeId id, Peer& peer);
   void DialLater(Peer& peer);
   // A member of which this node has not heard yet: it will.
   bool MayBeNew(const HelloFrame& hello) const;
@@ -89,6 +99,8 @@ class Peers final : public WirePort, private Waiter {
   void OnBytes(Carrier& carrier, std::string_view bytes);
   bool OnFrame(Carrier& carrier, Frame frame);
   bool Bind(Carrier& carrier, const Frame& frame);
+  // The connection broke, or the other side does not follow the protocol.
+  void Fail(Carrier& carrier, std::string_view why);
   void Drop(Carrier& carrier, std::string_view why);
   void SayEnded(const Carrier& carrier, std::string_view why);
   void SortOutputs();
@@ -96,8 +108,8 @@ class Peers final : public WirePort, private Waiter {
   Poller& poller_;
   Journal& journal_;
   const Now& now_;
-  const PeerSettings settings_;
-  Fd listener_;
+  PeerSettings settings_;
+  std::vector<Fd> listeners_;
   LinkTable links_;
   absl::btree_map<NodeId, Peer> peers_;
   absl::btree_set<NodeId> gone_;  // were members

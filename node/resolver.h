@@ -23,7 +23,7 @@ class Resolver {
   void Ask(NodeId member, const Endpoint& at);
   struct Answer {
     NodeId member;
-    absl::StatusOr<Address> address;
+    absl::StatusOr<std::vector<Address>> addresses;
   };
   std::vector<Answer> Poll();
 

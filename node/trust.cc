@@ -3,35 +3,106 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "net/secret_text.h"
+#include "node/certificates.h"
+#include "node/clocks.h"
 #include "node/files.h"
 
 namespace quorate {
+namespace {
+
+void NoteDefect(absl::Status defect, Trust& trust) {
+  if (!defect.ok()) trust.defects.push_back(std::move(defect));
+}
+
+absl::Status LoadPeerSecret(const std::string& path, Trust& trust) {
+  const absl::StatusOr<std::string> bytes = ReadFile(path);
+  if (!bytes.ok()) return bytes.status();
+  const SecretText secret = SecretOfFile(*bytes);
+  absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithSecret(secret);
+  if (!context.ok()) return In(path, context.status());
+  trust.peers = *std::move(context);
+  NoteDefect(In(path, TlsContext::CheckSecret(secret.text)), trust);
+  return absl::OkStatus();
+}
+
+absl::Status LoadPeerTls(const TlsFiles& files, Trust& trust) {
+  absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithCertificate(files);
+  if (!context.ok()) return context.status();
+  trust.peers = *std::move(context);
+  NoteDefect(CheckCertificates(*trust.peers, files, CertificateUse::kPeer, ReadClocks().wall),
+             trust);
+  return absl::OkStatus();
+}
+
+absl::Status LoadClientTls(const TlsFiles& files, Trust& trust) {
+  absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithCertificate(files);
+  if (!context.ok()) return context.status();
+  absl::StatusOr<std::shared_ptr<const AdminTls>> admin = AdminTls::Load(files);
+  if (!admin.ok()) return admin.status();
+  trust.clients = *std::move(context);
+  trust.admin = *std::move(admin);
+  NoteDefect(CheckCertificates(*trust.clients, files, CertificateUse::kServer, ReadClocks().wall),
+             trust);
+  return absl::OkStatus();
+}
+
+}  // namespace
 
 absl::StatusOr<Trust> LoadTrust(const Settings& settings) {
   Trust trust;
-  if (!settings.peer_secret_file.empty()) {
-    absl::StatusOr<std::string> secret = ReadFile(settings.peer_secret_file);
-    if (!secret.ok()) return secret.status();
-    while (!secret->empty() && secret->back() == '\n') secret->pop_back();
-    absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithSecret(*secret);
-    if (!context.ok()) {
-      return absl::InvalidArgumentError(
-          absl::StrCat(settings.peer_secret_file, ": ", std::string(context.status().message())));
-    }
-    trust.peers = *std::move(context);
-  }
-  for (const auto& [files, place] : {std::pair(&settings.peer_tls, &trust.peers),
-                                     std::pair(&settings.client_tls, &trust.clients)}) {
-    if (files->certificate.empty()) continue;
-    absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithCertificate(*files);
-    if (!context.ok()) return context.status();
-    *place = *std::move(context);
-  }
+  absl::Status loaded;
+  if (!settings.peer_secret_file.empty())
+    loaded.Update(LoadPeerSecret(settings.peer_secret_file, trust));
+  if (!settings.peer_tls.certificate.empty()) loaded.Update(LoadPeerTls(settings.peer_tls, trust));
+  if (!settings.client_tls.certificate.empty())
+    loaded.Update(LoadClientTls(settings.client_tls, trust));
+  if (!loaded.ok()) return loaded;
   if (settings.users_file.empty()) return trust;
   absl::StatusOr<Users> users = Users::Load(settings.users_file);
   if (!users.ok()) return users.status();
   trust.users = *std::move(users);
   return trust;
+}
+
+absl::Status CheckTrust(const Settings& settings) {
+  const absl::StatusOr<Trust> trust = LoadTrust(settings);
+  return trust.ok() && !trust->defects.empty() ? trust->defects.front() : trust.status();
+}
+
+bool ReloadCertificates(const Settings& settings, Journal& journal, Trust& trust) {
+  const auto reload = [&](const char* setting, const TlsFiles& files, auto load) {
+    if (files.certificate.empty()) return;
+    Trust fresh = trust;
+    fresh.defects.clear();
+    absl::Status status = load(files, fresh);
+    if (!fresh.defects.empty()) status.Update(fresh.defects.front());
+    if (!status.ok())
+      return journal.Say("tls.refused",
+                         {{"setting", setting}, {"why", std::string(status.message())}});
+    trust = std::move(fresh);
+    journal.Say("tls.reloaded", {{"setting", setting}, {"file", files.certificate}});
+  };
+  reload("peer_certificate", settings.peer_tls, LoadPeerTls);
+  reload("client_certificate", settings.client_tls, LoadClientTls);
+  return !settings.peer_tls.certificate.empty() || !settings.client_tls.certificate.empty();
+}
+
+std::string CertificateMetrics(const Trust& trust, WallTime now) {
+  constexpr const char* kName = "quorate_tls_certificate_expiry_timestamp_seconds";
+  std::string text = absl::StrCat(
+      "# HELP ", kName,
+      " When the certificate loaded from this setting expires. Renew it and send SIGHUP.\n# TYPE ",
+      kName, " gauge\n");
+  for (const auto& [port, tls] :
+       {std::pair("peer", trust.peers.get()), std::pair("client", trust.clients.get())}) {
+    if (tls == nullptr || !tls->keys().empty()) continue;
+    absl::StrAppend(&text, kName, "{setting=\"", port, "_certificate\"} ", CertificateExpiry(*tls),
+                    "\n");
+    if (const std::optional<std::int64_t> end = AuthorityExpiry(*tls, now))
+      absl::StrAppend(&text, kName, "{setting=\"", port, "_authority\"} ", *end, "\n");
+  }
+  return text;
 }
 
 }  // namespace quorate

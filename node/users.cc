@@ -1,17 +1,11 @@
 #include "node/users.h"
 
-#include <openssl/crypto.h>
-#include <openssl/evp.h>
-#include <openssl/rand.h>
-
 #include <algorithm>
-#include <array>
 #include <nlohmann/json.hpp>
 #include <optional>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "engine/base/check.h"
+#include "net/secret_text.h"
 #include "node/files.h"
 
 namespace quorate {
@@ -19,20 +13,11 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-constexpr std::string_view kPrefix = "sha256:";
-
 std::optional<Grant> GrantOf(std::string_view word) {
   if (word == "read") return Grant::kRead;
   if (word == "write") return Grant::kWrite;
   if (word == "admin") return Grant::kAdmin;
   return std::nullopt;
-}
-
-// The salt in a stored digest; nullopt: it is none.
-std::optional<std::string_view> SaltOf(std::string_view stored) {
-  const std::size_t colon = stored.rfind(':');
-  if (!stored.starts_with(kPrefix) || colon < kPrefix.size()) return std::nullopt;
-  return stored.substr(kPrefix.size(), colon - kPrefix.size());
 }
 
 absl::StatusOr<User> ReadUser(const std::string& name, const Json& json) {
@@ -46,8 +31,8 @@ absl::StatusOr<User> ReadUser(const std::string& name, const Json& json) {
       return wrong("unknown field; expected \"password\" or \"may\"", "/" + key);
   }
   User user{name, json["password"].get<std::string>(), {}};
-  if (!SaltOf(user.password))
-    return wrong("the password is not a password hash; create one with `quorate-node password`");
+  if (const absl::Status hash = CheckPasswordHash(user.password); !hash.ok())
+    return wrong(std::string(hash.message()));
   const Json may = json.value("may", Json::object());
   if (!may.is_object()) return wrong("expected \"may\": {\"NAMESPACE\": \"read\", …}");
   for (const auto& [space, word] : may.items()) {
@@ -70,7 +55,7 @@ Grant User::In(std::string_view space) const {
 
 absl::StatusOr<Users> Users::Load(const std::string& path) {
   const absl::StatusOr<std::string> text = ReadFile(path);
-  return text.ok() ? Parse(*text, path) : text.status();
+  return text.ok() ? Parse(WithoutBom(*text), path) : text.status();
 }
 
 absl::StatusOr<Users> Users::Parse(std::string_view text, const std::string& path) {
@@ -82,19 +67,28 @@ absl::StatusOr<Users> Users::Parse(std::string_view text, const std::string& pat
     if (!user.ok())
       return absl::InvalidArgumentError(
           absl::StrCat(path, ": ", std::string(user.status().message())));
+    std::string decoy = DecoyOf(user->password);
+    if (std::count(users.decoys_.begin(), users.decoys_.end(), decoy) == 0)
+      users.decoys_.push_back(std::move(decoy));
     users.users_[name] = std::make_shared<const User>(*std::move(user));
   }
   return users;
 }
 
-std::shared_ptr<const User> Users::Check(std::string_view name, std::string_view password) const {
+PasswordCheck Users::Prepare(std::string_view name) const {
   const auto at = users_.find(name);
-  const bool is_known = at != users_.end();
-  const std::string stored = is_known ? at->second->password : DigestOfPassword("", "nobody");
-  const std::string given = DigestOfPassword(password, *SaltOf(stored));
-  const bool is_equal = given.size() == stored.size() &&
-                        CRYPTO_memcmp(given.data(), stored.data(), given.size()) == 0;
-  return is_known && is_equal ? at->second : nullptr;
+  PasswordCheck check{nullptr, decoys_.back(), decoys_};
+  if (at != users_.end()) {
+    check.user = at->second;
+    check.hash = check.user->password;
+  }
+  std::erase(check.decoys, DecoyOf(check.hash));
+  return check;
+}
+
+std::shared_ptr<const User> Users::Check(std::string_view name, std::string_view password) const {
+  const PasswordCheck check = Prepare(name);
+  return check.Run(password) == PasswordMatch::kYes ? check.user : nullptr;
 }
 
 std::shared_ptr<const User> Users::Again(const User& user) const {
@@ -102,20 +96,16 @@ std::shared_ptr<const User> Users::Again(const User& user) const {
   return at != users_.end() && at->second->password == user.password ? at->second : nullptr;
 }
 
-std::string DigestOfPassword(std::string_view password, std::string_view salt) {
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
-  unsigned size = 0;
-  const std::string text = absl::StrCat(std::string(salt), std::string(password));
-  REQUIRE(EVP_Digest(text.data(), text.size(), digest.data(), &size, EVP_sha256(), nullptr) == 1);
-  return absl::StrCat(
-      std::string(kPrefix), std::string(salt), ":",
-      absl::BytesToHexString(std::string(reinterpret_cast<char*>(digest.data()), size)));
+PasswordMatch PasswordCheck::Run(std::string_view password) const {
+  const PasswordMatch match = VerifyPassword(password, hash);
+  if (match == PasswordMatch::kYes && user != nullptr) return match;
+  for (const std::string& decoy : decoys) VerifyPassword(password, decoy);
+  return match == PasswordMatch::kOutOfMemory ? match : PasswordMatch::kNo;
 }
 
-std::string NewSalt() {
-  std::array<unsigned char, 12> bytes;
-  REQUIRE(RAND_bytes(bytes.data(), bytes.size()) == 1);
-  return absl::BytesToHexString(std::string(reinterpret_cast<char*>(bytes.data()), bytes.size()));
+bool PasswordCheck::MatchesFastHash(std::string_view password) const {
+  return VerifyPassword(password, IsSlowHash(hash) ? DecoyOf("") : hash) == PasswordMatch::kYes &&
+         user != nullptr;
 }
 
 }  // namespace quorate

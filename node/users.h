@@ -3,18 +3,18 @@
 // Model: a file, the same on every node, names users, their passwords' digests, and what each may do in which namespace: read,
 //   write or admin; "*" stands for all of them, and for the cluster itself. Without a file there are no users, and whoever
 //   reaches the node may do everything.
-//     {"ann": {"password": "sha256:SALT:DIGEST", "may": {"carts": "write", "*": "read"}}}
-//   A digest protects a password only as well as the password itself is hard to guess: let a machine make them.
-// Errors: InvalidArgument, naming file and user. Threads: one.
-// Source: FIPS 180-4 (SHA-256), by OpenSSL.
+//     {"ann": {"password": "scrypt:…", "may": {"carts": "write", "*": "read"}}}
+// Errors: InvalidArgument, naming file and user. Threads: one, but a `PasswordCheck` may run on any.
 #pragma once
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
+#include "node/password_hash.h"
 
 namespace quorate {
 
@@ -29,21 +29,32 @@ struct User {
   Grant InCluster() const { return In("*"); }
 };
 
+// The work of one login. A failure verifies one hash of each cost that occurs in the users file, so its time shows neither
+// whether the user exists nor which kind of hash the user has.
+struct PasswordCheck {
+  std::shared_ptr<const User> user;  // nullptr: unknown
+  std::string hash;                  // the user's, or a decoy
+  std::vector<std::string> decoys;   // of the other costs
+
+  // Slow.
+  PasswordMatch Run(std::string_view password) const;
+  // Whether the user has a SHA-256 hash and this is its password. Takes microseconds, for any user.
+  bool MatchesFastHash(std::string_view password) const;
+};
+
 class Users {
  public:
   static absl::StatusOr<Users> Load(const std::string& path);
   static absl::StatusOr<Users> Parse(std::string_view json, const std::string& path);
-  // nullptr: no such user, or another password. Takes as long for both.
+  PasswordCheck Prepare(std::string_view name) const;
+  // nullptr: no such user, or another password. Blocks; the event loop uses authenticator.h.
   std::shared_ptr<const User> Check(std::string_view name, std::string_view password) const;
   // The one that was checked by another edition of the file, as he is in this one; nullptr if he is gone, or has another password.
   std::shared_ptr<const User> Again(const User& user) const;
 
  private:
   std::map<std::string, std::shared_ptr<const User>, std::less<>> users_;
+  std::vector<std::string> decoys_ = {DecoyOf("")};  // one of each cost
 };
-
-// What stands in the file for a password. `salt`: letters and digits.
-std::string DigestOfPassword(std::string_view password, std::string_view salt);
-std::string NewSalt();
 
 }  // namespace quorate

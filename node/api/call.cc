@@ -5,6 +5,7 @@
 
 #include "absl/strings/ascii.h"
 #include "node/api/errors.h"
+#include "node/authenticator.h"
 
 namespace quorate {
 
@@ -31,6 +32,15 @@ const char* WhyForbidden(const NodeContext& node, const User* user, Access acces
       (access == Access::kAdmin && grant >= Grant::kAdmin);
   if (is_allowed) return nullptr;
   return "NOPERM this user lacks the permission for this command in this namespace; see users_file";
+}
+
+std::shared_ptr<Login> BeginLogin(const NodeContext& node, std::string_view name,
+                                  std::string_view password, std::string_view address) {
+  if (node.authenticator != nullptr)
+    return node.authenticator->Begin(*node.users, name, password, address);
+  const std::shared_ptr<const User> user = node.users->Check(name, password);
+  return std::make_shared<Login>(
+      Login{user ? Login::State::kAccepted : Login::State::kWrong, user});
 }
 
 bool Is(std::string_view word, std::string_view name) {

@@ -17,6 +17,9 @@
 
 namespace quorate {
 
+class Authenticator;
+struct Login;
+
 // The node as its protocol adapters see it.
 struct NodeContext {
   const Settings& settings;
@@ -24,7 +27,8 @@ struct NodeContext {
   const Now& now;
   service::Service& service;
   const Host& host;
-  const Users* users = nullptr;  // nullptr: no authentication
+  const Users* users = nullptr;            // nullptr: no authentication
+  Authenticator* authenticator = nullptr;  // nullptr: there is no event loop, and a login blocks
 
   // For the event loop, which takes them.
   std::vector<Input> inputs = {};                     // for the engine; nothing waits for them
@@ -69,6 +73,10 @@ inline constexpr std::string_view kWholeCluster = "*";
 // The error for a user (nullptr: not authenticated) who lacks the access to that namespace; nullptr: it is allowed.
 const char* WhyForbidden(const NodeContext& node, const User* user, Access access,
                          std::string_view name_space);
+
+// Starts to verify a password. Requires: the node has users.
+std::shared_ptr<Login> BeginLogin(const NodeContext& node, std::string_view name,
+                                  std::string_view password, std::string_view address);
 
 // Equal except for the case of ASCII letters.
 bool Is(std::string_view word, std::string_view name);

@@ -1,8 +1,7 @@
 #include "node/http/admin.h"
 
-#include <gnutls/gnutls.h>
-#include <gnutls/x509.h>
 #include <microhttpd.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <cstring>
@@ -11,7 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "node/files.h"
+#include "node/authenticator.h"
 #include "node/http/json_call.h"
 #include "node/http/routes.h"
 #include "node/readiness.h"
@@ -124,6 +123,7 @@ class Admin::Request {
   }
 
   JsonCall call;
+  std::shared_ptr<Login> login;
   std::shared_ptr<const User> user;
   bool is_asked = false;
   bool is_ended = false;
@@ -133,15 +133,23 @@ class Admin::Request {
 // What the library calls.
 class AdminCalls {
  public:
-  static void Connect(void* admin, MHD_Connection* connection, void** /*kept*/,
+  static void Connect(void* admin, MHD_Connection* connection, void** kept,
                       MHD_ConnectionNotificationCode code) {
     Admin& self = *static_cast<Admin*>(admin);
+    using KeptTls = std::shared_ptr<const AdminTls>;
     if (code == MHD_CONNECTION_NOTIFY_CLOSED) {
+      delete static_cast<KeptTls*>(std::exchange(*kept, nullptr));
       std::erase(self.silent_, FdOf(connection));
+      // Closing with unread input, such as a close_notify, would reset the connection and discard the end of the reply.
+      char unread[4096];
+      recv(FdOf(connection), unread, sizeof(unread), MSG_DONTWAIT);
       return;
     }
     self.IsHeardOf(FdOf(connection));
-    if (self.asks_for_certificates_) AskForCertificate(connection);
+    if (self.tls_ == nullptr) return;
+    *kept = new KeptTls(self.tls_);
+    self.tls_->UseFor(
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session);
   }
 
   // A path comes without its size. One with a zero byte would end there, and stays as it was written: nothing has that name.
@@ -170,7 +178,11 @@ class AdminCalls {
       const std::string_view wanted = method;
       return Begin(self, request, connection, {wanted == "HEAD" ? "GET" : wanted, url});
     }
-    return Respond(connection, request.Take());
+    if (request.call.Poll()) return Respond(connection, request.Take());
+    request.waits = connection;
+    std::erase(self.silent_, FdOf(connection));
+    MHD_suspend_connection(connection);
+    return MHD_YES;
   }
 
   static void End(void* /*admin*/, MHD_Connection* /*connection*/, void** kept,
@@ -187,32 +199,25 @@ class AdminCalls {
     std::string_view path;
   };
 
-  // By itself the library takes any certificate, or none.
-  static void AskForCertificate(MHD_Connection* connection) {
-    const MHD_ConnectionInfo* const info =
-        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
-    gnutls_session_set_verify_function(static_cast<gnutls_session_t>(info->tls_session),
-                                       IsOfTheAuthority);
-  }
-  static int IsOfTheAuthority(gnutls_session_t session) {
-    std::string client = GNUTLS_KP_TLS_WWW_CLIENT;
-    gnutls_typed_vdata_st purpose = {GNUTLS_DT_KEY_PURPOSE_OID,
-                                     reinterpret_cast<unsigned char*>(client.data()), 0};
-    unsigned wrong = 0;
-    if (gnutls_certificate_verify_peers(session, &purpose, 1, &wrong) == 0 && wrong == 0) return 0;
-    gnutls_alert_send(session, GNUTLS_AL_FATAL, GNUTLS_A_CERTIFICATE_REQUIRED);
-    return GNUTLS_E_CERTIFICATE_ERROR;
-  }
-
-  // What follows is for users only, if there are any. false: it is none.
-  static bool LogIn(const NodeContext& node, Admin::Request& request, MHD_Connection* connection) {
-    if (node.users == nullptr) return true;
-    char* password = nullptr;
-    char* const name = MHD_basic_auth_get_username_password(connection, &password);
-    if (name != nullptr && password != nullptr) request.user = node.users->Check(name, password);
-    MHD_free(name);
-    MHD_free(password);
-    return request.user != nullptr;
+  // Starts or polls the check of the request's password. Without users, every request is accepted.
+  static Login::State LogIn(const NodeContext& node, Admin::Request& request,
+                            MHD_Connection* connection) {
+    if (node.users == nullptr) return Login::State::kAccepted;
+    if (request.login == nullptr) {
+      char* password = nullptr;
+      char* const name = MHD_basic_auth_get_username_password(connection, &password);
+      if (name != nullptr && password != nullptr) {
+        Fd borrowed(FdOf(connection));
+        request.login = BeginLogin(node, name, password, PeerOf(borrowed));
+        borrowed.Release();
+      }
+      MHD_free(name);
+      MHD_free(password);
+    }
+    if (request.login == nullptr) return Login::State::kWrong;
+    if (request.login->state != Login::State::kAccepted) return request.login->state;
+    request.user = node.users->Again(*request.login->user);  // the file may have been reloaded
+    return request.user != nullptr ? Login::State::kAccepted : Login::State::kWrong;
   }
   static MHD_Result AskForLogin(MHD_Connection* connection) {
     const std::string text = ErrorJson(
@@ -241,7 +246,15 @@ class AdminCalls {
                                                          "verbose", 7, nullptr, nullptr) == MHD_YES;
       return Respond(connection, Readyz(self.node_, verbose));
     }
-    if (!LogIn(self.node_, request, connection)) return AskForLogin(connection);
+    const Login::State login = LogIn(self.node_, request, connection);
+    if (login == Login::State::kPending) {
+      // The library calls again. The connection is not suspended, so it can still be closed to make room for another.
+      request.is_asked = false;
+      return MHD_YES;
+    }
+    if (login == Login::State::kThrottled)
+      return Respond(connection, {MHD_HTTP_TOO_MANY_REQUESTS, ErrorJson(kLoginThrottledText)});
+    if (login == Login::State::kWrong) return AskForLogin(connection);
     if (reads && asked.path == "/metrics")
       return Respond(connection, {MHD_HTTP_OK, self.metrics_(), "text/plain; version=0.0.4"});
     if (reads && asked.path == "/version")
@@ -264,16 +277,16 @@ class AdminCalls {
                  [connection](const char* name) { return Argument(connection, name); });
     }
     if (request.call.Poll()) return Respond(connection, request.Take());
-    request.waits = connection;
-    std::erase(self.silent_, FdOf(connection));
-    MHD_suspend_connection(connection);
+    // The library calls `Handle` again, which suspends the connection. If it were suspended in this first call, the library
+    // would read once more on resuming it, and drop the request of a client that has closed its side.
     return MHD_YES;
   }
 };
 
 absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, NodeContext& node,
                                                    std::function<std::string()> metrics,
-                                                   const TlsFiles& tls, Fd listener) {
+                                                   std::shared_ptr<const AdminTls> tls,
+                                                   Fd listener) {
   std::unique_ptr<Admin> admin(new Admin(poller, node, std::move(metrics), std::move(listener)));
   std::vector<MHD_OptionItem> options = {
       {MHD_OPTION_CONNECTION_LIMIT, kMostConnections, nullptr},
@@ -285,29 +298,18 @@ absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, NodeContext& 
   };
   // It would take no connection any more after one too many.
   unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
-  std::string files[3];
-  admin->asks_for_certificates_ = !tls.authority.empty();
-  if (!tls.certificate.empty()) {
+  if (tls != nullptr) {
     flags |= MHD_USE_TLS;
     options.push_back({MHD_OPTION_HTTPS_PRIORITIES, 0, const_cast<char*>(kTls)});
-    const std::pair<const std::string&, MHD_OPTION> wanted[] = {
-        {tls.certificate, MHD_OPTION_HTTPS_MEM_CERT},
-        {tls.key, MHD_OPTION_HTTPS_MEM_KEY},
-        {tls.authority, MHD_OPTION_HTTPS_MEM_TRUST}};
-    for (std::size_t i = 0; i < std::size(wanted); ++i) {
-      if (wanted[i].first.empty()) continue;
-      absl::StatusOr<std::string> text = ReadFile(wanted[i].first);
-      if (!text.ok()) return text.status();
-      files[i] = *std::move(text);
-      options.push_back({wanted[i].second, 0, files[i].data()});
-    }
+    // The library does not start without them; connections use `tls_`.
+    options.push_back(
+        {MHD_OPTION_HTTPS_MEM_CERT, 0, const_cast<char*>(tls->certificate().c_str())});
+    options.push_back({MHD_OPTION_HTTPS_MEM_KEY, 0, const_cast<char*>(tls->key().c_str())});
   }
+  admin->tls_ = std::move(tls);
   options.push_back({MHD_OPTION_END, 0, nullptr});
   admin->daemon_ = MHD_start_daemon(flags, 0, nullptr, nullptr, AdminCalls::Handle, admin.get(),
                                     MHD_OPTION_ARRAY, options.data(), MHD_OPTION_END);
-  if (admin->daemon_ == nullptr && !tls.certificate.empty())
-    return absl::InvalidArgumentError(absl::StrCat(
-        tls.certificate, ": GnuTLS cannot use this certificate or its key for the admin API"));
   if (admin->daemon_ == nullptr)
     return absl::ResourceExhaustedError("cannot start the HTTP server of the admin API");
   admin->epoll_fd_ = MHD_get_daemon_info(admin->daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "node/api/call.h"
+#include "node/http/admin_tls.h"
 #include "node/poller.h"
 
 struct MHD_Daemon;
@@ -21,11 +22,15 @@ namespace quorate {
 
 class Admin final : private Waiter {
  public:
-  // `node` must outlive it. `tls`: without a certificate it is plain HTTP.
+  // `node` must outlive it. `tls`: nullptr for plain HTTP.
   static absl::StatusOr<std::unique_ptr<Admin>> Open(Poller& poller, NodeContext& node,
                                                      std::function<std::string()> metrics,
-                                                     const TlsFiles& tls, Fd listener);
+                                                     std::shared_ptr<const AdminTls> tls,
+                                                     Fd listener);
   ~Admin() override;
+
+  // For connections from now on. It cannot turn TLS on or off.
+  void SetTls(std::shared_ptr<const AdminTls> tls) { tls_ = std::move(tls); }
 
   // Sends what has been answered in this turn.
   void Turn();
@@ -46,7 +51,7 @@ class Admin final : private Waiter {
   Fd listener_;
   MHD_Daemon* daemon_ = nullptr;
   int epoll_fd_ = -1;
-  bool asks_for_certificates_ = false;
+  std::shared_ptr<const AdminTls> tls_;
   std::vector<int> silent_;  // connections that wait for no answer; who has asked last stands last
   std::list<std::unique_ptr<Request>> requests_;
 

@@ -4,6 +4,7 @@
 #include "engine/kv/txn_evaluator.h"
 #include "node/api/errors.h"
 #include "node/api/management.h"
+#include "node/authenticator.h"
 #include "node/resp/own_commands.h"
 
 namespace quorate {
@@ -42,26 +43,37 @@ std::optional<Standing> Enter(Session& call, GroupId group, std::optional<Mode> 
 }
 
 // "ann@carts" is the user "ann" in the namespace "carts": every client library has an option for the user, but none for a
-// namespace. Returns the error, if any.
-std::string LogIn(Session& call, std::string_view name, std::string_view password) {
+// namespace. false: it has replied with an error, or the command will run again once the password is verified.
+bool LogIn(Session& call, std::string_view name, std::string_view password) {
   const NodeContext& node = call.node();
+  const auto refuse = [&call](std::string_view why) {
+    call.Error(why);
+    return false;
+  };
   const std::size_t at = name.rfind('@');
   std::shared_ptr<const User> user;
   if (node.users != nullptr) {
-    user = node.users->Check(name.substr(0, at), password);
-    if (user == nullptr) return "WRONGPASS invalid username-password pair or user is disabled.";
+    const Login* const login = call.AwaitLogin(name.substr(0, at), password);
+    if (login == nullptr) return false;
+    if (login->state == Login::State::kThrottled) return refuse(kLoginThrottledText);
+    // The users file may have been reloaded meanwhile.
+    if (login->user != nullptr) user = node.users->Again(*login->user);
+    if (user == nullptr)
+      return refuse("WRONGPASS invalid username-password pair or user is disabled.");
   } else if (at == std::string_view::npos && name != "default") {
-    return "WRONGPASS this node has no users (users_file is not set); connect without a user name";
+    return refuse(
+        "WRONGPASS this node has no users (users_file is not set); connect without a user name");
   }
   if (at != std::string_view::npos) {
-    if (IsInTransaction(call)) return "ERR AUTH cannot change the namespace during MULTI or WATCH";
+    if (IsInTransaction(call))
+      return refuse("ERR AUTH cannot change the namespace during MULTI or WATCH");
     GroupId group;
     if (node.replica().catalogue().Find(name.substr(at + 1), &group) == nullptr)
-      return NoSuchSpaceText(node);
+      return refuse(NoSuchSpaceText(node));
     Enter(call, group);
   }
   call.state().user = std::move(user);
-  return "";
+  return true;
 }
 
 }  // namespace
@@ -87,10 +99,10 @@ void RunHello(Session& call, Words words) {
     version = words[1] == "2" ? RespVersion::k2 : RespVersion::k3;
   }
   std::string_view name = call.state().name;
+  std::size_t auth_at = 0;
   for (std::size_t i = 2; i < words.size(); ++i) {
     if (Is(words[i], "AUTH") && i + 2 < words.size()) {
-      const std::string error = LogIn(call, words[i + 1], words[i + 2]);
-      if (!error.empty()) return call.Error(error);
+      auth_at = i;
       i += 2;
       continue;
     }
@@ -98,6 +110,7 @@ void RunHello(Session& call, Words words) {
       return call.Error("ERR Syntax error in HELLO");
     name = words[++i];
   }
+  if (auth_at != 0 && !LogIn(call, words[auth_at + 1], words[auth_at + 2])) return;
   if (call.node().users != nullptr && call.state().user == nullptr)
     return call.Error(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
@@ -114,9 +127,7 @@ void RunAuth(Session& call, Words words) {
     return call.Error(
         "ERR AUTH <password> called without any password configured for the default user. Are you "
         "sure your configuration is correct?");
-  const std::string error = LogIn(call, words.size() == 3 ? words[1] : "default", words.back());
-  if (!error.empty()) return call.Error(error);
-  call.Ok();
+  if (LogIn(call, words.size() == 3 ? words[1] : "default", words.back())) call.Ok();
 }
 
 void RunSelect(Session& call, Words words) {

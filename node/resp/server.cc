@@ -72,8 +72,11 @@ class RespServer::Connection final : public Waiter {
     }
     const bool has_more = resumes == kResumesAtOnce;
     if (has_more) server_.Revisit(session_.id(), Duration());
+    const bool is_answered = is_drained_ && !has_more && !session_.is_owed_a_reply();
+    if (replies_.unsent_bytes() == 0 && (is_answered || session_.has_ended()))
+      stream_.SendCloseNotify();
     if (replies_.unsent_bytes() == 0) {
-      if (is_drained_ && !has_more && !session_.is_owed_a_reply()) return false;
+      if (is_answered) return false;
       if (session_.has_ended())
         return (session_.is_cut_short() || HasBytesUnderWay(stream_.fd())) && Linger();
     }
@@ -228,7 +231,8 @@ void RespServer::OnTimer() {
   }
   for (; !strangers_.empty() && strangers_.front().until <= now_.mono; strangers_.pop_front()) {
     Connection* const connection = Find(strangers_.front().client);
-    if (connection != nullptr && connection->session().state().user == nullptr) Close(*connection);
+    if (connection == nullptr || connection->session().state().user != nullptr) continue;
+    if (!connection->session().AllowLastLogin()) Close(*connection);
   }
   for (; !lingering_.empty() && lingering_.front().until <= now_.mono; lingering_.pop_front()) {
     if (Connection* const connection = Find(lingering_.front().client)) Close(*connection);
@@ -313,6 +317,9 @@ void RespServer::Close(Connection& connection) {
 
 void RespServer::Flush(std::span<const service::ConnectionId> ready) {
   for (const ClientId client : ready) {
+    if (Connection* const connection = Find(client)) Touch(*connection);
+  }
+  for (const ClientId client : std::exchange(sessions_.woken, {})) {
     if (Connection* const connection = Find(client)) Touch(*connection);
   }
   for (Connection* const connection : touched_) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "node/api/errors.h"
+#include "node/authenticator.h"
 #include "node/resp/table.h"
 
 namespace quorate {
@@ -35,8 +36,12 @@ Session::~Session() {
   node().service.Close(id_);
 }
 
+bool Session::is_login_pending() const {
+  return login_ != nullptr && login_->state == Login::State::kPending;
+}
+
 bool Session::is_full() const {
-  return connection_.is_full() || !has_reply_space() ||
+  return connection_.is_full() || is_login_pending() || !has_reply_space() ||
          (!pending_.empty() && early_bytes_ + pending_.back().after.size() >= kMaxUnsent);
 }
 
@@ -59,7 +64,20 @@ void Session::NoteUnsent(std::size_t unsent, std::size_t limit) {
 
 void Session::End() {
   is_ending_ = true;
+  login_ = nullptr;
   node().service.LimitWaits(id_, Duration(), node().now.mono);
+}
+
+const Login* Session::AwaitLogin(std::string_view name, std::string_view password) {
+  if (login_ == nullptr) login_ = BeginLogin(node(), name, password, address_);
+  if (!is_login_pending()) return login_.get();
+  login_->on_done.emplace_back([&woken = sessions_.woken, id = id_] { woken.push_back(id); });
+  return nullptr;
+}
+
+bool Session::AllowLastLogin() {
+  is_last_login_ = login_ != nullptr;
+  return is_last_login_;
 }
 
 // ---- input ---------------------------------------------------------------------------------------------
@@ -134,13 +152,17 @@ bool Session::Run(RespReader::Found found) {
   const CommandInfo* const info =
       found == RespReader::Found::kRequest ? FindCommand(words_[0]) : nullptr;
   if (info != nullptr && !pending_.empty() && WaitsForEarlier(*this, *info)) return false;
-  ++commands_;
+  if (login_ == nullptr) ++commands_;
   last_at_ = node().now.mono;
   if (found == RespReader::Found::kRequest) {
     RunCommand(*this, info, words_);
   } else {
     RefuseOversized(*this, words_);
   }
+  if (login_ == nullptr) return true;
+  if (is_login_pending()) return false;
+  login_ = nullptr;
+  if (std::exchange(is_last_login_, false) && IsStranger()) End();
   return true;
 }
 

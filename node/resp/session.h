@@ -1,7 +1,8 @@
 // node/resp/session.h — one RESP connection without its socket: bytes in, service requests out, and results back to bytes.
 //
 // Model: commands are parsed and submitted in order. Results are taken from the service, and formatted, only while the
-//   output has space. A reply that needs no request waits behind those that do.
+//   output has space. A reply that needs no request waits behind those that do. While a password is being verified, no
+//   command runs: the one that sent it stays in the input, and runs again with the result.
 // Limits: unsent replies, and the service's pipeline. Beyond them no command is parsed; input that arrives meanwhile is
 //   queued, and the caller bounds it (server.h). An unauthenticated client has smaller limits.
 // Errors: an oversized request is skipped and gets an error. Bytes that are no request get an error, and end the session.
@@ -31,6 +32,7 @@ struct Sessions {
   ScanCursors cursors;
   absl::btree_map<service::ConnectionId, Session*> open = {};
   std::vector<service::ConnectionId> killed = {};  // by CLIENT KILL; the server closes them
+  std::vector<service::ConnectionId> woken = {};  // their login is decided; the server resumes them
 };
 
 // The commands between MULTI and EXEC.
@@ -73,7 +75,9 @@ class Session final : public Call {
   void NoteUnsent(std::size_t unsent, std::size_t limit);
   bool has_reply_space() const { return out_.size() < reply_space_; }
   bool wants_bytes() const;
-  bool is_owed_a_reply() const { return !pending_.empty(); }
+  bool is_owed_a_reply() const { return !pending_.empty() || login_ != nullptr; }
+  // The time to authenticate is over. true: a login is pending, and the session ends unless it succeeds.
+  bool AllowLastLogin();
   // The connection is to be closed once `out` has been sent.
   bool has_ended() const { return is_ending_ && pending_.empty(); }
   // It ended with a protocol error: the client may still be sending, and should get to read why.
@@ -88,6 +92,8 @@ class Session final : public Call {
   void Submit(service::Request&& request, Formatter format) override;
   // A transaction of one command.
   void Execute(std::string txn, OpsFormatter format);
+  // nullptr: the password is being verified. The command must then return without a reply or any other effect.
+  const Login* AwaitLogin(std::string_view name, std::string_view password);
   // No further command runs.
   void End();
   void NoteCommand(const char* name) { last_command_ = name; }
@@ -113,6 +119,7 @@ class Session final : public Call {
   };
 
   bool is_full() const;
+  bool is_login_pending() const;
   bool IsStranger() const { return node().users != nullptr && state_.user == nullptr; }
   RespLimits Limits() const;
   bool FormatResults();
@@ -139,6 +146,9 @@ class Session final : public Call {
   std::size_t early_bytes_ = 0;  // of `after`, in all but the last of `pending_`
   std::size_t unsent_ = 0;
   std::size_t reply_space_;  // for `out_`
+
+  std::shared_ptr<Login> login_;  // of the command at the start of the input
+  bool is_last_login_ = false;
 
   bool is_ending_ = false;
   bool is_cut_short_ = false;

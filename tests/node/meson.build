@@ -45,11 +45,14 @@ shell_tests = {
 }
 python_tests = {
   'abuse_test': [quorate],
+  'certificates_test': [quorate, quorate_node],
   'clocks_and_settings_test': [quorate_node, mock_clock],
   'damage_test': [quorate_node],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
   'fixtures_test': [quorate_node, quorate_sim],
+  'names_test': [quorate, quorate_node],
   'network_test': [quorate, quorate_node, quorate_sim],
+  'passwords_test': [quorate, quorate_node],
   'pipeline_test': [quorate_node],
   'refusals_test': [quorate, quorate_node],
   'repair_test': [quorate, quorate_node],

@@ -168,8 +168,9 @@ class TlsTest(Pipelines, unittest.TestCase):
         connection.sendall(outgoing.read())
         incoming.write(connection.makefile('rb').read())
         received = io.BytesIO()
-        while incoming.pending:
-            received.write(tls.read(65536))
+        with self.assertRaises(ssl.SSLZeroReturnError):  # the node's close_notify
+            while True:
+                received.write(tls.read(65536))
         received.seek(0)
         self.assertTrue([read_reply(received) for _ in replies] == replies)
 

@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <fstream>
 
+#include "net/secret_text.h"
 #include "tools/cli/dev_cluster.h"
 
 namespace quorate::cli {
@@ -57,14 +58,14 @@ TlsPtr TakeTls(Args& args) {
 }
 
 // A password on the command line could be read by everybody on this machine.
-std::string TakePassword(Args& args) {
+SecretText TakePassword(Args& args) {
   const std::string file = args.Value("--password-file", "");
   const char* const known = std::getenv("QUORATE_PASSWORD");
-  if (file.empty()) return known == nullptr ? "" : known;
+  // The variable is often set from a file, with $(cat FILE).
+  if (file.empty()) return SecretOfFile(known == nullptr ? "" : known);
   std::ifstream in(file);
-  std::string password;
-  if (!std::getline(in, password))
-    throw Usage("--password-file: cannot read a password from " + file);
+  SecretText password = ReadPassword(in);
+  if (in.fail()) throw Usage("--password-file: cannot read a password from " + file);
   return password;
 }
 
@@ -75,7 +76,9 @@ Asking TakeAsking(Args& args) {
   TakeNodes(args, asking);
   asking.as.tls = TakeTls(args);
   asking.as.user = Take(args, "--user", "QUORATE_USER");
-  asking.as.password = TakePassword(args);
+  const SecretText password = TakePassword(args);
+  asking.as.password = password.text;
+  asking.as.legacy_password = password.legacy;
   asking.space = args.Value("--ns", "");
   return asking;
 }

@@ -1,13 +1,20 @@
 #include "tools/cli/connection.h"
 
 #include <chrono>
+#include <cstddef>
+#include <optional>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 
 namespace quorate::cli {
 namespace {
 
 using Clock = std::chrono::steady_clock;
+
+constexpr int kNextAddressMs = 250;  // RFC 8305, section 5
+constexpr int kLoginMs = 5'000;  // a node may queue a login for 3 s before it verifies the password
 
 int Left(Clock::time_point until) {
   const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(until - Clock::now());
@@ -32,27 +39,97 @@ absl::Status Greet(const Endpoint& at, Stream& stream, int most_ms) {
   return absl::OkStatus();
 }
 
+// Connects to the addresses of one name, staggered, so that one that never answers causes only a short delay.
+class AddressRace {
+ public:
+  explicit AddressRace(std::vector<Address> addresses) : addresses_(std::move(addresses)) {}
+
+  // The next connection that is established; nullopt: every address has failed, or has had `most_ms`.
+  std::optional<Fd> Next(int most_ms) {
+    for (;;) {
+      if (started_ < addresses_.size() && !Start(addresses_[started_++])) continue;
+      if (connecting_.empty()) return std::nullopt;
+      const bool is_last = started_ == addresses_.size();
+      const std::optional<std::size_t> ready =
+          WaitUntilAnyIsWritable(connecting_, is_last ? most_ms : kNextAddressMs);
+      if (!ready && is_last) return std::nullopt;
+      if (!ready) continue;
+      const auto at = static_cast<std::ptrdiff_t>(*ready);
+      Fd fd = std::move(connecting_[*ready]);
+      const absl::Status made = EndConnect(fd);
+      if (!made.ok()) failures_.push_back(labels_[*ready] + std::string(made.message()));
+      connecting_.erase(connecting_.begin() + at);
+      labels_.erase(labels_.begin() + at);
+      if (made.ok()) return fd;
+    }
+  }
+
+  // After `Next` has returned nullopt.
+  absl::Status Failure(const Endpoint& at) const {
+    std::vector<std::string> reasons = failures_;
+    for (const std::string& label : labels_) reasons.push_back(label + "timed out");
+    const std::string text =
+        absl::StrCat("connect to ", Render(at), ": ", absl::StrJoin(reasons, "; "));
+    return failures_.empty() ? absl::DeadlineExceededError(text) : absl::UnavailableError(text);
+  }
+
+ private:
+  bool Start(const Address& address) {
+    const std::string label = addresses_.size() > 1 ? Render(address) + ": " : "";
+    absl::StatusOr<Fd> fd = StartConnect(address);
+    if (!fd.ok()) {
+      failures_.push_back(label + std::string(fd.status().message()));
+      return false;
+    }
+    connecting_.push_back(*std::move(fd));
+    labels_.push_back(label);
+    return true;
+  }
+
+  const std::vector<Address> addresses_;
+  std::size_t started_ = 0;
+  std::vector<Fd> connecting_;
+  std::vector<std::string> labels_;  // of `connecting_`, for errors
+  std::vector<std::string> failures_;
+};
+
+bool IsError(const absl::StatusOr<RespReply>& reply, std::string_view code) {
+  return reply.ok() && reply->is_error() && reply->text.starts_with(code);
+}
+
 }  // namespace
 
 absl::StatusOr<Stream> Connect(const Endpoint& at, const TlsPtr& tls, int most_ms) {
-  absl::StatusOr<Fd> fd = StartConnect(at);
-  if (!fd.ok()) return fd.status();
-  if (!WaitFor(*fd, Direction::kWrite, most_ms))
-    return absl::DeadlineExceededError(absl::StrCat("connect to ", Render(at), ": timed out"));
-  if (const absl::Status made = EndConnect(*fd); !made.ok()) {
-    return absl::UnavailableError(
-        absl::StrCat("connect to ", Render(at), ": ", std::string(made.message())));
+  absl::StatusOr<std::vector<Address>> addresses = LookUp(at);
+  if (!addresses.ok()) return addresses.status();
+  AddressRace race(*std::move(addresses));
+  absl::Status handshake;
+  while (std::optional<Fd> fd = race.Next(most_ms)) {
+    if (tls == nullptr) return Stream(*std::move(fd));
+    Stream stream(*std::move(fd), std::make_unique<Tls>(tls, TlsSide::kDials, at.host));
+    const absl::Status greeted = Greet(at, stream, most_ms);
+    if (greeted.ok()) return stream;
+    handshake.Update(greeted);
   }
-  if (tls == nullptr) return Stream(*std::move(fd));
-  Stream stream(*std::move(fd), std::make_unique<Tls>(tls, TlsSide::kDials, at.host));
-  if (absl::Status greeted = Greet(at, stream, most_ms); !greeted.ok()) return greeted;
-  return stream;
+  return handshake.ok() ? race.Failure(at) : handshake;
+}
+
+// The first HELLO has no password, so that a node that hangs is skipped without waiting as long as a login may take.
+absl::StatusOr<RespReply> Connection::Hello(const Credentials& as, int most_ms) {
+  absl::StatusOr<RespReply> reply = Ask({"HELLO", "3"}, most_ms);
+  if (as.user.empty() || !reply.ok() || (reply->is_error() && !IsError(reply, "NOAUTH")))
+    return reply;
+  reply = Ask({"HELLO", "3", "AUTH", as.user, as.password}, most_ms + kLoginMs);
+  if (!IsError(reply, "WRONGPASS") || as.legacy_password.empty() ||
+      as.legacy_password == as.password)
+    return reply;
+  absl::StatusOr<RespReply> second =
+      Ask({"HELLO", "3", "AUTH", as.user, as.legacy_password}, most_ms + kLoginMs);
+  return second.ok() ? second : reply;
 }
 
 absl::StatusOr<Connection> Connection::Open(const std::vector<Endpoint>& nodes, int most_ms,
                                             const Credentials& as) {
-  std::vector<std::string_view> greeting = {"HELLO", "3"};
-  if (!as.user.empty()) greeting.insert(greeting.end(), {"AUTH", as.user, as.password});
   absl::Status last = absl::InvalidArgumentError("no node address was given");
   for (const Endpoint& at : nodes) {
     absl::StatusOr<Stream> stream = Connect(at, as.tls, most_ms);
@@ -61,9 +138,9 @@ absl::StatusOr<Connection> Connection::Open(const std::vector<Endpoint>& nodes, 
       continue;
     }
     Connection connection(at, *std::move(stream));
-    const absl::StatusOr<RespReply> hello = connection.Ask(greeting, most_ms);
+    const absl::StatusOr<RespReply> hello = connection.Hello(as, most_ms);
     if (hello.ok() && !hello->is_error()) return connection;
-    if (hello.ok() && (hello->text.starts_with("NOAUTH") || hello->text.starts_with("WRONGPASS"))) {
+    if (IsError(hello, "NOAUTH") || IsError(hello, "WRONGPASS")) {
       return absl::UnauthenticatedError(absl::StrCat(
           Render(at), as.user.empty() ? ": authentication required; use --user"
                                       : ": authentication failed: unknown user or wrong password"));

@@ -23,9 +23,11 @@ struct Credentials {
   TlsPtr tls;
   std::string user;  // "": there are none
   std::string password;
+  // With the byte order mark or CR of its file, which a hash made by release 0.1.0 includes. Tried second if it differs.
+  std::string legacy_password = {};
 };
 
-// With TLS the node has proved that it is the one that was asked for.
+// Tries every address of the name. With TLS the node has proved that it is the one that was asked for.
 absl::StatusOr<Stream> Connect(const Endpoint& at, const TlsPtr& tls, int most_ms = kConnectMs);
 
 class Connection {
@@ -39,6 +41,8 @@ class Connection {
 
  private:
   Connection(Endpoint at, Stream stream) : at_(std::move(at)), stream_(std::move(stream)) {}
+
+  absl::StatusOr<RespReply> Hello(const Credentials& as, int most_ms);
 
   Endpoint at_;
   Stream stream_;

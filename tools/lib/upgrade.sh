@@ -29,7 +29,9 @@ build_released() {
 
 # test_upgrade RELEASED_BUILD_DIRECTORY
 test_upgrade() {
-  "$root/tests/node/isolated.sh" python3 -B "$root/tests/node/upgrade_test.py" "$1/node/quorate-node" "$root/build/node/quorate-node"
+  "$root/tests/node/isolated.sh" python3 -B "$root/tests/node/upgrade_test.py" "$1/node/quorate-node" "$root/build/node/quorate-node" &&
+    "$root/tests/node/isolated.sh" python3 -B "$root/tests/node/secret_upgrade_test.py" "$1/node/quorate-node" \
+      "$root/build/node/quorate-node" "$root/build/tools/cli/quorate"
 }
 
 # run_upgrade [--released BUILD_DIRECTORY]
@@ -44,6 +46,6 @@ run_upgrade() {
   fi
   need_packages build
   configure build
-  build_quietly build node/quorate-node
+  build_quietly build node/quorate-node tools/cli/quorate
   test_upgrade "$2"
 }

@@ -1,0 +1,28 @@
+// node/certificates.h — when the certificates of a loaded TLS context expire, and whether the other side would accept them.
+//
+// Errors: InvalidArgument, naming the file, the certificate and the remedy. Threads: any.
+#pragma once
+#include <cstdint>
+#include <optional>
+
+#include "absl/status/status.h"
+#include "engine/base/time.h"
+#include "net/tls.h"
+
+namespace quorate {
+
+enum class CertificateUse : std::uint8_t {
+  kServer,
+  kPeer,  // server and client, and verified by members that have the same authority file
+};
+
+// Requires: `context` was loaded from `files`.
+absl::Status CheckCertificates(const TlsContext& context, const TlsFiles& files, CertificateUse use,
+                               WallTime now);
+
+// Seconds since 1970. The earliest in the certificate file.
+std::int64_t CertificateExpiry(const TlsContext& context);
+// The earliest among the CA certificates that are still valid, or the latest if none is. nullopt: there is no authority.
+std::optional<std::int64_t> AuthorityExpiry(const TlsContext& context, WallTime now);
+
+}  // namespace quorate
