@@ -1,17 +1,42 @@
 #include "node/group_watch.h"
 
+#include <algorithm>
+
+#include "engine/raft/quorum.h"
+
 namespace quorate {
 namespace {
 
-bool TakesWrites(const Raft& raft) {
-  const Phase phase = raft.mode().phase;
-  if (phase == Phase::kFenced || phase == Phase::kDraining) return false;
-  return raft.mode().mode == Mode::kEventual || raft.leader() != NodeId() || raft.asleep();
+// A follower that needs a snapshot or has no disk space acknowledges no entry.
+bool HasPathToCommit(const Replica& replica, const Raft& raft) {
+  if (!raft.leads()) {
+    if (raft.leader() == NodeId() || !replica.IsLinkedWith(raft.leader())) return false;
+    if (!raft.incoming() || raft.needs_state()) return true;
+    return IsQuorum(raft.configuration(),
+                    [&](NodeId voter) { return replica.IsLinkedWith(voter); });
+  }
+  return IsQuorum(raft.configuration(), [&](NodeId voter) {
+    const Progress* const peer = raft.progress(voter);
+    return voter == raft.self() || (peer != nullptr && replica.IsLinkedWith(voter) &&
+                                    peer->state != ProgressState::kSnapshot && !peer->paused_until);
+  });
 }
 
 }  // namespace
 
-bool GroupWatch::Look(const Raft& raft, MonoTime now) {
+bool HasWorkingQuorum(const Replica& replica, const Raft& raft, MonoTime now) {
+  return HasPathToCommit(replica, raft) &&
+         replica.VotersInReach(raft, now) >= MajorityOf(raft.configuration().incoming.size());
+}
+
+bool GroupWatch::AcceptsWrites(const Replica& replica, const Raft& raft) const {
+  const Phase phase = raft.mode().phase;
+  if (phase == Phase::kFenced || phase == Phase::kDraining || raft.replays()) return false;
+  if (raft.mode().mode == Mode::kEventual) return space_ == Space::kEnough;
+  return HasPathToCommit(replica, raft) && (space_ == Space::kEnough || !raft.leads());
+}
+
+bool GroupWatch::Look(const Replica& replica, const Raft& raft, MonoTime now) {
   const auto [at, is_new] = groups_.try_emplace(raft.group());
   Seen& seen = at->second;
   if (is_new) {
@@ -19,17 +44,53 @@ bool GroupWatch::Look(const Raft& raft, MonoTime now) {
     seen.applied = raft.applied();
   }
   Time(raft, now, seen);
-  const bool is_unavailable = seen.unavailable_since != kNever;
-  if (TakesWrites(raft) && is_unavailable) {
-    seen.unavailable = seen.unavailable + (now - seen.unavailable_since);
-    seen.unavailable_since = kNever;
-  } else if (!TakesWrites(raft) && !is_unavailable) {
-    seen.unavailable_since = now;
+  CountUnavailability(seen, now);
+  seen.blocked_since = AcceptsWrites(replica, raft) ? kNever : std::min(seen.blocked_since, now);
+  if (!raft.leads() || raft.mode().mode != Mode::kStrong ||
+      raft.log().last().index == raft.commit()) {
+    seen.entries_wait_since = kNever;
+  } else if (seen.entries_wait_since == kNever || seen.last_commit != raft.commit()) {
+    seen.entries_wait_since = now;
   }
+  seen.last_commit = raft.commit();
   if (raft.leader() == NodeId() || raft.leader() == seen.leader) return false;
   seen.leader = raft.leader();
   ++seen.leader_changes;
   return true;
+}
+
+void GroupWatch::OnWriteStarted(GroupId group, MonoTime now) {
+  const auto seen = groups_.find(group);
+  if (seen != groups_.end() && seen->second.writes++ == 0) seen->second.writes_wait_since = now;
+}
+
+void GroupWatch::OnWriteEnded(GroupId group, OutcomeKind outcome, MonoTime now) {
+  const auto found = groups_.find(group);
+  if (found == groups_.end() || found->second.writes == 0) return;
+  Seen& seen = found->second;
+  CountUnavailability(seen, now);
+  if (outcome == OutcomeKind::kDone) seen.writes_wait_since = now;
+  if (--seen.writes == 0) seen.writes_wait_since = kNever;
+}
+
+Duration GroupWatch::Uncounted(const Seen& seen, MonoTime now) const {
+  MonoTime since = seen.blocked_since;
+  const MonoTime waits_since = std::min(seen.writes_wait_since, seen.entries_wait_since);
+  if (waits_since <= now - stall_after_) since = std::min(since, waits_since);
+  since = std::max(since, seen.counted_until);
+  return since < now ? now - since : Duration();
+}
+
+void GroupWatch::CountUnavailability(Seen& seen, MonoTime now) const {
+  const Duration more = Uncounted(seen, now);
+  if (more == Duration()) return;
+  seen.unavailable = seen.unavailable + more;
+  seen.counted_until = now;
+}
+
+void GroupWatch::ForgetDropped(const Replica& replica) {
+  if (groups_.size() == replica.groups().size()) return;
+  absl::erase_if(groups_, [&](const auto& one) { return replica.group(one.first) == nullptr; });
 }
 
 void GroupWatch::Time(const Raft& raft, MonoTime now, Seen& seen) {
@@ -63,8 +124,7 @@ std::uint64_t GroupWatch::leader_changes(GroupId group) const {
 Duration GroupWatch::unavailable(GroupId group, MonoTime now) const {
   const auto seen = groups_.find(group);
   if (seen == groups_.end()) return {};
-  const MonoTime since = seen->second.unavailable_since;
-  return seen->second.unavailable + (since == kNever ? Duration() : now - since);
+  return seen->second.unavailable + Uncounted(seen->second, now);
 }
 
 }  // namespace quorate

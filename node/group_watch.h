@@ -1,21 +1,29 @@
-// node/group_watch.h — what happens to the groups between two looks at the metrics.
+// node/group_watch.h — counts what happens to each group between two scrapes of the metrics.
 //
-// Model: after each input the node shows the groups that may have changed. Of each it is counted how often another leader came,
-//   and for how long nothing could be written by way of this node: no leader was known, or the namespace was in the short
-//   pause of a switch. An eventual namespace needs no leader. Where this node leads, one entry at a time is timed from
-//   its append until it is committed.
+// Model: a namespace is unavailable through this node while its state rules out writes (`AcceptsWrites`), and while writes
+//   wait without any of them succeeding. Such a stall counts, from its beginning, once it has lasted `stall_after`.
+//   Overlapping causes count once. Where this node leads, one entry at a time is timed from its append to its commit.
 // Errors: none. Threads: one.
 #pragma once
 #include "absl/container/btree_map.h"
-#include "engine/raft/raft.h"
+#include "engine/replica.h"
 #include "node/histogram.h"
 
 namespace quorate {
 
+// Whether this node leads and a quorum can take its entries, or it is connected to the leader and hears a majority.
+bool HasWorkingQuorum(const Replica& replica, const Raft& raft, MonoTime now);
+
 class GroupWatch {
  public:
-  // Returns whether somebody else leads it since the last look.
-  bool Look(const Raft& raft, MonoTime now);
+  explicit GroupWatch(Duration stall_after) : stall_after_(stall_after) {}
+
+  // After a step that may have changed the group. Returns whether it has a new leader.
+  bool Look(const Replica& replica, const Raft& raft, MonoTime now);
+  void OnWriteStarted(GroupId group, MonoTime now);
+  void OnWriteEnded(GroupId group, OutcomeKind outcome, MonoTime now);
+  void OnDiskSpace(Space space) { space_ = space; }
+  void ForgetDropped(const Replica& replica);
 
   std::uint64_t leader_changes(GroupId group) const;
   // Entries that were decided, and applied, since the start, as far as this node has heard.
@@ -30,15 +38,27 @@ class GroupWatch {
     Index applied;
     NodeId leader;  // the last one that there was
     std::uint64_t leader_changes = 0;
-    MonoTime unavailable_since = kNever;  // kNever: it is not
-    Duration unavailable;                 // before that
+    // The causes of unavailability; kNever: absent.
+    MonoTime blocked_since = kNever;
+    MonoTime writes_wait_since = kNever;   // of this node's clients
+    MonoTime entries_wait_since = kNever;  // of this leader, behind `last_commit`
+    std::size_t writes = 0;                // in flight
+    Index last_commit;
+    Duration unavailable;  // up to `counted_until`
+    MonoTime counted_until;
     // Being timed; 0: none.
     Index entry;
     Term term;
     MonoTime appended_at;
   };
   void Time(const Raft& raft, MonoTime now, Seen& seen);
+  bool AcceptsWrites(const Replica& replica, const Raft& raft) const;
+  Duration Uncounted(const Seen& seen, MonoTime now) const;
+  // Before a cause changes.
+  void CountUnavailability(Seen& seen, MonoTime now) const;
 
+  const Duration stall_after_;
+  Space space_ = Space::kEnough;
   absl::btree_map<GroupId, Seen> groups_;
   Histogram commits_;
 };

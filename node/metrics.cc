@@ -1,71 +1,24 @@
 #include "node/metrics.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/metrics_page.h"
+#include "node/monitor/monitor.h"
+#include "node/monitor/monitor_metrics.h"
 #include "node/replica_health.h"
 
 namespace quorate {
-namespace {
 
-std::string SecondsOf(Duration time) {
-  char text[40];
-  std::snprintf(text, sizeof(text), "%.6f", static_cast<double>(time.ns) / 1e9);
-  return text;
-}
-
-class Page {
- public:
-  void Begin(const char* name, const char* type, const char* help) {
-    name_ = name;
-    absl::StrAppend(&text_, "# HELP quorate_", name, " ", help, "\n# TYPE quorate_", name, " ",
-                    type, "\n");
-  }
-  template <class Value>
-  void Add(const std::string& labels, const Value& value) {
-    AddPart("", labels, value);
-  }
-  template <class Value>
-  void AddPart(const char* part, const std::string& labels, const Value& value) {
-    absl::StrAppend(&text_, "quorate_", name_, part, labels.empty() ? "" : "{" + labels + "}", " ",
-                    value, "\n");
-  }
-  void AddHistogram(const std::string& labels, const Histogram& times) {
-    std::uint64_t count = 0;
-    const std::string more = labels.empty() ? "" : labels + ",";
-    for (std::size_t i = 0; i < Histogram::kBuckets; ++i) {
-      count += times.count_in(i);
-      AddPart("_bucket", absl::StrCat(more, "le=\"", SecondsOf(Histogram::BoundOf(i)), "\""),
-              count);
-    }
-    count += times.count_in(Histogram::kBuckets);
-    AddPart("_bucket", more + "le=\"+Inf\"", count);
-    AddPart("_sum", labels, SecondsOf(times.sum()));
-    AddPart("_count", labels, count);
-  }
-  std::string Take() { return std::move(text_); }
-
- private:
-  std::string text_;
-  const char* name_ = "";
-};
-
-std::string Label(const char* name, std::string_view value) {
-  return absl::StrCat(name, "=\"", std::string(value),
-                      "\"");  // names of namespaces need no escapes
-}
-
-void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
-  page.Begin("alarm", "gauge", "1 if the alarm is active and needs attention.");
+std::vector<Alarm> AlarmsOf(const Host& host, Now now, const Gauges& gauges) {
   const auto any_replica_is = [&](ReplicaHealth health) {
     const GroupMap& groups = host.replica().groups();
     return std::any_of(groups.begin(), groups.end(), [&](const auto& one) {
       return HealthOf(host.replica(), one.second) == health;
     });
   };
-  const std::pair<const char*, bool> alarms[] = {
+  return {
       {"disk_stalled", host.replica().disk_stalled(now.mono)},
       {"disk_low", gauges.disk_is_low},
       // Who is alone has nobody to ask.
@@ -76,7 +29,14 @@ void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
       {"replica_diverged",
        any_replica_is(ReplicaHealth::kDiverged) || any_replica_is(ReplicaHealth::kMismatch)},
   };
-  for (const auto& [name, is_on] : alarms) page.Add(Label("alarm", name), is_on ? 1 : 0);
+}
+
+namespace {
+
+void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
+  page.Begin("alarm", "gauge", "1 if the alarm is active and needs attention.");
+  for (const auto& [name, is_on] : AlarmsOf(host, now, gauges))
+    page.Add(Label("alarm", name), is_on ? 1 : 0);
 }
 
 void WritePeers(const Host& host, Now now, const Gauges& gauges, Page& page) {
@@ -123,7 +83,8 @@ void WriteRefusals(const char* name, const char* help, const Refusals& refusals,
   for (const auto& [refusal, count] : refusals) page.Add(Label("reason", NameOf(refusal)), count);
 }
 
-void WriteNode(const Host& host, const Counters& counters, const Gauges& gauges, Page& page) {
+void WriteNode(const Host& host, const Counters& counters, const GroupWatch& groups,
+               const Gauges& gauges, Page& page) {
   const Replica& replica = host.replica();
   page.Begin("log_syncs_total", "counter", "Syncs of the log to disk.");
   page.Add("", gauges.log_syncs);
@@ -134,7 +95,7 @@ void WriteNode(const Host& host, const Counters& counters, const Gauges& gauges,
   page.Begin("commit_seconds", "histogram",
              "Time from the leader appending an entry until it is committed, including disk and "
              "network. Sampled: one entry at a time per namespace.");
-  page.AddHistogram("", counters.groups.commits());
+  page.AddHistogram("", groups.commits());
   page.Begin("clients", "gauge",
              "Open client connections. At max_clients, new connections are refused.");
   page.Add("", gauges.clients);
@@ -178,7 +139,7 @@ void ForEach(const Host& host, const Each& each) {
   }
 }
 
-void WriteRaft(const Host& host, Now now, const Counters& counters, Page& page) {
+void WriteRaft(const Host& host, Now now, const GroupWatch& groups, Page& page) {
   page.Begin("namespace_has_leader", "gauge",
              "1 if this node knows a leader of the namespace. If 0, check that a majority of "
              "members is up.");
@@ -196,16 +157,17 @@ void WriteRaft(const Host& host, Now now, const Counters& counters, Page& page) 
     page.Add(label, host.replica().VotersInReach(raft, now.mono) > voters / 2 ? 1 : 0);
   });
   page.Begin("namespace_write_unavailable_seconds_total", "counter",
-             "Time during which the namespace could not accept writes through this node, because "
-             "it had no leader or was switching modes.");
+             "Time during which the namespace could not accept writes through this node: it had "
+             "no leader or no quorum that could take entries, was switching modes, or no waiting "
+             "write succeeded for election_timeout_min_ms or longer.");
   ForEach(host, [&](GroupId group, const std::string& label, const Raft&) {
-    page.Add(label, SecondsOf(counters.groups.unavailable(group, now.mono)));
+    page.Add(label, SecondsOf(groups.unavailable(group, now.mono)));
   });
   page.Begin("namespace_leader_changes_total", "counter",
              "Leader changes seen by this node. More than a few per hour indicate slow disks or an "
              "unreliable network.");
   ForEach(host, [&](GroupId group, const std::string& label, const Raft&) {
-    page.Add(label, counters.groups.leader_changes(group));
+    page.Add(label, groups.leader_changes(group));
   });
   page.Begin("namespace_term", "gauge",
              "Current Raft term of the namespace. Increases with every election.");
@@ -221,13 +183,13 @@ void WriteRaft(const Host& host, Now now, const Counters& counters, Page& page) 
   page.Begin("namespace_proposals_committed_total", "counter",
              "Log entries that this node has learned are committed.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
-    page.Add(label, counters.groups.committed(raft));
+    page.Add(label, groups.committed(raft));
   });
   page.Begin("namespace_proposals_applied_total", "counter",
              "Log entries applied to this node's state store. If it falls far behind the committed "
              "count, the node cannot keep up.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
-    page.Add(label, counters.groups.applied(raft));
+    page.Add(label, groups.applied(raft));
   });
 }
 
@@ -346,12 +308,16 @@ void Counters::OnWrite(const Outcome& outcome, Duration latency) {
   if (outcome.kind == OutcomeKind::kNotApplied) ++refused_writes[outcome.refusal];
 }
 
-std::string MetricsText(const Host& host, Now now, const Counters& counters, const Gauges& gauges) {
+std::string MetricsText(const NodeContext& node, const Monitor& monitor, const Counters& counters,
+                        const Gauges& gauges) {
+  const Host& host = node.host;
+  const Now now = node.now;
   Page page;
   WriteAlarms(host, now, gauges, page);
   WritePeers(host, now, gauges, page);
-  WriteNode(host, counters, gauges, page);
-  WriteRaft(host, now, counters, page);
+  WriteNode(host, counters, monitor.groups(), gauges, page);
+  WriteMonitorMetrics(node, monitor, page);
+  WriteRaft(host, now, monitor.groups(), page);
   WriteModes(host, now, page);
   WriteContents(host, page);
   WriteLag(host, now, page);

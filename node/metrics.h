@@ -11,7 +11,7 @@
 #include "absl/container/btree_map.h"
 #include "engine/host.h"
 #include "engine/service/service.h"
-#include "node/group_watch.h"
+#include "node/api/call.h"
 #include "node/histogram.h"
 
 namespace quorate {
@@ -27,7 +27,6 @@ struct Counters final : service::OutcomeObserver {
   std::uint64_t unknown_outcomes = 0;
   std::uint64_t refused_clients = 0;  // one too many
   std::uint64_t evicted_clients = 0;  // held too much
-  GroupWatch groups;
 };
 
 struct PeerGauges {
@@ -47,6 +46,11 @@ struct Gauges {
   absl::btree_map<NodeId, PeerGauges> peers;
 };
 
-std::string MetricsText(const Host& host, Now now, const Counters& counters, const Gauges& gauges);
+// Every alarm, active or not.
+std::vector<Alarm> AlarmsOf(const Host& host, Now now, const Gauges& gauges);
+
+class Monitor;
+std::string MetricsText(const NodeContext& node, const Monitor& monitor, const Counters& counters,
+                        const Gauges& gauges);
 
 }  // namespace quorate

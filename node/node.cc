@@ -8,7 +8,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
-#include "node/api/errors.h"
 #include "node/clocks.h"
 #include "node/lives.h"
 #include "node/version1_limits.h"
@@ -103,10 +102,13 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
                      Next(boot_from_.last_boot)),
              std::move(ports.peers)),
       service_(EngineOptions(settings_), {}, &counters_),
-      host_(boot_from_, EngineOptions(settings_), HostPorts{log_, *stores_.map, peers_, service_}),
+      host_(boot_from_, EngineOptions(settings_),
+            HostPorts{log_, *stores_.map, peers_, service_, &monitor_}),
       context_{settings_, members_.places(), now_, service_, host_, users_ ? &*users_ : nullptr},
       clients_(poller_, journal_, context_, counters_, std::move(ports.clients)) {
   service_.Attach(host_);
+  context_.catch_up = &monitor_.catch_up();
+  context_.alarms = [this] { return AlarmsOf(host_, now_, ReadGauges()); };
   clients_.SetTls(trust_.clients);
   context_.authenticator = &authenticator_;
 }
@@ -160,8 +162,10 @@ MonoTime Node::NextTimer() const {
 }
 
 void Node::Turn() {
-  poller_.Wait(NextTimer());
+  const MonoTime due = NextTimer();
+  poller_.Wait(due);
   now_ = ReadClocks();
+  monitor_.BeginIteration(due, now_.mono);
   poller_.Dispatch();
   if (poller_.TakeHangup()) Reload();
   authenticator_.Turn();
@@ -188,19 +192,13 @@ void Node::Turn() {
   peers_.Flush();
   AnswerClients();
   LogClusterChanges();
+  monitor_.EndIteration(host_.replica(), ReadClocks().mono);
 }
 
 void Node::Feed(const Input& input) {
   host_.Handle(now_, input);
-  for (const GroupId group : host_.replica().touched()) {
-    if (group == kSystemGroup) FollowMembers();
-    const Raft* const raft = host_.replica().group(group);
-    if (raft != nullptr) health_log_.Look(host_.replica(), *raft);
-    if (raft == nullptr || !counters_.groups.Look(*raft, now_.mono)) continue;
-    journal_.Say("namespace.leader", {{"namespace", NameOfSpace(context_, group)},
-                                      {"leader", raft->leader().value()},
-                                      {"term", raft->term().value()}});
-  }
+  const std::vector<GroupId>& touched = host_.replica().touched();
+  if (std::find(touched.begin(), touched.end(), kSystemGroup) != touched.end()) FollowMembers();
 }
 
 void Node::LogClusterChanges() {
@@ -247,6 +245,11 @@ void Node::ReadUsersAgain() {
 }
 
 std::string Node::Metrics() {
+  return MetricsText(context_, monitor_, counters_, ReadGauges()) +
+         CertificateMetrics(trust_, now_.wall) + authenticator_.Metrics();
+}
+
+Gauges Node::ReadGauges() {
   const ThreadedLog::SyncFigures syncs = log_.sync_figures();
   Gauges gauges{.clients = clients_.client_count(),
                 .questions = service_.requests_in_flight(),
@@ -258,8 +261,7 @@ std::string Node::Metrics() {
                 .peers = {}};
   for (const auto& [peer, link] : peers_.links().links())
     gauges.peers[peer] = {link.up(), peers_.RoundTripTo(peer)};
-  return MetricsText(host_, now_, counters_, gauges) + CertificateMetrics(trust_, now_.wall) +
-         authenticator_.Metrics();
+  return gauges;
 }
 
 void Node::TakeFromStores() {

@@ -17,9 +17,9 @@
 #include "node/journal.h"
 #include "node/map_flusher.h"
 #include "node/member_book.h"
+#include "node/monitor/monitor.h"
 #include "node/peers.h"
 #include "node/poller.h"
-#include "node/replica_health.h"
 #include "node/resp/server.h"
 #include "node/settings.h"
 #include "node/stores.h"
@@ -49,6 +49,7 @@ class Node {
   // Everything that the engine hears of goes through here.
   void Feed(const Input& input);
   std::string Metrics();
+  Gauges ReadGauges();
   void FollowMembers();
   void Reload();
   void ReadUsersAgain();
@@ -78,7 +79,7 @@ class Node {
   MapFlusher flusher_;
   Peers peers_;
   Counters counters_;
-  HealthLog health_log_{journal_};
+  Monitor monitor_{settings_, journal_};
   service::Service service_;
   Host host_;
   NodeContext context_;

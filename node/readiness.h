@@ -1,17 +1,24 @@
-// node/readiness.h — whether a node serves everything that it should, and what it lacks.
+// node/readiness.h — whether a node should get clients: its disk syncs, and all its replicas serve and have caught up.
 #pragma once
 #include <string>
 #include <vector>
 
-#include "engine/host.h"
+#include "node/api/call.h"
 
 namespace quorate {
 
 struct ReadinessCheck {
   std::string what;
-  bool holds = false;
+  const char* problem = nullptr;  // nullptr: none
 };
-// That the disk syncs (where it fails the node ends), the catalogue (after a start it is not known what of it is decided until others say so), and each namespace.
-std::vector<ReadinessCheck> CheckReadiness(const Host& host, Now now);
+
+// Why this node's replica of the group is not ready; nullptr: it is. The catalogue and eventual namespaces stay ready
+// without a leader, because they still serve.
+const char* WhyNotReady(const NodeContext& node, GroupId group);
+// For how long the replica has lacked something that it knows of.
+Duration LagOfReplica(const NodeContext& node, GroupId group);
+// The disk, the catalogue, and each namespace.
+std::vector<ReadinessCheck> CheckReadiness(const NodeContext& node);
+bool IsReady(const NodeContext& node);
 
 }  // namespace quorate

@@ -2,6 +2,7 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <string>
 #include <string_view>
 
 #include "engine/replica.h"
@@ -17,6 +18,9 @@ enum class ReplicaHealth : std::uint8_t {
 };
 const char* NameOf(ReplicaHealth health);
 ReplicaHealth HealthOf(const Replica& replica, const Raft& raft);
+
+// The namespace's name; its ID if the catalogue does not have it.
+std::string NameOfGroup(const Replica& replica, GroupId group);
 
 // Logs each change of a replica's health once.
 class HealthLog {

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "node/environment.h"
 #include "node/files.h"
 #include "node/reply_json.h"
 #include "storage/rocks_kv.h"
@@ -102,6 +103,10 @@ const Field kFields[] = {
      "minimum free disk space in MiB; below it, the node rejects writes with NOSPACE and still "
      "serves the data it has",
      [](Settings& s) { return Place(&s.disk_reserve_mb); }},
+    {"slow_request_ms",
+     "a request that takes this long is logged as `request.slow`, at most one per second; 0 "
+     "disables this",
+     [](Settings& s) { return Place(&s.slow_request); }},
     {"allow_faults",
      "enable CLUSTER.CUT, which partitions this node from other members; for testing only",
      [](Settings& s) { return Place(&s.allow_faults); }},
@@ -299,12 +304,12 @@ absl::Status TakeText(std::string_view text, const Field& field, Settings& setti
 absl::Status TakeEnvironment(std::span<const std::string_view> environment, Settings& settings) {
   constexpr std::string_view kPrefix = "QUORATE_";
   // `quorate` looks there for nodes and how to speak with them.
-  // The last three are what Kubernetes tells every container of a service that is called `quorate`.
+  // The last three, of a Kubernetes Service named `quorate`, are ignored whatever their form.
   constexpr std::string_view kOfOthers[] = {
       "QUORATE_AT=",       "QUORATE_CACERT=",  "QUORATE_CERT=", "QUORATE_KEY=", "QUORATE_USER=",
       "QUORATE_PASSWORD=", "QUORATE_SERVICE_", "QUORATE_PORT=", "QUORATE_PORT_"};
   for (const std::string_view entry : environment) {
-    if (!entry.starts_with(kPrefix) ||
+    if (!entry.starts_with(kPrefix) || IsInjectedByKubernetes(entry) ||
         std::any_of(std::begin(kOfOthers), std::end(kOfOthers),
                     [entry](std::string_view name) { return entry.starts_with(name); })) {
       continue;

@@ -44,6 +44,7 @@ struct Settings {
   std::uint64_t cache_mb = 256;
   std::uint64_t map_buffer_mb = 64;
   std::string map_compression = "none";
+  Duration slow_request = Milliseconds(500);  // 0: none is logged
   bool allow_faults = false;
   std::uint64_t max_cluster_version = kLatestClusterVersion.value();
 

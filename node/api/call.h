@@ -19,6 +19,12 @@ namespace quorate {
 
 class Authenticator;
 struct Login;
+class CatchUp;
+
+struct Alarm {
+  const char* name = "";
+  bool is_active = false;
+};
 
 // The node as its protocol adapters see it.
 struct NodeContext {
@@ -29,6 +35,9 @@ struct NodeContext {
   const Host& host;
   const Users* users = nullptr;            // nullptr: no authentication
   Authenticator* authenticator = nullptr;  // nullptr: there is no event loop, and a login blocks
+  // nullptr: the node is not monitored, and its replicas count as caught up.
+  const CatchUp* catch_up = nullptr;
+  std::function<std::vector<Alarm>()> alarms = [] { return std::vector<Alarm>(); };
 
   // For the event loop, which takes them.
   std::vector<Input> inputs = {};                     // for the engine; nothing waits for them

@@ -108,14 +108,11 @@ void DescribeCluster(Call& call) {
   const NodeContext& node = call.node();
   const Replica& replica = node.replica();
   ValueWriter& out = call.reply();
-  const std::vector<ReadinessCheck> checks = CheckReadiness(node.host, node.now);
-  const bool is_ready =
-      std::all_of(checks.begin(), checks.end(), [](const auto& one) { return one.holds; });
   out.Map(4);
   out.Bulk("node");
   out.Integer(replica.self().value());
   out.Bulk("ready");
-  out.Integer(is_ready ? 1 : 0);
+  out.Integer(IsReady(node) ? 1 : 0);
   out.Bulk("members");
   const auto& members = node.members;
   out.Array(members.size());

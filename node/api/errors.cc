@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/kv/txn_evaluator.h"
+#include "node/replica_health.h"
 
 namespace quorate {
 namespace {
@@ -134,10 +135,7 @@ const char* NoSuchSpaceText(const NodeContext& node, const char* otherwise) {
 }
 
 std::string NameOfSpace(const NodeContext& node, GroupId group) {
-  if (group == kSystemGroup) return "(catalogue)";
-  const auto& known = node.replica().catalogue().namespaces();
-  const auto at = known.find(group);
-  return at == known.end() ? std::to_string(group.value()) : at->second.name;
+  return NameOfGroup(node.replica(), group);
 }
 
 std::string LimitsText(const NodeContext& node) {

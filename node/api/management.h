@@ -47,4 +47,8 @@ struct MemberArguments {
 };
 void ChangeMembership(Call& call, const MemberArguments& arguments);
 
+// ---- health.cc
+// This node's part of the cluster's health; `quorate health` combines those of all members.
+void DescribeHealth(Call& call);
+
 }  // namespace quorate

@@ -13,6 +13,7 @@
 #include "node/authenticator.h"
 #include "node/http/json_call.h"
 #include "node/http/routes.h"
+#include "node/http/status_page.h"
 #include "node/readiness.h"
 #include "node/reply_json.h"
 
@@ -65,13 +66,13 @@ Answer Nothing(std::string_view path) {
   for (const char* const method : {"GET", "PUT", "POST", "DELETE"}) {
     if (FindRoute(method, path)) absl::StrAppend(&allow, allow.empty() ? "" : ", ", method);
   }
-  for (const std::string_view page : {"/livez", "/readyz", "/metrics", "/version"}) {
+  for (const std::string_view page : {"/", "/livez", "/readyz", "/metrics", "/version"}) {
     if (path == page) allow = "GET";
   }
   if (allow.empty())
     return {MHD_HTTP_NOT_FOUND,
-            ErrorJson("unknown path; the admin API serves /livez, /readyz, /metrics, /version, "
-                      "/api/status, /api/members and /api/namespaces")};
+            ErrorJson("unknown path; the admin API serves /, /livez, /readyz, /metrics, /version, "
+                      "/api/status, /api/health, /api/members and /api/namespaces")};
   return {MHD_HTTP_METHOD_NOT_ALLOWED, ErrorJson("method not allowed for this path; use " + allow),
           "application/json", allow};
 }
@@ -79,9 +80,9 @@ Answer Nothing(std::string_view path) {
 Answer Readyz(const NodeContext& node, bool verbose) {
   std::string text;
   bool is_ready = true;
-  for (const ReadinessCheck& check : CheckReadiness(node.host, node.now)) {
-    is_ready = is_ready && check.holds;
-    absl::StrAppend(&text, check.holds ? "[+] " : "[-] ", check.what, "\n");
+  for (const ReadinessCheck& check : CheckReadiness(node)) {
+    is_ready = is_ready && check.problem == nullptr;
+    absl::StrAppend(&text, check.problem == nullptr ? "[+] " : "[-] ", check.what, "\n");
   }
   if (node.settings.is_open_to_anybody)
     text +=
@@ -99,6 +100,10 @@ MHD_Result Respond(MHD_Connection* connection, const Answer& answer) {
       answer.text.size(), const_cast<char*>(answer.text.data()), MHD_RESPMEM_MUST_COPY);
   if (response == nullptr) return MHD_NO;
   MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, answer.type);
+  if (std::string_view(answer.type) == kStatusPageType) {
+    MHD_add_response_header(response, "Content-Security-Policy", kStatusPagePolicy);
+    MHD_add_response_header(response, MHD_HTTP_HEADER_CACHE_CONTROL, "no-store");
+  }
   if (!answer.allow.empty())
     MHD_add_response_header(response, MHD_HTTP_HEADER_ALLOW, answer.allow.c_str());
   const MHD_Result queued = MHD_queue_response(connection, answer.status, response);
@@ -255,6 +260,10 @@ class AdminCalls {
     if (login == Login::State::kThrottled)
       return Respond(connection, {MHD_HTTP_TOO_MANY_REQUESTS, ErrorJson(kLoginThrottledText)});
     if (login == Login::State::kWrong) return AskForLogin(connection);
+    if (reads && asked.path == "/") {
+      const StatusView view{Argument(connection, "filter"), Argument(connection, "refresh") == "1"};
+      return Respond(connection, {MHD_HTTP_OK, StatusPage(self.node_, view), kStatusPageType});
+    }
     if (reads && asked.path == "/metrics")
       return Respond(connection, {MHD_HTTP_OK, self.metrics_(), "text/plain; version=0.0.4"});
     if (reads && asked.path == "/version")

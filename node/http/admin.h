@@ -1,6 +1,6 @@
 // node/http/admin.h — the admin API: HTTP/1.1 on its own port.
 //
-// Model: /livez, /readyz, /version and /metrics are answered at once. Paths under /api run management commands (routes.h),
+// Model: / (the status page), /livez, /readyz, /version and /metrics are answered at once. Paths under /api run management commands (routes.h),
 //   and reply with JSON. GNU libmicrohttpd parses HTTP; it neither blocks nor has a thread.
 // Limits: connections, and the size and time of each request. If all connections are in use, the one that has been idle
 //   longest is closed for the new one, so a health check gets through. A request from a web page may not change anything.

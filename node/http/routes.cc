@@ -79,6 +79,7 @@ std::optional<Route> SpaceRoute(std::string_view method, const std::string& name
 std::optional<Route> FindRoute(std::string_view method, std::string_view path) {
   if (!ConsumePrefix(path, "/api/")) return std::nullopt;
   if (method == "GET" && path == "status") return ClusterView(DescribeCluster);
+  if (method == "GET" && path == "health") return ClusterView(DescribeHealth);
   if (method == "GET" && path == "members") return ClusterView(ListMembers);
   if (method == "GET" && path == "namespaces") return ClusterView(ListSpaces);
   if (ConsumePrefix(path, "members/")) return MemberRoute(method, std::string(path));

@@ -57,6 +57,7 @@ void RunSpaceConflicts(Session& call, Words words) {
   ListConflicts(call, words[1], words.size() == 3 ? words[2] : std::string_view());
 }
 
+void RunClusterHealth(Session& call, Words /*words*/) { DescribeHealth(call); }
 void RunClusterStatus(Session& call, Words /*words*/) { DescribeCluster(call); }
 void RunClusterMembers(Session& call, Words /*words*/) { ListMembers(call); }
 

@@ -34,6 +34,7 @@ void RunConfig(Session& call, Words words);
 void RunTime(Session& call, Words words);
 
 // ---- management_commands.cc
+void RunClusterHealth(Session& call, Words words);
 void RunClusterStatus(Session& call, Words words);
 void RunClusterResetClock(Session& call, Words words);
 void RunClusterCut(Session& call, Words words);

@@ -41,6 +41,10 @@ constexpr CommandInfo kCommands[] = {
      "Partitions this node from the given members; without arguments, ends the partition. Requires "
      "the allow_faults setting.",
      RunClusterCut},
+    {"cluster.health", 1, kRead, kNoKeys, "",
+     "Returns this node's readiness, alarms and peer connections, and for each namespace whether "
+     "it has a quorum and this replica has caught up. `quorate health` sends it to every member.",
+     RunClusterHealth},
     {"cluster.members", 1, kRead, kNoKeys, "",
      "Lists the members, including those joining or leaving, and the namespaces that have not "
      "completed a membership change.",
@@ -263,7 +267,8 @@ std::string CommandReference() {
       "connection's namespace;\n"
       "for `NS.*` commands, to the namespace they name; for `CLUSTER.*` and `CONFIG`, to `*` (all "
       "namespaces).\n"
-      "Any authenticated user may run `CLUSTER.MEMBERS`, `CLUSTER.STATUS`, `NS.LIST` and `CONFIG "
+      "Any authenticated user may run `CLUSTER.HEALTH`, `CLUSTER.MEMBERS`, `CLUSTER.STATUS`, "
+      "`NS.LIST` and `CONFIG "
       "GET`.\n"
       "`CLIENT LIST` and `CLIENT KILL` require `admin` on `*`. **In MULTI** marks the commands "
       "that a transaction can queue.\n"

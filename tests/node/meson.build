@@ -48,8 +48,11 @@ python_tests = {
   'certificates_test': [quorate, quorate_node],
   'clocks_and_settings_test': [quorate_node, mock_clock],
   'damage_test': [quorate_node],
+  'deployment_test': [quorate, quorate_node],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
   'fixtures_test': [quorate_node, quorate_sim],
+  'health_test': [quorate, quorate_node],
+  'monitoring_test': [quorate_node],
   'names_test': [quorate, quorate_node],
   'network_test': [quorate, quorate_node, quorate_sim],
   'passwords_test': [quorate, quorate_node],
@@ -98,6 +101,22 @@ if find_program('redis-cli', required: false).found()
     kwargs: real_nodes,
   )
 endif
+
+# These need Chromium or promtool, or run under load for a while: `tools/dev test --full operations`.
+operations_tests = {
+  'kubernetes_test': [quorate, quorate_node],
+  'restart_under_load_test': [quorate, quorate_node],
+  'status_page_test': [quorate_node],
+  'promtool_test': [quorate_node],
+}
+foreach name, programs : operations_tests
+  test(
+    name,
+    isolated,
+    args: [py.full_path(), files(name + '.py'), programs],
+    kwargs: real_nodes + {'suite': 'operations', 'is_parallel': false},
+  )
+endforeach
 
 # Needs root, and first builds the programs with -O2: it belongs to the full tier.
 test('package_test', files('package_test.sh'), args: [files('../../tools/dev')], suite: 'package', is_parallel: false, timeout: 3600)

@@ -61,6 +61,9 @@ start; [ "$(quorate get a --at 127.0.0.1:17921)" = 1 ]
 kill $node; wait $node; node=
 say removed; dpkg -r quorate >/dev/null; [ ! -e /usr/bin/quorate-node ]; [ -d /var/lib/quorate/log ]
 say purged; dpkg -P quorate >/dev/null; [ ! -e /var/lib/quorate ]; [ ! -e /etc/quorate/node.json ]
+say purged on a mount point; mkdir /var/lib/quorate; mount -t tmpfs none /var/lib/quorate
+dpkg -i /quorate.deb >/dev/null; as quorate-node init --config /etc/quorate/node.json
+dpkg -P quorate >/dev/null; [ -z "$(ls -A /var/lib/quorate)" ]
 TRY
   chroot "$top/root" sh /try.sh
   echo ok'

@@ -50,6 +50,13 @@ constexpr Topic kTopics[] = {
      "verify\nverify --phases 2 --seconds 4"},
     {"status", "", "show the members and the leader of each namespace", "",
      "status\nstatus --at 10.0.0.5:7001"},
+    {"health", "[--safe-to-stop NODE] [--wait 3]", "ask all members; exit code 1 without a quorum",
+     "  --safe-to-stop NODE  exit code 0 only if every namespace keeps a quorum of caught-up\n"
+     "                       replicas without that node\n"
+     "  --wait SECONDS       retry for this long before reporting a failure\n"
+     "Members that --at does not name are looked for at their client_addresses setting, or else\n"
+     "at the host of their peer address and the client port of the first node that replied.",
+     "health\nhealth --at db1:7001,db2:7001,db3:7001 --safe-to-stop 2 --wait 600"},
     {"get", "KEY", "print a value; exit code 1 if the key does not exist", "",
      "get hello\nget apples --ns carts"},
     {"put", "KEY VALUE", "set the value of a key",

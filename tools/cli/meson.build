@@ -26,6 +26,9 @@ cli_lib = static_library(
   'verify_verb.cc',
   'verify_workloads.cc',
   'write_probes.cc',
+  'health_survey.cc',
+  'health_verb.cc',
+  'health_verdict.cc',
   include_directories: root_inc,
   dependencies: [engine_dep, net_dep, tcp_dep, json_dep, reply_json_dep, loop_dep, sim_dep, threads_dep],
 )

@@ -16,6 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "node/environment.h"
 
 namespace quorate::cli {
 namespace {
@@ -42,6 +43,7 @@ std::vector<std::string> EnvironmentFor(const std::string& program) {
     const std::string_view variable = *entry;
     std::string name(variable.substr(0, variable.find('=')));
     if (name.starts_with(kPrefix)) {
+      if (IsInjectedByKubernetes(variable)) continue;
       name.erase(0, kPrefix.size());
       std::transform(name.begin(), name.end(), name.begin(),
                      [](unsigned char c) { return std::tolower(c); });

@@ -13,6 +13,7 @@ int RunSpaces(Args args, Form form);   // ns
 int RunMembers(Args args, Form form);  // members
 int RunBenchmark(Args args, Form form);
 int RunStatus(Args args, Form form);
+int RunHealth(Args args, Form form);
 int RunData(const std::string& verb, Args args, Form form);  // get, put, del, range
 
 }  // namespace quorate::cli

@@ -30,6 +30,7 @@ Maintainer: Quorate <quorate@example.invalid>
 Section: database
 Priority: optional
 Depends: $depends, systemd | systemd-standalone-sysusers
+Recommends: ca-certificates
 Description: replicated key-value store with switchable consistency
  Each namespace is either strongly consistent (Raft) or eventually consistent,
  and can be switched between the two under load. Clients use the Redis protocol.

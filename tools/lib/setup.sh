@@ -16,6 +16,7 @@ packages_clients='redis-server:command:redis-server redis-tools:command:redis-cl
 packages_format='clang-format:command:clang-format'
 packages_lint='clang-tidy:command:clang-tidy flake8:command:flake8 mypy:command:mypy shellcheck:command:shellcheck'
 packages_sanitizers='clang:command:clang++ libclang-rt-dev:sanitizer:address llvm:command:llvm-symbolizer'
+packages_browser='chromium:command:chromium'
 packages_try='redis-tools:command:redis-cli'
 packages_peers='etcd-server:command:etcd redis-server:command:redis-server libgrpc++-dev:library:grpc++'
 packages_package='dpkg-dev:command:dpkg-shlibdeps'
@@ -63,6 +64,23 @@ need_packages() {
       DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends $missing
   } >&2 || {
     printf 'tools/dev: apt-get could not install%s\n' "$missing" >&2
+    exit 69
+  }
+}
+
+# need_promtool — puts promtool on PATH. Debian 12 has it only in the package of the Prometheus server, whose installation
+# would start a service, so the one program is unpacked into build-tools/.
+need_promtool() {
+  PATH=$PATH:$root/build-tools/usr/bin
+  ! is_installed command promtool || return 0
+  echo 'tools/dev: unpacking promtool from the Debian package prometheus' >&2
+  mkdir -p "$root/build-tools"
+  (
+    cd "$root/build-tools" && rm -f prometheus_*.deb &&
+      { apt-get download -qq prometheus || { apt-get update -qq && apt-get download -qq prometheus; }; } &&
+      dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool && rm prometheus_*.deb
+  ) >&2 || {
+    echo 'tools/dev: could not fetch promtool; install it, then run the command again' >&2
     exit 69
   }
 }

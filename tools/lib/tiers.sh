@@ -7,6 +7,7 @@
 full_parts='gate         everything that "tools/dev test" runs
 simulations  more seeds of every scenario directory
 package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
+operations   alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load
 upgrade      a rolling upgrade from the last release, built from git, under load
 sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
@@ -98,7 +99,7 @@ simulate() {
 # hence the extra process.
 other_tests() {
   niceness=5 step 'tests: all but real nodes' \
-    run_suites build --no-suite node --no-suite package --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
+    run_suites build --no-suite node --no-suite package --no-suite operations --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
 }
 
 real_node_tests() {
@@ -161,6 +162,13 @@ part_package() {
   need_packages build test clients package install
   step 'build: g++ -O2' build_optimized node/quorate-node tools/cli/quorate sim/quorate-sim
   step 'tests: package' run_suites build-package --suite package
+}
+
+part_operations() {
+  need_packages build test clients browser
+  need_promtool
+  step 'build: programs' build_default node/quorate-node tools/cli/quorate
+  step 'tests: operations' run_suites build --suite operations
 }
 
 part_upgrade() {

@@ -1,0 +1,102 @@
+// CLUSTER.HEALTH and /api/health: what this node knows about quorums and about its own replicas.
+#include <algorithm>
+
+#include "node/api/management.h"
+#include "node/group_watch.h"
+#include "node/monitor/catch_up.h"
+#include "node/readiness.h"
+#include "node/replica_health.h"
+
+namespace quorate {
+namespace {
+
+void WriteNumberField(const char* name, std::uint64_t number, ValueWriter& out) {
+  out.Bulk(name);
+  out.Integer(static_cast<std::int64_t>(number));
+}
+
+void WriteTextField(const char* name, std::string_view text, ValueWriter& out) {
+  out.Bulk(name);
+  out.Bulk(text);
+}
+
+void WriteNodesField(const char* name, const NodeSet& nodes, ValueWriter& out) {
+  out.Bulk(name);
+  out.Array(nodes.size());
+  for (const NodeId node : nodes) out.Integer(node.value());
+}
+
+// Whether every other member lacks more of this replica's eventual writes than those in flight.
+bool HoldsUnreplicatedWrites(const NodeContext& node, GroupId group) {
+  const std::optional<EraFigures> figures = node.replica().Figures(node.now, group);
+  return figures && figures->members.size() > 1 &&
+         std::all_of(figures->members.begin(), figures->members.end(), [&](const MemberLag& lag) {
+           return lag.member == node.replica().self() ||
+                  (lag.entries > 0 && (!lag.reachable || lag.time > CatchUp::kCaughtUpWithin));
+         });
+}
+
+// The followers that the leader is sending a snapshot, which they may not know yet.
+NodeSet SnapshotReceivers(const Raft& raft) {
+  NodeSet receivers;
+  if (!raft.leads()) return receivers;
+  for (const Progress& peer : raft.leadership()->peers) {
+    if (peer.state == ProgressState::kSnapshot || peer.needs_state) Insert(receivers, peer.node);
+  }
+  return receivers;
+}
+
+void WriteGroupHealth(const NodeContext& node, const Raft& raft, ValueWriter& out) {
+  const GroupId group = raft.group();
+  const char* const problem = WhyNotReady(node, group);
+  out.Map(12);
+  WriteNumberField("id", group.value(), out);
+  WriteTextField("name", NameOfGroup(node.replica(), group), out);
+  WriteNumberField("leader", raft.leader().value(), out);
+  WriteNumberField("term", raft.term().value(), out);
+  WriteNumberField("quorum", HasWorkingQuorum(node.replica(), raft, node.now.mono), out);
+  WriteTextField("problem", problem == nullptr ? "" : problem, out);
+  out.Bulk("lag_ms");
+  out.Integer(LagOfReplica(node, group).ns / 1'000'000);
+  WriteNumberField("switching", raft.mode().phase != Phase::kSteady, out);
+  WriteNumberField("unreplicated_writes", HoldsUnreplicatedWrites(node, group), out);
+  WriteNodesField("voters", raft.configuration().incoming, out);
+  WriteNodesField("outgoing_voters", raft.configuration().outgoing, out);
+  WriteNodesField("snapshot_receivers", SnapshotReceivers(raft), out);
+}
+
+void WriteMemberHealth(const NodeContext& node, NodeId member, const Endpoint& address,
+                       ValueWriter& out) {
+  const auto client = node.settings.client_addresses.find(member);
+  out.Map(4);
+  WriteNumberField("node", member.value(), out);
+  WriteTextField("peer_address", Render(address), out);
+  WriteTextField("client_address",
+                 client == node.settings.client_addresses.end() ? "" : Render(client->second), out);
+  WriteNumberField("connected",
+                   member == node.replica().self() || node.replica().IsLinkedWith(member), out);
+}
+
+}  // namespace
+
+void DescribeHealth(Call& call) {
+  const NodeContext& node = call.node();
+  std::vector<Alarm> alarms = node.alarms();
+  std::erase_if(alarms, [](const Alarm& alarm) { return !alarm.is_active; });
+  ValueWriter& out = call.reply();
+  out.Map(6);
+  WriteTextField("cluster", node.settings.cluster, out);
+  WriteNumberField("node", node.replica().self().value(), out);
+  WriteNumberField("ready", IsReady(node), out);
+  out.Bulk("alarms");
+  out.Array(alarms.size());
+  for (const Alarm& alarm : alarms) out.Bulk(alarm.name);
+  out.Bulk("members");
+  out.Array(node.members.size());
+  for (const auto& [member, address] : node.members) WriteMemberHealth(node, member, address, out);
+  out.Bulk("groups");
+  out.Array(node.replica().groups().size());
+  for (const auto& one : node.replica().groups()) WriteGroupHealth(node, one.second, out);
+}
+
+}  // namespace quorate

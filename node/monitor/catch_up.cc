@@ -1,0 +1,242 @@
+#include "node/monitor/catch_up.h"
+
+#include <algorithm>
+#include <variant>
+
+#include "engine/raft/quorum.h"
+
+namespace quorate {
+namespace {
+
+// An append carries the leader's commit index. A heartbeat carries only what the follower is known to hold, but a leader
+// that has more sends an append before its second heartbeat.
+constexpr int kEnoughEvidence = 2;
+constexpr Duration kLongSilence = Seconds(2);
+// For the frames that queued up during a silence.
+constexpr Duration kTimeToDrain = Milliseconds(500);
+
+bool AwaitsSnapshot(const Raft& raft, const Era* era) {
+  return raft.incoming() || raft.needs_state() || raft.state_fault() != StateFault::kNone ||
+         (era != nullptr && era->spoiled());
+}
+
+}  // namespace
+
+const char* NameOf(Freshness freshness) {
+  switch (freshness) {
+    case Freshness::kCaughtUp:
+      return "caught up";
+    case Freshness::kUnconfirmed:
+      return "waiting for peers";
+    case Freshness::kBehind:
+      return "catching up";
+    case Freshness::kNeedsSnapshot:
+      return "needs a snapshot";
+  }
+  UNREACHABLE("freshness");
+}
+
+CatchUp::Group& CatchUp::Touched(GroupId id) {
+  Group& group = groups_[id];
+  if (!group.is_touched) touched_.push_back(id);
+  group.is_touched = true;
+  return group;
+}
+
+void CatchUp::Touch(GroupId group) { Touched(group); }
+
+void CatchUp::TouchAll(const Replica& replica) {
+  for (const auto& one : groups_) Touched(one.first);
+  for (const auto& one : replica.groups()) Touched(one.first);
+}
+
+// ---- what the other members report -----------------------------------------------------------------------------
+
+void CatchUp::OnInput(const Input& input, MonoTime now) {
+  if (const auto* const frame = std::get_if<FrameReceived>(&input)) {
+    OnFrame(*frame, now);
+  } else if (const auto* const merged = std::get_if<Merged>(&input)) {
+    Touched(merged->group);
+  } else if (const auto* const up = std::get_if<LinkUp>(&input)) {
+    contacts_[up->peer] = {now, now};
+    DoubtGroupsLedBy(up->peer, now);
+  } else if (const auto* const down = std::get_if<LinkDown>(&input)) {
+    contacts_.erase(down->peer);
+    // Writes that only that member holds cannot be fetched now.
+    for (auto& [id, group] : groups_) {
+      if (group.vectors.erase(down->peer) > 0) Touched(id).round.reset();
+    }
+  }
+}
+
+void CatchUp::OnFrame(const FrameReceived& frame, MonoTime now) {
+  const auto contact = contacts_.find(frame.from);
+  if (contact == contacts_.end()) return;
+  if (now - contact->second.heard_at > kLongSilence)
+    DoubtGroupsLedBy(frame.from, now + kTimeToDrain);
+  contact->second.heard_at = now;
+  for (const PeerMessage& message : frame.messages) OnMessage(frame.from, message);
+}
+
+void CatchUp::OnMessage(NodeId from, const PeerMessage& message) {
+  if (const auto* const append = std::get_if<AppendRequest>(&message.message)) {
+    Group& group = Touched(message.group);
+    group.commit = std::max(group.commit, append->commit);
+    if (append->term >= group.term) group.evidence = kEnoughEvidence;
+  } else if (const auto* const chunk = std::get_if<SnapshotChunk>(&message.message)) {
+    Group& group = Touched(message.group);
+    group.commit = std::max(group.commit, chunk->name.entry.index);
+  } else if (const auto* const heartbeat = std::get_if<Heartbeat>(&message.message)) {
+    for (const HeartbeatItem& item : heartbeat->items) {
+      Group& group = Touched(item.group);
+      // Index 0: the leader does not know this log, or has compacted what follows it.
+      if (item.term >= group.term && item.commit.index != Index())
+        group.evidence = std::min(group.evidence + 1, kEnoughEvidence);
+    }
+  } else if (const auto* const gossip = std::get_if<EraGossip>(&message.message)) {
+    Group& group = Touched(message.group);
+    if (const auto* const have = std::get_if<EraHave>(&gossip->message))
+      group.vectors[from] = {gossip->era, have->have};
+  }
+}
+
+void CatchUp::DoubtGroupsLedBy(NodeId leader, MonoTime until) {
+  for (auto& [id, group] : groups_) {
+    if (group.leader != leader) continue;
+    Doubt(Touched(id));
+    group.evidence = 0;
+    group.trusted_from = until;
+  }
+}
+
+void CatchUp::Doubt(Group& group) {
+  group.freshness = Freshness::kUnconfirmed;
+  group.round.reset();
+}
+
+// ---- rounds ----------------------------------------------------------------------------------------------------
+
+void CatchUp::Update(const Replica& replica, MonoTime now) {
+  if (touched_.empty()) return;
+  for (const GroupId id : touched_) {
+    const Raft* const raft = replica.group(id);
+    if (raft == nullptr) {
+      groups_.erase(id);
+      continue;
+    }
+    Group& group = groups_.at(id);
+    if (group.is_new && catalogue_caught_up_at_) {
+      const auto info = replica.catalogue().namespaces().find(id);
+      if (info != replica.catalogue().namespaces().end() &&
+          info->second.born > *catalogue_caught_up_at_)
+        group.freshness = Freshness::kCaughtUp;
+    }
+    group.is_new = group.is_touched = false;
+    FollowLeader(*raft, now, group);
+    Examine(replica, *raft, now, group);
+  }
+  touched_.clear();
+  if (FreshnessOf(kSystemGroup) != Freshness::kCaughtUp) {
+    catalogue_caught_up_at_.reset();
+  } else if (!catalogue_caught_up_at_) {
+    catalogue_caught_up_at_ = replica.group(kSystemGroup)->applied();
+  }
+}
+
+// An ordinary election changes nothing. After a longer time without a leader, others may have had one.
+void CatchUp::FollowLeader(const Raft& raft, MonoTime now, Group& group) {
+  group.leader = raft.leader();
+  group.term = raft.term();
+  if (group.leader == NodeId()) {
+    group.leaderless_since = std::min(group.leaderless_since, now);
+    group.evidence = 0;
+    return;
+  }
+  if (group.leaderless_since < now - kCaughtUpWithin) Doubt(group);
+  group.leaderless_since = kNever;
+}
+
+void CatchUp::Examine(const Replica& replica, const Raft& raft, MonoTime now, Group& group) const {
+  const Era* const era = replica.era(raft.group());
+  if (AwaitsSnapshot(raft, era)) {
+    group.freshness = Freshness::kNeedsSnapshot;
+    group.evidence = 0;
+    if (!group.round) group.round = NextRound(raft, era, group, now);
+    group.round->is_informed = false;
+    return;
+  }
+  // Returns whether the round has ended.
+  const auto advance = [&](const Round& round) {
+    const Duration took = now - round.started_at;
+    const bool is_same_era = raft.mode().era == round.era;
+    const bool has_writes = era == nullptr || !is_same_era || era->merged().Covers(round.writes);
+    const bool has_ended = raft.applied() >= round.commit && has_writes;
+    const bool serves = !raft.replays() && (era == nullptr || era->ready());
+    if (has_ended && serves && is_same_era && round.is_informed && took <= kCaughtUpWithin) {
+      group.freshness = Freshness::kCaughtUp;
+    } else if (group.freshness != Freshness::kCaughtUp || (!has_ended && took > kBehindAfter)) {
+      group.freshness =
+          has_ended && !round.is_informed ? Freshness::kUnconfirmed : Freshness::kBehind;
+    }
+    return has_ended;
+  };
+  if (group.round && !advance(*group.round)) return;
+  group.round = NextRound(raft, era, group, now);
+  if (advance(*group.round)) group.round.reset();
+}
+
+// A member that stays silent is loading, or in another era: it is not waited for, as long as a majority has reported.
+bool CatchUp::HasAllVectors(const Raft& raft, const Group& group, MonoTime now) const {
+  const auto has_reported = [&](NodeId node) {
+    const auto vector = group.vectors.find(node);
+    return node == raft.self() ||
+           (vector != group.vectors.end() && vector->second.era == raft.mode().era);
+  };
+  return IsQuorum(raft.configuration(), has_reported) &&
+         std::all_of(contacts_.begin(), contacts_.end(), [&](const auto& one) {
+           return has_reported(one.first) || now - one.second.linked_at > kLongSilence;
+         });
+}
+
+CatchUp::Round CatchUp::NextRound(const Raft& raft, const Era* era, const Group& group,
+                                  MonoTime now) const {
+  const Leader* const leader = raft.leadership();
+  const bool knows_commit = leader != nullptr || raft.asleep() || group.evidence >= kEnoughEvidence;
+  Round round{.started_at = now,
+              .is_informed = knows_commit && now >= group.trusted_from,
+              .commit = std::max(
+                  {raft.commit(), group.commit, leader == nullptr ? Index() : leader->barrier}),
+              .era = raft.mode().era,
+              .writes = {}};
+  if (era == nullptr) return round;
+  // A replica that has caught up is behind only if several others all have more. Otherwise one member that returns with a
+  // backlog of its own writes would make the whole cluster unready.
+  const bool has_caught_up = group.freshness == Freshness::kCaughtUp;
+  int reports = 0;
+  for (const auto& [peer, vector] : group.vectors) {
+    if (vector.era != round.era) continue;
+    if (has_caught_up && reports > 0) {
+      round.writes.Meet(vector.have);
+    } else {
+      round.writes.Join(vector.have);
+    }
+    ++reports;
+  }
+  if (has_caught_up && reports < 2) round.writes = {};
+  round.writes.Join(era->have());
+  round.is_informed = round.is_informed && !has_caught_up && HasAllVectors(raft, group, now);
+  return round;
+}
+
+Freshness CatchUp::FreshnessOf(GroupId group) const {
+  const auto found = groups_.find(group);
+  return found == groups_.end() ? Freshness::kUnconfirmed : found->second.freshness;
+}
+
+Duration CatchUp::LagOf(GroupId group, MonoTime now) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end() || !found->second.round) return {};
+  return now - found->second.round->started_at;
+}
+
+}  // namespace quorate

@@ -1,0 +1,50 @@
+// node/monitor/monitor.h — watches every step of the engine, for metrics, log events and readiness. It changes nothing.
+//
+// Threads: one.
+#pragma once
+#include "engine/ports.h"
+#include "node/group_watch.h"
+#include "node/monitor/catch_up.h"
+#include "node/monitor/loop_watch.h"
+#include "node/monitor/request_watch.h"
+#include "node/monitor/transfer_watch.h"
+#include "node/replica_health.h"
+#include "node/settings.h"
+
+namespace quorate {
+
+class Monitor final : public StepWatch {
+ public:
+  // `journal` must outlive the monitor.
+  Monitor(const Settings& settings, Journal& journal);
+
+  void OnStart(Now now) override;
+  void OnInput(Now now, const Input& input) override;
+  void OnStepped(const Replica& replica) override;
+
+  // Around each event-loop iteration. The loop asked to be woken at `due` at the latest.
+  void BeginIteration(MonoTime due, MonoTime now) { loop_.Begin(due, now); }
+  void EndIteration(const Replica& replica, MonoTime now);
+
+  const GroupWatch& groups() const { return groups_; }
+  const CatchUp& catch_up() const { return catch_up_; }
+  const TransferWatch& transfers() const { return transfers_; }
+  const RequestWatch& requests() const { return requests_; }
+  const LoopWatch& loop() const { return loop_; }
+
+ private:
+  void Look(const Replica& replica, const Raft& raft);
+
+  Journal& journal_;
+  MonoTime now_;                    // of the step
+  bool affects_all_groups_ = true;  // the step
+  MonoTime sweep_at_;
+  GroupWatch groups_;
+  HealthLog health_log_;
+  CatchUp catch_up_;
+  TransferWatch transfers_;
+  RequestWatch requests_;
+  LoopWatch loop_;
+};
+
+}  // namespace quorate

@@ -1,0 +1,81 @@
+#include "node/monitor/monitor_metrics.h"
+
+#include <array>
+#include <utility>
+
+#include "node/monitor/resources.h"
+#include "node/readiness.h"
+
+namespace quorate {
+namespace {
+
+void WriteResourceMetrics(const Settings& settings, Page& page) {
+  const ResourceUsage usage = ReadResourceUsage(settings.data);
+  const auto gauge = [&page](const char* name, ResourceUsage::Figure value, const char* help) {
+    page.Begin(name, "gauge", help);
+    if (value) page.Add("", *value);
+  };
+  gauge("disk_size_bytes", usage.disk_size, "Size of the file system of the data directory.");
+  gauge("disk_free_bytes", usage.disk_free,
+        "Space on that file system that is available to the node.");
+  gauge("disk_reserve_bytes", settings.disk_reserve_mb << 20,
+        "The disk_reserve_mb setting. With less free space, writes are rejected with NOSPACE.");
+  page.Begin("disk_used_bytes", "gauge", "Disk space used by the log store and the state store.");
+  if (usage.log_store) page.Add(Label("store", "log"), *usage.log_store);
+  if (usage.state_store) page.Add(Label("store", "state"), *usage.state_store);
+  gauge("memory_resident_bytes", usage.resident, "Resident memory (RSS) of the process.");
+  gauge("memory_limit_bytes", usage.memory_limit,
+        "Memory limit of the process's control group, or else the machine's memory.");
+  gauge("open_fds", usage.open_descriptors, "Open file descriptors, including connections.");
+  gauge("max_fds", usage.max_descriptors, "Limit on open file descriptors.");
+  page.Begin("cpu_seconds_total", "counter", "CPU time used by all threads of the process.");
+  page.Add("", SecondsOf(usage.cpu));
+}
+
+void WriteLoopMetrics(const LoopWatch& loop, Page& page) {
+  page.Begin("event_loop_iteration_seconds", "histogram",
+             "Duration of an event-loop iteration, including any delay in waking up. Requests and "
+             "heartbeats wait for that long.");
+  page.AddHistogram("", loop.iterations());
+  page.Begin("event_loop_stalls_total", "counter",
+             "Event-loop iterations of 100 ms or longer. Check for a slow disk, swapping or CPU "
+             "throttling.");
+  page.Add("", loop.stalls());
+  page.Begin("event_loop_stall_seconds_total", "counter", "Total duration of those stalls.");
+  page.Add("", SecondsOf(loop.stalled()));
+}
+
+void WriteTransferMetrics(const TransferWatch& transfers, Page& page) {
+  const std::array directions = {std::pair(Label("direction", "send"), transfers.sent()),
+                                 std::pair(Label("direction", "receive"), transfers.received())};
+  page.Begin("snapshot_transfers_active", "gauge", "Snapshot transfers in progress.");
+  for (const auto& [label, counts] : directions) page.Add(label, counts.active);
+  page.Begin("snapshot_transfers_total", "counter",
+             "Snapshot transfers that were completed or aborted. Repeated aborts mean that a "
+             "member cannot catch up.");
+  for (const auto& [label, counts] : directions) {
+    page.Add(absl::StrCat(label, ",", Label("result", "completed")), counts.completed);
+    page.Add(absl::StrCat(label, ",", Label("result", "aborted")), counts.aborted);
+  }
+  page.Begin("snapshot_bytes_total", "counter",
+             "Bytes of snapshot chunks, including retransmissions.");
+  for (const auto& [label, counts] : directions) page.Add(label, counts.bytes);
+}
+
+}  // namespace
+
+void WriteMonitorMetrics(const NodeContext& node, const Monitor& monitor, Page& page) {
+  page.Begin("slow_requests_total", "counter", "Requests that took slow_request_ms or longer.");
+  page.Add("", monitor.requests().slow_requests());
+  WriteResourceMetrics(node.settings, page);
+  WriteLoopMetrics(monitor.loop(), page);
+  WriteTransferMetrics(monitor.transfers(), page);
+  page.Begin("ready", "gauge", "1 if /readyz returns 200.");
+  page.Add("", IsReady(node) ? 1 : 0);
+  page.Begin("namespace_ready", "gauge",
+             "1 if this node's replica of the namespace serves requests and has caught up.");
+  for (const auto& [group, info] : node.replica().catalogue().namespaces())
+    page.Add(Label("namespace", info.name), WhyNotReady(node, group) == nullptr ? 1 : 0);
+}
+
+}  // namespace quorate

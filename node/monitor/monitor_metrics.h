@@ -1,0 +1,11 @@
+// node/monitor/monitor_metrics.h — the metrics of resources, the event loop, snapshot transfers and readiness.
+#pragma once
+#include "node/api/call.h"
+#include "node/metrics_page.h"
+#include "node/monitor/monitor.h"
+
+namespace quorate {
+
+void WriteMonitorMetrics(const NodeContext& node, const Monitor& monitor, Page& page);
+
+}  // namespace quorate

@@ -1,0 +1,100 @@
+#include "node/monitor/resources.h"
+
+#include <dirent.h>
+#include <fcntl.h>
+#include <sys/resource.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <ctime>
+#include <fstream>
+
+namespace quorate {
+namespace {
+
+using Figure = ResourceUsage::Figure;
+
+// The sum of `weigh(directory descriptor, name)` over the entries.
+template <class Weigh>
+Figure SumOverEntries(const std::string& path, const Weigh& weigh) {
+  DIR* const directory = opendir(path.c_str());
+  if (directory == nullptr) return std::nullopt;
+  std::uint64_t sum = 0;
+  while (const dirent* const entry = readdir(directory)) {
+    if (entry->d_name[0] != '.') sum += weigh(dirfd(directory), entry->d_name);
+  }
+  closedir(directory);
+  return sum;
+}
+
+// Allocated blocks, as `du` counts them. Files may be deleted meanwhile.
+Figure AllocatedBytesIn(const std::string& path) {
+  return SumOverEntries(path, [](int directory, const char* name) -> std::uint64_t {
+    struct stat file = {};
+    if (fstatat(directory, name, &file, 0) != 0) return 0;
+    return static_cast<std::uint64_t>(file.st_blocks) * 512;
+  });
+}
+
+Figure CountOpenDescriptors() {
+  // Since Linux 6.2 the directory's size is the count, which saves listing thousands of connections.
+  struct stat directory = {};
+  if (stat("/proc/self/fd", &directory) == 0 && directory.st_size > 0)
+    return static_cast<std::uint64_t>(directory.st_size);
+  const Figure listed = SumOverEntries("/proc/self/fd", [](int, const char*) { return 1U; });
+  return listed ? Figure(*listed - 1) : std::nullopt;  // one is the listing's
+}
+
+std::uint64_t BytesOfPages(std::uint64_t pages) {
+  return pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
+}
+
+Figure ReadResidentBytes() {
+  std::uint64_t mapped = 0;
+  std::uint64_t resident = 0;
+  std::ifstream statm("/proc/self/statm");
+  return statm >> mapped >> resident ? Figure(BytesOfPages(resident)) : std::nullopt;
+}
+
+// A line of /proc/self/cgroup is "0::PATH" in version 2, and "N:memory:PATH" in version 1. Ancestors' limits apply too.
+std::uint64_t ReadMemoryLimit() {
+  std::uint64_t lowest = BytesOfPages(static_cast<std::uint64_t>(sysconf(_SC_PHYS_PAGES)));
+  std::ifstream groups("/proc/self/cgroup");
+  for (std::string line; std::getline(groups, line);) {
+    const bool is_version2 = line.starts_with("0::");
+    const std::size_t slash = line.find('/');
+    if (slash == std::string::npos || (!is_version2 && line.find(":memory:") == std::string::npos))
+      continue;
+    for (std::string path = line.substr(slash);; path.resize(path.rfind('/'))) {
+      std::ifstream file(is_version2 ? "/sys/fs/cgroup" + path + "/memory.max"
+                                     : "/sys/fs/cgroup/memory" + path + "/memory.limit_in_bytes");
+      if (std::uint64_t limit = 0; file >> limit) lowest = std::min(lowest, limit);
+      if (path.empty()) break;
+    }
+  }
+  return lowest;
+}
+
+}  // namespace
+
+ResourceUsage ReadResourceUsage(const std::string& data_directory) {
+  ResourceUsage usage;
+  if (struct statvfs disk = {}; statvfs(data_directory.c_str(), &disk) == 0) {
+    usage.disk_size = std::uint64_t{disk.f_blocks} * disk.f_frsize;
+    usage.disk_free = std::uint64_t{disk.f_bavail} * disk.f_frsize;
+  }
+  usage.log_store = AllocatedBytesIn(data_directory + "/log");
+  usage.state_store = AllocatedBytesIn(data_directory + "/map");
+  usage.resident = ReadResidentBytes();
+  usage.memory_limit = ReadMemoryLimit();
+  usage.open_descriptors = CountOpenDescriptors();
+  if (rlimit limit = {}; getrlimit(RLIMIT_NOFILE, &limit) == 0)
+    usage.max_descriptors = limit.rlim_cur;
+  if (timespec time = {}; clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &time) == 0)
+    usage.cpu = Seconds(time.tv_sec) + Duration{time.tv_nsec};
+  return usage;
+}
+
+}  // namespace quorate

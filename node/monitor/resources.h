@@ -1,0 +1,29 @@
+// node/monitor/resources.h — what the process uses of its machine, as the kernel reports it.
+//
+// Units: bytes. Errors: a figure that cannot be read is nullopt. Threads: none.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "engine/base/time.h"
+
+namespace quorate {
+
+struct ResourceUsage {
+  using Figure = std::optional<std::uint64_t>;
+
+  Figure disk_size;  // of the file system that holds the data directory
+  Figure disk_free;
+  Figure log_store;
+  Figure state_store;
+  Figure resident;
+  Figure memory_limit;  // the lowest of the control groups' limits and the machine's memory
+  Figure open_descriptors;
+  Figure max_descriptors;
+  Duration cpu;
+};
+
+ResourceUsage ReadResourceUsage(const std::string& data_directory);
+
+}  // namespace quorate

@@ -1,0 +1,145 @@
+#!/usr/bin/env python3
+"""Metrics and log events of real nodes, and the names that the alert rules and the dashboard use.
+
+usage: monitoring_test.py QUORATE_NODE
+"""
+import contextlib
+import json
+import os
+import pathlib
+import re
+import resource
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+from admin_api import get, metrics, move_leader, wait_until_ready
+from common import wait_until
+from local_cluster import Cluster
+
+NODE = pathlib.Path(sys.argv.pop(1)).resolve()
+MONITORING = pathlib.Path(__file__).resolve().parents[2] / 'tools/monitoring'
+PORT = 18400
+
+
+class MonitoringTest(unittest.TestCase):
+    def start(self, size, **settings):
+        cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT, size, **settings))
+        cluster.create(NODE)
+        return cluster
+
+    def test_rules_and_dashboard_name_only_metrics_and_labels_that_a_node_has(self):
+        cluster = self.start(3)
+        with cluster.client(1) as client:
+            client.retry('NS.CREATE', 'carts', 'eventual')
+        with cluster.client(1, 'carts') as client:
+            client.retry('SET', 'a', 1)
+        text = get(cluster, 1, '/metrics').text
+        samples = [line for line in text.splitlines() if not line.startswith('#')]
+        # Some have no sample yet, such as refusals by reason.
+        names = {re.match(r'\w+', line)[0] for line in samples} | set(re.findall(r'^# TYPE (\w+) (?:counter|gauge)', text, re.MULTILINE))
+        dashboard = json.loads((MONITORING / 'dashboard.json').read_text())
+        queries = [target['expr'] for panel in dashboard['panels'] for target in panel.get('targets', [])]
+        queries += [variable['query'] for variable in dashboard['templating']['list']]
+        queries += re.findall(r'expr: (.*)', (MONITORING / 'alerts.yml').read_text())
+        used = [match for query in queries for match in re.findall(r'(quorate_\w+)(\{.*?\})?', query)]
+        self.assertGreater(len(used), 50)
+        for name, selector in used:
+            self.assertIn(name, names)
+            for label, values in re.findall(r'(\w+)(?:=~|!~|!=|=)"(.*?)"', selector):
+                for value in values.split('|') if label not in ('job', 'instance') else []:
+                    wanted = f'{label}="' if value.startswith('$') else f'{label}="{value}"'
+                    self.assertTrue(any(line.startswith(name + '{') and wanted in line for line in samples), (name, wanted))
+
+    def test_resource_metrics_agree_with_the_kernel(self):
+        cluster = self.start(1)
+        with cluster.client(1) as client:
+            for key in range(8):
+                client.retry('SET', key, os.urandom(1 << 20))
+        process = cluster.processes[1].pid
+        seen = metrics(cluster, 1)
+        disk = os.statvfs(cluster.data(1))
+        self.assertEqual(seen['disk_size_bytes'], disk.f_blocks * disk.f_frsize)
+        self.assertTrue(0 < seen['disk_free_bytes'] < seen['disk_size_bytes'])
+        self.assertEqual(seen['disk_reserve_bytes'], 16 << 20)
+        self.assertGreater(seen['disk_used_bytes{store="log"}'], 8 << 20)
+        self.assertGreater(seen['disk_used_bytes{store="state"}'], 0)
+        resident = int(re.search(r'VmRSS:\s+(\d+)', pathlib.Path(f'/proc/{process}/status').read_text())[1]) << 10
+        self.assertTrue(resident / 2 < seen['memory_resident_bytes'] < min(resident * 2, seen['memory_limit_bytes']))
+        self.assertEqual(seen['max_fds'], resource.prlimit(process, resource.RLIMIT_NOFILE)[0])
+        with contextlib.ExitStack() as clients:
+            for _ in range(100):
+                clients.enter_context(cluster.client(1))('PING')
+            self.assertAlmostEqual(metrics(cluster, 1)['open_fds'], len(os.listdir(f'/proc/{process}/fd')), delta=10)
+
+    def test_a_paused_process_counts_as_a_stall(self):
+        cluster = self.start(1)
+        wait_until_ready(cluster, 1)
+        before = metrics(cluster, 1)
+        cluster.processes[1].send_signal(signal.SIGSTOP)
+        time.sleep(1.6)  # the loop wakes at least once a second
+        cluster.processes[1].send_signal(signal.SIGCONT)
+        wait_until(lambda: metrics(cluster, 1)['event_loop_stall_seconds_total'] > before['event_loop_stall_seconds_total'] + 0.5,
+                   'the stall is counted')
+        self.assertGreater(metrics(cluster, 1)['event_loop_stalls_total'], before['event_loop_stalls_total'])
+        self.assertGreater(max(event['duration_ms'] for event in cluster.events(1, 'loop.stalled')), 500)
+
+    def test_slow_requests_are_counted_and_logged_without_their_keys(self):
+        cluster = self.start(3, request_timeout_ms=600, slow_request_ms=300)
+        with cluster.client(1) as client:
+            client.retry('NS.CREATE', 'carts', 'eventual')
+        with cluster.client(1, 'carts') as client:
+            client.retry('SET', 'a', 1)
+            cluster.processes[3].send_signal(signal.SIGSTOP)
+
+            def is_logged():
+                client('KV.PUT', 'private-key', 'private-value', 'W', 'all')
+                return any(event['namespace'] == 'carts' and event['kind'] == 'write' and event['duration_ms'] >= 300
+                           for event in cluster.events(1, 'request.slow'))
+
+            wait_until(is_logged, 'a write that waits for node 3 is logged')
+        self.assertGreaterEqual(metrics(cluster, 1)['slow_requests_total'], 1)
+        self.assertNotIn('private', json.dumps(cluster.events(1)))
+
+    def test_both_sides_report_a_snapshot_transfer(self):
+        cluster = self.start(3, snapshot_every=20, log_keep=5)
+        wait_until_ready(cluster, 1, 2, 3)
+        cluster.stop(3)
+        with cluster.client(1) as client:
+            for key in range(100):
+                client.retry('SET', key, os.urandom(10_000))
+        move_leader(cluster, 'default', 1)
+        cluster.start(NODE, 3)
+        wait_until(lambda: cluster.events(3, 'snapshot.completed'), 'node 3 has received a snapshot')
+        sender = cluster.events(3, 'snapshot.completed')[0]['peer']
+        wait_until(lambda: cluster.events(sender, 'snapshot.completed'), 'the leader has sent it')
+        for node, direction, peer in ((3, 'receive', sender), (sender, 'send', 3)):
+            event, seen = cluster.events(node, 'snapshot.completed')[-1], metrics(cluster, node)
+            self.assertEqual((event['namespace'], event['direction'], event['peer']), ('default', direction, peer))
+            self.assertGreater(event['bytes'], 1_000_000)
+            self.assertGreaterEqual(seen[f'snapshot_bytes_total{{direction="{direction}"}}'], event['bytes'])
+            self.assertEqual(seen[f'snapshot_transfers_total{{direction="{direction}",result="completed"}}'], 1)
+            self.assertEqual(seen[f'snapshot_transfers_active{{direction="{direction}"}}'], 0)
+            self.assertTrue(cluster.events(node, 'snapshot.started'))
+
+    def test_the_status_page_needs_a_login_and_escapes_text(self):
+        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        hashed = subprocess.run([NODE, 'password'], input='secret\n', text=True, capture_output=True, check=True).stdout
+        (directory / 'users').write_text(json.dumps({'viewer': {'password': hashed.strip(), 'may': {}}}))
+        cluster = self.start(1, cluster='<b>"prod"</b>', users_file=str(directory / 'users'))
+        for path in ('/', '/api/health'):
+            self.assertEqual(get(cluster, 1, path).status, 401)
+            self.assertEqual(get(cluster, 1, path, 'viewer:secret').status, 200)
+        self.assertEqual(get(cluster, 1, '/', 'viewer:wrong').status, 401)
+        self.assertEqual(get(cluster, 1, '/', 'viewer:secret', 'POST').status, 405)
+        page = get(cluster, 1, '/?filter=%22%3E%3Cb%3E', 'viewer:secret')
+        self.assertIn('&lt;b&gt;&quot;prod&quot;&lt;/b&gt;', page.text)
+        self.assertNotIn('<b>', page.text)
+        self.assertIn("default-src 'none'", page.headers['Content-Security-Policy'])
+
+
+if __name__ == '__main__':
+    unittest.main()

@@ -1,0 +1,22 @@
+// tools/cli/health_verdict.h — what follows from the members' health reports. Pure functions.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "tools/cli/health_survey.h"
+
+namespace quorate::cli {
+
+// The names of the Raft groups, the catalogue included, that cannot commit. A member that did not report still counts if
+// the others are connected to it.
+std::vector<std::string> GroupsWithoutQuorum(const Survey& survey);
+
+// Why the node should keep running; empty: it is safe to stop. Only members that have reported count towards the quorum
+// that remains.
+std::vector<std::string> ReasonsNotToStop(const Survey& survey, std::int64_t node);
+
+// "a, b, c and 7 more".
+std::string Abridged(const std::vector<std::string>& names);
+
+}  // namespace quorate::cli

@@ -1,0 +1,138 @@
+# Prometheus alert rules. They expect the scrape job to be named "quorate"; alerts_test.yml tests them.
+groups:
+  - name: quorate
+    rules:
+      - alert: QuorateNodeDown
+        expr: up{job="quorate"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer scrapes"
+          description: Look for node.failed or node.stopped in its log.
+      - alert: QuorateNoQuorum
+        expr: count by (job, instance) (quorate_namespace_quorum_reachable == 0)
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no majority in {{ $value }} namespaces"
+          description: Run quorate health, and check the other members and the network.
+      - alert: QuorateNoLeader
+        expr: count by (job, instance) (quorate_namespace_has_leader == 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows no leader of {{ $value }} namespaces"
+          description: Run quorate health, and check the disks of the members.
+      - alert: QuorateWritesUnavailable
+        expr: max by (job, instance) (increase(quorate_namespace_write_unavailable_seconds_total[5m])) > 10
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes through {{ $labels.instance }} were unavailable for more than 10 s in 5 minutes"
+          description: The status page of the node shows the namespaces and the cause.
+      - alert: QuorateNodeNotReady
+        expr: quorate_ready == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready"
+          description: Do not stop another member. Check quorate health and the snapshot transfers.
+      - alert: QuoratePeerDown
+        expr: quorate_peer_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not connected to node {{ $labels.peer }}"
+          description: Check that member and the network.
+      - alert: QuorateDiskAlarm
+        expr: quorate_alarm{alarm=~"disk_low|disk_stalled"} == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has the alarm {{ $labels.alarm }}"
+          description: The node accepts no writes. Free space, or check the disk.
+      - alert: QuorateAlarm
+        expr: quorate_alarm{alarm!~"disk_low|disk_stalled"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has the alarm {{ $labels.alarm }}"
+          description: See Alarms in operations.md.
+      - alert: QuorateReplicaDiverged
+        expr: quorate_namespace_divergent_members > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Replicas of {{ $labels.namespace }} have diverged"
+          description: See Replica divergence in storage.md, and check the hardware.
+      - alert: QuorateDiskAlmostFull
+        expr: (quorate_disk_free_bytes - quorate_disk_reserve_bytes) / quorate_disk_size_bytes < 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has less than 10 % of its disk left above the reserve"
+          description: Add space or delete data before writes are rejected with NOSPACE.
+      - alert: QuorateMemoryHigh
+        expr: quorate_memory_resident_bytes / quorate_memory_limit_bytes > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 90 % of its memory limit"
+          description: Raise the limit, or lower cache_mb or client_memory_mb.
+      - alert: QuorateDescriptorsHigh
+        expr: quorate_open_fds / quorate_max_fds > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 80 % of its file descriptors"
+          description: Raise the limit, or look for leaked connections with CLIENT LIST.
+      - alert: QuorateClientsRefused
+        expr: increase(quorate_clients_refused_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses connections"
+          description: It has reached max_clients.
+      - alert: QuorateEventLoopStalls
+        expr: rate(quorate_event_loop_stall_seconds_total[5m]) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The event loop of {{ $labels.instance }} is stalled more than 5 % of the time"
+          description: Check for a slow disk, swapping or CPU throttling.
+      - alert: QuorateSlowWrites
+        expr: histogram_quantile(0.99, rate(quorate_request_seconds_bucket{kind="write"}[5m])) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 write latency of {{ $labels.instance }} is above 500 ms"
+          description: Look for request.slow in its log, and check the sync and round-trip times.
+      - alert: QuorateFrequentElections
+        expr: max by (job, instance) (increase(quorate_namespace_leader_changes_total[15m])) > 8
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} saw more than 8 leader changes of one namespace in 15 minutes"
+          description: Check for slow disks, stalls and packet loss.
+      - alert: QuorateSnapshotsAborted
+        expr: sum by (job, instance) (increase(quorate_snapshot_transfers_total{result="aborted"}[30m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "Snapshot transfers of {{ $labels.instance }} keep being aborted"
+          description: A member may be unable to catch up. Look for snapshot.aborted in the log.
+      - alert: QuorateConvergenceLag
+        expr: max by (job, instance) (quorate_namespace_convergence_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Eventual writes at {{ $labels.instance }} take more than a minute to reach every member"
+          description: The status page of the node shows the member that lags.
+      - alert: QuorateSwitchStuck
+        expr: sum by (job, instance, namespace) (quorate_namespace_switch_phase{phase!="steady"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mode switch of {{ $labels.namespace }} does not complete"
+          description: quorate ns info shows what blocks it.
+      - alert: QuorateCertificateExpires
+        expr: quorate_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: "The {{ $labels.setting }} of {{ $labels.instance }} expires within 14 days"
+          description: Renew it and send SIGHUP.

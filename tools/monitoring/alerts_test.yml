@@ -1,0 +1,276 @@
+# For `promtool test rules`. Each alert fires for the instance "bad", not before it should, and never for "good".
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="quorate",instance="bad"}', values: 1 0x40}
+      - {series: 'up{job="quorate",instance="good"}', values: 1 0 1x40}
+    alert_rule_test:
+      - {alertname: QuorateNodeDown, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateNodeDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: critical}
+            exp_annotations:
+              summary: bad does not answer scrapes
+              description: Look for node.failed or node.stopped in its log.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_namespace_quorum_reachable{job="quorate",instance="bad",namespace="carts"}', values: 1 0x40}
+      - {series: 'quorate_namespace_quorum_reachable{job="quorate",instance="good",namespace="carts"}', values: 1 0 1x40}
+    alert_rule_test:
+      - {alertname: QuorateNoQuorum, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateNoQuorum
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: critical}
+            exp_annotations:
+              summary: bad reaches no majority in 1 namespaces
+              description: Run quorate health, and check the other members and the network.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_namespace_has_leader{job="quorate",instance="bad",namespace="carts"}', values: 1 0x40}
+      - {series: 'quorate_namespace_has_leader{job="quorate",instance="good",namespace="carts"}', values: 1 0 1x40}
+    alert_rule_test:
+      - {alertname: QuorateNoLeader, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateNoLeader
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: critical}
+            exp_annotations:
+              summary: bad knows no leader of 1 namespaces
+              description: Run quorate health, and check the disks of the members.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_namespace_write_unavailable_seconds_total{job="quorate",instance="bad",namespace="carts"}', values: 0x5 14x40}
+      - {series: 'quorate_namespace_write_unavailable_seconds_total{job="quorate",instance="good",namespace="carts"}', values: 0x5 1x40}
+    alert_rule_test:
+      - {alertname: QuorateWritesUnavailable, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateWritesUnavailable
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: critical}
+            exp_annotations:
+              summary: Writes through bad were unavailable for more than 10 s in 5 minutes
+              description: The status page of the node shows the namespaces and the cause.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_ready{job="quorate",instance="bad"}', values: 0x40}
+      - {series: 'quorate_ready{job="quorate",instance="good"}', values: 0x5 1x40}
+    alert_rule_test:
+      - {alertname: QuorateNodeNotReady, eval_time: 9m, exp_alerts: []}
+      - alertname: QuorateNodeNotReady
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad is not ready
+              description: Do not stop another member. Check quorate health and the snapshot transfers.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_peer_up{job="quorate",instance="bad",peer="3"}', values: 0x40}
+      - {series: 'quorate_peer_up{job="quorate",instance="good",peer="3"}', values: 0 1x40}
+    alert_rule_test:
+      - {alertname: QuoratePeerDown, eval_time: 1m, exp_alerts: []}
+      - alertname: QuoratePeerDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, peer: "3", severity: warning}
+            exp_annotations:
+              summary: bad is not connected to node 3
+              description: Check that member and the network.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="disk_low"}', values: 0 1x40}
+      - {series: 'quorate_alarm{job="quorate",instance="good",alarm="clock_skew"}', values: 1x40}
+    alert_rule_test:
+      - {alertname: QuorateDiskAlarm, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateDiskAlarm
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: disk_low, severity: critical}
+            exp_annotations:
+              summary: bad has the alarm disk_low
+              description: The node accepts no writes. Free space, or check the disk.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="clock_skew"}', values: 1x40}
+      - {series: 'quorate_alarm{job="quorate",instance="good",alarm="clock_unverified"}', values: 1 0x40}
+    alert_rule_test:
+      - {alertname: QuorateAlarm, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateAlarm
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: clock_skew, severity: warning}
+            exp_annotations:
+              summary: bad has the alarm clock_skew
+              description: See Alarms in operations.md.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_namespace_divergent_members{job="quorate",instance="bad",namespace="carts"}', values: 0 1x40}
+      - {series: 'quorate_namespace_divergent_members{job="quorate",instance="good",namespace="carts"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: QuorateReplicaDiverged, eval_time: 0m, exp_alerts: []}
+      - alertname: QuorateReplicaDiverged
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, namespace: carts, severity: critical}
+            exp_annotations:
+              summary: Replicas of carts have diverged
+              description: See Replica divergence in storage.md, and check the hardware.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_disk_free_bytes{job="quorate",instance="bad"}', values: 140x40}
+      - {series: 'quorate_disk_free_bytes{job="quorate",instance="good"}', values: 160x40}
+      - {series: 'quorate_disk_reserve_bytes{job="quorate",instance="bad"}', values: 50x40}
+      - {series: 'quorate_disk_reserve_bytes{job="quorate",instance="good"}', values: 50x40}
+      - {series: 'quorate_disk_size_bytes{job="quorate",instance="bad"}', values: 1000x40}
+      - {series: 'quorate_disk_size_bytes{job="quorate",instance="good"}', values: 1000x40}
+    alert_rule_test:
+      - {alertname: QuorateDiskAlmostFull, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateDiskAlmostFull
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad has less than 10 % of its disk left above the reserve
+              description: Add space or delete data before writes are rejected with NOSPACE.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_memory_resident_bytes{job="quorate",instance="bad"}', values: 95x40}
+      - {series: 'quorate_memory_resident_bytes{job="quorate",instance="good"}', values: 85x40}
+      - {series: 'quorate_memory_limit_bytes{job="quorate",instance="bad"}', values: 100x40}
+      - {series: 'quorate_memory_limit_bytes{job="quorate",instance="good"}', values: 100x40}
+    alert_rule_test:
+      - {alertname: QuorateMemoryHigh, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateMemoryHigh
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad uses more than 90 % of its memory limit
+              description: Raise the limit, or lower cache_mb or client_memory_mb.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_open_fds{job="quorate",instance="bad"}', values: 900x40}
+      - {series: 'quorate_open_fds{job="quorate",instance="good"}', values: 700x40}
+      - {series: 'quorate_max_fds{job="quorate",instance="bad"}', values: 1024x40}
+      - {series: 'quorate_max_fds{job="quorate",instance="good"}', values: 1024x40}
+    alert_rule_test:
+      - {alertname: QuorateDescriptorsHigh, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateDescriptorsHigh
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad uses more than 80 % of its file descriptors
+              description: Raise the limit, or look for leaked connections with CLIENT LIST.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_clients_refused_total{job="quorate",instance="bad"}', values: 0x5 1x40}
+      - {series: 'quorate_clients_refused_total{job="quorate",instance="good"}', values: 7x40}
+    alert_rule_test:
+      - {alertname: QuorateClientsRefused, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateClientsRefused
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad refuses connections
+              description: It has reached max_clients.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_event_loop_stall_seconds_total{job="quorate",instance="bad"}', values: 0+6x40}
+      - {series: 'quorate_event_loop_stall_seconds_total{job="quorate",instance="good"}', values: 0+1x40}
+    alert_rule_test:
+      - {alertname: QuorateEventLoopStalls, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateEventLoopStalls
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: warning}
+            exp_annotations:
+              summary: The event loop of bad is stalled more than 5 % of the time
+              description: Check for a slow disk, swapping or CPU throttling.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_request_seconds_bucket{job="quorate",instance="bad",kind="write",le="0.256000"}', values: 0+90x40}
+      - {series: 'quorate_request_seconds_bucket{job="quorate",instance="good",kind="write",le="0.256000"}', values: 0+100x40}
+      - {series: 'quorate_request_seconds_bucket{job="quorate",instance="bad",kind="write",le="1.024000"}', values: 0+100x40}
+      - {series: 'quorate_request_seconds_bucket{job="quorate",instance="good",kind="write",le="1.024000"}', values: 0+100x40}
+      - {series: 'quorate_request_seconds_bucket{job="quorate",instance="bad",kind="write",le="+Inf"}', values: 0+100x40}
+      - {series: 'quorate_request_seconds_bucket{job="quorate",instance="good",kind="write",le="+Inf"}', values: 0+100x40}
+    alert_rule_test:
+      - {alertname: QuorateSlowWrites, eval_time: 9m, exp_alerts: []}
+      - alertname: QuorateSlowWrites
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, kind: write, severity: warning}
+            exp_annotations:
+              summary: The p99 write latency of bad is above 500 ms
+              description: Look for request.slow in its log, and check the sync and round-trip times.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_namespace_leader_changes_total{job="quorate",instance="bad",namespace="carts"}', values: 0+1x40}
+      - {series: 'quorate_namespace_leader_changes_total{job="quorate",instance="good",namespace="carts"}', values: 0 2 4 6x40}
+    alert_rule_test:
+      - {alertname: QuorateFrequentElections, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateFrequentElections
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: warning}
+            exp_annotations:
+              summary: bad saw more than 8 leader changes of one namespace in 15 minutes
+              description: Check for slow disks, stalls and packet loss.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_snapshot_transfers_total{job="quorate",instance="bad",direction="send",result="aborted"}', values: 0+1x40}
+      - {series: 'quorate_snapshot_transfers_total{job="quorate",instance="good",direction="send",result="aborted"}', values: 0 1x40}
+    alert_rule_test:
+      - {alertname: QuorateSnapshotsAborted, eval_time: 2m, exp_alerts: []}
+      - alertname: QuorateSnapshotsAborted
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: warning}
+            exp_annotations:
+              summary: Snapshot transfers of bad keep being aborted
+              description: A member may be unable to catch up. Look for snapshot.aborted in the log.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_namespace_convergence_lag_seconds{job="quorate",instance="bad",namespace="carts"}', values: 0+60x40}
+      - {series: 'quorate_namespace_convergence_lag_seconds{job="quorate",instance="good",namespace="carts"}', values: 1x40}
+    alert_rule_test:
+      - {alertname: QuorateConvergenceLag, eval_time: 6m, exp_alerts: []}
+      - alertname: QuorateConvergenceLag
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, severity: warning}
+            exp_annotations:
+              summary: Eventual writes at bad take more than a minute to reach every member
+              description: The status page of the node shows the member that lags.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_namespace_switch_phase{job="quorate",instance="bad",namespace="carts",phase="predrain"}', values: 1x40}
+      - {series: 'quorate_namespace_switch_phase{job="quorate",instance="good",namespace="carts",phase="steady"}', values: 1x40}
+    alert_rule_test:
+      - {alertname: QuorateSwitchStuck, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateSwitchStuck
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, namespace: carts, severity: warning}
+            exp_annotations:
+              summary: The mode switch of carts does not complete
+              description: quorate ns info shows what blocks it.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_tls_certificate_expiry_timestamp_seconds{job="quorate",instance="bad",setting="peer_certificate"}', values: 1209700x40}
+      - {series: 'quorate_tls_certificate_expiry_timestamp_seconds{job="quorate",instance="good",setting="peer_certificate"}', values: 2592000x40}
+    alert_rule_test:
+      - {alertname: QuorateCertificateExpires, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateCertificateExpires
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, setting: peer_certificate, severity: warning}
+            exp_annotations:
+              summary: The peer_certificate of bad expires within 14 days
+              description: Renew it and send SIGHUP.

@@ -1,0 +1,144 @@
+# A three-node cluster on Kubernetes. docs/operate/kubernetes.md explains how to create the Secret and found the cluster.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: quorate
+data:
+  # Each pod finds its node ID here. A pod that loses its volume needs a new ID in both lists.
+  QUORATE_MEMBERS: 1=quorate-0.quorate:7100,2=quorate-1.quorate:7100,3=quorate-2.quorate:7100
+  QUORATE_CLIENT_ADDRESSES: 1=quorate-0.quorate:7001,2=quorate-1.quorate:7001,3=quorate-2.quorate:7001
+  QUORATE_DATA: /var/lib/quorate/data
+  QUORATE_PEER_LISTEN: 0.0.0.0:7100
+  QUORATE_CLIENT_LISTEN: 0.0.0.0:7001
+  QUORATE_ADMIN_LISTEN: 0.0.0.0:7201
+  QUORATE_PEER_SECRET_FILE: /run/quorate/peer.secret
+  QUORATE_USERS_FILE: /run/quorate/users.json
+---
+# The members' DNS names. They must resolve before a pod is ready, because it needs its peers to become ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate
+  labels: {app.kubernetes.io/name: quorate}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: quorate}
+  ports:
+    - {name: peer, port: 7100}
+    - {name: admin, port: 7201}
+---
+# For clients: the pods that are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: quorate-client
+  labels: {app.kubernetes.io/name: quorate}
+spec:
+  selector: {app.kubernetes.io/name: quorate}
+  ports:
+    - {name: client, port: 7001}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: quorate
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: quorate}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: quorate
+spec:
+  serviceName: quorate
+  replicas: 3
+  # No pod is ready without a quorum, so they must start together. Updates still replace one at a time.
+  podManagementPolicy: Parallel
+  updateStrategy: {type: RollingUpdate}
+  minReadySeconds: 5
+  selector:
+    matchLabels: {app.kubernetes.io/name: quorate}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: quorate}
+    spec:
+      automountServiceAccountToken: false
+      terminationGracePeriodSeconds: 30
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app.kubernetes.io/name: quorate}
+      containers:
+        - name: quorate
+          image: quorate:0.1.0  # built from tools/package/Containerfile; prefix it with your registry
+          command:
+            - /bin/sh
+            - -ec
+            - |
+              QUORATE_NODE=$(echo "$QUORATE_MEMBERS" | tr , '\n' | sed -n "s/=$POD_NAME[.].*//p")
+              export QUORATE_NODE="${QUORATE_NODE:?QUORATE_MEMBERS does not list this pod}"
+              # An empty volume is initialized only on request: a member that has lost its data must not vote again.
+              if [ ! -d "$QUORATE_DATA/log" ]; then
+                case "${BOOTSTRAP-}" in init | join) quorate-node "$BOOTSTRAP" ;; esac
+              fi
+              exec quorate-node run
+          envFrom:
+            - configMapRef: {name: quorate}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: BOOTSTRAP
+              valueFrom:
+                configMapKeyRef: {name: quorate-bootstrap, key: mode, optional: true}
+          ports:
+            - {name: client, containerPort: 7001}
+            - {name: peer, containerPort: 7100}
+            - {name: admin, containerPort: 7201}
+          # Reading a large log can take minutes.
+          startupProbe:
+            httpGet: {path: /livez, port: admin}
+            periodSeconds: 2
+            failureThreshold: 900
+          livenessProbe:
+            httpGet: {path: /livez, port: admin}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: admin}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+          resources:
+            requests: {cpu: "1", memory: 2Gi}
+            limits: {memory: 2Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/quorate}
+            - {name: secrets, mountPath: /run/quorate, readOnly: true}
+      volumes:
+        - name: secrets
+          secret: {secretName: quorate, defaultMode: 288}  # 0440
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 20Gi}
