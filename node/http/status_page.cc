@@ -132,7 +132,7 @@ std::string CauseText(GivenUp why, NodeId member) {
                             : absl::StrCat(NameOf(why), " (node ", member.value(), ")");
 }
 
-std::string SwitchText(const NodeContext& node, const Raft& raft) {
+std::string SwitchProgressText(const NodeContext& node, const Raft& raft) {
   const ModeState& mode = raft.mode();
   if (mode.phase == Phase::kSteady) {
     if (mode.given_up == GivenUp::kNot) return "";
@@ -172,7 +172,7 @@ NamespaceRow RowOf(const NodeContext& node, const Raft& raft, const std::string&
           "<tr>", Element("td", name, "name"), Element("td", NameOf(raft.mode().mode)),
           Element("td", raft.leader() == NodeId() ? "none" : absl::StrCat(raft.leader().value())),
           Element("td", state, StyleOf(replica)), Element("td", LagText(node, raft)),
-          Element("td", SwitchText(node, raft), is_switching ? "warn" : ""),
+          Element("td", SwitchProgressText(node, raft), is_switching ? "warn" : ""),
           Element("td", machine == nullptr ? "" : absl::StrCat(machine->size().rows), "number"),
           Element("td", machine == nullptr ? "" : BytesText(machine->size().bytes), "number"),
           "</tr>\n")};
