@@ -1,5 +1,4 @@
 // quorate-node: the program.
-#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -9,6 +8,7 @@
 #include <vector>
 
 #include "net/secret_text.h"
+#include "node/descriptors.h"
 #include "node/journal.h"
 #include "node/node.h"
 #include "node/offline.h"
@@ -86,14 +86,6 @@ int Password() {
   return 0;
 }
 
-// A connection of each client is a descriptor.
-void RaiseLimits() {
-  rlimit limit = {};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  limit.rlim_cur = limit.rlim_max;
-  setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 int Main(std::vector<std::string_view> words) {
   std::string_view verb = "run";
   if (!words.empty() && !words[0].starts_with("--")) {
@@ -163,7 +155,8 @@ int Main(std::vector<std::string_view> words) {
                                                 : BeginAlone(from, *settings);
     return begun.ok() ? 0 : Fail(begun);
   }
-  RaiseLimits();
+  if (const absl::Status limit = CheckDescriptorLimit(); !limit.ok())
+    return FailToRun(journal, limit);
   const absl::StatusOr<std::unique_ptr<Node>> node = Node::Start(*settings, journal);
   return node.ok() ? (*node)->Run() : FailToRun(journal, node.status());
 }
@@ -172,5 +165,6 @@ int Main(std::vector<std::string_view> words) {
 }  // namespace quorate
 
 int main(int argc, char** argv) {
+  quorate::RaiseDescriptorLimit();
   return quorate::Main(std::vector<std::string_view>(argv + 1, argv + argc));
 }

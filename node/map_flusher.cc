@@ -17,7 +17,9 @@ MapFlusher::~MapFlusher() {
 
 void MapFlusher::StartIfDue() {
   if (thread_.joinable() || !failure_.ok()) return;
-  if (map_.pending_flushes().empty() && map_.unflushed_bytes() < buffer_bytes_) return;
+  if (!is_requested_ && map_.pending_flushes().empty() && map_.unflushed_bytes() < buffer_bytes_)
+    return;
+  is_requested_ = false;
   under_way_ = map_.TakePendingFlushes();
   ended_ = false;
   thread_ = std::thread([this] {

@@ -26,6 +26,8 @@ class MapFlusher {
 
   // Begins one if the map was asked for any, or holds so much that is not on the disk.
   void StartIfDue();
+  // Makes a flush due, however little is in memory.
+  void Request() { is_requested_ = true; }
   // The disk does not keep up: nothing is to be written to the map until a flush has ended.
   bool IsBehind() const;
   // What has ended since the last call.
@@ -37,6 +39,7 @@ class MapFlusher {
   MapStore& map_;
   const std::size_t buffer_bytes_;
   const int wake_fd_;
+  bool is_requested_ = false;
   std::vector<PortRequest> under_way_;
   std::thread thread_;
   std::atomic<bool> ended_ = false;

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
 #include "node/clocks.h"
+#include "node/descriptors.h"
 #include "node/lives.h"
 #include "node/version1_limits.h"
 
@@ -71,6 +72,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
       PinVersion1Limits(settings.data, settings.engine.kv.sizes());
   if (!pinned.ok()) return pinned.status();
   Settings effective = settings;
+  effective.max_clients = FitMaxClients(settings.max_clients, journal);
   effective.engine.kv.version1_sizes = *pinned;
   Ports ports{*std::move(peers), *std::move(clients), *std::move(operators)};
   std::unique_ptr<Node> node(new Node(effective, journal, *std::move(poller), *std::move(stores),
@@ -106,6 +108,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
             HostPorts{log_, *stores_.map, peers_, service_, &monitor_}),
       context_{settings_, members_.places(), now_, service_, host_, users_ ? &*users_ : nullptr},
       clients_(poller_, journal_, context_, counters_, std::move(ports.clients)) {
+  context_.backups = &backups_;
   service_.Attach(host_);
   context_.catch_up = &monitor_.catch_up();
   context_.alarms = [this] { return AlarmsOf(host_, now_, ReadGauges()); };
@@ -157,8 +160,8 @@ MonoTime Node::NextTimer() const {
       !context_.inputs.empty())
     return MonoTime{};
   return std::min({host_.NextWakeup(), service_.NextWakeup(), clients_.NextTimer(),
-                   supervisor_.NextTimer(), disk_.NextTimer(), peers_.NextTimer(),
-                   admin_->NextTimer(now_.mono), authenticator_.NextTimer()});
+                   supervisor_.NextTimer(), disk_.NextTimer(), flush_trigger_.NextTimer(),
+                   peers_.NextTimer(), admin_->NextTimer(now_.mono), authenticator_.NextTimer()});
 }
 
 void Node::Turn() {
@@ -265,6 +268,10 @@ Gauges Node::ReadGauges() {
 }
 
 void Node::TakeFromStores() {
+  backups_.CloseIdle(now_.mono);
+  if (flush_trigger_.NextTimer() <= now_.mono &&
+      flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), host_))
+    flusher_.Request();
   for (const Input& input : log_.Poll()) Feed(input);
   for (const MapStore::FinishedFlush& flush : flusher_.Poll())
     host_.OnMapFlushed(now_, flush.id, flush.ok);

@@ -12,7 +12,9 @@
 #include "absl/status/statusor.h"
 #include "engine/host.h"
 #include "node/authenticator.h"
+#include "node/backup_views.h"
 #include "node/disk_watch.h"
+#include "node/flush_trigger.h"
 #include "node/http/admin.h"
 #include "node/journal.h"
 #include "node/map_flusher.h"
@@ -77,6 +79,8 @@ class Node {
   DiskWatch disk_;
   ThreadedLog log_;
   MapFlusher flusher_;
+  FlushTrigger flush_trigger_;
+  BackupViews backups_{*stores_.map};
   Peers peers_;
   Counters counters_;
   Monitor monitor_{settings_, journal_};

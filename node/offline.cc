@@ -1,5 +1,6 @@
 #include "node/offline.h"
 
+#include <limits>
 #include <memory>
 
 #include "absl/strings/str_cat.h"
@@ -83,8 +84,10 @@ absl::Status BeginAlone(const std::string& from, const Settings& settings) {
   if (!old.ok()) return old.status();
   absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(settings.data + "/log");
   if (!log.ok()) return log.status();
-  absl::StatusOr<std::unique_ptr<Kv>> map =
-      OpenRocksKv(settings.data + "/map", {.compression = settings.map_compression});
+  // The copy arrives in small batches. The memtable collects them into large files.
+  absl::StatusOr<std::unique_ptr<Kv>> map = OpenRocksKv(
+      settings.data + "/map", {.compression = settings.map_compression,
+                               .min_file_bytes = std::numeric_limits<std::size_t>::max()});
   if (!map.ok()) return In(settings.data, map.status());
   if (absl::Status copied = CopyVersion1Limits(from, settings.data); !copied.ok()) return copied;
   if (absl::Status synced = SyncDirectoryAndParents(settings.data); !synced.ok()) return synced;

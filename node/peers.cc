@@ -6,13 +6,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "node/descriptors.h"
 
 namespace quorate {
 namespace {
 
 constexpr std::size_t kPeerReadBytes = 256 << 10;
 constexpr std::size_t kMostToPeer = std::size_t{64} << 20;  // to one member
-constexpr std::size_t kMostStrangers = 64;
 constexpr std::size_t kHelloBytes = 4096;
 constexpr Duration kHelloTime = Seconds(5);
 constexpr Duration kConnectTimeBeforeNextAddress = Seconds(1);
@@ -207,7 +207,7 @@ void Peers::OnReady(Readiness /*ready*/) {
       carriers_.push_back(std::make_unique<Carrier>(*this, *std::move(fd), NodeId(), false));
       const auto is_stranger = [](const auto& one) { return one->peer_ == NodeId(); };
       const auto strangers = std::count_if(carriers_.begin(), carriers_.end(), is_stranger);
-      if (static_cast<std::size_t>(strangers) <= kMostStrangers) continue;
+      if (static_cast<std::size_t>(strangers) <= BudgetDescriptors().peer_handshakes) continue;
       Drop(**std::find_if(carriers_.begin(), carriers_.end(), is_stranger),
            "too many connections are waiting for a handshake");
     }

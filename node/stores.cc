@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/descriptors.h"
 #include "node/files.h"
 #include "storage/buffered_kv.h"
 #include "storage/mem_kv.h"
@@ -15,6 +16,8 @@ namespace quorate {
 namespace {
 
 constexpr const char* kRefused = "/REFUSED";
+// A flush has a batch for each pinned view since the last one. Small ones share a file.
+constexpr std::size_t kMinSstBytes = std::size_t{1} << 20;
 
 absl::Status Init(const Settings& settings, bool is_newcomer) {
   const std::string& data = settings.data;
@@ -52,7 +55,8 @@ absl::StatusOr<UntouchedMap> OpenUntouchedMap(const std::string& data) {
   UntouchedMap map;
   std::error_code error;
   if (std::filesystem::exists(folder + "/CURRENT", error)) {
-    absl::StatusOr<std::unique_ptr<Kv>> files = OpenRocksKv(folder, {.read_only = true});
+    absl::StatusOr<std::unique_ptr<Kv>> files =
+        OpenRocksKv(folder, {.read_only = true, .max_open_files = BudgetDescriptors().state_files});
     if (!files.ok()) return In(data, files.status());
     map.files = *std::move(files);
   } else {
@@ -108,14 +112,19 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
   if (absl::Status fits = CheckMapFits(settings, *store); !fits.ok()) return fits;
   // Most of it for single rows, some for the blocks that ranges are read from.
   const std::size_t cache = settings.cache_mb << 20;
-  absl::StatusOr<std::unique_ptr<Kv>> map = OpenRocksKv(
-      data + "/map", {.cache_bytes = cache / 4, .compression = settings.map_compression});
+  absl::StatusOr<std::unique_ptr<Kv>> map =
+      OpenRocksKv(data + "/map", {.cache_bytes = cache / 4,
+                                  .compression = settings.map_compression,
+                                  .max_open_files = BudgetDescriptors().state_files,
+                                  .min_file_bytes = kMinSstBytes,
+                                  .reclaims_space = true});
   if (!map.ok()) return In(data, map.status());
   // The first start creates the state store, and log compaction relies on it.
   if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;
   stores.map_disk = *std::move(map);
   stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 4);
-  absl::StatusOr<MapStore> opened = MapStore::Open(*stores.map_kv, identity);
+  stores.map_gaps = std::make_unique<GapCache>(*stores.map_kv);
+  absl::StatusOr<MapStore> opened = MapStore::Open(*stores.map_gaps, identity);
   if (!opened.ok()) return In(data + "/map", opened.status());
   stores.map = std::make_unique<MapStore>(*std::move(opened));
   absl::StatusOr<RecoveredNode> node =

@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "absl/status/statusor.h"
+#include "node/gap_cache.h"
 #include "node/settings.h"
 #include "storage/buffered_kv.h"
 #include "storage/recovery.h"
@@ -18,6 +19,7 @@ struct Stores {
   std::unique_ptr<Kv> log_kv;
   std::unique_ptr<Kv> map_disk;
   std::unique_ptr<BufferedKv> map_kv;  // over `map_disk`
+  std::unique_ptr<GapCache> map_gaps;  // over `map_kv`
   std::unique_ptr<MapStore> map;
   std::optional<RecoveredNode> node;
 };

@@ -24,7 +24,9 @@ storage_dep = declare_dependency(
 
 rocks_lib = static_library(
   'quorate_rocks',
+  'rocks_files.cc',
   'rocks_kv.cc',
+  'rocks_reclaimer.cc',
   'segment_files.cc',
   'threaded_log.cc',
   include_directories: root_inc,

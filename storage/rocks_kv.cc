@@ -24,6 +24,8 @@
 #include "absl/strings/str_cat.h"
 #include "engine/base/check.h"
 #include "engine/base/match.h"
+#include "storage/rocks_files.h"
+#include "storage/rocks_reclaimer.h"
 
 namespace quorate {
 namespace {
@@ -177,6 +179,15 @@ std::string_view KeyOf(const KvChange& change) {
                     change);
 }
 
+std::size_t BytesOf(const KvBatch& batch) {
+  std::size_t bytes = 0;
+  for (const KvChange& change : batch) {
+    const auto* const put = std::get_if<KvPut>(&change);
+    bytes += KeyOf(change).size() + (put == nullptr ? 0 : put->value.size());
+  }
+  return bytes;
+}
+
 // Ranges first, then each key once, ascending.
 bool IsSorted(const KvBatch& batch) {
   const auto is_range = [](const KvChange& change) {
@@ -239,8 +250,13 @@ class Silence final : public rocksdb::Logger {
 
 class RocksKv final : public Kv {
  public:
-  RocksKv(std::unique_ptr<rocksdb::Env> env, std::unique_ptr<rocksdb::DB> db, std::string path)
-      : env_(std::move(env)), db_(std::move(db)), next_file_(std::move(path) + "/next.sst") {}
+  RocksKv(std::unique_ptr<rocksdb::Env> env, std::unique_ptr<rocksdb::DB> db, std::string path,
+          const RocksOptions& options)
+      : env_(std::move(env)),
+        db_(std::move(db)),
+        reclaimer_(options.reclaims_space ? std::make_unique<Reclaimer>(*db_) : nullptr),
+        min_file_bytes_(options.min_file_bytes),
+        next_file_(std::move(path) + "/next.sst") {}
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
     return GetFrom(*db_, nullptr, key);
@@ -272,6 +288,8 @@ class RocksKv final : public Kv {
 
   const std::unique_ptr<rocksdb::Env> env_;
   const std::unique_ptr<rocksdb::DB> db_;
+  const std::unique_ptr<Reclaimer> reclaimer_;  // may be nullptr
+  const std::size_t min_file_bytes_;
   const std::string next_file_;
   mutable std::mutex mutex_;  // over failed_: a flush may run beside the writer
   absl::Status failed_;
@@ -299,13 +317,18 @@ absl::Status RocksKv::TakeAsFile(const KvBatch& batch) {
   if (status.ok()) status = file.Finish();
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
+  // While a snapshot exists, the file gets a sequence number above 0; see `LeaveSequenceZero`.
+  std::optional<rocksdb::ManagedSnapshot> snapshot;
+  if (db_->GetLatestSequenceNumber() == 0) snapshot.emplace(db_.get());
   if (status.ok()) status = db_->IngestExternalFile({next_file_}, options);
   return StatusOf(status, "ingest file");
 }
 
 absl::Status RocksKv::Write(KvBatch batch) {
   if (absl::Status failed = Failed(); !failed.ok()) return failed;
-  if (batch.size() >= kFileRows && IsSorted(batch)) return Note(TakeAsFile(batch));
+  if (reclaimer_ != nullptr) reclaimer_->BeforeWrite(batch);
+  if (batch.size() >= kFileRows && BytesOf(batch) >= min_file_bytes_ && IsSorted(batch))
+    return Note(TakeAsFile(batch));
   rocksdb::WriteBatch changes;
   for (const KvChange& change : batch) {
     const rocksdb::Status status = std::visit(
@@ -328,7 +351,17 @@ absl::Status RocksKv::Sync() {
   rocksdb::FlushOptions options;
   options.wait = true;
   options.allow_write_stall = true;
-  return Note(StatusOf(db_->Flush(options), "flush"));
+  absl::Status flushed = Note(StatusOf(db_->Flush(options), "flush"));
+  if (flushed.ok() && reclaimer_ != nullptr) reclaimer_->AfterSync();
+  return flushed;
+}
+
+// While a snapshot with sequence number 0 exists, a compaction in RocksDB 7.8 drops every row that has that number. A store
+// of release 0.1.0 can have such rows and still be at 0, so one row is written again.
+absl::Status LeaveSequenceZero(Kv& kv) {
+  absl::StatusOr<KvPage> first = kv.Scan("", std::nullopt, KvLimit{1, 1});
+  if (!first.ok() || first->rows.empty()) return first.status();
+  return kv.Write({KvPut{std::move(first->rows[0].key), std::move(first->rows[0].value)}});
 }
 
 // RocksDB blames its manifest for some corruption in the metadata of an SST file. Returns the file that fails in the same way.
@@ -356,7 +389,8 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   const absl::StatusOr<rocksdb::CompressionType> compression = CompressionOf(wanted.compression);
   if (!compression.ok()) return compression.status();
   rocksdb::Env* const env = wanted.env == nullptr ? rocksdb::Env::Default() : wanted.env;
-  const auto files = std::make_shared<KeptFiles>(env->GetFileSystem());
+  const auto files =
+      std::make_shared<KeptFiles>(LimitOpenFiles(env->GetFileSystem(), wanted.max_open_files));
   auto env_with_files = std::make_unique<EnvWithFiles>(env, files);
   rocksdb::Options options;
   options.env = env_with_files.get();
@@ -366,6 +400,8 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   options.paranoid_checks = true;
   // All files are opened, and their indexes read, up front: a scan can fail only on a data block.
   options.max_open_files = -1;
+  options.max_file_opening_threads = 4;
+  options.max_manifest_file_size = std::uint64_t{32} << 20;  // by default it grows to 1 GiB
   if (kIteratorsLoseErrors) options.statistics = std::make_shared<FailedBlockReads>();
   options.max_bgerror_resume_count = 0;  // a failed sync is never tried again
   options.avoid_unnecessary_blocking_io = true;
@@ -389,8 +425,12 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   if (const std::optional<std::string> corrupt = FindCorruptFile(options, path, status))
     return absl::DataLossError("rocksdb: open " + *corrupt);
   if (!status.ok()) return StatusOf(status, absl::StrCat("open ", path));
-  return std::unique_ptr<Kv>(
-      new RocksKv(std::move(env_with_files), std::unique_ptr<rocksdb::DB>(opened), path));
+  const bool is_at_zero = !wanted.read_only && opened->GetLatestSequenceNumber() == 0;
+  std::unique_ptr<Kv> kv(
+      new RocksKv(std::move(env_with_files), std::unique_ptr<rocksdb::DB>(opened), path, wanted));
+  if (absl::Status left = is_at_zero ? LeaveSequenceZero(*kv) : absl::OkStatus(); !left.ok())
+    return left;
+  return kv;
 }
 
 }  // namespace quorate

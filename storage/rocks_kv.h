@@ -1,4 +1,4 @@
-// storage/rocks_kv.h — the ordered map on RocksDB. The only file that knows it.
+// storage/rocks_kv.h — the ordered map on RocksDB.
 //
 // Model: one database, without a write-ahead log: a batch of many rows becomes a file of its own, others go through the
 //   memtable, and `Sync` flushes that, so that after a crash the map is as of some batch at or after it.
@@ -22,7 +22,10 @@ struct RocksOptions {
   std::size_t cache_bytes = std::size_t{32} << 20;  // for blocks that were read
   // none, lz4, zstd or snappy: of files that are written from now on; those that are there are read whatever theirs is.
   std::string compression = "none";
-  bool read_only = false;  // the folder stays as it is; every write is refused
+  bool read_only = false;           // the folder stays as it is; every write is refused
+  std::size_t max_open_files = 16;  // of the SST files; at least 1
+  std::size_t min_file_bytes = 0;   // a smaller batch goes through the memtable
+  bool reclaims_space = false;      // compacts after deletions (rocks_reclaimer.h)
   rocksdb::Env* env =
       nullptr;  // with other files than the system's, for tests; must outlive the map
 };

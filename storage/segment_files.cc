@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <charconv>
 #include <cstring>
@@ -22,6 +23,7 @@ namespace {
 constexpr std::string_view kPrefix = "segment-";
 // Written at once. The kernel caches a file in pieces as large as its writes, and each later sync goes over a whole one.
 constexpr std::size_t kZeros = 16 << 10;
+constexpr std::size_t kMaxOpenSegments = 8;
 
 absl::Status Failed(const std::string& path, std::string_view doing) {
   const int error = errno;
@@ -65,12 +67,39 @@ class Folder final : public SegmentFiles {
   std::string PathOf(std::uint32_t id) const { return absl::StrCat(path_, "/segment-", id); }
   absl::Status Make(const File& file, bool filled);
   absl::Status SyncFolder() const;
+  // -1, with errno set, if the file cannot be opened.
+  int DescriptorOf(std::uint32_t id, int extra_flags = 0);
+
+  struct OpenFile {
+    Descriptor descriptor;
+    std::uint64_t last_use = 0;
+    bool is_dirty = false;  // it stays open until its sync, which must see any write error
+  };
 
   const std::string path_;
   const Descriptor lock_;
   const int flags_;  // that files which are there are opened with
-  absl::btree_map<std::uint32_t, Descriptor> open_;
+  absl::btree_map<std::uint32_t, OpenFile> open_;
+  std::uint64_t uses_ = 0;
 };
+
+int Folder::DescriptorOf(std::uint32_t id, int extra_flags) {
+  if (const auto found = open_.find(id); found != open_.end()) {
+    found->second.last_use = ++uses_;
+    return found->second.descriptor.get();
+  }
+  if (open_.size() >= kMaxOpenSegments) {
+    const auto oldest =
+        std::min_element(open_.begin(), open_.end(), [](const auto& a, const auto& b) {
+          return std::pair(a.second.is_dirty, a.second.last_use) <
+                 std::pair(b.second.is_dirty, b.second.last_use);
+        });
+    if (!oldest->second.is_dirty) open_.erase(oldest);
+  }
+  const int fd = open(PathOf(id).c_str(), flags_ | extra_flags | O_CLOEXEC, 0600);
+  if (fd >= 0) open_.emplace(id, OpenFile{Descriptor(fd), ++uses_});
+  return fd;
+}
 
 absl::Status Folder::SyncFolder() const {
   const Descriptor folder(open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -89,11 +118,10 @@ absl::StatusOr<std::vector<SegmentFiles::File>> Folder::List() {
     const char* const end = name.data() + name.size();
     const auto read = std::from_chars(name.data() + kPrefix.size(), end, id);
     if (read.ec != std::errc() || read.ptr != end) continue;
-    Descriptor file(open(PathOf(id).c_str(), flags_ | O_CLOEXEC));
+    const int fd = DescriptorOf(id);
     struct stat status = {};
-    if (file.get() < 0 || fstat(file.get(), &status) != 0) return Failed(PathOf(id), "open");
+    if (fd < 0 || fstat(fd, &status) != 0) return Failed(PathOf(id), "open");
     found[id] = static_cast<std::uint64_t>(status.st_size);
-    open_[id] = std::move(file);
   }
   if (error) return absl::InternalError(absl::StrCat(path_, ": ", error.message()));
   // A process that was killed in `Create` may have left a file whose name is not durable yet.
@@ -114,10 +142,10 @@ absl::Status Folder::Create(const File& file, bool filled) {
 
 absl::Status Folder::Make(const File& file, bool filled) {
   const std::string path = PathOf(file.id);
-  Descriptor made(open(path.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (made.get() < 0) return Failed(path, "create");
-  open_[file.id] = std::move(made);
-  errno = posix_fallocate(open_[file.id].get(), 0, static_cast<off_t>(file.size));
+  open_.erase(file.id);
+  const int fd = DescriptorOf(file.id, O_CREAT | O_TRUNC);
+  if (fd < 0) return Failed(path, "create");
+  errno = posix_fallocate(fd, 0, static_cast<off_t>(file.size));
   if (errno != 0) return Failed(path, "allocate space");
   const std::string zeros(kZeros, '\0');
   for (std::uint64_t at = 0; filled && at < file.size; at += kZeros) {
@@ -125,7 +153,8 @@ absl::Status Folder::Make(const File& file, bool filled) {
     absl::Status status = Write(file.id, at, std::string_view(zeros).substr(0, size));
     if (!status.ok()) return status;
   }
-  if (fsync(open_[file.id].get()) != 0) return Failed(path, "sync");
+  if (fsync(fd) != 0) return Failed(path, "sync");
+  open_.at(file.id).is_dirty = false;
   return SyncFolder();
 }
 
@@ -136,9 +165,11 @@ absl::Status Folder::Remove(std::uint32_t id) {
 }
 
 absl::Status Folder::Write(std::uint32_t id, std::uint64_t at, std::string_view bytes) {
+  const int fd = DescriptorOf(id);
+  if (fd < 0) return Failed(PathOf(id), "open");
+  open_.at(id).is_dirty = true;
   while (!bytes.empty()) {
-    const ssize_t size =
-        pwrite(open_.at(id).get(), bytes.data(), bytes.size(), static_cast<off_t>(at));
+    const ssize_t size = pwrite(fd, bytes.data(), bytes.size(), static_cast<off_t>(at));
     if (size < 0 && errno == EINTR) continue;
     if (size <= 0) return Failed(PathOf(id), "write");
     bytes.remove_prefix(static_cast<std::size_t>(size));
@@ -148,10 +179,11 @@ absl::Status Folder::Write(std::uint32_t id, std::uint64_t at, std::string_view 
 }
 
 absl::StatusOr<std::string> Folder::Read(std::uint32_t id, std::uint64_t at, std::size_t size) {
+  const int fd = DescriptorOf(id);
+  if (fd < 0) return Failed(PathOf(id), "open");
   std::string bytes(size, '\0');
   for (std::size_t done = 0; done < size;) {
-    const ssize_t read =
-        pread(open_.at(id).get(), bytes.data() + done, size - done, static_cast<off_t>(at + done));
+    const ssize_t read = pread(fd, bytes.data() + done, size - done, static_cast<off_t>(at + done));
     if (read < 0 && errno == EINTR) continue;
     if (read < 0) return Failed(PathOf(id), "read");
     if (read == 0) return absl::DataLossError(absl::StrCat(PathOf(id), ": the file was truncated"));
@@ -161,7 +193,10 @@ absl::StatusOr<std::string> Folder::Read(std::uint32_t id, std::uint64_t at, std
 }
 
 absl::Status Folder::Sync(std::uint32_t id) {
-  return fdatasync(open_.at(id).get()) == 0 ? absl::OkStatus() : Failed(PathOf(id), "sync");
+  const int fd = DescriptorOf(id);
+  if (fd < 0 || fdatasync(fd) != 0) return Failed(PathOf(id), "sync");
+  open_.at(id).is_dirty = false;
+  return absl::OkStatus();
 }
 
 // Files of which none is changed: one that is written to is in memory from then on.

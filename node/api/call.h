@@ -18,6 +18,7 @@
 namespace quorate {
 
 class Authenticator;
+class BackupViews;
 struct Login;
 class CatchUp;
 
@@ -42,6 +43,8 @@ struct NodeContext {
   // For the event loop, which takes them.
   std::vector<Input> inputs = {};                     // for the engine; nothing waits for them
   std::optional<std::vector<NodeId>> partition = {};  // the members to disconnect from
+
+  BackupViews* backups = nullptr;  // nullptr: BACKUP.OPEN is refused
 
   const Replica& replica() const { return host.replica(); }
 };

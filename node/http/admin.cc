@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "node/authenticator.h"
+#include "node/descriptors.h"
 #include "node/http/json_call.h"
 #include "node/http/routes.h"
 #include "node/http/status_page.h"
@@ -20,7 +21,6 @@
 namespace quorate {
 namespace {
 
-constexpr unsigned kMostConnections = 128;
 // Requests that wait for the engine, which may take its time: others need room.
 constexpr std::ptrdiff_t kMostQuestions = 64;
 constexpr unsigned kIdleSeconds = 30;
@@ -298,7 +298,8 @@ absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, NodeContext& 
                                                    Fd listener) {
   std::unique_ptr<Admin> admin(new Admin(poller, node, std::move(metrics), std::move(listener)));
   std::vector<MHD_OptionItem> options = {
-      {MHD_OPTION_CONNECTION_LIMIT, kMostConnections, nullptr},
+      {MHD_OPTION_CONNECTION_LIMIT, static_cast<intptr_t>(BudgetDescriptors().admin_connections),
+       nullptr},
       {MHD_OPTION_CONNECTION_TIMEOUT, kIdleSeconds, nullptr},
       {MHD_OPTION_CONNECTION_MEMORY_LIMIT, kConnectionBytes, nullptr},
       {MHD_OPTION_NOTIFY_COMPLETED, reinterpret_cast<intptr_t>(AdminCalls::End), admin.get()},
@@ -348,7 +349,7 @@ void Admin::OnReady(Readiness /*ready*/) {
 void Admin::Welcome(Fd connection) {
   const MHD_DaemonInfo* const taken =
       MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_CURRENT_CONNECTIONS);
-  if (taken->num_connections >= kMostConnections && !silent_.empty()) {
+  if (taken->num_connections >= BudgetDescriptors().admin_connections && !silent_.empty()) {
     HangUp(silent_.front());
     MHD_run(daemon_);
   }

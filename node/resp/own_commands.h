@@ -51,6 +51,11 @@ void RunSpaceMode(Session& call, Words words);
 void RunSpaceQuota(Session& call, Words words);
 void RunSpaceConflicts(Session& call, Words words);
 
+// ---- backup_commands.cc
+void RunBackupOpen(Session& call, Words words);
+void RunBackupRead(Session& call, Words words);
+OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft);
+
 // ---- kv_commands.cc
 void RunKvGet(Session& call, Words words);
 void RunKvPut(Session& call, Words words);

@@ -5,6 +5,7 @@
 
 #include "node/api/errors.h"
 #include "node/authenticator.h"
+#include "node/backup_views.h"
 #include "node/resp/table.h"
 
 namespace quorate {
@@ -34,6 +35,7 @@ Session::Session(NodeContext& node, Sessions& sessions, std::string address, std
 Session::~Session() {
   sessions_.open.erase(id_);
   node().service.Close(id_);
+  if (node().backups != nullptr) node().backups->Close(id_);
 }
 
 bool Session::is_login_pending() const {

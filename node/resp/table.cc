@@ -27,6 +27,15 @@ constexpr CommandInfo kCommands[] = {
      "Authenticates the connection. A user name of the form user@namespace also selects that "
      "namespace.",
      RunAuth},
+    {"backup.load", 2, kAdmin, kNoKeys, "page",
+     "Writes the keys of a page from BACKUP.READ to the namespace. Used by `quorate restore`.",
+     nullptr, TranslateBackupLoad},
+    {"backup.open", 1, kAdmin, kNoKeys, "",
+     "Opens a point-in-time view of the namespace for BACKUP.READ, and returns its mode, size and "
+     "quota. Used by `quorate backup`.",
+     RunBackupOpen},
+    {"backup.read", 1, kAdmin, kNoKeys, "",
+     "Returns the next page of the connection's view, or null at its end.", RunBackupRead},
     {"client", -2, kOpen, kNoKeys,
      "ID | GETNAME | SETNAME name | SETINFO attribute value | REDIRECT ON|OFF | INFO | LIST [ID "
      "n…] | KILL filter value…",

@@ -1,6 +1,7 @@
 // Damaged SST files: a scan or a compaction either sees every row or fails with the name of the file.
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
+#include <rocksdb/sst_file_writer.h>
 #include <rocksdb/table.h>
 
 #include <chrono>
@@ -218,6 +219,49 @@ TEST_F(RocksDamage, AFailedBackgroundCompactionStopsWritesAndNamesTheFile) {
   }
   FlipBit(file, 20);
   EXPECT_EQ(OpenAndScan(1000).value(), rows());
+}
+
+TEST_F(RocksDamage, ScansWorkWithFewerDescriptorsThanFiles) {
+  Create(RangeDeletions::kSome);
+  const auto descriptors = [] {
+    return std::distance(std::filesystem::directory_iterator("/proc/self/fd"), {});
+  };
+  const auto before = descriptors();
+  const std::unique_ptr<Kv> kv =
+      OpenRocksKv(path(), {.cache_bytes = 0, .read_only = true, .max_open_files = 1}).value();
+  EXPECT_EQ(ScanAll(*kv, 7).value(), rows());
+  EXPECT_LE(descriptors(), before + 1);
+  // A file that cannot be reopened is an error, not an empty file.
+  for (const int file : {1, 2})
+    std::filesystem::remove(files()[static_cast<std::size_t>(file)].path);
+  EXPECT_FALSE(ScanAll(*kv, 1000).ok());
+}
+
+// RocksDB 7.8 drops the rows with sequence number 0 if a snapshot has that number.
+TEST_F(RocksDamage, ACompactionUnderASnapshotKeepsTheRowsOfTheFirstFile) {
+  KvBatch batch;
+  rocksdb::SstFileWriter file({}, rocksdb::Options());
+  ASSERT_TRUE(file.Open(path() + ".sst").ok());
+  for (int row = 0; row < kRows; ++row) {
+    batch.push_back(KvPut{KeyOf(row), "v"});
+    ASSERT_TRUE(file.Put(KeyOf(row), "v").ok());
+  }
+  ASSERT_TRUE(file.Finish().ok());
+  for (const bool is_of_old_release : {false, true}) {
+    std::filesystem::remove_all(path());
+    if (is_of_old_release) {
+      ASSERT_TRUE(OpenDirectly()->IngestExternalFile({path() + ".sst"}, {}).ok());
+    }
+    ASSERT_TRUE(OpenRocksKv(path()).value()->Write(is_of_old_release ? KvBatch() : batch).ok());
+    {
+      const std::unique_ptr<rocksdb::DB> db = OpenDirectly();
+      const rocksdb::ManagedSnapshot snapshot(db.get());
+      rocksdb::CompactRangeOptions options;
+      options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+      ASSERT_TRUE(db->CompactRange(options, nullptr, nullptr).ok());
+    }
+    EXPECT_EQ(OpenAndScan(1000).value().size(), batch.size()) << is_of_old_release;
+  }
 }
 
 }  // namespace

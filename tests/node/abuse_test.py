@@ -163,7 +163,7 @@ class AbuseTest(unittest.TestCase):
         common.wait_until(lambda: 'name=left' not in common.ask(f'127.0.0.1:{PORT}', 'CLIENT', 'LIST'), 'he is gone')
 
     def test_ten_thousand_idle_connections_cost_little(self):
-        if resource.getrlimit(resource.RLIMIT_NOFILE)[0] < IDLE + 100:
+        if resource.getrlimit(resource.RLIMIT_NOFILE)[0] < IDLE * 8 // 7 + 400:  # the node reserves an eighth, and 272
             self.skipTest('too few descriptors')
         before = self.memory()
         idle = [self.connect() for _ in range(IDLE - 1)]

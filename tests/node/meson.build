@@ -1,4 +1,4 @@
-node_tests = ['admin_test', 'commands_test', 'journal_test', 'map_flusher_test', 'request_path_test', 'settings_test', 'users_test']
+node_tests = ['admin_test', 'commands_test', 'gap_cache_test', 'journal_test', 'map_flusher_test', 'request_path_test', 'settings_test', 'users_test']
 
 sources = []
 foreach name : node_tests
@@ -45,10 +45,12 @@ shell_tests = {
 }
 python_tests = {
   'abuse_test': [quorate],
+  'backup_test': [quorate, quorate_node],
   'certificates_test': [quorate, quorate_node],
   'clocks_and_settings_test': [quorate_node, mock_clock],
   'damage_test': [quorate_node],
   'deployment_test': [quorate, quorate_node],
+  'descriptors_test': [quorate_node],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
   'fixtures_test': [quorate_node, quorate_sim],
   'health_test': [quorate, quorate_node],
@@ -57,6 +59,7 @@ python_tests = {
   'network_test': [quorate, quorate_node, quorate_sim],
   'passwords_test': [quorate, quorate_node],
   'pipeline_test': [quorate_node],
+  'reclaim_test': [quorate_node],
   'refusals_test': [quorate, quorate_node],
   'repair_test': [quorate, quorate_node],
   'rolling_test': [quorate],
@@ -117,6 +120,25 @@ foreach name, programs : operations_tests
     kwargs: real_nodes + {'suite': 'operations', 'is_parallel': false},
   )
 endforeach
+
+# Much data: these belong to the same part of the full tier.
+test(
+  'long_log_test',
+  isolated,
+  args: [py.full_path(), files('descriptors_test.py'), quorate_node, '-k', 'long_log'],
+  env: {'LARGE_DATA': '1'},
+  suite: 'operations',
+  is_parallel: false,
+  timeout: 400,
+)
+test(
+  'large_backup_test',
+  isolated,
+  args: [py.full_path(), files('backup_test.py'), quorate, quorate_node, '10000000', '-k', 'under_load'],
+  suite: 'operations',
+  is_parallel: false,
+  timeout: 3600,
+)
 
 # Needs root, and first builds the programs with -O2: it belongs to the full tier.
 test('package_test', files('package_test.sh'), args: [files('../../tools/dev')], suite: 'package', is_parallel: false, timeout: 3600)

@@ -88,6 +88,17 @@ constexpr Topic kTopics[] = {
      "NODE is a node ID and HOST:PORT a peer address. Initialize a new node with\n"
      "`quorate-node join` and start it before adding it; see docs/operate/members.md.",
      "members\nmembers replace 2 4 10.0.0.4:7101 --lost --watch"},
+    {"backup", "[--verify] FILE", "back up a running cluster to a file, or verify the file",
+     "Each namespace is copied as of one moment, with its mode, quota and expiry times. FILE is\n"
+     "created or replaced only when the backup is complete. Needs the admin grant.\n"
+     "  --verify   check all checksums of FILE and list its contents; contacts no cluster\n"
+     "  --ns NAME  back up only this namespace",
+     "backup monday.backup\nbackup --verify monday.backup"},
+    {"restore", "FILE", "restore a backup to a new, running cluster of any size",
+     "Verifies FILE first. Its namespaces must be absent or empty in the cluster. After an error\n"
+     "or Ctrl-C, what was restored is removed again. Needs the admin grant.\n"
+     "  --ns NAME  restore only this namespace",
+     "restore monday.backup --at 10.0.0.5:7001"},
     {"bench", "[set|get|incr|…]", "measure throughput and latency",
      "Further workloads: append, getex, set-xx, and multi (INCR and EXPIRE in one transaction).\n"
      "get, getex and set-xx use the keys that set writes.\n"

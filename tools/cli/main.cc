@@ -31,6 +31,8 @@ int Run(const std::string& verb, Args args, Form form) {
   if (verb == "verify") return RunVerify(std::move(args), form);
   if (verb == "ns") return RunSpaces(std::move(args), form);
   if (verb == "members") return RunMembers(std::move(args), form);
+  if (verb == "backup") return RunBackup(std::move(args), form);
+  if (verb == "restore") return RunRestore(std::move(args), form);
   if (verb == "bench") return RunBenchmark(std::move(args), form);
   if (verb == "status") return RunStatus(std::move(args), form);
   if (verb == "health") return RunHealth(std::move(args), form);

@@ -11,6 +11,8 @@ int RunDev(Args args, Form form);      // a local cluster
 int RunVerify(Args args, Form form);   // a local cluster under faults
 int RunSpaces(Args args, Form form);   // ns
 int RunMembers(Args args, Form form);  // members
+int RunBackup(Args args, Form form);
+int RunRestore(Args args, Form form);
 int RunBenchmark(Args args, Form form);
 int RunStatus(Args args, Form form);
 int RunHealth(Args args, Form form);

@@ -1,0 +1,309 @@
+#include "storage/rocks_reclaimer.h"
+
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+#include <rocksdb/metadata.h>
+
+#include <algorithm>
+#include <atomic>
+#include <future>
+#include <limits>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "storage/keys.h"
+
+namespace quorate {
+namespace {
+
+using Garbage = Reclaimer::Garbage;
+using SstFiles = std::vector<rocksdb::LiveFileMetaData>;
+
+constexpr std::size_t kSamples = 16;  // of the deletes, and of the puts, of one table in a batch
+// Scans step over each tombstone, so it counts for more than its size.
+constexpr std::int64_t kTombstoneWeight = 128;
+constexpr std::uint64_t kMinGarbage = std::uint64_t{256} << 10;
+// A compaction is profitable if it reads at most so many times the bytes that it frees.
+constexpr std::uint64_t kMaxReadRatio = 4;
+// A range that is mostly garbage is compacted even if it shares its files with far more live data: from the first size
+// with low priority, and from the second at once.
+constexpr std::uint64_t kMinDenseGarbage = std::uint64_t{4} << 20;
+constexpr std::uint64_t kLargeDenseGarbage = std::uint64_t{64} << 20;
+constexpr int kLowPriorityPause = 10;  // times the duration of the last compaction
+constexpr std::size_t kMaxRanges = 4096;
+constexpr std::uint64_t kMinFreeBytes = std::uint64_t{64} << 20;  // are left for the log
+constexpr std::chrono::milliseconds kFreeSpacePoll(10);
+constexpr std::chrono::milliseconds kRecheck(250);
+constexpr std::chrono::seconds kRetry(10);
+
+// The key prefix of a row's table. Empty: the key is not a row's.
+std::string TablePrefixOf(std::string_view key) {
+  const std::optional<MapSpace> space = ParseMapSpace(key);
+  return std::string(key.substr(0, space ? SpacePrefix(*space).size() + 1 : 0));
+}
+
+// Every write deletes an old reply from the session tables, which are small and rarely scanned.
+bool IsWatched(std::string_view table_prefix) {
+  if (table_prefix.empty()) return false;
+  const auto table = static_cast<Table>(table_prefix.back());
+  return table != Table::kMeta && table != Table::kSession && table != Table::kSessionReply;
+}
+
+std::uint64_t StoredBytes(rocksdb::DB& db, const std::string& from, const std::string& to) {
+  const rocksdb::Range range(from, to);
+  std::uint64_t bytes = 0;
+  return from < to && db.GetApproximateSizes(&range, 1, &bytes).ok() ? bytes : 0;
+}
+
+std::uint64_t OverlappingBytes(const SstFiles& files, const Garbage& garbage) {
+  std::uint64_t bytes = 0;
+  for (const rocksdb::LiveFileMetaData& file : files) {
+    if (file.smallestkey < garbage.to && file.largestkey >= garbage.from) bytes += file.size;
+  }
+  return bytes;
+}
+
+rocksdb::ReadOptions Uncached() {
+  rocksdb::ReadOptions options;
+  options.fill_cache = false;
+  return options;
+}
+
+// The first live key in the range; `to` if there is none, and nullopt after an error.
+std::optional<std::string> FirstLiveKey(rocksdb::DB& db, const std::string& from,
+                                        const std::string& to) {
+  rocksdb::ReadOptions options = Uncached();
+  const rocksdb::Slice end(to);
+  options.iterate_upper_bound = &end;
+  const std::unique_ptr<rocksdb::Iterator> row(db.NewIterator(options));
+  row->Seek(from);
+  if (row->Valid()) return row->key().ToString();
+  return row->status().ok() ? std::optional(to) : std::nullopt;
+}
+
+struct RowChange {
+  const std::string* key;
+  std::size_t value_bytes;
+};
+struct TableChanges {
+  std::vector<RowChange> puts;
+  std::vector<RowChange> deletes;
+};
+
+// By how much the stored values shrink, plus `weight` for each change.
+Garbage EstimateGarbage(rocksdb::DB& db, const std::vector<RowChange>& changes,
+                        std::int64_t weight) {
+  if (changes.empty()) return {};
+  const std::size_t samples = std::min(changes.size(), kSamples);
+  std::int64_t sum = 0;
+  for (std::size_t i = 0; i < samples; ++i) {
+    const RowChange& change = changes[i * changes.size() / samples];
+    rocksdb::PinnableSlice old;
+    if (db.Get(Uncached(), db.DefaultColumnFamily(), *change.key, &old).ok())
+      sum += static_cast<std::int64_t>(old.size()) - static_cast<std::int64_t>(change.value_bytes);
+  }
+  const std::int64_t mean = sum / static_cast<std::int64_t>(samples) + weight;
+  if (mean <= 0) return {};
+  return {*changes.front().key, *changes.back().key + '\0',
+          static_cast<std::uint64_t>(mean) * changes.size()};
+}
+
+std::uint64_t OldestSnapshot(rocksdb::DB& db) {
+  std::uint64_t count = 0;
+  std::uint64_t sequence = std::numeric_limits<std::uint64_t>::max();
+  if (db.GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &count) && count > 0)
+    db.GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &sequence);
+  return sequence;
+}
+
+std::uint64_t FreeDiskBytes(rocksdb::DB& db) {
+  std::uint64_t bytes = 0;
+  return db.GetEnv()->GetFreeSpace(db.GetName(), &bytes).ok() ? bytes : kMinFreeBytes;
+}
+
+// RocksDB keeps a tombstone while a deeper file spans its key, but a manual compaction skips a level that has no key in
+// the range. The range is therefore extended to the last key of each file that surrounds it.
+std::string LastKeyToCompact(rocksdb::DB& db, const Garbage& garbage) {
+  SstFiles files;
+  db.GetLiveFilesMetaData(&files);
+  std::string last = garbage.to;
+  for (const rocksdb::LiveFileMetaData& file : files) {
+    if (file.level > 1 && file.smallestkey < garbage.from && file.largestkey > garbage.to)
+      last = std::max(last, file.largestkey);
+  }
+  return last;
+}
+
+}  // namespace
+
+void Reclaimer::Garbage::Add(const Garbage& other) {
+  if (other.bytes == 0) return;
+  if (bytes == 0 || other.from < from) from = other.from;
+  if (bytes == 0 || other.to > to) to = other.to;
+  bytes += other.bytes;
+  sequence = std::max(sequence, other.sequence);
+}
+
+Reclaimer::Reclaimer(rocksdb::DB& db) : db_(db), thread_([this] { Run(); }) {}
+
+Reclaimer::~Reclaimer() {
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    is_stopping_ = true;
+  }
+  wakeup_.notify_one();
+  db_.DisableManualCompaction();
+  thread_.join();
+}
+
+// ---- the writer's thread --------------------------------------------------------------------------------
+
+void Reclaimer::BeforeWrite(const KvBatch& batch) {
+  std::map<std::string, TableChanges> tables;
+  auto current = tables.end();
+  const auto table_of = [&](std::string_view key) -> TableChanges& {
+    if (current == tables.end() || current->first.empty() || !key.starts_with(current->first))
+      current = tables.try_emplace(TablePrefixOf(key)).first;
+    return current->second;
+  };
+  for (const KvChange& change : batch) {
+    if (const auto* const put = std::get_if<KvPut>(&change)) {
+      table_of(put->key).puts.push_back({&put->key, put->value.size()});
+    } else if (const auto* const erase = std::get_if<KvDelete>(&change)) {
+      table_of(erase->key).deletes.push_back({&erase->key, 0});
+    } else {
+      const auto& range = std::get<KvDeleteRange>(change);
+      // At least 1: its rows may still be in the memtable, and are then measured after the sync.
+      written_[range.from].Add({range.from, range.to, 1 + StoredBytes(db_, range.from, range.to)});
+    }
+  }
+  for (const auto& [prefix, changes] : tables) {
+    if (!IsWatched(prefix)) continue;
+    written_[prefix].Add(EstimateGarbage(db_, changes.deletes, kTombstoneWeight));
+    written_[prefix].Add(EstimateGarbage(db_, changes.puts, 0));
+  }
+}
+
+void Reclaimer::AfterSync() {
+  const std::uint64_t sequence = db_.GetLatestSequenceNumber();
+  const std::lock_guard<std::mutex> lock(mutex_);
+  for (auto& [prefix, garbage] : std::exchange(written_, {})) {
+    garbage.sequence = sequence;
+    if (garbage.bytes > 0) synced_[prefix].Add(garbage);
+  }
+  if (!synced_.empty()) wakeup_.notify_one();
+}
+
+// ---- the reclaimer's thread -----------------------------------------------------------------------------
+
+void Reclaimer::Run() {
+  Survey();
+  for (;;) {
+    const bool has_more = CompactNext();
+    std::unique_lock<std::mutex> lock(mutex_);
+    const auto is_woken = [this] { return is_stopping_ || !synced_.empty(); };
+    if (has_more) {
+      wakeup_.wait_for(lock, kRecheck, is_woken);
+    } else {
+      wakeup_.wait(lock, is_woken);
+    }
+    if (is_stopping_) return;
+    const GarbageByTable added = std::exchange(synced_, {});
+    lock.unlock();
+    Absorb(added);
+  }
+}
+
+// Whatever is stored between the end of one table and the first live row of the next is garbage.
+void Reclaimer::Survey() {
+  std::string from(1, static_cast<char>(MapTag::kRow));
+  const std::string end = AfterPrefix(from);
+  for (;;) {
+    const std::optional<std::string> first = FirstLiveKey(db_, from, end);
+    if (!first) return;
+    if (const std::uint64_t bytes = StoredBytes(db_, from, *first); bytes > 0)
+      known_[from] = {from, *first, bytes};
+    const std::string table = TablePrefixOf(*first);
+    if (table.empty()) return;
+    from = AfterPrefix(table);
+  }
+}
+
+void Reclaimer::Absorb(const GarbageByTable& added) {
+  for (const auto& [prefix, more] : added) {
+    Garbage& garbage = known_[prefix];
+    garbage.Add(more);
+    // A sample can miss a few large rows, but the size of an empty range is known.
+    const std::string first = FirstLiveKey(db_, garbage.from, garbage.to).value_or(garbage.from);
+    garbage.bytes = std::max(garbage.bytes, StoredBytes(db_, garbage.from, first));
+  }
+  if (known_.size() <= kMaxRanges) return;
+  Garbage all;
+  for (const auto& [prefix, garbage] : known_) all.Add(garbage);
+  known_ = {{"", all}};
+}
+
+bool Reclaimer::CompactNext() {
+  if (Clock::now() < retry_at_) return true;
+  std::vector<Garbage> candidates;
+  Garbage all;  // many small ranges may be profitable together
+  for (const auto& [prefix, garbage] : known_) {
+    all.Add(garbage);
+    if (garbage.bytes >= kMinGarbage) candidates.push_back(garbage);
+  }
+  if (all.bytes < kMinGarbage) return false;
+  candidates.push_back(all);
+  std::sort(candidates.begin(), candidates.end(),
+            [](const Garbage& a, const Garbage& b) { return a.bytes > b.bytes; });
+
+  SstFiles files;
+  db_.GetLiveFilesMetaData(&files);
+  bool is_deferred = false;
+  for (const Garbage& garbage : candidates) {
+    const bool is_profitable = garbage.bytes * kMaxReadRatio >= OverlappingBytes(files, garbage);
+    const bool is_dense = garbage.bytes >= kMinDenseGarbage &&
+                          garbage.bytes * 2 >= StoredBytes(db_, garbage.from, garbage.to);
+    if (!is_profitable && !is_dense) continue;
+    is_deferred = true;
+    const bool is_urgent = is_profitable || garbage.bytes >= kLargeDenseGarbage;
+    if (garbage.sequence > OldestSnapshot(db_) || (!is_urgent && Clock::now() < low_priority_at_))
+      continue;
+    Compact(garbage);
+    return true;
+  }
+  return is_deferred;
+}
+
+void Reclaimer::Compact(const Garbage& garbage) {
+  const Clock::time_point start = Clock::now();
+  const std::string last = LastKeyToCompact(db_, garbage);
+  const rocksdb::Slice begin(garbage.from);
+  const rocksdb::Slice end(last);
+  std::atomic<bool> canceled = false;
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  options.canceled = &canceled;
+  // The live rows are written before the old files are deleted. On a full disk it still runs if few rows are left.
+  const std::uint64_t min_free = std::min(kMinFreeBytes, FreeDiskBytes(db_) / 2);
+  std::future<rocksdb::Status> result =
+      std::async(std::launch::async, [&] { return db_.CompactRange(options, &begin, &end); });
+  while (result.wait_for(kFreeSpacePoll) != std::future_status::ready) {
+    if (FreeDiskBytes(db_) < min_free) canceled = true;
+  }
+  const Clock::time_point now = Clock::now();
+  low_priority_at_ = now + kLowPriorityPause * (now - start);
+  if (!result.get().ok()) {
+    retry_at_ = std::max(now + kRetry, low_priority_at_);
+    return;
+  }
+  const std::uint64_t oldest_snapshot = OldestSnapshot(db_);
+  std::erase_if(known_, [&](const auto& known) {
+    return known.second.from >= garbage.from && known.second.to <= garbage.to &&
+           known.second.sequence <= oldest_snapshot;
+  });
+}
+
+}  // namespace quorate

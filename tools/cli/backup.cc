@@ -1,0 +1,145 @@
+// quorate backup: copies each namespace from a point-in-time view on one node to a file, or verifies such a file.
+#include "tools/cli/backup.h"
+
+#include <cstdio>
+#include <ctime>
+#include <nlohmann/json.hpp>
+
+#include "absl/strings/str_cat.h"
+#include "tools/cli/interrupt.h"
+#include "tools/cli/verbs.h"
+
+namespace quorate::cli {
+namespace {
+
+std::string UtcText(std::uint64_t unix_ms) {
+  const auto seconds = static_cast<std::time_t>(unix_ms / 1000);
+  std::tm time = {};
+  gmtime_r(&seconds, &time);
+  char text[64];
+  return {text, std::strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &time)};
+}
+
+// false: the namespace does not exist.
+bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupWriter& file) {
+  const RespReply info = client.Try({"NS.INFO", name});
+  if (IsError(info, "NONAMESPACE")) return false;
+  if (info.is_error()) throw Failure(kRefused, absl::StrCat("namespace ", name, ": ", info.text));
+  if (!client.Use(name)) return false;
+  // A node that has not applied the end of a switch to strong yet would make only a quorum read.
+  const RespReply view = client.Try({"BACKUP.OPEN"}, [&info](const RespReply& opened) {
+    return NumberOf(opened, "id") != NumberOf(info, "id") ||
+           NumberOf(opened, "epoch") >= NumberOf(info, "epoch");
+  });
+  if (IsError(view, "NONAMESPACE")) return false;
+  if (view.is_error()) throw Failure(kRefused, absl::StrCat("namespace ", name, ": ", view.text));
+  file.AddNamespace({name, NumberOf(view, "id"), FieldOf(view, "mode").text,
+                     NumberOf(view, "quota_keys"), NumberOf(view, "quota_bytes")});
+  BackupProgress progress("backing up");
+  for (;;) {
+    const RespReply page = client.AskOnce({"BACKUP.READ"});
+    if (page.kind == RespReply::Kind::kNull) break;
+    file.AddPage(page.text);
+    progress.Update(file.summary().namespaces.back(), NumberOf(view, "keys"));
+  }
+  progress.Finish(file.summary().namespaces.back());
+  return true;
+}
+
+BackupSummary BackUp(const Asking& asking, const std::string& path) {
+  HearInterrupts();
+  BackupWriter file(path);
+  const auto now = std::chrono::system_clock::now().time_since_epoch();
+  file.Start(static_cast<std::uint64_t>(now / std::chrono::milliseconds(1)));
+  RetryingClient client(asking);
+  if (asking.space.empty()) {
+    // One that is dropped in the meantime is left out.
+    for (const std::string& name : ListNamespaces(client)) BackUpNamespace(client, name, file);
+  } else if (!BackUpNamespace(client, asking.space, file)) {
+    throw Failure(kRefused, "namespace " + Printable(asking.space) + " does not exist");
+  }
+  file.Commit();
+  return file.summary();
+}
+
+}  // namespace
+
+void BackupProgress::Update(const BackupNamespace& space, std::uint64_t total_keys) {
+  if (std::chrono::steady_clock::now() - printed_ >= std::chrono::seconds(1))
+    Print(space, total_keys);
+}
+
+void BackupProgress::Print(const BackupNamespace& space, std::uint64_t total_keys) {
+  printed_ = std::chrono::steady_clock::now();
+  const std::string line = absl::StrCat(action_, " ", Printable(space.name), ": ", space.keys,
+                                        total_keys == 0 ? "" : absl::StrCat(" of ", total_keys),
+                                        " keys, ", space.bytes >> 20, " MiB\n");
+  std::fputs(line.c_str(), stderr);
+}
+
+std::vector<std::string> ListNamespaces(RetryingClient& client) {
+  // NS.LIST is answered from the node's own catalogue. This command changes nothing, because `default` always exists, but
+  // its reply waits until that catalogue is current. A cluster whose disks are full cannot log it, and is still backed up.
+  const RespReply barrier = client.Try({"NS.CREATE", "default", "strong"});
+  if (barrier.is_error() && !IsError(barrier, "ERR it is there already") &&
+      !IsError(barrier, "NOSPACE"))
+    throw Failure(kRefused, barrier.text);
+  std::vector<std::string> names;
+  const RespReply list = client.Ask({"NS.LIST"});
+  names.reserve(list.parts.size());
+  for (const RespReply& space : list.parts) names.push_back(FieldOf(space, "name").text);
+  return names;
+}
+
+BackupSummary VerifyBackup(BackupReader& file) {
+  BackupProgress progress("verifying");
+  file.Rewind();
+  while (file.NextNamespace()) {
+    while (file.NextRows()) progress.Update(file.summary().namespaces.back(), 0);
+  }
+  return file.summary();
+}
+
+void PrintBackup(const std::string& path, const BackupSummary& summary, const char* outcome,
+                 Form form) {
+  nlohmann::ordered_json spaces = nlohmann::ordered_json::array();
+  std::vector<std::vector<std::string>> rows = {{"namespace", "id", "mode", "keys", "bytes"}};
+  for (const BackupNamespace& space : summary.namespaces) {
+    spaces.push_back({{"name", Printable(space.name)},
+                      {"id", space.id},
+                      {"mode", space.mode},
+                      {"keys", space.keys},
+                      {"bytes", space.bytes},
+                      {"quota_keys", space.quota_keys},
+                      {"quota_bytes", space.quota_bytes}});
+    rows.push_back({Printable(space.name), std::to_string(space.id), space.mode,
+                    std::to_string(space.keys), std::to_string(space.bytes)});
+  }
+  const std::string started = UtcText(summary.started_ms);
+  if (form == Form::kJson) {
+    return PrintJson({{"file", Printable(path)},
+                      {"started", started},
+                      {"keys", summary.keys()},
+                      {"namespaces", spaces}});
+  }
+  const std::string text = absl::StrCat(Table(rows), Printable(path), " ", outcome, ": ",
+                                        summary.keys(), " keys, backed up at ", started, "\n");
+  std::fputs(text.c_str(), stdout);
+}
+
+int RunBackup(Args args, Form form) {
+  const bool verifies = args.Has("--verify");
+  const Asking asking = TakeAsking(args);
+  const std::string path = args.Word("the name of the backup file");
+  args.End();
+  if (path.empty() || path == "-") throw Usage("expected the name of the backup file");
+  if (verifies) {
+    BackupReader file(path);
+    PrintBackup(path, VerifyBackup(file), "is intact", form);
+  } else {
+    PrintBackup(path, BackUp(asking, path), "is written", form);
+  }
+  return kDone;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,231 @@
+#include "tools/cli/backup_file.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "engine/options.h"
+#include "tools/cli/failure.h"
+
+namespace quorate::cli {
+namespace {
+
+// Stored: do not renumber.
+constexpr std::string_view kBackupMagic = "QUORATEB";
+constexpr std::uint32_t kBackupFormat = 1;
+constexpr std::uint8_t kNamespaceRecord = 1;
+constexpr std::uint8_t kRowsRecord = 2;
+constexpr std::uint8_t kEndRecord = 3;
+constexpr std::size_t kMaxRecordBytes = 2 * kMostValueBytes;
+
+std::string DirectoryOf(const std::string& path) {
+  const std::filesystem::path parent = std::filesystem::path(path).parent_path();
+  return parent.empty() ? "." : parent.string();
+}
+
+std::string EncodeTotals(const BackupSummary& summary) {
+  std::string totals;
+  Encoder out(totals);
+  out.U64(summary.namespaces.size());
+  out.U64(summary.keys());
+  return totals;
+}
+
+}  // namespace
+
+void BackupNamespace::Count(const std::vector<BackupRow>& rows) {
+  keys += rows.size();
+  for (const BackupRow& row : rows) bytes += row.key.size() + row.value.size();
+}
+
+std::uint64_t BackupSummary::keys() const {
+  std::uint64_t sum = 0;
+  for (const BackupNamespace& space : namespaces) sum += space.keys;
+  return sum;
+}
+
+// ---- writing --------------------------------------------------------------------------------------------
+
+BackupWriter::BackupWriter(std::string path)
+    : path_(std::move(path)),
+      directory_(DirectoryOf(path_)),
+      partial_path_(absl::StrCat(path_, ".partial-", getpid())) {
+  std::error_code ignored;
+  const std::filesystem::file_status there = std::filesystem::symlink_status(path_, ignored);
+  if (std::filesystem::exists(there) && !std::filesystem::is_regular_file(there))
+    throw Failure(kNoOutput, path_ + ": cannot write the backup: it is not a regular file");
+  if (access("/proc/self/fd", F_OK) == 0)
+    file_ = Fd(open(directory_.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
+  if (file_.is_open()) return;
+  // Some file systems have no unnamed files.
+  file_ = Fd(open(partial_path_.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600));
+  if (!file_.is_open()) Fail();
+  has_partial_path_ = true;
+}
+
+BackupWriter::~BackupWriter() {
+  if (has_partial_path_) unlink(partial_path_.c_str());
+}
+
+void BackupWriter::Fail() const {
+  throw Failure(kNoOutput,
+                absl::StrCat(path_, ": cannot write the backup: ", std::strerror(errno)));
+}
+
+// Appends the checksum.
+void BackupWriter::Write(std::string bytes) {
+  checksum_ = Crc32c(bytes, checksum_);
+  Encoder(bytes).U32(checksum_);
+  for (std::string_view rest = bytes; !rest.empty();) {
+    const ssize_t written = write(file_.get(), rest.data(), rest.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written <= 0) Fail();
+    rest.remove_prefix(static_cast<std::size_t>(written));
+  }
+}
+
+void BackupWriter::WriteRecord(std::uint8_t type, std::string_view payload) {
+  std::string record;
+  Encoder out(record);
+  out.U8(type);
+  out.U32(static_cast<std::uint32_t>(payload.size()));
+  out.Raw(payload);
+  Write(std::move(record));
+}
+
+void BackupWriter::Start(std::uint64_t started_ms) {
+  summary_.started_ms = started_ms;
+  std::string header(kBackupMagic);
+  Encoder out(header);
+  out.U32(kBackupFormat);
+  out.U64(started_ms);
+  Write(std::move(header));
+}
+
+void BackupWriter::AddNamespace(const BackupNamespace& space) {
+  summary_.namespaces.push_back(space);
+  std::string payload;
+  Encoder out(payload);
+  out.Bytes(space.name);
+  out.U64(space.id);
+  out.Bytes(space.mode);
+  out.U64(space.quota_keys);
+  out.U64(space.quota_bytes);
+  WriteRecord(kNamespaceRecord, payload);
+}
+
+void BackupWriter::AddPage(std::string_view page) {
+  const std::optional<std::vector<BackupRow>> rows = DecodeBackupRows(page);
+  if (!rows || page.size() > kMaxRecordBytes)
+    throw Failure(kRefused, "the node has sent a malformed page");
+  summary_.namespaces.back().Count(*rows);
+  if (!rows->empty()) WriteRecord(kRowsRecord, page);
+}
+
+void BackupWriter::Commit() {
+  WriteRecord(kEndRecord, EncodeTotals(summary_));
+  if (fsync(file_.get()) != 0) Fail();
+  if (!has_partial_path_) {
+    // A link cannot replace a file, but a rename can.
+    const std::string unnamed = absl::StrCat("/proc/self/fd/", file_.get());
+    if (linkat(AT_FDCWD, unnamed.c_str(), AT_FDCWD, partial_path_.c_str(), AT_SYMLINK_FOLLOW) != 0)
+      Fail();
+    has_partial_path_ = true;
+  }
+  if (std::rename(partial_path_.c_str(), path_.c_str()) != 0) Fail();
+  has_partial_path_ = false;
+  const Fd directory(open(directory_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (directory.is_open() && fsync(directory.get()) != 0 && errno != EINVAL) Fail();
+}
+
+// ---- reading --------------------------------------------------------------------------------------------
+
+BackupReader::BackupReader(std::string path)
+    : path_(std::move(path)), file_(std::fopen(path_.c_str(), "rbe"), std::fclose) {
+  if (file_ == nullptr) Fail(std::strerror(errno));
+}
+
+void BackupReader::Fail(const std::string& why) const {
+  throw Failure(kRefused, absl::StrCat(path_, ": ", why));
+}
+
+std::string BackupReader::Read(std::size_t size) {
+  std::string bytes(size, '\0');
+  const std::size_t got = std::fread(bytes.data(), 1, size, file_.get());
+  offset_ += got;
+  if (std::ferror(file_.get()) != 0) Fail(std::strerror(errno));
+  if (got < size)
+    Fail(absl::StrCat("the backup is truncated or damaged: unexpected end at byte ", offset_));
+  checksum_ = Crc32c(bytes, checksum_);
+  return bytes;
+}
+
+void BackupReader::ReadChecksum() {
+  const std::uint32_t expected = checksum_;
+  if (Decoder(Read(4)).U32() != expected)
+    Fail(absl::StrCat("the backup is damaged: checksum mismatch at byte ", offset_ - 4));
+  checksum_ = expected;  // it does not cover earlier checksums
+}
+
+void BackupReader::Rewind() {
+  if (offset_ > 0 && std::fseek(file_.get(), 0, SEEK_SET) != 0)
+    Fail("cannot read the backup a second time; it must be a regular file");
+  offset_ = 0;
+  checksum_ = 0;
+  type_ = 0;
+  if (Read(kBackupMagic.size()) != kBackupMagic) Fail("not a file of `quorate backup`");
+  if (const std::uint32_t format = Decoder(Read(4)).U32(); format != kBackupFormat) {
+    Fail(absl::StrCat("backup format ", format, " is not supported; this release reads format ",
+                      kBackupFormat));
+  }
+  summary_ = {Decoder(Read(8)).U64(), {}};
+  ReadChecksum();
+}
+
+void BackupReader::ReadRecord() {
+  const std::uint8_t type = Decoder(Read(1)).U8();
+  const std::uint32_t size = Decoder(Read(4)).U32();
+  const bool is_expected = type == kNamespaceRecord || type == kEndRecord ||
+                           (type == kRowsRecord && !summary_.namespaces.empty());
+  if (!is_expected || size > kMaxRecordBytes)
+    Fail(absl::StrCat("the backup is damaged: invalid record at byte ", offset_ - 5));
+  payload_ = Read(size);
+  ReadChecksum();
+  type_ = type;
+}
+
+std::optional<std::vector<BackupRow>> BackupReader::NextRows() {
+  if (type_ == 0) ReadRecord();
+  if (type_ != kRowsRecord) return std::nullopt;
+  type_ = 0;
+  std::optional<std::vector<BackupRow>> rows = DecodeBackupRows(payload_);
+  if (!rows) Fail(absl::StrCat("the backup is damaged: malformed rows before byte ", offset_));
+  summary_.namespaces.back().Count(*rows);
+  return rows;
+}
+
+std::optional<BackupNamespace> BackupReader::NextNamespace() {
+  while (NextRows()) {
+  }
+  if (type_ == kEndRecord) {
+    if (payload_ != EncodeTotals(summary_)) Fail("the backup is damaged: its totals do not match");
+    if (std::fgetc(file_.get()) != EOF)
+      Fail(absl::StrCat("the backup is damaged: data follows its end at byte ", offset_));
+    return std::nullopt;
+  }
+  type_ = 0;
+  Decoder in(payload_);
+  BackupNamespace space{std::string(in.Bytes()), in.U64(), std::string(in.Bytes()), in.U64(),
+                        in.U64()};
+  if (!in.done() || (space.mode != "strong" && space.mode != "eventual"))
+    Fail(absl::StrCat("the backup is damaged: malformed namespace before byte ", offset_));
+  summary_.namespaces.push_back(space);
+  return space;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,104 @@
+#include "tools/cli/retrying_client.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "tools/cli/interrupt.h"
+
+namespace quorate::cli {
+namespace {
+
+constexpr std::chrono::seconds kRetryTime(30);
+constexpr std::chrono::milliseconds kMaxRetryPause(250);
+
+bool IsTemporaryError(const RespReply& reply) {
+  constexpr std::string_view kCodes[] = {"BUSY",    "CLOCKSKEWED", "CLUSTERDOWN", "INDOUBT",
+                                         "LOADING", "NOREPLICA ",  "TRYAGAIN"};
+  return std::any_of(std::begin(kCodes), std::end(kCodes),
+                     [&](std::string_view code) { return IsError(reply, code); });
+}
+
+RespReply ThrowIfError(RespReply reply) {
+  if (reply.is_error()) throw Failure(kRefused, reply.text);
+  return reply;
+}
+
+}  // namespace
+
+bool IsError(const RespReply& reply, std::string_view code) {
+  return reply.is_error() && reply.text.starts_with(code);
+}
+
+const RespReply& FieldOf(const RespReply& reply, std::string_view name) {
+  const RespReply* const field = reply.Find(name);
+  if (field == nullptr) throw Failure(kRefused, "the node's reply lacks " + std::string(name));
+  return *field;
+}
+
+std::uint64_t NumberOf(const RespReply& reply, std::string_view name) {
+  return static_cast<std::uint64_t>(FieldOf(reply, name).integer);
+}
+
+RetryingClient::RetryingClient(Asking asking) : asking_(std::move(asking)) {
+  asking_.space.clear();
+  connection_ = Reach(asking_);
+}
+
+absl::StatusOr<RespReply> RetryingClient::Send(const Command& command) {
+  if (hears_interrupt_ && WasInterrupted()) throw Failure(kInterrupted, "interrupted");
+  if (!connection_) {
+    absl::StatusOr<Connection> opened = Connection::Open(asking_.nodes, kConnectMs, asking_.as);
+    if (!opened.ok()) return opened.status();
+    if (!asking_.space.empty()) {
+      const absl::StatusOr<RespReply> used = opened->Ask({"NS.USE", asking_.space});
+      if (!used.ok()) return used.status();
+      // The node may not have heard of the namespace yet.
+      if (used->is_error()) return absl::UnavailableError(used->text);
+    }
+    connection_ = *std::move(opened);
+  }
+  absl::StatusOr<RespReply> reply = connection_->Ask(command);
+  if (!reply.ok()) connection_.reset();
+  return reply;
+}
+
+RespReply RetryingClient::Try(const Command& command, const Check& is_final) {
+  std::optional<std::chrono::steady_clock::time_point> deadline;
+  for (std::chrono::milliseconds pause(2);; pause = std::min(2 * pause, kMaxRetryPause)) {
+    absl::StatusOr<RespReply> reply = Send(command);
+    if (reply.ok() &&
+        (reply->is_error() ? !IsTemporaryError(*reply) : !is_final || is_final(*reply)))
+      return *std::move(reply);
+    const auto now = std::chrono::steady_clock::now();
+    if (!deadline) deadline = now + kRetryTime;
+    if (now >= *deadline) {
+      Need(reply.status());
+      throw Failure(kNoAnswer, absl::StrCat(std::string(command.front()), " did not succeed in ",
+                                            kRetryTime.count(), " seconds",
+                                            reply->text.empty() ? "" : ": ", reply->text));
+    }
+    std::this_thread::sleep_for(pause);
+  }
+}
+
+RespReply RetryingClient::Ask(const Command& command, const Check& is_final) {
+  return ThrowIfError(Try(command, is_final));
+}
+
+RespReply RetryingClient::AskOnce(const Command& command) {
+  return ThrowIfError(Need(Send(command)));
+}
+
+bool RetryingClient::Use(const std::string& name_space) {
+  asking_.space.clear();
+  RespReply reply = Try({"NS.USE", name_space});
+  if (IsError(reply, "NONAMESPACE")) return false;
+  ThrowIfError(std::move(reply));
+  asking_.space = name_space;
+  return true;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,51 @@
+// tools/cli/retrying_client.h — sends commands that are safe to repeat, through elections and lost connections.
+//
+// Model: a command is sent again after a temporary error, on a new connection if necessary, until it has failed for 30
+//   seconds. The namespace selected with `Use` is selected again on each connection.
+// Errors: Failure is thrown, also after Ctrl-C (interrupt.h). Threads: one.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tools/cli/asking.h"
+
+namespace quorate::cli {
+
+class RetryingClient {
+ public:
+  using Command = std::vector<std::string_view>;
+  using Check = std::function<bool(const RespReply&)>;
+
+  // Connects, without retries.
+  explicit RetryingClient(Asking asking);
+
+  // The reply may be an error that is not temporary. One that is no error is retried too, until it passes `is_final`.
+  RespReply Try(const Command& command, const Check& is_final = nullptr);
+  // As `Try`, but throws errors.
+  RespReply Ask(const Command& command, const Check& is_final = nullptr);
+  // Without retries, for a command that depends on the state of the connection.
+  RespReply AskOnce(const Command& command);
+  // false: the namespace does not exist.
+  bool Use(const std::string& name_space);
+  // For cleaning up after Ctrl-C.
+  void IgnoreInterrupt() { hears_interrupt_ = false; }
+
+ private:
+  absl::StatusOr<RespReply> Send(const Command& command);
+
+  Asking asking_;  // `space` is the selected namespace
+  std::optional<Connection> connection_;
+  bool hears_interrupt_ = true;
+};
+
+// Whether the reply is an error that begins with `code`.
+bool IsError(const RespReply& reply, std::string_view code);
+// A field of a map. Throws if it is missing.
+const RespReply& FieldOf(const RespReply& reply, std::string_view name);
+std::uint64_t NumberOf(const RespReply& reply, std::string_view name);
+
+}  // namespace quorate::cli
