@@ -95,8 +95,8 @@ struct TableChanges {
 // By how much the stored values shrink, plus `weight` for each change.
 Garbage EstimateGarbage(rocksdb::DB& db, const std::vector<RowChange>& changes,
                         std::int64_t weight) {
-  if (changes.empty()) return {};
   const std::size_t samples = std::min(changes.size(), kSamples);
+  if (samples == 0) return {};
   std::int64_t sum = 0;
   for (std::size_t i = 0; i < samples; ++i) {
     const RowChange& change = changes[i * changes.size() / samples];
