@@ -229,5 +229,37 @@ TEST(Rule09, ATransferThatTheLogHasOvertakenIsGivenUp) {
   EXPECT_EQ(Fixture::All<DropGeneration>(effects).size(), 1u);
 }
 
+// The snapshot lacks eventual writes that this node has already dropped from its origin logs.
+TEST(Rule09, CompactionThatWaitedForASnapshotStartsWhenTheSnapshotIsRefused) {
+  Recovered recovered = Fixture::Fresh(3);
+  RecoveredGroup& group = recovered.groups[0];
+  group.hard.term = Term(1);
+  group.last = Index(1);
+  group.terms = {{Index(1), Term(1)}};
+  group.applied = At(1, 1);
+  group.mode.mode = Mode::kEventual;
+  const OriginPlace fifth{OriginSeq(5), Stamp(5), {}};
+  group.origins = {{OriginId(2), fifth, fifth, fifth.seq}};
+  Fixture f(recovered, Small());
+  const Effects received = f.From(2, SnapshotChunk{.term = Term(1),
+                                                   .name = {At(9, 1), Generation(1), BootNumber(1)},
+                                                   .number = 0,
+                                                   .last = true,
+                                                   .rows = Payload("r"),
+                                                   .configuration_index = {},
+                                                   .configuration = f.Group().configuration(),
+                                                   .mode = group.mode});
+  f.From(2, f.Append(Term(1), At(1, 1), {Term(1)}, Index(2)));
+  f.Persist();
+  const Effects applied =
+      f.Step(Applied{Fixture::kGroup, group.start.generation, At(2, 1), {}, true, group.mode});
+  ASSERT_EQ(f.Group().applied(), Index(2));
+  EXPECT_TRUE(Fixture::All<FlushMap>(applied).empty());
+  const PortRequest install = Fixture::All<InstallChunk>(received).at(0).id;
+  const Effects refused = f.Step(ChunkInstalled{install, Fixture::kGroup, 0, true});
+  EXPECT_EQ(Fixture::Sent<SnapshotReply>(refused).at(0).verdict, SnapshotVerdict::kTooOld);
+  EXPECT_EQ(Fixture::All<FlushMap>(refused).size(), 1u);
+}
+
 }  // namespace
 }  // namespace quorate::raft_snapshot_step_test
