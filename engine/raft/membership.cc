@@ -8,6 +8,17 @@
 #include "engine/raft/raft.h"
 
 namespace quorate {
+namespace {
+
+// Only a leader sends snapshots. If every voter of `next` waits for one, none of them could ever get it.
+bool AllVotersNeedASnapshot(const Raft& leader, const Configuration& next) {
+  return std::all_of(next.incoming.begin(), next.incoming.end(), [&](NodeId voter) {
+    const Progress* peer = leader.progress(voter);
+    return peer != nullptr && peer->needs_state;
+  });
+}
+
+}  // namespace
 
 const Configuration& Raft::configuration() const {
   return configurations_.empty() ? log_.start().configuration
@@ -137,6 +148,10 @@ absl::Status Raft::ProposeConfiguration(StepContext& context, const ChangeConfig
     return next.status();
   }
   next->ordered_at = std::max(next->ordered_at, change.ordered_at);
+  if (AllVotersNeedASnapshot(*this, *next)) {
+    context.out.RefuseProposal(DropReason::kLogBehind);
+    return absl::FailedPreconditionError("every remaining voter is waiting for a snapshot");
+  }
   // It is in force once it is appended, and nothing could take it back (etcd's strict reconfiguration check).
   if (!InContactWithQuorum(context, *next)) {
     context.out.RefuseProposal(DropReason::kOutOfContact);
@@ -162,6 +177,7 @@ void Raft::DriveConfiguration(StepContext& context) {
     if (!configuration().auto_leave || leader.transfer) return;
     absl::StatusOr<Configuration> next = Leave(configuration());
     INVARIANT(next.ok());
+    if (AllVotersNeedASnapshot(*this, *next)) return;  // `OnSnapshotReply` tries again
     std::string bytes;
     Encode(*next, bytes);
     AppendOwn(context, Entry{.term = hard_.term,

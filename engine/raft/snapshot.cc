@@ -155,7 +155,9 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
     case SnapshotVerdict::kHolds:
       if (reply.match > log_.last().index) return context.out.Drop(DropReason::kMalformed);
       peer->needs_state = false;
-      return OnAccepted(context, *leader, *peer, reply.match);
+      OnAccepted(context, *leader, *peer, reply.match);
+      if (leads() && configuration().joint()) DriveConfiguration(context);
+      return;
     case SnapshotVerdict::kTooOld:
       if (leader->view && leader->view->opening == PortRequest() &&
           leader->view->name == reply.name) {
