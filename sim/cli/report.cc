@@ -232,8 +232,12 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   text += RenderCoverage(summary);
   text += RenderFeaturePairs(summary);
   text += RenderNotReached(summary);
+  // Failures first, so that excused runs cannot push them out of the table.
+  std::vector<Finding> findings = summary.findings();
+  std::stable_partition(findings.begin(), findings.end(),
+                        [](const Finding& finding) { return IsFailure(finding.severity); });
   std::size_t shown = 0;
-  for (const Finding& finding : summary.findings()) {
+  for (const Finding& finding : findings) {
     if (shown == kMostFindings) {
       text += Cat("\n… and ", summary.findings().size() - shown, " more\n");
       break;
