@@ -122,6 +122,15 @@ std::string ErrorOf(const std::vector<std::string>& texts) {
   return std::string(MergeTexts(texts).status().message());
 }
 
+TEST(SuiteTable, ExcusedRunsDoNotDisplaceFailures) {
+  const std::string many = RenderTable(SummaryOf(200), kFirstSeed);
+  EXPECT_NE(many.find("\nFAIL "), std::string::npos);
+  EXPECT_EQ(many.find("\nexcused: "), std::string::npos);
+  const std::string few = RenderTable(SummaryOf(20), kFirstSeed);
+  ASSERT_NE(few.find("\nexcused: "), std::string::npos);
+  EXPECT_LT(few.rfind("\nFAIL "), few.find("\nexcused: "));
+}
+
 TEST(Merge, AllShardsAreTheWholeByteForByte) {
   // More shards than runs, too; and far more failures than are done twice.
   for (const std::uint64_t seeds : {1u, 7u, 40u, 150u}) {
