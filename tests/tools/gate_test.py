@@ -19,6 +19,10 @@ class GateTest(unittest.TestCase):
         done = self.shell(script)
         return done.returncode, done.stdout.splitlines()[-1]
 
+    def test_a_nested_run_does_not_erase_an_earlier_failure(self):
+        done = self.shell('none() { :; }; all() { step one false; step two run_steps none; }; run_steps all')
+        self.assertEqual((done.returncode, done.stdout.splitlines()[-1]), (1, '1 passed, 1 failed'))
+
     def test_a_step_stops_at_its_first_error_and_the_next_step_still_runs(self):
         done = self.shell('bad() { false; echo unreachable; }; all() { step one bad; step two true; }; run_steps all')
         self.assertEqual((done.returncode, done.stdout.splitlines()[-1]), (1, '1 passed, 1 failed'))

@@ -36,7 +36,7 @@ step() {
   fi
   rm -rf "$step_dir"
   [ "$failed" -eq 0 ] || word=FAILED
-  printf '%-7s %-46s %5d passed %4d failed %5d s\n' "$word" "$step_name" "$passed" "$failed" "$seconds" >>"$gate_dir/table"
+  printf '%-7s %-46s %5d passed %4d failed %5d s\n' "$word" "$step_name" "$passed" "$failed" "$seconds" >>"$table"
   printf -- '-- %s: %s (%d s)\n' "$step_name" "$word" "$seconds"
 }
 
@@ -63,10 +63,11 @@ run_suites() {
 # run_steps FUNCTION... — calls functions that consist of steps, then prints the table. Fails if a step failed.
 run_steps() {
   mkdir -p "$gate_dir"
-  : >"$gate_dir/table"
+  table=$(mktemp "$gate_dir/table.XXXXXX") # its own: a test may call tools/dev while the gate runs
+  trap 'rm -f "$table"' EXIT
   steps_begun=$(date +%s)
   for steps in "$@"; do "$steps"; done
   printf '\n== summary (%d s)\n' $(($(date +%s) - steps_begun))
   awk '{ print; passed += $(NF - 5); failed += $(NF - 3) }
-    END { printf "\n%d passed, %d failed\n", passed, failed; exit failed != 0 }' "$gate_dir/table"
+    END { printf "\n%d passed, %d failed\n", passed, failed; exit failed != 0 }' "$table"
 }
