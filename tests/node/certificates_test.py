@@ -17,7 +17,7 @@ import time
 import unittest
 
 from common import request, wait_until
-from local_cluster import Cluster
+from local_cluster import Cluster, send_with_close_notify
 
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PKI = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
@@ -217,30 +217,11 @@ class CertificatesTest(unittest.TestCase):
         self.assertEqual([presented(port) for port in (CLIENT, PEER, ADMIN)], ['node', 'renewed', 'node'])
 
     def last_request(self, port, data):
-        """Sends the end of the handshake, the request and close_notify together. The reply must end with close_notify."""
-        incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        tls = context_of('node').wrap_bio(incoming, outgoing)
         with socket.socket() as connection:
             connection.settimeout(60)
             connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1024)  # a reset would discard most of a long reply
             connection.connect(('127.0.0.1', port))
-            while tls.version() is None:
-                try:
-                    tls.do_handshake()
-                except ssl.SSLWantReadError:
-                    connection.sendall(outgoing.read())
-                    incoming.write(connection.recv(65536))
-            tls.write(data)
-            with self.assertRaises(ssl.SSLWantReadError):
-                tls.unwrap()
-            connection.sendall(outgoing.read())
-            for part in iter(lambda: connection.recv(65536), b''):
-                incoming.write(part)
-        reply = b''
-        with self.assertRaises(ssl.SSLZeroReturnError):
-            while True:
-                reply += tls.read(65536)
-        return reply
+            return send_with_close_notify(connection, context_of('node'), data)
 
     def test_a_request_before_close_notify_is_served(self):
         self.cluster().create(NODE)

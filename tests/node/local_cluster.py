@@ -1,8 +1,10 @@
 """Nodes on loopback whose program and settings a test chooses one by one, and a RESP client that can pipeline."""
+import contextlib
 import json
 import pathlib
 import signal
 import socket
+import ssl
 import subprocess
 
 from common import request, wait_until
@@ -86,6 +88,31 @@ def read_reply(stream):
     return stream.read(number + 2)[:-2] if kind == b'$' else [read_reply(stream) for _ in range(number)]
 
 
+def send_with_close_notify(connection, context, data):
+    """Sends the end of the TLS handshake, `data` and close_notify together. Returns the reply, which must end with close_notify."""
+    incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+    tls = context.wrap_bio(incoming, outgoing, server_hostname='127.0.0.1')
+    while tls.version() is None:
+        try:
+            tls.do_handshake()
+        except ssl.SSLWantReadError:
+            connection.sendall(outgoing.read())
+            received = connection.recv(65536)
+            if not received:
+                raise ConnectionError('the node closed the connection during the handshake') from None
+            incoming.write(received)
+    tls.write(data)
+    with contextlib.suppress(ssl.SSLWantReadError):  # it waits for the node's close_notify
+        tls.unwrap()
+    connection.sendall(outgoing.read())
+    incoming.write(b''.join(iter(lambda: connection.recv(65536), b'')))
+    parts = []
+    with contextlib.suppress(ssl.SSLZeroReturnError):  # close_notify; without it, read() raises SSLWantReadError
+        while True:
+            parts.append(tls.read(65536))
+    return b''.join(parts)
+
+
 class Cluster:
     """Node N has the data directory `directory`/nodeN, and the ports `port` + N (clients), + 10 + N (peers) and + 20 + N (admin)."""
 
@@ -144,11 +171,13 @@ class Cluster:
         self.processes[node].terminate()
         assert self.processes.pop(node).wait(60) == 0, self.events(node)[-3:]
 
-    def kill(self):
-        for process in self.processes.values():
+    def kill(self, *nodes):
+        """These nodes, or all."""
+        processes = [self.processes.pop(node) for node in nodes or list(self.processes)]
+        for process in processes:
             process.send_signal(signal.SIGKILL)
-        while self.processes:
-            self.processes.popitem()[1].wait()
+        for process in processes:
+            process.wait()
 
     def client(self, node, namespace=None, tls=None):
         return Client(self.port + node, namespace, tls)

@@ -15,7 +15,7 @@ import time
 import unittest
 
 from common import request, wait_until
-from local_cluster import Cluster, read_reply
+from local_cluster import Cluster, read_reply, send_with_close_notify
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
 PORT = 16000
@@ -152,26 +152,9 @@ class TlsTest(Pipelines, unittest.TestCase):
         return {'client_certificate': 'node.pem', 'client_key': 'node.key'}
 
     def test_a_client_that_sends_close_notify_gets_every_reply(self):
-        incoming, outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        tls = self.tls.wrap_bio(incoming, outgoing, server_hostname='127.0.0.1')
         connection = self.enterContext(socket.create_connection(('127.0.0.1', PORT + 2), timeout=60))
-        while tls.version() is None:
-            try:
-                tls.do_handshake()
-            except ssl.SSLWantReadError:
-                connection.sendall(outgoing.read())
-                incoming.write(connection.recv(65536))
         commands, replies = pairs(200)
-        tls.write(b''.join(request(*words) for words in commands))
-        with self.assertRaises(ssl.SSLWantReadError):
-            tls.unwrap()
-        connection.sendall(outgoing.read())
-        incoming.write(connection.makefile('rb').read())
-        received = io.BytesIO()
-        with self.assertRaises(ssl.SSLZeroReturnError):  # the node's close_notify
-            while True:
-                received.write(tls.read(65536))
-        received.seek(0)
+        received = io.BytesIO(send_with_close_notify(connection, self.tls, b''.join(request(*words) for words in commands)))
         self.assertTrue([read_reply(received) for _ in replies] == replies)
 
 
