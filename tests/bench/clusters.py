@@ -28,7 +28,7 @@ def options(about, paths=None, **numbers):
                        'cli': "quorate program that generates the load (default: the build directory's)", **(paths or {})}.items():
         parser.add_argument(f'--{name}', type=pathlib.Path, help=text)
     for name, default in {'port': 19001, **numbers}.items():
-        parser.add_argument(f'--{name}', type=int, default=default, help=f'default: {default}')
+        parser.add_argument(f'--{name}', type=type(default), default=default, help=f'default: {default}')
     return parser.parse_args()
 
 

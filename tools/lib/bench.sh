@@ -33,7 +33,7 @@ run_benches() {
   options=''
   for word in "$@"; do
     case $word in
-      -* | [0-9/]*) options="$options $word" ;;
+      -* | [0-9./]*) options="$options $word" ;;
       *) names="$names $word" ;;
     esac
   done
@@ -41,7 +41,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' contention failover peers scale' # minutes each: only when named
+  of_clusters=' contention failover peers scale soak' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;
