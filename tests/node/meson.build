@@ -109,6 +109,8 @@ endif
 operations_tests = {
   'kubernetes_test': [quorate, quorate_node],
   'restart_under_load_test': [quorate, quorate_node],
+  'runbook_index_test': [],
+  'runbooks_test': [quorate, quorate_node, mock_clock],
   'status_page_test': [quorate_node],
   'promtool_test': [quorate_node],
 }

@@ -256,5 +256,24 @@ class UpgradeTest(unittest.TestCase):
         print(f'{sum(writer.acknowledged for writer in self.writers)} acknowledged writes and {len(self.grants())} locks checked')
 
 
+class RollbackTest(unittest.TestCase):
+    def test_rollback_after_the_last_node_is_upgraded(self):
+        """docs/operate/upgrades.md, "Rolling back": only node 1 has max_cluster_version, and only while it runs the new program."""
+        cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
+        cluster.create(OLD)
+        settings, written = cluster.settings, {}
+        for step, (program, node) in enumerate(itertools.product((NEW, OLD), cluster.ids)):
+            cluster.stop(node)
+            cluster.settings = {**settings, 'max_cluster_version': 1} if (program, node) == (NEW, 1) else settings
+            cluster.start(program, node)
+            with cluster.client(node) as client:
+                client.retry('SET', step, node)
+                written[str(step)] = str(node)
+                self.assertEqual(client.rows(), written)
+                if (program, node) == (NEW, 3):
+                    time.sleep(5)  # without the setting, the version would rise in this time
+                    self.assertIn(b'cluster_version:1', client('INFO'))
+
+
 if __name__ == '__main__':
     unittest.main()

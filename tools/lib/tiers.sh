@@ -7,7 +7,7 @@
 full_parts='gate         everything that "tools/dev test" runs
 simulations  more seeds of every scenario directory
 package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
-operations   alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load, a large backup
+operations   the runbooks, alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load, a large backup
 upgrade      a rolling upgrade from the last release, built from git, under load
 sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
@@ -167,7 +167,7 @@ part_package() {
 part_operations() {
   need_packages build test clients browser
   need_promtool
-  step 'build: programs' build_default node/quorate-node tools/cli/quorate
+  step 'build: programs' build_default node/quorate-node tools/cli/quorate tests/node/libmock_clock.so
   step 'tests: operations' run_suites build --suite operations
 }
 

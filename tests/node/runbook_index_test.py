@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""Which test runs each runbook of docs/operate. Fails if a section of those pages is not listed here, or a listed test is gone.
+
+usage: runbook_index_test.py
+"""
+import pathlib
+import re
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+DOCS = HERE.parents[1] / 'docs/operate'
+
+# By page and heading: a file of this directory, or FILE:NAME for its tests whose names start with test_NAME.
+# The tests run a node's command instead of systemd, podman and kubectl. None installs from source.
+RUNBOOKS = {
+    'clocks.md': {
+        'Recovering from a wrong cluster time': 'clocks_and_settings_test.py:one_command_recovers',
+        'A node that refuses eventual writes': 'runbooks_test.py:a_node_that_refuses_eventual_writes',
+    },
+    'kubernetes.md': dict.fromkeys(['Founding a cluster', 'Updates', 'Replacing a lost volume'], 'kubernetes_test.py:founding'),
+    'members.md': {
+        'Membership': 'runbooks_test.py:add_and_remove runbooks_test.py:replace_a runbooks_test.py:move runbooks_test.py:remove',
+    },
+    'operations.md': {
+        'Installation': 'package_test.sh deployment_test.py',
+        'Containers': 'package_test.sh',
+        'Users': 'clients_test.sh passwords_test.py:a_reload',
+        'Monitoring': 'health_test.py promtool_test.py status_page_test.py',
+    },
+    'secure-cluster.md': dict.fromkeys(
+        ['1. Create certificates and users', '2. Start the nodes', '3. Write data and switch modes', '4. Replace a member'],
+        'docs_test.py:the_secure_cluster'),
+    'storage.md': {
+        'Full disk': 'disk_full_test.py',
+        'Corruption': 'runbooks_test.py:replace_a_corrupt_member',
+        'Lost state store': 'repair_test.py:a_deleted_store repair_test.py:an_old_copy',
+        'Replica divergence': 'repair_test.py:a_divergence runbooks_test.py:choose_among_replicas',
+        'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
+        'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups',
+        'Disaster recovery': 'runbooks_test.py:copy_a_directory',
+    },
+    'tls-and-passwords.md': {
+        'Checking certificates': 'certificates_test.py:the_configuration_check',
+        'Renewing certificates': 'certificates_test.py:sighup runbooks_test.py:change_the_certificate_authority',
+        'Password hashes': 'passwords_test.py:both_kinds_of_hash passwords_test.py:a_reload',
+        'Secret and password files': 'secret_upgrade_test.py',
+    },
+    'upgrades.md': {
+        'Upgrades': 'upgrade_test.py:rolling_upgrade restart_under_load_test.py:a_restarted_node',
+        'Rolling back': 'upgrade_test.py:rollback',
+        'Changing settings': 'runbooks_test.py:change_a_setting',
+    },
+}
+# Pages and sections that have no steps of their own to follow.
+REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md']
+REFERENCE_SECTIONS = {
+    'clocks.md': ['Clocks'],
+    'kubernetes.md': ['Kubernetes'],
+    'members.md': ['How it works', 'Host names and unreachable peers'],
+    'operations.md': ['Operations', 'Authentication and TLS', 'Readiness', 'Alarms', 'Log', 'Exit codes'],
+    'secure-cluster.md': ['Set up a secure cluster', 'On separate machines'],
+    'storage.md': ['Storage and backups', 'Memory and compression', 'Space after deletes', 'Open files'],
+    'tls-and-passwords.md': ['Certificates and passwords', 'Trust anchors'],
+    'upgrades.md': ['Cluster version'],
+}
+
+
+def headings(page):
+    prose = re.sub(r'^```.*?^```$', '', page.read_text(encoding='utf-8'), flags=re.MULTILINE | re.DOTALL)
+    return re.findall(r'^#+ +(.*)$', prose, re.MULTILINE)
+
+
+class RunbookIndexTest(unittest.TestCase):
+    def test_every_section_is_a_tested_runbook_or_reference(self):
+        found = {(page.name, heading) for page in DOCS.glob('*.md') if page.name not in REFERENCE_PAGES for heading in headings(page)}
+        listed = {(page, heading) for table in (RUNBOOKS, REFERENCE_SECTIONS) for page in table for heading in table[page]}
+        self.assertEqual(found, listed, 'list each heading in RUNBOOKS with its test, or in REFERENCE_SECTIONS')
+
+    def test_every_listed_test_exists(self):
+        for test in {test for page in RUNBOOKS.values() for tests in page.values() for test in tests.split()}:
+            with self.subTest(test):
+                file, _, name = test.partition(':')
+                text = (HERE / file).read_text(encoding='utf-8')
+                self.assertTrue(not name or f'def test_{name}' in text)
+
+
+if __name__ == '__main__':
+    unittest.main()

@@ -1,0 +1,341 @@
+#!/usr/bin/env python3
+"""Follows the runbooks of docs/operate that no other test follows. Commands are taken from the pages, and only their example
+addresses and paths are replaced. runbook_index_test.py lists the test of each runbook.
+
+usage: runbooks_test.py QUORATE QUORATE_NODE MOCK_CLOCK
+"""
+import json
+import os
+import pathlib
+import re
+import shutil
+import signal
+import struct
+import subprocess
+import sys
+import tempfile
+import unittest
+from unittest import mock
+
+from admin_api import metrics, move_leader, wait_until_ready
+from common import wait_until
+from local_cluster import Cluster
+
+QUORATE, NODE, MOCK_CLOCK = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(3))
+DOCS = pathlib.Path(__file__).resolve().parents[2] / 'docs/operate'
+PORT = 7000
+MODES = {'default': 'strong', 'carts': 'eventual'}
+ROWS = {f'key{number}': str(number).ljust(1000, '.') for number in range(200)}
+
+
+def documented(page, start):
+    """The first command on the page, in a block or in backticks, that starts so."""
+    text = (DOCS / page).read_text(encoding='utf-8').replace('\\\n', '')
+    found = re.search(rf'(?:^|`)({re.escape(start)}[^`#\n]*)', text, re.MULTILINE)
+    assert found, f'{page} has no command that starts with "{start}"'
+    return found[1].strip()
+
+
+def command_for(goal):
+    """From the table in members.md."""
+    return re.search(rf'^\| {goal}[^|]*\| `(.*)` \|$', (DOCS / 'members.md').read_text(encoding='utf-8'), re.MULTILINE)[1]
+
+
+def peer(node):
+    return f'127.0.0.1:{PORT + 10 + node}'
+
+
+class Runbook(unittest.TestCase):
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cluster = self.enterContext(Cluster(self.directory, PORT))
+
+    def create(self, **settings):
+        self.cluster.settings.update(settings)
+        self.cluster.create(NODE)
+        with self.cluster.client(1) as client:
+            client.retry('NS.CREATE', 'carts', 'eventual')
+        for namespace in MODES:
+            with self.cluster.client(1, namespace) as client:
+                client.retry('MSET', *(word for row in ROWS.items() for word in row))
+        self.assert_serve(1, 2, 3)
+
+    def assert_serve(self, *nodes):
+        """Each is ready, has the rows of both namespaces, and takes writes."""
+        wait_until_ready(self.cluster, *nodes)
+        for node in nodes:
+            for namespace, mode in MODES.items():
+                with self.cluster.client(node, namespace) as client:
+                    wait_until(lambda: ROWS.items() <= client.rows().items(), f'node {node} has the rows of {namespace}')
+                    self.assertEqual(client.fields('NS.INFO', namespace)['mode'], mode)
+                    self.assertEqual(client.retry('SET', 'written at', node), 'OK')
+
+    def shell(self, command, replacements=None, code=0):
+        """Returns the command's output. `quorate` contacts the running nodes."""
+        for example, actual in (replacements or {}).items():
+            command = command.replace(example, str(actual))
+        environment = {**os.environ, 'PATH': f'{QUORATE.parent}:{NODE.parent}:{os.environ["PATH"]}'}
+        if command.startswith('quorate '):
+            environment['QUORATE_AT'] = ','.join(map(self.cluster.place, sorted(self.cluster.processes)))
+        done = subprocess.run(['sh', '-ec', command], cwd=self.directory, env=environment, text=True, capture_output=True, timeout=180,
+                              check=False)
+        self.assertEqual(done.returncode, code, f'{command}\n{done.stdout}{done.stderr}')
+        return done.stdout + done.stderr
+
+    def join(self, node):
+        self.cluster.settings['members'] = {member: peer(member) for member in (*self.cluster.processes, node)}
+        self.shell(documented('members.md', 'quorate-node join'), {'FILE': self.cluster.arguments(node)[1]})
+        self.cluster.start(NODE, node)
+
+    def change_members(self, goal, replacements=None):
+        self.shell(command_for(goal) + ' --watch', {'db4:7100': peer(4), **(replacements or {})})
+
+    def wait_for_members(self, *nodes):
+        def listed():
+            return set(re.findall(r'127\.0\.0\.1:\d+', self.shell(f'quorate members --at {self.cluster.place(nodes[0])}')))
+
+        wait_until(lambda: listed() == set(map(peer, nodes)), f'the members are {nodes}')
+
+    def alarm(self, node, name):
+        return metrics(self.cluster, node)[f'alarm{{alarm="{name}"}}'] == 1
+
+
+class MembersTest(Runbook):
+    def test_add_and_remove(self):
+        self.create()
+        self.join(4)
+        self.change_members('Add node 4')
+        self.wait_for_members(1, 2, 3, 4)
+        self.change_members('Remove node 3')
+        self.wait_for_members(1, 2, 4)
+        self.cluster.stop(3)
+        self.cluster.stop(1)
+        self.assert_serve(2, 4)
+
+    def test_replace_a_running_node(self):
+        self.create()
+        self.join(4)
+        self.change_members('Replace running node 3')
+        self.wait_for_members(1, 2, 4)
+        self.cluster.stop(3)
+        self.cluster.stop(1)
+        self.assert_serve(2, 4)
+
+    def test_move_a_node(self):
+        self.create()
+        self.cluster.stop(3)
+        old = self.cluster.settings['members']
+        self.cluster.settings['members'] = {**old, 3: peer(9)}
+        self.cluster.start(NODE, 3)
+        self.change_members('Move node 3', {'db9:7100': peer(9)})
+        self.wait_for_members(1, 2, 9)
+        wait_until(lambda: peer(9).encode() in (self.cluster.data(2) / 'members').read_bytes(), 'node 2 has recorded the address')
+        self.cluster.settings['members'] = old  # updating the other nodes' settings can wait
+        self.cluster.kill(1, 2)
+        self.cluster.start(NODE, 2)
+        self.assert_serve(2, 3)
+
+    def test_remove_a_new_node_that_never_started(self):
+        self.create()
+        self.shell(command_for('Add node 4'), {'db4:7100': peer(4)})
+        self.wait_for_members(1, 2, 3, 4)
+        self.change_members('Remove node 3', {'remove 3': 'remove 4 --lost'})
+        self.wait_for_members(1, 2, 3)
+        self.shell('quorate ns mode carts strong --watch')  # would wait for an unfinished change
+
+
+class StorageTest(Runbook):
+    def test_replace_a_corrupt_member(self):
+        self.create()
+        self.cluster.stop(3)
+        check = documented('storage.md', 'quorate-node check DIRECTORY')
+        self.shell(check, {'DIRECTORY': 'node3'})
+        file = max((self.cluster.data(3) / 'map').glob('*.sst'), key=lambda file: file.stat().st_size)
+        content = bytearray(file.read_bytes())
+        content[len(content) // 2] ^= 1
+        file.write_bytes(content)
+        self.assertIn(file.name, self.shell(check, {'DIRECTORY': 'node3'}, code=65))
+        self.join(4)
+        self.change_members('Replace node 3, whose disk is lost')
+        self.wait_for_members(1, 2, 4)
+        self.cluster.stop(1)  # the new member is now needed for a majority
+        self.assert_serve(2, 4)
+
+    def test_choose_among_replicas_that_all_differ(self):
+        # At cluster version 1 each node applies writes under its own size limit.
+        lengths = {1: 3000, 2: 1500, 3: 3}
+        self.cluster.settings['max_cluster_version'] = 1
+        for node, limit in ((1, 4096), (2, 2048), (3, 1024)):
+            self.cluster.settings['max_value_bytes'] = limit
+            self.assertEqual(self.cluster.run(NODE, 'init', *self.cluster.arguments(node)).returncode, 0)
+            self.cluster.start(NODE, node)
+        move_leader(self.cluster, 'default', 1)
+        with self.cluster.client(1) as client:
+            for length in sorted(lengths.values()):
+                client.retry('SET', 'k', 'x' * length)
+        self.assert_lengths(lengths)
+        self.cluster.kill()
+        del self.cluster.settings['max_cluster_version'], self.cluster.settings['max_value_bytes']
+        self.cluster.start(NODE, 1, 2, 3)
+        wait_until(lambda: all(self.alarm(node, 'replica_diverged') for node in (1, 2, 3)), 'all nodes raise the alarm')
+        self.assertIn('mismatch', self.shell('quorate status'))
+
+        # Node 2 has the data to keep.
+        transfer = documented('storage.md', 'redis-cli -p 7001 CLUSTER.TRANSFER')
+        for old, new in ((3, 4), (1, 5)):
+            def leads():
+                self.shell(transfer, {'NAMESPACE': 'default', 'NODE': 2})
+                return metrics(self.cluster, 2)['namespace_is_leader{namespace="default"}'] == 1
+
+            wait_until(leads, 'node 2 leads')
+            self.join(new)
+            self.change_members('Replace running node 3', {'3 4 ' + peer(4): f'{old} {new} {peer(new)}'})
+            self.cluster.stop(old)
+        self.wait_for_members(2, 4, 5)
+        self.assert_lengths(dict.fromkeys((2, 4, 5), lengths[2]))
+        wait_until(lambda: not any(self.alarm(node, 'replica_diverged') for node in (2, 4, 5)), 'the alarm clears')
+
+    def assert_lengths(self, lengths):
+        for node, length in lengths.items():
+            with self.cluster.client(node) as client:
+                self.assertEqual(client.retry('STRLEN', 'k'), length, f'node {node}')
+
+    def test_backup_and_restore(self):
+        self.create()
+        self.shell(documented('storage.md', 'quorate backup monday'), {'db1:7001': self.cluster.place(1)})
+        self.cluster.kill()
+        self.shell(documented('storage.md', 'quorate backup --verify'))
+        (self.directory / 'new').mkdir()
+        self.cluster = self.enterContext(Cluster(self.directory / 'new', PORT + 30, size=1))
+        self.cluster.create(NODE)
+        self.shell(documented('storage.md', 'quorate restore'), {'new1:7001': self.cluster.place(1)})
+        self.assert_serve(1)
+
+    def test_copy_a_directory_and_force_a_new_cluster_from_it(self):
+        self.create()
+        stop, copy, start = documented('storage.md', 'systemctl stop').split(' && ')
+        self.assertEqual((stop, start), ('systemctl stop quorate', 'systemctl start quorate'))
+        self.cluster.stop(1)
+        self.shell(copy, {'/var/lib/quorate': 'node1'})
+        self.assert_serve(2, 3)
+        self.cluster.start(NODE, 1)
+        self.shell(documented('storage.md', 'quorate-node check BACKUP'))
+        self.assert_serve(1)
+        with self.cluster.client(1) as client:
+            client.retry('SET', 'after the copy', 1)
+
+        self.cluster.kill()
+        shutil.rmtree(self.cluster.data(1))
+        old = dict(self.cluster.settings)
+        self.shell(documented('storage.md', 'quorate-node alone'),
+                   {'db1:7100': peer(1), 'EMPTY-DIRECTORY': 'node1', '/etc/quorate/node.json': 'node1.json'})
+        new = self.cluster.settings = {**old, 'cluster': 'NEW-NAME', 'members': {1: peer(1)}}
+        self.cluster.start(NODE, 1)
+        self.assert_serve(1)
+
+        # An old member returns. It would have a majority if node 1 accepted it.
+        self.cluster.settings = old
+        before = len(self.cluster.events(2))
+        self.cluster.start(NODE, 2)
+        with self.cluster.client(2) as client:
+            wait_until(lambda: client('SET', 'from the old cluster', 1).startswith('CLUSTERDOWN'), 'node 2 refuses writes')
+        self.assertNotIn('peer.up', [event['event'] for event in self.cluster.events(2)[before:]])
+        self.cluster.kill(2)
+
+        self.cluster.settings = new
+        for node in (4, 5):
+            self.join(node)
+            self.change_members('Add node 4', {'4 ' + peer(4): f'{node} {peer(node)}'})
+        self.cluster.stop(1)
+        self.assert_serve(4, 5)
+        with self.cluster.client(4) as client:
+            self.assertEqual(client.retry('EXISTS', 'after the copy', 'from the old cluster'), 0)
+
+
+class SettingsTest(Runbook):
+    def test_change_a_setting_by_a_rolling_restart(self):
+        self.create()
+        self.cluster.settings['max_value_bytes'] = 2 << 20
+        for node in self.cluster.ids:
+            config = self.cluster.arguments(node)[1]
+            effective = json.loads(self.shell(documented('operations.md', 'quorate-node config'), {'FILE': config}))
+            self.assertEqual(effective['max_value_bytes'], 2 << 20)
+            self.shell(documented('upgrades.md', 'quorate health --safe-to-stop'), {'NODE': node})
+            self.cluster.stop(node)
+            self.cluster.start(NODE, node)
+            wait_until_ready(self.cluster, node)
+            with self.cluster.client(node) as client:
+                self.assertEqual(client.retry('SET', 'large', b'x' * (2 << 20)), 'OK')
+                client.retry('DEL', 'large')
+        self.assert_serve(1, 2, 3)
+
+    def test_change_the_certificate_authority(self):
+        request = 'openssl req -x509 -newkey ed25519 -nodes'
+        for name in ('old', 'new'):
+            self.shell(f'{request} -subj /CN={name}-ca -keyout {name}-ca.key -out {name}-ca.pem')
+            self.shell(f'{request} -subj /CN={name} -keyout {name}.key -out {name}.pem -CA {name}-ca.pem -CAkey {name}-ca.key '
+                       '-addext basicConstraints=CA:FALSE')
+
+        def install(name, authorities):
+            self.shell(f'cp {name}.pem peer.pem; cp {name}.key peer.key; cat {authorities} >ca.pem')
+
+        def reload(node):
+            before = len(self.cluster.events(node, 'tls.reloaded'))
+            self.cluster.processes[node].send_signal(signal.SIGHUP)
+            wait_until(lambda: len(self.cluster.events(node, 'tls.reloaded')) > before, f'node {node} has reloaded its certificates')
+
+        def reconnect_node_3():
+            """Open connections are not verified again, so only a restart shows which certificates are accepted."""
+            self.cluster.stop(3)
+            before = len(self.cluster.events(3, 'peer.up'))
+            self.cluster.start(NODE, 3)
+            wait_until(lambda: {one['peer'] for one in self.cluster.events(3, 'peer.up')[before:]} == {1, 2}, 'node 3 is connected')
+
+        install('old', 'old-ca.pem')
+        self.create(peer_certificate='peer.pem', peer_key='peer.key', peer_authority='ca.pem')
+        for name, authorities in (('old', 'old-ca.pem new-ca.pem'), ('new', 'old-ca.pem new-ca.pem'), ('new', 'new-ca.pem')):
+            install(name, authorities)
+            reload(1)
+            reconnect_node_3()  # node 2 is still one step behind
+            reload(2)
+            self.assert_serve(1, 2, 3)
+        install('old', 'old-ca.pem new-ca.pem')
+        before = len(self.cluster.events(1, 'peer.unreachable'))
+        self.cluster.stop(3)
+        self.cluster.start(NODE, 3)
+        wait_until(lambda: any('certificate verify failed' in one['why'] for one in self.cluster.events(1, 'peer.unreachable')[before:]),
+                   'the old certificate is refused')
+
+
+class ClocksTest(Runbook):
+    def set_clock(self, seconds):
+        with open(self.directory / 'clock', 'r+b') as file:
+            file.write(struct.pack('q', seconds))
+
+    def test_a_node_that_refuses_eventual_writes(self):
+        self.create()
+        with self.cluster.client(1) as client:
+            wait_until(lambda: b'cluster_version:1' not in client('INFO'), 'the cluster version has risen')
+            client.retry('SET', 'for an hour', 1, 'EX', 3600)
+        self.cluster.kill()
+        (self.directory / 'clock').write_bytes(bytes(8))
+        self.set_clock(86_400)
+        with mock.patch.dict(os.environ, LD_PRELOAD=str(MOCK_CLOCK), MOCK_CLOCK=str(self.directory / 'clock')):
+            self.cluster.start(NODE, 1)
+        with self.cluster.client(1, 'carts') as client:
+            client.retry('SET', 'from the future', 1)
+            self.cluster.start(NODE, 2, 3)
+            wait_until(lambda: client('SET', 'refused', 1).startswith('CLOCKSKEWED'), 'node 1 refuses eventual writes')
+            self.set_clock(0)
+            reset = documented('clocks.md', 'redis-cli -p 7001 CLUSTER.RESETCLOCK')
+            wait_until(lambda: re.fullmatch(r'-?\d+\n', self.shell(reset)), 'the clock is reset')
+        self.assert_serve(1, 2, 3)
+        with self.cluster.client(2, 'carts') as client:
+            wait_until(lambda: client('GET', 'from the future') == b'1', 'node 2 accepts the write')
+        with self.cluster.client(2) as client:
+            wait_until(lambda: client('GET', 'for an hour') is None, 'the key has expired early')
+        wait_until(lambda: not any(self.alarm(node, 'clock_skew') for node in self.cluster.ids), 'no node raises the alarm')
+
+
+if __name__ == '__main__':
+    unittest.main()
