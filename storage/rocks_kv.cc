@@ -405,6 +405,8 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   if (kIteratorsLoseErrors) options.statistics = std::make_shared<FailedBlockReads>();
   options.max_bgerror_resume_count = 0;  // a failed sync is never tried again
   options.avoid_unnecessary_blocking_io = true;
+  options.delete_obsolete_files_period_micros = 0;  // else a cancelled compaction leaves its output
+  options.allow_fallocate = false;  // else each new file takes 70 MiB of a nearly full disk at once
   options.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
   options.keep_log_file_num = 4;
   options.max_background_jobs = 2;

@@ -33,7 +33,9 @@ constexpr std::uint64_t kMinDenseGarbage = std::uint64_t{4} << 20;
 constexpr std::uint64_t kLargeDenseGarbage = std::uint64_t{64} << 20;
 constexpr int kLowPriorityPause = 10;  // times the duration of the last compaction
 constexpr std::size_t kMaxRanges = 4096;
-constexpr std::uint64_t kMinFreeBytes = std::uint64_t{64} << 20;  // are left for the log
+constexpr std::uint64_t kMinFreeBytes = std::uint64_t{64} << 20;      // are left for the log
+constexpr std::uint64_t kLargestCompaction = std::uint64_t{2} << 30;  // with default options
+constexpr const char* kSuspected = "\xff";                            // no table has this prefix
 constexpr std::chrono::milliseconds kFreeSpacePoll(10);
 constexpr std::chrono::milliseconds kRecheck(250);
 constexpr std::chrono::seconds kRetry(10);
@@ -146,7 +148,9 @@ void Reclaimer::Garbage::Add(const Garbage& other) {
   sequence = std::max(sequence, other.sequence);
 }
 
-Reclaimer::Reclaimer(rocksdb::DB& db) : db_(db), thread_([this] { Run(); }) {}
+Reclaimer::Reclaimer(rocksdb::DB& db) : db_(db), thread_([this] { Run(); }) {
+  GateAutoCompactions(0);
+}
 
 Reclaimer::~Reclaimer() {
   {
@@ -160,7 +164,23 @@ Reclaimer::~Reclaimer() {
 
 // ---- the writer's thread --------------------------------------------------------------------------------
 
+bool Reclaimer::GateAutoCompactions(std::uint64_t incoming_bytes) {
+  std::uint64_t free = 0;
+  std::uint64_t stored = 0;
+  if (!db_.GetEnv()->GetFreeSpace(db_.GetName(), &free).ok() ||
+      !db_.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &stored))
+    return compacts_automatically_;
+  // The batch is written, compacted with the rest, and followed by another meanwhile.
+  const bool has_room =
+      free >= std::min(stored, kLargestCompaction) + 3 * incoming_bytes + kMinFreeBytes;
+  if (has_room != compacts_automatically_ &&
+      db_.SetOptions({{"disable_auto_compactions", has_room ? "false" : "true"}}).ok())
+    compacts_automatically_ = has_room;
+  return compacts_automatically_;
+}
+
 void Reclaimer::BeforeWrite(const KvBatch& batch) {
+  std::uint64_t put_bytes = 0;
   std::map<std::string, TableChanges> tables;
   auto current = tables.end();
   const auto table_of = [&](std::string_view key) -> TableChanges& {
@@ -170,6 +190,7 @@ void Reclaimer::BeforeWrite(const KvBatch& batch) {
   };
   for (const KvChange& change : batch) {
     if (const auto* const put = std::get_if<KvPut>(&change)) {
+      put_bytes += put->key.size() + put->value.size();
       table_of(put->key).puts.push_back({&put->key, put->value.size()});
     } else if (const auto* const erase = std::get_if<KvDelete>(&change)) {
       table_of(erase->key).deletes.push_back({&erase->key, 0});
@@ -178,6 +199,10 @@ void Reclaimer::BeforeWrite(const KvBatch& batch) {
       // At least 1: its rows may still be in the memtable, and are then measured after the sync.
       written_[range.from].Add({range.from, range.to, 1 + StoredBytes(db_, range.from, range.to)});
     }
+  }
+  if (!GateAutoCompactions(put_bytes)) {
+    const std::string rows(1, static_cast<char>(MapTag::kRow));
+    written_[kSuspected].Add({rows, AfterPrefix(rows), put_bytes});
   }
   for (const auto& [prefix, changes] : tables) {
     if (!IsWatched(prefix)) continue;
@@ -296,7 +321,8 @@ void Reclaimer::Compact(const Garbage& garbage) {
   const Clock::time_point now = Clock::now();
   low_priority_at_ = now + kLowPriorityPause * (now - start);
   if (!result.get().ok()) {
-    retry_at_ = std::max(now + kRetry, low_priority_at_);
+    // Garbage that was only suspected is not tried again, and does not delay the rest.
+    if (known_.erase(kSuspected) == 0) retry_at_ = std::max(now + kRetry, low_priority_at_);
     return;
   }
   const std::uint64_t oldest_snapshot = OldestSnapshot(db_);

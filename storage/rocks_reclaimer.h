@@ -4,6 +4,8 @@
 //   reclaimer estimates the garbage that each batch leaves in each table, and compacts a range once that is worth the
 //   rewriting. Estimates only decide when to compact: a wrong one costs time or space, never data. They are kept in
 //   memory; after a restart, dropped namespaces and the deleted beginnings of tables are found again.
+//   RocksDB's own compactions cannot be cancelled, so they are disabled while the disk may be too small for one. The
+//   reclaimer then suspects that every write leaves garbage.
 // Errors: none. A compaction that fails makes RocksDB refuse the next flush. One that would fill the disk is cancelled
 //   and retried later.
 // Threads: its own for compactions. `BeforeWrite` and `AfterSync` belong to the store's writer, and do not
@@ -52,6 +54,8 @@ class Reclaimer {
   using Clock = std::chrono::steady_clock;
   using GarbageByTable = std::map<std::string, Garbage>;  // by key prefix
 
+  // Returns whether the disk has room for any automatic compaction, and enables them accordingly.
+  bool GateAutoCompactions(std::uint64_t incoming_bytes);
   void Run();
   void Survey();
   void Absorb(const GarbageByTable& added);
@@ -60,7 +64,9 @@ class Reclaimer {
   void Compact(const Garbage& garbage);
 
   rocksdb::DB& db_;
-  GarbageByTable written_;  // the writer's
+  // The writer's.
+  GarbageByTable written_;
+  bool compacts_automatically_ = true;
 
   std::mutex mutex_;  // guards the next two
   GarbageByTable synced_;
