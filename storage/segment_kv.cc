@@ -308,8 +308,12 @@ absl::Status SegmentKv::Fail(absl::Status status) {
 absl::Status SegmentKv::Write(KvBatch batch) {
   if (!failed_.ok()) return failed_;
   const std::string payload = EncodeBatch(batch);
+  const std::size_t live_before = live_;
   absl::Status status = Append(payload);
-  if (status.ok()) status = MoveOldest(std::max(kMovedAtOnce, 2 * payload.size()));
+  // No further write may come after one that frees much, so it finishes the job and gives the files back.
+  const std::size_t freed = live_before - std::min(live_before, live_);
+  if (status.ok()) status = MoveOldest(std::max({kMovedAtOnce, 2 * payload.size(), freed / 8}));
+  if (status.ok() && retired_.size() + free_.size() > MaxSpareFiles() + 1) status = BeginSegment(0);
   return status.ok() ? status : Fail(std::move(status));
 }
 
@@ -445,32 +449,46 @@ absl::Status SegmentKv::BeginSegment(std::size_t record_bytes) {
   end_ = synced_ = {begin.segment, static_cast<std::uint32_t>(record.size())};
   free_.insert(free_.end(), retired_.begin(), retired_.end());
   retired_.clear();
-  while (free_.size() > kMostFree) {
+  while (free_.size() > MaxSpareFiles()) {
     if (status = files_->Remove(free_.back().id); !status.ok()) return status;
     free_.pop_back();
   }
   return status;
 }
 
-// At most about half of what the segments hold is to be waste. Some rows with each write, more than it brings.
+std::size_t SegmentKv::MaxSpareFiles() const { return live_ < segment_bytes_ / 16 ? 1 : kMostFree; }
+
+// At most about half of what the segments hold is to be waste. A few long-lived rows must not keep all later segments.
+bool SegmentKv::IsOldestWorthMoving() const {
+  if (segments_.size() > 3 + 2 * live_ / segment_bytes_) return true;
+  return segments_.size() > 2 + live_ / segment_bytes_ &&
+         segments_.front().live < segment_bytes_ / 8;
+}
+
+// Some rows with each write, more than it brings.
 absl::Status SegmentKv::MoveOldest(std::size_t most_bytes) {
   Retire();
-  if (segments_.size() <= 3 + 2 * live_ / segment_bytes_) return absl::OkStatus();
-  if (moving_.empty()) {
-    for (const auto& [key, place] : index_) {
-      if (place.begin.segment == oldest_) moving_.push_back(key);
+  const Number written_last = newest();
+  for (std::size_t bytes = 0; bytes < most_bytes && oldest_ < written_last && IsOldestWorthMoving();
+       Retire()) {
+    if (moving_.empty()) {
+      for (const auto& [key, place] : index_) {
+        if (place.begin.segment == oldest_) moving_.push_back(key);
+      }
     }
+    KvBatch batch;
+    for (; bytes < most_bytes && !moving_.empty(); moving_.pop_back()) {
+      const auto at = index_.find(moving_.back());
+      if (at == index_.end() || at->second.begin.segment != oldest_) continue;
+      absl::StatusOr<std::string> value = ValueAt(at->second);
+      if (!value.ok()) return value.status();
+      bytes += CostOf(at->first, value->size());
+      batch.push_back(KvPut{at->first, *std::move(value)});
+    }
+    if (batch.empty()) break;
+    if (absl::Status status = Append(EncodeBatch(batch)); !status.ok()) return status;
   }
-  KvBatch batch;
-  for (std::size_t bytes = 0; bytes < most_bytes && !moving_.empty(); moving_.pop_back()) {
-    const auto at = index_.find(moving_.back());
-    if (at == index_.end() || at->second.begin.segment != oldest_) continue;
-    absl::StatusOr<std::string> value = ValueAt(at->second);
-    if (!value.ok()) return value.status();
-    bytes += CostOf(at->first, value->size());
-    batch.push_back(KvPut{at->first, *std::move(value)});
-  }
-  return batch.empty() ? absl::OkStatus() : Append(EncodeBatch(batch));
+  return absl::OkStatus();
 }
 
 }  // namespace quorate

@@ -96,7 +96,10 @@ class SegmentKv final : public Kv {
   absl::Status BeginSegment(std::size_t record_bytes);
   absl::StatusOr<SegmentFiles::File> FileOf(std::size_t bytes);
   absl::Status Append(std::string_view payload);
+  bool IsOldestWorthMoving() const;
   absl::Status MoveOldest(std::size_t most_bytes);
+  // How many files may stay for later use.
+  std::size_t MaxSpareFiles() const;
   bool Apply(std::string_view payload, Position at);
   void Forget(Index::iterator at);
   void Retire();

@@ -78,7 +78,13 @@ TEST(SegmentKvCrash, LeavesAPrefixOfTheWritesWithAllThatWasSynced) {
       const std::uint64_t end = Below(Mix(seed, 3000 + life), 4);
       if (end == 0) {
         disk.FailSyncs(absl::InternalError("the disk"));
-        ASSERT_EQ(kv->Sync().ok(), since.size() == 1);
+        // It succeeds only if nothing is left to sync. A write that gives files back syncs by itself.
+        const bool is_synced = kv->Sync().ok();
+        ASSERT_TRUE(is_synced || since.size() > 1);
+        if (is_synced) {
+          written += since.size() - 1;
+          since = {since.back()};
+        }
       }
       // What the process that comes after a killed one has read is as good as synced.
       if (end <= 1) {
