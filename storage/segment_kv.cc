@@ -39,8 +39,10 @@ absl::Status LossInSegment(std::uint32_t segment, std::uint32_t at, std::string_
       absl::StrCat("segment ", segment, ", byte ", at, ": ", std::string(what)));
 }
 
-std::string EncodeBatch(const KvBatch& batch) {
-  std::size_t bytes = 0;
+// The batch ends with an empty range that holds the segment number. A torn record in a reused file ends with old bytes,
+// and its CRC cannot tell two values apart that each end with their own CRC; it does notice another number.
+std::string EncodeBatch(const KvBatch& batch, std::uint32_t segment) {
+  std::size_t bytes = 16;
   for (const KvChange& change : batch) {
     bytes += std::visit(
         Match{[](const KvPut& put) { return 16 + put.key.size() + put.value.size(); },
@@ -68,6 +70,11 @@ std::string EncodeBatch(const KvBatch& batch) {
                      }},
                change);
   }
+  std::string number;
+  Encoder(number).U32(segment);
+  out.U8(static_cast<std::uint8_t>(Tag::kDeleteRange));
+  out.Bytes(number);
+  out.Bytes("");
   return payload;
 }
 
@@ -307,7 +314,7 @@ absl::Status SegmentKv::Fail(absl::Status status) {
 
 absl::Status SegmentKv::Write(KvBatch batch) {
   if (!failed_.ok()) return failed_;
-  const std::string payload = EncodeBatch(batch);
+  const std::string payload = EncodeBatch(batch, newest());
   const std::size_t live_before = live_;
   absl::Status status = Append(payload);
   // No further write may come after one that frees much, so it finishes the job and gives the files back.
@@ -486,7 +493,7 @@ absl::Status SegmentKv::MoveOldest(std::size_t most_bytes) {
       batch.push_back(KvPut{at->first, *std::move(value)});
     }
     if (batch.empty()) break;
-    if (absl::Status status = Append(EncodeBatch(batch)); !status.ok()) return status;
+    if (absl::Status status = Append(EncodeBatch(batch, newest())); !status.ok()) return status;
   }
   return absl::OkStatus();
 }

@@ -108,6 +108,35 @@ TEST(SegmentKvCrash, LeavesAPrefixOfTheWritesWithAllThatWasSynced) {
   }
 }
 
+// Records of equal size lie at the same offsets as the old ones in a reused file.
+TEST(SegmentKvCrash, ATornRecordNeverEndsWithAnOldValue) {
+  const auto with_crc = [](std::uint32_t n) {
+    std::string value;
+    Encoder(value).U32(n);
+    Encoder(value).U32(Crc32c(value));
+    return value;
+  };
+  FaultyDisk disk;
+  const std::unique_ptr<SegmentKv> kv = Opened(disk);
+  constexpr std::uint32_t kLast = 1000;
+  for (std::uint32_t n = 0; n < kLast; ++n) ASSERT_TRUE(kv->Write({KvPut{"k", with_crc(n)}}).ok());
+  ASSERT_TRUE(kv->Sync().ok());
+  FaultyDisk before = disk;
+  ASSERT_TRUE(kv->Write({KvPut{"k", with_crc(kLast)}}).ok());
+  int tears = 0;
+  for (const auto& [id, file] : disk.files()) {
+    const std::string& old = before.files().at(id).now;
+    for (std::size_t at = 0; at < old.size(); ++at) {
+      if (old[at] == file.now[at]) continue;
+      FaultyDisk torn = before;
+      torn.files().at(id).now.replace(0, at, file.now, 0, at);
+      EXPECT_EQ(RowsOf(*Opened(torn)).at("k"), with_crc(kLast - 1)) << "torn at " << at;
+      ++tears;
+    }
+  }
+  EXPECT_GT(tears, 8);
+}
+
 TEST(SegmentKvDamage, IsToldFromATornEnd) {
   FaultyDisk whole;
   {
