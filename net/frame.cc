@@ -19,6 +19,9 @@ constexpr std::size_t kVersionAt = 8;
 constexpr std::size_t kLeastFrameLimit =
     128;  // room for every hello and for the head of every batch
 
+constexpr std::uint8_t kFirstFragment = 1;
+constexpr std::uint8_t kLastFragment = 2;
+
 void PutConn(Encoder& out, const ConnNumber& conn) {
   out.Varint(conn.incarnation.value());
   out.Varint(conn.boot.value());
@@ -136,6 +139,8 @@ absl::StatusOr<Frame> GetBody(std::uint8_t kind, std::string_view body) {
       return GetHello(body);
     case FrameKind::kBatch:
       return GetBatch(body);
+    case FrameKind::kFragment:
+      return absl::InvalidArgumentError("a fragment is not a whole frame");
   }
   return absl::InvalidArgumentError(absl::StrCat("frame of unknown kind ", kind));
 }
@@ -280,6 +285,40 @@ std::size_t EncodeBatch(const BatchFrame& batch, const FrameLimits& limits, std:
   return left_out;
 }
 
+void EncodeFragment(std::string_view frame, std::size_t index, std::size_t count,
+                    std::string& out) {
+  REQUIRE(index < count);
+  const std::size_t from = frame.size() * index / count;
+  const std::size_t to = frame.size() * (index + 1) / count;
+  const std::size_t begin = BeginFrame(FrameKind::kFragment, out);
+  out.push_back(static_cast<char>((index == 0 ? kFirstFragment : 0) |
+                                  (index + 1 == count ? kLastFragment : 0)));
+  out.append(frame.substr(from, to - from));
+  EndFrame(begin, out);
+}
+
+absl::StatusOr<std::optional<Frame>> FrameParser::Take(std::string_view bytes) {
+  const auto whole = [](absl::StatusOr<Frame> frame) -> absl::StatusOr<std::optional<Frame>> {
+    if (!frame.ok()) return frame.status();
+    return std::optional<Frame>(*std::move(frame));
+  };
+  if (static_cast<FrameKind>(bytes[kVersionAt + 1]) != FrameKind::kFragment)
+    return whole(DecodeWhole(bytes));
+  if (Decoder(bytes.substr(kCrcAt)).U32() != FrameCrc(bytes))
+    return absl::DataLossError("fragment with a wrong crc");
+  Decoder in(bytes.substr(kFrameHeaderBytes));
+  const std::uint8_t flags = in.U8();
+  const bool is_first = (flags & kFirstFragment) != 0;
+  if (!in.ok() || flags > (kFirstFragment | kLastFragment) || (!is_first && fragments_.empty()))
+    return absl::InvalidArgumentError("malformed fragment");
+  if (is_first) fragments_.clear();  // the sender may give up a frame when its session ends
+  if (fragments_.size() + in.left() > limits_.max_bytes)
+    return absl::OutOfRangeError(absl::StrCat("fragments exceed ", limits_.max_bytes, " bytes"));
+  fragments_.append(in.Rest());
+  if ((flags & kLastFragment) == 0) return std::optional<Frame>();
+  return whole(DecodeFrame(std::exchange(fragments_, {}), limits_));
+}
+
 void FrameParser::Feed(std::string_view bytes) {
   if (!broken_.ok()) return;
   if (used_ > 0 && used_ >= buffer_.size() / 2) {  // moves each byte at most twice
@@ -291,20 +330,21 @@ void FrameParser::Feed(std::string_view bytes) {
 
 absl::StatusOr<std::optional<Frame>> FrameParser::Next() {
   REQUIRE(limits_.max_bytes >= kLeastFrameLimit);
-  if (!broken_.ok()) return broken_;
-  const std::string_view arrived = std::string_view(buffer_).substr(used_);
-  const absl::StatusOr<std::size_t> size = SizeOfFrame(arrived, limits_);
-  if (size.ok() && (*size == 0 || arrived.size() < *size)) return std::optional<Frame>();
-  absl::StatusOr<Frame> frame =
-      size.ok() ? DecodeWhole(arrived.substr(0, *size)) : absl::StatusOr<Frame>(size.status());
-  if (!frame.ok()) {
+  while (broken_.ok()) {
+    const std::string_view arrived = std::string_view(buffer_).substr(used_);
+    const absl::StatusOr<std::size_t> size = SizeOfFrame(arrived, limits_);
+    broken_ = size.status();
+    if (!size.ok()) break;
+    if (*size == 0 || arrived.size() < *size) return std::optional<Frame>();
+    absl::StatusOr<std::optional<Frame>> frame = Take(arrived.substr(0, *size));
     broken_ = frame.status();
-    buffer_.clear();
-    used_ = 0;
-    return broken_;
+    used_ += *size;
+    if (frame.ok() && frame->has_value()) return frame;
   }
-  used_ += *size;
-  return std::optional<Frame>(*std::move(frame));
+  buffer_.clear();
+  fragments_.clear();
+  used_ = 0;
+  return broken_;
 }
 
 }  // namespace quorate

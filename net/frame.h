@@ -33,6 +33,7 @@ inline constexpr std::uint32_t kNewestProtocolVersion = 3;
 enum class FrameKind : std::uint8_t {  // stored: do not renumber
   kHello = 1,
   kBatch = 2,
+  kFragment = 3,  // part of the bytes of one batch; from cluster version 3
 };
 
 // One attempt of a node to be linked with one peer. Never given twice: the incarnation tells data
@@ -99,7 +100,11 @@ absl::StatusOr<Frame> DecodeFrame(std::string_view bytes, const FrameLimits& lim
 // without messages is one frame.
 std::size_t EncodeBatch(const BatchFrame& batch, const FrameLimits& limits, std::string& out);
 
-// Finds frames in a stream of bytes.
+// Appends part `index` of `count` of an encoded frame to `out`. Whole frames may be sent between its parts, but no parts of
+// another frame. Requires: index < count.
+void EncodeFragment(std::string_view frame, std::size_t index, std::size_t count, std::string& out);
+
+// Finds frames in a stream of bytes, and reassembles those that come in fragments.
 class FrameParser {
  public:
   explicit FrameParser(FrameLimits limits = {}) : limits_(limits) {}
@@ -110,10 +115,14 @@ class FrameParser {
   // or version is refused as soon as it is seen. An error is final: every later call returns it too.
   absl::StatusOr<std::optional<Frame>> Next();
 
-  std::size_t buffered() const { return buffer_.size() - used_; }
+  std::size_t buffered() const { return buffer_.size() - used_ + fragments_.size(); }
 
  private:
+  // nullopt: `bytes` are a fragment, and not the last one.
+  absl::StatusOr<std::optional<Frame>> Take(std::string_view bytes);
+
   FrameLimits limits_;
+  std::string fragments_;
   std::string buffer_;
   std::size_t used_ = 0;  // of buffer_, from its beginning
   absl::Status broken_;

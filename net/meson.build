@@ -7,6 +7,7 @@ net_lib = static_library(
   'link_table.cc',
   'resp.cc',
   'resp_reply.cc',
+  'send_queue.cc',
   include_directories: root_inc,
   dependencies: [engine_dep, absl_deps],
 )

@@ -278,6 +278,10 @@ void EndWhenSilent(const Fd& connection, int seconds) {
   Set(connection, IPPROTO_TCP, TCP_USER_TIMEOUT, seconds * 1'000);
 }
 
+void LimitUnsent(const Fd& connection, std::size_t bytes) {
+  Set(connection, IPPROTO_TCP, TCP_NOTSENT_LOWAT, static_cast<int>(bytes));
+}
+
 bool WaitFor(const Fd& connection, Direction direction, int most_ms) {
   pollfd polled = {};
   polled.fd = connection.get();

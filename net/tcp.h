@@ -86,6 +86,8 @@ absl::Status EndConnect(const Fd& connection);
 
 // Silence of the other machine for so long ends a connection, whether something was sent or not.
 void EndWhenSilent(const Fd& connection, int seconds);
+// The kernel accepts no more data while about so many bytes wait for their first transmission.
+void LimitUnsent(const Fd& connection, std::size_t bytes);
 // The system holds bytes that the other side has not acknowledged, or this one not read: to close now might lose the former.
 bool HasBytesUnderWay(const Fd& connection);
 

@@ -6,6 +6,7 @@ net_tests = [
   'link_table_test',
   'link_test',
   'resp_test',
+  'send_queue_test',
   'tls_test',
 ]
 
