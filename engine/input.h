@@ -51,9 +51,10 @@ struct PersistFailed {
   PersistSeq seq;
   friend bool operator==(const PersistFailed&, const PersistFailed&) = default;
 };
-enum class Space : std::uint8_t { kEnough, kLow };
-// Told before space runs out: what is written already will still fit; hard states, barriers and
-// configurations always do.
+// kTight: the node accepts no write that needs space, but still replicates those that others have accepted. That leaves
+// no such write in the way of a delete. kLow: it does not replicate them either.
+enum class Space : std::uint8_t { kEnough, kLow, kTight };
+// Told before space runs out: what is written already will still fit, and so does all that engine/full_disk.h allows.
 struct DiskSpace {
   Space space = Space::kEnough;
   friend bool operator==(const DiskSpace&, const DiskSpace&) = default;
@@ -226,6 +227,7 @@ struct ClientRequests {
   std::vector<ClientRequest> requests;  // of one turn
   friend bool operator==(const ClientRequests&, const ClientRequests&) = default;
 };
+// Rebalancing does not undo it. With kEveryGroup, the node hands over all that it leads, and rebalancing may.
 struct TransferLeadership {
   GroupId group;
   NodeId target;  // 0 = whoever is best

@@ -1,5 +1,7 @@
 # One static library: the protocol and the host. Knows nothing of the other rooms.
 engine_sources = files(
+  'balance/leader_balancer.cc',
+  'budget/log_budget.cc',
   'catalogue.cc',
   'effect.cc',
   'era/era_output.cc',
@@ -18,6 +20,7 @@ engine_sources = files(
   'eventual/origin_log.cc',
   'eventual/vector.cc',
   'expiry/expiry_driver.cc',
+  'full_disk.cc',
   'group/catalogue_applier.cc',
   'group/group_set.cc',
   'heartbeat/heartbeater.cc',
@@ -54,6 +57,7 @@ engine_sources = files(
   'raft/raft.cc',
   'raft/reads.cc',
   'raft/replication.cc',
+  'raft/retention.cc',
   'raft/sleep.cc',
   'raft/snapshot.cc',
   'raft/types.cc',
@@ -74,6 +78,7 @@ engine_sources = files(
   'service/reads.cc',
   'service/service.cc',
   'service/waits.cc',
+  'service/write_budget.cc',
   'service/writes.cc',
   'status/status.cc',
   'switch/switch_driver.cc',

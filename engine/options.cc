@@ -53,6 +53,7 @@ void CheckEra(Checker& check, const EraOptions& era) {
   check.Positive("era.max_entries", era.max_entries);
   check.Positive("era.max_bytes", era.max_bytes);
   check.Positive("era.max_in_flight", era.max_in_flight);
+  check.Positive("era.max_in_flight_bytes", era.max_in_flight_bytes);
   check.Positive("era.max_pending", era.max_pending);
   check.Positive("era.max_unmerged_bytes", era.max_unmerged_bytes);
 }
@@ -81,6 +82,8 @@ absl::Status Validate(const Options& options) {
   check.Positive("snapshot_bytes", options.snapshot_bytes);
   check.Positive("max_view_age", options.max_view_age);
   check.Positive("snapshot_chunk_bytes", options.snapshot_chunk_bytes);
+  check.Positive("log_budget_bytes", options.log_budget_bytes);
+  check.Demand(options.rebalance_every >= Duration(), "rebalance_every", "must not be negative");
 
   check.Positive("max_requests", options.max_requests);
   check.Positive("max_reads_per_round", options.max_reads_per_round);

@@ -4,6 +4,7 @@
 //   boundary is crossed thousands of times a run.
 // Units: as the suffix says. Invariants (`Validate`): stated at each field.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -85,7 +86,7 @@ struct Options {
   std::size_t snapshot_bytes = std::size_t{256} << 20;  // of them, if that comes first; >= 1
   std::uint64_t log_keep = 1'000;                       // entries kept behind for slow followers
   std::uint64_t max_view_age =
-      10;  // times snapshot_every: a transfer that lags so far starts over; >= 1
+      10;  // times snapshot_every: a transfer that lags so far and stalls starts over; >= 1
   std::size_t snapshot_chunk_bytes = 256 << 10;  // >= 1
 
   std::size_t max_requests = 20'000;  // client requests under way at a node
@@ -98,6 +99,27 @@ struct Options {
   std::uint64_t seed = 0;  // of the randomised election timeouts
   // The highest cluster version that this node agrees to. It has no effect once the cluster's is higher.
   ClusterVersion max_cluster_version = kLatestClusterVersion;
+
+  // Of all logs of the node together (engine/budget/log_budget.h): on disk, and in memory.
+  std::uint64_t log_budget_bytes = std::uint64_t{512} << 20;
+  std::uint64_t log_cache_budget_bytes = std::uint64_t{64} << 20;
+  // Entries that a leader keeps for a follower that lacks them. 0: derived from `log_keep`.
+  std::uint64_t log_keep_lagging = 0;
+  Duration rebalance_every = {};  // between two rounds of leadership transfers; 0: none
+
+  // A `log_keep` below the default asks for short logs, whatever the followers lack.
+  std::uint64_t KeptForLagging() const {
+    constexpr std::uint64_t kDefaultKeep = 1'000;
+    constexpr std::uint64_t kDefaultKeepLagging = 1'000'000;
+    if (log_keep_lagging != 0) return std::max(log_keep, log_keep_lagging);
+    return log_keep < kDefaultKeep ? log_keep : std::max(log_keep, kDefaultKeepLagging);
+  }
+  // A snapshot transfer, or the catching up after it, has stalled after this time without progress.
+  Duration TransferPatience() const { return election_timeout_max * 8; }
+  // How much longer a reply may take if so many bytes are in flight. It allows for a link of about 10 Mbit/s.
+  Duration TimeToSend(std::uint64_t bytes) const {
+    return resend * static_cast<std::int64_t>(bytes >> 18);
+  }
 };
 
 // OK, or what is wrong with which field.

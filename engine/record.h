@@ -159,12 +159,22 @@ struct Identity {
   friend bool operator==(const Identity&, const Identity&) = default;
 };
 
+// The payload size of each entry of one log, oldest first.
+struct RecoveredSizes {
+  GroupId group;
+  std::uint32_t era = 0;
+  OriginId origin;  // 0: the group's Raft log
+  std::vector<std::uint32_t> bytes;
+  friend bool operator==(const RecoveredSizes&, const RecoveredSizes&) = default;
+};
+
 struct Recovered {
   Identity identity;
-  BootNumber last_boot;                 // of the life before this one; 0 = none
-  std::vector<RecoveredGroup> groups;   // by group, ascending; the system group last
-  std::uint64_t time_floor_ms = 0;      // of the last SetTimeFloor; 0 = none
-  std::uint64_t expired_before_ms = 0;  // the latest by which any namespace has expired keys
+  BootNumber last_boot;                    // of the life before this one; 0 = none
+  std::vector<RecoveredGroup> groups;      // by group, ascending; the system group last
+  std::uint64_t time_floor_ms = 0;         // of the last SetTimeFloor; 0 = none
+  std::uint64_t expired_before_ms = 0;     // the latest by which any namespace has expired keys
+  std::vector<RecoveredSizes> sizes = {};  // of the logs that have entries
   friend bool operator==(const Recovered&, const Recovered&) = default;
 };
 

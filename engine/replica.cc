@@ -27,6 +27,7 @@ Replica::Replica(const Recovered& recovered, const Options& options)
     modes_.Recover(view(), group);
     digests_.OnStateOpened(groups_.at(group.group), group.rows);
   }
+  LogBudget::Recover(recovered, groups_, modes_.eras());
 }
 
 const Effects& Replica::Start(Now now) {
@@ -67,7 +68,7 @@ MonoTime Replica::NextWakeup() const {
   if (stopped_) return kNever;
   return std::min({heartbeats_.NextWakeup(options_), groups_.NextWakeup(), modes_.NextWakeup(),
                    switches_.NextWakeup(), expiry_.NextWakeup(), forwarding_.NextWakeup(),
-                   digests_.NextWakeup(), time_.NextWakeup(groups_)});
+                   digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup()});
 }
 
 StepContext Replica::StepAt(Now now) {
@@ -82,7 +83,9 @@ StepContext Replica::StepAt(Now now) {
           .catalogue = system_.bytes(),
           .sleepers = heartbeats_.sleepers(),
           .clock = clock(),
-          .expiries = expiry_.expiries()};
+          .expiries = expiry_.expiries(),
+          .version = cluster_version(),
+          .snapshots_open = groups_.snapshots_open()};
 }
 
 ReplicaContext Replica::ContextOf(StepContext& step) {
@@ -116,6 +119,7 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
       [&](const PersistFailed&) { Halt(context, StopReason::kStorageFailed); },
       [&](const DiskSpace& in) {
         step.space = space_ = in.space;
+        budget_.RequestSweep();
         if (space_ == Space::kLow) forwarding_.OnSpaceLow(context);
         for (const GroupId group : groups_.Led())
           InGroup(group, [&](Raft& raft) { raft.OfferLeadership(step); });
@@ -160,14 +164,7 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         expiry_.DriveIfDue(context);
         forwarding_.OnRequests(context, in.requests);
       },
-      [&](const TransferLeadership& in) {
-        InGroup(in.group, [&](Raft& raft) {
-          // Without a target, it asks only this node to step down, which it may have done already.
-          if (!raft.leads() && raft.leader() != NodeId() && in.target != NodeId())
-            return raft.Send(step, raft.leader(), TransferRequest{in.target});
-          if (!raft.StartTransfer(step, in.target)) out_.Drop(DropReason::kNotInThisRole);
-        });
-      },
+      [&](const TransferLeadership& in) { OnTransfer(context, in); },
       [&](const ChangeConfiguration& in) {
         // The group counts a refusal.
         InGroup(in.group, [&](Raft& raft) { raft.ProposeConfiguration(step, in).IgnoreError(); });
@@ -180,6 +177,7 @@ void Replica::OnLinkUp(ReplicaContext& context, const LinkUp& up) {
   const PeerLink link{up.peer, up.boot, up.session, context.step.now.mono};
   if (up.peer == identity_.node || !peers_.Up(link)) return out_.Drop(DropReason::kStaleLink);
   heartbeats_.OnLinkChanged(context, up.peer);
+  balancer_.OnLinkUp(context.step, up.peer);
   time_.SendNotices(context, up.peer);
   modes_.eras().OnLinkUp(context, up.peer);
   for (auto& [id, raft] : groups_.all()) {
@@ -228,6 +226,8 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
                  raft->acts_since());
     } else if (Raft* raft = groups_.Find(message.group); raft != nullptr) {
       if (std::holds_alternative<Forward>(message.message)) expiry_.DriveIfDue(context);
+      if (std::holds_alternative<TimeoutNow>(message.message))
+        balancer_.OnHandedOver(step, frame.from);
       groups_.Touch(message.group);
       if (const auto* report = std::get_if<DigestReport>(&message.message)) {
         digests_.OnReport(step, *raft, frame.from, *report);
@@ -240,6 +240,21 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
   }
 }
 
+void Replica::OnTransfer(ReplicaContext& context, const TransferLeadership& order) {
+  StepContext& step = context.step;
+  if (order.group == kEveryGroup) {
+    for (const GroupId group : groups_.Led())
+      InGroup(group, [&](Raft& raft) { raft.StartTransfer(step, order.target); });
+    return;
+  }
+  InGroup(order.group, [&](Raft& raft) {
+    // Without a target, it asks only this node to step down, which it may have done already.
+    if (!raft.leads() && raft.leader() != NodeId() && order.target != NodeId())
+      return raft.Send(step, raft.leader(), TransferRequest{order.target});
+    if (!raft.StartPinnedTransfer(step, order.target)) out_.Drop(DropReason::kNotInThisRole);
+  });
+}
+
 void Replica::OnWakeup(ReplicaContext& context) {
   if (heartbeats_.OnTimer(context)) membership_.Drive(context, modes_.eras());
   heartbeats_.WakeSilent(context);
@@ -247,6 +262,7 @@ void Replica::OnWakeup(ReplicaContext& context) {
   modes_.OnTimer(context);
   digests_.OnTimer(context.step, groups_.all());
   forwarding_.OnTimer(context);
+  balancer_.OnTimer(context);
 }
 
 void Replica::OnPersisted(ReplicaContext& context, PersistSeq upto) {
@@ -345,6 +361,7 @@ void Replica::RemoveGroup(ReplicaContext& context, GroupId group) {
 
 // Groups send and apply what the input made possible. Their events may touch other groups, so this repeats.
 void Replica::Settle(ReplicaContext& context) {
+  if (!stopped_) budget_.SweepIfDue(context, modes_.eras());
   do {
     SettleGroups(context);
     if (stopped_) return;
@@ -365,7 +382,7 @@ void Replica::Settle(ReplicaContext& context) {
   if (out_.has_records()) time_.RefreshFloor(context);  // it costs no sync of its own
   if (cluster_version() >= kClusterVersion2) digests_.Enable();
   digests_.Finish(context.step);
-  groups_.UpdateTimer();
+  groups_.EndStep();
 }
 
 void Replica::SettleGroups(ReplicaContext& context) {
@@ -439,7 +456,10 @@ void Replica::Halt(ReplicaContext& context, StopReason reason) {
 }
 
 const Effects& Replica::EndStep(Now now) {
-  if (const Persist* persist = out_.EndStep()) writes_.Add(*persist, now.mono);
+  if (const Persist* persist = out_.EndStep()) {
+    writes_.Add(*persist, now.mono);
+    budget_.OnWrite(*persist);
+  }
   return out_.effects();
 }
 

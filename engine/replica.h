@@ -12,6 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "engine/balance/leader_balancer.h"
+#include "engine/budget/log_budget.h"
 #include "engine/catalogue.h"
 #include "engine/effect.h"
 #include "engine/era/mode_tracker.h"
@@ -110,6 +112,7 @@ class Replica {
   void OnLinkUp(ReplicaContext& context, const LinkUp& up);
   void OnLinkDown(ReplicaContext& context, const LinkDown& down);
   void OnFrame(ReplicaContext& context, const FrameReceived& frame);
+  void OnTransfer(ReplicaContext& context, const TransferLeadership& order);
   void OnWakeup(ReplicaContext& context);
   void OnPersisted(ReplicaContext& context, PersistSeq upto);
   void OnApplied(ReplicaContext& context, const Applied& applied);
@@ -148,6 +151,8 @@ class Replica {
   Timekeeper time_;
   VersionDriver versions_;
   DigestExchange digests_;
+  LogBudget budget_;
+  LeaderBalancer balancer_;
 };
 
 }  // namespace quorate

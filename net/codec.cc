@@ -158,33 +158,43 @@ void Get(Decoder& in, Entry& entry) {
   const absl::StatusOr<Configuration> configuration = DecodeConfiguration(entry.payload.bytes());
   if (!configuration.ok() || !configuration->IsValid()) in.Fail();
 }
+// Two flags in the byte of a boolean. The second may be set from cluster version 3 on.
+void PutFlags(Encoder& out, bool first, bool second) {
+  out.U8(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0)));
+}
+void GetFlags(Decoder& in, bool& first, bool& second) {
+  const std::uint8_t flags = in.U8();
+  if (flags > 3) in.Fail();
+  first = (flags & 1) != 0;
+  second = (flags & 2) != 0;
+}
 void Put(Encoder& out, const HeartbeatItem& item) {
   Put(out, item.group);
   Put(out, item.term);
   Put(out, item.counter);
   Put(out, item.commit);
-  Put(out, item.sleeps);
+  PutFlags(out, item.sleeps, item.lacks_space);
 }
 void Get(Decoder& in, HeartbeatItem& item) {
   Get(in, item.group);
   Get(in, item.term);
   Get(in, item.counter);
   Get(in, item.commit);
-  Get(in, item.sleeps);
+  GetFlags(in, item.sleeps, item.lacks_space);
 }
 void Put(Encoder& out, const HeartbeatReplyItem& item) {
   Put(out, item.group);
   Put(out, item.term);
   Put(out, item.counter);
   Put(out, item.follows);
-  Put(out, item.rests);
+  PutFlags(out, item.rests, item.lacks_space);
 }
 void Get(Decoder& in, HeartbeatReplyItem& item) {
   Get(in, item.group);
   Get(in, item.term);
   Get(in, item.counter);
   Get(in, item.follows);
-  Get(in, item.rests);
+  GetFlags(in, item.rests, item.lacks_space);
 }
 void Put(Encoder& out, const ForwardedRequest& request) {
   Put(out, request.id);

@@ -1,6 +1,7 @@
 // node/disk_watch.h — tells the engine before the disk is full, so that what is written already, votes and reads go on.
 //
-// Model: space is low below `reserve`, and enough again above one and a half of it. Looked at once a second.
+// Model: space is tight below `reserve`, and enough again above one and a half of it. It is low below half of the reserve,
+//   and no longer above three quarters. Looked at ten times a second.
 // Units: bytes. Errors: a disk that cannot be asked has enough. Threads: one.
 #pragma once
 #include <sys/statvfs.h>
@@ -19,23 +20,26 @@ class DiskWatch {
       : folder_(std::move(folder)), reserve_(reserve) {}
 
   MonoTime NextTimer() const { return next_; }
-  bool is_low() const { return is_low_; }
+  bool is_low() const { return space_ != Space::kEnough; }
   // What has changed, if anything.
   std::optional<DiskSpace> Look(MonoTime now) {
-    next_ = now + Seconds(1);
+    next_ = now + Milliseconds(100);
     struct statvfs disk = {};
     if (statvfs(folder_.c_str(), &disk) != 0) return std::nullopt;
     const std::uint64_t free = std::uint64_t{disk.f_bavail} * disk.f_frsize;
-    const bool is_low = free < (is_low_ ? reserve_ + reserve_ / 2 : reserve_);
-    if (is_low == std::exchange(is_low_, is_low)) return std::nullopt;
-    return DiskSpace{is_low ? Space::kLow : Space::kEnough};
+    Space space = Space::kEnough;
+    if (free < (is_low() ? reserve_ + reserve_ / 2 : reserve_)) space = Space::kTight;
+    if (free <= (space_ == Space::kLow ? reserve_ / 4 * 3 : reserve_ / 2) && free < reserve_)
+      space = Space::kLow;
+    if (space == std::exchange(space_, space)) return std::nullopt;
+    return DiskSpace{space};
   }
 
  private:
   const std::string folder_;
   const std::uint64_t reserve_;
   MonoTime next_{};
-  bool is_low_ = false;
+  Space space_ = Space::kEnough;
 };
 
 }  // namespace quorate

@@ -19,6 +19,7 @@ namespace {
 constexpr Duration kWorkAtOnce = Milliseconds(5);  // then others have their turn
 constexpr Duration kTimeToRead = Seconds(2);       // for clients, their last replies
 constexpr Duration kLongestEnd = Seconds(8);       // handing over, and answering what is under way
+constexpr Duration kRebalanceEvery = Seconds(1);
 constexpr int kStorageFailed = 74;
 constexpr int kDataLost = 65;
 
@@ -26,6 +27,9 @@ Options EngineOptions(const Settings& settings) {
   Options options = settings.engine;
   options.max_cluster_version =
       ClusterVersion(static_cast<std::uint32_t>(settings.max_cluster_version));
+  options.log_budget_bytes = settings.log_budget_mb << 20;
+  options.log_cache_budget_bytes = settings.log_cache_mb << 20;
+  if (settings.balance_leaders) options.rebalance_every = kRebalanceEvery;
   // Nodes must not stand for election at the same moment.
   options.seed = DigestOf(settings.cluster, settings.node.value()).value;
   return options;
@@ -175,10 +179,9 @@ void Node::Turn() {
   TakeFromStores();
   peers_.TakeAddresses();
   if (disk_.NextTimer() <= now_.mono) {
-    if (const std::optional<DiskSpace> space = disk_.Look(now_.mono)) {
-      journal_.Say(space->space == Space::kLow ? "disk.low" : "disk.enough");
-      Feed(*space);
-    }
+    const bool was_low = disk_.is_low();
+    if (const std::optional<DiskSpace> space = disk_.Look(now_.mono)) Feed(*space);
+    if (disk_.is_low() != was_low) journal_.Say(was_low ? "disk.enough" : "disk.low");
   }
   if (peers_.NextTimer() <= now_.mono) peers_.OnTimer();
   if (clients_.NextTimer() <= now_.mono) clients_.OnTimer();
@@ -194,6 +197,7 @@ void Node::Turn() {
   flusher_.StartIfDue();
   peers_.Flush();
   AnswerClients();
+  if (host_.replica().cluster_version() >= kClusterVersion3) peers_.AllowFragments();
   LogClusterChanges();
   monitor_.EndIteration(host_.replica(), ReadClocks().mono);
 }
@@ -357,9 +361,7 @@ void Node::HandOver() {
     if (!is_needed && !is_read && service_.requests_in_flight() == 0) return;
     if (ask_at <= now_.mono) {
       ask_at = now_.mono + settings_.engine.heartbeat * 5;
-      for (const auto& [group, raft] : host_.replica().groups()) {
-        if (raft.leads()) context_.inputs.emplace_back(TransferLeadership{group, NodeId()});
-      }
+      context_.inputs.emplace_back(TransferLeadership{kEveryGroup, NodeId()});
     }
     Turn();
   }

@@ -6,13 +6,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "net/codec.h"
+#include "net/send_queue.h"
 #include "node/descriptors.h"
 
 namespace quorate {
 namespace {
 
 constexpr std::size_t kPeerReadBytes = 256 << 10;
-constexpr std::size_t kMostToPeer = std::size_t{64} << 20;  // to one member
 constexpr std::size_t kHelloBytes = 4096;
 constexpr Duration kHelloTime = Seconds(5);
 constexpr Duration kConnectTimeBeforeNextAddress = Seconds(1);
@@ -35,6 +36,7 @@ class Peers::Carrier final : public Waiter {
         peers_(peers),
         stream_(std::move(fd), peers.NewTls(peer)) {
     EndWhenSilent(stream_.fd(), kPeerSilenceSeconds);
+    LimitUnsent(stream_.fd(), queue_.limits().piece_bytes);
     peers_.poller_.Add(stream_.fd().get(), *this, Wants());
   }
   ~Carrier() override { Close(); }
@@ -45,10 +47,22 @@ class Peers::Carrier final : public Waiter {
     stream_.Close();
     stream_ = Stream(Fd());
   }
+  // Messages wait in the queue, where they can still be overtaken, unless the stream has room for them now.
+  void Send(Outgoing outgoing) {
+    std::size_t bytes = stream_.queued();
+    for (const PeerMessage& message : outgoing.messages) bytes += ApproximateBytes(message);
+    if (queue_.empty() && bytes <= queue_.limits().piece_bytes)
+      return Encode(std::move(outgoing), stream_.out());
+    peers_.lost_frames_ += queue_.Push(outgoing.session, std::move(outgoing.messages));
+  }
   // false: it broke.
   bool Flush() {
     if (connecting_) return true;
     if (!stream_.Flush()) return false;
+    while (!queue_.empty() && stream_.queued() == 0) {
+      while (!queue_.empty() && stream_.queued() < queue_.limits().piece_bytes / 2) WritePiece();
+      if (!stream_.Flush()) return false;
+    }
     if (stream_.is_blocked() == blocked_) return true;
     blocked_ = !blocked_;
     peers_.poller_.Change(stream_.fd().get(), *this, Wants());
@@ -89,8 +103,27 @@ class Peers::Carrier final : public Waiter {
  private:
   Readiness Wants() const { return {.to_read = !connecting_, .to_write = connecting_ || blocked_}; }
 
+  void Encode(Outgoing outgoing, std::string& out) {
+    if (const std::optional<BatchFrame> frame = peers_.links_.Pack(std::move(outgoing)))
+      peers_.lost_frames_ += EncodeBatch(*frame, FrameLimits{}, out);
+  }
+  void WritePiece() {
+    SendQueue::Piece piece = queue_.Pop(peers_.may_split_);
+    Outgoing outgoing{peer_, queue_.session(), std::move(piece.messages)};
+    if (piece.count == 1) return Encode(std::move(outgoing), stream_.out());
+    if (piece.index == 0) {
+      split_frame_.clear();
+      Encode(std::move(outgoing), split_frame_);
+    }
+    if (!split_frame_.empty())
+      EncodeFragment(split_frame_, piece.index, piece.count, stream_.out());
+    if (piece.index + 1 == piece.count) std::string().swap(split_frame_);
+  }
+
   Peers& peers_;
   Stream stream_;
+  SendQueue queue_;
+  std::string split_frame_;
   bool open_ = true;
   bool blocked_ = false;
 };
@@ -431,13 +464,8 @@ void Peers::Send(Outgoing outgoing) {
   const auto peer = peers_.find(to);
   if (peer == peers_.end()) return;
   Carrier* const carrier = peer->second.carrier;
-  const std::optional<BatchFrame> frame = links_.Pack(std::move(outgoing));
-  if (!frame) return;
-  if (carrier == nullptr || carrier->stream().queued() >= kMostToPeer) {
-    ++lost_frames_;
-    return;
-  }
-  lost_frames_ += EncodeBatch(*frame, FrameLimits{}, carrier->out());
+  if (carrier != nullptr && links_.link(to)->session() == outgoing.session)
+    carrier->Send(std::move(outgoing));
 }
 
 LinkOutputs Peers::TakeOutputs() { return std::exchange(outputs_, {}); }

@@ -4,7 +4,7 @@
 //   it is, or that it is. One connection carries the frames of both ways; a link
 //   (net/link.h) lives over it and ends with it. An accepted connection belongs to nobody until its first frame, a hello of
 //   this cluster, says whose it is; a newer one of the same member takes the older one's place.
-// Limits: what waits to be sent to one member; connections that have not said whose they are, in number, bytes and time.
+// Limits: what waits to be sent to one member (net/send_queue.h); connections that have not said whose they are, in number, bytes and time.
 //   What does not fit is lost, as on any bad line: the protocol sends it again.
 // Errors: a connection that breaks, or sends what is no frame, is closed, and dialled again after a pause that doubles.
 //   Every address of a name is tried before the pause (dial_plan.h).
@@ -57,6 +57,9 @@ class Peers final : public WirePort, private Waiter {
   // For connections from now on.
   void SetTls(std::shared_ptr<const TlsContext> tls) { settings_.tls = std::move(tls); }
 
+  // Every member understands fragments from now on.
+  void AllowFragments() { may_split_ = true; }
+
   void Send(Outgoing frame) override;
   // What the links have to tell the host since the last call: LinkUp, LinkDown, FrameReceived.
   LinkOutputs TakeOutputs();
@@ -68,7 +71,7 @@ class Peers final : public WirePort, private Waiter {
   bool has_forgotten() const { return has_forgotten_; }
   // As the kernel measures it on the connection; 0: there is none.
   Duration RoundTripTo(NodeId peer) const;
-  std::uint64_t lost_frames() const { return lost_frames_; }  // for lack of room or connection
+  std::uint64_t lost_frames() const { return lost_frames_; }  // for lack of room
 
  private:
   class Carrier;
@@ -125,6 +128,7 @@ class Peers final : public WirePort, private Waiter {
   std::size_t lookups_ = 0;
   bool has_forgotten_ = false;
   bool enabled_ = false;
+  bool may_split_ = false;
 };
 
 }  // namespace quorate

@@ -13,7 +13,11 @@ const char* WhyNotReady(const NodeContext& node, GroupId group) {
       node.catch_up == nullptr ? Freshness::kCaughtUp : node.catch_up->FreshnessOf(group);
   if (freshness == Freshness::kNeedsSnapshot) return NameOf(freshness);
   const bool needs_leader = group != kSystemGroup && raft->mode().mode == Mode::kStrong;
-  if (needs_leader && raft->leader() == NodeId()) return "no leader";
+  // A leadership transfer leaves the namespace without a leader for a round trip.
+  const bool may_be_transfer =
+      freshness == Freshness::kCaughtUp && raft->asks_since() == kNever &&
+      node.now.mono - raft->leader_changed_at() < node.settings.engine.election_timeout_min;
+  if (needs_leader && raft->leader() == NodeId() && !may_be_transfer) return "no leader";
   if (raft->replays()) return "replaying the log";
   return freshness == Freshness::kCaughtUp ? nullptr : NameOf(freshness);
 }

@@ -99,9 +99,19 @@ const Field kFields[] = {
      "compression of the state store's files: none, lz4, zstd or snappy; a change applies to files "
      "written afterwards",
      [](Settings& s) { return Place(&s.map_compression); }},
+    {"log_budget_mb",
+     "size in MiB of the logs of all namespaces together; a member that lags by more than about "
+     "half of it receives a snapshot",
+     [](Settings& s) { return Place(&s.log_budget_mb); }},
+    {"log_cache_mb", "size in MiB of the cache of log entries, for all namespaces together",
+     [](Settings& s) { return Place(&s.log_cache_mb); }},
+    {"balance_leaders",
+     "transfer leaderships when this node leads at least three namespaces of a mode more than "
+     "another member",
+     [](Settings& s) { return Place(&s.balance_leaders); }},
     {"disk_reserve_mb",
      "minimum free disk space in MiB; below it, the node rejects writes with NOSPACE and still "
-     "serves the data it has",
+     "serves reads, deletes and NS.DROP",
      [](Settings& s) { return Place(&s.disk_reserve_mb); }},
     {"slow_request_ms",
      "a request that takes this long is logged as `request.slow`, at most one per second; 0 "
@@ -144,8 +154,9 @@ const Field kFields[] = {
      "`snapshot_every`",
      [](Settings& s) { return Place(&s.engine.snapshot_bytes); }},
     {"log_keep",
-     "number of log entries kept after compaction for lagging followers; a follower that is "
-     "further behind receives a snapshot",
+     "number of log entries kept after compaction, within `log_budget_mb`; a follower that is "
+     "further behind receives a snapshot; from 1000 on, up to a million are kept for a follower "
+     "that lacks them",
      [](Settings& s) { return Place(&s.engine.log_keep); }},
     {"lost_kept_ms",
      "how long an eventual namespace keeps values that lost a write conflict (see NS.CONFLICTS); 0 "
@@ -473,6 +484,10 @@ absl::Status Check(const Settings& settings) {
     return WrongValue(absl::StrCat("cache_mb: expected a number from 0 to ", kMostBufferMb));
   if (settings.map_buffer_mb < 1 || settings.map_buffer_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("map_buffer_mb: expected a number from 1 to ", kMostBufferMb));
+  if (settings.log_budget_mb < 1 || settings.log_budget_mb > kMostBufferMb)
+    return WrongValue(absl::StrCat("log_budget_mb: expected a number from 1 to ", kMostBufferMb));
+  if (settings.log_cache_mb < 1 || settings.log_cache_mb > kMostBufferMb)
+    return WrongValue(absl::StrCat("log_cache_mb: expected a number from 1 to ", kMostBufferMb));
   if (settings.client_memory_mb < kLeastClientMb || settings.client_memory_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("client_memory_mb: expected a number from ", kLeastClientMb,
                                    " to ", kMostBufferMb));

@@ -43,6 +43,9 @@ struct Settings {
   std::uint64_t disk_reserve_mb = 256;
   std::uint64_t cache_mb = 256;
   std::uint64_t map_buffer_mb = 64;
+  std::uint64_t log_budget_mb = Options().log_budget_bytes >> 20;
+  std::uint64_t log_cache_mb = Options().log_cache_budget_bytes >> 20;
+  bool balance_leaders = true;
   std::string map_compression = "none";
   Duration slow_request = Milliseconds(500);  // 0: none is logged
   bool allow_faults = false;

@@ -83,6 +83,7 @@ class ImageReader {
   absl::Status FinishGroup();
   absl::Status FinishGroupsBefore(GroupId group);
   absl::Status CheckHeads() const;
+  void AddSize(const LogKey& key, const Payload& payload);
   // Of the rows that each group has one of: this is the next one that is due.
   absl::Status IsDue(const LogKey& key, std::size_t have) const;
 
@@ -254,6 +255,14 @@ absl::Status ImageReader::CheckHeads() const {
   return absl::OkStatus();
 }
 
+void ImageReader::AddSize(const LogKey& key, const Payload& payload) {
+  std::vector<RecoveredSizes>& logs = image_.sizes;
+  if (logs.empty() || logs.back().group != key.group || logs.back().era != key.era ||
+      logs.back().origin != key.origin)
+    logs.push_back({key.group, key.era, key.origin, {}});
+  logs.back().bytes.push_back(static_cast<std::uint32_t>(payload.size()));
+}
+
 absl::Status ImageReader::OnEntry(const LogKey& key, std::string_view content, std::uint32_t crc) {
   if (absl::Status heads = CheckHeads(); !heads.ok()) return heads;
   if (absl::Status before = FinishGroupsBefore(key.group); !before.ok()) return before;
@@ -289,6 +298,7 @@ absl::Status ImageReader::OnEntry(const LogKey& key, std::string_view content, s
   }
   group.last = key.index;
   chain.tail = crc;
+  AddSize(key, row->entry.payload);
   return absl::OkStatus();
 }
 
@@ -318,6 +328,7 @@ absl::Status ImageReader::OnOriginEntry(const LogKey& key, std::string_view cont
       ChainOf(at_->chain, key.seq, entry->entry) != entry->chain)
     return Loss(PlaceOf(key), "does not follow the entry before it");
   at_ = {key.seq, entry->entry.stamp, entry->chain};
+  AddSize(key, entry->entry.payload);
   return absl::OkStatus();
 }
 

@@ -23,6 +23,7 @@ struct LogImage {
   Recovered recovered;              // `applied` = start of each group
   std::vector<GroupChain> chains;   // of recovered.groups, in its order
   std::vector<OriginsRow> origins;  // likewise
+  std::vector<RecoveredSizes> sizes;
 };
 
 absl::StatusOr<LogImage> ReadLogImage(const KvReader& kv);

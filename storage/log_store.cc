@@ -63,6 +63,7 @@ absl::StatusOr<LogStore> LogStore::Open(Kv& kv, const Identity& expected) {
         image->origins[i]};
   }
   store.recovered_ = std::move(image->recovered);
+  store.sizes_ = std::move(image->sizes);
   return store;
 }
 

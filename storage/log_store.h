@@ -36,6 +36,9 @@ class LogStore {
   // As found by `Open`; `applied` of every group is its start (the map knows better: storage/recovery.h).
   const Recovered& recovered() const { return recovered_; }
 
+  // Of the entries found by `Open`. Once.
+  std::vector<RecoveredSizes> TakeSizes() { return std::move(sizes_); }
+
   // Writes the records as one atomic batch, which is durable after the next OK `Sync`.
   // Requires: seq follows the one before (1 at first); records that fit the log as record.h says.
   absl::Status Append(PersistSeq seq, std::span<const LogRecord> records);
@@ -110,6 +113,7 @@ class LogStore {
   Kv* kv_;
   std::uint32_t seed_;  // of this store's CRCs
   Recovered recovered_;
+  std::vector<RecoveredSizes> sizes_;
   BootNumber last_boot_;
   std::uint8_t format_ = kStoreFormat;         // that the content needs
   std::uint8_t stored_format_ = kStoreFormat;  // that the identity row names

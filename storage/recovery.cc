@@ -143,6 +143,7 @@ absl::StatusOr<RecoveredNode> RecoverNode(LogStore store, MapStore& map, const K
     if (is_live) continue;
     if (absl::Status status = map.Drop(space); !status.ok()) return status;
   }
+  recovered->sizes = store.TakeSizes();
   return RecoveredNode{std::move(store), *std::move(recovered)};
 }
 

@@ -80,6 +80,8 @@ void EraTable::StartAll(ReplicaContext& context) {
 EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slot, EraOut& out) {
   const StepContext& step = context.step;
   const Raft& raft = context.groups.at(slot.group);
+  // Until the log is replayed, the node does not know whether the era is fenced.
+  const bool takes_entries = !raft.replays() || raft.needs_state();
   return {.now = step.now.mono,
           .date = step.clock.DateAt(step.now),
           .verified = step.clock.verified(),
@@ -89,14 +91,14 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .writers = slot.writers,
           .members_epoch = slot.members_epoch,
           .write = Next(step.out.last_write()),
-          // Until the log is replayed, the node does not know whether the era is fenced.
-          .has_space = step.space == Space::kEnough && (!raft.replays() || raft.needs_state()),
+          .has_space = step.space != Space::kLow && takes_entries,
           .only_wanted = raft.replays(),
           .may_skip = !raft.incoming() || raft.incoming()->phase <= InstallPhase::kWaiting,
           .rows_of = raft.rows_of(),
           .next_expiry_ms = step.expiries.NextOf(slot.group),
           .read_time_ms = step.clock.ReadTimeAt(step.now.mono),
-          .out = out};
+          .out = out,
+          .takes_deletes = takes_entries};
 }
 
 void EraTable::Touch(EraKey key) {

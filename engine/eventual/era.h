@@ -183,6 +183,7 @@ struct EraContext {
   std::uint64_t next_expiry_ms = 0;  // the first that a row in the map has; 0 = none has one
   std::uint64_t read_time_ms = 0;    // reads hide keys that expired by then; 0 = none
   EraOut& out;
+  bool takes_deletes = false;  // also without `has_space`
 };
 
 class Era {
@@ -245,6 +246,10 @@ class Era {
   // Such a state may take the place of the map: the logs hold durably what they have to, and go on behind it.
   enum class Goes : std::uint8_t { kYes, kNotYet, kTooOld };
   Goes GoesOnBehind(const VersionVector& state) const;
+  // The node's byte budgets (engine/budget/log_budget.h). Each limit is for one origin's log.
+  void SetLogSizes(OriginId origin, LogSizes sizes) { logs_.at(origin).SetSizes(std::move(sizes)); }
+  void TrimCaches(std::uint64_t bytes);
+  void TrimLogs(EraContext& context, LogLimit limit);
   // Once at the end of each step.
   void Finish(EraContext& context);
   // Nothing will come of it any more, here: whoever waits is told the truth. kSwitched: what was written is where the next
@@ -324,6 +329,7 @@ class Era {
     bool silent = false;   // it has not said what it holds since that began
     MonoTime resend_at = kNever;
     Duration resend_after{};
+    bool has_waited_for_link = false;  // `resend_at` includes the time to send what is in flight
 
     absl::btree_map<OriginId, OriginSeq> pulls;  // it asked for what follows; answered once
     bool asked = false;                          // it was asked, and has not sent anything since
@@ -376,6 +382,7 @@ class Era {
   struct Spread {         // of an origin's entries
     Reach everywhere;     // every member holds them durably
     Reach released;       // this node does, and the namespace's log says that a majority does
+    OriginPlace trimmed;  // it may go, and is to go at the next flush however little it is
     OriginPlace flushed;  // the map holds so much durably once the flush under way has ended
     const OriginPlace& goes() const {
       return std::max(everywhere.reached, released.reached,
@@ -439,7 +446,11 @@ class Era {
   void Promise(EraContext& context);
   void FollowSpread();
   Collect Stable(const EraContext& context) const;
-  std::optional<Release> ToRelease(const EraContext& context) const;
+  // What every member holds durably of that origin.
+  OriginSeq HeldEverywhere(OriginId origin) const;
+  // As much of `wanted` as one majority holds; nullopt unless that is `least` more entries of some origin.
+  std::optional<Release> ToRelease(const EraContext& context, const VersionVector& wanted,
+                                   std::uint64_t least) const;
   void CheckWaiting(EraContext& context);
 
   // ---- era_switch.cc

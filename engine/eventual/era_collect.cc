@@ -48,13 +48,55 @@ void Era::LookWhatMayGo(EraContext& context) {
     if (spread.goes().seq.value() >= dropped.value() + context.options.drop_every)
       context.out.flush = true;
   }
-  context.out.release = ToRelease(context);
+  VersionVector old;
+  for (const auto& [origin, log] : logs_) {
+    const std::uint64_t last = log.last().seq.value();
+    old.Raise(origin, OriginSeq(last - std::min(last, context.options.keep_most)));
+  }
+  context.out.release = ToRelease(context, old, context.options.drop_every);
+}
+
+// Own entries stay until they are merged: their size is what holds back further writes.
+void Era::TrimCaches(std::uint64_t bytes) {
+  for (auto& [origin, log] : logs_)
+    log.TrimMemory(bytes, origin == own_ && based_ && !log.lacks() ? log.merged() : log.durable());
+}
+
+// A member that needs a snapshot anyway has no use for the log before it, so nothing more is kept for it.
+void Era::TrimLogs(EraContext& context, LogLimit limit) {
+  if (!based_ || Lacks()) return;
+  VersionVector unneeded;
+  for (const auto& one : logs_) {
+    const OriginId origin = one.first;
+    const OriginLog& log = one.second;
+    if (log.bytes() <= limit.bytes) continue;
+    const OriginSeq may_go = std::max(HeldEverywhere(origin), released_.Of(origin));
+    const OriginPlace upto = log.KnownPlaceUpTo(std::min(may_go, log.merged()));
+    if (upto.seq > log.dropped().seq) {
+      SOMETIMES(true, "era.trimmed_for_budget");
+      spread_[origin].trimmed = upto;
+      context.out.flush = true;
+    }
+    OriginSeq needed = log.last().seq;
+    bool gives_up = false;
+    for (const Peer& peer : peers_) {
+      const OriginSeq has = peer.have.Of(origin);
+      const bool is_too_far =
+          log.BytesAfter(has) > limit.lagging_bytes || (!peer.up && has < log.dropped().seq);
+      gives_up = gives_up || is_too_far;
+      if (!is_too_far) needed = std::min(needed, has);
+    }
+    if (gives_up) unneeded.Raise(origin, needed);
+  }
+  context.out.release = ToRelease(context, unneeded, 1);
 }
 
 void Era::OnFlushStarted() {
   for (auto& [origin, spread] : spread_) {
     const bool merged = logs_.at(origin).merged() >= spread.goes().seq;
     spread.flushed = merged ? spread.goes() : OriginPlace();
+    if (spread.flushed.seq < spread.trimmed.seq && spread.trimmed.seq <= logs_.at(origin).merged())
+      spread.flushed = spread.trimmed;
   }
 }
 
@@ -62,9 +104,9 @@ void Era::OnMapFlushed(EraContext& context) {
   for (auto& [origin, spread] : spread_) {
     const OriginPlace upto = std::exchange(spread.flushed, OriginPlace());
     OriginLog& log = logs_.at(origin);
-    if (upto.seq < log.dropped().seq ||
-        upto.seq.value() - log.dropped().seq.value() < context.options.drop_every)
-      continue;
+    const std::uint64_t least =
+        spread.trimmed.seq > log.dropped().seq ? 1 : context.options.drop_every;
+    if (upto.seq.value() < log.dropped().seq.value() + least) continue;
     SOMETIMES(true, "era.entries_dropped");
     context.out.drops.push_back({origin, upto});
     log.DropTo(upto);
@@ -88,12 +130,16 @@ void Era::Reach::Follow(OriginSeq so_far, const OriginPlace& end) {
   next = end;
 }
 
+OriginSeq Era::HeldEverywhere(OriginId origin) const {
+  OriginSeq everywhere = logs_.at(origin).durable();
+  for (const Peer& peer : peers_) everywhere = std::min(everywhere, peer.have.Of(origin));
+  return everywhere;
+}
+
 void Era::FollowSpread() {
   for (const auto& [origin, log] : logs_) {
-    OriginSeq everywhere = log.durable();
-    for (const Peer& peer : peers_) everywhere = std::min(everywhere, peer.have.Of(origin));
     Spread& spread = spread_[origin];
-    spread.everywhere.Follow(everywhere, log.last());
+    spread.everywhere.Follow(HeldEverywhere(origin), log.last());
     spread.released.Follow(std::min(released_.Of(origin), log.durable()), log.last());
   }
 }
@@ -136,18 +182,15 @@ Collect Era::Stable(const EraContext& context) const {
 
 // Of a majority that this node is one of, since it would send the state. Who lags behind the namespace's log may lack what was
 // released before.
-std::optional<Release> Era::ToRelease(const EraContext& context) const {
+std::optional<Release> Era::ToRelease(const EraContext& context, const VersionVector& wanted,
+                                      std::uint64_t least) const {
   if (!ready_ || spoiled_ || predrains_ || fence_ != Index()) return std::nullopt;
   const auto goes = [&](OriginId origin, OriginSeq upto) {
     const OriginSeq gone = std::max(released_.Of(origin), logs_.at(origin).dropped().seq);
-    return upto.value() >= gone.value() + context.options.drop_every;
-  };
-  const auto beyond = [&](const OriginLog& log) {
-    const std::uint64_t last = log.last().seq.value();
-    return OriginSeq(last - std::min(last, context.options.keep_most));
+    return upto.value() >= gone.value() + least;
   };
   if (std::none_of(logs_.begin(), logs_.end(),
-                   [&](const auto& one) { return goes(one.first, beyond(one.second)); }))
+                   [&](const auto& one) { return goes(one.first, wanted.Of(one.first)); }))
     return std::nullopt;
   std::vector<const Peer*> others;
   for (const Peer& peer : peers_) {
@@ -165,7 +208,7 @@ std::optional<Release> Era::ToRelease(const EraContext& context) const {
   Release release{era_, {}};
   bool worth = false;
   for (const OriginAt& at : held.origins()) {
-    const OriginSeq upto = std::min(at.seq, beyond(logs_.at(at.origin)));
+    const OriginSeq upto = std::min(at.seq, wanted.Of(at.origin));
     if (upto == OriginSeq()) continue;
     release.upto.Raise(at.origin, upto);
     worth = worth || goes(at.origin, upto);

@@ -4,6 +4,7 @@
 
 #include "engine/base/match.h"
 #include "engine/eventual/era.h"
+#include "engine/full_disk.h"
 
 namespace quorate {
 namespace {
@@ -89,12 +90,18 @@ void Era::OnEntries(EraContext& context, Peer& peer, const EraEntries& message) 
         peer.have.Raise(message.origin,
                         OriginSeq(message.before.seq.value() + message.entries.size()));
       }
-      if (!context.has_space) {  // they are offered again
-        ++context.out.refused_space;
-        return;
-      }
       const std::size_t known = log.last().seq.value() - message.before.seq.value();
       std::span<const OriginEntry> fresh = std::span(message.entries).subspan(known);
+      if (!context.has_space) {
+        const auto fits = [&](const OriginEntry& entry) {
+          return context.takes_deletes && IsAllowedOnFullDisk(entry);
+        };
+        fresh = {fresh.begin(), std::find_if_not(fresh.begin(), fresh.end(), fits)};
+        if (fresh.empty()) {  // they are offered again
+          ++context.out.refused_space;
+          return;
+        }
+      }
       // What is not taken is asked for once it is known what is needed.
       if (fence_ != Index() || context.only_wanted) {
         OriginSeq wanted = wanted_.Of(message.origin);
@@ -182,7 +189,7 @@ void Era::OnHave(EraContext& context, Peer& peer, const EraHave& message) {
   if (message.still) CompareRows(context, message);
   const OriginSeq after = peer.have.Of(own_);
   if (after > before) {
-    peer.probing = false;
+    peer.probing = peer.has_waited_for_link = false;
     peer.resend_after = context.options.resend;
     peer.resend_at = context.now + peer.resend_after;
   }
@@ -273,7 +280,16 @@ std::size_t Era::Send(EraContext& context, Peer& peer, OriginId origin, OriginSe
 void Era::Push(EraContext& context, Peer& peer) {
   const OriginLog& log = logs_.at(own_);
   const OriginSeq held = peer.have.Of(own_);
+  const auto bytes_in_flight = [&] {
+    return log.BytesAfter(std::min(held, peer.sent)) - log.BytesAfter(peer.sent);
+  };
+  if (context.now >= peer.resend_at && !std::exchange(peer.has_waited_for_link, true)) {
+    // Large entries may still be waiting for a busy link, where a second copy would add to the delay.
+    const auto large = static_cast<std::int64_t>(bytes_in_flight() >> 18);
+    peer.resend_at = peer.resend_at + context.options.resend * large;
+  }
   if (context.now >= peer.resend_at) {
+    peer.has_waited_for_link = false;
     peer.resend_at = kNever;
     if (peer.sent > held) {
       peer.sent = held;
@@ -285,6 +301,7 @@ void Era::Push(EraContext& context, Peer& peer) {
   while (peer.sent < log.last().seq) {
     const std::size_t in_flight = peer.sent.value() - std::min(peer.sent, held).value();
     if (in_flight >= context.options.max_in_flight || (peer.probing && in_flight > 0)) return;
+    if (bytes_in_flight() >= context.options.max_in_flight_bytes) return;
     const std::size_t sent =
         Send(context, peer, own_, peer.sent, context.options.max_in_flight - in_flight, false);
     if (sent == 0) return;

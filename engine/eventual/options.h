@@ -26,14 +26,15 @@ struct EraOptions {
       Seconds(60);  // for everybody to catch up, before a switch to strong is given up
   Duration fenced_most = Seconds(2);  // for the time in which nobody writes, whoever leads
   std::uint64_t predrain_lag =
-      1'000;                      // entries that a member may lack when the others stop writing
-  std::size_t max_entries = 256;  // of one message, one merge, one read; >= 1
+      1'000;                       // entries that a member may lack when the others stop writing
+  std::size_t max_entries = 1024;  // of one message, one merge, one read; >= 1
   std::size_t max_bytes = std::size_t{1} << 20;  // of one message; a larger single entry still goes
   std::size_t max_in_flight = 4096;              // entries sent to a peer and not acknowledged
   std::size_t max_pending = 10'000;              // own writes under way; reads under way
   std::size_t max_unmerged_bytes = std::size_t{64} << 20;  // own entries on their way to the map
   std::size_t cache_entries = 4096;                 // merged entries kept in memory per origin
   std::size_t cache_bytes = std::size_t{16} << 20;  // of these
+  std::uint64_t max_in_flight_bytes = std::uint64_t{8} << 20;  // of `max_in_flight`; >= 1
 };
 
 // How many replicas hold a write durably before it is answered: a number from 1 on, or one of those below.

@@ -9,7 +9,8 @@ OriginLog::OriginLog(OriginPlace dropped, OriginPlace last, OriginSeq merged)
       last_(last),
       durable_(last.seq),
       merged_(merged),
-      cached_from_(Next(last.seq)) {
+      cached_from_(Next(last.seq)),
+      checkpoints_{last} {
   REQUIRE(dropped.seq <= last.seq && merged <= last.seq);
 }
 
@@ -46,7 +47,10 @@ void OriginLog::Append(std::span<const OriginEntry> entries, PersistSeq seq) {
     cache_.push_back({entry, last_.chain});
     cache_bytes_ += CostOf(entry);
     unmerged_bytes_ += CostOf(entry);
+    sizes_.Append(entry.payload.size());
   }
+  if (checkpoints_.empty() || BytesAfter(checkpoints_.back().seq) > bytes() / 16)
+    checkpoints_.push_back(last_);
   if (!pending_.empty() && pending_.back().write == seq) {
     pending_.back().last = last_.seq;
   } else {
@@ -81,6 +85,8 @@ void OriginLog::DropTo(const OriginPlace& place) {
   const std::optional<OriginPlace> here = PlaceAt(place.seq);
   REQUIRE(!here || *here == place);
   dropped_ = place;
+  sizes_.KeepNewest(last_.seq.value() - place.seq.value());
+  std::erase_if(checkpoints_, [&](const OriginPlace& one) { return one.seq <= place.seq; });
   while (!cache_.empty() && cached_from_ <= place.seq) ForgetFirst();
   cached_from_ = std::max(cached_from_, Next(place.seq));
 }
@@ -101,6 +107,13 @@ std::optional<OriginPlace> OriginLog::PlaceAt(OriginSeq seq) const {
   if (!IsCached(seq)) return std::nullopt;
   const Kept& kept = cache_[seq.value() - cached_from_.value()];
   return OriginPlace{seq, kept.entry.stamp, kept.chain};
+}
+
+OriginPlace OriginLog::KnownPlaceUpTo(OriginSeq seq) const {
+  if (const std::optional<OriginPlace> exact = PlaceAt(seq)) return *exact;
+  const auto found = std::find_if(checkpoints_.rbegin(), checkpoints_.rend(),
+                                  [&](const OriginPlace& one) { return one.seq <= seq; });
+  return found == checkpoints_.rend() ? dropped_ : *found;
 }
 
 PersistSeq OriginLog::WriteOf(OriginSeq seq) const {

@@ -12,9 +12,11 @@
 #include <deque>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "engine/eventual/entry.h"
+#include "engine/log_sizes.h"
 
 namespace quorate {
 
@@ -73,6 +75,21 @@ class OriginLog {
   // In memory, and not merged.
   std::size_t unmerged_bytes() const { return unmerged_bytes_; }
 
+  // The following count bytes as LogSizes does.
+  // Requires: these are the sizes of all entries.
+  void SetSizes(LogSizes sizes) { sizes_ = std::move(sizes); }
+  std::uint64_t bytes() const { return sizes_.total(); }
+  std::uint64_t BytesAfter(OriginSeq seq) const {
+    return seq >= last_.seq ? 0 : sizes_.OfNewest(last_.seq.value() - seq.value());
+  }
+  std::uint64_t memory_bytes() const { return sizes_.OfNewest(cache_.size()); }
+  // Requires: upto <= durable.
+  void TrimMemory(std::uint64_t bytes, OriginSeq upto) {
+    TrimCache(sizes_.NewestWithin(bytes, cache_.size()), cache_bytes_, upto);
+  }
+  // The latest place up to `seq` that is known without reading the log; at least `dropped`.
+  OriginPlace KnownPlaceUpTo(OriginSeq seq) const;
+
   friend bool operator==(const OriginLog&, const OriginLog&) = default;
 
  private:
@@ -98,6 +115,8 @@ class OriginLog {
   std::size_t cache_bytes_ = 0;
   std::size_t unmerged_bytes_ = 0;
   std::deque<PendingWrite> pending_;
+  LogSizes sizes_;
+  std::vector<OriginPlace> checkpoints_;  // ascending; a sixteenth of the log's bytes apart
 };
 
 }  // namespace quorate

@@ -68,7 +68,7 @@ MonoTime ExpiryDriver::DriveGroup(ReplicaContext& context, GroupId group) const 
   const Duration left = TimeLeft(next, date);
   if (left > Duration()) return now + std::min(left, kExpiryRecheck);
   // An unverified time may be far ahead, and an expiry cannot be undone.
-  if (!step.clock.verified() || step.space == Space::kLow) return now + kExpiryRecheck;
+  if (!step.clock.verified()) return now + kExpiryRecheck;
   raft->ProposeOwn(step, EntryKind::kExpire, Payload(Encode(Expire{MillisOf(date)})));
   return now + kExpiryRecheck;
 }

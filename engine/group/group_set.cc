@@ -89,10 +89,16 @@ void GroupSet::OnTimer(StepContext& step) {
   }
 }
 
-void GroupSet::UpdateTimer() {
+void GroupSet::EndStep() {
   for (const GroupId group : touched_) {
-    if (const Raft* raft = Find(group); raft != nullptr)
-      wakeup_ = std::min(wakeup_, raft->next_wakeup());
+    const Raft* raft = Find(group);
+    if (raft == nullptr) continue;
+    wakeup_ = std::min(wakeup_, raft->next_wakeup());
+    if (raft->leads() && raft->leadership()->view) {
+      sending_.insert(group);
+    } else if (!sending_.empty()) {
+      sending_.erase(group);
+    }
   }
 }
 

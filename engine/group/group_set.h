@@ -7,6 +7,7 @@
 #pragma once
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "engine/catalogue.h"
 #include "engine/raft/raft.h"
 #include "engine/record.h"
@@ -32,7 +33,12 @@ class GroupSet {
   RecoveredGroup Create(StepContext& step, GroupId group, const NamespaceInfo& info);
   // Deletes the group's log and state. The group stays in the set until `Erase`.
   void DropStores(StepContext& step, GroupId group) const;
-  void Erase(GroupId group) { groups_.erase(group); }
+  void Erase(GroupId group) {
+    groups_.erase(group);
+    sending_.erase(group);
+  }
+  // How many groups had a snapshot open for sending at the end of the last step.
+  std::size_t snapshots_open() const { return sending_.size(); }
 
   void BeginStep() { touched_.clear(); }
   void Touch(GroupId group);
@@ -45,7 +51,7 @@ class GroupSet {
 
   void OnTimer(StepContext& step);
   // Once at the end of each step.
-  void UpdateTimer();
+  void EndStep();
   MonoTime NextWakeup() const { return wakeup_; }
 
   void RequestFlush() { flush_wanted_ = true; }
@@ -61,6 +67,7 @@ class GroupSet {
   GroupMap groups_;
   std::vector<GroupId> touched_;
   std::vector<GroupId> unfinished_;
+  absl::btree_set<GroupId> sending_;
   MonoTime wakeup_ = kNever;
   PortRequest flush_;  // in flight; 0: none
   bool flush_wanted_ = false;

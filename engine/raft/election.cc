@@ -172,6 +172,13 @@ bool Raft::StartTransfer(StepContext& context, NodeId target) {
   return true;
 }
 
+bool Raft::StartPinnedTransfer(StepContext& context, NodeId target) {
+  if (leads() && target == self_) pinned_term_ = hard_.term;
+  if (!StartTransfer(context, target)) return false;
+  std::get<Leader>(role_).transfer->pins = context.options.rebalance_every > Duration();
+  return true;
+}
+
 NodeId Raft::BestTarget(const StepContext& context, const Leader& leader) const {
   const Progress* best = nullptr;
   for (const Progress& peer : leader.peers) {
@@ -181,7 +188,8 @@ NodeId Raft::BestTarget(const StepContext& context, const Leader& leader) const 
     if (peer.needs_state) continue;  // it would hand over, too
     if (context.peers.SessionOf(peer.node) == LinkSession()) continue;
     if (peer.node == leader.failed_target && context.now.mono < leader.failed_until) continue;
-    if (best == nullptr || best->match < peer.match) best = &peer;
+    const auto rank = [](const Progress& one) { return std::pair(!one.lacks_space, one.match); };
+    if (best == nullptr || rank(*best) < rank(peer)) best = &peer;
   }
   return best == nullptr ? NodeId() : best->node;
 }
@@ -193,6 +201,8 @@ void Raft::OfferLeadership(StepContext& context) {
   if (leader == nullptr || leader->transfer) return;
   if (context.space == Space::kEnough && !needs_state_) return;
   if (context.now.mono < leader->offer_at && !needs_state_) return;
+  const Progress* best = progress(BestTarget(context, *leader));
+  if (best != nullptr && best->lacks_space && !needs_state_) return;
   if (!StartTransfer(context, NodeId())) return;  // nobody there: at the next beat again
   leader->offer_at = context.now.mono + PauseBetweenOffers(context);
 }
@@ -205,6 +215,7 @@ void Raft::DriveTransfer(StepContext& context) {
   if (target == nullptr) return leader.transfer.reset();
   if (target->match != log_.last().index) return;
   leader.transfer->ordered = true;
+  if (leader.transfer->pins) Send(context, target->node, TransferRequest{target->node});
   Send(context, leader.transfer->target, TimeoutNow{hard_.term});
 }
 

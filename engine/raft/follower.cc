@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/full_disk.h"
 #include "engine/raft/raft.h"
 
 namespace quorate {
@@ -60,7 +61,10 @@ void Raft::OnAppendRequest(StepContext& context, NodeId from, const AppendReques
   }
   if (!entries.empty()) {
     if (context.space == Space::kLow) {
-      entries = Vital(entries);
+      const auto is_allowed = [&](const Entry& entry) {
+        return IsAllowedOnFullDisk(group_, entry);
+      };
+      entries = {entries.begin(), std::find_if_not(entries.begin(), entries.end(), is_allowed)};
       last_sent = Before(first) + Count(entries.size());
     }
     if (entries.empty()) {
@@ -81,17 +85,6 @@ void Raft::OnAppendRequest(StepContext& context, NodeId from, const AppendReques
     if (!AppendFromLeader(context, first, entries)) return context.out.Drop(DropReason::kMalformed);
   }
   accept();
-}
-
-// What a leadership and a membership rest on is small, and there is room for it as for hard states: else no
-// leader could come up while a majority is short of space, and no node with space could be brought in. Nor could a switch be
-// given up in which nobody writes, nor anything be dropped that a member lacks.
-std::span<const Entry> Raft::Vital(std::span<const Entry> entries) {
-  const auto other = std::find_if(entries.begin(), entries.end(), [](const Entry& entry) {
-    return entry.kind != EntryKind::kBarrier && entry.kind != EntryKind::kConfiguration &&
-           entry.kind != EntryKind::kSwitchStep && entry.kind != EntryKind::kRelease;
-  });
-  return entries.first(static_cast<std::size_t>(other - entries.begin()));
 }
 
 bool Raft::AppendFromLeader(StepContext& context, Index first, std::span<const Entry> entries) {
@@ -135,6 +128,7 @@ void Raft::OnCommitNotice(StepContext& context, NodeId from, const CommitNotice&
 void Raft::OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& item) {
   if (item.term == hard_.term && leads()) return context.out.Drop(DropReason::kNotInThisRole);
   const bool stale = item.term < hard_.term;
+  const bool lacks_space = context.space != Space::kEnough && context.version >= kClusterVersion3;
   bool rests = false;
   if (stale) {
     context.out.Drop(
@@ -148,7 +142,8 @@ void Raft::OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& i
         incoming_ && (incoming_->phase > InstallPhase::kWaiting ||
                       (incoming_->phase == InstallPhase::kWaiting && incoming_->from == from));
     if (needs_state_ && !comes) Answer(context, from, {}, SnapshotVerdict::kNeeds);
-    rests = log_.last() == item.commit && !needs_state_ && !incoming_;
+    quorum_lacks_space_ = item.lacks_space;
+    rests = log_.last() == item.commit && !needs_state_ && !incoming_ && !lacks_space;
     asleep_ = item.sleeps && rests;
     if (asleep_) election_deadline_ = kNever;
   }
@@ -158,7 +153,8 @@ void Raft::OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& i
                                                            .term = hard_.term,
                                                            .counter = item.counter,
                                                            .follows = !stale,
-                                                           .rests = rests}});
+                                                           .rests = rests,
+                                                           .lacks_space = lacks_space}});
 }
 
 // Never falls, whatever an old message says.

@@ -50,6 +50,7 @@ void RaftLog::Append(std::span<const Entry> entries, PersistSeq seq) {
     const std::size_t cost = CostOf(entry);
     cached_bytes_ += cost;
     appended_bytes_ += cost;
+    sizes_.Append(entry.payload.size());
   }
   if (!pending_.empty() && pending_.back().seq == seq) {
     pending_.back().last = last_.index;
@@ -61,6 +62,7 @@ void RaftLog::Append(std::span<const Entry> entries, PersistSeq seq) {
 void RaftLog::TruncateFrom(Index from) {
   REQUIRE(from > start_.entry.index && from <= last_.index);
   const Index kept = Before(from);
+  sizes_.DropNewest((last_.index - kept).value());
   while (!terms_.empty() && terms_.back().first >= from) terms_.pop_back();
   last_ = {kept, terms_.empty() ? start_.entry.term : terms_.back().term};
   if (from <= cached_from_) {
@@ -93,6 +95,7 @@ void RaftLog::DropPrefix(LogStart start) {
   }
   start_ = std::move(start);
   appended_bytes_ = 0;
+  sizes_.KeepNewest((last_.index - start_.entry.index).value());
 }
 
 void RaftLog::Reset(LogStart start, PersistSeq seq) {
@@ -102,6 +105,7 @@ void RaftLog::Reset(LogStart start, PersistSeq seq) {
   cached_from_ = Next(last_.index);
   cache_.clear();
   cached_bytes_ = appended_bytes_ = 0;
+  sizes_ = {};
   terms_.clear();
   pending_.clear();
   reset_write_ = seq;
@@ -127,6 +131,11 @@ void RaftLog::TrimCache(std::size_t entries, std::size_t bytes) {
   while ((cache_.size() > entries || cached_bytes_ > bytes) && cached_from_ <= durable_) {
     ForgetFirst();
   }
+}
+
+Index RaftLog::StartWithin(std::uint64_t bytes) const {
+  const std::uint64_t entries = (last_.index - start_.entry.index).value();
+  return Index(last_.index.value() - sizes_.NewestWithin(bytes, entries));
 }
 
 void RaftLog::ForgetFirst() {

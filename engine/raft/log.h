@@ -11,8 +11,10 @@
 #include <deque>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
+#include "engine/log_sizes.h"
 #include "engine/record.h"
 
 namespace quorate {
@@ -58,6 +60,21 @@ class RaftLog {
   // Of the entries that were appended since the log was last cut at its beginning (by CostOf).
   std::size_t appended_bytes() const { return appended_bytes_; }
 
+  // The following count bytes as LogSizes does.
+  // Requires: these are the sizes of all entries.
+  void SetSizes(LogSizes sizes) { sizes_ = std::move(sizes); }
+  std::uint64_t bytes() const { return sizes_.total(); }
+  // Requires: index <= last.
+  std::uint64_t BytesAfter(Index index) const {
+    return sizes_.OfNewest((last_.index - index).value());
+  }
+  // The earliest start that leaves at most `bytes` in the log.
+  Index StartWithin(std::uint64_t bytes) const;
+  std::uint64_t memory_bytes() const { return sizes_.OfNewest(cache_.size()); }
+  void TrimMemory(std::uint64_t bytes) {
+    TrimCache(sizes_.NewestWithin(bytes, cache_.size()), cached_bytes_);
+  }
+
   const std::vector<TermRun>& terms() const { return terms_; }
   friend bool operator==(const RaftLog&, const RaftLog&) = default;
 
@@ -76,6 +93,7 @@ class RaftLog {
   std::deque<Entry> cache_;
   std::size_t cached_bytes_ = 0;  // of cache_
   std::size_t appended_bytes_ = 0;
+  LogSizes sizes_;
   std::vector<TermRun> terms_;
   std::deque<PendingWrite> pending_;  // ascending in seq and in last
   PersistSeq reset_write_;            // 0 = durable

@@ -83,6 +83,7 @@ void Raft::SyncPeers(StepContext& context) {
         ProgressState::kProbe;  // it may hold nothing, and there may be nothing new to send it
     fresh.next = Next(log_.last().index);
     fresh.last_contact = context.now.mono;
+    fresh.log_start = log_.start().entry.index;
     fresh.resend_after = context.options.resend;
     peers.push_back(std::move(fresh));
   }

@@ -77,6 +77,8 @@ struct HeartbeatItem {
   ReadCounter counter;  // the latest read round of this leadership
   EntryId commit;       // at most what this peer is known to hold
   bool sleeps = false;  // there will be no more of them until something happens in the group
+  bool lacks_space =
+      false;  // no quorum has disk space, so writes are refused; from cluster version 3
   friend bool operator==(const HeartbeatItem&, const HeartbeatItem&) = default;
 };
 // One message a peer for all the groups that the sender leads; judged and answered per group.
@@ -93,7 +95,8 @@ struct HeartbeatReplyItem {
   ReadCounter counter;  // repeated
   // The replier is at exactly the asked term, a voter of the group, and neither candidate nor leader.
   bool follows = false;
-  bool rests = false;  // and nothing of the group is under way there: it may sleep
+  bool rests = false;        // and nothing of the group is under way there: it may sleep
+  bool lacks_space = false;  // on the replier's disk; from cluster version 3
   friend bool operator==(const HeartbeatReplyItem&, const HeartbeatReplyItem&) = default;
 };
 struct HeartbeatReply {
@@ -199,7 +202,8 @@ struct InspectReply {
   friend bool operator==(const InspectReply&, const InspectReply&) = default;
 };
 
-// "Hand over the lead", to whoever has it: somebody has asked another node for that.
+// "Hand over the lead", to whoever has it: somebody has asked another node for that. The leader passes it on to the target
+// just before TimeoutNow, so that rebalancing leaves the new leadership alone.
 struct TransferRequest {
   NodeId target;  // 0 = whoever is best
   friend bool operator==(const TransferRequest&, const TransferRequest&) = default;

@@ -172,6 +172,8 @@ struct StepContext {
   const Sleepers& sleepers;
   const ClusterClock& clock;
   const Expiries& expiries;
+  ClusterVersion version = kClusterVersion1;
+  std::size_t snapshots_open = 0;  // groups of which this node is sending a snapshot
 };
 
 }  // namespace quorate

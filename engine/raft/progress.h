@@ -13,6 +13,7 @@
 #include <optional>
 
 #include "engine/base/time.h"
+#include "engine/raft/chunk_window.h"
 #include "engine/raft/types.h"
 
 namespace quorate {
@@ -25,6 +26,13 @@ struct InFlight {
   Index last;
   std::size_t bytes = 0;
   friend bool operator==(const InFlight&, const InFlight&) = default;
+};
+
+// After a snapshot, the leader keeps its log for the follower until that has caught up, stalls, or lags by more than this.
+struct CatchUpHold {
+  std::uint64_t max_bytes = 0;
+  MonoTime stalls_at;
+  friend bool operator==(const CatchUpHold&, const CatchUpHold&) = default;
 };
 
 struct Progress {
@@ -44,12 +52,21 @@ struct Progress {
   ReadCounter read_counter;              // the latest read round it answered
   Index commit_sent;                     // the greatest commit index it was told
   PortRequest log_read;                  // entries for it are being read; 0 = none
-  SnapshotName snapshot;  // kSnapshot: what is being sent; generation 0 until the view is open
-  std::uint64_t next_chunk = 0;  // kSnapshot
-  PortRequest chunk_read;        // kSnapshot: this chunk is being read; 0 = none
+  SnapshotName snapshot;   // kSnapshot: what is being sent; generation 0 until the view is open
+  ChunkWindow chunks;      // kSnapshot
+  PortRequest chunk_read;  // kSnapshot: the next chunk is being read; 0 = none
   // Its own state is spoiled: it is sent one beside the log, whatever `state` says, and asks until it has it.
   bool needs_state = false;
-  MonoTime chunk_at{};  // when the last chunk was sent; kNever: it is being read
+  MonoTime chunk_at{};  // when a chunk was last sent or acknowledged; kNever: one is being read
+  bool lacks_space = false;  // as of its last heartbeat reply
+  Index log_start;  // of the leader when this began: until it replies, it may lack all after that
+  std::optional<CatchUpHold> catch_up;
+
+  // What is in flight counts as lost.
+  void ResendChunks() {
+    chunk_read = PortRequest();
+    chunks.RestartAt(chunks.acknowledged());
+  }
   MonoTime there_at() const { return std::max(last_contact, vouched_at); }
   friend bool operator==(const Progress&, const Progress&) = default;
 };

@@ -5,6 +5,7 @@
 
 #include "engine/base/match.h"
 #include "engine/base/prf.h"
+#include "engine/raft/retention.h"
 
 namespace quorate {
 namespace {
@@ -155,7 +156,11 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const InspectReply&) { context.out.Drop(DropReason::kMalformed); },
           [&](const DigestReport&) { context.out.Drop(DropReason::kMalformed); },
           [&](const TransferRequest& m) {
-            if (!StartTransfer(context, m.target)) context.out.Drop(DropReason::kNotInThisRole);
+            if (m.target == self_ && from == leader_) {
+              pinned_term_ = Next(hard_.term);
+            } else if (!StartPinnedTransfer(context, m.target)) {
+              context.out.Drop(DropReason::kNotInThisRole);
+            }
           },
           [&](const SnapshotChunk& m) {
             if (stale()) {
@@ -206,6 +211,7 @@ void Raft::OnLinkUp(StepContext& context, NodeId peer) {
   // What was in flight may be gone with the old link.
   if (progress->state == ProgressState::kReplicate) BecomeProbing(*progress);
   progress->probe_sent = false;
+  if (IsSentState(*progress)) progress->ResendChunks();
   if (progress->state == ProgressState::kSnapshot) ArmResend(context, *progress);
 }
 
@@ -287,7 +293,7 @@ void Raft::BecomeLeader(StepContext& context) {
   is_counted_on_ = false;
   Leader leader;
   leader.barrier = Next(log_.last().index);
-  if (context.space == Space::kLow)
+  if (context.space != Space::kEnough)
     leader.offer_at = context.now.mono + PauseBetweenOffers(context);
   role_ = std::move(leader);
   SetLeader(context, self_);
@@ -309,6 +315,7 @@ void Raft::SetLeader(StepContext& context, NodeId leader) {
   if (leader_ == leader) return;
   if (leader != NodeId()) asks_since_ = kNever;
   leader_ = leader;
+  quorum_lacks_space_ = false;
   leader_changed_at_ = context.now.mono;
   context.out.events.leader_changed.push_back(group_);
 }
@@ -368,7 +375,10 @@ void Raft::Finish(StepContext& context) {
   if (asleep_ && (leads() ? !IsIdle(context) : needs_state_)) WakeUp(context);
   if (leads()) {
     Leader& leader = std::get<Leader>(role_);
-    for (Progress& peer : leader.peers) SendWhatIsDue(context, leader, peer);
+    for (Progress& peer : leader.peers) {
+      SendWhatIsDue(context, leader, peer);
+      EndCatchUpIfOver(peer, log_, context.now.mono);
+    }
     CloseUnusedView(context, leader);
     if (needs_state_) OfferLeadership(context);
     DriveTransfer(context);

@@ -14,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -59,6 +60,7 @@ struct Transfer {
   NodeId target;
   MonoTime give_up_at;
   bool ordered = false;  // TimeoutNow was sent
+  bool pins = false;     // an operator has asked for it
   friend bool operator==(const Transfer&, const Transfer&) = default;
 };
 
@@ -82,6 +84,8 @@ struct OpenView {       // the pinned state that peers are sent
   Configuration configuration;  // as of name.entry
   Payload catalogue;            // of the system group: the one chunk there is
   ModeState mode = {};          // as of name.entry
+  MonoTime opened_at{};
+  MonoTime stalls_at{};  // unless a transfer makes progress before
   friend bool operator==(const OpenView&, const OpenView&) = default;
 };
 
@@ -125,6 +129,7 @@ struct Incoming {
   PersistSeq write{};   // kSwitching
   ModeState mode = {};
   NodeId rows_of = {};
+  ChunkBuffer early = {};
   friend bool operator==(const Incoming&, const Incoming&) = default;
 };
 
@@ -180,6 +185,8 @@ class Raft {
   // `target` 0: of the voters that were heard from lately the one with most of the log, but not at once the one
   // that did not take over the last time. false: does not lead, another transfer is under way, or nobody can.
   bool StartTransfer(StepContext& context, NodeId target);
+  // The same for an operator: the leadership that results is pinned, also if `target` is this node and leads already.
+  bool StartPinnedTransfer(StepContext& context, NodeId target);
   // Appends a configuration, or counts why not. kAreReady: who comes has caught up, and the replicas of an eventual era are ready
   // for the change, as whoever asks has found out.
   enum class Replicas : std::uint8_t { kMayDiffer, kAreReady };
@@ -215,6 +222,12 @@ class Raft {
   bool FallAsleep(const StepContext& context);
   // Heartbeats, and timers that wait for them, again.
   void WakeUp(const StepContext& context);
+
+  // The node's byte budgets (engine/budget/log_budget.h).
+  void SetLogSizes(LogSizes sizes) { log_.SetSizes(std::move(sizes)); }
+  void TrimCache(std::uint64_t bytes) { log_.TrimMemory(bytes); }
+  // Compacts the log once, as far towards `limit` as snapshot transfers allow.
+  void TrimLog(LogLimit limit) { limit_ = limit; }
 
   // ---- state, for the replica, checkers and traces -----------------------------------------------------
   GroupId group() const { return group_; }
@@ -258,6 +271,10 @@ class Raft {
   bool leads() const { return std::holds_alternative<Leader>(role_); }
   bool Promotable() const;
   bool asleep() const { return asleep_; }
+  // An operator has chosen this node as the leader of this term.
+  bool is_pinned() const { return leads() && pinned_term_ == hard_.term; }
+  // Too few voters have disk space for writes to commit. A follower knows it from the last heartbeat.
+  bool QuorumLacksSpace(const StepContext& context) const;
 
   Digest StateDigest() const;
   std::string Render() const;
@@ -293,8 +310,6 @@ class Raft {
   void OnAppendRequest(StepContext& context, NodeId from, const AppendRequest& request);
   void OnCommitNotice(StepContext& context, NodeId from, const CommitNotice& notice);
   // false: one of them is no entry.
-  // What fits on a disk that is nearly full.
-  static std::span<const Entry> Vital(std::span<const Entry> entries);
   bool AppendFromLeader(StepContext& context, Index first, std::span<const Entry> entries);
   void AdvanceCommit(StepContext& context, Index to);
 
@@ -347,6 +362,7 @@ class Raft {
   static bool IsSentState(const Progress& peer);
   void CloseUnusedView(StepContext& context, Leader& leader);
   bool IsTooOld(const StepContext& context, const OpenView& view) const;
+  void StartInstall(StepContext& context, ChunkBuffer::Chunk chunk);
   void WantChunk(StepContext& context);
   void AbandonIncoming(StepContext& context);
   void InstallState(StepContext& context);
@@ -355,6 +371,8 @@ class Raft {
   // Nothing that was applied is taken back.
   bool IsTooOldForMe(EntryId state) const;
   Index CompactionBound() const;
+  Index LaggingBound(const StepContext& context) const;
+  Index CompactionTarget(const StepContext& context, Index applied) const;
   void MaybeCompact(StepContext& context);
   void CompactTo(StepContext& context, Index upto);
 
@@ -404,8 +422,11 @@ class Raft {
   StateFault state_fault_ = StateFault::kNone;
   int deferred_campaigns_ = 0;  // since a leader was last heard
   NodeId rows_of_;
-  PortRequest apply_read_;   // entries to be applied are being read; 0 = none
-  bool compacting_ = false;  // a flush was asked for, to drop the log's prefix behind it
+  PortRequest apply_read_;           // entries to be applied are being read; 0 = none
+  bool compacting_ = false;          // a flush was asked for, to drop the log's prefix behind it
+  std::optional<LogLimit> limit_;    // for the next compaction
+  bool quorum_lacks_space_ = false;  // as the leader has said
+  Term pinned_term_;
 };
 
 // By number. One is some kilobytes: it stays where it is when others come and go.

@@ -65,15 +65,16 @@ void Raft::OnHeartbeatReply(StepContext& context, NodeId from, const HeartbeatRe
   // It proves something only at exactly this term, from a node that follows.
   if (item.term != hard_.term || !item.follows) return context.out.Drop(DropReason::kStaleTerm);
   peer->last_contact = context.now.mono;
+  peer->lacks_space = item.lacks_space;
   if (item.rests) peer->rested_at = context.now.mono;
   if (item.counter > leader->last_counter) return context.out.Drop(DropReason::kMalformed);
   peer->read_counter = std::max(peer->read_counter, item.counter);
   // The peer is there: a probe that got lost is sent again.
   if (peer->state == ProgressState::kProbe) peer->probe_sent = false;
   // It may hold the state that it needed, and the word of that be lost: the last chunk is sent again, and answered.
-  if (peer->needs_state &&
-      context.now.mono - peer->chunk_at >= context.options.election_timeout_max)
-    peer->chunk_read = PortRequest();
+  const Duration patience =
+      context.options.election_timeout_max + context.options.TimeToSend(peer->chunks.bytes());
+  if (peer->needs_state && context.now.mono - peer->chunk_at >= patience) peer->ResendChunks();
   CheckReadRound(context, *leader);
 }
 

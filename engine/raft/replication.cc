@@ -2,9 +2,34 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/full_disk.h"
 #include "engine/raft/raft.h"
+#include "engine/raft/retention.h"
 
 namespace quorate {
+namespace {
+
+// More than this may still be waiting for a busy link, where a second copy would add to the delay.
+constexpr std::size_t kCheapToResendBytes = 16 << 10;
+
+}  // namespace
+
+bool Raft::QuorumLacksSpace(const StepContext& context) const {
+  const Leader* leader = leadership();
+  if (leader == nullptr) return quorum_lacks_space_;
+  const auto is_linked = [&](NodeId node) {
+    return context.peers.SessionOf(node) != LinkSession();
+  };
+  const auto is_full = [&](const Progress& peer) {
+    return peer.lacks_space && is_linked(peer.node);
+  };
+  const bool has_space = context.space == Space::kEnough;
+  if (has_space && std::none_of(leader->peers.begin(), leader->peers.end(), is_full)) return false;
+  return !IsQuorum(configuration(), [&](NodeId voter) {
+    const Progress* peer = progress(voter);
+    return peer == nullptr ? has_space : is_linked(voter) && !peer->lacks_space;
+  });
+}
 
 ProposeResult Raft::Propose(StepContext& context, EntryKind kind, Payload payload,
                             Proposer proposer) {
@@ -16,7 +41,9 @@ ProposeResult Raft::Propose(StepContext& context, EntryKind kind, Payload payloa
   if (leader == nullptr) return refuse(ProposeResult::kNotLeader);
   if (leader->proposed.contains(proposer))
     return ProposeResult::kAppended;  // sent again, on its way
-  if (context.space == Space::kLow) return refuse(ProposeResult::kNoSpace);
+  Entry entry{.term = hard_.term, .kind = kind, .payload = std::move(payload)};
+  const bool is_full = context.space != Space::kEnough || QuorumLacksSpace(context);
+  if (is_full && !IsAllowedOnFullDisk(group_, entry)) return refuse(ProposeResult::kNoSpace);
   if (leader->transfer || needs_state_) return refuse(ProposeResult::kHandingOver);
   // What nobody could be sent would only be in doubt.
   const bool has_links = IsQuorum(configuration(), [&](NodeId voter) {
@@ -27,13 +54,13 @@ ProposeResult Raft::Propose(StepContext& context, EntryKind kind, Payload payloa
   if (IsCommand(kind) && !context.clock.verified() && context.expiries.NextOf(group_) != 0)
     return refuse(ProposeResult::kOutOfContact);
   if (kind == EntryKind::kSwitchMode && !MaySwitchMode()) return refuse(ProposeResult::kBusy);
-  Entry entry{.term = hard_.term, .kind = kind, .payload = std::move(payload)};
   // Until it is applied, not only until it is committed: a map that is slower than the network would be
   // left behind without bound. A single entry goes however large it is, or it never would.
   if (!leader->unapplied.empty() &&
       leader->unapplied_bytes + CostOf(entry) > context.options.max_unapplied_bytes) {
     return refuse(ProposeResult::kBusy);
   }
+  SOMETIMES(is_full && IsCommand(kind), "disk.deleted_when_full");
   AppendOwn(context, std::move(entry));
   context.out.events.touched.push_back(group_);
   leader->proposals.emplace(log_.last().index, proposer);
@@ -139,15 +166,19 @@ void Raft::OnAppendReply(StepContext& context, NodeId from, const AppendReply& r
 }
 
 void Raft::OnAccepted(StepContext& context, Leader& leader, Progress& peer, Index match) {
-  if (peer.state == ProgressState::kSnapshot) {
+  const bool ends_snapshot = peer.state == ProgressState::kSnapshot;
+  if (ends_snapshot) {
     // The peer got there by other means (etcd-io/raft's snapshot_succeed_via_app_resp).
     if (match < log_.start().entry.index) return;
-    peer.chunk_read = PortRequest();
+    peer.ResendChunks();
     peer.state = ProgressState::kProbe;
   }
   const bool news = match > peer.match;
   peer.match = std::max(peer.match, match);  // an old answer takes nothing back
   peer.next = std::max(peer.next, Next(peer.match));
+  if (ends_snapshot) BeginCatchUp(peer, log_, context.options, context.now.mono);
+  if (news && peer.catch_up)
+    peer.catch_up->stalls_at = context.now.mono + context.options.TransferPatience();
   if (peer.state == ProgressState::kProbe) {
     peer.state = ProgressState::kReplicate;
     peer.probe_sent = false;
@@ -360,7 +391,7 @@ void Raft::BecomeProbing(Progress& peer) {
 void Raft::Pause(const StepContext& context, Progress& peer) {
   peer.paused_until = context.now.mono + context.options.election_timeout_max;
   peer.probe_sent = false;
-  peer.chunk_read = PortRequest();
+  peer.ResendChunks();
   peer.resend_at = kNever;
 }
 
@@ -369,6 +400,8 @@ void Raft::ArmResend(const StepContext& context, Progress& peer) {
   // A large append takes longer to send and sync, and a second copy would only delay it further.
   const auto large = static_cast<std::int64_t>(peer.in_flight_bytes >> 21);
   peer.resend_at = context.now.mono + peer.resend_after + context.options.resend * large;
+  if (peer.state == ProgressState::kSnapshot)
+    peer.resend_at = peer.resend_at + context.options.TimeToSend(peer.chunks.bytes());
 }
 
 // What was out counts as lost; the pause doubles, so that a slow disk is not buried under repetitions.
@@ -380,13 +413,18 @@ void Raft::OnResendTimer(StepContext& context, Leader& leader, Progress& peer) {
         peer.resend_at = kNever;
         return;
       }
-      BecomeProbing(peer);
+      // An empty append follows the others on the link. It is refused if one of them was lost.
+      if (peer.in_flight_bytes > kCheapToResendBytes && peer.next >= log_.first()) {
+        SendAppend(context, peer, {});
+      } else {
+        BecomeProbing(peer);
+      }
       break;
     case ProgressState::kProbe:
       peer.probe_sent = false;
       break;
     case ProgressState::kSnapshot:
-      peer.chunk_read = PortRequest();
+      peer.ResendChunks();
       static_cast<void>(leader);
       break;
   }

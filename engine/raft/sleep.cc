@@ -18,7 +18,7 @@ bool Raft::IsIdle(const StepContext& context) const {
     return false;
   const auto knows_all = [&](const Progress& peer) {
     return peer.match == last && peer.state == ProgressState::kReplicate &&
-           peer.in_flight.empty() && !peer.needs_state && !peer.paused_until;
+           peer.in_flight.empty() && !peer.needs_state && !peer.paused_until && !peer.lacks_space;
   };
   return std::all_of(leader->peers.begin(), leader->peers.end(), [&](const Progress& peer) {
     return context.peers.SessionOf(peer.node) == LinkSession() || knows_all(peer);

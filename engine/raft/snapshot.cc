@@ -12,11 +12,26 @@
 
 #include "engine/catalogue.h"
 #include "engine/raft/raft.h"
+#include "engine/raft/retention.h"
 
 namespace quorate {
 namespace {
 
 constexpr unsigned kGenerationsPerBootBits = 20;
+
+// The node's transfers share one window. At cluster version 1 the receiver may drop a chunk that arrives early.
+WindowLimit SendingLimit(const StepContext& context) {
+  if (context.version < kClusterVersion2) return {};
+  return {.chunks = context.options.max_inflight_messages,
+          .bytes = context.options.max_inflight_bytes /
+                   std::max<std::size_t>(context.snapshots_open, 1)};
+}
+
+// After its last chunk the receiver verifies and flushes the whole state without a word, which takes longer for a large one.
+void NoteProgress(const StepContext& context, OpenView& view) {
+  const MonoTime now = context.now.mono;
+  view.stalls_at = now + std::max(context.options.TransferPatience(), now - view.opened_at);
+}
 
 }  // namespace
 
@@ -29,7 +44,8 @@ void Raft::BecomeSnapshotting(StepContext& context, Leader& leader, Progress& pe
   BecomeProbing(peer);
   peer.state = ProgressState::kSnapshot;
   peer.snapshot = SnapshotName{};
-  peer.next_chunk = 0;
+  peer.catch_up.reset();
+  peer.chunks = {};
   peer.chunk_read = PortRequest();
   if (leader.view && leader.view->opening == PortRequest() &&
       leader.view->name.entry.index < least) {
@@ -41,6 +57,8 @@ void Raft::BecomeSnapshotting(StepContext& context, Leader& leader, Progress& pe
 
 void Raft::OpenViewFor(StepContext& context, Leader& leader) {
   leader.view.emplace();
+  leader.view->opened_at = context.now.mono;
+  NoteProgress(context, *leader.view);
   if (group_ == kSystemGroup) {
     PlacedConfiguration placed = ConfigurationAt(applied_.index);
     leader.view->name = {applied_, log_.start().generation, boot_};
@@ -71,7 +89,7 @@ void Raft::OnSnapshotOpened(StepContext& context, const SnapshotOpened& opened) 
   leader->view->configuration_index = placed.index;
   leader->view->configuration = std::move(placed.configuration);
   // What was being read of a view before it is not answered any more.
-  for (Progress& peer : leader->peers) peer.chunk_read = PortRequest();
+  for (Progress& peer : leader->peers) peer.ResendChunks();
 }
 
 bool Raft::IsInContact(const StepContext& context, const Progress& peer) const {
@@ -91,16 +109,15 @@ void Raft::RequestChunk(StepContext& context, Leader& leader, Progress& peer) {
   if (view.opening != PortRequest()) return;
   if (peer.snapshot != view.name) {
     peer.snapshot = view.name;
-    peer.next_chunk = 0;
-    peer.chunk_read = PortRequest();
-  } else if (peer.chunk_read != PortRequest()) {
-    return;  // read, or sent and not answered
+    peer.chunks = {};
+  } else if (peer.chunk_read != PortRequest() || !peer.chunks.HasRoom(SendingLimit(context))) {
+    return;
   }
   peer.chunk_read = NewPortRequest(context);
   peer.chunk_at = kNever;
   if (peer.state == ProgressState::kSnapshot) ArmResend(context, peer);
   if (group_ == kSystemGroup) return SendChunk(context, view, peer, view.catalogue, true);
-  context.out.Emit(ReadChunk{peer.chunk_read, group_, peer.next_chunk});
+  context.out.Emit(ReadChunk{peer.chunk_read, group_, peer.chunks.next()});
 }
 
 void Raft::OnChunkRead(StepContext& context, const ChunkRead& read) {
@@ -116,7 +133,8 @@ void Raft::OnChunkRead(StepContext& context, const ChunkRead& read) {
       context.out.events.fatal = StopReason::kDataLoss;
       return;
     }
-    peer.next_chunk = read.number;  // what there is: a peer may have asked for more
+    // What there is: a peer may have asked for more.
+    if (read.number != peer.chunks.next()) peer.chunks.RestartAt(read.number);
     return SendChunk(context, *leader->view, peer, read.rows, read.last);
   }
   context.out.Drop(DropReason::kStaleReply);
@@ -124,11 +142,15 @@ void Raft::OnChunkRead(StepContext& context, const ChunkRead& read) {
 
 void Raft::SendChunk(StepContext& context, const OpenView& view, Progress& peer, Payload rows,
                      bool last) {
+  const std::uint64_t number = peer.chunks.next();
+  peer.chunks.OnSent(rows.size(), last);
+  peer.chunk_read = PortRequest();
   peer.chunk_at = context.now.mono;
+  if (peer.state == ProgressState::kSnapshot) ArmResend(context, peer);
   Send(context, peer.node,
        SnapshotChunk{.term = hard_.term,
                      .name = view.name,
-                     .number = peer.next_chunk,
+                     .number = number,
                      .last = last,
                      .rows = std::move(rows),
                      .configuration_index = view.configuration_index,
@@ -164,12 +186,14 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
         if (group_ != kSystemGroup) context.out.Emit(CloseSnapshot{group_});
         leader->view.reset();
       }
-      peer->chunk_read = PortRequest();
+      peer->ResendChunks();
       return;
     case SnapshotVerdict::kNeeds:
       // It says so at every heartbeat. What is being read for it, or was sent to it lately, is on its way.
-      if (!peer->needs_state || context.now.mono - peer->chunk_at >= context.options.resend)
-        peer->chunk_read = PortRequest();
+      if (!peer->needs_state ||
+          context.now.mono - peer->chunk_at >=
+              context.options.resend + context.options.TimeToSend(peer->chunks.bytes()))
+        peer->ResendChunks();
       peer->needs_state = true;
       return;
     case SnapshotVerdict::kWants:
@@ -179,12 +203,15 @@ void Raft::OnSnapshotReply(StepContext& context, NodeId from, const SnapshotRepl
     return context.out.Drop(DropReason::kOtherSnapshot);
   }
   // The receiver says where it stands: further on, or back at the beginning after a restart.
-  if (reply.next == peer->next_chunk && peer->chunk_read != PortRequest()) {
+  if (reply.next == peer->chunks.acknowledged()) {
     return context.out.Drop(DropReason::kStaleReply);  // asks for what is on its way already
   }
-  peer->next_chunk = reply.next;
-  peer->chunk_read = PortRequest();
+  const std::uint64_t being_read = peer->chunks.next();
+  if (peer->chunks.OnWanted(reply.next) && leader->view) NoteProgress(context, *leader->view);
+  if (peer->chunks.next() != being_read) peer->chunk_read = PortRequest();
+  if (peer->chunk_read == PortRequest()) peer->chunk_at = context.now.mono;
   peer->resend_after = context.options.resend;
+  if (peer->state == ProgressState::kSnapshot) ArmResend(context, *peer);
 }
 
 void Raft::CloseUnusedView(StepContext& context, Leader& leader) {
@@ -198,10 +225,12 @@ void Raft::CloseUnusedView(StepContext& context, Leader& leader) {
   leader.view.reset();
 }
 
-// The log behind a view is kept for as long as the view is open: a transfer that takes too long starts over.
+// The log behind a view is kept for as long as the view is open: a transfer that has stalled starts over once that is much.
 bool Raft::IsTooOld(const StepContext& context, const OpenView& view) const {
+  if (context.now.mono < view.stalls_at) return false;
   const Count age(context.options.snapshot_every * context.options.max_view_age);
-  return applied_.index > view.name.entry.index + age;
+  return applied_.index > view.name.entry.index + age ||
+         log_.BytesAfter(view.name.entry.index) > context.options.log_budget_bytes / 2;
 }
 
 // ---- the receiver ------------------------------------------------------------------------------------------
@@ -260,25 +289,37 @@ void Raft::OnSnapshotChunk(StepContext& context, NodeId from, const SnapshotChun
                          .rows_of = chunk.rows_of};
   }
   Incoming& incoming = *incoming_;
-  if (incoming.installing != PortRequest()) return context.out.Drop(DropReason::kStaleReply);
+  const WindowLimit room{context.options.max_inflight_messages, context.options.max_inflight_bytes};
+  const bool is_buffered = chunk.number > incoming.next_chunk &&
+                           incoming.early.Add(chunk.number, {chunk.rows, chunk.last}, room);
+  if (incoming.installing != PortRequest()) {
+    if (!is_buffered) context.out.Drop(DropReason::kStaleReply);
+    return;
+  }
   if (chunk.number != incoming.next_chunk) return WantChunk(context);
-  incoming.complete = chunk.last;
   if (group_ == kSystemGroup) {
     if (!chunk.last || !Catalogue::Decode(chunk.rows.bytes()).ok()) {
       AbandonIncoming(context);
       return context.out.Drop(DropReason::kMalformed);
     }
+    incoming.complete = true;
     incoming.catalogue = chunk.rows;
     return InstallState(context);
   }
+  StartInstall(context, {chunk.rows, chunk.last});
+}
+
+void Raft::StartInstall(StepContext& context, ChunkBuffer::Chunk chunk) {
+  Incoming& incoming = *incoming_;
+  incoming.complete = chunk.is_last;
   incoming.installing = NewPortRequest(context);
   context.out.Emit(InstallChunk{.id = incoming.installing,
                                 .group = group_,
                                 .generation = incoming.generation,
                                 .entry = incoming.name.entry,
-                                .number = chunk.number,
-                                .last = chunk.last,
-                                .rows = chunk.rows});
+                                .number = incoming.next_chunk,
+                                .last = chunk.is_last,
+                                .rows = std::move(chunk.rows)});
 }
 
 void Raft::Answer(StepContext& context, NodeId to, const SnapshotName& name,
@@ -320,7 +361,12 @@ void Raft::OnChunkInstalled(StepContext& context, const ChunkInstalled& installe
     return AbandonIncoming(context);
   }
   ++incoming.next_chunk;
-  if (!incoming.complete) return WantChunk(context);
+  if (!incoming.complete) {
+    std::optional<ChunkBuffer::Chunk> next = incoming.early.Take(incoming.next_chunk);
+    SOMETIMES(next.has_value(), "snapshot.chunk_buffered");
+    if (next) StartInstall(context, *std::move(next));
+    return WantChunk(context);
+  }
   incoming.phase = InstallPhase::kWaiting;
   if (incoming.mode.mode == Mode::kStrong && TakeWaitingState())
     context.out.events.flush_wanted.push_back(group_);
@@ -447,13 +493,35 @@ Index Raft::CompactionBound() const {
   return std::min(applied_.index, leader->view->name.entry.index);
 }
 
+// The same for followers that can catch up from the log. The catalogue is cheap to send.
+Index Raft::LaggingBound(const StepContext& context) const {
+  const Leader* leader = leadership();
+  if (leader == nullptr || group_ == kSystemGroup) return log_.last().index;
+  return NeededByFollowers(leader->peers, log_, context.options, context.now.mono,
+                           limit_ ? limit_->lagging_bytes : kNoByteLimit);
+}
+
+// Where the log should start, given a state store that holds everything up to `applied`.
+Index Raft::CompactionTarget(const StepContext& context, Index applied) const {
+  Index upto(applied.value() - std::min(context.options.log_keep, applied.value()));
+  if (limit_) upto = std::max(upto, std::min(applied, log_.StartWithin(limit_->bytes)));
+  return std::min(upto, LaggingBound(context));
+}
+
 void Raft::MaybeCompact(StepContext& context) {
   if (compacting_ || incoming_) return;
+  const Index start = log_.start().entry.index;
+  if (limit_ && std::min(CompactionBound(), CompactionTarget(context, applied_.index)) <= start)
+    limit_.reset();
   // Only when it would drop something: what is kept behind for slow followers does not count.
   const std::uint64_t keep = group_ == kSystemGroup ? 0 : context.options.log_keep;
   const bool is_large = log_.appended_bytes() >= context.options.snapshot_bytes;
-  const Count due((is_large ? 1 : context.options.snapshot_every) + keep);
-  if (CompactionBound() < log_.start().entry.index + due) return;
+  const Index due = start + Count(is_large ? 1 : context.options.snapshot_every);
+  const bool is_long = CompactionBound() >= due + Count(keep);
+  const bool is_due = is_long && LaggingBound(context) >= due;
+  SOMETIMES(is_long && !is_due, "log.kept_for_lagging");
+  if (!is_due && !limit_) return;
+  SOMETIMES(!is_due, "log.trimmed_for_budget");
   if (group_ == kSystemGroup) {
     if (applied_.index <= log_.durable()) CompactTo(context, applied_.index);
     return;
@@ -478,8 +546,7 @@ void Raft::OnMapFlushed(StepContext& context, const MapFlushed& flushed) {
     for (const FlushedGroup& one : flushed.groups) {
       if (one.group != group_ || one.generation != log_.start().generation) continue;
       compacting_ = false;
-      const std::uint64_t keep = std::min(context.options.log_keep, one.applied.value());
-      CompactTo(context, Index(one.applied.value() - keep));
+      CompactTo(context, CompactionTarget(context, one.applied));
     }
   }
   if (incoming_ && incoming_->phase == InstallPhase::kFlushing && incoming_->flush == flushed.id) {
@@ -489,6 +556,7 @@ void Raft::OnMapFlushed(StepContext& context, const MapFlushed& flushed) {
 
 // Requires: the map holds everything up to `upto` durably.
 void Raft::CompactTo(StepContext& context, Index upto) {
+  limit_.reset();
   upto = std::min({upto, CompactionBound(), log_.durable()});
   if (upto <= log_.start().entry.index) return;
   PlacedConfiguration placed = ConfigurationAt(upto);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/eventual/token.h"
+#include "engine/full_disk.h"
 #include "engine/kv/executor.h"
 
 namespace quorate {
@@ -34,7 +35,8 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
   if (!IsUnconditional(command)) return Refusal::kWrongMode;
   if (command.tag == CommandTag::kBatch && command.writes.empty()) return Refusal::kMalformed;
   if (IsTooBig(command, context.step.options.kv)) return Refusal::kTooBig;
-  if (context.step.space == Space::kLow) return Refusal::kNoSpace;
+  if (context.step.space != Space::kEnough && !CommandOnlyDeletes(request.payload.bytes()))
+    return Refusal::kNoSpace;
   if (slot.era.own() == OriginId()) return Refusal::kNoReplica;  // it has no origin yet
   return std::nullopt;
 }

@@ -5,6 +5,7 @@
 
 #include "absl/container/btree_set.h"
 #include "engine/eventual/token.h"
+#include "engine/full_disk.h"
 #include "engine/kv/command.h"
 #include "engine/kv/command_view.h"
 #include "engine/request/admission.h"
@@ -275,7 +276,15 @@ void Forwarding::SendToLeader(ReplicaContext& context, Raft& raft, PendingReques
     if (leader == NodeId() || over == LinkSession()) return;
     if (inspects) {
       raft.Send(step, leader, InspectRequest{id});
+    } else if (raft.QuorumLacksSpace(step) &&
+               !IsAllowedOnFullDisk(raft.group(), {{}, pending.kind, pending.payload})) {
+      return RefuseUnlessExposed(context, pending, Refusal::kNoSpace);
     } else {
+      // It waits behind the node's other writes on the way there, and behind those of all nodes on the way to the followers.
+      const Duration for_link = step.options.TimeToSend(4 * table_.bytes());
+      if (for_link > for_size)
+        table_.Schedule(pending,
+                        std::min(pending.deadline, step.now.mono + pending.pause + for_link));
       Forward forward{.term = raft.term(), .requests = {}};
       forward.requests.push_back({.id = id, .kind = pending.kind, .payload = pending.payload});
       raft.Send(step, leader, std::move(forward));

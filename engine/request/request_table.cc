@@ -23,6 +23,7 @@ PendingRequest& RequestTable::Add(const StepContext& step, const ClientRequest& 
   free_.pop_back();
   by_id_.emplace_hint(by_id_.end(), request.id, slot);
   if (IsOwn(request.id)) ++own_;
+  bytes_ += request.payload.size();
 
   PendingRequest& pending = slots_[slot];
   pending = PendingRequest{};
@@ -43,6 +44,7 @@ void RequestTable::Remove(PendingRequest& pending) {
   const auto found = by_id_.find(pending.request.id);
   INVARIANT(found != by_id_.end());
   if (IsOwn(pending.request.id)) --own_;
+  bytes_ -= pending.request.payload.size();
   SetStage(pending, RequestStage::kUnsent);
   pending.request = ClientRequest{};  // makes its timers stale, and frees its bytes
   pending.payload = Payload();

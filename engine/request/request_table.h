@@ -81,6 +81,7 @@ class RequestTable {
 
   std::size_t of_clients() const { return by_id_.size() - own_; }
   std::size_t parked() const { return parked_; }
+  std::size_t bytes() const { return bytes_; }  // of the requests' payloads
 
  private:
   using Slot = std::uint32_t;
@@ -99,6 +100,7 @@ class RequestTable {
   std::vector<Timer> timers_;  // a heap, the earliest in front
   std::size_t parked_ = 0;
   std::size_t own_ = 0;
+  std::size_t bytes_ = 0;
 };
 
 }  // namespace quorate

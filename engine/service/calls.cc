@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "engine/service/consistency.h"
+#include "engine/service/write_budget.h"
 
 namespace quorate::service {
 namespace {
@@ -59,16 +60,30 @@ void Calls::Start(const Context& context, Ticket ticket, const Scope& scope, Req
 }
 
 void Calls::Send(const Context& context, Ticket ticket, Call call) {
-  context.engine.Send(Part::kCalls, ticket, call.sent, context.now.mono);
   calls_.emplace(ticket, std::move(call));
+  OnWakeup(context, ticket);
 }
 
 void Calls::OnWakeup(const Context& context, Ticket ticket) {
-  context.engine.Send(Part::kCalls, ticket, calls_.at(ticket).sent, context.now.mono);
+  const Call& call = calls_.at(ticket);
+  const std::size_t bytes =
+      std::holds_alternative<Write>(call.request) ? call.sent.payload.size() : 0;
+  const WriteBudget::Verdict verdict =
+      context.budget.Request(context, {Part::kCalls, ticket, bytes, context.now.mono});
+  if (verdict != WriteBudget::Verdict::kQueued)
+    OnBudget(context, ticket, verdict == WriteBudget::Verdict::kGranted);
+}
+
+void Calls::OnBudget(const Context& context, Ticket ticket, bool is_granted) {
+  if (is_granted)
+    return context.engine.Send(Part::kCalls, ticket, calls_.at(ticket).sent, context.now.mono);
+  calls_.erase(ticket);
+  context.Finish(ticket, NotApplied(Refusal::kBusy));
 }
 
 void Calls::OnOutcome(const Context& context, Ticket ticket, const Outcome& outcome, Waits& waits) {
   Call call = std::move(calls_.extract(ticket).mapped());
+  context.budget.Release(context, ticket);
   if (std::holds_alternative<Passthrough>(call.request))
     return context.Finish(ticket, {.outcome = outcome});
   const RequestKind kind = call.sent.kind;

@@ -12,6 +12,7 @@ class Calls {
   void Start(const Context& context, Ticket ticket, const Scope& scope, Request request);
   void OnOutcome(const Context& context, Ticket ticket, const Outcome& outcome, Waits& waits);
   void OnWakeup(const Context& context, Ticket ticket);
+  void OnBudget(const Context& context, Ticket ticket, bool is_granted);
 
  private:
   struct Call {

@@ -70,6 +70,8 @@ class ResultSink {
   virtual void Defer(Ticket ticket) = 0;
 };
 
+class WriteBudget;
+
 struct Context {
   const Host& host;
   const Options& options;
@@ -78,6 +80,7 @@ struct Context {
   TxnClock clock;
   EngineQueue& engine;
   ResultSink& sink;
+  WriteBudget& budget;
 
   const Replica& replica() const { return host.replica(); }
   void Finish(Ticket ticket, Result result) const {

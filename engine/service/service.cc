@@ -14,7 +14,7 @@ auto PositionOf(auto& connections, ConnectionId id) {
 
 Context Service::ContextAt(Now now) {
   REQUIRE(host_ != nullptr);
-  return {*host_, options_, limits_, now, ClockOf(host_->replica(), now), engine_, *this};
+  return {*host_, options_, limits_, now, ClockOf(host_->replica(), now), engine_, *this, budget_};
 }
 
 Service::Tracked* Service::Find(ConnectionId id) const {
@@ -101,6 +101,7 @@ std::vector<ClientRequest> Service::TakeRequests(Now now) {
     tracked->connection.Start(context, parts_);
   }
   parts_.writes.Flush(context);
+  StartQueuedWrites(context);
   parts_.reads.Flush(context);
   return engine_.TakeRequests();
 }
@@ -111,7 +112,18 @@ void Service::Advance(Now now) {
   outcomes_.clear();
   evaluated_bytes_ = 0;
   while (const std::optional<Sender> sender = engine_.TakeDue(now.mono)) OnWakeup(context, *sender);
+  StartQueuedWrites(context);
   parts_.waits.Poll(context);
+}
+
+void Service::StartQueuedWrites(const Context& context) {
+  while (const std::optional<WriteBudget::Decision> next = budget_.Next(context)) {
+    if (next->claim.part == Part::kWrites) {
+      parts_.writes.OnBudget(context, next->claim.ticket, next->is_granted);
+    } else {
+      parts_.calls.OnBudget(context, next->claim.ticket, next->is_granted);
+    }
+  }
 }
 
 void Service::OnOutcome(const Context& context, const Sender& sender, const Outcome& outcome) {

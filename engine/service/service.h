@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "engine/service/connection.h"
+#include "engine/service/write_budget.h"
 
 namespace quorate::service {
 
@@ -86,6 +87,7 @@ class Service final : public ClientsPort, private ResultSink {
   Tracked& At(ConnectionId id) const;
   void MarkStartable(ConnectionId id, Tracked& tracked);
   void OnOutcome(const Context& context, const Sender& sender, const Outcome& outcome);
+  void StartQueuedWrites(const Context& context);
   void OnWakeup(const Context& context, const Sender& sender);
   void Finish(Ticket ticket, Result&& result) override;
   void Defer(Ticket ticket) override;
@@ -95,6 +97,7 @@ class Service final : public ClientsPort, private ResultSink {
   OutcomeObserver* const observer_;
   const Host* host_ = nullptr;
   EngineQueue engine_;
+  WriteBudget budget_;
   SharedParts parts_;
   ConnectionId last_connection_;
   std::vector<std::pair<ConnectionId, std::unique_ptr<Tracked>>> connections_;  // by ID

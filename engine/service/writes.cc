@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/full_disk.h"
 #include "engine/kv/command_view.h"
 #include "engine/kv/txn_evaluator.h"
+#include "engine/service/write_budget.h"
 
 namespace quorate::service {
 namespace {
@@ -54,12 +56,6 @@ void Writes::WriteBatch::Append(PendingWrite&& write) {
   writes.push_back(std::move(write));
 }
 
-std::size_t Writes::WriteBatch::Cost(const Limits& limits) const {
-  constexpr std::size_t kSmallFraction = 64;
-  const std::size_t cost = bytes + expected_bytes;
-  return cost > limits.max_write_bytes / kSmallFraction ? cost : 0;
-}
-
 bool Writes::JoinsOpenBatch(const Context& context, const Scope& scope,
                             const PendingWrite& write) const {
   const auto open = std::find_if(open_.begin(), open_.end(),
@@ -98,32 +94,22 @@ void Writes::Flush(const Context& context) {
 }
 
 void Writes::Send(const Context& context, WriteBatch batch) {
-  if (batch.Cost(context.limits) == 0) return SendNow(context, std::move(batch));
-  constexpr std::size_t kQueueFactor = 16;
-  if (waiting_bytes_ / kQueueFactor >= context.limits.max_write_bytes)
-    return FinishAll(context, std::move(batch), NotApplied(Refusal::kBusy));
-  waiting_bytes_ += batch.bytes;
-  waiting_.push_back(std::move(batch));
-  SendWaiting(context);
-  SOMETIMES(!waiting_.empty(), "service.waited_for_budget");
+  const Ticket ticket = batch.writes.front().ticket;
+  const std::size_t bytes = batch.bytes + batch.expected_bytes;
+  switch (context.budget.Request(context, {Part::kWrites, ticket, bytes, batch.since})) {
+    case WriteBudget::Verdict::kGranted:
+      return SendNow(context, std::move(batch));
+    case WriteBudget::Verdict::kQueued:
+      sent_.emplace(ticket, std::move(batch));
+      return;
+    case WriteBudget::Verdict::kRefused:
+      return FinishAll(context, std::move(batch), NotApplied(Refusal::kBusy));
+  }
 }
 
-// It runs whenever budget is returned, which the engine does within the request timeout.
-void Writes::SendWaiting(const Context& context) {
-  while (!waiting_.empty()) {
-    const WriteBatch& first = waiting_.front();
-    const bool fits = used_budget_ == 0 ||
-                      used_budget_ + first.Cost(context.limits) <= context.limits.max_write_bytes;
-    if (!fits && context.now.mono - first.since < context.options.request_timeout) return;
-    WriteBatch batch = std::move(waiting_.front());
-    waiting_.pop_front();
-    waiting_bytes_ -= batch.bytes;
-    if (fits) {
-      SendNow(context, std::move(batch));
-    } else {
-      FinishAll(context, std::move(batch), NotApplied(Refusal::kBusy));
-    }
-  }
+void Writes::OnBudget(const Context& context, Ticket batch, bool is_granted) {
+  if (is_granted) return SendNow(context, Take(batch));
+  FinishAll(context, Take(batch), NotApplied(Refusal::kBusy));
 }
 
 void Writes::SendNow(const Context& context, WriteBatch batch) {
@@ -161,8 +147,6 @@ void Writes::Continue(const Context& context, WriteBatch batch, LegacyWrite::Ste
   if (auto* const request = std::get_if<ClientRequest>(&step)) {
     const Ticket ticket = batch.writes.front().ticket;
     batch.assumed_mode = request->require_mode;
-    batch.budget = batch.Cost(context.limits);
-    used_budget_ += batch.budget;
     context.engine.Send(Part::kWrites, ticket, std::move(*request), context.now.mono);
     sent_.emplace(ticket, std::move(batch));
     return;
@@ -172,6 +156,7 @@ void Writes::Continue(const Context& context, WriteBatch batch, LegacyWrite::Ste
   if (batch.writes.size() == 1 || txn == nullptr)
     return FinishAll(context, std::move(batch), result);
   if (txn->status != ReplyStatus::kOk) return Split(context, std::move(batch));
+  context.budget.Release(context, batch.writes.front().ticket);
   const Revision revision = txn->revision;
   for (const PendingWrite& write : batch.writes) {
     result.body = AllOk(write.operations, revision);
@@ -185,7 +170,6 @@ void Writes::OnWakeup(const Context& context, Ticket batch) { Send(context, Take
 
 void Writes::OnOutcome(const Context& context, Ticket batch, const Outcome& outcome) {
   WriteBatch answered = Take(batch);
-  used_budget_ -= answered.budget;
   if (outcome.kind != OutcomeKind::kDone) {
     OnRefused(context, std::move(answered), outcome);
   } else if (answered.legacy == nullptr) {
@@ -194,7 +178,6 @@ void Writes::OnOutcome(const Context& context, Ticket batch, const Outcome& outc
     LegacyWrite::Step step = answered.legacy->OnReply(context, outcome);
     Continue(context, std::move(answered), std::move(step));
   }
-  SendWaiting(context);
 }
 
 void Writes::OnRefused(const Context& context, WriteBatch batch, const Outcome& outcome) {
@@ -208,13 +191,17 @@ void Writes::OnRefused(const Context& context, WriteBatch batch, const Outcome& 
     refusal = Refusal::kWrongEpoch;
   if (const std::optional<MonoTime> at = batch.retries.Next(context, batch.scope, result.outcome))
     return Sleep(context, std::move(batch), *at);
+  const auto deletes = [](const PendingWrite& write) { return TxnOnlyDeletes(write.txn); };
   const bool may_concern_some = refusal == Refusal::kWrongMode || refusal == Refusal::kOverQuota ||
-                                refusal == Refusal::kTooBig || refusal == Refusal::kClockSkewed;
+                                refusal == Refusal::kTooBig || refusal == Refusal::kClockSkewed ||
+                                (refusal == Refusal::kNoSpace &&
+                                 std::any_of(batch.writes.begin(), batch.writes.end(), deletes));
   if (may_concern_some && batch.writes.size() > 1) return Split(context, std::move(batch));
   FinishAll(context, std::move(batch), result);
 }
 
 void Writes::OnDone(const Context& context, WriteBatch batch, const Outcome& outcome) {
+  context.budget.Release(context, batch.writes.front().ticket);
   ReplyHead head;
   std::vector<TxnResult> results;
   results.reserve(batch.writes.size());
@@ -241,6 +228,7 @@ void Writes::OnDone(const Context& context, WriteBatch batch, const Outcome& out
 
 void Writes::Split(const Context& context, WriteBatch batch) {
   SOMETIMES(true, "service.batch_split");
+  context.budget.Release(context, batch.writes.front().ticket);
   absl::btree_map<ConnectionId, std::vector<PendingWrite>> by_connection;
   for (auto write = batch.writes.rbegin(); write != batch.writes.rend(); ++write)
     by_connection[write->ticket.connection].push_back(std::move(*write));
@@ -249,6 +237,7 @@ void Writes::Split(const Context& context, WriteBatch batch) {
 }
 
 void Writes::FinishAll(const Context& context, WriteBatch batch, const Result& result) {
+  context.budget.Release(context, batch.writes.front().ticket);
   if (batch.legacy != nullptr && batch.legacy->is_partly_applied()) {
     context.Finish(batch.writes.front().ticket,
                    {.outcome = {}, .failure = Failure::kPartlyApplied});
@@ -271,6 +260,7 @@ void Writes::SendNextQueued(const Context& context, const Scope& scope,
 void Writes::Sleep(const Context& context, WriteBatch batch, MonoTime until) {
   const Ticket ticket = batch.writes.front().ticket;
   batch.legacy.reset();
+  context.budget.Release(context, ticket);
   context.engine.Sleep(Part::kWrites, ticket, until);
   sent_.emplace(ticket, std::move(batch));
 }

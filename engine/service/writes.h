@@ -5,11 +5,9 @@
 //   keeps the order of each connection. If it is refused for a reason that may concern only some of its transactions, each
 //   connection's are sent again one after the other.
 // Invariants: a batch is sent again only after an outcome that says it was not applied.
-// Limits: every replica pays for the bytes that a batch carries and returns, so large batches queue for a budget of the
-//   node. One is refused as busy after the request timeout, or at once if the queue holds 16 times the budget.
+// Limits: a batch waits for the node's write budget (write_budget.h).
 #pragma once
 #include <cstddef>
-#include <deque>
 #include <memory>
 #include <string>
 #include <vector>
@@ -41,6 +39,7 @@ class Writes {
 
   void OnOutcome(const Context& context, Ticket batch, const Outcome& outcome);
   void OnWakeup(const Context& context, Ticket batch);
+  void OnBudget(const Context& context, Ticket batch, bool is_granted);
 
  private:
   // Named by the ticket of its first write.
@@ -55,19 +54,15 @@ class Writes {
     MonoTime since = {};
     SwitchRetries retries = {};
     // Of the attempt in flight:
-    std::size_t budget = 0;
     std::optional<Mode> assumed_mode = {};
     std::uint64_t started_ms = 0;
     std::unique_ptr<LegacyWrite> legacy = {};
 
     void Append(PendingWrite&& write);
-    // What it needs of the budget. Small batches need none, so they never wait behind large ones.
-    std::size_t Cost(const Limits& limits) const;
   };
 
   void Send(const Context& context, WriteBatch batch);
   void SendNow(const Context& context, WriteBatch batch);
-  void SendWaiting(const Context& context);
   void SendLegacy(const Context& context, WriteBatch batch);
   void Continue(const Context& context, WriteBatch batch, LegacyWrite::Step step);
   void OnRefused(const Context& context, WriteBatch batch, const Outcome& outcome);
@@ -78,11 +73,8 @@ class Writes {
   void Sleep(const Context& context, WriteBatch batch, MonoTime until);
   WriteBatch Take(Ticket batch);
 
-  std::vector<WriteBatch> open_;  // at most one for each scope
-  absl::btree_map<Ticket, WriteBatch> sent_;
-  std::deque<WriteBatch> waiting_;  // for the budget
-  std::size_t waiting_bytes_ = 0;
-  std::size_t used_budget_ = 0;
+  std::vector<WriteBatch> open_;              // at most one for each scope
+  absl::btree_map<Ticket, WriteBatch> sent_;  // or sleeping, or waiting for the budget
 };
 
 }  // namespace quorate::service

@@ -196,7 +196,7 @@ std::string RefusalText(const NodeContext& node, GroupId group, Refusal refusal,
     case Refusal::kNoSpace:
       return absl::StrCat("NOSPACE", in,
                           ": not applied: this node or the leader is low on disk space; try "
-                          "another node or free disk space");
+                          "another node, delete keys or free disk space");
     case Refusal::kTooBig:
       return absl::StrCat("TOOBIG", in, ": not applied: ", LimitsText(node));
     case Refusal::kNoSuchNamespace:

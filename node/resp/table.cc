@@ -75,7 +75,7 @@ constexpr CommandInfo kCommands[] = {
      RunClusterStatus},
     {"cluster.transfer", -2, kAdmin, kNoKeys, "namespace [node]",
      "Starts a leadership transfer to the given node. Without a node, a follower requests "
-     "leadership for itself and a leader chooses its successor.",
+     "leadership for itself and a leader chooses its successor. Rebalancing does not undo it.",
      RunClusterTransfer},
     {"command", -1, kOpen, kNoKeys, "[COUNT | LIST | INFO name… | DOCS name… | GETKEYS command…]",
      "Describes the supported commands.", RunCommandCommand},

@@ -22,6 +22,7 @@ bool IsKnown(Space space) {
   switch (space) {
     case Space::kEnough:
     case Space::kLow:
+    case Space::kTight:
       return true;
   }
   return false;
@@ -131,6 +132,7 @@ class Writer {
   }
   // Whether optional fields follow at the very end of the encoding.
   static bool HasMore(bool are_set) { return are_set; }
+  static void Require(bool /*holds*/) {}
 
  private:
   template <class T>
@@ -197,6 +199,9 @@ class Reader {
     (Get(fields), ...);
   }
   bool HasMore(bool /*are_set*/) const { return in_.left() > 0; }
+  void Require(bool holds) {
+    if (!holds) in_.Fail();
+  }
   bool done() const { return in_.done(); }
 
  private:

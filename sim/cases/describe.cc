@@ -106,6 +106,7 @@ std::string Text(const Input& input) {
           },
           [](const PersistFailed& in) { return absl::StrCat("write ", in.seq.value(), " failed"); },
           [](const DiskSpace& in) {
+            if (in.space == Space::kTight) return std::string("space is tight");
             return std::string(in.space == Space::kLow ? "space is low" : "there is space");
           },
           [](const LogRead& in) {

@@ -172,11 +172,18 @@ void Fields(auto& io, Is<Identity> auto& x) {
   auto& [cluster, node, incarnation] = x;
   io(cluster, node, incarnation);
 }
+void Fields(auto& io, Is<RecoveredSizes> auto& x) {
+  auto& [group, era, origin, bytes] = x;
+  io(group, era, origin, bytes);
+}
 void Fields(auto& io, Is<Recovered> auto& x) {
-  auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms] = x;
+  auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes] = x;
   io(identity, last_boot, groups);
-  if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0))
+  if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0 || !sizes.empty()))
     io(time_floor_ms, expired_before_ms);
+  if (!io.HasMore(!sizes.empty())) return;
+  io(sizes);
+  io.Require(!sizes.empty());
 }
 
 // Records.

@@ -121,7 +121,8 @@ NamedValues ValuesOf(const Options& options) {
                max_unapplied_bytes, max_apply_entries, max_apply_bytes, log_cache_entries,
                log_cache_bytes, snapshot_every, snapshot_bytes, log_keep, max_view_age,
                snapshot_chunk_bytes, max_requests, max_reads_per_round, max_parked_requests,
-               max_lent_sessions, kv, era, seed, max_cluster_version] = options;
+               max_lent_sessions, kv, era, seed, max_cluster_version, log_budget_bytes,
+               log_cache_budget_bytes, log_keep_lagging, rebalance_every] = options;
   add("heartbeat", heartbeat);
   add("election_timeout_min", election_timeout_min);
   add("election_timeout_max", election_timeout_max);
@@ -166,7 +167,8 @@ NamedValues ValuesOf(const Options& options) {
   add("kv.max_txn_bytes", max_txn_bytes);
   const auto& [clock, era_resend, resend_most, notice, collect_every, collect_most, drop_every,
                keep_most, predrain_most, fenced_most, predrain_lag, max_entries, max_bytes,
-               max_in_flight, max_pending, max_unmerged_bytes, cache_entries, cache_bytes] = era;
+               max_in_flight, max_pending, max_unmerged_bytes, cache_entries, cache_bytes,
+               max_in_flight_bytes] = era;
   const auto& [bound, counter_bits] = clock;
   add("era.clock.bound", bound);
   add("era.clock.counter_bits", static_cast<std::uint64_t>(counter_bits));
@@ -187,8 +189,13 @@ NamedValues ValuesOf(const Options& options) {
   add("era.max_unmerged_bytes", max_unmerged_bytes);
   add("era.cache_entries", cache_entries);
   add("era.cache_bytes", cache_bytes);
+  add("era.max_in_flight_bytes", max_in_flight_bytes);
   add("seed", seed);
   add("max_cluster_version", max_cluster_version);
+  add("log_budget_bytes", log_budget_bytes);
+  add("log_cache_budget_bytes", log_cache_budget_bytes);
+  add("log_keep_lagging", log_keep_lagging);
+  add("rebalance_every", rebalance_every);
   return values;
 }
 

@@ -70,6 +70,8 @@ class Eras {
   // The namespace leaves it by the entry at `at`, with the merge of `cut`. Returns the rows that this is, and without a value
   // those that the era deleted.
   std::vector<ReplyRow> OnEnded(EraId era, Index at, const VersionVector& cut);
+  // From now on entries that a member lacks may be dropped for their size, however few they are.
+  void OnLogsLarge() { keep_most_ = 0; }
   bool IsKnown(EraId era) const { return groups_.contains(era); }
   // Whether it was ever in one.
   bool IsEventual(GroupId group) const { return Latest(group) != nullptr; }
@@ -276,7 +278,7 @@ class Eras {
   Verdicts& verdicts_;
   const KvLimits limits_;
   const Duration bound_;  // how far ahead of its date a node takes entries
-  const std::uint64_t keep_most_;
+  std::uint64_t keep_most_;
   Fences fences_;
   std::map<EraId, Group> groups_;
   std::map<NodeId, Node> nodes_;

@@ -41,7 +41,8 @@ void ViewOf(const Raft& raft, GroupView& view) {
          .last_in_flight_bytes = peer.in_flight.empty() ? 0 : peer.in_flight.back().bytes,
          .in_flight_last = peer.in_flight.empty() ? Index() : peer.in_flight.back().last,
          .contact = peer.last_contact,
-         .answered_round = peer.read_counter});
+         .answered_round = peer.read_counter,
+         .catches_up = peer.catch_up.has_value()});
   }
   view.handing_over = leader->transfer.has_value();
   view.unapplied_bytes = leader->unapplied_bytes;

@@ -29,6 +29,7 @@ struct PeerView {
   Index in_flight_last{};                // of the last one: its last entry; 0: nothing is in flight
   MonoTime contact{};                    // when it last answered this leadership
   ReadCounter answered_round{};          // the latest round of reads that it answered
+  bool catches_up = false;               // after a snapshot
 };
 
 struct GroupView {

@@ -202,6 +202,12 @@ const char* IdOf(Check check) {
       return "STORE-1";
     case Check::kBackendRecovery:
       return "STORE-2";
+    case Check::kCacheBytes:
+      return "RES-1";
+    case Check::kLogBytes:
+      return "RES-2";
+    case Check::kCatchesUp:
+      return "RES-3";
     case Check::kAnsweredOnce:
       return "ANSWER-1";
     case Check::kWellFormedAnswer:

@@ -112,6 +112,9 @@ enum class Check : std::uint8_t {
   kLogIsThere,              // BOOT-3
   kBackendResult,           // STORE-1
   kBackendRecovery,         // STORE-2
+  kCacheBytes,              // RES-1
+  kLogBytes,                // RES-2
+  kCatchesUp,               // RES-3
   kAnsweredOnce,            // ANSWER-1
   kWellFormedAnswer,        // ANSWER-2
   kDroppedRefused,          // ANSWER-3

@@ -209,7 +209,10 @@ void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, cons
   NoteInput(step);
   for (const GroupView& view : touched) CheckLeader(step, view, SlotOf(view.group));
   for (const Effect& effect : effects) {
-    if (const Persist* persist = std::get_if<Persist>(&effect)) CheckWrite(step, *persist);
+    const Persist* persist = std::get_if<Persist>(&effect);
+    if (persist == nullptr) continue;
+    NoteLogged(step, *persist);
+    CheckWrite(step, *persist);
   }
   if (node.disk.durable_upto() != PersistSeq()) FoldUpto(id, node, node.disk.durable_upto());
   for (const GroupView& view : touched) CheckGroup(step, view);

@@ -58,7 +58,10 @@ class Invariants {
     elections_.OnOptions(node, options);
   }
   // The node's monotonic clock at the steps that follow. Without it, spans of time are not looked at.
-  void OnClock(NodeId node, MonoTime now) { elections_.OnClock(node, now); }
+  void OnClock(NodeId node, MonoTime now) {
+    At(node).now = now;
+    elections_.OnClock(node, now);
+  }
   // True time, before the node's start or step. Without it, nothing is said about how old a read may be.
   void OnTime(std::int64_t now_ns) { now_ns_ = now_ns; }
   // The date that the node goes by at the step that follows.
@@ -182,6 +185,8 @@ class Invariants {
   struct Pin {
     PortRequest opening;
     Index entry;  // 0: being opened
+    MonoTime opened_at{};
+    MonoTime asked_at{};  // when a peer last asked for a chunk
   };
   // One group at one node.
   struct Seat {
@@ -235,7 +240,9 @@ class Invariants {
     bool up = false;
     bool disk_failed = false;
     BootNumber boot;
-    BootNumber known_boot;  // the last one whose record reached the disk
+    std::optional<MonoTime> now;
+    std::uint64_t logged_bytes = 0;  // in all its lives
+    BootNumber known_boot;           // the last one whose record reached the disk
     bool wiped = false;
     Places<Seat> seats;  // by slot
     absl::btree_map<RequestId, Request> requests;
@@ -275,6 +282,9 @@ class Invariants {
 
   // ---- what is kept for whoever lags, and let go of in time (invariants_kept.cc) ----------------------
   void NoteOpened(StepOf& step, const SnapshotOpened& opened);
+  void NoteChunkWanted(StepOf& step, GroupId group);
+  void NoteLogged(StepOf& step, const Persist& persist);
+  bool HasStalled(const Node& node, const Pin& pin) const;
   void NoteKept(StepOf& step, const Effect& effect);
   void CheckKept(const StepOf& step, const GroupView& view);
 

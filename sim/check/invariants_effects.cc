@@ -71,6 +71,9 @@ void Invariants::NoteInput(StepOf& step) {
   if (frame == nullptr) return;
   CheckOwnLife(step, *frame);
   for (const PeerMessage& message : frame->messages) {
+    const auto* wanted = std::get_if<SnapshotReply>(&message.message);
+    if (wanted != nullptr && wanted->verdict == SnapshotVerdict::kWants)
+      NoteChunkWanted(step, message.group);
     if (std::holds_alternative<Heartbeat>(message.message)) {
       NoteHeartbeat(step, *frame, message);
       continue;

@@ -136,7 +136,8 @@ const char* MeaningOf(Check check) {
     case Check::kLimits:
       return "every queue, message and apply batch stays within its limit; applied entries are "
              "neither counted as unapplied nor waited for; no bytes count as in flight without a "
-             "message; a pinned snapshot is released when the leadership ends or it is too old; "
+             "message; a pinned snapshot is released when the leadership ends, or when it is too "
+             "old and its transfer has stalled; "
              "the state store is flushed when the log is due for compaction";
     case Check::kSerialReply:
       return "a reply equals the reference model's reply at the operation's log position";
@@ -288,6 +289,12 @@ const char* MeaningOf(Check check) {
     case Check::kBackendRecovery:
       return "a crash leaves the segment log and the write buffer at their last sync or a later "
              "write";
+    case Check::kCacheBytes:
+      return "the durable log entries in a node's memory fit its cache budget";
+    case Check::kLogBytes:
+      return "a node's log entries take at most checks.log_bytes";
+    case Check::kCatchesUp:
+      return "a running node catches up within checks.catch_up while the load continues";
     case Check::kAnsweredOnce:
       return "a request is answered at most once, and only to the process that sent it";
     case Check::kWellFormedAnswer:

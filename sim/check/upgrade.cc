@@ -1,5 +1,7 @@
 #include "sim/check/upgrade.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
 #include "engine/kv/command_view.h"
 #include "engine/kv/envelope.h"
@@ -9,6 +11,15 @@ namespace {
 
 // What release 0.1.0 can decode.
 bool IsKnownToVersion1(EntryKind kind) { return static_cast<int>(kind) <= 10; }
+
+bool ReportsFullDisk(const Message& message) {
+  const auto has_flag = [](const auto* beat) {
+    return beat != nullptr && std::any_of(beat->items.begin(), beat->items.end(),
+                                          [](const auto& item) { return item.lacks_space; });
+  };
+  return has_flag(std::get_if<Heartbeat>(&message)) ||
+         has_flag(std::get_if<HeartbeatReply>(&message));
+}
 
 }  // namespace
 
@@ -27,6 +38,8 @@ void UpgradeCheck::OnStep(const Replica& replica, const Input& input, const Effe
       for (const LogRecord& record : persist->records) CheckRecord(replica, record);
     }
     const auto* send = std::get_if<Send>(&effect);
+    if (send != nullptr && ReportsFullDisk(send->message.message))
+      ExpectRaised(replica, kClusterVersion3, "disk space flag");
     const auto* forward = send == nullptr ? nullptr : std::get_if<Forward>(&send->message.message);
     if (forward == nullptr) continue;
     for (const ForwardedRequest& request : forward->requests)

@@ -114,6 +114,8 @@ struct NetworkConfig {
   PartitionConfig partition;
   DistPerEntity client_latency_ns;  // per directed link between a client and a node
   PerEntity client_loss_parts;      // of requests and of answers
+  // Bytes a second of each directed link between nodes; 0 = no limit. Applies to resolved scenarios too.
+  std::int64_t bandwidth = 0;
 };
 
 enum class CrashUnsynced : std::uint8_t {
@@ -141,6 +143,7 @@ struct DiskConfig {
   PerEntity slow_factor;
   // Above 0: nodes run the real segment log and write buffer. Applies to resolved scenarios too.
   std::int64_t segment_bytes = 0;
+  std::int64_t capacity_bytes = 0;  // 0 = no limit. Likewise.
 };
 
 struct ProcessConfig {
@@ -270,6 +273,8 @@ struct CheckConfig {
   std::int64_t codec_parts = 0;   // of frames go through encode and decode
   std::int64_t search_parts = 0;  // of runs: Wing–Gong–Lowe search too (a failing run always)
   std::int64_t search_steps = 0;  // then it is unknown
+  std::int64_t log_bytes = 0;     // the most that a node's logs may take; 0 = not checked
+  std::int64_t catch_up_ns = 0;   // the longest that a running node may lag; 0 = not checked
   CheckSet ignored;               // violations of these are counted and fail nothing
 };
 

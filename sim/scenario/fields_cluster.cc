@@ -100,9 +100,22 @@ void AddOptions(std::vector<Field>& fields) {
             "Bytes of entries between log compactions, if this is reached first.");
   AddOption(fields, "log_keep", Unit::kCount, &Options::log_keep, 0,
             "Entries retained after a compaction, for slow followers.");
-  AddOption(fields, "max_view_age", Unit::kCount, &Options::max_view_age, 1,
-            "A snapshot transfer is restarted once the snapshot is this many times snapshot_every "
-            "entries old.");
+  AddOption(
+      fields, "max_view_age", Unit::kCount, &Options::max_view_age, 1,
+      "A snapshot transfer that has stalled is restarted once the snapshot is this many times "
+      "snapshot_every entries old.");
+  AddOption(
+      fields, "log_keep_lagging", Unit::kCount, &Options::log_keep_lagging, 0,
+      "Entries that a leader retains for a follower that lacks them. 0: a million if log_keep "
+      "is 1000 or more, otherwise log_keep.");
+  AddOption(fields, "log_budget_bytes", Unit::kBytes, &Options::log_budget_bytes, 1,
+            "Size of all logs of a node together.");
+  AddOption(fields, "log_cache_budget_bytes", Unit::kBytes, &Options::log_cache_budget_bytes, 0,
+            "Size of the durable entries that a node keeps in memory, for all groups together.");
+  Add(fields, "cluster.options.rebalance_every",
+      PerRun{[](RunConfig& c, std::int64_t v) { c.cluster.options.rebalance_every = Duration{v}; },
+             [](const RunConfig& c) { return c.cluster.options.rebalance_every.ns; }},
+      Span("\"0s\""), "Interval between rounds of leader rebalancing; 0 disables it.");
   AddOption(fields, "snapshot_chunk_bytes", Unit::kBytes, &Options::snapshot_chunk_bytes, 1,
             "Maximum bytes of rows in one snapshot chunk.");
   AddOption(fields, "max_requests", Unit::kCount, &Options::max_requests, 1,

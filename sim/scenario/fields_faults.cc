@@ -66,6 +66,12 @@ void AddFrames(std::vector<Field>& fields) {
           Size("\"unlimited\"", 1),
           "Maximum bytes in flight on a directed link; further frames are dropped.");
   capacity.words = {{"unlimited", 0}};
+  Field& bandwidth =
+      Add(fields, "network.bandwidth", InOut(Net, &NetworkConfig::bandwidth),
+          Size("\"unlimited\"", 1024),
+          "Bytes per second on each directed link between nodes, until time.horizon. Messages wait "
+          "in the node's real send queue.");
+  bandwidth.words = {{"unlimited", 0}};
 }
 
 }  // namespace
@@ -118,6 +124,11 @@ void AddDiskFields(std::vector<Field>& fields) {
       "If set, nodes run the real segment log, with files of this size that crashes tear, and the "
       "real write buffer. A draw with `off` selects a share of the runs.");
   segment.words = {{"none", 0}};
+  Field& capacity = Add(fields, "disk.capacity", InOut(Disk, &DiskConfig::capacity_bytes),
+                        Size("\"unlimited\"", 1024),
+                        "Size of each node's disk, until time.horizon. A quarter of it is the "
+                        "node's reserve.");
+  capacity.words = {{"unlimited", 0}};
   Add(fields, "disk.sync", PerEventOfEntity{Into(Disk, &DiskConfig::sync_ns)},
       Span(R"({"dist":"exp","min":"0.1ms","mean":"1ms","max":"50ms"})"), "Duration of a log sync.");
   Add(fields, "disk.read", PerEventOfEntity{Into(Disk, &DiskConfig::read_ns)},

@@ -142,6 +142,15 @@ void AddCheckFields(std::vector<Field>& fields) {
   Add(fields, "checks.search_steps", InOut(Checks, &CheckConfig::search_steps),
       Number("2000000", 1, kAnyCount),
       "Maximum steps of that search before the verdict is unknown.");
+  Field& log_bytes = Add(fields, "checks.log_bytes", InOut(Checks, &CheckConfig::log_bytes),
+                         Size("\"unlimited\"", 1),
+                         "Maximum size of a node's log entries together, until time.horizon.");
+  log_bytes.words = {{"unlimited", 0}};
+  Field& catch_up = Add(fields, "checks.catch_up", InOut(Checks, &CheckConfig::catch_up_ns),
+                        {Unit::kDuration, "\"unlimited\"", Milliseconds(1).ns, kHour},
+                        "Maximum time for which a running node may be more than two election "
+                        "timeouts behind another, until time.horizon.");
+  catch_up.words = {{"unlimited", 0}};
   Add(fields, "checks.determinism",
       OfScenario{[](Scenario& s, std::int64_t v) { s.determinism_parts = v; }}, Chance("0.01"),
       "Share of runs that are rerun in a differently started process to check determinism.");

@@ -85,7 +85,9 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
   for (std::size_t i = 0; i < fields.size(); ++i)
     Resolve(fields[i], scenario.settings[i], seed, config);
   config.cluster.options.seed = Prf(seed, NameKey("cluster.options.seed"), kWholeRun, 0);
-  SetEraOptions(config.cluster.options);
+  Options& options = config.cluster.options;
+  SetEraOptions(options);
+  if (config.network.bandwidth != 0) options.era.max_in_flight_bytes = options.max_inflight_bytes;
   config.budget.down = DownOf(config.budget.down, config.cluster.nodes);
   config.budget.wiped = DownOf(config.budget.wiped, config.cluster.nodes);
   config.namespaces = scenario.namespaces;

@@ -553,6 +553,8 @@ std::string WriteResolved(std::string_view name, std::string_view about, const R
     text += Cat(", \"service\": ", service);
   if (!namespaces.empty()) text += Cat(", \"namespaces\": ", JoinedLine(namespaces));
   text += "},\n";
+  if (const std::string network = WriteSettings(config, "network."); network != "{}")
+    text += Cat("  \"network\": ", network, ",\n");
   if (const std::string disk = WriteSettings(config, "disk."); disk != "{}")
     text += Cat("  \"disk\": ", disk, ",\n");
   if (const std::string budget = WriteSettings(config, "budget."); budget != "{}")

@@ -330,6 +330,8 @@ std::vector<RunConfig> Plainer(const RunConfig& config) {
   }
   changed = config;
   if (std::exchange(changed.disk.segment_bytes, 0) != 0) out.push_back(changed);
+  changed = config;
+  if (std::exchange(changed.disk.capacity_bytes, 0) != 0) out.push_back(changed);
   RunConfig usual;
   for (const Field& field : Fields()) {
     const PerRun* const target = std::get_if<PerRun>(&field.target);

@@ -31,6 +31,8 @@ void VarySettings(Choice& choice, Options& options) {
   kv.max_value_bytes = std::min(kv.max_value_bytes * (1 + choice.Below(2)), kMostValueBytes);
   kv.max_batch_bytes *= 1 + choice.Below(2);
   kv.lost_kept_ms *= choice.Below(3);
+  options.log_budget_bytes = UpToHalved(choice, options.log_budget_bytes);
+  options.log_cache_budget_bytes = UpToHalved(choice, options.log_cache_budget_bytes);
 }
 
 }  // namespace

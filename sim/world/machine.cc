@@ -480,9 +480,16 @@ void Machine::ThawClockForAll() {
 
 // Nothing to tell to a process that knows; one that does not run at the moment is told when it goes on.
 void Machine::TellSpace() {
-  if (process_ == nullptr || paused_ || process_->told_full == disk_.full) return;
-  process_->told_full = disk_.full;
-  Turn([this] { Step(DiskSpace{process_->told_full ? Space::kLow : Space::kEnough}); });
+  const Space space = disk_.full ? Space::kLow : space_;
+  if (process_ == nullptr || paused_ || process_->told_space == space) return;
+  process_->told_space = space;
+  Turn([this, space] { Step(DiskSpace{space}); });
+}
+
+void Machine::SetSpace(Space space) {
+  if (space != Space::kEnough && space_ == Space::kEnough) shared_.injected.Add("disk.filled");
+  space_ = space;
+  TellSpace();
 }
 
 void Machine::Order(const Input& input) {
@@ -655,6 +662,7 @@ bool Machine::OnWakeup(const Event& event) {
 bool Machine::OnLinkTimer(const Event& event) {
   if (event.at != process_->link_timer_at) return false;
   process_->link_timer_at = kNoTime;
+  process_->peers.uplink().Advance();
   if (process_->links.NextTimer() > now().mono) {
     ScheduleWakeups();
     return false;

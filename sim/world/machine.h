@@ -77,6 +77,9 @@ class Machine {
   void FillDisk(FaultId who);
   void EmptyDisk(FaultId who);
   void EmptyDiskForAll();
+  // What is left of its disk's capacity. A disk that a fault has filled has none.
+  void SetSpace(Space space);
+  Space space() const { return space_; }
   void FreezeClock(FaultId who);
   void ThawClock(FaultId who);
   void ThawClockForAll();
@@ -212,6 +215,7 @@ class Machine {
   std::optional<std::pair<KvImage, KvImage>> image_;  // of the log and of the map
   bool deceived_ = false;  // its disk has forgotten what it had said it would keep
   bool paused_ = false;
+  Space space_ = Space::kEnough;
   std::vector<Event> parked_;
   Holders pauses_, fillings_, freezes_;
   bool damaged_ = false;

@@ -13,6 +13,7 @@
 #include "sim/world/adapter.h"
 #include "sim/world/liveness.h"
 #include "sim/world/machine.h"
+#include "sim/world/uplink.h"
 
 namespace quorate::sim {
 
@@ -21,10 +22,18 @@ inline constexpr std::int64_t kNoTime = std::numeric_limits<std::int64_t>::max()
 class Machine::PeerDoor final : public WirePort {
  public:
   PeerDoor(Shared& shared, Wire& wire, Breaker& breaker, NodeId self, LinkTable& links)
-      : shared_(shared), wire_(wire), breaker_(breaker), self_(self), links_(links) {}
+      : shared_(shared),
+        wire_(wire),
+        breaker_(breaker),
+        self_(self),
+        links_(links),
+        uplink_(shared, wire, self, links) {}
+
+  Uplink& uplink() { return uplink_; }
 
   void Send(Outgoing outgoing) override {
     breaker_.Pass();
+    const LinkSession session = outgoing.session;
     std::optional<BatchFrame> frame = links_.Pack(std::move(outgoing));
     if (!frame) return;  // its link is over
     shared_.Watch([&](Invariants& watch) { watch.OnBatchLeft(self_, *frame); });
@@ -33,7 +42,8 @@ class Machine::PeerDoor final : public WirePort {
         shared_.serial.OnChunk(self_, message.group, *chunk);
       }
     }
-    wire_.Send(Frame(*std::move(frame)));
+    if (shared_.config.network.bandwidth == 0) return wire_.Send(Frame(*std::move(frame)));
+    uplink_.Send({frame->to, session, std::move(frame->messages)});
   }
 
  private:
@@ -42,6 +52,7 @@ class Machine::PeerDoor final : public WirePort {
   Breaker& breaker_;
   NodeId self_;
   LinkTable& links_;
+  Uplink uplink_;
 };
 
 // Stands between the host and the service, and tells the checkers what passes.
@@ -136,7 +147,7 @@ struct Machine::Process {
 
   LinkOutputs outputs;  // of the links, being carried out
   bool linked = false;  // the boot record is durable: links may be made
-  bool told_full = false;
+  Space told_space = Space::kEnough;
   bool turn_open = false;
   bool work_scheduled = false;
   std::int64_t wakeup_at = kNoTime;

@@ -349,6 +349,9 @@ void Machine::AfterTurn() {
     return;
   }
   NoteRebuilt();
+  if (shared_.config.network.bandwidth != 0 &&
+      process_->host.replica().cluster_version() >= kClusterVersion3)
+    process_->peers.uplink().AllowFragments();
   if (process_->host.HasWork() && !process_->work_scheduled) {
     process_->work_scheduled = true;
     Push(EventKind::kWork, disk_.WorkEnd());
@@ -387,8 +390,9 @@ void Machine::ScheduleWakeups() {
     }
   }
   const MonoTime timer = process_->links.NextTimer();
-  if (timer == kNever) return;
-  const std::int64_t due = clock_.Due(timer, virtual_now);
+  std::int64_t due = timer == kNever ? kNoTime : clock_.Due(timer, virtual_now);
+  if (const std::optional<std::int64_t> sent = process_->peers.uplink().NextDue())
+    due = std::min(due, std::max(*sent, virtual_now));
   if (due < process_->link_timer_at) {
     process_->link_timer_at = due;
     Push(EventKind::kLinkTimer, due);

@@ -37,6 +37,7 @@ Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients,
       standstill_(shared.verdicts, shared.nodes,
                   {.span = sound_bounds_.span_ns, .most_terms = sound_bounds_.most_terms}),
       switches_(shared.verdicts, SwitchLimitsOf(shared.config)),
+      meter_(shared),
       boots_(shared.nodes),
       troubles_(shared.nodes * shared.nodes),
       core_choice_(shared.seed, "run.core", kWholeRun) {
@@ -49,6 +50,8 @@ void Phases::Start() {
   event.a = static_cast<std::uint64_t>(PhaseStep::kHeal);
   shared_.queue.Push(std::max<std::int64_t>(shared_.config.time.horizon_ns, 1), event);
   calm_span_ = shared_.config.script ? CalmSpan(*shared_.config.script) : CalmSpan(shared_.config);
+  if (shared_.config.network.bandwidth != 0 || shared_.config.disk.capacity_bytes != 0)
+    calm_span_.reset();
   wire_.net().SetPatience(sound_bounds_.latency_ns);
   for (const std::unique_ptr<Machine>& machine : machines_) {
     machine->disk().SetPatience(sound_bounds_.disk_ns);
@@ -101,6 +104,9 @@ bool Phases::InCore(NodeId node) const {
 void Phases::EnterHealing() {
   faults_.Freeze();
   if (shared_.promise_broken) return Finish();
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (machine->space() != Space::kEnough) machine->SetSpace(Space::kEnough);
+  }
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (shared_.budget.Is(shared_.EndpointOf(machine->id()), Hurt::kDamaged) &&
         machine->reads_whole())
@@ -427,8 +433,13 @@ bool Phases::AreMembersDue(const Configuration& members) const {
 bool Phases::IsCompactionDue(const Raft& raft) const {
   const Options& options = shared_.config.cluster.options;
   std::uint64_t most = options.snapshot_every;
-  if (raft.group() != kSystemGroup) most += options.log_keep;
-  if (raft.leads()) most += options.snapshot_every * options.max_view_age + 1;
+  if (raft.group() != kSystemGroup)
+    most += raft.leads() ? options.KeptForLagging() : options.log_keep;
+  if (const Leader* leader = raft.leadership()) {
+    const auto catches_up = [](const Progress& peer) { return peer.catch_up.has_value(); };
+    if (leader->view || std::any_of(leader->peers.begin(), leader->peers.end(), catches_up))
+      return false;
+  }
   return raft.applied() > raft.log().start().entry.index + Count(most);
 }
 
@@ -535,6 +546,7 @@ void Phases::LookAtTerms() {
 }
 
 void Phases::LookAtChaos() {
+  meter_.Measure(machines_);
   LookAtCalm();
   if (shared_.nodes <= StandstillWatch::kMostNodes) {
     const Soundness sound = TakeSoundness();

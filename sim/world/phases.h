@@ -41,6 +41,7 @@
 #include "sim/world/faults.h"
 #include "sim/world/liveness.h"
 #include "sim/world/machine.h"
+#include "sim/world/resource_meter.h"
 #include "sim/world/shared.h"
 
 namespace quorate::sim {
@@ -142,6 +143,7 @@ class Phases {
   SoundBounds sound_bounds_;
   StandstillWatch standstill_;
   SwitchWatch switches_;
+  ResourceMeter meter_;
   std::vector<std::uint64_t> boots_;     // at the last look, by node
   std::vector<std::uint64_t> troubles_;  // of the links, by pair
   std::optional<std::int64_t> calm_span_;

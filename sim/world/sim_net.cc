@@ -203,6 +203,13 @@ void SimNet::Mend(Endpoint from, Endpoint to) {
   link.parameters.capacity_bytes = 0;
 }
 
+void SimNet::NoteBusy(Endpoint from, Endpoint to, std::int64_t since, std::int64_t until) {
+  if (until - since <= patience_ns_ / 2) return;
+  Trouble& trouble = At(from, to).trouble;
+  ++trouble.count;
+  trouble.until = std::max(trouble.until, until);
+}
+
 void SimNet::BoundLatency(Endpoint from, Endpoint to, std::int64_t bound_ns) {
   Link& link = At(from, to);
   link.parameters.latency = Bounded(link.parameters.latency, bound_ns);

@@ -99,6 +99,9 @@ class SimNet {
   };
   const Trouble& trouble(Endpoint from, Endpoint to) const { return At(from, to).trouble; }
 
+  // The sender has been transmitting without a pause during this time. A long one counts as trouble.
+  void NoteBusy(Endpoint from, Endpoint to, std::int64_t since, std::int64_t until);
+
   // From now on no frame takes longer.
   void BoundLatency(Endpoint from, Endpoint to, std::int64_t bound_ns);
 

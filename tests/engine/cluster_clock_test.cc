@@ -217,6 +217,7 @@ TEST(ClocksOfFive, WhileAnExpiryCannotBeLoggedOnlyReadsOfThatKeyFail) {
   for (NodeId node = kA; node <= NodeId(5); node = Next(node)) {
     if (node != leader && node != reader) cluster.Feed(node, DiskSpace{Space::kLow});
   }
+  cluster.AskPut(leader, "in the way", "of the expiry");
   cluster.Run(Seconds(1));
   const RequestId other = cluster.AskGet(reader, "other");
   const RequestId overdue = cluster.AskGet(reader, "k");

@@ -53,6 +53,7 @@ TEST(HostWork, AViewIsWalkedAFewChunksAtATime) {
   options.snapshot_every = 1;
   options.log_keep = 0;
   options.snapshot_chunk_bytes = 1;
+  options.max_inflight_messages = 1;
   Cluster cluster(3, options);
   cluster.TimeOut(k2);
   cluster.Settle();
@@ -67,7 +68,7 @@ TEST(HostWork, AViewIsWalkedAFewChunksAtATime) {
   for (int i = 0; i < 2000; ++i) {
     const Progress* peer = cluster.raft(k2).progress(k3);
     ASSERT_NE(peer, nullptr);
-    if (peer->state == ProgressState::kSnapshot && peer->next_chunk >= 30) break;
+    if (peer->state == ProgressState::kSnapshot && peer->chunks.acknowledged() >= 30) break;
     if (cluster.packets().empty()) cluster.Pass(Milliseconds(10));
     cluster.Deliver(0);
     for (const NodeId id : {k1, k2, k3}) {
@@ -75,7 +76,7 @@ TEST(HostWork, AViewIsWalkedAFewChunksAtATime) {
       while (cluster.Work(id)) continue;
     }
   }
-  ASSERT_GE(cluster.raft(k2).progress(k3)->next_chunk, 30u);
+  ASSERT_GE(cluster.raft(k2).progress(k3)->chunks.acknowledged(), 30u);
   // Node 3 is away for long enough that the view is closed, and comes back.
   cluster.Cut(k3, k2);
   for (int i = 0; i < 12; ++i) {

@@ -31,6 +31,26 @@ TEST(Probing, AfterAnElectionALostBarrierIsAskedForAgainWhereItWasSent) {
   EXPECT_TRUE(Fixture::Sent<AppendRequest>(effects, 3)[0].entries.empty());
 }
 
+TEST(Probing, ALargeAppendIsSentAgainOnlyIfTheFollowerLacksIt) {
+  Fixture f;
+  f.Lead();
+  f.From(3, f.Accepted(Index(1)));
+  f.Propose(std::string(100'000, 'x'));
+  f.Propose(std::string(100'000, 'y'));
+  const std::vector<AppendRequest> asked =
+      Fixture::Sent<AppendRequest>(f.Pass(Milliseconds(100)), 3);
+  ASSERT_EQ(asked.size(), 1u);
+  EXPECT_EQ(asked[0].prev.index, Index(3));
+  EXPECT_TRUE(Fixture::Sent<AppendRequest>(f.From(3, f.Accepted(Index(2))), 3).empty());
+  AppendReply lacks = f.Accepted(Index());
+  lacks.verdict = AppendVerdict::kMismatch;
+  lacks.prev = Index(3);
+  lacks.hint = {Index(2), f.Group().term()};
+  f.From(3, lacks);
+  EXPECT_EQ(Fixture::Sent<AppendRequest>(f.From(3, f.Accepted(Index(2))), 3).at(0).entries.size(),
+            1u);
+}
+
 TEST(Probing, SilenceAfterAnElectionLeadsToNoSnapshot) {
   Fixture f(Compacted(3), Fixture::DefaultOptions());
   f.BecomeLeader();

@@ -54,6 +54,17 @@ class View : public testing::Test {
     Effects effects = ApplyAll();
     return effects;
   }
+  // Both followers answer their heartbeats meanwhile. Returns how often the view was closed.
+  std::size_t Wait(Duration time) {
+    std::size_t closed = 0;
+    for (const MonoTime until = f_.now().mono + time; f_.now().mono < until;) {
+      closed += Fixture::All<CloseSnapshot>(f_.Pass(Milliseconds(50))).size();
+      f_.Persist();
+      for (const std::uint32_t peer : {2u, 3u})
+        f_.BeatReplyFrom(peer, {Fixture::kGroup, f_.Group().term(), {}, true});
+    }
+    return closed;
+  }
   SnapshotReply From3(SnapshotVerdict verdict) const {
     return {.term = f_.Group().term(),
             .name = f_.Group().progress(NodeId(3))->snapshot,
@@ -94,8 +105,21 @@ TEST_F(View, ClosesForAPeerWithoutSpaceAndTheLogIsCompacted) {
   EXPECT_EQ(Fixture::All<OpenSnapshot>(f_.Pass(Milliseconds(100))).size(), 1u);
 }
 
+TEST_F(View, StaysOpenWhileItsTransferMakesProgress) {
+  Open(opening_, Index(11));
+  for (int i = 0; i < 20; ++i) Grow();
+  SnapshotReply wants = From3(SnapshotVerdict::kWants);
+  for (wants.next = 1; wants.next <= 3; ++wants.next) {
+    EXPECT_EQ(Wait(Small().TransferPatience() / 2), 0u);
+    f_.From(3, wants);
+  }
+  EXPECT_EQ(Wait(Small().TransferPatience()), 0u) << "a longer transfer may pause for longer";
+  EXPECT_EQ(Wait(Small().TransferPatience()), 1u);
+}
+
 TEST_F(View, ThatIsTooOldIsClosedAndTheTransferStartsOver) {
   Open(opening_, Index(11));
+  ASSERT_EQ(Wait(Small().TransferPatience()), 0u);
   for (int i = 0; i < 6; ++i) EXPECT_TRUE(Fixture::All<CloseSnapshot>(Grow()).empty()) << i;
   ASSERT_EQ(f_.Group().applied(), Index(17));  // 3 times snapshot_every behind the view
   EXPECT_EQ(Fixture::All<CloseSnapshot>(Grow()).size(), 1u);
@@ -107,8 +131,10 @@ TEST_F(View, ThatIsTooOldIsClosedAndTheTransferStartsOver) {
 }
 
 TEST_F(View, AChunkOfAViewThatWasClosedIsNotSentInTheNameOfTheNext) {
-  const Effects first = Open(opening_, Index(11));
-  const PortRequest read = Fixture::All<ReadChunk>(first).at(0).id;
+  Open(opening_, Index(11));
+  ASSERT_EQ(Wait(Small().TransferPatience()), 0u);
+  const PortRequest read = f_.Group().progress(NodeId(3))->chunk_read;
+  ASSERT_NE(read, PortRequest());
   for (int i = 0; i < 7; ++i) Grow();
   ASSERT_FALSE(f_.Group().leadership()->view.has_value());
   const Effects again = f_.BeatReplyFrom(3, {Fixture::kGroup, f_.Group().term(), {}, true});

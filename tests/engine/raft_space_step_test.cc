@@ -45,6 +45,24 @@ TEST(Rule15, ALeaderWithoutSpaceHandsOverAndGoesOnReadingUntilThen) {
   EXPECT_NE(f.Group().leadership()->round.counter, ReadCounter());
 }
 
+TEST(Rule15, ALeaderWhoseFollowersLackSpaceTakesOnlyDeletes) {
+  Fixture f;
+  f.Lead();
+  const HeartbeatReplyItem full{Fixture::kGroup, f.Group().term(), {}, true, false, true};
+  f.BeatReplyFrom(2, full);
+  EXPECT_EQ(Fixture::Records<AppendEntries>(f.Propose("x")).size(), 1u);
+  f.BeatReplyFrom(3, full);
+  EXPECT_EQ(Fixture::All<Reply>(f.Propose("y")).at(0).outcome.refusal, Refusal::kNoSpace);
+  EXPECT_EQ(Fixture::Records<AppendEntries>(f.Propose(EncodeCommand(Delete{"k"}))).size(), 1u);
+}
+
+TEST(Rule15, AFollowerUsesItsReserveForWhatTheLeaderHasAccepted) {
+  Fixture f;
+  f.Step(DiskSpace{Space::kTight});
+  f.From(2, f.Append(Term(1), At(0, 0), {Term(1)}));
+  EXPECT_EQ(f.Group().log().last(), At(1, 1));
+}
+
 // ---- a peer whose disk is full ------------------------------------------------------------------------
 AppendReply NoSpace(const Fixture& f) {
   return {.term = f.Group().term(),

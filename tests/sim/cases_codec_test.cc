@@ -39,7 +39,8 @@ RC_GTEST_PROP(CaseCodec, EveryKindOfInputComesBackAsItWas, ()) {
 }
 
 RC_GTEST_PROP(CaseCodec, RecoveredStateComesBackAsItWas, ()) {
-  const Recovered recovered = AnyRecovered();
+  Recovered recovered = AnyRecovered();
+  recovered.sizes.resize(AnySize(2), {GroupId(1), 2, OriginId(3), {4, 5}});
   const absl::StatusOr<Recovered> back = DecodeRecovered(EncodeRecovered(recovered));
   RC_ASSERT(back.ok());
   RC_ASSERT(*back == recovered);

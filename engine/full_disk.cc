@@ -1,0 +1,86 @@
+#include "engine/full_disk.h"
+
+#include <algorithm>
+#include <variant>
+
+#include "engine/catalogue.h"
+#include "engine/kv/command_view.h"
+#include "engine/kv/envelope.h"
+#include "engine/kv/txn.h"
+
+namespace quorate {
+namespace {
+
+bool OnlyDeletes(const Txn& txn) {
+  bool deletes = false;
+  const auto stores_nothing = [&deletes](const TxnOp& op) {
+    if (std::holds_alternative<DeleteOp>(op) || std::holds_alternative<DeleteRangeOp>(op)) {
+      deletes = true;
+      return true;
+    }
+    return std::visit([]<class Op>(const Op&) { return Op::kClass == OpClass::kRead; }, op);
+  };
+  return std::all_of(txn.then.begin(), txn.then.end(), stores_nothing) &&
+         std::all_of(txn.otherwise.begin(), txn.otherwise.end(), stores_nothing) && deletes;
+}
+
+template <class Writes>
+bool HasNoValue(const Writes& writes) {
+  return std::none_of(writes.begin(), writes.end(),
+                      [](const auto& write) { return write.value.has_value(); });
+}
+
+bool DropsNamespace(std::string_view payload) {
+  Nonce nonce;
+  std::string_view bytes;
+  if (!DecodeNonce(payload, nonce, bytes)) return false;
+  const absl::StatusOr<CatalogueCommand> command = DecodeCatalogueCommand(bytes);
+  return command.ok() && std::holds_alternative<DropNamespace>(*command);
+}
+
+}  // namespace
+
+bool TxnOnlyDeletes(std::string_view txn) {
+  Txn decoded;
+  return DecodeTxn(txn, decoded) && OnlyDeletes(decoded);
+}
+
+bool CommandOnlyDeletes(std::string_view command) {
+  CommandView view;
+  if (!DecodeCommandView(command, view)) return false;
+  if (view.tag == CommandTag::kBatch) return !view.writes.empty() && HasNoValue(view.writes);
+  if (view.tag != CommandTag::kTransactions) return view.tag == CommandTag::kDelete;
+  TxnBatch batch;
+  return DecodeTxnBatch(view.value, batch) &&
+         std::all_of(batch.txns.begin(), batch.txns.end(), OnlyDeletes);
+}
+
+bool IsAllowedOnFullDisk(GroupId group, const Entry& entry) {
+  switch (entry.kind) {
+    case EntryKind::kBarrier:
+    case EntryKind::kConfiguration:
+    case EntryKind::kSwitchStep:
+    case EntryKind::kRelease:
+    case EntryKind::kCollect:
+    case EntryKind::kExpire:
+    case EntryKind::kOpenSession:  // a delete needs one
+      return true;
+    case EntryKind::kSwitchMode:
+    case EntryKind::kSetQuota:
+    case EntryKind::kClusterVersion:
+      return false;
+    case EntryKind::kCommand:
+    case EntryKind::kSizedCommand:
+      break;
+  }
+  if (group == kSystemGroup) return DropsNamespace(entry.payload.bytes());
+  Envelope envelope;
+  return DecodeEnvelope(entry, envelope) && CommandOnlyDeletes(envelope.command);
+}
+
+bool IsAllowedOnFullDisk(const OriginEntry& entry) {
+  EventualWrites writes;
+  return DecodeWrites(entry.payload.bytes(), writes) && HasNoValue(writes);
+}
+
+}  // namespace quorate

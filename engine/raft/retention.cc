@@ -1,0 +1,39 @@
+#include "engine/raft/retention.h"
+
+#include <algorithm>
+
+namespace quorate {
+namespace {
+
+constexpr std::int64_t kAbsenceInElectionTimeouts = 150;  // two minutes by default
+
+}  // namespace
+
+void BeginCatchUp(Progress& peer, const RaftLog& log, const Options& options, MonoTime now) {
+  peer.catch_up = {.max_bytes = 2 * log.BytesAfter(peer.match) + options.log_budget_bytes / 8,
+                   .stalls_at = now + options.TransferPatience()};
+}
+
+void EndCatchUpIfOver(Progress& peer, const RaftLog& log, MonoTime now) {
+  if (!peer.catch_up) return;
+  if (peer.next > log.last().index || now >= peer.catch_up->stalls_at ||
+      log.BytesAfter(peer.match) > peer.catch_up->max_bytes)
+    peer.catch_up.reset();
+}
+
+Index NeededByFollowers(std::span<const Progress> peers, const RaftLog& log, const Options& options,
+                        MonoTime now, std::uint64_t max_bytes) {
+  Index needed = log.last().index;
+  for (const Progress& peer : peers) {
+    const Index has = std::max(peer.match, peer.log_start);
+    if (peer.state == ProgressState::kSnapshot || has < log.start().entry.index) continue;
+    const bool is_within_limits =
+        (log.last().index - has).value() <= options.KeptForLagging() &&
+        log.BytesAfter(has) <= max_bytes &&
+        now - peer.there_at() < options.election_timeout_max * kAbsenceInElectionTimeouts;
+    if (is_within_limits || peer.catch_up) needed = std::min(needed, has);
+  }
+  return needed;
+}
+
+}  // namespace quorate

@@ -1,0 +1,61 @@
+// engine/service/write_budget.h — limits the bytes of a node's writes in flight.
+//
+// Model: every replica pays for the bytes that a write carries and returns, so writes queue for a budget. Large and
+//   medium writes have one each, and small ones need none, so that no write waits behind much larger ones.
+//   A budget shrinks to what completes in a quarter of the request timeout, so a slow link makes writes wait here, where
+//   they can still be refused, instead of timing out with an unknown outcome.
+// Limits: a write is refused after the request timeout, or at once if its queue holds 16 times the full budget.
+#pragma once
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+
+#include "absl/container/btree_map.h"
+#include "engine/service/context.h"
+
+namespace quorate::service {
+
+class WriteBudget {
+ public:
+  struct Claim {
+    Part part = Part::kWrites;
+    Ticket ticket;
+    std::size_t bytes = 0;
+    MonoTime since;
+  };
+  enum class Verdict : std::uint8_t { kGranted, kQueued, kRefused };
+  struct Decision {
+    Claim claim;
+    bool is_granted = false;
+  };
+
+  // Requires: the ticket has no grant and is not queued.
+  Verdict Request(const Context& context, const Claim& claim);
+  // No effect if the ticket has no grant.
+  void Release(const Context& context, Ticket ticket);
+  // The next queued write that may start or has waited too long. Call it after each `Release`, until it returns nullopt.
+  std::optional<Decision> Next(const Context& context);
+
+ private:
+  struct Pool {
+    std::size_t used = 0;
+    std::size_t withheld = 0;  // of Limits::max_write_bytes
+    std::deque<Claim> queue;
+    std::size_t queued_bytes = 0;
+  };
+  struct Grant {
+    std::size_t bytes = 0;
+    std::size_t used = 0;  // of its pool, at that time
+    MonoTime at;
+  };
+
+  Pool& PoolOf(const Limits& limits, std::size_t bytes);
+  bool GrantIfRoom(const Context& context, Pool& pool, const Claim& claim);
+
+  std::array<Pool, 2> pools_;
+  absl::btree_map<Ticket, Grant> grants_;
+};
+
+}  // namespace quorate::service
