@@ -50,6 +50,7 @@ sim_tests = [
   'shrink_test',
   'world_alone_test',
   'world_backends_test',
+  'world_resources_test',
   'world_budget_test',
   'world_bursts_test',
   'world_clock_test',
