@@ -7,12 +7,15 @@ usage: disk_full_test.py QUORATE QUORATE_NODE QUORATE_SIM
 """
 import os
 import pathlib
+import shutil
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import common
 from common import wait_until
+from local_cluster import Cluster
 
 common.isolate('mount -t tmpfs tmpfs /mnt')
 
@@ -114,6 +117,33 @@ class DiskFullTest(unittest.TestCase):
             self.wait_for_word(node, 'disk.enough')
         common.wait_for_progress(self.writers)
         self.check_rows()
+
+    def test_deletes_and_drops_free_full_disks(self):
+        """Each node has a disk of its own, and its settings stay the same."""
+        cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT + 50, disk_reserve_mb=96,
+                                            map_buffer_mb=8))
+        for node in NODES:
+            cluster.data(node).mkdir()
+            subprocess.run(['mount', '-t', 'tmpfs', '-o', 'size=320m', 'tmpfs', cluster.data(node)], check=True)
+            self.addCleanup(subprocess.run, ['umount', '--lazy', cluster.data(node)], check=True)
+        cluster.create(NODE)
+        value = os.urandom(100_000)
+        for node, (mode, removal) in enumerate((('strong', 'DEL'), ('eventual', 'DEL'), ('strong', 'NS.DROP')), 1):
+            name = f'ns{node}'
+            with cluster.client(node) as client:
+                client.retry('NS.CREATE', name, mode)
+                client.retry('NS.USE', name)
+                keys = []
+                while not keys or not str(client('SET', keys[-1], value)).startswith('NOSPACE'):
+                    keys.append(len(keys))
+                for first in range(0, len(keys), 100) if removal == 'DEL' else ():
+                    client.retry('DEL', *keys[first:first + 100])
+                if removal == 'NS.DROP':
+                    client.retry('NS.DROP', name)
+            for other in NODES:
+                wait_until(lambda: shutil.disk_usage(cluster.data(other)).free > 200 << 20, f'{removal} frees node {other}')
+                with cluster.client(other) as client:
+                    self.assertEqual(client.retry('SET', name, other), 'OK')
 
     def test_a_node_that_cannot_write_ends_and_comes_back(self):
         """Without a reserve there is no warning."""

@@ -108,6 +108,7 @@ endif
 # These need Chromium or promtool, or run under load for a while: `tools/dev test --full operations`.
 operations_tests = {
   'kubernetes_test': [quorate, quorate_node],
+  'resources_test': [quorate_node],
   'restart_under_load_test': [quorate, quorate_node],
   'runbook_index_test': [],
   'runbooks_test': [quorate, quorate_node, mock_clock],
@@ -119,7 +120,7 @@ foreach name, programs : operations_tests
     name,
     isolated,
     args: [py.full_path(), files(name + '.py'), programs],
-    kwargs: real_nodes + {'suite': 'operations', 'is_parallel': false},
+    kwargs: real_nodes + {'suite': 'operations', 'is_parallel': false, 'timeout': 900},
   )
 endforeach
 

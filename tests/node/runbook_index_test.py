@@ -59,7 +59,7 @@ REFERENCE_SECTIONS = {
     'members.md': ['How it works', 'Host names and unreachable peers'],
     'operations.md': ['Operations', 'Authentication and TLS', 'Readiness', 'Alarms', 'Log', 'Exit codes'],
     'secure-cluster.md': ['Set up a secure cluster', 'On separate machines'],
-    'storage.md': ['Storage and backups', 'Memory and compression', 'Space after deletes', 'Open files'],
+    'storage.md': ['Storage and backups', 'Log size', 'Memory and compression', 'Space after deletes', 'Open files'],
     'tls-and-passwords.md': ['Certificates and passwords', 'Trust anchors'],
     'upgrades.md': ['Cluster version'],
 }
