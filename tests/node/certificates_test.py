@@ -203,6 +203,7 @@ class CertificatesTest(unittest.TestCase):
     def test_a_bad_file_keeps_the_old_certificates(self):
         directory = self.cluster().directory
         self.nodes.create(NODE)
+        self.assertEqual(presented(CLIENT), 'node')  # the port accepts connections before the node reads its files
         encrypted = subprocess.check_output('openssl pkey -in renewed.key -aes128 -passout pass:secret'.split(), cwd=PKI)
         for kind, content in (('certificate', (PKI / 'renewed.pem').read_bytes()[:300]), ('key', (PKI / 'node.key').read_bytes()),
                               ('key', encrypted), ('authority', b''), ('authority', (PKI / 'old_ca.crt').read_bytes())):
