@@ -312,7 +312,10 @@ void Reclaimer::Compact(const Garbage& garbage) {
   options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   options.canceled = &canceled;
   // The live rows are written before the old files are deleted. On a full disk it still runs if few rows are left.
-  const std::uint64_t min_free = std::min(kMinFreeBytes, FreeDiskBytes(db_) / 2);
+  // A mere suspicion arises while writes continue, and they need most of the space.
+  const std::uint64_t free = FreeDiskBytes(db_);
+  const std::uint64_t min_free =
+      known_.contains(kSuspected) ? free / 4 * 3 : std::min(kMinFreeBytes, free / 2);
   std::future<rocksdb::Status> result =
       std::async(std::launch::async, [&] { return db_.CompactRange(options, &begin, &end); });
   while (result.wait_for(kFreeSpacePoll) != std::future_status::ready) {
