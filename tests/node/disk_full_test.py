@@ -40,6 +40,7 @@ class DiskFullTest(unittest.TestCase):
         subprocess.run(['mount', '-t', 'tmpfs', '-o', f'size={megabytes}m', 'tmpfs', self.disk], check=True)
         self.addCleanup(subprocess.run, ['umount', self.disk], check=True)
         os.environ['QUORATE_DISK_RESERVE_MB'] = str(reserve_mb)
+        self.addCleanup(os.environ.pop, 'QUORATE_DISK_RESERVE_MB')
         self.quorate('dev', 'up', '--port', PORT)
         self.addCleanup(self.quorate, 'dev', 'down')
         self.strong = {node: common.Writer(f'strong{node}', [PLACES[node]], size=size) for node in NODES}

@@ -127,6 +127,9 @@ class Cluster:
         return self
 
     def __exit__(self, *_):
+        for node, process in self.processes.items():
+            if process.poll():
+                print(f'node {node} exited with {process.returncode}: {self.events(node)[-3:]}', flush=True)
         self.kill()
 
     def data(self, node):
