@@ -165,7 +165,8 @@ class Cluster:
     def answers(self, node):
         assert self.processes[node].poll() is None, f'node {node} has exited: {self.events(node)[-3:]}'
         try:
-            socket.create_connection(('127.0.0.1', self.port + node), timeout=10).close()
+            for port in (self.port + node, self.port + 20 + node):
+                socket.create_connection(('127.0.0.1', port), timeout=10).close()
         except OSError:
             return False
         return True
