@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "engine/catalogue.h"
+#include "engine/history/request.h"
 #include "engine/kv/command_view.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
@@ -12,6 +13,8 @@ namespace quorate {
 namespace {
 
 bool OnlyDeletes(const Txn& txn) {
+  if (const std::optional<std::string_view> request = history::RequestOf(txn))
+    return history::OnlyFrees(*request);
   bool deletes = false;
   const auto stores_nothing = [&deletes](const TxnOp& op) {
     if (std::holds_alternative<DeleteOp>(op) || std::holds_alternative<DeleteRangeOp>(op)) {
@@ -63,6 +66,7 @@ bool IsAllowedOnFullDisk(GroupId group, const Entry& entry) {
     case EntryKind::kRelease:
     case EntryKind::kCollect:
     case EntryKind::kExpire:
+    case EntryKind::kRestartHistory:
     case EntryKind::kOpenSession:  // a delete needs one
       return true;
     case EntryKind::kSwitchMode:

@@ -264,11 +264,15 @@ std::optional<Input> Host::Do(const Apply& apply) {
     return std::nullopt;  // of a state that was replaced meanwhile
   }
   StateMachine& machine = found->second;
-  applied.ok = machine.Apply(apply.first, apply.entries, applied.results).ok();
+  applied.ok =
+      machine.Apply(apply.first, apply.entries, applied.results, ports_.clients.FeedOf(apply.group))
+          .ok();
+  ports_.clients.OnStateChanged(apply.group);
   applied.upto = machine.applied();
   applied.mode = machine.mode();
   applied.rows = machine.compared_digest();
   applied.next_expiry_ms = machine.next_expiry_ms();
+  applied.has_history = machine.history() != nullptr;
   return applied;
 }
 
@@ -396,6 +400,7 @@ std::optional<Input> Host::Do(const SwitchGeneration& to) {
   switched.next_expiry_ms = machine->next_expiry_ms();
   switched.ok = true;
   machines_.insert_or_assign(to.group, *std::move(machine));
+  ports_.clients.OnStateChanged(to.group);
   OpenedFully(to.group);
   return switched;
 }
@@ -455,7 +460,9 @@ std::optional<Input> Host::Do(const MergeEntries& merge) {
                 .origin = merge.origin,
                 .upto = {},
                 .generation = merge.generation};
-  merged.ok = found->second.Merge(merge.era, merge.origin, merge.first, entries).ok();
+  history::Feed* const feed = ports_.clients.FeedOf(merge.group);
+  merged.ok = found->second.Merge(merge.era, merge.origin, merge.first, entries, feed).ok();
+  ports_.clients.OnStateChanged(merge.group);
   merged.upto = found->second.merged().Of(merge.origin);
   merged.rows = found->second.row_digest();
   merged.next_expiry_ms = found->second.next_expiry_ms();
@@ -468,6 +475,7 @@ std::optional<Input> Host::Do(const DropGeneration& drop) {
   if (found != machines_.end() && found->second.space().generation == drop.generation) {
     machines_.erase(found);
     views_.erase(drop.group);
+    ports_.clients.OnStateChanged(drop.group);
   }
   if (ports_.map.Drop({drop.group, drop.generation}).ok()) return std::nullopt;
   return Answered{

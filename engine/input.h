@@ -98,6 +98,7 @@ struct Applied {
   ModeState mode = {};               // of the namespace as of `upto`
   Digest rows = {};                  // StateMachine::compared_digest, as of `upto`
   std::uint64_t next_expiry_ms = 0;  // the first that a row has; 0 = none has one
+  bool has_history = false;
   friend bool operator==(const Applied&, const Applied&) = default;
 };
 struct QueryAnswer {

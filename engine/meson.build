@@ -85,6 +85,19 @@ engine_sources = files(
   'time/cluster_clock.cc',
   'time/expiries.cc',
   'version.cc',
+  'history/changes.cc',
+  'history/evaluator.cc',
+  'history/leases.cc',
+  'history/range_rows.cc',
+  'history/recorder.cc',
+  'history/request.cc',
+  'history/retention.cc',
+  'history/table.cc',
+  'history/view.cc',
+  'service/history_keeper.cc',
+  'service/long_reads.cc',
+  'service/watch_hub.cc',
+  'service/watched_namespace.cc',
 )
 
 # Objects of their own: they alone may ask the processor what it can, print and abort (tests/layers/engine_symbols.txt).

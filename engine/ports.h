@@ -41,6 +41,7 @@ enum class Table : std::uint8_t {
   kExpiry = 6,     // where the rows are that will be over one day, by that day
   kLost =
       7,  // values that were lost in conflicts, as this node saw it, by version: no part of the state
+  kHistory = 8,  // past rows, changes and leases (history/table.h)
 };
 
 // One group's derived state in one filling. Generations of a group never share rows.
@@ -118,6 +119,10 @@ class WirePort {
   virtual void Send(Outgoing frame) = 0;
 };
 
+namespace history {
+class Feed;
+}  // namespace history
+
 class ClientsPort {
  public:
   virtual ~ClientsPort() = default;
@@ -127,6 +132,10 @@ class ClientsPort {
   virtual bool HasRoomFor(RequestId /*read*/) { return true; }
   // After it was: its answer will have so many bytes.
   virtual void Expect(RequestId /*read*/, std::size_t /*bytes*/) {}
+  // For watches: where the group's next changes are to be appended; nullptr: nowhere.
+  virtual history::Feed* FeedOf(GroupId /*group*/) { return nullptr; }
+  // The group's state machine has changed, was replaced, or is gone.
+  virtual void OnStateChanged(GroupId /*group*/) {}
 };
 
 class Replica;

@@ -284,6 +284,7 @@ void Replica::OnPersisted(ReplicaContext& context, PersistSeq upto) {
 void Replica::OnApplied(ReplicaContext& context, const Applied& applied) {
   expiry_.SetNext(groups_, applied.group, applied.generation, applied.next_expiry_ms);
   InGroup(applied.group, [&](Raft& raft) {
+    if (applied.has_history) expiry_.SetHasHistory(applied.group);
     const Index before = raft.applied();
     raft.OnApplied(context.step, applied);
     if (raft.applied() != before) digests_.OnApplied(context.step, raft, applied.rows);

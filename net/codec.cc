@@ -127,7 +127,7 @@ void Get(Decoder& in, VoteKind& kind) { GetEnum(in, kind, VoteKind::kTransferVot
 void Get(Decoder& in, AppendVerdict& verdict) { GetEnum(in, verdict, AppendVerdict::kNoSpace); }
 void Get(Decoder& in, SnapshotVerdict& verdict) { GetEnum(in, verdict, SnapshotVerdict::kNeeds); }
 void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVerdict::kNoSpace); }
-void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kClusterVersion); }
+void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kRestartHistory); }
 
 // 0 = no reason. A reason's place in the list is on the wire: new ones go to its end.
 void PutReason(Encoder& out, DropReason reason) {

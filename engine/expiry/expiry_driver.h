@@ -17,6 +17,7 @@ class ExpiryDriver {
   // A state machine reports its earliest expiry time. Ignored if its generation has been replaced.
   void SetNext(const GroupSet& groups, GroupId group, Generation generation,
                std::uint64_t next_expiry_ms);
+  void SetHasHistory(GroupId group) { expiries_.SetHasHistory(group); }
   // Notes the Expire entries that the step's effects hand to state machines.
   void OnEffects(const Effects& effects);
   // The group has applied entries. Returns the time of an Expire entry among them.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/container/inlined_vector.h"
+#include "engine/history/recorder.h"
 #include "engine/kv/executor.h"
 #include "engine/kv/state_machine.h"
 #include "engine/kv/txn_batch.h"
@@ -140,13 +141,14 @@ absl::Status StateMachine::Succeed(const StateMachine& former) {
 }
 
 absl::Status StateMachine::Merge(std::uint32_t era, OriginId origin, OriginSeq first,
-                                 std::span<const OriginEntry> entries) {
+                                 std::span<const OriginEntry> entries, history::Feed* feed) {
   REQUIRE(map_ != nullptr);
   REQUIRE(meta_.mode.mode == Mode::kEventual && meta_.mode.era == era);
   REQUIRE(first == Next(meta_.merged.Of(origin)));
   KvMeta meta = meta_;
   MergeCounts counts = merge_counts_;
   RowOverlay rows(*map_, space_);
+  history::Recorder recorder(rows, meta, feed);
   std::vector<EventualWrites> decoded(entries.size());  // the overlay points into them
   std::vector<MapChange> lost;
   for (std::size_t i = 0; i < entries.size(); ++i) {
@@ -157,6 +159,7 @@ absl::Status StateMachine::Merge(std::uint32_t era, OriginId origin, OriginSeq f
                                              limits_.lost_kept_ms > 0 ? &lost : nullptr);
         !merged.ok())
       return merged;
+    recorder.Commit();
     meta.merged.Advance(origin, Next(meta.merged.Of(origin)));
   }
   std::vector<MapChange> changes;

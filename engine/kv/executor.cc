@@ -51,16 +51,40 @@ absl::StatusOr<std::optional<std::string>> RowOverlay::FirstKey(std::string_view
   const ScanRange range{
       Table::kRow, from, to.empty() ? std::nullopt : std::optional(to), {.rows = 4, .bytes = 4096}};
   if (absl::Status scanned = ScanRows(map_, space_, range, take); !scanned.ok()) return scanned;
+  for (auto slot = Ordered().lower_bound(from); slot != ordered_->end(); ++slot) {
+    if (first ? slot->first >= *first : !to.empty() && slot->first >= to) break;
+    if (slot->second->present()) return std::string(slot->first);
+  }
+  return first;
+}
+
+const absl::btree_map<std::string_view, const RowOverlay::Slot*>& RowOverlay::Ordered() const {
   if (!ordered_) {
     ordered_.emplace();
     ForEachChanged(
         [this](std::string_view key, const Slot& slot) { ordered_->emplace(key, &slot); });
   }
-  for (auto slot = ordered_->lower_bound(from); slot != ordered_->end(); ++slot) {
-    if (first ? slot->first >= *first : !to.empty() && slot->first >= to) break;
-    if (slot->second->present()) return std::string(slot->first);
-  }
-  return first;
+  return *ordered_;
+}
+
+std::optional<PendingRow> RowOverlay::FirstPending(std::string_view from) const {
+  const auto first = Ordered().lower_bound(from);
+  if (first == ordered_->end()) return std::nullopt;
+  if (first->second->kind_ == Slot::Kind::kNone) return PendingRow{first->first, std::nullopt};
+  return PendingRow{first->first, first->second->stored_};
+}
+
+absl::StatusOr<const RowOverlay::Slot*> RowOverlay::Peek(std::string_view key,
+                                                         Slot& scratch) const {
+  if (const Slot* const own = slots_.empty() ? nullptr : index_.Find(key)) return own;
+  if (absl::Status loaded = Load(key, scratch); !loaded.ok()) return loaded;
+  return &scratch;
+}
+
+std::vector<RowOverlay::Undo> RowOverlay::EndTracking() {
+  is_tracking_ = false;
+  for (const Undo& one : undo_) one.slot->has_undo_ = false;
+  return std::exchange(undo_, {});
 }
 
 void RowOverlay::ForgetUnchanged() {
@@ -82,6 +106,8 @@ void RowOverlay::Take(const RowView& row, Slot& slot) const {
 
 // The map's own row leaves the digest only once, however often the batch writes it.
 void RowOverlay::BeforeChange(std::string_view key, Slot& slot) {
+  if (is_tracking_ && !std::exchange(slot.has_undo_, true))
+    undo_.push_back({key, &slot, slot.stored_, slot.present()});
   growth_ -= slot.SizeUnder(key);
   if (slot.changed_) return;
   slot.changed_ = true;

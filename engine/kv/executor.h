@@ -23,6 +23,7 @@
 #include "engine/kv/meta.h"
 #include "engine/kv/quota.h"
 #include "engine/kv/row.h"
+#include "engine/kv/scan.h"
 #include "engine/options.h"
 #include "engine/ports.h"
 
@@ -60,6 +61,7 @@ class RowOverlay {
     enum class Kind : std::uint8_t { kNone, kRow, kTombstone, kOver };
     Kind kind_ = Kind::kNone;
     bool changed_ = false;
+    bool has_undo_ = false;
     bool was_stored_ = false;       // in the map, once changed
     std::uint64_t digest_was_ = 0;  // in the map, once changed; 0 if it was not stored
     Version tombstone_was_;         // in the map, once changed; {} if none was stored
@@ -89,6 +91,29 @@ class RowOverlay {
                                                       std::string_view to) const;
   // The row as the map has it, without keeping it.
   absl::Status Load(std::string_view key, Slot& slot) const;
+  // The row as of now: the overlay's own, or else `scratch` with what the map has.
+  absl::StatusOr<const Slot*> Peek(std::string_view key, Slot& scratch) const;
+  // For a merged walk over the stored and the changed rows.
+  absl::StatusOr<MapPage> ScanStored(std::string_view from, std::optional<std::string_view> to,
+                                     MapLimit limit) const {
+    return map_.Scan(space_, Table::kRow, from, to, limit);
+  }
+  std::optional<PendingRow> FirstPending(std::string_view from) const;
+  const MapPort& map() const { return map_; }
+  const MapSpace& space() const { return space_; }
+
+  // A row as it was before its first change while the overlay was tracking.
+  struct Undo {
+    std::string_view key;
+    Slot* slot = nullptr;
+    std::string stored;
+    bool was_present = false;
+  };
+  void Track(bool is_tracking) { is_tracking_ = is_tracking; }
+  bool is_tracking() const { return is_tracking_; }
+  // In the order of the first changes.
+  std::vector<Undo> EndTracking();
+
   // Frees the rows that were only read.
   void ForgetUnchanged();
   std::uint64_t date_ms() const { return date_ms_; }
@@ -128,6 +153,7 @@ class RowOverlay {
  private:
   void Take(const RowView& row, Slot& slot) const;
   void BeforeChange(std::string_view key, Slot& slot);
+  const absl::btree_map<std::string_view, const Slot*>& Ordered() const;
 
   const MapPort& map_;
   const MapSpace& space_;
@@ -137,6 +163,8 @@ class RowOverlay {
   // The changed slots in key order, kept from the first FirstKey on.
   mutable std::optional<absl::btree_map<std::string_view, const Slot*>> ordered_;
   Size growth_;
+  bool is_tracking_ = false;
+  std::vector<Undo> undo_;
 };
 
 // Whether it goes beyond a limit for keys, values or batches.

@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "engine/base/bytes.h"
 #include "engine/eventual/vector.h"
+#include "engine/history/state.h"
 #include "engine/kv/quota.h"
 #include "engine/mode/mode.h"
 #include "engine/raft/types.h"
@@ -31,16 +32,18 @@ struct KvMeta {
   std::uint64_t expired_before = 0;
   Size size;  // of the rows that have a value
   QuotaState quota;
+  std::optional<history::State> history = {};
   friend bool operator==(const KvMeta&, const KvMeta&) = default;
 };
 
 inline constexpr std::uint8_t kMetaFormat = 5;
+inline constexpr std::uint8_t kMetaFormatWithHistory = 6;
 
 inline std::string EncodeMeta(const KvMeta& meta) {
   std::string out;
   out.reserve(98);
   Encoder encoder(out);
-  encoder.U8(kMetaFormat);
+  encoder.U8(meta.history ? kMetaFormatWithHistory : kMetaFormat);
   encoder.U64(meta.applied.index.value());
   encoder.U64(meta.applied.term.value());
   encoder.U64(meta.revision.value());
@@ -53,6 +56,7 @@ inline std::string EncodeMeta(const KvMeta& meta) {
   encoder.U64(meta.size.rows);
   encoder.U64(meta.size.bytes);
   Encode(meta.quota, encoder);
+  if (meta.history) Encode(*meta.history, encoder);
   return out;
 }
 
@@ -71,7 +75,9 @@ inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
   meta.size.rows = decoder.U64();
   meta.size.bytes = decoder.U64();
   meta.quota = DecodeQuotaState(decoder);
-  return decoder.done() && format == kMetaFormat;
+  meta.history.reset();
+  if (format == kMetaFormatWithHistory) meta.history = history::DecodeState(decoder);
+  return decoder.done() && (format == kMetaFormat || format == kMetaFormatWithHistory);
 }
 
 }  // namespace quorate

@@ -15,6 +15,11 @@ std::string EncodeRow(const RowView& row) {
   encoder.Varint(row.expiry_ms);
   encoder.Varint(row.flags);
   if ((row.flags & kRowReplaces) != 0) EncodeVersion(row.replaced, encoder);
+  if ((row.flags & kRowRevisions) != 0) {
+    const RowRevisions& own = row.revisions;
+    for (const std::int64_t number : {own.created, own.modified, own.writes, own.lease})
+      encoder.Varint(static_cast<std::uint64_t>(number));
+  }
   encoder.Raw(row.value);
   return out;
 }
@@ -27,6 +32,9 @@ bool DecodeRow(std::string_view bytes, RowView& row) {
   if (flags > kRowFlags) decoder.Fail();
   row.flags = static_cast<std::uint32_t>(flags);
   row.replaced = (flags & kRowReplaces) != 0 ? DecodeVersion(decoder) : Version{};
+  const auto number = [&decoder] { return static_cast<std::int64_t>(decoder.Varint()); };
+  row.revisions = {};
+  if ((flags & kRowRevisions) != 0) row.revisions = {number(), number(), number(), number()};
   row.value = decoder.Rest();
   if (row.tombstone() && (!row.value.empty() || row.expiry_ms != 0)) return false;
   return decoder.ok() && row.version != Version{};

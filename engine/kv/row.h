@@ -23,14 +23,24 @@ namespace quorate {
 inline constexpr std::uint32_t kRowTombstone = 1;  // no value follows
 inline constexpr std::uint32_t kRowReplaces =
     2;  // the version that it replaced stands before the value
-inline constexpr std::uint32_t kRowFlags = kRowTombstone | kRowReplaces;
+inline constexpr std::uint32_t kRowRevisions = 4;  // `RowRevisions` stand before the value
+inline constexpr std::uint32_t kRowFlags = kRowTombstone | kRowReplaces | kRowRevisions;
+
+// Of a row that was written while its namespace kept a history (history/state.h).
+struct RowRevisions {
+  std::int64_t created = 0;
+  std::int64_t modified = 0;
+  std::int64_t writes = 0;  // since it was created
+  std::int64_t lease = 0;
+};
 
 struct RowView {
   Version version;
   std::uint64_t expiry_ms = 0;
   std::uint32_t flags = 0;
   std::string_view value;
-  Version replaced = {};  // kRowReplaces; else {}
+  Version replaced = {};        // kRowReplaces; else {}
+  RowRevisions revisions = {};  // kRowRevisions; else {}
 
   bool tombstone() const { return (flags & kRowTombstone) != 0; }
 };

@@ -16,6 +16,12 @@ namespace quorate {
 
 enum class ScanStep : std::uint8_t { kGoOn, kStop };
 
+// A change to a row that the map does not hold yet.
+struct PendingRow {
+  std::string_view key;
+  std::optional<std::string_view> value;  // nullopt: it is deleted
+};
+
 struct ScanRange {
   Table table;
   std::string_view from;

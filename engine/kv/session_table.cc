@@ -198,6 +198,7 @@ bool SessionTable::IsRow(Table table, std::string_view key, std::string_view val
     case Table::kTombstone:
     case Table::kExpiry:
     case Table::kLost:
+    case Table::kHistory:
       break;
   }
   UNREACHABLE("not a table of sessions");

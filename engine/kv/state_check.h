@@ -35,6 +35,7 @@ class StateCheck {
   struct Sums {
     std::uint64_t rows = 0;
     std::uint64_t sessions = 0;
+    std::uint64_t history = 0;
     std::uint64_t all = 0;
     std::uint64_t row_count = 0;
     Size size;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "engine/eventual/collect.h"
+#include "engine/history/recorder.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/executor.h"
 #include "engine/kv/expire.h"
@@ -45,8 +46,8 @@ absl::StatusOr<StateMachine> StateMachine::Open(MapPort& map, MapSpace space,
   const absl::StatusOr<std::optional<std::string>> meta = map.Get(space, Table::kMeta, kMetaKey);
   if (!meta.ok()) return meta.status();
   if (!meta->has_value()) {
-    for (const Table table :
-         {Table::kRow, Table::kTombstone, Table::kExpiry, Table::kSession, Table::kSessionReply}) {
+    for (const Table table : {Table::kRow, Table::kTombstone, Table::kExpiry, Table::kHistory,
+                              Table::kSession, Table::kSessionReply}) {
       const absl::StatusOr<MapPage> page =
           map.Scan(space, table, {}, std::nullopt, {.rows = 1, .bytes = 1});
       if (!page.ok()) return page.status();
@@ -65,21 +66,37 @@ absl::StatusOr<StateMachine> StateMachine::Open(MapPort& map, MapSpace space,
   return machine;
 }
 
-Digest StateMachine::digest() const { return Digest{meta_.row_digest + meta_.session_digest}; }
+Digest StateMachine::digest() const {
+  return Digest{meta_.row_digest + meta_.session_digest +
+                (meta_.history ? meta_.history->digest : 0)};
+}
+
+Digest StateMachine::compared_digest() const {
+  if (mode().mode != Mode::kStrong) return row_digest();
+  const Digest compared = Chain(digest(), revision().value());
+  if (!meta_.history) return compared;
+  std::string state;
+  Encoder encoder(state);
+  Encode(*meta_.history, encoder);
+  return DigestOf(state, compared.value);
+}
 
 // ---- applying -------------------------------------------------------------------------------------------
 
 struct StateMachine::Round {
-  Round(const StateMachine& machine, Index first_index, std::vector<ApplyResult>& out)
+  Round(const StateMachine& machine, Index first_index, std::vector<ApplyResult>& out,
+        history::Feed* feed)
       : first(first_index),
         rows(*machine.map_, machine.space_, machine.meta_.expired_before, machine.meta_.row_digest),
         meta(machine.meta_),
+        recorder(rows, meta, feed),
         results(out),
         results_before(out.size()) {}
 
   const Index first;
   RowOverlay rows;
   KvMeta meta;
+  history::Recorder recorder;
   CommandView command;
   std::vector<MapChange> changes;
   std::vector<ApplyResult>& results;
@@ -118,11 +135,11 @@ Payload Refused(ReplyStatus status, Revision revision) {
 }  // namespace
 
 absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
-                                 std::vector<ApplyResult>& results) {
+                                 std::vector<ApplyResult>& results, history::Feed* feed) {
   if (entries.empty()) return absl::OkStatus();
   REQUIRE(map_ != nullptr);
   REQUIRE(first == Next(meta_.applied.index));
-  Round round(*this, first, results);
+  Round round(*this, first, results, feed);
   round.changes.reserve(2 + 2 * entries.size());
   for (const Entry& entry : entries) {
     REQUIRE(entry.term >= round.meta.applied.term);
@@ -155,9 +172,18 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
       case EntryKind::kSetQuota:
         ApplyQuota(index, entry, round);
         break;
+      case EntryKind::kRestartHistory:
+        if (round.meta.history) {
+          const std::int64_t last = history::Signed(round.meta.revision) + history::kRecoveryJump;
+          round.meta.history->RestartAfter(last, round.meta.revision);
+        }
+        break;
     }
+    round.recorder.Commit();
     round.meta.applied = {index, entry.term};
   }
+  if (!round.recorder.table().status().ok()) return round.recorder.table().status();
+  round.recorder.table().Flush(round.changes);
   // Rows, sessions and the entry they are as of in one batch: after a crash between two of them a
   // replayed command would be applied twice, or never.
   Flush(round.rows, round.changes, round.meta);
@@ -250,7 +276,7 @@ absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& 
   const KvLimits limits = LimitsFor(envelope, limits_);
   absl::StatusOr<std::string> reply =
       batch ? ApplyBatch(round.batch, ContextOf(round.batch.clock, version, limits.sizes(), limits),
-                         round.rows, round.meta, round.collected)
+                         round.recorder, round.collected)
             : Execute(round.command, version, limits, round.rows, round.meta);
   if (!reply.ok()) return reply.status();
   if (has_session && batch && reply->size() > limits.max_recorded_results()) {
@@ -292,7 +318,10 @@ absl::Status StateMachine::ApplyStep(Index index, const Entry& entry, Round& rou
       return absl::DataLossError("an era ends, and the rows are not the merge of its cut");
     round.meta.merged = {};
     prepared_.Clear();
+    const std::int64_t last_strong = history::Signed(round.meta.revision);
     round.meta.revision = Next(round.meta.revision);
+    SOMETIMES(round.meta.history.has_value(), "history.restarted_after_eventual_era");
+    if (round.meta.history) round.meta.history->RestartAfter(last_strong, round.meta.revision);
     const std::uint64_t before = round.meta.expired_before;
     AdvanceTo(step->date_ms, round.rows, round.meta);
     const auto over = round.rows.OverWithin(before, round.meta.expired_before, 1);
@@ -373,6 +402,7 @@ absl::Status StateMachine::DropTombstones(const Entry& entry, Round& round) {
 absl::Status StateMachine::DropOver(const Entry& entry, Round& round) {
   const std::optional<Expire> expire = DecodeExpire(entry.payload.bytes());
   if (!expire || round.meta.mode.mode != Mode::kStrong) return absl::OkStatus();
+  if (round.meta.history) return DropOverWithEvents(expire->upto_ms, round);
   const auto news = round.rows.OverWithin(round.meta.expired_before, expire->upto_ms, 1);
   if (!news.ok()) return news.status();
   if (!news->empty()) round.meta.revision = Next(round.meta.revision);
@@ -390,6 +420,32 @@ absl::Status StateMachine::DropOver(const Entry& entry, Round& round) {
     if (!found.ok()) return found.status();
     round.rows.Delete(kept, **found);
   }
+  return over->size() < most ? DropInherited(most - over->size(), round) : absl::OkStatus();
+}
+
+// With a history a key disappears only with its delete event, so the time advances only as far as keys are removed.
+absl::Status StateMachine::DropOverWithEvents(std::uint64_t upto_ms, Round& round) {
+  const std::size_t most = std::max<std::size_t>(limits_.max_expired_rows, 1);
+  std::uint64_t date_ms = std::max(upto_ms, round.meta.expired_before);
+  const bool ends = date_ms < std::numeric_limits<std::uint64_t>::max();
+  auto over = round.rows.OverBetween({}, ends ? ExpiryKey(date_ms + 1, {}) : std::string(),
+                                     most + 1, FirstIn(Table::kExpiry));
+  if (!over.ok()) return over.status();
+  bool has_events = false;
+  for (std::size_t i = 0; i < over->size(); ++i) {
+    const std::string& key = round.collected.emplace_back(std::move((*over)[i]));
+    const absl::StatusOr<RowOverlay::Slot*> found = round.rows.Find(key);
+    if (!found.ok()) return found.status();
+    if (i == most) {
+      date_ms = std::max<std::uint64_t>((*found)->expiry_ms(), 1) - 1;
+      break;
+    }
+    has_events |= (*found)->present();
+    round.rows.Delete(key, **found);
+  }
+  SOMETIMES(has_events, "history.key_expired");
+  if (has_events) round.meta.revision = Next(round.meta.revision);
+  AdvanceTo(date_ms, round.rows, round.meta);
   return over->size() < most ? DropInherited(most - over->size(), round) : absl::OkStatus();
 }
 
@@ -610,7 +666,7 @@ absl::StatusOr<WasteEnd> StateMachine::FindWaste(Stamp upto, std::size_t most) {
 absl::StatusOr<Digest> StateMachine::RecomputeDigest() const {
   REQUIRE(map_ != nullptr);
   std::uint64_t sum = 0;
-  for (const Table table : {Table::kRow, Table::kSession, Table::kSessionReply}) {
+  for (const Table table : {Table::kRow, Table::kHistory, Table::kSession, Table::kSessionReply}) {
     const auto add = [&](const MapRow& row) -> absl::StatusOr<ScanStep> {
       sum += DigestOfMapRow(table, row.key, row.value);
       return ScanStep::kGoOn;

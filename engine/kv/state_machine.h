@@ -26,6 +26,7 @@
 #include "engine/base/bytes.h"
 #include "engine/eventual/collect.h"
 #include "engine/eventual/merge.h"
+#include "engine/history/table.h"
 #include "engine/input.h"
 #include "engine/kv/command.h"
 #include "engine/kv/meta.h"
@@ -54,24 +55,27 @@ class StateMachine {
   std::uint64_t next_expiry_ms() const { return next_expiry_ms_; }
   // Rows that were to be over by then are absent, whatever the date.
   std::uint64_t expired_before() const { return meta_.expired_before; }
-  // Of rows and sessions; equal on every replica at equal applied index.
+  // Of rows, sessions and history; equal on every replica at equal applied index.
   Digest digest() const;
   // Of the rows alone, tombstones and all.
   Digest row_digest() const { return Digest{meta_.row_digest}; }
-  // What replicas compare: the rows in an eventual era; rows, sessions and revision in a strong one.
-  Digest compared_digest() const {
-    return mode().mode == Mode::kStrong ? Chain(digest(), revision().value()) : row_digest();
-  }
+  // What replicas compare: the rows in an eventual era; rows, sessions, history and revision in a strong one.
+  Digest compared_digest() const;
   const MapSpace& space() const { return space_; }
   std::size_t session_count() const { return sessions_.size(); }
   const Size& size() const { return meta_.size; }
   const QuotaState& quota() const { return meta_.quota; }
+  // nullptr: it keeps none, or is in an eventual era.
+  const history::State* history() const {
+    return meta_.history && mode().mode == Mode::kStrong ? &*meta_.history : nullptr;
+  }
+  history::StoredState stored() const { return {*map_, space_, meta_}; }
 
   // Applies entries first, first + 1, … in one batch; results of commands and openings are appended.
   // A command that was refused by its session, or is none, took effect nowhere: `took_effect` is its index.
   // Requires: first = applied + 1; terms do not fall. No entries: no effect.
-  absl::Status Apply(Index first, std::span<const Entry> entries,
-                     std::vector<ApplyResult>& results);
+  absl::Status Apply(Index first, std::span<const Entry> entries, std::vector<ApplyResult>& results,
+                     history::Feed* feed = nullptr);
   // The encoded reply to an encoded query, of the state as applied. Malformed: a reply that says so. In eventual eras
   // rows that are over at `date_ms` are left out: they go later.
   absl::StatusOr<Payload> Answer(std::string_view query, std::uint64_t date_ms = 0) const;
@@ -103,7 +107,7 @@ class StateMachine {
   absl::StatusOr<PreparedWrites> Prepare(const Version& version, std::string_view command);
   // Merges entries first, first + 1, … of `origin` in one batch. Requires: it is in this eventual era; first = merged + 1.
   absl::Status Merge(std::uint32_t era, OriginId origin, OriginSeq first,
-                     std::span<const OriginEntry> entries);
+                     std::span<const OriginEntry> entries, history::Feed* feed = nullptr);
   // How far an entry that lets go of rows up to this stamp is to go, so that it takes `most` of those that were deleted and as
   // many of those that are over.
   absl::StatusOr<WasteEnd> FindWaste(Stamp upto, std::size_t most);
@@ -142,6 +146,7 @@ class StateMachine {
   static void ApplyQuota(Index index, const Entry& entry, Round& round);
   absl::Status DropTombstones(const Entry& entry, Round& round);
   absl::Status DropOver(const Entry& entry, Round& round);
+  absl::Status DropOverWithEvents(std::uint64_t upto_ms, Round& round);
   absl::Status DropInherited(std::size_t most, Round& round);
   // `listed`: a row of Table::kTombstone. false: something else was made of it in this batch.
   static absl::StatusOr<bool> DropTombstone(const MapRow& listed, Round& round);

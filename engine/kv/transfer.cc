@@ -18,8 +18,9 @@ namespace quorate {
 namespace {
 
 // Meta last: until then the space cannot be opened.
-constexpr std::array kOrder = {Table::kRow,     Table::kTombstone,    Table::kExpiry,
-                               Table::kSession, Table::kSessionReply, Table::kMeta};
+constexpr std::array kOrder = {Table::kRow,     Table::kTombstone, Table::kExpiry,
+                               Table::kHistory, Table::kSession,   Table::kSessionReply,
+                               Table::kMeta};
 constexpr std::uint8_t kFooter = 0;  // stands where a row's table would
 constexpr std::size_t kCrcBytes = 4;
 constexpr std::size_t kMostChunkBytes = std::size_t{1} << 30;
@@ -29,10 +30,12 @@ struct SentTally {
   std::uint64_t row_count = 0;
   std::uint64_t row_digest = 0;
   std::uint64_t session_digest = 0;
+  std::uint64_t history_digest = 0;
   std::uint64_t unindexed = 0;  // tombstones and expiry times, minus the index rows that list them
 
   void Add(Table table, const MapRow& row, std::uint64_t digest) {
     if (table == Table::kSession || table == Table::kSessionReply) session_digest += digest;
+    if (table == Table::kHistory) history_digest += digest;
     if (table == Table::kTombstone || table == Table::kExpiry) --unindexed;
     RowView view;
     if (table != Table::kRow || !DecodeRow(row.value, view)) return;
@@ -56,6 +59,8 @@ struct SentTally {
       return absl::DataLossError("the rows do not match their digest");
     if (session_digest != meta.session_digest)
       return absl::DataLossError("the sessions do not match their digest");
+    if (history_digest != meta.history.value_or(history::State{}).digest)
+      return absl::DataLossError("the history does not match its digest");
     if (unindexed != 0)
       return absl::DataLossError("the tombstone and expiry indexes do not match the rows");
     return absl::OkStatus();
@@ -75,6 +80,7 @@ std::string EncodePosition(const Position& position) {
   encoder.U64(position.tally.row_count);
   encoder.U64(position.tally.row_digest);
   encoder.U64(position.tally.session_digest);
+  encoder.U64(position.tally.history_digest);
   encoder.U64(position.tally.unindexed);
   encoder.U64(position.sum);
   encoder.U8(static_cast<std::uint8_t>(position.at));
@@ -88,6 +94,7 @@ bool DecodePosition(std::string_view bytes, Position& position) {
   position.tally.row_count = decoder.U64();
   position.tally.row_digest = decoder.U64();
   position.tally.session_digest = decoder.U64();
+  position.tally.history_digest = decoder.U64();
   position.tally.unindexed = decoder.U64();
   position.sum = decoder.U64();
   position.at = decoder.U8();
@@ -124,6 +131,8 @@ bool IsRowOf(Table table, std::string_view key, std::string_view value) {
       std::string_view expiring;
       return value.empty() && DecodeExpiryKey(key, row.expiry_ms, expiring);
     }
+    case Table::kHistory:
+      return history::IsHistoryRow(key, value);
     case Table::kLost:
       return false;  // each node keeps its own
     case Table::kSession:
@@ -191,6 +200,7 @@ absl::StatusOr<bool> StateCheck::GoOn(const MapPort& map, std::size_t bytes) {
         if (!stored.tombstone()) sums_.size += SizeOfRow(row.key, stored.value);
       }
       if (table == Table::kSession || table == Table::kSessionReply) sums_.sessions += digest;
+      if (table == Table::kHistory) sums_.history += digest;
       return ScanStep::kGoOn;
     };
     const std::string from = std::exchange(from_, {});
@@ -214,6 +224,7 @@ absl::Status StateCheck::Compare(const MapPort& map) const {
     return absl::DataLossError("the transferred state is as of another entry");
   if (sums_.all != sum_) return absl::DataLossError("the transferred state is not what was sent");
   if (sums_.rows != meta.row_digest || sums_.sessions != meta.session_digest ||
+      sums_.history != meta.history.value_or(history::State{}).digest ||
       sums_.row_count != meta.row_count || sums_.size != meta.size) {
     return absl::DataLossError("the transferred state is not what its digest says");
   }

@@ -6,7 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/command_view.h"
+#include "engine/history/request.h"
+#include "engine/kv/field_codec.h"
 
 namespace quorate {
 namespace {
@@ -22,60 +23,6 @@ constexpr unsigned kHasVersion = 2;
 constexpr unsigned kHasExpiry = 4;
 constexpr unsigned kHasValue = 8;
 constexpr unsigned kHasRows = 16;
-
-template <class Enum>
-concept TxnEnum = std::is_enum_v<Enum>;
-
-constexpr auto LastOf(Ttl::Kind) { return Ttl::Kind::kUnixTime; }
-constexpr auto LastOf(TxnCompare::Test) { return TxnCompare::Test::kValue; }
-constexpr auto LastOf(TxnCompare::Relation) { return TxnCompare::Relation::kGreater; }
-constexpr auto LastOf(OpStatus) { return OpStatus::kSkipped; }
-
-struct FieldEncoder {
-  Encoder out;
-
-  void Write(std::string_view bytes) { out.Bytes(bytes); }
-  void Write(bool flag) { out.U8(flag ? 1 : 0); }
-  void Write(std::uint64_t number) { out.Varint(number); }
-  void Write(std::int64_t number) {  // zigzag
-    const auto bits = static_cast<std::uint64_t>(number);
-    out.Varint(number < 0 ? ~(bits << 1) : bits << 1);
-  }
-  void Write(const Version& version) { EncodeVersion(version, out); }
-  void Write(TxnEnum auto value) { out.U8(static_cast<std::uint8_t>(value)); }
-  void Write(const Ttl& ttl) {
-    Write(ttl.kind);
-    if (ttl.has_time()) Write(ttl.ms);
-  }
-  void operator()(const char* /*name*/, const auto& field, FieldRole /*role*/) { Write(field); }
-};
-
-struct FieldDecoder {
-  Decoder in;
-
-  void Read(std::string_view& bytes) { bytes = in.Bytes(); }
-  void Read(bool& flag) {
-    const std::uint8_t byte = in.U8();
-    if (byte > 1) in.Fail();
-    flag = byte == 1;
-  }
-  void Read(std::uint64_t& number) { number = in.Varint(); }
-  void Read(std::int64_t& number) {
-    const std::uint64_t bits = in.Varint();
-    number = static_cast<std::int64_t>(bits % 2 == 1 ? ~(bits >> 1) : bits >> 1);
-  }
-  void Read(Version& version) { version = DecodeVersion(in); }
-  template <TxnEnum Enum>
-  void Read(Enum& value) {
-    value = static_cast<Enum>(in.U8());
-    if (value > LastOf(value)) in.Fail();
-  }
-  void Read(Ttl& ttl) {
-    Read(ttl.kind);
-    if (ttl.has_time()) Read(ttl.ms);
-  }
-  void operator()(const char* /*name*/, auto& field, FieldRole /*role*/) { Read(field); }
-};
 
 template <std::size_t kIndex = 0>
 void DecodeOperation(std::size_t index, FieldDecoder& decoder, TxnOp& op) {
@@ -109,7 +56,11 @@ struct FieldSummarizer {
     Op::Fields(op, *this);
     summary.writes |= Op::kClass != OpClass::kRead;
     summary.is_blind &= Op::kClass == OpClass::kBlindWrite;
-    summary.has_range |= !std::is_same_v<Op, GuardOp> && !requires { op.key; };
+    if constexpr (requires { op.request; }) {
+      history::AddToSummary(op.request, summary);
+    } else {
+      summary.has_range |= !std::is_same_v<Op, GuardOp> && !requires { op.key; };
+    }
     if constexpr (std::is_same_v<Op, GetOp>) summary.values_returned += op.with_value ? 1 : 0;
   }
 };
@@ -145,7 +96,11 @@ struct FieldRenderer {
     std::visit(
         [this](const auto& one) {
           absl::StrAppend(&out, " (", one.kName);
-          one.Fields(one, *this);
+          if constexpr (requires { one.request; }) {
+            out += history::RenderRequest(one.request);
+          } else {
+            one.Fields(one, *this);
+          }
           out += ")";
         },
         op);

@@ -33,7 +33,7 @@ struct Ttl {
 };
 
 // Which size limit applies to a field. Every string counts towards the size of its transaction.
-enum class FieldRole : std::uint8_t { kOther, kKey, kValue };
+enum class FieldRole : std::uint8_t { kOther, kKey, kValue, kEncoded };
 
 enum class OpClass : std::uint8_t {
   kRead,
@@ -195,8 +195,22 @@ struct ExpireOp {
   }
 };
 
+// A request of history/request.h. `value`: its encoded result. It is kSkipped unless it is the whole transaction.
+template <OpClass kKind>
+struct HistoryOp {
+  static constexpr const char* kName = kKind == OpClass::kRead ? "history_read" : "history_write";
+  static constexpr OpClass kClass = kKind;
+  std::string_view request;
+
+  static void Fields(auto& self, auto&& field) {
+    field("request", self.request, FieldRole::kEncoded);
+  }
+};
+using HistoryReadOp = HistoryOp<OpClass::kRead>;
+using HistoryWriteOp = HistoryOp<OpClass::kUpdate>;
+
 using TxnOp = std::variant<GetOp, RangeOp, CountOp, GuardOp, PutOp, DeleteOp, DeleteRangeOp,
-                           IncrementOp, AppendOp, ExpireOp>;
+                           IncrementOp, AppendOp, ExpireOp, HistoryReadOp, HistoryWriteOp>;
 using TxnOps = absl::InlinedVector<TxnOp, 1>;
 
 struct Txn {
@@ -224,6 +238,7 @@ struct TxnSummary {
   bool is_blind = true;    // nothing but blind writes
   bool has_range = false;  // or a count: it depends on keys that it does not name
   bool sets_expiry = false;
+  bool is_history = false;  // it has a HistoryOp, whose keys are not listed
 
   bool Exceeds(const SizeLimits& limits) const {
     return operations > limits.max_batch_operations || bytes > limits.max_batch_bytes ||

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/history/evaluator.h"
+
 namespace quorate {
 namespace {
 
@@ -118,6 +120,13 @@ class BatchRun {
     effect_.Reset(ReplyStatus::kTooBig);
     return absl::OkStatus();
   }
+  // The next transaction's request to the history, if it is one within the limits. It then counts as evaluated.
+  std::optional<std::string_view> TakeHistoryRequest() {
+    const std::optional<std::string_view> request = history::RequestOf(next());
+    if (!request || is_too_big_[next_]) return std::nullopt;
+    ++next_;
+    return request;
+  }
   void AddResult(Revision revision) {
     const ReplyStatus status = effect_.result.status;
     SOMETIMES(status == ReplyStatus::kTooBig, "txn.too_big");
@@ -177,24 +186,38 @@ absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version
   return has_changed;
 }
 
+absl::Status ApplyNext(BatchRun& run, const TxnContext& context, history::Recorder& recorder,
+                       RangeKeys& keys) {
+  TxnEffect& effect = run.effect();
+  if (const std::optional<std::string_view> request = run.TakeHistoryRequest())
+    return history::ApplyRequest(*request, context, recorder, keys, effect);
+  RowOverlay& rows = recorder.rows();
+  KvMeta& meta = recorder.meta();
+  OverlaySource source(rows, meta, keys);
+  if (absl::Status evaluated = run.EvaluateNext(context, source); !evaluated.ok()) return evaluated;
+  const absl::StatusOr<bool> fits = FitsQuota(effect.writes, rows, meta);
+  if (!fits.ok()) return fits.status();
+  SOMETIMES(!*fits, "txn.over_quota");
+  if (!*fits) effect.Reset(ReplyStatus::kOverQuota);
+  const absl::StatusOr<bool> has_changed = StoreWrites(effect.writes, context.version, rows);
+  if (!has_changed.ok()) return has_changed.status();
+  if (*has_changed) meta.revision = Next(meta.revision);
+  recorder.Commit();
+  return absl::OkStatus();
+}
+
 }  // namespace
 
-absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context, RowOverlay& rows,
-                                       KvMeta& meta, RangeKeys& keys) {
-  OverlaySource source(rows, meta, keys);
+absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context,
+                                       history::Recorder& recorder, RangeKeys& keys) {
+  RowOverlay& rows = recorder.rows();
+  const KvMeta& meta = recorder.meta();
   BatchRun run(batch, rows, context.sizes);
   rows.Reserve(run.key_count());
   while (run.has_next()) {
-    if (absl::Status evaluated = run.EvaluateNext(context, source); !evaluated.ok())
-      return evaluated;
-    TxnEffect& effect = run.effect();
-    const absl::StatusOr<bool> fits = FitsQuota(effect.writes, rows, meta);
-    if (!fits.ok()) return fits.status();
-    SOMETIMES(!*fits, "txn.over_quota");
-    if (!*fits) effect.Reset(ReplyStatus::kOverQuota);
-    const absl::StatusOr<bool> has_changed = StoreWrites(effect.writes, context.version, rows);
-    if (!has_changed.ok()) return has_changed.status();
-    if (*has_changed) meta.revision = Next(meta.revision);
+    if (absl::Status applied = ApplyNext(run, context, recorder, keys); !applied.ok())
+      return applied;
+    const TxnEffect& effect = run.effect();
     // Otherwise a run of transactions could fill memory with the rows that they only looked up.
     if (effect.read_bytes > context.sizes.max_batch_bytes) rows.ForgetUnchanged();
     context.reply_space -= effect.reply_bytes;
@@ -213,8 +236,11 @@ absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext&
   of_one_value.reply_space = of_one_value.sizes.max_batch_bytes = kMostValueBytes;
   for (std::size_t spent = 0; run.has_next() && spent < QueryBudget(context.max_range_bytes);) {
     const TxnContext& limits = IsOneGet(run.next()) ? of_one_value : context;
-    if (absl::Status evaluated = run.EvaluateNext(limits, source); !evaluated.ok())
-      return evaluated;
+    const std::optional<std::string_view> request = run.TakeHistoryRequest();
+    const absl::Status evaluated =
+        request ? history::AnswerRequest(*request, context, rows, meta, run.effect())
+                : run.EvaluateNext(limits, source);
+    if (!evaluated.ok()) return evaluated;
     spent += std::max(run.effect().read_bytes, run.effect().reply_bytes);
     run.AddResult(meta.revision);
   }

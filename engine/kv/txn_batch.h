@@ -14,14 +14,17 @@
 #include "engine/kv/txn_evaluator.h"
 
 namespace quorate {
+namespace history {
+class Recorder;
+}  // namespace history
 
 // Holds the keys that ranges have found. It must outlive the overlay, which points to them.
 using RangeKeys = std::list<std::string>;
 
-// Writes to `rows`, and raises the revision once for each transaction that changes a row. A transaction that exceeds the
+// Writes to the recorder's rows, and raises the revision once for each transaction that changes a row. A transaction that exceeds the
 // quota changes nothing.
-absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context, RowOverlay& rows,
-                                       KvMeta& meta, RangeKeys& keys);
+absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context,
+                                       history::Recorder& recorder, RangeKeys& keys);
 
 // A query stops after the transaction with which it has looked up this many bytes of values, or returned as many.
 constexpr std::size_t QueryBudget(std::size_t max_range_bytes) { return 4 * max_range_bytes; }

@@ -152,6 +152,11 @@ class TxnEvaluator {
     Rewrite(op.key, row).expiry_ms = expiry_ms;
   }
 
+  template <OpClass kKind>
+  void Run(const HistoryOp<kKind>& /*op*/, OpResult& result) {
+    result.status = OpStatus::kSkipped;
+  }
+
   bool Holds(const TxnCompare& compare) {
     const TxnRow row = Find(compare.key);
     switch (compare.test) {

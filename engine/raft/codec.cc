@@ -30,6 +30,7 @@ bool IsKind(std::uint8_t kind) {
     case EntryKind::kRelease:
     case EntryKind::kSizedCommand:
     case EntryKind::kClusterVersion:
+    case EntryKind::kRestartHistory:
       return true;
   }
   return false;

@@ -42,6 +42,8 @@ const char* NameOf(EntryKind kind) {
       return "sized-command";
     case EntryKind::kClusterVersion:
       return "cluster-version";
+    case EntryKind::kRestartHistory:
+      return "restart-history";
   }
   return "unknown";  // a peer or a disk may name a kind that is not ours
 }

@@ -35,12 +35,14 @@ enum class EntryKind : std::uint8_t {  // stored: do not renumber
   kRelease = 10,                       // of an eventual namespace: an encoded Release
   kSizedCommand = 11,                  // the size limits of the accepting node, then as kCommand
   kClusterVersion = 12,                // of the system group: raises the cluster version
+  kRestartHistory = 13,                // empty; later entries may have been lost (history/state.h)
 };
 constexpr bool IsCommand(EntryKind kind) {
   return kind == EntryKind::kCommand || kind == EntryKind::kSizedCommand;
 }
 // The cluster version that a node must support to read an entry of this kind.
 constexpr ClusterVersion VersionOf(EntryKind kind) {
+  if (kind == EntryKind::kRestartHistory) return kClusterVersion3;
   return kind <= EntryKind::kRelease ? kClusterVersion1 : kClusterVersion2;
 }
 

@@ -206,7 +206,10 @@ bool Connection::AnalyzeTxn(const Context& context, Slot& slot, Execute& execute
   if (summary.Exceeds(context.options.kv.txn_sizes())) return finish(NotApplied(Refusal::kTooBig));
   if (summary.operations == 0) return finish({.outcome = Done().outcome, .body = TxnResult{}});
   slot.footprint.writes = summary.writes;
-  slot.footprint.covers_all_keys = summary.has_range;
+  if (summary.is_history && slot.scope.required_mode != Mode::kStrong)
+    return finish(NotApplied(Refusal::kWrongMode, Failure::kOptionsNeedMode));
+  slot.is_history = summary.is_history;
+  slot.footprint.covers_all_keys = summary.has_range || summary.is_history;
   slot.footprint.Add(summary.keys);
   if (!summary.writes) return true;
   PendingWrite& write = slot.write;
@@ -224,7 +227,12 @@ void Connection::Dispatch(const Context& context, SharedParts& parts, Slot& slot
   const Ticket ticket{id_, next_};
   const Scope& scope = slot.scope;
   if (auto* const execute = std::get_if<Execute>(&slot.request)) {
-    const RequestKind kind = scope.reads_stale ? RequestKind::kStaleRead : RequestKind::kRead;
+    // A stale read of a history still shows every write that this node has acknowledged.
+    const Raft* const raft = slot.is_history ? context.replica().group(scope.group) : nullptr;
+    const bool is_behind =
+        raft != nullptr && raft->applied() < context.acknowledged.Of(scope.group);
+    const RequestKind kind =
+        scope.reads_stale && !is_behind ? RequestKind::kStaleRead : RequestKind::kRead;
     reads_.push_back({ticket,
                       {.scope = scope, .kind = kind, .required_mode = scope.required_mode},
                       std::move(execute->txn)});
@@ -263,6 +271,14 @@ void Connection::SendReads(const Context& context, Reads& reads) {
 void Connection::DeferRead() {
   if (--reads_in_flight_ == 0)
     typical_read_bytes_ = std::min(2 * typical_read_bytes_, limits_.max_buffered_bytes);
+}
+
+std::optional<GroupId> Connection::HandOverHistoryRead(std::uint64_t number) {
+  const Slot& slot = SlotOf(number);
+  if (!slot.is_history) return std::nullopt;
+  reads_.pop_front();
+  --reads_in_flight_;
+  return slot.scope.group;
 }
 
 void Connection::FinishRead(const Slot& slot, Result& result) {

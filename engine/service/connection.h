@@ -56,6 +56,8 @@ class Connection {
   void Start(const Context& context, SharedParts& parts);
   void Finish(std::uint64_t number, Result&& result);
   void DeferRead();
+  // If the request is a read of a history: it leaves its batch and finishes later. Returns its namespace.
+  std::optional<GroupId> HandOverHistoryRead(std::uint64_t number);
 
  private:
   struct Slot {
@@ -66,6 +68,7 @@ class Connection {
     Scope scope;
     std::size_t request_bytes;
     bool is_analyzed = false;
+    bool is_history = false;
     Footprint footprint;
     PendingWrite write;  // of a writing transaction
     bool holds_locks = false;

@@ -100,12 +100,15 @@ std::variant<ClientRequest, Result> Plan(const Context& context, const Scope& sc
 void CompleteRead(const Read& read, Result& result) {
   if (const auto* const get = std::get_if<Get>(&read.query))
     result.body = ReplyToGet(*get, std::get<TxnResult>(std::move(result.body)));
-  Outcome& outcome = result.outcome;
+  result.outcome.token = TokenOf(result.outcome);
+}
+
+Payload TokenOf(const Outcome& outcome) {
   if (!outcome.token.empty() || !outcome.standing || outcome.standing->mode != Mode::kStrong)
-    return;
+    return outcome.token;
   Token token{.era = outcome.standing->era, .seen = {}};
   if (outcome.serial != Index()) token.seen.Raise(kLogOrigin, OriginSeq(outcome.serial.value()));
-  outcome.token = Payload(Encode(token));
+  return Payload(Encode(token));
 }
 
 }  // namespace quorate::service

@@ -16,5 +16,7 @@ std::variant<ClientRequest, Result> Plan(const Context& context, const Scope& sc
 
 // Turns the result of a planned read into its KvReply, with a token in either mode. Requires: it is done.
 void CompleteRead(const Read& read, Result& result);
+// For `Read::at_least`, in either mode. Requires: it is done.
+Payload TokenOf(const Outcome& outcome);
 
 }  // namespace quorate::service

@@ -25,7 +25,8 @@ void EngineQueue::Send(Part part, Ticket ticket, ClientRequest request, MonoTime
   request.id = last_ = Next(last_);
   const bool is_read =
       request.kind == RequestKind::kRead || request.kind == RequestKind::kStaleRead;
-  in_flight_.emplace_hint(in_flight_.end(), last_, Sender{part, ticket, is_read, now});
+  in_flight_.emplace_hint(in_flight_.end(), last_,
+                          Sender{part, ticket, is_read, now, request.group});
   requests_.push_back(std::move(request));
 }
 

@@ -3,6 +3,7 @@
 // Model: a part sends an engine request or sleeps on behalf of a client's request, named by its `Ticket`. The service
 //   hands the outcome, or the wake-up, back to that part.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -29,13 +30,14 @@ struct Scope {
   friend bool operator==(const Scope&, const Scope&) = default;
 };
 
-enum class Part : std::uint8_t { kReads, kWrites, kCalls };
+enum class Part : std::uint8_t { kReads, kWrites, kCalls, kKeeper };
 
 struct Sender {
   Part part = Part::kReads;
   Ticket ticket;
   bool is_read = false;
   MonoTime since;
+  GroupId group = {};
 };
 
 class EngineQueue {
@@ -70,6 +72,24 @@ class ResultSink {
   virtual void Defer(Ticket ticket) = 0;
 };
 
+// How far this node's clients know each strong namespace's log to be. The leader acknowledges a write before a follower has
+// applied it, so the follower's state may be behind its own replies.
+class Acknowledged {
+ public:
+  void Raise(GroupId group, Index index) {
+    Index& known = indexes_[group];
+    known = std::max(known, index);
+  }
+  Index Of(GroupId group) const {
+    const auto found = indexes_.find(group);
+    return found == indexes_.end() ? Index() : found->second;
+  }
+  void Forget(GroupId group) { indexes_.erase(group); }
+
+ private:
+  absl::btree_map<GroupId, Index> indexes_;
+};
+
 class WriteBudget;
 
 struct Context {
@@ -81,6 +101,7 @@ struct Context {
   EngineQueue& engine;
   ResultSink& sink;
   WriteBudget& budget;
+  const Acknowledged& acknowledged;
 
   const Replica& replica() const { return host.replica(); }
   void Finish(Ticket ticket, Result result) const {

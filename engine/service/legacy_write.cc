@@ -131,7 +131,8 @@ LegacyWrite::Step LegacyWrite::Start(const Context& context) {
   clock_ = context.clock;
   if (const std::optional<Command> command = DirectCommand(whole_, clock_))
     return StrongRequest(RequestKind::kWrite, EncodeCommand(*command));
-  if (Summarize(whole_).has_range) return NotApplied(Refusal::kMalformed);
+  const TxnSummary summary = Summarize(whole_);
+  if (summary.has_range || summary.is_history) return NotApplied(Refusal::kMalformed);
   return ReadKeys(context);
 }
 

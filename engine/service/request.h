@@ -22,7 +22,7 @@ namespace quorate::service {
 
 using ConnectionId = Strong<struct ConnectionIdTag>;  // from 1, never reused in a boot
 
-// Runs a transaction. Result: TxnResult.
+// Runs a transaction. Result: TxnResult. For a request of history/request.h the scope must require the strong mode.
 struct Execute {
   std::string txn;  // encoded, see txn.h
   // Compares the versions of the connection's watched keys first, and stops watching them.
@@ -145,6 +145,13 @@ struct Limits {
   std::size_t max_write_bytes = std::size_t{16} << 20;
   std::size_t max_batch_bytes = std::size_t{1} << 20;  // a larger transaction is sent alone
   std::size_t max_optimistic_attempts = 100;           // below cluster version 3
+  std::size_t max_long_read_bytes = std::size_t{128} << 20;
+  std::size_t max_feed_bytes = std::size_t{32} << 20;  // of recent changes without a history
+  Duration lease_checkpoint_every = Seconds(300);
+  // Of one watch stream:
+  std::size_t max_watch_bytes = std::size_t{256} << 10;  // of messages; the last one may exceed it
+  std::size_t max_watches = 100'000;
+  Duration watch_progress_every = Seconds(5);
 };
 
 }  // namespace quorate::service

@@ -14,7 +14,13 @@ auto PositionOf(auto& connections, ConnectionId id) {
 
 Context Service::ContextAt(Now now) {
   REQUIRE(host_ != nullptr);
-  return {*host_, options_, limits_, now, ClockOf(host_->replica(), now), engine_, *this, budget_};
+  return {*host_,  options_, limits_, now,          ClockOf(host_->replica(), now),
+          engine_, *this,    budget_, acknowledged_};
+}
+
+void Service::Attach(const Host& host) {
+  host_ = &host;
+  for (const auto& one : host.replica().groups()) OnStateChanged(one.first);
 }
 
 Service::Tracked* Service::Find(ConnectionId id) const {
@@ -45,6 +51,7 @@ void Service::Close(ConnectionId id) {
   SOMETIMES(!At(id).connection.is_idle(), "service.closed_with_requests");
   connections_.erase(PositionOf(connections_, id));
   parts_.waits.Shorten(id, MonoTime());
+  long_reads_.Close(id);
 }
 
 std::optional<Standing> Service::Select(ConnectionId id, const Scope& scope) {
@@ -114,6 +121,9 @@ void Service::Advance(Now now) {
   while (const std::optional<Sender> sender = engine_.TakeDue(now.mono)) OnWakeup(context, *sender);
   StartQueuedWrites(context);
   parts_.waits.Poll(context);
+  long_reads_.Advance(context);
+  watches_.Advance(context);
+  keeper_.Advance(context);
 }
 
 void Service::StartQueuedWrites(const Context& context) {
@@ -127,7 +137,9 @@ void Service::StartQueuedWrites(const Context& context) {
 }
 
 void Service::OnOutcome(const Context& context, const Sender& sender, const Outcome& outcome) {
-  if (observer_ != nullptr) {
+  if (outcome.kind == OutcomeKind::kDone && !sender.is_read && outcome.token.empty())
+    acknowledged_.Raise(sender.group, outcome.serial);
+  if (observer_ != nullptr && sender.part != Part::kKeeper) {
     const Duration latency = context.now.mono - sender.since;
     const bool is_deferred = outcome.kind == OutcomeKind::kDone && outcome.result.empty();
     if (!sender.is_read) observer_->OnWrite(outcome, latency);
@@ -141,6 +153,8 @@ void Service::OnOutcome(const Context& context, const Sender& sender, const Outc
       return parts_.calls.OnOutcome(context, ticket, outcome, parts_.waits);
     case Part::kReads:
       return parts_.reads.OnOutcome(context, ticket, outcome);
+    case Part::kKeeper:
+      return keeper_.OnOutcome(context, ticket, outcome);
   }
 }
 
@@ -153,12 +167,21 @@ void Service::OnWakeup(const Context& context, const Sender& sender) {
       return parts_.calls.OnWakeup(context, ticket);
     case Part::kReads:
       return parts_.reads.OnWakeup(context, ticket);
+    case Part::kKeeper:
+      return;  // it has its own timers
   }
 }
 
 void Service::Finish(Ticket ticket, Result&& result) {
   Tracked* const tracked = Find(ticket.connection);
   if (tracked == nullptr) return;
+  if (LongReads::IsFirstPage(result)) {
+    if (const std::optional<GroupId> group =
+            tracked->connection.HandOverHistoryRead(ticket.number)) {
+      long_reads_.Add(ticket, *group, std::move(result));
+      return MarkStartable(ticket.connection, *tracked);
+    }
+  }
   tracked->connection.Finish(ticket.number, std::move(result));
   MarkStartable(ticket.connection, *tracked);
   if (!std::exchange(tracked->is_ready, true)) ready_.push_back(ticket.connection);
@@ -182,6 +205,15 @@ bool Service::HasRoomFor(RequestId read) {
   const Sender* const sender = engine_.Find(read);
   return sender != nullptr &&
          (sender->part != Part::kReads || evaluated_bytes_ < limits_.max_evaluated_bytes);
+}
+
+void Service::OnStateChanged(GroupId group) {
+  if (host_ == nullptr) return;  // `Attach` looks at every group
+  watches_.OnStateChanged(group);
+  const StateMachine* const machine = host_->machine(group);
+  if (machine == nullptr) acknowledged_.Forget(group);
+  if (keeper_.Keeps(group) || (machine != nullptr && machine->history() != nullptr))
+    keeper_.OnStateChanged(group);
 }
 
 void Service::Expect(RequestId /*read*/, std::size_t bytes) { evaluated_bytes_ += bytes; }

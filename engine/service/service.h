@@ -17,6 +17,9 @@
 #include <vector>
 
 #include "engine/service/connection.h"
+#include "engine/service/history_keeper.h"
+#include "engine/service/long_reads.h"
+#include "engine/service/watch_hub.h"
 #include "engine/service/write_budget.h"
 
 namespace quorate::service {
@@ -35,7 +38,7 @@ class Service final : public ClientsPort, private ResultSink {
   Service(const Options& options, const Limits& limits, OutcomeObserver* observer = nullptr)
       : options_(options), limits_(limits), observer_(observer) {}
   // Once, before the first `TakeRequests`. The host must outlive the service's use.
-  void Attach(const Host& host) { host_ = &host; }
+  void Attach(const Host& host);
 
   // ---- for adapters. A connection must be open.
   ConnectionId Open();
@@ -56,16 +59,22 @@ class Service final : public ClientsPort, private ResultSink {
   std::optional<Result> TakeResult(ConnectionId id);
   // Connections in which a request has finished since the last call.
   std::vector<ConnectionId> TakeReady();
+  WatchHub& watches() { return watches_; }
+  const WatchHub& watches() const { return watches_; }
 
   // ---- for the driver
   std::vector<ClientRequest> TakeRequests(Now now);
   void Advance(Now now);
   // Whether `TakeRequests`, `Advance` or `TakeReady` has something to do now.
   bool HasWork() const {
-    return !startable_.empty() || engine_.has_requests() || !outcomes_.empty() || !ready_.empty();
+    return !startable_.empty() || engine_.has_requests() || !outcomes_.empty() || !ready_.empty() ||
+           !long_reads_.empty() || watches_.HasWork() || keeper_.HasWork();
   }
   // When `Advance` is due at the latest.
-  MonoTime NextWakeup() const { return std::min(engine_.NextWakeup(), parts_.waits.NextWakeup()); }
+  MonoTime NextWakeup() const {
+    return std::min({engine_.NextWakeup(), parts_.waits.NextWakeup(), watches_.NextWakeup(),
+                     keeper_.NextWakeup()});
+  }
   // Engine requests that are unanswered, or that wait to be sent again.
   std::size_t requests_in_flight() const { return engine_.size(); }
 
@@ -73,6 +82,8 @@ class Service final : public ClientsPort, private ResultSink {
   void Answer(RequestId request, const Outcome& outcome) override;
   bool HasRoomFor(RequestId read) override;
   void Expect(RequestId read, std::size_t bytes) override;
+  history::Feed* FeedOf(GroupId group) override { return watches_.FeedOf(group); }
+  void OnStateChanged(GroupId group) override;
 
  private:
   struct Tracked {
@@ -99,6 +110,10 @@ class Service final : public ClientsPort, private ResultSink {
   EngineQueue engine_;
   WriteBudget budget_;
   SharedParts parts_;
+  Acknowledged acknowledged_;
+  LongReads long_reads_;
+  WatchHub watches_{limits_, acknowledged_};
+  HistoryKeeper keeper_;
   ConnectionId last_connection_;
   std::vector<std::pair<ConnectionId, std::unique_ptr<Tracked>>> connections_;  // by ID
   std::vector<ConnectionId> startable_;

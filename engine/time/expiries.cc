@@ -49,12 +49,14 @@ std::optional<std::uint64_t> Expiries::OnApplied(GroupId group, Index applied) {
   return logged.applied_ms;
 }
 
-// Expired keys are removed a batch at a time, but one Expire entry hides them all.
+// Expired keys are removed a batch at a time, but one Expire entry hides them all, unless the namespace has a history.
 bool Expiries::IsOverdue(GroupId group, std::uint64_t time_ms) const {
   if (!IsOver(NextOf(group), time_ms)) return false;
   const auto found = logged_.find(group);
-  return found == logged_.end() || found->second.applied_ms < time_ms;
+  return found == logged_.end() || found->second.applied_ms < time_ms || found->second.has_history;
 }
+
+void Expiries::SetHasHistory(GroupId group) { logged_[group].has_history = true; }
 
 PersistSeq Expiries::WriteOf(GroupId group) const {
   const auto found = logged_.find(group);

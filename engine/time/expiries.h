@@ -26,6 +26,8 @@ class Expiries {
   // Whether the applied state of a strong namespace may show a key that expired by `time_ms`.
   bool IsOverdue(GroupId group, std::uint64_t time_ms) const;
 
+  void SetHasHistory(GroupId group);
+
   // The write after which a restart replays the group's last Expire entry; 0: none is needed.
   void SetWrite(GroupId group, PersistSeq write) { logged_[group].write = write; }
   PersistSeq WriteOf(GroupId group) const;
@@ -36,6 +38,7 @@ class Expiries {
     std::uint64_t applying_ms = 0;
     std::uint64_t applied_ms = 0;
     PersistSeq write;
+    bool has_history = false;
   };
 
   absl::btree_map<GroupId, std::uint64_t> next_;

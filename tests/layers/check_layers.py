@@ -21,7 +21,7 @@ ROOMS = {
 
 # The protocol core. Its directories share message and record types, so they may include each other. The files directly
 # in engine/ (inputs, effects, options, ports, the catalogue) belong to it, except for the replica and the host.
-ENGINE_CORE = {'raft', 'eventual', 'mode', 'kv', 'peer', 'time'}
+ENGINE_CORE = {'raft', 'eventual', 'mode', 'kv', 'history', 'peer', 'time'}
 # The parts of the engine, lowest layer first. A part may include itself and lower layers, but not its neighbours.
 ENGINE_LAYERS = [
     {'base'},

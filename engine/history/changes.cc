@@ -1,0 +1,145 @@
+#include "engine/history/changes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/history/merged_cursor.h"
+#include "engine/history/view.h"
+
+namespace quorate::history {
+namespace {
+
+// Decides where a page ends.
+class PageBuilder {
+ public:
+  explicit PageBuilder(const ChangeQuery& query) : query_(query), page_{.next = query.to + 1} {}
+
+  // false: the page ends before this change.
+  bool Reaches(std::int64_t position) {
+    const bool is_full = seen_ >= query_.limit.rows || bytes_ >= query_.limit.bytes;
+    if (is_full && seen_ > 0 && position != last_) {
+      page_.next = position;
+      return false;
+    }
+    ++seen_;
+    last_ = position;
+    return true;
+  }
+  void Add(SharedChange change) {
+    bytes_ += change->bytes();
+    page_.changes.push_back(std::move(change));
+  }
+  ChangePage Take() { return std::move(page_); }
+
+ private:
+  const ChangeQuery& query_;
+  ChangePage page_;
+  std::size_t seen_ = 0;
+  std::size_t bytes_ = 0;
+  std::int64_t last_ = 0;
+};
+
+Change LoadChange(const ChangeRow& stored, Interest interest, const View& view,
+                  const StagedTable& table, const State& state) {
+  Change change{stored.revision, stored.is_delete, {.key = std::string(stored.key)}};
+  const auto take = [&](std::string_view key, const RowView* row) {
+    if (row != nullptr) change.row = KeyValueOf(key, *row, state);
+    return true;
+  };
+  if (stored.is_delete) {
+    change.row.modified = stored.revision;
+  } else {
+    // A watch is usually up to date, and a lookup of the current row is much cheaper than a scan of the past.
+    view.ForEach({stored.key}, kCurrent, take);
+    if (change.row.modified != stored.revision) view.ForEach({stored.key}, stored.revision, take);
+    table.Expect(change.row.modified == stored.revision);
+  }
+  if (interest != Interest::kRowAndPrevious) return change;
+  const std::optional<std::string> past = table.Get(PastKey(stored.key, stored.revision));
+  RowView row;
+  if (past && !past->empty() && table.Expect(DecodeRow(*past, row)))
+    change.previous = KeyValueOf(stored.key, row, state);
+  table.Expect(past.has_value());
+  return change;
+}
+
+}  // namespace
+
+absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQuery& query) {
+  const State state = stored.meta.history.value_or(State{});
+  const RowOverlay rows(stored.map, stored.space, stored.meta.expired_before);
+  const StagedTable table(stored.map, stored.space);
+  const View view(rows, table);
+  PageBuilder page(query);
+  TableCursor cursor(table, ChangeKey(query.to + 1, 0));
+  for (bool has_row = cursor.Seek(ChangeKey(query.from, 0)); has_row; has_row = cursor.Next()) {
+    ChangeRow change;
+    if (!table.Expect(Decode(cursor.key(), cursor.value(), change)) ||
+        !page.Reaches(change.revision))
+      break;
+    if (const Interest interest = query.interest(change.key); interest != Interest::kNone)
+      page.Add(std::make_shared<const Change>(LoadChange(change, interest, view, table, state)));
+  }
+  if (!table.status().ok()) return table.status();
+  return page.Take();
+}
+
+absl::StatusOr<RowPage> ReadRows(const StoredState& stored, const KeyRange& keys,
+                                 std::uint64_t date_ms, MapLimit limit) {
+  const RowOverlay rows(stored.map, stored.space, std::max(date_ms, stored.meta.expired_before));
+  const StagedTable table(stored.map, stored.space);
+  const bool has_revisions = stored.meta.history && stored.meta.mode.mode == Mode::kStrong;
+  RowPage page;
+  std::size_t seen = 0;
+  std::size_t bytes = 0;
+  View(rows, table).ForEach(keys, kCurrent, [&](std::string_view key, const RowView* row) {
+    if (seen > 0 && (seen >= limit.rows || bytes >= limit.bytes)) {
+      page.next = key;
+      return false;
+    }
+    ++seen;
+    if (row == nullptr) return true;
+    Change listed{.row = {.key = std::string(key),
+                          .value = std::string(row->value),
+                          .version = row->version,
+                          .expiry_ms = row->expiry_ms}};
+    if (has_revisions) listed.row = KeyValueOf(key, *row, stored.meta.history.value_or(State{}));
+    bytes += listed.bytes();
+    page.rows.push_back(std::make_shared<const Change>(std::move(listed)));
+    return true;
+  });
+  if (!table.status().ok()) return table.status();
+  return page;
+}
+
+void Feed::Append(std::vector<Change> changes) {
+  if (changes.empty()) return;
+  ++head_;
+  for (Change& change : changes) {
+    change.position = head_;
+    bytes_ += change.bytes();
+    changes_.push_back(std::make_shared<const Change>(std::move(change)));
+  }
+}
+
+void Feed::ShrinkTo(std::size_t max_bytes) {
+  while (bytes_ > max_bytes) {
+    const std::int64_t position = oldest();
+    for (; !changes_.empty() && changes_.front()->position == position; changes_.pop_front())
+      bytes_ -= changes_.front()->bytes();
+  }
+}
+
+ChangePage Feed::Read(const ChangeQuery& query) const {
+  PageBuilder page(query);
+  auto change = std::partition_point(
+      changes_.begin(), changes_.end(),
+      [&query](const SharedChange& one) { return one->position < query.from; });
+  for (; change != changes_.end() && (*change)->position <= query.to; ++change) {
+    if (!page.Reaches((*change)->position)) break;
+    if (query.interest((*change)->row.key) != Interest::kNone) page.Add(*change);
+  }
+  return page.Take();
+}
+
+}  // namespace quorate::history

@@ -1,0 +1,122 @@
+#include "engine/history/leases.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/history/merged_cursor.h"
+#include "engine/history/view.h"
+
+namespace quorate::history {
+namespace {
+
+std::vector<std::string> AttachedKeys(const StagedTable& table, std::int64_t lease) {
+  const auto number = static_cast<std::uint64_t>(lease);
+  TableCursor cursor(table, lease == -1 ? "l" : NumberedKey('k', number + 1));
+  std::vector<std::string> keys;
+  for (bool has_row = cursor.Seek(NumberedKey('k', number)); has_row; has_row = cursor.Next())
+    keys.emplace_back(cursor.key().substr(kNumberedKeyBytes));
+  return keys;
+}
+
+// A write in an eventual era replaces the row, and leaves its attachment behind.
+bool StillHasLease(const View& view, std::string_view key, std::int64_t lease) {
+  bool has_lease = false;
+  view.ForEach({key}, kCurrent, [&](std::string_view /*key*/, const RowView* row) {
+    has_lease = row != nullptr && row->revisions.lease == lease;
+    return true;
+  });
+  return has_lease;
+}
+
+}  // namespace
+
+void Leases::Restart(std::int64_t id, Lease lease) {
+  if (lease.serial != 0) table_.Set(NumberedKey('s', lease.serial), std::nullopt, state_);
+  lease.serial = ++state_.lease_serial;
+  lease.renewed_ms = context_.clock.now_ms;
+  lease.elapsed_ms = 0;
+  table_.Insert(NumberedKey('s', lease.serial), LeaseKey(id), state_);
+  table_.Set(LeaseKey(id), Encode(lease), state_);
+}
+
+Status Leases::Run(const Grant& grant, StepResult& result) {
+  if (grant.lease != 0 && table_.FindLease(grant.lease)) return Status::kLeaseExists;
+  if (state_.leases >= kMaxLeases) return Status::kTooManyLeases;
+  std::int64_t id = grant.lease;
+  // The time keeps a restored cluster from giving out an ID that a client still holds.
+  for (Digest seed = Chain({context_.clock.now_ms}, state_.lease_serial); id == 0;
+       seed = Chain(seed, 1)) {
+    id = static_cast<std::int64_t>(seed.value >> 1);
+    if (table_.FindLease(id)) id = 0;
+  }
+  ++state_.leases;
+  Restart(id, {.ttl_ms = grant.ttl_ms});
+  result.number = id;
+  result.ttl_ms = grant.ttl_ms;
+  return Status::kOk;
+}
+
+Status Leases::Run(const Renew& renew, StepResult& result) {
+  const std::optional<Lease> lease = table_.FindLease(renew.lease);
+  if (!lease) return Status::kLeaseNotFound;
+  Restart(renew.lease, *lease);
+  result.ttl_ms = lease->ttl_ms;
+  return Status::kOk;
+}
+
+Status Leases::Run(const Revoke& revoke, StepResult& result) {
+  const std::optional<Lease> lease = table_.FindLease(revoke.lease);
+  if (!lease) return Status::kLeaseNotFound;
+  table_.Set(LeaseKey(revoke.lease), std::nullopt, state_);
+  table_.Set(NumberedKey('s', lease->serial), std::nullopt, state_);
+  --state_.leases;
+  RowOverlay& rows = recorder_.rows();
+  for (std::string& attached : AttachedKeys(table_, revoke.lease)) {
+    table_.Set(AttachmentKey(revoke.lease, attached), std::nullopt, state_);
+    if (!StillHasLease(View(rows, table_), attached, revoke.lease)) continue;
+    const std::string& key = keys_.emplace_back(std::move(attached));
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key);
+    table_.Fail(slot.status());
+    if (!slot.ok()) break;
+    rows.Delete(key, **slot);
+    ++result.number;
+  }
+  if (result.number > 0) recorder_.meta().revision = Next(recorder_.meta().revision);
+  return Status::kOk;
+}
+
+Status Leases::Run(const Age& age, StepResult& result) {
+  std::optional<Lease> lease = table_.FindLease(age.lease);
+  SOMETIMES(lease && lease->serial != age.serial, "lease.renewed_just_in_time");
+  if (!lease || lease->serial != age.serial) return Status::kOk;
+  SOMETIMES(age.elapsed_ms >= lease->ttl_ms && lease->keys > 0, "lease.expired_with_keys");
+  if (age.elapsed_ms >= lease->ttl_ms) return Run(Revoke{age.lease}, result);
+  SOMETIMES(true, "lease.checkpoint");
+  lease->elapsed_ms = std::max(lease->elapsed_ms, age.elapsed_ms);
+  table_.Set(LeaseKey(age.lease), Encode(*lease), state_);
+  return Status::kOk;
+}
+
+Status Inspect(const InspectLease& inspect, const RowOverlay& rows, const StagedTable& table,
+               StepResult& result) {
+  const std::optional<Lease> lease = table.FindLease(inspect.lease);
+  if (!lease) return Status::kLeaseNotFound;
+  result.ttl_ms = lease->ttl_ms;
+  result.number = static_cast<std::int64_t>(lease->renewed_ms);
+  if (!inspect.with_keys) return Status::kOk;
+  for (std::string& key : AttachedKeys(table, inspect.lease)) {
+    if (StillHasLease(View(rows, table), key, inspect.lease))
+      result.rows.push_back({std::move(key)});
+  }
+  return Status::kOk;
+}
+
+std::vector<std::int64_t> LeaseIds(const StagedTable& table) {
+  std::vector<std::int64_t> ids;
+  TableCursor cursor(table, "m");
+  for (bool has_row = cursor.Seek("l"); has_row; has_row = cursor.Next())
+    ids.push_back(static_cast<std::int64_t>(NumberIn(cursor.key())));
+  return ids;
+}
+
+}  // namespace quorate::history

@@ -1,0 +1,103 @@
+#include "engine/history/recorder.h"
+
+#include <utility>
+
+namespace quorate::history {
+namespace {
+
+// The overlay has decoded or encoded these bytes before.
+RowView RowIn(std::string_view stored) {
+  RowView row;
+  const bool is_row = DecodeRow(stored, row);
+  INVARIANT(is_row);
+  return row;
+}
+
+}  // namespace
+
+void Recorder::Rollback() {
+  const std::vector<RowOverlay::Undo> changed = rows_.EndTracking();
+  for (const RowOverlay::Undo& one : changed) {
+    if (one.stored.empty()) {
+      rows_.Delete(one.key, *one.slot);
+    } else {
+      rows_.Store(one.key, *one.slot, RowIn(one.stored));
+    }
+  }
+  rows_.Track(IsRecording());
+}
+
+void Recorder::Record(bool has_events) {
+  std::vector<RowOverlay::Undo> changed = rows_.EndTracking();
+  if (changed.empty()) return;
+  if (State* const history = state()) return RecordHistory(changed, *history, has_events);
+  if (feed_ != nullptr) RecordFeed(changed);
+}
+
+void Recorder::RecordHistory(std::vector<RowOverlay::Undo>& changed, State& state,
+                             bool has_events) {
+  const std::int64_t revision = Signed(meta_.revision);
+  std::uint32_t position = 0;
+  for (RowOverlay::Undo& one : changed) {
+    const bool is_present = one.slot->present();
+    if (!one.was_present && !is_present) continue;
+    const RowView before = one.was_present ? RowIn(one.stored) : RowView{};
+    RowView after = is_present ? RowIn(one.slot->stored()) : RowView{};
+    const std::uint64_t bytes = one.key.size() + after.value.size();
+    if (is_present && (after.flags & kRowRevisions) == 0) {
+      SOMETIMES(true, "history.plain_write_recorded");
+      const RowRevisions last = RevisionsOf(before, state);
+      after.flags |= kRowRevisions;
+      after.revisions = one.was_present ? RowRevisions{last.created, revision, last.writes + 1}
+                                        : RowRevisions{revision, revision, 1};
+      rows_.Store(one.key, *one.slot, after);
+    }
+    if (before.revisions.lease != after.revisions.lease)
+      SetAttachment(before.revisions.lease, one.key, std::nullopt, state);
+    SetAttachment(after.revisions.lease, one.key, bytes, state);
+    if (!has_events) continue;
+    ChangeRow change{
+        .key = one.key, .is_delete = !is_present, .previous_value_bytes = before.value.size()};
+    const std::uint64_t digest = state.digest;
+    table_.Insert(PastKey(one.key, revision), one.was_present ? std::move(one.stored) : "", state);
+    change.previous_digest = state.digest - digest;
+    table_.Insert(ChangeKey(revision, position++), Encode(change), state);
+    state.bytes += change.counted_bytes();
+  }
+}
+
+// `bytes` is nullopt to detach the key. A lease that is being revoked is gone already.
+void Recorder::SetAttachment(std::int64_t lease, std::string_view key,
+                             std::optional<std::uint64_t> bytes, State& state) {
+  std::optional<Lease> found = lease == 0 ? std::nullopt : table_.FindLease(lease);
+  if (!found) return;
+  if (const std::optional<std::string> before = table_.Get(AttachmentKey(lease, key))) {
+    --found->keys;
+    found->bytes -= Decoder(*before).U64();
+  }
+  std::optional<std::string> size;
+  if (bytes) {
+    ++found->keys;
+    found->bytes += *bytes;
+    Encoder(size.emplace()).U64(*bytes);
+  }
+  table_.Set(AttachmentKey(lease, key), std::move(size), state);
+  table_.Set(LeaseKey(lease), Encode(*found), state);
+}
+
+// An expired key is reported when it is removed.
+void Recorder::RecordFeed(const std::vector<RowOverlay::Undo>& changed) {
+  std::vector<Change> changes;
+  for (const RowOverlay::Undo& one : changed) {
+    const bool is_delete = !one.slot->present();
+    if (is_delete && (one.stored.empty() || RowIn(one.stored).tombstone())) continue;
+    changes.push_back({.is_delete = is_delete,
+                       .row = {.key = std::string(one.key),
+                               .value = std::string(one.slot->value().value_or("")),
+                               .version = one.slot->version(),
+                               .expiry_ms = one.slot->expiry_ms()}});
+  }
+  feed_->Append(std::move(changes));
+}
+
+}  // namespace quorate::history

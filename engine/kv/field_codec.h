@@ -1,0 +1,72 @@
+// engine/kv/field_codec.h — encodes and decodes the `Fields` of operations and results.
+//
+// Model: an enum that is a field has a function `LastOf`. Stored: do not change the layouts.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <type_traits>
+
+#include "engine/kv/command_view.h"
+#include "engine/kv/txn.h"
+
+namespace quorate {
+
+template <class Enum>
+concept TxnEnum = std::is_enum_v<Enum>;
+
+constexpr auto LastOf(Ttl::Kind /*any*/) { return Ttl::Kind::kUnixTime; }
+constexpr auto LastOf(TxnCompare::Test /*any*/) { return TxnCompare::Test::kValue; }
+constexpr auto LastOf(TxnCompare::Relation /*any*/) { return TxnCompare::Relation::kGreater; }
+constexpr auto LastOf(OpStatus /*any*/) { return OpStatus::kSkipped; }
+
+struct FieldEncoder {
+  Encoder out;
+
+  void Write(std::string_view bytes) { out.Bytes(bytes); }
+  void Write(bool flag) { out.U8(flag ? 1 : 0); }
+  void Write(std::uint64_t number) { out.Varint(number); }
+  void Write(std::int64_t number) {  // zigzag
+    const auto bits = static_cast<std::uint64_t>(number);
+    out.Varint(number < 0 ? ~(bits << 1) : bits << 1);
+  }
+  void Write(const Version& version) { EncodeVersion(version, out); }
+  void Write(TxnEnum auto value) { out.U8(static_cast<std::uint8_t>(value)); }
+  void Write(const Ttl& ttl) {
+    Write(ttl.kind);
+    if (ttl.has_time()) Write(ttl.ms);
+  }
+  void operator()(const char* /*name*/, const auto& field, FieldRole /*role*/ = {}) {
+    Write(field);
+  }
+};
+
+struct FieldDecoder {
+  Decoder in;
+
+  void Read(std::string_view& bytes) { bytes = in.Bytes(); }
+  void Read(std::string& bytes) { bytes = in.Bytes(); }
+  void Read(bool& flag) {
+    const std::uint8_t byte = in.U8();
+    if (byte > 1) in.Fail();
+    flag = byte == 1;
+  }
+  void Read(std::uint64_t& number) { number = in.Varint(); }
+  void Read(std::int64_t& number) {
+    const std::uint64_t bits = in.Varint();
+    number = static_cast<std::int64_t>(bits % 2 == 1 ? ~(bits >> 1) : bits >> 1);
+  }
+  void Read(Version& version) { version = DecodeVersion(in); }
+  template <TxnEnum Enum>
+  void Read(Enum& value) {
+    value = static_cast<Enum>(in.U8());
+    if (value > LastOf(value)) in.Fail();
+  }
+  void Read(Ttl& ttl) {
+    Read(ttl.kind);
+    if (ttl.has_time()) Read(ttl.ms);
+  }
+  void operator()(const char* /*name*/, auto& field, FieldRole /*role*/ = {}) { Read(field); }
+};
+
+}  // namespace quorate

@@ -1,0 +1,70 @@
+// engine/service/watch_index.h — finds the watches that a key concerns.
+//
+// Model: each watch is filed under a prefix that all keys of its range share. A lookup tries each length of prefix that
+//   is in use, so its cost does not grow with the watches on other keys.
+#pragma once
+#include <algorithm>
+#include <cstddef>
+#include <string_view>
+#include <tuple>
+
+#include "absl/container/btree_map.h"
+#include "engine/service/watch_stream.h"
+
+namespace quorate::service {
+
+class WatchIndex {
+ public:
+  void Add(Watcher& watcher) {
+    watchers_.emplace(KeyOf(watcher), &watcher);
+    ++lengths_[PrefixOf(watcher.spec).size()];
+  }
+  void Remove(const Watcher& watcher) {
+    watchers_.erase(KeyOf(watcher));
+    const std::size_t length = PrefixOf(watcher.spec).size();
+    if (--lengths_[length] == 0) lengths_.erase(length);
+  }
+  bool empty() const { return watchers_.empty(); }
+
+  template <class Visit>
+  void ForEachMatch(std::string_view key, const Visit& visit) const {
+    for (const auto& one : lengths_) {
+      if (one.first > key.size()) return;
+      const std::string_view prefix = key.substr(0, one.first);
+      for (auto at = watchers_.lower_bound(Key{prefix, StreamId(), 0});
+           at != watchers_.end() && std::get<0>(at->first) == prefix; ++at) {
+        if (at->second->spec.keys().Contains(key)) visit(*at->second);
+      }
+    }
+  }
+  std::vector<Watcher*> All() const {
+    std::vector<Watcher*> all;
+    all.reserve(watchers_.size());
+    for (const auto& one : watchers_) all.push_back(one.second);
+    return all;
+  }
+
+ private:
+  using Key = std::tuple<std::string_view, StreamId, std::int64_t>;
+
+  static Key KeyOf(const Watcher& watcher) {
+    return {PrefixOf(watcher.spec), watcher.stream->id, watcher.spec.id};
+  }
+  static std::string_view PrefixOf(const AddWatch& spec) {
+    const std::string_view key = spec.key;
+    const std::string_view end = spec.end;
+    if (end.empty()) return key;
+    if (end == history::kNoUpperBound) return {};
+    const auto common = static_cast<std::size_t>(std::ranges::mismatch(key, end).in1 - key.begin());
+    // ["ab", "ac") has the prefix "ab".
+    const bool ends_next =
+        common < key.size() && common + 1 == end.size() &&
+        static_cast<unsigned char>(key[common]) + 1 == static_cast<unsigned char>(end[common]);
+    return key.substr(0, common + (ends_next ? 1 : 0));
+  }
+
+  absl::btree_map<Key, Watcher*> watchers_;
+  absl::btree_map<std::size_t, std::size_t> lengths_;
+};
+
+}  // namespace quorate::service

@@ -1,0 +1,150 @@
+// engine/service/watch_stream.h — one client's watches on one namespace, and the messages that it has not taken yet.
+//
+// Model: a watch is a cursor over a namespace's changes (history/changes.h). It advances only while its stream has buffer
+//   space, so a slow client falls behind and loses nothing. If the changes at its cursor are gone, a *strict* watch ends,
+//   and a *resetting* one starts over with the current rows. There is never a silent gap.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "engine/history/changes.h"
+#include "engine/mode/mode.h"
+
+namespace quorate::service {
+
+using StreamId = Strong<struct StreamIdTag>;  // from 1, never reused in a boot
+inline constexpr std::int64_t kWholeStream = -1;
+
+struct AddWatch {
+  std::string key;  // these two as in history::KeyRange
+  std::string end = {};
+  std::int64_t id = 0;             // 0: the next free one, counting from 0
+  std::int64_t from_revision = 0;  // included; 0: after what this node has applied or acknowledged
+  bool with_previous = false;      // needs a history
+  bool skips_puts = false;
+  bool skips_deletes = false;
+  bool reports_progress = false;  // while it is up to date and has no changes
+
+  // A resetting watch works in any namespace. A strict one needs a history and a strong era.
+  bool resets = false;
+  bool starts_with_rows = false;  // it begins with a reset
+  std::string resume_token = {};  // of a message; if it cannot be used here, it begins with a reset
+
+  history::KeyRange keys() const { return {key, end}; }
+};
+struct CancelWatch {
+  std::int64_t id = 0;  // an unknown one is ignored
+};
+// Answered by one kProgress for kWholeStream, as soon as it is true of every watch.
+struct RequestProgress {};
+using WatchCommand = std::variant<AddWatch, CancelWatch, RequestProgress>;
+
+enum class WatchEnd : std::uint8_t {
+  kCancelled,
+  kCompacted,
+  kNoHistory,
+  // Of kRefused:
+  kEmptyRange,
+  kDuplicateId,
+  kTooMany,
+  // Of the whole stream:
+  kNoNamespace,
+  kNoLeader,
+  kUnavailable,  // this node's replica is being repaired, or cannot be read
+};
+
+struct WatchMessage {
+  enum class Kind : std::uint8_t {
+    kCreated,  // this or kRefused answers each AddWatch, in order
+    kRefused,
+    kChanges,   // in order; those of one write are never split
+    kProgress,  // every change up to `revision` has been delivered
+    kReset,     // forget all keys: kRows follow, mixed with the changes of rows that were listed
+    kRows,
+    kSynced,  // the rows are complete
+    kEnded,
+  };
+  Kind kind = Kind::kChanges;
+  std::int64_t watch = kWholeStream;
+  std::int64_t revision = 0;  // 0 without a history
+  std::vector<history::SharedChange> changes = {};
+  // Of a resetting watch, except while its rows are incomplete: resumes after this message.
+  std::string resume_token = {};
+  Standing standing = {};
+  WatchEnd why = WatchEnd::kCancelled;
+  std::int64_t floor = 0;  // of kCompacted
+
+  std::size_t bytes() const {
+    std::size_t bytes = sizeof(WatchMessage);
+    for (const history::SharedChange& change : changes) bytes += change->bytes();
+    return bytes;
+  }
+};
+
+class WatchStream;
+
+struct Watcher {
+  WatchStream* stream = nullptr;
+  AddWatch spec;  // with its ID
+  // The first position that it has not delivered. While it is synced, at least that of its namespace's shared cursor.
+  std::int64_t next = 0;
+  bool is_synced = false;
+  std::string source = {};                    // that `next` is a position of
+  bool was_quiet = true;                      // since the last periodic progress
+  std::optional<std::string> list_from = {};  // the rows from here on are not listed yet
+  std::vector<history::SharedChange> gathered = {};
+};
+
+inline std::size_t SpecBytes(const AddWatch& spec) {
+  return 2 * sizeof(Watcher) + spec.key.size() + spec.end.size() + spec.resume_token.size();
+}
+
+class WatchStream {
+ public:
+  WatchStream(StreamId own_id, GroupId watched, bool ends_without_leader, std::size_t max_bytes)
+      : id(own_id), group(watched), needs_leader(ends_without_leader), max_bytes_(max_bytes) {}
+
+  void Push(WatchMessage message) {
+    bytes_ += message.bytes();
+    messages_.push_back(std::move(message));
+  }
+  std::optional<WatchMessage> Pop() {
+    if (messages_.empty()) return std::nullopt;
+    WatchMessage message = std::move(messages_.front());
+    messages_.pop_front();
+    bytes_ -= message.bytes();
+    return message;
+  }
+  bool has_space() const { return bytes_ < max_bytes_; }
+  bool has_messages() const { return !messages_.empty(); }
+  std::size_t message_bytes() const { return bytes_; }
+
+  struct Pending {
+    WatchCommand command;
+    Index acknowledged;  // by this node, when the command arrived
+  };
+
+  const StreamId id;
+  const GroupId group;
+  const bool needs_leader;
+  std::map<std::int64_t, Watcher> watchers;
+  std::deque<std::int64_t> lagging;  // the watchers that are not synced; they take turns
+  std::deque<Pending> commands;
+  std::size_t spec_bytes = 0;  // of watchers and commands
+  std::int64_t next_id = 0;
+  bool wants_progress = false;
+  bool has_ended = false;
+
+ private:
+  const std::size_t max_bytes_;
+  std::deque<WatchMessage> messages_;
+  std::size_t bytes_ = 0;
+};
+
+}  // namespace quorate::service

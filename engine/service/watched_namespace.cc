@@ -1,0 +1,245 @@
+#include "engine/service/watched_namespace.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::service {
+namespace {
+
+using MessageKind = WatchMessage::Kind;
+
+history::Interest InterestOf(const Watcher& watcher) {
+  return watcher.spec.with_previous ? history::Interest::kRowAndPrevious : history::Interest::kRow;
+}
+
+bool Concerns(const Watcher& watcher, const history::Change& change) {
+  return change.position >= watcher.next &&
+         !(change.is_delete ? watcher.spec.skips_deletes : watcher.spec.skips_puts);
+}
+
+void Emit(WatchStream& stream, WatchMessage message, WatchRound& round) {
+  round.bytes_left -= std::min(round.bytes_left, message.bytes());
+  round.touched.insert(stream.id);
+  stream.Push(std::move(message));
+}
+
+}  // namespace
+
+std::string WatchedNamespace::TokenAt(std::int64_t next) const {
+  std::string token = source_;
+  Encoder(token).U64(static_cast<std::uint64_t>(next));
+  return token;
+}
+
+WatchMessage WatchedNamespace::Message(WatchMessage::Kind kind, const Watcher* watcher) const {
+  WatchMessage message{
+      .kind = kind, .revision = has_history_ ? next_ - 1 : 0, .standing = standing_};
+  if (watcher == nullptr) return message;
+  message.watch = watcher->spec.id;
+  if (watcher->spec.resets && !watcher->list_from && watcher->source == source_)
+    message.resume_token = TokenAt(std::max(watcher->next, watcher->is_synced ? next_ : 0));
+  return message;
+}
+
+// A history is the same on every replica, also after a snapshot. A feed has a gap whenever the state is replaced.
+std::string WatchedNamespace::SourceOf(const StateMachine& machine) const {
+  std::string source;
+  Encoder out(source);
+  out.Varint(group_.value());
+  out.Varint(machine.mode().era);
+  if (machine.history() != nullptr) return source;
+  out.Raw(owner_);
+  out.Varint(machine.space().generation.value());
+  return source;
+}
+
+bool WatchedNamespace::IsFollowing(const StateMachine& machine) const {
+  if (source_ != SourceOf(machine)) return false;
+  if (!has_history_) return head_ == feed_.head();
+  return head_ == history::Signed(machine.revision()) &&
+         oldest_ == machine.history()->intact_from();
+}
+
+void WatchedNamespace::FollowSource(const StateMachine& machine, WatchRound& round) {
+  const history::State* const history = machine.history();
+  has_history_ = history != nullptr;
+  standing_ = StandingOf(machine.mode());
+  oldest_ = has_history_ ? history->intact_from() : feed_.oldest();
+  head_ = has_history_ ? history::Signed(machine.revision()) : feed_.head();
+  std::string source = SourceOf(machine);
+  if (source != source_ || next_ < oldest_) {
+    for (Watcher* const watcher : synced_.All()) Demote(*watcher, round);
+    next_ = head_ + 1;
+  }
+  source_ = std::move(source);
+  if (synced_.empty()) next_ = head_ + 1;
+}
+
+absl::StatusOr<history::ChangePage> WatchedNamespace::Read(
+    const StateMachine& machine, const history::ChangeQuery& query) const {
+  if (has_history_) return history::ReadChanges(machine.stored(), query);
+  return feed_.Read(query);
+}
+
+bool WatchedNamespace::Follow(const StateMachine& machine, WatchRound& round) {
+  FollowSource(machine, round);
+  const auto interest = [this](std::string_view key) {
+    history::Interest wanted = history::Interest::kNone;
+    synced_.ForEachMatch(key,
+                         [&](const Watcher& one) { wanted = std::max(wanted, InterestOf(one)); });
+    return wanted;
+  };
+  for (; is_behind() && !round.is_spent(); --round.pages_left) {
+    const auto page = Read(machine, {next_, head_, round.page, interest});
+    if (!page.ok()) return false;
+    Dispatch(*page, round);
+  }
+  return true;
+}
+
+void WatchedNamespace::Dispatch(const history::ChangePage& page, WatchRound& round) {
+  std::vector<Watcher*> concerned;
+  for (const history::SharedChange& change : page.changes) {
+    synced_.ForEachMatch(change->row.key, [&](Watcher& watcher) {
+      if (!Concerns(watcher, *change)) return;
+      if (watcher.gathered.empty()) concerned.push_back(&watcher);
+      watcher.gathered.push_back(change);
+    });
+  }
+  const std::int64_t first = std::exchange(next_, page.next);
+  for (Watcher* const watcher : concerned) {
+    if (watcher->stream->has_space() && round.bytes_left > 0) {
+      Deliver(*watcher, page.next, round);
+      continue;
+    }
+    const std::int64_t undelivered = std::max(watcher->next, first);
+    Demote(*watcher, round);
+    watcher->next = undelivered;
+  }
+}
+
+void WatchedNamespace::Deliver(Watcher& watcher, std::int64_t next, WatchRound& round) {
+  watcher.next = next;
+  if (watcher.gathered.empty()) return;
+  WatchMessage message = Message(MessageKind::kChanges, &watcher);
+  if (has_history_) message.revision = next - 1;
+  message.changes = std::exchange(watcher.gathered, {});
+  watcher.was_quiet = false;
+  Emit(*watcher.stream, std::move(message), round);
+}
+
+void WatchedNamespace::Demote(Watcher& watcher, WatchRound& round) {
+  SOMETIMES(!watcher.stream->has_space(), "watch.slow_client");
+  synced_.Remove(watcher);
+  watcher.is_synced = false;
+  watcher.next = std::max(watcher.next, next_);
+  watcher.gathered.clear();
+  watcher.stream->lagging.push_back(watcher.spec.id);
+  round.touched.insert(watcher.stream->id);
+}
+
+void WatchedNamespace::Start(Watcher& watcher, const StateMachine& machine, WatchRound& round) {
+  const AddWatch& spec = watcher.spec;
+  watcher.source = source_;
+  watcher.next = head_ + 1;
+  if (!spec.resume_token.empty()) {
+    Decoder token(spec.resume_token);
+    watcher.source = token.Raw(token.left() - std::min<std::size_t>(token.left(), 8));
+    watcher.next = static_cast<std::int64_t>(token.U64());
+    if (!has_history_ && watcher.next > head_ + 1) watcher.source.clear();
+  } else if (spec.from_revision != 0) {
+    // Compacted changes may still be stored, but only for the watches that have started.
+    const bool is_kept = has_history_ && spec.from_revision >= machine.history()->floor;
+    watcher.next = is_kept ? spec.from_revision : -1;
+  }
+  if (spec.starts_with_rows) watcher.source.clear();
+  WatchMessage created = Message(MessageKind::kCreated, &watcher);
+  if (has_history_) created.revision = head_;
+  Emit(*watcher.stream, std::move(created), round);
+  watcher.stream->lagging.push_back(spec.id);
+}
+
+void WatchedNamespace::Remove(Watcher& watcher) {
+  WatchStream& stream = *watcher.stream;
+  const std::int64_t id = watcher.spec.id;
+  if (watcher.is_synced) synced_.Remove(watcher);
+  if (!watcher.is_synced) std::erase(stream.lagging, id);
+  stream.spec_bytes -= SpecBytes(watcher.spec);
+  stream.watchers.erase(id);
+}
+
+bool WatchedNamespace::CatchUp(WatchStream& stream, const StateMachine& machine,
+                               WatchRound& round) {
+  Watcher& watcher = stream.watchers.at(stream.lagging.front());
+  if (watcher.source != source_ || watcher.next < (has_history_ ? oldest_ : feed_.oldest())) {
+    if (!watcher.spec.resets) {
+      WatchMessage ended = Message(MessageKind::kEnded, &watcher);
+      ended.why = has_history_ ? WatchEnd::kCompacted : WatchEnd::kNoHistory;
+      ended.floor = has_history_ ? std::max(machine.history()->floor, oldest_) : 0;
+      SOMETIMES(has_history_, "watch.compacted");
+      Emit(stream, std::move(ended), round);
+      Remove(watcher);
+      return true;
+    }
+    Reset(watcher, round);
+  }
+  if (!Step(watcher, machine, round)) return false;
+  stream.lagging.pop_front();
+  watcher.is_synced = watcher.next >= next_ && !watcher.list_from;
+  if (watcher.is_synced) {
+    synced_.Add(watcher);
+  } else {
+    stream.lagging.push_back(watcher.spec.id);
+  }
+  return true;
+}
+
+void WatchedNamespace::Reset(Watcher& watcher, WatchRound& round) {
+  SOMETIMES(true, "watch.reset");
+  watcher.source = source_;
+  watcher.next = head_ + 1;
+  watcher.list_from = watcher.spec.key;
+  Emit(*watcher.stream, Message(MessageKind::kReset, &watcher), round);
+}
+
+// While it lists rows, it delivers the changes of those that it has listed. It lists more only when it has delivered all
+// changes, so the rows and the changes always add up to the current state.
+bool WatchedNamespace::Step(Watcher& watcher, const StateMachine& machine, WatchRound& round) {
+  const std::int64_t last = watcher.list_from ? head_ : next_ - 1;
+  if (watcher.next <= last) {
+    SOMETIMES(true, "watch.caught_up_from_behind");
+    const auto interest = [&watcher](std::string_view key) {
+      const bool is_listed = !watcher.list_from || key < *watcher.list_from;
+      return is_listed && watcher.spec.keys().Contains(key) ? InterestOf(watcher)
+                                                            : history::Interest::kNone;
+    };
+    --round.pages_left;
+    const auto page = Read(machine, {watcher.next, last, round.page, interest});
+    if (!page.ok()) return false;
+    for (const history::SharedChange& change : page->changes) {
+      if (Concerns(watcher, *change)) watcher.gathered.push_back(change);
+    }
+    Deliver(watcher, page->next, round);
+  }
+  return !watcher.list_from || watcher.next <= head_ || ListRows(watcher, machine, round);
+}
+
+bool WatchedNamespace::ListRows(Watcher& watcher, const StateMachine& machine, WatchRound& round) {
+  round.pages_left -= std::min<std::size_t>(round.pages_left, 1);
+  const std::string from = watcher.list_from.value_or("");
+  // In a strong era only the log decides that a key has expired.
+  const std::uint64_t date_ms = standing_.mode == Mode::kEventual ? round.date_ms : 0;
+  auto page = history::ReadRows(machine.stored(), {from, watcher.spec.end}, date_ms, round.page);
+  if (!page.ok()) return false;
+  WatchMessage rows = Message(MessageKind::kRows, &watcher);
+  rows.changes = std::move(page->rows);
+  if (!rows.changes.empty()) Emit(*watcher.stream, std::move(rows), round);
+  watcher.list_from = std::move(page->next);
+  if (watcher.list_from) return true;
+  WatchMessage synced = Message(MessageKind::kSynced, &watcher);
+  if (has_history_) synced.revision = head_;
+  Emit(*watcher.stream, std::move(synced), round);
+  return true;
+}
+
+}  // namespace quorate::service

@@ -1,0 +1,77 @@
+// engine/service/watched_namespace.h — advances the watches on one namespace at this node.
+//
+// Model: watches that are up to date are *synced*: they share one cursor, so each change is read once. One whose stream is
+//   full keeps its own cursor, and catches up by itself later. Watches read this node's applied state, on any replica.
+// Invariants: a watch's cursor passes a position only together with the message that holds its changes.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "absl/container/btree_set.h"
+#include "engine/kv/state_machine.h"
+#include "engine/service/watch_index.h"
+
+namespace quorate::service {
+
+// What the watches of a node may still do in this event-loop iteration, and the streams that they have changed.
+struct WatchRound {
+  MapLimit page;
+  std::size_t pages_left = 0;
+  std::size_t bytes_left = 0;
+  std::uint64_t date_ms = 0;
+  absl::btree_set<StreamId> touched = {};
+
+  bool is_spent() const { return pages_left == 0 || bytes_left == 0; }
+};
+
+class WatchedNamespace {
+ public:
+  // `owner` names this node's boot and this object, so that no other one accepts its feed's resume tokens.
+  WatchedNamespace(GroupId group, std::string owner) : group_(group), owner_(std::move(owner)) {}
+
+  history::Feed& feed() { return feed_; }
+  // Moves the shared cursor. `Start` and `CatchUp` require `IsFollowing`. false: the state store cannot be read.
+  bool Follow(const StateMachine& machine, WatchRound& round);
+  // Whether the state is the one that `Follow` has seen.
+  bool IsFollowing(const StateMachine& machine) const;
+  bool is_behind() const { return next_ <= head_; }
+
+  // The watcher is new in its stream.
+  void Start(Watcher& watcher, const StateMachine& machine, WatchRound& round);
+  // Gives the first of the stream's lagging watchers one page. false as above.
+  bool CatchUp(WatchStream& stream, const StateMachine& machine, WatchRound& round);
+  void Remove(Watcher& watcher);
+
+  // Whether it has delivered exactly what the shared cursor has passed.
+  bool IsLevel(const Watcher& watcher) const { return watcher.is_synced && watcher.next <= next_; }
+  // As of the shared cursor. `watcher` may be nullptr.
+  WatchMessage Message(WatchMessage::Kind kind, const Watcher* watcher) const;
+
+ private:
+  std::string SourceOf(const StateMachine& machine) const;
+  void FollowSource(const StateMachine& machine, WatchRound& round);
+  absl::StatusOr<history::ChangePage> Read(const StateMachine& machine,
+                                           const history::ChangeQuery& query) const;
+  void Dispatch(const history::ChangePage& page, WatchRound& round);
+  void Deliver(Watcher& watcher, std::int64_t next, WatchRound& round);
+  void Demote(Watcher& watcher, WatchRound& round);
+  bool Step(Watcher& watcher, const StateMachine& machine, WatchRound& round);
+  bool ListRows(Watcher& watcher, const StateMachine& machine, WatchRound& round);
+  void Reset(Watcher& watcher, WatchRound& round);
+  std::string TokenAt(std::int64_t next) const;
+
+  const GroupId group_;
+  const std::string owner_;
+  history::Feed feed_;
+  WatchIndex synced_;
+  // Of the source. Positions of different sources have nothing to do with each other.
+  std::string source_;
+  bool has_history_ = false;
+  Standing standing_;
+  std::int64_t oldest_ = 0;
+  std::int64_t head_ = 0;
+  std::int64_t next_ = 1;  // the shared cursor
+};
+
+}  // namespace quorate::service
