@@ -367,8 +367,10 @@ void Eras::OnCrash(NodeId id, PersistSeq surviving) {
 }
 
 void Eras::OnWiped(NodeId id) {
+  const bool was_declared_lost = IsLost(id);  // by the catalogue, not by this disk
   nodes_[id] = Node{};
   nodes_[id].wiped = true;
+  nodes_[id].lost = was_declared_lost;
 }
 
 void Eras::OnSpoiled(NodeId id, GroupId group) {
