@@ -72,6 +72,8 @@ crypto_dep = dependency('libcrypto', include_type: 'system')
 systemd_dep = dependency('libsystemd', include_type: 'system')
 gnutls_dep = dependency('gnutls', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
+nghttp2_dep = dependency('libnghttp2', include_type: 'system')
+protobuf_dep = dependency('protobuf', include_type: 'system')
 # About a tenth less processor time a write than with the allocator of glibc. Sanitizers bring their own.
 malloc_dep = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false) : []
 

@@ -127,6 +127,7 @@ class Stream {
   void Close();
   // Both sides have proved themselves, if they have to.
   bool is_ready() const { return tls_ == nullptr || tls_->is_ready(); }
+  std::string PeerCommonName() const { return tls_ ? tls_->PeerCommonName() : ""; }
   // Why it is over, if TLS says so.
   std::string_view error() const {
     return tls_ ? std::string_view(tls_->error()) : std::string_view();

@@ -84,6 +84,19 @@ unsigned SecretOfServer(SSL* ssl, const char* identity, unsigned char* psk, unsi
   return 0;
 }
 
+// The protocols in ALPN's format, in the order of preference.
+constexpr std::string_view kHttpProtocols = "\x02h2\x08http/1.1";
+
+int ChooseProtocol(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size,
+                   const unsigned char* offered, unsigned offered_size, void* /*argument*/) {
+  if (SSL_get_app_data(ssl) != kHttpProtocols.data()) return SSL_TLSEXT_ERR_NOACK;
+  const int found =
+      SSL_select_next_proto(const_cast<unsigned char**>(chosen), chosen_size,
+                            reinterpret_cast<const unsigned char*>(kHttpProtocols.data()),
+                            static_cast<unsigned>(kHttpProtocols.size()), offered, offered_size);
+  return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
 }  // namespace
 
 TlsContext::TlsContext() : context_(SSL_CTX_new(TLS_method())) {
@@ -127,6 +140,7 @@ absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithCertificate(const Tl
   std::shared_ptr<TlsContext> context(new TlsContext());
   // For an encrypted key OpenSSL would prompt for a passphrase, and so block the node.
   SSL_CTX_set_default_passwd_cb(context->context_, [](char*, int, int, void*) { return -1; });
+  SSL_CTX_set_alpn_select_cb(context->context_, ChooseProtocol, nullptr);
   absl::Status used = UseCertificate(context->context_, files);
   if (used.ok() && !files.authority.empty())
     used = AskForCertificate(context->context_, files.authority);
@@ -168,6 +182,23 @@ Tls::~Tls() { SSL_free(ssl_); }
 
 void Tls::OfferKey(std::size_t index) {
   SSL_set_app_data(ssl_, const_cast<PresharedKey*>(&context_->keys().at(index)));
+}
+
+void Tls::AcceptHttp() { SSL_set_app_data(ssl_, const_cast<char*>(kHttpProtocols.data())); }
+
+std::string Tls::PeerCommonName() const {
+  const X509* const certificate = SSL_get0_peer_certificate(ssl_);
+  if (certificate == nullptr || SSL_get_verify_result(ssl_) != X509_V_OK) return "";
+  const X509_NAME* const subject = X509_get_subject_name(certificate);
+  const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+  if (at < 0 || X509_NAME_get_index_by_NID(subject, NID_commonName, at) >= 0) return "";
+  unsigned char* text = nullptr;
+  const int size =
+      ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+  if (size < 0) return "";
+  std::string name(reinterpret_cast<char*>(text), static_cast<std::size_t>(size));
+  OPENSSL_free(text);
+  return name;
 }
 
 void Tls::CloseNotify(std::string& out) {

@@ -72,6 +72,11 @@ class Tls {
   // Before the handshake of the dialling side: offers this one of the context's keys instead of the first.
   void OfferKey(std::size_t index);
 
+  // Before the handshake of the dialled side: agrees on HTTP/2 or HTTP/1.1 by ALPN.
+  void AcceptHttp();
+  // Of the other side's verified certificate; empty if there is none.
+  std::string PeerCommonName() const;
+
   // Appends what `arrived` means to `text`. false: it is over.
   bool Open(std::string_view arrived, std::string& text);
   // Appends what is to be sent for it to `out`; nothing before both sides have proved themselves: then `text` has to be

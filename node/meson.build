@@ -20,6 +20,34 @@ reply_json_dep = declare_dependency(
   dependencies: [net_dep],
 )
 version_args = '-DQUORATE_VERSION="@0@"'.format(meson.project_version())
+subdir('proto')
+# A library of its own, because only these sources have to wait for the generated headers, and parse them.
+grpc_lib = static_library(
+  'quorate_grpc',
+  'grpc/credentials.cc',
+  'grpc/framing.cc',
+  'grpc/gateway.cc',
+  'grpc/gateway_call.cc',
+  'grpc/http2.cc',
+  'grpc/methods.cc',
+  'grpc/requests.cc',
+  'grpc/rpc.cc',
+  'grpc/scheduler.cc',
+  'grpc/server.cc',
+  'grpc/etcd_checks.cc',
+  'grpc/etcd_cluster.cc',
+  'grpc/etcd_kv.cc',
+  'grpc/etcd_lease.cc',
+  'grpc/etcd_requests.cc',
+  'grpc/etcd_watch.cc',
+  'grpc/native_admin.cc',
+  'grpc/native_kv.cc',
+  'grpc/standard_services.cc',
+  cpp_args: version_args,
+  include_directories: root_inc,
+  dependencies: [engine_dep, net_dep, tcp_dep, microhttpd_dep, nghttp2_dep, proto_dep],
+  override_options: ['unity_size=10'],
+)
 node_lib = static_library(
   'quorate_node',
   'api/call.cc',
@@ -77,12 +105,14 @@ node_lib = static_library(
   'monitor/request_watch.cc',
   'monitor/resources.cc',
   'monitor/transfer_watch.cc',
+  'api/history.cc',
+  'resp/watch_sender.cc',
   cpp_args: version_args,
   include_directories: root_inc,
   dependencies: [engine_dep, rocks_dep, net_dep, tcp_dep, json_dep, gnutls_dep, microhttpd_dep, reply_json_dep, loop_dep, crypto_dep, systemd_dep],
 )
 node_dep = declare_dependency(
-  link_with: node_lib,
+  link_with: [node_lib, grpc_lib],
   include_directories: root_inc,
   dependencies: [engine_dep, rocks_dep, net_dep, tcp_dep, microhttpd_dep, reply_json_dep, loop_dep, systemd_dep],
 )

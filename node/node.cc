@@ -68,6 +68,9 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   if (!clients.ok()) return clients.status();
   absl::StatusOr<Fd> operators = Listen(settings.admin_listen);
   if (!operators.ok()) return operators.status();
+  absl::StatusOr<Fd> grpc = Fd();
+  if (!settings.grpc_listen.empty()) grpc = Listen(ParseEndpoint(settings.grpc_listen).value());
+  if (!grpc.ok()) return grpc.status();
   absl::StatusOr<Trust> trust = LoadTrust(settings);
   if (!trust.ok()) return trust.status();
   absl::StatusOr<Stores> stores = OpenStores(settings);
@@ -78,7 +81,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   Settings effective = settings;
   effective.max_clients = FitMaxClients(settings.max_clients, journal);
   effective.engine.kv.version1_sizes = *pinned;
-  Ports ports{*std::move(peers), *std::move(clients), *std::move(operators)};
+  Ports ports{*std::move(peers), *std::move(clients), *std::move(operators), *std::move(grpc)};
   std::unique_ptr<Node> node(new Node(effective, journal, *std::move(poller), *std::move(stores),
                                       *std::move(trust), ports));
   absl::StatusOr<std::unique_ptr<Admin>> admin = Admin::Open(
@@ -111,12 +114,14 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
       host_(boot_from_, EngineOptions(settings_),
             HostPorts{log_, *stores_.map, peers_, service_, &monitor_}),
       context_{settings_, members_.places(), now_, service_, host_, users_ ? &*users_ : nullptr},
-      clients_(poller_, journal_, context_, counters_, std::move(ports.clients)) {
+      clients_(poller_, journal_, context_, counters_, std::move(ports.clients)),
+      grpc_(poller_, journal_, context_, std::move(ports.grpc), trust_.token_secret) {
   context_.backups = &backups_;
   service_.Attach(host_);
   context_.catch_up = &monitor_.catch_up();
   context_.alarms = [this] { return AlarmsOf(host_, now_, ReadGauges()); };
   clients_.SetTls(trust_.clients);
+  grpc_.SetTls(trust_.clients);
   context_.authenticator = &authenticator_;
 }
 
@@ -134,6 +139,7 @@ int Node::Run() {
   host_.Start(now_);
   host_.EndTurn();
   clients_.Open();
+  grpc_.Open();
   FollowMembers();
   while (poller_.signal() == 0 && !host_.stopped() && !peers_.has_forgotten()) Turn();
   if (peers_.has_forgotten()) {
@@ -165,7 +171,8 @@ MonoTime Node::NextTimer() const {
     return MonoTime{};
   return std::min({host_.NextWakeup(), service_.NextWakeup(), clients_.NextTimer(),
                    supervisor_.NextTimer(), disk_.NextTimer(), flush_trigger_.NextTimer(),
-                   peers_.NextTimer(), admin_->NextTimer(now_.mono), authenticator_.NextTimer()});
+                   peers_.NextTimer(), admin_->NextTimer(now_.mono), authenticator_.NextTimer(),
+                   grpc_.NextTimer()});
 }
 
 void Node::Turn() {
@@ -232,6 +239,7 @@ void Node::Reload() {
   const bool has_certificates = ReloadCertificates(settings_, journal_, trust_);
   peers_.SetTls(trust_.peers);
   clients_.SetTls(trust_.clients);
+  grpc_.SetTls(trust_.clients);
   admin_->SetTls(trust_.admin);
   if (!settings_.users_file.empty()) return ReadUsersAgain();
   if (!has_certificates)
@@ -248,12 +256,13 @@ void Node::ReadUsersAgain() {
   context_.users = &*users_;
   authenticator_.OnUsersChanged(*users_);
   clients_.OnUsersChanged();
+  grpc_.OnUsersChanged();
   journal_.Say("users.read", {{"file", settings_.users_file}});
 }
 
 std::string Node::Metrics() {
   return MetricsText(context_, monitor_, counters_, ReadGauges()) +
-         CertificateMetrics(trust_, now_.wall) + authenticator_.Metrics();
+         CertificateMetrics(trust_, now_.wall) + authenticator_.Metrics() + grpc_.Metrics();
 }
 
 Gauges Node::ReadGauges() {
@@ -316,7 +325,11 @@ void Node::TakeFromClients() {
 
 void Node::AnswerClients() {
   service_.Advance(now_);
-  clients_.Flush(service_.TakeReady());
+  const std::vector<service::ConnectionId> results = service_.TakeReady();
+  const std::vector<service::StreamId> watches = service_.watches().TakeReady();
+  clients_.OnWatchesReady(watches);
+  clients_.Flush(results);
+  grpc_.Flush(results, watches);
   admin_->Turn();
 }
 
@@ -347,6 +360,7 @@ void Node::HandOver() {
   supervisor_.Ending();
   journal_.Say("node.ends", {{"signal", poller_.signal()}});
   clients_.Shut();
+  grpc_.Shut();
   AnswerClients();
   const MonoTime until = now_.mono + kLongestEnd;
   MonoTime readers_until = now_.mono + kTimeToRead;
@@ -357,7 +371,8 @@ void Node::HandOver() {
     if (leads) votes_until = now_.mono + settings_.engine.election_timeout_min;
     const bool is_needed = leads || (now_.mono < votes_until && !KnowsAllLeaders());
     if (service_.requests_in_flight() > 0) readers_until = now_.mono + kTimeToRead;
-    const bool is_read = now_.mono < readers_until && clients_.client_count() > 0;
+    const bool is_read =
+        now_.mono < readers_until && clients_.client_count() + grpc_.client_count() > 0;
     if (!is_needed && !is_read && service_.requests_in_flight() == 0) return;
     if (ask_at <= now_.mono) {
       ask_at = now_.mono + settings_.engine.heartbeat * 5;

@@ -15,6 +15,7 @@
 #include "node/backup_views.h"
 #include "node/disk_watch.h"
 #include "node/flush_trigger.h"
+#include "node/grpc/server.h"
 #include "node/http/admin.h"
 #include "node/journal.h"
 #include "node/map_flusher.h"
@@ -43,6 +44,7 @@ class Node {
     std::vector<Fd> peers;
     Fd clients;
     Fd admin;
+    Fd grpc;  // not open if there is none
   };
   Node(const Settings& settings, Journal& journal, Poller poller, Stores stores, Trust trust,
        Ports& ports);
@@ -89,6 +91,7 @@ class Node {
   NodeContext context_;
   RespServer clients_;
   std::unique_ptr<Admin> admin_;
+  rpc::Server grpc_;
   Supervisor supervisor_;
   ClusterVersion logged_version_ = kClusterVersion1;
   bool logged_skew_ = false;

@@ -48,6 +48,16 @@ const Field kFields[] = {
      "client address of each member, in the format of `members`; needed to redirect clients to the "
      "leader (CLIENT REDIRECT)",
      [](Settings& s) { return Place(&s.client_addresses); }},
+    {"grpc_listen", "HOST:PORT to listen on for gRPC clients; if empty, the port is not opened",
+     [](Settings& s) { return Place(&s.grpc_listen); }},
+    {"grpc_addresses",
+     "gRPC address of each member, in the format of `members`, for member lists; by default a "
+     "member's host with this node's port",
+     [](Settings& s) { return Place(&s.grpc_addresses); }},
+    {"etcd_namespace",
+     "namespace that the gRPC port serves with etcd's API; it must be strong and keep a history; "
+     "if empty, that API is off",
+     [](Settings& s) { return Place(&s.etcd_namespace); }},
     {"peer_listen",
      "HOST:PORT to listen on for other members; if empty, this node's address in `members`",
      [](Settings& s) { return Place(&s.peer_listen); }},
@@ -69,13 +79,14 @@ const Field kFields[] = {
      "is accepted as a member's, so use a dedicated CA",
      [](Settings& s) { return Place(&s.peer_tls.authority); }},
     {"client_certificate",
-     "TLS certificate of the client port and the admin API (PEM file); if set, both require TLS",
+     "TLS certificate of the client port, the gRPC port and the admin API (PEM file); if set, they "
+     "require TLS",
      [](Settings& s) { return Place(&s.client_tls.certificate); }},
     {"client_key", "private key of `client_certificate` (PEM file)",
      [](Settings& s) { return Place(&s.client_tls.key); }},
     {"client_authority",
-     "certificate authority (CA) for client certificates (PEM file); if set, the client port and "
-     "the admin API require a certificate that it signed",
+     "certificate authority (CA) for client certificates (PEM file); if set, those ports require a "
+     "certificate that it signed",
      [](Settings& s) { return Place(&s.client_tls.authority); }},
     {"users_file",
      "JSON file with users, password hashes and permissions; if empty, clients need no password "
@@ -86,7 +97,8 @@ const Field kFields[] = {
     {"max_clients", "maximum number of client connections; further connections are refused",
      [](Settings& s) { return Place(&s.max_clients); }},
     {"client_memory_mb",
-     "memory limit in MiB for the buffered requests and replies of all clients; above it, the "
+     "memory limit in MiB for the buffered requests and replies of all clients of a port; above "
+     "it, the "
      "clients that use the most are disconnected",
      [](Settings& s) { return Place(&s.client_memory_mb); }},
     {"cache_mb", "size in MiB of the state store's read cache",
@@ -406,6 +418,8 @@ absl::Status CheckDoors(const Settings& settings) {
       {"peer_listen", PeerListenOf(settings), knows_members, "peer_secret_file"},
       {"client_listen", settings.client_listen, knows_clients, "users_file"},
       {"admin_listen", settings.admin_listen, has_users, "users_file"},
+      {"grpc_listen", ParseEndpoint(settings.grpc_listen).value_or(Endpoint{}),
+       knows_clients || settings.grpc_listen.empty(), "users_file"},
   };
   for (const Door& door : doors) {
     if (door.asks || IsLoopback(door.at)) continue;
@@ -449,6 +463,7 @@ absl::Status CheckPlaces(const Settings& settings) {
   const std::pair<const char*, std::string> places[] = {
       {"client_listen", Render(settings.client_listen)},
       {"admin_listen", Render(settings.admin_listen)},
+      {"grpc_listen", settings.grpc_listen},
       {"peer_listen", settings.peer_listen.empty() ? Render(settings.members.at(settings.node))
                                                    : settings.peer_listen}};
   for (const auto& [name, place] : places) {
@@ -473,6 +488,12 @@ absl::Status Check(const Settings& settings) {
   if (!settings.peer_listen.empty()) {
     if (const auto endpoint = ParseEndpoint(settings.peer_listen); !endpoint.ok())
       return At("peer_listen", endpoint.status());
+  }
+  if (!settings.grpc_listen.empty()) {
+    if (const auto endpoint = ParseEndpoint(settings.grpc_listen); !endpoint.ok())
+      return At("grpc_listen", endpoint.status());
+  } else if (!settings.etcd_namespace.empty()) {
+    return WrongValue("etcd_namespace: needs grpc_listen, the port that serves it");
   }
   if (absl::Status apart = CheckPlaces(settings); !apart.ok()) return apart;
   if (settings.max_cluster_version < 1 ||
@@ -551,6 +572,16 @@ std::string Print(const Settings& settings) {
   Json json = Json::object();
   for (const Field& field : kFields) json[field.name] = ShowSetting(field.at(copy));
   return json.dump(2) + "\n";
+}
+
+std::vector<std::pair<std::string, std::string>> ListSettings(const Settings& settings) {
+  Settings copy = settings;
+  std::vector<std::pair<std::string, std::string>> listed;
+  for (const Field& field : kFields) {
+    const Json value = ShowSetting(field.at(copy));
+    listed.emplace_back(field.name, value.is_string() ? value.get<std::string>() : value.dump());
+  }
+  return listed;
 }
 
 std::string SettingsReference(ReferenceForm form) {

@@ -29,6 +29,9 @@ struct Settings {
 
   Endpoint client_listen{"127.0.0.1", 7001};
   absl::btree_map<NodeId, Endpoint> client_addresses;  // where clients reach each member
+  std::string grpc_listen;                             // "" = no gRPC port
+  absl::btree_map<NodeId, Endpoint> grpc_addresses;
+  std::string etcd_namespace;  // "" = the gRPC port does not serve etcd's API
   Endpoint admin_listen{"127.0.0.1", 7201};
   std::string peer_listen;       // "" = where the others reach this node
   std::string peer_secret_file;  // what the members prove themselves by: this,
@@ -64,6 +67,8 @@ absl::StatusOr<Settings> ReadSettings(std::span<const std::string_view> argument
                                       std::span<const std::string_view> environment);
 // As JSON that ReadSettings reads.
 std::string Print(const Settings& settings);
+// Each name with its value: a string as it is, anything else as JSON.
+std::vector<std::pair<std::string, std::string>> ListSettings(const Settings& settings);
 // Every field with its default and what it means, for people; `markdown`: as a table of the documentation.
 enum class ReferenceForm : std::uint8_t { kText, kMarkdown };
 std::string SettingsReference(ReferenceForm form);

@@ -22,6 +22,7 @@ absl::Status LoadPeerSecret(const std::string& path, Trust& trust) {
   absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithSecret(secret);
   if (!context.ok()) return In(path, context.status());
   trust.peers = *std::move(context);
+  trust.token_secret = KeyedDigest(secret.text, "login tokens");
   NoteDefect(In(path, TlsContext::CheckSecret(secret.text)), trust);
   return absl::OkStatus();
 }

@@ -75,6 +75,11 @@ absl::StatusOr<Users> Users::Parse(std::string_view text, const std::string& pat
   return users;
 }
 
+std::shared_ptr<const User> Users::Find(std::string_view name) const {
+  const auto at = users_.find(name);
+  return at == users_.end() ? nullptr : at->second;
+}
+
 PasswordCheck Users::Prepare(std::string_view name) const {
   const auto at = users_.find(name);
   PasswordCheck check{nullptr, decoys_.back(), decoys_};

@@ -46,6 +46,8 @@ class Users {
  public:
   static absl::StatusOr<Users> Load(const std::string& path);
   static absl::StatusOr<Users> Parse(std::string_view json, const std::string& path);
+  // nullptr: no such user.
+  std::shared_ptr<const User> Find(std::string_view name) const;
   PasswordCheck Prepare(std::string_view name) const;
   // nullptr: no such user, or another password. Blocks; the event loop uses authenticator.h.
   std::shared_ptr<const User> Check(std::string_view name, std::string_view password) const;

@@ -45,6 +45,9 @@ struct NodeContext {
   std::optional<std::vector<NodeId>> partition = {};  // the members to disconnect from
 
   BackupViews* backups = nullptr;  // nullptr: BACKUP.OPEN is refused
+  // Of the connections of each port. Together they count towards max_clients.
+  std::size_t resp_descriptors = 0;
+  std::size_t grpc_descriptors = 0;
 
   const Replica& replica() const { return host.replica(); }
 };

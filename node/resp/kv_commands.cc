@@ -4,19 +4,15 @@
 #include <string>
 #include <utility>
 
-#include <openssl/evp.h>
-
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "engine/kv/envelope.h"
 #include "engine/kv/txn_evaluator.h"
 #include "node/api/errors.h"
+#include "node/api/request_id.h"
 #include "node/resp/own_commands.h"
 
 namespace quorate {
 namespace {
-
-constexpr std::size_t kMostNameBytes = 128;  // of a client in REQID
 
 // "ERA.NUMBER" or "ERA.NUMBER.ORIGIN", as replies tell it.
 std::string Show(const Version& version) {
@@ -43,20 +39,11 @@ std::optional<Version> ParseVersion(std::string_view word) {
                  static_cast<std::uint16_t>(parts[2])};
 }
 
-// No name leads to an opened session: those are lent to plain writes, whose numbers a client could use up.
-// Stored: every node has to come to the same number, in every version.
-SessionId SessionNamed(std::string_view name) {
-  char digest[EVP_MAX_MD_SIZE];
-  REQUIRE(EVP_Digest(name.data(), name.size(), reinterpret_cast<unsigned char*>(digest), nullptr,
-                     EVP_sha256(), nullptr) == 1);
-  return SessionId(kFirstNamedSession.value() | Decoder(std::string_view(digest, 8)).U64());
-}
-
 // "CLIENT:NUMBER": the same number again is the same write. Returns what is wrong with it, or nullptr.
 const char* ParseRequestNumber(std::string_view word, service::Write& request) {
   const std::size_t colon = word.rfind(':');
   const std::int64_t seq = ParseInteger(word.substr(colon + 1)).value_or(-1);
-  if (colon == 0 || colon > kMostNameBytes || seq < 0)
+  if (colon == 0 || colon > kMaxClientNameBytes || seq < 0)
     return "ERR syntax error: REQID must be client:number, with a unique client name of 1 to 128 "
            "bytes and the sequence number of the write";
   // The engine counts from 1.

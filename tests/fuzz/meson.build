@@ -3,6 +3,7 @@
 fuzz_targets = {
   'codec_fuzz': [net_dep, net_lib, '200000'],
   'command_fuzz': [engine_dep, engine_lib, '300000'],
+  'grpc_fuzz': [[node_dep, proto_dep], node_libs, '8000'],
   'history_fuzz': [sim_dep, sim_libs, '60000'],
   'http_fuzz': [node_dep, node_libs, '5000'],
   'recovery_fuzz': [storage_dep, storage_libs, '100000'],

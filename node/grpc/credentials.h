@@ -1,0 +1,46 @@
+// node/grpc/credentials.h — finds the user of a call: by password, by token, or by client certificate.
+//
+// Model: a token names a user and an expiry time, and is signed with a key that every node can derive: from the user's
+//   password hash, the cluster's name and, if there is one, the peer secret. So a new password revokes it. A connection
+//   remembers its last credentials, and keeps accepting them after the token's expiry time.
+#pragma once
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "node/api/call.h"
+#include "node/authenticator.h"
+
+namespace quorate::rpc {
+
+// One connection's client.
+struct Peer {
+  std::string address;
+  std::string certificate_name = {};  // the common name of a verified certificate
+  bool is_tls = false;
+  bool has_logged_in = false;
+  std::string last_credentials = {};
+  std::shared_ptr<Login> last_login = nullptr;
+};
+
+class Credentials {
+ public:
+  // `secret` may be empty.
+  Credentials(const NodeContext& node, std::string secret)
+      : node_(node), secret_(std::move(secret)) {}
+
+  // `header`: "Basic …", "Bearer TOKEN", "TOKEN" or empty. nullptr: the client has presented nothing.
+  // Requires: the node has users.
+  std::shared_ptr<Login> Check(Peer& peer, std::string_view header) const;
+  std::string IssueToken(const User& user) const;
+
+ private:
+  std::shared_ptr<Login> CheckPassword(const Peer& peer, std::string_view encoded) const;
+  std::shared_ptr<const User> UserOfToken(std::string_view token) const;
+  std::string Signature(const User& user, std::string_view claims) const;
+
+  const NodeContext& node_;
+  const std::string secret_;
+};
+
+}  // namespace quorate::rpc

@@ -1,0 +1,26 @@
+// node/grpc/etcd_errors.h — etcd's errors. Its clients recognize them by code and exact text: do not reword them.
+#pragma once
+#include <string>
+
+#include "node/grpc/status.h"
+
+namespace quorate::rpc::etcd {
+
+// The first release in which progress requests are reliable. Kubernetes uses them only from this version on.
+inline constexpr const char* kServerVersion = "3.5.13";
+inline constexpr const char* kClusterVersion = "3.5.0";
+
+inline Status Error(Code code, const char* text) {
+  return {code, std::string("etcdserver: ") + text};
+}
+
+inline Status TooLarge() { return Error(Code::kInvalidArgument, "request is too large"); }
+inline Status NoKey() { return Error(Code::kInvalidArgument, "key is not provided"); }
+inline Status NoLeader() { return Error(Code::kUnavailable, "no leader"); }
+inline Status NoSpace() { return Error(Code::kResourceExhausted, "mvcc: database space exceeded"); }
+inline Status TooManyRequests() { return Error(Code::kResourceExhausted, "too many requests"); }
+inline Status NoUser() { return Error(Code::kInvalidArgument, "user name is empty"); }
+inline Status InvalidToken() { return Error(Code::kUnauthenticated, "invalid auth token"); }
+inline Status PermissionDenied() { return Error(Code::kPermissionDenied, "permission denied"); }
+
+}  // namespace quorate::rpc::etcd

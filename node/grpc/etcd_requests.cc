@@ -1,0 +1,114 @@
+#include "node/grpc/etcd_requests.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "node/api/errors.h"
+
+namespace quorate::rpc::etcd {
+namespace {
+
+Status StatusOfFailure(const Rpc& rpc, const service::Result& result) {
+  const Outcome& outcome = result.outcome;
+  if (outcome.kind == OutcomeKind::kUnknown || outcome.refusal == Refusal::kTimeout) {
+    Status status = Error(Code::kUnavailable, "request timed out");
+    status.may_be_applied = outcome.kind == OutcomeKind::kUnknown;
+    return status;
+  }
+  if (const auto* const txn = std::get_if<TxnResult>(&result.body))
+    return txn->status == ReplyStatus::kOverQuota ? NoSpace() : TooLarge();
+  const Refusal refusal = outcome.refusal;
+  if (refusal == Refusal::kNoLeader) return NoLeader();
+  if (refusal == Refusal::kBusy) return TooManyRequests();
+  if (refusal == Refusal::kNoSpace) return NoSpace();
+  if (refusal == Refusal::kTooBig) return TooLarge();
+  if (refusal == Refusal::kWrongMode || refusal == Refusal::kWrongEpoch ||
+      refusal == Refusal::kMalformed)
+    return NoHistory(rpc);
+  return StatusOfError(ErrorText(rpc.node(), result));
+}
+
+const Raft* BoundRaft(const Rpc& rpc) {
+  const std::optional<GroupId> group = GroupOf(rpc);
+  return group ? rpc.node().replica().group(*group) : nullptr;
+}
+
+}  // namespace
+
+Status NoHistory(const Rpc& rpc) {
+  return StatusOfError(
+      absl::StrCat("NOHISTORY the etcd API needs a strong namespace with a history, and \"",
+                   rpc.name_space(), "\" is not one; see NS.CREATE, NS.MODE and NS.HISTORY"));
+}
+
+std::optional<GroupId> FindBoundGroup(Rpc& rpc) {
+  const std::optional<GroupId> group = GroupOf(rpc);
+  if (group) return group;
+  const char* const loading = NoSuchSpaceText(rpc.node(), nullptr);
+  rpc.Finish(loading != nullptr ? StatusOfError(loading) : NoHistory(rpc));
+  return std::nullopt;
+}
+
+Status StatusOf(const Rpc& rpc, history::Status status) {
+  switch (status) {
+    case history::Status::kOk:
+      return {};
+    case history::Status::kMalformed:
+      return Error(Code::kInvalidArgument, "too many operations in txn request");
+    case history::Status::kNoHistory:
+      return NoHistory(rpc);
+    case history::Status::kCompacted:
+      return Error(Code::kOutOfRange, "mvcc: required revision has been compacted");
+    case history::Status::kFutureRevision:
+      return Error(Code::kOutOfRange, "mvcc: required revision is a future revision");
+    case history::Status::kKeyNotFound:
+      return Error(Code::kInvalidArgument, "key not found");
+    case history::Status::kLeaseNotFound:
+      return Error(Code::kNotFound, "requested lease not found");
+    case history::Status::kLeaseExists:
+      return Error(Code::kFailedPrecondition, "lease already exists");
+    case history::Status::kLeaseFull:
+      return StatusOfError("OVERQUOTA the lease has too many keys or bytes; use another lease");
+    case history::Status::kTooManyLeases:
+      return StatusOfError("OVERQUOTA the namespace has too many leases; revoke some");
+  }
+  UNREACHABLE("a status was checked when it was decoded");
+}
+
+void Ask(Rpc& rpc, std::span<const history::Step> steps, bool is_serializable,
+         std::function<void(history::Result&, const service::Result&)> then) {
+  const std::optional<GroupId> group = FindBoundGroup(rpc);
+  if (!group) return;
+  rpc.Ask({*group, Mode::kStrong, is_serializable}, service::Execute{history::EncodeAsTxn(steps)},
+          [&rpc, then = std::move(then)](service::Result& result) {
+            if (std::optional<history::Result> decided = TakeHistoryResult(result))
+              return then(*decided, result);
+            rpc.Finish(StatusOfFailure(rpc, result));
+          });
+}
+
+void FillHeader(const Rpc& rpc, std::int64_t revision, pb::ResponseHeader& out) {
+  const Replica& replica = rpc.node().replica();
+  out.set_cluster_id(replica.identity().cluster);
+  out.set_member_id(replica.self().value());
+  out.set_revision(revision);
+  if (const Raft* const raft = BoundRaft(rpc)) out.set_raft_term(raft->term().value());
+}
+
+void FillLocalHeader(const Rpc& rpc, pb::ResponseHeader& out) {
+  const Raft* const raft = BoundRaft(rpc);
+  const StateMachine* const machine =
+      raft == nullptr ? nullptr : rpc.node().host.machine(raft->group());
+  FillHeader(rpc, machine == nullptr ? 0 : history::Signed(machine->revision()), out);
+}
+
+void FillRow(history::KeyValue row, mvccpb::KeyValue& out) {
+  out.set_key(std::move(row.key));
+  if (!row.value.empty()) out.set_value(std::move(row.value));
+  out.set_create_revision(row.created);
+  out.set_mod_revision(row.modified);
+  out.set_version(row.writes);
+  out.set_lease(row.lease);
+}
+
+}  // namespace quorate::rpc::etcd

@@ -1,0 +1,57 @@
+#include "node/grpc/methods.h"
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/stubs/logging.h>
+
+#include <map>
+#include <set>
+
+namespace quorate::rpc {
+namespace {
+
+using MethodTable = std::map<std::string, Method, std::less<>>;
+
+MethodTable BuildMethodTable() {
+  // The library would print a line for each invalid string that a client sends.
+  google::protobuf::SetLogHandler(nullptr);
+  MethodTable table;
+  for (const auto list : {NativeKvMethods, NativeAdminMethods, EtcdKvMethods, EtcdWatchMethods,
+                          EtcdLeaseMethods, EtcdClusterMethods, StandardMethods}) {
+    for (Method& method : list()) {
+      const auto* const described =
+          google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(method.name);
+      REQUIRE(described != nullptr && described->input_type() == method.request->GetDescriptor());
+      method.is_etcd = method.name.starts_with("etcdserverpb.");
+      method.streams_requests = described->client_streaming();
+      method.streams_responses = described->server_streaming();
+      method.namespace_field = described->input_type()->FindFieldByName("namespace");
+      table["/" + described->service()->full_name() + "/" + described->name()] = std::move(method);
+    }
+  }
+  table["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] =
+      table.at("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo");
+  return table;
+}
+
+const MethodTable& AllMethods() {
+  static const MethodTable table = BuildMethodTable();
+  return table;
+}
+
+}  // namespace
+
+const Method* FindMethod(std::string_view path) {
+  const auto found = AllMethods().find(path);
+  return found == AllMethods().end() ? nullptr : &found->second;
+}
+
+std::vector<std::string> ServiceNames(const Settings& settings) {
+  std::set<std::string> names;
+  for (const auto& [path, method] : AllMethods()) {
+    if (!method.is_etcd || !settings.etcd_namespace.empty())
+      names.insert(method.name.substr(0, method.name.rfind('.')));
+  }
+  return {names.begin(), names.end()};
+}
+
+}  // namespace quorate::rpc

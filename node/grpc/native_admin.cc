@@ -1,0 +1,319 @@
+// quorate.v1.Namespaces and quorate.v1.Cluster.
+#include <quorate/v1/admin.pb.h>
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "node/api/errors.h"
+#include "node/api/management.h"
+#include "node/grpc/native_values.h"
+#include "node/grpc/requests.h"
+#include "node/http/json_call.h"
+#include "node/readiness.h"
+#include "node/replica_health.h"
+
+namespace quorate::rpc {
+namespace {
+
+constexpr Duration kSwitchPollEvery = Milliseconds(20);
+constexpr int kMaxAbortAttempts = 4;
+
+// ---- namespaces ----------------------------------------------------------------------------------------
+
+void FillNamespace(const Replica& replica, GroupId group, const NamespaceInfo& info,
+                   v1::Namespace& out) {
+  const Raft* const raft = replica.group(group);
+  out.set_id(group.value());
+  out.set_name(info.name);
+  out.set_mode(ToMessage(raft == nullptr ? info.mode : raft->mode().mode));
+}
+
+void ChangeCatalogue(Rpc& rpc, const CatalogueCommand& command, std::function<void(GroupId)> then) {
+  AskOrFail(rpc, {}, service::ChangeCatalogue{command},
+            [&rpc, command, then = std::move(then)](const service::Result& result) {
+              const auto& reply = std::get<CatalogueReply>(result.body);
+              if (reply.status == CatalogueStatus::kOtherMode)
+                return rpc.Fail("EXISTS a namespace with this name exists in the other mode");
+              std::string error = CatalogueErrorText(reply.status, command);
+              if (error.empty()) return then(reply.number);
+              rpc.Fail(std::move(error));
+            });
+}
+
+void HandleCreate(Rpc& rpc, const v1::CreateNamespaceRequest& request) {
+  if (!v1::Mode_IsValid(request.mode())) return rpc.Fail("ERR mode must be STRONG or EVENTUAL");
+  const Mode mode = ModeOf(request.mode()).value_or(Mode::kStrong);
+  if (request.history() && mode != Mode::kStrong)
+    return rpc.Fail("ERR only a strong namespace can keep a history");
+  ChangeCatalogue(rpc, CreateNamespace{rpc.name_space(), mode},
+                  [&rpc, mode, with_history = request.history()](GroupId group) {
+                    v1::Namespace created;
+                    created.set_id(group.value());
+                    created.set_name(rpc.name_space());
+                    created.set_mode(ToMessage(mode));
+                    if (!with_history) return rpc.Reply(created);
+                    const history::Step step = history::Configure{};
+                    AskHistory(rpc, {&step, 1}, false,
+                               [&rpc, created](const auto& /*result*/, const auto& /*step*/) {
+                                 rpc.Reply(created);
+                               });
+                  });
+}
+
+void HandleList(Rpc& rpc, const v1::ListNamespacesRequest& /*request*/) {
+  const Replica& replica = rpc.node().replica();
+  v1::ListNamespacesResponse response;
+  for (const auto& [group, info] : replica.catalogue().namespaces())
+    FillNamespace(replica, group, info, *response.add_namespaces());
+  rpc.Reply(response);
+}
+
+void HandleDrop(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
+  const std::optional<GroupId> group = FindGroup(rpc);
+  if (!group) return;
+  const Replica& replica = rpc.node().replica();
+  v1::Namespace dropped;
+  FillNamespace(replica, *group, replica.catalogue().namespaces().at(*group), dropped);
+  ChangeCatalogue(rpc, DropNamespace{*group}, [&rpc, dropped](GroupId) { rpc.Reply(dropped); });
+}
+
+void HandleSetQuota(Rpc& rpc, const v1::SetQuotaRequest& request) {
+  const std::optional<GroupId> group = FindGroup(rpc);
+  if (!group) return;
+  const Quota quota{request.quota().max_keys(), request.quota().max_bytes()};
+  if (!std::in_range<std::int64_t>(quota.rows | quota.bytes))
+    return rpc.Fail("ERR a limit must be below 2^63");
+  AskOrFail(
+      rpc, {}, service::LimitNamespace{*group, quota},
+      [&rpc, set = request.quota()](const service::Result& result) {
+        if (std::get<QuotaReply>(result.body).set) return rpc.Reply(set);
+        rpc.Fail("TRYAGAIN not applied: the quota was changed concurrently; check it and retry");
+      });
+}
+
+void HandleSetHistory(Rpc& rpc, const v1::SetHistoryRequest& request) {
+  if (!std::in_range<std::int64_t>(request.max_revisions() | request.max_bytes()))
+    return rpc.Fail("ERR a limit must be below 2^63");
+  history::Configure configure;
+  if (request.has_max_revisions())
+    configure.max_revisions = static_cast<std::int64_t>(request.max_revisions());
+  if (request.has_max_bytes()) configure.max_bytes = static_cast<std::int64_t>(request.max_bytes());
+  const history::Step step = configure;
+  AskHistory(rpc, {&step, 1}, false, [&rpc](const service::Result& result, const auto& /*step*/) {
+    v1::Header header;
+    Fill(result, header);
+    rpc.Reply(header);
+  });
+}
+
+// ---- switches ------------------------------------------------------------------------------------------
+
+// The contract lists phases and reasons in the engine's order, from 0.
+void FillBlocker(GivenUp why, NodeId node, v1::SwitchStatus::Blocker& out) {
+  static_assert(static_cast<int>(kLastGivenUp) == v1::SwitchStatus::Reason_MAX + 1);
+  out.set_reason(static_cast<v1::SwitchStatus::Reason>(static_cast<int>(why) - 1));
+  out.set_node(node.value());
+}
+
+v1::SwitchStatus SwitchStatusOf(const Inspection& seen) {
+  const ModeState& now = seen.outlook.now;
+  v1::SwitchStatus status;
+  status.set_mode(ToMessage(now.mode));
+  status.set_epoch(now.epoch);
+  status.set_phase(static_cast<v1::SwitchStatus::Phase>(static_cast<int>(now.phase) - 1));
+  status.set_leader(seen.leader.value());
+  for (const SwitchBlocker& blocker : seen.outlook.blockers)
+    FillBlocker(blocker.why, blocker.member, *status.add_blockers());
+  if (now.given_up != GivenUp::kNot)
+    FillBlocker(now.given_up, now.blocked_by, *status.mutable_last_abort());
+  status.set_entries_to_fetch(seen.outlook.to_fetch);
+  return status;
+}
+
+void Inspect(Rpc& rpc, std::function<void(GroupId, const Inspection&)> then) {
+  const std::optional<GroupId> group = FindGroup(rpc);
+  if (!group) return;
+  AskOrFail(rpc, {}, service::InspectNamespace{*group},
+            [then = std::move(then)](const service::Result& result) {
+              then(result.group, std::get<Inspection>(result.body));
+            });
+}
+
+void FillReplica(const StateMachine& machine, v1::NamespaceStatus& out) {
+  out.set_revision(history::Signed(machine.revision()));
+  out.set_keys(machine.size().rows);
+  out.set_bytes(machine.size().bytes);
+  out.mutable_quota()->set_max_keys(machine.quota().quota.rows);
+  out.mutable_quota()->set_max_bytes(machine.quota().quota.bytes);
+  const std::optional<history::State>& state = machine.stored().meta.history;
+  if (!state) return;
+  v1::History& history = *out.mutable_history();
+  history.set_max_revisions(state->max_revisions);
+  history.set_max_bytes(state->max_bytes);
+  history.set_compacted_revision(std::max<std::int64_t>(state->floor, 1));
+  history.set_bytes(state->bytes);
+  history.set_leases(state->leases);
+}
+
+void HandleInspect(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
+  Inspect(rpc, [&rpc](GroupId group, const Inspection& seen) {
+    v1::NamespaceStatus status;
+    status.mutable_namespace_()->set_id(group.value());
+    status.mutable_namespace_()->set_name(rpc.name_space());
+    status.mutable_namespace_()->set_mode(ToMessage(seen.outlook.now.mode));
+    *status.mutable_switch_status() = SwitchStatusOf(seen);
+    if (const StateMachine* const machine = rpc.node().host.machine(group))
+      FillReplica(*machine, status);
+    rpc.Reply(status);
+  });
+}
+
+void HandleCheckSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
+  Inspect(rpc, [&rpc](GroupId, const Inspection& seen) { rpc.Reply(SwitchStatusOf(seen)); });
+}
+
+void ReplyToSwitch(Rpc& rpc, GroupId group, const SwitchReply& reply) {
+  if (reply.status == SwitchStatus::kOtherEpoch) {
+    return rpc.Fail(absl::StrCat("WRONGEPOCH not applied: the namespace is at epoch ",
+                                 reply.now.epoch, ", in mode ", NameOf(reply.now.mode)));
+  }
+  const Raft* const raft = rpc.node().replica().group(group);
+  rpc.Reply(SwitchStatusOf({raft == nullptr ? NodeId() : raft->leader(), {reply.now}}));
+}
+
+void HandleStartSwitch(Rpc& rpc, const v1::StartSwitchRequest& request) {
+  const std::optional<Mode> mode = ModeOf(request.mode());
+  if (!mode) return rpc.Fail("ERR mode must be STRONG or EVENTUAL");
+  const std::optional<GroupId> group = FindGroup(rpc);
+  if (!group) return;
+  const auto epoch = request.has_epoch() ? std::optional(request.epoch()) : std::nullopt;
+  AskOrFail(rpc, {}, service::SwitchNamespace{*group, *mode, epoch},
+            [&rpc](const service::Result& result) {
+              ReplyToSwitch(rpc, result.group, std::get<SwitchReply>(result.body));
+            });
+}
+
+// It names the epoch of the switch, so it cannot turn a namespace that has just become strong back.
+void AbortSwitch(Rpc& rpc, int attempts) {
+  Inspect(rpc, [&rpc, attempts](GroupId group, const Inspection& seen) {
+    const ModeState& now = seen.outlook.now;
+    if (now.mode == Mode::kStrong)
+      return rpc.Fail("WRONGMODE the namespace is strong; there is no switch to abort");
+    if (now.phase == Phase::kSteady) return rpc.Reply(SwitchStatusOf(seen));
+    AskOrFail(rpc, {}, service::SwitchNamespace{group, Mode::kEventual, now.epoch},
+              [&rpc, attempts](const service::Result& result) {
+                const auto& reply = std::get<SwitchReply>(result.body);
+                if (reply.status == SwitchStatus::kOtherEpoch && attempts > 1)
+                  return AbortSwitch(rpc, attempts - 1);
+                ReplyToSwitch(rpc, result.group, reply);
+              });
+  });
+}
+
+void HandleAbortSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
+  AbortSwitch(rpc, kMaxAbortAttempts);
+}
+
+void FollowSwitch(Rpc& rpc) {
+  Inspect(rpc, [&rpc](GroupId, const Inspection& seen) {
+    const v1::SwitchStatus status = SwitchStatusOf(seen);
+    // Without a leader this node's own view may be out of date.
+    if (seen.leader == NodeId() && status.phase() == v1::SwitchStatus::STEADY)
+      return rpc.Fail("CLUSTERDOWN this node has no leader; try another node");
+    auto& last = rpc.state<std::string>();
+    if (std::exchange(last, status.SerializeAsString()) != last) rpc.Reply(status);
+    if (status.phase() != v1::SwitchStatus::STEADY)
+      rpc.After(kSwitchPollEvery, [&rpc] { FollowSwitch(rpc); });
+  });
+}
+
+void HandleFollowSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) { FollowSwitch(rpc); }
+
+// ---- the cluster ---------------------------------------------------------------------------------------
+
+void ReplyWithMembers(Rpc& rpc) {
+  JsonCall call(rpc.node());
+  ListMembers(call);
+  const RespReply listed = call.Poll().value_or(RespReply{});
+  if (listed.is_error()) return rpc.Fail(listed.text);
+  v1::MembersResponse response;
+  for (const RespReply& one : listed.Find("members")->parts) {
+    v1::Member& member = *response.add_members();
+    member.set_id(static_cast<std::uint32_t>(one.Find("node")->integer));
+    member.set_peer_address(one.Find("at")->text);
+    member.set_grpc_address(GrpcAddressOf(rpc, NodeId(member.id())));
+    const std::string& standing = one.Find("standing")->text;
+    if (standing != "member")
+      member.set_state(standing == "comes" ? v1::Member::JOINING : v1::Member::LEAVING);
+  }
+  response.set_namespaces_behind(
+      static_cast<std::uint32_t>(listed.Find("namespaces_behind")->integer));
+  rpc.Reply(response);
+}
+
+void HandleMembers(Rpc& rpc, const v1::ClusterRequest& /*request*/) { ReplyWithMembers(rpc); }
+
+void HandleChangeMembers(Rpc& rpc, const v1::ChangeMembersRequest& request) {
+  ChangeMembers change{NodeId(request.add()), "", NodeId(request.remove()), request.lost()};
+  if (request.add() == 0 && request.remove() == 0) return rpc.Fail("ERR set add, remove or both");
+  if (request.lost() && request.remove() == 0)
+    return rpc.Fail("ERR only a member that is removed can be lost");
+  if (request.add() != 0) {
+    const absl::StatusOr<Endpoint> address = ParseEndpoint(request.peer_address());
+    if (!address.ok())
+      return rpc.Fail(absl::StrCat("ERR invalid peer_address: ", address.status().message()));
+    change.place = Render(*address);
+  }
+  ChangeCatalogue(rpc, change, [&rpc](GroupId) { ReplyWithMembers(rpc); });
+}
+
+void HandleStatus(Rpc& rpc, const v1::ClusterRequest& /*request*/) {
+  const NodeContext& node = rpc.node();
+  const Replica& replica = node.replica();
+  v1::StatusResponse response;
+  response.set_node(replica.self().value());
+  response.set_release(QUORATE_VERSION);
+  response.set_cluster_version(replica.cluster_version().value());
+  response.set_ready(IsReady(node));
+  for (const Alarm& alarm : node.alarms()) {
+    if (alarm.is_active) response.add_alarms(alarm.name);
+  }
+  for (const auto& [id, raft] : replica.groups()) {
+    v1::StatusResponse::Group& group = *response.add_groups();
+    group.set_name(NameOfSpace(node, id));
+    group.set_leader(raft.leader().value());
+    group.set_term(raft.term().value());
+    group.set_commit_index(raft.commit().value());
+    group.set_applied_index(raft.applied().value());
+    group.set_state(NameOf(HealthOf(replica, raft)));
+  }
+  rpc.Reply(response);
+}
+
+void HandleConfiguration(Rpc& rpc, const v1::ClusterRequest& /*request*/) {
+  v1::ConfigurationResponse response;
+  for (auto& [name, value] : ListSettings(rpc.node().settings))
+    (*response.mutable_settings())[name] = std::move(value);
+  rpc.Reply(response);
+}
+
+}  // namespace
+
+std::vector<Method> NativeAdminMethods() {
+  return {MethodOf<HandleCreate>("quorate.v1.Namespaces.Create", Access::kAdmin),
+          MethodOf<HandleList>("quorate.v1.Namespaces.List", Access::kOpen),
+          MethodOf<HandleInspect>("quorate.v1.Namespaces.Inspect", Access::kRead),
+          MethodOf<HandleDrop>("quorate.v1.Namespaces.Drop", Access::kAdmin),
+          MethodOf<HandleCheckSwitch>("quorate.v1.Namespaces.CheckSwitch", Access::kAdmin),
+          MethodOf<HandleStartSwitch>("quorate.v1.Namespaces.StartSwitch", Access::kAdmin),
+          MethodOf<HandleFollowSwitch>("quorate.v1.Namespaces.FollowSwitch", Access::kAdmin),
+          MethodOf<HandleAbortSwitch>("quorate.v1.Namespaces.AbortSwitch", Access::kAdmin),
+          MethodOf<HandleSetQuota>("quorate.v1.Namespaces.SetQuota", Access::kAdmin),
+          MethodOf<HandleSetHistory>("quorate.v1.Namespaces.SetHistory", Access::kAdmin),
+          MethodOf<HandleMembers>("quorate.v1.Cluster.Members", Access::kOpen),
+          MethodOf<HandleChangeMembers>("quorate.v1.Cluster.ChangeMembers", Access::kAdmin),
+          MethodOf<HandleStatus>("quorate.v1.Cluster.Status", Access::kOpen),
+          MethodOf<HandleConfiguration>("quorate.v1.Cluster.Configuration", Access::kAdmin)};
+}
+
+}  // namespace quorate::rpc

@@ -1,0 +1,108 @@
+#include "node/grpc/requests.h"
+
+#include <utility>
+
+#include "node/api/errors.h"
+
+namespace quorate::rpc {
+namespace {
+
+const char* HistoryErrorText(history::Status status) {
+  switch (status) {
+    case history::Status::kOk:
+    case history::Status::kMalformed:
+      break;
+    case history::Status::kNoHistory:
+      return "NOHISTORY the namespace keeps no history; turn it on with SetHistory or NS.HISTORY";
+    case history::Status::kCompacted:
+      return "COMPACTED the revision has been compacted";
+    case history::Status::kFutureRevision:
+      return "FUTURE the namespace has not reached this revision";
+    case history::Status::kKeyNotFound:
+      return "ERR the key does not exist";
+    case history::Status::kLeaseNotFound:
+      return "NOLEASE the lease does not exist; it may have expired";
+    case history::Status::kLeaseExists:
+      return "EXISTS a lease with this ID exists already";
+    case history::Status::kLeaseFull:
+      return "OVERQUOTA the lease has too many keys or bytes; use another lease";
+    case history::Status::kTooManyLeases:
+      return "OVERQUOTA the namespace has too many leases; revoke some, or share them between keys";
+  }
+  return "ERR not applied: the engine could not decode the request";
+}
+
+}  // namespace
+
+std::optional<GroupId> GroupOf(const Rpc& rpc) {
+  GroupId group;
+  if (rpc.node().replica().catalogue().Find(rpc.name_space(), &group) != nullptr) return group;
+  return std::nullopt;
+}
+
+std::optional<GroupId> FindGroup(Rpc& rpc) {
+  const std::optional<GroupId> group = GroupOf(rpc);
+  if (!group) rpc.Fail(NoSuchSpaceText(rpc.node(), "NONAMESPACE the namespace does not exist"));
+  return group;
+}
+
+void AskOrFail(Rpc& rpc, const service::Scope& scope, service::Request request,
+               std::function<void(service::Result&)> then) {
+  rpc.Ask(scope, std::move(request), [&rpc, then = std::move(then)](service::Result& result) {
+    // A call states the mode that it requires each time, so it has no earlier choice that a switch could outdate.
+    Outcome& outcome = result.outcome;
+    if (outcome.refusal == Refusal::kWrongEpoch) outcome.refusal = Refusal::kWrongMode;
+    if (result.failure == service::Failure::kOptionsNeedMode) result.failure = {};
+    std::string error = ErrorText(rpc.node(), result);
+    if (error.empty()) return then(result);
+    rpc.Fail(std::move(error));
+  });
+}
+
+std::optional<history::Result> TakeHistoryResult(service::Result& result) {
+  auto* const txn = std::get_if<TxnResult>(&result.body);
+  if (!result.is_done() || txn == nullptr || txn->results.size() != 1) return std::nullopt;
+  history::Result decoded;
+  const bool is_result = Decode(std::exchange(txn->results[0].value, {}).value_or(""), decoded);
+  REQUIRE(is_result);
+  return decoded;
+}
+
+void AskHistory(Rpc& rpc, std::span<const history::Step> steps, bool reads_stale,
+                std::function<void(const service::Result&, history::StepResult&)> then) {
+  const std::optional<GroupId> group = FindGroup(rpc);
+  if (!group) return;
+  rpc.Ask({*group, Mode::kStrong, reads_stale}, service::Execute{history::EncodeAsTxn(steps)},
+          [&rpc, then = std::move(then)](service::Result& result) {
+            std::optional<history::Result> done = TakeHistoryResult(result);
+            const Refusal refusal = result.outcome.refusal;
+            if (done && done->status == history::Status::kOk)
+              return then(result, done->steps.at(0));
+            if (done) return rpc.Fail(HistoryErrorText(done->status));
+            if (refusal == Refusal::kWrongEpoch || refusal == Refusal::kWrongMode)
+              return rpc.Fail("WRONGMODE revisions and leases need a strong namespace");
+            if (refusal == Refusal::kMalformed)
+              return rpc.Fail("NOHISTORY a history needs cluster version 3; upgrade every member");
+            rpc.Fail(ErrorText(rpc.node(), result));
+          });
+}
+
+// Members on different machines usually use the same port.
+std::string GrpcAddressOf(const Rpc& rpc, NodeId member) {
+  const NodeContext& node = rpc.node();
+  const Settings& settings = node.settings;
+  if (const auto given = settings.grpc_addresses.find(member);
+      given != settings.grpc_addresses.end())
+    return Render(given->second);
+  const absl::StatusOr<Endpoint> dialled = ParseEndpoint(rpc.metadata().authority);
+  if (member == settings.node) return dialled.ok() ? Render(*dialled) : settings.grpc_listen;
+  const auto other = node.members.find(member);
+  const auto own = node.members.find(settings.node);
+  const absl::StatusOr<Endpoint> listener = ParseEndpoint(settings.grpc_listen);
+  if (other == node.members.end() || own == node.members.end() || !listener.ok() ||
+      other->second.host == own->second.host)
+    return "";
+  return Render(Endpoint{other->second.host, listener->port});
+}
+
+}  // namespace quorate::rpc

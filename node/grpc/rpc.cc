@@ -1,0 +1,254 @@
+#include "node/grpc/rpc.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "node/grpc/etcd_errors.h"
+
+namespace quorate::rpc {
+namespace {
+
+constexpr std::size_t kMaxAskedAtOnce = 128;
+constexpr std::size_t kMaxAnonymousBytes = std::size_t{64} << 10;
+constexpr std::size_t kMessageOverheadBytes = std::size_t{1} << 20;
+
+}  // namespace
+
+Rpc::~Rpc() {
+  Release();
+  if (woken_at_) scheduler_.Unwake(*woken_at_);
+}
+
+void Rpc::Release() {
+  if (connection_) scheduler_.Return(*connection_);
+  if (watch_) scheduler_.CloseWatch(*watch_);
+  if (timer_) scheduler_.timers().erase(*timer_);
+  if (login_) scheduler_.awaiting_login().erase(this);
+  connection_.reset();
+  watch_.reset();
+  timer_.reset();
+  login_.reset();
+  asked_bytes_ = 0;
+}
+
+// ---- starting, and permissions -------------------------------------------------------------------------
+
+void Rpc::Start() {
+  const Settings& settings = node().settings;
+  method_ = FindMethod(metadata_.path);
+  if (method_ == nullptr)
+    return Finish({Code::kUnimplemented, "ERR Quorate does not implement this method"});
+  if (method_->is_etcd && settings.etcd_namespace.empty()) {
+    return Finish({Code::kUnimplemented,
+                   "ERR this node does not serve the etcd API; set etcd_namespace to turn it on"});
+  }
+  name_space_ = method_->is_etcd ? settings.etcd_namespace : kWholeCluster;
+  users_edition_ = scheduler_.users_edition();
+  if (metadata_.timeout) deadline_ = node().now.mono + *metadata_.timeout;
+  SetTimer();
+  std::shared_ptr<Login> login =
+      node().users == nullptr ? nullptr : credentials().Check(peer_, metadata_.credentials);
+  if (login != nullptr) return Await(std::move(login), [this](auto& done) { OnLoggedIn(done); });
+  OnLoggedIn({.state = Login::State::kAccepted});
+  Wake();
+}
+
+// A call that cannot be allowed is refused before its request is read.
+void Rpc::OnLoggedIn(const Login& login) {
+  if (login.user != nullptr) user_ = node().users->Again(*login.user);
+  peer_.has_logged_in |= user_ != nullptr;
+  const bool has_failed = login.state != Login::State::kAccepted || (login.user && !user_);
+  if (has_failed && method_->access != Access::kStranger) {
+    if (login.state == Login::State::kThrottled) return Fail(kLoginThrottledText);
+    return Finish(method_->is_etcd ? etcd::InvalidToken()
+                                   : StatusOfError("NOAUTH invalid user name, password or token"));
+  }
+  may_receive_ = Require(method_->namespace_field != nullptr ? Access::kOpen : method_->access);
+}
+
+bool Rpc::Has(Access access) const {
+  return WhyForbidden(node(), user_.get(), access, name_space_) == nullptr;
+}
+
+bool Rpc::Require(Access access) {
+  access_ = std::max(access_, access);
+  const char* const why = WhyForbidden(node(), user_.get(), access, name_space_);
+  if (why == nullptr) return true;
+  if (!method_->is_etcd) {
+    Fail(why);
+  } else {
+    Finish(user_ == nullptr ? etcd::NoUser() : etcd::PermissionDenied());
+  }
+  return false;
+}
+
+// A single response is sent whatever happens to its user: the write may have been applied.
+void Rpc::CheckUserAgain() {
+  if (std::exchange(users_edition_, scheduler_.users_edition()) == users_edition_ || !user_) return;
+  if (has_request_ && !method_->streams_responses) return;
+  user_ = node().users->Again(*user_);
+  if (user_ == nullptr && method_->is_etcd && access_ != Access::kStranger)
+    return Finish(etcd::InvalidToken());
+  Require(access_);
+}
+
+bool Rpc::Admit(const Message& request) {
+  if (method_->namespace_field == nullptr) return true;
+  name_space_ = request.GetReflection()->GetString(request, method_->namespace_field);
+  if (name_space_.empty() && method_->name.starts_with("quorate.v1.KV.")) name_space_ = "default";
+  return Require(method_->access);
+}
+
+std::size_t Rpc::max_message_bytes() const {
+  const KvLimits& limits = node().settings.engine.kv;
+  if (method_->access <= Access::kOpen) return kMaxAnonymousBytes;
+  const std::size_t of_one_value = limits.max_value_bytes + kMessageOverheadBytes;
+  return method_->name == "quorate.v1.KV.Txn" ? limits.max_txn_bytes + of_one_value : of_one_value;
+}
+
+std::size_t Rpc::held_bytes() const {
+  const service::Service& service = node().service;
+  return sizeof(Rpc) + metadata_.path.size() + metadata_.authority.size() +
+         metadata_.credentials.size() + asked_bytes_ +
+         (watch_ ? service.watches().HeldBytes(*watch_) : 0);
+}
+
+// ---- running -------------------------------------------------------------------------------------------
+
+void Rpc::Wake() {
+  if (!woken_at_) woken_at_ = scheduler_.Wake(*this);
+}
+
+void Rpc::Run() {
+  woken_at_.reset();
+  if (!is_finished_ && method_ != nullptr) CheckUserAgain();
+  if (login_ != nullptr && !is_login_pending()) {
+    scheduler_.awaiting_login().erase(this);
+    const std::shared_ptr<Login> login = std::exchange(login_, nullptr);
+    std::exchange(on_login_, nullptr)(*login);
+  }
+  TakeResults();
+  FireTimers();
+  TakeRequests();
+  TakeWatchMessages();
+  if (has_input_ended_ && asked_.empty() && !watch_ && !on_alarm_ && !login_) Finish({});
+  OnRun();
+}
+
+void Rpc::FireTimers() {
+  const MonoTime now = node().now.mono;
+  if (is_finished_ || std::min(deadline_, alarm_at_) > now) return;
+  if (deadline_ <= now) return Finish({Code::kDeadlineExceeded, "TIMEOUT the deadline has passed"});
+  // A client that does not read gets nothing new.
+  alarm_at_ = has_space() ? kNever : now + Seconds(1);
+  SetTimer();
+  if (has_space()) std::exchange(on_alarm_, nullptr)();
+}
+
+void Rpc::TakeRequests() {
+  while (may_receive_ && !is_finished_ && !has_input_ended_ && has_space() &&
+         asked_.size() < kMaxAskedAtOnce && !(watch_ && node().service.watches().IsFull(*watch_))) {
+    const std::unique_ptr<Message> request(method_->request->New());
+    const Input input = Receive(*request, request_bytes_);
+    if (input == Input::kIncomplete || is_finished_) return;
+    has_input_ended_ = input == Input::kEnd || !method_->streams_requests;
+    if (input == Input::kEnd && !method_->streams_requests)
+      return Finish({Code::kInternal, "ERR the call has ended without a request message"});
+    if (input == Input::kEnd) return;
+    has_request_ = true;
+    if (Admit(*request)) method_->handle(*this, *request);
+  }
+}
+
+// A result is small unless it is the call's only one, so it is taken whether or not there is space.
+void Rpc::TakeResults() {
+  while (connection_ && !asked_.empty()) {
+    std::optional<service::Result> result = node().service.TakeResult(*connection_);
+    if (!result) return;
+    const Asked asked = std::move(asked_.front());
+    asked_.pop_front();
+    asked_bytes_ -= asked.bytes;
+    const bool is_done = result->is_done();
+    asked.then(*result);
+    has_written_ |= is_done && std::holds_alternative<CatalogueReply>(result->body);
+  }
+}
+
+void Rpc::TakeWatchMessages() {
+  while (watch_ && has_space()) {
+    std::optional<service::WatchMessage> message = node().service.watches().Take(*watch_);
+    if (!message) return;
+    on_watch_(*message);
+  }
+}
+
+void Rpc::SetTimer() {
+  Scheduler::Timers& timers = scheduler_.timers();
+  if (timer_) timers.erase(*timer_);
+  timer_.reset();
+  if (const MonoTime at = std::min(deadline_, alarm_at_); at != kNever)
+    timer_ = timers.emplace(at, this);
+}
+
+void Rpc::Shut() {
+  if (method_ != nullptr && method_->streams_responses)
+    Fail("STOPPED this node is shutting down; try another node");
+}
+
+// ---- for handlers --------------------------------------------------------------------------------------
+
+void Rpc::Reply(const Message& response) {
+  if (is_finished_) return;
+  Send(response);
+  if (!method_->streams_responses) Finish({});
+}
+
+void Rpc::Finish(Status status) {
+  if (std::exchange(is_finished_, true)) return;
+  status.may_be_applied |= has_written_ || (!asked_.empty() && access_ >= Access::kWrite);
+  Release();
+  scheduler_.Count(status.code);
+  SendStatus(status);
+}
+
+void Rpc::Ask(const service::Scope& scope, service::Request request,
+              std::function<void(service::Result&)> then) {
+  if (is_finished_) return;
+  if (!connection_) connection_ = scheduler_.Borrow(*this);
+  if (const std::optional<Standing> standing = node().service.Select(*connection_, scope)) {
+    service::Result refused = service::NotApplied(Refusal::kWrongMode);
+    refused.outcome.standing = standing;
+    refused.group = scope.group;
+    return then(refused);
+  }
+  node().service.Submit(*connection_, std::move(request));
+  asked_.push_back({std::move(then), request_bytes_});
+  asked_bytes_ += request_bytes_;
+}
+
+void Rpc::After(Duration delay, std::function<void()> then) {
+  if (is_finished_) return;
+  alarm_at_ = node().now.mono + delay;
+  on_alarm_ = std::move(then);
+  SetTimer();
+}
+
+void Rpc::Await(std::shared_ptr<Login> login, std::function<void(const Login&)> then) {
+  login_ = std::move(login);
+  on_login_ = std::move(then);
+  if (!is_login_pending()) return Wake();
+  scheduler_.awaiting_login().insert(this);
+}
+
+void Rpc::OpenWatch(GroupId group, bool needs_leader,
+                    std::function<void(service::WatchMessage&)> then) {
+  watch_ = scheduler_.OpenWatch(*this, group, needs_leader);
+  on_watch_ = std::move(then);
+}
+
+void Rpc::SubmitWatch(service::WatchCommand command) {
+  if (watch_) node().service.watches().Submit(*watch_, std::move(command));
+}
+
+}  // namespace quorate::rpc

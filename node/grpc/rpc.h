@@ -1,0 +1,146 @@
+// node/grpc/rpc.h — one call, whichever transport carries it.
+//
+// Model: a transport starts the call, and wakes it when a request message or buffer space arrives. The call logs in, then
+//   hands each message to its method's handler. A handler replies, fails, or asks for something and continues in a
+//   callback. Callbacks are dropped when the call finishes or is cancelled. A call with a stream of responses finishes
+//   when the client has sent everything and no callback is left.
+// Limits: it takes no request message, result or watch message while the transport has no space for responses.
+// Threads: one.
+#pragma once
+#include <any>
+#include <cstddef>
+#include <functional>
+#include <list>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "node/grpc/methods.h"
+#include "node/grpc/scheduler.h"
+
+namespace quorate::rpc {
+
+struct Metadata {
+  std::string path = {};
+  std::string authority = {};
+  std::string credentials = {};
+  bool requires_leader = false;
+  std::optional<Duration> timeout = {};
+};
+
+class Rpc {
+ public:
+  Rpc(Scheduler& scheduler, Peer& peer) : scheduler_(scheduler), peer_(peer) {}
+  virtual ~Rpc();
+  Rpc(const Rpc&) = delete;
+  Rpc& operator=(const Rpc&) = delete;
+
+  // ---- for handlers
+  NodeContext& node() const { return scheduler_.node(); }
+  const Credentials& credentials() const { return scheduler_.credentials(); }
+  const Peer& peer() const { return peer_; }
+  const Metadata& metadata() const { return metadata_; }
+  // The namespace whose access was checked.
+  const std::string& name_space() const { return name_space_; }
+  bool Has(Access access) const;
+  // Fails the call unless it has this access too.
+  bool Require(Access access);
+  // Whether its client cannot send further messages after it has seen a response.
+  virtual bool is_half_duplex() const { return false; }
+
+  // Finishes a call that has a single response.
+  void Reply(const Message& response);
+  void Finish(Status status);
+  void Fail(std::string error_text) { Finish(StatusOfError(std::move(error_text))); }
+  bool is_finished() const { return is_finished_; }
+
+  // Results arrive in the order of the requests.
+  void Ask(const service::Scope& scope, service::Request request,
+           std::function<void(service::Result&)> then);
+  // These replace an earlier callback of their kind.
+  void After(Duration delay, std::function<void()> then);
+  void Await(std::shared_ptr<Login> login, std::function<void(const Login&)> then);
+  // At most once.
+  void OpenWatch(GroupId group, bool needs_leader,
+                 std::function<void(service::WatchMessage&)> then);
+  bool has_watch() const { return watch_.has_value(); }
+  void SubmitWatch(service::WatchCommand command);
+  // What a handler keeps between the messages of a call.
+  template <class State>
+  State& state() {
+    if (!state_.has_value()) state_.emplace<State>();
+    return std::any_cast<State&>(state_);
+  }
+
+  // ---- for the transport and the scheduler
+  Metadata& mutable_metadata() { return metadata_; }
+  void Start();
+  void Wake();
+  void Run();
+  // The node is stopping: a call that could run for ever ends now.
+  void Shut();
+  bool is_login_pending() const { return login_ && login_->state == Login::State::kPending; }
+
+ protected:
+  const Method* method() const { return method_; }
+  std::size_t max_message_bytes() const;
+  // Outside the transport's buffers.
+  std::size_t held_bytes() const;
+
+  enum class Input : std::uint8_t { kMessage, kIncomplete, kEnd };
+  // Parses the next request message. For a bad one it finishes the call. `bytes`: its size.
+  virtual Input Receive(Message& request, std::size_t& bytes) = 0;
+  virtual void Send(const Message& response) = 0;
+  virtual void SendStatus(const Status& status) = 0;
+  virtual bool has_space() const = 0;
+  // After each `Run`.
+  virtual void OnRun() = 0;
+
+ private:
+  struct Asked {
+    std::function<void(service::Result&)> then;
+    std::size_t bytes = 0;
+  };
+
+  void OnLoggedIn(const Login& login);
+  void CheckUserAgain();
+  void FireTimers();
+  void TakeRequests();
+  bool Admit(const Message& request);
+  void TakeResults();
+  void TakeWatchMessages();
+  void SetTimer();
+  void Release();
+
+  Scheduler& scheduler_;
+  Peer& peer_;
+  Metadata metadata_;
+  const Method* method_ = nullptr;
+  std::shared_ptr<const User> user_;
+  std::uint64_t users_edition_ = 0;
+  std::string name_space_;
+  Access access_ = Access::kStranger;  // the highest that it has required
+  bool may_receive_ = false;
+  bool has_request_ = false;
+  bool has_input_ended_ = false;
+  bool has_written_ = false;
+  bool is_finished_ = false;
+  std::optional<std::size_t> woken_at_;
+
+  std::optional<service::ConnectionId> connection_;
+  std::list<Asked> asked_;
+  std::size_t request_bytes_ = 0;  // of the message that is being handled
+  std::size_t asked_bytes_ = 0;
+  std::optional<service::StreamId> watch_;
+  std::function<void(service::WatchMessage&)> on_watch_;
+  std::shared_ptr<Login> login_;
+  std::function<void(const Login&)> on_login_;
+  MonoTime deadline_ = kNever;
+  MonoTime alarm_at_ = kNever;
+  std::function<void()> on_alarm_;
+  std::optional<Scheduler::Timers::iterator> timer_;
+  std::any state_;
+};
+
+}  // namespace quorate::rpc

@@ -1,0 +1,286 @@
+#include "node/grpc/server.h"
+
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "node/grpc/gateway.h"
+#include "node/grpc/http2.h"
+#include "node/metrics_page.h"
+
+namespace quorate::rpc {
+namespace {
+
+// Of one connection in one event-loop iteration:
+constexpr std::size_t kBytesPerRead = std::size_t{128} << 10;
+constexpr std::size_t kBytesPerWrite = std::size_t{256} << 10;
+constexpr int kWritesAtOnce = 16;
+
+constexpr int kDeadPeerSeconds = 300;
+constexpr Duration kTimeToLogIn = Seconds(10);
+constexpr Duration kTimeToClose = Seconds(2);
+
+}  // namespace
+
+class Server::Connection final : public Waiter, private Protocol::Owner {
+ public:
+  Connection(Server& server, std::uint64_t id, Fd fd)
+      : server_(server),
+        id_(id),
+        stream_(std::move(fd), TlsOf(server)),
+        peer_{PeerOf(stream_.fd())} {
+    peer_.is_tls = server.tls_ != nullptr;
+    server_.poller_.Add(stream_.fd().get(), *this, wants_);
+    SetDeadline(kTimeToLogIn);
+  }
+  ~Connection() override { CloseSocket(); }
+
+  void CloseSocket() {
+    if (is_closed()) return;
+    server_.poller_.Remove(stream_.fd().get(), *this);
+    stream_.Close();
+    protocol_.reset();
+    ClearDeadline();
+  }
+
+  void OnReady(Readiness ready) override {
+    // Without input there is nothing to tell a broken connection by, and it would be reported again and again.
+    if (ready.to_end && !wants_.to_read) return server_.Close(*this);
+    if (ready.to_read) {
+      const std::optional<std::string_view> got = stream_.Read(server_.buffer_);
+      if (!got || stream_.has_ended() || !Receive(*got)) return server_.Close(*this);
+      server_.scheduler_->RunWoken();
+    }
+    Touch();
+    server_.Weigh(*this);
+  }
+
+  void Touch() override {
+    if (!std::exchange(is_touched, true)) server_.touched_.push_back(this);
+  }
+
+  // false: the connection is over.
+  bool Flush() {
+    bool has_more = protocol_ != nullptr;
+    if (stream_.queued() > 0 && !stream_.Flush()) return false;
+    for (int i = 0; has_more && i < kWritesAtOnce && !stream_.is_blocked(); ++i) {
+      has_more = protocol_->Produce(stream_.out(), kBytesPerWrite);
+      if (!stream_.Flush()) return false;
+    }
+    if (protocol_ != nullptr && protocol_->is_over()) {
+      protocol_.reset();
+      is_ending_ = true;
+      SetDeadline(kTimeToClose);
+    }
+    // Closing while the client is sending would reset the connection, and discard the last responses.
+    if (is_ending_ && stream_.queued() == 0 && !std::exchange(has_sent_all_, true)) {
+      stream_.SendCloseNotify();
+      shutdown(stream_.fd().get(), SHUT_WR);
+    }
+    const Readiness wants{.to_read = protocol_ == nullptr || protocol_->wants_input(),
+                          .to_write = stream_.is_blocked() || (has_more && !is_ending_),
+                          .to_end = true};
+    if (std::exchange(wants_, wants) != wants)
+      server_.poller_.Change(stream_.fd().get(), *this, wants_);
+    return true;
+  }
+
+  void Shut() {
+    if (protocol_ != nullptr) protocol_->Shut();
+    is_ending_ |= protocol_ == nullptr;
+    Touch();
+  }
+
+  // Returns whether it may stay.
+  bool OnDeadline() {
+    ClearDeadline();
+    if (protocol_ == nullptr) return false;
+    if (server_.node_.users == nullptr || peer_.has_logged_in) return true;
+    SetDeadline(kTimeToLogIn);
+    return protocol_->has_calls();
+  }
+
+  std::uint64_t id() const { return id_; }
+  const std::string& address() const { return peer_.address; }
+  bool is_closed() const { return !stream_.fd().is_open(); }
+  std::size_t held_bytes() const {
+    return stream_.queued() + (protocol_ == nullptr ? 0 : protocol_->held_bytes());
+  }
+
+  std::size_t weight = 0;  // `held_bytes`, as the server has counted them
+  bool is_touched = false;
+
+ private:
+  static std::unique_ptr<Tls> TlsOf(const Server& server) {
+    if (server.tls_ == nullptr) return nullptr;
+    auto tls = std::make_unique<Tls>(server.tls_, TlsSide::kIsDialled);
+    tls->AcceptHttp();
+    return tls;
+  }
+
+  // false: the connection cannot be served.
+  bool Receive(std::string_view bytes) {
+    if (is_ending_ || bytes.empty()) return true;
+    if (protocol_ != nullptr) {
+      protocol_->Receive(bytes);
+      return true;
+    }
+    first_bytes_.append(bytes);
+    if (first_bytes_.size() < kHttp2Prefix.size()) return true;
+    peer_.certificate_name = stream_.PeerCommonName();
+    if (first_bytes_.starts_with(kHttp2Prefix)) {
+      protocol_ = MakeHttp2(*server_.scheduler_, peer_, *this);
+    } else if (first_bytes_[0] >= 'A' && first_bytes_[0] <= 'Z' &&
+               server_.HasDescriptors(Gateway::kDescriptorsPerConnection)) {
+      protocol_ = server_.gateway_->Connect(peer_, *this);
+    }
+    if (protocol_ != nullptr) protocol_->Receive(std::exchange(first_bytes_, {}));
+    return protocol_ != nullptr;
+  }
+
+  void SetDeadline(Duration delay) {
+    ClearDeadline();
+    deadline_ = server_.deadlines_.emplace(server_.node_.now.mono + delay, id_);
+  }
+  void ClearDeadline() {
+    if (deadline_) server_.deadlines_.erase(*deadline_);
+    deadline_.reset();
+  }
+
+  Server& server_;
+  const std::uint64_t id_;
+  Stream stream_;
+  Peer peer_;
+  std::string first_bytes_;
+  std::unique_ptr<Protocol> protocol_;
+  Readiness wants_{.to_read = true, .to_end = true};
+  std::optional<std::multimap<MonoTime, std::uint64_t>::iterator> deadline_;
+  bool is_ending_ = false;
+  bool has_sent_all_ = false;
+};
+
+Server::Server(Poller& poller, Journal& journal, NodeContext& node, Fd listener,
+               std::string token_secret)
+    : poller_(poller),
+      journal_(journal),
+      node_(node),
+      listener_(std::move(listener)),
+      scheduler_(std::make_unique<Scheduler>(node, std::move(token_secret))),
+      gateway_(std::make_unique<Gateway>(*scheduler_)),
+      buffer_(kBytesPerRead) {}
+
+Server::~Server() {
+  if (is_open_) poller_.Remove(listener_.get(), *this);
+  while (!connections_.empty()) Close(*connections_.begin()->second);
+}
+
+void Server::Open() {
+  is_open_ = listener_.is_open();
+  if (is_open_) poller_.Add(listener_.get(), *this, {.to_read = true});
+}
+
+void Server::OnUsersChanged() { scheduler_->OnUsersChanged(); }
+
+void Server::Shut() {
+  if (!std::exchange(is_open_, false)) return;
+  poller_.Remove(listener_.get(), *this);
+  listener_ = Fd();
+  for (const auto& one : connections_) one.second->Shut();
+}
+
+bool Server::HasDescriptors(std::size_t count) {
+  node_.grpc_descriptors = connections_.size() + gateway_->descriptors();
+  const bool has_them =
+      node_.resp_descriptors + node_.grpc_descriptors + count <= node_.settings.max_clients;
+  refused_ += has_them ? 0 : 1;
+  return has_them;
+}
+
+void Server::OnReady(Readiness /*ready*/) {
+  while (std::optional<Fd> fd = Accept(listener_)) {
+    if (!HasDescriptors(1)) continue;
+    EndWhenSilent(*fd, kDeadPeerSeconds);
+    ++last_id_;
+    connections_[last_id_] = std::make_unique<Connection>(*this, last_id_, *std::move(fd));
+  }
+}
+
+void Server::Close(Connection& connection) {
+  if (connection.is_closed()) return;
+  held_bytes_ -= std::exchange(connection.weight, 0);
+  connection.CloseSocket();
+  closed_.push_back(std::move(connections_.extract(connection.id()).mapped()));
+}
+
+void Server::Weigh(Connection& connection) {
+  if (connection.is_closed()) return;
+  held_bytes_ -= connection.weight;
+  connection.weight = connection.held_bytes();
+  held_bytes_ += connection.weight;
+  while (held_bytes_ > node_.settings.client_memory_mb << 20) EvictLargest();
+}
+
+void Server::EvictLargest() {
+  Connection& largest = *std::ranges::max_element(connections_, {}, [](const auto& one) {
+                           return one.second->weight;
+                         })->second;
+  ++evicted_;
+  journal_.Say(
+      "client.evicted",
+      {{"address", largest.address()},
+       {"held_bytes", largest.weight},
+       {"client_memory_mb", node_.settings.client_memory_mb},
+       {"why",
+        "the buffers of gRPC clients exceed client_memory_mb and this client holds the "
+        "most; read responses sooner, make fewer calls at once, or raise client_memory_mb"}});
+  Close(largest);
+}
+
+void Server::CloseOverdue() {
+  while (!deadlines_.empty() && deadlines_.begin()->first <= node_.now.mono) {
+    Connection& connection = *connections_.at(deadlines_.begin()->second);
+    if (!connection.OnDeadline()) Close(connection);
+  }
+}
+
+void Server::Flush(std::span<const service::ConnectionId> results,
+                   std::span<const service::StreamId> watches) {
+  scheduler_->OnResults(results);
+  scheduler_->OnWatches(watches);
+  scheduler_->Poll();
+  scheduler_->RunWoken();
+  CloseOverdue();
+  for (Connection* const connection : std::exchange(touched_, {})) {
+    if (!connection->is_closed() && !connection->Flush()) Close(*connection);
+    connection->is_touched = false;
+    Weigh(*connection);
+  }
+  std::erase_if(touched_, [](const Connection* connection) { return connection->is_closed(); });
+  closed_.clear();
+  node_.grpc_descriptors = connections_.size() + gateway_->descriptors();
+}
+
+MonoTime Server::NextTimer() const {
+  if (!touched_.empty()) return {};
+  return std::min(scheduler_->NextTimer(), deadlines_.empty() ? kNever : deadlines_.begin()->first);
+}
+
+std::string Server::Metrics() const {
+  Page page;
+  page.Begin("grpc_connections", "gauge", "Open connections to the gRPC port.");
+  page.Add("", connections_.size());
+  page.Begin("watches", "gauge", "Open watches, on the gRPC port and the client port.");
+  page.Add("", node_.service.watches().watch_count());
+  page.Begin("grpc_calls_total", "counter",
+             "Finished gRPC and JSON gateway calls, by status code.");
+  for (const auto& [code, count] : scheduler_->finished())
+    page.Add(Label("code", std::to_string(static_cast<int>(code))), count);
+  page.Begin("grpc_dropped_connections_total", "counter",
+             "Connections to the gRPC port that were closed for max_clients or client_memory_mb.");
+  page.Add(Label("limit", "max_clients"), refused_);
+  page.Add(Label("limit", "client_memory_mb"), evicted_);
+  return page.Take();
+}
+
+}  // namespace quorate::rpc

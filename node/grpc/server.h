@@ -1,0 +1,79 @@
+// node/grpc/server.h — the gRPC port: sockets around HTTP/2 and the JSON gateway, and the memory that they share.
+//
+// Model: a connection's first bytes choose its protocol. Responses leave at the end of each event-loop iteration.
+// Limits: `max_clients`, together with the client port. `client_memory_mb`, for this port by itself: above it, the
+//   connections that hold the most are closed. A connection that has not logged in and has no call is closed after a while.
+// Threads: one.
+#pragma once
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "engine/service/service.h"
+#include "node/api/call.h"
+#include "node/journal.h"
+#include "node/poller.h"
+
+namespace quorate::rpc {
+
+class Gateway;
+class Scheduler;
+
+class Server final : private Waiter {
+ public:
+  // The references must outlive it. `listener` is not open on a node without this port. `token_secret`: see credentials.h.
+  Server(Poller& poller, Journal& journal, NodeContext& node, Fd listener,
+         std::string token_secret);
+  ~Server() override;
+
+  // Starts accepting connections.
+  void Open();
+  // For connections from now on; nullptr: not encrypted.
+  void SetTls(std::shared_ptr<const TlsContext> tls) { tls_ = std::move(tls); }
+  void OnUsersChanged();
+  // Sends GOAWAY, and ends streams. Other calls finish first.
+  void Shut();
+  // Continues the calls that have new results or watch messages or whose time has come, and sends their responses.
+  void Flush(std::span<const service::ConnectionId> results,
+             std::span<const service::StreamId> watches);
+  MonoTime NextTimer() const;
+
+  std::size_t client_count() const { return connections_.size(); }
+  // In Prometheus' text format.
+  std::string Metrics() const;
+
+ private:
+  class Connection;
+
+  void OnReady(Readiness ready) override;  // a client connects
+  // Whether max_clients allows so many more.
+  bool HasDescriptors(std::size_t count);
+  void Close(Connection& connection);
+  void Weigh(Connection& connection);
+  void EvictLargest();
+  void CloseOverdue();
+
+  Poller& poller_;
+  Journal& journal_;
+  NodeContext& node_;
+  Fd listener_;
+  std::shared_ptr<const TlsContext> tls_;
+  std::unique_ptr<Scheduler> scheduler_;
+  std::unique_ptr<Gateway> gateway_;
+  std::uint64_t last_id_ = 0;
+  std::map<std::uint64_t, std::unique_ptr<Connection>> connections_;
+  std::vector<std::unique_ptr<Connection>> closed_;  // destroyed at the end of the iteration
+  std::vector<Connection*> touched_;
+  std::multimap<MonoTime, std::uint64_t> deadlines_;
+  std::size_t held_bytes_ = 0;
+  std::uint64_t evicted_ = 0;
+  std::uint64_t refused_ = 0;
+  std::vector<char> buffer_;
+  bool is_open_ = false;
+};
+
+}  // namespace quorate::rpc

@@ -1,0 +1,32 @@
+# The contract of the gRPC port, and its generated code. Meson writes outputs to the directory of the meson.build that
+# names them, and generated files include each other by import path, so each directory has its own.
+protoc = [find_program('protoc'), '-I', meson.current_source_dir()]
+proto_outputs = ['@BASENAME@.pb.cc', '@BASENAME@.pb.h']
+# Messages that are rarely sent are parsed by reflection, which compiles in a fraction of the time.
+for_speed = '--cpp_out=' + meson.current_build_dir()
+for_size = '--cpp_out=code_size:' + meson.current_build_dir()
+proto_dir = get_option('datadir') / 'quorate/proto'
+proto_targets = []
+subdir('etcd')
+subdir('grpc')
+subdir('quorate/v1')
+
+proto_headers = []
+foreach generated : proto_targets
+  proto_headers += generated[1]
+endforeach
+alias_target('protos', proto_targets)
+proto_inc = include_directories('.', is_system: true)
+proto_dep = declare_dependency(
+  link_with: static_library(
+    'quorate_proto',
+    proto_targets,
+    cpp_args: '-w',
+    include_directories: proto_inc,
+    dependencies: protobuf_dep,
+    override_options: ['unity=off'],
+  ),
+  sources: proto_headers,
+  include_directories: proto_inc,
+  dependencies: protobuf_dep,
+)

@@ -1,0 +1,4 @@
+foreach name, output : {'kv.proto': for_speed, 'admin.proto': for_size}
+  proto_targets += custom_target(input: name, output: proto_outputs, command: [protoc, output, meson.current_source_dir() / name])
+  install_data(name, install_dir: proto_dir / 'quorate/v1')
+endforeach
