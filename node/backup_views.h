@@ -1,7 +1,7 @@
 // node/backup_views.h — the point-in-time views of namespaces that backups are reading from this node.
 //
 // Model: a connection has at most one view, and reads it page by page. Later writes, a mode switch or a drop of the
-//   namespace do not change it. The last page is returned only if the rows match the namespace's digest.
+//   namespace do not change it. The last page is returned only if the rows match the namespace's digest. Leases come first.
 // Limits: a view keeps the write buffer of its moment in memory and deleted rows on disk, so there are few of them, and
 //   one that is not read expires.
 // Errors: the message is the reply to the client. Threads: one.
@@ -38,8 +38,11 @@ class BackupViews {
     std::uint64_t unread_digest = 0;  // the sum over the rows from `next` on
     MonoTime last_use;
     std::optional<std::string> next = std::string();  // nullopt: all rows are read
+    std::optional<history::State> history = {};       // `leases` counts those that are unread
+    bool is_in_leases = false;                        // `next` is the key of a lease
   };
 
+  static absl::StatusOr<std::string> ReadLeases(View& view, std::string_view from);
   static absl::StatusOr<std::string> ReadPage(View& view, std::string_view from);
 
   const MapPort& map_;

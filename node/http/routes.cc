@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "node/api/history.h"
 #include "node/api/management.h"
 
 namespace quorate {
@@ -42,6 +43,15 @@ void RunSwitch(Call& call, const std::string& name, Parameters query, SwitchArgu
   SwitchSpace(call, name, arguments);
 }
 
+void RunHistory(Call& call, const std::string& name, Parameters query) {
+  const std::string revisions = query("revisions");
+  const std::string bytes = query("bytes");
+  HistoryArguments arguments;
+  if (!revisions.empty()) arguments.max_revisions = revisions;
+  if (!bytes.empty()) arguments.max_bytes = bytes;
+  ChangeHistory(call, name, arguments);
+}
+
 std::optional<Route> SpaceRoute(std::string_view method, const std::string& name,
                                 std::string_view rest) {
   const auto is = [&](std::string_view wanted, std::string_view part) {
@@ -64,6 +74,10 @@ std::optional<Route> SpaceRoute(std::string_view method, const std::string& name
     route.run = [name](Call& call, Parameters query) {
       ChangeQuota(call, name, query("rows"), query("bytes"));
     };
+  } else if (is("GET", "history")) {
+    route.run = [name](Call& call, Parameters) { DescribeHistory(call, name); };
+  } else if (is("POST", "history")) {
+    route.run = [name](Call& call, Parameters query) { RunHistory(call, name, query); };
   } else if (is("GET", "mode") || is("POST", "mode")) {
     route.run = [name, only_check = method == "GET"](Call& call, Parameters query) {
       RunSwitch(call, name, query, {.mode = {}, .only_check = only_check});

@@ -1,9 +1,14 @@
 // BACKUP.*: what `quorate backup` and `quorate restore` send. Each applies to the connection's namespace.
 #include <string>
 #include <utility>
+#include <vector>
 
+#include "absl/strings/str_cat.h"
+#include "engine/history/request.h"
+#include "engine/kv/txn_evaluator.h"
 #include "net/backup_rows.h"
 #include "node/api/errors.h"
+#include "node/api/history.h"
 #include "node/backup_views.h"
 #include "node/resp/own_commands.h"
 
@@ -11,6 +16,8 @@ namespace quorate {
 namespace {
 
 constexpr const char* kNoBackups = "ERR this node does not support backups";
+constexpr const char* kMalformedPage = "ERR malformed page: expected a reply of BACKUP.READ";
+constexpr std::int64_t kMaxRestoredRevision = std::int64_t{1} << 61;
 
 // A snapshot may have replaced the state since the read. In an eventual era it then lacks some writes for a moment.
 bool HoldsWhatWasRead(const StateMachine& machine, const service::Result& read) {
@@ -31,12 +38,17 @@ void OpenBackupView(Session& call, const service::Result& read, ValueWriter& out
                        node.replica().catalogue().calendar().offset_ms};
   const absl::Status opened = node.backups->Open(call.id(), *machine, clock, node.now.mono);
   if (!opened.ok()) return out.Error(std::string(opened.message()));
+  const std::optional<history::State>& history = machine->stored().meta.history;
   const std::pair<const char*, std::uint64_t> numbers[] = {
       {"id", read.group.value()},
       {"epoch", machine->mode().epoch},
       {"keys", machine->size().rows},
       {"quota_keys", machine->quota().quota.rows},
-      {"quota_bytes", machine->quota().quota.bytes}};
+      {"quota_bytes", machine->quota().quota.bytes},
+      {"history", history ? 1 : 0},
+      {"revision", machine->revision().value()},
+      {"max_revisions", history ? history->max_revisions : 0},
+      {"max_bytes", history ? history->max_bytes : 0}};
   out.Map(1 + std::size(numbers));
   out.Bulk("mode");
   out.Bulk(NameOf(machine->mode().mode));
@@ -65,14 +77,49 @@ void RunBackupRead(Session& call, Words /*words*/) {
   call.reply().Null();
 }
 
-OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft) {
-  const std::optional<std::vector<BackupRow>> rows = DecodeBackupRows(words[1]);
-  if (!rows) {
-    return [](OpResults, const service::Result&, ValueWriter& out) {
-      out.Error("ERR malformed page: expected a reply of BACKUP.READ");
-    };
+// The cluster that was backed up may have given out later revisions, which must not be used again.
+void RunBackupHistory(Session& call, Words words) {
+  const std::int64_t revision = ParseInteger(words[1]).value_or(-1);
+  const std::int64_t max_revisions = ParseInteger(words[2]).value_or(-1);
+  const std::int64_t max_bytes = ParseInteger(words[3]).value_or(-1);
+  if (revision < 0 || revision > kMaxRestoredRevision || max_revisions < 0 || max_bytes < 0)
+    return call.Error("ERR syntax error: BACKUP.HISTORY revision revisions bytes");
+  const std::string txn = history::EncodeAsTxn(
+      history::Configure{max_revisions, max_bytes, revision + history::kRecoveryJump});
+  WriteToHistory(call, call.connection().scope().group, {&txn, 1});
+}
+
+void RunBackupImport(Session& call, Words words) {
+  const std::optional<BackupPage> page = DecodeBackupPage(BackupLayout::kHistory, words[1]);
+  if (!page) return call.Error(kMalformedPage);
+  const GroupId group = call.connection().scope().group;
+  const StateMachine* const machine = call.node().host.machine(group);
+  if (machine == nullptr) return call.Error(RefusalText(call.node(), group, Refusal::kNoReplica));
+  std::vector<std::string> txns;
+  txns.reserve(page->leases.size() + 1);
+  for (const BackupLease& lease : page->leases)
+    txns.push_back(history::EncodeAsTxn(history::Grant{lease.id, lease.ttl_ms}));
+  std::vector<history::Step> steps = {history::If{.then_steps = page->rows.size()}};
+  for (const BackupRow& row : page->rows) {
+    const RowRevisions& own = row.revisions;
+    if (own.modified > history::Signed(machine->revision())) {
+      return call.Error(absl::StrCat("TRYAGAIN BEHIND ns=", NameOfSpace(call.node(), group),
+                                     ": not applied: this node has not reached revision ",
+                                     own.modified, "; send BACKUP.HISTORY first"));
+    }
+    steps.emplace_back(history::Import{row.key, row.value, static_cast<std::int64_t>(row.expiry_ms),
+                                       own.created, own.modified, own.writes, own.lease});
   }
-  for (const BackupRow& row : *rows) {
+  if (!page->rows.empty()) txns.push_back(history::EncodeAsTxn(steps));
+  if (txns.empty()) return call.Ok();
+  WriteToHistory(call, group, txns);
+}
+
+OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft) {
+  const std::optional<BackupPage> page = DecodeBackupPage(BackupLayout::kPlain, words[1]);
+  if (!page)
+    return [](OpResults, const service::Result&, ValueWriter& out) { out.Error(kMalformedPage); };
+  for (const BackupRow& row : page->rows) {
     const Ttl ttl{row.expiry_ms == 0 ? Ttl::Kind::kNone : Ttl::Kind::kUnixTime,
                   static_cast<std::int64_t>(row.expiry_ms)};
     draft.Add(PutOp{row.key, row.value, ttl});

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "node/api/errors.h"
+#include "node/api/history.h"
 #include "node/api/management.h"
 #include "node/resp/own_commands.h"
 
@@ -51,6 +52,22 @@ void RunSpaceQuota(Session& call, Words words) {
   if (words.size() == 2) return DescribeQuota(call, words[1]);
   if (words.size() != 4) return call.Error(kQuotaSyntax);
   ChangeQuota(call, words[1], words[2], words[3]);
+}
+
+void RunSpaceHistory(Session& call, Words words) {
+  if (words.size() == 2) return DescribeHistory(call, words[1]);
+  if (!Is(words[2], "ON") || words.size() % 2 == 0) return call.Error(kHistorySyntax);
+  HistoryArguments arguments;
+  for (std::size_t i = 3; i < words.size(); i += 2) {
+    if (Is(words[i], "REVISIONS") && !arguments.max_revisions) {
+      arguments.max_revisions = words[i + 1];
+    } else if (Is(words[i], "BYTES") && !arguments.max_bytes) {
+      arguments.max_bytes = words[i + 1];
+    } else {
+      return call.Error(kHistorySyntax);
+    }
+  }
+  ChangeHistory(call, words[1], arguments);
 }
 
 void RunSpaceConflicts(Session& call, Words words) {

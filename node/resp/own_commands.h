@@ -49,16 +49,22 @@ void RunSpaceList(Session& call, Words words);
 void RunSpaceInfo(Session& call, Words words);
 void RunSpaceMode(Session& call, Words words);
 void RunSpaceQuota(Session& call, Words words);
+void RunSpaceHistory(Session& call, Words words);
 void RunSpaceConflicts(Session& call, Words words);
 
 // ---- backup_commands.cc
 void RunBackupOpen(Session& call, Words words);
 void RunBackupRead(Session& call, Words words);
+void RunBackupHistory(Session& call, Words words);
+void RunBackupImport(Session& call, Words words);
 OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft);
 
 // ---- kv_commands.cc
 void RunKvGet(Session& call, Words words);
 void RunKvPut(Session& call, Words words);
+
+// ---- watch_sender.cc
+void RunKvWatch(Session& call, Words words);
 
 // ---- range_commands.cc
 void RunDbsize(Session& call, Words words);

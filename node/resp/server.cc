@@ -184,6 +184,7 @@ void RespServer::OnUsersChanged() {
     state.user = node_.users == nullptr ? nullptr : node_.users->Again(*state.user);
     // The queued commands were permitted by the former file.
     state.multi.has_failed |= state.multi.is_open;
+    session->CheckWatchGrant();
   }
 }
 
@@ -203,7 +204,7 @@ RespServer::Connection* RespServer::Find(ClientId client) const {
 
 void RespServer::OnReady(Readiness /*ready*/) {
   while (std::optional<Fd> fd = Accept(listener_)) {
-    if (connections_.size() >= settings_.max_clients) {
+    if (connections_.size() + node_.grpc_descriptors >= settings_.max_clients) {
       ++counters_.refused_clients;
       Stream refused(*std::move(fd));
       refused.out() =
@@ -216,6 +217,7 @@ void RespServer::OnReady(Readiness /*ready*/) {
     const ClientId id = connection->session().id();
     if (node_.users != nullptr) strangers_.push_back({now_.mono + kStrangersTime, id});
     connections_.emplace(id, std::move(connection));
+    node_.resp_descriptors = connections_.size();
   }
 }
 
@@ -315,6 +317,13 @@ void RespServer::Close(Connection& connection) {
   closed_.push_back(std::move(connections_.extract(connection.session().id()).mapped()));
 }
 
+void RespServer::OnWatchesReady(std::span<const service::StreamId> ready) {
+  for (const service::StreamId stream : ready) {
+    const auto found = sessions_.watching.find(stream);
+    if (found != sessions_.watching.end()) sessions_.woken.push_back(found->second);
+  }
+}
+
 void RespServer::Flush(std::span<const service::ConnectionId> ready) {
   for (const ClientId client : ready) {
     if (Connection* const connection = Find(client)) Touch(*connection);
@@ -329,6 +338,7 @@ void RespServer::Flush(std::span<const service::ConnectionId> ready) {
   }
   touched_.clear();
   closed_.clear();
+  node_.resp_descriptors = connections_.size();
 }
 
 }  // namespace quorate

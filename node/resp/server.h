@@ -39,6 +39,8 @@ class RespServer final : private Waiter {
   MonoTime NextTimer() const;
   // Accepts no more connections or commands. Each connection ends with its last reply.
   void Shut();
+  // Before `Flush`. `ready`: the watch streams of all adapters that have new messages.
+  void OnWatchesReady(std::span<const service::StreamId> ready);
   // Sends replies, and resumes clients that had to wait. `ready`: the service's connections with new results.
   void Flush(std::span<const service::ConnectionId> ready);
 

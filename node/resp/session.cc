@@ -34,6 +34,7 @@ Session::Session(NodeContext& node, Sessions& sessions, std::string address, std
 
 Session::~Session() {
   sessions_.open.erase(id_);
+  if (watch_) DropWatch();
   node().service.Close(id_);
   if (node().backups != nullptr) node().backups->Close(id_);
 }
@@ -49,13 +50,14 @@ bool Session::is_full() const {
 
 // After the last command input is discarded: a client that is still sending must get to read its replies.
 bool Session::wants_bytes() const {
-  return is_ending_ || (!is_full() && !has_whole_request_ && backlog_.empty());
+  return is_ending_ || ((!is_full() || watch_) && !has_whole_request_ && backlog_.empty());
 }
 
 std::size_t Session::held_bytes() const {
   return rest_.capacity() + backlog_.size() + reader_.held_bytes() + early_bytes_ +
          (pending_.empty() ? 0 : pending_.back().after.size()) + state_.multi.bytes +
-         state_.multi.commands.size() * sizeof(Multi::Queued) + connection_.held_bytes();
+         state_.multi.commands.size() * sizeof(Multi::Queued) + connection_.held_bytes() +
+         (watch_ ? watch_->held_bytes() : 0);
 }
 
 void Session::NoteUnsent(std::size_t unsent, std::size_t limit) {
@@ -68,6 +70,9 @@ void Session::End() {
   is_ending_ = true;
   login_ = nullptr;
   node().service.LimitWaits(id_, Duration(), node().now.mono);
+  if (!watch_) return;
+  Error(RefusalText(node(), watch_->group(), Refusal::kStopped));
+  DropWatch();
 }
 
 const Login* Session::AwaitLogin(std::string_view name, std::string_view password) {
@@ -95,11 +100,18 @@ void Session::Receive(std::string_view bytes) {
   Resume();
 }
 
-// One chunk at a time, so that a long backlog does not hold up the event loop.
+// Input goes before a watch, whose messages could otherwise keep the output full forever.
 bool Session::Resume() {
   bool has_progressed = FormatResults();
-  if (is_ending_ || is_full()) return has_progressed;
-  if (has_whole_request_) has_progressed |= RunRest();
+  has_progressed |= RunWaiting();
+  if (watch_ && backlog_.empty()) has_progressed |= FormatWatchMessages();
+  return has_progressed;
+}
+
+// One chunk at a time, so that a long backlog does not hold up the event loop.
+bool Session::RunWaiting() {
+  if (is_ending_ || is_full()) return false;
+  const bool has_progressed = has_whole_request_ && RunRest();
   if (has_whole_request_ || backlog_.empty()) return has_progressed;
   rest_.append(backlog_.Pop());
   RunRest();
@@ -151,6 +163,10 @@ std::size_t Session::RunCommands(std::string_view bytes) {
 
 bool Session::Run(RespReader::Found found) {
   if (found == RespReader::Found::kNothing) return true;
+  if (watch_) {
+    WatchSender::WriteEnded(reply());
+    DropWatch();
+  }
   const CommandInfo* const info =
       found == RespReader::Found::kRequest ? FindCommand(words_[0]) : nullptr;
   if (info != nullptr && !pending_.empty() && WaitsForEarlier(*this, *info)) return false;
@@ -169,9 +185,44 @@ bool Session::Run(RespReader::Found found) {
 }
 
 void Session::CutShort(std::string_view why) {
+  if (watch_) DropWatch();
   Error(why);
   End();
   is_cut_short_ = true;
+}
+
+// ---- the watch -----------------------------------------------------------------------------------------
+
+void Session::BeginWatch(service::AddWatch watch) {
+  REQUIRE(pending_.empty());
+  watch_ = std::make_unique<WatchSender>(node(), connection_.scope().group, std::move(watch));
+  sessions_.watching.emplace(watch_->stream(), id_);
+}
+
+void Session::CheckWatchGrant() {
+  if (!watch_) return;
+  const char* const why =
+      WhyForbidden(node(), state_.user.get(), Access::kRead, NameOfSpace(node(), watch_->group()));
+  if (why == nullptr) return;
+  Error(why);
+  DropWatch();
+  sessions_.woken.push_back(id_);
+}
+
+bool Session::FormatWatchMessages() {
+  bool has_formatted = false;
+  while (watch_ && has_reply_space()) {
+    const WatchSender::Step step = watch_->WriteNext(reply());
+    if (step == WatchSender::Step::kIdle) break;
+    if (step == WatchSender::Step::kEnded) DropWatch();
+    has_formatted = true;
+  }
+  return has_formatted;
+}
+
+void Session::DropWatch() {
+  sessions_.watching.erase(watch_->stream());
+  watch_.reset();
 }
 
 // ---- output --------------------------------------------------------------------------------------------

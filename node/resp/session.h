@@ -2,7 +2,8 @@
 //
 // Model: commands are parsed and submitted in order. Results are taken from the service, and formatted, only while the
 //   output has space. A reply that needs no request waits behind those that do. While a password is being verified, no
-//   command runs: the one that sent it stays in the input, and runs again with the result.
+//   command runs: the one that sent it stays in the input, and runs again with the result. A watch streams its messages
+//   while there is space, until the next command.
 // Limits: unsent replies, and the service's pipeline. Beyond them no command is parsed; input that arrives meanwhile is
 //   queued, and the caller bounds it (server.h). An unauthenticated client has smaller limits.
 // Errors: an oversized request is skipped and gets an error. Bytes that are no request get an error, and end the session.
@@ -22,6 +23,7 @@
 #include "node/resp/byte_queue.h"
 #include "node/resp/data_commands.h"
 #include "node/resp/scan_cursors.h"
+#include "node/resp/watch_sender.h"
 
 namespace quorate {
 
@@ -32,7 +34,8 @@ struct Sessions {
   ScanCursors cursors;
   absl::btree_map<service::ConnectionId, Session*> open = {};
   std::vector<service::ConnectionId> killed = {};  // by CLIENT KILL; the server closes them
-  std::vector<service::ConnectionId> woken = {};  // their login is decided; the server resumes them
+  std::vector<service::ConnectionId> woken = {};   // by a login or a watch; the server resumes them
+  absl::btree_map<service::StreamId, service::ConnectionId> watching = {};
 };
 
 // The commands between MULTI and EXEC.
@@ -75,7 +78,11 @@ class Session final : public Call {
   void NoteUnsent(std::size_t unsent, std::size_t limit);
   bool has_reply_space() const { return out_.size() < reply_space_; }
   bool wants_bytes() const;
-  bool is_owed_a_reply() const { return !pending_.empty() || login_ != nullptr; }
+  bool is_owed_a_reply() const {
+    return !pending_.empty() || login_ != nullptr || (watch_ && !watch_->has_replied());
+  }
+  // Ends the watch if the user may no longer read its namespace.
+  void CheckWatchGrant();
   // The time to authenticate is over. true: a login is pending, and the session ends unless it succeeds.
   bool AllowLastLogin();
   // The connection is to be closed once `out` has been sent.
@@ -94,6 +101,8 @@ class Session final : public Call {
   void Execute(std::string txn, OpsFormatter format);
   // nullptr: the password is being verified. The command must then return without a reply or any other effect.
   const Login* AwaitLogin(std::string_view name, std::string_view password);
+  // In the selected namespace. Requires: no earlier command is pending.
+  void BeginWatch(service::AddWatch watch);
   // No further command runs.
   void End();
   void NoteCommand(const char* name) { last_command_ = name; }
@@ -123,6 +132,9 @@ class Session final : public Call {
   bool IsStranger() const { return node().users != nullptr && state_.user == nullptr; }
   RespLimits Limits() const;
   bool FormatResults();
+  bool FormatWatchMessages();
+  void DropWatch();
+  bool RunWaiting();
   bool RunRest();
   std::size_t RunCommands(std::string_view bytes);
   bool Run(RespReader::Found found);  // false: it has to wait
@@ -146,6 +158,8 @@ class Session final : public Call {
   std::size_t early_bytes_ = 0;  // of `after`, in all but the last of `pending_`
   std::size_t unsent_ = 0;
   std::size_t reply_space_;  // for `out_`
+
+  std::unique_ptr<WatchSender> watch_;
 
   std::shared_ptr<Login> login_;  // of the command at the start of the input
   bool is_last_login_ = false;

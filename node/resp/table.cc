@@ -27,12 +27,18 @@ constexpr CommandInfo kCommands[] = {
      "Authenticates the connection. A user name of the form user@namespace also selects that "
      "namespace.",
      RunAuth},
+    {"backup.history", 4, kAdmin, kNoKeys, "revision revisions bytes",
+     "Turns the history on with this retention, and restarts it far above `revision`. Used by "
+     "`quorate restore`.",
+     RunBackupHistory},
+    {"backup.import", 2, kAdmin, kNoKeys, "page",
+     "As BACKUP.LOAD for a namespace with a history; watches see no events.", RunBackupImport},
     {"backup.load", 2, kAdmin, kNoKeys, "page",
      "Writes the keys of a page from BACKUP.READ to the namespace. Used by `quorate restore`.",
      nullptr, TranslateBackupLoad},
     {"backup.open", 1, kAdmin, kNoKeys, "",
-     "Opens a point-in-time view of the namespace for BACKUP.READ, and returns its mode, size and "
-     "quota. Used by `quorate backup`.",
+     "Opens a point-in-time view of the namespace for BACKUP.READ, and returns its size and "
+     "settings. Used by `quorate backup`.",
      RunBackupOpen},
     {"backup.read", 1, kAdmin, kNoKeys, "",
      "Returns the next page of the connection's view, or null at its end.", RunBackupRead},
@@ -141,6 +147,11 @@ constexpr CommandInfo kCommands[] = {
      "Returns the keys and values with from <= key < to, or their count, and the key to continue "
      "from. An empty `to` means no upper bound.",
      RunKvRange},
+    {"kv.watch", -2, kRead, kNoKeys, "prefix [ROWS | RESUME token]",
+     "Streams the changes of keys with the prefix, until an error or the next command. A message's "
+     "`kind` is created, changes, progress, reset (forget all keys), rows, synced or ended. ROWS "
+     "starts with a reset; RESUME continues after the message with that token, or resets.",
+     RunKvWatch},
     {"mget", -2, kRead, kAllKeys, "key…",
      "Returns the values of several keys, read at one point in time.", nullptr, TranslateMget},
     {"mset", -3, kWrite, kEverySecond, "key value…", "Sets the values of several keys atomically.",
@@ -157,6 +168,10 @@ constexpr CommandInfo kCommands[] = {
     {"ns.create", 3, kAdmin, kNoKeys, "name strong|eventual",
      "Creates a namespace and returns its ID.", RunSpaceCreate},
     {"ns.drop", 2, kAdmin, kNoKeys, "name", "Deletes a namespace and all its keys.", RunSpaceDrop},
+    {"ns.history", -2, kAdmin, kNoKeys, "name [ON [REVISIONS n] [BYTES n]]",
+     "Returns the revision, size and retention of a namespace's history. ON turns it on for a "
+     "strong namespace, which cannot be undone, or changes its retention; 0 means unlimited.",
+     RunSpaceHistory},
     {"ns.info", 2, kRead, kNoKeys, "name",
      "Returns the status of a namespace: mode, leader, progress of a mode switch and replication "
      "lag.",

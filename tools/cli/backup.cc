@@ -33,8 +33,11 @@ bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupWrit
   });
   if (IsError(view, "NONAMESPACE")) return false;
   if (view.is_error()) throw Failure(kRefused, absl::StrCat("namespace ", name, ": ", view.text));
-  file.AddNamespace({name, NumberOf(view, "id"), FieldOf(view, "mode").text,
-                     NumberOf(view, "quota_keys"), NumberOf(view, "quota_bytes")});
+  BackupNamespace space{name, NumberOf(view, "id"), FieldOf(view, "mode").text,
+                        NumberOf(view, "quota_keys"), NumberOf(view, "quota_bytes")};
+  if (const RespReply* const history = view.Find("history"); history && history->integer != 0)
+    space.history = HistoryIn(view);
+  file.AddNamespace(space);
   BackupProgress progress("backing up");
   for (;;) {
     const RespReply page = client.AskOnce({"BACKUP.READ"});
@@ -77,6 +80,11 @@ void BackupProgress::Print(const BackupNamespace& space, std::uint64_t total_key
   std::fputs(line.c_str(), stderr);
 }
 
+BackupHistory HistoryIn(const RespReply& reply) {
+  return {NumberOf(reply, "revision"), NumberOf(reply, "max_revisions"),
+          NumberOf(reply, "max_bytes")};
+}
+
 std::vector<std::string> ListNamespaces(RetryingClient& client) {
   // NS.LIST is answered from the node's own catalogue. This command changes nothing, because `default` always exists, but
   // its reply waits until that catalogue is current. A cluster whose disks are full cannot log it, and is still backed up.
@@ -95,7 +103,7 @@ BackupSummary VerifyBackup(BackupReader& file) {
   BackupProgress progress("verifying");
   file.Rewind();
   while (file.NextNamespace()) {
-    while (file.NextRows()) progress.Update(file.summary().namespaces.back(), 0);
+    while (file.NextPage()) progress.Update(file.summary().namespaces.back(), 0);
   }
   return file.summary();
 }
@@ -112,6 +120,12 @@ void PrintBackup(const std::string& path, const BackupSummary& summary, const ch
                       {"bytes", space.bytes},
                       {"quota_keys", space.quota_keys},
                       {"quota_bytes", space.quota_bytes}});
+    if (space.history) {
+      spaces.back()["history"] = {{"revision", space.history->revision},
+                                  {"max_revisions", space.history->max_revisions},
+                                  {"max_bytes", space.history->max_bytes},
+                                  {"leases", space.leases}};
+    }
     rows.push_back({Printable(space.name), std::to_string(space.id), space.mode,
                     std::to_string(space.keys), std::to_string(space.bytes)});
   }

@@ -28,6 +28,8 @@ class BackupProgress {
   std::chrono::steady_clock::time_point printed_ = std::chrono::steady_clock::now();
 };
 
+// Of a reply to BACKUP.OPEN or NS.HISTORY.
+BackupHistory HistoryIn(const RespReply& reply);
 // The names, by ID. They include every namespace that was created before the call.
 std::vector<std::string> ListNamespaces(RetryingClient& client);
 // Reads the whole file.

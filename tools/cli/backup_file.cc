@@ -17,7 +17,7 @@ namespace {
 
 // Stored: do not renumber.
 constexpr std::string_view kBackupMagic = "QUORATEB";
-constexpr std::uint32_t kBackupFormat = 1;
+constexpr std::uint32_t kBackupFormat = 2;  // format 1 has no histories
 constexpr std::uint8_t kNamespaceRecord = 1;
 constexpr std::uint8_t kRowsRecord = 2;
 constexpr std::uint8_t kEndRecord = 3;
@@ -38,9 +38,10 @@ std::string EncodeTotals(const BackupSummary& summary) {
 
 }  // namespace
 
-void BackupNamespace::Count(const std::vector<BackupRow>& rows) {
-  keys += rows.size();
-  for (const BackupRow& row : rows) bytes += row.key.size() + row.value.size();
+void BackupNamespace::Count(const BackupPage& page) {
+  keys += page.rows.size();
+  leases += page.leases.size();
+  for (const BackupRow& row : page.rows) bytes += row.key.size() + row.value.size();
 }
 
 std::uint64_t BackupSummary::keys() const {
@@ -116,15 +117,21 @@ void BackupWriter::AddNamespace(const BackupNamespace& space) {
   out.Bytes(space.mode);
   out.U64(space.quota_keys);
   out.U64(space.quota_bytes);
+  if (space.history) {
+    out.U64(space.history->revision);
+    out.U64(space.history->max_revisions);
+    out.U64(space.history->max_bytes);
+  }
   WriteRecord(kNamespaceRecord, payload);
 }
 
 void BackupWriter::AddPage(std::string_view page) {
-  const std::optional<std::vector<BackupRow>> rows = DecodeBackupRows(page);
-  if (!rows || page.size() > kMaxRecordBytes)
+  BackupNamespace& space = summary_.namespaces.back();
+  const std::optional<BackupPage> decoded = DecodeBackupPage(space.layout(), page);
+  if (!decoded || page.size() > kMaxRecordBytes)
     throw Failure(kRefused, "the node has sent a malformed page");
-  summary_.namespaces.back().Count(*rows);
-  if (!rows->empty()) WriteRecord(kRowsRecord, page);
+  space.Count(*decoded);
+  if (!decoded->rows.empty() || !decoded->leases.empty()) WriteRecord(kRowsRecord, page);
 }
 
 void BackupWriter::Commit() {
@@ -179,9 +186,10 @@ void BackupReader::Rewind() {
   checksum_ = 0;
   type_ = 0;
   if (Read(kBackupMagic.size()) != kBackupMagic) Fail("not a file of `quorate backup`");
-  if (const std::uint32_t format = Decoder(Read(4)).U32(); format != kBackupFormat) {
-    Fail(absl::StrCat("backup format ", format, " is not supported; this release reads format ",
-                      kBackupFormat));
+  format_ = Decoder(Read(4)).U32();
+  if (format_ < 1 || format_ > kBackupFormat) {
+    Fail(absl::StrCat("backup format ", format_,
+                      " is not supported; this release reads formats 1 to ", kBackupFormat));
   }
   summary_ = {Decoder(Read(8)).U64(), {}};
   ReadChecksum();
@@ -199,18 +207,19 @@ void BackupReader::ReadRecord() {
   type_ = type;
 }
 
-std::optional<std::vector<BackupRow>> BackupReader::NextRows() {
+std::optional<BackupPage> BackupReader::NextPage() {
   if (type_ == 0) ReadRecord();
   if (type_ != kRowsRecord) return std::nullopt;
   type_ = 0;
-  std::optional<std::vector<BackupRow>> rows = DecodeBackupRows(payload_);
-  if (!rows) Fail(absl::StrCat("the backup is damaged: malformed rows before byte ", offset_));
-  summary_.namespaces.back().Count(*rows);
-  return rows;
+  BackupNamespace& space = summary_.namespaces.back();
+  std::optional<BackupPage> page = DecodeBackupPage(space.layout(), payload_);
+  if (!page) Fail(absl::StrCat("the backup is damaged: malformed rows before byte ", offset_));
+  space.Count(*page);
+  return page;
 }
 
 std::optional<BackupNamespace> BackupReader::NextNamespace() {
-  while (NextRows()) {
+  while (NextPage()) {
   }
   if (type_ == kEndRecord) {
     if (payload_ != EncodeTotals(summary_)) Fail("the backup is damaged: its totals do not match");
@@ -222,6 +231,7 @@ std::optional<BackupNamespace> BackupReader::NextNamespace() {
   Decoder in(payload_);
   BackupNamespace space{std::string(in.Bytes()), in.U64(), std::string(in.Bytes()), in.U64(),
                         in.U64()};
+  if (format_ >= 2 && in.left() > 0) space.history = {in.U64(), in.U64(), in.U64()};
   if (!in.done() || (space.mode != "strong" && space.mode != "eventual"))
     Fail(absl::StrCat("the backup is damaged: malformed namespace before byte ", offset_));
   summary_.namespaces.push_back(space);

@@ -18,17 +18,26 @@
 
 namespace quorate::cli {
 
+struct BackupHistory {
+  std::uint64_t revision = 0;
+  std::uint64_t max_revisions = 0;
+  std::uint64_t max_bytes = 0;
+};
+
 struct BackupNamespace {
   std::string name;
   std::uint64_t id = 0;
   std::string mode;
   std::uint64_t quota_keys = 0;
   std::uint64_t quota_bytes = 0;
-  // Counted from its rows:
+  std::optional<BackupHistory> history = {};
+  // Counted from its pages:
   std::uint64_t keys = 0;
   std::uint64_t bytes = 0;  // of keys and values
+  std::uint64_t leases = 0;
 
-  void Count(const std::vector<BackupRow>& rows);
+  BackupLayout layout() const { return history ? BackupLayout::kHistory : BackupLayout::kPlain; }
+  void Count(const BackupPage& page);
 };
 
 struct BackupSummary {
@@ -77,8 +86,8 @@ class BackupReader {
   void Rewind();
   // Skips what is left of the current namespace. nullopt: the file has ended, and is complete.
   std::optional<BackupNamespace> NextNamespace();
-  // Valid until the next call. nullopt: the current namespace has no more rows.
-  std::optional<std::vector<BackupRow>> NextRows();
+  // Valid until the next call. nullopt: the current namespace has no more pages.
+  std::optional<BackupPage> NextPage();
 
   // Of what was read since `Rewind`.
   const BackupSummary& summary() const { return summary_; }
@@ -91,6 +100,7 @@ class BackupReader {
 
   const std::string path_;
   std::unique_ptr<std::FILE, int (*)(std::FILE*)> file_;
+  std::uint32_t format_ = 0;
   std::uint64_t offset_ = 0;
   std::uint32_t checksum_ = 0;
   std::uint8_t type_ = 0;  // of the record that was read ahead; 0: none

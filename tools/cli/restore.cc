@@ -1,7 +1,8 @@
 // quorate restore: writes the namespaces of a backup to a running cluster, as an ordinary client.
 //
 // The whole file is verified first, and no namespace that holds keys is touched. Rows are loaded in strong mode and
-// without a quota, so that each is on a majority when the command returns. After a failure everything is undone.
+// without a quota, so that each is on a majority when the command returns. After a failure everything is undone,
+// except that a namespace that existed keeps a history, and its leases until they expire.
 #include <algorithm>
 #include <cstdio>
 #include <span>
@@ -39,9 +40,10 @@ class Restore {
   void Select(const std::string& name);
   void RequireEmpty(const std::string& name);
   std::uint64_t Create(const BackupNamespace& space);
-  std::uint64_t Reuse(const std::string& name);
+  std::uint64_t Reuse(const BackupNamespace& space);
   void Configure(const BackupNamespace& space);
-  void Load(std::span<const BackupRow> rows);
+  void RestartHistory(const BackupHistory& history);
+  void Load(BackupLayout layout, std::span<const BackupRow> rows);
   void Drop(const std::string& name);
   void DeleteAllKeys(const std::string& name);
 
@@ -63,11 +65,16 @@ BackupSummary Restore::Run(BackupReader& file, const BackupSummary& contents) {
     const std::optional<BackupNamespace> next = file.NextNamespace();
     if (!next || next->name != space.name) throw Failure(kRefused, "the backup file has changed");
     if (!IsWanted(space)) continue;
-    const std::uint64_t id = Exists(space.name) ? Reuse(space.name) : Create(space);
-    while (const std::optional<std::vector<BackupRow>> rows = file.NextRows()) {
-      Load(*rows);
+    const std::uint64_t id = Exists(space.name) ? Reuse(space) : Create(space);
+    if (space.history) RestartHistory(*space.history);
+    while (const std::optional<BackupPage> page = file.NextPage()) {
+      if (!page->leases.empty())
+        client_.Ask({"BACKUP.IMPORT", EncodeBackupPage(space.layout(), page->leases, {})});
+      if (!page->rows.empty()) Load(space.layout(), page->rows);
       progress.Update(file.summary().namespaces.back(), space.keys);
     }
+    // Imported rows have no events, so a watch that began meanwhile has to start over.
+    if (space.history) RestartHistory(*space.history);
     Configure(space);
     progress.Finish(space);
     restored.namespaces.emplace_back(space).id = id;
@@ -107,7 +114,8 @@ std::uint64_t Restore::Create(const BackupNamespace& space) {
   }
 }
 
-std::uint64_t Restore::Reuse(const std::string& name) {
+std::uint64_t Restore::Reuse(const BackupNamespace& space) {
+  const std::string& name = space.name;
   const RespReply info = client_.Ask({"NS.INFO", name});
   const RespReply quota = client_.Ask({"NS.QUOTA", name});
   const BackupNamespace before{name, NumberOf(info, "id"), FieldOf(info, "mode").text,
@@ -115,6 +123,10 @@ std::uint64_t Restore::Reuse(const std::string& name) {
   changes_.push_back({before});
   Configure({.name = name, .mode = "strong"});
   RequireEmpty(name);  // in eventual mode, the node may not have had every key
+  if (space.history) {
+    const RespReply history = client_.Ask({"NS.HISTORY", name});
+    if (NumberOf(history, "enabled") != 0) changes_.back().before.history = HistoryIn(history);
+  }
   changes_.back().may_have_rows = true;
   return before.id;
 }
@@ -127,10 +139,16 @@ void Restore::Configure(const BackupNamespace& space) {
               [](const RespReply& reply) { return reply.text == "OK"; });
 }
 
-void Restore::Load(std::span<const BackupRow> rows) {
-  std::string page;
-  for (const BackupRow& row : rows) AppendBackupRow(row, page);
-  const RespReply reply = client_.Try({"BACKUP.LOAD", page});
+// Of the selected namespace. Afterwards its revision is higher than before, and far above `history.revision`.
+void Restore::RestartHistory(const BackupHistory& history) {
+  client_.Ask({"BACKUP.HISTORY", std::to_string(history.revision),
+               std::to_string(history.max_revisions), std::to_string(history.max_bytes)});
+}
+
+void Restore::Load(BackupLayout layout, std::span<const BackupRow> rows) {
+  const RespReply reply =
+      client_.Try({layout == BackupLayout::kHistory ? "BACKUP.IMPORT" : "BACKUP.LOAD",
+                   EncodeBackupPage(layout, {}, rows)});
   if (!reply.is_error()) return;
   if (!IsError(reply, "TOOBIG")) throw Failure(kRefused, reply.text);
   if (rows.size() == 1) {
@@ -139,8 +157,8 @@ void Restore::Load(std::span<const BackupRow> rows) {
                                " bytes is too large for this cluster; raise max_value_bytes"));
   }
   // Below cluster version 3 a transaction has fewer keys than a page.
-  Load(rows.first(rows.size() / 2));
-  Load(rows.subspan(rows.size() / 2));
+  Load(layout, rows.first(rows.size() / 2));
+  Load(layout, rows.subspan(rows.size() / 2));
 }
 
 void Restore::Drop(const std::string& name) {
@@ -171,6 +189,7 @@ void Restore::Undo() {
       continue;
     }
     if (change.may_have_rows) DeleteAllKeys(change.before.name);
+    if (change.before.history) RestartHistory(*change.before.history);
     Configure(change.before);
   }
 }
