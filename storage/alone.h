@@ -7,6 +7,7 @@
 // What it costs: writes that were acknowledged by others and never came to this node are lost, and what it holds counts as
 //   committed, be it that it never was. That is why nobody does this but by an operator's order, and why each namespace's log
 //   says where it was done: by an entry that leaves one voter.
+//   A history is restarted far above its last revision, because the lost writes may have used the next ones.
 // Invariants: the old stores stay as they are. A copy that was not finished is refused by whoever opens it.
 //   Row counts and digests are verified in the old state store, and again in the copy.
 // Errors: InvalidArgument for an identity that is no successor; DataLoss for damaged stores; FailedPrecondition for stores of
