@@ -156,12 +156,16 @@ absl::StatusOr<Connection> Connection::Open(const std::vector<Endpoint>& nodes, 
 }
 
 absl::StatusOr<RespReply> Connection::Ask(const std::vector<std::string_view>& words, int most_ms) {
+  Send(words);
+  return Receive(most_ms);
+}
+
+absl::StatusOr<RespReply> Connection::Receive(int most_ms) {
   const Clock::time_point until = Clock::now() + std::chrono::milliseconds(most_ms);
   const auto failed = [this](std::string_view why) {
     if (!stream_.error().empty()) why = stream_.error();
     return absl::UnavailableError(absl::StrCat(Render(at_), ": ", std::string(why)));
   };
-  WriteRequest(words, stream_.out());
   char room[65536];
   for (;;) {
     if (!stream_.Flush()) return failed("write to the connection failed");

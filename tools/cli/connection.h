@@ -37,6 +37,9 @@ class Connection {
                                          int most_ms = kConnectMs, const Credentials& as = {});
 
   absl::StatusOr<RespReply> Ask(const std::vector<std::string_view>& words, int most_ms = 30'000);
+  // The two halves of `Ask`, for a command with many replies. `Receive` may be called again after a timeout.
+  void Send(const std::vector<std::string_view>& words) { WriteRequest(words, stream_.out()); }
+  absl::StatusOr<RespReply> Receive(int most_ms);
   const Endpoint& at() const { return at_; }
 
  private:

@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -26,6 +28,8 @@ constexpr const char* kDraft = "/.cluster.json.new";  // of cluster.json
 constexpr int kPeerPortsAhead = 100;
 constexpr int kAnswerMs = 1'000;
 constexpr int kLetGoMs = 2'000;
+// A running node also knows the gRPC addresses of this many nodes that `Replace` may add.
+constexpr int kFutureNodes = 16;
 
 // Who listens there, as far as its command line tells.
 std::string HolderOf(int port) {
@@ -88,6 +92,34 @@ std::vector<std::string> DevCluster::CommandOf(const DevNode& node, const std::s
           "--client-addresses",
           doors,
           "--allow-faults"};
+}
+
+// A busy port is no error: a cluster of an older release may have been placed without regard to it.
+std::vector<std::string> DevCluster::GrpcFlagsOf(const DevNode& node) const {
+  if (!HasSetting(program_, "grpc_listen")) return {};
+  const int port = node.client_port + kGrpcPortsAhead;
+  if (!Listen({"127.0.0.1", static_cast<std::uint16_t>(port)}).ok()) {
+    std::fprintf(stderr, "quorate: node %d starts without gRPC: port %d is in use by %s\n",
+                 node.number, port, HolderOf(port).c_str());
+    return {};
+  }
+  std::string addresses;
+  const auto list = [&addresses](int number, int client_port) {
+    absl::StrAppend(&addresses, addresses.empty() ? "" : ",", number,
+                    "=127.0.0.1:", client_port + kGrpcPortsAhead);
+  };
+  for (const DevNode& one : nodes_) list(one.number, one.client_port);
+  for (int number = last_number_ + 1; number <= last_number_ + kFutureNodes; ++number)
+    list(number, first_port_ + number - 1);
+  const char* const chosen = std::getenv("QUORATE_ETCD_NAMESPACE");
+  return {"--grpc-listen",    absl::StrCat("127.0.0.1:", port),
+          "--grpc-addresses", addresses,
+          "--etcd-namespace", chosen == nullptr ? kEtcdNamespace : chosen};
+}
+
+bool DevCluster::ServesGrpc(const DevNode& node) const {
+  return IsAlive(node) &&
+         LookAt(node.process).words.find(Joined({"", "--grpc-listen"})) != std::string::npos;
 }
 
 bool DevCluster::Runs(const Process& process, const DevNode& node) const {
@@ -277,7 +309,9 @@ absl::Status DevCluster::UseProgram(const std::string& program) {
 
 absl::Status DevCluster::Start(DevNode& node) {
   if (IsAlive(node)) return absl::OkStatus();
-  node.process = Launch(CommandOf(node, "run"), LogOf(node));
+  std::vector<std::string> command = CommandOf(node, "run");
+  for (std::string& word : GrpcFlagsOf(node)) command.push_back(std::move(word));
+  node.process = Launch(command, LogOf(node));
   return node.process > 0 ? absl::OkStatus()
                           : absl::UnavailableError("cannot start a process for the node");
 }

@@ -18,6 +18,8 @@ namespace quorate::cli {
 
 inline constexpr const char* kDevFolder = "quorate-dev";
 inline constexpr int kAdminPortsAhead = 200;  // of those for clients
+inline constexpr int kGrpcPortsAhead = 300;
+inline constexpr const char* kEtcdNamespace = "etcd";
 
 struct DevNode {
   int number = 0;
@@ -58,6 +60,8 @@ class DevCluster {
   int cut_off() const { return cut_off_; }
   bool IsAlive(const DevNode& node) const;
   bool IsPaused(const DevNode& node) const;
+  // Whether it runs, and was started with a gRPC port.
+  bool ServesGrpc(const DevNode& node) const;
   bool HasMajority() const;  // of nodes that run and reach each other
   // Until these answer; all of them: reads, too, if there is a majority.
   absl::Status WaitUntilUp(const std::vector<int>& numbers, int most_ms) const;
@@ -82,6 +86,7 @@ class DevCluster {
  private:
   explicit DevCluster(const std::string& folder);
   std::vector<std::string> CommandOf(const DevNode& node, const std::string& verb) const;
+  std::vector<std::string> GrpcFlagsOf(const DevNode& node) const;
   // It is that node, of this folder: there may be another one of the same name, in a container.
   bool Runs(const Process& process, const DevNode& node) const;
   void FindProcesses();

@@ -84,6 +84,7 @@ absl::Status DevCluster::Replace(int number, Old old) {
 
 DevNode DevCluster::NextFor(int replaces) const {
   DevNode fresh{.number = last_number_ + 1, .replaces = replaces};
+  fresh.client_port = first_port_ + last_number_;  // as `GrpcFlagsOf` has told the running nodes
   for (const DevNode& node : nodes_) {
     fresh.client_port = std::max(fresh.client_port, node.client_port + 1);
     fresh.peer_port = std::max(fresh.peer_port, node.peer_port + 1);

@@ -10,6 +10,7 @@
 #include "tools/cli/bring_up.h"
 #include "tools/cli/dev_load.h"
 #include "tools/cli/processes.h"
+#include "tools/cli/retrying_client.h"
 #include "tools/cli/verbs.h"
 
 namespace quorate::cli {
@@ -18,6 +19,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 constexpr int kElectionMs = 3'000;
+constexpr int kVersionRiseMs = 3'000;
 
 DevCluster LoadCluster(Args& args) {
   const std::string folder = TakeFolder(args, kDevFolder);
@@ -40,6 +42,10 @@ std::string StateOf(const DevCluster& cluster, const DevNode& node, int leader) 
   return state;
 }
 
+std::string GrpcAddressOf(const DevNode& node) {
+  return absl::StrCat("127.0.0.1:", node.client_port + kGrpcPortsAhead);
+}
+
 int PrintCluster(const DevCluster& cluster, Form form) {
   const int leader = cluster.Leader();
   std::vector<std::vector<std::string>> rows = {{"node", "state", "clients", "process", "data"}};
@@ -57,6 +63,7 @@ int PrintCluster(const DevCluster& cluster, Form form) {
                      {"leads_default", node.number == leader},
                      {"clients", clients},
                      {"admin", absl::StrCat("127.0.0.1:", node.client_port + kAdminPortsAhead)},
+                     {"grpc", cluster.ServesGrpc(node) ? Json(GrpcAddressOf(node)) : Json()},
                      {"process", is_alive ? Json(node.process) : Json()},
                      {"data", cluster.DataOf(node)}});
   }
@@ -86,6 +93,46 @@ void PrintHints(const DevCluster& cluster) {
   std::printf("\ntry:  %s\n      %s    (in a second terminal: %s)\n      %s\n", first.c_str(),
               cluster.CommandFor("dev load").c_str(), cluster.CommandFor("dev kill leader").c_str(),
               cluster.CommandFor("dev down").c_str());
+  const DevNode& node = cluster.nodes().front();
+  if (cluster.ServesGrpc(node))
+    std::printf("\ngRPC and etcd clients connect to %s\n", GrpcAddressOf(node).c_str());
+}
+
+// A new cluster starts at version 1, and stays below 3 if a node's max_cluster_version holds it there.
+bool ReachesVersion3(RetryingClient& client) {
+  const char* const limit = getenv("QUORATE_MAX_CLUSTER_VERSION");
+  if (limit != nullptr && (std::string_view(limit) == "1" || std::string_view(limit) == "2"))
+    return false;
+  constexpr std::string_view kField = "\ncluster_version:";
+  for (int ms = 0; ms < kVersionRiseMs; ms += kPauseMs, Sleep(kPauseMs)) {
+    const std::string info = client.Ask({"INFO"}).text;
+    const std::size_t at = info.find(kField);
+    if (at == std::string::npos) return false;
+    if (std::strtol(info.c_str() + at + kField.size(), nullptr, 10) >= 3) return true;
+  }
+  return false;
+}
+
+void ProvideEtcdNamespace(const DevCluster& cluster) {
+  if (!cluster.ServesGrpc(cluster.nodes().front())) return;
+  RetryingClient client({.nodes = cluster.Clients(), .hint = {}, .as = {}, .space = {}});
+  if (!ReachesVersion3(client)) {
+    std::fputs("quorate: the etcd API is not available below cluster version 3\n", stderr);
+    return;
+  }
+  RespReply reply = client.Try({"NS.CREATE", kEtcdNamespace, "strong"});
+  if (!reply.is_error()) reply = client.Try({"NS.HISTORY", kEtcdNamespace, "ON"});
+  // It may have been switched since.
+  if (IsError(reply, "ERR it is there already") || IsError(reply, "WRONGMODE")) return;
+  if (reply.is_error()) throw Failure(kRefused, reply.text);
+  // These replies wait until that node has applied the changes. One that is being replaced may fail to reply.
+  for (const DevNode& node : cluster.nodes()) {
+    absl::StatusOr<Connection> connection = cluster.Talk(node);
+    if (!connection.ok() ||
+        !connection->Ask({"NS.CREATE", kEtcdNamespace, "strong"}, kConnectMs).ok())
+      continue;
+    connection->Ask({"NS.HISTORY", kEtcdNamespace}, kConnectMs).IgnoreError();
+  }
 }
 
 int Up(Args args, Form form) {
@@ -98,6 +145,7 @@ int Up(Args args, Form form) {
     // It may have been switched since.
     if (made.is_error() && !made.text.starts_with("ERR it is there already"))
       throw Failure(kRefused, made.text);
+    ProvideEtcdNamespace(cluster);
   }
   PrintCluster(cluster, form);
   if (form == Form::kPeople) PrintHints(cluster);

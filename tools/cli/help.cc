@@ -11,9 +11,11 @@ namespace {
 constexpr Topic kTopics[] = {
     {"dev up", "[--nodes 3] [--port 7001]", "start a local cluster and wait until it is ready",
      "  --nodes N       number of nodes, from 1 to 9\n"
-     "  --port P        client ports are P, P+1, …; admin API ports are 200 higher\n"
+     "  --port P        client ports are P, P+1, …; admin API ports are 200 higher, gRPC ports "
+     "300\n"
      "  --program FILE  the quorate-node executable to run\n"
      "Nodes read settings from QUORATE_NAME environment variables; see `quorate-node options`.\n"
+     "The gRPC ports also serve etcd clients, from the namespace `etcd`.\n"
      "An existing cluster restarts with its data. A new one needs a new or empty directory.",
      "dev up\ndev up --nodes 5 --port 8001 --dir five"},
     {"dev status", "", "show the local nodes and the leader", "", "dev status\ndev status --json"},
@@ -68,6 +70,15 @@ constexpr Topic kTopics[] = {
      "With --json, prints [[key, value, key, value, …], next], where next is the key to continue\n"
      "from, or null at the end.",
      "range\nrange user: 'user;' --limit 20"},
+    {"watch", "PREFIX [--rows | --resume TOKEN]", "print changes of keys as they happen",
+     "Prints one line per change: put or delete, the key and the value, separated by tabs. If its\n"
+     "node fails, it resumes on another one. If changes cannot be delivered, as after a mode "
+     "switch\n"
+     "or on another node without a history, it prints reset, a row for each key, and synced.\n"
+     "Ctrl-C ends it with exit code 0; 30 seconds without a node end it with 69.\n"
+     "  --rows          start with a reset, which lists the current keys\n"
+     "  --resume TOKEN  continue after the line of --json that had this token",
+     "watch user:\nwatch '' --ns carts --rows --json"},
     {"ns list", "", "list the namespaces", "", "ns list"},
     {"ns info", "NAME", "show a namespace's mode, switch status and replica lag", "",
      "ns info carts"},
@@ -80,6 +91,13 @@ constexpr Topic kTopics[] = {
      "  --watch   print the plan, each phase and the write pause, which is measured by deleting\n"
      "            a key that does not exist; exit code 1 if the switch is aborted",
      "ns mode carts strong --check\nns mode carts strong --watch"},
+    {"ns history", "NAME [on]", "show a strong namespace's history, or turn it on",
+     "A history keeps past revisions and enables leases and the etcd API. It cannot be turned "
+     "off.\n"
+     "With `on`, these options set the retention; 0 means unlimited:\n"
+     "  --revisions N  keep this many revisions (at first 1000000)\n"
+     "  --bytes N      keep this many bytes of changes (at first 256 MiB)",
+     "ns history default on --revisions 10000\nns history default"},
     {"members", "[add NODE HOST:PORT | remove NODE | replace NODE NEW-NODE HOST:PORT]",
      "list or change the members of a running cluster",
      "  --lost    the member's disk is permanently lost; eventual writes that only it held are\n"
@@ -89,8 +107,8 @@ constexpr Topic kTopics[] = {
      "`quorate-node join` and start it before adding it; see docs/operate/members.md.",
      "members\nmembers replace 2 4 10.0.0.4:7101 --lost --watch"},
     {"backup", "[--verify] FILE", "back up a running cluster to a file, or verify the file",
-     "Each namespace is copied as of one moment, with its mode, quota and expiry times. FILE is\n"
-     "created or replaced only when the backup is complete. Needs the admin grant.\n"
+     "Each namespace is copied as of one moment, with its settings, expiry times and leases.\n"
+     "FILE is created or replaced only when the backup is complete. Needs the admin grant.\n"
      "  --verify   check all checksums of FILE and list its contents; contacts no cluster\n"
      "  --ns NAME  back up only this namespace",
      "backup monday.backup\nbackup --verify monday.backup"},
@@ -120,9 +138,9 @@ options:
   --dir DIR         directory of a local cluster (default: quorate-dev)
   --at HOST:PORT,…  client addresses of the nodes to contact (or QUORATE_AT); not for `dev` and `verify`.
                     Default: the local cluster if there is one, otherwise 127.0.0.1:7001 to 7003
-  --ns NAMESPACE    namespace for get, put, del, range and bench (default: default)
-  --json            print one JSON value; --watch and verify print one value per line. An error is
-                    printed as {"error": …, "exit": …}, and data that is not UTF-8 as {"base64": …}
+  --ns NAMESPACE    namespace for get, put, del, range, watch and bench (default: default)
+  --json            print one JSON value; watch, --watch and verify print one value per line. An error
+                    is printed as {"error": …, "exit": …}, and data that is not UTF-8 as {"base64": …}
 
 authentication:
   --user NAME           user name (or QUORATE_USER)

@@ -27,8 +27,7 @@ enum class Lives { kByItself, kWithUs };
 constexpr std::string_view kOurs[] = {"at",   "cacert",   "cert",     "key",
                                       "user", "password", "called_as"};
 
-// A node refuses to run with a setting that it does not know: rightly, but the shell may have other things under such names.
-std::vector<std::string> EnvironmentFor(const std::string& program) {
+std::string OptionsOf(const std::string& program) {
   std::string known;
   const std::string quoted = absl::StrReplaceAll(program, {{"'", R"('\'')"}});
   if (FILE* const options = popen(("exec '" + quoted + "' options").c_str(), "r")) {
@@ -37,6 +36,11 @@ std::vector<std::string> EnvironmentFor(const std::string& program) {
       known.append(room, size);
     pclose(options);
   }
+  return known;
+}
+
+// A node refuses to run with a setting that it does not know: rightly, but the shell may have other things under such names.
+std::vector<std::string> EnvironmentFor(const std::string& program) {
   constexpr std::string_view kPrefix = "QUORATE_";
   std::vector<std::string> environment;
   for (char** entry = environ; *entry != nullptr; ++entry) {
@@ -48,7 +52,7 @@ std::vector<std::string> EnvironmentFor(const std::string& program) {
       std::transform(name.begin(), name.end(), name.begin(),
                      [](unsigned char c) { return std::tolower(c); });
       if (std::find(std::begin(kOurs), std::end(kOurs), name) != std::end(kOurs)) continue;
-      if (("\n" + known).find("\n" + name + " (") == std::string::npos) {
+      if (!HasSetting(program, name)) {
         std::fprintf(stderr, "quorate: ignoring %s: it is not a node setting\n",
                      std::string(variable.substr(0, variable.find('='))).c_str());
         continue;
@@ -107,6 +111,11 @@ std::string StateOfProcess(pid_t id) {
 }
 
 }  // namespace
+
+bool HasSetting(const std::string& program, const std::string& name) {
+  static const std::string known = "\n" + OptionsOf(program);  // a command runs only one program
+  return known.find("\n" + name + " (") != std::string::npos;
+}
 
 void Sleep(int ms) { usleep(static_cast<useconds_t>(ms) * 1'000); }
 

@@ -1,18 +1,37 @@
 // quorate ns: namespaces, and their mode.
 #include <cstdio>
+#include <utility>
 
 #include "tools/cli/asking.h"
 #include "tools/cli/switch_watch.h"
 #include "tools/cli/verbs.h"
 
 namespace quorate::cli {
+namespace {
+
+// The arguments of NS.HISTORY after ON.
+std::vector<std::string> TakeHistoryOptions(Args& args) {
+  std::vector<std::string> options;
+  for (const auto& [flag, option] :
+       {std::pair("--revisions", "REVISIONS"), std::pair("--bytes", "BYTES")}) {
+    const std::string limit = args.Value(flag, "");
+    if (limit.empty()) continue;
+    if (ToNumber(limit, flag) < 0) throw Usage(std::string(flag) + ": must be at least 0");
+    options.insert(options.end(), {option, limit});
+  }
+  return options;
+}
+
+}  // namespace
 
 int RunSpaces(Args args, Form form) {
   const Asking asking = TakeAsking(args);
   const bool only_look = args.Has("--check");
   const bool follows = args.Has("--watch");
-  const std::string verb = args.Word("list, create, drop, info or mode");
-  if (verb != "list" && verb != "create" && verb != "drop" && verb != "info" && verb != "mode")
+  const std::vector<std::string> retention = TakeHistoryOptions(args);
+  const std::string verb = args.Word("list, create, drop, info, mode or history");
+  if (verb != "list" && verb != "create" && verb != "drop" && verb != "info" && verb != "mode" &&
+      verb != "history")
     throw Usage("ns: unknown subcommand \"" + verb + "\"");
   if ((only_look || follows) && verb != "mode")
     throw Usage("--check and --watch apply only to `ns mode`");
@@ -24,6 +43,13 @@ int RunSpaces(Args args, Form form) {
       throw Usage("expected strong or eventual, not " + mode);
     command.push_back(mode);
   }
+  const std::string action = verb == "history" ? args.WordOr("") : "";
+  if (!action.empty() && action != "on")
+    throw Usage("expected on, not " + Printable(action) + "; a history cannot be turned off");
+  if (action.empty() && !retention.empty())
+    throw Usage("--revisions and --bytes apply only to `ns history NAME on`");
+  if (!action.empty()) command.push_back(action);
+  command.insert(command.end(), retention.begin(), retention.end());
   args.End();
   if (only_look) return CheckSwitch(asking, command[1], command[2], form);
   if (follows) return WatchSwitch(asking, command[1], command[2], form);
