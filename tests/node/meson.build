@@ -66,6 +66,7 @@ python_tests = {
   'service_test': [quorate, quorate_node],
   'transactions_test': [quorate_node],
   'wait_test': [quorate],
+  'watch_test': [quorate, quorate_node],
 }
 
 isolated = find_program('isolated.sh')
@@ -104,6 +105,18 @@ if find_program('redis-cli', required: false).found()
     kwargs: real_nodes,
   )
 endif
+
+# Debian's python3-grpcio is installed for the system's Python, which need not be the first on PATH.
+grpc_python = find_program('/usr/bin/python3', 'python3')
+grpc_tests = {
+  'grpc_access_test': [quorate_node],
+  'grpc_native_test': [quorate_node],
+  'grpc_transport_test': [quorate_node],
+  'history_test': [quorate, quorate_node],
+}
+foreach name, programs : grpc_tests
+  test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), programs], kwargs: real_nodes)
+endforeach
 
 # These need Chromium or promtool, or run under load for a while: `tools/dev test --full operations`.
 operations_tests = {
