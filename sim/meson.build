@@ -182,6 +182,12 @@ sim_sources = [
   'world/wire.cc',
   'world/workload.cc',
   'world/world.cc',
+  'check/leases.cc',
+  'check/watches.cc',
+  'history/reference_history.cc',
+  'history/reference_key_steps.cc',
+  'world/history_workload.cc',
+  'world/watch_streams.cc',
 ]
 
 # Folder by folder: sources that are compiled together share their names, and checkers share none with the world.

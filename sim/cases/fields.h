@@ -91,8 +91,11 @@ void Fields(auto& io, Is<ApplyResult> auto& x) {
   io(index, took_effect, reply);
 }
 void Fields(auto& io, Is<Applied> auto& x) {
-  auto& [group, generation, upto, results, ok, mode, rows, next_expiry_ms] = x;
+  auto& [group, generation, upto, results, ok, mode, rows, next_expiry_ms, has_history] = x;
   io(group, generation, upto, results, ok, mode, rows, next_expiry_ms);
+  if (!io.HasMore(has_history)) return;
+  io(has_history);
+  io.Require(has_history);
 }
 void Fields(auto& io, Is<QueryAnswer> auto& x) {
   auto& [request, reply] = x;

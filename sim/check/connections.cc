@@ -11,6 +11,20 @@ namespace {
 
 using RequestForm = ConnectionRequest::Kind;
 
+// Of the keys and values in the result of a history request.
+std::size_t ReturnedHistoryBytes(const service::Result& result) {
+  const auto* const txn = std::get_if<TxnResult>(&result.body);
+  history::Result decoded;
+  if (txn == nullptr || txn->results.empty() ||
+      !Decode(txn->results[0].value.value_or(""), decoded))
+    return 0;
+  std::size_t bytes = 0;
+  for (const history::StepResult& step : decoded.steps) {
+    for (const history::KeyValue& row : step.rows) bytes += row.key.size() + row.value.size();
+  }
+  return bytes;
+}
+
 // Of values, and of the keys of ranges.
 std::size_t ReturnedBytes(const service::Result& result) {
   std::size_t bytes = 0;
@@ -29,7 +43,7 @@ std::size_t ReturnedBytes(const service::Result& result) {
 
 // Whether both modes serve it.
 bool SuitsEveryMode(const ConnectionRequest& request, const TxnShape& shape) {
-  if (request.required_mode || (shape.writes && !shape.is_blind)) return false;
+  if (request.required_mode || shape.is_history || (shape.writes && !shape.is_blind)) return false;
   if (request.kind == RequestForm::kWrite)
     return request.count == 1 || request.count == kQuorumOfCopies.value();
   return request.level != ConnectionRequest::Level::kLinearizable && request.span_ns == 0;
@@ -238,9 +252,11 @@ void ConnectionCheck::CheckBuffered(const Connection& connection,
     std::size_t total = 0;
     std::size_t largest = 0;
     for (std::size_t i = 0; i < results.size(); ++i) {
-      const std::size_t bytes = ReturnedBytes(results[i]);
-      if (bytes == 0 || ShapeOf(DecodedTxn(connection.pending[i].request.txn)).writes != writes)
-        continue;
+      std::size_t bytes = ReturnedBytes(results[i]);
+      if (bytes == 0) continue;
+      const TxnShape shape = ShapeOf(DecodedTxn(connection.pending[i].request.txn));
+      if (shape.writes != writes) continue;
+      if (shape.is_history) bytes = ReturnedHistoryBytes(results[i]);
       total += bytes;
       largest = std::max(largest, bytes);
     }

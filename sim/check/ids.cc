@@ -172,6 +172,18 @@ const char* IdOf(Check check) {
       return "CONN-10";
     case Check::kConnectionAnswered:
       return "CONN-11";
+    case Check::kWatchEvents:
+      return "WATCH-1";
+    case Check::kWatchPosition:
+      return "WATCH-2";
+    case Check::kWatchLevel:
+      return "WATCH-3";
+    case Check::kLeaseNotEarly:
+      return "LEASE-1";
+    case Check::kLeaseExpires:
+      return "LEASE-2";
+    case Check::kRetention:
+      return "HIST-1";
     case Check::kLeaderInTime:
       return "LIVE-1";
     case Check::kAnswerInTime:

@@ -97,6 +97,12 @@ enum class Check : std::uint8_t {
   kNoNeedlessError,         // CONN-9
   kBufferedBytes,           // CONN-10
   kConnectionAnswered,      // CONN-11
+  kWatchEvents,             // WATCH-1
+  kWatchPosition,           // WATCH-2
+  kWatchLevel,              // WATCH-3
+  kLeaseNotEarly,           // LEASE-1
+  kLeaseExpires,            // LEASE-2
+  kRetention,               // HIST-1
   kLeaderInTime,            // LIVE-1
   kAnswerInTime,            // LIVE-2
   kConvergenceInTime,       // LIVE-3

@@ -251,6 +251,25 @@ const char* MeaningOf(Check check) {
              "limits, however slowly the client reads";
     case Check::kConnectionAnswered:
       return "every request of an open connection gets exactly one result";
+    case Check::kWatchEvents:
+      return "a watch delivers exactly the reference model's changes, in order, with their "
+             "previous rows and without splitting a revision; after a reset it lists the model's "
+             "rows";
+    case Check::kWatchPosition:
+      return "a watch starts after what its node has acknowledged; progress neither overtakes a "
+             "change nor precedes the watch's start; a watch is refused or ended only for a true "
+             "reason";
+    case Check::kWatchLevel:
+      return "once a stream is drained, its watches have every change that the node has applied, a "
+             "resetting watch's rows equal the node's, and every command is answered";
+    case Check::kLeaseNotEarly:
+      return "no lease expires, or is logged as older than it is, before that time has passed "
+             "since its last committed renewal, apart from the drift of monotonic clocks";
+    case Check::kLeaseExpires:
+      return "in a healed cluster every lease that is not renewed expires";
+    case Check::kRetention:
+      return "in a healed cluster compacted changes are removed, and a history shrinks to its "
+             "retention";
     case Check::kLeaderInTime:
       return "the healed core elects a leader in time; the bound is extended while a snapshot "
              "waits for eventual writes with future timestamps";

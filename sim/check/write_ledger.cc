@@ -14,6 +14,12 @@ std::string WithoutCompares(Txn txn) {
   return EncodedTxn(txn);
 }
 
+// The leader sends it, and no client.
+bool IsLeaseExpiry(const Txn& txn) {
+  const std::optional<history::Steps> steps = HistoryStepsOf(txn);
+  return steps && std::holds_alternative<history::Age>(steps->front());
+}
+
 }  // namespace
 
 std::vector<BatchWrite> WritesOf(const LoggedCommand& logged) {
@@ -69,7 +75,8 @@ void WriteLedger::OnCommitted(GroupId group, Index index, const Entry& entry) {
     return;
   Revision revision = logged.revision_before;
   for (std::size_t i = 0; i < results.size(); ++i) {
-    if (std::exchange(revision, results[i].revision) != results[i].revision)
+    if (std::exchange(revision, results[i].revision) != results[i].revision &&
+        !IsLeaseExpiry(batch.txns[i]))
       AddEffect({group, Form::kTransaction, WithoutCompares(batch.txns[i]), ""});
   }
 }

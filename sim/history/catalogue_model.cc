@@ -43,6 +43,7 @@ const CatalogueEffect& CatalogueModel::Apply(Index index, const Entry& entry) {
     case EntryKind::kSetQuota:
     case EntryKind::kRelease:
     case EntryKind::kSizedCommand:
+    case EntryKind::kRestartHistory:
       break;
     case EntryKind::kClusterVersion:
       version_ = std::max(version_, DecodeClusterVersion(entry.payload.bytes()).value_or(version_));

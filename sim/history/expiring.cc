@@ -63,8 +63,13 @@ bool Keep(Operation& op, const UnjudgedKeys& gone) {
 
 std::size_t MaxRevisionsOfTransactions(const Operation& op) {
   std::size_t revisions = 0;
-  for (const TxnShape& shape : WritingTransactionsOf(op)) revisions += shape.operations;
+  for (const TxnShape& shape : WritingTransactionsOf(op))
+    revisions += shape.operations + shape.extra_revisions;
   return revisions;
+}
+
+bool WritesToHistory(const Operation& op) {
+  return std::ranges::any_of(WritingTransactionsOf(op), &TxnShape::is_history);
 }
 
 bool UnjudgedKeys::contains(const std::string& key) const {

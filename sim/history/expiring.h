@@ -31,6 +31,7 @@ class UnjudgedKeys {
 
 // How many revisions the operation's transactions may create; 0 if it has none. A large delete may run in parts.
 std::size_t MaxRevisionsOfTransactions(const Operation& op);
+bool WritesToHistory(const Operation& op);
 
 // The history without any such key of its namespace. Of a batch the rest stays, unless it was refused for what may have
 // been one of them.

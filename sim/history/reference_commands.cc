@@ -19,6 +19,19 @@ std::optional<std::int64_t> Sum(std::int64_t a, std::int64_t b) {
   return a + b;
 }
 
+// nullopt: it is no history request, or exceeds the limits.
+std::optional<history::Steps> StepsWithin(const Txn& txn, const SizeLimits& sizes) {
+  std::optional<history::Steps> steps = HistoryStepsOf(txn);
+  return steps && ShapeOf(txn).Fits(sizes) ? steps : std::nullopt;
+}
+
+ModelTxn AsModelTxn(const ModelRequest& done) {
+  if (done.is_too_big) return {.result = {.status = ReplyStatus::kTooBig}};
+  ModelTxn txn{.result = {}, .bytes_returned = done.bytes_returned};
+  txn.result.results.emplace_back().value = Encode(done.result);
+  return txn;
+}
+
 }  // namespace
 
 KvReply ReferenceModel::Refuse(ReplyStatus status) const {
@@ -179,8 +192,11 @@ KvReply ReferenceModel::ExecuteTransactions(Index index, const Transactions& tra
   std::vector<TxnResult> results;
   for (const Txn& txn : batch.txns) {
     rules.stored_keys = size_.rows();
-    ModelTxn done = RunReferenceTxn(txn, RowsFor(txn, index), rules);
+    const std::optional<history::Steps> steps = StepsWithin(txn, sizes_);
+    ModelTxn done = steps ? ExecuteRequest(index, *steps, rules)
+                          : RunReferenceTxn(txn, RowsFor(txn, index), rules);
     if (!StoreWrites(index, done)) done = {.result = {.status = ReplyStatus::kOverQuota}};
+    history_.RecordStaged(history::Signed(revision_));
     rules.bytes_returned += done.bytes_returned;
     done.result.revision = revision_;
     results.push_back(std::move(done.result));
@@ -205,12 +221,65 @@ KvReply ReferenceModel::AnswerTransactions(const Transactions& transactions, Ind
   std::size_t bytes = 0;
   for (const Txn& txn : batch.txns) {
     if (bytes >= BytesOfAQuery(limits_)) break;
-    ModelTxn done = RunReferenceTxn(txn, RowsFor(txn, at), rules);
+    const std::optional<history::Steps> steps = StepsWithin(txn, rules.sizes);
+    ModelTxn done = steps ? AsModelTxn(history_.Answer(*steps, rules, at))
+                          : RunReferenceTxn(txn, RowsFor(txn, at), rules);
     bytes += std::max(done.bytes_looked_up, done.bytes_returned);
     done.result.revision = RevisionAt(at);
     results.push_back(std::move(done.result));
   }
   return ReplyToBatch(results);
+}
+
+// ---- namespaces with a history -------------------------------------------------------------------------
+
+ModelTxn ReferenceModel::ExecuteRequest(Index index, const history::Steps& steps,
+                                        const TxnRules& rules) {
+  const ModelRequest done = history_.Run(steps, rules, history::Signed(revision_));
+  if (std::holds_alternative<history::Configure>(steps.front())) AdoptRowsIntoHistory(index);
+  std::map<std::string, std::optional<std::uint64_t>> sizes;
+  for (const auto& [key, row] : done.writes) {
+    sizes[key] = std::nullopt;
+    if (row) sizes[key] = row->value.size();
+  }
+  if (!size_.Admits(sizes)) return {.result = {.status = ReplyStatus::kOverQuota}};
+  for (const auto& [key, row] : done.writes)
+    Write(index, key, row ? std::optional(row->value) : std::nullopt, 0);
+  history_.Record(done.writes);
+  if (history_.now().is_configured)
+    revision_ = Revision(static_cast<std::uint64_t>(history_.now().revision));
+  return AsModelTxn(done);
+}
+
+// A key is absent only once it is removed, so the time stops short of the first one that is left.
+void ReferenceModel::ExpireWithEvents(std::uint64_t upto_ms, Index index) {
+  const std::size_t most = std::max<std::size_t>(limits_.max_expired_rows, 1);
+  const std::uint64_t before_ms = dates_.back().date_ms;
+  auto expired = size_.FirstOver(std::max(upto_ms, before_ms), most + 1);
+  if (expired.size() > most) {
+    upto_ms = expired.back().first - 1;
+    expired.pop_back();
+  }
+  bool has_events = false;
+  for (const auto& [expiry_ms, key] : expired) {
+    has_events |= Current(key).value.has_value();
+    Write(index, key, std::nullopt, 0);
+  }
+  if (has_events) revision_ = Next(revision_);
+  dates_.push_back({index, std::max(upto_ms, before_ms)});
+}
+
+void ReferenceModel::RestartHistoryAfter(std::int64_t last) {
+  if (!history_.now().is_configured) return;
+  history_.RestartAfter(last);
+  revision_ = Revision(static_cast<std::uint64_t>(history_.now().revision));
+}
+
+void ReferenceModel::AdoptRowsIntoHistory(Index index) {
+  ModelRows rows;
+  for (const ReplyRow& row : RowsBetween(index, "", std::nullopt))
+    rows[row.key] = {row.value.value_or(""), row.version, row.expiry_ms};
+  history_.Adopt(rows);
 }
 
 bool ExceedsLimits(const Command& command, const SizeLimits& limits) {

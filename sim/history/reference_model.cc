@@ -43,6 +43,8 @@ const EntryEffect& ReferenceModel::Apply(Index index, const Entry& entry) {
   const Revision before = revision_;
   effects_.push_back(Decide(index, entry));
   applied_ = index;
+  history_.RecordStaged(history::Signed(revision_));
+  history_.Seal(index, mode_.mode == Mode::kEventual);
   if (revision_ != before) revisions_.push_back({index, revision_});
   if (size_.rows() != stored_keys_.rbegin()->second) stored_keys_[index] = size_.rows();
   const EntryEffect& effect = effects_.back();
@@ -69,12 +71,19 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
     case EntryKind::kExpire: {
       const std::optional<Expire> expire = DecodeExpire(entry.payload.bytes());
       if (!expire || mode_.mode != Mode::kStrong) break;
+      if (history_.now().is_configured) {
+        ExpireWithEvents(expire->upto_ms, index);
+        break;
+      }
       const bool ends = !ends_.empty() && ends_.begin()->first <= expire->upto_ms;
       PassTo(expire->upto_ms, index);
       if (ends) revision_ = Next(revision_);
       size_.RemoveOver(dates_.back().date_ms, std::max<std::size_t>(limits_.max_expired_rows, 1));
       break;
     }
+    case EntryKind::kRestartHistory:
+      RestartHistoryAfter(history::Signed(revision_) + history::kRecoveryJump);
+      break;
     case EntryKind::kOpenSession:
       return DecideOpening(index, entry.payload.bytes());
     case EntryKind::kCommand:
@@ -259,6 +268,7 @@ EntryEffect ReferenceModel::DecideStep(Index index, std::string_view payload) {
     mode_ = ModeState{Mode::kStrong, mode_.era + 1, mode_.epoch + 1};
     era_began_ = index;
     revision_ = Next(revision_);
+    RestartHistoryAfter(history::Signed(revision_) - 1);
     effect.kind = EntryEffect::Kind::kEraEnded;
     strong_eras_[index] = mode_.era;
     effect.cut = step->upto;
@@ -293,6 +303,9 @@ void ReferenceModel::Rebase(const std::vector<ReplyRow>& rows) {
       put(key, {applied_, row->version, row->value, row->expiry_ms});
     if (row->expiry_ms != 0) ends_.emplace(row->expiry_ms, key);
   }
+  if (!history_.now().is_configured) return;
+  AdoptRowsIntoHistory(applied_);
+  history_.Seal(applied_, false);
 }
 
 EntryEffect ReferenceModel::DecideCommand(Index index, const Entry& entry) {
@@ -377,6 +390,11 @@ void ReferenceModel::Store(Index index, const std::string& key, std::optional<st
     written.expiry_ms = expiry_ms;
     if (expiry_ms != 0) ends_.emplace(expiry_ms, key);
   }
+  if (history_.now().is_configured) {
+    history_.Stage(key, written.value
+                            ? std::optional(ModelRow{*written.value, written.version, expiry_ms})
+                            : std::nullopt);
+  }
   if (!versions.empty() && versions.back().since == index) {
     versions.back() = std::move(written);  // a batch that writes a key twice
     return;
@@ -410,6 +428,7 @@ void ReferenceModel::Forget(Index horizon) {
   }
   while (revisions_.size() > 1 && revisions_[1].since <= horizon) revisions_.pop_front();
   while (dates_.size() > 1 && dates_[1].since <= horizon) dates_.pop_front();
+  history_.Forget(horizon);
   stored_keys_.erase(stored_keys_.begin(), std::prev(stored_keys_.upper_bound(horizon)));
 }
 

@@ -36,6 +36,7 @@
 #include "engine/mode/mode.h"
 #include "engine/options.h"
 #include "engine/raft/types.h"
+#include "sim/history/reference_history.h"
 #include "sim/history/reference_txn.h"
 #include "sim/history/size_model.h"
 
@@ -96,6 +97,7 @@ class ReferenceModel {
   void BeginIn(const ModeState& mode) { mode_ = mode; }
   // An eventual era has ended with the last entry: these rows stand there now, and under keys without a value nothing.
   void Rebase(const std::vector<ReplyRow>& rows);
+  const HistoryModel& history() const { return history_; }
   std::uint64_t evictions() const { return evictions_; }
 
   // What `query` must be told as of `at`. Requires: horizon <= at <= applied.
@@ -155,6 +157,10 @@ class ReferenceModel {
   EntryEffect DecideQuota(Index index, std::string_view payload);
   EntryEffect TooLate(Index index) const;
   void PassTo(std::uint64_t date_ms, Index index);
+  void ExpireWithEvents(std::uint64_t upto_ms, Index index);
+  void RestartHistoryAfter(std::int64_t last);
+  void AdoptRowsIntoHistory(Index index);
+  ModelTxn ExecuteRequest(Index index, const history::Steps& steps, const TxnRules& rules);
   void EndSwitch();
   KvReply Execute(Index index, const Command& command);
   KvReply ExecuteBatch(Index index, const Batch& batch);
@@ -205,6 +211,7 @@ class ReferenceModel {
   std::deque<DateSince> dates_;
   std::set<std::pair<std::uint64_t, std::string>> ends_;  // of current rows: expiry and key
   std::set<std::string> over_;
+  HistoryModel history_;
   SizeModel size_;
   QuotaState quota_;
   std::vector<SizeModel::Collected> collected_;  // in this eventual era

@@ -46,6 +46,26 @@ struct ShapeBuilder {
     if constexpr (std::is_same_v<Op, DeleteRangeOp>)
       shape.deleted_ranges.emplace_back(op.from, op.to);
   }
+
+  void AddStep(const history::Step& step) {
+    shape.is_history = true;
+    if (const auto* const write = std::get_if<history::Write>(&step)) {
+      shape.keys.emplace_back(write->key);
+      SizeLimits& sizes = shape.sizes;
+      sizes.max_key_bytes = std::max(sizes.max_key_bytes, write->key.size());
+      if (write->value.size() > sizes.max_value_bytes + history::kExtraValueBytes)
+        sizes.max_value_bytes = write->value.size() - history::kExtraValueBytes;
+    } else if (const auto* const erase = std::get_if<history::Erase>(&step)) {
+      const std::string from(erase->keys.key);
+      const std::string to(erase->keys.end.empty() ? from + '\0' : erase->keys.end);
+      shape.deleted_ranges.emplace_back(from, erase->keys.end == history::kNoUpperBound ? "" : to);
+    } else if (const auto* const configure = std::get_if<history::Configure>(&step)) {
+      shape.extra_revisions =
+          1 + static_cast<std::size_t>(std::max<std::int64_t>(configure->skip_past, 0));
+    } else if (std::holds_alternative<history::Grant>(step)) {
+      shape.extra_revisions = 1;
+    }
+  }
 };
 
 std::span<const TxnOp> BranchOf(const Txn& txn, ReplyStatus status) {
@@ -187,6 +207,11 @@ class ReferenceRun {
     return {};
   }
 
+  template <OpClass kKind>
+  static OpResult Do(const HistoryOp<kKind>& /*op*/) {
+    return {.status = OpStatus::kSkipped};
+  }
+
   bool IsTrue(const TxnCompare& compare) {
     const ModelRow* const row = LookUp(compare.key);
     if (compare.test == TxnCompare::Test::kAbsent) return row == nullptr;
@@ -259,12 +284,22 @@ bool TxnShape::Fits(const SizeLimits& limits) const {
          sizes.max_batch_bytes <= limits.max_batch_bytes;
 }
 
+std::optional<history::Steps> HistoryStepsOf(const Txn& txn) {
+  const std::optional<std::string_view> request = history::RequestOf(txn);
+  history::Steps steps;
+  if (!request || !Decode(*request, steps)) return std::nullopt;
+  return steps;
+}
+
 TxnShape ShapeOf(const Txn& txn) {
   ShapeBuilder builder;
   const auto add = [&builder](const auto& op) { builder.Add(op); };
   for (const TxnCompare& compare : txn.compares) TxnCompare::Fields(compare, builder);
   for (const TxnOp& op : txn.then) std::visit(add, op);
   for (const TxnOp& op : txn.otherwise) std::visit(add, op);
+  if (const std::optional<history::Steps> steps = HistoryStepsOf(txn)) {
+    for (const history::Step& step : *steps) builder.AddStep(step);
+  }
   TxnShape& shape = builder.shape;
   shape.operations = txn.compares.size() + txn.then.size() + txn.otherwise.size();
   shape.sizes.max_batch_operations = shape.operations;

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/history/request.h"
 #include "engine/kv/txn.h"
 
 namespace quorate::sim {
@@ -29,10 +30,15 @@ struct TxnShape {
   bool has_unnamed_keys = false;  // a range or a count
   bool sets_expiry = false;
   bool has_relative_ttl = false;
+  bool is_history = false;
+  // Beyond one for each operation: those that a restart of the history skips, or that a lease's expiry makes.
+  std::size_t extra_revisions = 0;
 
   bool Fits(const SizeLimits& limits) const;
 };
 TxnShape ShapeOf(const Txn& txn);
+// nullopt: it is no well-formed history request. The steps point into the same bytes as `txn`.
+std::optional<history::Steps> HistoryStepsOf(const Txn& txn);
 
 struct ModelRow {
   std::string value;

@@ -24,6 +24,16 @@ void SizeModel::RemoveOver(std::uint64_t date_ms, std::size_t most) {
     Put(std::string(by_expiry_.begin()->second), std::nullopt, 0);
 }
 
+std::vector<std::pair<std::uint64_t, std::string>> SizeModel::FirstOver(std::uint64_t date_ms,
+                                                                        std::size_t most) const {
+  std::vector<std::pair<std::uint64_t, std::string>> first;
+  for (const auto& row : by_expiry_) {
+    if (first.size() == most || row.first > date_ms) break;
+    first.push_back(row);
+  }
+  return first;
+}
+
 void SizeModel::Rebase(const std::vector<ReplyRow>& rows, const std::vector<Collected>& collected) {
   // What was not written in the era is older than anything of it.
   const auto is_gone = [&](std::uint64_t expiry_ms, const std::string& key,

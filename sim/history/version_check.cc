@@ -165,7 +165,11 @@ class GroupCheck {
   // operations of unknown outcome that had been invoked by then.
   void CheckRoom() {
     std::vector<Place> unknown;  // where they were invoked; ascending, as the history is
+    bool may_have_history = false;
     for (const std::size_t at : members_) {
+      // A history skips one revision after each eventual era.
+      if (WritesToHistory(op(at)) && !std::exchange(may_have_history, true))
+        unknown.insert(unknown.end(), based_.size(), op(at).invoked);
       const bool command = std::holds_alternative<Command>(op(at).call);
       const bool may_change =
           command &&

@@ -51,6 +51,12 @@ struct ServiceConfig {
   std::int64_t max_batch_txns = 1;
   std::int64_t max_batch_bytes = 1;
   std::int64_t max_optimistic_attempts = 1;
+  std::int64_t max_long_read_bytes = 1;
+  std::int64_t max_feed_bytes = 1;
+  std::int64_t lease_checkpoint_ns = 1;
+  std::int64_t max_watch_bytes = 1;
+  std::int64_t max_watches = 1;
+  std::int64_t watch_progress_ns = 1;
   std::int64_t iteration_ns = 1;
 };
 
@@ -211,13 +217,25 @@ enum class ConnectionOp : std::uint8_t {
   kRead,
   kWrite,
   kTransaction,
+  // History requests:
+  kConfigureHistory,
+  kHistoryWrite,
+  kHistoryIf,
+  kHistoryRead,
+  kHistoryErase,
+  kCompact,
+  kGrantLease,
+  kRenewLease,
+  kRevokeLease,
+  kWatchStream,  // no request, but a command on a watch stream
 };
-inline constexpr std::size_t kConnectionOps = 16;
+inline constexpr std::size_t kConnectionOps = 26;
 
 struct ConnectionsConfig {
   std::int64_t clients = 0;
   Dist gap_ns;  // between two pipelines of a client
   Dist pipeline;
+  Dist lease_ttl_ns;
   // Before a pipeline:
   std::int64_t close_parts = 0;
   std::int64_t slow_parts = 0;

@@ -36,6 +36,24 @@ void AddConnectionOps(std::vector<Field>& fields) {
   add("write", ConnectionOp::kWrite, "3", "a write with a number of copies");
   add("transaction", ConnectionOp::kTransaction, "4",
       "a transaction with compares, an else branch, ranges and range deletes");
+  add("configure_history", ConnectionOp::kConfigureHistory, "0",
+      "turn the history on, change its retention or restart it; if positive, other history "
+      "requests turn it on too");
+  add("history_write", ConnectionOp::kHistoryWrite, "0",
+      "a put with a revision, often with a lease");
+  add("history_if", ConnectionOp::kHistoryIf, "0",
+      "nested compares, with puts, ranges and deletes in both branches");
+  add("history_read", ConnectionOp::kHistoryRead, "0",
+      "a range, often at a past revision, with a limit, an order or filters");
+  add("history_erase", ConnectionOp::kHistoryErase, "0",
+      "a delete of a key or a range, with a revision");
+  add("compact", ConnectionOp::kCompact, "0", "a compaction of the history");
+  add("grant_lease", ConnectionOp::kGrantLease, "0", "a grant of a lease");
+  add("renew_lease", ConnectionOp::kRenewLease, "0", "a renewal of a lease, or a read of leases");
+  add("revoke_lease", ConnectionOp::kRevokeLease, "0", "a revocation of a lease");
+  add("watch_stream", ConnectionOp::kWatchStream, "0",
+      "add or cancel a watch on a stream, or request progress; a client resumes its watches when "
+      "it reconnects");
 }
 
 }  // namespace
@@ -66,6 +84,26 @@ void AddServiceFields(std::vector<Field>& fields) {
       "Maximum bytes of these transactions.");
   add("max_optimistic_attempts", Unit::kCount, &ServiceConfig::max_optimistic_attempts,
       limits.max_optimistic_attempts, "Maximum attempts of a transaction below cluster version 3.");
+  add("max_long_read_bytes", Unit::kBytes, &ServiceConfig::max_long_read_bytes,
+      limits.max_long_read_bytes,
+      "Maximum bytes of the history reads that a node assembles over several iterations.");
+  add("max_feed_bytes", Unit::kBytes, &ServiceConfig::max_feed_bytes, limits.max_feed_bytes,
+      "Maximum bytes of recent changes that a node keeps for watches on namespaces without a "
+      "history.");
+  add("max_watch_bytes", Unit::kBytes, &ServiceConfig::max_watch_bytes, limits.max_watch_bytes,
+      "Maximum bytes of a watch stream's messages that its client has not read.");
+  add("max_watches", Unit::kCount, &ServiceConfig::max_watches, limits.max_watches,
+      "Maximum watches of one stream.");
+  Add(fields, "cluster.service.watch_progress_every",
+      InOut(ServiceOf, &ServiceConfig::watch_progress_ns),
+      {Unit::kDuration, Render(Unit::kDuration, limits.watch_progress_every.ns), Milliseconds(1).ns,
+       kHour},
+      "Interval of the progress messages of a quiet watch.");
+  Add(fields, "cluster.service.lease_checkpoint_every",
+      InOut(ServiceOf, &ServiceConfig::lease_checkpoint_ns),
+      {Unit::kDuration, Render(Unit::kDuration, limits.lease_checkpoint_every.ns),
+       Milliseconds(1).ns, kHour},
+      "Interval at which the leader logs the age of a lease.");
   Add(fields, "cluster.service.iteration", InOut(ServiceOf, &ServiceConfig::iteration_ns),
       {Unit::kDuration, "\"50us\"", 1, Milliseconds(100).ns},
       "How long a node gathers the requests and results of connections before it handles them.");
@@ -97,6 +135,10 @@ void AddConnectionFields(std::vector<Field>& fields) {
   Add(fields, "workload.connections.pinned",
       PerRun{Into(ConnectionsOf, &ConnectionsConfig::pinned_parts)}, Chance("0.1"),
       "Probability that it requires one of the modes.");
+  Add(fields, "workload.connections.lease_ttl",
+      PerEvent{Into(ConnectionsOf, &ConnectionsConfig::lease_ttl_ns)},
+      {Unit::kDuration, R"(["50ms","1500ms"])", Milliseconds(1).ns, kHour},
+      "Time to live of a lease.");
   AddConnectionOps(fields);
 }
 

@@ -142,7 +142,7 @@ struct ScriptedMembers {  // of the cluster
   ChangeMembers change;
   friend bool operator==(const ScriptedMembers&, const ScriptedMembers&) = default;
 };
-// The steps of a connection client are these two and its requests. Those with the same time are one pipeline.
+// The steps of a connection client are these three and its requests. Those with the same time are one pipeline.
 struct ScriptedClose {
   friend bool operator==(const ScriptedClose&, const ScriptedClose&) = default;
 };
@@ -151,6 +151,39 @@ struct ScriptedSlowReading {
   std::int64_t every_ns = 0;  // between two results; 0: it takes none
   friend bool operator==(const ScriptedSlowReading&, const ScriptedSlowReading&) = default;
 };
+// A command on the client's watch stream for the namespace. The fields are those of service::AddWatch.
+struct ScriptedWatch {
+  enum class Kind : std::uint8_t { kAdd, kCancel, kProgress };
+  Kind kind = Kind::kAdd;
+  std::string key = {};
+  std::string end = {};
+  std::int64_t id = 0;
+  std::int64_t from_revision = 0;
+  bool with_previous = false;
+  bool skips_puts = false;
+  bool skips_deletes = false;
+  bool reports_progress = false;
+  bool resets = false;
+  bool starts_with_rows = false;
+  friend bool operator==(const ScriptedWatch&, const ScriptedWatch&) = default;
+
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key);
+    field("end", self.end);
+    field("id", self.id);
+    field("from_revision", self.from_revision);
+    field("with_previous", self.with_previous);
+    field("skips_puts", self.skips_puts);
+    field("skips_deletes", self.skips_deletes);
+    field("reports_progress", self.reports_progress);
+    field("resets", self.resets);
+    field("starts_with_rows", self.starts_with_rows);
+  }
+};
+inline const char* NameOf(ScriptedWatch::Kind kind) {
+  if (kind == ScriptedWatch::Kind::kAdd) return "add_watch";
+  return kind == ScriptedWatch::Kind::kCancel ? "cancel_watch" : "request_progress";
+}
 struct ScriptedRetry {
   std::int64_t after_ns = 0;  // from the attempt before, if nobody has answered
   NodeId node;
@@ -164,7 +197,7 @@ struct ScriptedOperation {
   std::size_t name_space = 0;  // place in the list of namespaces
   std::variant<Command, ScriptedRead, ScriptedOpening, ScriptedTransfer, ScriptedCreation,
                ScriptedDrop, ScriptedSwitch, ScriptedQuota, ScriptedMembers, ConnectionRequest,
-               ScriptedClose, ScriptedSlowReading>
+               ScriptedClose, ScriptedSlowReading, ScriptedWatch>
       what;
   bool in_session = false;  // of a command: under the client's session, if it has one
   bool may_retry = false;   // as many times as `retries` says, then at its last pace and node
@@ -175,6 +208,7 @@ struct ScriptedOperation {
 
 inline bool IsOfConnection(const ScriptedOperation& operation) {
   return std::holds_alternative<ConnectionRequest>(operation.what) ||
+         std::holds_alternative<ScriptedWatch>(operation.what) ||
          std::holds_alternative<ScriptedClose>(operation.what) ||
          std::holds_alternative<ScriptedSlowReading>(operation.what);
 }

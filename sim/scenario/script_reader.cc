@@ -531,6 +531,14 @@ class ScriptReader {
       allowed_.insert({"txn", "mode", "stale", "at_least", "level", "count", "span"});
       return ReadRequest(path, json, out.what.emplace<ConnectionRequest>(ConnectionRequest{kind}));
     }
+    for (const auto kind : {ScriptedWatch::Kind::kAdd, ScriptedWatch::Kind::kCancel,
+                            ScriptedWatch::Kind::kProgress}) {
+      if (word != NameOf(kind)) continue;
+      allowed_.insert("watch");
+      ScriptedWatch& watch = out.what.emplace<ScriptedWatch>(ScriptedWatch{kind});
+      const Json* const fields = json.Find("watch");
+      return fields == nullptr ? absl::OkStatus() : ReadWatch(Under(path, "watch"), *fields, watch);
+    }
     if (word == "close") {
       out.what = ScriptedClose{};
       return absl::OkStatus();

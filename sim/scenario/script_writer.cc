@@ -197,6 +197,9 @@ std::string WriteOperation(const ScriptedOperation& operation, const RunConfig& 
               out.Add("do", "\"read_slowly\"").Add("for", DurationText(slow.for_ns));
               out.AddIf(slow.every_ns != 0, "every", DurationText(slow.every_ns));
             },
+            [&](const ScriptedWatch& watch) {
+              out.Add("do", QuoteJson(NameOf(watch.kind))).Add("watch", WriteWatch(watch));
+            },
             [&](const ScriptedOpening&) { out.Add("do", "\"open_session\""); },
             [&](const ScriptedTransfer& transfer) {
               out.Add("do", "\"transfer\"");

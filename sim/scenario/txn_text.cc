@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sim/history/connection_request.h"
+#include "sim/history/reference_txn.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 
@@ -24,6 +25,12 @@ constexpr std::array<std::string_view, 4> WordsOf(TxnCompare::Relation /*relatio
 }
 constexpr std::array<std::string_view, 4> WordsOf(Ttl::Kind /*kind*/) {
   return {"none", "keep", "relative", "unix_time"};
+}
+constexpr std::array<std::string_view, 6> WordsOf(history::Attribute /*attribute*/) {
+  return {"key", "writes", "created", "modified", "value", "lease"};
+}
+constexpr std::array<std::string_view, 3> WordsOf(history::Order /*order*/) {
+  return {"none", "ascending", "descending"};
 }
 
 template <class T>
@@ -45,7 +52,7 @@ struct TxnFieldWriter {
     return Cat("[", version.era, ", ", version.ord, ", ", version.origin, "]");
   }
   static std::string Text(const Ttl& ttl) { return Cat("[", Text(ttl.kind), ", ", ttl.ms, "]"); }
-  void operator()(const char* name, const auto& field, FieldRole /*role*/) {
+  void operator()(const char* name, const auto& field, FieldRole /*role*/ = {}) {
     members.push_back(Cat("\"", name, "\": ", Text(field)));
   }
 };
@@ -72,7 +79,8 @@ std::string WriteTxnItem(const Item& item) {
   return JoinedBetween("{", members, "}");
 }
 
-std::string WriteTxnItem(const TxnOp& op) {
+template <class... Kinds>
+std::string WriteTxnItem(const std::variant<Kinds...>& op) {
   return std::visit([](const auto& one) { return WriteTxnItem(one); }, op);
 }
 
@@ -84,6 +92,10 @@ struct TxnFieldReader {
   absl::Status status = {};
 
   static bool Read(const Json& json, std::string_view& bytes) {
+    bytes = json.text;
+    return json.kind == JsonKind::kText;
+  }
+  static bool Read(const Json& json, std::string& bytes) {
     bytes = json.text;
     return json.kind == JsonKind::kText;
   }
@@ -111,7 +123,7 @@ struct TxnFieldReader {
   static bool Read(const Json& json, Ttl& ttl) {
     return json.items.size() == 2 && Read(json.items[0], ttl.kind) && Read(json.items[1], ttl.ms);
   }
-  void operator()(const char* name, auto& field, FieldRole /*role*/) {
+  void operator()(const char* name, auto& field, FieldRole /*role*/ = {}) {
     names.insert(name);
     const Json* const json = object.Find(name);
     if (json != nullptr && !Read(*json, field))
@@ -133,16 +145,31 @@ absl::Status ReadTxnItem(const std::string& path, const Json& json, Item& item) 
   return reader.status;
 }
 
-template <std::size_t kIndex = 0>
-absl::Status ReadTxnOperation(const std::string& path, const Json& json, TxnOp& op) {
-  if constexpr (kIndex == std::variant_size_v<TxnOp>) {
+// `Op` is TxnOp or history::Step.
+template <std::size_t kIndex = 0, class Op>
+absl::Status ReadTxnOperation(const std::string& path, const Json& json, Op& op) {
+  if constexpr (kIndex == std::variant_size_v<Op>) {
     return Complaint(Under(path, "op"), "must name an operation of a transaction");
   } else {
     const Json* const name = json.Find("op");
-    if (name == nullptr || name->text != std::variant_alternative_t<kIndex, TxnOp>::kName)
+    if (name == nullptr || name->text != std::variant_alternative_t<kIndex, Op>::kName)
       return ReadTxnOperation<kIndex + 1>(path, json, op);
-    return ReadTxnItem(path, json, op.emplace<kIndex>());
+    return ReadTxnItem(path, json, op.template emplace<kIndex>());
   }
+}
+
+absl::StatusOr<std::string> ReadHistoryRequest(const std::string& path, const Json& list) {
+  history::Steps steps;
+  for (std::size_t i = 0; i < list.items.size(); ++i) {
+    history::Step& step = steps.emplace_back();
+    const absl::Status status = ReadTxnOperation(Under(path, i), list.items[i], step);
+    if (!status.ok()) return status;
+    if (std::holds_alternative<history::Import>(step) || std::holds_alternative<history::Age>(step))
+      return Complaint(Under(path, i), "is not a step that simulated clients send");
+  }
+  std::string txn = history::EncodeAsTxn(steps);
+  if (!HistoryStepsOf(DecodedTxn(txn))) return Complaint(path, "must be the steps of one request");
+  return txn;
 }
 
 }  // namespace
@@ -156,6 +183,10 @@ std::string WriteTxn(std::string_view encoded) {
     if (!items.empty()) members.push_back(Cat("\"", name, "\": ", JoinedBetween("[", items, "]")));
   };
   const Txn txn = DecodedTxn(encoded);
+  if (const auto steps = HistoryStepsOf(txn); steps && history::EncodeAsTxn(*steps) == encoded) {
+    add("history", *steps);
+    return JoinedBetween("{", members, "}");
+  }
   add("if", txn.compares);
   add("then", txn.then);
   add("else", txn.otherwise);
@@ -164,6 +195,8 @@ std::string WriteTxn(std::string_view encoded) {
 
 absl::StatusOr<std::string> ReadTxn(const std::string& path, const Json& json) {
   if (json.kind != JsonKind::kObject) return Complaint(path, "must be an object");
+  if (const Json* const steps = json.Find("history"); steps != nullptr && json.members.size() == 1)
+    return ReadHistoryRequest(Under(path, "history"), *steps);
   Txn txn;
   for (const auto& [key, list] : json.members) {
     const std::string at = Under(path, key);
@@ -179,6 +212,12 @@ absl::StatusOr<std::string> ReadTxn(const std::string& path, const Json& json) {
     }
   }
   return EncodedTxn(txn);
+}
+
+std::string WriteWatch(const ScriptedWatch& watch) { return WriteTxnItem(watch); }
+
+absl::Status ReadWatch(const std::string& path, const Json& json, ScriptedWatch& watch) {
+  return ReadTxnItem(path, json, watch);
 }
 
 }  // namespace quorate::sim

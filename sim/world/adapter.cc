@@ -60,9 +60,10 @@ Adapter::Adapter(Shared& shared, Wire& wire, NodeId node, const Options& options
       request_timeout_(options.request_timeout),
       service_(options, LimitsOf(shared.config.cluster.service)) {}
 
-void Adapter::Attach(const Host& host) {
+void Adapter::Attach(const Host& host, const MapStore& map) {
   host_ = &host;
   service_.Attach(host);
+  streams_.Attach(host, map);
 }
 
 std::uint64_t Adapter::ClusterTimeMs(Now now) const {
@@ -77,7 +78,10 @@ void Adapter::TellClusterTime(Now now) {
 
 void Adapter::Advance(Now now) {
   TellClusterTime(now);
+  streams_.OnClusterTime(ClusterTimeMs(now));
+  shared_.is_in_service = true;
   service_.Advance(now);
+  shared_.is_in_service = false;
   CollectReady();
 }
 
@@ -128,6 +132,7 @@ void Adapter::Connect(Socket& socket) {
 void Adapter::Close(Socket& socket) {
   service_.Close(links_.at(socket.client).id);
   links_.erase(socket.client);
+  streams_.Close(socket);
   socket.adapter = nullptr;
   socket.unsent.clear();
   shared_.WatchConnections([&](ConnectionCheck& check) { check.OnClosed(socket.client); });
@@ -150,6 +155,8 @@ std::int64_t Adapter::ReadsAt(const Socket& socket) const {
 }
 
 bool Adapter::HasWork() const {
+  if (const std::optional<std::int64_t> at = streams_.NextRead(); at && *at <= shared_.now())
+    return true;
   return service_.HasWork() || std::any_of(links_.begin(), links_.end(), [this](const auto& one) {
            const Link& link = one.second;
            const bool may_submit =
@@ -161,7 +168,8 @@ bool Adapter::HasWork() const {
 }
 
 std::optional<std::int64_t> Adapter::NextRead() const {
-  std::optional<std::int64_t> next;
+  std::optional<std::int64_t> next = streams_.NextRead();
+  if (next && *next <= shared_.now()) next.reset();
   for (const auto& [client, link] : links_) {
     const std::int64_t at = ReadsAt(*link.socket);
     if (link.may_have_result && at > shared_.now()) next = std::min(next.value_or(at), at);
@@ -172,6 +180,7 @@ std::optional<std::int64_t> Adapter::NextRead() const {
 std::vector<ClientRequest> Adapter::Iterate(Now now) {
   has_stepped_ = false;
   Advance(now);
+  streams_.Iterate();
   for (auto& [client, link] : links_) {
     TakeResults(link, now);
     auto& unsent = link.socket->unsent;
@@ -199,6 +208,8 @@ void Adapter::TakeResults(Link& link, Now now) {
     if (result->is_done()) shared_.operations.Add(std::string("ok.") + NameOf(kind));
     if (result->is_done() && kind == ConnectionRequest::Kind::kRead)
       Decode(outcome.token.bytes(), socket.tokens[result->group]);
+    if (const auto* const txn = std::get_if<TxnResult>(&result->body); txn && outcome.token.empty())
+      streams_.OnAcknowledged(result->group, txn->revision);
     shared_.trace.FoldAll(socket.client, static_cast<int>(outcome.kind), outcome.serial.value());
     if (shared_.trace.textual())
       shared_.trace.Say(ClientName(socket.client) + " takes " + Render(*result));

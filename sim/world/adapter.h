@@ -17,6 +17,7 @@
 
 #include "engine/service/service.h"
 #include "sim/world/shared.h"
+#include "sim/world/watch_streams.h"
 #include "sim/world/wire.h"
 
 namespace quorate::sim {
@@ -34,12 +35,14 @@ struct Socket {
   std::int64_t slow_every_ns = 0;
   std::int64_t last_result_at = 0;
   std::map<GroupId, Token> tokens;  // of its last kRead in each namespace
+  std::int64_t last_message_at = 0;
+  std::map<GroupId, WatchCheck> watches;
 };
 
 class Adapter {
  public:
   Adapter(Shared& shared, Wire& wire, NodeId node, const Options& options);
-  void Attach(const Host& host);
+  void Attach(const Host& host, const MapStore& map);
 
   // ---- the engine
   service::Service& service() { return service_; }
@@ -54,6 +57,7 @@ class Adapter {
   void Connect(Socket& socket);
   void Close(Socket& socket);
   void CloseAll();
+  WatchStreams& streams() { return streams_; }
   // The client sends nothing more, reads at once, and waits for replicas only briefly.
   void WindDown(Socket& socket, Now now);
   // Whether every request that was submitted is answered. Requires: it is connected here.
@@ -90,6 +94,7 @@ class Adapter {
   const Duration request_timeout_;
   const Host* host_ = nullptr;
   service::Service service_;
+  WatchStreams streams_{shared_, service_.watches(), node_};
   std::map<service::ConnectionId, ClientAnswer>
       calls_;  // of plain clients, still without their outcome
   std::set<RequestId> plain_requests_;

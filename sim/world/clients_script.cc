@@ -90,7 +90,7 @@ bool Clients::BeginScripted(Client& client) {
             [&](const ScriptedSwitch&) { BeginSwitch(client, std::move(open)); },
             [&](const ScriptedQuota& set) { BeginQuota(client, std::move(open), set.quota); },
             [](const ConnectionRequest&) {}, [](const ScriptedClose&) {},
-            [](const ScriptedSlowReading&) {},
+            [](const ScriptedSlowReading&) {}, [](const ScriptedWatch&) {},
             [&](const ScriptedMembers& members) {
               BeginCatalogue(client, std::move(open), members.change);
             }},

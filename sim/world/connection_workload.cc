@@ -30,7 +30,8 @@ ConnectionWorkload::ConnectionWorkload(const RunConfig& config, std::uint64_t se
       gap_(seed, "connection.gap", static_cast<std::uint64_t>(nth)),
       step_(seed, "connection.step", static_cast<std::uint64_t>(nth)),
       kind_(seed, "connection.kind", static_cast<std::uint64_t>(nth)),
-      detail_(seed, "connection.detail", static_cast<std::uint64_t>(nth)) {}
+      detail_(seed, "connection.detail", static_cast<std::uint64_t>(nth)),
+      history_(config, seed, nth, client) {}
 
 std::int64_t ConnectionWorkload::NextTurnAfter(std::int64_t now_ns) {
   const std::int64_t at = now_ns + std::max<std::int64_t>(gap_.From(own_.gap_ns), 1);
@@ -50,7 +51,9 @@ void ConnectionWorkload::ChangeScope() {
   required_mode_ = step_.Chance(own_.pinned_parts) ? std::optional(mode) : std::nullopt;
 }
 
-std::vector<ScriptedOperation> ConnectionWorkload::Turn(std::int64_t now_ns, WallTime date) {
+std::vector<ScriptedOperation> ConnectionWorkload::Turn(
+    std::int64_t now_ns, WallTime date,
+    absl::FunctionRef<const HistoryState&(std::size_t name_space)> history_of) {
   date_ = date;
   std::vector<ScriptedOperation> steps;
   const auto add = [&](auto what) {
@@ -72,19 +75,26 @@ std::vector<ScriptedOperation> ConnectionWorkload::Turn(std::int64_t now_ns, Wal
   const std::int64_t length = step_.From(own_.pipeline);
   for (std::int64_t i = 0; i < length; ++i) {
     if (step_.Below(i == 0 ? 4 : 16) == 0 && !is_watching_) ChangeScope();
-    ConnectionRequest request = NextRequest();
+    const auto op = static_cast<ConnectionOp>(
+        PickWeighted({own_.shares.begin(), own_.shares.end()}, kind_.Bits()));
+    if (op == ConnectionOp::kWatchStream) {
+      add(history_.Command(history_of(name_space_)));
+      continue;
+    }
+    const bool is_history = op >= ConnectionOp::kConfigureHistory;
+    ConnectionRequest request =
+        is_history ? ConnectionRequest{.txn = history_.Request(op, history_of(name_space_))}
+                   : NextRequest(op);
     request.reads_stale = reads_stale_;
-    request.required_mode = required_mode_;
+    request.required_mode = is_history ? Mode::kStrong : required_mode_;
     add(std::move(request));
   }
   return steps;
 }
 
-ConnectionRequest ConnectionWorkload::NextRequest() {
+ConnectionRequest ConnectionWorkload::NextRequest(ConnectionOp op) {
   using enum ConnectionRequest::Kind;
   texts_.clear();
-  auto op = static_cast<ConnectionOp>(
-      PickWeighted({own_.shares.begin(), own_.shares.end()}, kind_.Bits()));
   if (is_watching_ && OneIn(3)) {
     is_watching_ = false;
     if (OneIn(8)) return {.kind = kUnwatch};
@@ -158,6 +168,16 @@ void ConnectionWorkload::AddCommand(ConnectionOp op, TxnOps& ops) {
     case ConnectionOp::kRead:
     case ConnectionOp::kWrite:
     case ConnectionOp::kTransaction:
+    case ConnectionOp::kConfigureHistory:
+    case ConnectionOp::kHistoryWrite:
+    case ConnectionOp::kHistoryIf:
+    case ConnectionOp::kHistoryRead:
+    case ConnectionOp::kHistoryErase:
+    case ConnectionOp::kCompact:
+    case ConnectionOp::kGrantLease:
+    case ConnectionOp::kRenewLease:
+    case ConnectionOp::kRevokeLease:
+    case ConnectionOp::kWatchStream:
       break;
   }
   UNREACHABLE("not a command that MULTI can queue");

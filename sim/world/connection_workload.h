@@ -12,8 +12,10 @@
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "sim/scenario/config.h"
 #include "sim/world/choice.h"
+#include "sim/world/history_workload.h"
 
 namespace quorate::sim {
 
@@ -27,11 +29,13 @@ class ConnectionWorkload {
   // Its next requests are for a new connection.
   void OnDisconnected();
   // At least one step.
-  std::vector<ScriptedOperation> Turn(std::int64_t now_ns, WallTime date);
+  std::vector<ScriptedOperation> Turn(
+      std::int64_t now_ns, WallTime date,
+      absl::FunctionRef<const HistoryState&(std::size_t name_space)> history_of);
 
  private:
   void ChangeScope();
-  ConnectionRequest NextRequest();
+  ConnectionRequest NextRequest(ConnectionOp op);
   void AddCommand(ConnectionOp op, TxnOps& ops);
   void AddGetAndWrite(TxnOps& ops);
   Txn GeneralTxn();
@@ -56,6 +60,7 @@ class ConnectionWorkload {
   const std::uint32_t client_;
   const SkewTable keys_;
   Choice gap_, step_, kind_, detail_;
+  HistoryWorkload history_;
   NodeId node_;
   std::size_t name_space_ = 0;
   bool reads_stale_ = false;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "sim/history/reference_model.h"
 #include "sim/world/sim_clock.h"
 
 namespace quorate::sim {
@@ -55,8 +56,14 @@ bool Connections::OnEvent(const Event& event) {
     Perform(socket, *client.script.front());
   if (client.workload) {
     if (socket.adapter == nullptr) client.workload->OnDisconnected();
+    const HistoryState none;
+    const auto history_of = [&](std::size_t name_space) -> const HistoryState& {
+      const ReferenceModel* const model =
+          shared_.serial.model(plain_.GroupOf(name_space).value_or(kDefaultNamespace));
+      return model == nullptr ? none : model->history().now();
+    };
     for (const ScriptedOperation& operation :
-         client.workload->Turn(shared_.now(), SimClock().At(shared_.now()).wall)) {
+         client.workload->Turn(shared_.now(), SimClock().At(shared_.now()).wall, history_of)) {
       if (shared_.recording != nullptr) shared_.recording->operations.push_back(operation);
       Perform(socket, operation);
     }
@@ -77,8 +84,12 @@ void Connections::Perform(Socket& socket, const ScriptedOperation& operation) {
   Machine& machine = MachineOf(operation.node);
   if (!machine.serving() || socket.unsent.size() >= kMaxUnsent) return;
   if (socket.adapter == nullptr) machine.adapter().Connect(socket);
-  socket.unsent.emplace_back(plain_.GroupOf(operation.name_space).value_or(kDefaultNamespace),
-                             std::get<ConnectionRequest>(operation.what));
+  WatchStreams& streams = machine.adapter().streams();
+  streams.Resume(socket);
+  const GroupId group = plain_.GroupOf(operation.name_space).value_or(kDefaultNamespace);
+  if (const auto* const watch = std::get_if<ScriptedWatch>(&operation.what))
+    return streams.Submit(socket, group, *watch);
+  socket.unsent.emplace_back(group, std::get<ConnectionRequest>(operation.what));
 }
 
 void Connections::Close(Socket& socket) {

@@ -79,6 +79,8 @@ class Machine::ClientDoor final : public ClientsPort {
   void Expect(RequestId read, std::size_t bytes) override {
     if (IsOpen(read)) adapter_.service().Expect(read, bytes);
   }
+  history::Feed* FeedOf(GroupId group) override { return adapter_.service().FeedOf(group); }
+  void OnStateChanged(GroupId group) override { adapter_.service().OnStateChanged(group); }
 
   const absl::btree_map<GroupId, Demand>& demands() {
     for (auto& [group, demand] : demands_) {
@@ -133,7 +135,8 @@ struct Machine::Process {
                                          : std::make_unique<StepRecorder>(
                                                *shared.steps, shared.verdicts, recovered, options)),
         host(recovered, options, HostPorts{log, map, peers, clients, recorder.get()}) {
-    adapter.Attach(host);
+    adapter.Attach(host, map.store());
+    shared.leases.OnBoot(machine.clock_.drift_ppm());
   }
 
   SimLog log;

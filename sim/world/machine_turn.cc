@@ -172,7 +172,8 @@ void Machine::AfterStep(const Input* input) {
 void Machine::LookAtEffects(const Effects& effects) {
   process_->system_appended.clear();
   for (const Effect& effect : effects) {
-    if (const Apply* apply = std::get_if<Apply>(&effect)) shared_.committed.OnApply(*apply);
+    if (const Apply* apply = std::get_if<Apply>(&effect))
+      shared_.committed.OnApply(*apply, shared_.now());
     // A flush covers what was written when it began, however much is written until it ends.
     if (const Persist* persist = std::get_if<Persist>(&effect)) {
       MaybeAimCrash(*persist);

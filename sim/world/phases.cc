@@ -468,7 +468,17 @@ void Phases::EnterConverge(Phase phase) {
   const auto [entries, chunks] = Backlog();
   deadline_ = shared_.now() + ConvergenceBound(bounds_, shared_.config, entries, chunks) +
               std::max(shared_.config.workload.timeout_ns, bounds_.operation_ns) + AheadOfTime();
+  convergence_ns_ = deadline_ - shared_.now();
   PollAgain(poll_ns_);
+}
+
+// Each of these steps gets as long as the convergence that follows them.
+bool Phases::AwaitsLeasesOrTrims() {
+  const std::int64_t grace_ns = 2 * shared_.config.cluster.options.election_timeout_max.ns;
+  bool awaits = false;
+  for (const GroupId group : Groups())
+    awaits |= shared_.leases.AwaitsLeader(group, shared_.now(), convergence_ns_ + grace_ns);
+  return awaits;
 }
 
 void Phases::Look() {
@@ -495,6 +505,7 @@ void Phases::Look() {
     case Phase::kSettle: {
       // The time for convergence begins when the last request of a connection has ended.
       if (!connections_.Drain(bounds_.operation_ns)) return EnterConverge(phase_);
+      if (AwaitsLeasesOrTrims()) return EnterConverge(phase_);
       const std::optional<std::string> missing = MissingConvergence();
       shared_.edges.OnDue(Check::kConvergenceInTime, missing, shared_.now(), deadline_);
       if (!missing) {

@@ -115,6 +115,7 @@ class Phases {
   bool CannotKnow(GroupId group, NodeId node) const;
   bool CouldLead(NodeId node, const std::vector<NodeId>& sees) const;
   std::vector<GroupId> Groups() const;
+  bool AwaitsLeasesOrTrims();
   std::pair<std::uint64_t, std::uint64_t> Backlog() const;  // entries, chunks
   void Scan();
   void ScanContents();
@@ -135,6 +136,7 @@ class Phases {
   std::int64_t deadline_ = 0;
   std::int64_t busy_until_ = 0;  // what disks of the core and of leaders had begun before
   std::int64_t catch_up_ns_ = 0;
+  std::int64_t convergence_ns_ = 0;
   std::int64_t serving_since_ = 0;
   absl::btree_map<GroupId, Term> terms_;  // as the serve phase began
   std::int64_t poll_ns_ = 0;

@@ -7,7 +7,7 @@
 
 namespace quorate::sim {
 
-void CommittedStream::OnApply(const Apply& apply) {
+void CommittedStream::OnApply(const Apply& apply, std::int64_t now_ns) {
   Index& last = last_[apply.group];
   Index index = apply.first;
   // The model of what must come of it goes entry by entry, too.
@@ -22,6 +22,7 @@ void CommittedStream::OnApply(const Apply& apply) {
     if (index > last) {
       serial_.OnCommitted(apply.group, index, entry);
       connections_.OnCommitted(apply.group, index, entry);
+      leases_.OnCommitted(apply.group, now_ns);
       last = index;
     }
     index = Next(index);
@@ -51,7 +52,13 @@ service::Limits LimitsOf(const ServiceConfig& config) {
           .max_batch_txns = size(config.max_batch_txns),
           .max_write_bytes = size(config.max_write_bytes),
           .max_batch_bytes = size(config.max_batch_bytes),
-          .max_optimistic_attempts = size(config.max_optimistic_attempts)};
+          .max_optimistic_attempts = size(config.max_optimistic_attempts),
+          .max_long_read_bytes = size(config.max_long_read_bytes),
+          .max_feed_bytes = size(config.max_feed_bytes),
+          .lease_checkpoint_every = Duration{config.lease_checkpoint_ns},
+          .max_watch_bytes = size(config.max_watch_bytes),
+          .max_watches = size(config.max_watches),
+          .watch_progress_every = Duration{config.watch_progress_ns}};
 }
 
 Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSettings& settings)
@@ -71,7 +78,8 @@ Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSet
            .limits = LimitsOf(run_config.cluster.service),
            .holds = [this](NodeId node, GroupId group,
                            Index index) { return invariants.MayHoldDurably(node, group, index); }}),
-      committed(serial, connections, verdicts),
+      leases(verdicts, serial),
+      committed(serial, connections, leases, verdicts),
       catalogue(run_config.cluster.options.kv.nonce_window, verdicts, FirstMembers(run_config)),
       budget(nodes, static_cast<std::size_t>(run_config.budget.down),
              static_cast<std::size_t>(run_config.budget.wiped)),

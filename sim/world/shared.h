@@ -15,6 +15,7 @@
 #include "sim/check/edges.h"
 #include "sim/check/excuse.h"
 #include "sim/check/invariants.h"
+#include "sim/check/leases.h"
 #include "sim/history/catalogue_check.h"
 #include "sim/history/history.h"
 #include "sim/history/serial_check.h"
@@ -34,14 +35,16 @@ namespace quorate::sim {
 // asks for shows it.
 class CommittedStream {
  public:
-  CommittedStream(SerialChecker& serial, ConnectionCheck& connections, Verdicts& verdicts)
-      : serial_(serial), connections_(connections), verdicts_(verdicts) {}
-  void OnApply(const Apply& apply);
+  CommittedStream(SerialChecker& serial, ConnectionCheck& connections, LeaseCheck& leases,
+                  Verdicts& verdicts)
+      : serial_(serial), connections_(connections), leases_(leases), verdicts_(verdicts) {}
+  void OnApply(const Apply& apply, std::int64_t now_ns);
   Index last(GroupId group) const;
 
  private:
   SerialChecker& serial_;
   ConnectionCheck& connections_;
+  LeaseCheck& leases_;
   Verdicts& verdicts_;
   absl::btree_map<GroupId, Index> last_;
 };
@@ -96,6 +99,7 @@ struct Shared {
   Recorder recorder;
   SerialChecker serial;
   ConnectionCheck connections;
+  LeaseCheck leases;
   CommittedStream committed;
   CatalogueCheck catalogue;
   MarkCounter unheard;  // of what checkers make the engine's code do
@@ -112,6 +116,8 @@ struct Shared {
   Tally operations;
   std::uint64_t events = 0;
   bool promise_broken = false;
+  bool is_in_service =
+      false;  // a state store is read for watches, leases or long reads, and not by a host
   Recording* recording = nullptr;  // where what is decided is written down; nullptr: nowhere
 };
 

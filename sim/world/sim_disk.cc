@@ -433,6 +433,15 @@ SimMap::SimMap(Shared& shared, NodeId node, std::uint32_t life, SimDisk& disk, M
       store_(std::move(store)),
       breaker_(breaker) {}
 
+// A read by the service fails its client's request. It is no part of the host's next piece of work.
+static void TellMapRead(Shared& shared, Invariants& watch, NodeId node, bool is_damaged,
+                        bool is_ok) {
+  if (!shared.is_in_service) return watch.OnMapRead(node, is_damaged, is_ok);
+  shared.verdicts.Expect(Check::kCorruptionStops, !is_damaged || !is_ok, [&] {
+    return NodeName(node) + " reads corrupt data from its state store as valid";
+  });
+}
+
 absl::StatusOr<std::optional<std::string>> SimMap::Get(const MapSpace& space, Table table,
                                                        std::string_view key) const {
   if (table == Table::kRow && disk_.corrupts()) {
@@ -441,9 +450,9 @@ absl::StatusOr<std::optional<std::string>> SimMap::Get(const MapSpace& space, Ta
   absl::StatusOr<std::optional<std::string>> row = store_.Get(space, table, key);
   shared_.Watch([&](Invariants& watch) {
     const auto& spoiled = disk_.map.corrupt_keys();
-    watch.OnMapRead(
-        node_, !spoiled.empty() && spoiled.contains(TablePrefix(space, table) + std::string(key)),
-        row.ok());
+    TellMapRead(shared_, watch, node_,
+                !spoiled.empty() && spoiled.contains(TablePrefix(space, table) + std::string(key)),
+                row.ok());
   });
   return row;
 }
@@ -457,8 +466,9 @@ absl::StatusOr<MapPage> SimMap::Scan(const MapSpace& space, Table table, std::st
     disk_.MaybeCorrupt(disk_.map, first, std::string_view(end));
   }
   absl::StatusOr<MapPage> page = store_.Scan(space, table, from, to, limit);
-  shared_.Watch(
-      [&](Invariants& watch) { watch.OnMapRead(node_, Damaged(space, table, page), page.ok()); });
+  shared_.Watch([&](Invariants& watch) {
+    TellMapRead(shared_, watch, node_, Damaged(space, table, page), page.ok());
+  });
   return page;
 }
 

@@ -64,6 +64,8 @@ sim_tests = [
   'world_quiet_test',
   'world_run_test',
   'world_schedule_test',
+  'check_watches_test',
+  'world_history_test',
 ]
 
 sources = []

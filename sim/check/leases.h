@@ -1,0 +1,46 @@
+// sim/check/leases.h — the timing of lease expiry and of retention, measured against the simulator's true time.
+//
+// Model: a lease's age counts from the moment at which the first node applies its last grant or renewal.
+// Reported ids: LEASE-1 a logged age, and so an expiry, that is ahead of true time by more than the drift of the monotonic
+//   clocks · LEASE-2 a lease that does not expire in a healed cluster · HIST-1 a history that stays above its retention there.
+// Units: virtual nanoseconds.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <tuple>
+#include <utility>
+
+#include "sim/check/violation.h"
+#include "sim/history/serial_check.h"
+
+namespace quorate::sim {
+
+class LeaseCheck {
+ public:
+  LeaseCheck(Verdicts& verdicts, const SerialChecker& serial)
+      : verdicts_(verdicts), serial_(serial) {}
+
+  void OnBoot(std::int64_t mono_drift_ppm);
+  // After `serial` was told of the group's next entry.
+  void OnCommitted(GroupId group, std::int64_t now_ns);
+  // Returns whether the group's leader still has to expire a lease or trim the history. Each such step is due within
+  // `bound_ns` of the last one, plus the leases' time to live. Requires: the cluster is healed, and no client renews.
+  bool AwaitsLeader(GroupId group, std::int64_t now_ns, std::int64_t bound_ns);
+
+ private:
+  struct Awaited {
+    std::tuple<std::uint32_t, std::size_t, std::size_t> left = {};  // era, leases, changes
+    std::int64_t due_ns = 0;
+  };
+
+  std::int64_t WithDrift(std::int64_t span_ns) const;
+
+  Verdicts& verdicts_;
+  const SerialChecker& serial_;
+  std::int64_t drift_ppm_ = 0;
+  std::map<std::pair<GroupId, std::int64_t>, std::int64_t> renewed_at_;
+  std::map<GroupId, Awaited> awaited_;
+};
+
+}  // namespace quorate::sim

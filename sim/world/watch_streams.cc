@@ -1,0 +1,177 @@
+#include "sim/world/watch_streams.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "engine/kv/row.h"
+#include "sim/history/reference_model.h"
+#include "sim/world/adapter.h"
+
+namespace quorate::sim {
+namespace {
+
+// A client with this many watches on a namespace adds no more.
+constexpr std::size_t kMaxWatchesOfAClient = 5;
+
+service::WatchCommand WatchCommandOf(const ScriptedWatch& command) {
+  if (command.kind == ScriptedWatch::Kind::kProgress) return service::RequestProgress{};
+  if (command.kind == ScriptedWatch::Kind::kCancel) return service::CancelWatch{command.id};
+  return service::AddWatch{.key = command.key,
+                           .end = command.end,
+                           .id = command.id,
+                           .from_revision = command.from_revision,
+                           .with_previous = command.with_previous,
+                           .skips_puts = command.skips_puts,
+                           .skips_deletes = command.skips_deletes,
+                           .reports_progress = command.reports_progress,
+                           .resets = command.resets,
+                           .starts_with_rows = command.resets && command.starts_with_rows};
+}
+
+std::int64_t NextMessageAt(const Socket& socket) {
+  if (socket.slow_every_ns == 0) return socket.slow_until;
+  return std::min(socket.slow_until, socket.last_message_at + socket.slow_every_ns);
+}
+
+// nullopt: the store cannot be read.
+std::optional<ModelRows> StoredRowsOf(const MapStore& map, const MapSpace& space) {
+  const absl::StatusOr<MapPage> page =
+      map.Scan(space, Table::kRow, {}, std::nullopt, {.rows = kAnySize, .bytes = kAnySize});
+  if (!page.ok() || page->more) return std::nullopt;
+  ModelRows rows;
+  for (const MapRow& stored : page->rows) {
+    RowView row;
+    if (!DecodeRow(stored.value, row)) return std::nullopt;
+    if (!row.tombstone()) rows[stored.key] = {std::string(row.value), row.version, row.expiry_ms};
+  }
+  return rows;
+}
+
+}  // namespace
+
+void WatchStreams::Attach(const Host& host, const MapStore& map) {
+  host_ = &host;
+  map_ = &map;
+}
+
+WatchStreams::Stream& WatchStreams::Open(Socket& socket, GroupId group) {
+  const auto [found, is_new] = streams_.try_emplace({socket.client, group});
+  Stream& stream = found->second;
+  if (!is_new) return stream;
+  stream = {&socket, group, hub_.Open(group, socket.client % 2 == 0)};
+  const auto max_watches = static_cast<std::size_t>(shared_.config.cluster.service.max_watches);
+  WatchCheck& watches = socket.watches.try_emplace(group, max_watches).first->second;
+  for (service::AddWatch& spec : watches.Reconnect()) {
+    if (spec.from_revision != 0 || !spec.resume_token.empty()) Mark(shared_, "watch.resumed");
+    if (shared_.trace.textual())
+      shared_.trace.Say(ContextOf(stream).who + " resumes " + Render(spec));
+    hub_.Submit(stream.id, std::move(spec));
+  }
+  return stream;
+}
+
+void WatchStreams::Submit(Socket& socket, GroupId group, const ScriptedWatch& command) {
+  Stream& stream = Open(socket, group);
+  WatchCheck& watches = socket.watches.at(group);
+  service::WatchCommand sent = WatchCommandOf(command);
+  const auto* const add = std::get_if<service::AddWatch>(&sent);
+  if (hub_.IsFull(stream.id) || (add != nullptr && watches.watch_count() >= kMaxWatchesOfAClient))
+    return;
+  if (shared_.trace.textual()) {
+    const std::string what = add != nullptr ? Render(*add) : NameOf(command.kind);
+    shared_.trace.Say(ContextOf(stream).who + " submits " + what);
+  }
+  watches.OnSubmitted(sent, acknowledged_[group]);
+  hub_.Submit(stream.id, std::move(sent));
+  stream.drained_at.reset();
+}
+
+void WatchStreams::Resume(Socket& socket) {
+  for (const auto& [group, watches] : socket.watches) {
+    if (watches.watch_count() > 0) Open(socket, group);
+  }
+}
+
+void WatchStreams::Close(const Socket& socket) {
+  std::erase_if(streams_, [&](const auto& one) {
+    if (one.second.socket == &socket) hub_.Close(one.second.id);
+    return one.second.socket == &socket;
+  });
+}
+
+void WatchStreams::OnAcknowledged(GroupId group, Revision revision) {
+  acknowledged_[group] = std::max(acknowledged_[group], history::Signed(revision));
+}
+
+std::optional<std::int64_t> WatchStreams::NextRead() const {
+  std::optional<std::int64_t> next;
+  for (const auto& one : streams_) {
+    const std::int64_t at = NextMessageAt(*one.second.socket);
+    if (one.second.may_have_message) next = std::min(next.value_or(at), at);
+  }
+  return next;
+}
+
+void WatchStreams::Iterate() {
+  const std::vector<service::StreamId> ready = hub_.TakeReady();
+  for (auto at = streams_.begin(); at != streams_.end();) {
+    Stream& stream = at->second;
+    stream.may_have_message |= std::ranges::count(ready, stream.id) > 0;
+    const bool has_ended = TakeMessages(stream);
+    if (has_ended) hub_.Close(stream.id);
+    at = has_ended ? streams_.erase(at) : std::next(at);
+  }
+  if (hub_.HasWork()) return;
+  for (auto& one : streams_) CheckDrained(one.second);
+}
+
+WatchCheck::Context WatchStreams::ContextOf(const Stream& stream) const {
+  const bool is_checked = shared_.config.checks.invariants && !shared_.promise_broken;
+  const ReferenceModel* const model = is_checked ? shared_.serial.model(stream.group) : nullptr;
+  return {shared_.verdicts, model == nullptr ? nullptr : &model->history(),
+          absl::StrCat(ClientName(stream.socket->client), " at ", NodeName(node_), " g",
+                       stream.group.value())};
+}
+
+bool WatchStreams::TakeMessages(Stream& stream) {
+  Socket& socket = *stream.socket;
+  while (stream.may_have_message && NextMessageAt(socket) <= shared_.now()) {
+    const std::optional<service::WatchMessage> message = hub_.Take(stream.id);
+    stream.may_have_message = message.has_value();
+    if (!message) break;
+    socket.last_message_at = shared_.now();
+    stream.drained_at.reset();
+    shared_.trace.FoldAll(socket.client, static_cast<int>(message->kind), message->changes.size());
+    const WatchCheck::Context context = ContextOf(stream);
+    if (shared_.trace.textual()) shared_.trace.Say(context.who + " takes " + Render(*message));
+    socket.watches.at(stream.group).OnMessage(context, *message);
+    if (message->kind != service::WatchMessage::Kind::kEnded ||
+        message->watch != service::kWholeStream)
+      continue;
+    if (message->why == service::WatchEnd::kNoNamespace) socket.watches.erase(stream.group);
+    return true;
+  }
+  return false;
+}
+
+void WatchStreams::CheckDrained(Stream& stream) {
+  const Raft* const raft = host_->replica().group(stream.group);
+  const StateMachine* const machine = host_->machine(stream.group);
+  if (stream.may_have_message || raft == nullptr || machine == nullptr || raft->replays() ||
+      raft->state_fault() != StateFault::kNone || machine->applied().index == Index())
+    return;
+  const Digest place = Chain(machine->digest(), machine->applied().index.value());
+  if (std::exchange(stream.drained_at, place) == place) return;
+  std::optional<ModelRows> rows = StoredRowsOf(*map_, machine->space());
+  if (!rows) return;
+  const bool is_eventual = machine->mode().mode == Mode::kEventual;
+  const WatchedState state{
+      .era = machine->mode().era,
+      .revision = machine->history() == nullptr ? 0 : history::Signed(machine->revision()),
+      .is_current = machine->applied().index == shared_.serial.committed(stream.group),
+      .rows = *std::move(rows),
+      .date_ms = std::max(machine->stored().meta.expired_before, is_eventual ? date_ms_ : 0)};
+  stream.socket->watches.at(stream.group).OnDrained(ContextOf(stream), state);
+}
+
+}  // namespace quorate::sim
