@@ -39,6 +39,7 @@ engine_tests = [
   'raft_snapshot_step_test',
   'raft_space_step_test',
   'raft_transfer_step_test',
+  'history_test',
 ]
 
 sources = []

@@ -1,0 +1,145 @@
+// What the simulator's clients do not send or cause: imports, restarts, binary keys, large values and malformed requests.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+#include "engine/history/changes.h"
+#include "engine/history/request.h"
+#include "engine/service/watch_index.h"
+#include "tests/engine/kv_testing.h"
+
+namespace quorate::history::history_test {
+namespace {
+
+using namespace std::string_literals;
+
+class History : public ::testing::Test {
+ protected:
+  TxnResult RunTxn(std::string_view txn) {
+    Transactions transactions;
+    AppendClock({}, transactions.batch);
+    AppendTxn(txn, transactions.batch);
+    std::vector<TxnResult> results;
+    EXPECT_TRUE(DecodeTxnResults(bed_.Do(transactions).results, results));
+    return results.at(0);
+  }
+  Result Send(std::string_view txn) {
+    Result result;
+    EXPECT_TRUE(Decode(RunTxn(txn).results.at(0).value.value_or(""), result));
+    return result;
+  }
+  Status StatusOf(const Step& step) { return Send(EncodeAsTxn(step)).status; }
+  StepResult Do(const Step& step) { return Send(EncodeAsTxn(step)).steps.at(0); }
+  std::vector<std::string> ValuesAt(std::int64_t revision) {
+    std::vector<std::string> values;
+    for (const KeyValue& row : Do(Read{{"a", kNoUpperBound}, revision}).rows)
+      values.push_back(row.value);
+    return values;
+  }
+
+  Bed bed_;
+};
+
+TEST_F(History, ARestartEntrySkipsRevisionsOnlyWithAHistory) {
+  const Entry restart{Term(1), EntryKind::kRestartHistory, {}};
+  bed_.ApplyAll({restart});
+  EXPECT_EQ(bed_.machine.revision(), Revision(0));
+  Do(Configure{});
+  const std::int64_t last = Do(Write{"a", "1"}).revision;
+  bed_.ApplyAll({restart});
+  bed_.Reopen();
+  EXPECT_EQ(StatusOf(Read{{"a"}, last + kRecoveryJump}), Status::kCompacted);
+  EXPECT_EQ(Do(Read{{"a"}}).rows.at(0).modified, last);
+  EXPECT_GT(Do(Write{"a", "2"}).revision, last + kRecoveryJump);
+}
+
+TEST_F(History, AnImportKeepsRevisionsAndLeasesAndIsNoChange) {
+  const std::int64_t revision = Do(Configure{.skip_past = 100}).revision;
+  Do(Grant{7, 1'000});
+  Do(Import{.key = "a", .value = "1", .created = 5, .modified = 9, .writes = 3, .lease = 7});
+  Do(Import{.key = "b", .value = "2", .created = 6, .modified = 6, .writes = 1, .lease = 8});
+  const StepResult read = Do(Read{{"a", "z"}});
+  EXPECT_EQ(read.revision, revision);
+  ASSERT_EQ(read.rows.size(), 1U);
+  const KeyValue& row = read.rows.front();
+  EXPECT_EQ(std::tuple(row.created, row.modified, row.writes, row.lease), std::tuple(5, 9, 3, 7));
+  EXPECT_EQ(bed_.machine.history()->bytes, 0U);
+  EXPECT_EQ(Do(Revoke{7}).number, 1);
+  bed_.ExpectDigestFromScratch();
+}
+
+TEST_F(History, PastReadsKeepKeysWithZeroBytesApartAndInOrder) {
+  Do(Configure{});
+  const std::vector<std::string> keys = {"a", "a\0"s, "a\0\0"s, "a\0\1"s, "a\1", "a\xff"};
+  std::int64_t revision = 0;
+  for (const std::string& key : keys) revision = Do(Write{key, key}).revision;
+  Do(Erase{{keys[1], keys[4]}});
+  Do(Write{keys[0], "new"});
+  EXPECT_EQ(ValuesAt(revision), keys);
+  EXPECT_EQ(ValuesAt(revision - 4), (std::vector{keys[0], keys[1]}));
+  EXPECT_EQ(ValuesAt(0), (std::vector{"new"s, keys[4], keys[5]}));
+}
+
+TEST_F(History, TheLargestLeaseIdsKeepTheirKeysApart) {
+  Do(Configure{});
+  for (const std::int64_t lease : {std::int64_t{-1}, std::int64_t{-2}}) {
+    Do(Grant{lease, 1'000});
+    Do(Write{"a" + std::to_string(-lease), std::to_string(-lease), lease});
+  }
+  EXPECT_EQ(Do(Revoke{-1}).number, 1);
+  EXPECT_EQ(ValuesAt(0), std::vector{"2"s});
+  EXPECT_EQ(Do(ListLeases{}).leases, std::vector<std::int64_t>{-2});
+}
+
+TEST_F(History, AValueMayExceedTheLimitByTheAllowance) {
+  Do(Configure{});
+  std::string value(bed_.limits.max_value_bytes + kExtraValueBytes, 'v');
+  EXPECT_EQ(RunTxn(EncodeAsTxn(Write{"a", value})).status, ReplyStatus::kOk);
+  value.push_back('v');
+  EXPECT_EQ(RunTxn(EncodeAsTxn(Write{"a", value})).status, ReplyStatus::kTooBig);
+}
+
+TEST_F(History, MalformedRequestsChangeNothing) {
+  const std::int64_t revision = Do(Configure{}).revision;
+  const std::vector<Steps> malformed = {
+      {Write{"a"}, Write{"b"}},
+      {If{.then_steps = 2}, Write{"a"}},
+      {If{.compares = 1}, Write{"a"}},
+      {If{.then_steps = 2}, Write{"a"}, Compact{1}},
+      {If{.compares = ~std::uint64_t{0}, .then_steps = 2}, Write{"a"}},
+      {Compare{}}};
+  for (const Steps& steps : malformed)
+    EXPECT_EQ(Send(EncodeAsTxn(steps)).status, Status::kMalformed);
+  EXPECT_EQ(Signed(bed_.machine.revision()), revision);
+}
+
+TEST(WatchIndex, FindsExactlyTheWatchesWhoseRangeHasTheKey) {
+  std::vector<std::string> keys = {""};
+  for (std::size_t i = 0; keys[i].size() < 2; ++i) {
+    for (const char byte : {'\0', 'a', 'b', '\xff'}) keys.push_back(keys[i] + byte);
+  }
+  service::WatchStream stream(service::StreamId(1), GroupId(1), false, 1);
+  service::WatchIndex index;
+  for (const std::string& key : keys) {
+    for (const std::string& end : keys) {
+      const auto id = std::ssize(stream.watchers);
+      if (!KeyRange{key, end}.is_empty())
+        index.Add(stream.watchers[id] = {&stream, {key, end, id}});
+    }
+  }
+  for (const std::string& prefix : keys) {
+    for (const std::string& key : {prefix, prefix + 'a'}) {
+      std::vector<std::int64_t> expected;
+      for (const auto& [id, watcher] : stream.watchers) {
+        if (watcher.spec.keys().Contains(key)) expected.push_back(id);
+      }
+      std::vector<std::int64_t> found;
+      index.ForEachMatch(key, [&](const service::Watcher& one) { found.push_back(one.spec.id); });
+      std::sort(found.begin(), found.end());
+      EXPECT_EQ(found, expected);
+    }
+  }
+}
+
+}  // namespace
+}  // namespace quorate::history::history_test
