@@ -103,6 +103,11 @@ void Writes::Send(const Context& context, WriteBatch batch) {
       sent_.emplace(ticket, std::move(batch));
       return;
     case WriteBudget::Verdict::kRefused:
+      // The queue counts expected replies, which occupy no memory yet. On a new connection each value is expected to have
+      // the maximum size, so a burst of small writes can fill it.
+      if (batch.expected_bytes > batch.bytes &&
+          context.now.mono - batch.since < context.options.request_timeout)
+        return Sleep(context, std::move(batch), context.now.mono + context.options.heartbeat / 4);
       return FinishAll(context, std::move(batch), NotApplied(Refusal::kBusy));
   }
 }
