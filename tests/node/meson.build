@@ -118,6 +118,18 @@ foreach name, programs : grpc_tests
   test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), programs], kwargs: real_nodes)
 endforeach
 
+# etcd's clients, and a comparison with etcd itself.
+if find_program('etcd', required: false).found() and find_program('etcdctl', required: false).found()
+  test('etcd_diff_test', isolated, args: [grpc_python.full_path(), files('etcd_diff_test.py'), quorate_node, '8'], kwargs: real_nodes)
+  etcd_modules = meson.project_build_root() / 'node-clients-etcd'
+  test(
+    'etcd_clients_test',
+    find_program('clients/npm_install.sh'),
+    args: [etcd_modules, files('isolated.sh'), grpc_python.full_path(), files('etcd_clients_test.py'), quorate_node, etcd_modules],
+    kwargs: real_nodes,
+  )
+endif
+
 # These need Chromium or promtool, or run under load for a while: `tools/dev test --full operations`.
 operations_tests = {
   'kubernetes_test': [quorate, quorate_node],

@@ -39,12 +39,18 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [gate, simulations, package, operations, upgrade, sanitizers, determinism, nodes-asan, nodes-tsan, non-unity, mutants]
+        part: [gate, simulations, package, operations, etcd, kubernetes, patroni, upgrade, sanitizers, determinism, nodes-asan, nodes-tsan, non-unity, mutants]
     steps:
       - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
+      - if: matrix.part == 'kubernetes'
+        run: apt-get install -qq -y bzip2
+      - if: matrix.part == 'kubernetes'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           tools/dev test --full ${{ matrix.part }}

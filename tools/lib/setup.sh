@@ -8,10 +8,13 @@ export CCACHE_NOHASHDIR=1 CCACHE_BASEDIR="$root"
 packages_build="g++:command:${CXX:-g++} pkg-config:command:pkg-config meson:command:meson ninja-build:command:ninja
   ccache:command:ccache lld:command:ld.lld python3:command:python3 binutils:command:nm libabsl-dev:library:absl_strings
   librocksdb-dev:library:rocksdb nlohmann-json3-dev:library:nlohmann_json libmicrohttpd-dev:library:libmicrohttpd
-  libgnutls28-dev:library:gnutls libssl-dev:library:libssl libsystemd-dev:library:libsystemd libjemalloc-dev:library:jemalloc"
+  libgnutls28-dev:library:gnutls libssl-dev:library:libssl libsystemd-dev:library:libsystemd libjemalloc-dev:library:jemalloc
+  libnghttp2-dev:library:libnghttp2 libprotobuf-dev:library:protobuf protobuf-compiler:command:protoc"
 packages_test='libgtest-dev:library:gtest librapidcheck-dev:header:rapidcheck.h libbenchmark-dev:library:benchmark git:command:git'
 packages_clients='redis-server:command:redis-server redis-tools:command:redis-cli python3-redis:python:redis
   python3-yaml:python:yaml libhiredis-dev:library:hiredis openssl:command:openssl npm:command:npm iproute2:command:ip
+  etcd-server:command:etcd etcd-client:command:etcdctl python3-etcd3:python:etcd3
+  python3-grpcio:python:grpc python3-protobuf:python:google.protobuf
   curl:command:curl'
 packages_format='clang-format:command:clang-format'
 packages_lint='clang-tidy:command:clang-tidy flake8:command:flake8 mypy:command:mypy shellcheck:command:shellcheck'
@@ -19,6 +22,8 @@ packages_sanitizers='clang:command:clang++ libclang-rt-dev:sanitizer:address llv
 packages_browser='chromium:command:chromium'
 packages_try='redis-tools:command:redis-cli'
 packages_peers='etcd-server:command:etcd redis-server:command:redis-server libgrpc++-dev:library:grpc++'
+packages_etcd='etcd-server:command:etcd etcd-client:command:etcdctl'
+packages_patroni='patroni:command:patroni python3-etcd:python:etcd postgresql:command:pg_ctlcluster'
 packages_package='dpkg-dev:command:dpkg-shlibdeps'
 packages_install='systemd-standalone-sysusers:command:systemd-sysusers' # the package depends on it
 
@@ -33,6 +38,18 @@ is_installed() {
     *) false ;;
   esac
 } >/dev/null 2>&1
+
+# without_services COMMAND... — Debian starts the server of a package when it installs it, unless a policy script forbids
+# that. A policy that the machine already has is left alone.
+without_services() (
+  policy=/usr/sbin/policy-rc.d
+  if [ ! -e "$policy" ]; then
+    trap 'rm -f "$policy"' EXIT
+    trap 'exit 130' HUP INT TERM
+    printf '#!/bin/sh\nexit 101\n' >"$policy" && chmod +x "$policy"
+  fi
+  "$@"
+)
 
 # need_packages SET... — installs what is missing. Without root or without apt, it says what to install and exits 69.
 need_packages() {
@@ -61,7 +78,7 @@ need_packages() {
   # shellcheck disable=SC2086  # a list of words
   {
     apt-get update -qq &&
-      DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends $missing
+      without_services env DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends $missing
   } >&2 || {
     printf 'tools/dev: apt-get could not install%s\n' "$missing" >&2
     exit 69
@@ -83,6 +100,20 @@ need_promtool() {
     echo 'tools/dev: could not fetch promtool; install it, then run the command again' >&2
     exit 69
   }
+}
+
+# need_kubernetes — puts kube-apiserver and kubectl on PATH. Debian has no kube-apiserver, so they come from conda-forge.
+need_kubernetes() {
+  PATH=$root/build-tools/kubernetes/bin:$PATH
+  ! { is_installed command kube-apiserver && is_installed command kubectl; } || return 0
+  if is_installed command micromamba; then
+    echo 'tools/dev: installing kube-apiserver and kubectl into build-tools/kubernetes' >&2
+    ! micromamba create -y -q -p "$root/build-tools/kubernetes" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 >&2 ||
+      return 0
+  fi
+  echo 'tools/dev: put kube-apiserver and kubectl 1.34 on PATH, or install micromamba so that they can be fetched' \
+    'from conda-forge; then run the command again' >&2
+  exit 69
 }
 
 # configure DIRECTORY [OPTION...] — sets up a build directory under $root, from scratch if its options changed. CXX names the

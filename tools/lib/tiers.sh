@@ -8,6 +8,9 @@ full_parts='gate         everything that "tools/dev test" runs
 simulations  more seeds of every scenario directory
 package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
 operations   the runbooks, alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load, a large backup
+etcd         500 random sequences of calls give the same results as on etcd
+kubernetes   kube-apiserver stores its objects in three nodes, through leader kills (needs micromamba or kube-apiserver)
+patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
 upgrade      a rolling upgrade from the last release, built from git, under load
 sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
@@ -169,6 +172,26 @@ part_operations() {
   need_promtool
   step 'build: programs' build_default node/quorate-node tools/cli/quorate tests/node/libmock_clock.so
   step 'tests: operations' run_suites build --suite operations
+}
+
+part_etcd() {
+  need_packages build test clients
+  step 'build: node' build_default node/quorate-node
+  step 'etcd: differential test, 500 sequences' \
+    tests/node/isolated.sh tests/node/etcd_diff_test.py build/node/quorate-node 500 "$(commit_seed)"
+}
+
+part_kubernetes() {
+  need_packages build test clients
+  need_kubernetes
+  step 'build: node' build_default node/quorate-node
+  step 'kube-apiserver' tests/node/isolated.sh tests/node/kube_apiserver_test.py build/node/quorate-node
+}
+
+part_patroni() {
+  need_packages build test clients patroni
+  step 'build: node' build_default node/quorate-node
+  step 'Patroni' tests/node/isolated.sh tests/node/patroni_test.py build/node/quorate-node
 }
 
 part_upgrade() {

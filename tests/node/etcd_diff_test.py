@@ -1,0 +1,356 @@
+#!/usr/bin/python3
+"""Sends the same random calls to three Quorate nodes and to etcd, over gRPC and the JSON gateway, and compares replies, errors and events.
+
+usage: etcd_diff_test.py QUORATE_NODE|etcd SEQUENCES [FIRST_SEED]
+
+Not compared: cluster and member IDs, terms, generated lease IDs, the seconds that a lease has used, the order of lists that
+etcd takes from a hash table, and how events are grouped into responses.
+"""
+import collections
+import contextlib
+import http.client
+import json
+import queue
+import random
+import sys
+import threading
+import unittest
+
+import grpc
+from google.protobuf import json_format, text_format
+
+from etcd_cluster import Etcd, cluster_of, post
+from etcd_requests import Requests, covers, pb
+
+SERVER, SEQUENCES = sys.argv.pop(1), int(sys.argv.pop(1))
+FIRST_SEED = int(sys.argv.pop(1)) if sys.argv[1:] and sys.argv[1].isdigit() else 1
+CALLS = 100  # in a sequence
+TIMEOUT = 60
+EVERYTHING = {'key': b'\0', 'range_end': b'\0'}
+NO_WATCH = -1
+# By type of request: the gRPC method, and its path in the gateway.
+METHODS = {
+    pb.RangeRequest: ('KV/Range', 'kv/range'),
+    pb.PutRequest: ('KV/Put', 'kv/put'),
+    pb.DeleteRangeRequest: ('KV/DeleteRange', 'kv/deleterange'),
+    pb.TxnRequest: ('KV/Txn', 'kv/txn'),
+    pb.CompactionRequest: ('KV/Compact', 'kv/compaction'),
+    pb.LeaseGrantRequest: ('Lease/LeaseGrant', 'lease/grant'),
+    pb.LeaseRevokeRequest: ('Lease/LeaseRevoke', 'lease/revoke'),
+    pb.LeaseKeepAliveRequest: ('Lease/LeaseKeepAlive', 'lease/keepalive'),
+    pb.LeaseTimeToLiveRequest: ('Lease/LeaseTimeToLive', 'lease/timetolive'),
+    pb.LeaseLeasesRequest: ('Lease/LeaseLeases', 'lease/leases'),
+}
+
+
+def as_json(message):
+    return json_format.MessageToDict(message, preserving_proto_field_name=True)
+
+
+def comparable(value):
+    if isinstance(value, list):
+        return [comparable(item) for item in value]
+    if not isinstance(value, dict):
+        return value
+    value = {name: comparable(item) for name, item in value.items() if name not in ('cluster_id', 'member_id', 'raft_term')}
+    if 'grantedTTL' in value and 0 <= int(value['grantedTTL']) - int(value.get('TTL', 0)) < 600:
+        value['TTL'] = value['grantedTTL']
+    for name in value.keys() & {'keys', 'leases'}:
+        value[name].sort(key=str)
+    return value
+
+
+def may_be_stale(request):
+    """Whether a follower may answer from its own state. In etcd, that includes the revision in the reply to a lease query."""
+    if isinstance(request, pb.TxnRequest):
+        return all(operation.request_range.serializable for operation in [*request.success, *request.failure])
+    return getattr(request, 'serializable', False) or isinstance(
+        request, (pb.LeaseKeepAliveRequest, pb.LeaseTimeToLiveRequest, pb.LeaseLeasesRequest))
+
+
+def selects(watch, event):
+    return covers(watch, event.kv.key) and event.kv.mod_revision >= watch.start_revision and event.type not in watch.filters
+
+
+class Endpoint:
+    def __init__(self, address):
+        self.address = address
+        self.channel = grpc.insecure_channel(address, options=[('grpc.enable_http_proxy', 0)])
+
+    def call(self, request, gateway=False):
+        """The reply or the error, in the form of the gateway's JSON."""
+        method, path = METHODS[type(request)]
+        if gateway:
+            status, reply = post(self.address, path, as_json(request))
+            return comparable(reply if status == 200 else {**reply, 'status': status})
+        reply_type = getattr(pb, type(request).__name__.replace('Request', 'Response'))
+        how = (f'/etcdserverpb.{method}', type(request).SerializeToString, reply_type.FromString)
+        try:
+            if isinstance(request, pb.LeaseKeepAliveRequest):
+                reply, = self.channel.stream_stream(*how)(iter([request]), timeout=TIMEOUT)
+            else:
+                reply = self.channel.unary_unary(*how)(request, timeout=TIMEOUT)
+        except grpc.RpcError as error:
+            return {'code': error.code().value[0], 'message': error.details()}
+        return comparable(as_json(reply))
+
+    def watch_through_gateway(self, request, count):
+        """The reply to the request, and then the first `count` events."""
+        with contextlib.closing(http.client.HTTPConnection(self.address, timeout=TIMEOUT)) as connection:
+            connection.request('POST', '/v3/watch', json.dumps({'create_request': as_json(request)}))
+            with connection.getresponse() as lines:
+                found = [comparable(json.loads(lines.readline()))]
+                while len(found) <= count:
+                    found += json.loads(lines.readline())['result'].get('events', [])
+        return found
+
+
+class WatchStream:
+    def __init__(self, endpoint):
+        self.address = endpoint.address
+        self.requests, self.responses = queue.Queue(), queue.Queue()
+        self.call = endpoint.channel.stream_stream('/etcdserverpb.Watch/Watch', pb.WatchRequest.SerializeToString,
+                                                   pb.WatchResponse.FromString)(iter(self.requests.get, None))
+        self.created = []
+        self.events = collections.defaultdict(list)
+        self.ends = {}
+        self.progress = None
+        threading.Thread(target=self.receive, daemon=True).start()
+
+    def receive(self):
+        try:
+            for response in self.call:
+                self.responses.put(response)
+        except grpc.RpcError as error:
+            self.responses.put(error)
+
+    def close(self):
+        self.requests.put(None)
+        self.call.cancel()
+
+    def send(self, **request):
+        self.requests.put(pb.WatchRequest(**request))
+
+    def read_until(self, holds, what):
+        while not holds():
+            try:
+                response = self.responses.get(timeout=TIMEOUT)
+            except queue.Empty:
+                raise AssertionError(f'timed out waiting for {what}') from None
+            assert not isinstance(response, grpc.RpcError), response
+            if response.created:
+                self.created.append(response)
+            elif response.canceled:
+                self.ends[response.watch_id] = response
+            elif response.events:
+                assert response.watch_id not in self.ends, f'events after the end of the watch: {response}'
+                assert response.events[0].kv.mod_revision > self.last_revision(response.watch_id), f'split or repeated revision: {response}'
+                assert response.events[-1].kv.mod_revision <= response.header.revision, f'events ahead of their header: {response}'
+                self.events[response.watch_id] += response.events
+            elif response.watch_id == NO_WATCH:
+                self.progress = response.header.revision
+
+    def last_revision(self, watch_id):
+        return self.events[watch_id][-1].kv.mod_revision if self.events[watch_id] else 0
+
+    def create(self, request):
+        self.send(create_request=request)
+        self.read_until(lambda: self.created, 'the reply to a create request')
+        return self.created.pop()
+
+
+class DiffTest(unittest.TestCase):
+    """In every pair, etcd is first."""
+    maxDiff = None
+
+    def setUp(self):
+        # One etcd member: several diverge when a read in a transaction fails (its issue 18667).
+        reference = self.enterContext(Etcd(17200, size=1, flags=['--unsafe-no-fsync']))
+        cluster = self.enterContext(cluster_of(SERVER, 17300, size=1 if SERVER == 'etcd' else 3))
+        self.reference = Endpoint(reference.endpoints[1])
+        self.nodes = [Endpoint(address) for address in cluster.endpoints.values()]
+        for endpoint in (self.reference, *self.nodes):
+            self.addCleanup(endpoint.channel.close)
+        # All events, according to etcd. They tell how far another watch has to get before it is compared.
+        self.log = WatchStream(self.reference)
+        self.addCleanup(self.log.close)
+        self.log.create(pb.WatchCreateRequest(**EVERYTHING))
+        self.rng = random.Random()
+        self.requests = Requests(self.rng)
+        self.outcomes = collections.Counter()
+        self.trace = []
+        self.watches = {}  # by ID: the request, and the compaction revision when it was sent
+        self.streams, self.watched_node = [], None
+
+    def catch_up(self, node):
+        self.assertEqual(node.call(pb.RangeRequest(key=b'a', count_only=True))['header']['revision'], str(self.requests.revision))
+
+    def note(self, what, request):
+        self.trace.append(f'at revision {self.requests.revision}, {what}: {text_format.MessageToString(request, as_one_line=True)[:1500]}')
+
+    def call(self, request):
+        gateway = self.rng.random() < 0.2
+        node = self.rng.choice(self.nodes)
+        self.note(type(request).__name__ + (' as JSON' if gateway else ''), request)
+        if may_be_stale(request):
+            self.catch_up(node)
+        if isinstance(request, pb.CompactionRequest):
+            self.wait_for_watches()  # otherwise it is a race whether a watch that is catching up is canceled
+        expected = self.reference.call(request, gateway)
+        self.assertNotEqual(expected.get('code'), grpc.StatusCode.UNAVAILABLE.value[0], f'etcd has failed: {expected}')
+        self.assertEqual(expected, node.call(request, gateway))
+        self.outcomes[expected.get('message', 'success')] += 1
+        if 'header' not in expected:
+            return
+        self.requests.revision = int(expected['header']['revision'])
+        if isinstance(request, pb.CompactionRequest):
+            self.requests.compacted = max(request.revision, 0)
+        elif isinstance(request, pb.LeaseGrantRequest):
+            self.requests.leases.add(request.ID)
+        elif isinstance(request, pb.LeaseRevokeRequest):
+            self.requests.leases.remove(request.ID)
+
+    def logged(self, watch):
+        self.log.read_until(lambda: max(self.log.last_revision(0), 1) == self.requests.revision, "etcd's events")
+        return [event for event in self.log.events[0] if selects(watch, event)]
+
+    def create_watch(self):
+        request = self.requests.watch()
+        if self.rng.random() < 0.3:
+            request.watch_id = self.rng.choice([1000 + len(self.trace), *self.watches])
+        self.note('watch', request)
+        self.catch_up(self.watched_node)
+        expected, found = (stream.create(request) for stream in self.streams)
+        self.assertEqual(comparable(as_json(expected)), comparable(as_json(found)))
+        self.outcomes[expected.cancel_reason or 'success'] += 1
+        if expected.canceled:
+            return
+        request.start_revision = request.start_revision or self.requests.revision + 1
+        self.watches[expected.watch_id] = (request, self.requests.compacted)
+        if request.start_revision < self.requests.compacted:
+            self.outcomes['compacted watch'] += 1
+            self.compare_end(expected.watch_id)
+
+    def compare_end(self, watch_id):
+        for stream in self.streams:
+            stream.read_until(lambda: watch_id in stream.ends, f'the end of watch {watch_id}')
+        expected, found = (stream.ends[watch_id] for stream in self.streams)
+        self.assertEqual((expected.compact_revision, expected.cancel_reason), (found.compact_revision, found.cancel_reason))
+        self.compare_watch(watch_id)
+        del self.watches[watch_id]
+
+    def compare_watch(self, watch_id):
+        request, compacted = self.watches[watch_id]
+        logged = [] if request.start_revision < compacted else self.logged(request)
+
+        # etcd 3.4 can lose deletions at the compaction revision (its issues 18089 and 19179). Quorate must not.
+        def is_reliable(event):
+            return event.type != event.DELETE or event.kv.mod_revision != compacted
+
+        reliable = list(filter(is_reliable, logged))
+        for stream, due in zip(self.streams, (reliable, reliable if SERVER == 'etcd' else logged)):
+            last = due[-1].kv.mod_revision if due else 0
+            stream.read_until(lambda: stream.last_revision(watch_id) >= last, f'revision {last} at {stream.address} in {request}')
+        expected, found = (stream.events[watch_id] for stream in self.streams)
+        self.assertEqual(*([as_json(event) for event in events if is_reliable(event)] for events in (expected, found)), f'watch {watch_id}')
+        if SERVER != 'etcd':
+            self.assertEqual(*([(event.type, event.kv) for event in events] for events in (logged, found)), f'watch {watch_id}')
+
+    def wait_for_watches(self):
+        """etcd brings all lagging watches up to date together, so a new one shows when those without events have caught up."""
+        if not self.watches or self.requests.revision <= max(self.requests.compacted, 1):
+            return
+        for endpoint in (self.reference, self.watched_node):
+            with contextlib.closing(WatchStream(endpoint)) as stream:
+                stream.create(pb.WatchCreateRequest(**EVERYTHING, start_revision=self.requests.revision))
+                stream.read_until(lambda: stream.events[0], 'the latest event')
+        self.request_progress()
+
+    def cancel_watch(self, watch_id):
+        self.trace.append(f'cancel watch {watch_id}')
+        if watch_id in self.watches:
+            self.compare_watch(watch_id)
+        for stream in self.streams:
+            stream.send(cancel_request=pb.WatchCancelRequest(watch_id=watch_id))
+        if watch_id in self.watches:
+            self.outcomes['events'] += len(self.streams[0].events[watch_id])
+            self.compare_end(watch_id)
+
+    def request_progress(self):
+        self.trace.append('request progress')
+        self.catch_up(self.watched_node)
+        for watch_id in self.watches:  # first, because in etcd 3.4 progress can overtake events (its issue 15220)
+            self.compare_watch(watch_id)
+        if any(request.start_revision > self.requests.revision + 1 for request, _ in self.watches.values()):
+            return  # etcd 3.4 would report progress from before the start of that watch (its issue 20221); Quorate waits
+        for stream in self.streams:
+            stream.progress = None
+            stream.send(progress_request=pb.WatchProgressRequest())
+            stream.read_until(lambda: stream.progress is not None, 'progress')
+        self.assertEqual(*(stream.progress for stream in self.streams))
+
+    def watch_through_gateway(self):
+        request = self.requests.watch()
+        request.start_revision = max(request.start_revision, self.requests.compacted + 1)
+        self.note('watch as JSON', request)
+        self.catch_up(self.watched_node)
+        count = len(self.logged(request))
+        self.assertEqual(*(endpoint.watch_through_gateway(request, count) for endpoint in (self.reference, self.watched_node)))
+
+    def run_sequence(self):
+        requests = self.requests
+        self.watched_node = self.rng.choice(self.nodes)
+        self.streams = [WatchStream(self.reference), WatchStream(self.watched_node)]
+        calls = {requests.put: 25, requests.range: 18, requests.txn: 28, requests.delete: 5, requests.compact: 2, requests.grant: 4,
+                 requests.revoke: 2, requests.keep_alive: 2, requests.time_to_live: 3, pb.LeaseLeasesRequest: 1}
+        steps = {self.create_watch: 6, lambda: self.cancel_watch(self.rng.choice([999, *self.watches])): 1, self.request_progress: 0.5,
+                 self.watch_through_gateway: 0.5}
+        for step in self.rng.choices([*calls, *steps], [*calls.values(), *steps.values()], k=CALLS):
+            if step in calls:
+                self.call(step())
+            else:
+                step()
+        # Leave no keys, leases or history, so that the next sequence hardly depends on this one.
+        self.call(pb.RangeRequest(**EVERYTHING))
+        for lease in sorted(requests.leases):
+            self.call(pb.LeaseRevokeRequest(ID=lease))
+        self.call(pb.DeleteRangeRequest(**EVERYTHING))
+        for watch_id in list(self.watches):
+            self.cancel_watch(watch_id)
+        for stream in self.streams:
+            stream.close()
+        self.call(pb.CompactionRequest(revision=requests.revision))
+        del self.log.events[0][:-100]
+
+    def test_random_sequences(self):
+        for seed in range(FIRST_SEED, FIRST_SEED + SEQUENCES):
+            self.rng.seed(seed)
+            self.trace.clear()
+            try:
+                self.run_sequence()
+            except AssertionError as error:
+                last_calls = '\n'.join(self.trace[-8:])
+                raise AssertionError(f'seed {seed}; etcd is "-", Quorate is "+"\n{error}\nlast calls:\n{last_calls}') from None
+        print(*(f'{count:8} {outcome}' for outcome, count in self.outcomes.most_common()), sep='\n')
+        self.assertGreater(self.outcomes['success'], SEQUENCES * CALLS / 2)
+        self.assertGreater(self.outcomes['events'], 0)
+        self.compare_special_cases()
+
+    def compare_special_cases(self):
+        # The sequences leave out transactions that change a key twice, because the events differ. Replies and rows must not.
+        put = pb.RequestOp(request_put=pb.PutRequest(key=b'a', value=b'twice', prev_kv=True))
+        delete = pb.RequestOp(request_delete_range=pb.DeleteRangeRequest(**EVERYTHING, prev_kv=True))
+        for operations in ([put], [put], [delete, put], [put, delete], [put, delete]):
+            self.call(pb.TxnRequest(success=operations))
+            self.call(pb.RangeRequest(**EVERYTHING))
+        for size in (1 << 20, (3 << 19) + 1):
+            self.call(pb.PutRequest(key=b'large', value=bytes(size)))
+        self.call(pb.RangeRequest(key=b'large'))
+        for ttl in (-1, 0, 1, 2, 3):
+            replies = [endpoint.call(pb.LeaseGrantRequest(TTL=ttl)) for endpoint in (self.reference, self.nodes[0])]
+            self.assertNotIn(None, [reply.pop('ID', None) for reply in replies])
+            self.assertEqual(*replies)
+
+
+if __name__ == '__main__':
+    unittest.main()

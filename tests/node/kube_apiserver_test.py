@@ -1,0 +1,176 @@
+#!/usr/bin/env python3
+"""Runs kube-apiserver on three nodes, and uses it through kubectl and a watch.
+
+usage: kube_apiserver_test.py QUORATE_NODE|etcd [OBJECTS]      kube-apiserver and kubectl must be on PATH
+"""
+import contextlib
+import http.client
+import itertools
+import json
+import ssl
+import subprocess
+import sys
+import threading
+import time
+import unittest
+
+from common import wait_until
+from etcd_cluster import cluster_of, encoded, post
+
+SERVER = sys.argv.pop(1)
+OBJECTS = int(sys.argv.pop(1)) if sys.argv[1:] and sys.argv[1].isdigit() else 5000
+ADDRESS = '127.0.0.1:17643'
+TOKEN = 'test-token'
+PAGE = 100
+LEADER_KILLS = 10
+
+
+def config_map(name, value):
+    return {'apiVersion': 'v1', 'kind': 'ConfigMap', 'metadata': {'name': name}, 'data': {'value': value}}
+
+
+class ApiServerTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(cluster_of(SERVER, 17600))
+        cls.directory = cls.cluster.directory
+        subprocess.run(['openssl', 'genrsa', '-out', cls.directory / 'accounts.key', '2048'], capture_output=True, check=True)
+        (cls.directory / 'tokens.csv').write_text(f'{TOKEN},admin,1,system:masters\n')
+        (cls.directory / 'kubeconfig').touch()
+        host, port = ADDRESS.split(':')
+        with open(cls.directory / 'apiserver.log', 'wb') as log:
+            server = cls.enterClassContext(subprocess.Popen(
+                ['kube-apiserver', '--etcd-servers=' + ','.join(f'http://{endpoint}' for endpoint in cls.cluster.endpoints.values()),
+                 '--etcd-compaction-interval=3s', f'--bind-address={host}', f'--advertise-address={host}', f'--secure-port={port}',
+                 '--endpoint-reconciler-type=none', '--cert-dir=certificates', '--token-auth-file=tokens.csv',
+                 '--authorization-mode=RBAC', '--service-cluster-ip-range=10.0.0.0/24', f'--service-account-issuer=https://{ADDRESS}',
+                 '--service-account-key-file=accounts.key', '--service-account-signing-key-file=accounts.key'],
+                cwd=cls.directory, stderr=log))
+        cls.addClassCleanup(server.kill)
+        try:
+            wait_until(lambda: server.poll() is not None or cls.status_of('GET', '/readyz') == 200, 'kube-apiserver is ready', 120)
+            assert server.poll() is None, 'kube-apiserver has exited'
+        except AssertionError:
+            print((cls.directory / 'apiserver.log').read_text()[-6000:])
+            raise
+
+    @classmethod
+    @contextlib.contextmanager
+    def request(cls, method, path, body=None):
+        context = ssl.create_default_context(cafile=cls.directory / 'certificates' / 'apiserver.crt')
+        with contextlib.closing(http.client.HTTPSConnection(ADDRESS, context=context, timeout=90)) as connection:
+            connection.request(method, path, body and json.dumps(body),
+                               {'Authorization': f'Bearer {TOKEN}', 'Content-Type': 'application/json'})
+            with connection.getresponse() as reply:
+                yield reply
+
+    @classmethod
+    def status_of(cls, method, path, body=None):
+        """None if there is no reply. Pauses after a failure, because callers retry."""
+        status = None
+        with contextlib.suppress(OSError, http.client.HTTPException), cls.request(method, path, body) as reply:
+            status = reply.status
+        if status is None or status >= 300:
+            time.sleep(0.1)
+        return status
+
+    def setUp(self):
+        self.namespace = self.id().split('.')[-1].replace('_', '-')[:30].rstrip('-')
+        self.path = f'/api/v1/namespaces/{self.namespace}/configmaps'
+        self.kubectl('create', 'namespace', self.namespace)
+
+    def kubectl(self, *words, items=None):
+        done = subprocess.run(
+            ['kubectl', '--kubeconfig=kubeconfig', f'--server=https://{ADDRESS}', '--certificate-authority=certificates/apiserver.crt',
+             f'--token={TOKEN}', '--cache-dir=cache', f'--namespace={self.namespace}', *words, *(['--filename=-'] if items else [])],
+            input=json.dumps({'apiVersion': 'v1', 'kind': 'List', 'items': items}), cwd=self.directory, text=True, capture_output=True,
+            check=False)
+        self.assertEqual(done.returncode, 0, done.stderr[-2000:])
+        return done.stdout
+
+    def listed(self):
+        return json.loads(self.kubectl('get', 'configmaps', f'--chunk-size={PAGE}', '--output=json'))['items']
+
+    def stored_count(self):
+        prefix = f'/registry/configmaps/{self.namespace}'
+        query = {'key': encoded(prefix + '/'), 'range_end': encoded(prefix + '0'), 'count_only': True}
+        return int(post(self.cluster.endpoints[1], 'kv/range', query)[1].get('count', 0))
+
+    def create_update_list_delete(self, values):
+        def contents(items):
+            return [(item['metadata']['name'], item['data']['value']) for item in items]
+
+        items = [config_map(f'object-{number:05}', value) for number, value in enumerate(values)]
+        self.kubectl('create', '--validate=false', items=items)
+        self.assertEqual(self.stored_count(), len(items))
+        listed = self.listed()
+        self.assertTrue(contents(listed) == contents(items), 'the list differs from the created objects')
+        for item in listed:
+            item['data']['value'] = item['data']['value'].upper()
+        self.kubectl('replace', '--validate=false', items=listed)
+        self.assertTrue(contents(self.listed()) == contents(listed), 'the list differs from the updated objects')
+        self.kubectl('delete', '--wait=false', items=items)
+        self.assertEqual((self.listed(), self.stored_count()), ([], 0))
+
+    def test_many_objects(self):
+        self.create_update_list_delete([f'value {number}' for number in range(OBJECTS)])
+
+    def test_one_object_of_1_mib(self):
+        self.create_update_list_delete(['x' * (1 << 20)])
+
+    def test_watch_through_leader_kills_and_compactions(self):
+        cluster = self.cluster
+        expected, seen = [], []
+        with self.request('GET', self.path) as reply:
+            start = json.load(reply)['metadata']['resourceVersion']
+
+        def watch():
+            """One request, without resuming: kube-apiserver ends it if its own watch of the store cannot continue."""
+            with self.request('GET', f'{self.path}?watch=true&resourceVersion={start}') as lines:
+                for event in map(json.loads, lines):
+                    seen.append((event['type'], event['object']['metadata'].get('name') or event['object']))
+                    if seen[-1] == ('ADDED', 'last'):
+                        return
+
+        numbers = itertools.count()
+
+        def write():
+            """Retries add no events: they conflict, change nothing or find nothing."""
+            name = f'object-{next(numbers)}'
+            for event, method, path, body, final in (('ADDED', 'POST', self.path, config_map(name, 'old'), (201, 409)),
+                                                     ('MODIFIED', 'PUT', f'{self.path}/{name}', config_map(name, 'new'), (200,)),
+                                                     ('DELETED', 'DELETE', f'{self.path}/{name}', None, (200, 404))):
+                wait_until(lambda: self.status_of(method, path, body) in final, f'{method} {name} succeeds', 120)
+                expected.append((event, name))
+
+        def write_until_compacted(node):
+            query = {'key': encoded('a')}
+            query['revision'] = cluster.ask(node, 'kv/range', query)['header']['revision']
+
+            def is_compacted():
+                write()
+                time.sleep(0.1)
+                return 'compacted' in post(cluster.endpoints[node], 'kv/range', query)[1].get('message', '')
+
+            wait_until(is_compacted, 'kube-apiserver has compacted the history')
+
+        watcher = threading.Thread(target=watch, daemon=True)
+        watcher.start()
+        for kill in range(LEADER_KILLS):
+            leader = cluster.leader()
+            killer = threading.Timer(0.05 + kill / 300, cluster.kill, [leader])  # during a write
+            killer.start()
+            while killer.is_alive():
+                write()
+            write()
+            cluster.start(leader)
+            cluster.wait_for(*cluster.ids)
+            write_until_compacted(leader)
+        self.assertEqual(self.status_of('POST', self.path, config_map('last', '')), 201)
+        watcher.join(60)
+        self.assertEqual(seen, [*expected, ('ADDED', 'last')])
+        print(f'{len(seen)} events through {LEADER_KILLS} leader kills and compactions')
+
+
+if __name__ == '__main__':
+    unittest.main()
