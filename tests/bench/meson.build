@@ -24,3 +24,6 @@ executable(
   link_args: ['-lgrpc++', '-lgrpc', '-lgpr'],
   build_by_default: false,
 )
+
+# For grpc_bench.py.
+executable('grpc_load', 'grpc_load.cc', include_directories: root_inc, dependencies: dependency('libnghttp2'), build_by_default: false)

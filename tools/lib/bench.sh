@@ -13,6 +13,11 @@ run_cluster_bench() {
     reconfigure_strict build-package
     build_quietly build-package tests/bench/etcd_load
   fi
+  if [ "$bench" = grpc ]; then
+    need_packages etcd
+    reconfigure_strict build-package
+    build_quietly build-package tests/bench/grpc_load
+  fi
   build_quietly build-package node/quorate-node tools/cli/quorate
   for option in "$@"; do
     shift
@@ -41,7 +46,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' contention failover peers scale soak' # minutes each: only when named
+  of_clusters=' contention failover grpc peers scale soak' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;
