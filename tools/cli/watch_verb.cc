@@ -156,7 +156,8 @@ absl::Status WatchFollower::SkipNode(const Connection& connection, const RespRep
 }
 
 void WatchFollower::TryLast(const Endpoint& node) {
-  std::ranges::stable_partition(asking_.nodes, [&](const Endpoint& one) { return one != node; });
+  std::stable_partition(asking_.nodes.begin(), asking_.nodes.end(),
+                        [&](const Endpoint& one) { return one != node; });
 }
 
 void WatchFollower::Take(const RespReply& message, const Endpoint& from) {
