@@ -9,7 +9,7 @@ namespace quorate::rpc {
 namespace etcd {
 namespace {
 
-void AddMember(const Rpc& rpc, NodeId id, const Raft* raft, pb::MemberListResponse& out) {
+void ListMember(const Rpc& rpc, NodeId id, const Raft* raft, pb::MemberListResponse& out) {
   const NodeContext& node = rpc.node();
   pb::Member& member = *out.add_members();
   member.set_id(id.value());
@@ -26,7 +26,7 @@ void AddMember(const Rpc& rpc, NodeId id, const Raft* raft, pb::MemberListRespon
 void ServeMemberList(Rpc& rpc, const pb::MemberListRequest& /*request*/) {
   pb::MemberListResponse response;
   if (!rpc.Has(Access::kOpen)) {
-    AddMember(rpc, rpc.node().settings.node, nullptr, response);
+    ListMember(rpc, rpc.node().settings.node, nullptr, response);
     response.mutable_header()->set_member_id(rpc.node().settings.node.value());
     return rpc.Reply(response);
   }
@@ -36,7 +36,7 @@ void ServeMemberList(Rpc& rpc, const pb::MemberListRequest& /*request*/) {
   const Raft* const raft = rpc.node().replica().group(*group);
   if (raft == nullptr) return rpc.Fail("NOREPLICA this node has no replica; try another node");
   FillLocalHeader(rpc, *response.mutable_header());
-  for (const NodeId id : raft->configuration().Members()) AddMember(rpc, id, raft, response);
+  for (const NodeId id : raft->configuration().Members()) ListMember(rpc, id, raft, response);
   rpc.Reply(response);
 }
 

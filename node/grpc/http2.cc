@@ -155,7 +155,7 @@ class Http2Call final : public Rpc {
     } else {
       SubmitStatus(status, ResponseHeaders());
     }
-    link_.owner.Touch();
+    OnRun();
   }
 
   bool has_space() const override { return out_.size() - sent_ < kMaxUnsentBytes; }

@@ -1,7 +1,6 @@
 #include "node/grpc/methods.h"
 
 #include <google/protobuf/descriptor.h>
-#include <google/protobuf/stubs/logging.h>
 
 #include <map>
 #include <set>
@@ -12,8 +11,10 @@ namespace {
 using MethodTable = std::map<std::string, Method, std::less<>>;
 
 MethodTable BuildMethodTable() {
+#if GOOGLE_PROTOBUF_VERSION < 4022000
   // The library would print a line for each invalid string that a client sends.
   google::protobuf::SetLogHandler(nullptr);
+#endif
   MethodTable table;
   for (const auto list : {NativeKvMethods, NativeAdminMethods, EtcdKvMethods, EtcdWatchMethods,
                           EtcdLeaseMethods, EtcdClusterMethods, StandardMethods}) {

@@ -150,7 +150,7 @@ void FillReplica(const StateMachine& machine, v1::NamespaceStatus& out) {
   v1::History& history = *out.mutable_history();
   history.set_max_revisions(state->max_revisions);
   history.set_max_bytes(state->max_bytes);
-  history.set_compacted_revision(std::max<std::int64_t>(state->floor, 1));
+  history.set_compacted_revision(std::max<std::int64_t>(state->floor, 0));
   history.set_bytes(state->bytes);
   history.set_leases(state->leases);
 }
