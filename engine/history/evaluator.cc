@@ -14,6 +14,7 @@ namespace quorate::history {
 namespace {
 
 constexpr std::size_t kPagesAtOnce = 4;  // of max_range_rows, or max_range_bytes
+static_assert(QueryBudget(1) <= kPagesAtOnce);
 constexpr std::size_t kLeaseBytesFactor = 4;
 
 bool HasRelation(std::strong_ordering order, TxnCompare::Relation relation) {
@@ -87,6 +88,11 @@ class KeySteps {
 
   bool has_changed() const { return has_changed_; }
   std::size_t read_bytes() const { return read_bytes_; }
+  // A page of keys counts as a page of bytes, however short their values are. So a read that pauses ends its query.
+  std::size_t query_cost() const {
+    const std::size_t pages = visited_ / std::max<std::size_t>(context_.max_range_rows, 1);
+    return std::max(read_bytes_, pages * context_.max_range_bytes);
+  }
   std::size_t reply_bytes() const { return reply_bytes_; }
   bool is_too_big() const {
     return !may_pause_ && (visited_ > context_.sizes.max_batch_operations ||
@@ -391,6 +397,7 @@ absl::Status AnswerRequest(std::string_view request, const TxnContext& context,
   } else if (WorksOnKeys(steps.front())) {
     KeySteps run(context, rows, table, meta, nullptr);
     SetKeyResult(run.Run(steps), run, effect);
+    effect.read_bytes = run.query_cost();
   } else {
     StepResult result;
     const Status status = ReadLeases(steps.front(), rows, table, result);

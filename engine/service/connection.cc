@@ -52,6 +52,14 @@ Scope ScopeOf(const Request& request, const Scope& selected) {
       request);
 }
 
+// A stale read of a history still shows every write that this node has acknowledged. After a restart, the node may not even
+// have replayed the entry that turned the history on.
+bool LacksHistory(const Context& context, GroupId group) {
+  const StateMachine* const machine = context.host.machine(group);
+  return machine == nullptr || machine->history() == nullptr ||
+         machine->applied().index < context.acknowledged.Of(group);
+}
+
 bool UsesWatches(const Request& request) {
   if (const auto* const execute = std::get_if<Execute>(&request)) return execute->uses_watches;
   return std::holds_alternative<Watch>(request) || std::holds_alternative<Unwatch>(request);
@@ -227,10 +235,8 @@ void Connection::Dispatch(const Context& context, SharedParts& parts, Slot& slot
   const Ticket ticket{id_, next_};
   const Scope& scope = slot.scope;
   if (auto* const execute = std::get_if<Execute>(&slot.request)) {
-    // A stale read of a history still shows every write that this node has acknowledged.
-    const Raft* const raft = slot.is_history ? context.replica().group(scope.group) : nullptr;
     const bool is_behind =
-        raft != nullptr && raft->applied() < context.acknowledged.Of(scope.group);
+        slot.is_history && scope.reads_stale && LacksHistory(context, scope.group);
     const RequestKind kind =
         scope.reads_stale && !is_behind ? RequestKind::kStaleRead : RequestKind::kRead;
     reads_.push_back({ticket,
@@ -262,6 +268,11 @@ void Connection::SendReads(const Context& context, Reads& reads) {
   const PendingRead& first = reads_.front();
   const std::size_t space = FreeResultBytes();
   if (space == 0 && first.ticket.number != first_) return;
+  // An unfinished read before this one is a long one. Its result may take all the space.
+  for (std::uint64_t number = first_; number < first.ticket.number; ++number) {
+    const Slot& earlier = SlotOf(number);
+    if (earlier.is_history && !earlier.footprint.writes && !earlier.result) return;
+  }
   reads_in_flight_ = reads.Add(context, reads_, space / typical_read_bytes_,
                                TokenOf(first.options.scope.group), typical_read_bytes_);
 }
