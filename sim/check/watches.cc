@@ -236,7 +236,8 @@ void WatchCheck::OnProgress(const Context& context, Watch& watch,
     return absl::StrCat(Render(watch.spec), " gets ", Render(message), ", which overtakes",
                         RenderChanges(missed));
   });
-  watch.next = message.revision + 1;
+  // A resetting watch resumes at its last token, and progress of the whole stream carries none.
+  if (!watch.spec.resets || !message.resume_token.empty()) watch.next = message.revision + 1;
 }
 
 void WatchCheck::OnSynced(const Context& context, Watch& watch,

@@ -180,7 +180,7 @@ std::optional<std::int64_t> Adapter::NextRead() const {
 std::vector<ClientRequest> Adapter::Iterate(Now now) {
   has_stepped_ = false;
   Advance(now);
-  streams_.Iterate();
+  streams_.Iterate(now.mono);
   for (auto& [client, link] : links_) {
     TakeResults(link, now);
     auto& unsent = link.socket->unsent;

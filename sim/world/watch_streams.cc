@@ -112,7 +112,7 @@ std::optional<std::int64_t> WatchStreams::NextRead() const {
   return next;
 }
 
-void WatchStreams::Iterate() {
+void WatchStreams::Iterate(MonoTime now) {
   const std::vector<service::StreamId> ready = hub_.TakeReady();
   for (auto at = streams_.begin(); at != streams_.end();) {
     Stream& stream = at->second;
@@ -122,7 +122,7 @@ void WatchStreams::Iterate() {
     at = has_ended ? streams_.erase(at) : std::next(at);
   }
   if (hub_.HasWork()) return;
-  for (auto& one : streams_) CheckDrained(one.second);
+  for (auto& one : streams_) CheckDrained(one.second, now);
 }
 
 WatchCheck::Context WatchStreams::ContextOf(const Stream& stream) const {
@@ -154,13 +154,19 @@ bool WatchStreams::TakeMessages(Stream& stream) {
   return false;
 }
 
-void WatchStreams::CheckDrained(Stream& stream) {
+void WatchStreams::CheckDrained(Stream& stream, MonoTime now) {
   const Raft* const raft = host_->replica().group(stream.group);
   const StateMachine* const machine = host_->machine(stream.group);
   if (stream.may_have_message || raft == nullptr || machine == nullptr || raft->replays() ||
       raft->state_fault() != StateFault::kNone || machine->applied().index == Index())
     return;
-  const Digest place = Chain(machine->digest(), machine->applied().index.value());
+  // A new watch waits for a leader, which the service notices within an election timeout.
+  const EntryId applied = machine->applied();
+  const bool is_current =
+      applied.index == shared_.serial.committed(stream.group) && applied.term == raft->term() &&
+      raft->leader() != NodeId() &&
+      now - raft->leader_changed_at() > shared_.config.cluster.options.election_timeout_max;
+  const Digest place = Chain(Chain(machine->digest(), applied.index.value()), is_current ? 1 : 0);
   if (std::exchange(stream.drained_at, place) == place) return;
   std::optional<ModelRows> rows = StoredRowsOf(*map_, machine->space());
   if (!rows) return;
@@ -168,7 +174,7 @@ void WatchStreams::CheckDrained(Stream& stream) {
   const WatchedState state{
       .era = machine->mode().era,
       .revision = machine->history() == nullptr ? 0 : history::Signed(machine->revision()),
-      .is_current = machine->applied().index == shared_.serial.committed(stream.group),
+      .is_current = is_current,
       .rows = *std::move(rows),
       .date_ms = std::max(machine->stored().meta.expired_before, is_eventual ? date_ms_ : 0)};
   stream.socket->watches.at(stream.group).OnDrained(ContextOf(stream), state);

@@ -37,7 +37,7 @@ class WatchStreams {
   // When a client takes its next message.
   std::optional<std::int64_t> NextRead() const;
   // After the service has advanced.
-  void Iterate();
+  void Iterate(MonoTime now);
 
  private:
   struct Stream {
@@ -52,7 +52,7 @@ class WatchStreams {
   WatchCheck::Context ContextOf(const Stream& stream) const;
   // Returns whether the stream has ended.
   bool TakeMessages(Stream& stream);
-  void CheckDrained(Stream& stream);
+  void CheckDrained(Stream& stream, MonoTime now);
 
   Shared& shared_;
   service::WatchHub& hub_;
