@@ -164,7 +164,7 @@ void WatchStreams::CheckDrained(Stream& stream, MonoTime now) {
   const EntryId applied = machine->applied();
   const bool is_current =
       applied.index == shared_.serial.committed(stream.group) && applied.term == raft->term() &&
-      raft->leader() != NodeId() &&
+      applied.index == raft->commit() && raft->leader() != NodeId() &&
       now - raft->leader_changed_at() > shared_.config.cluster.options.election_timeout_max;
   const Digest place = Chain(Chain(machine->digest(), applied.index.value()), is_current ? 1 : 0);
   if (std::exchange(stream.drained_at, place) == place) return;
