@@ -68,7 +68,11 @@ class EtcdApiCluster(contextlib.ExitStack):
     def ask(self, node, path, body):
         """The reply, or None after any failure."""
         with contextlib.suppress(OSError, http.client.HTTPException):
-            status, reply = post(self.endpoints[node], path, body, timeout=2)
+            headers = {}
+            if self.users:
+                _, login = post(self.endpoints[node], 'auth/authenticate', {'name': 'root', 'password': ROOT_PASSWORD}, timeout=2)
+                headers['Authorization'] = login.get('token', '')
+            status, reply = post(self.endpoints[node], path, body, headers, timeout=2)
             return reply if status == 200 else None
         return None
 

@@ -29,7 +29,9 @@ def config_map(name, value):
     return {'apiVersion': 'v1', 'kind': 'ConfigMap', 'metadata': {'name': name}, 'data': {'value': value}}
 
 
-class ApiServerTest(unittest.TestCase):
+class ApiServerTestCase(unittest.TestCase):
+    compaction_interval = None
+
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(cluster_of(SERVER, 17600))
@@ -41,7 +43,8 @@ class ApiServerTest(unittest.TestCase):
         with open(cls.directory / 'apiserver.log', 'wb') as log:
             server = cls.enterClassContext(subprocess.Popen(
                 ['kube-apiserver', '--etcd-servers=' + ','.join(f'http://{endpoint}' for endpoint in cls.cluster.endpoints.values()),
-                 '--etcd-compaction-interval=3s', f'--bind-address={host}', f'--advertise-address={host}', f'--secure-port={port}',
+                 f'--etcd-compaction-interval={cls.compaction_interval}',
+                 f'--bind-address={host}', f'--advertise-address={host}', f'--secure-port={port}',
                  '--endpoint-reconciler-type=none', '--cert-dir=certificates', '--token-auth-file=tokens.csv',
                  '--authorization-mode=RBAC', '--service-cluster-ip-range=10.0.0.0/24', f'--service-account-issuer=https://{ADDRESS}',
                  '--service-account-key-file=accounts.key', '--service-account-signing-key-file=accounts.key'],
@@ -88,6 +91,10 @@ class ApiServerTest(unittest.TestCase):
         self.assertEqual(done.returncode, 0, done.stderr[-2000:])
         return done.stdout
 
+
+class ObjectsTest(ApiServerTestCase):
+    compaction_interval = '5m'  # the default; a paged list fails if it takes longer
+
     def listed(self):
         return json.loads(self.kubectl('get', 'configmaps', f'--chunk-size={PAGE}', '--output=json'))['items']
 
@@ -117,6 +124,10 @@ class ApiServerTest(unittest.TestCase):
 
     def test_one_object_of_1_mib(self):
         self.create_update_list_delete(['x' * (1 << 20)])
+
+
+class WatchTest(ApiServerTestCase):
+    compaction_interval = '3s'
 
     def test_watch_through_leader_kills_and_compactions(self):
         cluster = self.cluster

@@ -16,7 +16,7 @@ import time
 import unittest
 
 from common import wait_until
-from etcd_cluster import cluster_of, encoded
+from etcd_cluster import ROOT_PASSWORD, cluster_of, encoded
 
 SERVER = sys.argv.pop(1)
 PORTS = {'first': 17751, 'second': 17752}  # of PostgreSQL; Patroni's REST API is 10 higher
@@ -29,7 +29,7 @@ UNPRIVILEGED = ['unshare', '--map-user=65534', '--map-group=65534'] if os.geteui
 
 class PatroniTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(cluster_of(SERVER, 17700))
+        self.cluster = self.enterContext(cluster_of(SERVER, 17700, users=True))
         self.directory = self.cluster.directory
         self.members = {}
         self.addCleanup(lambda: [self.crash(name) for name in list(self.members)])
@@ -38,7 +38,7 @@ class PatroniTest(unittest.TestCase):
         address, api = f'127.0.0.1:{PORTS[name]}', f'127.0.0.1:{PORTS[name] + 10}'
         (self.directory / f'{name}.yml').write_text(json.dumps({
             'scope': 'test', 'name': name,
-            'etcd3': {'hosts': list(self.cluster.endpoints.values())},
+            'etcd3': {'hosts': list(self.cluster.endpoints.values()), 'username': 'root', 'password': ROOT_PASSWORD},
             'restapi': {'listen': api, 'connect_address': api},
             'watchdog': {'mode': 'off'},
             'bootstrap': {'dcs': {'ttl': TTL, 'loop_wait': 1, 'retry_timeout': 9, 'postgresql': {'use_pg_rewind': True}},
