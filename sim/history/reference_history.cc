@@ -30,7 +30,8 @@ HistoryStatus ReadLeases(const history::Step& step, const HistoryState& state,
   if (inspect == nullptr) {
     REQUIRE(std::holds_alternative<history::ListLeases>(step));
     for (const auto& one : state.leases) result.leases.push_back(one.first);
-    std::ranges::stable_partition(result.leases, [](std::int64_t id) { return id >= 0; });
+    std::stable_partition(result.leases.begin(), result.leases.end(),
+                          [](std::int64_t id) { return id >= 0; });
     return HistoryStatus::kOk;
   }
   const auto lease = state.leases.find(inspect->lease);
