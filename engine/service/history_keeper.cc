@@ -21,7 +21,7 @@ std::uint64_t NextLoggedAge(const Context& context, const history::Lease& lease)
   return std::min(lease.ttl_ms, lease.elapsed_ms + every);
 }
 
-MonoTime After(MonoTime now, std::uint64_t ms) {
+MonoTime PlusMillis(MonoTime now, std::uint64_t ms) {
   return now + Milliseconds(static_cast<std::int64_t>(ms));
 }
 
@@ -59,7 +59,7 @@ bool LeaseTimers::Follow(const Context& context, const StateMachine& machine) {
     seen_serial_ = lease->serial;
     Forget(id);
     Timer& timer = timers_[id] = {lease->serial, now, lease->elapsed_ms};
-    Schedule(id, timer, After(now, NextLoggedAge(context, *lease) - lease->elapsed_ms));
+    Schedule(id, timer, PlusMillis(now, NextLoggedAge(context, *lease) - lease->elapsed_ms));
   }
   // After a failed read it tries again with the next change.
   if (table.status().ok()) seen_serial_ = state.lease_serial;
@@ -98,7 +98,7 @@ std::vector<std::string> LeaseTimers::TakeDue(const Context& context, const Stat
     const std::uint64_t next_ms = NextLoggedAge(context, *lease);
     const bool expires = elapsed_ms >= lease->ttl_ms;
     if (elapsed_ms < next_ms) {
-      Schedule(id, timer, After(now, next_ms - elapsed_ms));
+      Schedule(id, timer, PlusMillis(now, next_ms - elapsed_ms));
     } else if (expires && now < grace_until_ && !std::exchange(timer.had_grace, true)) {
       SOMETIMES(true, "lease.grace_after_election");
       Schedule(id, timer, grace_until_);

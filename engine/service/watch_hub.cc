@@ -19,6 +19,21 @@ bool HasLostLeader(const Context& context, GroupId group) {
          context.now.mono - raft->leader_changed_at() > admission::RecoveryTime(context.options);
 }
 
+// After a restart, a replica shows an old state until it has heard from a leader. A watch that starts "now" would then
+// report old changes, and a strict one might find no history yet.
+bool MayRun(const Context& context, const StateMachine& machine, WatchStream::Pending& pending) {
+  const auto* const add = std::get_if<AddWatch>(&pending.command);
+  const bool needs_present =
+      add != nullptr && machine.mode().mode == Mode::kStrong &&
+      (machine.history() == nullptr || (add->from_revision == 0 && add->resume_token.empty()));
+  if (needs_present && pending.acknowledged == Index()) {
+    const Raft& raft = *context.replica().group(machine.space().group);
+    if (raft.leader() == NodeId() || machine.applied().term < raft.term()) return false;
+    pending.acknowledged = raft.commit();
+  }
+  return pending.acknowledged <= machine.applied().index;
+}
+
 }  // namespace
 
 // ---- adapters ------------------------------------------------------------------------------------------
@@ -170,16 +185,14 @@ void WatchHub::Run(const Context& context, WatchStream& stream, WatchRound& roun
   const StateMachine* const machine = MachineOf(context, stream.group, round);
   if (stream.has_ended) return;
   WatchedNamespace& watches = watched.watches;
-  const auto may_run_command = [&] {
-    return !stream.commands.empty() &&
-           stream.commands.front().acknowledged <= machine->applied().index;
-  };
   if (machine == nullptr || !watches.IsFollowing(*machine)) {
     watched.waiting.insert(stream.id);
     if (machine != nullptr) changed_.insert(stream.group);
     return;
   }
-  while (stream.has_space() && may_run_command()) RunCommand(stream, watches, *machine, round);
+  while (stream.has_space() && !stream.commands.empty() &&
+         MayRun(context, *machine, stream.commands.front()))
+    RunCommand(stream, watches, *machine, round);
   for (std::size_t turns = stream.lagging.size();
        turns > 0 && stream.has_space() && !round.is_spent(); --turns) {
     if (!watches.CatchUp(stream, *machine, round))
