@@ -111,6 +111,7 @@ sim_sources = [
   'history/shrink.cc',
   'history/version_check.cc',
   'history/wgl.cc',
+  'history/cells.cc',
   'scenario/ablation.cc',
   'scenario/draw.cc',
   'scenario/field_helpers.cc',

@@ -1,9 +1,10 @@
 #include "sim/history/formats.h"
 
 #include <algorithm>
+#include <array>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
+#include <new>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -52,17 +53,20 @@ absl::StatusOr<ForeignHistory> ReadForeign(Family family, std::string_view text)
   return ForeignHistory{HistoryFormat::kJepsenEtcd, *std::move(problems)};
 }
 
-void Search(std::vector<Problem> problems, std::uint64_t budget, CheckReport& report) {
-  LinearizabilityResult result = CheckLinearizable(std::move(problems), budget);
+void Search(std::vector<Problem> problems, const SearchLimits& limits, CheckReport& report) {
+  LinearizabilityResult result = CheckLinearizable(std::move(problems), limits);
   report.verdict = result.verdict;
   report.steps = result.steps;
   report.components = result.components;
+  report.undecided = std::move(result.undecided);
+  report.out_of_memory = result.out_of_memory;
   if (result.verdict != SearchVerdict::kViolation) return;
   report.found_by = "search";
   report.counterexample = std::move(result.counterexample);
+  report.witness = std::move(result.witness);
 }
 
-absl::StatusOr<CheckReport> CheckOurs(std::string_view text, std::uint64_t budget) {
+absl::StatusOr<CheckReport> CheckOurs(std::string_view text, const SearchLimits& limits) {
   const absl::StatusOr<History> history = ReadHistory(text);
   if (!history.ok()) return history.status();
   CheckReport report;
@@ -74,9 +78,40 @@ absl::StatusOr<CheckReport> CheckOurs(std::string_view text, std::uint64_t budge
     report.verdict = SearchVerdict::kViolation;
     report.found_by = "versions";
     report.counterexample = absl::StrCat(found->rule, ": ", found->what, "\n");
+    for (const OpId id : {found->first, found->second}) {
+      const Operation& op = history->operations[id.value()];
+      if (!report.witness.empty() && found->first == found->second) report.witness.clear();
+      report.witness.push_back(
+          {op.invoked.value(), op.ok() ? op.completed.value() : kForever, Render(op),
+           id == found->second ? WitnessOp::Role::kStuck : WitnessOp::Role::kPart});
+    }
     return report;
   }
-  Search(ProblemsOf(*history), budget, report);
+  Search(ProblemsOf(*history), limits, report);
+  return report;
+}
+
+absl::StatusOr<CheckReport> CheckAnyFormat(std::string_view text, const SearchLimits& limits) {
+  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  const absl::StatusOr<Family> family = Recognise(text);
+  if (!family.ok()) return family.status();
+  if (*family == Family::kOurs) return CheckOurs(text, limits);
+  absl::StatusOr<ForeignHistory> history = ReadForeign(*family, text);
+  if (!history.ok()) return history.status();
+  CheckReport report;
+  report.format = history->format;
+  for (const Problem& problem : history->problems) {
+    report.operations += problem.ops.size();
+    for (const SearchOp& op : problem.ops) report.infos += op.must ? 0 : 1;
+  }
+  Search(std::move(history->problems), limits, report);
+  return report;
+}
+
+CheckReport TooLarge() {
+  CheckReport report;
+  report.out_of_memory = true;
   return report;
 }
 
@@ -96,34 +131,35 @@ const char* NameOf(HistoryFormat format) {
   UNREACHABLE("closed list");
 }
 
-absl::StatusOr<CheckReport> CheckText(std::string_view text, std::uint64_t budget) {
-  constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
-  const absl::StatusOr<Family> family = Recognise(text);
-  if (!family.ok()) return family.status();
-  if (*family == Family::kOurs) return CheckOurs(text, budget);
-  absl::StatusOr<ForeignHistory> history = ReadForeign(*family, text);
-  if (!history.ok()) return history.status();
-  CheckReport report;
-  report.format = history->format;
-  for (const Problem& problem : history->problems) {
-    report.operations += problem.ops.size();
-    for (const SearchOp& op : problem.ops) report.infos += op.must ? 0 : 1;
+absl::StatusOr<CheckReport> CheckText(std::string_view text, const SearchLimits& limits) {
+  try {
+    return CheckAnyFormat(text, limits);
+  } catch (const std::bad_alloc&) {
+    return TooLarge();
   }
-  Search(std::move(history->problems), budget, report);
-  return report;
 }
 
-absl::StatusOr<CheckReport> CheckFile(const std::string& path, std::uint64_t budget) {
+absl::StatusOr<CheckReport> CheckFile(const std::string& path, const SearchLimits& limits) {
   std::error_code nothing;
   if (std::filesystem::is_directory(path, nothing)) {
     return absl::InvalidArgumentError(absl::StrCat(path, ": is a directory, not a history"));
   }
   std::ifstream in(path, std::ios::binary);
   if (!in) return absl::NotFoundError(absl::StrCat(path, ": no such file, or not readable"));
-  std::ostringstream content;
-  content << in.rdbuf();
-  absl::StatusOr<CheckReport> report = CheckText(content.str(), budget);
+  std::string content;
+  try {
+    std::array<char, 65'536> block;
+    while (in.read(block.data(), block.size()) || in.gcount() > 0) {
+      // No format begins with a zero byte, so a device or a binary file is refused without reading it all.
+      const std::string_view part(block.data(), static_cast<std::size_t>(in.gcount()));
+      const bool is_binary = content.empty() && part.starts_with('\0');
+      content += part;
+      if (is_binary) break;
+    }
+  } catch (const std::bad_alloc&) {
+    return TooLarge();
+  }
+  absl::StatusOr<CheckReport> report = CheckText(content, limits);
   if (report.ok()) return report;
   return absl::InvalidArgumentError(absl::StrCat(path, ": ", report.status().message()));
 }

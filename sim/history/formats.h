@@ -29,16 +29,19 @@ struct CheckReport {
   std::uint64_t operations = 0;
   std::uint64_t infos = 0;  // of unknown outcome
   SearchVerdict verdict = SearchVerdict::kUnknown;
-  std::uint64_t steps = 0;       // of the search
-  std::uint64_t components = 0;  // keys, or groups of keys touched together
-  std::string found_by;          // of a violation: "versions" or "search"
-  std::string counterexample;    // of a violation; several lines
+  std::uint64_t steps = 0;         // of the search
+  std::uint64_t components = 0;    // keys, or groups of keys touched together
+  std::string found_by;            // of a violation: "versions" or "search"
+  std::string counterexample;      // of a violation; several lines
+  std::vector<WitnessOp> witness;  // its operations, for a picture
+  std::string
+      undecided;  // of an unknown: the first such component; empty if the file did not fit in memory
+  bool out_of_memory = false;  // of an unknown: otherwise a search ran out of steps
 };
 
-// Reads and checks; `budget` in search steps for each component.
-absl::StatusOr<CheckReport> CheckText(std::string_view text, std::uint64_t budget = kDefaultBudget);
-absl::StatusOr<CheckReport> CheckFile(const std::string& path,
-                                      std::uint64_t budget = kDefaultBudget);
+// Reads and checks; the limits apply to each component. A failed allocation gives an unknown verdict.
+absl::StatusOr<CheckReport> CheckText(std::string_view text, const SearchLimits& limits = {});
+absl::StatusOr<CheckReport> CheckFile(const std::string& path, const SearchLimits& limits = {});
 
 // A history of others, as problems for the search.
 struct ForeignHistory {

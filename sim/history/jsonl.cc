@@ -574,11 +574,13 @@ absl::StatusOr<History> ReadHistory(std::string_view text) {
   std::size_t number = 0;
   while (!text.empty()) {
     ++number;
-    const std::size_t end = text.find('\n');
-    if (end == std::string_view::npos) return Reader::Wrong(number, "truncated: no end of line");
-    const std::string_view line = text.substr(0, end);
-    text.remove_prefix(end + 1);
+    const std::string_view line = text.substr(0, text.find('\n'));
+    const bool has_newline = line.size() < text.size();
+    text.remove_prefix(line.size() + (has_newline ? 1 : 0));
     if (line.find_first_not_of(" \t\r") == std::string_view::npos) continue;
+    // The closing brace shows that the last line is complete.
+    if (!has_newline && !Json::accept(line))
+      return Reader::Wrong(number, "truncated: no end of line");
     if (const absl::Status status = reader.TakeLine(line, number); !status.ok()) return status;
   }
   return std::move(reader).Finish(number);

@@ -9,6 +9,7 @@
 //   A string holds bytes: each byte is one code point below 256, so any key or value survives.
 // Errors: InvalidArgument "line N: …" for the first line that is not what it should be; a file that was cut
 //   off, in the middle of a line or between two, is one of these.
+//   The final newline is optional.
 // Stored: do not rename fields.
 #pragma once
 #include <string>

@@ -1,263 +1,71 @@
 #include "sim/history/wgl.h"
-#include "sim/history/evidence.h"
 
 #include <algorithm>
-#include <charconv>
 #include <limits>
+#include <new>
 
+#include "absl/strings/str_cat.h"
 #include "engine/base/check.h"
 #include "engine/base/prf.h"
+#include "sim/history/cells.h"
+#include "sim/history/evidence.h"
 
 namespace quorate::sim {
 namespace {
 
-struct Hash {
-  std::uint64_t a = 0;
-  std::uint64_t b = 0;
-  friend bool operator==(const Hash&, const Hash&) = default;
-  void Toggle(const Hash& other) {
-    a ^= other.a;
-    b ^= other.b;
-  }
-};
+SetHash HashOfOp(std::uint32_t op) { return {Mix(0x51ed270b, op), Mix(0x2545f491, op)}; }
 
-// Exclusive-or of one number per member: adding and taking away are the same cheap step (Zobrist).
-Hash HashOfOp(std::uint32_t op) { return {Mix(0x51ed270b, op), Mix(0x2545f491, op)}; }
-
-struct Cell {
-  ValueId value = kAbsent;
-  Version version;  // {} if absent, or not known
-};
-
-Hash HashOfCell(CellId id, const Cell& cell) {
-  const std::uint64_t place = Mix(id, cell.value);
-  const std::uint64_t version = Mix(cell.version.era, cell.version.ord) ^ cell.version.origin;
-  return {Mix(place, version), Mix(place ^ 0xda942042e4dd58b5u, version)};
-}
-
-// A set of hashes that only grows. Open addressing; all zero = free.
-class Memory {
+// The states that the search has visited. Open addressing; all zero = free.
+class Visited {
  public:
-  Memory() : slots_(1024) {}
+  explicit Visited(std::uint64_t max_bytes) : slots_(256), max_bytes_(max_bytes) {}
+
+  // False: there is no space for another state. The old and the new table coexist while it grows.
+  bool Reserve() {
+    if (4 * (size_ + 1) <= 3 * slots_.size()) return true;
+    if (3 * slots_.size() * sizeof(SetHash) > max_bytes_) return false;
+    const std::vector<SetHash> old = std::exchange(slots_, std::vector<SetHash>(slots_.size() * 2));
+    size_ = 0;
+    for (const SetHash& hash : old) {
+      if (hash != SetHash{}) Insert(hash);
+    }
+    return true;
+  }
 
   // False if it was there already.
-  bool Insert(Hash hash) {
-    if (hash == Hash{}) hash.a = 1;
-    if (2 * (size_ + 1) > slots_.size()) Grow();
-    return Place(hash, slots_);
-  }
-
- private:
-  bool Place(const Hash& hash, std::vector<Hash>& slots) {
-    const std::size_t mask = slots.size() - 1;
+  bool Insert(SetHash hash) {
+    if (hash == SetHash{}) hash.a = 1;
+    const std::size_t mask = slots_.size() - 1;
     for (std::size_t at = hash.a & mask;; at = (at + 1) & mask) {
-      if (slots[at] == hash) return false;
-      if (!(slots[at] == Hash{})) continue;
-      slots[at] = hash;
+      if (slots_[at] == hash) return false;
+      if (slots_[at] != SetHash{}) continue;
+      slots_[at] = hash;
       ++size_;
       return true;
     }
   }
-  void Grow() {
-    std::vector<Hash> wider(slots_.size() * 2);
-    size_ = 0;
-    for (const Hash& hash : slots_) {
-      if (!(hash == Hash{})) Place(hash, wider);
-    }
-    slots_ = std::move(wider);
-  }
-
-  std::vector<Hash> slots_;
-  std::size_t size_ = 0;
-};
-
-// The cells, with a way back.
-class Machine {
- public:
-  explicit Machine(Problem& problem) : problem_(problem) {
-    cells_.resize(problem.cells);
-    for (CellId id = 0; id < problem.cells; ++id) {
-      if (problem.initial) cells_[id].value = *problem.initial;
-      if (problem.based_era != 0) cells_[id].value = kUnseen;
-      hash_.Toggle(HashOfCell(id, cells_[id]));
-    }
-  }
-
-  const Hash& hash() const { return hash_; }
-  std::size_t Position() const { return changes_.size(); }
-
-  // Carries `op` out if its reply can be explained here; else leaves everything as it is.
-  bool Try(const SearchOp& op) {
-    const std::size_t before = Position();
-    if (TryHere(op)) return true;
-    BackTo(before);
-    return false;
-  }
-  void BackTo(std::size_t position) {
-    while (changes_.size() > position) {
-      Replace(changes_.back().cell, changes_.back().was);
-      changes_.pop_back();
-    }
-  }
 
  private:
-  enum class Truth : std::uint8_t { kNo, kMaybe, kYes };
-  struct Change {
-    CellId cell;
-    Cell was;
-  };
+  std::vector<SetHash> slots_;
+  std::size_t size_ = 0;
+  std::uint64_t max_bytes_;
+};
 
-  bool TryHere(const SearchOp& op) {
-    // What it saw of the unknown comes first: its tests speak of the same row.
-    for (const CellSight& sight : op.sights) {
-      if (!sight.after && IsOpen(sight.cell) && !Sees(sight)) return false;
-    }
-    Truth all = Truth::kYes;
-    for (const CellTest& test : op.tests) all = std::min(all, Holds(test));
-    if (op.outcome == SearchOp::Outcome::kDone && all == Truth::kNo) return false;
-    if (op.outcome == SearchOp::Outcome::kRefused && all == Truth::kYes) return false;
-    for (const CellSight& sight : op.sights) {
-      if (!sight.after && !Sees(sight)) return false;
-    }
-    const bool writes = op.outcome == SearchOp::Outcome::kDone ||
-                        (op.outcome == SearchOp::Outcome::kEither && all != Truth::kNo);
-    if (!writes) return true;
-    for (const CellTest& test : op.tests) Settle(test);
-    for (const CellWrite& write : op.writes) {
-      if (!Write(write)) return false;
-    }
-    for (const CellSight& sight : op.sights) {
-      if (sight.after && !Sees(sight)) return false;
-    }
-    return true;
-  }
-
-  bool IsOpen(CellId id) const { return cells_[id].value >= kSomeRow; }
-  bool IsOfAnEarlierEra(const Version& version) const { return version.era < problem_.based_era; }
-
-  Truth HoldsOfOpen(const CellTest& test) const {
-    const Cell& cell = cells_[test.cell];
-    const bool is_row = cell.value == kSomeRow;
-    switch (test.kind) {
-      case CellTest::Kind::kIsAbsent:
-        return is_row ? Truth::kNo : Truth::kMaybe;
-      case CellTest::Kind::kIsPresent:
-        return is_row ? Truth::kYes : Truth::kMaybe;
-      case CellTest::Kind::kVersionIs:
-        if (cell.version != Version{})
-          return cell.version == test.version ? Truth::kYes : Truth::kNo;
-        return is_row || IsOfAnEarlierEra(test.version) ? Truth::kMaybe : Truth::kNo;
-      case CellTest::Kind::kValueIs:
-      case CellTest::Kind::kCanAdd:
-        return Truth::kMaybe;
-    }
-    UNREACHABLE("closed list");
-  }
-
-  // A test that held says what stood there.
-  void Settle(const CellTest& test) {
-    if (!IsOpen(test.cell)) return;
-    const Version version = cells_[test.cell].version;
-    if (test.kind == CellTest::Kind::kIsAbsent) Set(test.cell, {});
-    if (test.kind == CellTest::Kind::kIsPresent) Set(test.cell, {kSomeRow, version});
-    if (test.kind == CellTest::Kind::kValueIs) Set(test.cell, {test.value, version});
-    if (test.kind == CellTest::Kind::kVersionIs) Set(test.cell, {kSomeRow, test.version});
-  }
-
-  bool SeesOpen(const CellSight& sight) {
-    const Cell cell = cells_[sight.cell];
-    const bool is_row = cell.value == kSomeRow;
-    if (sight.value == kAbsent) {
-      if (!is_row) Set(sight.cell, {});
-      return !is_row;
-    }
-    if (!sight.value && sight.version == Version{}) return true;
-    const bool tells = sight.version != Version{};
-    if (tells && !is_row && !IsOfAnEarlierEra(sight.version)) return false;
-    if (tells && cell.version != Version{} && cell.version != sight.version) return false;
-    Set(sight.cell, {sight.value.value_or(kSomeRow), tells ? sight.version : cell.version});
-    return true;
-  }
-
-  Truth Holds(const CellTest& test) {
-    if (IsOpen(test.cell)) return HoldsOfOpen(test);
-    const Cell& cell = cells_[test.cell];
-    const auto truth = [](bool yes) { return yes ? Truth::kYes : Truth::kNo; };
-    switch (test.kind) {
-      case CellTest::Kind::kIsAbsent:
-        return truth(cell.value == kAbsent);
-      case CellTest::Kind::kIsPresent:
-        return truth(cell.value != kAbsent);
-      case CellTest::Kind::kValueIs:
-        return truth(cell.value == test.value);
-      case CellTest::Kind::kVersionIs:
-        if (cell.value != kAbsent && cell.version == Version{}) return Truth::kMaybe;
-        return truth(cell.version == test.version);
-      case CellTest::Kind::kCanAdd:
-        return truth(problem_.values.Add(cell.value, test.by).has_value());
-    }
-    UNREACHABLE("closed list");
-  }
-
-  // A version seen of a row whose writer nobody heard from is that row's version from then on.
-  bool Sees(const CellSight& sight) {
-    if (IsOpen(sight.cell)) return SeesOpen(sight);
-    const Cell cell = cells_[sight.cell];
-    if (sight.value && *sight.value != cell.value) return false;
-    if (sight.version == Version{} || sight.version == cell.version) return true;
-    if (cell.value == kAbsent || cell.version != Version{}) return false;
-    Set(sight.cell, {cell.value, sight.version});
-    return true;
-  }
-
-  bool Write(const CellWrite& write) {
-    const ValueId old = cells_[write.cell].value;
-    switch (write.kind) {
-      case CellWrite::Kind::kSet:
-        Set(write.cell, {write.value, write.version});
-        return true;
-      case CellWrite::Kind::kErase:
-        Set(write.cell, {});
-        return true;
-      case CellWrite::Kind::kAppend:
-        Set(write.cell, {problem_.values.Append(old, write.value), write.version});
-        return true;
-      case CellWrite::Kind::kAdd: {
-        if (IsOpen(write.cell)) {
-          Set(write.cell, {kSomeRow, write.version});
-          return true;
-        }
-        const std::optional<ValueId> sum = problem_.values.Add(old, write.by);
-        if (sum) Set(write.cell, {*sum, write.version});
-        return sum.has_value();
-      }
-    }
-    UNREACHABLE("closed list");
-  }
-
-  void Set(CellId id, const Cell& cell) {
-    changes_.push_back({id, cells_[id]});
-    Replace(id, cell);
-  }
-  void Replace(CellId id, const Cell& cell) {
-    hash_.Toggle(HashOfCell(id, cells_[id]));
-    cells_[id] = cell;
-    hash_.Toggle(HashOfCell(id, cell));
-  }
-
-  Problem& problem_;
-  std::vector<Cell> cells_;
-  std::vector<Change> changes_;
-  Hash hash_;
+enum class Presence : std::uint8_t { kMust, kOptional };
+struct Interval {
+  std::uint64_t call;
+  std::uint64_t ret;
+  Presence presence;
 };
 
 // Calls and returns by time in a doubly linked list: what was placed is lifted out, and put back in the
 // reverse order.
-class Timeline {
+class CallOrder {
  public:
   static constexpr std::uint32_t kEnd = 0;
 
-  explicit Timeline(const std::vector<SearchOp>& ops) {
+  // Of the operations that must happen, or of the optional ones, which have no return.
+  CallOrder(const std::vector<Interval>& ops, Presence presence) {
     struct Event {
       std::uint64_t at;
       bool returns;
@@ -265,8 +73,9 @@ class Timeline {
     };
     std::vector<Event> events;
     for (std::uint32_t op = 0; op < ops.size(); ++op) {
+      if (ops[op].presence != presence) continue;
       events.push_back({ops[op].call, false, op});
-      if (ops[op].must) events.push_back({ops[op].ret, true, op});
+      if (presence == Presence::kMust) events.push_back({ops[op].ret, true, op});
     }
     // Intervals are closed: of one moment, calls come before returns.
     std::sort(events.begin(), events.end(), [](const Event& a, const Event& b) {
@@ -318,6 +127,254 @@ class Timeline {
   std::vector<std::uint32_t> return_of_;
 };
 
+std::vector<Interval> IntervalsOf(const Problem& problem) {
+  std::vector<Interval> intervals;
+  for (const SearchOp& op : problem.ops) {
+    REQUIRE(op.call < op.ret);
+    intervals.push_back({op.call, op.ret, op.must ? Presence::kMust : Presence::kOptional});
+  }
+  return intervals;
+}
+
+// The intervals, narrowed so that only the claimed order remains. Narrowing adds constraints and removes none: a
+// linearization of the result is one of `problem`. nullopt: nothing is claimed, or the claim contradicts real time.
+std::optional<std::vector<Interval>> InClaimedOrder(const Problem& problem) {
+  std::vector<std::size_t> claimed;
+  for (std::size_t op = 0; op < problem.ops.size(); ++op) {
+    if (problem.ops[op].claimed != 0) claimed.push_back(op);
+  }
+  if (claimed.empty()) return std::nullopt;
+  std::stable_sort(claimed.begin(), claimed.end(), [&](std::size_t a, std::size_t b) {
+    return std::pair(problem.ops[a].claimed, problem.ops[a].call) <
+           std::pair(problem.ops[b].claimed, problem.ops[b].call);
+  });
+  std::vector<Interval> narrow = IntervalsOf(problem);
+  const std::uint64_t scale = 2 * narrow.size();  // each moment is divided into this many
+  for (Interval& op : narrow) {
+    op.call *= scale;
+    if (op.ret != kForever) op.ret = (op.ret + 1) * scale - 1;
+  }
+  std::uint64_t free_from = 0;
+  for (const std::size_t place : claimed) {
+    Interval& op = narrow[place];
+    op.call = std::max(op.call, free_from);
+    if (op.call >= op.ret) return std::nullopt;
+    if (op.presence == Presence::kMust) op.ret = op.call + 1;
+    free_from = op.call + 2;
+  }
+  return narrow;
+}
+
+// Equal for operations that are interchangeable but for their times. Empty for one that saw something.
+std::string EffectKeyOf(const SearchOp& op) {
+  if (!op.sights.empty()) return "";
+  std::string key = absl::StrCat(static_cast<int>(op.outcome));
+  const auto add = [&key](const char* tag, const auto& part) {
+    absl::StrAppend(&key, tag, part.cell, " ", static_cast<int>(part.kind), " ", part.value, " ",
+                    part.by, " ", part.version.era, " ", part.version.ord, " ",
+                    part.version.origin);
+  };
+  for (const CellTest& test : op.tests) add("t", test);
+  for (const CellWrite& write : op.writes) add("w", write);
+  return key;
+}
+
+// Whether `next` leaves the same state with or without `before` in front of it.
+bool Overwrites(const SearchOp& next, const SearchOp& before) {
+  if (!next.tests.empty() || !next.sights.empty() || !MayWrite(next)) return false;
+  if (next.writes.size() != 1 || before.writes.size() != 1) return false;
+  const CellWrite& write = next.writes[0];
+  return write.cell == before.writes[0].cell &&
+         (write.kind == CellWrite::Kind::kSet || write.kind == CellWrite::Kind::kErase);
+}
+
+// A depth-first search over the orders that keep real time. These rules skip orders without losing a solution:
+//   1. A read that fits the current state is placed at once, and no alternative is tried.
+//   2. An optional write is not placed if it changes nothing, or directly before a write that hides it.
+//   3. Of identical optional writes, the earliest is used first.
+//   4. A state is abandoned if appends can no longer produce what a coming read returned.
+class OrderSearch {
+ public:
+  OrderSearch(Problem& problem, std::vector<Interval> intervals, const SearchLimits& limits)
+      : ops_(problem.ops),
+        intervals_(std::move(intervals)),
+        max_steps_(limits.steps),
+        cells_(problem),
+        musts_(intervals_, Presence::kMust),
+        optionals_(intervals_, Presence::kOptional),
+        visited_(limits.memory_bytes),
+        is_placed_(ops_.size()),
+        earlier_twin_(ops_.size()) {
+    absl::btree_map<std::string, std::uint32_t> latest;
+    for (std::uint32_t at = optionals_.First(); at != CallOrder::kEnd; at = optionals_.After(at)) {
+      const std::uint32_t op = optionals_.OpOf(at);
+      std::string key = EffectKeyOf(ops_[op]);
+      if (key.empty()) continue;
+      const auto [twin, is_first] = latest.try_emplace(std::move(key), op);
+      if (!is_first) earlier_twin_[op] = std::exchange(twin->second, op);
+    }
+  }
+
+  SearchResult Run() && {
+    for (Cursor cursor = Start(); musts_.First() != CallOrder::kEnd;) {
+      if (result_.steps >= max_steps_) return result_;
+      if (!visited_.Reserve()) {
+        result_.out_of_memory = true;
+        return result_;
+      }
+      if (FindCandidate(cursor)) {
+        cursor = TryCandidate(cursor) ? Start() : Behind(cursor);
+        continue;
+      }
+      if (order_.empty()) {
+        result_.verdict = SearchVerdict::kViolation;
+        return result_;
+      }
+      cursor = TakeBack();
+    }
+    result_.verdict = SearchVerdict::kLinearizable;
+    result_.stuck.reset();
+    return result_;
+  }
+
+ private:
+  // The candidates for the next position, in the order in which they are tried.
+  enum class Stage : std::uint8_t { kReads, kMusts, kOptionals, kExhausted };
+  struct Cursor {
+    Stage stage;
+    std::uint32_t node;
+    std::uint32_t due = 0;  // from kOptionals on: the operation that returns first
+  };
+  struct Placed {
+    Cursor cursor;
+    std::size_t position;  // of the cells before it
+  };
+  static constexpr std::size_t kMaxLookahead = 256;  // calls and returns
+
+  Cursor Start() const { return {Stage::kReads, musts_.First()}; }
+  CallOrder& ListOf(const Cursor& cursor) {
+    return cursor.stage == Stage::kOptionals ? optionals_ : musts_;
+  }
+  std::uint32_t OpAt(const Cursor& cursor) { return ListOf(cursor).OpOf(cursor.node); }
+  Cursor Behind(Cursor cursor) {
+    cursor.node = ListOf(cursor).After(cursor.node);
+    return cursor;
+  }
+
+  // Moves the cursor to the first candidate at or after it. False: there is none.
+  bool FindCandidate(Cursor& cursor) {
+    if (cursor.stage == Stage::kReads) {
+      while (!musts_.Returns(cursor.node) && MayWrite(ops_[OpAt(cursor)])) cursor = Behind(cursor);
+      if (!musts_.Returns(cursor.node)) return true;
+      cursor = {Stage::kMusts, musts_.First()};
+    }
+    if (cursor.stage == Stage::kMusts) {
+      if (!musts_.Returns(cursor.node)) return true;
+      cursor = {Stage::kOptionals, optionals_.First(), OpAt(cursor)};
+      NoteStuck(cursor.due, order_.size());
+    }
+    return cursor.stage == Stage::kOptionals && cursor.node != CallOrder::kEnd &&
+           intervals_[OpAt(cursor)].call <= intervals_[cursor.due].ret;
+  }
+
+  // Places it if it fits and leads to a new state. A read that fits but was visited exhausts the cursor.
+  bool TryCandidate(Cursor& cursor) {
+    const std::uint32_t op = OpAt(cursor);
+    ++result_.steps;
+    const std::optional<std::uint32_t>& twin = earlier_twin_[op];
+    if (twin && !is_placed_[*twin]) return false;
+    if (!order_.empty() && order_.back().cursor.stage == Stage::kOptionals &&
+        Overwrites(ops_[op], ops_[OpAt(order_.back().cursor)]))
+      return false;
+    const std::size_t position = cells_.Position();
+    const SetHash before = cells_.hash();
+    if (!cells_.Try(ops_[op])) return false;
+    const bool changes = cells_.hash() != before;
+    // A read that reveals a version does change the state, and is one choice among others.
+    const bool is_wanted =
+        cursor.stage == Stage::kReads ? !changes : changes || cursor.stage == Stage::kMusts;
+    SetHash state = placed_;
+    state.Toggle(HashOfOp(op));
+    state.Toggle(cells_.hash());
+    if (is_wanted && !(changes && IsDeadEnd(op)) && visited_.Insert(state)) {
+      order_.push_back({cursor, position});
+      Toggle(op);
+      ListOf(cursor).Lift(cursor.node);
+      return true;
+    }
+    cells_.BackTo(position);
+    if (is_wanted && cursor.stage == Stage::kReads) cursor.stage = Stage::kExhausted;
+    return false;
+  }
+
+  // Undoes the last placement, and returns the next alternative to it.
+  Cursor TakeBack() {
+    Placed last = order_.back();
+    order_.pop_back();
+    cells_.BackTo(last.position);
+    Toggle(OpAt(last.cursor));
+    ListOf(last.cursor).PutBack(last.cursor.node);
+    if (last.cursor.stage == Stage::kReads) last.cursor.stage = Stage::kExhausted;
+    return Behind(last.cursor);
+  }
+
+  void Toggle(std::uint32_t op) {
+    placed_.Toggle(HashOfOp(op));
+    is_placed_[op].flip();
+  }
+
+  // Rule 4, just after `applied`: each coming read needs a prefix of its value, from the cell or from a put in time.
+  bool IsDeadEnd(std::uint32_t applied) {
+    const std::optional<Concatenations>& appends = cells_.concatenations();
+    if (!appends) return false;
+    starts_.assign(1, cells_.value(0));
+    std::uint32_t optional = optionals_.First();
+    std::uint32_t at = musts_.First();
+    const auto add_put = [&](std::uint32_t op) {
+      for (const CellWrite& write : ops_[op].writes) {
+        if (op != applied && write.kind != CellWrite::Kind::kAppend) starts_.push_back(write.value);
+      }
+    };
+    for (std::size_t n = 0; n < kMaxLookahead && at != CallOrder::kEnd;
+         ++n, at = musts_.After(at)) {
+      const std::uint32_t op = musts_.OpOf(at);
+      if (!musts_.Returns(at)) add_put(op);
+      if (!musts_.Returns(at) || ops_[op].sights.empty()) continue;
+      while (optional != CallOrder::kEnd &&
+             intervals_[optionals_.OpOf(optional)].call <= intervals_[op].ret) {
+        add_put(optionals_.OpOf(optional));
+        optional = optionals_.After(optional);
+      }
+      const ValueId seen = ops_[op].sights[0].value.value_or(kAbsent);
+      const auto leads_there = [&](ValueId start) { return appends->IsPrefix(start, seen); };
+      if (seen == kAbsent || std::any_of(starts_.begin(), starts_.end(), leads_there)) continue;
+      NoteStuck(op, order_.size() + 1);
+      return true;
+    }
+    return false;
+  }
+
+  void NoteStuck(std::uint32_t op, std::size_t placed) {
+    if (result_.stuck && placed <= result_.longest) return;
+    result_.longest = placed;
+    result_.stuck = op;
+  }
+
+  const std::vector<SearchOp>& ops_;
+  const std::vector<Interval> intervals_;
+  const std::uint64_t max_steps_;
+  Cells cells_;
+  CallOrder musts_;
+  CallOrder optionals_;
+  Visited visited_;
+  std::vector<Placed> order_;
+  SetHash placed_;  // which operations are in `order_`
+  std::vector<bool> is_placed_;
+  std::vector<std::optional<std::uint32_t>> earlier_twin_;
+  std::vector<ValueId> starts_;  // scratch space of IsDeadEnd
+  SearchResult result_;
+};
+
 }  // namespace
 
 // ---- values -------------------------------------------------------------------------------------------
@@ -332,15 +389,14 @@ ValueId ValueTable::Intern(std::string_view text) {
   return id;
 }
 
-ValueId ValueTable::Append(ValueId base, ValueId suffix) {
-  const auto known = appended_.find({base, suffix});
-  if (known != appended_.end()) return known->second;
-  const ValueId id = Intern(texts_[base] + texts_[suffix]);
-  appended_.emplace(std::pair(base, suffix), id);
-  return id;
+std::vector<ValueId> ValueTable::Sorted() const {
+  std::vector<ValueId> sorted;
+  for (const auto& [text, id] : ids_) sorted.push_back(id);
+  return sorted;
 }
 
 std::optional<ValueId> ValueTable::Add(ValueId base, std::int64_t by) {
+  REQUIRE(base < texts_.size());  // no format both appends to a cell and adds to it
   const auto number = base == kAbsent ? std::optional<std::int64_t>(0) : NumberIn(texts_[base]);
   if (!number) return std::nullopt;
   std::int64_t sum = 0;
@@ -360,124 +416,26 @@ const char* NameOf(SearchVerdict verdict) {
   UNREACHABLE("closed list");
 }
 
-// ---- the search ---------------------------------------------------------------------------------------
-
-namespace {
-
-// The problem with the interval of every claimed operation narrowed so that only the claimed order remains. Narrowing adds
-// constraints and removes none: a linearization of the result is one of `problem`. nullopt: nothing is claimed, or the claim
-// contradicts real time.
-std::optional<Problem> InClaimedOrder(const Problem& problem) {
-  Problem narrow = problem;
-  const std::uint64_t scale = 2 * narrow.ops.size();  // each moment is divided into this many
-  std::vector<SearchOp*> claimed;
-  for (SearchOp& op : narrow.ops) {
-    if (op.claimed != 0) claimed.push_back(&op);
-    op.call *= scale;
-    if (op.ret != kForever) op.ret = (op.ret + 1) * scale - 1;
-  }
-  if (claimed.empty()) return std::nullopt;
-  std::stable_sort(claimed.begin(), claimed.end(), [](const SearchOp* a, const SearchOp* b) {
-    return std::pair(a->claimed, a->call) < std::pair(b->claimed, b->call);
+bool HasAppends(const Problem& problem) {
+  return std::any_of(problem.ops.begin(), problem.ops.end(), [](const SearchOp& op) {
+    return !op.writes.empty() && op.writes[0].kind == CellWrite::Kind::kAppend;
   });
-  std::uint64_t free_from = 0;
-  for (SearchOp* op : claimed) {
-    op->call = std::max(op->call, free_from);
-    if (op->call >= op->ret) return std::nullopt;
-    if (op->must) op->ret = op->call + 1;
-    free_from = op->call + 2;
-  }
-  return narrow;
 }
 
-SearchResult SearchAllOrders(Problem& problem, std::uint64_t budget) {
-  const std::vector<SearchOp>& ops = problem.ops;
-  Machine machine(problem);
-  Timeline timeline(ops);
-  Memory memory;
-  struct Placed {
-    std::uint32_t call;
-    std::size_t position;  // of the machine before it
-  };
-  std::vector<Placed> order;
-  Hash placed;  // which operations are in `order`
-  std::uint64_t left = 0;
-  for (const SearchOp& op : ops) {
-    REQUIRE(op.call < op.ret);
-    if (op.must) ++left;
-  }
-
+SearchResult Search(Problem& problem, const SearchLimits& limits) {
   SearchResult result;
-  result.verdict = SearchVerdict::kLinearizable;
-  std::uint32_t at = timeline.First();
-  while (left > 0) {
-    // Some operation that must return has not been placed, so a return stands ahead.
-    INVARIANT(at != Timeline::kEnd);
-    const std::uint32_t op = timeline.OpOf(at);
-    if (!timeline.Returns(at)) {
-      if (++result.steps > budget) {
-        result.verdict = SearchVerdict::kUnknown;
-        break;
-      }
-      const std::size_t position = machine.Position();
-      bool taken = machine.Try(ops[op]);
-      if (taken) {
-        placed.Toggle(HashOfOp(op));
-        Hash state = placed;
-        state.Toggle(machine.hash());
-        taken = memory.Insert(state);
-        if (!taken) {
-          placed.Toggle(HashOfOp(op));
-          machine.BackTo(position);
-        }
-      }
-      if (!taken) {
-        at = timeline.After(at);
-        continue;
-      }
-      order.push_back({at, position});
-      timeline.Lift(at);
-      if (ops[op].must) --left;
-      at = timeline.First();
-      continue;
+  try {
+    if (std::optional<std::vector<Interval>> claimed = InClaimedOrder(problem)) {
+      result = OrderSearch(problem, *std::move(claimed), limits).Run();
+      if (result.verdict == SearchVerdict::kLinearizable) return result;
     }
-    // What returns here has to be placed before, and could not be.
-    if (order.size() >= result.longest.size()) {
-      result.longest.clear();
-      for (const Placed& step : order) result.longest.push_back(timeline.OpOf(step.call));
-      result.stuck = op;
-    }
-    if (order.empty()) {
-      result.verdict = SearchVerdict::kViolation;
-      break;
-    }
-    const Placed last = order.back();
-    order.pop_back();
-    const std::uint32_t undone = timeline.OpOf(last.call);
-    machine.BackTo(last.position);
-    placed.Toggle(HashOfOp(undone));
-    timeline.PutBack(last.call);
-    if (ops[undone].must) ++left;
-    at = timeline.After(last.call);
-  }
-  if (result.verdict == SearchVerdict::kLinearizable) {
-    result.longest.clear();
-    for (const Placed& step : order) result.longest.push_back(timeline.OpOf(step.call));
-    result.stuck.reset();
+    const std::uint64_t spent = result.steps;
+    result = OrderSearch(problem, IntervalsOf(problem), limits).Run();
+    result.steps += spent;
+  } catch (const std::bad_alloc&) {
+    result = {.steps = result.steps, .out_of_memory = true};
   }
   return result;
-}
-
-}  // namespace
-
-SearchResult Search(Problem& problem, std::uint64_t budget) {
-  SearchResult result = SearchAllOrders(problem, budget);
-  if (result.verdict != SearchVerdict::kUnknown) return result;
-  std::optional<Problem> narrow = InClaimedOrder(problem);
-  if (!narrow) return result;
-  SearchResult guided = SearchAllOrders(*narrow, budget);
-  guided.steps += result.steps;
-  return guided.verdict == SearchVerdict::kLinearizable ? guided : result;
 }
 
 }  // namespace quorate::sim

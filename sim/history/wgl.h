@@ -40,14 +40,14 @@ class ValueTable {
   ValueTable() : texts_(1) {}
   ValueId Intern(std::string_view text);
   const std::string& text(ValueId id) const { return texts_[id]; }
-  // The value after `suffix` was appended, or after `by` was added (nullopt: not a number, overflow).
-  ValueId Append(ValueId base, ValueId suffix);
+  // All values, in the order of their texts.
+  std::vector<ValueId> Sorted() const;
+  // The value after `by` was added (nullopt: not a number, overflow).
   std::optional<ValueId> Add(ValueId base, std::int64_t by);
 
  private:
   std::vector<std::string> texts_;
   absl::btree_map<std::string, ValueId, std::less<>> ids_;
-  absl::btree_map<std::pair<ValueId, ValueId>, ValueId> appended_;
 };
 
 // All tests must hold on the state before the operation.
@@ -91,6 +91,9 @@ struct SearchOp {
   // Its place in the order that the system under test claims; 0 = no claim. See `Search`.
   std::uint64_t claimed = 0;
 };
+inline bool MayWrite(const SearchOp& op) {
+  return !op.writes.empty() && op.outcome != SearchOp::Outcome::kRefused;
+}
 
 struct Problem {
   std::string name;  // "namespace 0, key k" …
@@ -102,6 +105,8 @@ struct Problem {
   ValueTable values;
   std::vector<SearchOp> ops;
 };
+// A problem with appends has one cell that begins known, and only puts, appends and reads of values.
+bool HasAppends(const Problem& problem);
 
 enum class SearchVerdict : std::uint8_t { kLinearizable, kViolation, kUnknown };
 const char* NameOf(SearchVerdict verdict);
@@ -109,16 +114,27 @@ const char* NameOf(SearchVerdict verdict);
 struct SearchResult {
   SearchVerdict verdict = SearchVerdict::kUnknown;
   std::uint64_t steps = 0;
-  // Of a violation or an unknown: the longest order found, and the operation that could not follow.
-  std::vector<std::uint32_t> longest;
-  std::optional<std::uint32_t> stuck;
+  bool out_of_memory = false;  // of kUnknown: otherwise it ran out of steps
+  // Of a violation or an unknown: the length of the longest order found, and the operation that could not follow.
+  std::size_t longest = 0;
+  std::optional<std::uint32_t> stuck = std::nullopt;
 };
 
 inline constexpr std::uint64_t kDefaultBudget = 10'000'000;
+inline constexpr std::uint64_t kDefaultSearchMemory = std::uint64_t{128} << 20;
 
-// If the budget runs out, a second search with the same budget tries only the claimed order. The claim is never trusted: an order
-// that keeps real time and explains every reply is a proof whatever proposed it, and otherwise the verdict stays kUnknown.
-SearchResult Search(Problem& problem, std::uint64_t budget);
+struct SearchLimits {
+  // Implicit: most callers give only the steps.
+  SearchLimits(std::uint64_t max_steps = kDefaultBudget,
+               std::uint64_t max_bytes = kDefaultSearchMemory)
+      : steps(max_steps), memory_bytes(max_bytes) {}
+  std::uint64_t steps;
+  std::uint64_t memory_bytes;  // of visited states
+};
+
+// Tries the claimed order first, then all orders, each within the limits. The claim is never trusted: an order that keeps
+// real time and explains every reply is a proof whatever proposed it. A failed allocation counts as the memory limit.
+SearchResult Search(Problem& problem, const SearchLimits& limits);
 
 // The components of our own history: keys that a scan or a batch touches together are one. Each era that began with rows of
 // its own is searched by itself: what was told stands in the one that its revision names, and what was not, where it was
@@ -127,20 +143,34 @@ SearchResult Search(Problem& problem, std::uint64_t budget);
 // Requires: nothing; unknown outcomes are better resolved first (`ResolveInfos`).
 std::vector<Problem> ProblemsOf(const History& history);
 
-// A smaller problem that is a violation as well, and sound: it follows from the history. Cuts the end,
-// then drops reads, then values with all who saw them. Requires: Search(problem) is a violation.
-Problem Shrink(Problem problem, std::uint64_t budget);
+// A smaller problem that is a violation as well, and sound: it follows from the history. Cuts the end, drops reads,
+// drops values with the operations that saw them, and cuts the start. It costs a bounded multiple of the search.
+// Requires: Search(problem) is a violation.
+Problem Shrink(Problem problem, const SearchLimits& limits);
 // The operations by call, one a line, and where the search stuck.
-std::string RenderCounterexample(const Problem& problem, std::uint64_t budget);
+std::string RenderCounterexample(const Problem& problem, const SearchLimits& limits);
+
+// An operation of a counterexample, or one that ran at the same time.
+struct WitnessOp {
+  enum class Role : std::uint8_t { kContext, kPart, kStuck };
+  std::uint64_t call = 0;
+  std::uint64_t ret = kForever;
+  std::string text;  // begins with the process
+  Role role = Role::kPart;
+};
 
 struct LinearizabilityResult {
   SearchVerdict verdict = SearchVerdict::kLinearizable;
   std::uint64_t steps = 0;
   std::uint64_t components = 0;
   std::uint64_t unknown_components = 0;
+  std::string undecided;       // the name of the first of them
+  bool out_of_memory = false;  // for some of them
   std::string counterexample;  // of a violation, else empty
+  std::vector<WitnessOp> witness;
 };
-// `budget` is for each problem. A violation beats an unknown, an unknown beats a pass.
-LinearizabilityResult CheckLinearizable(std::vector<Problem> problems, std::uint64_t budget);
+// The limits apply to each problem. All problems get a small budget before any gets a larger one, so a hard one does not
+// delay an easy violation. A violation beats an unknown, an unknown beats a pass.
+LinearizabilityResult CheckLinearizable(std::vector<Problem> problems, const SearchLimits& limits);
 
 }  // namespace quorate::sim

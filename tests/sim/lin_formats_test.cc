@@ -232,7 +232,8 @@ TEST(OwnHistories, MistakesAreOneLineWithItsNumber) {
 
 TEST(OwnHistories, EveryCutIsRefused) {
   const std::string text = WriteHistory(EverythingOnce().history());
-  for (std::size_t size = 0; size < text.size(); ++size) {
+  EXPECT_TRUE(ReadHistory(text.substr(0, text.size() - 1)).ok()) << "without the final newline";
+  for (std::size_t size = 0; size + 1 < text.size(); ++size) {
     EXPECT_FALSE(ReadHistory(text.substr(0, size)).ok()) << "cut at " << size;
   }
   const std::size_t first = text.find('\n') + 1;

@@ -64,6 +64,7 @@ sim_tests = [
   'world_quiet_test',
   'world_run_test',
   'world_schedule_test',
+  'lin_scale_test',
 ]
 
 sources = []
