@@ -22,9 +22,10 @@ const EraId* Eras::Latest(GroupId group) const {
 }
 
 bool Eras::IsEventualAt(GroupId group, Index index) const {
-  for (auto at = groups_.lower_bound({group, 0}); at != groups_.end() && at->first.group == group;
-       ++at) {
-    if (index >= at->second.began && (!at->second.ended || index < *at->second.ended)) return true;
+  // Latest first: nearly all questions are about recent entries.
+  for (auto at = std::make_reverse_iterator(groups_.lower_bound({GroupId(group.value() + 1), 0}));
+       at != groups_.rend() && at->first.group == group; ++at) {
+    if (index >= at->second.began) return !at->second.ended || index < *at->second.ended;
   }
   return false;
 }

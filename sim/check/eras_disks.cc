@@ -148,10 +148,10 @@ void Eras::OnBegun(EraId era, const Configuration& now, Index at, const std::vec
   group.members = {now};
   group.began = at;
   group.date_ms = group.latest_date_ms = date_ms;
-  // What an earlier era had deleted may stand there still, as nothing.
-  for (const auto& [earlier, one] : groups_) {
-    if (earlier.group != era.group || earlier.era >= era.era) continue;
-    for (const auto& [key, writes] : one.writes) group.writes.try_emplace(key);
+  // What an earlier era had deleted may stand there still, as nothing. The last one names the keys of all before it.
+  if (auto earlier = groups_.find(era);
+      earlier != groups_.begin() && (--earlier)->first.group == era.group) {
+    for (const auto& [key, writes] : earlier->second.writes) group.writes.try_emplace(key);
   }
   for (const ReplyRow& row : rows)
     group.writes[row.key].push_back({.dot = {},
