@@ -25,6 +25,13 @@ invariant_texts = custom_target(
   ],
 )
 
+# The report page's files, as string constants.
+configure_file(
+  input: 'report/page_files.h.in',
+  output: 'page_files.h',
+  configuration: {'HTML': fs.read('report/page.html'), 'CSS': fs.read('report/page.css'), 'JS': fs.read('report/page.js')},
+)
+
 # The simulator: one static library, and the program around it.
 sim_sources = [
   'cases/describe.cc',
@@ -89,6 +96,10 @@ sim_sources = [
   'cli/suite.cc',
   'cli/summary.cc',
   'cli/twins.cc',
+  'cli/bundled.cc',
+  'cli/check_verb.cc',
+  'cli/overview.cc',
+  'cli/replay_verb.cc',
   'history/black_box.cc',
   'history/catalogue_check.cc',
   'history/catalogue_model.cc',
@@ -112,6 +123,12 @@ sim_sources = [
   'history/version_check.cc',
   'history/wgl.cc',
   'history/cells.cc',
+  'report/facts.cc',
+  'report/failure_report.cc',
+  'report/page.cc',
+  'report/slice.cc',
+  'report/text.cc',
+  'report/timeline.cc',
   'scenario/ablation.cc',
   'scenario/draw.cc',
   'scenario/field_helpers.cc',
@@ -138,7 +155,9 @@ sim_sources = [
   'world/abstract_state.cc',
   'shrink/edits.cc',
   'shrink/elsewhere.cc',
+  'shrink/fingerprint.cc',
   'shrink/keys.cc',
+  'shrink/settings.cc',
   'shrink/shrinker.cc',
   'shrink/weaken.cc',
   'world/adapter.cc',
@@ -183,11 +202,12 @@ sim_sources = [
   'world/wire.cc',
   'world/workload.cc',
   'world/world.cc',
+  'world/tell_step.cc',
 ]
 
 # Folder by folder: sources that are compiled together share their names, and checkers share none with the world.
 sim_objects = []
-foreach folder : ['cases', 'check', 'cli', 'history', 'scenario', 'shrink', 'world']
+foreach folder : ['cases', 'check', 'cli', 'history', 'report', 'scenario', 'shrink', 'world']
   sources = []
   foreach source : sim_sources
     sources += fs.parent(source) == folder ? [source] : []
@@ -209,6 +229,9 @@ sim_dep = declare_dependency(
   dependencies: [cases_dep, engine_dep, storage_dep, net_dep],
 )
 
+scenario_dir = get_option('datadir') / 'quorate' / 'scenarios'
+install_subdir('../scenarios', install_dir: scenario_dir, strip_directory: true)
+
 # Known to main.cc alone: another commit compiles one file and links one program. Outside of git it is "unknown".
 commit_header = vcs_tag(
   input: 'commit.h.in',
@@ -219,6 +242,7 @@ commit_header = vcs_tag(
 quorate_sim = executable(
   'quorate-sim',
   ['cli/main.cc', commit_header],
+  cpp_args: '-DQUORATE_SCENARIOS="@0@"'.format(get_option('prefix') / scenario_dir),
   include_directories: root_inc,
   dependencies: sim_dep,
   install: true,

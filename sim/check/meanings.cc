@@ -150,10 +150,11 @@ const char* MeaningOf(Check check) {
       return "the history of each key is linearizable, judged by versions alone, without log "
              "positions";
     case Check::kSearch:
-      return "a search over all orders finds a linearization (run on sampled and failing runs; "
-             "if it exceeds its budget, a second search verifies the order of the log indexes in "
-             "the "
-             "replies, and if that fails too the result is *unknown*)";
+      return "some order of the operations keeps real time and explains every reply. The search "
+             "runs on "
+             "sampled and failing runs, and tries the order of the log first; beyond its limits "
+             "the result is "
+             "*unknown*";
     case Check::kOneModeAnEra:
       return "all nodes agree on the mode and era of each epoch of a namespace";
     case Check::kStandingStays:

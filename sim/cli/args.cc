@@ -101,9 +101,13 @@ absl::StatusOr<Words> Sort(const std::vector<std::string>& words, const Known& k
       if (i + 1 == words.size()) return Wrong(Cat(name, ": needs a value"));
       value = words[++i];
     }
+    if ((name == "--html" || name == "--example") && value->empty())
+      return Wrong(Cat(name, ": must not be empty"));
     if (!sorted.options.emplace(name, *std::move(value)).second)
       return Wrong(Cat(name, ": is given twice"));
   }
+  if (sorted.Has("--verbose") && (sorted.Has("--quiet") || sorted.Has("-q")))
+    return Wrong("--verbose, --quiet: give only one of them");
   return sorted;
 }
 
@@ -144,14 +148,17 @@ absl::Status ReadAblation(const Words& words, Ablation& ablation) {
 }
 
 absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words =
-      Sort(all, {{"--seeds", "--first-seed", "-j", "--json", "--junit", "--out", "--shard",
-                  "--time-limit", "--run-limit", "--ignore-check", "--without", "--shrink"},
-                 {"--fail-fast", "--quiet", "-q"}});
+  const absl::StatusOr<Words> words = Sort(
+      all, {{"--seeds", "--first-seed", "-j", "--json", "--junit", "--out", "--shard",
+             "--time-limit", "--run-limit", "--ignore-check", "--without", "--shrink", "--example"},
+            {"--fail-fast", "--quiet", "-q", "--verbose"}});
   if (!words.ok()) return words.status();
   RunArgs args;
   args.paths = words->paths;
-  if (args.paths.empty()) return Wrong("run: needs a scenario file or a directory of scenarios");
+  args.example = words->Text("--example");
+  if (!args.paths.empty() && !args.example.empty())
+    return Wrong("run: takes scenario paths or --example, not both");
+  args.verbose = words->Has("--verbose");
   std::uint64_t first_seed = 0;
   for (const absl::Status& status :
        {words->Take("--seeds", 1, kAny, args.seeds),
@@ -188,7 +195,7 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
 absl::StatusOr<Args> ParseReplay(const std::vector<std::string>& all) {
   const absl::StatusOr<Words> words =
       Sort(all, {{"--seed", "--verify", "--history", "--test", "--ignore-check", "--without"},
-                 {"--trace", "--digest"}});
+                 {"--trace", "--digest", "--verbose"}});
   if (!words.ok()) return words.status();
   ReplayArgs args;
   if (words->paths.size() != 1) return Wrong("replay: needs one scenario");
@@ -208,13 +215,40 @@ absl::StatusOr<Args> ParseReplay(const std::vector<std::string>& all) {
   args.test = words->Text("--test");
   args.trace = words->Has("--trace");
   args.digest_only = words->Has("--digest");
+  args.verbose = words->Has("--verbose");
+  return args;
+}
+
+absl::StatusOr<Args> ParseReport(const std::vector<std::string>& all) {
+  const absl::StatusOr<Words> words =
+      Sort(all, {{"--seed", "--html", "--ignore-check", "--without"}, {}});
+  if (!words.ok()) return words.status();
+  ReportArgs args;
+  if (words->paths.size() != 1) return Wrong("report: needs one scenario");
+  if (!words->Has("--html")) return Wrong("report: needs --html FILE, the page to write");
+  args.path = words->paths[0];
+  args.html = words->Text("--html");
+  for (const absl::Status& status :
+       {words->Take("--seed", 0, kAny, args.seed), ReadAblation(*words, args.ablation)}) {
+    if (!status.ok()) return status;
+  }
+  return args;
+}
+
+absl::StatusOr<Args> ParseInit(const std::vector<std::string>& all) {
+  const absl::StatusOr<Words> words = Sort(all, {{"--example"}, {}});
+  if (!words.ok()) return words.status();
+  InitArgs args;
+  if (words->paths.size() > 1) return Wrong("init: takes one file name at most");
+  if (!words->paths.empty()) args.path = words->paths[0];
+  if (words->Has("--example")) args.example = words->Text("--example");
   return args;
 }
 
 absl::StatusOr<Args> ParseShrink(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words = Sort(
-      all,
-      {{"--seed", "-j", "--deadline", "--to", "--ignore-check", "--without"}, {"--quiet", "-q"}});
+  const absl::StatusOr<Words> words =
+      Sort(all, {{"--seed", "-j", "--deadline", "--to", "--html", "--ignore-check", "--without"},
+                 {"--quiet", "-q"}});
   if (!words.ok()) return words.status();
   ShrinkArgs args;
   if (words->paths.size() != 1) return Wrong("shrink: needs one scenario");
@@ -227,6 +261,9 @@ absl::StatusOr<Args> ParseShrink(const std::vector<std::string>& all) {
   }
   args.to = words->Text("--to");
   if (words->Has("--to") && args.to.empty()) return Wrong("--to: must not be empty");
+  args.html = words->Text("--html");
+  if (!args.html.empty() && args.html == args.to)
+    return Wrong(Cat("--to, --html: both would be written to ", args.to));
   args.quiet = words->Has("--quiet") || words->Has("-q");
   return args;
 }
@@ -245,22 +282,27 @@ absl::StatusOr<Args> ParseResolve(const std::vector<std::string>& all) {
 }
 
 absl::StatusOr<Args> ParseCheck(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words = Sort(all, {{"--budget"}, {}});
+  const absl::StatusOr<Words> words = Sort(all, {{"--budget", "--memory", "--html"}, {}});
   if (!words.ok()) return words.status();
   CheckArgs args;
   args.paths = words->paths;
   if (args.paths.empty()) return Wrong("check: needs a history");
-  const absl::Status status = words->Take("--budget", 1, kAny, args.budget);
-  if (!status.ok()) return status;
+  for (const absl::Status& status : {words->Take("--budget", 1, kAny, args.budget),
+                                     words->Take("--memory", 1, kAny >> 20, args.memory_mb)}) {
+    if (!status.ok()) return status;
+  }
+  args.html = words->Text("--html");
   return args;
 }
 
 absl::StatusOr<Args> ParseMerge(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words = Sort(all, {{"--json", "--junit"}, {"--quiet", "-q"}});
+  const absl::StatusOr<Words> words =
+      Sort(all, {{"--json", "--junit"}, {"--quiet", "-q", "--verbose"}});
   if (!words.ok()) return words.status();
   MergeArgs args;
   args.paths = words->paths;
   if (args.paths.empty()) return Wrong("merge: needs the reports of all shards");
+  args.verbose = words->Has("--verbose");
   args.json = words->Text("--json");
   args.junit = words->Text("--junit");
   args.quiet = words->Has("--quiet") || words->Has("-q");
@@ -277,7 +319,8 @@ absl::StatusOr<Args> ParseMerge(const std::vector<std::string>& all) {
 
 absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
   if (words.empty())
-    return Wrong("needs a subcommand: run, replay, shrink, resolve, check, merge or schema");
+    return Wrong(
+        "needs a subcommand: run, init, replay, report, shrink, resolve, check, merge or schema");
   const std::string& verb = words[0];
   if (verb == "--version") {
     if (words.size() > 1) return Wrong("--version: takes no arguments");
@@ -292,6 +335,8 @@ absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
   }
   if (verb == "run") return ParseRun(words);
   if (verb == "replay") return ParseReplay(words);
+  if (verb == "report") return ParseReport(words);
+  if (verb == "init") return ParseInit(words);
   if (verb == "shrink") return ParseShrink(words);
   if (verb == "resolve") return ParseResolve(words);
   if (verb == "check") return ParseCheck(words);
@@ -303,11 +348,14 @@ absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
     return args;
   }
   const std::string nearest = NearestOf(
-      verb, {"run", "replay", "shrink", "resolve", "check", "merge", "schema", "help"}, 3);
-  return Wrong(nearest.empty()
-                   ? Cat("unknown subcommand \"", verb,
-                         "\"; use run, replay, shrink, resolve, check, merge or schema")
-                   : Cat("unknown subcommand \"", verb, "\"; did you mean \"", nearest, "\"?"));
+      verb,
+      {"run", "init", "replay", "report", "shrink", "resolve", "check", "merge", "schema", "help"},
+      3);
+  return Wrong(
+      nearest.empty()
+          ? Cat("unknown subcommand \"", verb,
+                "\"; use run, init, replay, report, shrink, resolve, check, merge or schema")
+          : Cat("unknown subcommand \"", verb, "\"; did you mean \"", nearest, "\"?"));
 }
 
 std::string Render(Digest digest) {

@@ -20,7 +20,8 @@ namespace quorate::sim {
 inline constexpr std::uint64_t kFreshSeeds = 1'000'000'000;
 
 struct RunArgs {
-  std::vector<std::string> paths;  // files, or folders of *.json
+  std::vector<std::string> paths;  // files, or folders of *.json; none: the standard suite
+  std::string example;             // a bundled scenario instead
   std::uint64_t seeds = 100;       // simulations in all
   bool seeds_given = false;
   std::optional<std::uint64_t> first_seed;  // nullopt: fresh
@@ -36,6 +37,7 @@ struct RunArgs {
   std::uint64_t shrink_s = 30;      // for the first failure of each kind; 0 = as it is
   Ablation ablation;
   bool fail_fast = false;
+  bool verbose = false;
   bool quiet = false;
 };
 struct ReplayArgs {
@@ -47,13 +49,25 @@ struct ReplayArgs {
   Ablation ablation;
   bool trace = false;
   bool digest_only = false;
+  bool verbose = false;
+};
+struct ReportArgs {
+  std::string path;
+  std::uint64_t seed = 1;
+  std::string html;
+  Ablation ablation;
+};
+struct InitArgs {
+  std::string path;  // empty: the example's name with ".json", here
+  std::string example = "starter";
 };
 struct ShrinkArgs {
   std::string path;
   std::uint64_t seed = 1;
   std::uint64_t jobs = 0;  // 0 = one a core
   std::uint64_t deadline_s = 60;
-  std::string to;  // file to write; empty: the scenario's name with ".shrunk.json", here
+  std::string to;    // file to write; empty: the scenario's name with ".shrunk.json", here
+  std::string html;  // empty: beside it
   Ablation ablation;
   bool quiet = false;
 };
@@ -65,11 +79,14 @@ struct ResolveArgs {
 struct CheckArgs {
   std::vector<std::string> paths;
   std::uint64_t budget = 10'000'000;
+  std::uint64_t memory_mb = 128;
+  std::string html;
 };
 struct MergeArgs {
   std::vector<std::string> paths;  // reports of all shards
   std::string json;                // files to write; empty = none
   std::string junit;
+  bool verbose = false;
   bool quiet = false;
 };
 struct SchemaArgs {
@@ -79,8 +96,8 @@ struct HelpArgs {
   std::string verb;  // empty: all of them
 };
 struct VersionArgs {};
-using Args = std::variant<RunArgs, ReplayArgs, ShrinkArgs, ResolveArgs, CheckArgs, MergeArgs,
-                          SchemaArgs, HelpArgs, VersionArgs>;
+using Args = std::variant<RunArgs, ReplayArgs, ReportArgs, InitArgs, ShrinkArgs, ResolveArgs,
+                          CheckArgs, MergeArgs, SchemaArgs, HelpArgs, VersionArgs>;
 
 absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words);
 

@@ -4,10 +4,8 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <deque>
 #include <filesystem>
 #include <sstream>
-#include <streambuf>
 #include <string_view>
 #include <utility>
 
@@ -15,6 +13,7 @@
 #include "sim/cli/interrupt.h"
 #include "sim/cli/outputs.h"
 #include "sim/cli/report.h"
+#include "sim/report/page.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/shrink/elsewhere.h"
@@ -28,7 +27,6 @@ constexpr std::uint64_t kMostElsewhere = 2'000;  // variants
 constexpr std::uint64_t kFewEvents = 300;        // so small that looking further is not worth it
 constexpr milliseconds kCandidateLimit(20'000);  // that one candidate may take
 constexpr milliseconds kLastLook(1'000);         // that there is for the smallest run, at least
-constexpr std::size_t kLastLines = 60;           // of the trace
 constexpr const char* kLastFiles[] = {"shrunk.trace.txt", "shrunk.history.jsonl",
                                       "shrunk.engine_case.cc"};
 
@@ -38,81 +36,33 @@ bool HasMarks(const std::vector<ScheduleEntry>& schedule) {
   });
 }
 
-// Keeps of a trace when the schedule struck: "NUMBER SECONDS.NANOSECONDS scheduled WORD".
-class MomentsOfTrace : public std::streambuf {
- public:
-  const std::string& text() const { return text_; }
-
- protected:
-  int_type overflow(int_type c) override {
-    if (c == traits_type::eof()) return c;
-    Add(static_cast<char>(c));
-    return c;
-  }
-  std::streamsize xsputn(const char* from, std::streamsize count) override {
-    std::string_view left(from, static_cast<std::size_t>(count));
-    for (std::size_t end = left.find('\n'); end != std::string_view::npos; end = left.find('\n')) {
-      line_ += left.substr(0, end);
-      left.remove_prefix(end + 1);
-      Add('\n');
-    }
-    line_ += left;
-    return count;
-  }
-
- private:
-  void Add(char c) {
-    if (c != '\n') {
-      line_ += c;
-      return;
-    }
-    if (line_.find(" scheduled ") != std::string::npos) text_ += line_ + "\n";
-    line_.clear();
-  }
-  std::string line_;
-  std::string text_;
-};
-
+// Of the trace's lines "EVENT SECONDS scheduled NODE {"do": WORD, …}".
 Moments ReadMoments(const std::string& text) {
   Moments moments;
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) {
-    std::istringstream in(line);
-    std::string event, at, scheduled, word;
-    in >> event >> at >> scheduled >> word;
-    const std::size_t dot = at.find('.');
-    const bool good = scheduled == "scheduled" && dot != std::string::npos && dot > 0 && dot < 10 &&
-                      at.size() - dot == 10 &&
-                      at.find_first_not_of("0123456789.") == std::string::npos;
-    if (good) moments[word].push_back(std::stoll(at.substr(0, dot) + at.substr(dot + 1)));
+    std::string_view rest = line;
+    TakeWord(rest);
+    const std::int64_t at_ns = ParseSeconds(TakeWord(rest));
+    if (TakeWord(rest) != "scheduled") continue;
+    TakeWord(rest);
+    for (const auto& [key, value] : FieldsOfObject(rest)) {
+      if (key == "do") moments[value].push_back(at_ns);
+    }
   }
   return moments;
 }
 
+Fingerprint FingerprintOfRun(const RunResult& result) {
+  return result.verdict == Verdict::kFail && result.violation ? FingerprintOf(*result.violation)
+                                                              : Fingerprint();
+}
+
+Failure FailureOf(const RunResult& result) {
+  return {result.events, result.virtual_ns, *result.violation};
+}
+
 }  // namespace
-
-std::string LastLinesOf(const std::string& trace) {
-  std::deque<std::string> lines;
-  std::istringstream in(trace);
-  for (std::string line; std::getline(in, line);) {
-    lines.push_back(line.size() > 200 ? Cat(line.substr(0, 200), "…") : line);
-    if (lines.size() > kLastLines) lines.pop_front();
-  }
-  std::string text;
-  for (const std::string& line : lines) text += Cat("  ", line, "\n");
-  return text;
-}
-
-Fingerprint FingerprintOf(const RunResult& result) {
-  Fingerprint fingerprint;
-  if (result.verdict != Verdict::kFail || !result.violation) return fingerprint;
-  fingerprint.checker = result.violation->id;
-  if (fingerprint.checker == "ASSERT") {
-    // What clients could see of it as well is another matter.
-    fingerprint.text = result.violation->what.substr(0, result.violation->what.find(';'));
-  }
-  return fingerprint;
-}
 
 Candidates::Candidates(const ShrinkTask& task, const CliWorld& world)
     : task_(task),
@@ -167,14 +117,16 @@ absl::StatusOr<Candidates::Resolved> Candidates::Resolve(const RunConfig& config
   work.run = [&](const Task&) {
     RunSettings settings;
     settings.resolve = true;
-    MomentsOfTrace moments;
-    std::ostream trace(&moments);
+    std::string moments;
+    LineStream trace([&moments](std::string_view line) {
+      if (line.find(" scheduled ") != std::string_view::npos) moments += Cat(line, "\n");
+    });
     settings.trace = HasMarks(config.schedule);
     settings.trace_to = settings.trace ? &trace : nullptr;
     RunRecord record;
     record.result = world_.simulate(task_.scenario, config, seed, settings);
     if (record.result.resolved)
-      record.how = Cat(moments.text(), "\n", WriteResolved("run", "x", *record.result.resolved));
+      record.how = Cat(moments, "\n", WriteResolved("run", "x", *record.result.resolved));
     return record;
   };
   work.deliver = [&](const RunRecord& record) {
@@ -193,8 +145,8 @@ absl::StatusOr<Candidates::Resolved> Candidates::Resolve(const RunConfig& config
     }
     text = record.how;
     Resolved found;
-    found.failure = {record.result.events, record.result.virtual_ns, *record.result.violation};
-    found.fingerprint = FingerprintOf(record.result);
+    found.failure = FailureOf(record.result);
+    found.fingerprint = FingerprintOfRun(record.result);
     resolved = std::move(found);
     return Continue::kNo;
   };
@@ -205,12 +157,22 @@ absl::StatusOr<Candidates::Resolved> Candidates::Resolve(const RunConfig& config
   }
   const std::size_t end = text.find("\n{");
   REQUIRE(end != std::string::npos);
-  absl::StatusOr<Scenario> read = ParseScenario(std::string_view(text).substr(end + 1), "resolved");
-  if (!read.ok()) return absl::InternalError(std::string(read.status().message()));
-  read->ignored = task_.scenario.ignored;
-  resolved->config = Draw(*read, 0);
+  absl::StatusOr<RunConfig> read = ReadResolved(std::string_view(text).substr(end + 1));
+  if (!read.ok()) return read.status();
+  resolved->config = *std::move(read);
   resolved->moments = ReadMoments(text.substr(0, end + 1));
   return resolved;
+}
+
+absl::StatusOr<RunConfig> Candidates::ReadResolved(std::string_view text) const {
+  absl::StatusOr<Scenario> read = ParseScenario(text, "resolved");
+  if (!read.ok()) return absl::InternalError(std::string(read.status().message()));
+  read->ignored = task_.scenario.ignored;
+  return Draw(*read, 0);
+}
+
+absl::StatusOr<RunConfig> Candidates::AsWritten(const RunConfig& config) const {
+  return ReadResolved(WriteResolved("run", "x", config));
 }
 
 absl::StatusOr<Candidates::Resolved> Candidates::First() {
@@ -239,7 +201,7 @@ std::optional<std::uint64_t> Candidates::LookElsewhere(const RunSize& before) {
     return record;
   };
   work.deliver = [&](const RunRecord& record) {
-    if (record.end == RunEnd::kFinished && FingerprintOf(record.result) == *wanted_ &&
+    if (record.end == RunEnd::kFinished && FingerprintOfRun(record.result) == *wanted_ &&
         record.result.events < least) {
       best = record.number;
       least = record.result.events;
@@ -269,14 +231,17 @@ std::optional<Shrinker::Found> Candidates::Evaluate(const std::vector<RunConfig>
   work.run = [&](const Task& one) {
     RunRecord record;
     record.result = world_.simulate(task_.scenario, candidates[one.number], 0, settings);
-    return record;
+    if (FingerprintOfRun(record.result) != *wanted_) return record;
+    const absl::StatusOr<RunConfig> written = AsWritten(candidates[one.number]);
+    if (!written.ok()) return RunRecord();
+    const Digest digest = record.result.digest;
+    record.result = world_.simulate(task_.scenario, *written, 0, settings);
+    return record.result.digest == digest ? record : RunRecord();
   };
   work.deliver = [&](const RunRecord& record) {
-    if (record.end != RunEnd::kFinished || FingerprintOf(record.result) != *wanted_)
+    if (record.end != RunEnd::kFinished || FingerprintOfRun(record.result) != *wanted_)
       return Continue::kYes;
-    found =
-        Shrinker::Found{static_cast<std::size_t>(record.number),
-                        {record.result.events, record.result.virtual_ns, *record.result.violation}};
+    found = Shrinker::Found{static_cast<std::size_t>(record.number), FailureOf(record.result)};
     return Continue::kNo;
   };
   RunThem(candidates.size(), Until(search_until_, candidates.size()), std::move(work));
@@ -299,7 +264,7 @@ std::vector<std::optional<bool>> Candidates::EvaluateAll(
   };
   work.deliver = [&](const RunRecord& record) {
     if (record.end == RunEnd::kFinished)
-      fails[record.number] = FingerprintOf(record.result) == *wanted_;
+      fails[record.number] = FingerprintOfRun(record.result) == *wanted_;
     return Continue::kYes;
   };
   progress_.pass = "finding the needed faults";
@@ -307,59 +272,81 @@ std::vector<std::optional<bool>> Candidates::EvaluateAll(
   return fails;
 }
 
-absl::StatusOr<std::optional<std::string>> Candidates::LookAt(const RunConfig& config) {
-  absl::StatusOr<std::optional<std::string>> lines(std::nullopt);
-  const auto path = [this](const char* file) { return Cat(task_.folder, "/", file); };
-  PoolWork work;
-  work.run = [&](const Task&) {
-    std::ostringstream trace;
-    std::ostringstream history;
-    RecordedRun steps;
-    RunSettings settings;
-    settings.trace = true;
-    settings.trace_to = &trace;
-    if (!task_.folder.empty()) {
-      settings.history_to = &history;
-      settings.steps = &steps;
-      settings.commit = world_.commit;
-    }
-    RunRecord record;
-    record.result = world_.simulate(task_.scenario, config, 0, settings);
-    record.how = LastLinesOf(trace.str());
-    if (task_.folder.empty()) return record;
-    steps.scenario = "shrunk.json";  // beside it; it needs no seed
-    const std::string texts[] = {trace.str(), history.str(), WriteEngineCase(steps)};
-    for (std::size_t i = 0; i < std::size(texts); ++i) {
-      const absl::Status status = WriteText(path(kLastFiles[i]), texts[i]);
-      if (!status.ok()) record.how = Cat("\n", std::string(status.message()));
-    }
-    return record;
+// `how` is the report, or a newline and what could not be written.
+RunRecord Candidates::RerunInWorker(const RunConfig& config, const Conditions& conditions) const {
+  const bool has_folder = !task_.folder.empty();
+  TimelineReader reader;
+  std::string trace_text;
+  LineStream trace([&](std::string_view line) {
+    reader.AddLine(line);
+    if (has_folder) trace_text.append(line).append("\n");
+  });
+  std::ostringstream history;
+  RecordedRun steps;
+  RunSettings settings;
+  settings.trace = true;
+  settings.trace_to = &trace;
+  if (has_folder) {
+    settings.history_to = &history;
+    settings.steps = &steps;
+    settings.commit = world_.commit;
+  }
+  RunRecord record;
+  const absl::StatusOr<RunConfig> written = AsWritten(config);
+  if (written.ok()) record.result = world_.simulate(task_.scenario, *written, 0, settings);
+  if (FingerprintOfRun(record.result) != *wanted_) return record;
+  const FailureReport report =
+      ExplainFailure(reader.timeline(), *record.result.violation, conditions);
+  record.how = RenderFailure(report, reader.timeline());
+  const auto write = [&record](const std::string& path, const std::string& text) {
+    const absl::Status status = WriteText(path, text);
+    if (!status.ok()) record.how = Cat("\n", std::string(status.message()));
   };
-  bool ended = false;
+  const PageHeading heading{
+      Cat(task_.scenario.name, ", shrunk to ", Render(SizeOf(config, record.result.events))), "",
+      Cat("Digest ", Render(record.result.digest), ", commit ", world_.commit, ".")};
+  if (!task_.page.empty()) write(task_.page, RenderRunPage(reader.timeline(), report, heading));
+  if (!has_folder) return record;
+  steps.scenario = "shrunk.json";  // beside it; it needs no seed
+  const std::string texts[] = {std::move(trace_text), history.str(), WriteEngineCase(steps)};
+  for (std::size_t i = 0; i < std::size(texts); ++i)
+    write(Cat(task_.folder, "/", kLastFiles[i]), texts[i]);
+  return record;
+}
+
+absl::StatusOr<std::optional<Candidates::Rerun>> Candidates::LookAt(const RunConfig& config,
+                                                                    const Conditions& conditions) {
+  absl::StatusOr<std::optional<Rerun>> rerun(std::nullopt);
+  PoolWork work;
+  work.run = [&](const Task&) { return RerunInWorker(config, conditions); };
   work.deliver = [&](const RunRecord& record) {
     if (record.end == RunEnd::kOutOfTime) return Continue::kNo;
-    ended = true;
-    if (record.end != RunEnd::kFinished || FingerprintOf(record.result) != *wanted_) {
-      lines = absl::InternalError("the shrunk run fails differently when it is rerun");
+    if (record.end != RunEnd::kFinished || FingerprintOfRun(record.result) != *wanted_) {
+      rerun = absl::InternalError("the shrunk run fails differently when it is rerun");
     } else if (record.how.starts_with("\n")) {
-      lines = absl::InvalidArgumentError(record.how.substr(1));
+      rerun = absl::InvalidArgumentError(record.how.substr(1));
     } else {
-      lines = record.how;
+      rerun = std::optional(Rerun{FailureOf(record.result), record.how});
     }
     return Continue::kNo;
   };
   progress_.pass = "rerunning the smallest";
+  const milliseconds end =
+      std::max<milliseconds>(deadline_, Spent() + std::chrono::seconds(task_.rerun_limit_s));
   PoolLimits limits =
-      Until(std::max(Interrupted() ? milliseconds(0) : deadline_, Spent() + kLastLook), 1);
+      Until(std::max(Interrupted() ? milliseconds(0) : end, Spent() + kLastLook), 1);
   limits.run_limit = *limits.time_limit;
-  limits.heeds_interrupts = false;  // whoever interrupts wants what there is
+  limits.heeds_interrupts = !Interrupted();  // whoever has interrupted wants what there is
   RunThem(1, limits, std::move(work));
+  if (rerun.ok() && rerun->has_value()) return rerun;
+  // They are incomplete, or describe another run. The original's page stays as long as its story does.
   std::error_code error;
+  if (rerun.ok() && std::filesystem::is_regular_file(task_.page, error))
+    std::filesystem::remove(task_.page, error);
   for (const char* file : kLastFiles) {
-    // Half of it, perhaps.
-    if (!ended && !task_.folder.empty()) std::filesystem::remove(path(file), error);
+    if (!task_.folder.empty()) std::filesystem::remove(Cat(task_.folder, "/", file), error);
   }
-  return lines;
+  return rerun;
 }
 
 // Writing it takes its time, too: a tenth of all of it at most.

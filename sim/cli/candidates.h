@@ -2,9 +2,9 @@
 //
 // Model: everything that is simulated for shrinking is simulated here, none of it in the process that asks: a run that
 //   dies, hangs or takes longer than anybody has time for costs its own worker and nothing else. A run comes back from
-//   its worker as the text of a resolved scenario, so what goes on is what can be written down.
+//   its worker as the text of a resolved scenario, and a candidate counts only if its text repeats its failure.
 // Time: real. `deadline_s` from the beginning on: a part of it is kept for looking at what was found; the last look may
-//   take a second more. An interruption ends everything but that look.
+//   take a second more, or `rerun_limit_s`. After an interruption it still gets its second.
 // Errors: NotFound: the run does not fail; DeadlineExceeded, Cancelled: it did not end in time.
 #pragma once
 #include <chrono>
@@ -17,6 +17,8 @@
 #include "absl/status/statusor.h"
 #include "sim/cli/cli.h"
 #include "sim/cli/pool.h"
+#include "sim/report/failure_report.h"
+#include "sim/shrink/fingerprint.h"
 #include "sim/shrink/shrinker.h"
 
 namespace quorate::sim {
@@ -28,11 +30,11 @@ struct ShrinkTask {
   std::uint64_t deadline_s = 30;
   bool quiet = false;    // no progress
   std::string folder{};  // not empty: where trace, history and engine's case of the smallest go
+  std::string page{};    // not empty: where its page goes
+  std::uint64_t rerun_limit_s = 0;
   // What is smallest so far, about once a second if it has changed; may be empty.
   std::function<void(const RunConfig&, const Failure&)> keep{};
 };
-
-Fingerprint FingerprintOf(const RunResult& result);
 
 class Candidates {
  public:
@@ -57,9 +59,14 @@ class Candidates {
   // Of `count` candidates, whether each fails in that way; nullopt: it was not tried, or did not end.
   std::vector<std::optional<bool>> EvaluateAll(
       std::size_t count, const std::function<RunConfig(std::uint64_t)>& candidate);
-  // Runs it once more, writes what belongs to it into the task's folder, and returns the last lines of its trace;
-  // nullopt: there was no time. Internal: it fails in another way, or not at all.
-  absl::StatusOr<std::optional<std::string>> LookAt(const RunConfig& config);
+  struct Rerun {
+    Failure failure;
+    std::string report;
+  };
+  // Runs it once more as its scenario file says, and writes the task's files and page; nullopt: there was no time, and
+  // none of these files is left. Internal: it fails in another way, or not at all.
+  absl::StatusOr<std::optional<Rerun>> LookAt(const RunConfig& config,
+                                              const Conditions& conditions);
 
   void Tell(const ShrinkProgress& progress);
   void EndProgress() const;
@@ -74,6 +81,10 @@ class Candidates {
   PoolLimits Until(std::chrono::milliseconds end, std::uint64_t most_jobs) const;
   absl::StatusOr<Resolved> Resolve(const RunConfig& config, std::uint64_t seed,
                                    const PoolLimits& limits);
+  // The run that a file with this one would describe.
+  absl::StatusOr<RunConfig> AsWritten(const RunConfig& config) const;
+  absl::StatusOr<RunConfig> ReadResolved(std::string_view text) const;
+  RunRecord RerunInWorker(const RunConfig& config, const Conditions& conditions) const;
   std::uint64_t RunThem(std::uint64_t count, const PoolLimits& limits, PoolWork work);
   void Keep(const RunConfig& config, const Failure& failure);
   void Show(bool at_once);
@@ -92,8 +103,5 @@ class Candidates {
   std::chrono::milliseconds keep_next_{0};
   std::uint64_t runs_ = 0;
 };
-
-// Of a trace: its end, as it stands in a story.
-std::string LastLinesOf(const std::string& trace);
 
 }  // namespace quorate::sim

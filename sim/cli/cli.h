@@ -20,6 +20,7 @@ struct CliWorld {
   std::string self;                     // this program, to be started again
   std::string program = "quorate-sim";  // the same as whoever called it may call it again
   std::string commit = "unknown";       // what the program was built from
+  std::string scenarios = "scenarios";  // the bundled ones
 };
 
 ExitCode RunCli(const std::vector<std::string>& words, const CliWorld& world);
@@ -27,6 +28,8 @@ ExitCode RunCli(const std::vector<std::string>& words, const CliWorld& world);
 // One verb each.
 ExitCode RunSuite(const RunArgs& args, const CliWorld& world);
 ExitCode Replay(const ReplayArgs& args, const CliWorld& world);
+ExitCode Report(const ReportArgs& args, const CliWorld& world);
+ExitCode Init(const InitArgs& args, const CliWorld& world);
 ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world);
 ExitCode Resolve(const ResolveArgs& args, const CliWorld& world);
 ExitCode CheckVerb(const CheckArgs& args);

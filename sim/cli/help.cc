@@ -6,8 +6,10 @@ namespace {
 constexpr const char* kGeneral =
     R"(quorate-sim: randomized fault simulations of a Quorate cluster, each repeatable from its seed
 
-  quorate-sim run PATH...       run many simulations and report the results
+  quorate-sim run [PATH...]     run many simulations and report the results; by default, of the standard suite
+  quorate-sim init [FILE]       write a scenario to start from
   quorate-sim replay FILE       run one simulation, optionally with its trace
+  quorate-sim report FILE       draw one simulation as an HTML page
   quorate-sim shrink FILE       reduce a failing simulation to few nodes, operations and faults
   quorate-sim resolve FILE      write one simulation as a scenario that needs no seed
   quorate-sim check HISTORY...  check recorded histories for linearizability
@@ -16,18 +18,21 @@ constexpr const char* kGeneral =
   quorate-sim COMMAND --help    show options and examples
   quorate-sim --version
 
+To see a failure found, shrunk and drawn: quorate-sim run --example lying_disk
+
 exit codes
   0 pass   1 safety   2 liveness   3 non-determinism   4 missed mark or too many excused runs   5 unknown
   64 bad command line or scenario, or an output that cannot be written   70 bug in the simulator
   124 out of time   130 interrupted
 )";
 
-constexpr const char* kRun = R"(quorate-sim run PATH... [options]
+constexpr const char* kRun = R"(quorate-sim run [PATH...] [options]
 
-Runs N simulations of the given scenarios (files, or directories of *.json). Run i, counted from 0, uses seed S + i
-and file i modulo the number of files. Prints the injected faults, the checks, the marks reached, and a replay
-command for each failure. The result does not depend on -j.
+Runs N simulations of the given scenarios (files, or directories of *.json), or of the standard suite. Run i, counted
+from 0, uses seed S + i and file i modulo the number of files. Prints the result, with a replay command for the first
+failures. The result does not depend on -j.
 
+  --example NAME    run a bundled example: starter, or lying_disk, which fails by design
   --seeds N         total number of simulations (default 100)
   --first-seed S    seed of run 0 (default: random, and printed)
   -j N              worker processes (default: one per core)
@@ -38,9 +43,10 @@ command for each failure. The result does not depend on -j.
   --json FILE       write the summary as JSON
   --junit FILE      write every simulation as a JUnit test case
   --shrink S        shrink the first failure of each kind for up to S seconds (default 30; 0 disables it)
-  --out DIR         write a directory for each kind of failure, with a report (story.txt), the smallest failing
-                    scenario (shrunk.json), traces, histories and test cases
+  --out DIR         write a directory for each kind of failure, with a report (story.txt), its page
+                    (report.html), the smallest failing scenario (shrunk.json), traces, histories and test cases
                     (default: quorate-sim-failures, unless --shrink is 0)
+  --verbose         also print every fault, check and mark, and the coverage
   --quiet, -q       print only failures and missed marks
   --ignore-check ID[,ID...]   count violations of these checks without failing; an ASSERT still ends its run
   --without PATH[,PATH...]    disable these faults in every run. PATH is a scenario key or group, such as
@@ -48,7 +54,7 @@ command for each failure. The result does not depend on -j.
                     engine's default limits. Schedules and all other choices are unchanged
 
 examples
-  quorate-sim run scenarios/smoke --seeds 1000 -j2
+  quorate-sim run --seeds 1000 -j2
   quorate-sim run scenarios/smoke --seeds 10000 --first-seed 1 --shard 0/4 --junit smoke.xml --out failures
   quorate-sim run my.json --seeds 500 --fail-fast
   quorate-sim run scenarios/smoke --seeds 500 --ignore-check I-41,I-42 --without process.crash
@@ -56,7 +62,8 @@ examples
 
 constexpr const char* kReplay = R"(quorate-sim replay FILE [options]
 
-Runs one simulation and prints its full report. The same file, seed and program give the same digest.
+Runs one simulation and prints its verdict, after the failure report if it fails.
+The same file, seed and program give the same digest.
 
   --seed N          the seed (default 1)
   --trace           print a line for each event before the result
@@ -64,6 +71,7 @@ Runs one simulation and prints its full report. The same file, seed and program 
   --history FILE    write the clients' requests and replies, one JSON object per line
   --test FILE       write a GoogleTest case that replays the inputs on the engine alone; run it with tools/dev case
   --digest          print only the digest
+  --verbose         print every counter
   --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
 
 examples
@@ -72,17 +80,42 @@ examples
   quorate-sim replay scenarios/smoke/wide.json --seed 4711 --verify 0123456789abcdef
 )";
 
+constexpr const char* kReport = R"(quorate-sim report FILE --html OUT [options]
+
+Runs one simulation and draws it as one HTML page that needs no network: roles, modes, messages, faults, client
+operations, and the steps that lead to a violation. The exit code is that of replay.
+
+  --html OUT        the page to write
+  --seed N          the seed (default 1); a resolved scenario needs none
+  --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
+
+examples
+  quorate-sim report starter.json --seed 7 --html run.html
+)";
+
+constexpr const char* kInit = R"(quorate-sim init [FILE] [--example NAME]
+
+Writes a scenario to edit and run, by default starter.json. It does not overwrite a file.
+
+  --example NAME    the bundled example to copy: starter (default), or lying_disk, which fails by design
+
+examples
+  quorate-sim init my.json
+  quorate-sim run my.json
+)";
+
 constexpr const char* kShrink = R"(quorate-sim shrink FILE [options]
 
-Searches for the smallest simulation that fails the same check: fewer nodes, clients, operations and faults, weaker
-faults, simpler settings and rounder times. Writes it as a resolved scenario, which needs no seed, and reports what
-remains, which faults are needed, and the last events.
+Searches for the smallest simulation that fails in the same way: fewer nodes, clients, operations and faults, weaker
+faults, simpler settings and rounder times. Writes it as a resolved scenario, which needs no seed, and prints its
+failure report.
 
   --seed N          the failing seed (default 1); a resolved scenario needs none
   --deadline S      stop after S seconds of real time with the best result so far (default 60)
   -j N              worker processes (default: one per core)
   --to FILE         output file, which always holds the smallest run so far
                     (default: the scenario's name plus ".shrunk.json", in the current directory)
+  --html FILE       its page (default: the output file with the extension .html)
   --quiet, -q       print no progress
   --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
 
@@ -106,15 +139,17 @@ examples
   quorate-sim replay wide-4711.json
 )";
 
-constexpr const char* kCheck = R"(quorate-sim check HISTORY... [--budget N]
+constexpr const char* kCheck = R"(quorate-sim check HISTORY... [options]
 
 Checks recorded histories for linearizability with the simulator's checkers. The format is detected from the content:
 Quorate's JSON lines (replay --history), Jepsen's EDN or Porcupine's text formats.
 
   --budget N        search steps per key before the verdict is "unknown" (default 10000000)
+  --memory MB       memory of the search before the verdict is "unknown" (default 128)
+  --html FILE       draw the smallest non-linearizable part of the first history that has one
 
 examples
-  quorate-sim check history.jsonl
+  quorate-sim check history.jsonl --html history.html
   quorate-sim check store/latest/history.edn --budget 50000000
 )";
 
@@ -127,6 +162,7 @@ inconsistent reports are refused.
 
   --json FILE       write the summary as JSON; must not be one of the inputs
   --junit FILE      write every simulation as a JUnit test case
+  --verbose         also print every fault, check and mark, and the coverage
   --quiet, -q       print only failures and missed marks
 
 examples
@@ -137,7 +173,7 @@ constexpr const char* kSchema = R"(quorate-sim schema [--markdown]
 
 Prints the JSON Schema (draft 2020-12) of scenario files, with each key's unit, default and meaning.
 
-  --markdown        print a reference page instead, which also lists schedule actions, marks and checks
+  --markdown        print a reference page instead, which also lists schedule actions and marks
 
 examples
   quorate-sim schema > scenario.schema.json
@@ -150,6 +186,8 @@ std::string HelpText(const std::string& verb) {
   if (verb.empty()) return kGeneral;
   if (verb == "run") return kRun;
   if (verb == "replay") return kReplay;
+  if (verb == "report") return kReport;
+  if (verb == "init") return kInit;
   if (verb == "shrink") return kShrink;
   if (verb == "resolve") return kResolve;
   if (verb == "check") return kCheck;

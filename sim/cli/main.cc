@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "sim/cli/bundled.h"
 #include "sim/cli/cli.h"
 #include "sim/commit.h"
 
@@ -24,9 +25,10 @@ std::uint64_t FreshSeed() {
 int main(int argc, char** argv) {
   const std::vector<std::string> words(argv + 1, argv + argc);
   try {
-    return quorate::sim::CodeAfterFlush(
-        quorate::sim::RunCli(words, {quorate::sim::RunOnce, FreshSeed(), "/proc/self/exe",
-                                     quorate::sim::ProgramOf(argv[0]), QUORATE_COMMIT}));
+    return quorate::sim::CodeAfterFlush(quorate::sim::RunCli(
+        words,
+        {quorate::sim::RunOnce, FreshSeed(), "/proc/self/exe", quorate::sim::ProgramOf(argv[0]),
+         QUORATE_COMMIT, quorate::sim::FindBundledScenarios(QUORATE_SCENARIOS)}));
   } catch (const std::exception& error) {
     std::fprintf(stderr, "quorate-sim: %s\n", error.what());
     return static_cast<int>(quorate::sim::ExitCode::kSimulatorBug);

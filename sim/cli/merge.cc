@@ -10,6 +10,7 @@
 
 #include "sim/cli/cli.h"
 #include "sim/cli/outputs.h"
+#include "sim/cli/overview.h"
 #include "sim/cli/report.h"
 #include "sim/cli/twins.h"
 #include "sim/scenario/text.h"
@@ -201,6 +202,8 @@ ExitCode MergeReports(const MergeArgs& args) {
   RunArgs outputs;
   outputs.json = args.json;
   outputs.junit = args.junit;
+  outputs.verbose = args.verbose;
+  outputs.quiet = args.quiet;
   absl::Status status = CheckOutputs(outputs);
   if (!status.ok()) return Refuse(std::string(status.message()));
   const std::uint64_t first_seed = shards[0].first_seed;
@@ -208,7 +211,7 @@ ExitCode MergeReports(const MergeArgs& args) {
   if (!totals.ok()) return Refuse(std::string(totals.status().message()));
   const Summary summary(*std::move(totals));
   status = WriteReports(outputs, summary, first_seed);
-  const std::string text = args.quiet ? RenderBrief(summary) : RenderTable(summary, first_seed);
+  const std::string text = RenderSuite(summary, first_seed, outputs);
   std::fputs(text.c_str(), stdout);
   std::fflush(stdout);
   if (status.ok()) return summary.exit_code();

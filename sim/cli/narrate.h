@@ -6,13 +6,18 @@
 // Errors: none; lines that it does not know it leaves out.
 #pragma once
 #include <optional>
+#include <ostream>
 #include <string>
-#include <string_view>
 
+#include "absl/functional/function_ref.h"
 #include "sim/check/violation.h"
 
 namespace quorate::sim {
 
-std::string Narrate(std::string_view trace, const std::optional<Violation>& violation);
+inline constexpr std::size_t kMaxNarratedLines = 400;
+
+// `run` writes the trace, and returns the violation. A summary of the clients follows the `max_lines`.
+std::string Narrate(absl::FunctionRef<std::optional<Violation>(std::ostream&)> run,
+                    std::size_t max_lines);
 
 }  // namespace quorate::sim

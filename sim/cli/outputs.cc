@@ -10,6 +10,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <set>
 #include <system_error>
 #include <vector>
 
@@ -56,22 +57,8 @@ constexpr const char* kFilesOfKind[] = {"runs.txt",
                                         "shrunk.trace.txt",
                                         "shrunk.history.jsonl",
                                         "shrunk.engine_case.cc",
-                                        "story.txt"};
-
-// More of a trace is not looked at for a story.
-constexpr std::streamoff kMostOfTrace = std::streamoff{64} * 1024;
-
-std::string EndOf(const std::string& path) {
-  std::ifstream in(path, std::ios::binary | std::ios::ate);
-  // -1: it is not there.
-  const std::streamoff size = std::max<std::streamoff>(in.tellg(), 0);
-  const std::streamoff begin = std::max<std::streamoff>(size - kMostOfTrace, 0);
-  std::string text(static_cast<std::size_t>(size - begin), '\0');
-  in.seekg(begin);
-  in.read(text.data(), size - begin);
-  // It begins with half a line.
-  return begin == 0 ? text : text.substr(std::min(text.find('\n'), text.size() - 1) + 1);
-}
+                                        "story.txt",
+                                        kPageFile};
 
 // Whether a folder was made by WriteKind.
 bool IsOfKind(const fs::directory_entry& entry) {
@@ -115,9 +102,7 @@ absl::Status WriteKind(const fs::path& folder, const Summary& summary,
   if (trace->code == static_cast<int>(ExitCode::kUsage))
     return absl::InvalidArgumentError(folder.string() +
                                       ": the trace, history or test case is incomplete");
-  const std::string story =
-      TellUnshrunk(first, ReplayLine(summary, first), EndOf(to_trace.to_file));
-  return WriteText((folder / "story.txt").string(), story);
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -172,23 +157,30 @@ absl::Status WriteReports(const RunArgs& args, const Summary& summary, std::uint
 }
 
 absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const Summary& summary,
-                            const std::string& program) {
+                            const std::vector<Scenario>& scenarios, const std::string& program) {
   std::map<std::string, std::vector<const Finding*>> kinds;
   for (const Finding& finding : summary.findings()) {
     if (IsFailure(finding.severity)) kinds[FingerprintOf(finding)].push_back(&finding);
   }
   // Whoever looks into `out` afterwards would take them for this run's. Another shard may have put them there.
   std::error_code error;
+  std::set<std::string> old;
   for (fs::directory_iterator at(out, error), end; !error && at != end; at.increment(error)) {
-    if (IsOfKind(*at) && !kinds.contains(at->path().filename().string())) {
-      std::fprintf(stderr, "quorate-sim: %s: is left over from an earlier run\n",
-                   at->path().c_str());
-    }
+    if (IsOfKind(*at) && !kinds.contains(at->path().filename().string()))
+      old.insert(at->path().string());
+  }
+  if (!old.empty()) {
+    std::fprintf(stderr, "quorate-sim: %s: %s left over from an earlier run\n",
+                 JoinTexts({old.begin(), old.end()}, ", ").c_str(), old.size() == 1 ? "is" : "are");
   }
   for (const auto& [kind, findings] : kinds) {
     if (Interrupted()) break;
-    const absl::Status status =
-        WriteKind(fs::path(out) / kind, summary, findings, {args.run_limit_s, {}, ""}, program);
+    const fs::path folder = fs::path(out) / kind;
+    const Finding& first = *findings.front();
+    absl::Status status = WriteKind(folder, summary, findings, {args.run_limit_s, {}, ""}, program);
+    if (status.ok())
+      status =
+          WriteUnshrunk(folder.string(), scenarios[first.file], first, ReplayLine(summary, first));
     if (!status.ok()) return status;
   }
   return absl::OkStatus();

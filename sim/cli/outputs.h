@@ -24,10 +24,10 @@ absl::Status WriteText(const std::string& path, const std::string& text);
 absl::Status CheckOutputs(const RunArgs& args);
 // --json and --junit.
 absl::Status WriteReports(const RunArgs& args, const Summary& summary, std::uint64_t first_seed);
-// One folder below `out` for each kind of failure: the scenario, its runs, trace, history, engine's case and story of
+// One folder below `out` for each kind of failure: the scenario, its runs, trace, history, engine's case, story and page of
 // the first of them, made by `program`. Those that were there before and are not of this run are named
 // on standard error.
 absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const Summary& summary,
-                            const std::string& program);
+                            const std::vector<Scenario>& scenarios, const std::string& program);
 
 }  // namespace quorate::sim

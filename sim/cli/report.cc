@@ -6,6 +6,7 @@
 #include "sim/cli/args.h"
 #include "sim/cli/not_reached.h"
 #include "sim/cli/shard_report.h"
+#include "sim/report/text.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -24,30 +25,11 @@ std::string RightOf(std::string text, std::size_t width) {
   return text.size() < width ? std::string(width - text.size(), ' ') + text : text;
 }
 
-// A word of a shell command, quoted if it has to be.
-std::string Quoted(const std::string& word) {
-  const bool plain = !word.empty() && std::all_of(word.begin(), word.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           std::string_view("/._-+=:,@%").find(c) != std::string_view::npos;
-  });
-  if (plain) return word;
-  std::string quoted = "'";
-  for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return quoted + "'";
-}
-
 // As they stand behind a command: each with a blank before it.
 std::string OptionsText(const Origin& origin) {
   std::string text;
-  for (const std::string& option : origin.options) text += Cat(" ", Quoted(option));
+  for (const std::string& option : origin.options) text += Cat(" ", ShellWord(option));
   return text;
-}
-
-std::string OneLine(std::string_view text) {
-  std::string line(text);
-  std::replace_if(
-      line.begin(), line.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; }, ' ');
-  return line;
 }
 
 std::string RenderCounters(std::string_view title, const Counters& counters) {
@@ -155,6 +137,17 @@ std::uint64_t AskedFor(const Summary& summary) {
 
 }  // namespace
 
+std::string ShellWord(const std::string& word) {
+  const bool plain = !word.empty() && std::all_of(word.begin(), word.end(), [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+           std::string_view("/._-+=:,@%").find(c) != std::string_view::npos;
+  });
+  if (plain) return word;
+  std::string quoted = "'";
+  for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
+  return quoted + "'";
+}
+
 std::string Grouped(std::uint64_t number) {
   std::string digits = std::to_string(number);
   for (std::size_t at = digits.size(); at > 3;) {
@@ -184,15 +177,15 @@ std::uint64_t PerSecond(std::uint64_t count, std::uint64_t ms) {
 std::string ReplayLine(const Summary& summary, const Finding& finding) {
   if (!finding.replay.empty()) return finding.replay;
   const FileSummary& file = summary.files()[finding.file];
-  return Cat(Quoted(summary.origin().program), " replay ", Quoted(file.path), " --seed ",
+  return Cat(ShellWord(summary.origin().program), " replay ", ShellWord(file.path), " --seed ",
              finding.seed, OptionsText(summary.origin()), "  # commit ", summary.origin().commit,
              ", scenario ", Render(file.hash));
 }
 
 std::string Render(const Summary& summary, const Finding& finding) {
   return Cat(IsFailure(finding.severity) ? "FAIL " : "", NameOf(finding.severity),
-             finding.checker.empty() ? "" : " ", finding.checker, ": ", OneLine(finding.what),
-             " | ", ReplayLine(summary, finding));
+             finding.checker.empty() ? "" : " ", finding.checker, ": ",
+             Printable(GroupNames().Substitute(finding.what)), " | ", ReplayLine(summary, finding));
 }
 
 std::string RenderBrief(const Summary& summary) {
@@ -205,7 +198,7 @@ std::string RenderBrief(const Summary& summary) {
   return text;
 }
 
-std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
+std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
   const std::uint64_t runs = summary.runs().size();
   std::string text = Cat("runs         ", Grouped(runs), " of ", summary.files().size(),
                          " scenarios, seeds from ", first_seed, "\n");
@@ -219,6 +212,29 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   text += Cat("verdicts     pass ", summary.count(Severity::kPass), " · fail ", summary.failures(),
               " · excused ", summary.count(Severity::kExcused), " · unknown ",
               summary.count(Severity::kUnknown), "\n");
+  return text;
+}
+
+std::string RenderShrunk(const Finding& finding) {
+  if (!finding.shrunk) return "";
+  return Cat("     shrunk to ", Render(*finding.shrunk), ": see ", FingerprintOf(finding),
+             "/story.txt and report.html\n");
+}
+
+std::string RenderEarlyEnd(const Summary& summary) {
+  std::string text;
+  if (summary.interrupted()) {
+    const std::uint64_t runs = summary.runs().size();
+    const std::uint64_t asked = AskedFor(summary);
+    text = runs < asked ? Cat("INTERRUPTED: ", Grouped(runs), " of ", Grouped(asked), " runs\n")
+                        : "INTERRUPTED: all runs finished, but not all determinism reruns\n";
+  }
+  return Cat(text, summary.out_of_time() ? kOutOfTime : "");
+}
+
+std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
+  const std::uint64_t runs = summary.runs().size();
+  std::string text = RenderCounts(summary, first_seed);
   text += Cat("events       ", Grouped(summary.events()), " (",
               Grouped(runs == 0 ? 0 : summary.events() / runs), " a run)\n");
   text += Cat("simulated    ", RenderSpan(summary.virtual_ns()), "\n");
@@ -243,26 +259,18 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
       break;
     }
     text += Cat(shown++ == 0 ? "\n" : "", Render(summary, finding), "\n");
-    if (finding.shrunk)
-      text += Cat("     shrunk to ", Render(*finding.shrunk), ": see ", FingerprintOf(finding),
-                  "/story.txt\n");
+    text += RenderShrunk(finding);
   }
   for (const std::string& gate : summary.MissedGates()) text += Cat("\nGATE ", gate, "\n");
-  if (summary.interrupted()) {
-    const std::uint64_t asked = AskedFor(summary);
-    text += runs < asked ? Cat("\nINTERRUPTED: ", Grouped(runs), " of ", Grouped(asked), " runs\n")
-                         : "\n"
-                           "INTERRUPTED: all runs finished, but not all determinism reruns\n";
-  }
-  if (summary.out_of_time()) text += Cat("\n", kOutOfTime);
-  return text;
+  return Cat(text, "\n", RenderEarlyEnd(summary));
 }
 
 std::string RenderResult(const RunResult& result) {
   std::string text = Cat("verdict      ", NameOf(result.verdict), "\n");
   if (result.violation) {
-    text += Cat("checker      ", result.violation->id, "\nfound        ", result.violation->what,
-                "\nat event     ", Grouped(result.violation->event), "\n");
+    text += Cat("checker      ", result.violation->id, "\nfound        ",
+                PrintableLines(GroupNames().Substitute(result.violation->what)), "\nat event     ",
+                Grouped(result.violation->event), "\n");
   }
   if (!result.excuse.empty()) text += Cat("because      ", result.excuse, "\n");
   text += Cat("events       ", Grouped(result.events), "\nsimulated    ",

@@ -18,9 +18,13 @@ std::string Render(const Summary& summary, const Finding& finding);
 
 // What --quiet leaves of the table: failures and missed gates, a line each; empty if there are none.
 std::string RenderBrief(const Summary& summary);
-// The table. `first_seed` is where the seeds of the suite began.
+// Parts of the table: the lines on runs and verdicts; a finding's line on shrinking, if any; why runs are missing, if so.
+std::string RenderCounts(const Summary& summary, std::uint64_t first_seed);
+std::string RenderShrunk(const Finding& finding);
+std::string RenderEarlyEnd(const Summary& summary);
+// The table of --verbose. `first_seed` is where the seeds of the suite began.
 std::string RenderTable(const Summary& summary, std::uint64_t first_seed);
-// Everything of one run, for `replay`.
+// Everything of one run, for `replay --verbose`.
 std::string RenderResult(const RunResult& result);
 
 std::string RenderJson(const Summary& summary, std::uint64_t first_seed);
@@ -29,6 +33,8 @@ std::string RenderJUnit(const Summary& summary);
 // How many of something in a second, and how long it took: of spans in milliseconds.
 std::uint64_t PerSecond(std::uint64_t count, std::uint64_t ms);
 
+// A word of a shell command, quoted if it has to be.
+std::string ShellWord(const std::string& word);
 // 1234567 → "1 234 567".
 std::string Grouped(std::uint64_t number);
 // 3723000000000 → "1 h 2 min 3 s".

@@ -6,10 +6,12 @@
 #include <utility>
 
 #include "sim/cli/outputs.h"
+#include "sim/cli/story.h"
 #include "sim/scenario/ablation.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/shrink/elsewhere.h"
+#include "sim/shrink/settings.h"
 
 namespace quorate::sim {
 namespace {
@@ -23,23 +25,29 @@ class Withouts {
       : config_(config),
         faults_(std::min(config.schedule.size(), kMostLookedAt)),
         frames_(std::min(config.script->frames.size(), kMostLookedAt)),
-        nodes_(std::min(config.script->node_deviations.size(), kMostLookedAt)) {}
+        nodes_(std::min(config.script->node_deviations.size(), kMostLookedAt)),
+        settings_(ChangedSettings(config)) {}
 
-  std::size_t count() const { return faults_ + frames_ + nodes_; }
+  std::size_t count() const { return faults_ + frames_ + nodes_ + settings_.size(); }
   RunConfig At(std::size_t i) const {
     if (i < faults_) return WithoutFaults(config_, i, 1);
     if (i < faults_ + frames_) return WithoutFrames(config_, i - faults_, 1);
-    return WithoutNodeDeviations(config_, i - faults_ - frames_, 1);
+    if (i < faults_ + frames_ + nodes_)
+      return WithoutNodeDeviations(config_, i - faults_ - frames_, 1);
+    RunConfig usual = config_;
+    settings_[i - faults_ - frames_ - nodes_].reset(usual);
+    return usual;
   }
   // The place in `needed` of what is looked at as number i: lists that are looked at in part keep their length.
   std::size_t PlaceOf(std::size_t i) const {
     if (i < faults_) return i;
     if (i < faults_ + frames_) return i - faults_ + config_.schedule.size();
+    if (i >= faults_ + frames_ + nodes_) return places() - (count() - i);
     return i - faults_ - frames_ + config_.schedule.size() + config_.script->frames.size();
   }
   std::size_t places() const {
     return config_.schedule.size() + config_.script->frames.size() +
-           config_.script->node_deviations.size();
+           config_.script->node_deviations.size() + settings_.size();
   }
 
  private:
@@ -47,6 +55,7 @@ class Withouts {
   const std::size_t faults_;
   const std::size_t frames_;
   const std::size_t nodes_;
+  const std::vector<ChangedSetting> settings_;
 };
 
 }  // namespace
@@ -55,13 +64,6 @@ std::string NameOfResult(const std::string& name, const std::string& ending) {
   std::string short_name = CutText(name, 60);
   if (short_name.ends_with(ending)) return short_name;
   return short_name + ending;
-}
-
-std::string CutText(const std::string& text, std::size_t most) {
-  if (text.size() <= most) return text;
-  // Not within a character of several bytes.
-  while (most > 0 && (static_cast<unsigned char>(text[most]) & 0xC0) == 0x80) --most;
-  return text.substr(0, most) + "…";
 }
 
 std::string AboutShrunk(const Scenario& scenario, std::uint64_t seed, const Violation& violation) {
@@ -132,10 +134,15 @@ absl::StatusOr<Shrunk> ShrinkRun(const ShrinkTask& task, const CliWorld& world) 
   for (std::size_t i = 0; i < fails.size(); ++i) {
     if (fails[i]) shrunk.needed[withouts.PlaceOf(i)] = !*fails[i];
   }
-  absl::StatusOr<std::optional<std::string>> lines = candidates.LookAt(shrunk.config);
+  absl::StatusOr<std::optional<Candidates::Rerun>> rerun =
+      candidates.LookAt(shrunk.config, ConditionsOf(shrunk));
   candidates.EndProgress();
-  if (!lines.ok()) return lines.status();
-  shrunk.last_lines = *std::move(lines);
+  if (!rerun.ok()) return rerun.status();
+  if (*rerun) {
+    shrunk.violation = (*rerun)->failure.violation;
+    shrunk.size.events = (*rerun)->failure.events;
+    shrunk.report = std::move((*rerun)->report);
+  }
   shrunk.tried = candidates.runs();
   return shrunk;
 }

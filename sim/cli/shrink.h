@@ -31,10 +31,11 @@ struct Shrunk {
   std::optional<BegunElsewhere> elsewhere;
   std::uint64_t tried = 0;  // runs in all
   bool finished = false;    // nothing smaller is known; else time was out
-  // Of each entry of the schedule, each frame and each disk operation that is left, in this order: the run does not
-  // fail in this way without it; nullopt: that was not tried.
+  // Of each entry of the schedule, each frame, each disk operation and each changed setting, in this order: the run does
+  // not fail in this way without it; nullopt: that was not tried.
   std::vector<std::optional<bool>> needed;
-  std::optional<std::string> last_lines;  // of its trace; nullopt: there was no time to look
+  std::optional<std::string>
+      report;  // of its final rerun; nullopt: there was no time for that, or for its page
 };
 // NotFound: the run does not fail, or does not end by itself; DeadlineExceeded, Cancelled: there was no time to see.
 absl::StatusOr<Shrunk> ShrinkRun(const ShrinkTask& task, const CliWorld& world);
@@ -44,8 +45,6 @@ absl::Status WriteShrunk(const ShrinkTask& task, const Shrunk& shrunk);
 // The smallest so far, as a scenario: the file is whole at any time. One that is no plain file is left alone.
 void KeepSoFar(const std::string& path, const ShrinkTask& task, const RunConfig& config,
                const Violation& violation);
-// At most so many bytes of it, and "…" if there was more.
-std::string CutText(const std::string& text, std::size_t most);
 // The name of what is made of a scenario: with this ending, once.
 std::string NameOfResult(const std::string& name, const std::string& ending);
 // What a command that runs it must be told besides, each word with a blank before it: checks that were left out. (Faults

@@ -1,5 +1,6 @@
 // `quorate-sim shrink` and `quorate-sim resolve`: from a run to a file that needs no seed.
 #include <cstdio>
+#include <filesystem>
 
 #include "sim/cli/cli.h"
 #include "sim/cli/interrupt.h"
@@ -26,6 +27,16 @@ std::string FileNameOf(const std::string& name) {
   return file;
 }
 
+// Empty if the scenario is written to a device or a pipe.
+std::string PageBeside(const std::string& scenario) {
+  std::filesystem::path path = scenario;
+  std::error_code error;
+  const std::filesystem::file_status status = std::filesystem::symlink_status(path, error);
+  if (std::filesystem::exists(status) && !std::filesystem::is_regular_file(status)) return "";
+  return path.extension() == ".json" ? path.replace_extension(".html").string()
+                                     : scenario + ".html";
+}
+
 ExitCode CodeOfStatus(const absl::Status& status) {
   if (absl::IsDeadlineExceeded(status)) return ExitCode::kOutOfTime;
   if (absl::IsCancelled(status)) return ExitCode::kInterrupted;
@@ -41,14 +52,18 @@ ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world) {
   if (!ablated.ok()) return Refuse(std::string(ablated.message()));
   const std::string to =
       args.to.empty() ? Cat(FileNameOf(scenario->name), ".shrunk.json") : args.to;
-  const absl::Status writable = CheckWritable(to);
-  if (!writable.ok()) return Refuse(std::string(writable.message()));
+  const std::string page = args.html.empty() ? PageBeside(to) : args.html;
+  for (const absl::Status& usable : {CheckWritable(to), CheckApart({args.path}, {page}),
+                                     page.empty() ? absl::OkStatus() : CheckWritable(page)}) {
+    if (!usable.ok()) return Refuse(std::string(usable.message()));
+  }
   const InterruptGuard guard;
   ShrinkTask task{*scenario};
   task.seed = args.seed;
   task.jobs = args.jobs > 0 ? args.jobs : Cores();
   task.deadline_s = args.deadline_s;
   task.quiet = args.quiet;
+  task.page = page;
   task.keep = [&](const RunConfig& config, const Failure& failure) {
     KeepSoFar(to, task, config, failure.violation);
   };
@@ -62,8 +77,9 @@ ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world) {
       WriteText(to, WriteResolved(NameOfResult(scenario->name, "-shrunk"), about, shrunk->config));
   if (!wrote.ok()) return Refuse(std::string(wrote.message()));
   std::fputs(TellStory(*shrunk, *scenario).c_str(), stdout);
-  std::printf("\nwritten to %s; it needs no seed: %s replay %s%s\n", to.c_str(),
+  std::printf("written to %s; it needs no seed: %s replay %s%s\n", to.c_str(),
               world.program.c_str(), to.c_str(), OptionsOfShrunk(*scenario).c_str());
+  if (shrunk->report && !page.empty()) std::printf("drawn in %s\n", page.c_str());
   if (Interrupted()) return ExitCode::kInterrupted;
   return IsLiveness(shrunk->violation.id) ? ExitCode::kLiveness : ExitCode::kSafety;
 }

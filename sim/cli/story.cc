@@ -1,123 +1,117 @@
 #include "sim/cli/story.h"
 
 #include <algorithm>
+#include <fstream>
 #include <sstream>
 
-#include "sim/check/ids.h"
 #include "sim/cli/outputs.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
+#include "sim/shrink/settings.h"
 
 namespace quorate::sim {
 namespace {
 
-// The lines of a written list, without what is around it.
-std::vector<std::string> LinesOf(const std::string& text, std::string_view key) {
-  std::vector<std::string> lines;
-  const std::size_t at = text.find(Cat("\"", key, "\": ["));
-  if (at == std::string::npos) return lines;
-  std::istringstream in(text.substr(at));
-  std::string line;
-  std::getline(in, line);
-  if (line.find("[]") != std::string::npos) return lines;
-  while (std::getline(in, line)) {
-    const std::size_t begin = line.find_first_not_of(' ');
-    if (begin == std::string::npos || line[begin] == ']') break;
-    lines.push_back(line.substr(begin, line.find_last_not_of(',') + 1 - begin));
+// The items of a list in a resolved scenario, which has one on each line.
+std::vector<std::string> ItemsOf(const std::string& scenario, std::string_view key) {
+  std::vector<std::string> items;
+  const std::size_t at = scenario.find(Cat("\n    \"", key, "\": [\n"));
+  if (at == std::string::npos) return items;
+  std::istringstream in(scenario.substr(scenario.find('\n', at + 1) + 1));
+  for (std::string line; std::getline(in, line) && line.find('{') != std::string::npos;)
+    items.push_back(line.substr(line.find('{'), line.rfind('}') - line.find('{') + 1));
+  return items;
+}
+
+// `needed` is in the order of `Shrunk::needed`, and may be empty.
+Conditions ConditionsOfScript(const RunConfig& config,
+                              const std::vector<std::optional<bool>>& needed) {
+  const std::string written = WriteResolved("story", "story", config);
+  std::size_t place = 0;
+  const auto next_is_needless = [&] { return place < needed.size() && needed[place++] == false; };
+  Conditions conditions;
+  std::vector<std::pair<std::int64_t, std::string>> scheduled;
+  for (const ScheduleEntry& entry : config.schedule) {
+    const AtTime* at = std::get_if<AtTime>(&entry.when);
+    scheduled.emplace_back(
+        at == nullptr ? config.time.horizon_ns : at->at_ns,
+        DescribeEntry(WriteEntry(entry)) + (next_is_needless() ? " (not needed)" : ""));
   }
-  return lines;
-}
-
-// More than that is read in the file beside it.
-constexpr std::size_t kMostLines = 40;
-
-std::string AndMore(std::size_t lines) {
-  if (lines <= kMostLines) return "";
-  return Cat("  … and ", lines - kMostLines, " more; shrunk.json has them all\n");
-}
-
-// The lines of events: a report follows them.
-std::string EventsOf(const std::string& trace) {
-  std::string text;
-  std::istringstream in(trace);
-  for (std::string line; std::getline(in, line);) {
-    if (!line.empty() && line[0] >= '0' && line[0] <= '9') text += line + "\n";
+  for (const std::string& item : ItemsOf(written, "deviations"))
+    conditions.faults.push_back(DescribeEntry(item) + (next_is_needless() ? " (not needed)" : ""));
+  std::stable_sort(scheduled.begin(), scheduled.end(),
+                   [](const auto& a, const auto& b) { return a.first < b.first; });
+  for (auto& [at_ns, text] : scheduled) conditions.faults.push_back(std::move(text));
+  for (const std::string& item : ItemsOf(written, "operations"))
+    conditions.operations.push_back(DescribeEntry(item));
+  conditions.settings.push_back(Cat("cluster.nodes ", config.cluster.nodes));
+  for (ChangedSetting& setting : ChangedSettings(config)) {
+    if (!next_is_needless()) conditions.settings.push_back(std::move(setting.text));
   }
-  return text;
-}
-
-std::string TellViolation(const std::string& id, std::uint64_t event, const std::string& what) {
-  std::string text = Cat(id, " is violated, at event ", event, ":\n  ", what, "\n");
-  if (const auto check = CheckOf(id)) text += Cat("Invariant: ", MeaningOf(*check), ".\n");
-  return text;
+  for (const char* list : {"nodes", "links"}) {
+    for (const std::string& item : ItemsOf(written, list)) {
+      std::vector<std::string> words;
+      for (const auto& [key, value] : FieldsOfObject(item)) words.push_back(Cat(key, " ", value));
+      conditions.settings.push_back(JoinTexts(words, " "));
+    }
+  }
+  return conditions;
 }
 
 }  // namespace
 
-std::string TellStory(const Shrunk& shrunk, const Scenario& scenario) {
-  const RunConfig& config = shrunk.config;
-  const Violation& violation = shrunk.violation;
-  std::string text = TellViolation(violation.id, violation.event, violation.what);
-  if (scenario.ignored.any()) text += Cat("Run with", OptionsOfShrunk(scenario), ".\n");
-  text += Cat("\nShrunk from ", Render(shrunk.before), "\n");
-  if (shrunk.elsewhere) {
-    text += Cat("        via ", Render(shrunk.elsewhere->size), "\n            (another run of ",
-                scenario.name, ", with seed ", shrunk.elsewhere->seed,
-                " and tighter limits, which fails the same check)\n");
-  }
-  text += Cat("         to ", Render(shrunk.size), "\n     with ", shrunk.tried, " runs; ",
-              shrunk.finished ? "nothing smaller is known"
-                              : "the deadline passed before everything was tried",
-              "\n\n");
-  const auto need = [&](std::size_t place) -> std::string {
-    const bool known = place < shrunk.needed.size() && shrunk.needed[place].has_value();
-    return !known ? "" : *shrunk.needed[place] ? "needed      " : "not needed  ";
-  };
-  const std::string written = WriteResolved(scenario.name, "story", config);
-  const std::vector<std::string> deviations = LinesOf(written, "deviations");
-  if (!config.schedule.empty()) {
-    text += "Scheduled faults and actions:\n";
-  } else {
-    text += deviations.empty() ? "No faults.\n" : "No scheduled faults.\n";
-  }
-  const std::size_t faults = config.schedule.size();
-  for (std::size_t i = 0; i < std::min(faults, kMostLines); ++i)
-    text += Cat("  ", need(i), WriteEntry(config.schedule[i]), "\n");
-  text += AndMore(faults);
-  if (!deviations.empty()) text += "Deviations of frames and disk operations:\n";
-  for (std::size_t i = 0; i < std::min(deviations.size(), kMostLines); ++i)
-    text += Cat("  ", need(faults + i), deviations[i], "\n");
-  text += AndMore(deviations.size());
-  const std::vector<std::string> operations = LinesOf(written, "operations");
-  text += operations.empty() ? "No operations.\n" : "Operations:\n";
-  for (std::size_t i = 0; i < std::min(operations.size(), kMostLines); ++i)
-    text += Cat("  ", operations[i], "\n");
-  text += AndMore(operations.size());
-  if (!shrunk.last_lines)
-    return text +
-           "\n"
-           "The deadline passed before the final rerun; use replay --trace to see the events.\n";
-  return text + Cat("\n"
-                    "Last events (number, seconds, description):\n",
-                    *shrunk.last_lines);
+Conditions ConditionsOf(const RunConfig& config, const Timeline& timeline) {
+  if (config.script) return ConditionsOfScript(config, {});
+  Conditions conditions = ConditionsInTrace(timeline);
+  conditions.settings.push_back(Cat("cluster.nodes ", config.cluster.nodes));
+  for (ChangedSetting& setting : ChangedSettings(config))
+    conditions.settings.push_back(std::move(setting.text));
+  return conditions;
 }
 
-std::string TellUnshrunk(const Finding& finding, const std::string& replay,
-                         const std::string& trace) {
-  const bool violated =
-      finding.severity == Severity::kSafety || finding.severity == Severity::kLiveness;
-  std::string text = violated ? TellViolation(finding.checker, finding.event, finding.what)
-                              : Cat(finding.checker, ": ", finding.what, "\n");
-  text +=
-      Cat("\n"
-          "Not shrunk: this is the original run. To repeat it:\n"
-          "  ",
-          replay, "\n");
-  const std::string lines = LastLinesOf(EventsOf(trace));
-  if (lines.empty()) return text + "\nIt left no trace.\n";
-  return text + Cat("\n"
-                    "Last events (number, seconds, description):\n",
-                    lines);
+Conditions ConditionsOf(const Shrunk& shrunk) {
+  Conditions conditions = ConditionsOfScript(shrunk.config, shrunk.needed);
+  conditions.are_needed = shrunk.finished;
+  return conditions;
+}
+
+std::string TellStory(const Shrunk& shrunk, const Scenario& scenario) {
+  std::string text = shrunk.report.value_or("");
+  if (!shrunk.report) {
+    const Timeline none;
+    text = RenderFailure(ExplainFailure(none, shrunk.violation, ConditionsOf(shrunk)), none) +
+           "The deadline passed before the final rerun; `quorate-sim report` shows its steps.\n";
+  }
+  text += Cat("\nShrunk from ", Render(shrunk.before), "\n");
+  if (shrunk.elsewhere) {
+    text += Cat("        via ", Render(shrunk.elsewhere->size), " (seed ", shrunk.elsewhere->seed,
+                " with tighter limits, which fails the same way)\n");
+  }
+  return text + Cat("         to ", Render(shrunk.size), "\n       with ", shrunk.tried, " runs; ",
+                    shrunk.finished ? "nothing smaller is known"
+                                    : "the deadline passed before everything was tried",
+                    scenario.ignored.any() ? Cat(". Run with", OptionsOfShrunk(scenario)) : "",
+                    "\n");
+}
+
+absl::Status WriteUnshrunk(const std::string& folder, const Scenario& scenario,
+                           const Finding& finding, const std::string& replay) {
+  TimelineReader reader;
+  std::ifstream trace(Cat(folder, "/trace.txt"), std::ios::binary);
+  for (std::string line; std::getline(trace, line);) reader.AddLine(line);
+  const Timeline& timeline = reader.timeline();
+  const FailureReport report =
+      ExplainFailure(timeline, {finding.checker, finding.what, finding.event},
+                     ConditionsOf(Draw(scenario, finding.seed), timeline));
+  const absl::Status status = WriteText(
+      Cat(folder, "/story.txt"),
+      Cat(RenderFailure(report, timeline),
+          "\nNot shrunk: this is the original run. To repeat it:\n  ", Printable(replay), "\n"));
+  if (!status.ok()) return status;
+  // Without the command: it names paths of this machine.
+  const PageHeading heading{Cat(scenario.name, ", seed ", finding.seed), "",
+                            "This run is not shrunk."};
+  return WriteText(Cat(folder, "/", kPageFile), RenderRunPage(timeline, report, heading));
 }
 
 absl::Status WriteShrunk(const ShrinkTask& task, const Shrunk& shrunk) {
@@ -126,7 +120,8 @@ absl::Status WriteShrunk(const ShrinkTask& task, const Shrunk& shrunk) {
   const std::pair<const char*, std::string> files[] = {
       {"shrunk.json", WriteResolved(NameOfResult(name, "-shrunk"), about, shrunk.config)},
       {"resolved.json",
-       WriteResolved(NameOfResult(name, Cat("-", task.seed)), about, shrunk.original)},
+       WriteResolved(NameOfResult(name, Cat("-", task.seed)),
+                     Cat("Seed ", task.seed, " of ", name, ", resolved."), shrunk.original)},
       {"story.txt", TellStory(shrunk, task.scenario)},
   };
   for (const auto& [file, text] : files) {

@@ -1,20 +1,29 @@
-// sim/cli/story.h — what a failure looks like to whoever has to understand it: the text of `story.txt`.
+// sim/cli/story.h — the failure report and the page of one run: `story.txt` and `report.html`.
 //
-// Model: each failure has one from the moment it is kept, as the run was; once it is made smaller, that of the smallest
-//   run takes its place.
+// Model: a failure has both from the moment that it is kept. Those of the smallest run then replace them.
 #pragma once
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "sim/cli/shrink.h"
 #include "sim/cli/summary.h"
+#include "sim/report/page.h"
 #include "sim/scenario/scenario.h"
 
 namespace quorate::sim {
 
-// For people: what was violated, what is left of faults and operations, and the last events.
+inline constexpr const char* kPageFile = "report.html";
+
+// From the script, or from the trace if there is none.
+Conditions ConditionsOf(const RunConfig& config, const Timeline& timeline);
+// Of the smallest run, with what is known to be needed.
+Conditions ConditionsOf(const Shrunk& shrunk);
+
+// The report of the smallest run, and how it was found.
 std::string TellStory(const Shrunk& shrunk, const Scenario& scenario);
-// The same of a run that was not made smaller: `trace` is what it left, or the end of it.
-std::string TellUnshrunk(const Finding& finding, const std::string& replay,
-                         const std::string& trace);
+// Writes the report and the page of a run that was not shrunk, from the `trace.txt` in `folder`.
+absl::Status WriteUnshrunk(const std::string& folder, const Scenario& scenario,
+                           const Finding& finding, const std::string& replay);
 
 }  // namespace quorate::sim

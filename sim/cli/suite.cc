@@ -7,17 +7,19 @@
 #include <cstdio>
 #include <filesystem>
 #include <set>
-#include <sstream>
 #include <system_error>
 
 #include "engine/base/prf.h"
+#include "sim/cli/bundled.h"
 #include "sim/cli/cli.h"
 #include "sim/cli/interrupt.h"
 #include "sim/cli/narrate.h"
 #include "sim/cli/outputs.h"
+#include "sim/cli/overview.h"
 #include "sim/cli/pool.h"
 #include "sim/cli/report.h"
 #include "sim/cli/shrink.h"
+#include "sim/cli/story.h"
 #include "sim/cli/summary.h"
 #include "sim/cli/twins.h"
 #include "sim/scenario/text.h"
@@ -27,7 +29,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t kMostShrunk = 8;  // kinds of failures
+constexpr std::size_t kShortStoryLines = 34;  // leaves a single run within 60 lines
 constexpr const char* kDefaultOut = "quorate-sim-failures";
 
 // Files as they are, folders as all *.json below them, in the order of their names.
@@ -139,8 +141,7 @@ class Suite {
     if (summary_.failures() > 0) signal(SIGPIPE, SIG_IGN);
     // What has ended well in a worker ends well here.
     if (!args_.quiet && TasksOf(args_) == 1 && last_end_ == RunEnd::kFinished) TellTheRun();
-    if (!args_.quiet) std::fputs(RenderTable(summary_, first_seed_).c_str(), stdout);
-    if (args_.quiet) std::fputs(RenderBrief(summary_).c_str(), stdout);
+    std::fputs(RenderSuite(summary_, first_seed_, args_).c_str(), stdout);
     std::fflush(stdout);
   }
 
@@ -149,12 +150,10 @@ class Suite {
     const std::string out = ArtifactsFolder();
     absl::Status status;
     const bool before = Interrupted();
-    if (!out.empty()) status = WriteArtifacts(args_, out, summary_, world_.self);
+    if (!out.empty()) status = WriteArtifacts(args_, out, summary_, scenarios_, world_.self);
     if (status.ok() && args_.shrink_s > 0) status = ShrinkFailures(out);
     if (Interrupted() && !before && !args_.quiet)
-      std::printf(
-          "\n"
-          "INTERRUPTED: not every failure was traced and shrunk\n");
+      std::printf("INTERRUPTED: not every failure was traced and shrunk\n");
     if (!status.ok() && args_.out.empty()) {
       // Nobody has asked for these files: what was found is worth more than they are.
       std::fprintf(stderr, "quorate-sim: %s\n", std::string(status.message()).c_str());
@@ -256,13 +255,15 @@ class Suite {
     const std::uint64_t number = args_.shard;
     const Scenario& scenario = scenarios_[number % scenarios_.size()];
     const std::uint64_t seed = first_seed_ + number;
-    std::ostringstream trace;
-    RunSettings settings;
-    settings.trace = true;
-    settings.trace_to = &trace;
-    const RunResult result = world_.simulate(scenario, Draw(scenario, seed), seed, settings);
-    std::printf("%s, seed %s: %s\n\n%s\n", scenario.name.c_str(), std::to_string(seed).c_str(),
-                scenario.about.c_str(), Narrate(trace.str(), result.violation).c_str());
+    const auto run = [&](std::ostream& trace) {
+      RunSettings settings;
+      settings.trace = true;
+      settings.trace_to = &trace;
+      return world_.simulate(scenario, Draw(scenario, seed), seed, settings).violation;
+    };
+    std::printf("%s\n\n%s\n",
+                Printable(Cat(scenario.name, ", seed ", seed, ": ", scenario.about)).c_str(),
+                Narrate(run, args_.verbose ? kMaxNarratedLines : kShortStoryLines).c_str());
   }
 
   // Where failures leave what belongs to them; empty: nowhere.
@@ -280,9 +281,13 @@ class Suite {
       const bool can =
           finding.severity == Severity::kSafety || finding.severity == Severity::kLiveness;
       if (!can || Interrupted() || !kinds.insert(FingerprintOf(finding)).second) continue;
-      if (kinds.size() > kMostShrunk) {
+      if (kinds.size() > kMaxShrunkKinds) {
         ++left;
         continue;
+      }
+      if (kinds.size() == 1 && !args_.quiet && !ShowsShrinkProgress()) {
+        std::fprintf(stderr, "shrink: the first failure of each kind, for up to %s\n",
+                     SpanOf(args_.shrink_s).c_str());
       }
       const absl::Status status = ShrinkOne(i, Cat(out, "/", FingerprintOf(finding)));
       if (!status.ok()) return status;
@@ -290,9 +295,14 @@ class Suite {
     if (left > 0) {
       std::fprintf(stderr,
                    "quorate-sim: %zu more kinds of failures were not shrunk; the limit is %zu\n",
-                   left, kMostShrunk);
+                   left, kMaxShrunkKinds);
     }
     return absl::OkStatus();
+  }
+
+  // On a terminal it is one line that disappears again.
+  bool ShowsShrinkProgress() const {
+    return !args_.quiet && (args_.verbose || isatty(STDERR_FILENO) == 1);
   }
 
   absl::Status ShrinkOne(std::size_t place, const std::string& folder) {
@@ -301,11 +311,10 @@ class Suite {
     task.seed = finding.seed;
     task.jobs = JobsOf(args_);
     task.deadline_s = args_.shrink_s;
-    task.quiet = args_.quiet;
+    task.quiet = !ShowsShrinkProgress();
     task.folder = folder;
-    task.keep = [&](const RunConfig& config, const Failure& failure) {
-      KeepSoFar(Cat(folder, "/shrunk.json"), task, config, failure.violation);
-    };
+    task.page = Cat(folder, "/", kPageFile);
+    task.rerun_limit_s = args_.run_limit_s;
     const absl::StatusOr<Shrunk> shrunk = ShrinkRun(task, world_);
     if (!shrunk.ok()) {
       std::fprintf(stderr, "quorate-sim: %s not shrunk: %s\n", FingerprintOf(finding).c_str(),
@@ -315,8 +324,9 @@ class Suite {
     summary_.SetShrunk(place, shrunk->size);
     const absl::Status status = WriteShrunk(task, *shrunk);
     if (status.ok() && !args_.quiet) {
-      std::printf("%s shrunk to %s: see %s/story.txt\n", FingerprintOf(finding).c_str(),
-                  Render(shrunk->size).c_str(), folder.c_str());
+      std::printf("%s shrunk to %s: see %s/story.txt%s\n", FingerprintOf(finding).c_str(),
+                  Render(shrunk->size).c_str(), folder.c_str(),
+                  shrunk->report ? Cat(" and ", task.page).c_str() : "");
       std::fflush(stdout);
     }
     return status;
@@ -357,7 +367,14 @@ std::uint64_t Cores() {
 }
 
 ExitCode RunSuite(const RunArgs& args, const CliWorld& world) {
-  const absl::StatusOr<std::vector<std::string>> files = FilesOf(args.paths);
+  std::vector<std::string> paths = args.paths;
+  if (paths.empty()) {
+    const absl::StatusOr<std::string> bundled =
+        args.example.empty() ? StandardSuitePath(world) : ExamplePath(world, args.example);
+    if (!bundled.ok()) return Refuse(std::string(bundled.status().message()));
+    paths.push_back(*bundled);
+  }
+  const absl::StatusOr<std::vector<std::string>> files = FilesOf(paths);
   if (!files.ok()) return Refuse(std::string(files.status().message()));
   std::vector<Scenario> scenarios;
   for (const std::string& file : *files) {

@@ -130,6 +130,11 @@ void AddCheckFields(std::vector<Field>& fields) {
       Add(fields, "checks.invariants", InOut(Checks, &CheckConfig::invariants),
           {Unit::kWord, "\"all\"", 0, 1}, "Which invariants are checked at every event.");
   invariants.words = {{"all", 1}, {"none", 0}};
+  Add(fields, "checks.after_data_loss", InOut(Checks, &CheckConfig::all_after_data_loss),
+      {Unit::kWord, "\"local\"", 0, 1},
+      "Which checks apply once a disk has lost durable data: those of single processes, or all, "
+      "which Raft cannot pass.")
+      .words = {{"local", 0}, {"all", 1}};
   AddSpecial(fields, "checks.linearizable", kNames,
              "The namespaces whose histories must be linearizable: a list of names, or \"all\" "
              "(the default).");

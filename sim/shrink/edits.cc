@@ -340,6 +340,8 @@ std::vector<std::string> ActionsOf(const RunConfig& config) {
 
 RunConfig WithoutNode(RunConfig config, NodeId id) {
   const NodeRemoval removal(id, config.cluster.nodes);
+  const std::int64_t members = config.cluster.nodes - config.cluster.spares;
+  if (config.cluster.spares > 0 && (id.value() > members || members == 1)) --config.cluster.spares;
   --config.cluster.nodes;
   EraseIf(config.schedule, [&](ScheduleEntry& entry) { return !removal.Apply(entry.action); });
   RemoveFromScript(*config.script, removal, id);

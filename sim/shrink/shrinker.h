@@ -3,7 +3,7 @@
 // Model: the best run so far, and passes that try smaller ones: cut off what comes after the failure · let single
 //   frames and disk operations go the usual way, or those that hardly do otherwise · nodes and times instead of "$leader" and marks · drop whole classes of faults · delta debugging over faults,
 //   operations, keys, nodes, clients, namespaces · weaker faults, plainer operations and settings · rounder and earlier
-//   times. A candidate is accepted if it fails with the same fingerprint, whatever its events, nodes and times.
+//   times. A candidate is accepted if it fails with the same fingerprint (fingerprint.h), whatever its events, nodes and times.
 //   Passes are repeated until none finds anything more, or the deadline is over: the best so far stands at any time.
 // Determinism: of several candidates the first in order wins, so the way does not depend on how many are tried at
 //   once; only where the deadline cuts it off does.
@@ -21,13 +21,6 @@
 #include "sim/shrink/edits.h"
 
 namespace quorate::sim {
-
-// What a failure is the same as: verdict and checker, of an assertion its text; no index, node or time.
-struct Fingerprint {
-  std::string checker;
-  std::string text;  // of assertions
-  friend bool operator==(const Fingerprint&, const Fingerprint&) = default;
-};
 
 // How one candidate failed.
 struct Failure {

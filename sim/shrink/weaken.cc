@@ -6,6 +6,7 @@
 #include "engine/base/match.h"
 #include "sim/scenario/fields.h"
 #include "sim/shrink/edits.h"
+#include "sim/shrink/settings.h"
 
 namespace quorate::sim {
 namespace {
@@ -328,21 +329,8 @@ std::vector<RunConfig> Plainer(const RunConfig& config) {
     changed.script->links.erase(changed.script->links.begin() + static_cast<std::ptrdiff_t>(i));
     Add(config, changed, out);
   }
-  changed = config;
-  if (std::exchange(changed.disk.segment_bytes, 0) != 0) out.push_back(changed);
-  changed = config;
-  if (std::exchange(changed.disk.capacity_bytes, 0) != 0) out.push_back(changed);
-  RunConfig usual;
-  for (const Field& field : Fields()) {
-    const PerRun* const target = std::get_if<PerRun>(&field.target);
-    if (target == nullptr || !target->get || !field.path.starts_with("cluster.options.")) continue;
-    // What is due, and when, was derived from these.
-    if (field.unit == Unit::kDuration) continue;
-    const std::int64_t value = target->get(usual);
-    if (target->get(config) == value) continue;
-    changed = config;
-    target->set(changed, value);
-    out.push_back(changed);
+  for (const ChangedSetting& setting : ChangedSettings(config)) {
+    if (setting.may_be_reset) setting.reset(out.emplace_back(config));
   }
   return out;
 }

@@ -461,7 +461,8 @@ void Clients::Attempt(Client& client) {
   call.request = open.request;
   call.request.timeout = Duration{std::max<std::int64_t>(1'000'000, open.deadline - shared_.now())};
   if (shared_.trace.textual()) {
-    shared_.trace.Say(ClientName(client.number) + " asks " + NodeName(client.node) + ", attempt " +
+    shared_.trace.Say(ClientName(client.number) + " asks " + NodeName(client.node) + " in group " +
+                      std::to_string(open.request.group.value()) + ", attempt " +
                       std::to_string(open.attempts));
   }
   wire_.Send(call, client.node);

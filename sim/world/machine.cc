@@ -571,9 +571,13 @@ bool Machine::OnEvent(const Event& event) {
 }
 
 void Machine::OnFrame(std::uint32_t slot) {
+  const std::string told = shared_.trace.textual() ? wire_.TellFrame(slot) : std::string();
   std::optional<Frame> frame = wire_.TakeFrame(slot);
-  if (!frame || process_ == nullptr) return;
-  if (shared_.trace.textual()) Say("<- " + Render(*frame));
+  if (!frame || process_ == nullptr) {
+    if (shared_.trace.textual()) shared_.trace.Say("lost " + told);
+    return;
+  }
+  if (shared_.trace.textual()) Say("<- " + told);
   shared_.Watch([&](Invariants& watch) { watch.OnFrameCame(id_, *frame); });
   Turn([this, &frame] {
     process_->links.OnFrame(now().mono, *std::move(frame), process_->outputs);
@@ -626,6 +630,7 @@ void Machine::OnFlushDone(const Event& event) {
   const PortRequest id(event.a);
   const std::optional<bool> ok = process_->map.OnFlushDone(id);
   if (!ok) return;
+  if (shared_.trace.textual()) Say(*ok ? "MapFlushed" : "MapFlushed failed");
   if (*ok) TellMapDurable(process_->flushing, process_->flushing_states);
   Turn([this, id, ok] {
     IntoHost([&] { process_->host.OnMapFlushed(now(), id, *ok); },

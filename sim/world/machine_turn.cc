@@ -7,6 +7,7 @@
 #include "sim/world/divergence.h"
 #include "sim/world/machine.h"
 #include "sim/world/machine_process.h"
+#include "sim/world/tell_step.h"
 
 namespace quorate::sim {
 namespace {
@@ -47,7 +48,7 @@ void Machine::ClientDoor::Answer(RequestId request, const Outcome& outcome) {
 }
 
 void Machine::Step(const Input& input) {
-  if (shared_.trace.textual()) Say(NameOf(input));
+  if (shared_.trace.textual()) Say(TellInput(input));
   IntoHost([&] { process_->host.Handle(now(), input); }, [&] { AfterStep(&input); });
 }
 
@@ -61,7 +62,7 @@ void Machine::RunWork() {
            [&] {
              const Input* answer = process_->host.last_answer();
              if (answer == nullptr) return;
-             if (shared_.trace.textual()) Say(NameOf(*answer));
+             if (shared_.trace.textual()) Say(TellInput(*answer));
              const Applied* applied = std::get_if<Applied>(answer);
              if (applied != nullptr) NoteEraBegun(applied->group, applied->mode);
              if (applied != nullptr) {
@@ -109,6 +110,10 @@ void Machine::AfterStart() {
     watch.OnStart(id_, process_->host.replica(), process_->host.last_effects());
     watch.expiry().OnClock(id_, ReadClock(), Wakeup{});
   });
+  if (!shared_.trace.textual()) return;
+  const Replica& replica = process_->host.replica();
+  for (const auto& one : replica.groups()) Say(TellGroup(replica, one.second));
+  TraceEffects(shared_.trace, id_, replica, process_->host.last_effects());
 }
 
 void Machine::AfterStep(const Input* input) {
@@ -141,15 +146,7 @@ void Machine::AfterStep(const Input* input) {
     shared_.trace.FoldAll(group.value(), raft->term().value(), static_cast<int>(raft->role()),
                           raft->commit().value(), raft->log().last().index.value(),
                           raft->applied().value());
-    if (shared_.trace.textual()) {
-      Say("  g" + std::to_string(group.value()) + " " + NameOf(raft->role()) + " term " +
-          std::to_string(raft->term().value()) + " last " +
-          std::to_string(raft->log().last().index.value()) + "@" +
-          std::to_string(raft->log().last().term.value()) + " durable " +
-          std::to_string(raft->log().durable().value()) + " commit " +
-          std::to_string(raft->commit().value()) + " applied " +
-          std::to_string(raft->applied().value()));
-    }
+    if (shared_.trace.textual()) Say(TellGroup(replica, *raft));
     if (group == kSystemGroup && shared_.config.checks.invariants) {
       bool known = false;
       for (auto& [told_group, applied] : process_->applied_told) {
@@ -164,9 +161,7 @@ void Machine::AfterStep(const Input* input) {
       if (!known) process_->applied_told.emplace_back(group, raft->applied_entry());
     }
   }
-  if (shared_.trace.textual()) {
-    for (const Effect& effect : effects) Say("  -> " + Render(effect));
-  }
+  if (shared_.trace.textual()) TraceEffects(shared_.trace, id_, replica, effects);
 }
 
 void Machine::LookAtEffects(const Effects& effects) {

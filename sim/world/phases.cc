@@ -292,8 +292,12 @@ std::optional<std::string> Phases::MissingConvergence() const {
       const EntryId last = raft.log().last();
       if (last != leader.log().last() || raft.commit() != last.index ||
           raft.applied() != last.index) {
-        return name + ": " + NodeName(node) + " holds " + std::to_string(last.index.value()) +
-               ", committed " + std::to_string(raft.commit().value()) + ", applied " +
+        const char* const lag = last != leader.log().last()   ? "log"
+                                : raft.commit() != last.index ? "commit index"
+                                                              : "applied index";
+        return name + ": the " + lag + " of " + NodeName(node) + " lags: it holds " +
+               std::to_string(last.index.value()) + ", committed " +
+               std::to_string(raft.commit().value()) + ", applied " +
                std::to_string(raft.applied().value()) + ", the leader holds " +
                std::to_string(leader.log().last().index.value());
       }

@@ -94,6 +94,7 @@ bool Shared::MayDamage(std::size_t node) const {
 }
 
 void Shared::BreakPromise() {
+  if (config.checks.all_after_data_loss) return injected.Add("promise.broken");
   if (std::exchange(promise_broken, true)) return;
   verdicts.Ignore(config.checks.ignored | ChecksThatRestOnDisks());
   injected.Add("promise.broken");

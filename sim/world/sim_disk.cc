@@ -18,6 +18,11 @@ constexpr std::int64_t kMostAtRest = kWhole / 4;
 
 absl::Status Injected(const char* what) { return absl::UnavailableError(what); }
 
+void Inject(Shared& shared, NodeId node, const std::string& fault, std::uint64_t count = 1) {
+  shared.injected.Add(fault, count);
+  if (shared.trace.textual()) shared.trace.Say("fault " + fault + " " + NodeName(node));
+}
+
 }  // namespace
 
 SimDisk::SimDisk(Shared& shared, NodeId node) : shared_(shared), node_(node), fates_(shared, node) {
@@ -137,7 +142,7 @@ bool SimDisk::Strikes(NodeSite site, Choice& choice, std::int64_t parts, const c
   if (!fates_.scripted() && !shared_.budget.MayHurt(node)) return false;
   fates_.Note(site, strike.nth, 0);
   shared_.budget.Set(node, Hurt::kFailed);
-  shared_.injected.Add(name);
+  Inject(shared_, node_, name);
   return true;
 }
 
@@ -167,14 +172,14 @@ bool SimDisk::SyncFails() {
 
 bool SimDisk::SyncLies() {
   if (lies_until > shared_.now()) {
-    shared_.injected.Add("disk.lying_sync");
+    Inject(shared_, node_, "disk.lying_sync");
     return true;
   }
   const NodeFates::Strike strike =
       fates_.Ask(NodeSite::kLyingSync, lying_sync_choice_, NowOf(lying_sync_));
   if (healed || !strike.bits) return false;
   fates_.Note(NodeSite::kLyingSync, strike.nth, 0);
-  shared_.injected.Add("disk.lying_sync");
+  Inject(shared_, node_, "disk.lying_sync");
   return true;
 }
 
@@ -217,7 +222,7 @@ void SimDisk::Spoiled(const NodeFates::Strike& strike, std::size_t rows) {
   if (rows == 0) return;
   fates_.Note(NodeSite::kCorrupt, strike.nth, static_cast<std::int64_t>(*strike.bits));
   shared_.budget.Set(shared_.EndpointOf(node_), Hurt::kDamaged);
-  shared_.injected.Add("disk.corrupt_row", rows);
+  Inject(shared_, node_, "disk.corrupt_row", rows);
   shared_.damage.push_back(
       Damage{node_, "disk.corrupt_row", shared_.verdicts.event(), shared_.now()});
 }

@@ -1,10 +1,18 @@
 #include "sim/world/wire.h"
 
+#include <type_traits>
 #include <utility>
 
 #include "absl/container/btree_map.h"
 
 namespace quorate::sim {
+namespace {
+
+std::string TellFlight(const Frame& frame, std::int64_t sent_ns) {
+  return Render(frame) + " (sent " + RenderSeconds(sent_ns) + ")";
+}
+
+}  // namespace
 
 Wire::Wire(Shared& shared, std::size_t clients)
     : shared_(shared), net_(shared.seed, static_cast<Endpoint>(shared.nodes + clients)) {
@@ -95,6 +103,11 @@ void Wire::SetLinks(std::size_t clients) {
 template <class Body>
 void Wire::Dispatch(Slab<Flight<Body>>& slab, Flight<Body> flight, Event event) {
   const sim::Dispatch dispatch = net_.Send(flight.from, flight.to, flight.bytes, shared_.now());
+  flight.sent_ns = shared_.now();
+  if constexpr (std::is_same_v<Body, Frame>) {
+    if (dispatch.count == 0 && shared_.trace.textual())
+      shared_.trace.Say("lost " + TellFlight(flight.body, flight.sent_ns));
+  }
   for (std::size_t i = 0; i < dispatch.count; ++i) {
     flight.spoil = dispatch.arrivals[i].spoil;
     event.slot = slab.Put(i + 1 < dispatch.count ? flight : std::move(flight));
@@ -143,6 +156,10 @@ void Wire::Send(const ClientAnswer& answer) {
   event.kind = EventKind::kAnswer;
   event.node = answer.client;
   Dispatch(answers_, std::move(flight), event);
+}
+
+std::string Wire::TellFrame(std::uint32_t slot) {
+  return TellFlight(frames_.at(slot).body, frames_.at(slot).sent_ns);
 }
 
 std::optional<Frame> Wire::TakeFrame(std::uint32_t slot) {

@@ -54,6 +54,8 @@ class Wire {
   std::optional<Frame> TakeFrame(std::uint32_t slot);
   std::optional<ClientCall> TakeCall(std::uint32_t slot);
   std::optional<ClientAnswer> TakeAnswer(std::uint32_t slot);
+  // For the trace, before it is taken: "n1>n2 batch … (sent 0.125000000)".
+  std::string TellFrame(std::uint32_t slot);
 
  private:
   template <class Body>
@@ -63,6 +65,7 @@ class Wire {
     Endpoint to = 0;
     std::uint32_t bytes = 0;
     std::optional<std::uint64_t> spoil;
+    std::int64_t sent_ns = 0;
   };
   template <class Body>
   void Dispatch(Slab<Flight<Body>>& slab, Flight<Body> flight, Event event);

@@ -62,6 +62,21 @@ bool Counts(EventKind kind) {
          kind != EventKind::kAdministrator && kind != EventKind::kPhase;
 }
 
+// Writes a line for each mark that was reached since the last call.
+class MarkTracer {
+ public:
+  void Update(Shared& shared) {
+    if (std::exchange(total_, shared.marks.total()) == shared.marks.total()) return;
+    for (const auto& [name, count] : shared.marks.ByName()) {
+      if (std::exchange(counts_[name], count) != count) shared.trace.Say("mark " + name);
+    }
+  }
+
+ private:
+  std::uint64_t total_ = 0;
+  Counters counts_;
+};
+
 }  // namespace
 
 World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& settings)
@@ -97,6 +112,7 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
   faults_.Start();
   administrator_.Start();
   phases_.Start();
+  MarkTracer marks;
   while (!shared_.verdicts.found() && !phases_.done() && !shared_.queue.empty() && !given_up()) {
     const Event event = shared_.queue.Pop();
     const std::uint64_t number = shared_.events + 1;
@@ -113,6 +129,7 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
       retries_seen_ = shared_.serial.counts().retries;
       Mark(shared_, "session.retry_answered_from_table");
     }
+    if (shared_.trace.textual()) marks.Update(shared_);
     bursts_.OnEvent(event);
     faults_.OnMarks();
     coverage_.OnEvent(event);

@@ -37,4 +37,5 @@ code=0
 wait $verify || code=$?
 [ $code -eq 1 ] && grep -q 'LOST: .* is absent' out && grep -q 'NOT LINEARIZABLE.*carried' out &&
   grep -q 'NOT SERIALIZABLE: bank:2:0' out && grep -q 'NOT ATOMIC: group:2:0' out || { echo "FAILED: it has not noticed, and ended with $code"; cat out; exit 1; }
+grep -q '"kind":"history"' quorate-verify/*.html || { echo "FAILED: no page shows the counterexample"; exit 1; }
 cd / && rm -rf "$work"

@@ -12,7 +12,14 @@ namespace quorate::sim::cli_narrate_test {
 namespace {
 
 // Lines as the trace has them, one event each.
-std::string Told(const std::string& trace) { return Narrate(trace, std::nullopt); }
+std::string Told(const std::string& trace, const std::optional<Violation>& violation = {}) {
+  return Narrate(
+      [&](std::ostream& out) {
+        out << trace;
+        return violation;
+      },
+      kMaxNarratedLines);
+}
 
 void ExpectSays(const std::string& story, const std::string& line) {
   EXPECT_NE(story.find(line), std::string::npos) << "\"" << line << "\" in:\n" << story;
@@ -20,8 +27,8 @@ void ExpectSays(const std::string& story, const std::string& line) {
 
 TEST(Story, AViolationIsItsLastLineWithWhatShouldHold) {
   const std::string story =
-      Narrate("1 0.500000000 n1 boots, life 1\n9 2.250000000 n2 dies, write 3 survives\n",
-              Violation{"I-1", "n1 and n2 lead in term 4", 9});
+      Told("1 0.500000000 n1 boots, life 1\n9 2.250000000 n2 dies, write 3 survives\n",
+           Violation{"I-1", "n1 and n2 lead in term 4", 9});
   const std::size_t dies = story.find("2.250 s  n2 dies");
   const std::size_t violated =
       story.find("2.250 s  I-1 is violated, at event 9: n1 and n2 lead in term 4");
@@ -35,21 +42,22 @@ TEST(Story, ALeaderThatStepsDownIsToldAndOneThatDiesIsNotToldTwice) {
   const std::string story = Told(
       "1 1.0 n1   g0 leader term 2 last 1@2\n2 1.1 n1   g0 leader term 2 last 2@2\n"
       "3 2.0 n1   g0 follower term 3 last 2@2\n4 2.5 n1   g0 follower term 3 last 2@2\n"
-      "5 3.0 n2   g4294967295 leader term 3 last 2@2\n6 4.0 n2 dies, write 7 survives\n"
-      "7 5.0 n2   g4294967295 follower term 3 last 2@2\n");
-  ExpectSays(story, "1.000 s  n1 leads namespace 0 in term 2\n");
-  ExpectSays(story, "2.000 s  n1 stops leading namespace 0\n");
+      "5 3.0 n2   sys leader term 3 last 2@2\n6 4.0 n2 dies, write 7 survives\n"
+      "7 5.0 n2   sys follower term 3 last 2@2\n");
+  ExpectSays(story, "1.000 s  n1 leads namespace default in term 2\n");
+  ExpectSays(story, "2.000 s  n1 stops leading namespace default\n");
   EXPECT_EQ(story.find("stops leading"), story.rfind("stops leading"));
 }
 
 TEST(Story, ChangesOfMembersAreTold) {
   const std::string story = Told(
+      "0 0.000000000 name g1 \"carts\"\n"
       "1 1.000000000 the administrator asks n2 of group 1: n4 votes n5 goes\n"
       "2 2.500000000 members of group 1 are now (1 2 3 4)\n"
       "3 3.000000000 members of group 4294967295 are now (1 2 3 4)\n");
   ExpectSays(story, "3.000 s  members of the system group are now (1 2 3 4)\n");
-  ExpectSays(story, "1.000 s  the administrator asks n2 of namespace 1: n4 votes n5 goes\n");
-  ExpectSays(story, "2.500 s  members of namespace 1 are now (1 2 3 4)\n");
+  ExpectSays(story, "1.000 s  the administrator asks n2 of namespace carts: n4 votes n5 goes\n");
+  ExpectSays(story, "2.500 s  members of namespace carts are now (1 2 3 4)\n");
 }
 
 TEST(Story, ACutIsToldBySidesOrByDirections) {
@@ -79,7 +87,7 @@ TEST(Story, OfALongOneTheMiddleIsLeftOut) {
   std::string trace;
   for (int i = 0; i < 1'000; ++i)
     trace += "1 " + std::to_string(i) + ".0 n1 boots, life " + std::to_string(i) + "\n";
-  const std::string story = Narrate(trace, Violation{"I-1", "two lead", 7});
+  const std::string story = Told(trace, Violation{"I-1", "two lead", 7});
   ExpectSays(story, "life 0\n");
   ExpectSays(story, "life 999\n");
   ExpectSays(story, "I-1 is violated");
@@ -103,7 +111,7 @@ TEST(Story, OrderedFaultsHaveNodesDurationsAndEnds) {
   settings.trace = true;
   settings.trace_to = &trace;
   const RunResult result = RunOnce(*scenario, Draw(*scenario, 3), 3, settings);
-  const std::string story = Narrate(trace.str(), result.violation);
+  const std::string story = Told(trace.str(), result.violation);
   ExpectSays(story, "as scheduled: pause, for 20ms: there is no leader, so it is skipped\n");
   ExpectSays(story, "2.000 s  as scheduled: pause n2, for 250ms\n");
   ExpectSays(story, "2.250 s  scheduled pause n2 ends\n");

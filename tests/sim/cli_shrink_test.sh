@@ -56,8 +56,9 @@ echo '{"format":1,"name":"shrinkable../../../evil","about":"x"}' >evil.json
 
 # ---- what is not needed goes, and the result needs no seed
 expect 1 plain shrink plain.json --seed 5 --deadline 20 -j2 --to small.json
-says out 'I-7 is violated'; says out '2 operations, 0 faults'; says out 'nothing smaller is known'; says out 'No faults.'
-says out 'Last events'; says out "small.json; it needs no seed: $sim replay small.json"
+says out 'I-7 is violated'; says out '2 operations, 0 faults'; says out 'nothing smaller is known'; says out 'Needed faults:     none'
+says small.html 'I-7 is violated'
+says out 'Steps that lead to it'; says out "small.json; it needs no seed: $sim replay small.json"
 holds small.json "$operations == 2"
 holds small.json 'all(o["key"] == "k" for o in j["script"]["operations"])'
 expect 1 'of its own result' shrink small.json --deadline 20 -j2
@@ -87,8 +88,11 @@ expect 124 'a run longer than the deadline' shrink never.json --deadline 2 -j1 -
 says err 'did not end within 2 s'; [ ! -e none.json ] || fail 'nothing is written'
 in_time 'slow runs' shrink slow.json --deadline 5 -j1 --to small.json
 says out 'the deadline passed before everything was tried'
+# same_run: the report counts the operations that the file holds
+same_run() { holds small.json "$operations == $(sed -n 's/^ *to .* \([0-9]*\) operations.*/\1/p' out)"; }
+same_run
 in_time 'one slow run' shrink slow.json --deadline 3 -j1 --to small.json
-says out 'The deadline passed before the final rerun'
+says out 'The deadline passed before the final rerun'; same_run
 
 # ---- an interruption is heard at once, and what there is is told
 # begin ARGS...: in the background, as $pid. What the last one said goes first: it would be taken for this one's.
@@ -127,15 +131,14 @@ says out 'FAIL safety I-7'; says out 'safety-I-7 shrunk to'; says out 'failures/
 [ "$(grep -c '^FAIL' out)" -eq 3 ] || fail 'each failure is told once'
 holds failures/safety-I-7/shrunk.json "$operations == 2"
 holds failures/safety-I-7/resolved.json "$operations == 40"
-for file in story.txt shrunk.trace.txt shrunk.history.jsonl shrunk.engine_case.cc; do
+for file in story.txt report.html shrunk.trace.txt shrunk.history.jsonl shrunk.engine_case.cc; do
   [ -s failures/safety-I-7/$file ] || fail "$file is there"
 done
 # What is not made smaller has a story of the run as it was.
 expect 1 'not shrunk' run plain.json --seeds 3 --first-seed 1 --out failures --shrink 0
 story=failures/safety-I-7/story.txt
-says $story 'I-7 is violated, at event'; says $story 'Invariant: '; says $story 'Not shrunk'
-says $story '/plain.json --seed 1 '; says $story 'Last events'
-[ "$(tail -1 $story)" = '  3 0.1 ends' ] || fail 'a story ends with the last event'
+says $story 'I-7 is violated: the entry'; says $story 'At event 7: '; says $story 'Not shrunk'
+says $story '/plain.json --seed 1 '; says $story '0.100 s      ends'
 [ ! -e failures/safety-I-7/shrunk.json ] || fail 'what another run left is taken away'
 # What failed is told before it is shrunk, whatever happens then.
 begin run never.json --seeds 1 --first-seed 1 --out failures --shrink 3600 -j1

@@ -48,7 +48,7 @@ expect 64 'unknown verb' fly; says err 'unknown subcommand "fly"'
 expect 64 'unknown option' run scenarios --sedes 5; says err 'unknown option --sedes'
 expect 64 'no value' run scenarios --seeds; says err '--seeds: needs a value'
 expect 64 'no number' run scenarios --seeds=ten; says err '"ten" is not a number'
-expect 64 'no path' run; says err 'run: needs a scenario'
+expect 64 'no path' run; says err 'the bundled scenarios are not installed'
 expect 64 'shard' run scenarios --shard 4/4; says err '--shard'
 for verb in '' run replay check schema; do
   expect 0 "help $verb" $verb --help
@@ -197,8 +197,10 @@ PY
 grep -q '1 0.000000000 starts' out1/safety-I-7/trace.txt || fail 'the trace is kept'
 grep -q -- '--seed 13' out1/safety-I-7/runs.txt || fail 'the runs are kept'
 story=out1/crash-CRASH/story.txt
-says $story 'CRASH: the process was killed by signal 11'; says $story 'Not shrunk'
-[ "$(tail -1 $story)" = 'It left no trace.' ] || grep -q '^Last events' $story || fail 'what it left'
+says $story 'the process was killed by signal 11'; says $story 'Not shrunk'
+grep -q '^There is no trace\|^Steps that lead to it' $story || fail 'what it left'
+[ -s out1/crash-CRASH/report.html ] || fail 'a crash has a page'
+[ "$(wc -l <1.txt)" -le 25 ] || fail 'a suite with many kinds of failures is brief'
 grep -q 'EngineReplay replay' out1/safety-I-7/engine_case.cc || fail 'the case is kept'
 
 # ---- an end before the end

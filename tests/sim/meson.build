@@ -65,6 +65,7 @@ sim_tests = [
   'world_run_test',
   'world_schedule_test',
   'lin_scale_test',
+  'report_test',
 ]
 
 sources = []
@@ -145,4 +146,13 @@ test(
   py,
   args: [files('marks_test.py'), meson.project_source_root(), quorate_sim],
   suite: 'unit',
+)
+
+# The real program as a newcomer uses it, in an empty directory.
+test(
+  'cli_first_minute_test',
+  py,
+  args: [files('cli_first_minute_test.py'), quorate_sim],
+  suite: ['unit', 'slow'],
+  timeout: 120,
 )

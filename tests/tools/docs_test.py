@@ -62,7 +62,7 @@ class DocsTest(unittest.TestCase):
             for name, text in blocks('json'):
                 (pathlib.Path(folder) / name.strip()).write_text(text, encoding='utf-8')
             said = run(['run', 'first.json', '--seeds', '1', '--first-seed', '1'], folder).stdout
-            self.assertRegex(said, r'n\d leads namespace 0 in term \d')
+            self.assertRegex(said, r'n\d leads namespace default in term \d')
             self.assertRegex(said, r'network\.partition.* begins')
             self.assertRegex(said, r'clients +\d+ operations: \d+ ok')
 

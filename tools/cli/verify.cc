@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "sim/history/formats.h"
+#include "sim/report/page.h"
 #include "tools/cli/interrupt.h"
 #include "tools/cli/verify_clients.h"
 #include "tools/cli/verify_faults.h"
@@ -305,8 +306,14 @@ class Verification {
                             : report->verdict == sim::SearchVerdict::kUnknown
                                 ? "inconclusive: the linearizability check reached its search limit"
                                 : report->counterexample;
+    std::string drawn;
+    if (report.ok() && report->verdict == sim::SearchVerdict::kViolation) {
+      const std::string page = absl::StrCat(cluster_.folder(), "/", name, ".html");
+      if (std::ofstream(page) << sim::RenderHistoryPage(*report, path) << std::flush)
+        drawn = " and " + page;
+    }
     seen.broken.push_back(
-        absl::StrCat("NOT LINEARIZABLE: see `quorate-sim check ", path, "`\n", why));
+        absl::StrCat("NOT LINEARIZABLE: see `quorate-sim check ", path, "`", drawn, "\n", why));
     return 0;
   }
 

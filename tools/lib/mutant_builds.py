@@ -19,7 +19,7 @@ WORK = ROOT / 'build' / 'mutants'
 # What the program is made from, and what `meson setup` wants to see besides.
 ROOMS = ['engine', 'storage', 'net', 'sim']
 FILES = ['meson.build', 'meson_options.txt']
-ALSO = ['node', 'tools', 'tests', 'docs', 'CHANGELOG.md', 'LICENSE', 'README.md', 'SECURITY.md']
+ALSO = ['node', 'tools', 'tests', 'docs', 'scenarios', 'CHANGELOG.md', 'LICENSE', 'README.md', 'SECURITY.md']
 NOT = 'tests/mutants/'
 MOST_PROGRAMS = 400
 # The compiler flags of the gate's build: ccache then has every object of the control.

@@ -1,0 +1,170 @@
+#include "sim/cli/overview.h"
+
+#include <algorithm>
+#include <set>
+
+#include "sim/cli/report.h"
+#include "sim/report/text.h"
+#include "sim/scenario/mark_table.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr std::size_t kSuiteLines = 25;
+constexpr std::size_t kMaxListedFindings = 5;  // or one of each kind, if that is more
+constexpr std::size_t kLabelWidth = 13;
+constexpr std::size_t kWrapWidth = 120;
+
+std::string Labelled(std::string label, std::string_view text) {
+  label.resize(std::max(label.size(), kLabelWidth), ' ');
+  return Cat(label, text, "\n");
+}
+
+std::uint64_t SumOf(const Counters& counters) {
+  std::uint64_t sum = 0;
+  for (const auto& [name, count] : counters) sum += count;
+  return sum;
+}
+
+std::size_t NonZeroOf(const Counters& counters) {
+  return static_cast<std::size_t>(std::count_if(counters.begin(), counters.end(),
+                                                [](const auto& one) { return one.second > 0; }));
+}
+
+// The counters that are not zero, wrapped.
+std::string CounterLines(const std::string& label, const Counters& counters,
+                         std::size_t max_lines) {
+  std::vector<std::string> lines;
+  std::size_t left = NonZeroOf(counters);
+  for (const auto& [name, count] : counters) {
+    if (count == 0) continue;
+    const std::string item = Cat(name, " ", Grouped(count));
+    if (!lines.empty() && kLabelWidth + lines.back().size() + item.size() < kWrapWidth) {
+      lines.back() += Cat(", ", item);
+    } else if (lines.size() < max_lines) {
+      lines.push_back(item);
+    } else {
+      lines.back() += Cat(", and ", left, " more");
+      break;
+    }
+    --left;
+  }
+  std::string text;
+  for (const std::string& line : lines) text += Labelled(text.empty() ? label : "", line);
+  return text;
+}
+
+std::vector<std::string> StatisticsOf(const Summary& summary) {
+  return {Labelled("events", Cat(Grouped(summary.events()), " in ",
+                                 RenderSpan(summary.virtual_ns()), " of simulated time")),
+          Labelled("faults", Cat(Grouped(SumOf(summary.injected())), " of ",
+                                 NonZeroOf(summary.injected()), " kinds")),
+          Labelled("coverage",
+                   Cat(NonZeroOf(summary.checked()), " checks evaluated, ", summary.marks().size(),
+                       " of ", KnownMarks().size(), " marks reached; --verbose lists them")),
+          Labelled("run twice", Grouped(summary.twins())),
+          Labelled("digest", Render(summary.digest()))};
+}
+
+// The first failure of each kind, then the other failures, then unknown runs. Excused runs are only counted.
+std::vector<const Finding*> ByImportance(const Summary& summary, std::size_t& kinds) {
+  std::set<std::string> seen;
+  std::vector<std::pair<int, const Finding*>> ranked;
+  for (const Finding& finding : summary.findings()) {
+    if (finding.severity == Severity::kExcused) continue;
+    const int rank = !IsFailure(finding.severity)                 ? 2
+                     : seen.insert(FingerprintOf(finding)).second ? 0
+                                                                  : 1;
+    ranked.emplace_back(rank, &finding);
+  }
+  std::stable_sort(ranked.begin(), ranked.end(),
+                   [](const auto& a, const auto& b) { return a.first < b.first; });
+  kinds = seen.size();
+  std::vector<const Finding*> findings;
+  findings.reserve(ranked.size());
+  for (const auto& [rank, finding] : ranked) findings.push_back(finding);
+  return findings;
+}
+
+std::string FindingLines(const Summary& summary, Finding finding) {
+  finding.what = CutText(finding.what, 300);
+  return Render(summary, finding) + "\n" + RenderShrunk(finding);
+}
+
+std::string RenderResultLine(const Summary& summary) {
+  const std::string runs =
+      Cat(Grouped(summary.runs().size()), summary.runs().size() == 1 ? " run" : " runs");
+  const ExitCode code = summary.exit_code();
+  if (code == ExitCode::kPass) return Labelled("result", Cat("PASS: no failure in ", runs));
+  const std::string why =
+      summary.failures() > 0 ? Cat("FAIL: ", Grouped(summary.failures()), " of ", runs, " failed")
+      : code == ExitCode::kGate ? "FAIL: no run failed, but the suite missed a requirement"
+      : code == ExitCode::kUnknown
+          ? Cat("UNKNOWN: ", summary.count(Severity::kUnknown), " of ", runs, " are undecided")
+          : Cat("INCOMPLETE: no failure in ", runs);
+  return Labelled("result", Cat(why, " (exit code ", static_cast<int>(code), ")"));
+}
+
+std::string RenderOverview(const Summary& summary, std::uint64_t first_seed) {
+  std::string head = RenderResultLine(summary) + RenderCounts(summary, first_seed);
+  head += CounterLines("ignored violations: ", summary.ignored(), 1);
+  std::string tail;
+  const std::vector<std::string> gates = summary.MissedGates();
+  if (!gates.empty())
+    tail = Cat("GATE ", Printable(gates[0]),
+               gates.size() > 1 ? Cat(" (and ", gates.size() - 1, " more)") : "", "\n");
+  tail += RenderEarlyEnd(summary);
+  std::size_t kinds = 0;
+  const std::vector<const Finding*> findings = ByImportance(summary, kinds);
+  const auto lines_of = [](const std::string& text) {
+    return static_cast<std::size_t>(std::count(text.begin(), text.end(), '\n'));
+  };
+  // Besides: the speed and leftovers; with failures, the start of shrinking, each kind, and the kinds beyond the limit.
+  const std::size_t besides = 2 + (kinds == 0 ? 0 : 2 + std::min(kinds, kMaxShrunkKinds));
+  const std::size_t space = kSuiteLines - besides - lines_of(head) - lines_of(tail);
+  const std::size_t listed =
+      std::min({findings.size(), std::max(kinds, kMaxListedFindings), space - 1});
+  const std::vector<std::string> statistics = StatisticsOf(summary);
+  if (listed + 1 + statistics.size() <= space) head += JoinTexts(statistics, "");
+  for (std::size_t i = 0; i < listed; ++i) head += FindingLines(summary, *findings[i]);
+  if (listed < findings.size())
+    head +=
+        Cat("… and ", Grouped(findings.size() - listed), " more; --quiet prints every failure\n");
+  return head + tail;
+}
+
+}  // namespace
+
+std::string RenderSuite(const Summary& summary, std::uint64_t first_seed, const RunArgs& args) {
+  if (args.quiet) return RenderBrief(summary);
+  if (args.verbose) return RenderTable(summary, first_seed) + RenderResultLine(summary);
+  return RenderOverview(summary, first_seed);
+}
+
+std::string RenderVerdict(const RunResult& result) {
+  std::string text = Labelled("verdict", NameOf(result.verdict));
+  if (result.violation) {
+    text += Labelled("checker", result.violation->id);
+  } else if (!result.excuse.empty()) {
+    text += Labelled("because", Printable(GroupNames().Substitute(result.excuse)));
+  }
+  return text + Labelled("events", Grouped(result.events)) +
+         Labelled("simulated", RenderSpan(result.virtual_ns)) +
+         Labelled("digest", Render(result.digest));
+}
+
+std::string RenderActivity(const RunResult& result) {
+  std::string text;
+  if (result.violation)
+    text =
+        Labelled("found", CutText(Printable(GroupNames().Substitute(result.violation->what)), 400));
+  return text + CounterLines("ignored violations: ", result.ignored, 2) +
+         CounterLines("faults", result.injected, 10) +
+         CounterLines("operations", result.operations, 4) +
+         CounterLines("marks", result.marks, 20) +
+         Labelled("checks",
+                  Cat(NonZeroOf(result.checked), " evaluated; --verbose lists all counters"));
+}
+
+}  // namespace quorate::sim

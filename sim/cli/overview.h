@@ -1,0 +1,24 @@
+// sim/cli/overview.h — the default output: what fits on a screen. report.h has the forms of --verbose.
+//
+// Model: pure functions, like those of report.h.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "sim/cli/args.h"
+#include "sim/cli/summary.h"
+
+namespace quorate::sim {
+
+inline constexpr std::size_t kMaxShrunkKinds = 8;
+
+// The suite as `args` want it: only failures, everything, or an overview. That leaves space within 25 lines for what `run`
+// prints besides: its speed, and a line for each kind of failure that it shrinks.
+std::string RenderSuite(const Summary& summary, std::uint64_t first_seed, const RunArgs& args);
+// The verdict, size and digest of one run: six lines at most.
+std::string RenderVerdict(const RunResult& result);
+// Its faults, operations and marks: 40 lines at most.
+std::string RenderActivity(const RunResult& result);
+
+}  // namespace quorate::sim

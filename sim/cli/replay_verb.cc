@@ -1,0 +1,144 @@
+// `quorate-sim replay` and `quorate-sim report`: one run, in this process.
+#include <cstdio>
+#include <fstream>
+#include <iostream>
+
+#include "sim/cases/writer.h"
+#include "sim/cli/cli.h"
+#include "sim/cli/outputs.h"
+#include "sim/cli/overview.h"
+#include "sim/cli/record.h"
+#include "sim/cli/report.h"
+#include "sim/cli/story.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+ExitCode CodeOfRun(const RunResult& result) {
+  if (result.verdict == Verdict::kUnknown) return ExitCode::kUnknown;
+  if (result.verdict != Verdict::kFail) return ExitCode::kPass;
+  return result.violation && IsLiveness(result.violation->id) ? ExitCode::kLiveness
+                                                              : ExitCode::kSafety;
+}
+
+absl::StatusOr<Scenario> LoadForOneRun(const std::string& path, const Ablation& ablation,
+                                       const std::vector<std::string>& outputs) {
+  absl::StatusOr<Scenario> scenario = LoadScenario(path);
+  if (!scenario.ok()) return scenario;
+  absl::Status status = Ablate(ablation, *scenario);
+  if (status.ok()) status = CheckApart({path}, outputs);
+  return status.ok() ? std::move(scenario) : status;
+}
+
+std::string ScenarioLine(const Scenario& scenario, std::uint64_t seed) {
+  return Cat("scenario     ", scenario.file, " (", Render(scenario.hash), ") seed ", seed, "\n");
+}
+
+struct TracedRun {
+  TimelineReader reader;
+  RunResult result;
+  std::optional<FailureReport> failure;
+
+  std::string FailureText() const {
+    return failure ? RenderFailure(*failure, reader.timeline()) + "\n" : "";
+  }
+};
+
+TracedRun RunTraced(const Scenario& scenario, std::uint64_t seed, const CliWorld& world) {
+  TracedRun run;
+  LineStream trace([&run](std::string_view line) { run.reader.AddLine(line); });
+  RunSettings settings;
+  settings.trace = true;
+  settings.trace_to = &trace;
+  const RunConfig config = Draw(scenario, seed);
+  run.result = world.simulate(scenario, config, seed, settings);
+  if (run.result.violation) {
+    const Timeline& timeline = run.reader.timeline();
+    run.failure = ExplainFailure(timeline, *run.result.violation, ConditionsOf(config, timeline));
+  }
+  return run;
+}
+
+// Tracing is slow, so only a run that failed is repeated with it.
+std::string TellReplay(const ReplayArgs& args, const Scenario& scenario, const RunResult& result,
+                       const CliWorld& world) {
+  if (args.digest_only) return Render(result.digest) + "\n";
+  const bool explains = result.violation && !args.trace;
+  return Cat(explains ? RunTraced(scenario, args.seed, world).FailureText() : "",
+             ScenarioLine(scenario, args.seed),
+             args.verbose ? RenderResult(result) : RenderVerdict(result),
+             args.verbose || explains ? "" : RenderActivity(result));
+}
+
+}  // namespace
+
+ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
+  const absl::StatusOr<Scenario> scenario =
+      LoadForOneRun(args.path, args.ablation, {args.history, args.test});
+  if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
+  RunSettings settings;
+  settings.trace = args.trace;
+  settings.trace_to = args.trace ? &std::cout : nullptr;
+  settings.commit = world.commit;
+  settings.scenario = Render(scenario->hash);
+  std::ofstream history;
+  if (!args.history.empty()) {
+    history.open(args.history, std::ios::binary | std::ios::trunc);
+    if (!history) return Refuse(Cat(args.history, ": cannot be written"));
+    settings.history_to = &history;
+  }
+  RecordedRun recording;
+  std::ofstream test;
+  if (!args.test.empty()) {
+    test.open(args.test, std::ios::binary | std::ios::trunc);
+    if (!test) return Refuse(Cat(args.test, ": cannot be written"));
+    settings.steps = &recording;
+  }
+  const RunResult result =
+      world.simulate(*scenario, Draw(*scenario, args.seed), args.seed, settings);
+  std::cout.flush();
+  if (!args.history.empty()) {
+    history.close();
+    if (!history) return Refuse(Cat(args.history, ": cannot be written"));
+  }
+  if (!args.test.empty()) {
+    test << WriteEngineCase(recording);
+    test.close();
+    if (!test) return Refuse(Cat(args.test, ": cannot be written"));
+  }
+  std::fputs(TellReplay(args, *scenario, result, world).c_str(), stdout);
+  std::fflush(stdout);
+  if (args.verify && *args.verify != result.digest) {
+    std::fprintf(stderr,
+                 "quorate-sim: the digest is %s, not %s: the scenario or program differs (this is "
+                 "commit %s), or the run is not deterministic\n",
+                 Render(result.digest).c_str(), Render(*args.verify).c_str(), world.commit.c_str());
+    return ExitCode::kNonDeterminism;
+  }
+  return CodeOfRun(result);
+}
+
+ExitCode Report(const ReportArgs& args, const CliWorld& world) {
+  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args.path, args.ablation, {args.html});
+  if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
+  absl::Status status = CheckWritable(args.html);
+  if (!status.ok()) return Refuse(std::string(status.message()));
+  const TracedRun run = RunTraced(*scenario, args.seed, world);
+  const RunResult& result = run.result;
+  const PageHeading heading{
+      Cat(scenario->name, scenario->script ? "" : Cat(", seed ", args.seed)),
+      Cat("Verdict: ", NameOf(result.verdict), result.excuse.empty() ? "" : ": ",
+          run.reader.timeline().names.Substitute(result.excuse)),
+      Cat(Grouped(result.events), " events, digest ", Render(result.digest), ", commit ",
+          world.commit, ".")};
+  status = WriteText(args.html, RenderRunPage(run.reader.timeline(), run.failure, heading));
+  if (!status.ok()) return Refuse(std::string(status.message()));
+  std::fputs(Cat(run.FailureText(), ScenarioLine(*scenario, args.seed), RenderVerdict(result),
+                 "page         ", args.html, "\n")
+                 .c_str(),
+             stdout);
+  return CodeOfRun(result);
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,38 @@
+// sim/report/failure_report.h — a failure as text: the property, what it takes to violate it, and the steps.
+//
+// Model: the property, the conditions and the causal slice take the first 40 lines at most. Details follow, up to 52 lines.
+// Errors: none.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "sim/check/violation.h"
+#include "sim/report/slice.h"
+#include "sim/report/timeline.h"
+
+namespace quorate::sim {
+
+// In words, one item each, in the order of time.
+struct Conditions {
+  bool are_needed = false;  // the failure disappears without any one of them
+  std::vector<std::string> faults;
+  std::vector<std::string> operations;
+  std::vector<std::string> settings;
+};
+
+// The faults and operations that the trace shows.
+Conditions ConditionsInTrace(const Timeline& timeline);
+
+struct FailureReport {
+  std::string property;  // "I-1 is violated: a group has at most one leader per term."
+  std::string finding;   // "At event 9 (2.250 s): …"; may have several lines
+  Conditions conditions;
+  CausalSlice slice;
+};
+
+// `timeline` may be empty, if there was no time to trace the run.
+FailureReport ExplainFailure(const Timeline& timeline, const Violation& violation,
+                             Conditions conditions);
+std::string RenderFailure(const FailureReport& report, const Timeline& timeline);
+
+}  // namespace quorate::sim

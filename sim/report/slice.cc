@@ -1,0 +1,331 @@
+#include "sim/report/slice.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "engine/base/bytes.h"
+#include "sim/report/facts.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr std::size_t kMaxCandidates = 20'000;  // the latest steps that are not routine
+constexpr std::size_t kLastSteps = 20;
+constexpr std::size_t kMaxCauseDistance = 5'000;  // in steps
+
+struct Subjects {
+  std::set<std::uint32_t> nodes;
+  std::string group;
+  std::set<std::uint64_t> numbers;
+  bool has_clock = false;
+  std::set<std::string> operations;  // "p3 [12,"
+};
+
+Subjects SubjectsOf(const Violation& violation) {
+  Subjects subjects;
+  subjects.has_clock = violation.what.find("cluster time") != std::string::npos;
+  const std::vector<std::string> groups = GroupNames::MentionedIn(violation.what);
+  if (!groups.empty()) subjects.group = groups[0];
+  std::string spaced = Printable(violation.what);
+  std::replace_if(
+      spaced.begin(), spaced.end(), [](char c) { return c == ':' || c == '/' || c == '@'; }, ' ');
+  std::string_view previous;
+  for (std::string_view rest = spaced; !rest.empty();) {
+    std::string_view word = TakeWord(rest);
+    if (IsNumbered(previous, 'p') && word.starts_with('['))
+      subjects.operations.insert(Cat(previous, " ", word));
+    if (word.ends_with(',') || word.ends_with(';')) word.remove_suffix(1);
+    if (IsNumbered(word, 'n') || previous == "node") {
+      subjects.nodes.insert(
+          static_cast<std::uint32_t>(LeadingNumber(word.substr(previous == "node" ? 0 : 1))));
+    } else if (LeadingNumber(word) > 0 && previous != "group" && previous != "namespace") {
+      subjects.numbers.insert(LeadingNumber(word));
+    }
+    previous = word;
+  }
+  return subjects;
+}
+
+bool Has(std::string_view text, std::string_view part) {
+  return text.find(part) != std::string_view::npos;
+}
+
+// How much a fact says about the course of a run, from 0 to 100.
+int WeightOf(const Fact& fact) {
+  if (fact.is_routine) return 0;
+  struct Rule {
+    std::string_view part;
+    int weight;
+  };
+  // The first match counts.
+  static constexpr Rule kRules[] = {
+      {"fault ", 90},       {"dies", 90},           {"boots", 90},        {"stops", 90},
+      {"refuses", 90},      {"loses", 90},          {"failed", 90},       {"Failed", 90},
+      {"truncate", 80},     {"configuration/", 80}, {"switch-step/", 80}, {"reset 0/0", 25},
+      {": reset", 70},      {"drop-group", 80},     {"drop era", 70},     {"drop-", 50},
+      {"skip-to", 70},      {"Generation", 35},     {"phase ", 70},       {"acts in the mode", 30},
+      {"mode ", 70},        {"becomes leader", 70}, {"becomes pre-", 25}, {"becomes", 55},
+      {"members ", 60},     {"needs ", 70},         {" pre for=", 20},    {"mismatch", 55},
+      {"refused", 55},      {"stale-term", 55},     {"no-space", 55},     {"no-leader", 30},
+      {"not-applied", 55},  {"unknown", 55},        {"Snapshot", 55},     {"Chunk", 40},
+      {"TimeoutNow", 55},   {"Vote", 45},           {"vote", 45},         {"term ", 45},
+      {"Flush", 40},        {" append", 45},        {"request", 45},      {"RunQuery", 45},
+      {"ReadIndex", 45},    {"Prepare", 45},        {"commit ", 35},      {"applies", 30},
+      {"durable ", 15},     {"applied ", 25},       {"CommitNotice", 15}, {" have=", 15},
+      {"DigestReport", 15}, {"time floor", 15}};
+  if (fact.kind == Fact::Kind::kMark) return 55;
+  if (fact.kind == Fact::Kind::kClient) return Has(fact.text, " begins ") ? 20 : 45;
+  if (fact.kind == Fact::Kind::kLoss) return 25;
+  for (const Rule& rule : kRules) {
+    if (Has(fact.text, rule.part)) return rule.weight;
+  }
+  return fact.kind == Fact::Kind::kNote ? 45 : 30;
+}
+
+// Equal for steps that do the same thing with other numbers.
+std::string ShapeOfStep(std::uint32_t node, const std::vector<Fact>& facts) {
+  std::string shape = Cat(node);
+  for (const Fact& fact : facts) {
+    if (fact.is_routine) continue;
+    shape += fact.group;
+    std::copy_if(fact.text.begin(), fact.text.end(), std::back_inserter(shape),
+                 [](char c) { return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z'); });
+  }
+  return shape;
+}
+
+// Which steps do something that their node has not done before. A stuck cluster repeats itself until the deadline.
+std::vector<bool> NovelSteps(const std::deque<TraceStep>& steps) {
+  std::set<std::pair<std::uint32_t, Digest>> seen;
+  std::vector<bool> novel(steps.size());
+  for (std::size_t i = 0; i < steps.size(); ++i) {
+    for (const Fact& fact : FactsOf(steps[i])) {
+      const std::string text =
+          fact.group +
+          fact.text.substr(0, std::min(fact.text.find(" to n"), fact.text.find(" from n")));
+      if (!fact.is_routine && seen.emplace(steps[i].node, DigestOf(text)).second) novel[i] = true;
+    }
+  }
+  return novel;
+}
+
+// The effect that `input` is the result of, as the start of its line.
+std::string RequestFor(std::string_view input) {
+  static constexpr std::pair<std::string_view, std::string_view> kRequests[] = {
+      {"Applied", "Apply"},        {"Answered", "RunQuery"},
+      {"Prepared", "Prepare"},     {"Merged", "MergeEntries"},
+      {"LogRead", "ReadLog"},      {"OriginRead", "ReadOrigin"},
+      {"ChunkRead", "ReadChunk"},  {"ChunkInstalled", "InstallChunk"},
+      {"WasteFound", "FindWaste"}, {"SnapshotOpened", "OpenSnapshot"},
+      {"MapFlushed", "FlushMap"},  {"GenerationSwitched", "SwitchGeneration"}};
+  const std::string_view name = TakeWord(input);
+  if (name == "Persisted" && TakePrefix(input, "upto=")) return Cat("Persist #", input, " ");
+  for (const auto& [result, request] : kRequests) {
+    if (name == result) return Cat(request, " ", name == "MapFlushed" ? "" : TakeWord(input));
+  }
+  return "";
+}
+
+class Slicer {
+ public:
+  Slicer(const Timeline& timeline, const Violation& violation)
+      : steps_(timeline.steps),
+        subjects_(SubjectsOf(violation)),
+        is_deadline_(Has(violation.what, " in time") || Has(violation.what, " caught up")) {
+    for (std::size_t i = steps_.size(); i-- > 0 && steps_[i].event >= violation.event;) {
+      if (steps_[i].event == violation.event && !violating_ && !is_deadline_) violating_ = i;
+    }
+    CollectCandidates();
+    for (const ClientSpan& operation : timeline.operations) {
+      const bool ends_there = anchor_ && operation.end_event == steps_[*anchor_].event;
+      if (!ends_there || !Has(violation.what, operation.request)) continue;
+      if (subjects_.group.empty()) subjects_.group = operation.group;
+      subjects_.nodes.insert(operation.node);
+    }
+    if (!anchor_) return;
+    if (steps_[*anchor_].node != 0) subjects_.nodes.insert(steps_[*anchor_].node);
+    for (const Fact& fact : FactsOf(steps_[*anchor_])) {
+      if (subjects_.group.empty() && !fact.is_routine) subjects_.group = fact.group;
+    }
+  }
+
+  CausalSlice Choose(std::size_t max_steps) {
+    for (Candidate& candidate : candidates_) ScoreContent(candidate);
+    ScoreRecency();
+    ScoreRepeats();
+    ScoreCauses();
+    std::stable_sort(candidates_.begin(), candidates_.end(),
+                     [](const Candidate& a, const Candidate& b) { return a.score > b.score; });
+    CausalSlice slice{{}, violating_, subjects_.group};
+    for (const Candidate& candidate : candidates_) {
+      if (slice.steps.size() < max_steps && candidate.score > 0)
+        slice.steps.push_back(candidate.step);
+    }
+    std::sort(slice.steps.begin(), slice.steps.end());
+    return slice;
+  }
+
+ private:
+  struct Candidate {
+    std::size_t step = 0;
+    std::vector<Fact> facts;
+    bool is_named = false;  // by the violation
+    bool is_relevant = false;
+    bool is_minor = false;
+    int score = 0;
+  };
+
+  // Latest first. A check of the whole history names operations that may have ended long before the run did.
+  void CollectCandidates() {
+    std::optional<std::size_t> last_named;
+    const std::vector<bool> novel = violating_ ? std::vector<bool>() : NovelSteps(steps_);
+    for (std::size_t i = steps_.size(); i-- > 0;) {
+      const auto is_named = [&](const std::string& note) {
+        return std::any_of(
+            subjects_.operations.begin(), subjects_.operations.end(),
+            [&](const std::string& operation) { return Has(note, " ends " + operation); });
+      };
+      const bool named = std::any_of(steps_[i].notes.begin(), steps_[i].notes.end(), is_named);
+      if (named && !last_named) {
+        last_named = i;
+        if (!violating_) candidates_.clear();
+      }
+      // A check may fail just after a step, when what it sent leaves the node.
+      const bool is_last = !is_deadline_ && steps_.size() - i <= kLastSteps;
+      const bool is_stale = !violating_ && !is_last && !novel[i];
+      if (!named && (candidates_.size() >= kMaxCandidates || is_stale)) continue;
+      std::vector<Fact> facts = FactsOf(steps_[i]);
+      for (Fact& fact : facts)
+        fact.is_routine &= !(subjects_.has_clock && Has(fact.text, "ClockNotice"));
+      // Ignoring the message that a violating step receives may be the very mistake.
+      if (i == violating_ || !AreAllRoutine(facts))
+        candidates_.push_back({i, std::move(facts), named});
+    }
+    anchor_ = violating_ ? violating_ : last_named;
+  }
+
+  void ScoreContent(Candidate& candidate) const {
+    const TraceStep& step = steps_[candidate.step];
+    int weight = 0;
+    bool has_number = false;
+    const bool in_group = std::any_of(
+        candidate.facts.begin(), candidate.facts.end(),
+        [&](const Fact& fact) { return fact.group == subjects_.group && !fact.is_routine; });
+    const bool in_other_group =
+        !in_group && !subjects_.group.empty() &&
+        std::any_of(candidate.facts.begin(), candidate.facts.end(),
+                    [](const Fact& fact) { return !fact.group.empty() && !fact.is_routine; });
+    for (const Fact& fact : candidate.facts) {
+      // Members change in the system group first.
+      const bool is_about =
+          subjects_.group.empty() || fact.group == subjects_.group ||
+          (fact.group == "sys" && fact.text.starts_with("members ")) ||
+          (fact.group.empty() && (!in_other_group || fact.kind == Fact::Kind::kNote));
+      weight = std::max(weight, WeightOf(fact) * (is_about ? 3 : fact.group == "sys" ? 2 : 1) / 3);
+      candidate.is_relevant |= is_about && !fact.is_routine;
+      const std::size_t arrow = fact.text.rfind("→");
+      has_number |= is_about && fact.kind == Fact::Kind::kChange && arrow != std::string::npos &&
+                    subjects_.numbers.contains(LeadingNumber(fact.text.substr(arrow + 3)));
+    }
+    candidate.is_minor = weight <= 15;
+    candidate.score = weight + (has_number ? 15 : 0);
+    if (candidate.is_relevant && (subjects_.nodes.contains(step.node) || step.node == 0))
+      candidate.score += 15;
+    if (candidate.is_named || candidate.step == violating_) candidate.score += 1'000;
+  }
+
+  // The last relevant steps of the cluster, and those of each subject node.
+  void ScoreRecency() {
+    int bonus = 60;
+    std::map<std::uint32_t, int> of_node;
+    for (const std::uint32_t node : subjects_.nodes) of_node[node] = 60;
+    for (Candidate& candidate : candidates_) {
+      if (!candidate.is_relevant || (candidate.is_minor && is_deadline_)) continue;
+      candidate.score += bonus;
+      bonus = bonus * 19 / 20;
+      const auto own = of_node.find(steps_[candidate.step].node);
+      if (own == of_node.end()) continue;
+      candidate.score += own->second;
+      own->second = own->second * 5 / 6;
+    }
+  }
+
+  // Of steps with one shape, the first and the last stand for the others.
+  void ScoreRepeats() {
+    std::map<std::string, std::vector<Candidate*>> shapes;
+    for (Candidate& candidate : candidates_)
+      shapes[ShapeOfStep(steps_[candidate.step].node, candidate.facts)].push_back(&candidate);
+    for (const auto& [shape, same] : shapes) {
+      for (std::size_t i = 1; i + 1 < same.size(); ++i) {
+        const bool is_copy =
+            std::equal(same[i]->facts.begin(), same[i]->facts.end(), same[i - 1]->facts.begin(),
+                       same[i - 1]->facts.end(),
+                       [](const Fact& a, const Fact& b) { return a.text == b.text; });
+        same[i]->score -= is_copy ? 200 : i == 1 ? 20 : 70;
+      }
+    }
+  }
+
+  // Follows messages and disk requests back from the violating step.
+  void ScoreCauses() {
+    std::optional<std::size_t> at = anchor_;
+    for (int bonus = 90; at && bonus > 0; bonus -= 8) {
+      at = CauseOf(*at);
+      const auto found = std::find_if(candidates_.begin(), candidates_.end(),
+                                      [&](const Candidate& one) { return one.step == at; });
+      if (found != candidates_.end()) found->score += bonus;
+    }
+  }
+
+  std::optional<std::size_t> CauseOf(std::size_t position) const {
+    const TraceStep& step = steps_[position];
+    for (const TracedFrame& frame : step.frames) {
+      if (frame.lost || frame.messages.empty()) continue;
+      const auto own = std::find_if(
+          frame.messages.begin(), frame.messages.end(),
+          [&](const std::string& one) { return one.starts_with(subjects_.group + " "); });
+      const std::string& message = own == frame.messages.end() ? frame.messages[0] : *own;
+      const std::string start = Cat("Send to=", frame.to, " ");
+      return LatestBefore(position, [&](const TraceStep& earlier, const std::string& effect) {
+        return earlier.node == frame.from && earlier.ns <= frame.sent_ns &&
+               effect.starts_with(start) && effect.ends_with(message);
+      });
+    }
+    const bool is_reply = step.node == 0;
+    const std::string request = is_reply              ? "Reply "
+                                : step.inputs.empty() ? ""
+                                                      : RequestFor(step.inputs[0]);
+    if (request.empty()) return std::nullopt;
+    return LatestBefore(position, [&](const TraceStep& earlier, const std::string& effect) {
+      return (is_reply ? subjects_.nodes.contains(earlier.node) : earlier.node == step.node) &&
+             effect.starts_with(request);
+    });
+  }
+
+  template <class Matches>
+  std::optional<std::size_t> LatestBefore(std::size_t position, const Matches& matches) const {
+    for (std::size_t i = position; i-- > 0 && position - i <= kMaxCauseDistance;) {
+      for (const std::string& effect : steps_[i].effects) {
+        if (matches(steps_[i], effect)) return i;
+      }
+    }
+    return std::nullopt;
+  }
+
+  const std::deque<TraceStep>& steps_;
+  Subjects subjects_;
+  bool is_deadline_;  // which no step is to blame for
+  std::optional<std::size_t> violating_;
+  std::optional<std::size_t> anchor_;  // where the search for causes starts
+  std::vector<Candidate> candidates_;
+};
+
+}  // namespace
+
+CausalSlice SliceOf(const Timeline& timeline, const Violation& violation, std::size_t max_steps) {
+  return Slicer(timeline, violation).Choose(max_steps);
+}
+
+}  // namespace quorate::sim

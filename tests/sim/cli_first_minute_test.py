@@ -1,0 +1,73 @@
+#!/usr/bin/env python3
+"""The simulator in an empty directory: the standard suite, the examples, the length of its output, and its reports.
+
+usage: cli_first_minute_test.py QUORATE_SIM
+"""
+import json
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
+
+
+class FirstMinuteTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def simulate(self, command: str, code: int = 0, max_lines: int = 60) -> str:
+        done = subprocess.run([PROGRAM, *command.split()], cwd=self.directory, text=True, check=False,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+        self.assertEqual(done.returncode, code, done.stdout)
+        self.assertLessEqual(len(done.stdout.splitlines()), max_lines, done.stdout)
+        return done.stdout
+
+    def test_the_standard_suite_needs_no_path(self) -> None:
+        self.assertRegex(self.simulate('run --seeds 4 --first-seed 1', max_lines=25), r'(?m)^result +PASS')
+        self.assertEqual(list(self.directory.iterdir()), [])
+
+    def test_the_starter_scenario_passes_and_is_not_overwritten(self) -> None:
+        self.simulate('init')
+        self.assertIn('already exists', self.simulate('init', code=64))
+        short = self.simulate('run starter.json --seeds 1 --first-seed 1')
+        self.assertIn('leads namespace carts', short)
+        self.assertGreater(len(self.simulate('run starter.json --seeds 1 --first-seed 1 --verbose', max_lines=1000)), len(short))
+        self.assertRegex(self.simulate('replay starter.json --seed 1'), r'(?m)^verdict +pass')
+
+    def test_the_failing_example_is_found_shrunk_and_drawn(self) -> None:
+        said = self.simulate('run --example lying_disk --seeds 10 --first-seed 1 --out out', code=1, max_lines=25)
+        self.assertIn('out/safety-I-33/report.html', said)
+        story = (self.directory / 'out/safety-I-33/story.txt').read_text()
+        self.assertRegex(story, r'(?s)^I-33 is violated: .*Needed faults:.*lying_sync.*crash.*\n> .* dies')
+        self.assertIn('I-33 is violated', (self.directory / 'out/safety-I-33/report.html').read_text())
+        # The report describes the run that shrunk.json replays.
+        again = self.simulate('report out/safety-I-33/shrunk.json --html again.html', code=1)
+        self.assertIn(story[story.index('Steps that lead'):story.index('\nShrunk from')], again)
+        self.assertEqual(story.splitlines()[:2], again.splitlines()[:2])
+
+    def test_the_example_passes_with_honest_disks_or_local_checks(self) -> None:
+        self.simulate('init --example lying_disk')
+        scenario = json.loads((self.directory / 'lying_disk.json').read_text())
+        honest = [entry for entry in scenario['schedule'] if entry['do'] != 'lying_sync']
+        for change in ({'schedule': honest}, {'checks': {}}):
+            (self.directory / 'changed.json').write_text(json.dumps(scenario | change))
+            self.simulate('run changed.json --seeds 5 --first-seed 1')
+
+    def test_fifty_clients_on_ten_keys_are_decided(self) -> None:
+        (self.directory / 'busy.json').write_text(json.dumps({
+            'format': 1, 'about': 'Busy.', 'time': {'horizon': '3s'}, 'checks': {'search': 1},
+            'workload': {'clients': 50, 'keys': 10}}))
+        self.simulate('run busy.json --seeds 2 --first-seed 70')
+
+    def test_check_gives_advice_at_its_memory_limit(self) -> None:
+        events = [(process, kind, 'write', process) for kind in ('invoke', 'ok') for process in range(40)]
+        events += [(0, 'invoke', 'read', 'nil'), (0, 'ok', 'read', 99)]
+        (self.directory / 'hard.edn').write_text(''.join(
+            f'{{:process {process}, :type :{kind}, :f :{verb}, :value {value}}}\n' for process, kind, verb, value in events))
+        self.assertIn('raise --memory', self.simulate('check hard.edn --memory 1', code=5))
+
+
+if __name__ == '__main__':
+    unittest.main()

@@ -1,0 +1,136 @@
+// Failure reports and pages, from traces written by hand.
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <string>
+
+#include "sim/report/page.h"
+#include "sim/scenario/text.h"
+#include "sim/shrink/fingerprint.h"
+
+namespace quorate::sim::report_test {
+namespace {
+
+Timeline Parsed(const std::string& trace, std::size_t max_bytes = kMaxTimelineBytes) {
+  TimelineReader reader(max_bytes);
+  LineStream([&reader](std::string_view line) { reader.AddLine(line); }) << trace << std::flush;
+  return reader.timeline();
+}
+
+std::string Heartbeats(int from, int to) {
+  std::string trace;
+  for (int event = from; event < to; ++event)
+    trace += Cat(event, " 2.000000000 n3 <- n1>n3 batch 1.1.1>1.1.1: * Heartbeat (sent 1.9)\n");
+  return trace;
+}
+
+// n2 becomes a second leader of term 1 long before a check notices.
+const std::string& TwoLeaders() {
+  static const std::string kTrace =
+      "0 0.000000000 name g1 \"carts\"\n"
+      "1 0.100000000 n1   g1 leader term 1 last 1@1 durable 1 commit 1 applied 1\n"
+      "2 0.100000000 n2   g1 candidate term 1 last 0@0 durable 0 commit 0 applied 0\n" +
+      Heartbeats(3, 768) +
+      "768 2.000000000 n2 <- n3>n2 batch 1.1.1>1.1.1: g1 VoteReply t1 vote for=1 granted (sent "
+      "1.9)\n"
+      "768 2.000000000 n2   g1 leader term 1 last 0@0 durable 0 commit 0 applied 0\n" +
+      Heartbeats(769, 1'234) +
+      "1234 3.000000000 n2   g1 leader term 1 last 1@1 durable 1 commit 1 applied 0\n";
+  return kTrace;
+}
+
+TEST(FailureReports, OpenWithThePropertyAndShowAnEarlyCauseWithoutRoutineTraffic) {
+  const Timeline timeline = Parsed(TwoLeaders());
+  const Conditions conditions{true, {"at 1s: crash n3"}, {}, {"cluster.nodes 3"}};
+  const std::string text = RenderFailure(
+      ExplainFailure(timeline, {"I-1", "n2 g1: leads with n1", 1'234}, conditions), timeline);
+  EXPECT_TRUE(text.starts_with("I-1 is violated: ")) << text;
+  std::size_t at = 0;
+  for (const char* part :
+       {"n2 in namespace carts: leads", "Needed faults:     at 1s: crash n3", "cluster.nodes 3",
+        "\n  768 ", "gets VoteReply", "becomes leader", "\n> 1234 ", "commit 0→1"}) {
+    at = text.find(part, at);
+    ASSERT_NE(at, std::string::npos) << part << " in:\n" << text;
+  }
+  EXPECT_EQ(text.find("Heartbeat"), std::string::npos) << text;
+}
+
+TEST(FailureReports, ReachTheViolatingStepWithin40Lines) {
+  std::string trace;
+  Conditions conditions;
+  for (int event = 1; event <= 500; ++event) {
+    trace += Cat(event, " 1.000000000 n1   g0 leader term ", event, " last 1@1\n");
+    conditions.faults.push_back("a fault\nwith two lines");
+    conditions.operations.push_back("an operation \x1b[2J");
+  }
+  const Timeline timeline = Parsed(trace);
+  const std::string text =
+      RenderFailure(ExplainFailure(timeline, {"I-1", "n1 g0: wrong", 500}, conditions), timeline);
+  const std::string before = text.substr(0, text.find("\n> 500 "));
+  EXPECT_LT(before.size(), text.size());
+  EXPECT_LT(std::count(before.begin(), before.end(), '\n'), 39);
+  EXPECT_EQ(text.find('\x1b'), std::string::npos);
+}
+
+TEST(GroupNames, ReplaceNumbersExceptInUsersText) {
+  GroupNames names;
+  names.Add("g1", "carts");
+  EXPECT_EQ(names.Substitute("namespace 4294967295 and group 1 lack \"group 1\""),
+            "the system group and namespace carts lack \"group 1\"");
+  names.Add("g2", "carts");
+  EXPECT_NE(names.Short("g2"), names.Short("g1"));
+}
+
+TEST(Timelines, FaultsLastUntilTheirEndAndNodesAreDownUntilTheyBoot) {
+  const Timeline timeline = Parsed(
+      R"(1 1.000000000 scheduled n1 {"at": "1s", "do": "lying_sync", "node": 1, "for": "250ms"})"
+      "\n2 1.100000000 fault disk.lying_sync n1\n"
+      "3 2.000000000 n2 dies, write 3 survives\n"
+      "4 2.500000000 n2 boots, life 2\n"
+      "5 3.000000000 fault network.clog n1>n3 until 3.500000000\n");
+  std::string spans;
+  for (const FaultSpan& fault : timeline.faults) {
+    spans += Cat(fault.name, " n", fault.nodes.back(), " ", SecondsText(fault.begin_ns), " to ",
+                 SecondsText(fault.end_ns), "\n");
+  }
+  EXPECT_EQ(spans,
+            "scheduled lying_sync n1 1.000 s to 1.250 s\n"
+            "down n2 2.000 s to 2.500 s\n"
+            "network.clog n3 3.000 s to 3.500 s\n");
+}
+
+TEST(Timelines, DropTheOldestStepsButKeepTheirStates) {
+  const Timeline timeline = Parsed(TwoLeaders(), 20'000);
+  EXPECT_LT(timeline.steps.size(), 100u);
+  EXPECT_EQ(timeline.dropped_steps + timeline.steps.size(), 1'234u);
+  EXPECT_TRUE(timeline.first_states.at({2, "g1"}).starts_with("leader term 1 last 0@0"));
+}
+
+TEST(Pages, ContainNoMarkupFromUsers) {
+  const std::string markup = "</script><!--<img src=x>";
+  CheckReport report;
+  report.verdict = SearchVerdict::kViolation;
+  report.counterexample = markup;
+  report.witness.push_back({1, 2, "p1 [1, 2] read = " + markup});
+  const Timeline timeline =
+      Parsed("1 1.000000000 c0 begins p0 [1, -] put \"" + markup + "\" -> info\n");
+  for (const std::string& page :
+       {RenderHistoryPage(report, markup), RenderRunPage(timeline, {}, {markup, markup, markup})}) {
+    EXPECT_NE(page.find("img src=x"), std::string::npos);
+    EXPECT_EQ(page.find("<img"), std::string::npos);
+    EXPECT_EQ(page.find("<!--"), std::string::npos);
+  }
+}
+
+TEST(Fingerprints, TellLivenessFailuresApartByTheirWordsAlone) {
+  const auto of = [](const char* id, const char* what) { return FingerprintOf({id, what, 1}); };
+  const Fingerprint stuck = of("LIVE-3", "n2 g0: applied 4, but the leader applied 9");
+  EXPECT_EQ(stuck, of("LIVE-3", "n1 g2: applied 14, but the leader applied 15"));
+  EXPECT_NE(stuck, of("LIVE-3", "n2 g0: is not in the leader's era"));
+  EXPECT_NE(stuck, of("LIVE-3", "n2 g4294967295: applied 4, but the leader applied 9"));
+  EXPECT_EQ(of("I-7", "one finding"), of("I-7", "another"));
+  EXPECT_NE(of("ASSERT", "a.cc:1"), of("ASSERT", "a.cc:2"));
+}
+
+}  // namespace
+}  // namespace quorate::sim::report_test
