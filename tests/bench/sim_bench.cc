@@ -1,6 +1,7 @@
 // How many events a second the simulator does on one core, and how much faster than time an idle cluster runs.
 //
 // The figures of a scenario are summed over consecutive seeds: a single seed may meet few faults or many.
+#include <ctime>
 #include <string>
 
 #include <benchmark/benchmark.h>
@@ -76,6 +77,25 @@ void Simulate(benchmark::State& state, const char* text) {
   state.counters["times_real"] = benchmark::Counter(virtual_seconds, benchmark::Counter::kIsRate);
 }
 
+// The CPU time of a run, divided by that of a run a tenth as long. 10 is linear.
+void TenTimesAsLong(benchmark::State& state) {
+  const auto cost = [](const std::string& horizon) {
+    const absl::StatusOr<Scenario> scenario =
+        ParseScenario(R"({"format": 1, "about": "Crashes and switches.", "time": {"horizon": ")" +
+                          horizon + R"("},
+            "cluster": {"namespaces": [{"name": "carts", "mode": "eventual"}]},
+            "process": {"crash": {"mtbf": "10s"}},
+            "workload": {"clients": 8, "rate": "100/s", "ops": {"put": 60, "get": 39, "switch_mode": 1}}})",
+                      "bench");
+    REQUIRE(scenario.ok());
+    const std::clock_t start = std::clock();
+    REQUIRE(RunOnce(*scenario, Draw(*scenario, 1), 1, {}).verdict == Verdict::kPass);
+    return static_cast<double>(std::clock() - start);
+  };
+  for (auto _ : state) state.counters["ratio"] = cost("2000s") / cost("200s");
+}
+
+BENCHMARK(TenTimesAsLong)->Unit(benchmark::kSecond)->Iterations(1);
 BENCHMARK_CAPTURE(Simulate, five_nodes_all_faults, kBusy)
     ->Unit(benchmark::kMillisecond)
     ->MinTime(5);

@@ -114,6 +114,7 @@ operations_tests = {
   'runbooks_test': [quorate, quorate_node, mock_clock],
   'status_page_test': [quorate_node],
   'promtool_test': [quorate_node],
+  'report_page_test': [quorate_sim],
 }
 foreach name, programs : operations_tests
   test(

@@ -33,6 +33,14 @@ dpkg -i /quorate.deb >/dev/null
 say installed; id quorate; [ "$(stat -c %U:%a /var/lib/quorate)" = quorate:700 ]
 [ -e /usr/share/doc/quorate/SECURITY.md ]; [ -e /usr/share/doc/quorate/operate/operations.md ]
 systemd-analyze verify /lib/systemd/system/quorate.service || [ $? -eq 127 ]
+say simulated in an empty directory
+(
+  cd "$(mktemp -d)"
+  quorate-sim run --seeds 20 --first-seed 1
+  quorate-sim init; quorate-sim run starter.json --seeds 5 --first-seed 1
+  quorate-sim run --example lying_disk --first-seed 1 || [ $? -eq 1 ]
+  [ -s quorate-sim-failures/safety-I-33/report.html ]
+)
 as quorate-node init --config /etc/quorate/node.json
 start; quorate put a 1 --at 127.0.0.1:17921
 kill $node; wait $node; node=

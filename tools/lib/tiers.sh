@@ -167,7 +167,7 @@ part_package() {
 part_operations() {
   need_packages build test clients browser
   need_promtool
-  step 'build: programs' build_default node/quorate-node tools/cli/quorate tests/node/libmock_clock.so
+  step 'build: programs' build_default node/quorate-node tools/cli/quorate sim/quorate-sim tests/node/libmock_clock.so
   step 'tests: operations' run_suites build --suite operations
 }
 
@@ -216,6 +216,7 @@ part_mutants() {
   step 'build: simulator' build_default sim/quorate-sim
   step 'mutants: schedules pass without a patch' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim
   step 'mutants: all are killed' python3 tools/lib/mutants.py --kill --fresh
+  step 'mutants: reports show the cause' python3 tools/lib/mutant_reports.py
 }
 
 # run_full [PART...]

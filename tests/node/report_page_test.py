@@ -1,0 +1,104 @@
+#!/usr/bin/env python3
+"""The simulator's pages in Chromium: a failure, a run of 100,000 events, and a history with markup in its keys and values.
+
+Leaves its screenshots, report-page-*.png, in the working directory.
+
+usage: report_page_test.py QUORATE_SIM
+"""
+import json
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from browser import Browser
+
+PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
+MARKUP = '</script><img src=x onerror=alert(1)>&amp;'
+
+
+class ReportPageTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.browser = self.enterContext(Browser())
+        self.browser.call('Runtime.enable')
+        self.browser.resize(1400, 900)
+
+    def tearDown(self) -> None:
+        self.assertEqual(self.browser.seen('Runtime.exceptionThrown') + self.browser.seen('Log.entryAdded'), [])
+        requests = [event['request']['url'] for event in self.browser.seen('Network.requestWillBeSent')]
+        self.assertEqual([url for url in requests if not url.startswith('data:')], [(self.directory / 'page.html').as_uri()])
+
+    def simulate(self, command: str, code: int = 0) -> str:
+        done = subprocess.run([PROGRAM, *command.split()], cwd=self.directory, text=True, capture_output=True, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout
+
+    def open_page(self, name: str) -> None:
+        self.browser.open((self.directory / 'page.html').as_uri())
+        self.browser.save_screenshot(f'report-page-{name}.png')
+
+    def texts(self, selector: str) -> list[str]:
+        return self.browser.evaluate(f'[...document.querySelectorAll("{selector}")].map(e => e.innerText)')
+
+    def enter(self, control: str, value: str) -> None:
+        self.browser.evaluate(f'$("{control}").value = {json.dumps(value)};'
+                              f'for (const type of ["input", "change"]) $("{control}").dispatchEvent(new Event(type))')
+
+    def visible_span(self) -> float:
+        return float(self.browser.evaluate('draw(), $("picture").dataset.span'))
+
+    def test_a_failure_shows_its_slice_and_the_state_at_the_cursor(self) -> None:
+        self.simulate('init --example lying_disk')
+        self.simulate('report lying_disk.json --seed 1 --html page.html', code=1)
+        self.open_page('failure')
+        self.assertRegex(self.texts('h1')[0], '^I-33 is violated')
+        self.assertRegex(self.texts('#steps .violation')[0], r'n1\t.*dies')
+        self.assertRegex(self.texts('#states tr')[0], '^n1\tdown')
+        self.browser.call('Input.dispatchKeyEvent', type='keyDown', key='ArrowLeft')
+        self.assertEqual(self.texts('#steps .current'), self.texts('#steps tr')[-2:-1])
+        self.assertEqual(sorted(self.texts('#states td:nth-child(2)')), ['follower', 'follower', 'leader'])
+        self.assertIn('lying_sync n1, for 1s', self.texts('#active li'))
+
+    def test_a_long_run_can_be_zoomed_and_filtered(self) -> None:
+        self.simulate('init')
+        scenario = json.loads((self.directory / 'starter.json').read_text())
+        (self.directory / 'long.json').write_text(json.dumps(scenario | {'time': {'horizon': '90s'}}))
+        events = re.search(r'^events +([\d ]+)$', self.simulate('report long.json --seed 1 --html page.html'), re.MULTILINE)
+        self.assertGreater(int(events[1].replace(' ', '')), 100_000)
+        self.open_page('long')
+        self.assertLess(self.browser.evaluate('document.querySelectorAll("*").length'), 2_000)
+        self.assertLess(self.browser.evaluate('shapes.length'), 20_000)
+        whole = self.visible_span()
+        for _ in range(6):
+            self.browser.call('Input.dispatchMouseEvent', type='mouseWheel', x=700, y=200, deltaX=0, deltaY=-100)
+            self.browser.evaluate('$("zoom-in").click()')
+        self.assertLess(self.visible_span(), whole / 60)
+        self.browser.save_screenshot('report-page-zoomed.png')
+        self.enter('filter', 'becomes leader')
+        listed = self.texts('#steps tr')
+        self.assertGreater(len(listed), 3)
+        self.assertEqual([row for row in listed if 'becomes leader' not in row], [])
+        self.enter('group', 'carts')
+        self.assertRegex(self.texts('#cursor')[0], '^carts after event')
+
+    def test_a_history_shows_its_counterexample_as_text(self) -> None:
+        text = f'"{MARKUP}"'
+        events = [('invoke', 'put', text), ('ok', 'put', text), ('invoke', 'get', 'nil'), ('ok', 'get', text),
+                  ('invoke', 'get', 'nil'), ('ok', 'get', '""')]
+        (self.directory / 'history.txt').write_text(''.join(
+            f'{{:process {place // 2}, :type :{kind}, :f :{verb}, :key {text}, :value {value}}}\n'
+            for place, (kind, verb, value) in enumerate(events)))
+        self.simulate('check history.txt --html page.html', code=1)
+        self.open_page('history')
+        self.assertEqual(self.texts('img'), [])
+        self.assertIn(MARKUP, self.texts('#finding')[0])
+        write, read = self.texts('#steps tr')
+        self.assertIn(MARKUP, write)
+        self.assertEqual(self.texts('#steps .violation'), [read])
+
+
+if __name__ == '__main__':
+    unittest.main()
