@@ -116,3 +116,9 @@ jobs:
         with:
           name: suite
           path: results
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: pages
+          path: results/out-*/*/report.html
+          if-no-files-found: ignore

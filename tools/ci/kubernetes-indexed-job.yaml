@@ -8,7 +8,7 @@
 #
 # For a nightly run, use $(tools/ci/seed_of_commit.sh --fresh) and "scenarios/smoke scenarios/nightly". The seed appears in
 # all object names and pod logs. The Job quorate-merge-SEED gives the verdict; the volume then holds suite-SEED/ with
-# report.json, report.xml (JUnit), report.txt and out-*/.
+# report.json, report.xml (JUnit), report.txt and out-*/, with a report.html for each kind of failure.
 # To change the number of shards, set completions, parallelism and SHARDS.
 apiVersion: v1
 kind: ConfigMap

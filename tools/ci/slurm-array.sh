@@ -10,7 +10,7 @@
 # environment, with defaults: SHARDS (8), SEEDS (100000), SCENARIOS (scenarios/smoke), FOLDER (out/slurm),
 #   FIRST_SEED (as above), QUORATE_SIM (build/sim/quorate-sim).
 # It prints the first seed and the ID of the merge job, which exits with the suite's verdict. FOLDER then holds
-# report.json, report.xml (JUnit), report.txt and the failure files (out-*/).
+# report.json, report.xml (JUnit), report.txt and the failure files (out-*/), with a report.html for each kind.
 set -eu
 
 folder=${FOLDER:-out/slurm}
