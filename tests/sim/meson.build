@@ -66,6 +66,8 @@ sim_tests = [
   'world_schedule_test',
   'check_watches_test',
   'world_history_test',
+  'lin_scale_test',
+  'report_test',
 ]
 
 sources = []
@@ -146,4 +148,13 @@ test(
   py,
   args: [files('marks_test.py'), meson.project_source_root(), quorate_sim],
   suite: 'unit',
+)
+
+# The real program as a newcomer uses it, in an empty directory.
+test(
+  'cli_first_minute_test',
+  py,
+  args: [files('cli_first_minute_test.py'), quorate_sim],
+  suite: ['unit', 'slow'],
+  timeout: 120,
 )
