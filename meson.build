@@ -31,6 +31,8 @@ if cpp.get_id() == 'gcc'
     '-Wno-restrict',
     language: 'cpp',
   )
+  # Fewer garbage collections in the compiler: about a fifth less time, for 250 MB more for each job.
+  add_project_arguments('--param=ggc-min-heapsize=524288', language: 'cpp')
 endif
 # Sources that are compiled together are included by their whole path, which is nothing for messages; and GCC takes them
 # for headers.

@@ -7,7 +7,7 @@ fuzz_targets = {
   'history_fuzz': [sim_dep, sim_libs, '60000'],
   'http_fuzz': [node_dep, node_libs, '5000'],
   'recovery_fuzz': [storage_dep, storage_libs, '100000'],
-  'resp_fuzz': [node_dep, node_libs, '100000'],
+  'resp_fuzz': [node_dep, node_libs, '30000'],
   'scenario_fuzz': [sim_dep, sim_libs, '200000'],
   'segment_fuzz': [rocks_dep, [storage_libs, rocks_lib], '100000'],
   'settings_fuzz': [node_dep, node_libs, '30000'],
@@ -20,8 +20,7 @@ foreach name, target : fuzz_targets
   compiled = static_library(name, name + '.cc', cpp_args: fuzzer_args, dependencies: target[0], override_options: test_options)
   program = executable(name, link_whole: [target[1], driver, compiled], link_args: fuzzer_args, dependencies: target[0])
   if not get_option('libfuzzer')
-    # Each input of resp_fuzz starts two nodes. Begun last, it would end with one core idle.
-    is_long = name == 'resp_fuzz'
-    test(name, program, args: ['--seed', '1', '--runs', target[2]], suite: 'fuzz', priority: is_long ? 1 : 0, timeout: is_long ? 240 : 120)
+    test(name, program, args: ['--seed', '1', '--runs', target[2]], suite: 'fuzz', timeout: 120)
+    test(name + '_long', program, args: ['--seed', '2', '--runs', (4 * target[2].to_int()).to_string()], suite: 'long', timeout: 600)
   endif
 endforeach

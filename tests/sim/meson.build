@@ -102,7 +102,7 @@ foreach part : range(resolve_parts)
     'world_resolve_test_@0@'.format(part),
     program,
     args: 'world_resolve_test',
-    suite: ['unit', 'slow'],
+    suite: part < 2 ? ['unit', 'slow'] : ['unit', 'slow', 'long'],
     timeout: 120,
     env: {
       'QUORATE_ROOT': meson.project_source_root(),

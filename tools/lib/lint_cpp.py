@@ -18,7 +18,7 @@ import subprocess
 import tempfile
 
 MAX_CACHE_ENTRIES = 5000
-MAX_BATCH_FILES = 12
+MAX_BATCH_FILES = 32
 # The static analyzer follows calls into small functions only. Its deep mode takes up to ten times as long.
 SHALLOW_ANALYSIS = ['-Xclang', '-analyzer-config', '-Xclang', 'mode=shallow']
 

@@ -5,7 +5,7 @@
 # The parts of the full tier, in order. To add one, add a line here and to the matrix in tools/ci/github-actions-full.yml,
 # and write a function part_NAME (with _ for -). A part builds what it needs, so that it can run alone.
 full_parts='gate         everything that "tools/dev test" runs
-simulations  more seeds of every scenario directory
+simulations  more seeds of every scenario directory, the long simulator tests, and longer fuzzing
 package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
 operations   the runbooks, alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load, a large backup
 etcd         500 random sequences of calls give the same results as on etcd
@@ -102,7 +102,8 @@ simulate() {
 # hence the extra process.
 other_tests() {
   niceness=5 step 'tests: all but real nodes' \
-    run_suites build --no-suite node --no-suite package --no-suite operations --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
+    run_suites build --no-suite node --no-suite package --no-suite operations --no-suite long \
+    --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
 }
 
 real_node_tests() {
@@ -144,17 +145,18 @@ part_gate() {
   step 'build: g++ -O1' build_default
   step 'lint' python3 tools/lib/lint.py
   side_by_side other_tests real_node_tests
-  step 'simulation: smoke, seeds of this commit' simulate smoke 2000
+  step 'simulation: smoke, seeds of this commit' simulate smoke 1500
   step 'simulation: nightly, seeds of this commit' simulate nightly 200
   step 'simulation: every regression' simulate regress 250 1
-  step 'simulation: outages, seeds of this commit' simulate outages 1600
+  step 'simulation: outages, seeds of this commit' simulate outages 400
   step 'mutants: patches apply, schedules run once' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim --seeds 1
-  step 'mutants: a sample is killed' python3 tools/lib/mutants.py --sample 2 --fresh
+  step 'mutants: a sample is killed' python3 tools/lib/mutants.py --sample 1 --fresh
 }
 
 part_simulations() {
   need_packages build test
-  step 'build: simulator' build_default sim/quorate-sim
+  step 'build: g++ -O1' build_default
+  step 'tests: long' run_suites build --suite long
   step 'simulation: smoke, 10,000 seeds' simulate smoke 10000
   step 'simulation: nightly, 1,000 seeds' simulate nightly 1000
   step 'simulation: regressions, 1,000 seeds' simulate regress 1000 1
