@@ -24,12 +24,15 @@ class Shrinker {
   // Fewer operations can be harder to refute, so one candidate gets only a multiple of what the whole problem took.
   Shrinker(Problem problem, const SearchLimits& limits)
       : problem_(std::move(problem)), limits_(limits) {
-    const std::uint64_t cost = Search(problem_, limits).steps + problem_.ops.size();
+    const SearchResult whole = Search(problem_, limits);
+    const std::uint64_t cost = whole.steps + problem_.ops.size();
+    stuck_ = whole.stuck;
     limits_.steps = 4 * cost + 2'000;
     left_ = std::max(kMinShrinkSteps, std::min(64 * cost, limits.steps));
   }
 
   Problem Run() && {
+    if (stuck_ && HasAppends(problem_)) FocusOnRead(problem_.ops[*stuck_]);
     CutEnd();
     for (std::size_t before = 0; before != problem_.ops.size() && left_ > 0;) {
       before = problem_.ops.size();
@@ -70,6 +73,19 @@ class Shrinker {
     // Of these, one that writes nothing constrains nothing.
     std::erase_if(kept, [](const SearchOp& op) { return !op.must && !MayWrite(op); });
     return kept;
+  }
+
+  // A guess that saves most of the work: one read is wrong, given the puts and the appends that it contains.
+  void FocusOnRead(const SearchOp& read) {
+    if (!read.must || read.sights.empty() || !read.sights[0].value) return;
+    const std::string& seen = problem_.values.text(*read.sights[0].value);
+    std::vector<SearchOp> ops = Until(problem_.ops, read.ret);
+    std::erase_if(ops, [&](const SearchOp& op) {
+      if (!MayWrite(op)) return op.call != read.call;
+      return op.writes[0].kind == CellWrite::Kind::kAppend &&
+             seen.find(problem_.values.text(op.writes[0].value)) == std::string::npos;
+    });
+    Adopt(std::move(ops));
   }
 
   void CutEnd() {
@@ -280,6 +296,7 @@ class Shrinker {
   Problem problem_;
   SearchLimits limits_;  // of one candidate
   std::uint64_t left_ = 0;
+  std::optional<std::uint32_t> stuck_;  // in the whole problem
   std::map<std::pair<CellId, ValueId>, Uses> uses_;
   std::set<CellId> opaque_cells_;  // some operation depends on them without saying what it saw
   std::map<CellId, std::vector<std::uint32_t>> version_readers_;
