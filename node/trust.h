@@ -25,7 +25,7 @@ struct Trust {
   std::shared_ptr<const TlsContext> clients;
   std::shared_ptr<const AdminTls> admin;
   std::optional<Users> users;
-  std::string token_secret;  // derived from the peer secret; empty if there is none
+  std::string token_secret;           // derived from the peer secret; empty if there is none
   std::vector<absl::Status> defects;  // as of `LoadTrust`
 };
 

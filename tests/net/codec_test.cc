@@ -230,11 +230,13 @@ TEST(Codec, UnknownKindOfMessageIsRefusedByNumber) {
 }
 
 // Encodes `message`, then puts every value that `last` rules out where the byte at `at` stands.
-void ExpectEnumAt(const PeerMessage& message, std::size_t at, int first, int last, int also = -1) {
+void ExpectEnumAt(const PeerMessage& message, std::size_t at, int first, int last,
+                  std::initializer_list<int> also = {}) {
   std::string bytes = Encoded(message);
   for (int value = 0; value < 256; ++value) {
     bytes[at] = static_cast<char>(value);
-    EXPECT_EQ(DecodePeerMessage(bytes).ok(), (first <= value && value <= last) || value == also)
+    EXPECT_EQ(DecodePeerMessage(bytes).ok(),
+              (first <= value && value <= last) || std::ranges::count(also, value) > 0)
         << "value " << value << " at " << at << " of " << absl::BytesToHexString(bytes);
   }
 }
@@ -248,13 +250,14 @@ TEST(Codec, UnknownEnumValuesAreRefused) {
   ExpectEnumAt({g, reply}, 7, 0, static_cast<int>(DropReason::kCount_));
   ExpectEnumAt({g, AppendReply{Term(1), AppendVerdict::kAccepted, {}, {}, {}}}, 3, 1, 4);
   ExpectEnumAt({g, SnapshotReply{Term(1), {}, SnapshotVerdict::kWants, 0, {}}}, 8, 1, 6);
-  ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 12);
+  ExpectEnumAt({g, Forward{Term(1), {{RequestId(1), EntryKind::kCommand, {}}}}}, 5, 1, 13);
   ExpectEnumAt({g, ForwardReply{Term(1), {{RequestId(1), ForwardVerdict::kBusy, {}, {}}}}}, 5, 1,
                4);
   // A barrier's kind in an entry; from 4 on they say more, which an empty payload is not. A command's is
   // judged when it is applied.
-  ExpectEnumAt({g, AppendRequest{Term(1), {}, {}, {{Term(1), EntryKind::kBarrier, {}}}}}, 8, 1, 3,
-               static_cast<int>(EntryKind::kSizedCommand));
+  ExpectEnumAt(
+      {g, AppendRequest{Term(1), {}, {}, {{Term(1), EntryKind::kBarrier, {}}}}}, 8, 1, 3,
+      {static_cast<int>(EntryKind::kSizedCommand), static_cast<int>(EntryKind::kRestartHistory)});
 }
 
 TEST(Codec, CountThatTheBytesLeftCannotHoldIsRefused) {

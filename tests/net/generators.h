@@ -99,7 +99,7 @@ inline SwitchStep AnySwitchStep() {
 }
 
 inline Entry AnyEntry() {
-  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kClusterVersion);
+  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kRestartHistory);
   if (kind == EntryKind::kClusterVersion)
     return {Any<Term>(), kind, Payload(EncodeClusterVersion(kClusterVersion2))};
   if (kind == EntryKind::kExpire) return {Any<Term>(), kind, Payload(Encode(Expire{AnyU64()}))};
