@@ -21,6 +21,9 @@ MAX_CACHE_ENTRIES = 5000
 MAX_BATCH_FILES = 32
 # The static analyzer follows calls into small functions only. Its deep mode takes up to ten times as long.
 SHALLOW_ANALYSIS = ['-Xclang', '-analyzer-config', '-Xclang', 'mode=shallow']
+# The gate also explores fewer paths of each function, which halves the time. The full tier sets the variable.
+if not os.environ.get('LINT_ALL_PATHS'):
+    SHALLOW_ANALYSIS += ['-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=6000']
 
 
 def compiler_flags(build: pathlib.Path) -> list[str]:
@@ -51,7 +54,8 @@ class Tidy:
         """`headers`: those whose findings are reported."""
         self.root = root
         self.headers = headers
-        self.flags = ['-xc++', '-I.', '-Ibuild', '-Ibuild/sim', '-isystembuild/node/proto', *SHALLOW_ANALYSIS, *compiler_flags(root / 'build')]
+        self.flags = ['-xc++', '-I.', '-Ibuild', '-Ibuild/sim', '-isystembuild/node/proto', *SHALLOW_ANALYSIS,
+                      *compiler_flags(root / 'build')]
         version = subprocess.run(['clang-tidy', '--version'], capture_output=True, check=True).stdout
         self.setup = version + (root / '.clang-tidy').read_bytes()
         self.cache = pathlib.Path(os.environ.get('XDG_CACHE_HOME') or pathlib.Path.home() / '.cache') / 'quorate' / 'clang-tidy'

@@ -12,7 +12,7 @@ etcd         500 random sequences of calls give the same results as on etcd
 kubernetes   kube-apiserver stores its objects in three nodes, through leader kills (needs micromamba or kube-apiserver)
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
 upgrade      a rolling upgrade from the last release, built from git, under load
-sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan
+sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan; longer static analysis
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
 nodes-asan   the tests of real nodes under ASan and UBSan
 nodes-tsan   the tests of real nodes under TSan
@@ -202,7 +202,8 @@ part_upgrade() {
 }
 
 part_sanitizers() {
-  need_packages build test clients sanitizers
+  need_packages build test clients sanitizers lint
+  step 'lint: static analysis of more paths' env LINT_ALL_PATHS=1 tools/dev lint
   step 'build: clang++ -O1, ASan, UBSan' build_asan
   step 'ASan, UBSan: tests' with_sanitizers \
     run_suites build-asan --suite unit --suite step --suite golden --suite fuzz --timeout-multiplier 5
