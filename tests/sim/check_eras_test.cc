@@ -308,6 +308,14 @@ TEST_F(EraChecks, EntriesAreKeptForWhoeverLacksThem) {
   EXPECT_EQ(found(), "SW-17");
 }
 
+TEST_F(EraChecks, ALostMemberStaysLostAfterItsDiskIsWiped) {
+  Make();
+  eras.OnLost(kA);
+  eras.OnWiped(kA);
+  eras.OnCollect(kB, kCarts, Encode(Collect{0, Stamp(70), {}}));
+  EXPECT_EQ(found(), "");
+}
+
 TEST_F(EraChecks, WhoHasFoundItsRowsToBeOthersReadsNone) {
   const auto ask = [&](std::uint64_t id) {
     AskGet(kA, id);
