@@ -1,11 +1,11 @@
 // KV.GET and KV.PUT: a read or write with explicit consistency, durability or request ID.
 #include <algorithm>
-#include <charconv>
 #include <string>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "engine/base/hex.h"
 #include "engine/kv/txn_evaluator.h"
 #include "node/api/errors.h"
 #include "node/api/request_id.h"
@@ -88,16 +88,9 @@ bool ParseMaxLag(std::string_view word, service::Read& read) {
 }
 
 std::optional<Token> ParseToken(std::string_view word) {
-  if (word.size() % 2 != 0 || word.find_first_not_of("0123456789abcdef") != std::string_view::npos)
-    return std::nullopt;
-  std::string bytes;
-  for (std::size_t i = 0; i < word.size(); i += 2) {
-    unsigned char byte = 0;
-    std::from_chars(word.data() + i, word.data() + i + 2, byte, 16);
-    bytes.push_back(static_cast<char>(byte));
-  }
+  const std::optional<std::string> bytes = DecodeHex(word);
   Token token;
-  if (!Decode(bytes, token)) return std::nullopt;
+  if (!bytes || !Decode(*bytes, token)) return std::nullopt;
   return token;
 }
 

@@ -1,12 +1,11 @@
 #include "node/resp/watch_sender.h"
 
-#include <algorithm>
 #include <string>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "engine/base/hex.h"
 #include "node/api/errors.h"
 #include "node/resp/own_commands.h"
 
@@ -71,11 +70,6 @@ std::string EndOfWatchedPrefix(std::string_view prefix) {
   return end;
 }
 
-bool IsWatchToken(std::string_view word) {
-  return !word.empty() && word.size() <= kMaxWatchTokenDigits && word.size() % 2 == 0 &&
-         std::ranges::all_of(word, absl::ascii_isxdigit);
-}
-
 }  // namespace
 
 WatchSender::WatchSender(NodeContext& node, GroupId group, service::AddWatch watch)
@@ -123,7 +117,9 @@ void RunKvWatch(Session& call, Words words) {
   const bool resumes = words.size() == 4 && Is(words[2], "RESUME");
   if (words.size() > 2 && !with_rows && !resumes)
     return call.Error("ERR syntax error: KV.WATCH prefix [ROWS | RESUME token]");
-  if (resumes && !IsWatchToken(words[3]))
+  std::string token;
+  if (resumes && words[3].size() <= kMaxWatchTokenDigits) token = DecodeHex(words[3]).value_or("");
+  if (resumes && token.empty())
     return call.Error("ERR invalid token: expected the token of a KV.WATCH message");
   if (const std::size_t limit = node.settings.engine.kv.max_key_bytes; words[1].size() > limit)
     return call.Error(absl::StrCat("TOOBIG a prefix has at most ", limit, " bytes"));
@@ -138,7 +134,7 @@ void RunKvWatch(Session& call, Words words) {
                    .reports_progress = true,
                    .resets = true,
                    .starts_with_rows = with_rows,
-                   .resume_token = resumes ? absl::HexStringToBytes(std::string(words[3])) : ""});
+                   .resume_token = std::move(token)});
 }
 
 }  // namespace quorate

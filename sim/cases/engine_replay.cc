@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/check.h"
+#include "engine/base/hex.h"
 #include "sim/cases/codec.h"
 
 namespace quorate::sim {
@@ -31,25 +32,6 @@ class Throwing {
 std::string TextOf(const AssertionFailed& failed) {
   return absl::StrCat(failed.failure.kind, " ", failed.failure.condition, " failed (",
                       failed.failure.file, ":", failed.failure.line, ")");
-}
-
-int DigitOf(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  return -1;
-}
-
-// False if `text` is not pairs of hexadecimal digits.
-bool BytesOf(std::string_view text, std::string& bytes) {
-  if (text.size() % 2 != 0) return false;
-  bytes.reserve(text.size() / 2);
-  for (std::size_t i = 0; i < text.size(); i += 2) {
-    const int high = DigitOf(text[i]);
-    const int low = DigitOf(text[i + 1]);
-    if (high < 0 || low < 0) return false;
-    bytes.push_back(static_cast<char>(high * 16 + low));
-  }
-  return true;
 }
 
 constexpr const char* kNoDigits = "not a sequence of hexadecimal bytes";
@@ -88,9 +70,9 @@ bool EngineReplay::Begin(std::uint32_t node, std::string_view what) {
 void EngineReplay::Boot(std::uint32_t node, std::int64_t mono, std::int64_t wall,
                         std::string_view what, std::string_view recovered, std::uint64_t effects) {
   if (!Begin(node, what)) return;
-  std::string bytes;
   absl::StatusOr<Recovered> state = absl::InvalidArgumentError(kNoDigits);
-  if (BytesOf(recovered, bytes)) state = DecodeRecovered(bytes);
+  const std::optional<std::string> bytes = DecodeHex(recovered);
+  if (bytes) state = DecodeRecovered(*bytes);
   if (!state.ok()) {
     difference_.unreadable = true;
     return Differ(std::string(state.status().message()));
@@ -122,9 +104,9 @@ void EngineReplay::Feed(std::uint32_t node, Now now, std::string_view text,
                         const std::uint64_t* effects) {
   const auto found = replicas_.find(node);
   REQUIRE(found != replicas_.end());
-  std::string bytes;
   absl::StatusOr<Input> input = absl::InvalidArgumentError(kNoDigits);
-  if (BytesOf(text, bytes)) input = DecodeInput(bytes);
+  const std::optional<std::string> bytes = DecodeHex(text);
+  if (bytes) input = DecodeInput(*bytes);
   if (!input.ok()) {
     difference_.unreadable = true;
     return Differ(std::string(input.status().message()));

@@ -6,6 +6,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/strings/escaping.h"
+#include "engine/base/hex.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/scenario/txn_text.h"
@@ -612,7 +613,7 @@ class ScriptReader {
     std::string hex;
     const absl::Status status = Take(path, json, "batch", hex);
     if (!status.ok()) return status;
-    const Transactions transactions{absl::HexStringToBytes(hex)};
+    const Transactions transactions{DecodeHex(hex).value_or("")};
     TxnBatch batch;
     if (absl::BytesToHexString(transactions.batch) != hex ||
         !DecodeTxnBatch(transactions.batch, batch))
