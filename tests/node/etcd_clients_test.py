@@ -16,6 +16,7 @@ import etcd3
 
 from common import wait_until
 from etcd_cluster import READER_PASSWORD, ROOT_PASSWORD, cluster_of, encoded, post
+from grpc_main import main
 
 SERVER, MODULES = sys.argv.pop(1), sys.argv.pop(1)
 WITH_ETCD3 = pathlib.Path(__file__).parent / 'clients' / 'with_etcd3.mjs'
@@ -277,4 +278,4 @@ class CertificatesTest(ClientTestCase):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    main()

@@ -21,6 +21,7 @@ from google.protobuf import json_format, text_format
 
 from etcd_cluster import Etcd, cluster_of, post
 from etcd_requests import Requests, covers, pb
+from grpc_main import main
 
 SERVER, SEQUENCES = sys.argv.pop(1), int(sys.argv.pop(1))
 FIRST_SEED = int(sys.argv.pop(1)) if sys.argv[1:] and sys.argv[1].isdigit() else 1
@@ -353,4 +354,4 @@ class DiffTest(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    main()

@@ -19,6 +19,7 @@ import grpc
 
 from common import wait_until
 from grpc_client import SERVICES, GrpcCluster, Stub, failure
+from grpc_main import main
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
 PORT = 18700
@@ -160,4 +161,4 @@ class AccessTest(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    main()

@@ -20,6 +20,7 @@ from google.protobuf import descriptor_pb2
 import admin_api
 from common import wait_until
 from grpc_client import SERVICES, Api, GrpcCluster, enum_name, failure
+from grpc_main import main
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
 PORT = 18600
@@ -330,4 +331,4 @@ class NativeTest(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    main()

@@ -21,6 +21,7 @@ import common
 import raw_http2 as h2
 from common import wait_until
 from grpc_client import GrpcCluster, enum_name, failure
+from grpc_main import main
 from raw_http2 import call, field, frame, message
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
@@ -248,4 +249,4 @@ class LifetimeTest(unittest.TestCase):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    main()

@@ -17,6 +17,7 @@ import admin_api
 import history_example as example
 from common import wait_until
 from grpc_client import Api, GrpcCluster, Stub, failure
+from grpc_main import main
 from history_example import NAMESPACE, leases_of, rows_of
 from local_cluster import Client
 from raw_http2 import varint
@@ -252,4 +253,4 @@ class RecoveryTest(HistoryCase):
 
 
 if __name__ == '__main__':
-    unittest.main()
+    main()
