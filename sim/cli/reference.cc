@@ -1,6 +1,7 @@
 #include "sim/cli/reference.h"
 
-#include <map>
+#include <string>
+#include <variant>
 
 #include "engine/base/match.h"
 #include "sim/scenario/fields.h"
@@ -21,47 +22,64 @@ std::string Cell(std::string_view text) {
   return cell;
 }
 
-const char* FormOf(const Field& field) {
-  return std::visit(
-      Match{[](const PerRun&) { return "number or draw"; },
-            [](const PerNodeOrLink&) { return "number or draw, for each node or link"; },
-            [](const PerEvent&) { return "number, range or distribution"; },
-            [](const PerEventOfEntity&) {
-              return "number, range or distribution, for each node or link";
-            },
-            [](const YesOrNo&) { return "true or false"; },
-            [](const OfScenario&) { return "number"; },
-            [](const OffShare&) { return "share of runs"; },
-            [](const Special&) { return "as described"; }},
-      field.target);
+// How often a value is chosen. Empty for the usual form, a number or a draw per run.
+std::string FormOf(const Field& field) {
+  const std::string each = field.path.starts_with("network.") ? "per link" : "per node";
+  return std::visit(Match{[](const PerRun&) { return std::string(); },
+                          [&each](const PerNodeOrLink&) { return Cat(each); },
+                          [](const PerEvent&) { return Cat("per event"); },
+                          [&each](const PerEventOfEntity&) { return Cat("per event, ", each); },
+                          [](const YesOrNo&) { return Cat("true, false"); },
+                          [](const OfScenario&) { return Cat("no draw"); },
+                          [](const OffShare&) { return std::string(); },
+                          [](const Special&) { return Cat("no draw"); }},
+                    field.target);
 }
 
 std::string RangeOf(const Field& field) {
   std::string words;
-  for (const auto& [word, value] : field.words)
-    words += Cat(words.empty() ? "" : ", ", "\"", word, "\"");
+  for (const auto& [word, value] : field.words) words += Cat(words.empty() ? "" : ", ", word);
   if (field.unit == Unit::kWord || field.low == field.high) return words;
-  return Cat(Render(field.unit, field.low), " … ", Render(field.unit, field.high),
-             words.empty() ? "" : ", ", words);
+  const bool open = field.unit == Unit::kCount && field.high == 1'000'000'000;
+  std::string range = open
+                          ? Cat(field.low, "+")
+                          : Cat(Render(field.unit, field.low), "…", Render(field.unit, field.high));
+  std::erase(range, '"');
+  return Cat(range, words.empty() ? "" : ", ", words);
+}
+
+std::string ValuesCell(const Field& field) {
+  const std::string range = field.share ? "" : RangeOf(field);
+  const std::string form = FormOf(field);
+  return Cat(range, range.empty() || form.empty() ? "" : "; ", form);
 }
 
 std::string FieldTables() {
+  std::string ungrouped = "\n| key | meaning |\n|---|---|\n";
+  std::string with_off;
   std::string text;
   std::string group;
   for (const Field& field : Fields()) {
     const std::string top = field.path.substr(0, field.path.find('.'));
+    if (top == field.path) {
+      ungrouped += Cat("| `", field.path, "` | ", Cell(field.help), " |\n");
+      continue;
+    }
+    if (std::holds_alternative<OffShare>(field.target)) {
+      with_off += Cat(with_off.empty() ? "" : ", ", "`", GroupOf(field.path), "`");
+      continue;
+    }
     if (top != group) {
       group = top;
-      text += Cat("\n### ", group,
-                  "\n\n"
-                  "| key | type | default | range | meaning |\n"
-                  "|---|---|---|---|---|\n");
+      text += Cat("\n### ", group, "\n\n| key | default | values | meaning |\n|---|---|---|---|\n");
     }
     const std::string usual = field.fallback.empty() ? "" : Cat("`", Cell(field.fallback), "`");
-    text += Cat("| `", field.path, "` | ", FormOf(field), " | ", usual, " | ", Cell(RangeOf(field)),
-                " | ", Cell(field.help), " |\n");
+    text += Cat("| `", field.path, "` | ", usual, " | ", Cell(ValuesCell(field)), " | ",
+                Cell(field.help), " |\n");
   }
-  return text;
+  return Cat(ungrouped,
+             "\nThese faults also take `off`, the share of runs without them (default 0):\n",
+             with_off, ".\n", text);
 }
 
 std::string ActionTable() {
@@ -69,7 +87,8 @@ std::string ActionTable() {
   for (const ActionSpec& action : ScheduleActions()) {
     std::string keys;
     for (const ActionKey& key : action.keys)
-      keys += Cat(keys.empty() ? "" : ", ", "`", key.name, "`", key.required ? "" : " (optional)");
+      keys += Cat(keys.empty() ? "" : ", ", key.required ? "`" : "(`", key.name,
+                  key.required ? "`" : "`)");
     if (action.lasts) keys += Cat(keys.empty() ? "" : ", ", "`for`");
     text += Cat("| `", action.name, "` | ", keys, " | ", Cell(action.help), " |\n");
   }
@@ -77,9 +96,8 @@ std::string ActionTable() {
 }
 
 std::string MarkTable() {
-  std::string text = "| mark | reached when |\n|---|---|\n";
-  for (const KnownMark& mark : KnownMarks())
-    text += Cat("| `", mark.name, "` | ", Cell(mark.about), " |\n");
+  std::string text = "A run reaches each mark when the following has happened.\n\n";
+  for (const KnownMark& mark : KnownMarks()) text += Cat("* `", mark.name, "`: ", mark.about, "\n");
   return text;
 }
 
@@ -89,23 +107,24 @@ std::string ReferencePage() {
   return Cat(
       "# Scenario reference\n\n"
       "Generated by `quorate-sim schema --markdown`. [The simulator](../simulate/simulator.md) "
-      "explains how to write a\n"
-      "scenario, the [invariants](invariants.md) list the checks, and the [glossary](glossary.md) "
-      "defines terms.\n\n"
-      "A *number* includes its unit (`\"250ms\"`, `\"20/s\"`, `\"64KiB\"`, `0.03`). A *draw* picks "
-      "a value once per run, or once per\n"
-      "node or link: `{\"swarm\": [lo, hi], \"scale\": \"log\", \"off\": 0.4}` or `{\"one_of\": "
-      "[a, b]}`. A *range* `[lo, hi]` or a\n"
-      "*distribution* `{\"dist\": \"exp\", \"mean\": \"10ms\", \"max\": \"1s\"}` (also `pareto`, "
-      "`log`, `uniform`) gives a new value for\n"
-      "each event. A *weight* is relative to the others in its group; if a scenario names any of "
-      "them, the rest are 0.\n\n"
+      "explains how to write a scenario.\n\n"
+      "Words, and numbers with a unit, are JSON strings (`\"never\"`, `\"250ms\"`, `\"20/s\"`, "
+      "`\"64KiB\"`). `1+` means 1 to a billion.\n"
+      "A *weight* (0+) is relative to the others in its group; if a scenario names any of them, "
+      "the rest are 0.\n\n"
+      "A number or word may be a *draw*: `{\"swarm\": [lo, hi], \"scale\": \"log\", \"off\": 0.4}` "
+      "or `{\"one_of\": [a, b]}`, where\n"
+      "`off` is the share of runs without the fault. It is drawn once per run, or *per node* or "
+      "*per link*. A key marked\n"
+      "*per event* also takes a range `[lo, hi]` or a distribution `{\"dist\": \"exp\", \"mean\": "
+      "\"10ms\", \"max\": \"1s\"}` (also\n"
+      "`pareto`, `log`, `uniform`), which gives a new value each time.\n\n"
       "## Keys\n",
       FieldTables(),
       "\n"
       "## Schedule actions\n\n"
       "An entry has either `at` (a time) or `on` (`{\"mark\": NAME, \"nth\": N}`), then `do` and "
-      "the keys of that action.\n"
+      "the keys of that action; those in\nparentheses are optional. "
       "A node is a node ID, `\"$leader\"` or `\"$leader:NAMESPACE\"`.\n"
       "With `off`, that share of runs omits the entry. Such an entry may name a node that only "
       "some runs have; the others\n"
