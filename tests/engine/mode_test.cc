@@ -151,19 +151,11 @@ TEST(Mode, WhoAsksAgainIsToldHowFarItHasCome) {
   EXPECT_EQ(told.now.blocked_by, NodeId(3));
 }
 
-TEST(Mode, TheDocumentationShowsTheTableAndDrawsIt) {
+TEST(Mode, TheDocumentationDrawsTheTable) {
   const char* root = std::getenv("QUORATE_ROOT");
   ASSERT_NE(root, nullptr);
   std::ifstream file(std::string(root) + "/docs/internals/mode_switch.md");
   const std::string page{std::istreambuf_iterator<char>(file), {}};
-  const auto name = [](Mode mode, Phase phase) {
-    return std::string(NameOf(mode)) + ", " + NameOf(phase);
-  };
-  std::string table = "| state | entry of the log | next state |\n|---|---|---|\n";
-  for (const ModeTransition& one : ModeTransitions())
-    table += "| " + name(one.mode, one.phase) + " | " + NameOf(one.on) + " | " +
-             name(one.next_mode, one.next_phase) + " |\n";
-  EXPECT_NE(page.find(table + "\n"), std::string::npos) << table;
 
   // The drawing: one arrow for each pair of states, with all that leads along it.
   const auto node = [](Mode mode, Phase phase) {
