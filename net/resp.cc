@@ -6,6 +6,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 
 namespace quorate {
@@ -13,11 +14,12 @@ namespace {
 
 constexpr std::string_view kLineEnd = "\r\n";
 constexpr std::size_t kMaxHeaderBytes = 32;   // of a line that announces a number
-constexpr std::size_t kMaxLineBytes = 16384;  // that a person typed
+constexpr std::size_t kMaxLineBytes = 65536;  // that a person typed
 // Beyond these a length is taken for garbage, as Redis does.
 constexpr std::size_t kMaxSkippedWords = std::numeric_limits<std::int32_t>::max();
 constexpr std::size_t kMaxSkippedBulk = std::size_t{512} << 20;
 constexpr std::size_t kKeptSpans = 1024;
+constexpr std::size_t kKeptLineBytes = 1024;
 
 absl::Status Broken(std::string_view what) {
   return absl::InvalidArgumentError(absl::StrCat("Protocol error: ", std::string(what)));
@@ -69,37 +71,68 @@ struct Reader {
   }
 };
 
-bool IsBlank(char c) { return c == ' ' || c == '\t' || c == '\r'; }
+bool IsSpace(char c) { return absl::ascii_isspace(static_cast<unsigned char>(c)); }
 
-absl::StatusOr<std::size_t> ParseLine(std::string_view bytes, const RespLimits& limits,
-                                      std::vector<std::string_view>& words) {
-  const std::size_t end = bytes.find('\n');
-  if (end == std::string_view::npos) {
-    if (bytes.size() > kMaxLineBytes) return Broken("too big inline request");
-    return 0;
+char Take(std::string_view& rest) {
+  const char first = rest.front();
+  rest.remove_prefix(1);
+  return first;
+}
+
+// What follows a backslash in double quotes. Requires: `rest` is not empty.
+char TakeEscaped(std::string_view& rest) {
+  const char name = Take(rest);
+  if (unsigned char byte = 0;
+      name == 'x' && rest.size() >= 2 &&
+      std::from_chars(rest.data(), rest.data() + 2, byte, 16).ptr == rest.data() + 2) {
+    rest.remove_prefix(2);
+    return static_cast<char>(byte);
   }
-  if (end > limits.bytes) return Broken("too big inline request");
-  const std::string_view line = bytes.substr(0, end);
-  std::size_t at = 0;
+  constexpr std::string_view kNames = "nrtba";
+  constexpr std::string_view kBytes = "\n\r\t\b\a";
+  const std::size_t known = kNames.find(name);
+  return known == std::string_view::npos ? name : kBytes[known];
+}
+
+// What follows an opening quote. false: the quote is not closed, or the word continues after it.
+bool TakeQuoted(char quote, std::string_view& rest, std::vector<char>& out) {
+  while (!rest.empty()) {
+    char c = Take(rest);
+    if (c == quote) return rest.empty() || IsSpace(rest.front());
+    if (c == '\\' && !rest.empty() && (quote == '"' || rest.front() == '\'')) c = TakeEscaped(rest);
+    out.push_back(c);
+  }
+  return false;
+}
+
+// A quote may open anywhere in a word. false: as for `TakeQuoted`.
+bool TakeWord(std::string_view& rest, std::vector<char>& out) {
+  while (!rest.empty()) {
+    const char c = Take(rest);
+    if (c == ' ' || c == '\t' || c == '\r') break;
+    if (c == '"' || c == '\'') return TakeQuoted(c, rest, out);
+    out.push_back(c);
+  }
+  return true;
+}
+
+// `words` point into `unquoted`.
+absl::StatusOr<std::size_t> ParseLine(std::string_view bytes, const RespLimits& limits,
+                                      std::vector<char>& unquoted,
+                                      std::vector<std::string_view>& words) {
+  std::string_view rest = bytes.substr(0, bytes.find('\n'));
+  const std::size_t size = rest.size();
+  if (size > std::min(limits.bytes, kMaxLineBytes)) return Broken("too big inline request");
+  if (size == bytes.size()) return 0;
+  unquoted.clear();
+  unquoted.reserve(size);  // so that no word moves
   for (;;) {
-    while (at < line.size() && IsBlank(line[at])) ++at;
-    if (at == line.size()) return end + 1;
+    while (!rest.empty() && IsSpace(rest.front())) rest.remove_prefix(1);
+    if (rest.empty()) return size + 1;
     if (words.size() == limits.words) return Broken("too many arguments in inline request");
-    const char quote = line[at];
-    if (quote != '"' && quote != '\'') {
-      const std::size_t begin = at;
-      while (at < line.size() && !IsBlank(line[at])) ++at;
-      words.push_back(line.substr(begin, at - begin));
-      continue;
-    }
-    const std::size_t close = line.find(quote, at + 1);
-    if (close == std::string_view::npos || (close + 1 < line.size() && !IsBlank(line[close + 1])))
-      return Broken("unbalanced quotes in request");
-    words.push_back(line.substr(at + 1, close - at - 1));
-    if (words.back().find('\\') != std::string_view::npos)
-      return Broken(
-          "inline requests do not support backslash escapes; send an array of bulk strings");
-    at = close + 1;
+    const std::size_t begin = unquoted.size();
+    if (!TakeWord(rest, unquoted)) return Broken("unbalanced quotes in request");
+    words.emplace_back(unquoted.data() + begin, unquoted.size() - begin);
   }
 }
 
@@ -108,10 +141,11 @@ absl::StatusOr<std::size_t> ParseLine(std::string_view bytes, const RespLimits& 
 absl::StatusOr<RespReader::Step> RespReader::Read(std::string_view bytes, const RespLimits& limits,
                                                   std::vector<std::string_view>& words) {
   words.clear();
+  if (unquoted_.capacity() > kKeptLineBytes) unquoted_ = std::vector<char>();
   if (bytes.empty()) return Step{};
   if (words_to_skip_ > 0 || bytes_to_skip_ > 0) return Skip(bytes);
   if (bytes[0] != '*') {
-    const absl::StatusOr<std::size_t> used = ParseLine(bytes, limits, words);
+    const absl::StatusOr<std::size_t> used = ParseLine(bytes, limits, unquoted_, words);
     if (!used.ok()) return used.status();
     return Step{*used, words.empty() ? Found::kNothing : Found::kRequest};
   }

@@ -1,7 +1,7 @@
 // net/resp.h — the protocol of Redis: requests out of bytes, replies into bytes.
 //
 // Model: a request is a list of words. It comes as an array of bulk strings, or as a line that a person typed; there a word
-//   may stand in quotes. A reply is written in the version that its connection has asked for.
+//   may have quotes and backslash escapes, as in Redis. A reply is written in the version that its connection has asked for.
 // Limits: what a header announces is refused before anything is kept for it.
 // Errors: InvalidArgument with the text for the client; the stream has lost its place then.
 // Source: the specification of the Redis serialization protocol, versions 2 and 3.
@@ -37,10 +37,10 @@ class RespReader {
     Found found = Found::kNothing;
   };
 
-  // Reads from the beginning of `bytes`; `words` point into them.
+  // Reads from the beginning of `bytes`; `words` point into them or into the reader, until the next call.
   absl::StatusOr<Step> Read(std::string_view bytes, const RespLimits& limits,
                             std::vector<std::string_view>& words);
-  std::size_t held_bytes() const { return spans_.capacity() * sizeof(Span); }
+  std::size_t held_bytes() const { return spans_.capacity() * sizeof(Span) + unquoted_.capacity(); }
 
  private:
   struct Span {
@@ -51,6 +51,7 @@ class RespReader {
   absl::StatusOr<Step> ReadArray(std::string_view bytes, const RespLimits& limits);
   absl::StatusOr<Step> Skip(std::string_view bytes);
 
+  std::vector<char> unquoted_;  // the words of the last inline request
   // Of the request that has partly arrived:
   std::size_t at_ = 0;
   std::size_t missing_words_ = 0;

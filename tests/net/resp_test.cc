@@ -14,7 +14,9 @@ constexpr RespLimits kLimits{8, 100};
 
 absl::StatusOr<std::size_t> ParseResp(std::string_view bytes, const RespLimits& limits,
                                       Words& words) {
-  const absl::StatusOr<RespReader::Step> step = RespReader().Read(bytes, limits, words);
+  static RespReader reader;  // the words of an inline request point into it
+  reader = {};
+  const absl::StatusOr<RespReader::Step> step = reader.Read(bytes, limits, words);
   if (!step.ok()) return step.status();
   return step->used;
 }
@@ -76,6 +78,36 @@ TEST(RespRequest, IsALineThatAPersonTypes) {
   EXPECT_EQ(ParseResp("\r\n", kLimits, words).value(), 2u);
   EXPECT_TRUE(words.empty());
   EXPECT_EQ(ErrorOf("set \"a\n"), "Protocol error: unbalanced quotes in request");
+}
+
+TEST(RespRequest, InlineHasTheEscapesOfRedis) {
+  const std::pair<std::string, Words> cases[] = {
+      {R"("a\n\r\t\b\a" "\"\\\q")", {"a\n\r\t\b\a", "\"\\q"}},
+      {R"("\x41\xfF\x00")", {std::string_view("A\xff\0", 3)}},
+      {R"("\x4" "\xg1" "\x-1" "\X41")", {"x4", "xg1", "x-1", "X41"}},
+      {R"('it\'s' '\n\x41' '\\ "')", {"it's", R"(\n\x41)", R"(\\ ")"}},
+      {R"(a\n b\ c)", {R"(a\n)", R"(b\)", "c"}},
+      {R"(a"b c" d'e' "" '')", {"ab c", "de", "", ""}},
+      {"\v\fa\vb \"c\"\fd", {"a\vb", "c", "d"}},
+  };
+  for (const auto& [line, expected] : cases) {
+    Words words;
+    EXPECT_EQ(ParseResp(line + "\r\n", kLimits, words).value(), line.size() + 2) << line;
+    EXPECT_EQ(words, expected) << line;
+  }
+  for (const std::string line : {R"("a\")", R"("a\)", R"('a\')", R"("a"b)", "'a''b'", "it's"})
+    EXPECT_EQ(ErrorOf(line + "\n"), "Protocol error: unbalanced quotes in request") << line;
+}
+
+TEST(RespRequest, InlineIsLimitedWhetherOrNotItsEndHasArrived) {
+  constexpr RespLimits kWide{8, 1 << 20};
+  const std::string longest(65536, 'a');
+  Words words;
+  EXPECT_EQ(ParseResp(longest, kWide, words).value(), 0U);
+  EXPECT_EQ(ParseResp(longest + "\n", kWide, words).value(), longest.size() + 1);
+  EXPECT_FALSE(ParseResp(longest + "a", kWide, words).ok());
+  EXPECT_FALSE(ParseResp(longest + "a\n", kWide, words).ok());
+  EXPECT_EQ(ErrorOf(std::string(101, 'a')), "Protocol error: too big inline request");
 }
 
 TEST(RespRequest, IsRefusedByItsHeaders) {
