@@ -11,6 +11,10 @@
 #include <ctime>
 #include <fstream>
 
+// Null unless the program is linked with jemalloc.
+extern "C" [[gnu::weak]] int mallctl(const char* name, void* old_value, std::size_t* old_size,
+                                     void* new_value, std::size_t new_size);
+
 namespace quorate {
 namespace {
 
@@ -51,16 +55,9 @@ std::uint64_t BytesOfPages(std::uint64_t pages) {
   return pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
 }
 
-Figure ReadResidentBytes() {
-  std::uint64_t mapped = 0;
-  std::uint64_t resident = 0;
-  std::ifstream statm("/proc/self/statm");
-  return statm >> mapped >> resident ? Figure(BytesOfPages(resident)) : std::nullopt;
-}
-
 // A line of /proc/self/cgroup is "0::PATH" in version 2, and "N:memory:PATH" in version 1. Ancestors' limits apply too.
 std::uint64_t ReadMemoryLimit() {
-  std::uint64_t lowest = BytesOfPages(static_cast<std::uint64_t>(sysconf(_SC_PHYS_PAGES)));
+  std::uint64_t lowest = ReadMachineMemory();
   std::ifstream groups("/proc/self/cgroup");
   for (std::string line; std::getline(groups, line);) {
     const bool is_version2 = line.starts_with("0::");
@@ -78,6 +75,27 @@ std::uint64_t ReadMemoryLimit() {
 }
 
 }  // namespace
+
+ResourceUsage::Figure ReadResidentBytes() {
+  std::uint64_t mapped = 0;
+  std::uint64_t resident = 0;
+  std::ifstream statm("/proc/self/statm");
+  return statm >> mapped >> resident ? Figure(BytesOfPages(resident)) : std::nullopt;
+}
+
+ResourceUsage::Figure ReadAllocatedBytes() {
+  std::uint64_t epoch = 1;  // writing it refreshes the statistics
+  std::size_t allocated = 0;
+  std::size_t size = sizeof(allocated);
+  if (mallctl == nullptr || mallctl("epoch", nullptr, nullptr, &epoch, sizeof(epoch)) != 0 ||
+      mallctl("stats.allocated", &allocated, &size, nullptr, 0) != 0)
+    return std::nullopt;
+  return allocated;
+}
+
+std::uint64_t ReadMachineMemory() {
+  return BytesOfPages(static_cast<std::uint64_t>(sysconf(_SC_PHYS_PAGES)));
+}
 
 ResourceUsage ReadResourceUsage(const std::string& data_directory) {
   ResourceUsage usage;

@@ -1,4 +1,4 @@
-// node/monitor/resources.h — what the process uses of its machine, as the kernel reports it.
+// node/monitor/resources.h — what the process uses of its machine, as the kernel and the allocator report it.
 //
 // Units: bytes. Errors: a figure that cannot be read is nullopt. Threads: none.
 #pragma once
@@ -25,5 +25,11 @@ struct ResourceUsage {
 };
 
 ResourceUsage ReadResourceUsage(const std::string& data_directory);
+
+// These read no directory, so they are cheap.
+ResourceUsage::Figure ReadResidentBytes();
+// The heap in use. Only jemalloc reports it.
+ResourceUsage::Figure ReadAllocatedBytes();
+std::uint64_t ReadMachineMemory();
 
 }  // namespace quorate

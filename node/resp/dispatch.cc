@@ -27,6 +27,7 @@ std::string UnknownText(Words words) {
 // A refused command makes the transaction that it was meant for fail.
 void RefuseCommand(Session& session, std::string_view why) {
   session.state().multi.has_failed |= session.state().multi.is_open;
+  session.NoteRejection();
   session.Error(why);
 }
 
@@ -41,7 +42,7 @@ const char* WhyNotPermitted(const Session& session, const CommandInfo& info, Wor
   if (node.users == nullptr) return nullptr;
   const User* const user = session.state().user.get();
   const std::string_view name = info.name;
-  // Its answers are constants.
+  // Its replies reveal no more than INFO.
   if (info.run == RunConfig && Is(words[1], "GET"))
     return WhyForbidden(node, user, Access::kOpen, kWholeCluster);
   if (name.starts_with("ns.") && words.size() > 1)
@@ -78,9 +79,9 @@ bool WaitsForEarlier(const Session& session, const CommandInfo& info) {
   if (info.run == nullptr || session.state().multi.is_open) return false;
   if (info.access >= Access::kRead)
     return info.keys.first == 0 && info.run != RunKvRange && info.run != RunDbsize;
-  // These look up a namespace, which an earlier command may be creating.
+  // These look up a namespace, which an earlier command may be creating or filling.
   return info.run == RunAuth || info.run == RunHello || info.run == RunSelect ||
-         info.run == RunSpaceUse;
+         info.run == RunSpaceUse || info.run == RunInfo;
 }
 
 void RunCommand(Session& session, const CommandInfo* info, Words words) {

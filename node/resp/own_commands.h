@@ -27,9 +27,11 @@ void DiscardTransaction(Session& call, const Formatter& format);
 void RunClient(Session& call, Words words);
 bool IsClientName(std::string_view word);
 
+// ---- info_command.cc
+void RunInfo(Session& call, Words words);
+
 // ---- server_commands.cc
 void RunCommandCommand(Session& call, Words words);
-void RunInfo(Session& call, Words words);
 void RunConfig(Session& call, Words words);
 void RunTime(Session& call, Words words);
 

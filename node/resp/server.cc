@@ -54,6 +54,7 @@ class RespServer::Connection final : public Waiter {
       const std::optional<std::string_view> got = stream_.Read(server_.room_);
       // Nothing is asked of the socket after its end: it speaks again only when both ways are over.
       if (!got && std::exchange(is_drained_, true)) return server_.Close(*this);
+      if (got) server_.sessions_.stats.input_bytes += got->size();
       if (got && !got->empty()) session_.Receive(*got);
       is_drained_ |= stream_.has_ended();
     }
@@ -105,6 +106,7 @@ class RespServer::Connection final : public Waiter {
 
  private:
   bool Send() {
+    server_.sessions_.stats.output_bytes += replies_.out().size();
     if (!replies_.Send(server_.now_.mono)) return false;
     if (replies_.stalled_for(server_.now_.mono) == Duration()) starved_since_ = kNever;
     session_.NoteUnsent(replies_.unsent_bytes(), std::min(ReadAhead(), session_.waiting_bytes()));
@@ -174,6 +176,7 @@ RespServer::~RespServer() { Shut(); }
 
 void RespServer::Open() {
   is_open_ = true;
+  sessions_.stats.started = now_.mono;
   poller_.Add(listener_.get(), *this, {.to_read = true});
 }
 
@@ -206,12 +209,14 @@ void RespServer::OnReady(Readiness /*ready*/) {
   while (std::optional<Fd> fd = Accept(listener_)) {
     if (connections_.size() + node_.grpc_descriptors >= settings_.max_clients) {
       ++counters_.refused_clients;
+      ++sessions_.stats.rejected_connections;
       Stream refused(*std::move(fd));
       refused.out() =
           absl::StrCat("-ERR max number of clients reached: ", settings_.max_clients, "\r\n");
       refused.Flush();
       continue;
     }
+    ++sessions_.stats.connections;
     EndWhenSilent(*fd, kSilenceSeconds);
     auto connection = std::make_unique<Connection>(*this, *std::move(fd));
     const ClientId id = connection->session().id();
@@ -254,7 +259,7 @@ void RespServer::Revisit(ClientId client, Duration delay) {
 
 bool RespServer::HasSpareMemory() const {
   const std::size_t limit = settings_.client_memory_mb << 20;
-  return held_bytes_ + std::max(limit / 16, kMinHeadroom) < limit;
+  return sessions_.stats.held_bytes + std::max(limit / 16, kMinHeadroom) < limit;
 }
 
 // Closes one client at most: its memory may be enough for the others.
@@ -275,6 +280,7 @@ void RespServer::BreakDeadlock() {
 
 void RespServer::Evict(Connection& connection, std::string_view why) {
   ++counters_.evicted_clients;
+  ++sessions_.stats.evicted_connections;
   journal_.Say("client.evicted", {{"client", connection.session().id().value()},
                                   {"address", connection.session().address()},
                                   {"held_bytes", connection.weight},
@@ -289,10 +295,10 @@ void RespServer::Touch(Connection& connection) {
 
 void RespServer::Weigh(Connection& connection) {
   if (connection.is_closed()) return;
-  held_bytes_ -= connection.weight;
+  sessions_.stats.held_bytes -= connection.weight;
   connection.weight = connection.held_bytes();
-  held_bytes_ += connection.weight;
-  if (held_bytes_ > settings_.client_memory_mb << 20) EvictLargest();
+  sessions_.stats.held_bytes += connection.weight;
+  if (sessions_.stats.held_bytes > settings_.client_memory_mb << 20) EvictLargest();
 }
 
 // An eighth more than is needed, so that not every next byte has all of them sorted.
@@ -302,7 +308,7 @@ void RespServer::EvictLargest() {
   std::sort(all.begin(), all.end(),
             [](const Connection* a, const Connection* b) { return a->weight > b->weight; });
   for (Connection* const heaviest : all) {
-    if (held_bytes_ <= (settings_.client_memory_mb << 20) / 8 * 7) return;
+    if (sessions_.stats.held_bytes <= (settings_.client_memory_mb << 20) / 8 * 7) return;
     Evict(*heaviest,
           "client buffers exceed client_memory_mb and this client holds the most; send smaller "
           "requests, use fewer connections, or raise client_memory_mb");
@@ -311,7 +317,7 @@ void RespServer::EvictLargest() {
 
 void RespServer::Close(Connection& connection) {
   if (connection.is_closed()) return;
-  held_bytes_ -= std::exchange(connection.weight, 0);
+  sessions_.stats.held_bytes -= std::exchange(connection.weight, 0);
   connection.CloseSocket();
   sessions_.open.erase(connection.session().id());
   closed_.push_back(std::move(connections_.extract(connection.session().id()).mapped()));

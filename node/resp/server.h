@@ -84,7 +84,6 @@ class RespServer final : private Waiter {
   std::deque<Deadline> lingering_;                   // have to close their side by then
   absl::btree_set<ClientId> revisits_;
   MonoTime revisit_at_ = kNever;
-  std::size_t held_bytes_ = 0;  // the weights of all connections
   std::vector<char> room_;
   bool is_open_ = false;
 };

@@ -1,4 +1,4 @@
-// Commands that describe the server: COMMAND, INFO, CONFIG and TIME.
+// Commands that describe the server: COMMAND, CONFIG and TIME.
 #include <algorithm>
 #include <string>
 
@@ -88,43 +88,27 @@ std::vector<const CommandInfo*> Chosen(Words names) {
   return chosen;
 }
 
-// Those that are named, or all of them.
-std::string InfoText(const Session& call, Words wanted) {
-  const Replica& replica = call.node().replica();
-  const std::pair<const char*, std::string> sections[] = {
-      {"Server", absl::StrCat("redis_version:7.0.0\r\nredis_mode:standalone\r\nquorate_node:",
-                              replica.self().value(),
-                              "\r\ntcp_port:", call.node().settings.client_listen.port,
-                              "\r\ncluster_version:", replica.cluster_version().value(), "\r\n")},
-      {"Clients", absl::StrCat("connected_clients:", call.sessions().open.size(), "\r\n")},
-      {"Persistence", "loading:0\r\n"},
-      {"Replication", "role:master\r\nconnected_slaves:0\r\n"},
-      {"Cluster", absl::StrCat("cluster_enabled:0\r\nquorate_namespaces:",
-                               replica.catalogue().namespaces().size(), "\r\n")},
-  };
-  std::string text;
-  for (const auto& section : sections) {
-    const bool is_wanted =
-        wanted.empty() || std::any_of(wanted.begin(), wanted.end(), [&](std::string_view word) {
-          return Is(word, section.first) || Is(word, "ALL") || Is(word, "DEFAULT") ||
-                 Is(word, "EVERYTHING");
-        });
-    if (!is_wanted) continue;
-    absl::StrAppend(&text, text.empty() ? "" : "\r\n", "# ", section.first, "\r\n", section.second);
-  }
-  return text;
-}
-
-// What programs ask of a server of this kind, and how things stand here.
+// The Redis settings that tools read, with the values that describe this node.
 struct KnownSetting {
   const char* name;
-  const char* value;
+  std::string value;
 };
-constexpr KnownSetting kKnownSettings[] = {
-    {"save", ""},          {"appendonly", "yes"}, {"appendfsync", "always"},
-    {"databases", "1000"}, {"maxmemory", "0"},    {"maxmemory-policy", "noeviction"},
-    {"timeout", "0"},
-};
+std::vector<KnownSetting> KnownSettings(const NodeContext& node) {
+  // Tools visit every database below this number.
+  const auto& namespaces = node.replica().catalogue().namespaces();
+  const std::uint64_t databases = namespaces.empty() ? 1 : namespaces.rbegin()->first.value() + 1;
+  return {{"save", ""},
+          {"appendonly", "yes"},
+          {"appendfsync", "always"},
+          {"cluster-enabled", "no"},
+          {"databases", std::to_string(databases)},
+          {"maxclients", std::to_string(node.settings.max_clients)},
+          {"maxmemory", "0"},
+          {"maxmemory-policy", "noeviction"},
+          {"notify-keyspace-events", ""},
+          {"port", std::to_string(node.settings.client_listen.port)},
+          {"timeout", "0"}};
+}
 
 }  // namespace
 
@@ -179,19 +163,18 @@ void RunCommandCommand(Session& call, Words words) {
   }
 }
 
-void RunInfo(Session& call, Words words) { call.reply().Text(InfoText(call, words.subspan(1))); }
-
 namespace {
 
 // Programs set what is so anyway; anything else would be lost at the next start.
 void SetConfig(Session& call, Words pairs) {
   if (pairs.empty() || pairs.size() % 2 != 0)
     return call.Error("ERR wrong number of arguments for 'config|set' command");
+  const std::vector<KnownSetting> settings = KnownSettings(call.node());
   for (std::size_t i = 0; i < pairs.size(); i += 2) {
-    const auto* const known =
-        std::find_if(std::begin(kKnownSettings), std::end(kKnownSettings),
-                     [&](const KnownSetting& setting) { return pairs[i] == setting.name; });
-    if (known == std::end(kKnownSettings) || pairs[i + 1] != known->value) {
+    const auto known =
+        std::find_if(settings.begin(), settings.end(),
+                     [&](const KnownSetting& setting) { return Is(pairs[i], setting.name); });
+    if (known == settings.end() || pairs[i + 1] != known->value) {
       return call.Error(absl::StrCat("ERR CONFIG SET failed: '",
                                      std::string(pairs[i].substr(0, 64)),
                                      "' cannot be changed at run time; see `quorate-node options` "
@@ -216,8 +199,9 @@ void RunConfig(Session& call, Words words) {
   for (const std::string_view pattern : words.subspan(2)) {
     if (pattern.size() > kMostOfNames) return call.Error(kLongForAName);
   }
+  const std::vector<KnownSetting> settings = KnownSettings(call.node());
   std::vector<const KnownSetting*> found;
-  for (const KnownSetting& setting : kKnownSettings) {
+  for (const KnownSetting& setting : settings) {
     const bool wanted = std::any_of(words.begin() + 2, words.end(), [&](std::string_view name) {
       return MatchesGlob(name, setting.name, Letters::kOfAnySize);
     });

@@ -172,16 +172,30 @@ bool Session::Run(RespReader::Found found) {
   if (info != nullptr && !pending_.empty() && WaitsForEarlier(*this, *info)) return false;
   if (login_ == nullptr) ++commands_;
   last_at_ = node().now.mono;
-  if (found == RespReader::Found::kRequest) {
-    RunCommand(*this, info, words_);
-  } else {
-    RefuseOversized(*this, words_);
-  }
+  Dispatch(found, info);
   if (login_ == nullptr) return true;
   if (is_login_pending()) return false;
   login_ = nullptr;
   if (std::exchange(is_last_login_, false) && IsStranger()) End();
   return true;
+}
+
+// Runs the command in `words_`, and counts it.
+void Session::Dispatch(RespReader::Found found, const CommandInfo* info) {
+  const std::size_t earlier = pending_.size();
+  const std::string& replies = pending_.empty() ? out_ : pending_.back().after;
+  const std::size_t start = replies.size();
+  if (found == RespReader::Found::kRequest) {
+    RunCommand(*this, info, words_);
+  } else {
+    RefuseOversized(*this, words_);
+  }
+  if (std::exchange(is_rejected_, false)) return sessions_.stats.CountRejection(info);
+  if (is_login_pending()) return;  // it runs again
+  sessions_.stats.CountCall(info, std::string_view(replies).substr(start), last_at_);
+  if (pending_.size() == earlier) return;
+  pending_.back().command = info;
+  pending_.back().since = last_at_;
 }
 
 void Session::CutShort(std::string_view why) {
@@ -248,6 +262,7 @@ bool Session::FormatResults() {
     const std::optional<service::Result> taken = node().service.TakeResult(id_);
     const service::Result& result = taken.value();
     const Pending& pending = pending_.front();
+    const std::size_t start = out_.size();
     RespWriter out(out_, pending.version);
     if (pending.format) {
       pending.format(result, out);
@@ -255,7 +270,10 @@ bool Session::FormatResults() {
       out.Error(error);
     } else {
       pending.format_ops(std::get<TxnResult>(result.body).results, result, out);
+      sessions_.stats.CountLookups(pending.command, std::get<TxnResult>(result.body).results);
     }
+    sessions_.stats.CountLaterReply(pending.command, std::string_view(out_).substr(start),
+                                    node().now.mono - pending.since);
     out_.append(pending.after);
     if (pending_.size() > 1) early_bytes_ -= pending.after.size();
     pending_.pop_front();

@@ -22,7 +22,9 @@
 #include "node/api/call.h"
 #include "node/resp/byte_queue.h"
 #include "node/resp/data_commands.h"
+#include "node/resp/expiry_counter.h"
 #include "node/resp/scan_cursors.h"
+#include "node/resp/server_stats.h"
 #include "node/resp/watch_sender.h"
 
 namespace quorate {
@@ -36,6 +38,8 @@ struct Sessions {
   std::vector<service::ConnectionId> killed = {};  // by CLIENT KILL; the server closes them
   std::vector<service::ConnectionId> woken = {};   // by a login or a watch; the server resumes them
   absl::btree_map<service::StreamId, service::ConnectionId> watching = {};
+  ServerStats stats = {};
+  ExpiryCounter expiries = {};
 };
 
 // The commands between MULTI and EXEC.
@@ -106,6 +110,8 @@ class Session final : public Call {
   // No further command runs.
   void End();
   void NoteCommand(const char* name) { last_command_ = name; }
+  // The command is refused without running.
+  void NoteRejection() { is_rejected_ = true; }
 
   service::ConnectionId id() const { return id_; }
   const service::Connection& connection() const { return connection_; }
@@ -125,6 +131,8 @@ class Session final : public Call {
     Formatter format;
     OpsFormatter format_ops;  // instead
     std::string after = {};   // the immediate replies that follow its own
+    const CommandInfo* command = nullptr;
+    MonoTime since = {};
   };
 
   bool is_full() const;
@@ -138,6 +146,7 @@ class Session final : public Call {
   bool RunRest();
   std::size_t RunCommands(std::string_view bytes);
   bool Run(RespReader::Found found);  // false: it has to wait
+  void Dispatch(RespReader::Found found, const CommandInfo* info);
   void CutShort(std::string_view why);
 
   Sessions& sessions_;
@@ -166,6 +175,7 @@ class Session final : public Call {
 
   bool is_ending_ = false;
   bool is_cut_short_ = false;
+  bool is_rejected_ = false;
   const MonoTime since_;
   MonoTime last_at_;
   std::uint64_t commands_ = 0;
