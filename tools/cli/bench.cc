@@ -28,6 +28,11 @@ struct BenchWorkload {
 };
 constexpr std::string_view kKeyWord = "<key>";
 constexpr std::string_view kValueWord = "<value>";
+// A fixed window of ARGV[1] milliseconds. Returns the requests in it, and the time that is left.
+constexpr std::string_view kRateLimitScript =
+    "local count = redis.call('INCR', KEYS[1]) "
+    "if count == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end "
+    "return {count, redis.call('PTTL', KEYS[1])}";
 
 const BenchWorkload* FindBenchWorkload(std::string_view name) {
   static const std::vector<BenchWorkload> workloads = {
@@ -38,6 +43,7 @@ const BenchWorkload* FindBenchWorkload(std::string_view name) {
       {"getex", "key:", {{"GETEX", kKeyWord, "EX", "3600"}}},
       {"set-xx", "key:", {{"SET", kKeyWord, kValueWord, "XX"}}},
       {"multi", "mkey:", {{"MULTI"}, {"INCR", kKeyWord}, {"EXPIRE", kKeyWord, "3600"}, {"EXEC"}}},
+      {"script", "rkey:", {{"EVAL", kRateLimitScript, "1", kKeyWord, "60000"}}},
   };
   const auto found = std::find_if(workloads.begin(), workloads.end(),
                                   [name](const BenchWorkload& one) { return one.name == name; });

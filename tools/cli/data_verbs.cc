@@ -85,7 +85,7 @@ BenchSettings TakeBench(Args& args, const Asking& asking) {
   settings.what = args.WordOr("set");
   args.End();
   if (!IsBenchWorkload(settings.what))
-    throw Usage("bench: expected set, get, incr, append, getex, set-xx or multi");
+    throw Usage("bench: expected set, get, incr, append, getex, set-xx, multi or script");
   if (settings.clients < 1 || settings.depth < 1 || settings.seconds < 1 || settings.keys < 1)
     throw Usage("bench: --clients, --depth, --seconds and --keys must be at least 1");
   if (settings.rate > kMostRate) throw Usage(absl::StrCat("--rate: must be at most ", kMostRate));

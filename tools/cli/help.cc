@@ -118,8 +118,8 @@ constexpr Topic kTopics[] = {
      "  --ns NAME  restore only this namespace",
      "restore monday.backup --at 10.0.0.5:7001"},
     {"bench", "[set|get|incr|…]", "measure throughput and latency",
-     "Further workloads: append, getex, set-xx, and multi (INCR and EXPIRE in one transaction).\n"
-     "get, getex and set-xx use the keys that set writes.\n"
+     "Further workloads: append, getex, set-xx, multi (INCR and EXPIRE in one transaction),\n"
+     "and script (a rate limiter in Lua). get, getex and set-xx use the keys that set writes.\n"
      "  --clients 64    number of connections\n"
      "  --depth 1       pipeline depth: commands in flight per connection\n"
      "  --rate N        instead of --depth, send N commands per second without waiting for "
