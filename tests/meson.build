@@ -1,7 +1,7 @@
 # The tests mirror the tree. A test's suites decide its tier:
 #   unit, step, golden                                    `tools/dev test --quick`, unless the test is also in `slow`
 #   contract, property, fuzz, layers, node, tools, slow   `tools/dev test`
-#   package, operations, long                             `tools/dev test --full`
+#   package, operations, libraries, long                  `tools/dev test --full`
 py = find_program('python3')
 
 # What a test's own code needs is to compile quickly: without optimization it takes a third of the time under

@@ -24,6 +24,8 @@ redis-cli -p 17801 set cli 1 | grep -q OK
 [ "$(redis-cli -p 17802 incr cli)" = 2 ]
 redis-benchmark -p 17803 -t set,get,incr,mset -n 2000 -c 20 -P 4 -q | grep -c 'requests per second' | grep -q 4
 /usr/bin/python3 "$sources/clients/with_redis_py.py" 17801 17802 17803
+/usr/bin/python3 "$sources/libraries/python_checks.py" redis_py_lock strong redis://127.0.0.1:17801 redis://127.0.0.1:17802 \
+  redis://127.0.0.1:17803
 ${CC:-gcc} -o with_hiredis "$sources/clients/with_hiredis.c" -lhiredis
 ./with_hiredis 17801 17802 17803
 "$sources/clients/npm_install.sh" "$modules"

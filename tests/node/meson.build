@@ -169,5 +169,18 @@ test(
   timeout: 3600,
 )
 
+# Libraries and tools for Redis in four languages: `tools/dev test --full libraries`.
+libraries = real_nodes + {'suite': 'libraries', 'is_parallel': false, 'timeout': 900}
+libraries_modules = meson.project_build_root() / 'node-libraries'
+test(
+  'libraries_test',
+  find_program('libraries/npm_install.sh'),
+  args: [libraries_modules, files('isolated.sh'), py.full_path(), files('libraries_test.py'), quorate_node, libraries_modules],
+  kwargs: libraries,
+)
+foreach name : ['lock_faults_test', 'redis_tools_test']
+  test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), quorate_node], kwargs: libraries)
+endforeach
+
 # Needs root, and first builds the programs with -O2: it belongs to the full tier.
 test('package_test', files('package_test.sh'), args: [files('../../tools/dev')], suite: 'package', is_parallel: false, timeout: 3600)

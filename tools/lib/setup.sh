@@ -24,6 +24,12 @@ packages_try='redis-tools:command:redis-cli'
 packages_peers='etcd-server:command:etcd redis-server:command:redis-server libgrpc++-dev:library:grpc++'
 packages_etcd='etcd-server:command:etcd etcd-client:command:etcdctl'
 packages_patroni='patroni:command:patroni python3-etcd:python:etcd postgresql:command:pg_ctlcluster'
+packages_libraries='prometheus-redis-exporter:command:prometheus-redis-exporter python3-limits:python:limits
+  python3-django-redis:python:django_redis python3-flask-limiter:python:flask_limiter python3-flask-caching:python:flask_caching
+  python3-flask-session:python:flask_session python3-dogpile.cache:python:dogpile.cache php-cli:command:php
+  php-redis:php:redis php-symfony-cache:phplib:Symfony/Component/Cache php-illuminate-cache:phplib:Illuminate/Cache
+  php-illuminate-redis:phplib:Illuminate/Redis ruby-redis:ruby:redis ruby-rack-attack:ruby:rack/attack
+  ruby-activesupport:ruby:active_support'
 packages_package='dpkg-dev:command:dpkg-shlibdeps'
 packages_install='systemd-standalone-sysusers:command:systemd-sysusers' # the package depends on it
 
@@ -34,6 +40,9 @@ is_installed() {
     library) pkg-config --exists "$2" ;;
     header) printf '#if !__has_include(<%s>)\n#error\n#endif\n' "$2" | "${CXX:-g++}" -E -xc++ - ;;
     python) /usr/bin/python3 -c "import $2" ;;
+    php) php --ri "$2" ;;
+    phplib) php -r "require '$2/autoload.php';" ;;
+    ruby) ruby -e "require '$2'" ;;
     sanitizer) echo 'int main() {}' | clang++ "-fsanitize=$2" -xc++ -o /dev/null - ;;
     *) false ;;
   esac
@@ -98,6 +107,27 @@ need_promtool() {
       dpkg-deb --fsys-tarfile prometheus_*.deb | tar -x ./usr/bin/promtool && rm prometheus_*.deb
   ) >&2 || {
     echo 'tools/dev: could not fetch promtool; install it, then run the command again' >&2
+    exit 69
+  }
+}
+
+# need_django — puts Django 4 or later, the first with a Redis cache of its own, on PYTHONPATH. Debian 12 has it only in its
+# backports, so it is unpacked into build-tools/, with package lists of its own. The machine's sources stay as they are.
+need_django() {
+  django=$root/build-tools/django
+  export PYTHONPATH="$django/usr/lib/python3/dist-packages${PYTHONPATH:+:$PYTHONPATH}"
+  ! is_installed python django.core.cache.backends.redis || return 0
+  echo 'tools/dev: unpacking python3-django from bookworm-backports' >&2
+  mkdir -p "$django/lists/partial"
+  set -- -qq -o "Dir::Etc::SourceList=$django/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$django/lists" \
+    -o "Dir::Cache=$django" -o "APT::Sandbox::User=$(id -un)"
+  (
+    # shellcheck disable=SC2016  # a variable of apt
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | head -n 1)
+    cd "$django" && echo "deb $mirror bookworm-backports main" >sources.list && apt-get "$@" update &&
+      apt-get "$@" download python3-django/bookworm-backports && dpkg-deb -x python3-django_*.deb . && rm python3-django_*.deb
+  ) >&2 || {
+    echo 'tools/dev: could not fetch Django 4; install it for /usr/bin/python3, then run the command again' >&2
     exit 69
   }
 }

@@ -8,6 +8,7 @@ full_parts='gate         everything that "tools/dev test" runs
 simulations  more seeds of every scenario directory, the long simulator tests, and longer fuzzing
 package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
 operations   the runbooks, alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load, a large backup
+libraries    lock, rate-limit, cache and session libraries for Redis, the Redis exporter, and one lock through 30 leader faults
 etcd         500 random sequences of calls give the same results as on etcd
 kubernetes   kube-apiserver stores its objects in three nodes, through leader kills (needs micromamba or kube-apiserver)
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
@@ -102,7 +103,7 @@ simulate() {
 # hence the extra process.
 other_tests() {
   niceness=5 step 'tests: all but real nodes' \
-    run_suites build --no-suite node --no-suite package --no-suite operations --no-suite long \
+    run_suites build --no-suite node --no-suite package --no-suite operations --no-suite libraries --no-suite long \
     --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
 }
 
@@ -174,6 +175,13 @@ part_operations() {
   need_promtool
   step 'build: programs' build_default node/quorate-node tools/cli/quorate sim/quorate-sim tests/node/libmock_clock.so
   step 'tests: operations' run_suites build --suite operations
+}
+
+part_libraries() {
+  need_packages build test clients libraries
+  need_django
+  step 'build: node' build_default node/quorate-node
+  step 'tests: libraries' run_suites build --suite libraries
 }
 
 part_etcd() {

@@ -1,0 +1,178 @@
+// Node.js lock, rate-limit, cache and session libraries, as their documentation uses them.
+// usage: node_checks.mjs DIRECTORY CHECK strong|eventual URL URL URL
+// DIRECTORY holds node_modules.
+import assert from 'node:assert/strict';
+import {once} from 'node:events';
+import {createRequire} from 'node:module';
+import {setTimeout as sleep} from 'node:timers/promises';
+import {isDeepStrictEqual} from 'node:util';
+
+const [directory, check, mode, ...urls] = process.argv.slice(2);
+const require = createRequire(directory + '/');
+const express = require('express');
+
+const ioredisClients = () => urls.map(url => new (require('ioredis'))(url));
+const nodeRedisClients = () => Promise.all(urls.map(url => require('redis').createClient({url}).connect()));
+const concurrently = (count, work) => Promise.all(Array.from({length: count}, (_, number) => work(number)));
+
+// In a strong namespace the first read must be right. In an eventual one, the nodes get time to converge.
+async function settle(read, expected) {
+  const until = Date.now() + (mode === 'eventual' ? 30000 : 0);
+  let found;
+  while (!isDeepStrictEqual(found = await read(), expected) && Date.now() < until) await sleep(10);
+  assert.deepEqual(found, expected);
+}
+
+// Loses updates unless `withLock(node, work)` runs one piece of work at a time.
+async function checkExclusion(clients, withLock) {
+  await concurrently(30, number => withLock(number % 3, async () => {
+    const client = clients[number % 3];
+    await client.set('guarded', Number(await client.get('guarded')) + 1);
+  }));
+  assert.equal(await clients[0].get('guarded'), '30');
+}
+
+async function listen(app) {
+  const server = app.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  return `http://127.0.0.1:${server.address().port}`;
+}
+
+const checks = {
+  // A cluster is one Redis to Redlock, so each instance gets one client.
+  async redlock() {
+    const Redlock = require('redlock');
+    const clients = ioredisClients();
+    const [first, second] = clients.map(client => new Redlock([client], {retryCount: 0}));
+    const lock = await first.lock(['a', 'b'], 60000);
+    await assert.rejects(second.lock('b', 60000), {name: 'LockError'});
+    await lock.extend(600000);
+    assert.ok(await clients[2].pttl('a') > 60000);
+    await lock.unlock();
+    assert.equal(await clients[2].exists('a', 'b'), 0);
+    const patient = clients.map(client => new Redlock([client], {retryCount: -1, retryDelay: 20, retryJitter: 10}));
+    await checkExclusion(clients, async (node, work) => {
+      const held = await patient[node].lock('lock', 60000);
+      await work();
+      await held.unlock();
+    });
+  },
+
+  async redis_semaphore_mutex() {
+    const {Mutex} = require('redis-semaphore');
+    const clients = ioredisClients();
+    const held = new Mutex(clients[0], 'job', {lockTimeout: 60000, refreshInterval: 50});
+    await held.acquire();
+    assert.equal(await new Mutex(clients[1], 'job', {acquireAttemptsLimit: 1}).tryAcquire(), false);
+    const expiry = await clients[2].pexpiretime('mutex:job');
+    for (let tries = 0; await clients[2].pexpiretime('mutex:job') < expiry + 100; ++tries) {
+      assert.ok(tries < 3000, 'the lock is refreshed');
+      await sleep(10);
+    }
+    await held.release();
+    assert.equal(await clients[2].exists('mutex:job'), 0);
+    await checkExclusion(clients, async (node, work) => {
+      const mutex = new Mutex(clients[node], 'job', {lockTimeout: 60000, acquireTimeout: 60000});
+      await mutex.acquire();
+      await work();
+      await mutex.release();
+    });
+  },
+
+  async rate_limiter_flexible() {
+    const {RateLimiterRedis} = require('rate-limiter-flexible');
+    for (const [clients, useRedisPackage] of [[ioredisClients(), false], [await nodeRedisClients(), true]]) {
+      const limiters = clients.map(storeClient => new RateLimiterRedis({storeClient, useRedisPackage, points: 100, duration: 3600}));
+      const allowed = await concurrently(400, number => limiters[number % 3].consume('ann').then(() => true, refusal => {
+        if (refusal instanceof Error) throw refusal;
+        return false;
+      }));
+      assert.equal(allowed.filter(Boolean).length, 100);
+      const state = await limiters[0].get('ann');
+      assert.ok(state.consumedPoints === 400 && state.msBeforeNext > 0 && state.msBeforeNext <= 3600000);
+      assert.equal((await limiters[1].reward('ann', 350)).remainingPoints, 50);
+      await limiters[2].block('ann', 60);
+      await assert.rejects(limiters[0].consume('ann'), refusal => refusal.remainingPoints === 0);
+      assert.equal(await limiters[1].delete('ann'), true);
+      assert.equal(await limiters[2].get('ann'), null);
+    }
+  },
+
+  async rate_limit_redis() {
+    const {rateLimit} = require('express-rate-limit');
+    const {RedisStore} = require('rate-limit-redis');
+    const servers = await Promise.all((await nodeRedisClients()).map(client => {
+      const store = new RedisStore({sendCommand: (...words) => client.sendCommand(words)});
+      return listen(express().use(rateLimit({windowMs: 3600000, limit: 20, store})).get('/', (_, response) => response.end()));
+    }));
+    const statuses = await concurrently(60, async number => (await fetch(servers[number % 3])).status);
+    assert.deepEqual(statuses.sort(), [...Array(20).fill(200), ...Array(40).fill(429)]);
+  },
+
+  async express_session() {
+    const session = require('express-session');
+    const {RedisStore} = require('connect-redis');
+    const clients = await nodeRedisClients();
+    const stores = clients.map(client => new RedisStore({client}));
+    const servers = await Promise.all(stores.map(store => listen(express()
+      .use(session({store, secret: 'test', resave: false, saveUninitialized: false, rolling: true, cookie: {maxAge: 600000}}))
+      .get('/login', (request, response) => response.json(request.session.user = 'ann'))
+      .get('/user', (request, response) => response.json(request.session.user ?? null))
+      .get('/logout', (request, response) => request.session.destroy(error => response.json(error ?? 'bye'))))));
+    const login = await fetch(servers[0] + '/login');
+    assert.equal(await login.json(), 'ann');
+    const headers = {cookie: login.headers.get('set-cookie').split(';')[0]};
+    const visit = async (node, path) => (await fetch(servers[node] + path, {headers})).json();
+    for (const node of [1, 2]) await settle(() => visit(node, '/user'), 'ann');
+
+    // express-session does not report a failed refresh to the browser, so the TTL is checked.
+    const key = 'sess:' + (await stores[0].ids())[0];
+    await clients[1].expire(key, 100);
+    assert.equal(await visit(1, '/user'), 'ann');
+    await settle(async () => await clients[0].ttl(key) > 100, true);
+
+    const [farewell] = await Promise.all([visit(2, '/logout'), concurrently(20, number => visit(number % 2, '/user'))]);
+    assert.equal(farewell, 'bye');
+    for (const node of [0, 1, 2]) await settle(() => visit(node, '/user'), null);
+  },
+
+  async keyv() {
+    const {Keyv} = require('keyv');
+    const KeyvRedis = require('@keyv/redis').default;
+    for (const namespace of ['cache', undefined]) {
+      const [first, second, third] = urls.map(url => {
+        const store = new KeyvRedis(url, {throwOnErrors: true, noNamespaceAffectsAll: true});
+        const keyv = new Keyv({store, namespace, useKeyPrefix: false, throwOnErrors: true});
+        return keyv.on('error', error => assert.fail(error));
+      });
+      assert.equal(await first.set('user', {name: 'ann'}, 600000), true);
+      await first.setMany([{key: 'a', value: 1, ttl: 600000}, {key: 'b', value: 2}]);
+      await settle(() => second.get(['user', 'a', 'b', 'c']), [{name: 'ann'}, 1, 2, undefined]);
+      assert.deepEqual(await second.hasMany(['a', 'c']), [true, false]);
+      assert.equal(await second.deleteMany(['a', 'b']), true);
+      await settle(async () => {
+        const keys = [];
+        for await (const [key] of third.iterator()) keys.push(key);
+        return keys;
+      }, ['user']);
+      await third.clear();
+      await settle(() => first.has('user'), false);
+    }
+  },
+
+  async cache_manager() {
+    const {createCache} = require('cache-manager');
+    const {createKeyv} = require('@keyv/redis');
+    const [first, second, third] = urls.map(url => createCache({stores: [createKeyv(url, {namespace: 'pages', throwOnErrors: true})]}));
+    assert.equal(await first.wrap('home', () => 'computed', 600000), 'computed');
+    await settle(() => second.get('home'), 'computed');
+    assert.equal(await second.wrap('home', () => 'computed again'), 'computed');
+    await second.mset([{key: 'a', value: 1}, {key: 'b', value: 2}]);
+    await settle(() => third.mget(['home', 'a', 'b']), ['computed', 1, 2]);
+    await third.mdel(['home', 'a']);
+    await settle(() => first.mget(['home', 'a', 'b']), [undefined, undefined, 2]);
+  },
+};
+
+await checks[check]();
+process.exit(0);

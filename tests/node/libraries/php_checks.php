@@ -1,0 +1,120 @@
+<?php
+// PHP's session handler, and Symfony's and Laravel's caches and locks, as their documentation uses them.
+// usage: php_checks.php CHECK strong|eventual URL URL URL
+
+[, $check, $mode] = $argv;
+$urls = array_slice($argv, 3);
+
+// The session handler reports most failures only as warnings.
+set_error_handler(fn ($level, $message) => throw new ErrorException($message), E_WARNING | E_NOTICE);
+
+function expect($found, $expected)
+{
+    if ($found !== $expected) {
+        throw new Exception('expected ' . json_encode($expected) . ', found ' . json_encode($found));
+    }
+}
+
+// In a strong namespace the first read must be right. In an eventual one, the nodes get time to converge.
+function settle(callable $read, $expected)
+{
+    $until = microtime(true) + ($GLOBALS['mode'] === 'eventual' ? 30 : 0);
+    while (($found = $read()) !== $expected && microtime(true) < $until) {
+        usleep(10000);
+    }
+    expect($found, $expected);
+}
+
+function address(string $url): array
+{
+    $parts = parse_url($url);
+    return ['host' => $parts['host'], 'port' => $parts['port'], 'database' => (int) substr($parts['path'], 1)];
+}
+
+function connect(string $url): Redis
+{
+    $address = address($url);
+    $redis = new Redis();
+    $redis->connect($address['host'], $address['port']);
+    $redis->select($address['database']);
+    return $redis;
+}
+
+// One request of the browser with the session ID "browser". Returns what `$handle` returns.
+function visit(string $url, callable $handle)
+{
+    ini_set('session.save_handler', 'redis');
+    ini_set('session.save_path', vsprintf('tcp://%s:%d?database=%d', address($url)));
+    session_id('browser');
+    expect(session_start(['use_cookies' => 0, 'cache_limiter' => '', 'gc_maxlifetime' => 600]), true);
+    $result = $handle();
+    session_write_close();
+    return $result;
+}
+
+function php_sessions(array $urls)
+{
+    $key = 'PHPREDIS_SESSION:browser';
+    $clients = array_map('connect', $urls);
+    visit($urls[0], fn () => $_SESSION['user'] = 'ann');
+    settle(fn () => $clients[1]->exists($key) + $clients[2]->exists($key), 2);
+    // A request that changes nothing only refreshes the TTL.
+    expect($clients[1]->expire($key, 100), true);
+    expect(visit($urls[1], fn () => $_SESSION['user']), 'ann');
+    settle(fn () => $clients[0]->ttl($key) > 100, true);
+    expect(visit($urls[2], 'session_destroy'), true);
+    settle(fn () => array_map(fn ($client) => $client->exists($key), $clients), [0, 0, 0]);
+}
+
+function php_session_locking(array $urls)
+{
+    $lock = 'PHPREDIS_SESSION:browser_LOCK';
+    $observer = connect($urls[0]);
+    ini_set('redis.session.locking_enabled', '1');
+    ini_set('redis.session.lock_expire', '60');
+    foreach ($urls as $number => $url) {
+        $visits = visit($url, function () use ($observer, $lock) {
+            expect($observer->exists($lock), 1);
+            return $_SESSION['visits'] = ($_SESSION['visits'] ?? 0) + 1;
+        });
+        expect($visits, $number + 1);
+        expect($observer->exists($lock), 0);
+    }
+}
+
+function symfony_cache(array $urls)
+{
+    require 'Symfony/Component/Cache/autoload.php';
+    $adapter = Symfony\Component\Cache\Adapter\RedisAdapter::class;
+    [$first, $second, $third] = array_map(fn ($url) => new $adapter($adapter::createConnection($url), 'app', 600), $urls);
+    expect($first->get('home', fn () => 'computed'), 'computed');
+    expect($first->save($first->getItem('user')->set(['name' => 'ann'])), true);
+    settle(fn () => [$second->getItem('home')->get(), $second->getItem('user')->get()], ['computed', ['name' => 'ann']]);
+    expect($second->deleteItem('home'), true);
+    settle(fn () => [$third->hasItem('home'), $third->hasItem('user')], [false, true]);
+    expect($third->clear(), true);
+    settle(fn () => $first->hasItem('user'), false);
+}
+
+function laravel_cache(array $urls)
+{
+    require 'Illuminate/Cache/autoload.php';
+    require 'Illuminate/Redis/autoload.php';
+    [$first, $second, $third] = array_map(function ($url) {
+        $redis = new Illuminate\Redis\RedisManager(null, 'phpredis', ['default' => address($url)]);
+        return new Illuminate\Cache\Repository(new Illuminate\Cache\RedisStore($redis));
+    }, $urls);
+    expect($first->putMany(['a' => 'x', 'b' => [2]], 600), true);
+    expect($second->many(['a', 'b', 'c']), ['a' => 'x', 'b' => [2], 'c' => null]);
+    expect([$second->add('c', 'y', 600), $third->add('c', 'z', 600)], [true, false]);
+
+    $lock = $first->lock('job', 60);
+    expect([$lock->get(), $second->lock('job', 60)->get(), $second->lock('job', 60)->release()], [true, false, false]);
+    expect([$lock->release(), $third->lock('job', 60)->get()], [true, true]);
+
+    $attempt = fn ($cache) => (new Illuminate\Cache\RateLimiter($cache))->attempt('ann', 2, fn () => true, 600);
+    expect(array_map($attempt, [$first, $second, $third]), [true, true, false]);
+    expect([$first->flush(), $second->get('a')], [true, null]);
+}
+
+$check($urls);

@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""Lock, rate-limit, cache and session libraries for Redis work unchanged, with their clients spread over three nodes.
+
+usage: libraries_test.py QUORATE_NODE|redis-server DIRECTORY [UNITTEST OPTIONS]
+DIRECTORY is where libraries/npm_install.sh has installed the Node.js libraries. With redis-server, the checks themselves are tested.
+"""
+import pathlib
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from common import wait_until
+from local_cluster import Client, Cluster
+
+SERVER, MODULES = sys.argv.pop(1), pathlib.Path(sys.argv.pop(1)).resolve()
+PORT = 16600
+SOURCES = pathlib.Path(__file__).resolve().parent / 'libraries'
+PYTHON = ['/usr/bin/python3', SOURCES / 'python_checks.py']
+NODE = ['node', SOURCES / 'node_checks.mjs', MODULES]
+PHP = ['php', SOURCES / 'php_checks.php']
+RUBY = ['ruby', SOURCES / 'ruby_checks.rb']
+DATABASES = {'strong': 0, 'eventual': 1}
+STRONG, BOTH = ['strong'], ['strong', 'eventual']
+CHECKS = {
+    'redis_py_lock': (PYTHON, STRONG),
+    'limits_fixed_window': (PYTHON, STRONG),
+    'django_cache': (PYTHON, STRONG),
+    'django_redis': (PYTHON, STRONG),
+    'dogpile_cache': (PYTHON, STRONG),
+    'flask_limiter': (PYTHON, STRONG),
+    'flask_caching': (PYTHON, BOTH),
+    'flask_session': (PYTHON, BOTH),
+    'redlock': (NODE, STRONG),
+    'redis_semaphore_mutex': (NODE, STRONG),
+    'rate_limiter_flexible': (NODE, STRONG),
+    'rate_limit_redis': (NODE, STRONG),
+    'express_session': (NODE, BOTH),
+    'keyv': (NODE, BOTH),
+    'cache_manager': (NODE, BOTH),
+    'php_sessions': (PHP, BOTH),
+    'php_session_locking': (PHP, STRONG),
+    'symfony_cache': (PHP, BOTH),
+    'laravel_cache': (PHP, STRONG),
+    'rails_cache': (RUBY, BOTH),
+    'rack_attack': (RUBY, STRONG),
+}
+
+
+class LibrariesTest(unittest.TestCase):
+    def start_redis(self, directory):
+        server = self.enterContext(subprocess.Popen([SERVER, '--bind', '127.0.0.1', '--port', str(PORT), '--save', ''],
+                                                    cwd=directory, stdout=subprocess.PIPE, text=True))
+        self.addCleanup(server.kill)
+        self.assertTrue(any('Ready to accept' in line for line in server.stdout))
+        return [PORT] * 3
+
+    def start_cluster(self, directory):
+        cluster = self.enterContext(Cluster(directory, PORT))
+        cluster.create(pathlib.Path(SERVER).resolve())
+        with cluster.client(1) as admin:
+            self.assertEqual(admin.retry('NS.CREATE', 'eventual', 'eventual'), DATABASES['eventual'])
+        return [PORT + node for node in cluster.ids]
+
+    def check(self, name, program, mode):
+        """On servers of its own, so that no script is cached and no key is left from another check."""
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        ports = self.start_redis(directory) if SERVER == 'redis-server' else self.start_cluster(directory)
+        for port in ports:
+            with Client(port) as client:
+                client.retry('SELECT', DATABASES[mode])
+                client.retry('DEL', 'absent')
+                if SERVER != 'redis-server':
+                    wait_until(lambda: b'cluster_version:1\r' not in client('INFO'), 'the cluster version has risen')
+        urls = [f'redis://127.0.0.1:{port}/{DATABASES[mode]}' for port in ports]
+        done = subprocess.run([*program, name, mode, *urls], text=True, capture_output=True, timeout=180, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
+
+def add_tests():
+    for name, (program, modes) in CHECKS.items():
+        for mode in modes:
+            setattr(LibrariesTest, f'test_{name}_{mode}', lambda self, check=(name, program, mode): self.check(*check))
+
+
+if __name__ == '__main__':
+    add_tests()
+    unittest.main()
