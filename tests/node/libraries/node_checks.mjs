@@ -32,6 +32,19 @@ async function checkExclusion(clients, withLock) {
   assert.equal(await clients[0].get('guarded'), '30');
 }
 
+async function checkRedlock5(Redlock) {
+  const clients = ioredisClients();
+  const [first, second] = clients.map(client => new Redlock([client], {retryCount: 0}));
+  const lock = await first.acquire(['a', 'b'], 60000);
+  await assert.rejects(second.acquire(['b'], 60000), {name: 'ExecutionError'});
+  const extended = await lock.extend(600000);
+  assert.ok(await clients[2].pttl('a') > 60000);
+  await extended.release();
+  assert.equal(await clients[2].exists('a', 'b'), 0);
+  const patient = clients.map(client => new Redlock([client], {retryCount: 2000, retryDelay: 20, retryJitter: 10}));
+  await checkExclusion(clients, (node, work) => patient[node].using(['lock'], 60000, work));
+}
+
 async function listen(app) {
   const server = app.listen(0, '127.0.0.1');
   await once(server, 'listening');
@@ -57,6 +70,9 @@ const checks = {
       await held.unlock();
     });
   },
+
+  redlock_5: () => checkRedlock5(require('redlock5').default),
+  redlock_sesamecare: () => checkRedlock5(require('@sesamecare-oss/redlock').Redlock),
 
   async redis_semaphore_mutex() {
     const {Mutex} = require('redis-semaphore');
@@ -107,6 +123,26 @@ const checks = {
     }));
     const statuses = await concurrently(60, async number => (await fetch(servers[number % 3])).status);
     assert.deepEqual(statuses.sort(), [...Array(20).fill(200), ...Array(40).fill(429)]);
+  },
+
+  async fastify_rate_limit() {
+    const apps = await Promise.all(ioredisClients().map(async redis => {
+      const app = require('fastify')();
+      await app.register(require('@fastify/rate-limit'), {redis, max: 20, timeWindow: 3600000});
+      return app.get('/', async () => 'hello');
+    }));
+    const statuses = await concurrently(60, async number => (await apps[number % 3].inject('/')).statusCode);
+    assert.deepEqual(statuses.sort(), [...Array(20).fill(200), ...Array(40).fill(429)]);
+  },
+
+  // Its script stores a fraction, because the rate does not divide the period.
+  async redis_gcra() {
+    const limiters = ioredisClients().map(redis => require('redis-gcra')({redis, burst: 20, rate: 7, period: 86400000}));
+    const results = await concurrently(60, number => limiters[number % 3].limit({key: 'ann', cost: 3}));
+    assert.equal(results.filter(result => !result.limited).length, 6);
+    assert.equal((await limiters[0].peek({key: 'ann'})).remaining, 2);
+    assert.equal(await limiters[1].reset({key: 'ann'}), true);
+    assert.equal((await limiters[2].limit({key: 'ann', cost: 3})).limited, false);
   },
 
   async express_session() {

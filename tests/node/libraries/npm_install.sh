@@ -6,7 +6,8 @@ set -eu
 modules=$1
 shift
 wanted='@keyv/redis@5 cache-manager@7 connect-redis@9 express@5 express-rate-limit@8 express-session@1 ioredis@6 keyv@5
-  rate-limit-redis@6 rate-limiter-flexible@11 redis@6 redis-semaphore@5 redlock@4'
+  rate-limit-redis@6 rate-limiter-flexible@11 redis@6 redis-semaphore@5 redlock@4 redlock5@npm:redlock@5.0.0-beta.2
+  @sesamecare-oss/redlock@1 fastify@5 @fastify/rate-limit@11 redis-gcra@0'
 if [ "$(cat "$modules/installed" 2>/dev/null)" != "$wanted" ]; then
   mkdir -p "$modules"
   # shellcheck disable=SC2086  # a list of words
