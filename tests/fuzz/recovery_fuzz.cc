@@ -164,7 +164,12 @@ bool Try(std::string_view bytes) {
   const auto first = RecoverNode(log, *map_store, kIdentity, KvLimits());
   if (!first.ok()) return false;
   for (const RecoveredGroup& group : first->recovered.groups) {
-    REQUIRE(group.start.entry.index <= group.applied.index);
+    // A state store may be behind the log's start only if another voter can send a snapshot.
+    const Configuration& latest = group.configurations.empty()
+                                      ? group.start.configuration
+                                      : group.configurations.back().configuration;
+    REQUIRE(group.start.entry.index <= group.applied.index ||
+            latest.HasVoterBesides(kIdentity.node));
     REQUIRE(group.applied.index <= group.last);
     REQUIRE(group.start.configuration.IsValid());
   }
