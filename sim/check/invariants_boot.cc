@@ -188,9 +188,9 @@ void Invariants::CheckRecovered(NodeId id, Node& node, const RecoveredGroup& gro
 void Invariants::OnCrash(NodeId id, PersistSeq surviving) {
   Node& node = At(id);
   Expect(Check::kRecovery, surviving >= node.disk.durable_upto(), [&] {
-    return absl::StrCat("n", id.value(), " keeps writes up to ", surviving.value(),
-                        " of which those up to ", node.disk.durable_upto().value(),
-                        " were durable");
+    return absl::StrCat("n", id.value(), " lost synced data in a crash: its disk had confirmed ",
+                        "log writes up to ", node.disk.durable_upto().value(),
+                        ", but kept only those up to ", surviving.value());
   });
   if (surviving > PersistSeq()) node.known_boot = node.boot;
   eras_.OnCrash(id, surviving);
