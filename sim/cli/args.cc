@@ -36,6 +36,7 @@ struct Words {
   std::map<std::string, std::string, std::less<>> options;
 
   bool Has(std::string_view name) const { return options.contains(name); }
+  std::size_t CountScenarios() const { return paths.size() + options.count("--example"); }
   std::string Text(std::string_view name) const {
     const auto found = options.find(name);
     return found == options.end() ? "" : found->second;
@@ -193,13 +194,14 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
 }
 
 absl::StatusOr<Args> ParseReplay(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words =
-      Sort(all, {{"--seed", "--verify", "--history", "--test", "--ignore-check", "--without"},
-                 {"--trace", "--digest", "--verbose"}});
+  const absl::StatusOr<Words> words = Sort(all, {{"--seed", "--verify", "--history", "--test",
+                                                  "--ignore-check", "--without", "--example"},
+                                                 {"--trace", "--digest", "--verbose"}});
   if (!words.ok()) return words.status();
   ReplayArgs args;
-  if (words->paths.size() != 1) return Wrong("replay: needs one scenario");
-  args.path = words->paths[0];
+  if (words->CountScenarios() != 1) return Wrong("replay: needs one scenario");
+  if (!words->paths.empty()) args.path = words->paths[0];
+  args.example = words->Text("--example");
   for (const absl::Status& status :
        {words->Take("--seed", 0, kAny, args.seed), ReadAblation(*words, args.ablation)}) {
     if (!status.ok()) return status;
@@ -221,12 +223,13 @@ absl::StatusOr<Args> ParseReplay(const std::vector<std::string>& all) {
 
 absl::StatusOr<Args> ParseReport(const std::vector<std::string>& all) {
   const absl::StatusOr<Words> words =
-      Sort(all, {{"--seed", "--html", "--ignore-check", "--without"}, {}});
+      Sort(all, {{"--seed", "--html", "--ignore-check", "--without", "--example"}, {}});
   if (!words.ok()) return words.status();
   ReportArgs args;
-  if (words->paths.size() != 1) return Wrong("report: needs one scenario");
+  if (words->CountScenarios() != 1) return Wrong("report: needs one scenario");
   if (!words->Has("--html")) return Wrong("report: needs --html FILE, the page to write");
-  args.path = words->paths[0];
+  if (!words->paths.empty()) args.path = words->paths[0];
+  args.example = words->Text("--example");
   args.html = words->Text("--html");
   for (const absl::Status& status :
        {words->Take("--seed", 0, kAny, args.seed), ReadAblation(*words, args.ablation)}) {

@@ -42,6 +42,7 @@ struct RunArgs {
 };
 struct ReplayArgs {
   std::string path;
+  std::string example;  // a bundled scenario instead
   std::uint64_t seed = 1;
   std::optional<Digest> verify;
   std::string history;  // files to write; empty = none
@@ -53,6 +54,7 @@ struct ReplayArgs {
 };
 struct ReportArgs {
   std::string path;
+  std::string example;  // a bundled scenario instead
   std::uint64_t seed = 1;
   std::string html;
   Ablation ablation;

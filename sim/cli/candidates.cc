@@ -336,10 +336,12 @@ absl::StatusOr<std::optional<Candidates::Rerun>> Candidates::LookAt(const RunCon
   PoolLimits limits =
       Until(std::max(Interrupted() ? milliseconds(0) : end, Spent() + kLastLook), 1);
   limits.run_limit = *limits.time_limit;
-  limits.heeds_interrupts = !Interrupted();  // whoever has interrupted wants what there is
+  // After an interrupt, this run must still finish to write the best result so far.
+  limits.heeds_interrupts = !Interrupted();
   RunThem(1, limits, std::move(work));
   if (rerun.ok() && rerun->has_value()) return rerun;
-  // They are incomplete, or describe another run. The original's page stays as long as its story does.
+  // The rerun's files are incomplete or describe another run. Keep the original run's page as long
+  // as its report is kept.
   std::error_code error;
   if (rerun.ok() && std::filesystem::is_regular_file(task_.page, error))
     std::filesystem::remove(task_.page, error);

@@ -65,6 +65,7 @@ constexpr const char* kReplay = R"(quorate-sim replay FILE [options]
 Runs one simulation and prints its verdict, after the failure report if it fails.
 The same file, seed and program give the same digest.
 
+  --example NAME    run a bundled example instead of FILE
   --seed N          the seed (default 1)
   --trace           print a line for each event before the result
   --verify DIGEST   exit with code 3 if the digest differs
@@ -86,6 +87,7 @@ Runs one simulation and draws it as one HTML page that needs no network: roles, 
 operations, and the steps that lead to a violation. The exit code is that of replay.
 
   --html OUT        the page to write
+  --example NAME    run a bundled example instead of FILE
   --seed N          the seed (default 1); a resolved scenario needs none
   --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
 

@@ -4,6 +4,7 @@
 #include <iostream>
 
 #include "sim/cases/writer.h"
+#include "sim/cli/bundled.h"
 #include "sim/cli/cli.h"
 #include "sim/cli/outputs.h"
 #include "sim/cli/overview.h"
@@ -22,12 +23,16 @@ ExitCode CodeOfRun(const RunResult& result) {
                                                               : ExitCode::kSafety;
 }
 
-absl::StatusOr<Scenario> LoadForOneRun(const std::string& path, const Ablation& ablation,
+template <class OneRunArgs>
+absl::StatusOr<Scenario> LoadForOneRun(const OneRunArgs& args, const CliWorld& world,
                                        const std::vector<std::string>& outputs) {
-  absl::StatusOr<Scenario> scenario = LoadScenario(path);
+  const absl::StatusOr<std::string> path =
+      args.example.empty() ? args.path : ExamplePath(world, args.example);
+  if (!path.ok()) return path.status();
+  absl::StatusOr<Scenario> scenario = LoadScenario(*path);
   if (!scenario.ok()) return scenario;
-  absl::Status status = Ablate(ablation, *scenario);
-  if (status.ok()) status = CheckApart({path}, outputs);
+  absl::Status status = Ablate(args.ablation, *scenario);
+  if (status.ok()) status = CheckApart({*path}, outputs);
   return status.ok() ? std::move(scenario) : status;
 }
 
@@ -74,8 +79,7 @@ std::string TellReplay(const ReplayArgs& args, const Scenario& scenario, const R
 }  // namespace
 
 ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
-  const absl::StatusOr<Scenario> scenario =
-      LoadForOneRun(args.path, args.ablation, {args.history, args.test});
+  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args, world, {args.history, args.test});
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
   RunSettings settings;
   settings.trace = args.trace;
@@ -120,7 +124,7 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
 }
 
 ExitCode Report(const ReportArgs& args, const CliWorld& world) {
-  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args.path, args.ablation, {args.html});
+  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args, world, {args.html});
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
   absl::Status status = CheckWritable(args.html);
   if (!status.ok()) return Refuse(std::string(status.message()));

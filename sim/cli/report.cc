@@ -177,9 +177,12 @@ std::uint64_t PerSecond(std::uint64_t count, std::uint64_t ms) {
 std::string ReplayLine(const Summary& summary, const Finding& finding) {
   if (!finding.replay.empty()) return finding.replay;
   const FileSummary& file = summary.files()[finding.file];
-  return Cat(ShellWord(summary.origin().program), " replay ", ShellWord(file.path), " --seed ",
-             finding.seed, OptionsText(summary.origin()), "  # commit ", summary.origin().commit,
-             ", scenario ", Render(file.hash));
+  const std::string& example = summary.origin().example;
+  const std::string scenario =
+      example.empty() ? ShellWord(file.path) : Cat("--example ", ShellWord(example));
+  return Cat(ShellWord(summary.origin().program), " replay ", scenario, " --seed ", finding.seed,
+             OptionsText(summary.origin()), "  # commit ", summary.origin().commit, ", scenario ",
+             Render(file.hash));
 }
 
 std::string Render(const Summary& summary, const Finding& finding) {

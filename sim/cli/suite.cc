@@ -106,9 +106,10 @@ class Suite {
       : args_(args),
         world_(world),
         scenarios_(std::move(scenarios)),
-        summary_(scenarios_,
-                 {world.program, ReleaseNumber(), world.commit, OptionsOf(args.ablation)},
-                 args.seeds),
+        summary_(
+            scenarios_,
+            {world.program, ReleaseNumber(), world.commit, OptionsOf(args.ablation), args.example},
+            args.seeds),
         first_seed_(args.first_seed.value_or(world.fresh_seed)) {
     if (args.sharded) summary_.set_shard({args.shard, args.shards});
   }

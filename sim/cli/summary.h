@@ -64,6 +64,7 @@ struct Origin {
   std::string version;
   std::string commit;
   std::vector<std::string> options;  // that make the same run another one: what was left out
+  std::string example{};             // the bundled example that ran; empty: scenario files
 };
 
 struct RunLine {  // for JUnit

@@ -47,6 +47,14 @@ class FirstMinuteTest(unittest.TestCase):
         self.assertIn(story[story.index('Steps that lead'):story.index('\nShrunk from')], again)
         self.assertEqual(story.splitlines()[:2], again.splitlines()[:2])
 
+    def test_the_replay_line_of_an_example_names_no_scenario_file(self) -> None:
+        said = self.simulate('run --example lying_disk --seeds 1 --first-seed 3 --shrink 0', code=1)
+        self.assertIn(' replay --example lying_disk --seed 3  #', said)
+        self.assertIn('lost synced data in a crash', self.simulate('replay --example lying_disk --seed 3', code=1))
+        self.assertIn('I-33 is violated', self.simulate('report --example lying_disk --seed 3 --html page.html', code=1))
+        self.assertIn('needs one scenario', self.simulate('replay my.json --example lying_disk', code=64))
+        self.assertIn('the examples are', self.simulate('replay --example none', code=64))
+
     def test_the_example_passes_with_honest_disks_or_local_checks(self) -> None:
         self.simulate('init --example lying_disk')
         scenario = json.loads((self.directory / 'lying_disk.json').read_text())
