@@ -215,6 +215,11 @@ bool AreAllRoutine(const std::vector<Fact>& facts) {
   return std::all_of(facts.begin(), facts.end(), [](const Fact& fact) { return fact.is_routine; });
 }
 
+bool IsIdleTimer(const TraceStep& step) {
+  return step.inputs.size() == 1 && step.inputs[0] == "Wakeup" && step.effects.empty() &&
+         step.changes.empty();
+}
+
 std::string DescribeFacts(const std::vector<Fact>& facts, const GroupNames& names,
                           std::string_view focus) {
   const auto any = [&](const auto& test) { return std::any_of(facts.begin(), facts.end(), test); };

@@ -25,6 +25,8 @@ std::vector<Fact> FactsOf(const TraceStep& step);
 // `message` starts with its group.
 bool IsRoutineMessage(std::string_view message);
 bool AreAllRoutine(const std::vector<Fact>& facts);
+// A timer fired, and the node changed and sent nothing.
+bool IsIdleTimer(const TraceStep& step);
 
 // One line. Routine facts appear only if nothing else triggered the step, or nothing else happened. If the step concerns
 // the group `focus`, other groups are left out; facts of any other group carry its name.

@@ -116,11 +116,11 @@ std::string RenderFailure(const FailureReport& report, const Timeline& timeline)
       "):\n");
   for (const std::size_t position : slice.steps) {
     const TraceStep& step = timeline.steps[position];
-    text +=
-        Cat(position == slice.violating ? "> " : "  ", PaddedTo(Cat(step.event), 5), " ",
-            PaddedTo(SecondsText(step.ns), 9), " ",
-            PaddedTo(step.node == 0 ? "" : Cat("n", step.node), 3),
-            CutText(DescribeFacts(FactsOf(step), timeline.names, slice.group), kMaxWidth), "\n");
+    text += Cat(position == slice.violating ? "> " : "  ", PaddedTo(Cat(step.event), 5), " ",
+                PaddedTo(SecondsText(step.ns), 9), " ",
+                PaddedTo(step.node == 0 ? "" : Cat("n", step.node), 3),
+                CutText(DescribeFacts(FactsOf(step), timeline.names, slice.group), kMaxWidth),
+                IsIdleTimer(step) ? "; does nothing\n" : "\n");
   }
   return text + RenderDetails(report, timeline);
 }

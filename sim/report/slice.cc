@@ -13,6 +13,8 @@ namespace {
 
 constexpr std::size_t kMaxCandidates = 20'000;  // the latest steps that are not routine
 constexpr std::size_t kLastSteps = 20;
+constexpr std::size_t kMaxRareRepeats = 3;
+constexpr std::size_t kIdleTimers = 2;
 constexpr std::size_t kMaxCauseDistance = 5'000;  // in steps
 
 struct Subjects {
@@ -96,12 +98,26 @@ std::string ShapeOfStep(std::uint32_t node, const std::vector<Fact>& facts) {
   return shape;
 }
 
+// When a cluster is stuck, it matters which groups were quiesced or woken.
+std::vector<Fact> FactsOfStuckStep(const TraceStep& step) {
+  std::vector<Fact> facts = FactsOf(step);
+  for (Fact& fact : facts)
+    fact.is_routine &= !(fact.kind == Fact::Kind::kMark && fact.text.starts_with("(group."));
+  return facts;
+}
+
+bool ChangesFaults(const TraceStep& step) {
+  return std::any_of(step.notes.begin(), step.notes.end(), [](const std::string& note) {
+    return note.starts_with("fault ") || note.starts_with("the core is healed");
+  });
+}
+
 // Which steps do something that their node has not done before. A stuck cluster repeats itself until the deadline.
 std::vector<bool> NovelSteps(const std::deque<TraceStep>& steps) {
   std::set<std::pair<std::uint32_t, Digest>> seen;
   std::vector<bool> novel(steps.size());
   for (std::size_t i = 0; i < steps.size(); ++i) {
-    for (const Fact& fact : FactsOf(steps[i])) {
+    for (const Fact& fact : FactsOfStuckStep(steps[i])) {
       const std::string text =
           fact.group +
           fact.text.substr(0, std::min(fact.text.find(" to n"), fact.text.find(" from n")));
@@ -132,8 +148,10 @@ class Slicer {
  public:
   Slicer(const Timeline& timeline, const Violation& violation)
       : steps_(timeline.steps),
+        last_states_(timeline.last_states),
         subjects_(SubjectsOf(violation)),
-        is_deadline_(Has(violation.what, " in time") || Has(violation.what, " caught up")) {
+        is_deadline_(Has(violation.what, " in time") || Has(violation.what, " caught up")),
+        is_stuck_(is_deadline_ || violation.id.starts_with("LIVE-")) {
     for (std::size_t i = steps_.size(); i-- > 0 && steps_[i].event >= violation.event;) {
       if (steps_[i].event == violation.event && !violating_ && !is_deadline_) violating_ = i;
     }
@@ -156,6 +174,7 @@ class Slicer {
     ScoreRecency();
     ScoreRepeats();
     ScoreCauses();
+    if (is_stuck_) AddIdleTimers();
     std::stable_sort(candidates_.begin(), candidates_.end(),
                      [](const Candidate& a, const Candidate& b) { return a.score > b.score; });
     CausalSlice slice{{}, violating_, subjects_.group};
@@ -196,7 +215,7 @@ class Slicer {
       const bool is_last = !is_deadline_ && steps_.size() - i <= kLastSteps;
       const bool is_stale = !violating_ && !is_last && !novel[i];
       if (!named && (candidates_.size() >= kMaxCandidates || is_stale)) continue;
-      std::vector<Fact> facts = FactsOf(steps_[i]);
+      std::vector<Fact> facts = is_stuck_ ? FactsOfStuckStep(steps_[i]) : FactsOf(steps_[i]);
       for (Fact& fact : facts)
         fact.is_routine &= !(subjects_.has_clock && Has(fact.text, "ClockNotice"));
       // Ignoring the message that a violating step receives may be the very mistake.
@@ -233,14 +252,23 @@ class Slicer {
     candidate.score = weight + (has_number ? 15 : 0);
     if (candidate.is_relevant && (subjects_.nodes.contains(step.node) || step.node == 0))
       candidate.score += 15;
+    if (is_deadline_ && candidate.is_relevant && SendsToSubject(step)) candidate.score += 30;
     if (candidate.is_named || candidate.step == violating_) candidate.score += 1'000;
+  }
+
+  bool SendsToSubject(const TraceStep& step) const {
+    return std::any_of(step.effects.begin(), step.effects.end(), [&](std::string_view effect) {
+      return TakePrefix(effect, "Send to=") && !Has(effect, "Heartbeat") &&
+             subjects_.nodes.contains(static_cast<std::uint32_t>(LeadingNumber(effect)));
+    });
   }
 
   // The last relevant steps of the cluster, and those of each subject node.
   void ScoreRecency() {
-    int bonus = 60;
+    const int highest = is_deadline_ ? 30 : 60;  // a deadline passes long after its cause
+    int bonus = highest;
     std::map<std::uint32_t, int> of_node;
-    for (const std::uint32_t node : subjects_.nodes) of_node[node] = 60;
+    for (const std::uint32_t node : subjects_.nodes) of_node[node] = highest;
     for (Candidate& candidate : candidates_) {
       if (!candidate.is_relevant || (candidate.is_minor && is_deadline_)) continue;
       candidate.score += bonus;
@@ -258,6 +286,9 @@ class Slicer {
     for (Candidate& candidate : candidates_)
       shapes[ShapeOfStep(steps_[candidate.step].node, candidate.facts)].push_back(&candidate);
     for (const auto& [shape, same] : shapes) {
+      // What a stuck cluster keeps doing says less than what it did once, or than how it began.
+      if (is_deadline_ && same.size() > kMaxRareRepeats) same.front()->score -= 50;
+      if (is_deadline_) same.back()->score += 20;
       for (std::size_t i = 1; i + 1 < same.size(); ++i) {
         const bool is_copy =
             std::equal(same[i]->facts.begin(), same[i]->facts.end(), same[i - 1]->facts.begin(),
@@ -266,6 +297,38 @@ class Slicer {
         same[i]->score -= is_copy ? 200 : i == 1 ? 20 : 70;
       }
     }
+  }
+
+  // Lack of progress is often an omission, which changes nothing. The leader drives progress, so these are its first
+  // timers without effect after its last change in the group, and after the faults last changed.
+  void AddIdleTimers() {
+    std::set<std::size_t> idle;
+    for (const auto& [place, state] : last_states_) {
+      if (place.second != subjects_.group || !state.starts_with("leader ")) continue;
+      const std::uint32_t leader = place.first;
+      const auto changes_group = [&](const TraceStep& step) {
+        return step.node == leader &&
+               std::any_of(step.changes.begin(), step.changes.end(),
+                           [&](const StateChange& one) { return one.group == subjects_.group; });
+      };
+      idle.merge(IdleTimersAfterLast(leader, changes_group));
+      idle.merge(IdleTimersAfterLast(leader, ChangesFaults));
+    }
+    std::erase_if(candidates_, [&](const Candidate& one) { return idle.contains(one.step); });
+    for (const std::size_t step : idle)
+      candidates_.push_back({.step = step, .facts = {}, .score = 500});
+  }
+
+  template <class Matches>
+  std::set<std::size_t> IdleTimersAfterLast(std::uint32_t node, const Matches& matches) const {
+    std::set<std::size_t> idle;
+    const auto last = std::find_if(steps_.rbegin(), steps_.rend(), matches);
+    if (last == steps_.rend()) return idle;
+    for (auto at = last.base(); at != steps_.end() && idle.size() < kIdleTimers; ++at) {
+      if (at->node == node && IsIdleTimer(*at))
+        idle.insert(static_cast<std::size_t>(at - steps_.begin()));
+    }
+    return idle;
   }
 
   // Follows messages and disk requests back from the violating step.
@@ -315,8 +378,10 @@ class Slicer {
   }
 
   const std::deque<TraceStep>& steps_;
+  const NodeStates& last_states_;
   Subjects subjects_;
   bool is_deadline_;  // which no step is to blame for
+  bool is_stuck_;     // the violation is a lack of progress
   std::optional<std::size_t> violating_;
   std::optional<std::size_t> anchor_;  // where the search for causes starts
   std::vector<Candidate> candidates_;

@@ -3,6 +3,7 @@
 // Model: the violation's text names its subjects: nodes, a group, client operations, indexes and terms. Steps are ranked
 //   by what they changed, how directly they concern the subjects, whether the violating step depends on them through
 //   messages and disk writes, and how recent and how unusual they are. The ranking is a heuristic, not a proof.
+//   If progress is lacking, how things began counts more than how recent they are, and timers without effect are shown.
 // Errors: none.
 #pragma once
 #include <cstddef>

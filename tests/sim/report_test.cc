@@ -72,6 +72,27 @@ TEST(FailureReports, ReachTheViolatingStepWithin40Lines) {
   EXPECT_EQ(text.find('\x1b'), std::string::npos);
 }
 
+TEST(FailureReports, OfAStuckClusterShowWhereItWokeAndDidNothing) {
+  std::string trace =
+      "1 0.100000000 n1   g0 leader term 1 last 1@1\n"
+      "2 0.200000000 n1 Wakeup\n"
+      "3 0.300000000 n1   g0 leader term 1 last 2@1\n"
+      "4 0.400000000 n2 Wakeup\n"
+      "5 0.500000000 n2 Wakeup\n"
+      "5 0.500000000 mark group.woken_by_silence\n";
+  for (int event = 6; event < 100; ++event) trace += Cat(event, " 1.000000000 n1 Wakeup\n");
+  const Timeline timeline = Parsed(trace);
+  const auto report = [&](const Violation& violation) {
+    return RenderFailure(ExplainFailure(timeline, violation, {}), timeline);
+  };
+  const std::string stuck = report({"LIVE-3", "no convergence in time: namespace 0", 100});
+  for (const char* shown : {"\n  3 ", "(group.woken_by_silence)", "\n  6 ", "timer; does nothing"})
+    EXPECT_NE(stuck.find(shown), std::string::npos) << shown << " in:\n" << stuck;
+  for (const char* hidden : {"\n  2 ", "\n  4 ", "\n  8 "})
+    EXPECT_EQ(stuck.find(hidden), std::string::npos) << hidden << " in:\n" << stuck;
+  EXPECT_EQ(report({"I-1", "n1 g0: wrong", 100}).find("does nothing"), std::string::npos);
+}
+
 TEST(GroupNames, ReplaceNumbersExceptInUsersText) {
   GroupNames names;
   names.Add("g1", "carts");
