@@ -25,15 +25,19 @@ absl::StatusOr<KvPage> ScanImage(const KvImage& rows, std::string_view from,
   KvPage page;
   if (to.has_value() && *to <= from) return page;
   std::size_t bytes = 0;
+  std::size_t count = 0;
+  const auto begin = rows.lower_bound(from);
   const auto end = EndOf(rows, to);
-  for (auto at = rows.lower_bound(from); at != end; ++at) {
-    if (page.rows.size() == limit.rows || (!page.rows.empty() && bytes >= limit.bytes)) {
-      page.more = true;
-      break;
-    }
+  auto at = begin;
+  // The values are scattered over the heap. Prefetching them all overlaps their cache misses.
+  for (; at != end && count < limit.rows && (count == 0 || bytes < limit.bytes); ++at, ++count) {
     bytes += at->first.size() + at->second.size();
-    page.rows.push_back(KvRow{at->first, at->second});
+    __builtin_prefetch(at->first.data());
+    __builtin_prefetch(at->second.data());
   }
+  page.more = at != end;
+  page.rows.reserve(count);
+  for (auto row = begin; row != at; ++row) page.rows.push_back(KvRow{row->first, row->second});
   return page;
 }
 

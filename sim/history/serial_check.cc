@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "absl/container/btree_map.h"
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
 #include "sim/history/chunk.h"
@@ -30,7 +31,7 @@ struct Group {
   Index shown;
   std::map<OpId, Open> open;
   std::map<std::pair<SessionId, SessionSeq>, OpId> failed;
-  std::map<Digest, std::uint64_t> asked;  // commands, by what they say
+  absl::btree_map<Digest, std::uint64_t> asked;  // commands, by what they say
   std::set<Index> answered_without_rows;  // commands of which a retry was told only how it went
   std::map<Digest, OpId> failed_content;  // of these, those told that they certainly failed
   // Of transferred states, by index and chunk: the last key in it; nullopt: nothing comes behind it.
