@@ -406,6 +406,14 @@ bool Clients::NamesItsSessions(const Client& client) const {
   return std::cmp_less(client.number, shared_.config.workload.named_clients);
 }
 
+// An abandoned session stays in the state until it is evicted, and every boot loads it. Without a
+// limit, the cost of a run would grow with the square of its length.
+bool Clients::MayAbandonSession() const {
+  constexpr std::size_t kMaxAbandoned = 64;
+  return abandoned_sessions_ < kMaxAbandoned ||
+         shared_.config.cluster.options.kv.max_sessions <= kMaxAbandoned;
+}
+
 bool Clients::TakeNumber(Client& client, Open& open) {
   Session& session = client.sessions[open.wanted.name_space];
   if (session.id == SessionId()) {
@@ -652,7 +660,8 @@ void Clients::Finish(Client& client, OutcomeClass outcome, const Outcome* answer
       session = Session{SessionId(answer->serial.value()), SessionSeq()};
     }
   } else if (!opening && open.request.kind == RequestKind::kWrite && open.script == nullptr &&
-             !IsNamed(session.id) && client.reopen.Below(8) == 0) {
+             !IsNamed(session.id) && client.reopen.Below(8) == 0 && MayAbandonSession()) {
+    if (session.id != SessionId()) ++abandoned_sessions_;
     session = Session{};  // some clients rather begin anew
   }
   shared_.recorder.Complete(open.record, std::move(completion));

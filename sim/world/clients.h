@@ -178,6 +178,7 @@ class Clients {
   // Gives a write the next number of its client's session. Returns whether it may be sent again.
   bool TakeNumber(Client& client, Open& open);
   bool NamesItsSessions(const Client& client) const;
+  bool MayAbandonSession() const;
   void RecordCall(const Client& client, Open& open, const Call& call);
 
   std::int64_t TimeoutOf(const Client& client) const;
@@ -203,6 +204,7 @@ class Clients {
   std::int64_t serve_bound_ns_ = 0;
   std::int64_t serving_since_ = 0;
   std::uint64_t completed_ = 0;
+  std::size_t abandoned_sessions_ = 0;
 };
 
 }  // namespace quorate::sim
