@@ -1,7 +1,7 @@
 // engine/kv/envelope.h — what stands in an entry in front of the command: whose it is.
 //
 // Model: an entry of kind kCommand holds {session, seq, era, command} in a namespace, and {nonce, command} in the
-//   system group, which has no sessions; one of kOpenSession holds a nonce. A nonce names one request of one
+//   system group, which has no sessions; one of kOpenSession holds a nonce and an optional tag. A nonce names one request of one
 //   life of one node: every copy of it carries the same one. The engine builds these without looking into
 //   commands. A command is of one strong era: a copy that comes in a later one changes nothing.
 //   That of a named session (session_table.h) says after the era what was committed when its node took it.
@@ -81,6 +81,9 @@ struct Nonce {
   SessionSeq seq;  // from 1, without gaps
   friend bool operator==(const Nonce&, const Nonce&) = default;
 };
+
+// Follows the nonce in the opening of an implicit session, from cluster version 3 on.
+inline constexpr std::string_view kImplicitSessionTag = "\x01";
 
 inline std::string EncodeNonce(const Nonce& nonce, std::string_view command = {}) {
   std::string out;

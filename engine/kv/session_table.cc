@@ -54,17 +54,20 @@ bool DecodeNonceKey(std::string_view bytes, NodeId& node) {
   return decoder.done() && zero == 0 && number == node.value() && number != 0;
 }
 
-// Only what no reply's row tells: the last use that recorded none.
-std::string EncodeHeader(Index touched) {
+// Only what no reply's row tells: the last use that recorded none, and an implicit session's owner.
+std::string EncodeHeader(Index touched, const std::optional<Nonce>& owner) {
   std::string out;
   Encoder(out).Varint(touched.value());
+  if (owner) out += EncodeNonce(*owner);
   return out;
 }
 
-bool DecodeHeader(std::string_view bytes, Index& touched) {
+bool DecodeHeader(std::string_view bytes, Index& touched, std::optional<Nonce>& owner) {
   Decoder decoder(bytes);
   touched = Index(decoder.Varint());
-  return decoder.done() && touched != Index(0);
+  std::string_view rest = decoder.Rest();
+  if (!decoder.ok() || touched == Index(0)) return false;
+  return rest.empty() || (DecodeNonce(rest, owner.emplace(), rest) && rest.empty());
 }
 
 std::string ReplyKeyOf(SessionId id, std::uint32_t slot) {
@@ -131,6 +134,7 @@ absl::Status SessionTable::Load(const MapPort& map, const MapSpace& space) {
 absl::Status SessionTable::LoadHeader(const MapRow& row) {
   SessionId id;
   Index touched;
+  std::optional<Nonce> owner;
   NodeId node;
   if (DecodeNonceKey(row.key, node)) {
     if (!nonces_.DecodeRow(node, row.value, IsEmpty))
@@ -138,11 +142,12 @@ absl::Status SessionTable::LoadHeader(const MapRow& row) {
     digest_ += nonce_digests_[node] = DigestOfMapRow(Table::kSession, row.key, row.value);
     return absl::OkStatus();
   }
-  if (!DecodeHeaderKey(row.key, id) || !DecodeHeader(row.value, touched)) {
+  if (!DecodeHeaderKey(row.key, id) || !DecodeHeader(row.value, touched, owner)) {
     return absl::DataLossError("a stored session is none");
   }
   Session& session = sessions_[id];
   session.touched = session.last_used = touched;
+  session.owner = owner;
   session.header_digest = DigestOfMapRow(Table::kSession, row.key, row.value);
   digest_ += session.header_digest;
   return absl::OkStatus();
@@ -184,13 +189,14 @@ absl::Status SessionTable::FinishLoading(SessionId id, Session& session) {
 bool SessionTable::IsRow(Table table, std::string_view key, std::string_view value) {
   SessionId id;
   Index touched;
+  std::optional<Nonce> owner;
   ReplyKey reply_key;
   StoredReply stored;
   NodeId node;
   switch (table) {
     case Table::kSession:
       if (DecodeNonceKey(key, node)) return NonceTable().DecodeRow(node, value, IsEmpty);
-      return DecodeHeaderKey(key, id) && DecodeHeader(value, touched);
+      return DecodeHeaderKey(key, id) && DecodeHeader(value, touched, owner);
     case Table::kSessionReply:
       return DecodeReplyKey(key, reply_key) && DecodeStoredReply(value, stored);
     case Table::kMeta:
@@ -276,6 +282,7 @@ SessionTable::Verdict SessionTable::Open(Index index, std::string_view nonce_byt
   if (verdict.judgement != Judgement::kNew) return verdict;
   Nonce nonce;
   std::string_view rest;
+  std::optional<Nonce> owner;
   if (DecodeNonce(nonce_bytes, nonce, rest)) {
     const NodeId evicted = nonces_.Record(nonce, index, {}, nonce_window_);
     if (evicted != NodeId()) ForgetNonces(evicted, changes);
@@ -283,14 +290,31 @@ SessionTable::Verdict SessionTable::Open(Index index, std::string_view nonce_byt
         nonces_changed_.end()) {
       nonces_changed_.push_back(nonce.node);
     }
+    if (rest == kImplicitSessionTag) owner = nonce;
   }
-  Begin(SessionId(index.value()), index, changes);
+  if (owner) CloseEarlierBoots(*owner, changes);
+  const SessionId id(index.value());
+  Begin(id, index, changes);
+  sessions_.at(id).owner = owner;
   return {Judgement::kNew, index};
+}
+
+// Their requests ended with their boot, so no reply is awaited, and a late copy of a command is refused.
+void SessionTable::CloseEarlierBoots(const Nonce& opening, std::vector<MapChange>& changes) {
+  std::vector<SessionId> ended;
+  for (const auto& [id, session] : sessions_) {
+    const std::optional<Nonce>& owner = session.owner;
+    if (owner && owner->node == opening.node &&
+        std::pair(owner->incarnation, owner->boot) < std::pair(opening.incarnation, opening.boot))
+      ended.push_back(id);
+  }
+  SOMETIMES(!ended.empty(), "kv.session_of_earlier_boot_closed");
+  for (const SessionId id : ended) Evict(id, changes);
 }
 
 void SessionTable::Begin(SessionId id, Index index, std::vector<MapChange>& changes) {
   ByLastUse& kind = KindOf(id);
-  while (kind.size() >= max_sessions_) Evict(kind, changes);
+  while (kind.size() >= max_sessions_) Evict(kind.begin()->second, changes);
   const auto [at, is_new] = sessions_.try_emplace(id);
   REQUIRE(is_new);
   Touch(id, index);
@@ -403,8 +427,7 @@ void SessionTable::MakeRoom(SessionId id, Session& session, SessionSeq newest,
   }
 }
 
-void SessionTable::Evict(ByLastUse& kind, std::vector<MapChange>& changes) {
-  const SessionId id = kind.begin()->second;
+void SessionTable::Evict(SessionId id, std::vector<MapChange>& changes) {
   const auto at = sessions_.find(id);
   INVARIANT(at != sessions_.end());
   Session& session = at->second;
@@ -414,7 +437,7 @@ void SessionTable::Evict(ByLastUse& kind, std::vector<MapChange>& changes) {
   }
   digest_ -= session.header_digest;
   changes.push_back({Table::kSession, HeaderKey(id), std::nullopt});
-  kind.erase(kind.begin());
+  KindOf(id).erase(session.last_used);
   sessions_.erase(at);
 }
 
@@ -427,7 +450,7 @@ void SessionTable::TakeHeaders(std::vector<MapChange>& changes) {
     MapChange& change = changes.emplace_back();
     change.table = Table::kSession;
     change.key = HeaderKey(id);
-    change.value = EncodeHeader(session.touched);
+    change.value = EncodeHeader(session.touched, session.owner);
     digest_ -= session.header_digest;
     session.header_digest = DigestOfMapRow(Table::kSession, change.key, *change.value);
     digest_ += session.header_digest;

@@ -13,6 +13,8 @@
 //   beside the opened ones: neither kind pushes the other out. A name that was evicted is new again, so a client's retry is
 //   safe only until then. The copies that nodes make are safe for ever: a command is refused if a named session that was used
 //   after its envelope's `since` may have been evicted.
+//   An *implicit* session is used by one boot of one node. If its opening is tagged as such, it is closed when a later boot of
+//   that node opens an implicit session.
 // Invariants: floor < every recorded seq <= max_seq <= floor + window, rows of recorded replies <= window_bytes
 //   (or of one alone), sessions of a kind <= max_sessions, floor never falls; the digest is that of the session rows that
 //   `TakeHeaders` brings up to date. All of it is a function of the log: the least recently used session is the
@@ -91,6 +93,7 @@ class SessionTable {
     SessionSeq floor;  // nothing at or below is applied any more
     Index last_used;
     Index touched;                 // the last use that recorded nothing
+    std::optional<Nonce> owner;    // of an implicit session: the nonce of its opening
     std::vector<Recorded> window;  // by seq, ascending
     std::size_t window_bytes = 0;
     std::uint64_t header_digest = 0;  // of the header row as `digest_` counts it
@@ -114,7 +117,8 @@ class SessionTable {
   // Lets go of what is behind the window. Returns where the next row is to be.
   std::uint32_t MoveWindow(SessionId id, Session& session, std::vector<MapChange>& changes);
   void MakeRoom(SessionId id, Session& session, SessionSeq newest, std::vector<MapChange>& changes);
-  void Evict(ByLastUse& kind, std::vector<MapChange>& changes);
+  void CloseEarlierBoots(const Nonce& opening, std::vector<MapChange>& changes);
+  void Evict(SessionId id, std::vector<MapChange>& changes);
   void ForgetNonces(NodeId node, std::vector<MapChange>& changes);
 
   std::size_t max_sessions_;

@@ -67,7 +67,10 @@ bool WriteNumbers::TakeNonce(const ReplicaContext& context, PendingRequest& pend
                     .incarnation = context.identity.incarnation,
                     .boot = context.boot,
                     .seq = pending.number};
-  pending.payload = Payload(EncodeNonce(nonce, pending.request.payload.bytes()));
+  const bool is_tagged =
+      IsOwn(pending.request.id) && context.catalogue.version() >= kClusterVersion3;
+  pending.payload = Payload(
+      EncodeNonce(nonce, is_tagged ? kImplicitSessionTag : pending.request.payload.bytes()));
   pending.stage = RequestStage::kReady;
   return true;
 }

@@ -71,6 +71,11 @@ void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, const Entry
   if (group != kSystemGroup && is_command && DecodeEnvelope(entry, envelope) &&
       TxnBatchOf(envelope.command))
     ExpectRaised(replica, kClusterVersion3, "transaction");
+  Nonce nonce;
+  std::string_view tag;
+  if (entry.kind == EntryKind::kOpenSession && DecodeNonce(entry.payload.bytes(), nonce, tag) &&
+      !tag.empty())
+    ExpectRaised(replica, kClusterVersion3, "tagged session opening");
 }
 
 void UpgradeCheck::CheckProposal(const Replica& replica, ClusterVersion proposed) {

@@ -148,6 +148,7 @@ EntryEffect ReferenceModel::DecideOpening(Index index, std::string_view payload)
       return effect;
     }
     if (mode_.mode != Mode::kStrong) return TooLate(index);
+    if (rest == kImplicitSessionTag) ReplaceImplicitSessions(nonce, SessionId(index.value()));
     Asker& asker = askers_[nonce.node];
     if (asker.life != life) asker = {life, {}, {}};
     asker.last_used = index;
@@ -519,6 +520,16 @@ void ReferenceModel::OpenSession(SessionId id, Index index) {
     sessions_.erase(oldest->second);
     by_use.erase(oldest);
     ++evictions_;
+  }
+}
+
+void ReferenceModel::ReplaceImplicitSessions(const Nonce& opening, SessionId id) {
+  auto& by_boot = implicit_[opening.node];
+  const std::pair boot(opening.incarnation, opening.boot);
+  by_boot.emplace(boot, id);
+  for (; by_boot.begin()->first < boot; by_boot.erase(by_boot.begin())) {
+    const auto ended = sessions_.extract(by_boot.begin()->second);
+    if (ended) by_use_[false].erase(ended.mapped().last_used);
   }
 }
 

@@ -15,7 +15,8 @@
 //   Expiry: a row is over once an entry says that it is as late as that; by a switch to strong, too, and what an eventual era
 //   has let go of counts. The date never goes back. Which rows a map still has, to be removed later, is no matter here.
 //   An opening with a nonce that took effect is answered with the first one's index; of a node's nonces those of its
-//   last life count, in a window like that of a session.
+//   last life count, in a window like that of a session. An opening tagged as implicit closes the sessions that earlier
+//   boots of its node opened with that tag.
 // Invariants: indexes have no gap; revisions do not fall; each (session, seq) has one effect.
 // Cost: O(log n) an entry, amortised; memory: the rows, versions since the horizon, and 16 bytes an entry.
 // Errors: none; wrong calls are assertions.
@@ -182,6 +183,7 @@ class ReferenceModel {
   KvReply AnswerTransactions(const Transactions& transactions, Index at) const;
 
   void OpenSession(SessionId id, Index index);
+  void ReplaceImplicitSessions(const Nonce& opening, SessionId id);
   bool IsRefused(const Envelope& envelope) const;
   void Use(SessionId id, Session& session, Index index);
   void Remember(SessionId id, SessionSeq seq, const EntryEffect& effect, std::size_t reply_size);
@@ -223,6 +225,8 @@ class ReferenceModel {
     std::map<SessionSeq, Index> opened;
   };
   std::map<NodeId, Asker> askers_;
+  // The tagged sessions of each node, by boot. Some may have been evicted since.
+  std::map<NodeId, std::multimap<std::pair<Incarnation, BootNumber>, SessionId>> implicit_;
   std::deque<EntryEffect> effects_;  // of (horizon, applied]
   std::vector<Trace> traces_;        // of (start, applied]
   std::uint64_t evictions_ = 0;

@@ -116,6 +116,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"kv.retry_answered", "a state machine answered a repeated request from its session table"},
       {"kv.retry_answered_without_rows",
        "a state machine answered a repeated request whose reply it had not kept in full"},
+      {"kv.session_of_earlier_boot_closed",
+       "an implicit session of a node's earlier boot was closed"},
       {"kv.unknown_session_refused", "a request of an unknown session was refused"},
       {"leader.changed", "a group's leader changed"},
       {"leader.resigned_for_disk", "a leader stepped down because its disk stalled"},

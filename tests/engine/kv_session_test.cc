@@ -154,6 +154,41 @@ TEST(KvSessionOpening, TheNodeThatWasSilentLongestIsForgottenBeyondTheLimit) {
   bed.Reopen();
 }
 
+Entry ImplicitOpening(std::uint32_t node, std::uint32_t incarnation, std::uint64_t boot,
+                      std::uint64_t seq) {
+  const Nonce nonce{NodeId(node), Incarnation(incarnation), BootNumber(boot), SessionSeq(seq)};
+  return {Term(1), EntryKind::kOpenSession, Payload(EncodeNonce(nonce, kImplicitSessionTag))};
+}
+
+TEST(KvImplicitSession, IsClosedByALaterBootOfItsNodeOnly) {
+  Bed bed;
+  bed.ApplyAll({ImplicitOpening(1, 1, 1, 1), ImplicitOpening(1, 1, 1, 2), OpenEntry(1, 1, 3),
+                ImplicitOpening(2, 1, 1, 1)});
+  for (std::uint64_t session = 1; session <= 4; ++session)
+    EXPECT_EQ(bed.Do(Increment{"n", 1}, session, 1).status, S::kOk);
+  bed.Reopen();
+  bed.ApplyOne(ImplicitOpening(1, 1, 2, 1));
+  EXPECT_EQ(bed.machine.session_count(), 3u);
+  EXPECT_EQ(bed.map.Raw(kTestSpace, Table::kSessionReply).size(), 2u);
+  EXPECT_EQ(bed.Do(Increment{"n", 1}, 1, 1).status, S::kSessionUnknown);
+  EXPECT_EQ(bed.Do(Increment{"n", 1}, 2, 2).status, S::kSessionUnknown);
+  EXPECT_EQ(bed.Do(Increment{"n", 1}, 3, 1).status, S::kOk);  // a client's session
+  EXPECT_EQ(bed.Do(Increment{"n", 1}, 4, 1).status, S::kOk);  // another node's
+  EXPECT_EQ(bed.Ask(Get{"n"}).rows[0].value, "4");
+  bed.ExpectDigestFromScratch();
+}
+
+TEST(KvImplicitSession, IsClosedByANewIncarnationInTheSameBatch) {
+  Bed bed;
+  bed.ApplyAll({ImplicitOpening(1, 1, 9, 1), CommandEntry(Put{"a", "1"}, 1, 1),
+                ImplicitOpening(1, 2, 1, 1), ImplicitOpening(1, 1, 9, 2)});
+  bed.ExpectDigestFromScratch();
+  bed.Reopen();
+  EXPECT_EQ(bed.machine.session_count(), 1u);
+  EXPECT_TRUE(bed.map.Raw(kTestSpace, Table::kSessionReply).empty());
+  EXPECT_EQ(bed.Do(Put{"a", "2"}, 3, 1).status, S::kOk);
+}
+
 TEST(KvSession, ARetryIsNotAppliedAndGetsTheVeryBytesOfTheFirstReply) {
   Bed bed;
   const std::uint64_t session = bed.OpenSession();

@@ -51,6 +51,19 @@ TEST_F(ClusterVersionCheck, ATransactionNeedsVersion3) {
   EXPECT_EQ(found(), "VER-1");
 }
 
+TEST_F(ClusterVersionCheck, ATaggedSessionOpeningNeedsVersion3) {
+  const auto opening = [](std::string_view tag) {
+    const Nonce nonce{kA, Incarnation(1), BootNumber(1), SessionSeq(1)};
+    const Entry entry{Term(1), EntryKind::kOpenSession, Payload(EncodeNonce(nonce, tag))};
+    return AppendEntries{kDefaultNamespace, Index(1), {entry}};
+  };
+  Write(opening(""), kClusterVersion1);
+  Write(opening(kImplicitSessionTag), kClusterVersion3);
+  EXPECT_EQ(found(), "");
+  Write(opening(kImplicitSessionTag), kClusterVersion2);
+  EXPECT_EQ(found(), "VER-1");
+}
+
 TEST_F(ClusterVersionCheck, EachVersionNeedsItsOwnSupport) {
   ConnectPeer(BootNumber(1), kClusterVersion2);
   LogTheRise(Term(1), kClusterVersion2);

@@ -370,7 +370,7 @@ TEST(SerialCheckOfRandomRuns, EvictsSessionsAsTheStateMachineDoes) {
         if (draw(2) == 0) {
           const Nonce nonce{NodeId(1), Incarnation(1), BootNumber(1 + i / 100),
                             SessionSeq(1 + i % 100 / 8 + draw(4))};
-          entry.payload = Payload(EncodeNonce(nonce));
+          entry.payload = Payload(EncodeNonce(nonce, i % 3 == 0 ? "" : kImplicitSessionTag));
         }
       } else {
         const std::uint64_t session =
