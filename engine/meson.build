@@ -98,6 +98,9 @@ engine_sources = files(
   'service/long_reads.cc',
   'service/watch_hub.cc',
   'service/watched_namespace.cc',
+  'service/procedure.cc',
+  'service/procedures.cc',
+  'service/workspace.cc',
 )
 
 # Objects of their own: they alone may ask the processor what it can, print and abort (tests/layers/engine_symbols.txt).

@@ -38,12 +38,19 @@ enum class MessageTag : std::uint8_t {  // stored: do not renumber
   kInspectReply = 18,
   kTransferRequest = 19,
   kDigestReport = 60,
+  kAdapterNotice = 61,
 };
 // Release 0.1.0 closes the connection on an unknown tag, but ignores an inspection of a group that it does not have.
 // So a VersionNotice travels as one, with the version as its ID.
 constexpr MessageTag kVersionNoticeTag = MessageTag::kInspectRequest;
 // Stored: do not renumber.
-enum class EraTag : std::uint8_t { kEntries = 1, kHave = 2, kPull = 3, kAsk = 4 };
+enum class EraTag : std::uint8_t {
+  kEntries = 1,
+  kHave = 2,
+  kPull = 3,
+  kAsk = 4,
+  kHaveWithFloor = 5
+};
 
 MessageTag TagOf(const Message& message) {
   return std::visit(Match{
@@ -67,6 +74,7 @@ MessageTag TagOf(const Message& message) {
                         [](const InspectReply&) { return MessageTag::kInspectReply; },
                         [](const VersionNotice&) { return kVersionNoticeTag; },
                         [](const TransferRequest&) { return MessageTag::kTransferRequest; },
+                        [](const AdapterNotice&) { return MessageTag::kAdapterNotice; },
                         [](const DigestReport&) { return MessageTag::kDigestReport; },
                     },
                     message);
@@ -421,6 +429,8 @@ void Get(Decoder& in, DigestReport& m) {
 }
 
 void Put(Encoder& out, const InspectRequest& m) { Put(out, m.id); }
+void Put(Encoder& out, const AdapterNotice& m) { Put(out, m.bytes); }
+void Get(Decoder& in, AdapterNotice& m) { Get(in, m.bytes); }
 void Put(Encoder& out, const VersionNotice& m) { Put(out, m.supported); }
 void Put(Encoder& out, const TransferRequest& m) { Put(out, m.target); }
 void Put(Encoder& out, const InspectReply& m) {
@@ -476,6 +486,7 @@ void Put(Encoder& out, const EraHave& m) {
   Put(out, m.rows_of);
   Put(out, m.applied);
   out.Varint(m.members);
+  if (m.refresh_floor) Encode(*m.refresh_floor, out);
 }
 void Get(Decoder& in, EraHave& m) {
   m.have = DecodeVector(in);
@@ -502,7 +513,9 @@ void Put(Encoder& out, const EraGossip& m) {
   };
   std::visit(Match{
                  [&](const EraEntries& e) { tagged(EraTag::kEntries, e); },
-                 [&](const EraHave& h) { tagged(EraTag::kHave, h); },
+                 [&](const EraHave& h) {
+                   tagged(h.refresh_floor ? EraTag::kHaveWithFloor : EraTag::kHave, h);
+                 },
                  [&](const EraPull& p) { tagged(EraTag::kPull, p); },
                  [&](const EraAsk& a) { tagged(EraTag::kAsk, a); },
              },
@@ -517,6 +530,10 @@ void Get(Decoder& in, EraGossip& m) {
       return Get(in, m.message.emplace<EraEntries>());
     case EraTag::kHave:
       return Get(in, m.message.emplace<EraHave>());
+    case EraTag::kHaveWithFloor:
+      Get(in, m.message.emplace<EraHave>());
+      std::get<EraHave>(m.message).refresh_floor = DecodeVector(in);
+      return;
     case EraTag::kPull:
       return Get(in, m.message.emplace<EraPull>());
     case EraTag::kAsk:
@@ -602,6 +619,9 @@ bool GetTagged(Decoder& in, std::uint8_t tag, Message& message) {
     case MessageTag::kInspectReply:
       Get(in, message.emplace<InspectReply>());
       return true;
+    case MessageTag::kAdapterNotice:
+      Get(in, message.emplace<AdapterNotice>());
+      return true;
     case MessageTag::kDigestReport:
       Get(in, message.emplace<DigestReport>());
       return true;
@@ -616,6 +636,7 @@ bool ConcernsEveryGroup(const Message& message) {
   return std::holds_alternative<Heartbeat>(message) ||
          std::holds_alternative<HeartbeatReply>(message) ||
          std::holds_alternative<ClockNotice>(message) ||
+         std::holds_alternative<AdapterNotice>(message) ||
          std::holds_alternative<VersionNotice>(message);
 }
 
@@ -723,6 +744,7 @@ std::size_t ApproximateBytes(const PeerMessage& message) {
                                 [](const InspectReply& m) { return m.inspection.size(); },
                                 [](const VersionNotice&) { return std::size_t{0}; },
                                 [](const TransferRequest&) { return std::size_t{0}; },
+                                [](const AdapterNotice& m) { return m.bytes.size(); },
                                 [](const DigestReport&) { return std::size_t{0}; },
                             },
                             message.message);

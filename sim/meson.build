@@ -67,6 +67,7 @@ sim_sources = [
   'check/messages.cc',
   'check/request_results.cc',
   'check/resources.cc',
+  'check/rounds.cc',
   'check/standings.cc',
   'check/standstill.cc',
   'check/switch_marks.cc',

@@ -11,6 +11,7 @@ enum class WriteTag : std::uint8_t {  // stored: do not renumber
   kPut = 1,
   kDelete = 2,
   kPutUntil = 3,  // with an expiry
+  kRefresh = 4,
 };
 
 // Keys of a batch are few, or many: either way each is looked at against those before it, sorted.
@@ -26,12 +27,13 @@ bool HasKeyTwice(std::span<const EventualWrite> writes) {
 
 WriteTag TagOf(const EventualWrite& write) {
   if (!write.value.has_value()) return WriteTag::kDelete;
+  if (write.is_refresh) return WriteTag::kRefresh;
   return write.expiry_ms == 0 ? WriteTag::kPut : WriteTag::kPutUntil;
 }
 
 }  // namespace
 
-std::string EncodeWrites(std::span<const EventualWrite> writes) {
+std::string EncodeWrites(std::span<const EventualWrite> writes, WriteEnds* ends) {
   REQUIRE(!HasKeyTwice(writes));
   if (writes.empty()) return {};
   std::size_t bytes = 4;
@@ -47,8 +49,10 @@ std::string EncodeWrites(std::span<const EventualWrite> writes) {
     encoder.U8(static_cast<std::uint8_t>(tag));
     encoder.Bytes(write.key);
     EncodeVersion(write.replaced, encoder);
-    if (tag == WriteTag::kPutUntil) encoder.Varint(write.expiry_ms);
+    if (tag == WriteTag::kRefresh) EncodeVersion(write.value_version, encoder);
+    if (tag >= WriteTag::kPutUntil) encoder.Varint(write.expiry_ms);
     if (tag != WriteTag::kDelete) encoder.Bytes(*write.value);
+    if (ends != nullptr) ends->push_back(out.size());
   }
   return out;
 }
@@ -73,6 +77,13 @@ bool DecodeWrites(std::string_view bytes, EventualWrites& writes) {
       case WriteTag::kPutUntil:
         write.expiry_ms = decoder.Varint();
         if (write.expiry_ms == 0) decoder.Fail();
+        write.value = decoder.Bytes();
+        break;
+      case WriteTag::kRefresh:
+        write.is_refresh = true;
+        write.value_version = DecodeVersion(decoder);
+        if (write.value_version == Version{}) decoder.Fail();
+        write.expiry_ms = decoder.Varint();
         write.value = decoder.Bytes();
         break;
       default:

@@ -5,6 +5,7 @@
 //   stood there at its origin: what it knew of. A dot's bytes never change; `ChainOf` runs over an origin's entries,
 //   so that two logs that differ anywhere differ from there on.
 //   An entry without writes is a *promise*: its origin's log has come so far, and what follows is stamped later.
+//   A *refresh* repeats an earlier write, with its version, and gives it another expiry time. It needs cluster version 3.
 // Invariants: no key twice in an entry.
 // Units: expiry in milliseconds since 1970, 0 = never.
 // Stored and sent: do not change the layouts. Errors: `false` for bytes that `EncodeWrites` would not have written.
@@ -37,18 +38,33 @@ inline Version VersionOf(std::uint32_t era, OriginId origin, Stamp stamp) {
   return {.era = era, .ord = stamp.value(), .origin = origin.value()};
 }
 
+// Of two rows of a key in an eventual era, the one with the greater rank wins. A refresh keeps the version of the value.
+struct RowRank {
+  Version version;
+  Version refreshed = {};  // {}: the row has the expiry time that its value was written with
+  friend auto operator<=>(const RowRank&, const RowRank&) = default;
+};
+
 // Points into the bytes that it was decoded from.
 struct EventualWrite {
   std::string_view key;
   std::optional<std::string_view> value;  // nullopt = delete
   std::uint64_t expiry_ms = 0;
   Version replaced;  // {} = nothing stood there
+  bool is_refresh = false;
+  Version value_version = {};  // of a refresh
   friend bool operator==(const EventualWrite&, const EventualWrite&) = default;
 };
+// `version`: that of its entry.
+inline RowRank RankOf(const Version& version, const EventualWrite& write) {
+  return write.is_refresh ? RowRank{write.value_version, version} : RowRank{version};
+}
 using EventualWrites = absl::InlinedVector<EventualWrite, 2>;
 
 // Requires: no key twice, no expiry of a delete. No writes: no bytes.
-std::string EncodeWrites(std::span<const EventualWrite> writes);
+// `ends` gets the offset after each write, which is where its value ends.
+using WriteEnds = absl::InlinedVector<std::size_t, 2>;
+std::string EncodeWrites(std::span<const EventualWrite> writes, WriteEnds* ends = nullptr);
 bool DecodeWrites(std::string_view bytes, EventualWrites& writes);
 
 // The running digest of an origin's log after `entry`, the one with number `seq`; `before` of nothing is {}.

@@ -67,6 +67,8 @@ struct EraWrite {
   Copies copies = kOneCopy;
   VersionVector seen;  // by the client: the write is stamped behind all of it, and finds it
   MonoTime deadline;
+  // Of a command with a refresh: what was durable here when it arrived, and has to be merged first.
+  std::optional<VersionVector> refresh_floor = {};
   friend bool operator==(const EraWrite&, const EraWrite&) = default;
 };
 struct EraRead {
@@ -323,6 +325,9 @@ class Era {
     Index applied;              // of the namespace's log
     std::uint64_t members = 0;  // the latest epoch that it said it goes by
     bool spoiled = false;
+    // Of its latest EraHave: its refreshes beyond the first have merged the second.
+    VersionVector reported;
+    VersionVector refresh_floor;
 
     OriginSeq sent;        // of the own log
     bool probing = false;  // one message at a time, until one is acknowledged
@@ -355,6 +360,7 @@ class Era {
     VersionVector seen;  // by the client
     Payload reply;
     bool answered = false;
+    std::optional<VersionVector> refresh_floor = {};
     friend bool operator==(const Own&, const Own&) = default;
   };
   struct Reading {
@@ -390,6 +396,12 @@ class Era {
     }
     friend bool operator==(const Spread&, const Spread&) = default;
   };
+  struct Candidate {  // for the next Collect
+    Stamp upto;
+    VersionVector refreshes;  // covers all that were made without the entries up to there
+    std::uint64_t members_epoch = 0;
+    friend bool operator==(const Candidate&, const Candidate&) = default;
+  };
   struct Waiting {  // an entry of the namespace's log
     Index index;
     VersionVector needs;
@@ -424,6 +436,9 @@ class Era {
   static void Refuse(EraContext& context, RequestId request, EraRefusal refusal);
   // Whether somebody who has seen this finds all of it here: in the map, or among what is being written.
   bool Shows(const VersionVector& seen) const;
+  bool MayRefresh(const EraContext& context, const VersionVector& floor) const;
+  // The least floor of the refreshes that are not durable yet; nullopt: there are none.
+  std::optional<VersionVector> RefreshFloor() const;
   void TakeEarly(EraContext& context);
   void Accept(EraContext& context, const EraWrite& write);
   std::deque<Own>::iterator BeingPrepared(Stamp stamp);
@@ -446,6 +461,8 @@ class Era {
   void Promise(EraContext& context);
   void FollowSpread();
   Collect Stable(const EraContext& context) const;
+  // The part of it that no refresh in flight can bring back.
+  Collect PastRefreshes(const EraContext& context, Collect stable);
   // What every member holds durably of that origin.
   OriginSeq HeldEverywhere(OriginId origin) const;
   // As much of `wanted` as one majority holds; nullopt unless that is `least` more entries of some origin.
@@ -525,6 +542,7 @@ class Era {
   absl::btree_map<OriginId, Spread> spread_;
   VersionVector released_;  // a majority holds all of it, as the namespace's log says
   std::optional<Waiting> waiting_for_merge_;
+  std::optional<Candidate> candidate_;
 
   bool predrains_ = false;
   std::optional<Pace> pace_;

@@ -36,7 +36,7 @@ void Era::LookWhatMayGo(EraContext& context) {
   if (ready_ && own_ != OriginId() && logs_.at(own_).last().stamp < std::max(deleted_, over))
     Promise(context);
   FollowSpread();
-  Collect stable = Stable(context);
+  Collect stable = PastRefreshes(context, Stable(context));
   // The log has said already that nothing older comes: the rest may go, whoever has died since.
   if (rest_ && stable.upto < horizon_) stable = {.era = era_, .upto = horizon_, .needs = {}};
   const bool news = deleted_ > horizon_ || (expired && stable.upto >= over);
@@ -177,6 +177,31 @@ Collect Era::Stable(const EraContext& context) const {
   for (const auto& [origin, log] : logs_) {
     if (!IsWriter(context, origin)) stable.needs.Raise(origin, log.last().seq);
   }
+  return stable;
+}
+
+// A refresh has a late timestamp but repeats an old write, so a stable tombstone may still be needed:
+//   1. n1 deletes k.  2. n2, whose log is already past that timestamp, refreshes k.  3. n2 receives the delete.
+// Collection therefore waits until no member can refresh without the stable entries, and then for the refreshes made before.
+Collect Era::PastRefreshes(const EraContext& context, Collect stable) {
+  std::optional<Candidate> latest = Candidate{stable.upto, durable(), context.members_epoch};
+  if (!RefreshFloor().value_or(durable()).Covers(stable.needs)) latest.reset();
+  for (const Peer& peer : peers_) {
+    if (!peer.refresh_floor.Covers(stable.needs)) latest.reset();
+    if (latest) latest->refreshes.Join(peer.reported);
+  }
+  const auto is_complete = [&](const std::optional<Candidate>& candidate) {
+    if (!candidate || !merged().Covers(candidate->refreshes)) return false;
+    const auto& origins = candidate->refreshes.origins();
+    return std::all_of(origins.begin(), origins.end(),
+                       [this](const OriginAt& at) { return HeldEverywhere(at.origin) >= at.seq; });
+  };
+  if (candidate_ && candidate_->members_epoch != context.members_epoch) candidate_.reset();
+  if (!candidate_ || is_complete(latest)) candidate_ = latest;
+  if (!is_complete(candidate_)) return {.era = era_, .upto = Stamp(), .needs = {}};
+  stable.upto = std::min(stable.upto, candidate_->upto);
+  stable.needs.Join(candidate_->refreshes);
+  candidate_ = latest;
   return stable;
 }
 

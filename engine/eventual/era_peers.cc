@@ -168,6 +168,8 @@ void Era::OnHave(EraContext& context, Peer& peer, const EraHave& message) {
   peer.applied = std::max(peer.applied, message.applied);
   peer.members = std::max(peer.members, message.members);
   peer.spoiled = message.spoiled;
+  peer.reported = message.have;
+  peer.refresh_floor = message.refresh_floor.value_or(message.have);
   if (message.fence > peer.fence) {  // what it said in another attempt says nothing
     peer.fence = message.fence;
     peer.closed = {};
@@ -373,6 +375,7 @@ void Era::Notify(EraContext& context, Peer& peer) {
   have.spoiled = spoiled_;
   have.rows_of = context.rows_of;
   have.members = goes_by_;
+  have.refresh_floor = RefreshFloor();
   const bool news = have.have != peer.told;
   peer.told = have.have;
   peer.tell = peer.gap = false;

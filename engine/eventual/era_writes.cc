@@ -28,6 +28,9 @@ void Era::OnWrite(EraContext& context, EraWrite write) {
   const bool is_number = write.copies != kQuorumOfCopies && write.copies != kAllCopies;
   if (is_number && write.copies.value() > voters)
     return Refuse(context, write.request, EraRefusal::kTooFew);
+  if (write.refresh_floor) {
+    for (const auto& [origin, log] : logs_) write.refresh_floor->Raise(origin, log.durable());
+  }
   early_.push_back(std::move(write));
   TakeEarly(context);
   SOMETIMES(!early_.empty() && date_at_ == kNever, "era.write_waited_for_token");
@@ -43,6 +46,33 @@ bool Era::Shows(const VersionVector& seen) const {
   });
 }
 
+// A snapshot that is being installed may be older than the state that it replaces. The size of a refresh is known only once it
+// is prepared, so few are prepared at a time.
+bool Era::MayRefresh(const EraContext& context, const VersionVector& floor) const {
+  constexpr std::ptrdiff_t kMaxPreparing = 2;
+  const std::ptrdiff_t preparing =
+      std::count_if(pending_.end() - static_cast<std::ptrdiff_t>(preparing_), pending_.end(),
+                    [](const Own& own) { return own.refresh_floor.has_value(); });
+  return context.may_skip && preparing < kMaxPreparing &&
+         logs_.at(own_).unmerged_bytes() < context.options.max_unmerged_bytes &&
+         merged().Covers(floor);
+}
+
+std::optional<VersionVector> Era::RefreshFloor() const {
+  std::optional<VersionVector> least;
+  const auto add = [&least](const std::optional<VersionVector>& floor) {
+    if (floor && least) least->Meet(*floor);
+    if (floor && !least) least = floor;
+  };
+  for (const EraWrite& write : early_) add(write.refresh_floor);
+  const OriginSeq durable = logs_.at(own_).durable();
+  for (auto own = pending_.rbegin(); own != pending_.rend(); ++own) {
+    if (own->seq != OriginSeq() && own->seq <= durable) break;
+    add(own->refresh_floor);
+  }
+  return least;
+}
+
 void Era::TakeEarly(EraContext& context) {
   date_at_ = kNever;
   const bool votes = Contains(context.voters, self_);
@@ -54,7 +84,8 @@ void Era::TakeEarly(EraContext& context) {
   // Whoever has just begun to need the date waits a little until it is not its own clock alone that says it.
   const Duration unsure = context.verified ? Duration() : sure_by_ - context.now;
   std::erase_if(early_, [&](const EraWrite& write) {
-    const bool shows = Shows(write.seen);
+    const bool shows =
+        Shows(write.seen) && (!write.refresh_floor || MayRefresh(context, *write.refresh_floor));
     const Duration ahead =
         std::max(Duration{clock_.IssuesFrom(context.options.clock).ns - context.date.ns}, unsure);
     if (shows && ahead <= Duration()) {
@@ -83,7 +114,8 @@ void Era::Accept(EraContext& context, const EraWrite& write) {
                       .stamp = *stamp,
                       .verified = context.verified,
                       .seen = write.seen,
-                      .reply = {}});
+                      .reply = {},
+                      .refresh_floor = write.refresh_floor});
   ++preparing_;
   deadlines_.emplace(write.deadline, *stamp);
   context.out.prepares.push_back({*stamp, write.command});
@@ -169,7 +201,10 @@ void Era::ResolveHeld(EraContext& context) {
     Answer(context, *at, EraRefusal::kTimeout);
   }
   if (deadlines_.size() == pending_.size()) return;
-  std::erase_if(pending_, [](const Own& own) { return own.answered && own.seq != OriginSeq(); });
+  const OriginSeq durable = logs_.at(own_).durable();
+  std::erase_if(pending_, [durable](const Own& own) {
+    return own.answered && own.seq != OriginSeq() && (!own.refresh_floor || own.seq <= durable);
+  });
 }
 
 // An entry that is not appended yet never will be.

@@ -6,11 +6,14 @@ namespace quorate {
 namespace {
 
 RowView RowOf(const Version& version, const EventualWrite& write) {
-  RowView row{.version = version,
+  const RowRank rank = RankOf(version, write);
+  RowView row{.version = rank.version,
               .expiry_ms = write.expiry_ms,
               .flags = write.value.has_value() ? 0 : kRowTombstone,
               .value = write.value.value_or(std::string_view()),
-              .replaced = write.replaced};
+              .replaced = write.replaced,
+              .refreshed = rank.refreshed};
+  if (write.is_refresh) row.flags |= kRowRefreshed;
   if (write.replaced != Version{}) row.flags |= kRowReplaces;
   return row;
 }
@@ -29,15 +32,19 @@ absl::Status Merge(const Version& version, std::span<const EventualWrite> writes
     if (!found.ok()) return found.status();
     RowOverlay::Slot& slot = **found;
     const Version there = slot.stored_version();
-    if (there == version) {
+    const RowRank rank = RankOf(version, write);
+    if (slot.rank() == rank) {
       ++counts.repeated;
-    } else if (there < version) {
+    } else if (slot.rank() < rank) {
       ++counts.won;
-      if (slot.present() && write.replaced < there) lose(write.key, there, slot.stored());
+      if (slot.present() && write.replaced < there && there < rank.version)
+        lose(write.key, there, slot.stored());
       rows.Store(write.key, slot, RowOf(version, write));
     } else {
       ++counts.lost;
-      if (write.value.has_value() && slot.replaced() < version)
+      SOMETIMES(write.is_refresh && !slot.present(), "era.refresh_lost_to_delete");
+      if (write.value.has_value() && !write.is_refresh && slot.replaced() < version &&
+          version < there)
         lose(write.key, version, EncodeRow(RowOf(version, write)));
     }
   }

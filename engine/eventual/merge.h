@@ -1,6 +1,7 @@
 // engine/eventual/merge.h — what a write of an eventual era does to the row that stands there.
 //
 // Model: of two versions of a key the greater one stays, whole, with its value, its expiry and what it replaced.
+//   Of two rows with the same version, the one with the later refresh stays (`RowRank`).
 //   Versions of different writes differ, so merging is commutative, associative and idempotent, and equal sets of
 //   entries leave equal bytes, in whatever order and however often they came.
 // What is lost is counted: a value lost to a write that was made without knowledge of it is a *conflict*. It is seen

@@ -42,6 +42,8 @@ struct EraHave {
   // The epoch of the configuration that the sender goes by, for good. By one in which it does not vote it has written all that it
   // ever will.
   std::uint64_t members = 0;
+  // The sender's refreshes that `have` does not cover were or will be made with at least this merged; nullopt: with `have`.
+  std::optional<VersionVector> refresh_floor = {};
   friend bool operator==(const EraHave&, const EraHave&) = default;
 };
 // "Send me what you hold beyond this, of origins that are not yours." Answered by entries, once. `have` is not all durable:

@@ -65,6 +65,7 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
   RowOverlay rows(*map_, space_, date_ms);
   EventualWrites writes;
   std::string txn_reply;
+  std::list<std::string> refreshed_values;
   if (view.tag == CommandTag::kTransactions) {
     TxnBatch batch;
     const bool is_batch = DecodeTxnBatch(view.value, batch);
@@ -74,6 +75,7 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
                      prepared_, meta_);
     if (!blind.ok()) return blind.status();
     writes = std::move(blind->writes);
+    refreshed_values = std::move(blind->values);
     txn_reply = std::move(blind->reply);
   } else {
     REQUIRE(IsUnconditional(view));
@@ -86,30 +88,42 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
   for (EventualWrite& write : writes) {
     const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(write.key);
     if (!found.ok()) return found.status();
-    write.replaced = (*found)->stored_version();
+    RowRank last = (*found)->rank();
+    Version replaced_by_last = (*found)->replaced();
     found_row = (*found)->present();
     const Size stored = (*found)->SizeUnder(write.key);
     Size before = stored;
     const PreparedRows::Row* const own = prepared_.Find(write.key);
-    if (own != nullptr && own->version > write.replaced) {
-      write.replaced = own->version;
-      found_row = own->is_row && !IsOver(own->expiry_ms, date_ms);
+    if (own != nullptr && own->rank > last) {
+      last = own->rank;
+      replaced_by_last = own->replaced;
+      found_row = own->value && !IsOver(own->expiry_ms, date_ms);
       before = own->size;
     }
-    INVARIANT(write.replaced < version);
+    INVARIANT(last.version < version);
+    SOMETIMES(write.is_refresh, "era.refreshed");
+    write.replaced = write.is_refresh ? replaced_by_last : last.version;
+    if (write.is_refresh) write.value_version = last.version;
     const Size after = write.value.has_value() ? SizeOfRow(write.key, *write.value) : Size{};
     growth += after - before;
-    prepared.push_back({version, write.value.has_value(), write.expiry_ms, after, stored});
+    prepared.push_back(
+        {RankOf(version, write), write.replaced, {}, {}, write.expiry_ms, after, stored});
   }
   const Size now = meta_.size + prepared_.growth();
   if (!meta_.quota.quota.Allows(now, now + growth)) {
     SOMETIMES(true, "era.over_quota");
     return PreparedWrites{.over_quota = true, .writes = {}, .reply = {}};
   }
-  for (std::size_t i = 0; i < writes.size(); ++i) prepared_.Put(writes[i].key, prepared[i]);
+  WriteEnds ends;
+  const Payload entry(EncodeWrites(writes, &ends));
+  for (std::size_t i = 0; i < writes.size(); ++i) {
+    prepared[i].entry = entry;
+    if (const std::optional<std::string_view> value = writes[i].value)
+      prepared[i].value = entry.bytes().substr(ends[i] - value->size(), value->size());
+    prepared_.Put(writes[i].key, prepared[i]);
+  }
   if (!txn_reply.empty())
-    return PreparedWrites{.writes = Payload(EncodeWrites(writes)),
-                          .reply = Payload(std::move(txn_reply))};
+    return PreparedWrites{.writes = entry, .reply = Payload(std::move(txn_reply))};
   // The reply says what a strong namespace would: a delete whether there was a row, as far as this node knows.
   const bool missed = view.tag == CommandTag::kDelete && !found_row;
   ReplyWriter reply(missed ? ReplyStatus::kNotFound : ReplyStatus::kOk, meta_.revision);
@@ -121,8 +135,7 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
   } else {
     add_row(view.key, view.tag == CommandTag::kPut);
   }
-  return PreparedWrites{.writes = Payload(EncodeWrites(writes)),
-                        .reply = Payload(std::move(reply).Finish())};
+  return PreparedWrites{.writes = entry, .reply = Payload(std::move(reply).Finish())};
 }
 
 // What is merged here already is found in the rows.
@@ -132,7 +145,7 @@ absl::Status StateMachine::Succeed(const StateMachine& former) {
   for (const auto& [key, own] : former.prepared_.rows()) {
     const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(key);
     if (!found.ok()) return found.status();
-    if ((*found)->stored_version() >= own.version) continue;
+    if ((*found)->rank() >= own.rank) continue;
     PreparedRows::Row row = own;
     row.stored = (*found)->SizeUnder(key);
     prepared_.Put(key, row);

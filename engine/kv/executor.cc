@@ -101,6 +101,7 @@ void RowOverlay::Take(const RowView& row, Slot& slot) const {
   slot.expiry_ms_ = row.expiry_ms;
   slot.version_ = row.version;
   slot.replaced_ = row.replaced;
+  slot.refreshed_ = row.refreshed;
   slot.value_at_ = slot.stored_.size() - row.value.size();
 }
 
@@ -135,6 +136,7 @@ void RowOverlay::Delete(std::string_view key, Slot& slot) {
   slot.kind_ = Slot::Kind::kNone;
   slot.version_ = Version{};
   slot.replaced_ = Version{};
+  slot.refreshed_ = Version{};
   std::string().swap(slot.stored_);
   slot.value_at_ = 0;
   slot.expiry_ms_ = 0;
@@ -379,11 +381,16 @@ absl::StatusOr<std::string> RunBatch(const Execution& x) {
   return std::move(writer).Finish();
 }
 
-bool IsBlindBatch(std::string_view bytes) {
+Mergeable BatchMergeableAs(std::string_view bytes) {
   TxnBatch batch;
-  return DecodeTxnBatch(bytes, batch) &&
-         std::all_of(batch.txns.begin(), batch.txns.end(),
-                     [](const Txn& txn) { return !txn.then.empty() && Summarize(txn).is_blind; });
+  if (!DecodeTxnBatch(bytes, batch)) return Mergeable::kNo;
+  Mergeable mergeable = Mergeable::kYes;
+  for (const Txn& txn : batch.txns) {
+    const TxnSummary summary = Summarize(txn);
+    if (!summary.is_mergeable) return Mergeable::kNo;
+    if (summary.refreshes > 0) mergeable = Mergeable::kWithRefresh;
+  }
+  return mergeable;
 }
 
 bool BatchIsTooBig(const CommandView& command, const KvLimits& limits) {
@@ -412,21 +419,21 @@ bool IsTooBig(const CommandView& command, const KvLimits& limits) {
   return command.key.size() > limits.max_key_bytes || command.value.size() > limits.max_value_bytes;
 }
 
-bool IsUnconditional(const CommandView& command) {
+Mergeable MergeableAs(const CommandView& command) {
   switch (command.tag) {
     case CommandTag::kPut:
     case CommandTag::kDelete:
-      return true;
+      return Mergeable::kYes;
     case CommandTag::kBatch:
-      return command.conditions.empty();
+      return command.conditions.empty() ? Mergeable::kYes : Mergeable::kNo;
     case CommandTag::kTransactions:
-      return IsBlindBatch(command.value);
+      return BatchMergeableAs(command.value);
     case CommandTag::kPutIfAbsent:
     case CommandTag::kCasValue:
     case CommandTag::kCasVersion:
     case CommandTag::kIncrement:
     case CommandTag::kSetExpiry:
-      return false;
+      return Mergeable::kNo;
   }
   UNREACHABLE("a command's tag was checked when it was decoded");
 }

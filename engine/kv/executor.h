@@ -18,6 +18,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/inlined_vector.h"
 #include "absl/status/statusor.h"
+#include "engine/eventual/entry.h"
 #include "engine/kv/command_view.h"
 #include "engine/kv/key_index.h"
 #include "engine/kv/meta.h"
@@ -49,6 +50,8 @@ class RowOverlay {
     // Of the row or of the tombstone; {} if there is neither.
     const Version& stored_version() const { return version_; }
     const Version& replaced() const { return replaced_; }
+    RowRank rank() const { return {version_, refreshed_}; }
+    Version changed_by() const { return std::max(version_, refreshed_); }
     std::uint64_t expiry_ms() const { return present() ? expiry_ms_ : 0; }
     // What it counts in the namespace's size, under this key.
     Size SizeUnder(std::string_view key) const {
@@ -69,6 +72,7 @@ class RowOverlay {
     std::uint64_t expiry_ms_ = 0;
     Version version_;
     Version replaced_;
+    Version refreshed_;
     std::size_t value_at_ = 0;
     std::string stored_;
   };
@@ -169,8 +173,12 @@ class RowOverlay {
 
 // Whether it goes beyond a limit for keys, values or batches.
 bool IsTooBig(const CommandView& command, const KvLimits& limits);
-// Whether it writes the same whatever stands there: what an eventual namespace takes.
-bool IsUnconditional(const CommandView& command);
+// Whether an eventual namespace takes it, and whether it then refreshes an expiry time.
+enum class Mergeable : std::uint8_t { kNo, kYes, kWithRefresh };
+Mergeable MergeableAs(const CommandView& command);
+inline bool IsUnconditional(const CommandView& command) {
+  return MergeableAs(command) != Mergeable::kNo;
+}
 
 // Decides `command`, whose writes have this version, on `rows` over what `meta` speaks of, and returns the encoded
 // reply. The revision rises if a row changed. Requires: it is not Transactions (txn_batch.h).

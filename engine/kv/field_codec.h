@@ -15,8 +15,8 @@ namespace quorate {
 template <class Enum>
 concept TxnEnum = std::is_enum_v<Enum>;
 
-constexpr auto LastOf(Ttl::Kind /*any*/) { return Ttl::Kind::kUnixTime; }
-constexpr auto LastOf(TxnCompare::Test /*any*/) { return TxnCompare::Test::kValue; }
+constexpr auto LastOf(Ttl::Kind /*any*/) { return Ttl::Kind::kClusterTime; }
+constexpr auto LastOf(TxnCompare::Test /*any*/) { return TxnCompare::Test::kKeyCount; }
 constexpr auto LastOf(TxnCompare::Relation /*any*/) { return TxnCompare::Relation::kGreater; }
 constexpr auto LastOf(OpStatus /*any*/) { return OpStatus::kSkipped; }
 

@@ -5,11 +5,13 @@
 // Invariants: `growth` is what merging all of them would add to the size of the rows, as the map has these now.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "absl/container/btree_map.h"
-#include "engine/kv/command.h"
+#include "engine/base/payload.h"
+#include "engine/eventual/entry.h"
 #include "engine/kv/quota.h"
 
 namespace quorate {
@@ -17,8 +19,10 @@ namespace quorate {
 class PreparedRows {
  public:
   struct Row {
-    Version version;
-    bool is_row = false;
+    RowRank rank;
+    Version replaced;
+    Payload entry;                          // holds the value
+    std::optional<std::string_view> value;  // nullopt: a delete
     std::uint64_t expiry_ms = 0;
     Size size;    // {}: a delete
     Size stored;  // of what the map has under this key
@@ -36,12 +40,12 @@ class PreparedRows {
     growth_ += row.size - row.stored;
   }
   // The map has this under the key now.
-  void OnStored(std::string_view key, const Version& version, const Size& size) {
+  void OnStored(std::string_view key, const RowRank& rank, const Size& size) {
     const auto found = rows_.find(key);
     if (found == rows_.end()) return;
     Row& row = found->second;
     growth_ -= row.size - row.stored;
-    if (version >= row.version) {
+    if (rank >= row.rank) {
       rows_.erase(found);
       return;
     }

@@ -20,6 +20,7 @@ std::string EncodeRow(const RowView& row) {
     for (const std::int64_t number : {own.created, own.modified, own.writes, own.lease})
       encoder.Varint(static_cast<std::uint64_t>(number));
   }
+  if ((row.flags & kRowRefreshed) != 0) EncodeVersion(row.refreshed, encoder);
   encoder.Raw(row.value);
   return out;
 }
@@ -35,6 +36,7 @@ bool DecodeRow(std::string_view bytes, RowView& row) {
   const auto number = [&decoder] { return static_cast<std::int64_t>(decoder.Varint()); };
   row.revisions = {};
   if ((flags & kRowRevisions) != 0) row.revisions = {number(), number(), number(), number()};
+  row.refreshed = (flags & kRowRefreshed) != 0 ? DecodeVersion(decoder) : Version{};
   row.value = decoder.Rest();
   if (row.tombstone() && (!row.value.empty() || row.expiry_ms != 0)) return false;
   return decoder.ok() && row.version != Version{};

@@ -9,6 +9,7 @@
 // Stored: do not change the layout.
 // Errors: `false` for bytes that `EncodeRow` would not have written.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -24,7 +25,10 @@ inline constexpr std::uint32_t kRowTombstone = 1;  // no value follows
 inline constexpr std::uint32_t kRowReplaces =
     2;  // the version that it replaced stands before the value
 inline constexpr std::uint32_t kRowRevisions = 4;  // `RowRevisions` stand before the value
-inline constexpr std::uint32_t kRowFlags = kRowTombstone | kRowReplaces | kRowRevisions;
+inline constexpr std::uint32_t kRowRefreshed =
+    8;  // so does the version of the refresh that set its expiry time
+inline constexpr std::uint32_t kRowFlags =
+    kRowTombstone | kRowReplaces | kRowRevisions | kRowRefreshed;
 
 // Of a row that was written while its namespace kept a history (history/state.h).
 struct RowRevisions {
@@ -41,7 +45,9 @@ struct RowView {
   std::string_view value;
   Version replaced = {};        // kRowReplaces; else {}
   RowRevisions revisions = {};  // kRowRevisions; else {}
+  Version refreshed = {};       // kRowRefreshed; else {}
 
+  Version changed_by() const { return std::max(version, refreshed); }
   bool tombstone() const { return (flags & kRowTombstone) != 0; }
 };
 std::string EncodeRow(const RowView& row);

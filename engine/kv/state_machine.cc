@@ -276,7 +276,7 @@ absl::Status StateMachine::ApplyCommand(Index index, const Entry& entry, Round& 
   const KvLimits limits = LimitsFor(envelope, limits_);
   absl::StatusOr<std::string> reply =
       batch ? ApplyBatch(round.batch, ContextOf(round.batch.clock, version, limits.sizes(), limits),
-                         round.recorder, round.collected)
+                         round.recorder, round.collected, claims_)
             : Execute(round.command, version, limits, round.rows, round.meta);
   if (!reply.ok()) return reply.status();
   if (has_session && batch && reply->size() > limits.max_recorded_results()) {
@@ -390,7 +390,7 @@ absl::Status StateMachine::DropTombstones(const Entry& entry, Round& round) {
     const std::string& kept = round.collected.emplace_back(key);
     const absl::StatusOr<RowOverlay::Slot*> found = round.rows.Find(kept);
     if (!found.ok()) return found.status();
-    if ((*found)->stored_version() >= Behind(collect->era, collect->upto)) continue;
+    if ((*found)->changed_by() >= Behind(collect->era, collect->upto)) continue;
     round.rows.Delete(kept, **found);
     SOMETIMES(true, "expiry.collected");
   }
@@ -467,7 +467,7 @@ absl::Status StateMachine::DropInherited(std::size_t most, Round& round) {
 void StateMachine::Flush(RowOverlay& rows, std::vector<MapChange>& changes, KvMeta& meta) {
   if (!prepared_.empty()) {
     rows.ForEachChanged([&](std::string_view key, const RowOverlay::Slot& slot) {
-      prepared_.OnStored(key, slot.stored_version(), slot.SizeUnder(key));
+      prepared_.OnStored(key, slot.rank(), slot.SizeUnder(key));
     });
   }
   rows.Flush(changes, meta);
@@ -654,7 +654,7 @@ absl::StatusOr<WasteEnd> StateMachine::FindWaste(Stamp upto, std::size_t most) {
     RowView view;
     if (!stored->has_value() || !DecodeRow(**stored, view))
       return absl::DataLossError("a stored expiry has no row");
-    return view.version < behind ? count(row, waste.over) : ScanStep::kGoOn;
+    return view.changed_by() < behind ? count(row, waste.over) : ScanStep::kGoOn;
   };
   const std::string over_end = ExpiryKey(MillisOf(upto) + 1, {});
   if (absl::Status scanned = ScanFromFirst(Table::kExpiry, over_end, page, take_over);

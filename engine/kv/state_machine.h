@@ -28,6 +28,7 @@
 #include "engine/eventual/merge.h"
 #include "engine/history/table.h"
 #include "engine/input.h"
+#include "engine/kv/claims.h"
 #include "engine/kv/command.h"
 #include "engine/kv/meta.h"
 #include "engine/kv/prepared_rows.h"
@@ -65,6 +66,7 @@ class StateMachine {
   std::size_t session_count() const { return sessions_.size(); }
   const Size& size() const { return meta_.size; }
   const QuotaState& quota() const { return meta_.quota; }
+  const KeyClaims& claims() const { return claims_; }
   // nullptr: it keeps none, or is in an eventual era.
   const history::State* history() const {
     return meta_.history && mode().mode == Mode::kStrong ? &*meta_.history : nullptr;
@@ -177,6 +179,7 @@ class StateMachine {
   SessionTable sessions_{KvLimits{}};
   PreparedRows prepared_;
   MergeCounts merge_counts_;
+  KeyClaims claims_;
   // Of tables whose rows go in order: the first key that may be there. A map takes its time to forget what was removed before it.
   absl::btree_map<Table, std::string> firsts_;
 };

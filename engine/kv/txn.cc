@@ -37,6 +37,8 @@ void DecodeOperation(std::size_t index, FieldDecoder& decoder, TxnOp& op) {
 
 struct FieldSummarizer {
   TxnSummary& summary;
+  std::size_t blind_writes = 0;
+  std::size_t gets = 0;
 
   void operator()(const char* /*name*/, std::string_view bytes, FieldRole role) {
     summary.bytes += bytes.size();
@@ -49,6 +51,9 @@ struct FieldSummarizer {
   void operator()(const char* /*name*/, const Ttl& ttl, FieldRole /*role*/) {
     summary.sets_expiry |= ttl.has_time();
   }
+  void operator()(const char* /*name*/, TxnCompare::Test test, FieldRole /*role*/) {
+    summary.has_range |= test == TxnCompare::Test::kKeyCount;
+  }
   void operator()(const char* /*name*/, const auto& /*field*/, FieldRole /*role*/) {}
 
   template <class Op>
@@ -58,10 +63,15 @@ struct FieldSummarizer {
     summary.is_blind &= Op::kClass == OpClass::kBlindWrite;
     if constexpr (requires { op.request; }) {
       history::AddToSummary(op.request, summary);
-    } else {
-      summary.has_range |= !std::is_same_v<Op, GuardOp> && !requires { op.key; };
+    } else if constexpr (!std::is_same_v<Op, GuardOp> && !std::is_same_v<Op, ClaimOp>) {
+      summary.has_range |= !requires { op.key; };
     }
-    if constexpr (std::is_same_v<Op, GetOp>) summary.values_returned += op.with_value ? 1 : 0;
+    blind_writes += Op::kClass == OpClass::kBlindWrite ? 1 : 0;
+    if constexpr (std::is_same_v<Op, ExpireOp>) summary.refreshes += op.is_refresh() ? 1 : 0;
+    if constexpr (std::is_same_v<Op, GetOp>) {
+      ++gets;
+      summary.values_returned += op.with_value ? 1 : 0;
+    }
   }
 };
 
@@ -77,10 +87,12 @@ struct FieldRenderer {
   }
   static std::string Text(const Ttl& ttl) {
     if (!ttl.has_time()) return ttl.kind == Ttl::Kind::kKeep ? "keep" : "";
+    if (ttl.kind == Ttl::Kind::kClusterTime) return absl::StrCat("=", ttl.ms);
     return absl::StrCat(ttl.kind == Ttl::Kind::kRelative ? "+" : "@", ttl.ms);
   }
   static std::string Text(TxnCompare::Test test) {
-    constexpr const char* kNames[] = {"absent", "present", "version", "value"};
+    constexpr const char* kNames[] = {"absent", "present",   "version",
+                                      "value",  "unchanged", "key_count"};
     return kNames[static_cast<std::size_t>(test)];
   }
   static std::string Text(TxnCompare::Relation relation) {
@@ -192,14 +204,17 @@ TxnSummary Summarize(const Txn& txn) {
   for (const TxnCompare& compare : txn.compares) TxnCompare::Fields(compare, summarizer);
   for (const TxnOp& op : txn.then) std::visit(add, op);
   for (const TxnOp& op : txn.otherwise) std::visit(add, op);
+  summary.is_mergeable =
+      summary.writes && txn.otherwise.empty() &&
+      summary.refreshes + std::max(summarizer.blind_writes, summarizer.gets) == summary.operations;
   return summary;
 }
 
 std::uint64_t TxnClock::Resolve(const Ttl& ttl) const {
   REQUIRE(ttl.has_time());
   constexpr std::int64_t kLatest = std::numeric_limits<std::int64_t>::max();
-  const std::int64_t base =
-      ttl.kind == Ttl::Kind::kRelative ? static_cast<std::int64_t>(now_ms) : offset_ms;
+  std::int64_t base = ttl.kind == Ttl::Kind::kUnixTime ? offset_ms : 0;
+  if (ttl.kind == Ttl::Kind::kRelative) base = static_cast<std::int64_t>(now_ms);
   std::int64_t at = 0;
   if (__builtin_add_overflow(ttl.ms, base, &at)) at = ttl.ms > 0 ? kLatest : 1;
   return static_cast<std::uint64_t>(std::max<std::int64_t>(at, 1));

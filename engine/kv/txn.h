@@ -25,11 +25,11 @@ namespace quorate {
 
 // An expiry time as the client gave it. The batch carries the cluster time that it is resolved against.
 struct Ttl {
-  enum class Kind : std::uint8_t { kNone, kKeep, kRelative, kUnixTime };
+  enum class Kind : std::uint8_t { kNone, kKeep, kRelative, kUnixTime, kClusterTime };
   Kind kind = Kind::kNone;
-  std::int64_t ms = 0;  // of kRelative and kUnixTime
+  std::int64_t ms = 0;  // if it has a time
 
-  bool has_time() const { return kind == Kind::kRelative || kind == Kind::kUnixTime; }
+  bool has_time() const { return kind >= Kind::kRelative; }
 };
 
 // Which size limit applies to a field. Every string counts towards the size of its transaction.
@@ -43,20 +43,30 @@ enum class OpClass : std::uint8_t {
 
 // An absent key has version {}, and fails every test of its value.
 struct TxnCompare {
-  enum class Test : std::uint8_t { kAbsent, kPresent, kVersion, kValue };
+  enum class Test : std::uint8_t {
+    kAbsent,
+    kPresent,
+    kVersion,
+    kValue,
+    // These ignore the relation:
+    kUnchanged,  // the row has this version, and `number` is its expiry time
+    kKeyCount,   // `number` keys are present in the range from `key` to `value` (see RangeOp)
+  };
   enum class Relation : std::uint8_t { kEqual, kNotEqual, kLess, kGreater };
   std::string_view key;
   Test test = Test::kAbsent;
   Relation relation = Relation::kEqual;  // of the stored version or value to the given one
   Version version = {};
   std::string_view value = {};
+  std::uint64_t number = 0;
 
   static void Fields(auto& self, auto&& field) {
-    field("key", self.key, FieldRole::kKey);
+    field("key", self.key, self.test == Test::kKeyCount ? FieldRole::kOther : FieldRole::kKey);
     field("test", self.test, FieldRole::kOther);
     field("relation", self.relation, FieldRole::kOther);
     field("version", self.version, FieldRole::kOther);
     field("value", self.value, FieldRole::kOther);
+    if (self.test >= Test::kUnchanged) field("number", self.number, FieldRole::kOther);
   }
 };
 
@@ -175,6 +185,7 @@ struct AppendOp {
 
 // Rewrites the row with another expiry time, as PutOp would. kNotFound; kConditionFailed unless every condition that is
 // set holds. No expiry time counts as later than any.
+// A *refresh* is one without a condition, or that only removes an expiry time. Eventual namespaces take these too.
 struct ExpireOp {
   static constexpr const char* kName = "expire";
   static constexpr OpClass kClass = OpClass::kUpdate;
@@ -185,6 +196,10 @@ struct ExpireOp {
   bool if_later = false;
   bool if_earlier = false;
 
+  bool is_refresh() const {
+    return !if_persistent && !if_later && !if_earlier &&
+           (!if_expiring || ttl.kind == Ttl::Kind::kNone);
+  }
   static void Fields(auto& self, auto&& field) {
     field("key", self.key, FieldRole::kKey);
     field("ttl", self.ttl, FieldRole::kOther);
@@ -209,8 +224,25 @@ struct HistoryOp {
 using HistoryReadOp = HistoryOp<OpClass::kRead>;
 using HistoryWriteOp = HistoryOp<OpClass::kUpdate>;
 
+// Always kOk, and touches no row. In the log, it claims keys for a node or releases its claim (claims.h).
+struct ClaimOp {
+  static constexpr const char* kName = "claim";
+  static constexpr OpClass kClass = OpClass::kRead;
+  std::uint64_t node = 0;
+  std::uint64_t round = 0;     // of that node's procedures; for traces
+  std::uint64_t hold_ms = 0;   // 0: a release
+  std::string_view keys = {};  // their checksums, four bytes each; empty: all keys
+
+  static void Fields(auto& self, auto&& field) {
+    field("node", self.node, FieldRole::kOther);
+    field("round", self.round, FieldRole::kOther);
+    field("hold_ms", self.hold_ms, FieldRole::kOther);
+    field("keys", self.keys, FieldRole::kOther);
+  }
+};
+
 using TxnOp = std::variant<GetOp, RangeOp, CountOp, GuardOp, PutOp, DeleteOp, DeleteRangeOp,
-                           IncrementOp, AppendOp, ExpireOp, HistoryReadOp, HistoryWriteOp>;
+                           IncrementOp, AppendOp, ExpireOp, HistoryReadOp, HistoryWriteOp, ClaimOp>;
 using TxnOps = absl::InlinedVector<TxnOp, 1>;
 
 struct Txn {
@@ -234,8 +266,11 @@ struct TxnSummary {
   std::size_t longest_key = 0;
   std::size_t longest_value = 0;
   std::size_t values_returned = 0;  // by GetOps
+  std::size_t refreshes = 0;
   bool writes = false;
-  bool is_blind = true;    // nothing but blind writes
+  bool is_blind = true;  // nothing but blind writes
+  // An eventual namespace takes it as a write: it has only refreshes, and either blind writes or gets.
+  bool is_mergeable = false;
   bool has_range = false;  // or a count: it depends on keys that it does not name
   bool sets_expiry = false;
   bool is_history = false;  // it has a HistoryOp, whose keys are not listed

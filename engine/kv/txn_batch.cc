@@ -59,7 +59,7 @@ class QuerySource final : public TxnSource {
   RangeKeys keys_;
 };
 
-// Blind writes ask only whether a key is present and when it expires, so the values are left out.
+// The merged rows, under this node's unmerged writes, under the earlier writes of the batch.
 class UnmergedSource final : public TxnSource {
  public:
   UnmergedSource(RowOverlay& rows, const PreparedRows& prepared,
@@ -68,15 +68,15 @@ class UnmergedSource final : public TxnSource {
 
   absl::StatusOr<TxnRow> Find(std::string_view key) override {
     if (const EventualWrite* const own = earlier_.Find(key))
-      return own->value ? Present(own->expiry_ms) : TxnRow{};
+      return TxnRow{.value = own->value, .expiry_ms = own->expiry_ms};
     const absl::StatusOr<RowOverlay::Slot*> slot = rows_.Find(key);
     if (!slot.ok()) return slot.status();
     const PreparedRows::Row* const own = prepared_.Find(key);
-    if (own == nullptr || own->version <= (*slot)->stored_version())
+    if (own == nullptr || own->rank <= (*slot)->rank())
       return TxnRow{(*slot)->value(), (*slot)->version(), (*slot)->expiry_ms()};
     SOMETIMES(true, "txn.saw_unmerged_write");
-    const bool is_present = own->is_row && !IsOver(own->expiry_ms, rows_.date_ms());
-    return is_present ? Present(own->expiry_ms) : TxnRow{};
+    if (!own->value || IsOver(own->expiry_ms, rows_.date_ms())) return TxnRow{};
+    return TxnRow{own->value, own->rank.version, own->expiry_ms};
   }
   absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view /*from*/,
                                                            std::string_view /*to*/) override {
@@ -85,8 +85,6 @@ class UnmergedSource final : public TxnSource {
   std::uint64_t StoredKeys() const override { UNREACHABLE("blind writes count nothing"); }
 
  private:
-  static TxnRow Present(std::uint64_t expiry_ms) { return {.value = "", .expiry_ms = expiry_ms}; }
-
   RowOverlay& rows_;
   const PreparedRows& prepared_;
   const KeyIndex<EventualWrite>& earlier_;
@@ -209,7 +207,8 @@ absl::Status ApplyNext(BatchRun& run, const TxnContext& context, history::Record
 }  // namespace
 
 absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context,
-                                       history::Recorder& recorder, RangeKeys& keys) {
+                                       history::Recorder& recorder, RangeKeys& keys,
+                                       KeyClaims& claims) {
   RowOverlay& rows = recorder.rows();
   const KvMeta& meta = recorder.meta();
   BatchRun run(batch, rows, context.sizes);
@@ -218,6 +217,7 @@ absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context
     if (absl::Status applied = ApplyNext(run, context, recorder, keys); !applied.ok())
       return applied;
     const TxnEffect& effect = run.effect();
+    if (effect.claim != nullptr) claims.Apply(*effect.claim, context.clock.now_ms);
     // Otherwise a run of transactions could fill memory with the rows that they only looked up.
     if (effect.read_bytes > context.sizes.max_batch_bytes) rows.ForgetUnchanged();
     context.reply_space -= effect.reply_bytes;
@@ -256,13 +256,30 @@ absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext contex
   KeyIndex<EventualWrite> written(context.version.ord);
   written.Reserve(run.key_count());
   UnmergedSource source(rows, prepared, written);
+  std::size_t copied_bytes = 0;
   while (run.has_next()) {
     if (absl::Status evaluated = run.EvaluateNext(context, source); !evaluated.ok())
       return evaluated;
-    for (const auto& [key, write] : run.effect().writes) {
-      *written.FindOrAdd(key, [&blind] { return &blind.writes.emplace_back(); }) = {
-          .key = key, .value = write.given, .expiry_ms = write.expiry_ms, .replaced = {}};
+    std::size_t bytes = copied_bytes;
+    for (const auto& [key, write] : run.effect().writes)
+      bytes += write.is_only_expiry ? write.computed->size() : 0;
+    if (bytes > context.sizes.max_batch_bytes) {
+      run.effect().Reset(ReplyStatus::kTooBig);
+    } else {
+      copied_bytes = bytes;
     }
+    for (auto& [key, write] : run.effect().writes) {
+      EventualWrite& own = *written.FindOrAdd(key, [&blind] {
+        return &blind.writes.emplace_back(
+            EventualWrite{.key = {}, .value = {}, .replaced = {}, .is_refresh = true});
+      });
+      own.key = key;
+      own.expiry_ms = write.expiry_ms;
+      own.is_refresh &= write.is_only_expiry;
+      own.value =
+          write.computed ? blind.values.emplace_back(*std::move(write.computed)) : write.given;
+    }
+    context.reply_space -= run.effect().reply_bytes;
     if (run.effect().read_bytes > context.sizes.max_batch_bytes) rows.ForgetUnchanged();
     run.AddResult(meta.revision);
   }

@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "engine/eventual/entry.h"
+#include "engine/kv/claims.h"
 #include "engine/kv/executor.h"
 #include "engine/kv/prepared_rows.h"
 #include "engine/kv/txn_evaluator.h"
@@ -24,7 +25,8 @@ using RangeKeys = std::list<std::string>;
 // Writes to the recorder's rows, and raises the revision once for each transaction that changes a row. A transaction that exceeds the
 // quota changes nothing.
 absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context,
-                                       history::Recorder& recorder, RangeKeys& keys);
+                                       history::Recorder& recorder, RangeKeys& keys,
+                                       KeyClaims& claims);
 
 // A query stops after the transaction with which it has looked up this many bytes of values, or returned as many.
 constexpr std::size_t QueryBudget(std::size_t max_range_bytes) { return 4 * max_range_bytes; }
@@ -34,10 +36,12 @@ absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext&
                                         const RowOverlay& rows, const KvMeta& meta);
 
 struct BlindBatch {
-  EventualWrites writes;  // the last of each key; they point into the batch
+  EventualWrites writes;  // the last of each key; they point into the batch, and into `values`
+  std::list<std::string> values;  // that refreshes have copied
   std::string reply;
 };
-// Evaluates over `rows` and this node's writes that are not merged yet. Requires: every transaction is blind.
+// Evaluates over `rows` and this node's writes that are not merged yet. Requires: every transaction is mergeable.
+// A transaction is kTooBig if the values that the batch refreshes would exceed max_batch_bytes.
 absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext context, RowOverlay& rows,
                                         const PreparedRows& prepared, const KvMeta& meta);
 

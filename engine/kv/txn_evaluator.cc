@@ -127,7 +127,9 @@ class TxnEvaluator {
   }
 
   void Run(const AppendOp& op, OpResult& result) {
-    std::string& value = *Rewrite(op.key, Find(op.key)).computed;
+    TxnWrite& write = Rewrite(op.key, Find(op.key));
+    write.is_only_expiry = false;
+    std::string& value = *write.computed;
     value.append(op.suffix);
     is_too_big_ |= value.size() > context_.sizes.max_value_bytes;
     result.number = static_cast<std::int64_t>(value.size());
@@ -157,8 +159,16 @@ class TxnEvaluator {
     result.status = OpStatus::kSkipped;
   }
 
+  void Run(const ClaimOp& op, OpResult& /*result*/) { effect_.claim = &op; }
+
+  std::uint64_t CountKeys(std::string_view from, std::string_view to) {
+    std::uint64_t count = 0;
+    for (auto key = FirstKey(from, to); key; key = NextKey(*key, to), ++count) Visit(*key);
+    return count;
+  }
+
   bool Holds(const TxnCompare& compare) {
-    const TxnRow row = Find(compare.key);
+    const TxnRow row = compare.test == TxnCompare::Test::kKeyCount ? TxnRow{} : Find(compare.key);
     switch (compare.test) {
       case TxnCompare::Test::kAbsent:
         return !row.value;
@@ -170,6 +180,11 @@ class TxnEvaluator {
       }
       case TxnCompare::Test::kValue:
         return row.value && Relates(compare.relation, *row.value, compare.value);
+      case TxnCompare::Test::kUnchanged:
+        return !effect_.writes.contains(compare.key) && row.version == compare.version &&
+               row.expiry_ms == compare.number;
+      case TxnCompare::Test::kKeyCount:
+        return CountKeys(compare.key, compare.value) == compare.number;
     }
     UNREACHABLE("a test was checked when it was decoded");
   }
@@ -229,7 +244,9 @@ class TxnEvaluator {
   TxnWrite& Rewrite(std::string_view key, const TxnRow& row) {
     const auto written = effect_.writes.find(key);
     if (written != effect_.writes.end() && written->second.computed) return written->second;
-    TxnWrite write{.computed = std::string(row.value.value_or("")), .expiry_ms = row.expiry_ms};
+    TxnWrite write{.computed = std::string(row.value.value_or("")),
+                   .expiry_ms = row.expiry_ms,
+                   .is_only_expiry = written == effect_.writes.end()};
     return effect_.writes[key] = std::move(write);
   }
   void Erase(std::string_view key) { effect_.writes[key] = {}; }

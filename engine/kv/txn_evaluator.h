@@ -48,6 +48,7 @@ struct TxnWrite {
   std::optional<std::string_view> given = {};  // by the transaction
   std::optional<std::string> computed = {};    // instead
   std::uint64_t expiry_ms = 0;
+  bool is_only_expiry = false;  // the value is still the source's
 
   // nullopt: a delete, possibly of an absent key.
   std::optional<std::string_view> value() const {
@@ -71,8 +72,9 @@ TxnContext ContextOf(const TxnClock& clock, const Version& version, const SizeLi
 struct TxnEffect {
   TxnResult result;  // without its revision
   TxnWrites writes;
-  std::size_t reply_bytes = 0;  // used of `reply_space`
-  std::size_t read_bytes = 0;   // of stored values
+  std::size_t reply_bytes = 0;     // used of `reply_space`
+  std::size_t read_bytes = 0;      // of stored values
+  const ClaimOp* claim = nullptr;  // the last one that ran
 
   // Keeps the allocated memory.
   void Reset(ReplyStatus status) {
@@ -80,6 +82,7 @@ struct TxnEffect {
     result.results.clear();
     writes.clear();
     reply_bytes = 0;
+    claim = nullptr;
   }
 };
 

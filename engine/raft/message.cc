@@ -186,6 +186,7 @@ std::string Fields(const Message& message) {
           },
           [](const VersionNotice& m) { return absl::StrCat(" supports=", m.supported.value()); },
           [](const TransferRequest& m) { return absl::StrCat(" to=", m.target.value()); },
+          [](const AdapterNotice& m) { return absl::StrCat(" bytes=", m.bytes.size()); },
           [](const DigestReport& m) {
             return absl::StrCat(" at=", m.index.value(), " digest=", absl::Hex(m.digest.value),
                                 " witness=", m.witness.value(), m.wants_reply ? " asks" : "");
@@ -218,6 +219,7 @@ const char* NameOf(const Message& message) {
                         [](const InspectReply&) { return "InspectReply"; },
                         [](const VersionNotice&) { return "VersionNotice"; },
                         [](const TransferRequest&) { return "TransferRequest"; },
+                        [](const AdapterNotice&) { return "AdapterNotice"; },
                         [](const DigestReport&) { return "DigestReport"; },
                     },
                     message);

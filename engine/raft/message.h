@@ -202,8 +202,8 @@ struct InspectReply {
   friend bool operator==(const InspectReply&, const InspectReply&) = default;
 };
 
-// "Hand over the lead", to whoever has it: somebody has asked another node for that. The leader passes it on to the target
-// just before TimeoutNow, so that rebalancing leaves the new leadership alone.
+// Forwards a client's request for a leadership transfer to the leader. The leader passes it on to the target just before
+// TimeoutNow, so that rebalancing leaves the new leadership alone.
 struct TransferRequest {
   NodeId target;  // 0 = whoever is best
   friend bool operator==(const TransferRequest&, const TransferRequest&) = default;
@@ -227,14 +227,21 @@ struct DigestReport {
   friend bool operator==(const DigestReport&, const DigestReport&) = default;
 };
 
+// Between the protocol adapters of two nodes. The engine neither sends nor receives it. Needs cluster version 3.
+struct AdapterNotice {
+  Payload bytes;
+  friend bool operator==(const AdapterNotice&, const AdapterNotice&) = default;
+};
+
 using Message =
     std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, CommitNotice, Heartbeat,
                  HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow, ReadIndexRequest,
                  ReadIndexReply, Forward, ForwardReply, EraGossip, ClockNotice, InspectRequest,
-                 InspectReply, TransferRequest, VersionNotice, DigestReport>;
+                 InspectReply, TransferRequest, VersionNotice, DigestReport, AdapterNotice>;
 
 struct PeerMessage {
-  GroupId group;  // kEveryGroup for Heartbeat, HeartbeatReply, ClockNotice and VersionNotice
+  GroupId
+      group;  // kEveryGroup for Heartbeat, HeartbeatReply and the notices of clocks, versions and adapters
   Message message;
   friend bool operator==(const PeerMessage&, const PeerMessage&) = default;
 };

@@ -110,6 +110,7 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const InspectRequest&) { return hard_.term; },
           [&](const InspectReply&) { return hard_.term; },
           [&](const TransferRequest&) { return hard_.term; },
+          [&](const AdapterNotice&) { return hard_.term; },
           [&](const DigestReport&) { return hard_.term; },
           [](const auto& any) { return any.term; },
       },
@@ -154,6 +155,7 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const VersionNotice&) { context.out.Drop(DropReason::kMalformed); },
           [&](const InspectRequest&) { context.out.Drop(DropReason::kMalformed); },
           [&](const InspectReply&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const AdapterNotice&) { context.out.Drop(DropReason::kMalformed); },
           [&](const DigestReport&) { context.out.Drop(DropReason::kMalformed); },
           [&](const TransferRequest& m) {
             if (m.target == self_ && from == leader_) {

@@ -11,7 +11,7 @@ namespace quorate {
 namespace {
 
 std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSlot& slot,
-                                      const ClientRequest& request) {
+                                      const ClientRequest& request, Mergeable& mergeable) {
   if (!Contains(slot.voters, context.self())) return Refusal::kNoReplica;  // joining or leaving
   switch (request.kind) {
     case RequestKind::kRead:
@@ -32,7 +32,10 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
   if (request.copies == Copies()) return Refusal::kMalformed;
   CommandView command;
   if (!DecodeCommandView(request.payload.bytes(), command)) return Refusal::kMalformed;
-  if (!IsUnconditional(command)) return Refusal::kWrongMode;
+  mergeable = MergeableAs(command);
+  if (mergeable == Mergeable::kNo) return Refusal::kWrongMode;
+  if (mergeable == Mergeable::kWithRefresh && context.catalogue.version() < kClusterVersion3)
+    return Refusal::kWrongMode;
   if (command.tag == CommandTag::kBatch && command.writes.empty()) return Refusal::kMalformed;
   if (IsTooBig(command, context.step.options.kv)) return Refusal::kTooBig;
   if (context.step.space != Space::kEnough && !CommandOnlyDeletes(request.payload.bytes()))
@@ -68,7 +71,8 @@ void AdmitEventual(ReplicaContext& context, EraTable& eras, const RaftEvents::Ev
     return RefuseEventual(context, request, known ? Refusal::kLoading : Refusal::kNoSuchNamespace);
   }
   Token token;
-  std::optional<Refusal> refusal = WhyNotEventual(context, *slot, request);
+  Mergeable mergeable = Mergeable::kNo;
+  std::optional<Refusal> refusal = WhyNotEventual(context, *slot, request, mergeable);
   if (!refusal && !Decode(request.token.bytes(), token)) refusal = Refusal::kMalformed;
   if (!refusal && token.era > slot->era.era()) refusal = Refusal::kBehind;
   if (refusal) return RefuseEventual(context, request, *refusal);
@@ -81,7 +85,10 @@ void AdmitEventual(ReplicaContext& context, EraTable& eras, const RaftEvents::Ev
                               .command = request.payload,
                               .copies = request.copies,
                               .seen = std::move(token.seen),
-                              .deadline = asked.deadline});
+                              .deadline = asked.deadline,
+                              .refresh_floor = mergeable == Mergeable::kWithRefresh
+                                                   ? std::optional(VersionVector())
+                                                   : std::nullopt});
     }
     era.OnRead(in, {.request = request.id,
                     .query = request.payload,

@@ -27,6 +27,8 @@ std::size_t BytesOf(const Result& result) {
 
 std::size_t BytesOf(const Request& request) {
   if (const auto* const execute = std::get_if<Execute>(&request)) return execute->txn.size();
+  if (const auto* const run = std::get_if<RunProcedure>(&request))
+    return run->procedure->request_bytes();
   if (const auto* const read = std::get_if<Read>(&request)) return EncodeQuery(read->query).size();
   if (const auto* const write = std::get_if<Write>(&request))
     return EncodeCommand(write->command).size();
@@ -42,6 +44,10 @@ std::size_t BytesOf(const Request& request) {
 // Management requests apply to the group that they name, whatever the connection has selected.
 Scope ScopeOf(const Request& request, const Scope& selected) {
   if (std::holds_alternative<Execute>(request)) return selected;
+  // Procedures that may be stale have a queue of their own, which never goes through the log.
+  if (const auto* const run = std::get_if<RunProcedure>(&request))
+    return {selected.group, selected.required_mode,
+            selected.reads_stale && !run->procedure->footprint().writes};
   if (std::holds_alternative<ChangeCatalogue>(request)) return {kSystemGroup};
   if (const auto* const raw = std::get_if<Passthrough>(&request)) return {raw->request.group};
   return std::visit(
@@ -62,6 +68,7 @@ bool LacksHistory(const Context& context, GroupId group) {
 
 bool UsesWatches(const Request& request) {
   if (const auto* const execute = std::get_if<Execute>(&request)) return execute->uses_watches;
+  if (const auto* const run = std::get_if<RunProcedure>(&request)) return run->uses_watches;
   return std::holds_alternative<Watch>(request) || std::holds_alternative<Unwatch>(request);
 }
 
@@ -126,12 +133,14 @@ std::optional<Result> Connection::TakeResult() {
 // ---- starting requests ---------------------------------------------------------------------------------
 
 void Connection::Start(const Context& context, SharedParts& parts) {
+  claimed_until_ = kNever;
   for (const std::uint64_t end = first_ + slots_.size(); next_ < end; ++next_) {
     Slot& slot = SlotOf(next_);
     if (!TryStart(context, parts, slot)) break;
     queued_bytes_ -= slot.request_bytes;
   }
   batching_in_.reset();
+  queuing_in_.reset();
   SendReads(context, parts.reads);
 }
 
@@ -142,6 +151,8 @@ bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot
     if (!Analyze(context, slot)) return true;
   }
   if (slot.write.operations > 0) return TryStartWrite(context, parts, slot);
+  if (std::holds_alternative<RunProcedure>(slot.request))
+    return TryStartProcedure(context, parts, slot);
   if (slot.footprint.writes || unlocked_write_) LockStarted();
   if (!IsUnblocked(slot)) return false;
   Dispatch(context, parts, slot);
@@ -152,12 +163,13 @@ bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot&
   const bool extends_batch =
       batching_in_ == slot.scope && parts.writes.JoinsOpenBatch(context, slot.scope, slot.write);
   if (!extends_batch) LockStarted();
-  // A write cannot be deferred once it is sent, so the space for its values is checked now.
   const std::size_t values = slot.write.values_returned;
   const std::size_t value_bytes = typical_value_bytes_.value_or(context.options.kv.max_value_bytes);
-  const bool has_space = returned_values_ + values <= limits_.max_returned_values &&
-                         returned_values_ * value_bytes < FreeResultBytes();
-  if ((values > 0 && !has_space && next_ != first_) || !IsUnblocked(slot)) return false;
+  if (!HasSpaceForValues(values, value_bytes) || !IsUnblocked(slot)) return false;
+  claimed_until_ =
+      slot.claim_wait.Until(context, slot.scope.group, slot.footprint).value_or(kNever);
+  SOMETIMES(claimed_until_ != kNever, "service.waited_for_claim");
+  if (claimed_until_ != kNever) return false;
   SOMETIMES(extends_batch, "service.pipeline_in_one_batch");
   returned_values_ += values;
   batching_in_ = slot.scope;
@@ -166,6 +178,29 @@ bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot&
   write.expected_bytes = values * value_bytes;
   parts.writes.Add(context, slot.scope, std::move(write));
   return true;
+}
+
+bool Connection::TryStartProcedure(const Context& context, SharedParts& parts, Slot& slot) {
+  if (queuing_in_ != slot.scope) LockStarted();
+  const std::size_t reply_bytes = typical_value_bytes_.value_or(context.options.kv.max_value_bytes);
+  if (!HasSpaceForValues(1, reply_bytes) || !IsUnblocked(slot)) return false;
+  returned_values_ += slot.write.values_returned = 1;
+  queuing_in_ = slot.scope;
+  const GroupId group = slot.scope.group;
+  parts.procedures.Add(slot.scope, {.ticket = {id_, next_},
+                                    .procedure = std::get<RunProcedure>(slot.request).procedure,
+                                    .compares = std::move(slot.write.txn),
+                                    .token = TokenOf(group),
+                                    .since = context.now.mono,
+                                    .acknowledged = context.acknowledged.Of(group)});
+  return true;
+}
+
+// A write cannot be deferred once it is sent, so the space for its values is checked before.
+bool Connection::HasSpaceForValues(std::size_t values, std::size_t value_bytes) const {
+  return values == 0 || next_ == first_ ||
+         (returned_values_ + values <= limits_.max_returned_values &&
+          returned_values_ * value_bytes < FreeResultBytes());
 }
 
 bool Connection::IsUnblocked(const Slot& slot) {
@@ -184,16 +219,25 @@ void Connection::LockStarted() {
   }
   unlocked_write_ = false;
   batching_in_.reset();
+  queuing_in_.reset();
 }
 
 bool Connection::Analyze(const Context& context, Slot& slot) {
-  if (auto* const execute = std::get_if<Execute>(&slot.request))
-    return AnalyzeTxn(context, slot, *execute);
   if (std::holds_alternative<Unwatch>(slot.request)) {
     watches_ = {};
     context.Finish({id_, next_}, Done());
     return false;
   }
+  if (UsesWatches(slot.request) && !std::holds_alternative<Watch>(slot.request)) {
+    const Watches watches = std::exchange(watches_, {});
+    if (watches.has_failed()) {
+      context.Finish({id_, next_}, NotApplied(Refusal::kNone, Failure::kWatchFailed));
+      return false;
+    }
+    slot.write.txn = watches.Compares();
+  }
+  if (auto* const execute = std::get_if<Execute>(&slot.request))
+    return AnalyzeTxn(context, slot, *execute);
   slot.footprint = FootprintOf(slot.request);
   return true;
 }
@@ -203,11 +247,7 @@ bool Connection::AnalyzeTxn(const Context& context, Slot& slot, Execute& execute
     context.Finish({id_, next_}, std::move(result));
     return false;
   };
-  if (execute.uses_watches) {
-    const Watches watches = std::exchange(watches_, {});
-    if (watches.has_failed()) return finish(NotApplied(Refusal::kNone, Failure::kWatchFailed));
-    execute.txn.insert(0, watches.Compares());
-  }
+  if (execute.uses_watches) execute.txn.insert(0, std::exchange(slot.write.txn, {}));
   Txn txn;
   if (!DecodeTxn(execute.txn, txn)) return finish(NotApplied(Refusal::kMalformed));
   const TxnSummary summary = Summarize(txn);
@@ -224,7 +264,8 @@ bool Connection::AnalyzeTxn(const Context& context, Slot& slot, Execute& execute
   write.ticket = {id_, next_};
   write.operations = summary.operations;
   write.values_returned = summary.values_returned + (summary.has_range ? 2 : 0);
-  write.is_blind = summary.is_blind;
+  write.refreshes = summary.refreshes;
+  write.is_mergeable = summary.is_mergeable;
   write.is_only_puts = summary.is_blind && IsOnlyPuts(txn);
   write.has_range = summary.has_range;
   write.txn = std::move(execute.txn);
@@ -313,6 +354,8 @@ void Connection::Finish(std::uint64_t number, Result&& result) {
   request_bytes_ -= slot.request_bytes;
   returned_values_ -= slot.write.values_returned;
   slot.result_bytes = BytesOf(result);
+  if (const auto* const run = std::get_if<RunProcedure>(&slot.request))
+    slot.result_bytes += run->procedure->reply_bytes();
   result_bytes_ += slot.result_bytes;
   if (slot.write.values_returned > 0)
     typical_value_bytes_ = std::max(slot.result_bytes / slot.write.values_returned,

@@ -2,7 +2,7 @@
 //
 // Model: requests start in order, and their results are taken in order. A request waits while an earlier one that conflicts
 //   with it is in flight (key_locks.h), so it sees the effects of all earlier requests and of no later one. Consecutive
-//   writes that share a batch do not wait for each other, because a batch runs in order.
+//   writes that share a batch do not wait for each other, because a batch runs in order. Nor do consecutive procedures.
 // Limits: see `Limits`. The caller stops submitting while the connection is full.
 #pragma once
 #include <cstddef>
@@ -13,6 +13,7 @@
 #include "absl/container/btree_map.h"
 #include "engine/service/calls.h"
 #include "engine/service/key_locks.h"
+#include "engine/service/procedures.h"
 #include "engine/service/reads.h"
 #include "engine/service/waits.h"
 #include "engine/service/watches.h"
@@ -26,6 +27,7 @@ struct SharedParts {
   Writes writes;
   Calls calls;
   Waits waits;
+  Procedures procedures;
 };
 
 class Connection {
@@ -54,6 +56,8 @@ class Connection {
   }
   // Starts all requests that may start.
   void Start(const Context& context, SharedParts& parts);
+  // After `Start`: its next write waits for a claim until then, or until the namespace changes.
+  MonoTime claimed_until() const { return claimed_until_; }
   void Finish(std::uint64_t number, Result&& result);
   void DeferRead();
   // If the request is a read of a history: it leaves its batch and finishes later. Returns its namespace.
@@ -70,7 +74,8 @@ class Connection {
     bool is_analyzed = false;
     bool is_history = false;
     Footprint footprint;
-    PendingWrite write;  // of a writing transaction
+    PendingWrite write;  // of a writing transaction; of a procedure, `txn` has its compares
+    ClaimWait claim_wait;
     bool holds_locks = false;
     std::optional<Result> result;
     std::size_t result_bytes = 0;
@@ -84,6 +89,8 @@ class Connection {
   bool AnalyzeTxn(const Context& context, Slot& slot, Execute& execute);
   bool TryStart(const Context& context, SharedParts& parts, Slot& slot);
   bool TryStartWrite(const Context& context, SharedParts& parts, Slot& slot);
+  bool TryStartProcedure(const Context& context, SharedParts& parts, Slot& slot);
+  bool HasSpaceForValues(std::size_t values, std::size_t value_bytes) const;
   bool IsUnblocked(const Slot& slot);
   void LockStarted();
   void Dispatch(const Context& context, SharedParts& parts, Slot& slot);
@@ -102,6 +109,8 @@ class Connection {
   std::uint64_t unlocked_ = 0;
   bool unlocked_write_ = false;
   std::optional<Scope> batching_in_;  // these are writes of the scope's open batch
+  std::optional<Scope> queuing_in_;   // these are procedures of the scope
+  MonoTime claimed_until_ = kNever;
   KeyLocks locks_;
   std::deque<PendingRead> reads_;  // that have started; the first `reads_in_flight_` are in a batch
   std::size_t reads_in_flight_ = 0;

@@ -32,6 +32,11 @@ struct Footprint {
     if (covers_all_keys) return;
     for (const std::string_view key : more) keys.push_back(Crc32c(key));
   }
+  void Join(const Footprint& other) {
+    writes |= other.writes;
+    covers_all_keys |= other.covers_all_keys;
+    keys.insert(keys.end(), other.keys.begin(), other.keys.end());
+  }
 };
 
 class KeyLocks {

@@ -5,6 +5,7 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <variant>
@@ -26,6 +27,15 @@ using ConnectionId = Strong<struct ConnectionIdTag>;  // from 1, never reused in
 struct Execute {
   std::string txn;  // encoded, see txn.h
   // Compares the versions of the connection's watched keys first, and stops watching them.
+  bool uses_watches = false;
+};
+
+class Procedure;
+
+// Runs a procedure (procedure.h). Result: a TxnResult without results; kConditionFailed if a watched key has changed.
+// Needs cluster version 3.
+struct RunProcedure {
+  std::shared_ptr<Procedure> procedure;
   bool uses_watches = false;
 };
 
@@ -90,8 +100,9 @@ struct Passthrough {
   ClientRequest request;
 };
 
-using Request = std::variant<Execute, Watch, Unwatch, AwaitReplicas, Read, Write, ChangeCatalogue,
-                             InspectNamespace, SwitchNamespace, LimitNamespace, Passthrough>;
+using Request =
+    std::variant<Execute, Watch, Unwatch, AwaitReplicas, Read, Write, ChangeCatalogue,
+                 InspectNamespace, SwitchNamespace, LimitNamespace, Passthrough, RunProcedure>;
 
 // Why a request is not done, where the reason is the service's and not a `Refusal` of the engine.
 enum class Failure : std::uint8_t {
@@ -100,8 +111,9 @@ enum class Failure : std::uint8_t {
   kWatchFailed,  // not applied: an earlier Watch did not succeed
   kOptionsNeedMode,  // not applied: its options contradict the mode that the connection requires
   kTooFewReachable,  // not applied; the body is Replicas
-  kContention,       // not applied; only below cluster version 3
-  kPartlyApplied,    // unknown: a large delete failed midway; only below cluster version 3
+  kContention,       // not applied: other writes kept changing what it had read
+  kPartlyApplied,    // unknown: a large delete failed midway
+  kNeedsUpgrade,     // not applied: it needs cluster version 3
 };
 
 struct Replicas {

@@ -51,6 +51,7 @@ void Service::Close(ConnectionId id) {
   SOMETIMES(!At(id).connection.is_idle(), "service.closed_with_requests");
   connections_.erase(PositionOf(connections_, id));
   parts_.waits.Shorten(id, MonoTime());
+  parts_.procedures.Close(id);
   long_reads_.Close(id);
 }
 
@@ -106,7 +107,11 @@ std::vector<ClientRequest> Service::TakeRequests(Now now) {
     if (tracked == nullptr) continue;
     tracked->is_startable = false;
     tracked->connection.Start(context, parts_);
+    if (tracked->connection.claimed_until() == kNever) continue;
+    claimed_.insert(id);
+    claimed_until_ = std::min(claimed_until_, tracked->connection.claimed_until());
   }
+  parts_.procedures.Advance(context, parts_.reads, parts_.writes);
   parts_.writes.Flush(context);
   StartQueuedWrites(context);
   parts_.reads.Flush(context);
@@ -120,10 +125,18 @@ void Service::Advance(Now now) {
   evaluated_bytes_ = 0;
   while (const std::optional<Sender> sender = engine_.TakeDue(now.mono)) OnWakeup(context, *sender);
   StartQueuedWrites(context);
+  if (claimed_until_ <= now.mono) RetryClaimed();
   parts_.waits.Poll(context);
   long_reads_.Advance(context);
   watches_.Advance(context);
   keeper_.Advance(context);
+}
+
+void Service::RetryClaimed() {
+  claimed_until_ = kNever;
+  for (const ConnectionId id : std::exchange(claimed_, {})) {
+    if (Tracked* const tracked = Find(id)) MarkStartable(id, *tracked);
+  }
 }
 
 void Service::StartQueuedWrites(const Context& context) {
@@ -173,6 +186,8 @@ void Service::OnWakeup(const Context& context, const Sender& sender) {
 }
 
 void Service::Finish(Ticket ticket, Result&& result) {
+  if (ticket.connection == Procedures::kConnection)
+    return parts_.procedures.OnResult(ticket.number, std::move(result));
   Tracked* const tracked = Find(ticket.connection);
   if (tracked == nullptr) return;
   if (LongReads::IsFirstPage(result)) {
@@ -188,6 +203,8 @@ void Service::Finish(Ticket ticket, Result&& result) {
 }
 
 void Service::Defer(Ticket ticket) {
+  if (ticket.connection == Procedures::kConnection)
+    return parts_.procedures.OnResult(ticket.number, std::nullopt);
   Tracked* const tracked = Find(ticket.connection);
   if (tracked == nullptr) return;
   tracked->connection.DeferRead();
@@ -210,6 +227,8 @@ bool Service::HasRoomFor(RequestId read) {
 void Service::OnStateChanged(GroupId group) {
   if (host_ == nullptr) return;  // `Attach` looks at every group
   watches_.OnStateChanged(group);
+  parts_.procedures.OnStateChanged(group);
+  if (!claimed_.empty()) RetryClaimed();
   const StateMachine* const machine = host_->machine(group);
   if (machine == nullptr) acknowledged_.Forget(group);
   if (keeper_.Keeps(group) || (machine != nullptr && machine->history() != nullptr))

@@ -4,6 +4,7 @@
 //   order, batching, tokens, watches, retries across a mode switch and backpressure. It is pure, like the rest of the engine,
 //   so the simulator runs it too. In each event-loop iteration the driver
 //     1. lets adapters `Submit`, and feeds `TakeRequests` to the host;
+//        If there are rounds of procedures, it runs them (`TakeRounds`, `OnRoundRun`), now or later;
 //     2. runs the host, which answers through `ClientsPort`;
 //     3. calls `Advance`, and lets adapters take the results of the connections that `TakeReady` names.
 //   A client that reads slowly is an adapter that does not take results: its connection fills, and its reads are deferred.
@@ -16,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "engine/service/connection.h"
 #include "engine/service/history_keeper.h"
 #include "engine/service/long_reads.h"
@@ -49,6 +51,8 @@ class Service final : public ClientsPort, private ResultSink {
   // For later requests. If the namespace is known to be in another mode than the scope requires, nothing changes, and
   // its status is returned.
   std::optional<Standing> Select(ConnectionId id, const Scope& scope);
+  // Sets the scope without that check.
+  void SetScope(ConnectionId id, const Scope& scope) { At(id).connection.SetScope(scope); }
   void SetStaleReads(ConnectionId id, bool reads_stale);
   // For a client that may be gone: the connection's waits, present and future, last at most `limit`.
   void LimitWaits(ConnectionId id, Duration limit, MonoTime now);
@@ -64,19 +68,24 @@ class Service final : public ClientsPort, private ResultSink {
 
   // ---- for the driver
   std::vector<ClientRequest> TakeRequests(Now now);
+  std::vector<std::shared_ptr<Round>> TakeRounds() { return parts_.procedures.TakeRounds(); }
+  void OnRoundRun(const Round& round) { parts_.procedures.OnRoundRun(round); }
   void Advance(Now now);
   // Whether `TakeRequests`, `Advance` or `TakeReady` has something to do now.
   bool HasWork() const {
     return !startable_.empty() || engine_.has_requests() || !outcomes_.empty() || !ready_.empty() ||
-           !long_reads_.empty() || watches_.HasWork() || keeper_.HasWork();
+           !long_reads_.empty() || watches_.HasWork() || keeper_.HasWork() ||
+           parts_.procedures.HasWork();
   }
   // When `Advance` is due at the latest.
   MonoTime NextWakeup() const {
     return std::min({engine_.NextWakeup(), parts_.waits.NextWakeup(), watches_.NextWakeup(),
-                     keeper_.NextWakeup()});
+                     keeper_.NextWakeup(), parts_.procedures.NextWakeup(), claimed_until_});
   }
-  // Engine requests that are unanswered, or that wait to be sent again.
-  std::size_t requests_in_flight() const { return engine_.size(); }
+  // Engine requests that are unanswered, or that wait to be sent again. Procedures count as one.
+  std::size_t requests_in_flight() const {
+    return engine_.size() + (parts_.procedures.empty() ? 0 : 1);
+  }
 
   // ---- ClientsPort
   void Answer(RequestId request, const Outcome& outcome) override;
@@ -100,6 +109,7 @@ class Service final : public ClientsPort, private ResultSink {
   void OnOutcome(const Context& context, const Sender& sender, const Outcome& outcome);
   void StartQueuedWrites(const Context& context);
   void OnWakeup(const Context& context, const Sender& sender);
+  void RetryClaimed();
   void Finish(Ticket ticket, Result&& result) override;
   void Defer(Ticket ticket) override;
 
@@ -118,6 +128,8 @@ class Service final : public ClientsPort, private ResultSink {
   std::vector<std::pair<ConnectionId, std::unique_ptr<Tracked>>> connections_;  // by ID
   std::vector<ConnectionId> startable_;
   std::vector<ConnectionId> ready_;
+  absl::btree_set<ConnectionId> claimed_;  // their next write waits for a claim
+  MonoTime claimed_until_ = kNever;
   std::vector<std::pair<Sender, Outcome>> outcomes_;  // since the last `Advance`
   std::size_t evaluated_bytes_ = 0;                   // likewise
 };

@@ -27,7 +27,7 @@ WritePath PathOf(const Context& context, const Scope& scope) {
 // Whether it can share a batch without causing the refusal of the others.
 bool IsBatchable(WritePath path, const PendingWrite& write) {
   if (path == WritePath::kLog) return !write.has_range;
-  return path == WritePath::kEventual ? write.is_blind : write.is_only_puts;
+  return path == WritePath::kEventual ? write.is_mergeable : write.is_only_puts;
 }
 
 // A new cluster starts at version 1, and a restarted node learns the version by replaying its log.
@@ -53,6 +53,7 @@ void Writes::WriteBatch::Append(PendingWrite&& write) {
   operations += write.operations;
   values_returned += write.values_returned;
   expected_bytes += write.expected_bytes;
+  refreshes += write.refreshes;
   writes.push_back(std::move(write));
 }
 
@@ -67,7 +68,11 @@ bool Writes::JoinsOpenBatch(const Context& context, const Scope& scope,
   const SizeLimits sizes = path == WritePath::kLegacy ? kv.sizes() : kv.txn_sizes();
   const std::size_t max_bytes = std::min(context.limits.max_batch_bytes, sizes.max_batch_bytes);
   const std::size_t max_values = kTxnReplyFactor * sizes.max_batch_bytes / kv.max_value_bytes;
-  return open->writes.size() < context.limits.max_batch_txns &&
+  // The entry of an eventual era repeats each value that it refreshes.
+  const std::size_t refreshes =
+      path == WritePath::kEventual ? open->refreshes + write.refreshes : 0;
+  return refreshes <= sizes.max_batch_bytes / kv.max_value_bytes &&
+         open->writes.size() < context.limits.max_batch_txns &&
          open->bytes + write.txn.size() <= max_bytes &&
          open->operations + write.operations <= sizes.max_batch_operations &&
          open->values_returned + write.values_returned <= max_values;

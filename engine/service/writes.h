@@ -24,7 +24,8 @@ struct PendingWrite {
   std::size_t operations = 0;
   std::size_t values_returned = 0;
   std::size_t expected_bytes = 0;  // of those values
-  bool is_blind = false;
+  std::size_t refreshes = 0;
+  bool is_mergeable = false;
   bool is_only_puts = false;
   bool has_range = false;
 };
@@ -51,6 +52,7 @@ class Writes {
     std::size_t operations = 0;
     std::size_t values_returned = 0;
     std::size_t expected_bytes = 0;
+    std::size_t refreshes = 0;
     MonoTime since = {};
     SwitchRetries retries = {};
     // Of the attempt in flight:

@@ -26,6 +26,15 @@ std::string SwitchText(const std::optional<Standing>& standing) {
                   : " from=eventual to=strong";
 }
 
+std::string EventualText(const NodeContext& node, GroupId group) {
+  const std::string name = NameOfSpace(node, group);
+  return absl::StrCat(
+      "WRONGMODE ns=", name,
+      ": not applied: the command or one of its options needs a strong namespace, and this one "
+      "is eventual; switch it with NS.MODE ",
+      name, " strong, or create another with NS.CREATE name strong");
+}
+
 std::string StatusText(const NodeContext& node, ReplyStatus status) {
   switch (status) {
     case ReplyStatus::kOk:
@@ -74,6 +83,9 @@ std::string FailureText(const NodeContext& node, const service::Result& result) 
     case service::Failure::kPartlyApplied:
       return absl::StrCat("INDOUBT", in,
                           ": some of the keys may have been deleted; repeat the command");
+    case service::Failure::kNeedsUpgrade:
+      return "TRYAGAIN UPGRADE: not applied: this command needs cluster version 3; finish "
+             "upgrading all members";
     case service::Failure::kNone:
       break;
   }
@@ -208,6 +220,7 @@ std::string RefusalText(const NodeContext& node, GroupId group, Refusal refusal,
       return absl::StrCat("STOPPED", in,
                           ": this node has stopped serving requests; try another node");
     case Refusal::kWrongMode:
+      if (standing && standing->mode == Mode::kEventual) return EventualText(node, group);
       return absl::StrCat("WRONGMODE", in,
                           ": the command or one of its options is not supported in the namespace's "
                           "current mode; NS.INFO shows the mode");

@@ -42,8 +42,11 @@ std::size_t ReturnedBytes(const service::Result& result) {
 }
 
 // Whether both modes serve it.
-bool SuitsEveryMode(const ConnectionRequest& request, const TxnShape& shape) {
-  if (request.required_mode || shape.is_history || (shape.writes && !shape.is_blind)) return false;
+bool SuitsEveryMode(const SubmittedRequest& submitted, const TxnShape& shape) {
+  const ConnectionRequest& request = submitted.request;
+  const bool is_merged = !request.is_procedure() &&
+                         (submitted.is_below_version3 ? shape.is_blind : shape.is_mergeable);
+  if (request.required_mode || shape.is_history || (shape.writes && !is_merged)) return false;
   if (request.kind == RequestForm::kWrite)
     return request.count == 1 || request.count == kQuorumOfCopies.value();
   return request.level != ConnectionRequest::Level::kLinearizable && request.span_ns == 0;
@@ -108,7 +111,7 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
     return;
   }
   if (kind == RequestForm::kWatch) DropWatchedKeys(connection, submitted.request);
-  if (kind == RequestForm::kExecuteWatched) UseWatches(connection, submitted, result);
+  if (submitted.request.uses_watches()) UseWatches(connection, submitted, result);
   const TxnShape shape = ShapeOf(DecodedTxn(submitted.request.txn));
   if (kind == RequestForm::kWatch) NoteWatch(connection, DecodedTxn(submitted.request.txn), result);
   if (result.outcome.kind == OutcomeKind::kNotApplied) {
@@ -118,7 +121,8 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
   if (!result.is_done() || shape.operations == 0) return;
   const std::optional<SerialPoint> point = results_.Locate(submitted, result);
   if (!point) return;
-  Finished later{std::move(submitted), *point, shape.writes, std::nullopt};
+  const bool writes = shape.writes && !(point->is_eventual && submitted.request.is_procedure());
+  Finished later{std::move(submitted), *point, writes, std::nullopt};
   if (!shape.has_unnamed_keys) later.keys.emplace(shape.keys.begin(), shape.keys.end());
   for (const Finished& earlier : connection.finished) CheckOrder(earlier, later);
   if (connection.finished.size() == kRemembered) connection.finished.pop_front();
@@ -180,7 +184,7 @@ void ConnectionCheck::CheckRefusal(const SubmittedRequest& submitted, const serv
   if (refusal == Refusal::kSwitching || (refusal == Refusal::kWrongEpoch && !request.required_mode))
     expect(now >= submitted.timeout_at, " before the request timeout");
   if (refusal == Refusal::kWrongMode)
-    expect(!SuitsEveryMode(request, shape), ", but both modes serve it");
+    expect(!SuitsEveryMode(submitted, shape), ", but both modes serve it");
   if (refusal == Refusal::kMalformed)
     expect(submitted.is_below_version3 && shape.has_unnamed_keys, ", but it is well-formed");
 }
@@ -194,7 +198,10 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
   const SerialPoint& a = earlier.point;
   const SerialPoint& b = later.point;
   // The leader acknowledges a strong write before this node has applied it.
-  if (earlier.writes && !a.is_eventual && !later.writes && !b.is_eventual &&
+  // A procedure that only reads may share the commit of others, unless it may be stale itself.
+  const bool may_be_logged = earlier.writes || (earlier.submitted.request.is_procedure() &&
+                                                !earlier.submitted.may_be_stale());
+  if (may_be_logged && !a.is_eventual && !later.writes && !b.is_eventual &&
       later.submitted.may_be_stale())
     return;
   bool is_in_order = a.position <= b.position;
@@ -205,8 +212,15 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
   } else if (a.is_eventual && !earlier.writes) {
     is_in_order = !a.seen.Holds(b.dot);
   } else if (a.is_eventual) {
-    is_in_order = a.dot < b.dot ||
-                  (a.dot == b.dot && std::none_of(a.stored.begin(), a.stored.end(), is_shared));
+    const Txn txn = DecodedTxn(later.submitted.request.txn);
+    const auto overwrites_stored = [&a](const TxnOp& op) {
+      const auto* const put = std::get_if<PutOp>(&op);
+      const auto* const erase = std::get_if<DeleteOp>(&op);
+      return (put != nullptr && a.stored.contains(std::string(put->key))) ||
+             (erase != nullptr && a.stored.contains(std::string(erase->key)));
+    };
+    is_in_order = a.dot < b.dot || (a.dot == b.dot && std::none_of(txn.then.begin(), txn.then.end(),
+                                                                   overwrites_stored));
   }
   verdicts_.Expect(Check::kConnectionOrder, is_in_order, [&] {
     return absl::StrCat(Render(later.submitted), " takes effect before its connection's earlier ",

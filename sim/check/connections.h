@@ -48,6 +48,7 @@ class ConnectionCheck {
   void OnCommitted(GroupId group, Index index, const Entry& entry) {
     ledger_.OnCommitted(group, index, entry);
   }
+  void OnRoundRun(const std::shared_ptr<const RoundRun>& run) { ledger_.OnRoundRun(run); }
   void OnEnd() { ledger_.OnEnd(); }
 
  private:

@@ -143,6 +143,14 @@ class Eras {
     std::optional<std::string> value;
     Version replaced;  // what stood there, as its node says
     std::uint64_t expiry_ms = 0;
+    Version refreshed =
+        {};  // of a refresh: the version of its entry. It repeats the write that has `version`
+    bool is_retimed = false;  // its batch may have changed the expiry time after it put the value
+
+    bool is_put() const { return dot != OriginAt{} && refreshed == Version{}; }
+    bool IsBefore(const Write& other) const {
+      return std::tie(version, refreshed) < std::tie(other.version, other.refreshed);
+    }
   };
   // It has begun, and its namespace was not dropped. The functions below that name an era require this.
   bool IsTracked(EraId era) const { return IsKnown(era) && !groups_.at(era).dropped; }
@@ -242,9 +250,9 @@ class Eras {
   void GiveUp(Group& group, OriginId origin, OriginSeq from);
   void OnRefused(NodeId node, const Asked& asked);
   static std::optional<Asking> PutBy(NodeId node, const ClientRequest& request);
-  void CheckWrite(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
+  void CheckWrite(Group& group, NodeId node, const Asked& asked, const KvReply& reply,
                   const VersionVector& seen);
-  void CheckTxnWrites(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
+  void CheckTxnWrites(Group& group, NodeId node, const Asked& asked, const KvReply& reply,
                       OriginAt dot);
   void CheckTxnReads(const Group& group, NodeId node, const Asked& asked, const KvReply& reply,
                      const VersionVector& seen);

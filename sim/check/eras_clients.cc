@@ -35,7 +35,7 @@ void Eras::OnRefused(NodeId node, const Asked& asked) {
   const auto writes = group.writes.find(key);
   if (fate.asked != 1 || writes == group.writes.end()) return;
   for (const Write& write : writes->second) {
-    if (write.dot == OriginAt{}) continue;  // of the era before
+    if (!write.is_put()) continue;
     const bool same = write.value == value && group.makers.at(write.dot.origin) == node;
     verdicts_.Expect(Check::kTruthfulFail, !same, [&] {
       return absl::StrCat(Where(node, asked.era), "refuses a write that exists as ",
@@ -110,7 +110,7 @@ std::optional<OriginAt> Eras::AckedBy(const Group& group, NodeId node, const Ver
   return dot;
 }
 
-void Eras::CheckWrite(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
+void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply& reply,
                       const VersionVector& seen) {
   const EraId number = asked.era;
   const auto where = [&] { return Where(id, number); };
@@ -197,27 +197,55 @@ void Eras::CheckWrite(const Group& group, NodeId id, const Asked& asked, const K
   }
 }
 
-// Each write names the version that it replaced. SW-20 checks that this is not older than the node's own last write.
-void Eras::CheckTxnWrites(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
+// Each write names the version that it replaced or refreshed. SW-20 checks that this is not older than the node's own last write.
+// A key that the entry does not write had any row that its client had not seen replaced.
+void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvReply& reply,
                           OriginAt dot) {
   const std::optional<std::string_view> bytes = TxnBatchOf(asked.request.payload.bytes());
   TxnBatch batch;
   if (!bytes || !DecodeTxnBatch(*bytes, batch)) return;
-  MergedRows merged;
-  merged.earliest_ms = MillisOf(group.logs.at(dot.origin)[dot.seq.value() - 1].stamp);
-  merged.latest_ms = std::max(merged.earliest_ms, group.latest_date_ms);
-  ModelWrites written;
-  for (const auto& [key, writes] : group.writes) {
-    const Write* const own = WriteIn(asked.era, dot, key);
-    if (own == nullptr) continue;
-    written[key] = std::nullopt;
-    if (own->value) written[key] = ModelRow{*own->value, Version{}, own->expiry_ms};
-    for (const Write& other : writes) {
-      if (other.value && other.version == own->replaced)
-        merged.rows[key] = {*other.value, other.version, other.expiry_ms};
-    }
+  Token brought;
+  Decode(asked.request.token.bytes(), brought);
+  const VersionVector seen =
+      brought.era == asked.era.era ? StillThere(asked.era, brought.seen) : VersionVector();
+  EntryWrites entry{.earliest_ms = MillisOf(group.logs.at(dot.origin)[dot.seq.value() - 1].stamp)};
+  entry.latest_ms = std::max(entry.earliest_ms, group.latest_date_ms);
+  std::set<std::string> refreshed;
+  for (const Txn& txn : batch.txns) {
+    const TxnShape shape = ShapeOf(txn);
+    for (const std::string& key : shape.keys) entry.keys.try_emplace(key);
+    refreshed.insert(shape.refreshed.begin(), shape.refreshed.end());
   }
-  verdicts_.Expect(Check::kEventualResult, IsRightReplyToWrites(batch, reply, written, merged),
+  for (auto& [key, writes] : group.writes) {
+    const auto own = std::find_if(writes.rbegin(), writes.rend(),
+                                  [dot](const Write& one) { return one.dot == dot; });
+    const bool is_written = own != writes.rend();
+    if (!is_written && !entry.keys.contains(key)) continue;
+    EntryWrites::Key& about = entry.keys[key];
+    if (is_written) {
+      own->is_retimed = refreshed.contains(key);
+      about.is_refresh = own->refreshed != Version{};
+      about.write.emplace(own->value
+                              ? std::optional(ModelRow{*own->value, Version{}, own->expiry_ms})
+                              : std::nullopt);
+    }
+    const Write* const floor = Latest(writes, seen);
+    const Version found = !is_written ? Version{} : about.is_refresh ? own->version : own->replaced;
+    about.before.clear();
+    for (const Write& other : writes) {
+      const bool fits = !is_written || other.version == found;
+      const bool is_outdated =
+          refreshed.contains(key) && floor != nullptr && other.IsBefore(*floor);
+      if (other.dot == dot || !fits || is_outdated) continue;
+      about.before.push_back(
+          other.value ? std::optional(ModelRow{*other.value, other.version, other.expiry_ms})
+                      : std::nullopt);
+    }
+    if (about.before.empty() || (!is_written && floor == nullptr)) about.before.emplace_back();
+  }
+  verdicts_.Expect(Check::kEventualResult,
+                   (!refreshed.empty() && IsSpoiled(id, asked.era.group)) ||
+                       IsRightReplyToWrites(batch, reply, entry),
                    [&] {
                      return absl::StrCat(Where(id, asked.era), "the reply ", Render(reply),
                                          " or the entry ", Show(dot), " does not follow from ",
@@ -270,7 +298,7 @@ std::size_t Eras::EntriesThatPut(GroupId number, const std::string& key,
     const auto writes = era.group == number ? group.writes.find(key) : group.writes.end();
     if (writes == group.writes.end()) continue;
     for (const Write& write : writes->second)
-      count += write.dot != OriginAt{} && write.value == value ? 1 : 0;
+      count += write.is_put() && write.value == value ? 1 : 0;
   }
   return count;
 }
@@ -279,7 +307,7 @@ const Eras::Write* Eras::Latest(const std::vector<Write>& writes, const VersionV
   const Write* latest = nullptr;
   for (const Write& write : writes) {
     if (!seen.Holds(write.dot)) continue;
-    if (latest == nullptr || latest->version < write.version) latest = &write;
+    if (latest == nullptr || latest->IsBefore(write)) latest = &write;
   }
   return latest;
 }

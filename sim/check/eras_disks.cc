@@ -1,6 +1,7 @@
 // Eventual eras: what each disk holds of each origin's log, and which entries there are at all.
 #include <algorithm>
 #include <span>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "sim/check/eras.h"
@@ -293,8 +294,8 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
   for (const EventualWrite& write : writes) {
     std::optional<std::string> value;
     group.expires = group.expires || write.expiry_ms != 0;
-    if (write.value) {
-      value = std::string(*write.value);
+    if (write.value) value = std::string(*write.value);
+    if (value && !write.is_refresh) {
       const auto put =
           group.puts.find({group.makers.at(dot.origin), std::string(write.key), *value});
       const bool refused = put != group.puts.end() && put->second.asked == 1 && put->second.refused;
@@ -303,7 +304,18 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
       });
     }
     std::vector<Write>& writes_of_key = group.writes[std::string(write.key)];
-    const Write made{dot, version, std::move(value), write.replaced, write.expiry_ms};
+    Write made{dot, version, std::move(value), write.replaced, write.expiry_ms};
+    if (write.is_refresh) {
+      made.refreshed = std::exchange(made.version, write.value_version);
+      const bool repeats =
+          std::any_of(writes_of_key.begin(), writes_of_key.end(), [&made](const Write& earlier) {
+            return earlier.version == made.version && earlier.value == made.value;
+          });
+      verdicts_.Expect(Check::kEventualResult, repeats, [&] {
+        return absl::StrCat(Show(dot), " refreshes a value of ", std::string(write.key),
+                            " that was never written with that version");
+      });
+    }
     const auto before =
         std::find_if(writes_of_key.rbegin(), writes_of_key.rend(),
                      [&](const Write& earlier) { return earlier.dot.origin == dot.origin; });
@@ -317,7 +329,8 @@ void Eras::Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry
 }
 
 bool Eras::Finds(const Group& group, const Write& write, const Write& other) {
-  return write.replaced >= other.version || Stamp(other.version.ord) <= group.horizon;
+  const Version found = write.refreshed == Version{} ? write.replaced : write.version;
+  return found >= other.version || Stamp(other.version.ord) <= group.horizon;
 }
 
 // Entries from there on are on no disk: their numbers are free again.

@@ -29,6 +29,29 @@ bool HoldsAtSomeTime(const KvReply& reply, const MergedRows& merged, const IsRig
   });
 }
 
+// The operations of one transaction on one key.
+struct KeySteps {
+  Txn txn;
+  std::vector<OpResult> results;
+};
+
+bool StepsYield(const std::vector<KeySteps>& steps, ModelRows rows, const TxnClock& clock,
+                const EntryWrites::Key& told) {
+  std::optional<std::optional<ModelRow>> write;
+  bool is_put = false;
+  for (const KeySteps& step : steps) {
+    const ModelTxn expected = RunReferenceTxn(step.txn, rows, {.clock = clock});
+    if (expected.result.results != step.results) return false;
+    is_put |= !ShapeOf(step.txn).puts.empty();
+    for (const auto& [key, row] : expected.writes) {
+      write.emplace(row);
+      rows.erase(key);
+      if (row) rows[key] = *row;
+    }
+  }
+  return write == told.write && told.is_refresh == (write && *write && !is_put);
+}
+
 }  // namespace
 
 bool IsRightReplyToReads(const TxnBatch& batch, const KvReply& reply, const MergedRows& merged,
@@ -57,26 +80,43 @@ bool IsRightReplyToReads(const TxnBatch& batch, const KvReply& reply, const Merg
   return HoldsAtSomeTime(reply, merged, is_right);
 }
 
-bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const ModelWrites& writes,
-                          const MergedRows& merged) {
-  const auto is_right = [&](ModelRows rows, const std::vector<TxnResult>& results) {
-    if (results.size() != batch.txns.size()) return false;
-    ModelWrites expected_writes;
-    for (std::size_t i = 0; i < results.size(); ++i) {
-      // The limit on lookups depends on how much the node has merged of its own writes.
-      if (results[i].status == ReplyStatus::kTooBig) continue;
-      ModelTxn expected = RunReferenceTxn(batch.txns[i], rows, {.clock = batch.clock});
-      expected.result.revision = results[i].revision;
-      if (expected.result != results[i]) return false;
-      for (const auto& [key, row] : expected.writes) {
-        expected_writes[key] = row;
-        rows.erase(key);
-        if (row) rows[key] = *row;
-      }
+bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const EntryWrites& entry) {
+  std::vector<TxnResult> results;
+  if (!DecodeTxnResults(reply.results, results) || results.size() != batch.txns.size())
+    return false;
+  // Every operation concerns one key, so the keys can be checked one by one.
+  std::map<std::string, std::vector<KeySteps>> steps;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    // The limit on lookups depends on how much the node has merged of its own writes.
+    if (results[i].status == ReplyStatus::kTooBig) continue;
+    const TxnOps& ops = batch.txns[i].then;
+    if (results[i].status != ReplyStatus::kOk || results[i].results.size() != ops.size())
+      return false;
+    std::map<std::string, KeySteps> of_txn;
+    for (std::size_t at = 0; at < ops.size(); ++at) {
+      KeySteps& own =
+          of_txn[ShapeOf({.compares = {}, .then = {ops[at]}, .otherwise = {}}).keys.at(0)];
+      own.txn.then.push_back(ops[at]);
+      own.results.push_back(results[i].results[at]);
     }
-    return expected_writes == writes;
-  };
-  return HoldsAtSomeTime(reply, merged, is_right);
+    for (auto& [key, own] : of_txn) steps[key].push_back(std::move(own));
+  }
+  std::set<std::uint64_t> times{entry.earliest_ms};
+  for (const auto& one : entry.keys) {
+    for (const std::optional<ModelRow>& row : one.second.before) {
+      if (row && row->expiry_ms > entry.earliest_ms && row->expiry_ms <= entry.latest_ms)
+        times.insert(row->expiry_ms);
+    }
+  }
+  return std::any_of(times.begin(), times.end(), [&](std::uint64_t now_ms) {
+    return std::all_of(entry.keys.begin(), entry.keys.end(), [&](const auto& one) {
+      const auto& before = one.second.before;
+      return std::any_of(before.begin(), before.end(), [&](const std::optional<ModelRow>& row) {
+        const ModelRows rows = row ? ModelRows{{one.first, *row}} : ModelRows{};
+        return StepsYield(steps[one.first], UnexpiredAt(rows, now_ms), batch.clock, one.second);
+      });
+    });
+  });
 }
 
 }  // namespace quorate::sim

@@ -7,6 +7,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "sim/history/reference_txn.h"
 
@@ -24,9 +25,20 @@ struct MergedRows {
 bool IsRightReplyToReads(const TxnBatch& batch, const KvReply& reply, const MergedRows& merged,
                          const KvLimits& limits);
 
-using ModelWrites = std::map<std::string, std::optional<ModelRow>>;
-// Whether the blind writes yield this reply and these writes (whose versions are {}).
-bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const ModelWrites& writes,
-                          const MergedRows& merged);
+// What an entry writes, and what its node may have had before.
+struct EntryWrites {
+  struct Key {
+    std::vector<std::optional<ModelRow>> before = {std::nullopt};  // one of these, perhaps expired
+    std::optional<std::optional<ModelRow>> write =
+        {};  // with version {}; the inner nullopt is a delete
+    bool is_refresh = false;
+  };
+  std::map<std::string, Key> keys = {};  // that the batch names or the entry writes
+  // As in MergedRows.
+  std::uint64_t earliest_ms = 0;
+  std::uint64_t latest_ms = 0;
+};
+// Whether the batch yields this reply and these writes. A key that it never puts or deletes must be written as a refresh.
+bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const EntryWrites& entry);
 
 }  // namespace quorate::sim

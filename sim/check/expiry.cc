@@ -195,6 +195,12 @@ void ExpiryCheck::CheckStaysHidden(NodeId node, const Request& read, const Reply
     if (row.expiry_ms != 0) shown_[place] = {row.version, row.expiry_ms, std::nullopt};
     return;
   }
+  // A refresh has given it another expiry time.
+  if (row.value && row.version == found->second.version &&
+      row.expiry_ms != found->second.expiry_ms) {
+    shown_.erase(found);
+    return CheckStaysHidden(node, read, row);
+  }
   Shown& shown = found->second;
   if (!row.value) {
     if (read.is_durable && shown.expiry_ms <= read.date_ms && !shown.hidden_since)

@@ -86,6 +86,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
                  [](const InspectReply&) {},
                  [](const TransferRequest&) {},
                  [](const DigestReport&) {},
+                 [](const AdapterNotice&) {},
                  [&](const auto& m) { CheckTermDurable(id, node, slot, m.term); },
              },
              message.message);
@@ -116,6 +117,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
           [](const InspectReply&) {},
           [](const TransferRequest&) {},
           [](const DigestReport&) {},
+          [](const AdapterNotice&) {},
           [&](const SnapshotChunk& m) {
             CheckLeads(id, slot, m.term);
             Expect(Check::kInstall, HoldsCommitted(slot, m.name.entry), [&] {

@@ -32,6 +32,7 @@ std::optional<Term> TermTold(const PeerMessage& message, GroupId group) {
                         [](const InspectRequest&) { return std::optional<Term>(); },
                         [](const InspectReply&) { return std::optional<Term>(); },
                         [](const TransferRequest&) { return std::optional<Term>(); },
+                        [](const AdapterNotice&) { return std::optional<Term>(); },
                         [](const DigestReport&) { return std::optional<Term>(); },
                         [&](const auto& any) {
                           return message.group == group ? std::optional<Term>(any.term)

@@ -85,6 +85,7 @@ std::optional<SerialPoint> ResultCheck::Locate(const SubmittedRequest& submitted
   }
   if (!is_eventual) return LocateStrong(c);
   if (!eras_.IsTracked({submitted.group, token.era})) return std::nullopt;
+  if (request.is_procedure()) return EventualProcedure(c, token);
   return c.shape.writes ? EventualWrite(c, token) : EventualRead(c, token);
 }
 
@@ -105,7 +106,9 @@ std::optional<SerialPoint> ResultCheck::LocateStrong(const Case& c) {
     return std::nullopt;
   if (serial <= model->horizon() && model->horizon() != model->start()) return std::nullopt;
   std::optional<SerialPoint> point;
-  if (!c.shape.writes) {
+  if (c.submitted.request.is_procedure()) {
+    point = StrongProcedure(c, *model);
+  } else if (!c.shape.writes) {
     point = StrongRead(c, *model);
   } else if (c.submitted.request.kind == ConnectionRequest::Kind::kWrite) {
     point = StrongCommand(c);
@@ -116,6 +119,36 @@ std::optional<SerialPoint> ResultCheck::LocateStrong(const Case& c) {
   point->era = model->StrongEraAt(serial);
   point->index = serial;
   return point;
+}
+
+// The ledger has checked the rounds that were committed.
+std::optional<SerialPoint> ResultCheck::StrongProcedure(const Case& c,
+                                                        const ReferenceModel& model) {
+  const auto& told = std::get<TxnResult>(c.result.body);
+  if (!HasRun(told)) {
+    if (c.shape.writes) ledger_.OnSettled(c.submitted.group, c.txn, {});
+    return std::nullopt;
+  }
+  const auto [run, place] = c.submitted.last_run();
+  const Index serial = c.result.outcome.serial;
+  const LoggedCommand* const logged = ledger_.Find(c.submitted.group, serial);
+  const bool is_logged = logged != nullptr && logged->round.get() == run;
+  const RoundEffect effect = ReplayRound(*run, model, Index(serial.value() - (is_logged ? 1 : 0)));
+  const RoundRun::Member& own = run->members[place];
+  const bool is_right = effect.is_right &&
+                        own.result.has_value() == (told.status == ReplyStatus::kOk) &&
+                        IsSameTxn(DecodedTxn(own.compares + own.txn), c.txn) &&
+                        (is_logged || !effect.has_changed[place]);
+  if (!Expect(Check::kResultOfModel, is_right, c,
+              "the state at that index gives the procedure another result"))
+    return std::nullopt;
+  if (c.shape.writes)
+    ledger_.OnSettled(
+        c.submitted.group, c.txn,
+        {effect.has_changed[place] ? WriteFate::Kind::kTransaction : WriteFate::Kind::kNoEffect});
+  const Revision after = model.RevisionAt(serial);
+  if (!is_logged || logged->revision_before == after) return PointOfRevision(after, after);
+  return PointOfRevision(logged->revision_before, after, place);
 }
 
 std::optional<SerialPoint> ResultCheck::StrongRead(const Case& c, const ReferenceModel& model) {
@@ -276,6 +309,21 @@ std::optional<SerialPoint> ResultCheck::EventualRead(const Case& c, const Token&
   return SerialPoint{.era = token.era, .is_eventual = true, .seen = token.seen};
 }
 
+std::optional<SerialPoint> ResultCheck::EventualProcedure(const Case& c, const Token& token) {
+  if (c.shape.writes) ledger_.OnSettled(c.submitted.group, c.txn, {});
+  if (!HasRun(std::get<TxnResult>(c.result.body))) return std::nullopt;
+  const auto [run, place] = c.submitted.last_run();
+  const RoundRun::Member& own = run->members[place];
+  if (!own.result || own.result->status == ReplyStatus::kTooBig || !own.keeps_writes)
+    return std::nullopt;
+  const Txn txn = DecodedTxn(own.txn);
+  Expect(Check::kEventualResult, !c.shape.is_blind, c,
+         "a procedure has written in an eventual era");
+  service::Result read = c.result;
+  read.body = *own.result;
+  return EventualRead({c.submitted, read, txn, c.shape}, token);
+}
+
 std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token& token) {
   const EraId era{c.submitted.group, token.era};
   const auto* const told = std::get_if<TxnResult>(&c.result.body);
@@ -285,7 +333,7 @@ std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token
   }
   const std::optional<OriginAt> dot = eras_.DotOf(era, c.submitted.node, token.seen);
   const bool has_results = told == nullptr || told->results.size() == c.shape.operations;
-  if (!Expect(Check::kEventualResult, dot && c.shape.is_blind && has_results, c,
+  if (!Expect(Check::kEventualResult, dot && c.shape.is_mergeable && has_results, c,
               "it is no result of this write"))
     return std::nullopt;
   SerialPoint point{.era = token.era, .is_eventual = true, .dot = *dot};
@@ -295,7 +343,7 @@ std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token
     if (write == nullptr) return std::nullopt;
     if (!row || write->value != row->value) continue;
     point.stored.insert(key);
-    if (row->expiry_ms != 0)
+    if (row->expiry_ms != 0 && !write->is_retimed)
       Expect(Check::kTtlStart, write->expiry_ms == row->expiry_ms, c,
              "its entry has another expiry time");
   }

@@ -11,6 +11,7 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -36,6 +37,8 @@ struct SubmittedRequest {
   std::uint64_t earliest_ms = 0;
   std::uint64_t latest_ms = 0;
   bool has_watched_keys = false;
+  // Of a procedure: its latest run, and its place in that round.
+  std::function<std::pair<const RoundRun*, std::size_t>()> last_run = {};
 
   // Whether it may be answered from any state of a strong namespace.
   bool may_be_stale() const;
@@ -74,6 +77,8 @@ class ResultCheck {
   };
 
   std::optional<SerialPoint> LocateStrong(const Case& c);
+  std::optional<SerialPoint> StrongProcedure(const Case& c, const ReferenceModel& model);
+  std::optional<SerialPoint> EventualProcedure(const Case& c, const Token& token);
   std::optional<SerialPoint> StrongRead(const Case& c, const ReferenceModel& model);
   std::optional<SerialPoint> StrongCommand(const Case& c);
   std::optional<SerialPoint> StrongTxn(const Case& c, const ReferenceModel& model);

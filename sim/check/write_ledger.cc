@@ -75,9 +75,32 @@ void WriteLedger::OnCommitted(GroupId group, Index index, const Entry& entry) {
     return;
   Revision revision = logged.revision_before;
   for (std::size_t i = 0; i < results.size(); ++i) {
-    if (std::exchange(revision, results[i].revision) != results[i].revision &&
-        !IsLeaseExpiry(batch.txns[i]))
+    if (ClaimOfCommit(batch.txns[i]) != nullptr) {
+      revision = results[i].revision;
+      if (results[i].status == ReplyStatus::kOk) OnRoundCommitted(group, index, batch.txns[i]);
+    } else if (std::exchange(revision, results[i].revision) != results[i].revision &&
+               !IsLeaseExpiry(batch.txns[i]))
       AddEffect({group, Form::kTransaction, WithoutCompares(batch.txns[i]), ""});
+  }
+}
+
+void WriteLedger::OnRoundCommitted(GroupId group, Index index, const Txn& commit) {
+  const ClaimOp& claim = *ClaimOfCommit(commit);
+  const auto found = rounds_.find({claim.node, claim.round});
+  if (found == rounds_.end()) return;  // a scripted client has sent it
+  const RoundRun& run = *(Find(group, index)->round = found->second);
+  const ReferenceModel& model = *serial_.model(group);
+  const Index before(index.value() - 1);
+  const RoundEffect effect = ReplayRound(run, model, before);
+  verdicts_.Expect(Check::kResultOfModel,
+                   effect.is_right && CommitYields(commit, model, before, effect.rows), [&] {
+                     return absl::StrCat(
+                         "g", group.value(), ": entry ", index.value(), " commits ", Render(commit),
+                         ", which is not what its procedures do on the state before it");
+                   });
+  for (std::size_t i = 0; i < run.members.size(); ++i) {
+    if (effect.has_changed[i])
+      AddEffect({group, Form::kTransaction, WithoutCompares(DecodedTxn(run.members[i].txn)), ""});
   }
 }
 

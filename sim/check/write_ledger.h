@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <tuple>
@@ -16,6 +17,7 @@
 #include <vector>
 
 #include "sim/check/eras.h"
+#include "sim/check/rounds.h"
 #include "sim/check/violation.h"
 #include "sim/history/reference_txn.h"
 #include "sim/history/serial_check.h"
@@ -30,6 +32,7 @@ struct LoggedCommand {
   bool results_were_evicted = false;  // a retry was answered without them
   // The transactions, or else the writes, that results have been matched with.
   std::set<std::size_t> claimed = {};
+  std::shared_ptr<const RoundRun> round = {};  // that it has committed
 };
 
 // What an older command has written; empty if it was refused.
@@ -48,6 +51,9 @@ class WriteLedger {
       : verdicts_(verdicts), serial_(serial), eras_(eras) {}
 
   void OnSubmitted(GroupId group, const Txn& txn);
+  void OnRoundRun(const std::shared_ptr<const RoundRun>& run) {
+    rounds_[{run->node, run->id}] = run;
+  }
   // After the serial-point check was told.
   void OnCommitted(GroupId group, Index index, const Entry& entry);
   void OnSettled(GroupId group, const Txn& txn, const WriteFate& fate);
@@ -66,6 +72,7 @@ class WriteLedger {
   };
 
   static std::vector<Content> ContentsOf(GroupId group, const Txn& txn);
+  void OnRoundCommitted(GroupId group, Index index, const Txn& commit);
   void AddEffect(const Content& content);
   void CheckAccount(const Content& content, const Account& account);
 
@@ -73,6 +80,7 @@ class WriteLedger {
   const SerialChecker& serial_;
   const Eras& eras_;
   std::map<Content, Account> accounts_;
+  std::map<std::pair<std::uint64_t, std::uint64_t>, std::shared_ptr<const RoundRun>> rounds_;
   std::map<std::pair<GroupId, Index>, LoggedCommand> logged_;
 };
 

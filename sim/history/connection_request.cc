@@ -70,6 +70,10 @@ const char* NameOf(ConnectionRequest::Kind kind) {
       return "read";
     case ConnectionRequest::Kind::kWrite:
       return "write";
+    case ConnectionRequest::Kind::kProcedure:
+      return "procedure";
+    case ConnectionRequest::Kind::kProcedureWatched:
+      return "procedure_watched";
   }
   UNREACHABLE("closed list");
 }

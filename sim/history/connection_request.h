@@ -18,9 +18,11 @@ struct ConnectionRequest {
     kExecuteWatched,  // as EXEC: it uses the connection's watches
     kWatch,           // the keys that `txn` names
     kUnwatch,
-    kWait,   // for `count` replicas, at most `span_ns` unless that is 0
-    kRead,   // `txn` is one get or range; `span_ns` is the maximum lag
-    kWrite,  // `txn` is one put without a TTL, delete or increment; `count` is the copies
+    kWait,       // for `count` replicas, at most `span_ns` unless that is 0
+    kRead,       // `txn` is one get or range; `span_ns` is the maximum lag
+    kWrite,      // `txn` is one put without a TTL, delete or increment; `count` is the copies
+    kProcedure,  // runs `txn` as a script would; it discards its writes unless `count` is 0
+    kProcedureWatched,
   };
   enum class Level : std::uint8_t { kDefault, kLinearizable, kQuorum, kLocal };
 
@@ -34,6 +36,11 @@ struct ConnectionRequest {
   bool at_least = false;  // it carries the token of the client's last kRead in the namespace
   std::int64_t count = 0;
   std::int64_t span_ns = 0;
+
+  bool is_procedure() const { return kind >= Kind::kProcedure; }
+  bool uses_watches() const {
+    return kind == Kind::kExecuteWatched || kind == Kind::kProcedureWatched;
+  }
   friend bool operator==(const ConnectionRequest&, const ConnectionRequest&) = default;
 };
 

@@ -300,7 +300,7 @@ void ReferenceModel::Rebase(const std::vector<ReplyRow>& rows) {
   for (const std::string& key : gone) put(key, {applied_, Version{}, std::nullopt});
   ends_.clear();
   for (const auto& [key, row] : wanted) {
-    if (Current(key).version != row->version)
+    if (Current(key).version != row->version || Current(key).expiry_ms != row->expiry_ms)
       put(key, {applied_, row->version, row->value, row->expiry_ms});
     if (row->expiry_ms != 0) ends_.emplace(row->expiry_ms, key);
   }

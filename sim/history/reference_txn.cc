@@ -18,6 +18,8 @@ constexpr std::int64_t kMinInteger = std::numeric_limits<std::int64_t>::min();
 
 struct ShapeBuilder {
   TxnShape shape;
+  std::size_t gets = 0;
+  std::size_t blind_writes = 0;
 
   template <class Field>
   void operator()(const char* /*name*/, const Field& field, [[maybe_unused]] FieldRole role) {
@@ -31,7 +33,9 @@ struct ShapeBuilder {
       shape.keys.emplace_back(field);
     } else if constexpr (std::is_same_v<Field, Ttl>) {
       shape.has_relative_ttl |= field.kind == Ttl::Kind::kRelative;
-      shape.sets_expiry |= field.kind == Ttl::Kind::kRelative || field.kind == Ttl::Kind::kUnixTime;
+      shape.sets_expiry |= field.kind != Ttl::Kind::kNone && field.kind != Ttl::Kind::kKeep;
+    } else if constexpr (std::is_same_v<Field, TxnCompare::Test>) {
+      shape.has_unnamed_keys |= field == TxnCompare::Test::kKeyCount;
     }
   }
 
@@ -39,7 +43,15 @@ struct ShapeBuilder {
   void Add(const Op& op) {
     const std::size_t keys_before = shape.keys.size();
     Op::Fields(op, *this);
-    shape.has_unnamed_keys |= shape.keys.size() == keys_before;
+    shape.has_unnamed_keys |= shape.keys.size() == keys_before && !std::is_same_v<Op, ClaimOp>;
+    shape.suits_procedure &= !std::is_same_v<Op, CountOp> && !requires { op.request; };
+    gets += std::is_same_v<Op, GetOp> ? 1 : 0;
+    blind_writes += std::is_same_v<Op, PutOp> || std::is_same_v<Op, DeleteOp> ? 1 : 0;
+    if constexpr (std::is_same_v<Op, ExpireOp>) {
+      const bool has_condition = op.if_persistent || op.if_later || op.if_earlier ||
+                                 (op.if_expiring && op.ttl.kind != Ttl::Kind::kNone);
+      if (!has_condition) shape.refreshed.emplace_back(op.key);
+    }
     shape.writes |= Op::kClass != OpClass::kRead;
     shape.is_blind &= Op::kClass == OpClass::kBlindWrite;
     if constexpr (std::is_same_v<Op, PutOp>) shape.puts.emplace_back(op.key, op.value);
@@ -212,8 +224,21 @@ class ReferenceRun {
     return {.status = OpStatus::kSkipped};
   }
 
+  static OpResult Do(const ClaimOp& /*op*/) { return {}; }
+
   bool IsTrue(const TxnCompare& compare) {
+    if (compare.test == TxnCompare::Test::kKeyCount) {
+      const std::vector<std::string> keys = KeysBetween(compare.key, compare.value);
+      visits_ += keys.size();
+      for (const std::string& key : keys) LookUp(key);
+      return keys.size() == compare.number;
+    }
     const ModelRow* const row = LookUp(compare.key);
+    if (compare.test == TxnCompare::Test::kUnchanged) {
+      const ModelRow stored = row == nullptr ? ModelRow{} : *row;
+      return !IsWritten(compare.key) && stored.version == compare.version &&
+             stored.expiry_ms == compare.number;
+    }
     if (compare.test == TxnCompare::Test::kAbsent) return row == nullptr;
     if (compare.test == TxnCompare::Test::kPresent) return row != nullptr;
     if (compare.test == TxnCompare::Test::kValue)
@@ -226,6 +251,8 @@ class ReferenceRun {
   std::uint64_t ExpiryFor(const Ttl& ttl, const ModelRow* row) const {
     if (ttl.kind == Ttl::Kind::kNone) return 0;
     if (ttl.kind == Ttl::Kind::kKeep) return row == nullptr ? 0 : row->expiry_ms;
+    if (ttl.kind == Ttl::Kind::kClusterTime)
+      return ttl.ms < 1 ? 1 : static_cast<std::uint64_t>(ttl.ms);
     const std::int64_t start = ttl.kind == Ttl::Kind::kUnixTime
                                    ? rules_.clock.offset_ms
                                    : static_cast<std::int64_t>(rules_.clock.now_ms);
@@ -304,6 +331,9 @@ TxnShape ShapeOf(const Txn& txn) {
   shape.operations = txn.compares.size() + txn.then.size() + txn.otherwise.size();
   shape.sizes.max_batch_operations = shape.operations;
   shape.is_blind &= shape.operations == txn.then.size();
+  const std::size_t others = txn.then.size() - std::min(txn.then.size(), shape.refreshed.size());
+  shape.is_mergeable = shape.writes && shape.operations == txn.then.size() &&
+                       (others == builder.gets || others == builder.blind_writes);
   return std::move(shape);
 }
 

@@ -27,6 +27,10 @@ struct TxnShape {
   SizeLimits sizes;  // the smallest limits that admit it
   bool writes = false;
   bool is_blind = true;
+  bool is_mergeable = false;  // an eventual namespace takes it as a write
+  bool suits_procedure = true;
+  std::vector<std::string>
+      refreshed;                  // keys whose expiry time it sets without a condition, or removes
   bool has_unnamed_keys = false;  // a range or a count
   bool sets_expiry = false;
   bool has_relative_ttl = false;

@@ -228,8 +228,9 @@ enum class ConnectionOp : std::uint8_t {
   kRenewLease,
   kRevokeLease,
   kWatchStream,  // no request, but a command on a watch stream
+  kProcedure,
 };
-inline constexpr std::size_t kConnectionOps = 26;
+inline constexpr std::size_t kConnectionOps = 27;
 
 struct ConnectionsConfig {
   std::int64_t clients = 0;

@@ -54,6 +54,8 @@ void AddConnectionOps(std::vector<Field>& fields) {
   add("watch_stream", ConnectionOp::kWatchStream, "0",
       "add or cancel a watch on a stream, or request progress; a client resumes its watches when "
       "it reconnects");
+  add("procedure", ConnectionOp::kProcedure, "0",
+      "a script: any commands and ranges, run on a node and committed by their effects");
 }
 
 }  // namespace

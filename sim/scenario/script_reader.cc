@@ -7,6 +7,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/escaping.h"
 #include "engine/base/hex.h"
+#include "sim/history/reference_txn.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/scenario/txn_text.h"
@@ -123,6 +124,8 @@ absl::Status ReadRequest(const std::string& path, const Json& json, ConnectionRe
     return Complaint(Under(path, "txn"), "must be one get or range");
   if (out.kind == kWrite && !AsCommand(txn))
     return Complaint(Under(path, "txn"), "must be one put without a TTL, delete or increment");
+  if (out.is_procedure() && !ShapeOf(txn).suits_procedure)
+    return Complaint(Under(path, "txn"), "must not count keys or be a history request");
   if (out.kind == kWrite && out.count == 0)
     return Complaint(Under(path, "count"), "is missing: the copies");
   if (out.kind != kRead && (out.at_least || out.level != ConnectionRequest::Level::kDefault ||
@@ -526,7 +529,8 @@ class ScriptReader {
     if (word == "range") return ReadRange(path, json, out);
     if (word == "transactions" || word == "read_transactions")
       return ReadTransactions(path, word, json, out);
-    for (auto kind = ConnectionRequest::Kind::kExecute; kind <= ConnectionRequest::Kind::kWrite;
+    for (auto kind = ConnectionRequest::Kind::kExecute;
+         kind <= ConnectionRequest::Kind::kProcedureWatched;
          kind = static_cast<ConnectionRequest::Kind>(static_cast<int>(kind) + 1)) {
       if (word != NameOf(kind)) continue;
       allowed_.insert({"txn", "mode", "stale", "at_least", "level", "count", "span"});

@@ -17,14 +17,14 @@ namespace quorate::sim {
 namespace {
 
 // In the order of the enumerators. Stored: do not rename.
-constexpr std::array<std::string_view, 4> WordsOf(TxnCompare::Test /*test*/) {
-  return {"absent", "present", "version", "value"};
+constexpr std::array<std::string_view, 6> WordsOf(TxnCompare::Test /*test*/) {
+  return {"absent", "present", "version", "value", "unchanged", "key_count"};
 }
 constexpr std::array<std::string_view, 4> WordsOf(TxnCompare::Relation /*relation*/) {
   return {"equal", "not_equal", "less", "greater"};
 }
-constexpr std::array<std::string_view, 4> WordsOf(Ttl::Kind /*kind*/) {
-  return {"none", "keep", "relative", "unix_time"};
+constexpr std::array<std::string_view, 5> WordsOf(Ttl::Kind /*kind*/) {
+  return {"none", "keep", "relative", "unix_time", "cluster_time"};
 }
 constexpr std::array<std::string_view, 6> WordsOf(history::Attribute /*attribute*/) {
   return {"key", "writes", "created", "modified", "value", "lease"};
@@ -74,7 +74,8 @@ std::string WriteTxnItem(const Item& item) {
   std::vector<std::string> members;
   if constexpr (requires { Item::kName; }) members.push_back(Cat("\"op\": \"", Item::kName, "\""));
   for (std::size_t i = 0; i < written.members.size(); ++i) {
-    if (written.members[i] != defaults.members[i]) members.push_back(written.members[i]);
+    if (i >= defaults.members.size() || written.members[i] != defaults.members[i])
+      members.push_back(written.members[i]);
   }
   return JoinedBetween("{", members, "}");
 }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sim/world/txn_procedure.h"
+
 namespace quorate::sim {
 namespace {
 
@@ -22,7 +24,7 @@ service::Consistency ConsistencyOf(ConnectionRequest::Level level) {
   UNREACHABLE("closed list");
 }
 
-service::Request ServiceRequestOf(const SubmittedRequest& submitted) {
+service::Request ServiceRequestOf(SubmittedRequest& submitted) {
   const ConnectionRequest& request = submitted.request;
   const Txn txn = DecodedTxn(request.txn);
   const Duration span{request.span_ns};
@@ -42,6 +44,14 @@ service::Request ServiceRequestOf(const SubmittedRequest& submitted) {
       return service::Read{*AsQuery(txn), ConsistencyOf(request.level), span, submitted.at_least};
     case ConnectionRequest::Kind::kWrite:
       return service::Write{*AsCommand(txn), Copies(static_cast<std::uint16_t>(request.count))};
+    case ConnectionRequest::Kind::kProcedure:
+    case ConnectionRequest::Kind::kProcedureWatched: {
+      const auto procedure = std::make_shared<TxnProcedure>(request);
+      submitted.last_run = [procedure] {
+        return std::pair(procedure->last_run().get(), procedure->place());
+      };
+      return service::RunProcedure{procedure, request.uses_watches()};
+    }
   }
   UNREACHABLE("closed list");
 }
@@ -58,6 +68,7 @@ Adapter::Adapter(Shared& shared, Wire& wire, NodeId node, const Options& options
       wire_(wire),
       node_(node),
       request_timeout_(options.request_timeout),
+      limits_(options.kv),
       service_(options, LimitsOf(shared.config.cluster.service)) {}
 
 void Adapter::Attach(const Host& host, const MapStore& map) {
@@ -179,6 +190,7 @@ std::optional<std::int64_t> Adapter::NextRead() const {
 
 std::vector<ClientRequest> Adapter::Iterate(Now now) {
   has_stepped_ = false;
+  RunRounds();
   Advance(now);
   streams_.Iterate(now.mono);
   for (auto& [client, link] : links_) {
@@ -190,6 +202,20 @@ std::vector<ClientRequest> Adapter::Iterate(Now now) {
   std::vector<ClientRequest> requests = service_.TakeRequests(now);
   CheckProgress();
   return requests;
+}
+
+// They were started in an earlier iteration, so the replica may have changed since.
+void Adapter::RunRounds() {
+  for (const std::shared_ptr<service::Round>& round : service_.TakeRounds()) {
+    service::InlineEnvironment environment;
+    round->Run(environment);
+    const auto run = std::make_shared<RoundRun>(
+        RoundRun{node_.value(), round->id(), round->workspace().clock(), limits_});
+    for (const service::Round::Member& member : round->members())
+      static_cast<TxnProcedure&>(*member.procedure).NoteRun(run, member);
+    shared_.WatchConnections([&](ConnectionCheck& check) { check.OnRoundRun(run); });
+    service_.OnRoundRun(*round);
+  }
 }
 
 void Adapter::TakeResults(Link& link, Now now) {

@@ -83,6 +83,7 @@ class Adapter {
   void Advance(Now now);
   void CollectReady();
   std::int64_t ReadsAt(const Socket& socket) const;
+  void RunRounds();
   void TakeResults(Link& link, Now now);
   void Submit(Link& link, GroupId group, const ConnectionRequest& request, Now now);
   void RecordWrite(const Socket& socket, GroupId group, const ConnectionRequest& request);
@@ -92,6 +93,7 @@ class Adapter {
   Wire& wire_;
   const NodeId node_;
   const Duration request_timeout_;
+  const KvLimits limits_;
   const Host* host_ = nullptr;
   service::Service service_;
   WatchStreams streams_{shared_, service_.watches(), node_};

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "engine/eventual/options.h"
+#include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
 namespace {
@@ -81,7 +82,7 @@ std::vector<ScriptedOperation> ConnectionWorkload::Turn(
       add(history_.Command(history_of(name_space_)));
       continue;
     }
-    const bool is_history = op >= ConnectionOp::kConfigureHistory;
+    const bool is_history = op >= ConnectionOp::kConfigureHistory && op != ConnectionOp::kProcedure;
     ConnectionRequest request =
         is_history ? ConnectionRequest{.txn = history_.Request(op, history_of(name_space_))}
                    : NextRequest(op);
@@ -95,6 +96,7 @@ std::vector<ScriptedOperation> ConnectionWorkload::Turn(
 ConnectionRequest ConnectionWorkload::NextRequest(ConnectionOp op) {
   using enum ConnectionRequest::Kind;
   texts_.clear();
+  if (op == ConnectionOp::kProcedure) return ProcedureRequest();
   if (is_watching_ && OneIn(3)) {
     is_watching_ = false;
     if (OneIn(8)) return {.kind = kUnwatch};
@@ -178,6 +180,7 @@ void ConnectionWorkload::AddCommand(ConnectionOp op, TxnOps& ops) {
     case ConnectionOp::kRenewLease:
     case ConnectionOp::kRevokeLease:
     case ConnectionOp::kWatchStream:
+    case ConnectionOp::kProcedure:
       break;
   }
   UNREACHABLE("not a command that MULTI can queue");
@@ -220,6 +223,22 @@ Txn ConnectionWorkload::GeneralTxn() {
   txn.then = branch();
   for (const TxnOp& op : branch()) txn.otherwise.push_back(op);
   return txn;
+}
+
+ConnectionRequest ConnectionWorkload::ProcedureRequest() {
+  using enum ConnectionRequest::Kind;
+  Txn txn;
+  while (txn.then.empty() || !ShapeOf(txn).suits_procedure) {
+    txn = OneIn(3) ? GeneralTxn() : Txn{};
+    AddCommand(
+        OneIn(3) ? ConnectionOp::kGet : kQueuedCommands[detail_.Below(kQueuedCommands.size())],
+        txn.then);
+  }
+  const bool uses_watches = is_watching_ && OneIn(2);
+  is_watching_ &= !uses_watches;
+  return {.kind = uses_watches ? kProcedureWatched : kProcedure,
+          .txn = EncodedTxn(txn),
+          .count = OneIn(10) ? 1 : 0};
 }
 
 ConnectionRequest ConnectionWorkload::ReadWithOptions() {

@@ -39,6 +39,7 @@ class ConnectionWorkload {
   void AddCommand(ConnectionOp op, TxnOps& ops);
   void AddGetAndWrite(TxnOps& ops);
   Txn GeneralTxn();
+  ConnectionRequest ProcedureRequest();
   ConnectionRequest ReadWithOptions();
   ConnectionRequest WriteWithOptions();
 

@@ -198,6 +198,7 @@ inline EraGossip AnyGossip() {
     case 1:
       gossip.message = EraHave{AnyVector(),      AnyFlag(),    AnyU64(),  Any<Index>(),  AnyFlag(),
                                Digest{AnyU64()}, Any<Index>(), AnyFlag(), Any<NodeId>(), AnyU64()};
+      if (AnyFlag()) std::get<EraHave>(gossip.message).refresh_floor = AnyVector();
       break;
     case 2:
       gossip.message = EraPull{AnyVector()};
@@ -283,6 +284,8 @@ inline Message MessageOfKind(std::size_t kind) {
       return VersionNotice{Any<ClusterVersion>()};
     case 20:
       return DigestReport{Any<Index>(), Digest{AnyU64()}, Any<NodeId>(), AnyFlag()};
+    case 21:
+      return AdapterNotice{Payload(*rc::gen::arbitrary<std::string>())};
     default:
       UNREACHABLE("kind of message");
   }
@@ -294,6 +297,7 @@ inline PeerMessage PeerMessageOfKind(std::size_t kind) {
   const bool of_every_group = std::holds_alternative<Heartbeat>(message) ||
                               std::holds_alternative<HeartbeatReply>(message) ||
                               std::holds_alternative<ClockNotice>(message) ||
+                              std::holds_alternative<AdapterNotice>(message) ||
                               std::holds_alternative<VersionNotice>(message);
   GroupId group = kEveryGroup;
   while (!of_every_group && group == kEveryGroup) {

@@ -79,6 +79,7 @@ struct Reached {
   std::uint64_t collects = 0;
   std::uint64_t tombstones = 0;
   std::uint64_t drops = 0;
+  std::uint64_t refreshes = 0;
 };
 Reached reached;
 
@@ -126,6 +127,21 @@ class Town {
                                   .copies = level,
                                   .seen = {},
                                   .deadline = now_ + Seconds(2)});
+    });
+  }
+
+  void Refresh(std::size_t i, const std::string& key) {
+    Node& node = at(i);
+    const EventualWrite marker{
+        .key = key, .value = "", .replaced = {}, .is_refresh = true, .value_version = {kEra, 1, 1}};
+    const RequestId request(++requests_);
+    levels_[request.value()] = kOneCopy;
+    Step(node, [&](EraContext& context) {
+      node.era->OnWrite(context, {.request = request,
+                                  .command = Payload(EncodeWrites(std::span(&marker, 1))),
+                                  .seen = {},
+                                  .deadline = now_ + Seconds(2),
+                                  .refresh_floor = VersionVector()});
     });
   }
 
@@ -320,7 +336,7 @@ class Town {
           const Version version = VersionOf(kEra, append.origin, entry.stamp);
           for (const EventualWrite& write : writes) {
             RC_ASSERT(write.replaced < version);
-            node.overlay[std::string(write.key)] = version;
+            if (!write.is_refresh) node.overlay[std::string(write.key)] = version;
           }
           continue;
         }
@@ -485,10 +501,25 @@ class Town {
     }
   }
 
+  // Of the merged value, if there is one.
+  static EventualWrites RefreshOf(const Node& node, std::string_view key) {
+    const auto row = node.rows.find(key);
+    RowView view;
+    if (row == node.rows.end() || !DecodeRow(row->second, view) || view.tombstone()) return {};
+    ++reached.refreshes;
+    return {{.key = key,
+             .value = view.value,
+             .replaced = view.replaced,
+             .is_refresh = true,
+             .value_version = view.version}};
+  }
+
   void DoPrepare(Node& node, const EraOut::Prepare& prepare) {
     EventualWrites writes;
     RC_ASSERT(DecodeWrites(prepare.command.bytes(), writes));
+    if (writes.front().is_refresh) writes = RefreshOf(node, writes.front().key);
     for (EventualWrite& write : writes) {
+      if (write.is_refresh) continue;
       if (const auto row = node.rows.find(write.key); row != node.rows.end()) {
         RowView view;
         RC_ASSERT(DecodeRow(row->second, view));
@@ -624,7 +655,8 @@ enum class Act {
   kCrash,
   kCut,
   kHeal,
-  kSkew
+  kSkew,
+  kRefresh
 };
 struct Move {
   Act act;
@@ -632,9 +664,9 @@ struct Move {
   std::uint8_t pick;
 };
 std::ostream& operator<<(std::ostream& out, const Move& move) {
-  static constexpr const char* kNames[] = {"put",  "delete", "deliver", "late", "repeat",
-                                           "lose", "sync",   "syncall", "work", "flush",
-                                           "pass", "crash",  "cut",     "heal", "skew"};
+  static constexpr const char* kNames[] = {
+      "put",  "delete", "deliver", "late",  "repeat", "lose", "sync", "syncall",
+      "work", "flush",  "pass",    "crash", "cut",    "heal", "skew", "refresh"};
   return out << kNames[static_cast<int>(move.act)] << "(" << int{move.node} << "," << int{move.pick}
              << ")";
 }
@@ -655,7 +687,8 @@ rc::Gen<Move> AnyMove() {
                                                               {3, Act::kCrash},
                                                               {2, Act::kCut},
                                                               {2, Act::kHeal},
-                                                              {3, Act::kSkew}})),
+                                                              {3, Act::kSkew},
+                                                              {6, Act::kRefresh}})),
       rc::gen::set(&Move::node, rc::gen::inRange<std::uint8_t>(0, 5)),
       rc::gen::set(&Move::pick, rc::gen::inRange<std::uint8_t>(0, 12)));
 }
@@ -695,6 +728,8 @@ void Do(Town& town, const Move& move) {
       return town.Cut(move.node, move.pick, true);
     case Act::kHeal:
       return town.Cut(move.node, move.pick, false);
+    case Act::kRefresh:
+      return town.Refresh(move.node, std::string(1, static_cast<char>('a' + move.pick % 3)));
     case Act::kSkew:
       return town.Skew(move.node, Milliseconds(250) * (move.pick - 6));
   }
@@ -710,8 +745,42 @@ RC_GTEST_PROP(Eras, ConvergeToTheMergeOfAllThatIsInSomeLog, ()) {
   town.CheckHealed();
 }
 
+// The second node's log is past the delete's timestamp, and it acknowledges the delete, but its refresh is delayed.
+TEST(Eras, ATombstoneOutlastsARefreshInFlight) {
+  Town town(2);
+  const auto settle = [&town] {
+    for (std::size_t turn = 0; turn < 8; ++turn) {
+      town.Work(turn);
+      town.Sync(turn, 100);
+    }
+  };
+  const auto is_refresh = [](const Flying& one) {
+    const auto* const sent = std::get_if<EraEntries>(&one.message);
+    return sent != nullptr && one.from == 1 && sent->before.seq.value() + sent->entries.size() > 1;
+  };
+  town.Write(0, "a", "session", kOneCopy);
+  ASSERT_TRUE(town.Heal(town.size()));
+  town.Write(0, "a", std::nullopt, kOneCopy);
+  town.Pass(Milliseconds(5));
+  town.Write(1, "b", "later", kOneCopy);
+  settle();
+  town.Refresh(1, "a");
+  settle();
+  const std::uint64_t collected = reached.tombstones;
+  for (int round = 0; round < 30; ++round) {
+    while (std::erase_if(town.flying(), is_refresh), !town.flying().empty()) town.Deliver(0, false);
+    settle();
+    town.Pass(Milliseconds(100));
+  }
+  EXPECT_EQ(reached.tombstones, collected);
+  for (int round = 0; round < 10; ++round) ASSERT_TRUE(town.Heal(town.size()));
+  town.CheckHealed();
+  EXPECT_EQ(reached.tombstones, collected + 2);
+  EXPECT_FALSE(town.at(0).rows.contains("a"));
+}
+
 TEST(Eras, TheSchedulesGetEverywhere) {
-  if (reached.written == 0) GTEST_SKIP() << "the schedules were not run";
+  if (reached.written < 10) GTEST_SKIP() << "the schedules were not run";
   EXPECT_GT(reached.acknowledged, reached.written / 10);
   EXPECT_GT(reached.timeouts, 0u);
   EXPECT_GT(reached.ahead, 0u);
@@ -724,6 +793,7 @@ TEST(Eras, TheSchedulesGetEverywhere) {
   EXPECT_GT(reached.collects, 0u);
   EXPECT_GT(reached.tombstones, 0u);
   EXPECT_GT(reached.drops, 0u);
+  EXPECT_GT(reached.refreshes, 0u);
 }
 
 }  // namespace

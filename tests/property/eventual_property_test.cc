@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
+#include "absl/strings/escaping.h"
 #include "engine/eventual/clock.h"
 #include "engine/eventual/entry.h"
 #include "engine/eventual/merge.h"
@@ -382,6 +383,14 @@ class Store {
       const EventualWrites writes = ViewOf(entry->writes, 1);
       RC_ASSERT(quorate::Merge(entry->version, writes, rows, counts).ok());
     }
+    Flush(rows);
+  }
+  void Merge(const Version& version, const EventualWrite& write) {
+    RowOverlay rows(map_, kSpace);
+    RC_ASSERT(quorate::Merge(version, {&write, 1}, rows, counts).ok());
+    Flush(rows);
+  }
+  void Flush(RowOverlay& rows) {
     std::vector<MapChange> changes;
     rows.Flush(changes, meta);
     RC_ASSERT(map_.Write(kSpace, changes).ok());
@@ -416,6 +425,64 @@ RC_GTEST_PROP(Merging, AnyOrderRepetitionAndBatchingLeavesTheSameBytes, ()) {
   }
   RC_ASSERT(one.Rows() == other.Rows());
   RC_ASSERT(one.meta == other.meta);
+}
+
+// Refreshes repeat some of the writes under later timestamps, and everything arrives in any order.
+RC_GTEST_PROP(Merging, ARefreshChangesOnlyTheExpiryTimeOfTheWinningValue, ()) {
+  std::vector<std::pair<Version, EventualWrite>> writes;
+  const std::vector<Dotted> entries = *AnyEntries();
+  Store plain;
+  std::map<std::pair<std::string, Version>, std::uint64_t> last_expiry;
+  std::uint64_t stamp = 100;
+  for (const Dotted& entry : entries) {
+    plain.Merge({&entry});
+    for (EventualWrite write : ViewOf(entry.writes, 1)) {
+      writes.emplace_back(entry.version, write);
+      write.is_refresh = true;
+      write.value_version = entry.version;
+      for (int count = write.value ? *rc::gen::inRange(0, 3) : 0; count > 0; --count) {
+        write.expiry_ms = last_expiry[{std::string(write.key), entry.version}] =
+            *rc::gen::inRange<std::uint64_t>(0, 9);
+        writes.emplace_back(VersionOf(2, OriginId(1), Stamp(++stamp)), write);
+      }
+    }
+  }
+  Store one;
+  for (const auto& [version, write] : writes) one.Merge(version, write);
+  Store other;
+  for (std::size_t left = writes.size(); left > 0; --left) {
+    std::swap(writes[left - 1], writes[*rc::gen::inRange<std::size_t>(0, left)]);
+    other.Merge(writes[left - 1].first, writes[left - 1].second);
+  }
+  const FakeMap::Rows rows = one.Rows();
+  RC_ASSERT(rows == other.Rows());
+  for (const auto& [key, stored] : plain.Rows()) {
+    RowView expected;
+    RowView row;
+    RC_ASSERT(DecodeRow(stored, expected) && DecodeRow(rows.at(key), row));
+    RC_ASSERT(row.version == expected.version && row.value == expected.value &&
+              row.tombstone() == expected.tombstone());
+    const auto refreshed = last_expiry.find({key, row.version});
+    RC_ASSERT(row.expiry_ms ==
+              (refreshed == last_expiry.end() ? expected.expiry_ms : refreshed->second));
+  }
+}
+
+// Stored and sent: these bytes must stay readable.
+TEST(Entries, ARefreshHasItsLayout) {
+  const EventualWrite refresh{.key = "k",
+                              .value = "v",
+                              .expiry_ms = 9,
+                              .replaced = {1, 2, 3},
+                              .is_refresh = true,
+                              .value_version = {4, 5, 6}};
+  EXPECT_EQ(absl::BytesToHexString(EncodeWrites({&refresh, 1})), "0104016b010203040506090176");
+  const RowView row{.version = {4, 5, 6},
+                    .expiry_ms = 9,
+                    .flags = kRowRefreshed,
+                    .value = "v",
+                    .refreshed = {4, 7, 1}};
+  EXPECT_EQ(absl::BytesToHexString(EncodeRow(row)), "040506090804070176");
 }
 
 RC_GTEST_PROP(Merging, WhatStandsThereIsTheGreatestVersion, ()) {

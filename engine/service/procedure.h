@@ -1,0 +1,61 @@
+// engine/service/procedure.h — code of a protocol adapter, such as a script, that runs as one atomic request.
+//
+// Model: a procedure reads and writes a `Workspace`. Only its effects are replicated: a transaction that compares what
+//   it has read, and then writes. If a compare fails, it runs again (procedures.h).
+//   A *round* is a list of procedures that run one after the other in one workspace, and commit together.
+// Threads: the driver may run a round on any thread. It touches the node's state only through `RoundEnvironment`.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "engine/service/key_locks.h"
+#include "engine/service/workspace.h"
+
+namespace quorate::service {
+
+class Procedure {
+ public:
+  enum class Verdict : std::uint8_t { kKeepWrites, kDiscardWrites };
+
+  virtual ~Procedure() = default;
+  // The procedure keeps its own reply. That of its last run counts, once its request is done.
+  virtual Verdict Run(Workspace& workspace) = 0;
+  // The keys that it expects to use, as a hint, and whether it may write.
+  virtual Footprint footprint() const = 0;
+  virtual std::size_t request_bytes() const = 0;
+  virtual std::size_t reply_bytes() const = 0;
+};
+
+class Round {
+ public:
+  struct Member {
+    std::shared_ptr<Procedure> procedure;
+    std::string compares;  // encoded; the procedure runs only if they hold
+    bool has_run = false;
+  };
+
+  // `max_bytes`: no further procedure starts once rows and replies have reached this size.
+  Round(std::uint64_t id, std::vector<Member> members, Workspace workspace, std::size_t max_bytes)
+      : id_(id),
+        members_(std::move(members)),
+        workspace_(std::move(workspace)),
+        max_bytes_(max_bytes) {}
+
+  // Runs the first members, at least one, and forgets the others.
+  void Run(RoundEnvironment& environment);
+
+  std::uint64_t id() const { return id_; }
+  const std::vector<Member>& members() const { return members_; }
+  const Workspace& workspace() const { return workspace_; }
+
+ private:
+  const std::uint64_t id_;
+  std::vector<Member> members_;
+  Workspace workspace_;
+  const std::size_t max_bytes_;
+};
+
+}  // namespace quorate::service

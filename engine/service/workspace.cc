@@ -1,0 +1,222 @@
+#include "engine/service/workspace.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/kv/command_view.h"
+#include "engine/service/context.h"
+
+namespace quorate::service {
+namespace {
+
+constexpr std::size_t kBytesPerCopiedRow = 128;
+constexpr std::uint64_t kRowsPerCopiedPage = 64;
+
+// An empty bound is no bound.
+bool IsBelowBound(std::string_view key, std::string_view bound) {
+  return bound.empty() || key < bound;
+}
+
+}  // namespace
+
+Workspace::Workspace(const Host& host, GroupId group, const TxnClock& clock, const KvLimits& limits)
+    : host_(&host),
+      group_(group),
+      context_(ContextOf(clock, kWritten, limits.txn_sizes(), limits)) {}
+
+// ---- running -------------------------------------------------------------------------------------------
+
+TxnResult Workspace::Execute(std::string_view txn) {
+  Txn decoded;
+  const bool is_txn = DecodeTxn(txn, decoded);
+  REQUIRE(is_txn);
+  TxnEffect effect;
+  if (has_failed() || Summarize(decoded).Exceeds(context_.sizes) ||
+      !Evaluate(decoded, context_, *this, effect).ok())
+    return {.status = ReplyStatus::kTooBig};
+  for (auto& [key, write] : effect.writes) {
+    if (write.given) write.computed = std::string(*write.given);
+    SetWritten(key, Content{std::move(write.computed), write.expiry_ms});
+  }
+  is_too_big_ |= written_bytes_ > context_.sizes.max_batch_bytes;
+  return std::move(effect.result);
+}
+
+// Every operation looks its key up before it writes it.
+void Workspace::SetWritten(std::string_view key, std::optional<Content> written) {
+  const auto bytes_of = [key](const std::optional<Content>& content) -> std::size_t {
+    if (!content) return 0;
+    return key.size() + (content->value ? content->value->size() : 0);
+  };
+  const auto row = rows_.find(key);
+  REQUIRE(row != rows_.end());
+  written_bytes_ = written_bytes_ + bytes_of(written) - bytes_of(row->second.written);
+  undo_.try_emplace(row->first, std::exchange(row->second.written, std::move(written)));
+}
+
+void Workspace::Rollback() {
+  for (auto& [key, written] : std::exchange(undo_, {})) SetWritten(key, std::move(written));
+  undo_.clear();
+}
+
+absl::StatusOr<TxnRow> Workspace::Find(std::string_view key) {
+  const auto known = rows_.find(key);
+  Row* row = known == rows_.end() ? nullptr : &known->second;
+  if (row == nullptr) {
+    std::optional<OpResult> got = ReadReplica(GetOp{key});
+    if (!got) return absl::UnavailableError("the workspace has failed");
+    row = &AddRow(key, {std::move(got->value), got->expiry_ms}, got->version);
+  }
+  row->is_used = true;
+  const Content& content = row->content();
+  if (!content.value) return TxnRow{};
+  return TxnRow{*content.value, row->written ? kWritten : row->version, content.expiry_ms};
+}
+
+absl::StatusOr<std::optional<std::string_view>> Workspace::FirstKey(std::string_view from,
+                                                                    std::string_view to) {
+  const std::optional<std::string_view> key = KeyFrom(from, to);
+  if (has_failed()) return absl::UnavailableError("the workspace has failed");
+  return key;
+}
+
+std::optional<std::string_view> Workspace::KeyFrom(std::string_view from, std::string_view to) {
+  for (std::string next(from); IsBelowBound(next, to);) {
+    std::optional<std::string> end = CoverFrom(next, to);
+    if (!end) break;
+    for (auto row = rows_.lower_bound(next); row != rows_.end(); ++row) {
+      if (!IsBelowBound(row->first, *end) || !IsBelowBound(row->first, to)) break;
+      if (row->second.content().value) return row->first;
+    }
+    if (end->empty()) break;
+    next = *std::move(end);
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> Workspace::CoverFrom(std::string_view from, std::string_view to) {
+  const auto later = ranges_.upper_bound(from);
+  if (later != ranges_.begin() && IsBelowBound(from, std::prev(later)->second))
+    return std::prev(later)->second;
+  const std::string end(later != ranges_.end() && IsBelowBound(later->first, to) ? later->first
+                                                                                 : to);
+  std::optional<OpResult> page = ReadReplica(RangeOp{from, end, kRowsPerCopiedPage});
+  if (!page) return std::nullopt;
+  for (ReplyRow& row : page->rows)
+    AddRow(row.key, {std::move(row.value), row.expiry_ms}, row.version);
+  const std::string& covered = ranges_[std::string(from)] = page->value.value_or(end);
+  copied_bytes_ += kBytesPerCopiedRow + from.size() + covered.size();
+  return covered;
+}
+
+Workspace::Row& Workspace::AddRow(std::string_view key, Content stored, const Version& version) {
+  if (const auto known = rows_.find(key); known != rows_.end()) return known->second;
+  copied_bytes_ += kBytesPerCopiedRow + key.size() + (stored.value ? stored.value->size() : 0);
+  return rows_[keys_.emplace_back(key)] = {std::move(stored), version};
+}
+
+std::optional<OpResult> Workspace::ReadReplica(const TxnOp& op) {
+  const SizeLimits& sizes = context_.sizes;
+  is_too_big_ |= rows_.size() + ranges_.size() >= sizes.max_batch_operations ||
+                 copied_bytes_ > kTxnReadFactor * sizes.max_batch_bytes +
+                                     kBytesPerCopiedRow * sizes.max_batch_operations;
+  if (has_failed()) return std::nullopt;
+  has_read_replica_ = true;
+  std::string txn;
+  AppendOperation(op, txn);
+  const std::string query = EncodeTransactions({}, txn);
+  absl::StatusOr<Payload> reply = absl::UnavailableError("no replica");
+  if (environment_->LockHost()) {
+    const StateMachine* const machine = host_->machine(group_);
+    // An eventual era hides expired rows by the reader's clock.
+    if (machine != nullptr)
+      reply = machine->Answer(query, machine->mode().mode == Mode::kEventual ? clock().now_ms : 0);
+    environment_->UnlockHost();
+  }
+  std::vector<TxnResult> results;
+  is_unreadable_ =
+      !reply.ok() || !DecodeTxnResults(ResultsOf(reply->bytes()), results) || results.empty();
+  if (is_unreadable_) return std::nullopt;
+  is_too_big_ = results.front().results.empty();
+  if (is_too_big_) return std::nullopt;
+  return std::move(results.front().results.front());
+}
+
+// ---- the commit ----------------------------------------------------------------------------------------
+
+void Workspace::Preload(std::string_view gets, std::vector<OpResult> rows) {
+  Txn txn;
+  const bool is_txn = DecodeTxn(gets, txn);
+  REQUIRE(is_txn && txn.then.size() == rows.size());
+  for (std::size_t i = 0; i < rows.size(); ++i)
+    AddRow(std::get<GetOp>(txn.then[i]).key, {std::move(rows[i].value), rows[i].expiry_ms},
+           rows[i].version);
+}
+
+bool Workspace::has_writes() const {
+  return std::any_of(rows_.begin(), rows_.end(),
+                     [](const auto& row) { return row.second.written.has_value(); });
+}
+
+bool Workspace::sets_expiry() const {
+  return std::any_of(rows_.begin(), rows_.end(), [](const auto& row) {
+    return row.second.written && row.second.written->expiry_ms != 0;
+  });
+}
+
+// A range is unchanged if each of its known keys is present, and it has no more.
+std::string Workspace::Compares() const {
+  using Test = TxnCompare::Test;
+  std::string compares;
+  for (const auto& [key, row] : rows_) {
+    if (row.is_used) {
+      AppendCompare({.key = key,
+                     .test = Test::kUnchanged,
+                     .version = row.version,
+                     .number = row.stored.expiry_ms},
+                    compares);
+    } else if (!ranges_.empty()) {
+      AppendCompare({.key = key, .test = row.stored.value ? Test::kPresent : Test::kAbsent},
+                    compares);
+    }
+  }
+  for (const auto& [from, to] : ranges_) {
+    std::uint64_t keys = 0;
+    for (auto row = rows_.lower_bound(from); row != rows_.end() && IsBelowBound(row->first, to);
+         ++row)
+      keys += row->second.stored.value ? 1 : 0;
+    AppendCompare({.key = from, .test = Test::kKeyCount, .value = to, .number = keys}, compares);
+  }
+  return compares;
+}
+
+std::string Workspace::Writes() const {
+  std::string writes;
+  for (const auto& [key, row] : rows_) {
+    if (!row.written) continue;
+    const auto& [value, expiry_ms] = *row.written;
+    const Ttl ttl{expiry_ms == 0 ? Ttl::Kind::kNone : Ttl::Kind::kClusterTime,
+                  static_cast<std::int64_t>(expiry_ms)};
+    AppendOperation(value ? TxnOp(PutOp{key, *value, ttl}) : TxnOp(DeleteOp{key}), writes);
+  }
+  return writes;
+}
+
+std::string Workspace::Gets() const {
+  const SizeLimits& sizes = context_.sizes;
+  std::string gets;
+  if (!ranges_.empty() || rows_.size() > sizes.max_batch_operations / 4 ||
+      copied_bytes_ > sizes.max_batch_bytes / 4)
+    return gets;
+  for (const auto& one : rows_) AppendOperation(GetOp{one.first}, gets);
+  return gets;
+}
+
+std::string Workspace::KeyChecksums() const {
+  std::string checksums;
+  if (!ranges_.empty() || rows_.size() > KeyClaims::kMaxKeys) return checksums;
+  for (const auto& one : rows_) Encoder(checksums).U32(Crc32c(one.first));
+  return checksums;
+}
+
+}  // namespace quorate::service
