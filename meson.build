@@ -76,6 +76,10 @@ gnutls_dep = dependency('gnutls', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
 nghttp2_dep = dependency('libnghttp2', include_type: 'system')
 protobuf_dep = dependency('protobuf', include_type: 'system')
+lua_deps = []
+foreach module : ['lua5.1', 'lua5.1-cjson', 'lua5.1-bitop']
+  lua_deps += dependency(module, include_type: 'system')
+endforeach
 # About a tenth less processor time a write than with the allocator of glibc. Sanitizers bring their own.
 malloc_dep = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false) : []
 

@@ -48,6 +48,18 @@ grpc_lib = static_library(
   dependencies: [engine_dep, net_dep, tcp_dep, microhttpd_dep, nghttp2_dep, proto_dep],
   override_options: ['unity_size=10'],
 )
+script_lib = static_library(
+  'quorate_script',
+  'script/budget.cc',
+  'script/interpreter.cc',
+  'script/libraries.cc',
+  'script/patterns.cc',
+  'script/redis_library.cc',
+  'script/replies.cc',
+  'script/sandbox.cc',
+  include_directories: root_inc,
+  dependencies: [engine_dep, net_dep, crypto_dep, lua_deps],
+)
 node_lib = static_library(
   'quorate_node',
   'api/call.cc',
@@ -110,12 +122,19 @@ node_lib = static_library(
   'monitor/transfer_watch.cc',
   'api/history.cc',
   'resp/watch_sender.cc',
+  'resp/computation.cc',
+  'resp/flush_commands.cc',
+  'resp/script_commands.cc',
+  'resp/shared_cache.cc',
+  'resp/string_commands.cc',
+  'resp/unsupported.cc',
+  'round_runner.cc',
   cpp_args: version_args,
   include_directories: root_inc,
-  dependencies: [engine_dep, rocks_dep, net_dep, tcp_dep, json_dep, gnutls_dep, microhttpd_dep, reply_json_dep, loop_dep, crypto_dep, systemd_dep],
+  dependencies: [engine_dep, rocks_dep, net_dep, tcp_dep, json_dep, gnutls_dep, microhttpd_dep, reply_json_dep, loop_dep, crypto_dep, systemd_dep, lua_deps],
 )
 node_dep = declare_dependency(
-  link_with: [node_lib, grpc_lib],
+  link_with: [node_lib, grpc_lib, script_lib],
   include_directories: root_inc,
   dependencies: [engine_dep, rocks_dep, net_dep, tcp_dep, microhttpd_dep, reply_json_dep, loop_dep, systemd_dep],
 )

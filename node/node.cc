@@ -123,6 +123,9 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
   clients_.SetTls(trust_.clients);
   grpc_.SetTls(trust_.clients);
   context_.authenticator = &authenticator_;
+  clients_.caches().send = [this](NodeId to, std::string bytes) {
+    return SendNotice(to, std::move(bytes));
+  };
 }
 
 int Node::Run() {
@@ -172,7 +175,7 @@ MonoTime Node::NextTimer() const {
   return std::min({host_.NextWakeup(), service_.NextWakeup(), clients_.NextTimer(),
                    supervisor_.NextTimer(), disk_.NextTimer(), flush_trigger_.NextTimer(),
                    peers_.NextTimer(), admin_->NextTimer(now_.mono), authenticator_.NextTimer(),
-                   grpc_.NextTimer()});
+                   grpc_.NextTimer(), clients_.caches().NextTimer()});
 }
 
 void Node::Turn() {
@@ -192,6 +195,7 @@ void Node::Turn() {
   }
   if (peers_.NextTimer() <= now_.mono) peers_.OnTimer();
   if (clients_.NextTimer() <= now_.mono) clients_.OnTimer();
+  if (clients_.caches().NextTimer() <= now_.mono) clients_.caches().OnTimer(now_.mono);
   if (supervisor_.NextTimer() <= now_.mono) supervisor_.OnTimer(now_.mono);
   TakeFromPeers();
   TakeFromClients();
@@ -204,6 +208,7 @@ void Node::Turn() {
   flusher_.StartIfDue();
   peers_.Flush();
   AnswerClients();
+  if (std::exchange(has_sent_notice_, false)) peers_.Flush();
   if (host_.replica().cluster_version() >= kClusterVersion3) peers_.AllowFragments();
   LogClusterChanges();
   monitor_.EndIteration(host_.replica(), ReadClocks().mono);
@@ -308,11 +313,33 @@ void Node::TakeFromPeers() {
                 journal_.Say("peer.down", {{"peer", down.peer.value()}});
                 Feed(down);
               },
-              [this](FrameReceived& frame) { Feed(Input(std::move(frame))); },
+              [this](FrameReceived& frame) { OnFrame(std::move(frame)); },
               [](const SayHello&) { UNREACHABLE("hellos go out by themselves"); },
               [](const FrameRejected&) { UNREACHABLE("told to the journal"); }},
         output);
   }
+}
+
+void Node::OnFrame(FrameReceived frame) {
+  const std::size_t notices = std::erase_if(frame.messages, [&](const PeerMessage& message) {
+    const auto* const notice = std::get_if<AdapterNotice>(&message.message);
+    if (notice != nullptr) clients_.caches().OnNotice(frame.from, notice->bytes.bytes());
+    return notice != nullptr;
+  });
+  if (notices == 0 || !frame.messages.empty()) Feed(Input(std::move(frame)));
+}
+
+std::size_t Node::SendNotice(NodeId to, std::string bytes) {
+  if (host_.replica().cluster_version() < kClusterVersion3) return 0;
+  const PeerMessage notice{kEveryGroup, AdapterNotice{Payload(std::move(bytes))}};
+  std::size_t sent = 0;
+  for (const auto& [peer, link] : peers_.links().links()) {
+    if (!link.up() || (to != NodeId() && to != peer)) continue;
+    peers_.Send({peer, link.session(), {notice}});
+    ++sent;
+  }
+  has_sent_notice_ = true;
+  return sent;
 }
 
 void Node::TakeFromClients() {
@@ -320,6 +347,12 @@ void Node::TakeFromClients() {
   for (const Input& input : std::exchange(context_.inputs, {})) Feed(input);
   now_ = ReadClocks();  // TTLs, and how old an answer may be, count from here
   std::vector<ClientRequest> requests = service_.TakeRequests(now_);
+  const RoundRunner::Rounds rounds = round_runner_.Serve(service_.TakeRounds());
+  if (!rounds.empty()) {
+    for (const auto& round : rounds) service_.OnRoundRun(*round);
+    for (ClientRequest& request : service_.TakeRequests(now_))
+      requests.push_back(std::move(request));
+  }
   if (!requests.empty()) Feed(Input(ClientRequests{std::move(requests)}));
 }
 

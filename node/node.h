@@ -24,6 +24,7 @@
 #include "node/peers.h"
 #include "node/poller.h"
 #include "node/resp/server.h"
+#include "node/round_runner.h"
 #include "node/settings.h"
 #include "node/stores.h"
 #include "node/supervisor.h"
@@ -59,6 +60,9 @@ class Node {
   void ReadUsersAgain();
   void TakeFromStores();
   void TakeFromPeers();
+  void OnFrame(FrameReceived frame);
+  // Returns how many peers it was sent to.
+  std::size_t SendNotice(NodeId to, std::string bytes);
   void TakeFromClients();
   void AnswerClients();
   void LogClusterChanges();
@@ -88,6 +92,7 @@ class Node {
   Monitor monitor_{settings_, journal_};
   service::Service service_;
   Host host_;
+  RoundRunner round_runner_{poller_.wake_fd()};
   NodeContext context_;
   RespServer clients_;
   std::unique_ptr<Admin> admin_;
@@ -95,7 +100,8 @@ class Node {
   Supervisor supervisor_;
   ClusterVersion logged_version_ = kClusterVersion1;
   bool logged_skew_ = false;
-  bool is_known_ = false;  // the boot record is durable, and peers may hear of this node
+  bool has_sent_notice_ = false;  // in this iteration
+  bool is_known_ = false;         // the boot record is durable, and peers may hear of this node
 };
 
 }  // namespace quorate

@@ -125,6 +125,10 @@ const Field kFields[] = {
      "minimum free disk space in MiB; below it, the node rejects writes with NOSPACE and still "
      "serves reads, deletes and NS.DROP",
      [](Settings& s) { return Place(&s.disk_reserve_mb); }},
+    {"script_timeout_ms", "processor time that one Lua script may use",
+     [](Settings& s) { return Place(&s.script_timeout); }},
+    {"script_memory_mb", "memory in MiB that one Lua script may use",
+     [](Settings& s) { return Place(&s.script_memory_mb); }},
     {"slow_request_ms",
      "a request that takes this long is logged as `request.slow`, at most one per second; 0 "
      "disables this",
@@ -509,6 +513,10 @@ absl::Status Check(const Settings& settings) {
     return WrongValue(absl::StrCat("log_budget_mb: expected a number from 1 to ", kMostBufferMb));
   if (settings.log_cache_mb < 1 || settings.log_cache_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("log_cache_mb: expected a number from 1 to ", kMostBufferMb));
+  if (settings.script_timeout < Milliseconds(1) || settings.script_timeout > Seconds(60))
+    return WrongValue("script_timeout_ms: expected a number from 1 to 60000");
+  if (settings.script_memory_mb < 1 || settings.script_memory_mb > 1024)
+    return WrongValue("script_memory_mb: expected a number from 1 to 1024");
   if (settings.client_memory_mb < kLeastClientMb || settings.client_memory_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("client_memory_mb: expected a number from ", kLeastClientMb,
                                    " to ", kMostBufferMb));

@@ -50,6 +50,8 @@ struct Settings {
   std::uint64_t log_cache_mb = Options().log_cache_budget_bytes >> 20;
   bool balance_leaders = true;
   std::string map_compression = "none";
+  Duration script_timeout = Seconds(1);
+  std::uint64_t script_memory_mb = 64;
   Duration slow_request = Milliseconds(500);  // 0: none is logged
   bool allow_faults = false;
   std::uint64_t max_cluster_version = kLatestClusterVersion.value();

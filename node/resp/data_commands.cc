@@ -14,15 +14,7 @@ namespace {
 
 using service::Result;
 
-constexpr const char* kBadSyntax = "ERR syntax error";
-constexpr const char* kNotAnInteger = "ERR value is not an integer or out of range";
-
 // ---- formatters ----------------------------------------------------------------------------------------
-
-OpsFormatter Failing(std::string error) {
-  return
-      [error = std::move(error)](OpResults, const Result&, ValueWriter& out) { out.Error(error); };
-}
 
 std::string NamedError(const char* before, std::string_view command) {
   return absl::StrCat(before, " '", absl::AsciiStrToLower(std::string(command)), "' command");
@@ -143,6 +135,11 @@ SetOptions ParseSetOptions(Words words, const TxnClock& clock) {
 }
 
 }  // namespace
+
+OpsFormatter Failing(std::string error) {
+  return
+      [error = std::move(error)](OpResults, const Result&, ValueWriter& out) { out.Error(error); };
+}
 
 OpsFormatter TranslateGet(Words words, TxnDraft& draft) {
   draft.Add(GetOp{words[1]});

@@ -32,6 +32,15 @@ struct TxnDraft {
 using OpResults = std::span<const OpResult>;
 using OpsFormatter = std::function<void(OpResults ops, const service::Result&, ValueWriter&)>;
 
+inline constexpr const char* kBadSyntax = "ERR syntax error";
+inline constexpr const char* kNotAnInteger = "ERR value is not an integer or out of range";
+// Writes the error.
+OpsFormatter Failing(std::string error);
+// Empty for an absent key.
+inline std::string_view ValueOf(const OpResult& get) {
+  return get.value ? *get.value : std::string_view();
+}
+
 OpsFormatter TranslateGet(Words words, TxnDraft& draft);
 OpsFormatter TranslateSet(Words words, TxnDraft& draft);
 OpsFormatter TranslateSetEx(Words words, TxnDraft& draft);

@@ -14,6 +14,8 @@ constexpr std::size_t kMaxKeylessWords = 4096;
 constexpr std::size_t kBytesPerArgument = 4;  // that its encoding usually adds
 
 std::string UnknownText(Words words) {
+  if (const std::string why = UnsupportedText(words[0]); !why.empty())
+    return absl::StrCat("ERR unknown command '", std::string(words[0]), "'", why);
   std::string text =
       absl::StrCat("ERR unknown command '", std::string(words[0].substr(0, kShownBytes)),
                    "', with args beginning with: ");
@@ -33,7 +35,7 @@ void RefuseCommand(Session& session, std::string_view why) {
 
 bool RunsDuringMulti(const CommandInfo& info) {
   return info.run == RunMulti || info.run == RunExec || info.run == RunWatch ||
-         info.run == RunQuit || info.run == RunReset ||
+         info.run == RunQuit || info.run == RunReset || info.run == RunEval ||
          (info.run == RunDiscard && info.translate == nullptr);
 }
 
@@ -49,7 +51,8 @@ const char* WhyNotPermitted(const Session& session, const CommandInfo& info, Wor
     return WhyForbidden(node, user, info.access, words[1]);
   if (name.starts_with("ns.") || name.starts_with("cluster.") || name == "config")
     return WhyForbidden(node, user, info.access, kWholeCluster);
-  return WhyForbidden(node, user, info.access,
+  // A script's writes are checked as it makes them.
+  return WhyForbidden(node, user, info.run == RunEval ? Access::kRead : info.access,
                       NameOfSpace(node, session.connection().scope().group));
 }
 
@@ -78,7 +81,8 @@ void RunAsTransaction(Session& session, const CommandInfo& info, Words words) {
 bool WaitsForEarlier(const Session& session, const CommandInfo& info) {
   if (info.run == nullptr || session.state().multi.is_open) return false;
   if (info.access >= Access::kRead)
-    return info.keys.first == 0 && info.run != RunKvRange && info.run != RunDbsize;
+    return info.keys.first == 0 && info.run != RunKvRange && info.run != RunDbsize &&
+           info.run != RunEval;
   // These look up a namespace, which an earlier command may be creating or filling.
   return info.run == RunAuth || info.run == RunHello || info.run == RunSelect ||
          info.run == RunSpaceUse || info.run == RunInfo;
@@ -96,17 +100,20 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
         session, absl::StrCat("ERR wrong number of arguments for '", info->name, "' command"));
   if (const char* const why = WhyNotPermitted(session, *info, words))
     return RefuseCommand(session, why);
-  if (info->keys.first == 0 && words.size() > kMaxKeylessWords)
+  if (info->keys.first == 0 && info->run != RunEval && words.size() > kMaxKeylessWords)
     return RefuseCommand(session, absl::StrCat("TOOBIG '", info->name, "' takes at most ",
                                                kMaxKeylessWords, " arguments"));
   if (session.state().multi.is_open && !RunsDuringMulti(*info)) {
-    if (info->translate != nullptr) return QueueCommand(session, *info, words);
+    if (info->may_be_queued()) return QueueCommand(session, *info, words);
     return RefuseCommand(session,
                          absl::StrCat("ERR '", info->name, "' is not allowed in a transaction"));
   }
-  const Endpoint* const leader = info->access == Access::kWrite ? RedirectOf(session) : nullptr;
+  const Endpoint* const leader = info->access == Access::kWrite && !session.state().multi.is_open
+                                     ? RedirectOf(session)
+                                     : nullptr;
   if (leader != nullptr) return session.Error("MOVED 0 " + Render(*leader));  // there are no slots
   if (info->run != nullptr) return info->run(session, words);
+  if (info->compute != nullptr) return RunStep(session, PlanComputation(*info, words), words);
   RunAsTransaction(session, *info, words);
 }
 

@@ -1,4 +1,6 @@
-// MULTI, EXEC and WATCH. The queued commands become one transaction; the service keeps the watches.
+// MULTI, EXEC and WATCH. The queued commands become one transaction, or one procedure if any of them is a computation. The service keeps the watches.
+#include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -20,6 +22,52 @@ void FormatExec(const std::vector<Multi::Queued>& commands, const service::Resul
   }
 }
 
+std::size_t BytesOfArguments(Words words) {
+  std::size_t bytes = 0;
+  for (const std::string_view word : words.subspan(1)) bytes += word.size();
+  return bytes;
+}
+
+// `make(draft)` returns the queued form of the command.
+void Queue(Session& call, Words words, const auto& make) {
+  Multi& multi = call.state().multi;
+  const KvLimits& limits = call.node().settings.engine.kv;
+  const std::size_t bytes = multi.bytes + BytesOfArguments(words);
+  const auto fits = [&] {
+    return bytes <= limits.max_txn_bytes && multi.commands.size() <= limits.max_txn_operations &&
+           multi.draft.operations <= limits.max_txn_operations;
+  };
+  if (fits()) {
+    multi.commands.push_back(make(multi.draft));
+    multi.bytes = bytes;
+    if (multi.commands.back().computation) multi.draft.operations += words.size() - 1;
+  }
+  if (fits()) return call.reply().Simple("QUEUED");
+  multi.has_failed = true;
+  call.Error(absl::StrCat("TOOBIG transaction too large: ", LimitsText(call.node())));
+}
+
+std::vector<PlannedStep> StepsOf(const Multi& multi) {
+  std::vector<PlannedStep> steps;
+  std::size_t start = 0;
+  for (const Multi::Queued& command : multi.commands) {
+    std::string txn = multi.draft.txn.substr(start, command.txn_end - start);
+    start = command.txn_end;
+    if (command.computation) {
+      steps.push_back(std::move(*command.computation));
+    } else {
+      steps.push_back({[txn = std::move(txn), format = command.format](Computation& call) {
+        call.RunTranslated(txn, format);
+      }});
+    }
+  }
+  Txn translated;
+  DecodeTxn(multi.draft.txn, translated);
+  const TxnSummary summary = Summarize(translated);
+  steps.front().footprint.Join(service::Footprint::Of(summary.keys, summary.writes));
+  return steps;
+}
+
 }  // namespace
 
 void RunMulti(Session& call, Words /*words*/) {
@@ -31,23 +79,26 @@ void RunMulti(Session& call, Words /*words*/) {
 }
 
 void QueueCommand(Session& call, const CommandInfo& info, Words words) {
-  Multi& multi = call.state().multi;
-  const KvLimits& limits = call.node().settings.engine.kv;
-  std::size_t bytes = multi.bytes;
-  for (const std::string_view word : words.subspan(1)) bytes += word.size();
-  const auto fits = [&] {
-    return bytes <= limits.max_txn_bytes && multi.commands.size() <= limits.max_txn_operations &&
-           multi.draft.operations <= limits.max_txn_operations;
-  };
-  if (fits()) {
-    const std::size_t before = multi.draft.operations;
-    OpsFormatter format = info.translate(words, multi.draft);
-    multi.commands.push_back({std::move(format), multi.draft.operations - before});
-    multi.bytes = bytes;
+  if (info.compute != nullptr) return RunStep(call, PlanComputation(info, words), words);
+  Queue(call, words, [&](TxnDraft& draft) {
+    const std::size_t before = draft.operations;
+    OpsFormatter format = info.translate(words, draft);
+    return Multi::Queued{std::move(format), draft.operations - before, draft.txn.size()};
+  });
+}
+
+void RunStep(Session& call, PlannedStep step, Words words) {
+  if (call.state().multi.is_open) {
+    return Queue(call, words, [&](TxnDraft& draft) {
+      return Multi::Queued{nullptr, 0, draft.txn.size(),
+                           std::make_shared<PlannedStep>(std::move(step))};
+    });
   }
-  if (fits()) return call.reply().Simple("QUEUED");
-  multi.has_failed = true;
-  call.Error(absl::StrCat("TOOBIG transaction too large: ", LimitsText(call.node())));
+  std::vector<PlannedStep> steps;
+  steps.push_back(std::move(step));
+  call.Compute(std::make_shared<CommandProcedure>(
+      std::move(steps), CommandProcedure::Form::kOneReply, call.state().version,
+      BytesOfArguments(words) + words.size() * sizeof(std::string)));
 }
 
 void RunExec(Session& call, Words /*words*/) {
@@ -57,6 +108,12 @@ void RunExec(Session& call, Words /*words*/) {
         call, [](const service::Result&, ValueWriter& out) { out.Error(kExecAborted); });
   }
   Multi multi = std::exchange(call.state().multi, {});
+  if (std::any_of(multi.commands.begin(), multi.commands.end(),
+                  [](const Multi::Queued& one) { return one.computation != nullptr; })) {
+    return call.Compute(std::make_shared<CommandProcedure>(StepsOf(multi),
+                                                           CommandProcedure::Form::kArrayOfReplies,
+                                                           call.state().version, multi.bytes));
+  }
   call.Ask(service::Execute{.txn = std::move(multi.draft.txn), .uses_watches = true},
            [commands = std::move(multi.commands)](const service::Result& result, ValueWriter& out) {
              FormatExec(commands, result, out);

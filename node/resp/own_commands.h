@@ -20,6 +20,8 @@ void RunExec(Session& call, Words words);
 void RunDiscard(Session& call, Words words);
 void RunWatch(Session& call, Words words);
 void QueueCommand(Session& call, const CommandInfo& info, Words words);
+// Runs the step of the command `words` as a procedure, or queues it during MULTI.
+void RunStep(Session& call, PlannedStep step, Words words);
 // Drops the queued commands and the watches, then replies with `format`.
 void DiscardTransaction(Session& call, const Formatter& format);
 
@@ -72,5 +74,20 @@ void RunKvWatch(Session& call, Words words);
 void RunDbsize(Session& call, Words words);
 void RunKvRange(Session& call, Words words);
 void RunScan(Session& call, Words words);
+void RunKeys(Session& call, Words words);
+void RunRandomKey(Session& call, Words words);
+void ComputeDbsize(Computation& call, Words words);
+void ComputeScan(Computation& call, Words words);
+void ComputeKeys(Computation& call, Words words);
+void ComputeRandomKey(Computation& call, Words words);
+
+// ---- flush_commands.cc
+void RunFlushDb(Session& call, Words words);
+void RunFlushAll(Session& call, Words words);
+OpsFormatter TranslateFlushDb(Words words, TxnDraft& draft);
+
+// ---- script_commands.cc
+void RunEval(Session& call, Words words);
+void RunScript(Session& call, Words words);
 
 }  // namespace quorate

@@ -3,8 +3,10 @@
 #include <string>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "engine/kv/prefix.h"
 #include "engine/kv/txn_evaluator.h"
+#include "node/api/errors.h"
 #include "node/resp/glob.h"
 #include "node/resp/own_commands.h"
 
@@ -12,6 +14,9 @@ namespace quorate {
 namespace {
 
 constexpr std::uint64_t kRowsOfScan = 10;  // where the client does not say
+constexpr std::uint64_t kRowsOfSample = 100;
+constexpr int kPagesOfSample = 6;
+constexpr std::size_t kReplyBytesPerKey = 8;
 constexpr std::size_t kMostPattern = 4096;
 // A pattern may be held against every byte of a key, and others wait meanwhile: a page ends after so many.
 constexpr std::uint64_t kMostComparisons = 2'000'000;
@@ -21,7 +26,14 @@ struct ScanWords {
   std::uint64_t count = kRowsOfScan;
   bool wants_strings = true;  // TYPE of something else: nothing is found
   const char* error = nullptr;
+
+  // Only keys that begin as the pattern does can match.
+  Range Candidates() const {
+    return RangeOfPrefix(pattern.substr(0, pattern.find_first_of("*?[\\")));
+  }
 };
+
+constexpr const char* kLongPattern = "ERR pattern too long: the limit is 4096 bytes";
 
 ScanWords ParseScan(Words words) {
   ScanWords scan;
@@ -38,6 +50,8 @@ ScanWords ParseScan(Words words) {
       scan.error = "ERR syntax error";
     }
   }
+  if (ParseInteger(words[1]).value_or(-1) < 0) scan.error = "ERR invalid cursor";
+  if (scan.pattern.size() > kMostPattern) scan.error = kLongPattern;
   return scan;
 }
 
@@ -57,7 +71,118 @@ ScanPage PageOf(const ScanWords& scan, const KvReply& reply) {
   return {std::move(keys), reply.continuation};
 }
 
+void WriteKeys(const auto& keys, ValueWriter& out) {
+  out.Array(keys.size());
+  for (const auto& key : keys) out.Bulk(key);
+}
+
+// KEYS reads page by page, so that the node serves other clients in between.
+struct KeysListing {
+  ScanWords scan;
+  Range range;
+  std::vector<std::string> keys = {};
+  std::size_t bytes = 0;
+};
+
+void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing) {
+  call.SubmitStep(service::Read{listing->range}, [&call, listing](const service::Result& result,
+                                                                  ValueWriter& out) {
+    if (const std::string error = ErrorText(call.node(), result); !error.empty())
+      return out.Error(error);
+    const ScanPage page = PageOf(listing->scan, std::get<KvReply>(result.body));
+    for (const std::string_view key : page.keys)
+      listing->bytes += listing->keys.emplace_back(key).size();
+    const std::size_t max_bytes = kTxnReplyFactor * call.node().settings.engine.kv.max_txn_bytes;
+    if (listing->bytes + listing->keys.size() * kReplyBytesPerKey > max_bytes)
+      return out.Error(
+          absl::StrCat("TOOBIG the matching keys exceed ", max_bytes, " bytes; use SCAN"));
+    if (!page.next) return WriteKeys(listing->keys, out);
+    listing->range.from = *page.next;
+    ListNextPage(call, listing);
+  });
+  call.NoteStepBytes(listing->bytes + listing->keys.size() * sizeof(std::string));
+}
+
+// Keys are ordered, so a random one is found by reading pages at random places near the keys that were seen.
+void SampleKey(Session& call, std::string from, std::optional<std::string> best, int pages_left) {
+  call.SubmitStep(
+      service::Read{Range{std::move(from), "", kRowsOfSample}},
+      [&call, best = std::move(best), pages_left](const service::Result& result, ValueWriter& out) {
+        if (const std::string error = ErrorText(call.node(), result); !error.empty())
+          return out.Error(error);
+        const auto& page = std::get<KvReply>(result.body);
+        if (page.rows.empty() && !best)
+          return page.continuation ? SampleKey(call, *page.continuation, best, pages_left)
+                                   : out.Null();
+        const std::uint64_t random =
+            Mix(static_cast<std::uint64_t>(call.node().now.mono.ns) + Mix(call.commands()) +
+                static_cast<std::uint64_t>(pages_left));
+        const std::string& key =
+            page.rows.empty() ? *best : page.rows[random % page.rows.size()].key;
+        if (pages_left == 0 || (!best && !page.continuation)) return out.Bulk(key);
+        constexpr std::uint64_t kMaxStride = 16;
+        std::string next = key.substr(0, 1 + (random >> 32) % std::max<std::size_t>(key.size(), 1));
+        if (!next.empty())
+          next.back() = static_cast<char>(static_cast<std::uint64_t>(next.back()) +
+                                          (random >> 20) % kMaxStride);
+        SampleKey(call, std::move(next), key, pages_left - 1);
+      });
+}
+
+// In a procedure. With an error the list is empty.
+std::vector<std::string_view> MatchingKeys(Computation& call, const ScanWords& scan,
+                                           std::size_t max_count = SIZE_MAX) {
+  constexpr std::uint64_t kMaxComparisons = 100 * kMostComparisons;
+  const Range range = scan.Candidates();
+  std::vector<std::string_view> keys;
+  std::uint64_t comparisons = 0;
+  for (auto key = call.rows().KeyFrom(range.from, range.to); key && keys.size() < max_count;
+       key = call.rows().KeyFrom(std::string(*key) + '\0', range.to)) {
+    comparisons += scan.pattern.size() * key->size();
+    if (comparisons > kMaxComparisons) {
+      call.Abort("TOOBIG not applied: the pattern is too long for so many keys");
+      return {};
+    }
+    if (scan.wants_strings && MatchesGlob(scan.pattern, *key)) keys.push_back(*key);
+  }
+  return keys;
+}
+
 }  // namespace
+
+void RunKeys(Session& call, Words words) {
+  if (words[1].size() > kMostPattern) return call.Error(kLongPattern);
+  const ScanWords scan{std::string(words[1])};
+  ListNextPage(call, std::make_shared<KeysListing>(KeysListing{scan, scan.Candidates()}));
+}
+
+void RunRandomKey(Session& call, Words /*words*/) {
+  SampleKey(call, "", std::nullopt, kPagesOfSample);
+}
+
+void ComputeKeys(Computation& call, Words words) {
+  if (words[1].size() > kMostPattern) return call.reply().Error(kLongPattern);
+  WriteKeys(MatchingKeys(call, {std::string(words[1])}), call.reply());
+}
+
+// COUNT is only a hint, so the first page has all keys.
+void ComputeScan(Computation& call, Words words) {
+  const ScanWords scan = ParseScan(words);
+  if (scan.error != nullptr) return call.reply().Error(scan.error);
+  call.reply().Array(2);
+  call.reply().Bulk("0");
+  WriteKeys(MatchingKeys(call, scan), call.reply());
+}
+
+void ComputeDbsize(Computation& call, Words /*words*/) {
+  call.reply().Integer(std::ssize(MatchingKeys(call, {})));
+}
+
+void ComputeRandomKey(Computation& call, Words /*words*/) {
+  const std::vector<std::string_view> keys = MatchingKeys(call, {}, kRowsOfSample);
+  if (keys.empty()) return call.reply().Null();
+  call.reply().Bulk(keys[Mix(call.rows().clock().now_ms) % keys.size()]);
+}
 
 void RunDbsize(Session& call, Words /*words*/) {
   std::string txn;
@@ -69,33 +194,30 @@ void RunDbsize(Session& call, Words /*words*/) {
 
 void RunScan(Session& call, Words words) {
   const ScanWords scan = ParseScan(words);
-  const std::int64_t cursor = ParseInteger(words[1]).value_or(-1);
-  if (scan.pattern.size() > kMostPattern)
-    return call.Error("ERR pattern too long: the limit is 4096 bytes");
-  if (cursor < 0) return call.Error("ERR invalid cursor");
   if (scan.error != nullptr) return call.Error(scan.error);
-  // Only keys that begin as the pattern does can match.
-  const std::string prefix = scan.pattern.substr(0, scan.pattern.find_first_of("*?[\\"));
-  Range range = RangeOfPrefix(
-      prefix, std::min<std::uint64_t>(scan.count, call.node().settings.engine.kv.max_range_rows));
-  ScanCursors& cursors = call.sessions().cursors;
-  const auto from = static_cast<std::uint64_t>(cursor);
+  Range range = scan.Candidates();
+  range.limit = std::min<std::uint64_t>(scan.count, call.node().settings.engine.kv.max_range_rows);
+  Sessions& sessions = call.sessions();
+  const auto from = static_cast<std::uint64_t>(ParseInteger(words[1]).value_or(0));
   if (from != 0) {
-    const std::optional<std::string> next = cursors.Find(call.connection().scope().group, from);
-    if (!next)
+    const std::optional<SharedCache::Value> entry = call.AwaitValue(
+        sessions.caches.cursors, ScanCursors::KeyOf(call.connection().scope().group, from));
+    if (!entry) return;
+    if (*entry == nullptr)
       return call.Error(
-          "ERR invalid cursor: it has expired or belongs to another node; restart the scan with "
-          "cursor 0");
-    range.from = std::max(range.from, *next);
+          "ERR invalid cursor: it has expired or belongs to another namespace; restart the scan "
+          "with cursor 0");
+    range.from = std::max<std::string_view>(range.from, ScanCursors::PositionIn(**entry));
   }
-  call.Ask(service::Read{std::move(range)},
-           [&cursors, scan, from](const service::Result& result, ValueWriter& out) {
-             const ScanPage page = PageOf(scan, std::get<KvReply>(result.body));
-             out.Array(2);
-             out.Bulk(std::to_string(page.next ? cursors.Keep(result.group, from, *page.next) : 0));
-             out.Array(page.keys.size());
-             for (const std::string_view key : page.keys) out.Bulk(key);
-           });
+  call.Ask(service::Read{std::move(range)}, [&sessions, scan, from](const service::Result& result,
+                                                                    ValueWriter& out) {
+    const ScanPage page = PageOf(scan, std::get<KvReply>(result.body));
+    out.Array(2);
+    out.Bulk(std::to_string(
+        page.next ? sessions.cursors.Keep(sessions.caches.cursors, result.group, from, *page.next)
+                  : 0));
+    WriteKeys(page.keys, out);
+  });
 }
 
 // Replies with the rows, and the key to continue from or null.

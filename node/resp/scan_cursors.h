@@ -1,52 +1,50 @@
-// node/resp/scan_cursors.h — where the scans of clients have come to.
+// node/resp/scan_cursors.h — the positions of clients' scans.
 //
-// Model: SCAN gives its client a number to go on by, and a namespace is in the order of its keys: so the node keeps the next
-//   key under that number. A scan has two places: the last one, and the one before, should the reply have been lost. The oldest
-//   scans go when there are too many; a client whose number is not known any more starts over. Numbers stay below 2^53, for
-//   clients whose numbers are floating-point.
-// Limits: kMost. Errors: none. Threads: one.
+// Model: a cursor is a number, but a scan continues from a key, so the key is kept under that number in a cache that all
+//   nodes share. A scan has two entries: its last cursor, and the one before, in case the reply was lost.
+//   Numbers stay below 2^53, for clients whose numbers are floating-point.
+// Threads: one.
 #pragma once
 #include <cstdint>
-#include <optional>
+#include <memory>
 #include <string>
+#include <string_view>
 
-#include "absl/container/btree_map.h"
+#include "engine/base/bytes.h"
 #include "engine/base/prf.h"
-#include "engine/base/strong.h"
-#include "engine/base/time.h"
+#include "node/resp/shared_cache.h"
 
 namespace quorate {
 
 class ScanCursors {
  public:
-  static constexpr std::size_t kMost = 10'000;
-
-  // Numbers begin anywhere: one of another node or life, taken for this one's, would skip keys in silence.
+  // Each boot of each node starts at a random number, so that cursors do not collide.
   ScanCursors(NodeId node, WallTime started)
       : last_(Mix(Mix(node.value()) ^ static_cast<std::uint64_t>(started.ns)) >> 12) {}
 
-  // `from`: by which number the client had come; 0 = this is the scan's first page.
-  std::uint64_t Keep(GroupId group, std::uint64_t from, std::string next) {
-    const auto before = kept_.find(from);
-    if (before != kept_.end()) kept_.erase(before->second.before);
-    kept_[++last_] = Place{group, from, std::move(next)};
-    if (kept_.size() > kMost) kept_.erase(kept_.begin());
-    return last_;
+  static std::string KeyOf(GroupId group, std::uint64_t cursor) {
+    std::string key;
+    Encoder(key).U32(group.value());
+    Encoder(key).U64(cursor);
+    return key;
   }
-  std::optional<std::string> Find(GroupId group, std::uint64_t cursor) const {
-    const auto at = kept_.find(cursor);
-    if (at == kept_.end() || at->second.group != group) return std::nullopt;
-    return at->second.next;
+  // `entry` is from the cache.
+  static std::string_view PositionIn(std::string_view entry) {
+    return entry.substr(sizeof(std::uint64_t));
+  }
+
+  // Returns the cursor for the position `next`. `from`: the cursor that the client had sent.
+  std::uint64_t Keep(SharedCache& cache, GroupId group, std::uint64_t from, std::string_view next) {
+    const SharedCache::Value before = cache.Find(KeyOf(group, from));
+    std::string entry;
+    Encoder(entry).U64(from);
+    cache.Share(KeyOf(group, ++last_), std::make_shared<const std::string>(entry.append(next)),
+                before ? KeyOf(group, Decoder(*before).U64()) : "");
+    return last_;
   }
 
  private:
-  struct Place {
-    GroupId group;
-    std::uint64_t before = 0;
-    std::string next;
-  };
   std::uint64_t last_;
-  absl::btree_map<std::uint64_t, Place> kept_;
 };
 
 }  // namespace quorate

@@ -44,6 +44,8 @@ class RespServer final : private Waiter {
   // Sends replies, and resumes clients that had to wait. `ready`: the service's connections with new results.
   void Flush(std::span<const service::ConnectionId> ready);
 
+  SharedCaches& caches() { return sessions_.caches; }
+  const SharedCaches& caches() const { return sessions_.caches; }
   std::size_t client_count() const { return connections_.size(); }
 
  private:

@@ -44,7 +44,8 @@ bool Session::is_login_pending() const {
 }
 
 bool Session::is_full() const {
-  return connection_.is_full() || is_login_pending() || !has_reply_space() ||
+  return connection_.is_full() || is_login_pending() || is_lookup_pending() || !has_reply_space() ||
+         (!pending_.empty() && pending_.back().is_step) ||
          (!pending_.empty() && early_bytes_ + pending_.back().after.size() >= kMaxUnsent);
 }
 
@@ -55,9 +56,9 @@ bool Session::wants_bytes() const {
 
 std::size_t Session::held_bytes() const {
   return rest_.capacity() + backlog_.size() + reader_.held_bytes() + early_bytes_ +
-         (pending_.empty() ? 0 : pending_.back().after.size()) + state_.multi.bytes +
-         state_.multi.commands.size() * sizeof(Multi::Queued) + connection_.held_bytes() +
-         (watch_ ? watch_->held_bytes() : 0);
+         (pending_.empty() ? 0 : pending_.back().after.size() + pending_.back().step_bytes) +
+         state_.multi.bytes + state_.multi.commands.size() * sizeof(Multi::Queued) +
+         connection_.held_bytes() + (watch_ ? watch_->held_bytes() : 0);
 }
 
 void Session::NoteUnsent(std::size_t unsent, std::size_t limit) {
@@ -69,6 +70,7 @@ void Session::NoteUnsent(std::size_t unsent, std::size_t limit) {
 void Session::End() {
   is_ending_ = true;
   login_ = nullptr;
+  lookup_ = nullptr;
   node().service.LimitWaits(id_, Duration(), node().now.mono);
   if (!watch_) return;
   Error(RefusalText(node(), watch_->group(), Refusal::kStopped));
@@ -80,6 +82,15 @@ const Login* Session::AwaitLogin(std::string_view name, std::string_view passwor
   if (!is_login_pending()) return login_.get();
   login_->on_done.emplace_back([&woken = sessions_.woken, id = id_] { woken.push_back(id); });
   return nullptr;
+}
+
+std::optional<SharedCache::Value> Session::AwaitValue(SharedCache& cache, std::string_view key) {
+  SharedCache::Value value = cache.Find(key);
+  if (value != nullptr || lookup_ != nullptr) return value;
+  lookup_ = cache.AskPeers(key, node().now.mono + node().settings.engine.election_timeout_min);
+  if (!is_lookup_pending()) return value;
+  lookup_->on_done.emplace_back([&woken = sessions_.woken, id = id_] { woken.push_back(id); });
+  return std::nullopt;
 }
 
 bool Session::AllowLastLogin() {
@@ -170,9 +181,11 @@ bool Session::Run(RespReader::Found found) {
   const CommandInfo* const info =
       found == RespReader::Found::kRequest ? FindCommand(words_[0]) : nullptr;
   if (info != nullptr && !pending_.empty() && WaitsForEarlier(*this, *info)) return false;
-  if (login_ == nullptr) ++commands_;
+  if (login_ == nullptr && lookup_ == nullptr) ++commands_;
   last_at_ = node().now.mono;
   Dispatch(found, info);
+  if (is_lookup_pending()) return false;
+  lookup_ = nullptr;
   if (login_ == nullptr) return true;
   if (is_login_pending()) return false;
   login_ = nullptr;
@@ -191,7 +204,7 @@ void Session::Dispatch(RespReader::Found found, const CommandInfo* info) {
     RefuseOversized(*this, words_);
   }
   if (std::exchange(is_rejected_, false)) return sessions_.stats.CountRejection(info);
-  if (is_login_pending()) return;  // it runs again
+  if (is_login_pending() || is_lookup_pending()) return;  // it runs again
   sessions_.stats.CountCall(info, std::string_view(replies).substr(start), last_at_);
   if (pending_.size() == earlier) return;
   pending_.back().command = info;
@@ -256,6 +269,31 @@ void Session::Execute(std::string txn, OpsFormatter format) {
   pending_.back().format_ops = std::move(format);
 }
 
+void Session::Compute(std::shared_ptr<CommandProcedure> procedure) {
+  Submit(service::RunProcedure{procedure, procedure->is_exec()}, nullptr);
+  pending_.back().procedure = std::move(procedure);
+}
+
+void Session::SubmitStep(service::Request&& request, Formatter next) {
+  Submit(std::move(request), std::move(next));
+  pending_.back().is_step = true;
+}
+
+void Session::Format(const Pending& pending, const service::Result& result) {
+  RespWriter out(out_, pending.version);
+  if (pending.format) return pending.format(result, out);
+  if (const std::string error = ErrorText(node(), result); !error.empty()) return out.Error(error);
+  const auto& txn = std::get<TxnResult>(result.body);
+  if (pending.procedure == nullptr) {
+    pending.format_ops(txn.results, result, out);
+    sessions_.stats.CountLookups(pending.command, txn.results);
+  } else if (txn.status == ReplyStatus::kOk) {
+    out_.append(pending.procedure->reply());
+  } else {
+    out.NullArray();  // a watched key has changed
+  }
+}
+
 bool Session::FormatResults() {
   bool has_formatted = false;
   while (has_reply_space() && connection_.has_result()) {
@@ -263,17 +301,14 @@ bool Session::FormatResults() {
     const service::Result& result = taken.value();
     const Pending& pending = pending_.front();
     const std::size_t start = out_.size();
-    RespWriter out(out_, pending.version);
-    if (pending.format) {
-      pending.format(result, out);
-    } else if (const std::string error = ErrorText(node(), result); !error.empty()) {
-      out.Error(error);
+    Format(pending, result);
+    if (pending.is_step && pending_.size() > 1) {
+      pending_.back().command = pending.command;
+      pending_.back().since = pending.since;
     } else {
-      pending.format_ops(std::get<TxnResult>(result.body).results, result, out);
-      sessions_.stats.CountLookups(pending.command, std::get<TxnResult>(result.body).results);
+      sessions_.stats.CountLaterReply(pending.command, std::string_view(out_).substr(start),
+                                      node().now.mono - pending.since);
     }
-    sessions_.stats.CountLaterReply(pending.command, std::string_view(out_).substr(start),
-                                    node().now.mono - pending.since);
     out_.append(pending.after);
     if (pending_.size() > 1) early_bytes_ -= pending.after.size();
     pending_.pop_front();

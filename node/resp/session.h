@@ -1,8 +1,8 @@
 // node/resp/session.h — one RESP connection without its socket: bytes in, service requests out, and results back to bytes.
 //
 // Model: commands are parsed and submitted in order. Results are taken from the service, and formatted, only while the
-//   output has space. A reply that needs no request waits behind those that do. While a password is being verified, no
-//   command runs: the one that sent it stays in the input, and runs again with the result. A watch streams its messages
+//   output has space. A reply that needs no request waits behind those that do. While a password is being verified, or
+//   peers are asked for a value, no command runs: the one that needs it stays in the input, and runs again with the result. A watch streams its messages
 //   while there is space, until the next command.
 // Limits: unsent replies, and the service's pipeline. Beyond them no command is parsed; input that arrives meanwhile is
 //   queued, and the caller bounds it (server.h). An unauthenticated client has smaller limits.
@@ -21,6 +21,7 @@
 #include "net/resp.h"
 #include "node/api/call.h"
 #include "node/resp/byte_queue.h"
+#include "node/resp/computation.h"
 #include "node/resp/data_commands.h"
 #include "node/resp/expiry_counter.h"
 #include "node/resp/scan_cursors.h"
@@ -30,6 +31,9 @@
 namespace quorate {
 
 class Session;
+namespace script {
+class Interpreter;
+}  // namespace script
 
 // What the sessions of a node share.
 struct Sessions {
@@ -40,6 +44,8 @@ struct Sessions {
   absl::btree_map<service::StreamId, service::ConnectionId> watching = {};
   ServerStats stats = {};
   ExpiryCounter expiries = {};
+  SharedCaches caches = {};
+  std::shared_ptr<script::Interpreter> interpreter = {};  // from the first script on
 };
 
 // The commands between MULTI and EXEC.
@@ -47,6 +53,8 @@ struct Multi {
   struct Queued {
     OpsFormatter format;
     std::size_t operations = 0;
+    std::size_t txn_end = 0;                        // in `draft`
+    std::shared_ptr<PlannedStep> computation = {};  // instead
   };
   bool is_open = false;
   bool has_failed = false;  // a command was refused, so EXEC will be
@@ -83,7 +91,8 @@ class Session final : public Call {
   bool has_reply_space() const { return out_.size() < reply_space_; }
   bool wants_bytes() const;
   bool is_owed_a_reply() const {
-    return !pending_.empty() || login_ != nullptr || (watch_ && !watch_->has_replied());
+    return !pending_.empty() || login_ != nullptr || lookup_ != nullptr ||
+           (watch_ && !watch_->has_replied());
   }
   // Ends the watch if the user may no longer read its namespace.
   void CheckWatchGrant();
@@ -103,6 +112,13 @@ class Session final : public Call {
   void Submit(service::Request&& request, Formatter format) override;
   // A transaction of one command.
   void Execute(std::string txn, OpsFormatter format);
+  void Compute(std::shared_ptr<CommandProcedure> procedure);
+  // A request of a command that needs several: `next` either replies or submits the next one. Later commands wait.
+  void SubmitStep(service::Request&& request, Formatter next);
+  // The memory that this command holds until its next step.
+  void NoteStepBytes(std::size_t bytes) { pending_.back().step_bytes = bytes; }
+  // The value may be nullptr. nullopt: the peers are being asked; the command must return as with `AwaitLogin`.
+  std::optional<SharedCache::Value> AwaitValue(SharedCache& cache, std::string_view key);
   // nullptr: the password is being verified. The command must then return without a reply or any other effect.
   const Login* AwaitLogin(std::string_view name, std::string_view password);
   // In the selected namespace. Requires: no earlier command is pending.
@@ -133,13 +149,18 @@ class Session final : public Call {
     std::string after = {};   // the immediate replies that follow its own
     const CommandInfo* command = nullptr;
     MonoTime since = {};
+    std::shared_ptr<CommandProcedure> procedure = {};  // instead of a formatter
+    bool is_step = false;
+    std::size_t step_bytes = 0;
   };
 
   bool is_full() const;
   bool is_login_pending() const;
+  bool is_lookup_pending() const { return lookup_ != nullptr && lookup_->awaited > 0; }
   bool IsStranger() const { return node().users != nullptr && state_.user == nullptr; }
   RespLimits Limits() const;
   bool FormatResults();
+  void Format(const Pending& pending, const service::Result& result);
   bool FormatWatchMessages();
   void DropWatch();
   bool RunWaiting();
@@ -172,6 +193,7 @@ class Session final : public Call {
 
   std::shared_ptr<Login> login_;  // of the command at the start of the input
   bool is_last_login_ = false;
+  std::shared_ptr<SharedCache::Lookup> lookup_;  // likewise
 
   bool is_ending_ = false;
   bool is_cut_short_ = false;

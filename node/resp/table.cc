@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "node/resp/data_commands.h"
 #include "node/resp/own_commands.h"
+#include "node/resp/string_commands.h"
 
 namespace quorate {
 namespace {
@@ -15,6 +16,7 @@ namespace {
 using enum Access;
 
 constexpr KeyPlaces kOneKey{1, 1, 1};
+constexpr KeyPlaces kTwoKeys{1, 2, 1};
 constexpr KeyPlaces kAllKeys{1, -1, 1};
 constexpr KeyPlaces kEverySecond{1, -1, 2};
 constexpr KeyPlaces kNoKeys;
@@ -42,6 +44,8 @@ constexpr CommandInfo kCommands[] = {
      RunBackupOpen},
     {"backup.read", 1, kAdmin, kNoKeys, "",
      "Returns the next page of the connection's view, or null at its end.", RunBackupRead},
+    {"bitcount", -2, kRead, kOneKey, "key [start end [BYTE | BIT]]",
+     "Counts the set bits of a value.", nullptr, TranslateBitCount},
     {"client", -2, kOpen, kNoKeys,
      "ID | GETNAME | SETNAME name | SETINFO attribute value | REDIRECT ON|OFF | INFO | LIST [ID "
      "n…] | KILL filter value…",
@@ -89,7 +93,10 @@ constexpr CommandInfo kCommands[] = {
      "Reports a few fixed Redis settings for client compatibility. SET accepts only their current "
      "values.",
      RunConfig},
-    {"dbsize", 1, kRead, kNoKeys, "", "Returns the number of keys in the namespace.", RunDbsize},
+    {"copy", -3, kWrite, kTwoKeys, "source destination [REPLACE]",
+     "Copies a key with its expiry time.", nullptr, nullptr, ComputeCopy},
+    {"dbsize", 1, kRead, kNoKeys, "", "Returns the number of keys in the namespace.", RunDbsize,
+     nullptr, ComputeDbsize},
     {"decr", 2, kWrite, kOneKey, "key",
      "Decrements the integer value of a key by one and returns the result.", nullptr,
      TranslateIncrement},
@@ -100,6 +107,14 @@ constexpr CommandInfo kCommands[] = {
      nullptr, TranslateDelete},
     {"discard", 1, kOpen, kNoKeys, "", "Discards the transaction started with MULTI.", RunDiscard},
     {"echo", 2, kOpen, kNoKeys, "text", "Returns the text.", nullptr, TranslateEcho},
+    {"eval", -3, kWrite, kNoKeys, "script numkeys [key…] [argument…]",
+     "Runs a Lua script atomically.", RunEval},
+    {"eval_ro", -3, kRead, kNoKeys, "script numkeys [key…] [argument…]",
+     "As EVAL, but the script cannot write.", RunEval},
+    {"evalsha", -3, kWrite, kNoKeys, "sha1 numkeys [key…] [argument…]",
+     "As EVAL, for a cached script.", RunEval},
+    {"evalsha_ro", -3, kRead, kNoKeys, "sha1 numkeys [key…] [argument…]",
+     "As EVAL_RO, for a cached script.", RunEval},
     {"exec", 1, kOpen, kNoKeys, "", "Executes the queued commands of the transaction atomically.",
      RunExec},
     {"exists", -2, kRead, kAllKeys, "key…", "Returns how many of the given keys exist.", nullptr,
@@ -112,13 +127,21 @@ constexpr CommandInfo kCommands[] = {
      "Returns the expiry time of a key as a Unix time in seconds; -1 if it has none, -2 if the key "
      "does not exist.",
      nullptr, TranslateTtl},
+    {"flushall", -1, kWrite, kNoKeys, "[SYNC | ASYNC]",
+     "Deletes the keys of every namespace, and needs the permission in each.", RunFlushAll},
+    {"flushdb", -1, kWrite, kNoKeys, "[SYNC | ASYNC]", "Deletes all keys of the namespace.",
+     RunFlushDb, TranslateFlushDb},
     {"get", 2, kRead, kOneKey, "key",
      "Returns the value of a key, or null if the key does not exist.", nullptr, TranslateGet},
+    {"getbit", 3, kRead, kOneKey, "key offset", "Returns one bit of a value.", nullptr,
+     TranslateGetBit},
     {"getdel", 2, kWrite, kOneKey, "key", "Returns the value and deletes the key.", nullptr,
      TranslateGetDel},
     {"getex", -2, kWrite, kOneKey, "key [EX s | PX ms | EXAT s | PXAT ms | PERSIST]",
      "Returns the value of a key and optionally sets or removes its expiry time.", nullptr,
      TranslateGetEx},
+    {"getrange", 4, kRead, kOneKey, "key start end", "Returns a part of a value.", nullptr,
+     TranslateGetRange},
     {"getset", 3, kWrite, kOneKey, "key value",
      "Sets the value of a key and returns the previous value.", nullptr, TranslateGetSet},
     {"hello", -1, kStranger, kNoKeys, "[2 | 3 [AUTH user password] [SETNAME name]]",
@@ -131,8 +154,13 @@ constexpr CommandInfo kCommands[] = {
     {"incrby", 3, kWrite, kOneKey, "key number",
      "Increments the integer value of a key by the given number and returns the result.", nullptr,
      TranslateIncrement},
+    {"incrbyfloat", 3, kWrite, kOneKey, "key number",
+     "Adds a floating-point number to the value of a key and returns the result.", nullptr, nullptr,
+     ComputeIncrementByFloat},
     {"info", -1, kOpen, kNoKeys, "[section…]",
      "Returns the subset of Redis server information that client libraries need.", RunInfo},
+    {"keys", 2, kRead, kNoKeys, "pattern", "Returns all keys that match the pattern.", RunKeys,
+     nullptr, ComputeKeys},
     {"kv.get", -2, kRead, kOneKey,
      "key [CONSISTENCY linearizable | stale | local | quorum] [MAXLAG ms] [ATLEAST token] [META]",
      "Returns the value of a key at the requested consistency. META adds its version, its expiry "
@@ -209,34 +237,49 @@ constexpr CommandInfo kCommands[] = {
      "does not exist.",
      nullptr, TranslateTtl},
     {"quit", -1, kStranger, kNoKeys, "", "Closes the connection.", RunQuit},
+    {"randomkey", 1, kRead, kNoKeys, "", "Returns a random key, or null.", RunRandomKey, nullptr,
+     ComputeRandomKey},
     {"readonly", 1, kOpen, kNoKeys, "",
      "Allows stale reads on this connection: the node serves them from its own replica, however "
      "far behind it is.",
      RunReadOnly},
     {"readwrite", 1, kOpen, kNoKeys, "",
      "Ends READONLY: reads of a strong namespace are linearizable again.", RunReadOnly},
+    {"rename", 3, kWrite, kTwoKeys, "key new-key", "Renames a key.", nullptr, nullptr,
+     ComputeRename},
+    {"renamenx", 3, kWrite, kTwoKeys, "key new-key", "Renames a key unless the new key exists.",
+     nullptr, nullptr, ComputeRename},
     {"reset", 1, kStranger, kNoKeys, "",
      "Resets the connection to its initial state, including authentication and namespace.",
      RunReset},
     {"scan", -2, kRead, kNoKeys, "cursor [MATCH pattern] [COUNT n] [TYPE string]",
      "Iterates over keys: returns a page of keys and the next cursor. Start with cursor 0; a "
      "returned 0 ends the iteration.",
-     RunScan},
+     RunScan, nullptr, ComputeScan},
+    {"script", -2, kRead, kNoKeys, "LOAD script | EXISTS sha1… | FLUSH",
+     "Manages the cached scripts. FLUSH needs `admin` on `*`.", RunScript},
     {"select", 2, kOpen, kNoKeys, "number", "Selects the namespace of the connection by ID.",
      RunSelect},
     {"set", -3, kWrite, kOneKey,
      "key value [NX | XX | IFEQ value] [GET] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]",
      "Sets the value of a key, optionally with a condition and an expiry time.", nullptr,
      TranslateSet},
+    {"setbit", 4, kWrite, kOneKey, "key offset bit",
+     "Sets one bit of a value and returns the previous bit.", nullptr, nullptr, ComputeSetBit},
     {"setex", 4, kWrite, kOneKey, "key seconds value",
      "Sets the value of a key with a time to live (TTL) in seconds.", nullptr, TranslateSetEx},
     {"setnx", 3, kWrite, kOneKey, "key value",
      "Sets a key only if it does not exist. Returns 1 if it was set, otherwise 0.", nullptr,
      TranslateSetNx},
+    {"setrange", 4, kWrite, kOneKey, "key offset value",
+     "Overwrites a part of a value and returns the new length.", nullptr, nullptr, ComputeSetRange},
     {"strlen", 2, kRead, kOneKey, "key", "Returns the length of a key's value in bytes.", nullptr,
      TranslateStrlen},
+    {"substr", 4, kRead, kOneKey, "key start end", "Same as GETRANGE.", nullptr, TranslateGetRange},
     {"time", 1, kOpen, kNoKeys, "",
-     "Returns this node's wall-clock time as Unix seconds and microseconds.", RunTime},
+     "Returns this node's wall-clock time as Unix seconds and microseconds.", RunTime, nullptr,
+     ComputeTime},
+    {"touch", -2, kRead, kAllKeys, "key…", "Same as EXISTS.", nullptr, TranslateExists},
     {"ttl", 2, kRead, kOneKey, "key",
      "Returns the time to live (TTL) of a key in seconds; -1 if it has none, -2 if the key does "
      "not exist.",
@@ -308,7 +351,7 @@ std::string CommandReference() {
     const char* const needs[] = {"none", "any user", "read", "write", "admin"};
     absl::StrAppend(&page, "| `", name, syntax.empty() ? "" : " ", syntax, "` | ", info.about,
                     " | ", needs[static_cast<std::size_t>(info.access)], " | ",
-                    info.translate != nullptr ? "yes" : "", " |\n");
+                    info.may_be_queued() || info.run == RunEval ? "yes" : "", " |\n");
   }
   return page;
 }

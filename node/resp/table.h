@@ -1,7 +1,8 @@
 // node/resp/table.h — every command of the client port: one table for arity, access, help and documentation.
 //
 // Model: a command on keys is given by its translation into a transaction (`translate`), and can be queued between MULTI
-//   and EXEC. Any other has a handler (`run`). For a command with both, `run` applies outside MULTI.
+//   and EXEC or called by a script. So can one that needs to see values first (`compute`, see computation.h). Any other has
+//   a handler (`run`). For a command that has a handler too, `run` applies outside MULTI and scripts.
 #pragma once
 #include <span>
 #include <string>
@@ -30,6 +31,9 @@ struct CommandInfo {
   const char* about;
   void (*run)(Session&, Words) = nullptr;
   OpsFormatter (*translate)(Words, TxnDraft&) = nullptr;
+  void (*compute)(Computation&, Words) = nullptr;
+
+  bool may_be_queued() const { return translate != nullptr || compute != nullptr; }
 };
 
 std::span<const CommandInfo> Commands();
@@ -37,6 +41,8 @@ std::span<const CommandInfo> Commands();
 std::string CommandReference();
 // Ignores case. nullptr: there is none.
 const CommandInfo* FindCommand(std::string_view name);
+// For a command of a Redis data type that Quorate lacks, the end of an error that says so; otherwise empty.
+std::string UnsupportedText(std::string_view command);
 bool HasArity(const CommandInfo& info, std::size_t words);
 std::vector<std::string_view> KeysOf(const CommandInfo& info, Words words);
 

@@ -95,7 +95,7 @@ TEST(Commands, OfOrderHaveNoMeaningInAnEventualNamespace) {
                                             {"GETDEL", "a"},
                                             {"APPEND", "a", "x"},
                                             {"MSETNX", "b", "1"},
-                                            {"EXPIRE", "a", "100"}}) {
+                                            {"EXPIRE", "a", "100", "NX"}}) {
     EXPECT_EQ(talk.Say(line).substr(0, 19), "-WRONGMODE ns=carts") << line[0];
   }
   EXPECT_EQ(talk.Say({"MSET", "b", "1", "c", "1"}), "+OK\r\n");
@@ -272,7 +272,7 @@ TEST(Commands, ThatDependOnOrderAreRefusedWhateverTheRowsAre) {
   ASSERT_EQ(talk.Send("NS.USE default strong\nNS.MODE default eventual\n"), "+OK\r\n+OK\r\n");
   EXPECT_EQ(talk.Say({"KV.PUT", "k", "1", "W", "all"}).substr(0, 10), "-WRONGMODE");
   ASSERT_EQ(talk.Send("AUTH ann@default x\nGET k\n"), "+OK\r\n$-1\r\n");
-  for (const char* const line : {"SET k 1 XX\n", "EXPIRE k 5\n", "PERSIST k\n", "GETEX k EX 5\n"})
+  for (const char* const line : {"SET k 1 XX\n", "EXPIRE k 5 GT\n", "GETDEL k\n", "SETBIT k 1 1\n"})
     EXPECT_EQ(talk.Send(line).substr(0, 10), "-WRONGMODE") << line;
 }
 
@@ -450,7 +450,7 @@ TEST(Commands, CreatingANamespaceInTheOtherModeKeepsItsErrorPrefix) {
 TEST(Commands, AllHaveHelpAndTakeTheirOwnSyntax) {
   for (const CommandInfo& info : Commands()) {
     EXPECT_EQ(FindCommand(info.name), &info);
-    EXPECT_TRUE(info.run != nullptr || info.translate != nullptr) << info.name;
+    EXPECT_TRUE(info.run != nullptr || info.may_be_queued()) << info.name;
     EXPECT_GT(std::string_view(info.about).size(), 3u) << info.name;
   }
 }

@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "absl/strings/str_join.h"
 #include "net/tcp.h"
 #include "tests/contract/stores.h"
 #include "tests/node/test_client.h"
@@ -100,7 +101,7 @@ rc::Gen<std::string> Maybe(std::initializer_list<std::string> options) {
   return rc::gen::elementOf(all);
 }
 
-rc::Gen<Line> AnyLine() {
+rc::Gen<Line> AnyBasicLine() {
   return rc::gen::oneOf(
       Words("SET", Key(), Value()),
       Words("SET", Key(), Value(), Maybe({"NX", "XX", "GET", "KEEPTTL", "nix"}),
@@ -124,6 +125,53 @@ rc::Gen<Line> AnyLine() {
       Words("ECHO", Value()), Words("PING", Value()), Words("GET"), Words("NIX", Key()));
 }
 
+rc::Gen<std::string> Position() {
+  return rc::gen::element<std::string>("0", "1", "3", "20", "-1", "-2", "-30", "x");
+}
+
+// These run as procedures, which need cluster version 3.
+rc::Gen<Line> AnyComputedLine() {
+  const auto script = rc::gen::element<std::string>(
+      "return redis.call('INCR', KEYS[1])", "return redis.pcall('INCRBYFLOAT', KEYS[1], ARGV[1])",
+      "redis.call('SET', KEYS[2], ARGV[1]) return redis.call('INCRBY', KEYS[1], ARGV[1])",
+      "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return "
+      "0",
+      "return {redis.call('SET', KEYS[1], ARGV[1], 'NX', 'EXAT', 9000000000), "
+      "redis.call('PEXPIRETIME', KEYS[1])}",
+      "return {redis.pcall('RENAME', KEYS[1], KEYS[2]), redis.call('MGET', unpack(KEYS))}",
+      "local keys = redis.call('KEYS', '*') table.sort(keys) redis.call('DEL', keys[1] or '') "
+      "return keys");
+  return rc::gen::oneOf(
+      Words("EVAL", script, rc::gen::just<std::string>("2"), Key(), Key(), Value()),
+      Words("EVAL", script, rc::gen::just<std::string>("2"), Key(), Key(), Value()),
+      Words("EVAL_RO", script, rc::gen::element<std::string>("2", "2", "9", "-1", "x"), Key(),
+            Key(), Value()),
+      Words("RENAME", Key(), Key()), Words("RENAMENX", Key(), Key()),
+      Words("COPY", Key(), Key(), Maybe({"REPLACE", "nix"})),
+      Words("INCRBYFLOAT", Key(),
+            rc::gen::element<std::string>("0.1", "-1.5", "3e3", "inf", "nan", " 1", "0x10", "")),
+      Words("SETRANGE", Key(), Position(), Value()),
+      Words("SETBIT", Key(), Position(), rc::gen::element<std::string>("0", "1", "2")),
+      Words("KEYS", rc::gen::element<std::string>("a", "K*", "[b]", "?ey*", "x*")),
+      Words("FLUSHDB", Maybe({"ASYNC", "nix"})));
+}
+
+rc::Gen<Line> AnyLine(bool has_procedures) {
+  const auto reads = rc::gen::oneOf(
+      Words("TOUCH", Key(), Key()), Words("GETRANGE", Key(), Position(), Position()),
+      Words("GETBIT", Key(), Position()), Words("BITCOUNT", Key(), Maybe({"1"})),
+      Words("BITCOUNT", Key(), Position(), Position(), Maybe({"BIT", "BYTE", "nix"})));
+  return rc::gen::weightedOneOf<Line>(
+      {{8, AnyBasicLine()}, {1, reads}, {3, has_procedures ? AnyComputedLine() : reads}});
+}
+
+Redis& FreshRedis() {
+  static Redis redis;
+  redis.Connect();
+  redis.Say({"FLUSHALL"});
+  return redis;
+}
+
 std::string Shown(const std::vector<Line>& lines) {
   std::string text;
   for (const Line& line : lines) {
@@ -134,11 +182,10 @@ std::string Shown(const std::vector<Line>& lines) {
 }
 
 RC_GTEST_PROP(Replies, AreThoseOfRedis, ()) {
-  static Redis redis;
-  const auto lines = *rc::gen::container<std::vector<Line>>(AnyLine());
-  redis.Connect();
-  redis.Say({"FLUSHALL"});
-  TestClient node(*rc::gen::inRange(0, 3) == 0 ? AtClusterVersion1() : Settings());
+  const bool is_upgraded = *rc::gen::inRange(0, 3) != 0;
+  const auto lines = *rc::gen::container<std::vector<Line>>(AnyLine(is_upgraded));
+  Redis& redis = FreshRedis();
+  TestClient node(is_upgraded ? Settings() : AtClusterVersion1());
   bool watches_absent = false;  // a key
   for (const Line& line : lines) {
     const bool begun = node.session().state().multi.is_open;
@@ -152,6 +199,121 @@ RC_GTEST_PROP(Replies, AreThoseOfRedis, ()) {
     RC_FAIL("Redis: " + expected + "\nhere:  " + got + "\nat the end of\n" +
             Shown({lines.begin(), lines.begin() + (&line - lines.data()) + 1}));
   }
+}
+
+RC_GTEST_PROP(Patterns, MatchAsInRedis, ()) {
+  const auto joined = [](std::vector<std::string> parts) {
+    return rc::gen::map(
+        rc::gen::scale(0.3, rc::gen::container<std::vector<std::string>>(
+                                rc::gen::elementOf(std::move(parts)))),
+        [](const std::vector<std::string>& some) { return absl::StrJoin(some, ""); });
+  };
+  const std::string subject =
+      *joined({"a", "a", "b", "A", "1", " ", "(", ")", "-", "]", "%", "^", std::string(1, '\0')});
+  const std::string pattern =
+      *joined({"a",    "a",       "b",    ".",    ".",  "%a",   "%D",     "%s", "%z", "%(", "[ab]",
+               "[^a]", "[a-c%d]", "[]]",  "[a-]", "[",  "]",    "*",      "+",  "-",  "?",  "(",
+               ")",    "(.)",     "(a*)", "()",   "%1", "%b()", "%f[%w]", "^",  "$",  "%"});
+  const Line line = {
+      "EVAL",
+      "local s, p, n = ARGV[1], ARGV[2], tonumber(ARGV[3]) "
+      "local function all() local t = {} for a, b in s:gmatch(p) do t[#t + 1] = {a, b} end return "
+      "t end "
+      "return {{pcall(string.find, s, p, n)}, {pcall(string.match, s, p, n)}, {pcall(all)}, "
+      "{s:find(p, n, true)}, "
+      "{pcall(string.gsub, s, p, '<%0%1%%>')}, {pcall(string.gsub, s, p, {a = 'x'}, n)}, "
+      "{pcall(string.gsub, s, p, function(a, b) return b end)}}",
+      "0",
+      subject,
+      pattern,
+      *rc::gen::element<std::string>("1", "1", "2", "-2", "0", "50")};
+  Redis& redis = FreshRedis();
+  static TestClient node;
+  RC_ASSERT(node.Say(line) == redis.Say(line));
+}
+
+TEST(Scripts, ConvertValuesAndReportErrorsAsRedisDoes) {
+  Redis& redis = FreshRedis();
+  TestClient node;
+  const auto compare = [&](const Line& line) {
+    EXPECT_EQ(node.Say(line), redis.Say(line)) << Shown({line});
+  };
+  for (const char* const script :
+       {"return {1, -2.9, 'a', true, false, {}, {{'b'}}, nil, 7}",
+        "return 1e300",
+        "return",
+        "return type",
+        "return {ok = 'fine'}",
+        "return {err = 'MY own\\nerror'}",
+        "return {{err = 'X y'}, {ok = 1}}",
+        "return {double = 0.1}",
+        "return {map = {a = 1}}",
+        "return {set = {a = true}}",
+        "return redis.status_reply('A b')",
+        "return {redis.error_reply('one'), redis.error_reply('TWO words'), redis.error_reply('-A "
+        "b'), redis.error_reply(1)}",
+        "return redis.sha1hex('abc')",
+        "return redis.sha1hex()",
+        "return {KEYS[1], ARGV[1], #KEYS, #ARGV}",
+        "return redis.call('SET', 'k', 0.1)",
+        "return redis.call('GET', 'k')",
+        "return redis.call('INCR', 'k')",
+        "return redis.pcall('INCR', 'k')",
+        "return {pcall(redis.call, 'INCR', 'k')}",
+        "return redis.call('GET', 'none') == false",
+        "redis.setresp(3) return {redis.call('GET', 'none') == nil, false}",
+        "redis.setresp(4)",
+        "return redis.call()",
+        "return redis.pcall('GET', {})",
+        "return redis.call('NIX')",
+        "return redis.call('GET')",
+        "return redis.call('MULTI')",
+        "return redis.call('SELECT', 0)",
+        "return #redis.call('TIME')",
+        "return redis.call('SCAN', 0, 'MATCH', 'k')",
+        "return redis.call('RANDOMKEY')",
+        "return redis.call('DBSIZE')",
+        "error('boom')",
+        "error({err = 'MY error'})",
+        "\n\nlocal t = nil return t.x",
+        "return undefined",
+        "global = 1",
+        "redis.call = nil",
+        "return (",
+        "return {xpcall(error, function() return 5 end)}",
+        "return cjson.encode({1, 'a/b', {x = cjson.null}, 0.1, {}})",
+        "return cjson.decode('{\"a\": [1, 2.5, \"\\\\u00e9\"]}').a",
+        "return cjson.decode('{')",
+        "return cjson.encode(type)",
+        "return {bit.band(12, 10), bit.tohex(255, 4), bit.lshift(1, 31)}",
+        "local t = {3, 1, 2} table.sort(t) table.insert(t, 1, 9) table.remove(t, 2) return t",
+        "table.sort({{}, {}})",
+        "return {string.rep('ab', 2), ('%5.2f'):format(1 / 3), tostring(1e15), math.floor(-0.5)}",
+        "return string.rep()",
+        "return loadstring('return KEYS[1]')()",
+        "return redis.replicate_commands()",
+        "redis.log(redis.LOG_DEBUG, 'x')",
+        "#!lua flags=no-writes\nreturn redis.call('DEL', 'k')",
+        "#!lua\nreturn 1",
+        "#!lua flags=nix\nreturn 1",
+        "#!nix\nreturn 1"})
+    compare({"EVAL", script, "1", "key", "argument"});
+  const std::string sha1 = "E0E1F9FABFC9D4800C877A703B823AC0578FF8DB";
+  for (const Line& line : std::vector<Line>{{"SCRIPT", "FLUSH"},
+                                            {"EVALSHA", sha1, "0"},
+                                            {"SCRIPT", "LOAD", "return 1"},
+                                            {"SCRIPT", "LOAD", "return ("},
+                                            {"EVALSHA", sha1, "0"},
+                                            {"EVALSHA_RO", sha1, "0"},
+                                            {"EVALSHA", "short", "0"},
+                                            {"SCRIPT", "EXISTS", sha1, "nix"},
+                                            {"SCRIPT", "FLUSH", "ASYNC"},
+                                            {"SCRIPT", "EXISTS", sha1},
+                                            {"RANDOMKEY"},
+                                            {"FLUSHALL", "nix"},
+                                            {"FLUSHALL"},
+                                            {"RANDOMKEY"}})
+    compare(line);
 }
 
 }  // namespace

@@ -90,8 +90,9 @@ class RefusalsTest(unittest.TestCase):
         ask(PLACE, 'MSET', 'a', 1, 'b', 1, 'c', 1)
         other = f'127.0.0.1:{PORT + 1}'
         cursor, _ = (ask(place, 'SCAN', 0, 'COUNT', 1).split()[2] for place in (PLACE, other))
-        self.assertIn('invalid cursor', ask(other, 'SCAN', cursor))
-        self.assertIn('\r\nb\r\n', ask(PLACE, 'SCAN', cursor))
+        for place in (other, PLACE):
+            self.assertTrue(ask(place, 'SCAN', cursor).endswith('*2\r\n$1\r\nb\r\n$1\r\nc\r\n'))
+        self.assertIn('invalid cursor', ask(other, 'SCAN', 12345))
 
     def test_in_another_mode_than_the_client_takes_it_to_be_in(self):
         self.up()

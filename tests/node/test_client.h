@@ -32,6 +32,10 @@ class TestNode {
     if (!service_.HasWork()) node_.Run(Milliseconds(10));
     std::vector<ClientRequest> requests = service_.TakeRequests(node_.now());
     if (!requests.empty()) node_.Handle(ClientRequests{std::move(requests)});
+    for (const auto& round : service_.TakeRounds()) {
+      round->Run(environment_);
+      service_.OnRoundRun(*round);
+    }
     service_.Advance(node_.now());
     service_.TakeReady();
   }
@@ -53,6 +57,7 @@ class TestNode {
     return log;
   }
 
+  service::InlineEnvironment environment_;
   Settings settings_;
   MemKv log_;
   MemKv map_;

@@ -52,11 +52,24 @@ TEST(Users, MayDoNothingBeforeTheySayWhoTheyAre) {
   }
 }
 
+TEST(Users, HaveTheirGrantsInScripts) {
+  TestClient talk;
+  talk.node().SetUsers(SomeUsers());
+  const std::vector<std::string> write = {"EVAL", "return redis.call('INCR', 'k')", "0"};
+  ASSERT_EQ(talk.Say({"AUTH", "writer", "secret"}), "+OK\r\n");
+  EXPECT_EQ(talk.Say(write), ":1\r\n");
+  EXPECT_TRUE(talk.Say({"SCRIPT", "FLUSH"}).starts_with("-NOPERM"));
+  ASSERT_EQ(talk.Say({"AUTH", "reader", "secret"}), "+OK\r\n");
+  EXPECT_TRUE(talk.Say(write).starts_with("-NOPERM"));
+  EXPECT_EQ(talk.Say({"EVAL", "return redis.call('GET', 'k')", "0"}), "$1\r\n1\r\n");
+}
+
 TEST(Users, MayDoNothingBeyondTheirGrants) {
   for (const CommandInfo& info : Commands()) {
     const bool is_of_cluster = std::string_view(info.name).starts_with("cluster.") ||
                                std::string_view(info.name) == "ns.list";
-    if (info.access == Access::kWrite || info.access == Access::kAdmin) {
+    const bool is_script = std::string_view(info.name).starts_with("eval");
+    if ((info.access == Access::kWrite && !is_script) || info.access == Access::kAdmin) {
       EXPECT_EQ(FirstWordAs("reader", info), "-NOPERM") << info.name;
     }
     if (info.access == Access::kAdmin) {

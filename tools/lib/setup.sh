@@ -9,7 +9,8 @@ packages_build="g++:command:${CXX:-g++} pkg-config:command:pkg-config meson:comm
   ccache:command:ccache lld:command:ld.lld python3:command:python3 binutils:command:nm libabsl-dev:library:absl_strings
   librocksdb-dev:library:rocksdb nlohmann-json3-dev:library:nlohmann_json libmicrohttpd-dev:library:libmicrohttpd
   libgnutls28-dev:library:gnutls libssl-dev:library:libssl libsystemd-dev:library:libsystemd libjemalloc-dev:library:jemalloc
-  libnghttp2-dev:library:libnghttp2 libprotobuf-dev:library:protobuf protobuf-compiler:command:protoc"
+  libnghttp2-dev:library:libnghttp2 libprotobuf-dev:library:protobuf protobuf-compiler:command:protoc
+  liblua5.1-0-dev:library:lua5.1 lua-cjson-dev:library:lua5.1-cjson lua-bitop-dev:library:lua5.1-bitop"
 packages_test='libgtest-dev:library:gtest librapidcheck-dev:header:rapidcheck.h libbenchmark-dev:library:benchmark git:command:git'
 packages_clients='redis-server:command:redis-server redis-tools:command:redis-cli python3-redis:python:redis
   python3-yaml:python:yaml libhiredis-dev:library:hiredis openssl:command:openssl npm:command:npm iproute2:command:ip

@@ -1,0 +1,65 @@
+// node/script/budget.h — a Lua state with limits on the time and memory of a script.
+//
+// Model: the allocator counts memory, and a hook checks the time between instructions. Library functions that can run
+//   long call `Check` themselves. Once a limit is exceeded, every check raises an error, so `pcall` cannot hide it.
+// Errors: Lua raises errors with longjmp. No frame that it may unwind may own an object with a destructor.
+// Threads: one at a time.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <lua.hpp>
+
+#include "engine/base/time.h"
+
+namespace quorate::script {
+
+struct Limits {
+  Duration time;  // processor time
+  std::size_t bytes = 0;
+};
+
+enum class Limit : std::uint8_t { kNone, kTime, kMemory, kNesting };
+
+class Budget {
+ public:
+  explicit Budget(const Limits& limits);
+  ~Budget();
+  Budget(const Budget&) = delete;
+  Budget& operator=(const Budget&) = delete;
+
+  static Budget& Of(lua_State* lua);
+  lua_State* lua() const { return lua_; }
+
+  // Starts the time and memory of one script.
+  void Begin();
+  // These raise a Lua error.
+  void Check();
+  void Exceed(Limit limit);
+  // Only notes it.
+  void NoteExceeded(Limit limit);
+
+  Limit exceeded() const { return exceeded_; }
+  std::size_t used_bytes() const { return used_; }
+  std::size_t free_bytes() const { return max_used_ > used_ ? max_used_ - used_ : 0; }
+  // The state keeps something that the next script must not inherit.
+  void Retire() { is_retired_ = true; }
+  bool is_retired() const { return is_retired_ || exceeded_ != Limit::kNone; }
+
+ private:
+  static void* Allocate(void* budget, void* block, std::size_t old_size, std::size_t new_size);
+  void CheckEvery(int instructions);
+
+  const Limits limits_;
+  std::size_t used_ = 0;
+  std::size_t max_used_ = SIZE_MAX;
+  std::int64_t cpu_deadline_ns_ = 0;
+  std::int64_t next_look_ns_ = 0;  // on the monotonic clock, which is cheaper to read
+  Limit exceeded_ = Limit::kNone;
+  bool is_retired_ = false;
+  lua_State* lua_ = nullptr;
+};
+
+// Compiles Lua source, but never bytecode. Pushes the function or the error message, and returns Lua's status.
+int LoadSource(lua_State* lua, const char* source, std::size_t size, const char* name);
+
+}  // namespace quorate::script

@@ -1,0 +1,204 @@
+// Scripts and other procedures, from RESP bytes to the state machine. redis_diff_test.cc compares their replies with Redis.
+#include <gtest/gtest.h>
+
+#include <set>
+
+#include "tests/node/test_client.h"
+
+namespace quorate::scripts_test {
+namespace {
+
+Settings WithTightLimits() {
+  Settings settings;
+  settings.script_timeout = Milliseconds(100);
+  settings.script_memory_mb = 8;
+  return settings;
+}
+
+std::string Eval(TestClient& client, const std::string& script) {
+  return client.Say({"EVAL", script, "0"});
+}
+
+// Each script writes a key first, which must not be applied.
+void ExpectExceeded(TestClient& client, const std::string& limit,
+                    const std::vector<std::string>& scripts) {
+  for (const std::string& script : scripts) {
+    const std::string reply = Eval(client, "redis.call('SET', 'k', 'v') " + script);
+    EXPECT_TRUE(reply.starts_with("-ERR not applied") && reply.find(limit) != std::string::npos)
+        << script << ": " << reply;
+    EXPECT_EQ(Eval(client, "return redis.call('EXISTS', 'k')"), ":0\r\n") << script;
+  }
+}
+
+TEST(Scripts, EndAtTheTimeLimit) {
+  TestClient client(WithTightLimits());
+  ExpectExceeded(
+      client, "time limit",
+      {"while true do end", "while true do pcall(function() while true do end end) end",
+       "local function spin() while true do end end xpcall(spin, spin)",
+       "while true do redis.pcall('GET', 'k') end",
+       "string.find(string.rep('a', 9000), '.-.-.-.-b')",
+       "string.rep('a', 40):gsub(string.rep('a?', 40) .. string.rep('a', 40) .. 'b', '')",
+       "for _ in string.rep('(', 500000):gmatch('%b()') do end",
+       "local a = string.rep('\\0', 500000) local t = {} for i = 1, 9000 do t[i] = a .. '' end "
+       "t[1] = a .. 'x' "
+       "while true do table.sort(t) end"});
+}
+
+TEST(Scripts, EndAtTheMemoryLimit) {
+  Settings settings = WithTightLimits();
+  settings.script_timeout = Seconds(60);
+  TestClient client(settings);
+  ExpectExceeded(client, "memory limit",
+                 {"string.rep('x', 2^30)", "pcall(string.rep, 'x', 2^30)",
+                  "local s = 'x' while true do s = s .. s end",
+                  "local t = {} for i = 1, 1e9 do t[i] = i end", "table.insert({}, -2^31 + 1, 1)",
+                  "local t = {} for i = 1, 60 do t = {t, t} end cjson.encode(t)",
+                  "cjson.decode('[' .. string.rep('{},', 300000) .. '1]')",
+                  "local t = {string.rep('x', 9000)} for i = 1, 60 do t = {t, t} end return t"});
+  EXPECT_EQ(Eval(client, "return string.rep('', 2^31 - 1)"), "$0\r\n\r\n");
+}
+
+TEST(Scripts, EndAtTheNestingLimit) {
+  Settings settings;
+  settings.script_timeout = Seconds(60);
+  TestClient client(settings);
+  ExpectExceeded(client, "nesting limit",
+                 {"local function f() return 1 + f() end f()", "local t = {} t[1] = t return t",
+                  "local function f() string.gsub('a', 'a', f) end f()",
+                  "string.find(string.rep('a', 300000), string.rep('a?', 300000))",
+                  "local t = {} t[1] = t cjson.encode(t)", "cjson.decode(string.rep('[', 9000))"});
+}
+
+TEST(Scripts, AValueBeyondTheLimitAppliesNothing) {
+  TestClient client;
+  EXPECT_TRUE(Eval(client, "redis.call('SET', 'k', 1) redis.pcall('SETRANGE', 'big', 2^21, 'x')")
+                  .starts_with("-TOOBIG"));
+  EXPECT_TRUE(
+      Eval(client, "for i = 1, 70000 do redis.call('SET', i, 1) end").starts_with("-TOOBIG"));
+  EXPECT_EQ(client.Say({"DBSIZE"}), ":0\r\n");
+}
+
+TEST(Scripts, HaveNoFilesSystemOrBytecode) {
+  TestClient client;
+  for (const std::string name : {"io", "os", "debug", "package", "require", "dofile", "loadfile",
+                                 "load", "getfenv", "setfenv", "newproxy", "coroutine", "print"})
+    EXPECT_NE(Eval(client, "return " + name).find("nonexistent global variable '" + name),
+              std::string::npos)
+        << name;
+  EXPECT_EQ(Eval(client, "return type(string.dump)"), "$3\r\nnil\r\n");
+  EXPECT_NE(Eval(client, "\x1bLuaQ").find("bytecode"), std::string::npos);
+  EXPECT_NE(Eval(client, "return select(2, loadstring('\\27LuaQ'))").find("bytecode"),
+            std::string::npos);
+  EXPECT_NE(
+      Eval(client, "return redis.call('NS.CREATE', 'x', 'strong')").find("not allowed from script"),
+      std::string::npos);
+  EXPECT_NE(Eval(client, "return unpack({}, -2^31, 2^31 - 1)").find("too many results"),
+            std::string::npos);
+  EXPECT_EQ(Eval(client, "return bit.tohex(255, -2^31)"), "$8\r\n000000FF\r\n");
+}
+
+TEST(Scripts, LeaveNothingForTheNextScript) {
+  TestClient client;
+  const std::string probe =
+      "return cjson.encode({rawget(_G, 'x') or 0, string.x or 0, math[1] or 0, ('').x or 0, "
+      "redis.x or 0, 1 / 3, #ARGV})";
+  const std::string clean = Eval(client, probe);
+  ASSERT_EQ(clean[0], '$');
+  for (const char* const script :
+       {"x = 1", "rawset(_G, 'x', 1)", "string.x = 1", "rawset(string, 'x', 1)",
+        "table.insert(math, 1)", "getmetatable('').__index.x = 1",
+        "getmetatable(redis).__index.x = 1", "setmetatable(_G, {})",
+        "loadstring('rawset(_G, \"x\", 1) rawset(string, \"x\", 1)')()",
+        "cjson.encode_number_precision(2)", "ARGV[1] = 1"}) {
+    Eval(client, script);
+    EXPECT_EQ(Eval(client, probe), clean) << script;
+  }
+}
+
+TEST(Scripts, ShareALogEntryAndSeeEachOther) {
+  TestNode node;
+  TestClient first(node);
+  TestClient second(node);
+  first.Send("SET n 0\n");
+  const auto last_index = [&] {
+    return node.context().replica().group(kDefaultNamespace)->log().last().index.value();
+  };
+  const std::uint64_t before = last_index();
+  first.Write(
+      "EVAL \"return redis.call('INCR', 'n')\" 0\nEVAL \"redis.call('INCR', 'n') return "
+      "string.rep('x', 2^30)\" 0\n");
+  second.Write("EVAL \"return redis.call('INCR', 'n')\" 0\n");
+  EXPECT_TRUE(first.Read().starts_with(":1\r\n-ERR not applied"));
+  EXPECT_EQ(second.Read(), ":2\r\n");
+  EXPECT_EQ(last_index(), before + 1);
+}
+
+TEST(Scripts, RunAgainAfterAConflict) {
+  TestNode node;
+  TestClient script(node);
+  TestClient plain(node);
+  script.Write("EVAL \"return redis.call('INCR', 'n')\" 0\n");
+  plain.Write("SET n 40\n");
+  EXPECT_EQ(script.Read(), ":41\r\n");
+  script.Write(
+      "EVAL \"local k = redis.call('KEYS', 'p*') redis.call('SET', 'count', #k) return #k\" 0\n");
+  plain.Write("SET p1 x\n");
+  EXPECT_EQ(script.Read(), ":1\r\n");
+}
+
+TEST(Scripts, OnlyReadInAnEventualNamespace) {
+  TestClient client;
+  client.Send("NS.MODE default eventual\nSET k v\n");
+  EXPECT_EQ(Eval(client, "return redis.call('GET', 'k')"), "$1\r\nv\r\n");
+  const std::string refused = Eval(client, "return redis.call('DEL', 'k')");
+  EXPECT_TRUE(refused.starts_with("-WRONGMODE"));
+  EXPECT_NE(refused.find("NS.MODE default strong"), std::string::npos);
+  EXPECT_EQ(client.Send("EXISTS k\n"), ":1\r\n");
+}
+
+TEST(Scripts, NeedClusterVersion3) {
+  TestClient client(AtClusterVersion1());
+  EXPECT_TRUE(Eval(client, "return 1").starts_with("-TRYAGAIN UPGRADE"));
+}
+
+TEST(Keyspace, LargeNamespacesAreListedAndFlushedInPages) {
+  for (const std::string mode : {"strong", "eventual"}) {
+    TestClient client;
+    client.Send("NS.CREATE other " + mode + "\nSET kept 1\nSELECT 1\n");
+    std::vector<std::string> mset = {"MSET"};
+    for (int i = 0; i < 12'000; ++i) mset.insert(mset.end(), {"key" + std::to_string(i), "v"});
+    ASSERT_EQ(client.Say(mset), "+OK\r\n");
+    EXPECT_TRUE(client.Send("KEYS *7\n").starts_with("*1200\r\n"));
+    std::set<std::string> sampled;
+    for (int i = 0; i < 50; ++i) sampled.insert(client.Send("RANDOMKEY\n"));
+    EXPECT_GT(sampled.size(), 25U);
+    EXPECT_EQ(client.Send("FLUSHDB\nSET new 1\nDBSIZE\nSELECT 0\nDBSIZE\n"),
+              "+OK\r\n+OK\r\n:1\r\n+OK\r\n:1\r\n");
+    EXPECT_EQ(client.Send("FLUSHALL\nDBSIZE\nSELECT 1\nKEYS *\nRANDOMKEY\n"),
+              "+OK\r\n:0\r\n+OK\r\n*0\r\n$-1\r\n");
+  }
+}
+
+TEST(Keyspace, AnEventualNamespaceRefreshesExpiryTimes) {
+  TestClient client;
+  client.Send("NS.MODE default eventual\n");
+  EXPECT_EQ(client.Send("SET k v\nEXPIRE k 100\nTTL k\nEXPIRE none 100\n"),
+            "+OK\r\n:1\r\n:100\r\n:0\r\n");
+  EXPECT_EQ(client.Send("GETEX k EX 50\nTTL k\nPERSIST k\nPERSIST k\nTTL k\n"),
+            "$1\r\nv\r\n:50\r\n:1\r\n:0\r\n:-1\r\n");
+  EXPECT_EQ(client.Send("DEL k\nEXPIRE k 100\nGETEX k EX 5\n"), ":1\r\n:0\r\n$-1\r\n");
+  EXPECT_TRUE(
+      client.Send("MULTI\nSET k w\nPEXPIRE k 100\nEXEC\n").ends_with("*2\r\n+OK\r\n:1\r\n"));
+  client.node().Run(Seconds(1));
+  EXPECT_EQ(client.Send("PERSIST k\nGET k\n"), ":0\r\n$-1\r\n");
+}
+
+TEST(Keyspace, OtherDataTypesAreRefusedWithTheReason) {
+  EXPECT_EQ(
+      TestClient().Send("HSET h f v\n"),
+      "-ERR unknown command 'HSET': Quorate stores only strings; hashes are not supported\r\n");
+}
+
+}  // namespace
+}  // namespace quorate::scripts_test
