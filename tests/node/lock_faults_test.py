@@ -32,6 +32,7 @@ class Hold:
     start: float
     end: float
     client: int
+    port: int
 
 
 class Contender(threading.Thread):
@@ -62,7 +63,7 @@ class Contender(threading.Thread):
         if not lock.acquire(blocking=False):
             return
         valid_until = sent + TTL - ROUNDING
-        hold = Hold(time.monotonic(), valid_until, self.number)
+        hold = Hold(time.monotonic(), valid_until, self.number, self.nodes[0].get_connection_kwargs()['port'])
         self.holds.append(hold)
         kind = random.choices(['short', 'renewed', 'overstayed'], [85, 12, 3])[0]
         try:
@@ -149,8 +150,11 @@ def main(program, faults='30'):
         for number in range(int(faults)):
             wait_for_releases(contenders, 5)
             time.sleep(random.uniform(0, 0.1))
-            with (killed, paused, partitioned)[number % 3](cluster, find_leader(cluster)):
+            fault, leader = (killed, paused, partitioned)[number % 3], find_leader(cluster)
+            print(f'{time.monotonic():.3f}: node {leader} is {fault.__name__}', flush=True)
+            with fault(cluster, leader):
                 wait_for_releases(contenders, 5)
+                print(f'{time.monotonic():.3f}: the fault ends', flush=True)
         wait_for_releases(contenders, 5)
         assert all(contender.is_alive() for contender in contenders), 'a client has crashed'
         for contender in contenders:
