@@ -184,6 +184,9 @@ void Node::Turn() {
   now_ = ReadClocks();
   monitor_.BeginIteration(due, now_.mono);
   poller_.Dispatch();
+  // A peer's cluster time must be paired with a clock reading from after its frame was read. With an earlier one, a stall
+  // in between would move cluster time forward, and keys would expire early.
+  now_ = ReadClocks();
   if (poller_.TakeHangup()) Reload();
   authenticator_.Turn();
   TakeFromStores();

@@ -36,6 +36,7 @@ endif
 # Tests of real nodes. They mostly wait, so they run in parallel, each in a network namespace of its own (isolated.sh):
 # a new test may use any ports. Add it to one of the two tables, with the programs that it takes as arguments.
 mock_clock = shared_module('mock_clock', 'mock_clock.cc', override_options: ['b_sanitize=none', 'unity=off'])
+stalled_recv = shared_module('stalled_recv', 'stalled_recv.cc', override_options: ['b_sanitize=none', 'unity=off'])
 shell_tests = {
   'cli_test': [quorate],
   'client_tls_test': [quorate, quorate_node],
@@ -64,6 +65,7 @@ python_tests = {
   'repair_test': [quorate, quorate_node],
   'rolling_test': [quorate],
   'service_test': [quorate, quorate_node],
+  'stalled_node_test': [quorate_node, stalled_recv],
   'transactions_test': [quorate_node],
   'wait_test': [quorate],
   'watch_test': [quorate, quorate_node],
