@@ -112,6 +112,13 @@ bool ChangesFaults(const TraceStep& step) {
   });
 }
 
+// The position after the last step that matches; the end if none does.
+template <class Matches>
+std::size_t AfterLast(const std::deque<TraceStep>& steps, const Matches& matches) {
+  const auto last = std::find_if(steps.rbegin(), steps.rend(), matches);
+  return last == steps.rend() ? steps.size() : static_cast<std::size_t>(steps.rend() - last);
+}
+
 // Which steps do something that their node has not done before. A stuck cluster repeats itself until the deadline.
 std::vector<bool> NovelSteps(const std::deque<TraceStep>& steps) {
   std::set<std::pair<std::uint32_t, Digest>> seen;
@@ -193,6 +200,7 @@ class Slicer {
     bool is_named = false;  // by the violation
     bool is_relevant = false;
     bool is_minor = false;
+    bool is_first_of_a_cause = false;
     int score = 0;
   };
 
@@ -299,20 +307,33 @@ class Slicer {
     }
   }
 
-  // Lack of progress is often an omission, which changes nothing. The leader drives progress, so these are its first
-  // timers without effect after its last change in the group, and after the faults last changed.
+  // Lack of progress is often an omission, which changes nothing. The leader drives progress, so this adds its first
+  // timers without effect after its last change in the group, and after the faults last changed. If there is no leader,
+  // it adds each node's, as far as they concern the group.
   void AddIdleTimers() {
     std::set<std::size_t> idle;
+    std::set<std::uint32_t> members;
+    bool has_leader = false;
     for (const auto& [place, state] : last_states_) {
-      if (place.second != subjects_.group || !state.starts_with("leader ")) continue;
-      const std::uint32_t leader = place.first;
+      if (place.second != subjects_.group) continue;
+      const std::uint32_t node = place.first;
+      members.insert(node);
+      if (!state.starts_with("leader ")) continue;
+      has_leader = true;
+      const auto is_own = [&](const TraceStep& step) { return step.node == node; };
       const auto changes_group = [&](const TraceStep& step) {
-        return step.node == leader &&
+        return is_own(step) &&
                std::any_of(step.changes.begin(), step.changes.end(),
                            [&](const StateChange& one) { return one.group == subjects_.group; });
       };
-      idle.merge(IdleTimersAfterLast(leader, changes_group));
-      idle.merge(IdleTimersAfterLast(leader, ChangesFaults));
+      idle.merge(IdleTimers(AfterLast(steps_, changes_group), is_own));
+      idle.merge(IdleTimers(AfterLast(steps_, ChangesFaults), is_own));
+    }
+    if (has_leader) members.clear();
+    for (const std::uint32_t node : members) {
+      idle.merge(IdleTimers(AfterLast(steps_, ChangesFaults), [&](const TraceStep& step) {
+        return step.node == node && std::ranges::count(step.unchanged, subjects_.group) > 0;
+      }));
     }
     std::erase_if(candidates_, [&](const Candidate& one) { return idle.contains(one.step); });
     for (const std::size_t step : idle)
@@ -320,13 +341,10 @@ class Slicer {
   }
 
   template <class Matches>
-  std::set<std::size_t> IdleTimersAfterLast(std::uint32_t node, const Matches& matches) const {
+  std::set<std::size_t> IdleTimers(std::size_t from, const Matches& matches) const {
     std::set<std::size_t> idle;
-    const auto last = std::find_if(steps_.rbegin(), steps_.rend(), matches);
-    if (last == steps_.rend()) return idle;
-    for (auto at = last.base(); at != steps_.end() && idle.size() < kIdleTimers; ++at) {
-      if (at->node == node && IsIdleTimer(*at))
-        idle.insert(static_cast<std::size_t>(at - steps_.begin()));
+    for (std::size_t i = from; i < steps_.size() && idle.size() < kIdleTimers; ++i) {
+      if (IsIdleTimer(steps_[i]) && matches(steps_[i])) idle.insert(i);
     }
     return idle;
   }
@@ -338,7 +356,24 @@ class Slicer {
       at = CauseOf(*at);
       const auto found = std::find_if(candidates_.begin(), candidates_.end(),
                                       [&](const Candidate& one) { return one.step == at; });
-      if (found != candidates_.end()) found->score += bonus;
+      if (found == candidates_.end()) continue;
+      found->score += bonus;
+      ScoreFirstOfKind(*found);
+    }
+  }
+
+  // What led to the violation in the end may have gone wrong the first time that the node did it.
+  void ScoreFirstOfKind(const Candidate& cause) {
+    for (const Fact& fact : cause.facts) {
+      if (fact.is_routine || fact.kind != Fact::Kind::kEffect) continue;
+      const std::string shape = ShapeOfStep(steps_[cause.step].node, {fact});
+      const auto first = std::find_if(candidates_.rbegin(), candidates_.rend(), [&](auto& one) {
+        return std::any_of(one.facts.begin(), one.facts.end(), [&](const Fact& other) {
+          return other.kind == fact.kind && ShapeOfStep(steps_[one.step].node, {other}) == shape;
+        });
+      });
+      if (first->step != cause.step && !std::exchange(first->is_first_of_a_cause, true))
+        first->score += 40;
     }
   }
 

@@ -224,7 +224,7 @@ void TimelineReader::AddNodeLine(std::uint32_t node, std::string_view rest) {
   const std::string_view first = TakeWord(state);
   if (IsGroupLabel(first)) {
     std::string& last = timeline_.last_states[{node, std::string(first)}];
-    if (last == state) return;
+    if (last == state) return step.unchanged.push_back(std::string(first));
     step.changes.push_back({std::string(first), last, std::string(state)});
     last = state;
     return;

@@ -40,6 +40,7 @@ struct TraceStep {
   std::vector<TracedFrame> frames;
   std::vector<std::string> inputs;
   std::vector<StateChange> changes;
+  std::vector<std::string> unchanged;  // groups that the step touched, but left as they were
   std::vector<std::string> effects;
   std::vector<std::string> notes;  // boots, crashes, faults, marks and what clients did
   std::size_t bytes = 0;           // roughly, in memory

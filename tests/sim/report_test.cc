@@ -93,6 +93,19 @@ TEST(FailureReports, OfAStuckClusterShowWhereItWokeAndDidNothing) {
   EXPECT_EQ(report({"I-1", "n1 g0: wrong", 100}).find("does nothing"), std::string::npos);
 }
 
+TEST(FailureReports, OfAGroupWithoutLeaderShowTheTimersThatStartedNoElection) {
+  const Timeline timeline = Parsed(
+      "1 0.100000000 n1   g0 follower term 1 last 1@1\n"
+      "2 0.200000000 the core is healed: n1\n"
+      "3 0.300000000 n1 Wakeup\n"
+      "4 0.400000000 n1 Wakeup\n"
+      "4 0.400000000 n1   g0 follower term 1 last 1@1\n");
+  const std::string text = RenderFailure(
+      ExplainFailure(timeline, {"LIVE-1", "no leader in time: namespace 0", 5}, {}), timeline);
+  EXPECT_NE(text.find("\n  4 "), std::string::npos) << text;
+  EXPECT_EQ(text.find("\n  3 "), std::string::npos) << text;
+}
+
 TEST(GroupNames, ReplaceNumbersExceptInUsersText) {
   GroupNames names;
   names.Add("g1", "carts");
