@@ -2,8 +2,7 @@
 """Checks that failure reports show the cause: the first 40 lines must contain the step at which a mutant first misbehaves.
 
 That step is the first at which the traces of shrunk.json differ with and without the patch. If the patch changes only
-state that no trace shows, it is the violating step; if a deadline or a final check finds such a mutant, the step is
-unknown and the mutant is not counted. The report is a ranking, so 80% of the others must pass.
+state that no trace shows, it is the mutant's last step. The report is a ranking, so 80% of the mutants must pass.
 
 Exit codes: 0 success; 4 too few passed.
 """
@@ -31,18 +30,17 @@ def output_of(program: Path, *arguments: str | Path) -> str:
 
 
 def first_different_event(program: Path, control: Path, scenario: Path) -> int | None:
-    """None if the traces show no such step. Marks are left out: they say which code ran, not what it did."""
+    """Marks are left out: they say which code ran, not what it did."""
     traces = [[line for line in output_of(one, 'replay', scenario, '--trace').splitlines()
                if re.match(r'\d+ \d+\.\d{9} (?!mark )', line)] for one in (program, control)]
-    different = next((lines for lines in zip(*traces) if lines[0] != lines[1]), traces[0][-1:])
-    event = min((int(line.split()[0]) for line in different), default=None)
-    # A failed run ends by printing the nodes' states, which is no step.
-    only_states = {' state of ' in line for line in traces[0] if line.startswith(f'{event} ')} == {True}
-    return None if only_states and all(' state of ' in line for line in different) else event
+    for lines in zip(*traces):
+        if lines[0] != lines[1]:
+            return min(int(line.split()[0]) for line in lines)
+    return int(traces[0][-1].split()[0]) if traces[0] else None
 
 
-def judge(mutant: mutant_patches.Mutant, program: Path, control: Path, shrink_s: int) -> tuple[bool | None, str]:
-    """Whether the report of the mutant's directed scenario shows the step (None: unknown), and a line that says so."""
+def judge(mutant: mutant_patches.Mutant, program: Path, control: Path, shrink_s: int) -> tuple[bool, str]:
+    """Whether the report of the mutant's directed scenario shows the step, and a line that says so."""
     with tempfile.TemporaryDirectory() as directory:
         output_of(program, 'run', mutant_patches.PATCHES / f'{mutant.name}.json', '--seeds', str(mutant.schedule_seeds),
                   '--first-seed', '1', '--fail-fast', '-j1', '--shrink', str(shrink_s), '--out', directory)
@@ -51,8 +49,6 @@ def judge(mutant: mutant_patches.Mutant, program: Path, control: Path, shrink_s:
             return False, 'MISSED: no shrunk failure'
         event = first_different_event(program, control, shrunk)
         story = shrunk.with_name('story.txt').read_text(encoding='utf-8', errors='replace').splitlines()
-    if event is None:
-        return None, f'{shrunk.parent.name}: not counted, as the traces show no wrong step'
     for number, line in enumerate(story[:OPENING_LINES], 1):
         if re.match(rf'[> ] {event} ', line):
             return True, f'{shrunk.parent.name}: event {event} is on line {number}'
@@ -73,15 +69,15 @@ def main() -> int:
     overlay = mutant_overlay.Overlay(builds, len(names))
     control = overlay.build(builds.sources_of(None))
 
-    def run(name: str) -> bool | None:
+    def run(name: str) -> bool:
         is_shown, text = judge(known[name], overlay.build(builds.sources_of(known[name])), control, arguments.shrink)
         print(f'{name:50} {text}', flush=True)
         return is_shown
 
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
-        verdicts = [is_shown for is_shown in pool.map(run, names) if is_shown is not None]
-    print(f'{sum(verdicts)} of {len(verdicts)} reports show the first wrong step')
-    return 0 if verdicts and 5 * sum(verdicts) >= 4 * len(verdicts) else GATE
+        shown = sum(pool.map(run, names))
+    print(f'{shown} of {len(names)} reports show the first wrong step')
+    return 0 if 5 * shown >= 4 * len(names) else GATE
 
 
 if __name__ == '__main__':
