@@ -121,7 +121,7 @@ void WriteCommandsSection(const Session& call, std::string& text) {
     const auto found = counted.find(&info);
     if (found == counted.end()) continue;
     const CommandStats& stats = found->second;
-    const std::int64_t us = stats.time.ns / 1'000;
+    const std::uint64_t us = stats.waited_us;
     const auto calls = static_cast<double>(std::max<std::uint64_t>(stats.calls, 1));
     absl::StrAppendFormat(
         &text,

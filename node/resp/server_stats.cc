@@ -34,7 +34,7 @@ void ServerStats::CountLaterReply(const CommandInfo* command, std::string_view r
                                   Duration waited) {
   if (command == nullptr) return;
   CommandStats& stats = commands[command];
-  stats.time = stats.time + waited;
+  stats.waited_us += static_cast<std::uint64_t>(waited.ns / 1'000);
   if (!reply.starts_with('-')) return;
   ++stats.failed;
   ++error_replies;

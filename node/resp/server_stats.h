@@ -20,8 +20,8 @@ struct CommandInfo;
 struct CommandStats {
   std::uint64_t calls = 0;
   std::uint64_t rejected = 0;
-  std::uint64_t failed = 0;  // calls whose reply was an error
-  Duration time;
+  std::uint64_t failed = 0;     // calls whose reply was an error
+  std::uint64_t waited_us = 0;  // pipelined commands add up too fast for nanoseconds
 };
 
 struct ServerStats {
