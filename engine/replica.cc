@@ -195,6 +195,11 @@ void Replica::OnLinkDown(ReplicaContext& context, const LinkDown& down) {
   modes_.eras().OnLinkDown(down.peer);
   peers_.Down(down.peer, down.session);
   heartbeats_.OnLinkChanged(context, down.peer);
+  for (auto& [id, raft] : groups_.all()) {
+    if (raft.leads() || raft.leader() != down.peer) continue;
+    raft.OnLeaderLinkDown(context.step);
+    groups_.Touch(id);
+  }
 }
 
 void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {

@@ -1,6 +1,8 @@
 // Elections, leadership checks and transfer. Source: Raft dissertation 3.4, 3.10, 6.2, 9.6.
+#include <algorithm>
 #include <utility>
 
+#include "engine/base/prf.h"
 #include "engine/raft/raft.h"
 
 namespace quorate {
@@ -111,6 +113,22 @@ void Raft::CountVotes(StepContext& context) {
   } else if (Contains(candidacy.granted, self_)) {  // its own vote must be durable before it leads
     BecomeLeader(context);
   }
+}
+
+// The connections of a killed process close at once, so its followers need not wait for their timers. If only this link has
+// failed, the others still hear the leader and refuse the pre-vote. Followers take turns, so that they do not split the vote.
+void Raft::OnLeaderLinkDown(const StepContext& context) {
+  REQUIRE(!leads());
+  WakeUp(context);
+  const MonoTime now = context.now.mono;
+  const NodeSet& voters = configuration().incoming;
+  // The order differs between groups, which spreads the groups over the survivors.
+  const auto place = [&](NodeId node) { return Mix(node.value(), group_.value()); };
+  const std::int64_t turn = 1 + std::count_if(voters.begin(), voters.end(), [&](NodeId voter) {
+                              return voter != leader_ && place(voter) < place(self_);
+                            });
+  leader_contact_ = now - context.options.election_timeout_min;
+  election_deadline_ = std::min(election_deadline_, now + context.options.heartbeat / 4 * turn);
 }
 
 // A replica that cannot apply leaves elections to the others. If none of them wins, it may hold the only log that can: it

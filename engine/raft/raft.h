@@ -162,6 +162,8 @@ class Raft {
   void OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& item);
   void OnHeartbeatReply(StepContext& context, NodeId from, const HeartbeatReplyItem& item);
   void OnLinkUp(StepContext& context, NodeId peer);
+  // Requires: it follows a leader.
+  void OnLeaderLinkDown(const StepContext& context);
   void OnTimer(StepContext& context);
   void OnPersisted(StepContext& context, PersistSeq upto);
   void OnLogRead(StepContext& context, const LogRead& read);

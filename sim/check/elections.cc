@@ -286,7 +286,13 @@ void Elections::NoteTimer(const StepOf& step, const GroupView& view, Seat& seat)
       if (answer != nullptr && answer->granted) set = true;
     }
   }
-  if (view.role != Role::kFollower || seat.heard.term != view.term) seat.heard = Heard{};
+  const auto* const down = step.input == nullptr ? nullptr : std::get_if<LinkDown>(step.input);
+  const bool has_lost_link =
+      down != nullptr && down->peer == seat.heard.leader &&
+      std::none_of(step.node.links.begin(), step.node.links.end(),
+                   [down](const auto& link) { return link.first == down->peer; });
+  if (view.role != Role::kFollower || seat.heard.term != view.term || has_lost_link)
+    seat.heard = Heard{};
   if (set) seat.patient_since = step.node.now;
 }
 

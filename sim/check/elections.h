@@ -2,7 +2,7 @@
 //
 // Model: `Invariants` see that nobody is elected wrongly; here it is seen that nobody disturbs or delays an
 //   election without a reason. A campaign begins only by a pre-vote that was won or by a leader's order, and one
-//   that is won is taken; a refusal tells the truth; who hears its leader asks for no votes and gives none; a
+//   that is won is taken; a refusal tells the truth; who hears its leader, over a link that is still up, asks for no votes and gives none; a
 //   leader leaves when it must and not otherwise, and speaks as one only as long; nobody leads or campaigns on a
 //   disk that stands still; nothing but what may move an election timer moves it; who is told of a later term
 //   takes it, and who speaks of an earlier one is told. Where a leader said that its group sleeps, what the two nodes tell each

@@ -154,6 +154,27 @@ TEST(Rule10, PreVotesAndMessagesOfAnOverTermRefreshNothing) {
   EXPECT_EQ(f.Group().next_wakeup(), before);
 }
 
+TEST(Rule10, AClosedLinkToTheLeaderStartsAPreVoteWithinAHeartbeat) {
+  Fixture f;
+  f.From(2, f.Append(Term(1), At(0, 0), {Term(1)}));
+  f.Persist();
+  const MonoTime usual = f.Group().next_wakeup();
+  f.Step(LinkDown{NodeId(3), f.session()});
+  EXPECT_EQ(f.Group().next_wakeup(), usual);
+  f.Link(NodeId(3));
+  const auto grants = [&f] {
+    return Fixture::Sent<VoteReply>(f.From(3, Vote(VoteKind::kPreVote, 1, At(1, 1))), 3)
+        .at(0)
+        .granted;
+  };
+  EXPECT_FALSE(grants());
+  f.Step(LinkDown{NodeId(2), f.session()});
+  EXPECT_TRUE(grants());
+  EXPECT_LT(f.Group().next_wakeup() - f.now().mono, Fixture::DefaultOptions().heartbeat);
+  f.TimeOut();
+  EXPECT_EQ(f.Group().role(), Role::kPreCandidate);
+}
+
 TEST(Rule10, ARefusedPreVoteTeachesTheHigherTerm) {
   Fixture f;
   f.TimeOut();

@@ -9,6 +9,7 @@ test('ci_test', py, args: [files('ci_test.py'), fake_quorate_sim], suite: 'tools
 test('docs_test', py, args: [files('docs_test.py'), quorate_sim], suite: 'tools', timeout: 120)
 # The outages of record, with and without what they tell of.
 test('outages_test', py, args: [files('outages_test.py'), quorate_sim], suite: ['tools', 'long'], timeout: 300)
+test('failover_test', py, args: [files('failover_test.py'), quorate_sim], suite: 'tools', timeout: 120)
 test('links_test', py, args: files('links_test.py'), suite: 'unit')
 # The checkers of `quorate verify`.
 test(
