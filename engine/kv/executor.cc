@@ -48,9 +48,15 @@ absl::StatusOr<std::optional<std::string>> RowOverlay::FirstKey(std::string_view
     first = std::move(stored.key);
     return ScanStep::kStop;
   };
-  const ScanRange range{
-      Table::kRow, from, to.empty() ? std::nullopt : std::optional(to), {.rows = 4, .bytes = 4096}};
-  if (absl::Status scanned = ScanRows(map_, space_, range, take); !scanned.ok()) return scanned;
+  // The first row is usually present. Pages grow, for a long run of tombstones.
+  MapLimit page{.rows = 1, .bytes = 1024};
+  const auto scan_page = [&](const std::string& start) {
+    page = {std::min(4 * page.rows, kScanPage.rows), std::min(4 * page.bytes, kScanPage.bytes)};
+    return map_.Scan(space_, Table::kRow, start, to.empty() ? std::nullopt : std::optional(to),
+                     page);
+  };
+  if (!to.empty() && to <= from) return first;
+  if (absl::Status scanned = ScanPages(from, scan_page, take); !scanned.ok()) return scanned;
   for (auto slot = Ordered().lower_bound(from); slot != ordered_->end(); ++slot) {
     if (first ? slot->first >= *first : !to.empty() && slot->first >= to) break;
     if (slot->second->present()) return std::string(slot->first);

@@ -14,6 +14,13 @@ bool MayConcernSome(const Result& result) {
          refusal == Refusal::kClockSkewed;
 }
 
+Footprint FootprintOfRows(const Workspace& workspace) {
+  const std::string checksums = workspace.KeyChecksums();
+  Footprint footprint{.writes = true, .covers_all_keys = checksums.empty()};
+  for (Decoder keys(checksums); keys.left() > 0;) footprint.keys.push_back(keys.U32());
+  return footprint;
+}
+
 }  // namespace
 
 void ProcedureQueue::Close(ConnectionId connection) {
@@ -84,7 +91,7 @@ std::optional<MonoTime> ProcedureQueue::WaitsUntil(const Context& context) {
   for (std::size_t i = 0; i < std::min(pending_.size(), context.limits.max_batch_txns); ++i) {
     if (machine->claims().all().empty()) break;
     Footprint own = pending_[i].procedure->footprint();
-    own.covers_all_keys |= own.keys.empty() && pending_[i].has_conflicted;
+    own.covers_all_keys |= pending_[i].has_conflicted;  // perhaps on a key that it has not declared
     if (own.writes) footprint.Join(own);
   }
   if (!footprint.writes) return std::nullopt;
@@ -115,7 +122,6 @@ void ProcedureQueue::StartRound(const Context& context, const Outlets& outlets,
   was_clock_verified_ = context.replica().clock().verified();
   behind_since_ = kNever;
   is_caught_up_ = needs_clock_ = false;
-  claim_wait_ = {};
   phase_ = Phase::kRunning;
 }
 
@@ -129,6 +135,12 @@ void ProcedureQueue::ConcludeRun(const Context& context, const Outlets& outlets)
   must_catch_up_ = workspace.has_failed();
   needs_clock_ = !was_clock_verified_ && workspace.sets_expiry();
   if (must_catch_up_ || needs_clock_) return EndAttempt();
+  if (workspace.has_writes() && claim_wait_.Until(context, scope_.group, FootprintOfRows(workspace),
+                                                  context.replica().self())) {
+    for (std::size_t i = 0; i < in_flight_; ++i) pending_[i].has_conflicted = true;
+    return EndAttempt();
+  }
+  claim_wait_ = {};
   if (workspace.has_writes() || has_claim_) return SendCommit(context, outlets);
   if (result_ && !workspace.has_read_replica()) {
     SOMETIMES(true, "procedure.answered_from_read");

@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/kv/command_view.h"
-#include "engine/service/context.h"
+#include "engine/host.h"
 
 namespace quorate::service {
 namespace {
@@ -12,9 +11,40 @@ namespace {
 constexpr std::size_t kBytesPerCopiedRow = 128;
 constexpr std::uint64_t kRowsPerCopiedPage = 64;
 
+std::size_t MaxCopiedBytes(const SizeLimits& sizes) {
+  return kTxnReadFactor * sizes.max_batch_bytes + kBytesPerCopiedRow * sizes.max_batch_operations;
+}
+
 // An empty bound is no bound.
 bool IsBelowBound(std::string_view key, std::string_view bound) {
   return bound.empty() || key < bound;
+}
+
+// A get or a range. A `Range` query ends its page after many absent rows, but only in an eventual era, so a strong one is
+// not read while it has many tombstones left.
+absl::StatusOr<OpResult> ReadMachine(const StateMachine& machine, const TxnOp& op,
+                                     const TxnContext& context) {
+  const bool is_eventual = machine.mode().mode == Mode::kEventual;
+  const auto* const range = std::get_if<RangeOp>(&op);
+  const std::uint64_t tombstones = machine.stored().meta.row_count - machine.size().rows;
+  if (range != nullptr && !is_eventual && tombstones > context.sizes.max_batch_operations)
+    return absl::ResourceExhaustedError("too many tombstones");
+  const Query query =
+      range == nullptr
+          ? Query(Get{std::string(std::get<GetOp>(op).key)})
+          : Query(Range{std::string(range->from), std::string(range->to), range->limit});
+  const absl::StatusOr<Payload> bytes =
+      machine.Answer(EncodeQuery(query), is_eventual ? context.clock.now_ms : 0);
+  if (!bytes.ok()) return bytes.status();
+  absl::StatusOr<KvReply> reply = DecodeReply(bytes->bytes());
+  if (!reply.ok()) return reply.status();
+  if (reply->status == ReplyStatus::kTooBig)
+    return absl::ResourceExhaustedError("the key is too long");
+  if (range != nullptr)
+    return OpResult{.value = std::move(reply->continuation), .rows = std::move(reply->rows)};
+  ReplyRow& row = reply->rows.front();
+  return OpResult{
+      .version = row.version, .expiry_ms = row.expiry_ms, .value = std::move(row.value)};
 }
 
 }  // namespace
@@ -102,6 +132,11 @@ std::optional<std::string> Workspace::CoverFrom(std::string_view from, std::stri
                                                                                  : to);
   std::optional<OpResult> page = ReadReplica(RangeOp{from, end, kRowsPerCopiedPage});
   if (!page) return std::nullopt;
+  // The compare of the range has to pass the same tombstones, so a page that they have ended counts as a full one.
+  const SizeLimits& sizes = context_.sizes;
+  if (page->value &&
+      page->rows.size() < std::min<std::size_t>(kRowsPerCopiedPage, context_.max_range_rows))
+    copied_bytes_ += MaxCopiedBytes(sizes) / sizes.max_batch_operations * context_.max_range_rows;
   for (ReplyRow& row : page->rows)
     AddRow(row.key, {std::move(row.value), row.expiry_ms}, row.version);
   const std::string& covered = ranges_[std::string(from)] = page->value.value_or(end);
@@ -118,28 +153,19 @@ Workspace::Row& Workspace::AddRow(std::string_view key, Content stored, const Ve
 std::optional<OpResult> Workspace::ReadReplica(const TxnOp& op) {
   const SizeLimits& sizes = context_.sizes;
   is_too_big_ |= rows_.size() + ranges_.size() >= sizes.max_batch_operations ||
-                 copied_bytes_ > kTxnReadFactor * sizes.max_batch_bytes +
-                                     kBytesPerCopiedRow * sizes.max_batch_operations;
+                 copied_bytes_ > MaxCopiedBytes(sizes);
   if (has_failed()) return std::nullopt;
   has_read_replica_ = true;
-  std::string txn;
-  AppendOperation(op, txn);
-  const std::string query = EncodeTransactions({}, txn);
-  absl::StatusOr<Payload> reply = absl::UnavailableError("no replica");
-  if (environment_->LockHost()) {
-    const StateMachine* const machine = host_->machine(group_);
-    // An eventual era hides expired rows by the reader's clock.
-    if (machine != nullptr)
-      reply = machine->Answer(query, machine->mode().mode == Mode::kEventual ? clock().now_ms : 0);
-    environment_->UnlockHost();
-  }
-  std::vector<TxnResult> results;
-  is_unreadable_ =
-      !reply.ok() || !DecodeTxnResults(ResultsOf(reply->bytes()), results) || results.empty();
+  is_unreadable_ = !environment_->LockHost();
   if (is_unreadable_) return std::nullopt;
-  is_too_big_ = results.front().results.empty();
-  if (is_too_big_) return std::nullopt;
-  return std::move(results.front().results.front());
+  const StateMachine* const machine = host_->machine(group_);
+  absl::StatusOr<OpResult> result = absl::UnavailableError("no replica");
+  if (machine != nullptr) result = ReadMachine(*machine, op, context_);
+  environment_->UnlockHost();
+  is_too_big_ = absl::IsResourceExhausted(result.status());
+  is_unreadable_ = !result.ok() && !is_too_big_;
+  if (!result.ok()) return std::nullopt;
+  return *std::move(result);
 }
 
 // ---- the commit ----------------------------------------------------------------------------------------

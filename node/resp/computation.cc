@@ -69,6 +69,7 @@ service::Procedure::Verdict CommandProcedure::Run(service::Workspace& workspace)
   if (form_ == Form::kArrayOfReplies) computation.reply().Array(steps_.size());
   for (const PlannedStep& one : steps_) {
     if (!computation.is_aborted()) one.step(computation);
+    if (reply_.size() > computation.max_reply_bytes()) computation.AbortAsTooBig();
   }
   if (!computation.is_aborted()) return Verdict::kKeepWrites;
   std::string().swap(reply_);

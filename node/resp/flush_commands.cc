@@ -8,6 +8,7 @@
 namespace quorate {
 namespace {
 
+// Tombstones that are left from an eventual era count as rows.
 constexpr Size kMaxAtomicFlush{10'000, std::uint64_t{32} << 20};
 
 bool HasFlushSyntax(Words words) {
@@ -24,7 +25,7 @@ class NamespaceFlush {
   void Begin() const {
     const StateMachine* const machine = call_->node().host.machine(groups_.back());
     const bool is_atomic = machine != nullptr && machine->mode().mode == Mode::kStrong &&
-                           machine->size().rows <= kMaxAtomicFlush.rows &&
+                           machine->stored().meta.row_count <= kMaxAtomicFlush.rows &&
                            machine->size().bytes <= kMaxAtomicFlush.bytes &&
                            call_->node().replica().cluster_version() >= kClusterVersion3;
     if (!is_atomic) return ReadPage("");

@@ -1,5 +1,6 @@
 // MULTI, EXEC and WATCH. The queued commands become one transaction, or one procedure if any of them is a computation. The service keeps the watches.
 #include <algorithm>
+#include <ctime>
 #include <memory>
 #include <utility>
 
@@ -47,7 +48,28 @@ void Queue(Session& call, Words words, const auto& make) {
   call.Error(absl::StrCat("TOOBIG transaction too large: ", LimitsText(call.node())));
 }
 
-std::vector<PlannedStep> StepsOf(const Multi& multi) {
+Duration ThreadTime() {
+  timespec time{};
+  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+  return Seconds(time.tv_sec) + Duration{time.tv_nsec};
+}
+
+// No step starts once the transaction has used the time of one script.
+void LimitTime(std::vector<PlannedStep>& steps, Duration limit) {
+  const auto started = std::make_shared<Duration>();
+  for (PlannedStep& one : steps) {
+    one.step = [step = std::move(one.step), is_first = &one == &steps.front(), started,
+                limit](Computation& call) {
+      if (is_first) *started = ThreadTime();
+      if (ThreadTime() - *started <= limit) return step(call);
+      call.Abort(
+          "ERR not applied: the transaction exceeded the time limit of a script; queue fewer "
+          "commands, or raise script_timeout_ms");
+    };
+  }
+}
+
+std::vector<PlannedStep> StepsOf(const Multi& multi, Duration time_limit) {
   std::vector<PlannedStep> steps;
   std::size_t start = 0;
   for (const Multi::Queued& command : multi.commands) {
@@ -65,6 +87,7 @@ std::vector<PlannedStep> StepsOf(const Multi& multi) {
   DecodeTxn(multi.draft.txn, translated);
   const TxnSummary summary = Summarize(translated);
   steps.front().footprint.Join(service::Footprint::Of(summary.keys, summary.writes));
+  LimitTime(steps, time_limit);
   return steps;
 }
 
@@ -110,9 +133,9 @@ void RunExec(Session& call, Words /*words*/) {
   Multi multi = std::exchange(call.state().multi, {});
   if (std::any_of(multi.commands.begin(), multi.commands.end(),
                   [](const Multi::Queued& one) { return one.computation != nullptr; })) {
-    return call.Compute(std::make_shared<CommandProcedure>(StepsOf(multi),
-                                                           CommandProcedure::Form::kArrayOfReplies,
-                                                           call.state().version, multi.bytes));
+    return call.Compute(std::make_shared<CommandProcedure>(
+        StepsOf(multi, call.node().settings.script_timeout),
+        CommandProcedure::Form::kArrayOfReplies, call.state().version, multi.bytes));
   }
   call.Ask(service::Execute{.txn = std::move(multi.draft.txn), .uses_watches = true},
            [commands = std::move(multi.commands)](const service::Result& result, ValueWriter& out) {

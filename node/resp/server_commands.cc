@@ -94,14 +94,11 @@ struct KnownSetting {
   std::string value;
 };
 std::vector<KnownSetting> KnownSettings(const NodeContext& node) {
-  // Tools visit every database below this number.
-  const auto& namespaces = node.replica().catalogue().namespaces();
-  const std::uint64_t databases = namespaces.empty() ? 1 : namespaces.rbegin()->first.value() + 1;
   return {{"save", ""},
           {"appendonly", "yes"},
           {"appendfsync", "always"},
           {"cluster-enabled", "no"},
-          {"databases", std::to_string(databases)},
+          {"databases", "1000"},
           {"maxclients", std::to_string(node.settings.max_clients)},
           {"maxmemory", "0"},
           {"maxmemory-policy", "noeviction"},

@@ -158,7 +158,7 @@ constexpr CommandInfo kCommands[] = {
      "Adds a floating-point number to the value of a key and returns the result.", nullptr, nullptr,
      ComputeIncrementByFloat},
     {"info", -1, kOpen, kNoKeys, "[section…]",
-     "Returns the subset of Redis server information that client libraries need.", RunInfo},
+     "Returns this node's statistics in the format of Redis.", RunInfo},
     {"keys", 2, kRead, kNoKeys, "pattern", "Returns all keys that match the pattern.", RunKeys,
      nullptr, ComputeKeys},
     {"kv.get", -2, kRead, kOneKey,

@@ -63,7 +63,8 @@ void* Budget::Allocate(void* budget, void* block, std::size_t old_size, std::siz
     if (moved == nullptr) return nullptr;
   }
   self.used_ = self.used_ - old_size + new_size;
-  if (new_size >= kLargeBlockBytes && self.exceeded_ == Limit::kNone)
+  // Setting the hook restarts its count, so it must not be set again and again.
+  if (new_size >= kLargeBlockBytes && lua_gethookcount(self.lua_) > kInstructionsPerCheckIfLarge)
     self.CheckEvery(kInstructionsPerCheckIfLarge);
   return moved;
 }
@@ -91,7 +92,8 @@ void Budget::Check() {
 }
 
 void Budget::NoteExceeded(Limit limit) {
-  if (exceeded_ == Limit::kNone) exceeded_ = limit;
+  if (exceeded_ != Limit::kNone) return;
+  exceeded_ = limit;
   CheckEvery(1);
 }
 

@@ -99,6 +99,7 @@ int Unpack(lua_State* lua) {
 
 // The collector's settings would outlast the script.
 int CollectGarbage(lua_State* lua) {
+  Budget::Of(lua).Check();
   const std::string_view option = luaL_optstring(lua, 1, "collect");
   if (option == "collect" || option == "count" || option == "step") return CallOriginal(lua);
   lua_pushinteger(lua, 0);

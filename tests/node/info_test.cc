@@ -78,7 +78,7 @@ TEST(Info, CountsTheKeysOfEachNamespace) {
   EXPECT_EQ(Counts(client, "db0"), "keys=3,expires=1");
   client.node().Run(Seconds(101));
   EXPECT_EQ(Counts(client, "db0"), "keys=2,expires=0");
-  EXPECT_EQ(client.Say({"CONFIG", "GET", "databases"}), "*2\r\n$9\r\ndatabases\r\n$1\r\n2\r\n");
+  EXPECT_EQ(client.Say({"CONFIG", "GET", "databases"}), "*2\r\n$9\r\ndatabases\r\n$4\r\n1000\r\n");
 }
 
 TEST(Info, CountsManyExpiringKeysInTheBackground) {

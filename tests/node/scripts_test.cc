@@ -34,7 +34,9 @@ TEST(Scripts, EndAtTheTimeLimit) {
   TestClient client(WithTightLimits());
   ExpectExceeded(
       client, "time limit",
-      {"while true do end", "while true do pcall(function() while true do end end) end",
+      {"while true do end",
+       "local s = string.rep('x', 300000) for i = 1, 1e15 do local t = s .. i end",
+       "while true do pcall(function() while true do end end) end",
        "local function spin() while true do end end xpcall(spin, spin)",
        "while true do redis.pcall('GET', 'k') end",
        "string.find(string.rep('a', 9000), '.-.-.-.-b')",
@@ -68,6 +70,33 @@ TEST(Scripts, EndAtTheNestingLimit) {
                   "local function f() string.gsub('a', 'a', f) end f()",
                   "string.find(string.rep('a', 300000), string.rep('a?', 300000))",
                   "local t = {} t[1] = t cjson.encode(t)", "cjson.decode(string.rep('[', 9000))"});
+}
+
+TEST(Scripts, ATransactionHasTheLimitsOfOneScript) {
+  Settings settings = WithTightLimits();
+  settings.engine.kv.max_txn_bytes = std::size_t{1} << 20;
+  TestClient client(settings);
+  const auto exec = [&client](const std::string& command, int count) {
+    std::string commands = "MULTI\nSET k v\n";
+    for (int i = 0; i < count; ++i) commands += command;
+    client.Send(commands);
+    return client.Send("EXEC\n");
+  };
+  EXPECT_NE(exec("EVAL \"for i = 1, 1e6 do end\" 0\n", 9000).find("time limit"), std::string::npos);
+  client.Say({"SET", std::string(4000, 'k'), "v"});
+  EXPECT_TRUE(exec("KEYS *\n", 600).starts_with("-TOOBIG"));
+  EXPECT_EQ(client.Send("EXISTS k\n"), ":0\r\n");
+}
+
+TEST(Scripts, TombstonesCountTowardsTheLimitOfARange) {
+  Settings settings;
+  settings.engine.kv.max_txn_operations = 2000;
+  TestClient client(settings);
+  client.Send("NS.MODE default eventual\nSET z 1\n");
+  for (int i = 0; i < 5000; ++i) client.Write("DEL a" + std::to_string(i) + "\n");
+  client.Read();
+  EXPECT_TRUE(Eval(client, "return redis.call('KEYS', '*')").starts_with("-TOOBIG"));
+  EXPECT_EQ(Eval(client, "return redis.call('KEYS', 'z*')"), "*1\r\n$1\r\nz\r\n");
 }
 
 TEST(Scripts, AValueBeyondTheLimitAppliesNothing) {
