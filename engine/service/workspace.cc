@@ -162,7 +162,7 @@ std::optional<OpResult> Workspace::ReadReplica(const TxnOp& op) {
   absl::StatusOr<OpResult> result = absl::UnavailableError("no replica");
   if (machine != nullptr) result = ReadMachine(*machine, op, context_);
   environment_->UnlockHost();
-  is_too_big_ = absl::IsResourceExhausted(result.status());
+  is_too_big_ = result.status().code() == absl::StatusCode::kResourceExhausted;
   is_unreadable_ = !result.ok() && !is_too_big_;
   if (!result.ok()) return std::nullopt;
   return *std::move(result);

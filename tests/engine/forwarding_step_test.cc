@@ -173,7 +173,8 @@ TEST(ForwardingStep, OverANewLinkItIsSentAgainAtOnce) {
   f.Hear(2, 1);
   f.Write(1);
   EXPECT_TRUE(Asker::Forwarded(f.Step(LinkDown{NodeId(2), f.session()})).empty());
-  EXPECT_TRUE(f.SentWhile<Forward>(Milliseconds(250)).empty());  // to nobody
+  // Before the closed link makes it give up the leader.
+  EXPECT_TRUE(f.SentWhile<Forward>(Milliseconds(10)).empty());
   const Effects up = f.Step(LinkUp{NodeId(2), BootNumber(1), LinkSession(2)});
   EXPECT_EQ(Asker::Forwarded(up, 2).size(), 1u);
   EXPECT_TRUE(Asker::Forwarded(f.Step(LinkUp{NodeId(3), BootNumber(1), LinkSession(2)})).empty());

@@ -386,6 +386,8 @@ TEST(ModeSwitchOfAFew, WhoHasNotHeardOfASwitchDoesNotAskForSessionsWithoutAPause
   options.snapshot_every = 2;
   options.log_keep = 0;
   Cluster cluster(3, options);
+  cluster.TimeOut(kA, kSpace);
+  cluster.Settle();
   cluster.Run(Seconds(1));
   cluster.Ask(kA, RequestKind::kSwitchMode, kSpace, Encode(SwitchMode{Mode::kEventual, 0}));
   cluster.Crash(kC);

@@ -111,7 +111,7 @@ class PlainTest(Pipelines, unittest.TestCase):
     def test_the_client_that_holds_the_memory_is_closed_and_not_the_one_that_needs_it(self):
         idle = self.connect()
         idle.socket.sendall(request('ECHO', VALUE) * 500)
-        self.completes([('ECHO', VALUE)] * 300, [VALUE] * 300)
+        self.completes([('ECHO', VALUE)] * 400, [VALUE] * 400)  # together too much, whatever the sockets buffer
         self.assertEqual([event['address'] for event in self.evicted()], ['%s:%d' % idle.socket.getsockname()])
 
     def test_a_slow_reader_may_send_far_more_than_the_limit(self):

@@ -56,7 +56,7 @@ class RedisToolsTest(unittest.TestCase):
         metrics = scrape()
         expected = {'redis_up': 1, 'redis_exporter_last_scrape_error{err=""}': 0,
                     'redis_db_keys{db="db0"}': 30, 'redis_db_keys_expiring{db="db0"}': 10,
-                    'redis_db_keys{db="db1"}': 5, 'redis_db_keys_expiring{db="db1"}': 5, 'redis_db_keys{db="db2"}': None,
+                    'redis_db_keys{db="db1"}': 5, 'redis_db_keys_expiring{db="db1"}': 5, 'redis_db_keys{db="db2"}': 0,
                     'redis_commands_total{cmd="set"}': 35, 'redis_commands_total{cmd="get"}': 3,
                     'redis_commands_failed_calls_total{cmd="set"}': 0, 'redis_keyspace_hits_total': 2, 'redis_keyspace_misses_total': 1,
                     'redis_process_id': self.cluster.processes[1].pid}

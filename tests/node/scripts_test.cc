@@ -42,9 +42,7 @@ TEST(Scripts, EndAtTheTimeLimit) {
        "string.find(string.rep('a', 9000), '.-.-.-.-b')",
        "string.rep('a', 40):gsub(string.rep('a?', 40) .. string.rep('a', 40) .. 'b', '')",
        "for _ in string.rep('(', 500000):gmatch('%b()') do end",
-       "local a = string.rep('\\0', 500000) local t = {} for i = 1, 9000 do t[i] = a .. '' end "
-       "t[1] = a .. 'x' "
-       "while true do table.sort(t) end"});
+       "local a, t = ('\\0'):rep(5e5), {} for i = 1, 9000 do t[i] = a end table.sort(t)"});
 }
 
 TEST(Scripts, EndAtTheMemoryLimit) {

@@ -774,8 +774,8 @@ TEST(Eras, ATombstoneOutlastsARefreshInFlight) {
   }
   EXPECT_EQ(reached.tombstones, collected);
   for (int round = 0; round < 10; ++round) ASSERT_TRUE(town.Heal(town.size()));
-  town.CheckHealed();
   EXPECT_EQ(reached.tombstones, collected + 2);
+  town.CheckHealed();
   EXPECT_FALSE(town.at(0).rows.contains("a"));
 }
 
