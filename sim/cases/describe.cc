@@ -187,7 +187,7 @@ std::string Text(const Input& input) {
 
 std::string Describe(const Recovered& recovered) {
   return Plain(absl::StrCat(
-      "boots, life ", recovered.last_boot.value() + 1, ": ",
+      "boots, boot ", recovered.last_boot.value() + 1, ": ",
       Listed(recovered.groups, [](const RecoveredGroup& group) { return Show(group); })));
 }
 

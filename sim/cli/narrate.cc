@@ -67,7 +67,7 @@ class Narrator {
     if (who == "fault") return Say(TellFault(rest));
     if (who == "over") return Say(Cat(rest, " ends"));
     if (who == "scheduled") return Say(Cat("as scheduled: ", TellEntry(rest)));
-    if (who == "cut") return Say(Cat("  nothing passes ", DescribeLinks(rest)));
+    if (who == "cut") return Say(Cat("  links are cut ", DescribeLinks(rest)));
     if (who == "members" || line.starts_with("the administrator"))
       return Say(names_.Substitute(line));
     if (line.starts_with("the core is healed") || line.starts_with("from here on"))

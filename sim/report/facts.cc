@@ -177,7 +177,7 @@ void AddNote(std::string_view note, std::vector<Fact>& facts) {
     facts.push_back({FactKind::kClient, "", std::move(text), rest.ends_with(", attempt 1")});
   } else {
     const std::vector<std::string> groups = GroupNames::MentionedIn(note);
-    const bool is_first_boot = note == "boots, life 1";
+    const bool is_first_boot = note == "boots, boot 1";
     facts.push_back({FactKind::kNote, first == "members" && !groups.empty() ? groups[0] : "",
                      std::string(note), is_first_boot});
   }

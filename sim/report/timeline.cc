@@ -281,7 +281,7 @@ void TimelineReader::AddWorldLine(std::string_view line) {
       faults.back().nodes = {NumberOf(who)};
     note = "fault " + text;
   } else if (first == "cut") {
-    note = Cat("nothing passes ", DescribeLinks(rest));
+    note = Cat("links are cut ", DescribeLinks(rest));
     if (!faults.empty() && faults.back().begin_ns == ns_) {
       if (faults.back().name != "scheduled cut") faults.back().text += Cat(": ", note);
       if (faults.back().nodes.empty()) faults.back().nodes = NodesIn(rest);

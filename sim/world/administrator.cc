@@ -158,9 +158,9 @@ void Administrator::Ask(Machine& machine, const Wish& wish) {
     const auto say = [&text](const char* what, const std::vector<NodeId>& nodes) {
       for (const NodeId node : nodes) text += " " + NodeName(node) + what;
     };
-    say(" votes", change.voters);
-    say(" listens", change.learners);
-    say(" goes", change.removed);
+    say(" as voter", change.voters);
+    say(" as learner", change.learners);
+    say(" removed", change.removed);
     shared_.trace.Say(text);
   }
   AskToChange(machine, wish.group, change);

@@ -132,7 +132,7 @@ void Machine::Boot() {
     if (RestoresOldMaps(shared_.config)) map_at_boot_ = disk_.map.DurableImage();
     shared_.edges.OnProcess(id_);
     const BootNumber boot = Next(node->recovered.last_boot);
-    if (shared_.trace.textual()) Say("boots, life " + std::to_string(boot.value()));
+    if (shared_.trace.textual()) Say("boots, boot " + std::to_string(boot.value()));
     shared_.trace.FoldAll(id_.value(), boot.value());
     const Options options = OptionsOfBoot(shared_.config.cluster, node->recovered, shared_.now());
     if (shared_.config.cluster.vary_settings != 0) shared_.injected.Add("process.other_settings");
@@ -207,7 +207,7 @@ void Machine::NoteMended() {
   if (!shared_.budget.Is(node, Hurt::kDamaged) || !whole()) return;
   shared_.budget.Clear(node, Hurt::kDamaged);
   shared_.damage.push_back({id_, kMended, shared_.verdicts.event(), shared_.now()});
-  Say("holds nothing spoiled any more");
+  Say("holds no corrupt data any more");
 }
 
 void Machine::LoseInCrash(Loss loss) {

@@ -13,7 +13,7 @@ void CommittedStream::OnApply(const Apply& apply, std::int64_t now_ns) {
   // The model of what must come of it goes entry by entry, too.
   if (!verdicts_.Expect(Check::kApplyOrder, index <= Next(last), [&] {
         return "group " + std::to_string(apply.group.value()) + ": an apply begins at " +
-               std::to_string(index.value()) + " although nobody has applied behind " +
+               std::to_string(index.value()) + " although no node has applied beyond " +
                std::to_string(last.value());
       })) {
     return;

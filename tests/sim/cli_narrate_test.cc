@@ -27,7 +27,7 @@ void ExpectSays(const std::string& story, const std::string& line) {
 
 TEST(Story, AViolationIsItsLastLineWithWhatShouldHold) {
   const std::string story =
-      Told("1 0.500000000 n1 boots, life 1\n9 2.250000000 n2 dies, write 3 survives\n",
+      Told("1 0.500000000 n1 boots, boot 1\n9 2.250000000 n2 dies, write 3 survives\n",
            Violation{"I-1", "n1 and n2 lead in term 4", 9});
   const std::size_t dies = story.find("2.250 s  n2 dies");
   const std::size_t violated =
@@ -52,19 +52,20 @@ TEST(Story, ALeaderThatStepsDownIsToldAndOneThatDiesIsNotToldTwice) {
 TEST(Story, ChangesOfMembersAreTold) {
   const std::string story = Told(
       "0 0.000000000 name g1 \"carts\"\n"
-      "1 1.000000000 the administrator asks n2 of group 1: n4 votes n5 goes\n"
+      "1 1.000000000 the administrator asks n2 of group 1: n4 as voter n5 removed\n"
       "2 2.500000000 members of group 1 are now (1 2 3 4)\n"
       "3 3.000000000 members of group 4294967295 are now (1 2 3 4)\n");
   ExpectSays(story, "3.000 s  members of the system group are now (1 2 3 4)\n");
-  ExpectSays(story, "1.000 s  the administrator asks n2 of namespace carts: n4 votes n5 goes\n");
+  ExpectSays(story,
+             "1.000 s  the administrator asks n2 of namespace carts: n4 as voter n5 removed\n");
   ExpectSays(story, "2.500 s  members of namespace carts are now (1 2 3 4)\n");
 }
 
 TEST(Story, ACutIsToldBySidesOrByDirections) {
   const auto told = [](const std::string& links) { return Told("1 1.0 cut " + links + "\n"); };
-  ExpectSays(told("n1>n3 n2>n3 n3>n1 n3>n2"), "nothing passes between n3 | n1 n2\n");
-  ExpectSays(told("n1>n2 n2>n1 n1>n3 n3>n1 n2>n3 n3>n2"), "nothing passes between ");
-  ExpectSays(told("n1>n2 n1>n3"), "nothing passes from n1 to n2 n3\n");
+  ExpectSays(told("n1>n3 n2>n3 n3>n1 n3>n2"), "links are cut between n3 | n1 n2\n");
+  ExpectSays(told("n1>n2 n2>n1 n1>n3 n3>n1 n2>n3 n3>n2"), "links are cut between ");
+  ExpectSays(told("n1>n2 n1>n3"), "links are cut from n1 to n2 n3\n");
   ExpectSays(told("n1>n2 n1>n3 n2>n1 n2>n3"), "from n2 to n1 n3, from n1 to n2 n3\n");
   // A ring: no two see the same.
   ExpectSays(told("n1>n3 n3>n1 n2>n4 n4>n2"), "from n3 to n1, from n4 to n2, from n1 to n3");
@@ -86,10 +87,10 @@ TEST(Story, WhatClientsWereToldAddsUp) {
 TEST(Story, OfALongOneTheMiddleIsLeftOut) {
   std::string trace;
   for (int i = 0; i < 1'000; ++i)
-    trace += "1 " + std::to_string(i) + ".0 n1 boots, life " + std::to_string(i) + "\n";
+    trace += "1 " + std::to_string(i) + ".0 n1 boots, boot " + std::to_string(i) + "\n";
   const std::string story = Told(trace, Violation{"I-1", "two lead", 7});
-  ExpectSays(story, "life 0\n");
-  ExpectSays(story, "life 999\n");
+  ExpectSays(story, "boot 0\n");
+  ExpectSays(story, "boot 999\n");
   ExpectSays(story, "I-1 is violated");
   ExpectSays(story, "602 lines omitted\n");
 }
@@ -115,10 +116,10 @@ TEST(Story, OrderedFaultsHaveNodesDurationsAndEnds) {
   ExpectSays(story, "as scheduled: pause, for 20ms: there is no leader, so it is skipped\n");
   ExpectSays(story, "2.000 s  as scheduled: pause n2, for 250ms\n");
   ExpectSays(story, "2.250 s  scheduled pause n2 ends\n");
-  ExpectSays(story, "3.000 s    nothing passes between n3 n4 n5 | n1 n2\n");
+  ExpectSays(story, "3.000 s    links are cut between n3 n4 n5 | n1 n2\n");
   ExpectSays(story, "3.500 s  scheduled partition ends\n");
   ExpectSays(story, "as scheduled: isolate n3, direction into, for 500ms\n");
-  ExpectSays(story, "nothing passes from n1 n2 n4 n5 to n3\n");
+  ExpectSays(story, "links are cut from n1 n2 n4 n5 to n3\n");
   ExpectSays(story, "as scheduled: clock_step n4, by -1s\n");
   // Tracing changes nothing.
   EXPECT_EQ(RunOnce(*scenario, Draw(*scenario, 3), 3, {}).digest, result.digest);
@@ -140,7 +141,7 @@ TEST(Story, RandomPartitionsHaveSides) {
   const std::string story = Told(trace.str());
   const std::size_t begins = story.find("network.partition begins, until ");
   ASSERT_NE(begins, std::string::npos) << story;
-  const std::size_t sides = story.find("nothing passes ", begins);
+  const std::size_t sides = story.find("links are cut ", begins);
   EXPECT_EQ(story.find('\n', begins) + 1, story.rfind('\n', sides) + 1);
 }
 

@@ -1,4 +1,4 @@
-// Failure reports and pages, from traces written by hand.
+// Failure reports and pages, from small fixed traces.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -120,7 +120,7 @@ TEST(Timelines, FaultsLastUntilTheirEndAndNodesAreDownUntilTheyBoot) {
       R"(1 1.000000000 scheduled n1 {"at": "1s", "do": "lying_sync", "node": 1, "for": "250ms"})"
       "\n2 1.100000000 fault disk.lying_sync n1\n"
       "3 2.000000000 n2 dies, write 3 survives\n"
-      "4 2.500000000 n2 boots, life 2\n"
+      "4 2.500000000 n2 boots, boot 2\n"
       "5 3.000000000 fault network.clog n1>n3 until 3.500000000\n");
   std::string spans;
   for (const FaultSpan& fault : timeline.faults) {
