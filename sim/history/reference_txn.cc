@@ -109,7 +109,7 @@ class ReferenceRun {
     for (const TxnOp& op : BranchOf(txn, done_.result.status)) {
       OpResult result{.status = OpStatus::kSkipped};
       if (skipped_ == 0) {
-        result = std::visit([this](const auto& one) { return Do(one); }, op);
+        result = std::visit([&](const auto& one) { return Do(one); }, op);
       } else {
         --skipped_;
       }
