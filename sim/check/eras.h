@@ -44,6 +44,7 @@
 #include "sim/check/eventual_txns.h"
 #include "sim/check/fences.h"
 #include "sim/check/violation.h"
+#include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
 
@@ -67,9 +68,8 @@ class Eras {
   // Rows that were to be over by `date_ms` are.
   void OnBegun(EraId era, const Configuration& now, Index at, const std::vector<ReplyRow>& rows,
                std::uint64_t date_ms = 0);
-  // The namespace leaves it by the entry at `at`, with the merge of `cut`. Returns the rows that this is, and without a value
-  // those that the era deleted.
-  std::vector<ReplyRow> OnEnded(EraId era, Index at, const VersionVector& cut);
+  // The namespace leaves it by the entry at `at`, with the merge of `cut`. Returns that merge.
+  EraOutcome OnEnded(EraId era, Index at, const VersionVector& cut);
   // From now on entries that a member lacks may be dropped for their size, however few they are.
   void OnLogsLarge() { keep_most_ = 0; }
   bool IsKnown(EraId era) const { return groups_.contains(era); }

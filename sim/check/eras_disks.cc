@@ -162,10 +162,10 @@ void Eras::OnBegun(EraId era, const Configuration& now, Index at, const std::vec
                                      .expiry_ms = row.expiry_ms});
 }
 
-std::vector<ReplyRow> Eras::OnEnded(EraId era, Index at, const VersionVector& cut) {
-  std::vector<ReplyRow> rows;
+EraOutcome Eras::OnEnded(EraId era, Index at, const VersionVector& cut) {
+  EraOutcome merged;
   const auto found = groups_.find(era);
-  if (found == groups_.end()) return rows;
+  if (found == groups_.end()) return merged;
   Group& group = found->second;
   group.ended = at;
   group.cut = cut;
@@ -193,10 +193,13 @@ std::vector<ReplyRow> Eras::OnEnded(EraId era, Index at, const VersionVector& cu
   }
   for (const auto& [key, writes] : group.writes) {
     const Write* latest = Latest(writes, cut);
-    const bool written = latest != nullptr && (latest->value || latest->dot != OriginAt{});
-    if (written) rows.push_back({key, latest->version, latest->value, latest->expiry_ms});
+    if (latest == nullptr) continue;
+    const bool is_of_era = latest->dot != OriginAt{};
+    if (is_of_era) merged.written.insert(key);
+    if (is_of_era || latest->value)
+      merged.rows.push_back({key, latest->version, latest->value, latest->expiry_ms});
   }
-  return rows;
+  return merged;
 }
 
 void Eras::OnDate(NodeId id, WallTime date, MonoTime now) {

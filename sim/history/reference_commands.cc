@@ -275,11 +275,11 @@ void ReferenceModel::RestartHistoryAfter(std::int64_t last) {
   revision_ = Revision(static_cast<std::uint64_t>(history_.now().revision));
 }
 
-void ReferenceModel::AdoptRowsIntoHistory(Index index) {
+void ReferenceModel::AdoptRowsIntoHistory(Index index, const std::set<std::string>& written) {
   ModelRows rows;
   for (const ReplyRow& row : RowsBetween(index, "", std::nullopt))
     rows[row.key] = {row.value.value_or(""), row.version, row.expiry_ms};
-  history_.Adopt(rows);
+  history_.Adopt(rows, written);
 }
 
 bool ExceedsLimits(const Command& command, const SizeLimits& limits) {

@@ -137,11 +137,12 @@ void HistoryModel::RestartAfter(std::int64_t last) {
   SetRows(std::move(rows));
 }
 
-void HistoryModel::Adopt(const ModelRows& rows) {
+void HistoryModel::Adopt(const ModelRows& rows, const std::set<std::string>& written) {
   KeyValues adopted;
   for (const auto& [key, row] : rows) {
     const auto known = now_.rows->find(key);
-    const bool is_known = known != now_.rows->end() && known->second.version == row.version;
+    const bool is_known =
+        known != now_.rows->end() && known->second.version == row.version && !written.contains(key);
     adopted[key] =
         is_known ? known->second : history::KeyValue{key, row.value, base_,       base_,
                                                      1,   0,         row.version, row.expiry_ms};

@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -75,8 +76,9 @@ class HistoryModel {
   void RecordStaged(std::int64_t revision);
   // Gives up the history, and leaves out the revisions up to `last + 1`. Requires: it is configured.
   void RestartAfter(std::int64_t last);
-  // The namespace has these rows. Those that the history has not seen written get the revision of the last restart.
-  void Adopt(const ModelRows& rows);
+  // The namespace has these rows. Those that are new to the history, or were `written` without it, get the
+  // revision of the last restart and have no lease.
+  void Adopt(const ModelRows& rows, const std::set<std::string>& written);
   void Seal(Index index, bool is_eventual);
   void Forget(Index horizon);
 

@@ -279,7 +279,8 @@ EntryEffect ReferenceModel::DecideStep(Index index, std::string_view payload) {
   return effect;
 }
 
-void ReferenceModel::Rebase(const std::vector<ReplyRow>& rows) {
+void ReferenceModel::Rebase(const EraOutcome& merged) {
+  const std::vector<ReplyRow>& rows = merged.rows;
   std::map<std::string, const ReplyRow*, std::less<>> wanted;
   for (const ReplyRow& row : rows) {
     const bool is_over = row.expiry_ms != 0 && row.expiry_ms <= dates_.back().date_ms;
@@ -305,7 +306,7 @@ void ReferenceModel::Rebase(const std::vector<ReplyRow>& rows) {
     if (row->expiry_ms != 0) ends_.emplace(row->expiry_ms, key);
   }
   if (!history_.now().is_configured) return;
-  AdoptRowsIntoHistory(applied_);
+  AdoptRowsIntoHistory(applied_, merged.written);
   history_.Seal(applied_, false);
 }
 

@@ -96,8 +96,8 @@ class ReferenceModel {
   const std::set<std::string>& over() const { return over_; }
   // Requires: just before the first entry.
   void BeginIn(const ModeState& mode) { mode_ = mode; }
-  // An eventual era has ended with the last entry: these rows stand there now, and under keys without a value nothing.
-  void Rebase(const std::vector<ReplyRow>& rows);
+  // An eventual era has ended with the last entry: the namespace has these rows now.
+  void Rebase(const EraOutcome& merged);
   const HistoryModel& history() const { return history_; }
   std::uint64_t evictions() const { return evictions_; }
 
@@ -160,7 +160,7 @@ class ReferenceModel {
   void PassTo(std::uint64_t date_ms, Index index);
   void ExpireWithEvents(std::uint64_t upto_ms, Index index);
   void RestartHistoryAfter(std::int64_t last);
-  void AdoptRowsIntoHistory(Index index);
+  void AdoptRowsIntoHistory(Index index, const std::set<std::string>& written = {});
   ModelTxn ExecuteRequest(Index index, const history::Steps& steps, const TxnRules& rules);
   void EndSwitch();
   KvReply Execute(Index index, const Command& command);

@@ -9,6 +9,7 @@
 #include <limits>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -51,6 +52,13 @@ struct ModelRow {
   friend bool operator==(const ModelRow&, const ModelRow&) = default;
 };
 using ModelRows = std::map<std::string, ModelRow, std::less<>>;
+
+// The rows with which an eventual era ends.
+struct EraOutcome {
+  std::vector<ReplyRow> rows = {};  // without a value: the era deleted the key
+  // The keys that the era wrote. A TTL refresh is a write, although it keeps the row's version.
+  std::set<std::string> written = {};
+};
 
 inline constexpr std::size_t kAnySize = std::numeric_limits<std::uint32_t>::max();
 inline constexpr SizeLimits kAnySizes{kAnySize, kAnySize, kAnySize, kAnySize};

@@ -31,6 +31,7 @@
 #include "engine/raft/message.h"
 #include "sim/check/violation.h"
 #include "sim/history/history.h"
+#include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
 
@@ -61,9 +62,8 @@ class SerialChecker {
   void OnGroupBorn(GroupId group, Index start, const ModeState& mode = {});
   // Where the rows come from with which a strong era begins that follows an eventual one: the merge of `cut`. What was to be
   // over by `date_ms` is, from then on. Without it nothing is said of such an era.
-  using Bases =
-      std::function<std::vector<ReplyRow>(GroupId group, std::uint32_t ended, Index at,
-                                          const VersionVector& cut, std::uint64_t date_ms)>;
+  using Bases = std::function<EraOutcome(GroupId group, std::uint32_t ended, Index at,
+                                         const VersionVector& cut, std::uint64_t date_ms)>;
   void SetBases(Bases bases);
   // The strong eras that began with such rows.
   const BasedEras& based_eras() const;
