@@ -204,7 +204,7 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
   if (may_be_logged && !a.is_eventual && !later.writes && !b.is_eventual &&
       later.submitted.may_be_stale())
     return;
-  bool is_in_order = a.position <= b.position;
+  bool is_in_order = a.position <= b.last_position;
   if (a.era != b.era) {
     is_in_order = a.era < b.era;
   } else if (a.is_eventual && !later.writes) {

@@ -212,6 +212,8 @@ std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResu
       !DecodeTxnBatch(transactions->batch, batch) ||
       !DecodeTxnResults(logged->reply.results, results))
     return std::nullopt;
+  std::optional<SerialPoint> point;
+  std::optional<WriteFate::Kind> fate;
   for (std::size_t i = 0; i < results.size(); ++i) {
     TxnResult expected = results[i];
     // What is left of an evicted reply has only the revision after the whole batch.
@@ -219,16 +221,22 @@ std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResu
       expected.revision = told.revision;
     if (told != expected || !IsSameTxn(batch.txns[i], c.txn)) continue;
     const Revision before = i == 0 ? logged->revision_before : results[i - 1].revision;
-    const bool has_changed = before != results[i].revision;
-    if (has_changed && !logged->claimed.insert(i).second) continue;
-    if (c.shape.has_relative_ttl)
-      Expect(Check::kTtlStart, batch.clock.now_ms == c.result.started_ms, c,
-             "its entry has another start time");
-    ledger_.OnSettled(c.submitted.group, c.txn,
-                      {has_changed ? WriteFate::Kind::kTransaction : WriteFate::Kind::kNoEffect});
-    return PointOfRevision(before, results[i].revision);
+    const SerialPoint candidate = PointOfRevision(before, results[i].revision);
+    if (!point) point = candidate;
+    point->last_position = candidate.position;
+    if (fate) continue;
+    if (before == results[i].revision) {
+      fate = WriteFate::Kind::kNoEffect;
+    } else if (logged->claimed.insert(i).second) {
+      fate = WriteFate::Kind::kTransaction;
+    }
   }
-  return std::nullopt;
+  if (!fate) return std::nullopt;
+  if (c.shape.has_relative_ttl)
+    Expect(Check::kTtlStart, batch.clock.now_ms == c.result.started_ms, c,
+           "its entry has another start time");
+  ledger_.OnSettled(c.submitted.group, c.txn, {*fate});
+  return point;
 }
 
 std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const TxnResult& told,

@@ -49,7 +49,10 @@ struct SerialPoint {
   std::uint32_t era = 0;
   bool is_eventual = false;
   // Strong: twice the revision, plus 1 unless it created the revision; then its place among writes that share one.
-  std::pair<std::uint64_t, std::size_t> position = {};
+  using Position = std::pair<std::uint64_t, std::size_t>;
+  Position position = {};
+  // Equal transactions of one entry with equal results cannot be told apart. Its own is between `position` and this.
+  Position last_position = position;
   Index index = {};
   // Eventual:
   VersionVector seen = {};            // of a read
