@@ -483,6 +483,7 @@ void Machine::TellSpace() {
   const Space space = disk_.full ? Space::kLow : space_;
   if (process_ == nullptr || paused_ || process_->told_space == space) return;
   process_->told_space = space;
+  has_lacked_space_ |= space != Space::kEnough;
   Turn([this, space] { Step(DiskSpace{space}); });
 }
 

@@ -80,6 +80,8 @@ class Machine {
   // What is left of its disk's capacity. A disk that a fault has filled has none.
   void SetSpace(Space space);
   Space space() const { return space_; }
+  // Whether any of its processes was told that the disk is short of space.
+  bool has_lacked_space() const { return has_lacked_space_; }
   void FreezeClock(FaultId who);
   void ThawClock(FaultId who);
   void ThawClockForAll();
@@ -216,6 +218,7 @@ class Machine {
   bool deceived_ = false;  // its disk has forgotten what it had said it would keep
   bool paused_ = false;
   Space space_ = Space::kEnough;
+  bool has_lacked_space_ = false;
   std::vector<Event> parked_;
   Holders pauses_, fillings_, freezes_;
   bool damaged_ = false;

@@ -476,6 +476,16 @@ void Phases::EnterConverge(Phase phase) {
   PollAgain(poll_ns_);
 }
 
+// A leader learns that a follower has space again from the reply to one heartbeat, and tells the followers with the next.
+// Until then, nodes rightly refuse writes.
+std::int64_t Phases::TimeToReportSpace() const {
+  const bool has_lacked_space =
+      std::any_of(machines_.begin(), machines_.end(),
+                  [](const auto& machine) { return machine->has_lacked_space(); });
+  return has_lacked_space ? 2 * (shared_.config.cluster.options.heartbeat.ns + bounds_.round_ns)
+                          : 0;
+}
+
 // Each of these steps gets as long as the convergence that follows them.
 bool Phases::AwaitsLeasesOrTrims() {
   const std::int64_t grace_ns = 2 * shared_.config.cluster.options.election_timeout_max.ns;
@@ -502,8 +512,9 @@ void Phases::Look() {
         deadline_ = std::max(deadline_, shared_.now() + bounds_.leader_ns);
       shared_.edges.OnDue(Check::kLeaderInTime, missing, shared_.now(),
                           deadline_ + (LeadersCatchUp() ? catch_up_ns_ : 0));
-      if (!missing && shared_.now() >= busy_until_) return EnterConverge(Phase::kConverge);
-      break;
+      if (missing || shared_.now() < busy_until_) break;
+      space_known_at_ = shared_.now() + TimeToReportSpace();
+      return EnterConverge(Phase::kConverge);
     }
     case Phase::kConverge:
     case Phase::kSettle: {
@@ -512,7 +523,7 @@ void Phases::Look() {
       if (AwaitsLeasesOrTrims()) return EnterConverge(phase_);
       const std::optional<std::string> missing = MissingConvergence();
       shared_.edges.OnDue(Check::kConvergenceInTime, missing, shared_.now(), deadline_);
-      if (!missing) {
+      if (!missing && shared_.now() >= space_known_at_) {
         if (phase_ == Phase::kSettle) return Finish();
         phase_ = Phase::kServe;
         deadline_ = shared_.now() + shared_.config.time.serve_ns;

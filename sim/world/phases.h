@@ -73,6 +73,7 @@ class Phases {
   ScriptedOutsider ChoosePlace(const Machine& machine);
   void Place(Machine& machine, const ScriptedOutsider& place);
   void EnterConverge(Phase phase);
+  std::int64_t TimeToReportSpace() const;
   void Look();
   void TraceReplicas() const;
   void LookAtChaos();
@@ -137,6 +138,7 @@ class Phases {
   std::int64_t busy_until_ = 0;  // what disks of the core and of leaders had begun before
   std::int64_t catch_up_ns_ = 0;
   std::int64_t convergence_ns_ = 0;
+  std::int64_t space_known_at_ = 0;  // by then the core knows that its disks have space again
   std::int64_t serving_since_ = 0;
   absl::btree_map<GroupId, Term> terms_;  // as the serve phase began
   std::int64_t poll_ns_ = 0;
