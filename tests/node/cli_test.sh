@@ -37,6 +37,9 @@ expect 64 '' "$quorate" nix; says err 'quorate help'
 expect 64 '' "$quorate" put key; says err 'quorate help put'
 expect 64 '' "$quorate" put --nix value; says err 'put it after --'
 expect 64 '' "$quorate" bench --rate 2000000000; says err 'at most'
+expect 64 '' "$quorate" bench --random-percent 101; says err 'at most 100'
+expect 64 '' "$quorate" bench --distribution normal; says err 'uniform or zipfian'
+expect 64 '' "$quorate" bench preload --rate 100; says err 'every key once'
 expect 64 '' "$quorate" verify --phases 0; says err 'at least'
 expect 69 '' "$quorate" get key; says err 'start a local cluster with `quorate dev up`'
 expect 69 '' "$quorate" get key --json; is err ''; whole_json 'it["exit"] == 69 and "refused" in it["error"]'
@@ -148,6 +151,14 @@ expect 0 '' "$quorate" bench --seconds 1 --clients 6 --rate 500 --json; says err
 expect 0 '' "$quorate" bench --seconds 1 --clients 2 --depth 4 --wait 1 --json; whole_json 'it["a_second"] > 0'
 expect 1 '' "$quorate" bench --seconds 3 --clients 1 --wait 5 --ns carts; says err 'fewer members'
 expect 0 '' "$quorate" bench get --seconds 1 --clients 2 --stale
+expect 0 '' "$quorate" ns create preloaded strong
+expect 0 '' "$quorate" bench preload --ns preloaded --keys 300 --clients 7 --depth 4 --size 20 --random-percent 50 --json
+whole_json 'it["sent"] == 300 and it["errors"] == 0'
+expect 0 '' "$quorate" range --ns preloaded --limit 1000 --json; whole_json 'set(it[0][::2]) == {f"key:{i}" for i in range(300)}'
+expect 0 '' "$quorate" bench ycsb-b --ns preloaded --keys 300 --distribution zipfian --seconds 1 --clients 2 --wait 1 --seed 7 --json
+whole_json 'it["a_second"] > 0 and it["misses"] == 0 and it["seed"] == 7'
+expect 0 '' "$quorate" bench get --ns preloaded --keys 600 --seconds 1 --clients 2; says out 'found no key'
+expect 0 '' "$quorate" ns drop preloaded
 expect 1 '' "$quorate" bench --ns nix; says err NONAMESPACE
 
 # ---- what load says when nodes stay away

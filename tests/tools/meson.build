@@ -11,6 +11,12 @@ test('docs_test', py, args: [files('docs_test.py'), quorate_sim], suite: 'tools'
 test('outages_test', py, args: [files('outages_test.py'), quorate_sim], suite: ['tools', 'long'], timeout: 300)
 test('failover_test', py, args: [files('failover_test.py'), quorate_sim], suite: 'tools', timeout: 120)
 test('links_test', py, args: files('links_test.py'), suite: 'unit')
+# The keys and values of `quorate bench`.
+test(
+  'bench_data_test',
+  executable('bench_data_test', 'bench_data_test.cc', dependencies: [engine_dep, gtest_dep, gtest_main_dep], override_options: test_options),
+  suite: 'unit',
+)
 # The checkers of `quorate verify`.
 test(
   'verify_checks_test',

@@ -1,10 +1,14 @@
 #include "tools/cli/bench.h"
 
 #include <algorithm>
+#include <array>
+#include <charconv>
 #include <cstdio>
 #include <cstdlib>
 #include <deque>
+#include <limits>
 #include <memory>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/prf.h"
@@ -17,6 +21,7 @@ namespace quorate::cli {
 namespace {
 
 constexpr Duration kWarmUp = Milliseconds(500);
+constexpr Duration kMaxPreload = Seconds(365 * 86'400);
 constexpr std::string_view kWaitMs = "2000";
 constexpr std::size_t kRoomBytes = 256 << 10;
 
@@ -25,6 +30,7 @@ struct BenchWorkload {
   std::string_view key_prefix;
   // One operation. kKeyWord and kValueWord are replaced. The last reply decides its result.
   std::vector<std::vector<std::string_view>> commands;
+  std::uint64_t get_percent = 0;  // of the operations are a GET instead
 };
 constexpr std::string_view kKeyWord = "<key>";
 constexpr std::string_view kValueWord = "<value>";
@@ -38,6 +44,9 @@ const BenchWorkload* FindBenchWorkload(std::string_view name) {
   static const std::vector<BenchWorkload> workloads = {
       {"set", "key:", {{"SET", kKeyWord, kValueWord}}},
       {"get", "key:", {{"GET", kKeyWord}}},
+      {kPreloadWorkload, "key:", {{"SET", kKeyWord, kValueWord}}},
+      {"ycsb-a", "key:", {{"SET", kKeyWord, kValueWord}}, kYcsbAReadPercent},
+      {"ycsb-b", "key:", {{"SET", kKeyWord, kValueWord}}, kYcsbBReadPercent},
       {"incr", "nkey:", {{"INCR", kKeyWord}}},
       {"append", "akey:", {{"APPEND", kKeyWord, kValueWord}}},
       {"getex", "key:", {{"GETEX", kKeyWord, "EX", "3600"}}},
@@ -49,6 +58,61 @@ const BenchWorkload* FindBenchWorkload(std::string_view name) {
                                   [name](const BenchWorkload& one) { return one.name == name; });
   return found == workloads.end() ? nullptr : &*found;
 }
+
+// The commands of one operation, encoded once, with gaps for the key and the value.
+class EncodedOperation {
+ public:
+  EncodedOperation(const BenchWorkload& workload, std::size_t value_bytes)
+      : key_prefix_(workload.key_prefix) {
+    for (const std::vector<std::string_view>& words : workload.commands) {
+      absl::StrAppend(&tail_, "*", words.size(), "\r\n");
+      for (const std::string_view word : words) {
+        if (word == kKeyWord) {
+          parts_.push_back({std::exchange(tail_, {}) + "$", Gap::kKey});
+        } else if (word == kValueWord) {
+          absl::StrAppend(&tail_, "$", value_bytes, "\r\n");
+          parts_.push_back({std::exchange(tail_, {}), Gap::kValue});
+        } else {
+          absl::StrAppend(&tail_, "$", word.size(), "\r\n", std::string(word));
+        }
+        tail_ += "\r\n";
+      }
+    }
+  }
+
+  // Appends the operation on the next key of `data`. Allocates only if `out` has to grow.
+  void Write(BenchData& data, std::string& out) const {
+    Digits key_digits;
+    const std::string_view key = Decimal(data.NextKey(), key_digits);
+    for (const Part& part : parts_) {
+      out.append(part.text);
+      if (part.gap == Gap::kValue) {
+        out.append(data.NextValue());
+        continue;
+      }
+      Digits size_digits;
+      out.append(Decimal(key_prefix_.size() + key.size(), size_digits)).append("\r\n");
+      out.append(key_prefix_).append(key);
+    }
+    out.append(tail_);
+  }
+
+ private:
+  enum class Gap { kKey, kValue };
+  struct Part {
+    std::string text;
+    Gap gap;  // follows the text
+  };
+  using Digits = std::array<char, std::numeric_limits<std::uint64_t>::digits10 + 1>;
+
+  static std::string_view Decimal(std::uint64_t number, Digits& digits) {
+    return {digits.data(), std::to_chars(digits.begin(), digits.end(), number).ptr};
+  }
+
+  std::string_view key_prefix_;
+  std::vector<Part> parts_;
+  std::string tail_;
+};
 
 // How long the reply at the beginning is; 0: it has not arrived in full. Of the short kinds nothing is copied.
 std::size_t SizeOfReply(std::string_view bytes) {
@@ -90,6 +154,7 @@ class LoadConnection final : public Waiter {
   std::deque<MonoTime> due_;
   std::size_t unconfirmed_ = 0;  // of `due_`: answered, and the WAIT behind them is not
   std::size_t replies_ = 0;      // received for the oldest operation
+  bool needs_wait_ = false;      // with --wait: a WAIT follows the pending operations
   bool waits_ = false;
   bool is_broken_ = false;
 };
@@ -101,7 +166,11 @@ class Load {
         workload_(*FindBenchWorkload(settings.what)),
         poller_(std::move(poller)),
         nodes_(settings.nodes),
-        value_(static_cast<std::size_t>(settings.value_bytes), 'v'),
+        is_preload_(settings.what == kPreloadWorkload),
+        data_(settings.data),
+        operation_(workload_, settings.data.value_bytes),
+        get_(*FindBenchWorkload("get"), 0),
+        wait_command_(WaitCommand(settings.wait)),
         room_(kRoomBytes) {}
 
   absl::Status Connect() {
@@ -124,45 +193,52 @@ class Load {
 
   absl::StatusOr<BenchResult> Run() {
     now_ = ReadClocks().mono;
-    begins_ = now_ + kWarmUp;
-    ends_ = begins_ + Seconds(settings_.seconds);
+    begins_ = is_preload_ ? now_ : now_ + kWarmUp;
+    ends_ = begins_ + (is_preload_ ? kMaxPreload : Seconds(settings_.seconds));
     next_due_ = now_;
     for (const auto& connection : connections_) connection->Begin();
-    while (now_ < ends_ && !WasInterrupted()) {
+    while (now_ < ends_ && !IsPreloaded() && !WasInterrupted()) {
       SendWhatIsDue();
       for (std::unique_ptr<LoadConnection>& connection : connections_) {
         if (connection->Flush()) continue;
         if (const absl::Status again = Reconnect(connection); !again.ok()) return again;
       }
+      if (IsPreloaded()) break;  // the last writes failed with their connection
       poller_.Wait(settings_.rate == 0 ? ends_ : std::min(next_due_, ends_));
       now_ = ReadClocks().mono;
       poller_.Dispatch();
+    }
+    if (is_preload_ && !IsPreloaded()) {
+      return absl::CancelledError(
+          absl::StrCat("preload interrupted after ", done_, " of ", settings_.data.keys, " keys"));
     }
     if (now_ <= begins_) return absl::CancelledError("interrupted before the measurement started");
     ends_ = std::min(ends_, now_);
     return Result();
   }
 
-  std::string_view NextCommand() {
-    const std::uint64_t key = Mix(++sent_) % static_cast<std::uint64_t>(settings_.keys);
-    command_.clear();
-    const std::string name = absl::StrCat(std::string(workload_.key_prefix), key);
-    for (std::vector<std::string_view> words : workload_.commands) {
-      std::replace(words.begin(), words.end(), kValueWord, std::string_view(value_));
-      std::replace(words.begin(), words.end(), kKeyWord, std::string_view(name));
-      WriteRequest(words, command_);
-    }
-    return command_;
+  bool HasMoreToSend() const { return !is_preload_ || sent_ < settings_.data.keys; }
+
+  // Appends the next operation. Returns false if that is a read of a mix.
+  bool WriteOperation(std::string& out) {
+    ++sent_;
+    const bool is_get = workload_.get_percent > 0 && data_.NextChance(workload_.get_percent);
+    (is_get ? get_ : operation_).Write(data_, out);
+    return !is_get;
   }
 
   void Done(MonoTime due, std::string_view reply) {
     if (reply[0] == '-' && first_error_.empty()) first_error_ = reply.substr(1, reply.size() - 3);
+    if (reply[0] == '-' && now_ < begins_) ++warm_up_errors_;
     if (now_ >= begins_ && now_ < ends_) {
       (reply[0] == '-' ? errors_ : done_) += 1;
       took_.push_back(static_cast<std::uint32_t>((now_ - due).ns / 1'000));
     }
   }
 
+  void CountMiss() { misses_ += now_ >= begins_ && now_ < ends_ ? 1 : 0; }
+
+  std::string_view wait_command() const { return wait_command_; }
   const BenchSettings& settings() const { return settings_; }
   std::size_t replies_per_operation() const { return workload_.commands.size(); }
   MonoTime now() const { return now_; }
@@ -170,6 +246,14 @@ class Load {
   Poller& poller() { return poller_; }
 
  private:
+  static std::string WaitCommand(std::int64_t members) {
+    std::string command;
+    WriteRequest({"WAIT", std::to_string(members), kWaitMs}, command);
+    return command;
+  }
+
+  bool IsPreloaded() const { return is_preload_ && done_ + errors_ == settings_.data.keys; }
+
   // To a node that answers: one that is stopped takes connections, too.
   absl::StatusOr<Stream> Open(const Endpoint& at) {
     absl::StatusOr<Stream> stream = cli::Connect(at, settings_.as.tls);
@@ -233,6 +317,8 @@ class Load {
     result.sent = sent_;
     result.done = done_;
     result.errors = errors_;
+    result.warm_up_errors = warm_up_errors_;
+    result.misses = misses_;
     result.first_error = first_error_;
     result.seconds = static_cast<double>((ends_ - begins_).ns) / 1e9;
     if (took_.empty()) return result;
@@ -251,10 +337,13 @@ class Load {
   const BenchWorkload& workload_;
   Poller poller_;
   std::vector<Endpoint> nodes_;  // that answered
-  const std::string value_;
+  const bool is_preload_;
+  BenchData data_;
+  const EncodedOperation operation_;
+  const EncodedOperation get_;
+  const std::string wait_command_;
   std::vector<char> room_;
   std::vector<std::unique_ptr<LoadConnection>> connections_;
-  std::string command_;
   std::uint64_t sent_ = 0;
   std::size_t turn_ = 0;
   std::size_t reconnected_ = 0;
@@ -264,25 +353,28 @@ class Load {
   MonoTime next_due_;
   std::uint64_t done_ = 0;
   std::uint64_t errors_ = 0;
+  std::uint64_t warm_up_errors_ = 0;
+  std::uint64_t misses_ = 0;
   std::string first_error_;
   std::vector<std::uint32_t> took_;
 };
 
 void LoadConnection::Send(MonoTime due) {
-  stream_.out().append(load_.NextCommand());
+  if (!load_.HasMoreToSend()) return;
+  if (load_.WriteOperation(stream_.out())) needs_wait_ = load_.settings().wait > 0;
   due_.push_back(due);
 }
 
 void LoadConnection::Begin() {
   const BenchSettings& settings = load_.settings();
+  needs_wait_ = false;
   for (std::int64_t i = 0; settings.rate == 0 && i < settings.depth; ++i) Send(load_.now());
-  if (settings.wait > 0)
-    WriteRequest({"WAIT", std::to_string(settings.wait), kWaitMs}, stream_.out());
+  if (needs_wait_) stream_.out().append(load_.wait_command());
 }
 
 void LoadConnection::OnReply(std::string_view reply) {
   const BenchSettings& settings = load_.settings();
-  if (settings.wait > 0 && unconfirmed_ == due_.size()) {
+  if (needs_wait_ && unconfirmed_ == due_.size()) {
     if (reply[0] == ':' && std::strtoll(reply.data() + 1, nullptr, 10) < settings.wait)
       reply = "-WAIT: fewer members confirmed the write than --wait requires\r\n";
     for (; unconfirmed_ > 0; --unconfirmed_, due_.pop_front()) load_.Done(due_.front(), reply);
@@ -291,13 +383,15 @@ void LoadConnection::OnReply(std::string_view reply) {
   if (due_.empty()) return;  // last words of a server that hangs up
   if (++replies_ < load_.replies_per_operation()) return;
   replies_ = 0;
-  if (settings.wait > 0 && reply[0] != '-') {
+  if (reply.starts_with("$-")) load_.CountMiss();
+  if (needs_wait_ && reply[0] != '-') {
     ++unconfirmed_;
     return;
   }
   load_.Done(due_.front(), reply);
   due_.pop_front();
   if (settings.wait == 0 && settings.rate == 0) Send(load_.now());
+  if (settings.wait > 0 && !needs_wait_ && due_.empty()) Begin();
 }
 
 void LoadConnection::Fail() {

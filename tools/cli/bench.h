@@ -3,6 +3,7 @@
 // Model: closed loop: each connection has `depth` commands under way, and sends the next when a reply comes. Open loop
 //   (`rate`): commands are due at fixed times, and their time runs from then on, whether they could be sent or not: what a
 //   slow server keeps its clients waiting is not left out.
+//   The workload `preload` is a closed loop without warm-up that ends when it has written every key once.
 // Units: microseconds. Threads: one.
 #pragma once
 #include <cstdint>
@@ -11,11 +12,14 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "tools/cli/bench_data.h"
 #include "tools/cli/connection.h"
 
 namespace quorate::cli {
 
 inline constexpr std::int64_t kMostRate = 1'000'000;
+
+inline constexpr std::string_view kPreloadWorkload = "preload";
 
 bool IsBenchWorkload(std::string_view name);
 
@@ -27,11 +31,11 @@ struct BenchSettings {
   std::int64_t clients = 64;
   std::int64_t depth = 1;
   std::int64_t seconds = 5;
-  std::int64_t value_bytes = 256;
-  std::int64_t keys = 100'000;
+  BenchDataOptions data;
   std::int64_t rate = 0;     // commands a second, kMostRate at most; 0: closed loop
   bool reads_stale = false;  // READONLY
   // Closed loop only. Above 0: `depth` commands are followed by a WAIT for so many members, and are done when that is.
+  // In a mix, reads alone are not followed by one.
   std::int64_t wait = 0;
 };
 
@@ -39,6 +43,8 @@ struct BenchResult {
   std::uint64_t sent = 0;  // the warm-up's, too
   std::uint64_t done = 0;
   std::uint64_t errors = 0;
+  std::uint64_t warm_up_errors = 0;
+  std::uint64_t misses = 0;  // null replies, which also count as done
   std::string first_error;
   double seconds = 0;
   std::int64_t p50 = 0;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <nlohmann/json.hpp>
+#include <random>
 
 #include "absl/strings/str_cat.h"
 #include "tools/cli/asking.h"
@@ -69,6 +70,22 @@ int Range(const Asking& asking, Args args, Form form) {
   return kDone;
 }
 
+BenchDataOptions TakeBenchData(Args& args) {
+  BenchDataOptions data;
+  const auto take = [&args](const std::string& flag, std::uint64_t otherwise) {
+    return static_cast<std::uint64_t>(args.Number(flag, static_cast<std::int64_t>(otherwise)));
+  };
+  data.value_bytes = take("--size", data.value_bytes);
+  data.keys = take("--keys", data.keys);
+  data.random_percent = take("--random-percent", data.random_percent);
+  data.seed = take("--seed", std::random_device()());
+  if (data.random_percent > 100) throw Usage("--random-percent: must be at most 100");
+  const auto distribution = ParseKeyDistribution(args.Value("--distribution", "uniform"));
+  if (!distribution) throw Usage("--distribution: expected uniform or zipfian");
+  data.distribution = *distribution;
+  return data;
+}
+
 BenchSettings TakeBench(Args& args, const Asking& asking) {
   BenchSettings settings;
   settings.nodes = asking.nodes;
@@ -77,20 +94,26 @@ BenchSettings TakeBench(Args& args, const Asking& asking) {
   settings.clients = args.Number("--clients", settings.clients);
   settings.depth = args.Number("--depth", settings.depth);
   settings.seconds = args.Number("--seconds", settings.seconds);
-  settings.value_bytes = args.Number("--size", settings.value_bytes);
-  settings.keys = args.Number("--keys", settings.keys);
+  settings.data = TakeBenchData(args);
   settings.rate = args.Number("--rate", 0);
   settings.wait = args.Number("--wait", 0);
   settings.reads_stale = args.Has("--stale");
   settings.what = args.WordOr("set");
   args.End();
   if (!IsBenchWorkload(settings.what))
-    throw Usage("bench: expected set, get, incr, append, getex, set-xx, multi or script");
-  if (settings.clients < 1 || settings.depth < 1 || settings.seconds < 1 || settings.keys < 1)
+    throw Usage(
+        "bench: expected set, get, preload, ycsb-a, ycsb-b, incr, append, getex, set-xx, multi or "
+        "script");
+  if (settings.clients < 1 || settings.depth < 1 || settings.seconds < 1 || settings.data.keys < 1)
     throw Usage("bench: --clients, --depth, --seconds and --keys must be at least 1");
   if (settings.rate > kMostRate) throw Usage(absl::StrCat("--rate: must be at most ", kMostRate));
   if (settings.rate > 0 && settings.wait > 0)
     throw Usage("bench: --wait cannot be combined with --rate");
+  if (settings.what == kPreloadWorkload) {
+    if (settings.rate > 0 || settings.data.distribution != KeyDistribution::kUniform)
+      throw Usage("bench: preload writes every key once; it takes no --rate or --distribution");
+    settings.data.distribution = KeyDistribution::kEachOnce;
+  }
   return settings;
 }
 
@@ -124,6 +147,9 @@ int RunBenchmark(Args args, Form form) {
                  {"p999_us", result.p999},
                  {"most_us", result.most},
                  {"sent", result.sent},
+                 {"seed", settings.data.seed},
+                 {"misses", result.misses},
+                 {"warm_up_errors", result.warm_up_errors},
                  {"errors", result.errors},
                  {"first_error", result.errors == 0 ? Json() : Json(result.first_error)}});
     PrintJson(json);
@@ -135,6 +161,10 @@ int RunBenchmark(Args args, Form form) {
         "%s, %lld clients, %s: %.0f ops/s; p50 %.2f ms, p99 %.2f ms, p99.9 %.2f ms, max %.2f ms\n",
         settings.what.c_str(), static_cast<long long>(settings.clients), how.c_str(), a_second,
         ms(result.p50), ms(result.p99), ms(result.p999), ms(result.most));
+    if (result.misses > 0) {
+      std::printf("%s requests found no key; `bench preload` writes all keys\n",
+                  absl::StrCat(result.misses, " of ", result.done).c_str());
+    }
   }
   if (result.errors > 0 && form == Form::kPeople) {
     throw Failure(kRefused, absl::StrCat(result.errors,

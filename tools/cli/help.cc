@@ -118,8 +118,10 @@ constexpr Topic kTopics[] = {
      "  --ns NAME  restore only this namespace",
      "restore monday.backup --at 10.0.0.5:7001"},
     {"bench", "[set|get|incr|…]", "measure throughput and latency",
-     "Further workloads: append, getex, set-xx, multi (INCR and EXPIRE in one transaction),\n"
-     "and script (a rate limiter in Lua). get, getex and set-xx use the keys that set writes.\n"
+     "Further workloads: ycsb-a (50% GET, 50% SET), ycsb-b (95% GET), append, getex, set-xx,\n"
+     "multi (INCR and EXPIRE in one transaction), and script (a rate limiter in Lua).\n"
+     "preload writes each key of set, get, getex, set-xx and ycsb once, however long that takes.\n"
+     "Connections are spread evenly over the nodes of --at.\n"
      "  --clients 64    number of connections\n"
      "  --depth 1       pipeline depth: commands in flight per connection\n"
      "  --rate N        instead of --depth, send N commands per second without waiting for "
@@ -128,8 +130,14 @@ constexpr Topic kTopics[] = {
      "  --wait N        count a write only when N other members hold it (WAIT)\n"
      "  --seconds 5     duration; Ctrl-C ends the run early\n"
      "  --size 256      value size in bytes\n"
-     "  --keys 100000   number of distinct keys",
-     "bench\nbench get --clients 256 --ns carts\nbench --rate 2000 --json"},
+     "  --keys 100000   number of distinct keys\n"
+     "  --distribution uniform\n"
+     "                  or zipfian: a few keys receive most requests (as in YCSB, constant 0.99)\n"
+     "  --random-percent 0\n"
+     "                  share of each value that is random bytes, and so does not compress\n"
+     "  --seed N        repeat the requests of an earlier run (default: a new seed; see --json)",
+     "bench\nbench get --clients 256 --ns carts\nbench --rate 2000 --json\n"
+     "bench preload --depth 16 --random-percent 50\nbench ycsb-b --distribution zipfian"},
     {"version", "", "print the version", "", "version"},
 };
 
