@@ -20,12 +20,21 @@ std::uint64_t LoadLittle(const char* at) {
   return std::endian::native == std::endian::little ? v : __builtin_bswap64(v);
 }
 
+std::uint32_t LoadLittle32(const char* at) {
+  std::uint32_t v = 0;
+  std::memcpy(&v, at, sizeof v);
+  return std::endian::native == std::endian::little ? v : __builtin_bswap32(v);
+}
+
+// Loads that may overlap replace a loop, whose length the processor cannot predict. Requires: width <= 8.
 std::uint64_t LoadLittle(const char* at, std::size_t width) {
-  std::uint64_t v = 0;
-  for (std::size_t i = 0; i < width; ++i) {
-    v |= static_cast<std::uint64_t>(static_cast<unsigned char>(at[i])) << (8 * i);
-  }
-  return v;
+  if (width >= 4)
+    return LoadLittle32(at) | (std::uint64_t{LoadLittle32(at + width - 4)} << (8 * (width - 4)));
+  if (width == 0) return 0;
+  const auto byte = [at](std::size_t i) {
+    return std::uint64_t{static_cast<unsigned char>(at[i])} << (8 * i);
+  };
+  return byte(0) | byte(width / 2) | byte(width - 1);
 }
 
 std::uint64_t FoldProduct(std::uint64_t a, std::uint64_t b) {
@@ -64,6 +73,10 @@ __attribute__((target("sse4.2"))) std::uint32_t CrcByProcessor(std::string_view 
     bytes.remove_prefix(8);
   }
   crc = static_cast<std::uint32_t>(wide);
+  if (bytes.size() >= 4) {
+    crc = _mm_crc32_u32(crc, LoadLittle32(bytes.data()));
+    bytes.remove_prefix(4);
+  }
   for (const char c : bytes) crc = _mm_crc32_u8(crc, static_cast<unsigned char>(c));
   return ~crc;
 }
@@ -127,6 +140,10 @@ void Encoder::BigU64(std::uint64_t v) { Fixed(__builtin_bswap64(v), 8); }
 
 void Encoder::Varint(std::uint64_t v) {
   if (v < 0x80) return U8(static_cast<std::uint8_t>(v));
+  if (v < 0x4000) {
+    U8(static_cast<std::uint8_t>(v | 0x80u));
+    return U8(static_cast<std::uint8_t>(v >> 7));
+  }
   char bytes[10];
   std::size_t size = 0;
   while (v >= 0x80) {
@@ -165,14 +182,16 @@ std::uint64_t Decoder::BigU64() {
 std::uint64_t Decoder::Varint() {
   if (!rest_.empty() && static_cast<std::uint8_t>(rest_.front()) < 0x80) return U8();
   std::uint64_t v = 0;
-  for (int shift = 0; shift < 64; shift += 7) {
-    const std::uint8_t byte = U8();
-    if (!ok_) return 0;
+  for (std::size_t i = 0, shift = 0; i < rest_.size() && shift < 64; ++i, shift += 7) {
+    const auto byte = static_cast<std::uint8_t>(rest_[i]);
     const std::uint64_t part = byte & 0x7fu;
     if (shift == 63 && part > 1) break;  // does not fit 64 bits
     if (shift > 0 && byte == 0) break;   // not the shortest form
     v |= part << shift;
-    if ((byte & 0x80u) == 0) return v;
+    if ((byte & 0x80u) == 0) {
+      rest_.remove_prefix(i + 1);
+      return v;
+    }
   }
   Fail();
   return 0;

@@ -36,6 +36,14 @@ TEST(Crc32c, GoesOnWhereItStopped) {
   }
 }
 
+TEST(DigestOf, IsTheStoredOneAtEveryLength) {
+  const std::string bytes = Ramp(200, 13);
+  Digest all;
+  for (std::size_t size = 0; size <= bytes.size(); ++size)
+    all = Chain(all, DigestOf(std::string_view(bytes).substr(0, size)).value);
+  EXPECT_EQ(all.value, 0x98db83221a488b11u);
+}
+
 TEST(Encoder, WritesTheBytesThatTheHeaderPromises) {
   std::string out;
   Encoder encoder(out);
