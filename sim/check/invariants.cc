@@ -241,9 +241,10 @@ void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, cons
 }
 
 void Invariants::Remember(Node& node, const GroupView& view) {
-  SeatOf(node, SlotOf(view.group)).eventual = view.eventual;
-  SeatOf(node, SlotOf(view.group)).era = view.era;
-  Before& before = SeatOf(node, SlotOf(view.group)).before;
+  Seat& seat = SeatOf(node, SlotOf(view.group));
+  seat.eventual = view.eventual;
+  seat.era = view.era;
+  Before& before = seat.before;
   before.known = true;
   before.term = view.term;
   before.vote = view.vote;

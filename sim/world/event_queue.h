@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "engine/base/check.h"
+#include "engine/base/wide.h"
 
 namespace quorate::sim {
 
@@ -86,9 +87,11 @@ class EventQueue {
   }
 
  private:
-  static bool Before(const Event& a, const Event& b) {
-    return a.at != b.at ? a.at < b.at : a.order < b.order;
+  // One wide comparison needs no branch. Times are never negative.
+  static Uint128 KeyOf(const Event& event) {
+    return (static_cast<Uint128>(event.at) << 64) | event.order;
   }
+  static bool Before(const Event& a, const Event& b) { return KeyOf(a) < KeyOf(b); }
   void SinkFromTop(const Event& event) {
     const std::size_t size = heap_.size();
     std::size_t hole = 0;
@@ -98,7 +101,7 @@ class EventQueue {
       const std::size_t end = first + 4 < size ? first + 4 : size;
       std::size_t least = first;
       for (std::size_t child = first + 1; child < end; ++child) {
-        if (Before(heap_[child], heap_[least])) least = child;
+        least += (child - least) * static_cast<std::size_t>(Before(heap_[child], heap_[least]));
       }
       if (!Before(heap_[least], event)) break;
       heap_[hole] = heap_[least];

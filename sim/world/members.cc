@@ -13,7 +13,8 @@ Members::Members(std::size_t nodes, const NodeSet& first, const CatalogueCheck& 
 
 std::optional<Members::Settled> Members::OnStep(const Raft& raft) {
   const LogStart& start = raft.log().start();
-  if (start.configuration == Configuration{}) return std::nullopt;  // it has not been told yet
+  static const Configuration kNone{};
+  if (start.configuration == kNone) return std::nullopt;  // it has not been told yet
   const auto [found, fresh] = books_.try_emplace(raft.group());
   Book& book = found->second;
   if (fresh) {

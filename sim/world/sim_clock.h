@@ -9,6 +9,7 @@
 #pragma once
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 
 #include "engine/base/check.h"
 #include "engine/base/time.h"
@@ -28,16 +29,21 @@ class SimClock {
     REQUIRE(drift_ppm > -500'000 && drift_ppm < 500'000);
   }
 
+  // A step and its checks read the clock many times at one instant, so the last reading is cached.
   Now At(std::int64_t virtual_ns) const {
+    if (cached_at_ns_ == virtual_ns) return cached_;
     const std::int64_t mono = Mono(virtual_ns);
     const std::int64_t right = kEpochNs + virtual_ns;
     const std::int64_t error = frozen_ ? frozen_wall_ns_ - right : RunningError(virtual_ns);
-    return Now{MonoTime{mono}, WallTime{right + budget_.Within(error)}};
+    cached_at_ns_ = virtual_ns;
+    cached_ = Now{MonoTime{mono}, WallTime{right + budget_.Within(error)}};
+    return cached_;
   }
   // The first virtual time at which the monotonic clock shows `at` or more; at least `now`.
   std::int64_t Due(MonoTime at, std::int64_t now) const {
-    if (at.ns <= Mono(now)) return now;
+    if (at.ns <= At(now).mono.ns) return now;
     const std::int64_t ahead = at.ns - mono_anchor_;
+    if (drift_ppm_ == 0) return virtual_anchor_ + ahead;
     const std::int64_t rate = kMillion + drift_ppm_;
     std::int64_t due =
         virtual_anchor_ + ahead / rate * kMillion + (ahead % rate * kMillion + rate - 1) / rate;
@@ -54,6 +60,7 @@ class SimClock {
     virtual_anchor_ = now;
     mono_anchor_ = mono;
     drift_ppm_ = drift_ppm;
+    cached_at_ns_.reset();
   }
   // As far as the budget allows. Returns by how much it was.
   std::int64_t StepWall(std::int64_t now, std::int64_t by_ns) {
@@ -64,14 +71,19 @@ class SimClock {
       const std::int64_t shown = WallError(now);
       frozen_wall_ns_ = kEpochNs + now + budget_.Within(shown + by_ns);
     }
+    cached_at_ns_.reset();
     return after - before;
   }
   void FreezeWall(std::int64_t now) {
     frozen_wall_ns_ = At(now).wall.ns;
     frozen_ = true;
+    cached_at_ns_.reset();
   }
   // The wall clock shows the right time again at once.
-  void ThawWall() { frozen_ = false; }
+  void ThawWall() {
+    frozen_ = false;
+    cached_at_ns_.reset();
+  }
   bool frozen() const { return frozen_; }
   const ClockBudget& budget() const { return budget_; }
   // How far the wall clock is from true time.
@@ -105,6 +117,8 @@ class SimClock {
   std::int64_t offset_ns_ = 0;
   bool frozen_ = false;
   std::int64_t frozen_wall_ns_ = 0;
+  mutable std::optional<std::int64_t> cached_at_ns_;
+  mutable Now cached_{};
 };
 
 }  // namespace quorate::sim
