@@ -12,11 +12,11 @@
 #pragma once
 #include <array>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "engine/ports.h"
 #include "net/link.h"
 
@@ -46,7 +46,7 @@ class LinkTable {
 
   // nullptr: unknown.
   const Link* link(NodeId peer) const;
-  const absl::btree_map<NodeId, Link>& links() const { return links_; }
+  const std::map<NodeId, Link>& links() const { return links_; }
   std::uint64_t rejected(RejectReason reason) const;
 
  private:
@@ -58,8 +58,8 @@ class LinkTable {
   BootNumber boot_;
   LinkOptions options_;
   bool enabled_ = false;
-  absl::btree_map<NodeId, Link> links_;
-  absl::btree_map<NodeId, Link> removed_;  // kept for their numbers
+  std::map<NodeId, Link> links_;
+  std::map<NodeId, Link> removed_;  // kept for their numbers
   MonoTime next_timer_ = kNever;
   std::array<std::uint64_t, kRejectReasons> rejected_{};
 };

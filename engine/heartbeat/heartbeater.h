@@ -5,9 +5,9 @@
 // Invariants: between steps, each group that this node leads is either active or among the sleepers.
 // Source: docs/internals/raft.md, rules 14 and 18.
 #pragma once
+#include <set>
 #include <vector>
 
-#include "absl/container/btree_set.h"
 #include "engine/group/context.h"
 #include "engine/peer/sleepers.h"
 
@@ -40,7 +40,7 @@ class Heartbeater {
  private:
   void TrackSleep(const ReplicaContext& context, GroupId group);
 
-  absl::btree_set<GroupId> active_;  // led by this node, and not quiesced
+  std::set<GroupId> active_;  // led by this node, and not quiesced
   Sleepers sleepers_;
   MonoTime heartbeat_at_ = kNever;
   bool is_due_ = false;

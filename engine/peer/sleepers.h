@@ -9,9 +9,9 @@
 // Threads: none. Source: our own; CockroachDB and TiKV let idle groups sleep, too.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "engine/base/time.h"
 #include "engine/raft/configuration.h"
 #include "engine/raft/types.h"
@@ -59,13 +59,13 @@ class Sleepers {
   friend bool operator==(const Sleepers&, const Sleepers&) = default;
 
  private:
-  using ByPeer = absl::btree_map<NodeId, Common>;
+  using ByPeer = std::map<NodeId, Common>;
   static Common Of(const ByPeer& peers, NodeId peer);
   static void Hear(ByPeer& peers, NodeId peer, MonoTime now);
   ByPeer& SideOf(const Sleeper& sleeper) { return sleeper.leader == self_ ? followers_ : leaders_; }
 
   NodeId self_;
-  absl::btree_map<GroupId, Sleeper> sleepers_;
+  std::map<GroupId, Sleeper> sleepers_;
   ByPeer followers_;  // of groups that this node leads
   ByPeer leaders_;
 };

@@ -18,7 +18,6 @@
 #include <variant>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "engine/base/time.h"
 #include "engine/input.h"
 #include "engine/options.h"
@@ -90,10 +89,10 @@ struct OpenView {       // the pinned state that peers are sent
 };
 
 struct Leader {
-  Index barrier;                               // this leadership's first entry
-  std::vector<Progress> peers;                 // every other member, by node
-  absl::btree_map<Index, Proposer> proposals;  // whom to tell, by entry
-  absl::btree_map<Proposer, Index>
+  Index barrier;                        // this leadership's first entry
+  std::vector<Progress> peers;          // every other member, by node
+  std::map<Index, Proposer> proposals;  // whom to tell, by entry
+  std::map<Proposer, Index>
       proposed;                     // the same, by whom: a request sent again is not appended again
   std::deque<Unapplied> unapplied;  // own entries that count as unapplied bytes, ascending
   std::size_t unapplied_bytes = 0;

@@ -53,7 +53,7 @@ void DigestExchange::OnReport(StepContext& context, Raft& raft, NodeId from,
 void DigestExchange::OnTimer(StepContext& context, GroupMap& groups) {
   if (context.now.mono < report_at_) return;
   report_at_ = kNever;
-  absl::erase_if(unsettled_, [&](GroupId group) { return AskMembers(context, groups.at(group)); });
+  std::erase_if(unsettled_, [&](GroupId group) { return AskMembers(context, groups.at(group)); });
 }
 
 bool DigestExchange::AskMembers(StepContext& context, Raft& raft) {

@@ -11,8 +11,8 @@
 // Source: docs/internals/repair.md.
 #pragma once
 #include <map>
+#include <set>
 
-#include "absl/container/btree_set.h"
 #include "engine/raft/raft.h"
 #include "engine/repair/digest_tally.h"
 
@@ -52,8 +52,8 @@ class DigestExchange {
   bool AskMembers(StepContext& context, Raft& raft);
 
   bool enabled_ = false;
-  std::map<GroupId, Group> groups_;     // those in a strong era
-  absl::btree_set<GroupId> unsettled_;  // not every member is known to agree at the applied index
+  std::map<GroupId, Group> groups_;  // those in a strong era
+  std::set<GroupId> unsettled_;      // not every member is known to agree at the applied index
   MonoTime report_at_ = kNever;
 };
 

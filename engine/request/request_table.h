@@ -7,10 +7,10 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "engine/input.h"
 #include "engine/raft/outbox.h"
 
@@ -94,7 +94,7 @@ class RequestTable {
   bool IsStale(const Timer& timer) const;
   void DropStaleTimers();
 
-  absl::btree_map<RequestId, Slot> by_id_;
+  std::map<RequestId, Slot> by_id_;
   std::deque<PendingRequest> slots_;
   std::vector<Slot> free_;
   std::vector<Timer> timers_;  // a heap, the earliest in front

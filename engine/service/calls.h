@@ -1,6 +1,7 @@
 // engine/service/calls.h — requests that go to the engine by themselves: explicit writes, and namespace management.
 #pragma once
-#include "absl/container/btree_map.h"
+#include <map>
+
 #include "engine/service/context.h"
 #include "engine/service/waits.h"
 
@@ -25,7 +26,7 @@ class Calls {
   void Send(const Context& context, Ticket ticket, Call call);
   void OnInspected(const Context& context, Ticket ticket, Call call, const Outcome& outcome);
 
-  absl::btree_map<Ticket, Call> calls_;
+  std::map<Ticket, Call> calls_;
 };
 
 }  // namespace quorate::service

@@ -4,9 +4,9 @@
 // Units: milliseconds of cluster time.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <optional>
 
-#include "absl/container/btree_map.h"
 #include "engine/effect.h"
 
 namespace quorate {
@@ -16,7 +16,7 @@ class Expiries {
   // 0: no key of the namespace has a TTL.
   void SetNext(GroupId group, std::uint64_t next_ms);
   std::uint64_t NextOf(GroupId group) const;
-  const absl::btree_map<GroupId, std::uint64_t>& next() const { return next_; }
+  const std::map<GroupId, std::uint64_t>& next() const { return next_; }
   void Forget(GroupId group);
 
   // These entries are handed to a state machine.
@@ -41,8 +41,8 @@ class Expiries {
     bool has_history = false;
   };
 
-  absl::btree_map<GroupId, std::uint64_t> next_;
-  absl::btree_map<GroupId, Logged> logged_;
+  std::map<GroupId, std::uint64_t> next_;
+  std::map<GroupId, Logged> logged_;
 };
 
 }  // namespace quorate

@@ -7,13 +7,13 @@
 // Units: virtual nanoseconds. Threads: one. Errors: none.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "engine/effect.h"
@@ -110,7 +110,7 @@ class EdgeChecks {
 
  private:
   struct Node {
-    absl::btree_set<RequestId> asked;
+    std::set<RequestId> asked;
     std::int64_t last_wakeup = -1;
     std::uint32_t wakeups_at_once = 0;
   };
@@ -155,7 +155,7 @@ class CalmWatch {
     std::int64_t lasts = 0;  // without anything done
   };
   Verdicts& verdicts_;
-  absl::btree_map<std::pair<GroupId, Kind>, Wait> waits_;
+  std::map<std::pair<GroupId, Kind>, Wait> waits_;
   std::int64_t last_look_ = 0;
 };
 

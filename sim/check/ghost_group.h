@@ -8,11 +8,11 @@
 #pragma once
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "engine/raft/types.h"
 #include "sim/check/ghost_disk.h"
 
@@ -50,15 +50,15 @@ class GroupGhost {
   bool dropped = false;
 
   // ---- configurations ---------------------------------------------------------------------------------
-  absl::btree_map<EntryId, Configuration> configurations;  // that were ever appended
-  std::vector<EntryId> placed;                             // those of them that were committed
+  std::map<EntryId, Configuration> configurations;  // that were ever appended
+  std::vector<EntryId> placed;                      // those of them that were committed
 
   // ---- snapshots --------------------------------------------------------------------------------------
   // The bytes of each chunk of the state at an index, as first seen on the wire.
-  absl::btree_map<std::pair<Index, std::uint64_t>, Digest> chunks;
+  std::map<std::pair<Index, std::uint64_t>, Digest> chunks;
 
   // ---- leaders ----------------------------------------------------------------------------------------
-  absl::btree_map<Term, NodeId> leaders;
+  std::map<Term, NodeId> leaders;
 
   // ---- state machines ---------------------------------------------------------------------------------
   // The digest first seen at this applied index; nullopt: none yet.
@@ -72,7 +72,7 @@ class GroupGhost {
   };
   Index base_;                    // of `first_`
   std::deque<GhostEntry> first_;  // one a index: the committed one, else the first that was made
-  absl::btree_map<EntryId, GhostEntry> others_;
+  std::map<EntryId, GhostEntry> others_;
   Index committed_;
   std::vector<Run> runs_;
   static constexpr std::int64_t kDated = 8'000'000'000;

@@ -16,14 +16,14 @@
 #pragma once
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
 #include "engine/effect.h"
 #include "engine/input.h"
 #include "engine/options.h"
@@ -231,9 +231,9 @@ class Invariants {
     NodeDisk disk;
     Identity identity;
     std::optional<Options> options;
-    absl::btree_map<NodeId, BootNumber> links;  // the peer's life that each link is agreed with
-    std::optional<Arrival> arrival;             // of the frame that came last
-    absl::btree_set<PortRequest> damaged_reads;
+    std::map<NodeId, BootNumber> links;  // the peer's life that each link is agreed with
+    std::optional<Arrival> arrival;      // of the frame that came last
+    std::set<PortRequest> damaged_reads;
     bool damage_read = false;  // by the state-machine work that is being done
     PortRequest flush;         // of the map, under way; 0: none
     bool ever_booted = false;
@@ -245,7 +245,7 @@ class Invariants {
     BootNumber known_boot;           // the last one whose record reached the disk
     bool wiped = false;
     Places<Seat> seats;  // by slot
-    absl::btree_map<RequestId, Request> requests;
+    std::map<RequestId, Request> requests;
     std::vector<std::pair<GroupId, Index>> unproved;  // answered before the step was seen
   };
 
@@ -391,7 +391,7 @@ class Invariants {
   std::uint64_t steps_ = 0;
   std::int64_t now_ns_ = 0;  // true time
   bool saw_figure8_ = false;
-  absl::btree_set<GroupId> diverged_;
+  std::set<GroupId> diverged_;
 };
 
 }  // namespace quorate::sim

@@ -14,12 +14,12 @@
 // Units: virtual nanoseconds. Errors: none.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "engine/catalogue.h"
 #include "engine/eventual/token.h"
 #include "sim/world/shared.h"
@@ -192,7 +192,7 @@ class Clients {
   Wire& wire_;
   std::vector<Client> clients_;
   std::vector<NodeId> nodes_;  // whom they ask
-  absl::btree_map<GroupId, std::vector<NodeId>> members_;
+  std::map<GroupId, std::vector<NodeId>> members_;
   std::vector<std::optional<GroupId>> groups_;   // by namespace
   std::vector<std::optional<GroupId>> numbers_;  // by namespace: the last one that was known
   std::vector<std::int64_t> created_at_;         // by namespace: not before

@@ -1,6 +1,7 @@
 #include "sim/world/machine.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "engine/kv/meta.h"
@@ -687,8 +688,8 @@ const Replica* Machine::replica() const {
   return process_ == nullptr ? nullptr : &process_->host.replica();
 }
 
-const absl::btree_map<GroupId, Machine::Demand>& Machine::demands() const {
-  static const absl::btree_map<GroupId, Demand> kNone;
+const std::map<GroupId, Machine::Demand>& Machine::demands() const {
+  static const std::map<GroupId, Demand> kNone;
   return process_ == nullptr ? kNone : process_->clients.demands();
 }
 

@@ -13,13 +13,13 @@
 #pragma once
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "engine/host.h"
 #include "net/link_table.h"
 #include "sim/world/holders.h"
@@ -139,7 +139,7 @@ class Machine {
     std::uint64_t reads_done = 0;
   };
   // By group; empty while it does not run.
-  const absl::btree_map<GroupId, Demand>& demands() const;
+  const std::map<GroupId, Demand>& demands() const;
 
  private:
   struct Process;

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <deque>
 #include <limits>
+#include <map>
 #include <utility>
 
 #include "sim/cases/step_recorder.h"
@@ -82,7 +83,7 @@ class Machine::ClientDoor final : public ClientsPort {
   history::Feed* FeedOf(GroupId group) override { return adapter_.service().FeedOf(group); }
   void OnStateChanged(GroupId group) override { adapter_.service().OnStateChanged(group); }
 
-  const absl::btree_map<GroupId, Demand>& demands() {
+  const std::map<GroupId, Demand>& demands() {
     for (auto& [group, demand] : demands_) {
       if (machine_.KnowsLeader(group)) demand.sent_away_since.reset();
       demand.writes_since = demand.reads_since = demand.sent_away_since;
@@ -116,7 +117,7 @@ class Machine::ClientDoor final : public ClientsPort {
   Machine& machine_;
   std::uint64_t first_ = 1;  // number of the front of `asked_`
   std::deque<Asked> asked_;
-  absl::btree_map<GroupId, Demand> demands_;
+  std::map<GroupId, Demand> demands_;
 };
 
 struct Machine::Process {
@@ -159,7 +160,7 @@ struct Machine::Process {
   std::uint64_t service_plans = 0;  // only the event of the last one counts
   std::vector<std::pair<GroupId, EntryId>> applied_told;
   Index catalogue_told;
-  absl::btree_map<Index, Term> system_appended;  // to the log of the system group, by this step
+  std::map<Index, Term> system_appended;  // to the log of the system group, by this step
   // What the map held when the flush under way began.
   std::vector<FlushedGroup> flushing;
   std::vector<FlushedGroup> flushing_states;  // complete, and not taken over yet

@@ -13,10 +13,10 @@
 // Invariants: what is settled never goes back.
 // Errors: none. Cost: O(1) a step as long as nothing changes.
 #pragma once
+#include <map>
 #include <optional>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "engine/raft/raft.h"
 #include "sim/history/catalogue_check.h"
 
@@ -68,7 +68,7 @@ class Members {
     Index at;
     Index committed;  // as far as anybody knows
     Configuration settled;
-    absl::btree_map<EntryId, Configuration> later;
+    std::map<EntryId, Configuration> later;
     NodeSet gone;  // were members
   };
 
@@ -77,7 +77,7 @@ class Members {
   const CatalogueCheck& catalogue_;
   NodeSet everybody_;
   NodeSet first_;
-  absl::btree_map<GroupId, Book> books_;
+  std::map<GroupId, Book> books_;
 };
 
 }  // namespace quorate::sim

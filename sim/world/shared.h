@@ -6,11 +6,11 @@
 // Threads: one a run. Errors: none.
 #pragma once
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "sim/check/connections.h"
 #include "sim/check/edges.h"
 #include "sim/check/excuse.h"
@@ -46,7 +46,7 @@ class CommittedStream {
   ConnectionCheck& connections_;
   LeaseCheck& leases_;
   Verdicts& verdicts_;
-  absl::btree_map<GroupId, Index> last_;
+  std::map<GroupId, Index> last_;
 };
 
 // How often each thing happened that spoils a run on purpose, or that was looked at. Names are stored in
