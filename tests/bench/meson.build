@@ -3,7 +3,7 @@ bench_programs = [
   ['engine_bench', [engine_dep]],
   ['era_bench', [engine_dep, net_dep]],
   ['kv_bench', [engine_dep]],
-  ['sim_bench', [sim_dep]],
+  ['sim_bench', [sim_dep, declare_dependency(sources: sim_allocator)]],
 ]
 
 foreach program : bench_programs
