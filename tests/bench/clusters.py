@@ -4,10 +4,12 @@ import contextlib
 import json
 import os
 import pathlib
+import re
 import signal
 import subprocess
 import sys
 import tempfile
+import time
 import urllib.request
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -16,10 +18,15 @@ from common import ask, wait_until  # noqa: E402
 
 KEYS = 20_000
 VALUE_BYTES = 256
+RANDOM_PERCENT = 50  # of each value: it compresses to about half
+ADMIN_PORTS_AHEAD = 200  # of the client ports, in `quorate dev`
 
 
-def options(about, paths=None, **numbers):
-    """The command line: what all benchmarks take, optional `paths` with their help texts, and `numbers` with their defaults."""
+def options(about, paths=None, helps=None, **numbers):
+    """The command line: what all benchmarks take, optional `paths` with their help texts, and `numbers` with their defaults.
+
+    `helps`: help texts for some of the `numbers`.
+    """
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # the nodes are ended on the way out
     parser = argparse.ArgumentParser(description=about)
     parser.add_argument('--build', type=pathlib.Path, default=ROOT / 'build-package', help='build directory (default: build-package)')
@@ -28,7 +35,8 @@ def options(about, paths=None, **numbers):
                        'cli': "quorate program that generates the load (default: the build directory's)", **(paths or {})}.items():
         parser.add_argument(f'--{name}', type=pathlib.Path, help=text)
     for name, default in {'port': 19001, **numbers}.items():
-        parser.add_argument(f'--{name}', type=type(default), default=default, help=f'default: {default}')
+        text = f'{helps[name]} (default: {default})' if name in (helps or {}) else f'default: {default}'
+        parser.add_argument(f'--{name.replace("_", "-")}', type=type(default), default=default, help=text)
     return parser.parse_args()
 
 
@@ -58,12 +66,25 @@ def cpu_us(process):
     return (int(fields[11]) + int(fields[12])) * 1e6 / os.sysconf('SC_CLK_TCK')
 
 
+def metric(place, name):
+    """The values of a Prometheus metric at one server, by their labels."""
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f'http://{place}/metrics', timeout=30) as page:
+        return {labels: float(value) for labels, value in re.findall(rf'^{name}(\{{.*\}})? (\S+)$', page.read().decode(), re.MULTILINE)}
+
+
+def generate(*words):
+    """The JSON result of a load generator. If the generator has none, the result holds only its `error`."""
+    done = subprocess.run(list(map(str, words)), text=True, capture_output=True, check=False)
+    return json.loads(done.stdout) if done.stdout.startswith('{') else {'error': f'exit {done.returncode}: {done.stderr.strip()}'}
+
+
 class Cluster(contextlib.ExitStack):
     """Up inside a `with`, and gone after it."""
 
-    def __init__(self, given):
+    def __init__(self, given, keys=KEYS):
         super().__init__()
         self.given = given
+        self.keys = keys
         self.places = [f'127.0.0.1:{given.port + i}' for i in range(3)]
         self.processes = []
         self.folder = None
@@ -82,13 +103,39 @@ class Cluster(contextlib.ExitStack):
         self.callback(process.kill)
         self.processes.append(process.pid)
 
-    def quorate(self, *words, **how):
-        return run(self.given.cli or self.given.build / 'tools/cli/quorate', *words, **how)
+    def cli(self):
+        return self.given.cli or self.given.build / 'tools/cli/quorate'
 
-    def resp_load(self, places, load, *more):
-        return json.loads(self.quorate('bench', 'set' if load.writes else 'get', '--at', ','.join(places), '--clients', load.clients,
-                                       '--depth', load.depth, '--seconds', self.given.seconds, '--keys', KEYS,
-                                       '--size', VALUE_BYTES, '--json', *more))
+    def quorate(self, *words, **how):
+        return run(self.cli(), *words, **how)
+
+    def data_flags(self):
+        return ['--keys', self.keys, '--size', VALUE_BYTES, '--random-percent', RANDOM_PERCENT]
+
+    def load_flags(self, load, seconds):
+        """What both load generators take."""
+        return [load.workload, '--clients', load.clients, '--seconds', seconds, '--distribution', load.distribution, *self.data_flags()]
+
+    def resp_load(self, places, *words):
+        return generate(self.cli(), 'bench', *words, '--at', ','.join(places), '--json')
+
+    def resp_preload(self, place, *more):
+        return self.resp_load([place], 'preload', '--clients', 64, '--depth', 16, *self.data_flags(), *more)
+
+    def prepare(self, load):
+        """Does what the load needs first, but is not to be measured."""
+
+    def active(self):
+        """A context for using this cluster while others are up. Outside it, the cluster may be suspended."""
+        return contextlib.nullcontext()
+
+    def elections(self):
+        """A count that rises with each election; None if the system has none."""
+        return None
+
+    def table_files(self):
+        """The RocksDB tables of all nodes; None if the system has none."""
+        return None
 
     def written_bytes(self):
         """To the device, by anybody: what the kernel counts for a process is whole pages of its cache, however large."""
@@ -104,6 +151,7 @@ class Quorate(Cluster):
         self.dev('up', '--port', self.given.port, '--program', self.program())
         self.callback(self.dev, 'down', '--wipe')
         self.processes = self.running()
+        self.eventual_namespace = 'carts'
 
     def program(self):
         return self.given.node or self.given.build / 'node/quorate-node'
@@ -120,10 +168,30 @@ class Quorate(Cluster):
         groups = json.loads(self.quorate('status', '--json', '--at', self.places[0]))['groups']
         return next(group['leader'] for group in groups if group['name'] == 'default') - 1
 
-    def load(self, load):
-        """At the leader, as with the others; with --spread 1 at all nodes."""
-        more = {'stale get': ['--stale'], 'eventual put': ['--ns', 'carts']}.get(load.what, [])
-        return self.resp_load(self.places if self.given.spread else [self.places[self.leader()]], load, *more)
+    def version(self):
+        return run(self.program(), '--version').split()[1]
+
+    def elections(self):
+        """The sum of the terms of all groups."""
+        nodes = [metric(f'127.0.0.1:{self.given.port + ADMIN_PORTS_AHEAD + i}', 'quorate_namespace_term') for i in range(3)]
+        return round(sum(max(node.get(group, 0) for node in nodes) for group in nodes[0]))
+
+    def table_files(self):
+        return set(self.folder.glob('cluster/node*/map/*.sst'))
+
+    def preload(self):
+        return self.resp_preload(self.places[self.leader()])
+
+    def prepare(self, load):
+        """Switches the preloaded namespace to the load's mode, which saves preloading a second one."""
+        if load.consistency == 'eventual' and load.data == 'large' and self.eventual_namespace != 'default':
+            self.quorate('ns', 'mode', 'default', 'eventual', '--watch', '--at', self.places[0])
+            self.eventual_namespace = 'default'
+
+    def load(self, load, seconds):
+        more = {'stale': ['--stale'], 'eventual': ['--ns', self.eventual_namespace]}.get(load.consistency, [])
+        places = self.places if load.spread else [self.places[self.leader()]]
+        return self.resp_load(places, *self.load_flags(load, seconds), '--depth', load.depth, *more)
 
 
 class ReleasedQuorate(Quorate):
@@ -138,24 +206,61 @@ class Etcd(Cluster):
         for i, (place, peer) in enumerate(zip(self.places, peers)):
             self.spawn('etcd', f'--name=n{i}', f'--data-dir={self.folder}/{i}', f'--initial-cluster={members}',
                        f'--listen-client-urls=http://{place}', f'--advertise-client-urls=http://{place}',
-                       f'--listen-peer-urls={peer}', f'--initial-advertise-peer-urls={peer}')
-        wait_until(self.leader, 'etcd has a leader')
+                       f'--listen-peer-urls={peer}', f'--initial-advertise-peer-urls={peer}',
+                       f'--quota-backend-bytes={8 << 30}', '--auto-compaction-mode=periodic', '--auto-compaction-retention=5m')
+        wait_until(self.leader, 'etcd has a leader', seconds=300)
 
     def leader(self):
-        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
         for place in self.places:
-            with contextlib.suppress(OSError), direct.open(f'http://{place}/metrics', timeout=5) as page:
-                if b'\netcd_server_is_leader 1' in page.read():
+            with contextlib.suppress(OSError):
+                if metric(place, 'etcd_server_is_leader').get('') == 1:
                     return place
         return None
 
-    def load(self, load):
-        """None: it has nothing like it."""
-        what = {'strong put': 'set', 'linearizable get': 'get', 'stale get': 'stale'}.get(load.what)
-        if what is None or load.depth > 1:
-            return None
-        return json.loads(run(self.given.build / 'tests/bench/etcd_load', what, self.leader(), load.clients, self.given.seconds, KEYS,
-                              VALUE_BYTES))
+    def version(self):
+        return run('etcd', '--version').split()[2]
+
+    @contextlib.contextmanager
+    def active(self):
+        """An idle etcd collects garbage and compacts on timers, so it is suspended. Raft counts ticks, so no election follows."""
+        self.signal_all(signal.SIGCONT)
+        try:
+            wait_until(self.is_whole, 'all etcd members are connected')
+            yield
+        finally:
+            self.signal_all(signal.SIGSTOP)
+
+    def signal_all(self, number):
+        for process in self.processes:
+            os.kill(process, number)
+
+    def is_whole(self):
+        return self.leader() and all(sum(metric(place, 'etcd_network_active_peers').values()) == 2 for place in self.places)
+
+    def elections(self):
+        return round(max(metric(place, 'etcd_server_leader_changes_seen_total')[''] for place in self.places))
+
+    def grpc_load(self, places, *words):
+        return generate(self.given.build / 'tests/bench/etcd_load', *words, '--at', ','.join(places))
+
+    def preload(self):
+        """Restarts etcd afterwards. The transactions enlarge a buffer that never shrinks and that every read copies."""
+        result = self.grpc_load([self.leader()], 'preload', '--clients', 16, *self.data_flags())
+        if 'error' in result:
+            return result
+        wait_until(lambda: all(metric(place, 'etcd_debugging_mvcc_keys_total')[''] == self.keys for place in self.places),
+                   'all etcd members hold all keys')
+        time.sleep(1)  # etcd commits its backend every 100 ms; what is not committed would be applied again
+        self.signal_all(signal.SIGKILL)
+        for process in self.processes:
+            os.waitid(os.P_PID, process, os.WEXITED | os.WNOWAIT)  # `spawn` has arranged to reap it
+        self.processes = []
+        self.start()
+        return result
+
+    def load(self, load, seconds):
+        return self.grpc_load(self.places if load.spread else [self.leader()], *self.load_flags(load, seconds),
+                              *(['--stale'] if load.consistency == 'stale' else []))
 
 
 class Redis(Cluster):
@@ -164,6 +269,7 @@ class Redis(Cluster):
             (self.folder / str(i)).mkdir()
             self.spawn('redis-server', '--bind', '127.0.0.1', '--port', self.given.port + i, '--dir', self.folder / str(i), '--save', '',
                        '--appendonly', 'yes', '--appendfsync', 'always', '--auto-aof-rewrite-percentage', 0,
+                       '--client-output-buffer-limit', 'replica 0 0 0',  # a replica that lags is not dropped
                        '--repl-diskless-sync-delay', 0, *(['--replicaof', '127.0.0.1', self.given.port] if i else []))
         wait_until(self.is_whole, 'both Redis replicas are in sync')
 
@@ -171,8 +277,15 @@ class Redis(Cluster):
         said = subprocess.run(['redis-cli', '-p', str(self.given.port)], input=b'SET a 1\nWAIT 2 100\n', capture_output=True, check=False)
         return said.stdout.split() == [b'OK', b'2']
 
-    def load(self, load):
-        """Its nearest to a strong put is one that a replica has received; no read of it is linearizable."""
-        if load.what == 'linearizable get':
-            return None
-        return self.resp_load(self.places[:1], load, *(['--wait', 1] if load.what == 'strong put' else []))
+    def version(self):
+        return run('redis-server', '--version').split()[2].removeprefix('v=')
+
+    def preload(self):
+        result = self.resp_preload(self.places[0])
+        wait_until(self.is_whole, 'both Redis replicas are in sync')
+        return result
+
+    def load(self, load, seconds):
+        """Its nearest to a strong write is one that a replica has received. Only reads can be spread."""
+        return self.resp_load(self.places if load.spread else self.places[:1], *self.load_flags(load, seconds), '--depth', load.depth,
+                              *(['--wait', 1] if load.consistency == 'strong' else []))

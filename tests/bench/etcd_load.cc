@@ -1,27 +1,85 @@
-// Loads an etcd as `quorate bench` loads a node: a closed loop on one thread, and the same figures as JSON.
+// Loads etcd as `quorate bench` loads a node: a closed loop on one thread, with the same flags, keys, values and JSON.
 //
-// usage: etcd_load set|get|stale HOST:PORT CLIENTS SECONDS KEYS VALUE_BYTES
-// Sixteen clients share a connection, as programs do that use etcd's own library.
-// Source: the numbers of fields in etcd's v3 API (PutRequest, RangeRequest).
+// Sixteen clients share a connection, as in programs that use etcd's own library. The connections are spread over the
+// members of --at. `preload` writes every key once, in transactions. The first error ends the run with exit code 1.
+// Source: the field numbers of etcd's v3 API (PutRequest, RangeRequest, RangeResponse, TxnRequest, RequestOp).
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
 
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <map>
 #include <memory>
+#include <random>
+#include <sstream>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
 #include "engine/base/bytes.h"
+#include "tools/cli/bench_data.h"
 
 namespace {
 
 using Clock = std::chrono::steady_clock;
+using quorate::cli::BenchData;
+using quorate::cli::KeyDistribution;
 
+constexpr const char* kUsage =
+    "usage: etcd_load set|get|preload|ycsb-a|ycsb-b --at HOST:PORT,... [--clients N] [--seconds "
+    "N]\n"
+    "  [--keys N] [--size BYTES] [--distribution uniform|zipfian] [--random-percent N] [--stale]\n";
 constexpr std::chrono::milliseconds kWarmUp{500};
 constexpr std::size_t kClientsOfConnection = 16;
-constexpr std::size_t kStride = 7'919;  // a prime: all keys come, and not in their order
+constexpr std::uint64_t kPutsOfTransaction = 128;  // etcd's default --max-txn-ops
+
+struct Settings {
+  std::vector<std::string> members;
+  bool is_preload = false;
+  std::uint64_t get_percent = 0;
+  bool reads_stale = false;
+  std::size_t clients = 64;
+  std::size_t seconds = 5;
+  quorate::cli::BenchDataOptions data;
+};
+
+// Throws a std::exception if the arguments are wrong.
+Settings ParseSettings(const std::vector<std::string>& words) {
+  const std::map<std::string, std::uint64_t> get_percents = {
+      {"set", 0},
+      {"preload", 0},
+      {"get", 100},
+      {"ycsb-a", quorate::cli::kYcsbAReadPercent},
+      {"ycsb-b", quorate::cli::kYcsbBReadPercent}};
+  Settings settings;
+  settings.get_percent = get_percents.at(words.at(0));
+  settings.is_preload = words[0] == "preload";
+  settings.data.seed = std::random_device()();
+  const std::map<std::string, std::size_t*> numbers = {
+      {"--clients", &settings.clients},
+      {"--seconds", &settings.seconds},
+      {"--keys", &settings.data.keys},
+      {"--size", &settings.data.value_bytes},
+      {"--random-percent", &settings.data.random_percent}};
+  for (std::size_t i = 1; i < words.size(); ++i) {
+    const std::string& flag = words[i];
+    if (flag == "--stale") {
+      settings.reads_stale = true;
+    } else if (flag == "--distribution") {
+      settings.data.distribution = quorate::cli::ParseKeyDistribution(words.at(++i)).value();
+    } else if (flag == "--at") {
+      std::istringstream list(words.at(++i));
+      for (std::string member; std::getline(list, member, ',');) settings.members.push_back(member);
+    } else {
+      *numbers.at(flag) = std::stoul(words.at(++i));
+    }
+  }
+  if (settings.is_preload) settings.data.distribution = KeyDistribution::kEachOnce;
+  if (settings.members.empty() || settings.data.keys == 0 || settings.data.random_percent > 100)
+    throw std::invalid_argument("out of range");
+  return settings;
+}
 
 struct Client {
   grpc::GenericStub* stub = nullptr;
@@ -30,24 +88,8 @@ struct Client {
   grpc::ByteBuffer reply;
   grpc::Status status;
   Clock::time_point since;
+  bool is_get = false;
 };
-
-// Protocol Buffers write numbers and strings as our encoder does, each behind `field << 3 | kind`.
-grpc::ByteBuffer RequestOf(const std::string& what, std::size_t key, const std::string& value) {
-  std::string bytes;
-  quorate::Encoder out(bytes);
-  out.U8(1 << 3 | 2);
-  out.Bytes("key:" + std::to_string(key));
-  if (what == "set") {
-    out.U8(2 << 3 | 2);
-    out.Bytes(value);
-  } else if (what == "stale") {
-    out.U8(7 << 3);  // serializable
-    out.Varint(1);
-  }
-  const grpc::Slice slice(bytes);
-  return grpc::ByteBuffer(&slice, 1);
-}
 
 std::unique_ptr<grpc::GenericStub> Connect(const std::string& at) {
   grpc::ChannelArguments own;
@@ -57,62 +99,149 @@ std::unique_ptr<grpc::GenericStub> Connect(const std::string& at) {
       grpc::CreateCustomChannel(at, grpc::InsecureChannelCredentials(), own));
 }
 
-}  // namespace
+// Protocol Buffers write strings and messages as our encoder writes bytes, behind `field << 3 | 2`.
+void AppendField(std::uint8_t field, std::string_view bytes, std::string& message) {
+  quorate::Encoder out(message);
+  out.U8(static_cast<std::uint8_t>(field << 3 | 2));
+  out.Bytes(bytes);
+}
 
-int main(int argc, char** argv) {
-  if (argc != 7) {
-    std::fputs("usage: etcd_load set|get|stale HOST:PORT CLIENTS SECONDS KEYS VALUE_BYTES\n",
-               stderr);
-    return 64;
+// Whether a RangeResponse ends after its header, whose length fits in its second byte.
+bool IsMiss(const grpc::ByteBuffer& reply) {
+  grpc::Slice bytes;
+  if (!reply.DumpToSingleSlice(&bytes).ok() || bytes.size() < 2) return true;
+  return bytes.size() == std::size_t{2} + bytes.begin()[1];
+}
+
+class Load {
+ public:
+  explicit Load(const Settings& settings)
+      : settings_(settings), data_(settings.data), clients_(settings.clients) {
+    for (std::size_t i = 0; i < clients_.size(); ++i) {
+      if (i % kClientsOfConnection == 0)
+        stubs_.push_back(Connect(settings.members[stubs_.size() % settings.members.size()]));
+      clients_[i].stub = stubs_.back().get();
+    }
   }
-  const std::string what = argv[1];
-  const std::string method = what == "set" ? "/etcdserverpb.KV/Put" : "/etcdserverpb.KV/Range";
-  const std::size_t seconds = std::stoul(argv[4]);
-  const std::size_t keys = std::stoul(argv[5]);
-  const std::string value(std::stoul(argv[6]), 'v');
 
-  grpc::CompletionQueue answers;
-  std::vector<std::unique_ptr<grpc::GenericStub>> stubs;
-  std::vector<Client> clients(std::stoul(argv[3]));
-  std::size_t sent = 0;
-  const auto send = [&](Client& client) {
+  // Prints the result and returns the exit code.
+  int Run() {
+    const bool is_timed = !settings_.is_preload;
+    const Clock::time_point begins = is_timed ? Clock::now() + kWarmUp : Clock::now();
+    const Clock::time_point ends =
+        is_timed ? begins + std::chrono::seconds(settings_.seconds) : Clock::time_point::max();
+    for (Client& client : clients_) Send(client);
+    std::string error;
+    void* tag = nullptr;
+    bool ok = false;
+    while (pending_ > 0 && replies_.Next(&tag, &ok)) {
+      --pending_;
+      Client& client = *static_cast<Client*>(tag);
+      const Clock::time_point now = Clock::now();
+      if (!client.status.ok()) error = "request failed: " + client.status.error_message();
+      if (now >= ends || !error.empty()) continue;
+      if (now >= begins) {
+        took_us_.push_back((now - client.since) / std::chrono::microseconds(1));
+        if (client.is_get && IsMiss(client.reply)) ++misses_;
+      }
+      Send(client);
+    }
+    if (!error.empty() || took_us_.empty()) {
+      std::fprintf(stderr, "etcd_load: %s\n", error.empty() ? "no reply in time" : error.c_str());
+      return 1;
+    }
+    Print(std::chrono::duration<double>(std::min(ends, Clock::now()) - begins).count());
+    return 0;
+  }
+
+ private:
+  void Send(Client& client) {
+    if (settings_.is_preload && sent_ == settings_.data.keys) return;
+    client.is_get = data_.NextChance(settings_.get_percent);
+    const std::string& method = client.is_get ? range_ : settings_.is_preload ? txn_ : put_;
+    request_.clear();
+    if (client.is_get) {
+      AppendRange(request_);
+    } else if (settings_.is_preload) {
+      AppendTransaction(request_);
+    } else {
+      AppendPut(request_);
+    }
+    const grpc::Slice slice(request_);
     client.call.reset();  // it lies in the context
     client.context = std::make_unique<grpc::ClientContext>();
     client.since = Clock::now();
-    client.call = client.stub->PrepareUnaryCall(
-        client.context.get(), method, RequestOf(what, ++sent * kStride % keys, value), &answers);
+    client.call = client.stub->PrepareUnaryCall(client.context.get(), method,
+                                                grpc::ByteBuffer(&slice, 1), &replies_);
     client.call->StartCall();
     client.call->Finish(&client.reply, &client.status, &client);
-  };
-  for (Client& client : clients) {
-    if (sent % kClientsOfConnection == 0) stubs.push_back(Connect(argv[2]));
-    client.stub = stubs.back().get();
-    send(client);
+    ++pending_;
   }
 
-  const Clock::time_point begins = Clock::now() + kWarmUp;
-  const Clock::time_point ends = begins + std::chrono::seconds(seconds);
-  std::vector<long> took_us;
-  std::string error;
-  void* tag = nullptr;
-  bool ok = false;
-  for (std::size_t busy = clients.size(); busy > 0 && answers.Next(&tag, &ok);) {
-    Client& client = *static_cast<Client*>(tag);
-    const Clock::time_point now = Clock::now();
-    if (!client.status.ok()) error = client.status.error_message();
-    if (now >= ends || !error.empty()) {
-      --busy;
-      continue;
+  void AppendKey(std::string& message) {
+    ++sent_;
+    AppendField(1, "key:" + std::to_string(data_.NextKey()), message);
+  }
+
+  void AppendRange(std::string& message) {
+    AppendKey(message);
+    if (settings_.reads_stale) message += {7 << 3, 1};  // serializable
+  }
+
+  void AppendPut(std::string& message) {
+    AppendKey(message);
+    AppendField(2, data_.NextValue(), message);
+  }
+
+  void AppendTransaction(std::string& message) {
+    std::string put;
+    std::string operation;
+    for (std::uint64_t i = 0; i < kPutsOfTransaction && sent_ < settings_.data.keys; ++i) {
+      put.clear();
+      operation.clear();
+      AppendPut(put);
+      AppendField(2, put, operation);      // request_put
+      AppendField(2, operation, message);  // success
     }
-    if (now >= begins) took_us.push_back((now - client.since) / std::chrono::microseconds(1));
-    send(client);
   }
-  if (!error.empty() || took_us.empty()) {
-    std::fprintf(stderr, "etcd_load: %s\n", error.empty() ? "no answer" : error.c_str());
-    return 1;
+
+  // The rate counts keys; a preload's latencies are those of its transactions.
+  void Print(double seconds) {
+    std::sort(took_us_.begin(), took_us_.end());
+    const auto at = [this](std::size_t parts) { return took_us_[took_us_.size() * parts / 1'000]; };
+    const std::size_t done = settings_.is_preload ? sent_ : took_us_.size();
+    std::printf(
+        "{\"seconds\": %.3f, \"a_second\": %.0f, \"p50_us\": %ld, \"p99_us\": %ld, \"p999_us\": "
+        "%ld, "
+        "\"most_us\": %ld, \"sent\": %zu, \"misses\": %zu}\n",
+        seconds, static_cast<double>(done) / seconds, at(500), at(990), at(999), took_us_.back(),
+        sent_, misses_);
   }
-  std::sort(took_us.begin(), took_us.end());
-  std::printf("{\"a_second\": %zu, \"p50_us\": %ld, \"p99_us\": %ld, \"sent\": %zu}\n",
-              took_us.size() / seconds, took_us[took_us.size() / 2],
-              took_us[took_us.size() * 99 / 100], sent);
+
+  const std::string put_ = "/etcdserverpb.KV/Put";
+  const std::string range_ = "/etcdserverpb.KV/Range";
+  const std::string txn_ = "/etcdserverpb.KV/Txn";
+  const Settings settings_;
+  BenchData data_;
+  grpc::CompletionQueue replies_;
+  std::vector<std::unique_ptr<grpc::GenericStub>> stubs_;
+  std::vector<Client> clients_;
+  std::string request_;
+  std::size_t pending_ = 0;
+  std::size_t sent_ = 0;
+  std::size_t misses_ = 0;
+  std::vector<long> took_us_;
+};
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  Settings settings;
+  try {
+    settings = ParseSettings({argv + 1, argv + argc});
+  } catch (const std::exception&) {
+    std::fputs(kUsage, stderr);
+    return 64;
+  }
+  return Load(settings).Run();
 }

@@ -1,107 +1,126 @@
 #!/usr/bin/env python3
-"""Compares three-node clusters of Quorate, etcd and Redis under the same loads, and reports the median of several rounds."""
-import collections
+"""Compares three-node clusters of Quorate, etcd and Redis under the same loads, on a small and a large preloaded data set."""
+import argparse
 import contextlib
 import copy
+import dataclasses
+import datetime
 import os
-import statistics
+import pathlib
+import platform
+import re
+import sys
+import time
+from typing import Any
 
 import clusters
+import peers_loads
+import peers_measure
+import peers_report
+from peers_loads import ETCD, QUORATE, REDIS, RELEASED, Load
+from peers_results import Results
+
+KINDS = {QUORATE: clusters.Quorate, RELEASED: clusters.ReleasedQuorate, ETCD: clusters.Etcd, REDIS: clusters.Redis}
+DEFAULTS = {'loads': 'all', 'keys': 3_000_000, 'small_keys': clusters.KEYS, 'rounds': 3, 'seconds': 2, 'sustained_seconds': 40,
+            'spread': 0, 'peers': 1}
+HELPS = {'loads': f'comma-separated, each optionally with :small or :large; choose from {", ".join(peers_loads.NAMES)}',
+         'keys': 'keys of the large set', 'small_keys': 'keys of the small set', 'rounds': 'rounds of a short load',
+         'seconds': 'duration of a round', 'sustained_seconds': 'duration of the longest load; other long loads run for a share of it',
+         'spread': '1: spread the clients of every load over all nodes, except those of Redis', 'peers': '0: leave out etcd and Redis',
+         'publish': f'1: update {peers_report.PAGE.relative_to(clusters.ROOT)}, its plot and its JSON file'}
+PATHS = {'released-node': 'also measure this quorate-node, and compare the current one with it',
+         'out': 'file for the results as JSON (default: peers.json in the build directory)'}
 
 
-class Load(collections.namedtuple('Load', 'what clients depth')):
-    @property
-    def writes(self):
-        return self.what.endswith('put')
+def hardware() -> str:
+    model = re.search(r'^model name\s*: (.*)', pathlib.Path('/proc/cpuinfo').read_text(encoding='utf-8'), re.MULTILINE)
+    memory_gib = os.sysconf('SC_PHYS_PAGES') * os.sysconf('SC_PAGE_SIZE') / 2**30
+    return f'{len(os.sched_getaffinity(0))} cores ({model[1] if model else platform.machine()}), {memory_gib:.0f} GiB of memory'
 
 
-Figures = collections.namedtuple('Figures', 'a_second p50_ms p99_ms cpu_us resident_mb written')
-PEERS = {'etcd': clusters.Etcd, 'Redis': clusters.Redis}
-RELEASED = 'Quorate, released'
-# Writes first: they leave what is read.
-LOADS = [Load(what, clients, depth) for what in ('strong put', 'linearizable get', 'stale get', 'eventual put')
-         for depth in (1, 16) for clients in (1, 64, 256)]
+def describe(given: argparse.Namespace) -> dict[str, Any]:
+    """What a reader needs to judge and repeat the run."""
+    file_system = clusters.run('findmnt', '--noheadings', '--output', 'FSTYPE', '--target', given.dir).split()[-1]
+    commit = clusters.run('git', '-C', clusters.ROOT, 'rev-parse', '--short', 'HEAD', may_fail=True).strip()
+    return {'date': datetime.date.today().isoformat(), 'commit': None if given.node else commit,
+            'hardware': f'{hardware()}, {file_system}, Linux {platform.release().split("-")[0]}',
+            'settings': {name: getattr(given, name) for name in DEFAULTS},
+            'changed_settings': [name for name, default in DEFAULTS.items() if getattr(given, name) != default],
+            'value_bytes': clusters.VALUE_BYTES, 'random_percent': clusters.RANDOM_PERCENT,
+            'minutes': 0, 'versions': {}, 'preloads': [], 'loads': [], 'runs': []}
 
 
-def measure(cluster, load):
-    os.sync()  # what the one before has left is not this one's to pay for
-    cpu, written = sum(map(clusters.cpu_us, cluster.processes)), cluster.written_bytes()
-    said = cluster.load(load)
-    if said is None:
-        return None
-    return Figures(said['a_second'], said['p50_us'] / 1e3, said['p99_us'] / 1e3,
-                   (sum(map(clusters.cpu_us, cluster.processes)) - cpu) / said['sent'],
-                   max(clusters.figure_of(process, 'status', 'VmRSS') for process in cluster.processes) / 1024,
-                   (cluster.written_bytes() - written) / said['sent'])
+class Comparison(contextlib.ExitStack):
+    """Has one cluster per system and data set. Each is up from the first group of loads that needs it to the last."""
+
+    def __init__(self, given: argparse.Namespace) -> None:
+        super().__init__()
+        self.given = given
+        self.record = describe(given)
+        self.up: dict[tuple[str, str], clusters.Cluster] = {}
+
+    def systems(self, load: Load) -> list[str]:
+        return [QUORATE, *([RELEASED] if self.given.released_node else []), *(load.peers if self.given.peers else [])]
+
+    def needs(self, groups: list[list[Load]]) -> list[tuple[str, str]]:
+        return list(dict.fromkeys((system, load.data) for group in groups for load in group for system in self.systems(load)))
+
+    def start(self, system: str, data: str) -> None:
+        own = copy.copy(self.given)
+        own.port += 10 * len(self.record['preloads'])
+        keys = self.given.keys if data == 'large' else self.given.small_keys
+        clusters.progress(f'{system}: preloading {keys} keys')
+        cluster = self.up[system, data] = self.enter_context(KINDS[system](own, keys))
+        seconds = peers_measure.preload(cluster, system)
+        clusters.progress(f'{system}: preloaded {keys / seconds:.0f} keys/s')
+        self.record['versions'][system] = cluster.version()
+        self.record['preloads'].append({'system': system, 'data': data, 'seconds': round(seconds, 2)})
+
+    def duration(self, load: Load) -> int:
+        return int(max(1, round(load.sustained * self.given.sustained_seconds)) if load.sustained else self.given.seconds)
+
+    def run_load(self, load: Load, system: str, number: int) -> None:
+        cluster = self.up[system, load.data]
+        if self.given.spread and system != REDIS:
+            load = dataclasses.replace(load, spread=True)
+        run = peers_measure.measure(cluster, [other for other in self.up.values() if other is not cluster], load, self.duration(load))
+        outcome = f'FAILED: {run["failure"]}' if 'failure' in run else f'{run["requests_per_second"]} requests/s'
+        clusters.progress(f'{load.name}:{load.data}, round {number}, {system}: {outcome}')
+        self.record['runs'].append({'load': load.name, 'data': load.data, 'system': system, 'round': number, **run})
+
+    def run_group(self, group: list[Load]) -> None:
+        for needed in self.needs([group]):
+            if needed not in self.up:
+                self.start(*needed)
+        self.record['loads'] += [{**dataclasses.asdict(load), 'seconds': self.duration(load)} for load in group]
+        order = [(load, system) for load in group for system in self.systems(load)]
+        for number in range(1, self.given.rounds + 1):
+            for load, system in order:
+                if number == 1 or not load.sustained:
+                    self.run_load(load, system, number)
+            order.reverse()  # no system always runs first
+
+    def run(self, groups: list[list[Load]], out: pathlib.Path) -> None:
+        """Saves the results after each group, so that an interrupted run leaves them."""
+        begun = time.monotonic()
+        for position, group in enumerate(groups):
+            for unneeded in self.up.keys() - self.needs(groups[position:]):
+                self.up.pop(unneeded).close()
+            self.run_group(group)
+            self.record['minutes'] = round((time.monotonic() - begun) / 60, 1)
+            Results(self.record).save(out)
 
 
-def one_round(given, systems):
-    """All are up at once, so that what is compared is measured within seconds: the machine has slow minutes."""
-    with contextlib.ExitStack() as stack:
-        up = {}
-        for name, kind in systems:
-            own = copy.copy(given)
-            own.port += 10 * len(up)
-            up[name] = stack.enter_context(kind(own))
-        for load in LOADS:
-            for name, cluster in up.items():
-                if figures := measure(cluster, load):
-                    yield load, name, figures
-
-
-def bars(medians):
-    """(what, figure, bar, whether more is better)"""
-    def of(what, name='Quorate', clients=256, depth=1):
-        return medians[Load(what, clients, depth), name]
-
-    put = of('strong put')
-    return [("strong write throughput relative to etcd", put.a_second / of('strong put', 'etcd').a_second, 4, True),
-            ("strong write p99 relative to etcd", put.p99_ms / of('strong put', 'etcd').p99_ms, 1, False),
-            ("strong write throughput relative to Redis with WAIT 1", put.a_second / of('strong put', 'Redis').a_second, 1, True),
-            ('strong writes at depth 16, thousands/s', of('strong put', depth=16).a_second / 1e3, 50, True),
-            ("linearizable read throughput relative to etcd",
-             of('linearizable get').a_second / of('linearizable get', 'etcd').a_second, 6, True),
-            ('eventual writes, thousands/s', of('eventual put').a_second / 1e3, 35, True),
-            ('eventual writes at depth 16, thousands/s', of('eventual put', depth=16).a_second / 1e3, 60, True),
-            ("strong write p50 with one client, ms", of('strong put', clients=1).p50_ms, 0.65, False),
-            ('CPU time per strong write, all nodes, µs', put.cpu_us, 45, False)]
-
-
-def compare_with_release(found):
-    """Prints the current node's results divided by the released node's, round by round."""
-    def ratios(load, name):
-        return [getattr(new, name) / getattr(old, name) for new, old in zip(found[load, 'Quorate'], found[load, RELEASED])]
-
-    names = ('a_second', 'p50_ms', 'p99_ms', 'cpu_us', 'resident_mb')
-    rows = [[*load, *(f'{statistics.median(ratios(load, name)):.2f}' for name in names),
-             f'{min(ratios(load, "a_second")):.2f} to {max(ratios(load, "a_second")):.2f}'] for load in LOADS]
-    means = [statistics.geometric_mean(statistics.median(ratios(load, name)) for load in LOADS) for name in names]
-    clusters.table(['current / released', 'clients', 'depth', 'requests/s', 'p50', 'p99', 'CPU', 'RSS', 'requests/s, all rounds'],
-                   [*rows, ['geometric mean', '', '', *(f'{mean:.2f}' for mean in means), '']])
-
-
-def main():
-    given = clusters.options(__doc__, {'released-node': 'also measure this quorate-node, and compare the current one with it'},
-                             rounds=3, seconds=2, spread=0, peers=1)
-    versions = [('Quorate', clusters.Quorate), *([(RELEASED, clusters.ReleasedQuorate)] if given.released_node else [])]
-    found = collections.defaultdict(list)
-    for number in range(1, given.rounds + 1):
-        versions.reverse()  # neither always runs first
-        for load, name, figures in one_round(given, [*versions, *(PEERS.items() if given.peers else [])]):
-            clusters.progress(f'round {number} of {given.rounds}: {load.what}, {load.clients} x {load.depth}, {name}: '
-                              f'{figures.a_second} requests/s')
-            found[load, name].append(figures)
-    medians = {key: Figures(*map(statistics.median, zip(*rounds))) for key, rounds in found.items()}
-    clusters.table(['load', 'clients', 'depth', 'system', 'requests/s', 'p50 ms', 'p99 ms', 'CPU µs', 'RSS MB', 'disk bytes'],
-                   [[*load, name, round(one.a_second), f'{one.p50_ms:.2f}', f'{one.p99_ms:.1f}', f'{one.cpu_us:.1f}',
-                     round(one.resident_mb), round(one.written) if load.writes else ''] for (load, name), one in medians.items()])
-    if given.released_node:
-        compare_with_release(found)
-    if not given.peers:
-        return
-    clusters.table(['at 256 clients', 'result', 'target', ''],
-                   [[what, f'{figure:.2f}', f'{"≥" if more else "≤"} {bar}', 'met' if (figure >= bar) == more else 'MISSED']
-                    for what, figure, bar, more in bars(medians)])
+def main() -> None:
+    given = clusters.options(__doc__, PATHS, HELPS, **DEFAULTS, publish=0)
+    if min(given.keys, given.small_keys, given.rounds, given.seconds, given.sustained_seconds) < 1:
+        sys.exit('the numbers of keys, rounds and seconds must be at least 1')
+    groups = peers_loads.select(given.loads)
+    out = given.out or given.build / 'peers.json'
+    with Comparison(given) as comparison:
+        comparison.run(groups, out)
+    clusters.progress(f'the results are in {out}')
+    peers_report.report(Results(comparison.record), publish=bool(given.publish))
 
 
 if __name__ == '__main__':

@@ -2,6 +2,9 @@
 # tools/lib/bench.sh — `tools/dev bench`. Sourced by tools/dev after setup.sh; uses upgrade.sh.
 : "${root:?}"
 
+# shellcheck disable=SC2034  # read by need_packages
+packages_plot='python3-matplotlib:python:matplotlib'
+
 # run_cluster_bench NAME [--OPTION...] — runs on the package's programs. --with-release builds the last release's node with the
 # same optimization, and becomes --released-node.
 run_cluster_bench() {
@@ -9,7 +12,7 @@ run_cluster_bench() {
   shift
   configure_optimized
   if [ "$bench" = peers ]; then
-    need_packages try peers
+    need_packages try peers plot
     reconfigure_strict build-package
     build_quietly build-package tests/bench/etcd_load
   fi
@@ -36,11 +39,13 @@ run_cluster_bench() {
 run_benches() {
   names=''
   options=''
+  previous=''
   for word in "$@"; do
-    case $word in
-      -* | [0-9./]*) options="$options $word" ;;
+    case $previous:$word in
+      --loads:* | --out:* | "$previous":-* | "$previous":[0-9./]*) options="$options $word" ;;
       *) names="$names $word" ;;
     esac
+    previous=$word
   done
   known=''
   for file in "$root"/tests/bench/*_bench.cc; do

@@ -1,0 +1,77 @@
+"""The loads of the comparison with etcd and Redis, and the order in which they run."""
+import dataclasses
+
+QUORATE = 'Quorate'
+RELEASED = 'Quorate, released'
+ETCD = 'etcd'
+REDIS = 'Redis'
+
+
+@dataclasses.dataclass(frozen=True)
+class Load:
+    name: str  # with `data`, identifies the load in the results
+    title: str
+    workload: str  # of `quorate bench`
+    peers: tuple[str, ...]  # that have an equivalent
+    data: str = 'small'  # or 'large'
+    consistency: str = 'strong'  # or 'stale' or 'eventual'
+    clients: int = 256
+    depth: int = 1
+    distribution: str = 'uniform'
+    spread: bool = False  # clients connect to all nodes, not only to the leader
+    sustained: float = 0  # above 0: runs once, for this share of --sustained-seconds, instead of in short rounds
+
+
+def large(load: Load, sustained: float = 0) -> Load:
+    return dataclasses.replace(load, data='large', sustained=sustained)
+
+
+def spread(load: Load) -> Load:
+    """Redis replicas accept only reads."""
+    peers = tuple(peer for peer in load.peers if peer != REDIS or load.workload == 'get')
+    return dataclasses.replace(load, name=f'{load.name}-spread', spread=True, peers=peers)
+
+
+def pipelined(name: str, title: str, workload: str, peers: tuple[str, ...], consistency: str = 'strong') -> Load:
+    return Load(name, title, workload, peers, consistency=consistency, clients=64, depth=16)
+
+
+PUT = Load('put', 'Strong put', 'set', (ETCD, REDIS))
+GET = Load('get', 'Linearizable get', 'get', (ETCD,))
+PIPELINED_PUT = pipelined('pipelined-put', 'Strong put', 'set', (REDIS,))
+PIPELINED_GET = pipelined('pipelined-get', 'Linearizable get', 'get', ())
+STALE_GET = pipelined('stale-get', 'Stale get', 'get', (REDIS,), 'stale')
+EVENTUAL_PUT = pipelined('eventual-put', 'Eventual put', 'set', (REDIS,), 'eventual')
+SUSTAINED_PUT = dataclasses.replace(PIPELINED_PUT, name='sustained-put', title='Sustained strong put', peers=(), sustained=1)
+YCSB_A = Load('ycsb-a', 'YCSB A', 'ycsb-a', (ETCD, REDIS), 'large', distribution='zipfian', sustained=0.125)
+YCSB_B = dataclasses.replace(YCSB_A, name='ycsb-b', title='YCSB B', workload='ycsb-b')
+
+# The loads of a group are compared with each other, so they run back to back in each round. The eventual load on the large set
+# is last, because it switches the mode of the preloaded namespace.
+GROUPS = [
+    [dataclasses.replace(PUT, name='single-put', clients=1, sustained=0.05)],
+    [dataclasses.replace(GET, name='single-get', clients=1, sustained=0.05)],
+    [PUT],
+    [PIPELINED_PUT, EVENTUAL_PUT],
+    [GET, large(GET)],
+    [large(PUT, 0.4), spread(large(PUT, 0.125))],
+    [YCSB_A, spread(YCSB_A)],
+    [YCSB_B, spread(YCSB_B), dataclasses.replace(YCSB_B, name='ycsb-b-uniform', distribution='uniform')],
+    [PIPELINED_GET, large(PIPELINED_GET)],
+    [STALE_GET, large(STALE_GET)],
+    [SUSTAINED_PUT, large(SUSTAINED_PUT, 1)],
+    [large(EVENTUAL_PUT, 0.4)],
+]
+NAMES = list(dict.fromkeys(load.name for group in GROUPS for load in group))
+
+
+def select(wanted: str) -> list[list[Load]]:
+    """The groups, reduced to a comma-separated list of `all`, NAME and NAME:small or NAME:large."""
+    def matches(load: Load) -> set[str]:
+        return {'all', load.name, f'{load.name}:{load.data}'}
+
+    words = set(wanted.split(','))
+    if unknown := words.difference(*(matches(load) for group in GROUPS for load in group)):
+        raise SystemExit(f'--loads: no load {", ".join(sorted(unknown))}; choose from {", ".join(NAMES)}')
+    groups = [[load for load in group if matches(load) & words] for group in GROUPS]
+    return [group for group in groups if group]

@@ -1,0 +1,87 @@
+"""Measures one load on one cluster, while the other clusters are up but idle."""
+import concurrent.futures
+import os
+import time
+from typing import Any
+
+import clusters
+from peers_loads import Load
+
+IDLE_CORES = 0.15  # servers that use less count as idle
+POLL_SECONDS = 0.3
+MAX_SETTLE_SECONDS = 60
+
+
+def cpu_seconds(group: list[clusters.Cluster]) -> float:
+    return float(sum(clusters.cpu_us(process) for cluster in group for process in cluster.processes)) / 1e6
+
+
+def settle(group: list[clusters.Cluster]) -> None:
+    """Waits for the compaction, replication and disk writes that a load has left, so that the next load does not pay for them."""
+    until = time.monotonic() + MAX_SETTLE_SECONDS
+    while True:
+        before = cpu_seconds(group)
+        os.sync()
+        time.sleep(POLL_SECONDS)
+        if cpu_seconds(group) - before < IDLE_CORES * POLL_SECONDS:
+            return
+        if time.monotonic() > until:
+            clusters.progress(f'warning: the servers are still busy {MAX_SETTLE_SECONDS} s after a load')
+            return
+
+
+def failure_of(result: dict[str, Any]) -> str | None:
+    """Why a load generator's result does not count."""
+    if 'error' in result:
+        return str(result['error'])
+    if errors := result.get('errors', 0) + result.get('warm_up_errors', 0):
+        return f'{errors} requests failed; first error: {result["first_error"] or "during the warm-up"}'
+    if result['misses']:
+        return f'{result["misses"]} gets missed a preloaded key'
+    return None if result['a_second'] else 'no request completed'
+
+
+def preload(cluster: clusters.Cluster, name: str) -> float:
+    """Writes every key once, and returns the seconds that it took."""
+    with cluster.active():
+        result = cluster.preload()
+        if failure := failure_of(result):
+            raise SystemExit(f'preloading {name} failed: {failure}')
+        settle([cluster])
+    return float(result['seconds'])
+
+
+def run_watching_tables(cluster: clusters.Cluster, load: Load, seconds: int) -> tuple[dict[str, Any], dict[str, int]]:
+    """Also counts RocksDB's table files: flushes and compactions create them, and only compactions remove them."""
+    before = cluster.table_files()
+    if before is None or not load.sustained:
+        return cluster.load(load, seconds), {}
+    seen = set(before)
+    with concurrent.futures.ThreadPoolExecutor(1) as pool:
+        running = pool.submit(cluster.load, load, seconds)
+        while concurrent.futures.wait([running], POLL_SECONDS).not_done:
+            seen |= cluster.table_files()
+    after = cluster.table_files()
+    return running.result(), {'tables_created': len((seen | after) - before), 'tables_compacted': len(seen - after)}
+
+
+def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Load, seconds: int) -> dict[str, Any]:
+    """The statistics of one run, or its `failure`. CPU time and disk bytes include the work that the load leaves behind."""
+    with cluster.active():
+        cluster.prepare(load)
+        settle([cluster, *others])
+        elections, written = cluster.elections(), cluster.written_bytes()
+        cpu, other_cpu, begun = cpu_seconds([cluster]), cpu_seconds(others), time.monotonic()
+        result, tables = run_watching_tables(cluster, load, seconds)
+        other_cores = (cpu_seconds(others) - other_cpu) / (time.monotonic() - begun)
+        resident_kb = max(clusters.figure_of(process, 'status', 'VmRSS') for process in cluster.processes)
+        settle([cluster])
+        if elections is not None:
+            elections = cluster.elections() - elections
+        if failure := failure_of(result):
+            return {'failure': f'{failure} ({elections} elections)' if elections else failure}
+        return {'requests_per_second': result['a_second'], 'p50_ms': result['p50_us'] / 1e3, 'p99_ms': result['p99_us'] / 1e3,
+                'p999_ms': result['p999_us'] / 1e3, 'max_ms': result['most_us'] / 1e3,
+                'cpu_us': round((cpu_seconds([cluster]) - cpu) * 1e6 / result['sent'], 2),
+                'disk_bytes': round((cluster.written_bytes() - written) / result['sent']), 'rss_mb': round(resident_kb / 1024),
+                'elections': elections, 'other_cores': round(other_cores, 3), **tables}

@@ -1,0 +1,149 @@
+#!/usr/bin/env python3
+"""Prints the JSON results of peers_bench.py as Markdown, and can publish them in the documentation."""
+import argparse
+import pathlib
+import re
+import statistics
+import subprocess
+import sys
+
+from peers_loads import ETCD, QUORATE, REDIS, RELEASED
+from peers_results import Record, Results, label, targets
+
+HERE = pathlib.Path(__file__).resolve().parent
+PAGE = HERE.parents[1] / 'docs/operate/cluster-performance.md'
+SYSTEMS = (QUORATE, ETCD, REDIS)
+NONE = '–'
+LOAD_HEADS = ['Load', 'Set', 'Clients × depth']
+
+
+def table(heads: list[str], rows: list[list[str]]) -> str:
+    return '\n'.join([f'| {" | ".join(heads)} |', '|---' * len(heads) + '|', *(f'| {" | ".join(row)} |' for row in rows)])
+
+
+def number(value: float | None) -> str:
+    """About three significant digits."""
+    if value is None:
+        return NONE
+    return f'{value:,.{0 if value >= 100 or value == round(value) else 1 if value >= 10 else 2}f}'
+
+
+def load_cells(load: Record) -> list[str]:
+    return [label(load), load['data'], f'{load["clients"]} × {load["depth"]}']
+
+
+def medians(results: Results, load: Record, statistic: str) -> list[float | None]:
+    return [results.median((load['name'], load['data'], system), statistic) for system in SYSTEMS]
+
+
+def side_by_side(results: Results, load: Record, *names: str) -> list[str]:
+    return [' / '.join(map(number, medians(results, load, name))) for name in names]
+
+
+def setup(results: Results) -> str:
+    record, settings = results.record, results.record['settings']
+    flags = ''.join(f' --{name.replace("_", "-")} {settings[name]}' for name in record['changed_settings'])
+    versions = [f'{system} at commit {record["commit"]}' if system == QUORATE and record['commit'] else f'{system} {version}'
+                for system, version in record['versions'].items()]
+    preloads = [f'{one["system"]} {one["seconds"]:.0f} s' for one in record['preloads'] if one['data'] == 'large']
+    other_cores = max((run.get('other_cores', 0) for run in record['runs']), default=0)
+    warning = '**These figures are from a scaled-down or modified run, not from the default benchmark.**\n\n' if flags else ''
+    return warning + table(['Run', f'{record["date"]}, {record["minutes"]} minutes'], [
+        ['Command', f'`tools/dev bench peers{flags}`'],
+        ['Hardware', record['hardware']],
+        ['Versions', ', '.join(versions)],
+        ['Data', f'{results.keys("small"):,} keys (small set) and {results.keys("large"):,} keys (large set); '
+                 f'values of {record["value_bytes"]} bytes, {record["random_percent"]}% of them random'],
+        ['Preloading the large set', ', '.join(preloads) or NONE],
+        ['CPU use of the idle clusters', f'at most {other_cores:.0%} of a core during a load']])
+
+
+def throughput(results: Results) -> str:
+    rows = []
+    for load in results.loads():
+        rates = medians(results, load, 'requests_per_second')
+        measured = [rate for rate in rates if rate is not None]
+        best = max(measured) if len(measured) > 1 else -1
+        duration = f'{load["seconds"]}' if load['sustained'] else f'{results.record["settings"]["rounds"]} × {load["seconds"]}'
+        rows.append([*load_cells(load), duration, *(f'**{number(rate)}**' if rate == best else number(rate) for rate in rates)])
+    return table([*LOAD_HEADS, 'Seconds', *(f'{system}, requests/s' for system in SYSTEMS)], rows)
+
+
+def latency(results: Results) -> str:
+    return table([*LOAD_HEADS, 'p50 ms', 'p99 ms', 'p99.9 ms'],
+                 [[*load_cells(load), *side_by_side(results, load, 'p50_ms', 'p99_ms', 'p999_ms')] for load in results.loads()])
+
+
+def resources(results: Results) -> str:
+    return table([*LOAD_HEADS, 'CPU µs', 'RSS MB', 'Disk bytes'],
+                 [[*load_cells(load), *side_by_side(results, load, 'cpu_us', 'rss_mb'),
+                   *([NONE] if load['workload'] == 'get' else side_by_side(results, load, 'disk_bytes'))] for load in results.loads()])
+
+
+def compaction(results: Results) -> str:
+    names = ('tables_created', 'tables_compacted', 'max_ms', 'elections')
+    return table([*LOAD_HEADS, 'Table files created', 'Removed by compaction', 'Slowest request, ms', 'Elections'],
+                 [[*load_cells(load), *(number(results.median((load['name'], load['data'], QUORATE), name)) for name in names)]
+                  for load in results.loads() if load['sustained'] and load['clients'] > 1])
+
+
+def release(results: Results) -> str:
+    """The current node's results divided by the released node's."""
+    names = ('requests_per_second', 'p50_ms', 'p99_ms', 'cpu_us', 'rss_mb')
+    rows, compared = [], []
+    for load in results.loads():
+        ratios = [results.ratios((load['name'], load['data'], QUORATE), (load['name'], load['data'], RELEASED), name) for name in names]
+        if all(ratios):
+            compared.append([statistics.median(values) for values in ratios])
+            rows.append([*load_cells(load), *(f'{ratio:.2f}' for ratio in compared[-1]), f'{min(ratios[0]):.2f} to {max(ratios[0]):.2f}'])
+    if compared:
+        rows.append(['Geometric mean', '', '', *(f'{statistics.geometric_mean(column):.2f}' for column in zip(*compared)), ''])
+    return table(['Current / released', *LOAD_HEADS[1:], 'Requests/s', 'p50', 'p99', 'CPU', 'RSS', 'Requests/s, all rounds'], rows)
+
+
+def target_table(results: Results) -> str:
+    return table(['Measure', 'Result', 'Range of rounds', 'Target', 'Status'], [
+        [target.title, number(statistics.median(target.values) if target.values else None),
+         f'{number(min(target.values))} to {number(max(target.values))}' if len(target.values) > 1 else NONE,
+         f'{"≤" if target.is_maximum else "≥"} {target.bound}', target.verdict()] for target in targets(results)])
+
+
+def sections(results: Results) -> dict[str, str]:
+    """By the names of their markers in the page."""
+    return {'setup': setup(results), 'throughput': throughput(results), 'latency': latency(results), 'resources': resources(results),
+            'compaction': compaction(results), 'targets': target_table(results)}
+
+
+def fill(page: str, results: Results) -> str:
+    """Replaces the text between each section's markers."""
+    for name, text in sections(results).items():
+        found = re.search(f'<!-- generated: {name} -->\n(.*?)<!-- end -->', page, re.DOTALL)
+        if not found:
+            raise SystemExit(f'{PAGE}: the markers of the section "{name}" are missing')
+        page = f'{page[:found.start(1)]}\n{text}\n\n{page[found.end(1):]}'
+    return page
+
+
+def report(results: Results, *, publish: bool) -> None:
+    """Exits with an error, and publishes nothing, if a load has failed."""
+    *texts, last = sections(results).values()
+    print('', *texts, *([release(results)] if RELEASED in results.record['versions'] else []), last, sep='\n\n', flush=True)
+    if failures := results.failures():
+        sys.exit('\n'.join(['', 'These loads FAILED and are left out above:', *failures]))
+    if publish:
+        PAGE.write_text(fill(PAGE.read_text(encoding='utf-8'), results), encoding='utf-8')
+        results.save(PAGE.with_suffix('.json'))
+        # Debian installs Matplotlib for its own interpreter, which need not be the first on PATH.
+        subprocess.run(['/usr/bin/python3', HERE / 'peers_plot.py', PAGE.with_suffix('.json'), PAGE.with_suffix('.svg')], check=True)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument('results', type=pathlib.Path, help='JSON file of peers_bench.py')
+    parser.add_argument('--publish', action='store_true', help=f'update {PAGE.name}, its plot and its JSON file')
+    given = parser.parse_args()
+    report(Results.read(given.results), publish=given.publish)
+
+
+if __name__ == '__main__':
+    main()

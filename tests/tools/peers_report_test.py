@@ -1,0 +1,70 @@
+#!/usr/bin/env python3
+"""The comparison with etcd and Redis judges its results correctly, and its page shows the results that are committed."""
+import contextlib
+import io
+import pathlib
+import sys
+import unittest
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'bench'))
+import peers_loads  # noqa: E402
+import peers_measure  # noqa: E402
+import peers_report  # noqa: E402
+from peers_results import Record, Results, targets  # noqa: E402
+
+PUBLISHED = Results.read(peers_report.PAGE.with_suffix('.json'))
+
+
+def results_of(*runs: Record) -> Results:
+    return Results({**PUBLISHED.record, 'runs': list(runs)})
+
+
+def puts(system: str, *rates: int) -> list[Record]:
+    return [{'load': 'put', 'data': 'small', 'system': system, 'round': number, 'requests_per_second': rate}
+            for number, rate in enumerate(rates, 1)]
+
+
+def verdict(results: Results, title: str) -> str:
+    return next(target.verdict() for target in targets(results) if title in target.title)
+
+
+class PeersReportTest(unittest.TestCase):
+    def test_the_page_shows_the_committed_results(self) -> None:
+        page = peers_report.PAGE.read_text(encoding='utf-8')
+        self.assertEqual(peers_report.fill(page, PUBLISHED), page)
+
+    def test_a_page_without_markers_is_refused(self) -> None:
+        with self.assertRaisesRegex(SystemExit, 'markers'):
+            peers_report.fill('# Title\n', PUBLISHED)
+
+    def test_a_ratio_is_taken_within_each_round(self) -> None:
+        title = 'Strong puts, 256 clients, small set'
+        self.assertEqual(verdict(results_of(*puts('Quorate', 70, 140, 100), *puts('etcd', 10, 20, 30)), title), 'met')
+        self.assertEqual(verdict(results_of(*puts('Quorate', 69, 139, 900), *puts('etcd', 10, 20, 30)), title), 'MISSED')
+        self.assertEqual(verdict(results_of(*puts('Quorate', 70)), title), 'not measured')
+
+    def test_one_election_misses_the_target(self) -> None:
+        run = {'load': 'sustained-put', 'data': 'large', 'system': 'Quorate', 'round': 1}
+        self.assertEqual(verdict(results_of({**run, 'elections': 0}), 'elections'), 'met')
+        self.assertEqual(verdict(results_of({**run, 'elections': 1}), 'elections'), 'MISSED')
+
+    def test_errors_and_misses_fail_a_load(self) -> None:
+        good = {'a_second': 5, 'errors': 0, 'warm_up_errors': 0, 'first_error': None, 'misses': 0}
+        self.assertIsNone(peers_measure.failure_of(good))
+        for change in ({'errors': 1}, {'warm_up_errors': 1}, {'misses': 1}, {'a_second': 0}, {'error': 'exit 1'}):
+            self.assertTrue(peers_measure.failure_of({**good, **change}), change)
+
+    def test_a_failed_load_fails_the_report(self) -> None:
+        results = results_of({'load': 'get', 'data': 'large', 'system': 'etcd', 'round': 1, 'failure': 'timed out'})
+        with contextlib.redirect_stdout(io.StringIO()), self.assertRaisesRegex(SystemExit, 'get:large, etcd: timed out'):
+            peers_report.report(results, publish=False)
+
+    def test_loads_are_selected_by_name_and_set(self) -> None:
+        selected = [(load.name, load.data) for group in peers_loads.select('get,put:large') for load in group]
+        self.assertEqual(selected, [('get', 'small'), ('get', 'large'), ('put', 'large')])
+        with self.assertRaisesRegex(SystemExit, 'no load ycsb-c'):
+            peers_loads.select('get,ycsb-c')
+
+
+if __name__ == '__main__':
+    unittest.main()
