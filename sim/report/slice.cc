@@ -169,6 +169,7 @@ class Slicer {
       if (subjects_.group.empty()) subjects_.group = operation.group;
       subjects_.nodes.insert(operation.node);
     }
+    if (subjects_.group.empty() && !subjects_.operations.empty()) subjects_.group = OnlyNamespace();
     if (!anchor_) return;
     if (steps_[*anchor_].node != 0) subjects_.nodes.insert(steps_[*anchor_].node);
     for (const Fact& fact : FactsOf(steps_[*anchor_])) {
@@ -200,9 +201,19 @@ class Slicer {
     bool is_named = false;  // by the violation
     bool is_relevant = false;
     bool is_minor = false;
+    bool reaches_number = false;  // that the violation names, on a subject node
     bool is_first_of_a_cause = false;
     int score = 0;
   };
+
+  // Empty if the run has several.
+  std::string OnlyNamespace() const {
+    std::set<std::string> groups;
+    for (const auto& [place, state] : last_states_) {
+      if (place.second != "sys") groups.insert(place.second);
+    }
+    return groups.size() == 1 ? *groups.begin() : "";
+  }
 
   // Latest first. A check of the whole history names operations that may have ended long before the run did.
   void CollectCandidates() {
@@ -257,6 +268,7 @@ class Slicer {
                     subjects_.numbers.contains(LeadingNumber(fact.text.substr(arrow + 3)));
     }
     candidate.is_minor = weight <= 15;
+    candidate.reaches_number = has_number && subjects_.nodes.contains(step.node);
     candidate.score = weight + (has_number ? 15 : 0);
     if (candidate.is_relevant && (subjects_.nodes.contains(step.node) || step.node == 0))
       candidate.score += 15;
@@ -271,14 +283,15 @@ class Slicer {
     });
   }
 
-  // The last relevant steps of the cluster, and those of each subject node.
+  // The last relevant steps of the cluster, and those of each subject node. If no step is to blame, minor
+  // ones are recent only by chance.
   void ScoreRecency() {
     const int highest = is_deadline_ ? 30 : 60;  // a deadline passes long after its cause
     int bonus = highest;
     std::map<std::uint32_t, int> of_node;
     for (const std::uint32_t node : subjects_.nodes) of_node[node] = highest;
     for (Candidate& candidate : candidates_) {
-      if (!candidate.is_relevant || (candidate.is_minor && is_deadline_)) continue;
+      if (!candidate.is_relevant || (candidate.is_minor && !violating_)) continue;
       candidate.score += bonus;
       bonus = bonus * 19 / 20;
       const auto own = of_node.find(steps_[candidate.step].node);
@@ -288,7 +301,7 @@ class Slicer {
     }
   }
 
-  // Of steps with one shape, the first and the last stand for the others.
+  // Of steps with one shape, the first and the last stand for the others, unless the violation names their numbers.
   void ScoreRepeats() {
     std::map<std::string, std::vector<Candidate*>> shapes;
     for (Candidate& candidate : candidates_)
@@ -298,6 +311,7 @@ class Slicer {
       if (is_deadline_ && same.size() > kMaxRareRepeats) same.front()->score -= 50;
       if (is_deadline_) same.back()->score += 20;
       for (std::size_t i = 1; i + 1 < same.size(); ++i) {
+        if (same[i]->reaches_number && !is_stuck_) continue;
         const bool is_copy =
             std::equal(same[i]->facts.begin(), same[i]->facts.end(), same[i - 1]->facts.begin(),
                        same[i - 1]->facts.end(),

@@ -72,6 +72,22 @@ TEST(FailureReports, ReachTheViolatingStepWithin40Lines) {
   EXPECT_EQ(text.find('\x1b'), std::string::npos);
 }
 
+TEST(FailureReports, ShowTheStepThatReachedANamedIndexAmongManyLikeIt) {
+  std::string trace;
+  for (int index = 1; index <= 60; ++index)
+    trace += Cat(index, " 1.000000000 n1   g0 leader term 1 last 99@1 applied ", index, "\n");
+  const Timeline timeline = Parsed(trace);
+  const CausalSlice slice = SliceOf(timeline, {"I-50", "n1 g0: expected index 7", 60}, 8);
+  EXPECT_EQ(std::ranges::count(slice.steps, std::size_t{6}), 1);
+}
+
+TEST(FailureReports, OfAnOperationConcernTheOnlyNamespace) {
+  const Timeline timeline = Parsed(
+      "1 1.000000000 n1   sys leader term 1 last 1@1\n"
+      "2 1.000000000 n1   g0 leader term 1 last 1@1\n");
+  EXPECT_EQ(SliceOf(timeline, {"LIN-1", "p1 [2, 3] get -> ok", 9}, 8).group, "g0");
+}
+
 TEST(FailureReports, OfAStuckClusterShowWhereItWokeAndDidNothing) {
   std::string trace =
       "1 0.100000000 n1   g0 leader term 1 last 1@1\n"
