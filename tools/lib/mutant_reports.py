@@ -57,13 +57,15 @@ def judge(mutant: mutant_patches.Mutant, program: Path, control: Path, shrink_s:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument('names', nargs='*', metavar='NAME', help=f'mutants (default: a fixed sample of {SAMPLE})')
+    parser.add_argument('names', nargs='*', metavar='NAME', help='mutants (default: a sample)')
+    parser.add_argument('--sample', default='reports', metavar='TEXT', help='any other text selects another sample')
+    parser.add_argument('--count', type=int, default=SAMPLE, metavar='N', help=f'the size of the sample (default: {SAMPLE})')
     parser.add_argument('--shrink', type=int, default=30, metavar='S', help='seconds to shrink each failure (default: 30)')
     arguments = parser.parse_args()
     known = {mutant.name: mutant for mutant in mutant_patches.load_all()[0] if mutant_patches.schedule_of(mutant.name)}
     if unknown := set(arguments.names) - set(known):
         parser.error(f'no mutant with a directed scenario: {" ".join(sorted(unknown))}')
-    names = arguments.names or sample_of(list(known), SAMPLE, 'reports')
+    names = arguments.names or sample_of(list(known), arguments.count, arguments.sample)
     jobs = os.cpu_count() or 1
     builds = mutant_builds.Builds(jobs)
     overlay = mutant_overlay.Overlay(builds, len(names))
