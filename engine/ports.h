@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -70,6 +71,17 @@ struct MapPage {
   bool more = false;         // the limit ended it, not the range
 };
 
+// A *summary* (kv/row.h) is a row without its value. It is enough to replace or delete the row.
+enum class ReadNeed : std::uint8_t { kValue, kSummary };
+struct RowOrSummary {
+  std::optional<std::string> bytes;  // nullopt: absent
+  bool is_summary = false;
+};
+inline absl::StatusOr<RowOrSummary> AsRow(absl::StatusOr<std::optional<std::string>> row) {
+  if (!row.ok()) return row.status();
+  return RowOrSummary{*std::move(row)};
+}
+
 // Reads one space: of the live map, or of a pinned state of it.
 class MapReader {
  public:
@@ -92,9 +104,14 @@ class MapPort {
   virtual absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
                                        std::optional<std::string_view> to,
                                        MapLimit limit) const = 0;
-  // A hint, without any effect that could be seen: these rows are about to be read.
-  virtual void Prefetch(const MapSpace& /*space*/, Table /*table*/,
-                        std::span<const std::string_view> /*keys*/) const {}
+  // Of Table::kRow. The store chooses which of the two it returns, so no result may depend on that.
+  virtual absl::StatusOr<RowOrSummary> GetOrSummary(const MapSpace& space,
+                                                    std::string_view key) const {
+    return AsRow(Get(space, Table::kRow, key));
+  }
+  // A hint, without any effect that could be seen: these rows of Table::kRow are about to be read.
+  virtual void Prefetch(const MapSpace& /*space*/, std::span<const std::string_view> /*keys*/,
+                        ReadNeed /*need*/) const {}
   // Changes of one space in one atomic batch; a later change of the same key wins.
   virtual absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) = 0;
   // Removes every row of the space.

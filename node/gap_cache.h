@@ -37,8 +37,12 @@ class GapCache final : public Kv {
     return kv_.Get(key);
   }
   absl::Status Sync() override { return kv_.Sync(); }
-  void Prefetch(std::string_view prefix, std::span<const std::string_view> keys) const override {
-    kv_.Prefetch(prefix, keys);
+  void SetSummarizer(const Summarizer& summarizer) override { kv_.SetSummarizer(summarizer); }
+  absl::StatusOr<RowOrSummary> GetOrSummary(std::string_view key) const override {
+    return kv_.GetOrSummary(key);
+  }
+  void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const override {
+    kv_.Prefetch(keys, need);
   }
   std::size_t unsynced_bytes() const override { return kv_.unsynced_bytes(); }
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,

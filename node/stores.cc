@@ -113,7 +113,7 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
   // Most of it for single rows, some for the blocks that ranges are read from.
   const std::size_t cache = settings.cache_mb << 20;
   absl::StatusOr<std::unique_ptr<Kv>> map =
-      OpenRocksKv(data + "/map", {.cache_bytes = cache / 4,
+      OpenRocksKv(data + "/map", {.cache_bytes = cache / 8,
                                   .compression = settings.map_compression,
                                   .max_open_files = BudgetDescriptors().state_files,
                                   .min_file_bytes = kMinSstBytes,
@@ -122,7 +122,7 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
   // The first start creates the state store, and log compaction relies on it.
   if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;
   stores.map_disk = *std::move(map);
-  stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 4);
+  stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 8);
   stores.map_gaps = std::make_unique<GapCache>(*stores.map_kv);
   absl::StatusOr<MapStore> opened = MapStore::Open(*stores.map_gaps, identity);
   if (!opened.ok()) return In(data + "/map", opened.status());

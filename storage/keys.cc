@@ -136,4 +136,12 @@ std::optional<MapSpace> ParseMapSpace(std::string_view key) {
   return MapSpace{group, generation};
 }
 
+std::string_view TablePrefixOf(std::string_view key) {
+  if (key.empty() || key.front() != static_cast<char>(MapTag::kRow)) return {};
+  std::size_t table_at = 1;
+  for (int number = 0; number < 2 && table_at < key.size(); ++number)
+    table_at += std::size_t{1} + static_cast<unsigned char>(key[table_at]);
+  return table_at < key.size() ? key.substr(0, table_at + 1) : std::string_view();
+}
+
 }  // namespace quorate

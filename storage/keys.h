@@ -75,5 +75,7 @@ std::string TablePrefix(const MapSpace& space, Table table);
 // The least key that is greater than every key with this prefix. Requires: a prefix that is not all 0xff.
 std::string AfterPrefix(std::string prefix);
 std::optional<MapSpace> ParseMapSpace(std::string_view key);
+// The start of the key that names its table. Empty: the key is not a row's.
+std::string_view TablePrefixOf(std::string_view key);
 
 }  // namespace quorate

@@ -11,6 +11,7 @@
 // Threads: `Get`, `Scan` and views beside one writer, if the leaf says so.
 #pragma once
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -19,8 +20,10 @@
 #include <variant>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "engine/ports.h"
 
 namespace quorate {
 
@@ -56,6 +59,13 @@ struct KvPage {
   bool more = false;        // the limit ended it, not the range
 };
 
+// Appends a few bytes that can stand for the row in `GetOrSummary`. false: the row has no summary.
+using Summarizer =
+    std::function<bool(std::string_view key, std::string_view value, std::string& summary)>;
+// `value` is nullopt if the key is absent.
+using TakeRow =
+    absl::FunctionRef<void(std::string_view key, std::optional<std::string_view> value)>;
+
 class KvReader {
  public:
   virtual ~KvReader() = default;
@@ -71,9 +81,24 @@ class Kv : public KvReader {
   virtual absl::Status Write(KvBatch batch) = 0;
   // Everything written so far is durable when this returns OK.
   virtual absl::Status Sync() = 0;
-  // A hint: the rows under `prefix` and each of `keys` are about to be read.
-  virtual void Prefetch(std::string_view /*prefix*/,
-                        std::span<const std::string_view> /*keys*/) const {}
+  // Lets a store with a cache keep the summary of a row whose value it evicts.
+  virtual void SetSummarizer(const Summarizer& /*summarizer*/) {}
+  // The row's summary if only that is in memory, otherwise the row.
+  virtual absl::StatusOr<RowOrSummary> GetOrSummary(std::string_view key) const {
+    return AsRow(Get(key));
+  }
+  // A hint: these rows are about to be read.
+  virtual void Prefetch(std::span<const std::string_view> /*keys*/, ReadNeed /*need*/) const {}
+  // Reads ahead. It leaves out keys that it fails to read, and stops after about `max_bytes` of values.
+  virtual void GetMany(std::span<const std::string_view> keys, std::size_t max_bytes,
+                       TakeRow take) const {
+    for (std::size_t i = 0, bytes = 0; i < keys.size() && bytes < max_bytes; ++i) {
+      const absl::StatusOr<std::optional<std::string>> value = Get(keys[i]);
+      if (!value.ok()) continue;
+      bytes += value->has_value() ? (*value)->size() : 0;
+      take(keys[i], *value);
+    }
+  }
   // What it keeps in memory until the next `Sync`, if it does.
   virtual std::size_t unsynced_bytes() const { return 0; }
   // Rows with from <= key < to as they are now, whatever is written later. Must not outlive the store.

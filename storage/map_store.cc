@@ -1,10 +1,12 @@
 #include "storage/map_store.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "engine/kv/row.h"
 #include "storage/keys.h"
 #include "storage/rows.h"
 
@@ -18,13 +20,26 @@ absl::Status RowLoss(std::string_view key) {
   return absl::DataLossError(absl::StrCat("map store: row 0x", hex, ": checksum mismatch"));
 }
 
+bool RemoveSeal(std::string_view key, std::string& value, std::uint32_t seed) {
+  if (!Unseal(key, value, seed).has_value()) return false;
+  value.resize(value.size() - kSealBytes);
+  return true;
+}
+
 absl::StatusOr<std::optional<std::string>> GetRow(const KvReader& kv, std::uint32_t seed,
-                                                  std::string key) {
+                                                  std::string_view key) {
   absl::StatusOr<std::optional<std::string>> value = kv.Get(key);
-  if (!value.ok() || !value->has_value()) return value;
-  if (!Unseal(key, **value, seed).has_value()) return RowLoss(key);
-  (*value)->resize((*value)->size() - kSealBytes);
+  if (value.ok() && value->has_value() && !RemoveSeal(key, **value, seed)) value = RowLoss(key);
   return value;
+}
+
+// A corrupt row has no summary, so the next write reads it and fails.
+bool SummarizeSealed(std::string_view key, std::string_view value, std::uint32_t seed,
+                     std::string& summary) {
+  const std::string_view prefix = TablePrefixOf(key);
+  if (prefix.empty() || prefix.back() != static_cast<char>(Table::kRow)) return false;
+  const std::optional<std::string_view> row = Unseal(key, value, seed);
+  return row && AppendRowSummary(key.substr(prefix.size()), *row, summary);
 }
 
 struct Bounds {
@@ -43,9 +58,8 @@ absl::StatusOr<MapPage> ScanRows(const KvReader& kv, std::uint32_t seed, const s
   rows.more = page->more;
   rows.rows.reserve(page->rows.size());
   for (KvRow& row : page->rows) {
-    if (!Unseal(row.key, row.value, seed).has_value()) return RowLoss(row.key);
+    if (!RemoveSeal(row.key, row.value, seed)) return RowLoss(row.key);
     row.key.erase(0, prefix.size());
-    row.value.resize(row.value.size() - kSealBytes);
     rows.rows.push_back(MapRow{std::move(row.key), std::move(row.value)});
   }
   return rows;
@@ -71,6 +85,23 @@ class PinnedSpace final : public MapReader {
 };
 
 }  // namespace
+
+MapStore::MapStore(Kv& kv, std::uint32_t seed) : kv_(&kv), seed_(seed) {
+  kv.SetSummarizer([seed](std::string_view key, std::string_view value, std::string& summary) {
+    return SummarizeSealed(key, value, seed, summary);
+  });
+}
+
+std::string_view MapStore::KeyOf(const MapSpace& space, Table table, std::string_view key) const {
+  if (key_space_ != space) {
+    key_ = SpacePrefix(space);
+    key_space_ = space;
+    space_bytes_ = key_.size();
+  }
+  key_.resize(space_bytes_);
+  key_.push_back(static_cast<char>(table));
+  return key_.append(key);
+}
 
 absl::StatusOr<MapStore> MapStore::Open(Kv& kv, const Identity& identity) {
   const absl::StatusOr<KvPage> first = kv.Scan("", std::nullopt, KvLimit{1, 1});
@@ -103,12 +134,33 @@ absl::StatusOr<MapStore> MapStore::Open(Kv& kv, const Identity& identity) {
 
 absl::StatusOr<std::optional<std::string>> MapStore::Get(const MapSpace& space, Table table,
                                                          std::string_view key) const {
-  return GetRow(*kv_, seed_, std::move(TablePrefix(space, table).append(key)));
+  return GetRow(*kv_, seed_, KeyOf(space, table, key));
 }
 
-void MapStore::Prefetch(const MapSpace& space, Table table,
-                        std::span<const std::string_view> keys) const {
-  kv_->Prefetch(TablePrefix(space, table), keys);
+absl::StatusOr<RowOrSummary> MapStore::GetOrSummary(const MapSpace& space,
+                                                    std::string_view key) const {
+  const std::string_view whole = KeyOf(space, Table::kRow, key);
+  absl::StatusOr<RowOrSummary> row = kv_->GetOrSummary(whole);
+  if (row.ok() && row->bytes && !row->is_summary && !RemoveSeal(whole, *row->bytes, seed_))
+    row = RowLoss(whole);
+  return row;
+}
+
+void MapStore::Prefetch(const MapSpace& space, std::span<const std::string_view> keys,
+                        ReadNeed need) const {
+  const std::string_view prefix = KeyOf(space, Table::kRow, {});
+  std::size_t size = 0;
+  for (const std::string_view key : keys) size += prefix.size() + key.size();
+  std::string joined(size, '\0');
+  std::vector<std::string_view> whole;
+  whole.reserve(keys.size());
+  char* end = joined.data();
+  for (const std::string_view key : keys) {
+    char* const begin = end;
+    end = std::copy(key.begin(), key.end(), std::copy(prefix.begin(), prefix.end(), begin));
+    whole.emplace_back(begin, end);
+  }
+  kv_->Prefetch(whole, need);
 }
 
 absl::StatusOr<MapPage> MapStore::Scan(const MapSpace& space, Table table, std::string_view from,
@@ -119,13 +171,9 @@ absl::StatusOr<MapPage> MapStore::Scan(const MapSpace& space, Table table, std::
 absl::Status MapStore::Write(const MapSpace& space, std::span<const MapChange> changes) {
   KvBatch batch;
   batch.reserve(changes.size());
-  std::string prefix;
-  for (std::size_t i = 0; i < changes.size(); ++i) {
-    const MapChange& change = changes[i];
-    if (i == 0 || change.table != changes[i - 1].table) prefix = TablePrefix(space, change.table);
-    std::string key = prefix + change.key;
+  for (const MapChange& change : changes) {
+    std::string key(KeyOf(space, change.table, change.key));
     if (change.value.has_value()) {
-      // It stays in memory: growing by the seal would double its room.
       std::string value;
       value.reserve(change.value->size() + kSealBytes);
       value = Seal(key, std::move(value.append(*change.value)), seed_);

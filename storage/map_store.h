@@ -22,8 +22,10 @@ class MapStore final : public MapPort {
 
   absl::StatusOr<std::optional<std::string>> Get(const MapSpace& space, Table table,
                                                  std::string_view key) const override;
-  void Prefetch(const MapSpace& space, Table table,
-                std::span<const std::string_view> keys) const override;
+  absl::StatusOr<RowOrSummary> GetOrSummary(const MapSpace& space,
+                                            std::string_view key) const override;
+  void Prefetch(const MapSpace& space, std::span<const std::string_view> keys,
+                ReadNeed need) const override;
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
                                std::optional<std::string_view> to, MapLimit limit) const override;
   absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) override;
@@ -54,11 +56,18 @@ class MapStore final : public MapPort {
   std::vector<FinishedFlush> FinishFlush();
 
  private:
-  MapStore(Kv& kv, std::uint32_t seed) : kv_(&kv), seed_(seed) {}
+  MapStore(Kv& kv, std::uint32_t seed);
+
+  // Valid until the next call.
+  std::string_view KeyOf(const MapSpace& space, Table table, std::string_view key) const;
 
   Kv* kv_;
   std::uint32_t seed_;
   std::vector<PortRequest> pending_;
+  // The last result of `KeyOf`, which most calls only append to.
+  mutable std::string key_;
+  mutable std::optional<MapSpace> key_space_;
+  mutable std::size_t space_bytes_ = 0;
 };
 
 }  // namespace quorate

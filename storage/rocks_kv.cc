@@ -24,7 +24,9 @@
 #include "absl/strings/str_cat.h"
 #include "engine/base/check.h"
 #include "engine/base/match.h"
+#include "storage/compaction_shape.h"
 #include "storage/rocks_files.h"
+#include "storage/rocks_parallel_reads.h"
 #include "storage/rocks_reclaimer.h"
 
 namespace quorate {
@@ -32,6 +34,8 @@ namespace {
 
 // From so many rows on a sorted batch becomes a file of its own.
 constexpr std::size_t kFileRows = 8;
+// Files are written back in pieces, so that the log's syncs do not queue behind a whole file.
+constexpr std::uint64_t kWritebackBytes = std::uint64_t{1} << 20;
 
 absl::StatusOr<rocksdb::CompressionType> CompressionOf(std::string_view name) {
   constexpr std::pair<std::string_view, rocksdb::CompressionType> kNames[] = {
@@ -255,6 +259,7 @@ class RocksKv final : public Kv {
       : env_(std::move(env)),
         db_(std::move(db)),
         reclaimer_(options.reclaims_space ? std::make_unique<Reclaimer>(*db_) : nullptr),
+        reads_(*db_),
         min_file_bytes_(options.min_file_bytes),
         next_file_(std::move(path) + "/next.sst") {}
 
@@ -264,6 +269,10 @@ class RocksKv final : public Kv {
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override {
     return ScanFrom(*db_, nullptr, from, to, limit);
+  }
+  void GetMany(std::span<const std::string_view> keys, std::size_t max_bytes,
+               TakeRow take) const override {
+    reads_.GetMany(keys, max_bytes, take);
   }
   // The range is not looked at: a snapshot costs the same for any.
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(
@@ -285,10 +294,13 @@ class RocksKv final : public Kv {
   }
 
   absl::Status TakeAsFile(const KvBatch& batch);
+  void AdaptCompactions();
 
   const std::unique_ptr<rocksdb::Env> env_;
   const std::unique_ptr<rocksdb::DB> db_;
   const std::unique_ptr<Reclaimer> reclaimer_;  // may be nullptr
+  mutable ParallelReads reads_;
+  CompactionShape shape_;  // of the thread that syncs
   const std::size_t min_file_bytes_;
   const std::string next_file_;
   mutable std::mutex mutex_;  // over failed_: a flush may run beside the writer
@@ -304,7 +316,11 @@ absl::Status RocksKv::TakeAsFile(const KvBatch& batch) {
   // A crash may leave the last one behind, which is a file of the database by another name: it must not be written over.
   if (status.ok()) status = db_->GetFileSystem()->DeleteFile(next_file_, {}, nullptr);
   if (status.IsPathNotFound()) status = rocksdb::Status::OK();
-  rocksdb::SstFileWriter file(rocksdb::EnvOptions(), db_->GetOptions());
+  rocksdb::EnvOptions writing;
+  writing.bytes_per_sync = kWritebackBytes;
+  // It stays in the page cache: its rows are the most recent ones, and a compaction reads them soon.
+  rocksdb::SstFileWriter file(writing, db_->GetOptions(), nullptr,
+                              /*invalidate_page_cache=*/false);
   if (status.ok()) status = file.Open(next_file_);
   for (const KvChange& change : batch) {
     if (!status.ok()) break;
@@ -352,8 +368,28 @@ absl::Status RocksKv::Sync() {
   options.wait = true;
   options.allow_write_stall = true;
   absl::Status flushed = Note(StatusOf(db_->Flush(options), "flush"));
-  if (flushed.ok() && reclaimer_ != nullptr) reclaimer_->AfterSync();
+  if (!flushed.ok()) return flushed;
+  if (reclaimer_ != nullptr) reclaimer_->AfterSync();
+  AdaptCompactions();
   return flushed;
+}
+
+// If the options cannot be changed, the next sync tries again.
+void RocksKv::AdaptCompactions() {
+  rocksdb::ColumnFamilyMetaData files;
+  db_->GetColumnFamilyMetaData(&files);
+  std::uint64_t file_bytes = 0;
+  for (const rocksdb::SstFileMetaData& file : files.levels.front().files)
+    file_bytes = std::max(file_bytes, file.size);
+  if (files.levels.front().files.size() < kMinLevel0Files - 1) return;
+  std::vector<std::uint64_t> level_bytes;
+  for (std::size_t i = 1; i < files.levels.size(); ++i) level_bytes.push_back(files.levels[i].size);
+  const CompactionShape shape = ChooseCompactionShape(level_bytes, file_bytes);
+  if (shape == shape_) return;
+  const rocksdb::Status changed =
+      db_->SetOptions({{"level0_file_num_compaction_trigger", absl::StrCat(shape.level0_files)},
+                       {"max_bytes_for_level_base", absl::StrCat(shape.level1_bytes)}});
+  if (changed.ok()) shape_ = shape;
 }
 
 // While a snapshot with sequence number 0 exists, a compaction in RocksDB 7.8 drops every row that has that number. A store
@@ -410,6 +446,12 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   options.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
   options.keep_log_file_num = 4;
   options.max_background_jobs = 2;
+  options.bytes_per_sync = kWritebackBytes;
+  options.compaction_readahead_size = std::size_t{128} << 10;
+  options.level0_file_num_compaction_trigger = CompactionShape().level0_files;
+  options.max_bytes_for_level_base = CompactionShape().level1_bytes;
+  options.level0_slowdown_writes_trigger = 2 * kMaxLevel0Files;
+  options.level0_stop_writes_trigger = 3 * kMaxLevel0Files;
   options.compression = *compression;
   rocksdb::BlockBasedTableOptions table;
   table.format_version = 5;

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/compaction_shape.h"
 #include "storage/keys.h"
 
 namespace quorate {
@@ -33,18 +34,12 @@ constexpr std::uint64_t kMinDenseGarbage = std::uint64_t{4} << 20;
 constexpr std::uint64_t kLargeDenseGarbage = std::uint64_t{64} << 20;
 constexpr int kLowPriorityPause = 10;  // times the duration of the last compaction
 constexpr std::size_t kMaxRanges = 4096;
-constexpr std::uint64_t kMinFreeBytes = std::uint64_t{64} << 20;      // are left for the log
-constexpr std::uint64_t kLargestCompaction = std::uint64_t{2} << 30;  // with default options
-constexpr const char* kSuspected = "\xff";                            // no table has this prefix
+constexpr std::uint64_t kMinFreeBytes = std::uint64_t{64} << 20;  // are left for the log
+constexpr std::uint64_t kLargestCompaction = kMaxFirstLevelBytes * 2;
+constexpr const char* kSuspected = "\xff";  // no table has this prefix
 constexpr std::chrono::milliseconds kFreeSpacePoll(10);
 constexpr std::chrono::milliseconds kRecheck(250);
 constexpr std::chrono::seconds kRetry(10);
-
-// The key prefix of a row's table. Empty: the key is not a row's.
-std::string TablePrefixOf(std::string_view key) {
-  const std::optional<MapSpace> space = ParseMapSpace(key);
-  return std::string(key.substr(0, space ? SpacePrefix(*space).size() + 1 : 0));
-}
 
 // Every write deletes an old reply from the session tables, which are small and rarely scanned.
 bool IsWatched(std::string_view table_prefix) {
@@ -185,7 +180,7 @@ void Reclaimer::BeforeWrite(const KvBatch& batch) {
   auto current = tables.end();
   const auto table_of = [&](std::string_view key) -> TableChanges& {
     if (current == tables.end() || current->first.empty() || !key.starts_with(current->first))
-      current = tables.try_emplace(TablePrefixOf(key)).first;
+      current = tables.try_emplace(std::string(TablePrefixOf(key))).first;
     return current->second;
   };
   for (const KvChange& change : batch) {
@@ -250,7 +245,7 @@ void Reclaimer::Survey() {
     if (!first) return;
     if (const std::uint64_t bytes = StoredBytes(db_, from, *first); bytes > 0)
       known_[from] = {from, *first, bytes};
-    const std::string table = TablePrefixOf(*first);
+    const std::string table(TablePrefixOf(*first));
     if (table.empty()) return;
     from = AfterPrefix(table);
   }

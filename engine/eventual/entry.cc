@@ -1,6 +1,7 @@
 #include "engine/eventual/entry.h"
 
 #include <algorithm>
+#include <bitset>
 
 #include "engine/kv/command_view.h"
 
@@ -19,8 +20,18 @@ bool HasKeyTwice(std::span<const EventualWrite> writes) {
   if (writes.size() < 2) return false;
   // Any order brings equal ones together, and numbers are compared faster than keys.
   std::vector<std::pair<std::uint32_t, std::string_view>> keys;
-  keys.reserve(writes.size());
-  for (const EventualWrite& write : writes) keys.emplace_back(Crc32c(write.key), write.key);
+  // Only keys that share their bit with another one can be equal.
+  constexpr std::size_t kBits = 16384;
+  std::bitset<kBits> once;
+  std::bitset<kBits> twice;
+  absl::InlinedVector<std::uint32_t, 256> checksums;
+  for (const EventualWrite& write : writes) {
+    const std::size_t bit = checksums.emplace_back(Crc32c(write.key)) % kBits;
+    (once[bit] ? twice : once)[bit] = true;
+  }
+  for (std::size_t i = 0; i < writes.size(); ++i) {
+    if (twice[checksums[i] % kBits]) keys.emplace_back(checksums[i], writes[i].key);
+  }
   std::sort(keys.begin(), keys.end());
   return std::adjacent_find(keys.begin(), keys.end()) != keys.end();
 }
@@ -33,7 +44,7 @@ WriteTag TagOf(const EventualWrite& write) {
 
 }  // namespace
 
-std::string EncodeWrites(std::span<const EventualWrite> writes, WriteEnds* ends) {
+std::string EncodeWrites(std::span<const EventualWrite> writes, WritePositions* positions) {
   REQUIRE(!HasKeyTwice(writes));
   if (writes.empty()) return {};
   std::size_t bytes = 4;
@@ -48,11 +59,13 @@ std::string EncodeWrites(std::span<const EventualWrite> writes, WriteEnds* ends)
     const WriteTag tag = TagOf(write);
     encoder.U8(static_cast<std::uint8_t>(tag));
     encoder.Bytes(write.key);
+    const std::size_t key_at = out.size() - write.key.size();
     EncodeVersion(write.replaced, encoder);
     if (tag == WriteTag::kRefresh) EncodeVersion(write.value_version, encoder);
     if (tag >= WriteTag::kPutUntil) encoder.Varint(write.expiry_ms);
     if (tag != WriteTag::kDelete) encoder.Bytes(*write.value);
-    if (ends != nullptr) ends->push_back(out.size());
+    if (positions != nullptr)
+      positions->push_back({key_at, out.size() - write.value.value_or("").size()});
   }
   return out;
 }
@@ -63,8 +76,9 @@ bool DecodeWrites(std::string_view bytes, EventualWrites& writes) {
   if (bytes.empty()) return true;
   Decoder decoder(bytes);
   const std::uint64_t count = decoder.CountOf(kLeastBytes);
+  writes.reserve(count);
   for (std::uint64_t i = 0; i < count && decoder.ok(); ++i) {
-    EventualWrite write;
+    EventualWrite& write = writes.emplace_back();
     const auto tag = static_cast<WriteTag>(decoder.U8());
     write.key = decoder.Bytes();
     write.replaced = DecodeVersion(decoder);
@@ -89,7 +103,6 @@ bool DecodeWrites(std::string_view bytes, EventualWrites& writes) {
       default:
         decoder.Fail();
     }
-    writes.push_back(write);
   }
   if (decoder.done() && !writes.empty() && !HasKeyTwice(writes)) return true;
   writes.clear();

@@ -62,9 +62,14 @@ inline RowRank RankOf(const Version& version, const EventualWrite& write) {
 using EventualWrites = absl::InlinedVector<EventualWrite, 2>;
 
 // Requires: no key twice, no expiry of a delete. No writes: no bytes.
-// `ends` gets the offset after each write, which is where its value ends.
-using WriteEnds = absl::InlinedVector<std::size_t, 2>;
-std::string EncodeWrites(std::span<const EventualWrite> writes, WriteEnds* ends = nullptr);
+// `positions` gets the offsets of each write's key and value.
+struct WritePosition {
+  std::size_t key = 0;
+  std::size_t value = 0;
+};
+using WritePositions = absl::InlinedVector<WritePosition, 2>;
+std::string EncodeWrites(std::span<const EventualWrite> writes,
+                         WritePositions* positions = nullptr);
 bool DecodeWrites(std::string_view bytes, EventualWrites& writes);
 
 // The running digest of an origin's log after `entry`, the one with number `seq`; `before` of nothing is {}.

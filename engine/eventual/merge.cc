@@ -23,12 +23,13 @@ RowView RowOf(const Version& version, const EventualWrite& write) {
 absl::Status Merge(const Version& version, std::span<const EventualWrite> writes, RowOverlay& rows,
                    MergeCounts& counts, std::vector<MapChange>* lost) {
   rows.Prefetch(writes);
+  rows.Reserve(writes.size());
   const auto lose = [&](std::string_view key, const Version& of, std::string row) {
     ++counts.conflicts;
     if (lost != nullptr) lost->push_back({Table::kLost, TombstoneKey(of, key), std::move(row)});
   };
   for (const EventualWrite& write : writes) {
-    const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(write.key);
+    const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(write.key, ReadNeed::kSummary);
     if (!found.ok()) return found.status();
     RowOverlay::Slot& slot = **found;
     const Version there = slot.stored_version();
@@ -37,8 +38,10 @@ absl::Status Merge(const Version& version, std::span<const EventualWrite> writes
       ++counts.repeated;
     } else if (slot.rank() < rank) {
       ++counts.won;
-      if (slot.present() && write.replaced < there && there < rank.version)
+      if (slot.present() && write.replaced < there && there < rank.version) {
+        if (absl::Status read = rows.Find(write.key).status(); !read.ok()) return read;
         lose(write.key, there, slot.stored());
+      }
       rows.Store(write.key, slot, RowOf(version, write));
     } else {
       ++counts.lost;

@@ -85,8 +85,9 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
   bool found_row = false;
   Size growth;
   absl::InlinedVector<PreparedRows::Row, 1> prepared;
+  prepared.reserve(writes.size());
   for (EventualWrite& write : writes) {
-    const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(write.key);
+    const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(write.key, ReadNeed::kSummary);
     if (!found.ok()) return found.status();
     RowRank last = (*found)->rank();
     Version replaced_by_last = (*found)->replaced();
@@ -107,20 +108,21 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
     const Size after = write.value.has_value() ? SizeOfRow(write.key, *write.value) : Size{};
     growth += after - before;
     prepared.push_back(
-        {RankOf(version, write), write.replaced, {}, {}, write.expiry_ms, after, stored});
+        {RankOf(version, write), write.replaced, {}, {}, {}, write.expiry_ms, after, stored});
   }
   const Size now = meta_.size + prepared_.growth();
   if (!meta_.quota.quota.Allows(now, now + growth)) {
     SOMETIMES(true, "era.over_quota");
     return PreparedWrites{.over_quota = true, .writes = {}, .reply = {}};
   }
-  WriteEnds ends;
-  const Payload entry(EncodeWrites(writes, &ends));
+  WritePositions positions;
+  const Payload entry(EncodeWrites(writes, &positions));
   for (std::size_t i = 0; i < writes.size(); ++i) {
     prepared[i].entry = entry;
+    prepared[i].key = entry.bytes().substr(positions[i].key, writes[i].key.size());
     if (const std::optional<std::string_view> value = writes[i].value)
-      prepared[i].value = entry.bytes().substr(ends[i] - value->size(), value->size());
-    prepared_.Put(writes[i].key, prepared[i]);
+      prepared[i].value = entry.bytes().substr(positions[i].value, value->size());
+    prepared_.Put(std::move(prepared[i]));
   }
   if (!txn_reply.empty())
     return PreparedWrites{.writes = entry, .reply = Payload(std::move(txn_reply))};
@@ -142,13 +144,14 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
 absl::Status StateMachine::Succeed(const StateMachine& former) {
   merge_counts_ = former.merge_counts_;
   RowOverlay rows(*map_, space_);
-  for (const auto& [key, own] : former.prepared_.rows()) {
-    const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(key);
+  for (const PreparedRows::Row& own : former.prepared_.rows()) {
+    const std::string_view key = own.key;
+    const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(key, ReadNeed::kSummary);
     if (!found.ok()) return found.status();
     if ((*found)->rank() >= own.rank) continue;
     PreparedRows::Row row = own;
     row.stored = (*found)->SizeUnder(key);
-    prepared_.Put(key, row);
+    prepared_.Put(std::move(row));
   }
   return absl::OkStatus();
 }

@@ -12,24 +12,41 @@ namespace quorate {
 
 // ---- the overlay ----------------------------------------------------------------------------------------
 
-absl::StatusOr<RowOverlay::Slot*> RowOverlay::Find(std::string_view key) {
+absl::StatusOr<RowOverlay::Slot*> RowOverlay::Find(std::string_view key, ReadNeed need) {
+  const bool needs_value = need == ReadNeed::kValue || is_tracking_;  // for the undo record
   bool is_new = false;
   Slot* const slot = index_.FindOrAdd(key, [&] {
     is_new = true;
     slots_.emplace_back().first = key;
     return &slots_.back().second;
   });
-  if (!is_new) return slot;
-  if (absl::Status loaded = Load(key, *slot); !loaded.ok()) return loaded;
+  if (!is_new && !(needs_value && slot->is_summary_)) return slot;
+  SOMETIMES(!is_new, "kv.value_read_after_summary");
+  absl::Status loaded =
+      needs_value ? Load(key, *slot) : Take(map_.GetOrSummary(space_, key), *slot);
+  if (!loaded.ok()) return loaded;
   return slot;
 }
 
 absl::Status RowOverlay::Load(std::string_view key, Slot& slot) const {
-  absl::StatusOr<std::optional<std::string>> stored = map_.Get(space_, Table::kRow, key);
+  return Take(AsRow(map_.Get(space_, Table::kRow, key)), slot);
+}
+
+absl::Status RowOverlay::Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) const {
   if (!stored.ok()) return stored.status();
   slot.kind_ = Slot::Kind::kNone;
-  if (!stored->has_value()) return absl::OkStatus();
-  slot.stored_ = *std::move(*stored);
+  slot.is_summary_ = stored->is_summary;
+  if (!stored->bytes) return absl::OkStatus();
+  if (stored->is_summary) {
+    RowSummary summary;
+    const bool is_summary = DecodeRowSummary(*stored->bytes, summary);
+    INVARIANT(is_summary);
+    Take(summary.row, slot);
+    slot.value_bytes_ = summary.value_bytes;
+    slot.digest_was_ = summary.digest;
+    return absl::OkStatus();
+  }
+  slot.stored_ = *std::move(stored->bytes);
   RowView row;
   if (!DecodeRow(slot.stored_, row)) return absl::DataLossError("a stored row is malformed");
   Take(row, slot);
@@ -82,7 +99,8 @@ std::optional<PendingRow> RowOverlay::FirstPending(std::string_view from) const 
 
 absl::StatusOr<const RowOverlay::Slot*> RowOverlay::Peek(std::string_view key,
                                                          Slot& scratch) const {
-  if (const Slot* const own = slots_.empty() ? nullptr : index_.Find(key)) return own;
+  const Slot* const own = slots_.empty() ? nullptr : index_.Find(key);
+  if (own != nullptr && !own->is_summary_) return own;
   if (absl::Status loaded = Load(key, scratch); !loaded.ok()) return loaded;
   return &scratch;
 }
@@ -108,19 +126,21 @@ void RowOverlay::Take(const RowView& row, Slot& slot) const {
   slot.version_ = row.version;
   slot.replaced_ = row.replaced;
   slot.refreshed_ = row.refreshed;
-  slot.value_at_ = slot.stored_.size() - row.value.size();
+  slot.value_bytes_ = row.value.size();
 }
 
 // The map's own row leaves the digest only once, however often the batch writes it.
 void RowOverlay::BeforeChange(std::string_view key, Slot& slot) {
   if (is_tracking_ && !std::exchange(slot.has_undo_, true))
-    undo_.push_back({key, &slot, slot.stored_, slot.present()});
+    undo_.push_back({key, &slot, slot.stored(), slot.present()});
   growth_ -= slot.SizeUnder(key);
   if (slot.changed_) return;
   slot.changed_ = true;
   if (ordered_) ordered_->emplace(key, &slot);
   slot.was_stored_ = slot.kind_ != Slot::Kind::kNone;
-  if (slot.was_stored_) slot.digest_was_ = DigestOfMapRow(Table::kRow, key, slot.stored_);
+  SOMETIMES(slot.is_summary_, "kv.replaced_by_summary");
+  if (!std::exchange(slot.is_summary_, false) && slot.was_stored_)
+    slot.digest_was_ = DigestOfMapRow(Table::kRow, key, slot.stored_);
   if (slot.kind_ == Slot::Kind::kTombstone) slot.tombstone_was_ = slot.version_;
   slot.expiry_was_ = slot.expiry_ms_;
 }
@@ -144,7 +164,7 @@ void RowOverlay::Delete(std::string_view key, Slot& slot) {
   slot.replaced_ = Version{};
   slot.refreshed_ = Version{};
   std::string().swap(slot.stored_);
-  slot.value_at_ = 0;
+  slot.value_bytes_ = 0;
   slot.expiry_ms_ = 0;
 }
 
@@ -200,6 +220,7 @@ absl::StatusOr<std::vector<std::string>> RowOverlay::OverBetween(std::string_vie
 }
 
 void RowOverlay::Flush(std::vector<MapChange>& changes, KvMeta& meta) {
+  changes.reserve(changes.size() + slots_.size() + 2);
   meta.size += growth_;
   growth_ = {};
   for (auto& [key, slot] : slots_) {
@@ -332,7 +353,7 @@ absl::StatusOr<Size> GrowthOfBatch(const Execution& x) {
   for (const WriteView& write : x.command.writes) {
     const auto [at, is_new] = sizes.try_emplace(write.key);
     if (is_new) {
-      const absl::StatusOr<Slot*> found = x.rows.Find(write.key);
+      const absl::StatusOr<Slot*> found = x.rows.Find(write.key, ReadNeed::kSummary);
       if (!found.ok()) return found.status();
       at->second = (*found)->SizeUnder(write.key);
     }
@@ -368,7 +389,7 @@ absl::StatusOr<std::string> RunBatch(const Execution& x) {
   bool changed = false;
   std::size_t key_bytes = 0;
   for (const WriteView& write : x.command.writes) {
-    const absl::StatusOr<Slot*> found = x.rows.Find(write.key);
+    const absl::StatusOr<Slot*> found = x.rows.Find(write.key, ReadNeed::kSummary);
     if (!found.ok()) return found.status();
     Slot& slot = **found;
     key_bytes += write.key.size() + 8;
@@ -450,7 +471,9 @@ absl::StatusOr<std::string> Execute(const CommandView& command, const Version& v
   const Execution x{command, version, limits, rows, meta.revision, meta.quota.quota, meta.size};
   if (command.tag == CommandTag::kBatch) return RunBatch(x);
 
-  const absl::StatusOr<Slot*> found = rows.Find(command.key);
+  const bool is_blind = command.tag == CommandTag::kPut || command.tag == CommandTag::kDelete;
+  const absl::StatusOr<Slot*> found =
+      rows.Find(command.key, is_blind ? ReadNeed::kSummary : ReadNeed::kValue);
   if (!found.ok()) return found.status();
   Slot& slot = **found;
   switch (command.tag) {

@@ -41,12 +41,19 @@ class RowOverlay {
    public:
     bool present() const { return kind_ == Kind::kRow; }
     Version version() const { return present() ? version_ : Version{}; }  // {} if absent
+    // These two require that it was found with ReadNeed::kValue, or has been changed.
     std::optional<std::string_view> value() const {
       if (!present()) return std::nullopt;
-      return std::string_view(stored_).substr(value_at_);
+      return std::string_view(stored()).substr(stored_.size() - value_bytes_);
     }
     // As the map has it or is to have it; empty if there is nothing.
-    const std::string& stored() const { return stored_; }
+    const std::string& stored() const {
+      REQUIRE(!is_summary_);
+      return stored_;
+    }
+    std::optional<std::size_t> value_bytes() const {
+      return present() ? std::optional(value_bytes_) : std::nullopt;
+    }
     // Of the row or of the tombstone; {} if there is neither.
     const Version& stored_version() const { return version_; }
     const Version& replaced() const { return replaced_; }
@@ -56,7 +63,7 @@ class RowOverlay {
     // What it counts in the namespace's size, under this key.
     Size SizeUnder(std::string_view key) const {
       const bool has_value = kind_ == Kind::kRow || kind_ == Kind::kOver;
-      return has_value ? SizeOfRow(key, std::string_view(stored_).substr(value_at_)) : Size{};
+      return has_value ? SizeOfRow(key, value_bytes_) : Size{};
     }
 
    private:
@@ -65,6 +72,7 @@ class RowOverlay {
     Kind kind_ = Kind::kNone;
     bool changed_ = false;
     bool has_undo_ = false;
+    bool is_summary_ = false;       // `stored_` is empty, and `digest_was_` is known
     bool was_stored_ = false;       // in the map, once changed
     std::uint64_t digest_was_ = 0;  // in the map, once changed; 0 if it was not stored
     Version tombstone_was_;         // in the map, once changed; {} if none was stored
@@ -73,20 +81,20 @@ class RowOverlay {
     Version version_;
     Version replaced_;
     Version refreshed_;
-    std::size_t value_at_ = 0;
+    std::size_t value_bytes_ = 0;
     std::string stored_;
   };
 
-  // Before the rows of all these writes are found.
+  // Before the summaries of the rows that these writes replace are found.
   template <class Writes>
   void Prefetch(const Writes& writes) const {
     if (writes.size() < 2) return;
     absl::InlinedVector<std::string_view, 128> keys;
     for (const auto& write : writes) keys.push_back(write.key);
-    map_.Prefetch(space_, Table::kRow, {keys.data(), keys.size()});
+    PrefetchKeys({keys.data(), keys.size()}, ReadNeed::kSummary);
   }
-  void PrefetchKeys(std::span<const std::string_view> keys) const {
-    if (keys.size() > 1) map_.Prefetch(space_, Table::kRow, keys);
+  void PrefetchKeys(std::span<const std::string_view> keys, ReadNeed need) const {
+    if (keys.size() > 1) map_.Prefetch(space_, keys, is_tracking_ ? ReadNeed::kValue : need);
   }
   // So many more keys are about to be found.
   void Reserve(std::size_t keys) { index_.Reserve(keys); }
@@ -121,8 +129,8 @@ class RowOverlay {
   // Frees the rows that were only read.
   void ForgetUnchanged();
   std::uint64_t date_ms() const { return date_ms_; }
-  // The row as of now. Valid until the next `Find`.
-  absl::StatusOr<Slot*> Find(std::string_view key);
+  // The row as of now. Valid until the next `Find`. A summary may spare the store a read from its disk.
+  absl::StatusOr<Slot*> Find(std::string_view key, ReadNeed need = ReadNeed::kValue);
   // All need the slot that `Find(key)` returned last.
   void Put(std::string_view key, Slot& slot, const Version& version, std::string_view value,
            std::uint64_t expiry_ms);
@@ -155,6 +163,7 @@ class RowOverlay {
   void Flush(std::vector<MapChange>& changes, KvMeta& meta);
 
  private:
+  absl::Status Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) const;
   void Take(const RowView& row, Slot& slot) const;
   void BeforeChange(std::string_view key, Slot& slot);
   const absl::btree_map<std::string_view, const Slot*>& Ordered() const;
@@ -163,7 +172,7 @@ class RowOverlay {
   const MapSpace& space_;
   std::uint64_t date_ms_;
   std::list<std::pair<std::string_view, Slot>> slots_;  // in the order of their first use
-  KeyIndex<Slot> index_;
+  KeyIndex<Slot*> index_;
   // The changed slots in key order, kept from the first FirstKey on.
   mutable std::optional<absl::btree_map<std::string_view, const Slot*>> ordered_;
   Size growth_;

@@ -6,12 +6,14 @@
 #pragma once
 #include <cstdint>
 #include <optional>
-#include <string>
+#include <span>
 #include <string_view>
+#include <utility>
+#include <vector>
 
-#include "absl/container/btree_map.h"
 #include "engine/base/payload.h"
 #include "engine/eventual/entry.h"
+#include "engine/kv/key_index.h"
 #include "engine/kv/quota.h"
 
 namespace quorate {
@@ -21,7 +23,8 @@ class PreparedRows {
   struct Row {
     RowRank rank;
     Version replaced;
-    Payload entry;                          // holds the value
+    Payload entry;  // holds the key and the value
+    std::string_view key;
     std::optional<std::string_view> value;  // nullopt: a delete
     std::uint64_t expiry_ms = 0;
     Size size;    // {}: a delete
@@ -30,39 +33,50 @@ class PreparedRows {
 
   // nullptr: there is none. Valid until the next change.
   const Row* Find(std::string_view key) const {
-    const auto found = rows_.find(key);
-    return found == rows_.end() ? nullptr : &found->second;
+    const std::size_t number = numbers_.Find(key);
+    return number == 0 ? nullptr : &rows_[number - 1];
   }
-  void Put(std::string_view key, const Row& row) {
-    const auto [at, is_new] = rows_.try_emplace(std::string(key));
-    if (!is_new) growth_ -= at->second.size - at->second.stored;
-    at->second = row;
+  void Put(Row row) {
+    if (rows_.empty()) numbers_.Reseed(row.rank.version.ord);
     growth_ += row.size - row.stored;
+    const std::size_t number = numbers_.Rebind(row.key, [this] { return rows_.size() + 1; });
+    if (number > rows_.size()) return rows_.push_back(std::move(row));
+    Row& earlier = rows_[number - 1];
+    growth_ -= earlier.size - earlier.stored;
+    earlier = std::move(row);
   }
   // The map has this under the key now.
   void OnStored(std::string_view key, const RowRank& rank, const Size& size) {
-    const auto found = rows_.find(key);
-    if (found == rows_.end()) return;
-    Row& row = found->second;
+    const std::size_t number = numbers_.Find(key);
+    if (number == 0) return;
+    Row& row = rows_[number - 1];
     growth_ -= row.size - row.stored;
-    if (rank >= row.rank) {
-      rows_.erase(found);
-      return;
-    }
+    if (rank >= row.rank) return Erase(number);
     row.stored = size;
     growth_ += row.size - row.stored;
   }
-  void Clear() {
-    rows_.clear();
-    growth_ = {};
-  }
+  void Clear() { *this = PreparedRows(); }
 
   const Size& growth() const { return growth_; }
   bool empty() const { return rows_.empty(); }
-  const absl::btree_map<std::string, Row, std::less<>>& rows() const { return rows_; }
+  std::span<const Row> rows() const { return rows_; }
 
  private:
-  absl::btree_map<std::string, Row, std::less<>> rows_;
+  static constexpr std::size_t kKeptRows = 4096;  // the memory for more is freed after a burst
+
+  void Erase(std::size_t number) {
+    Row& row = rows_[number - 1];
+    numbers_.Erase(row.key);
+    if (number < rows_.size()) {
+      row = std::move(rows_.back());
+      numbers_.Assign(row.key, number);
+    }
+    rows_.pop_back();
+    if (rows_.empty() && rows_.capacity() > kKeptRows) Clear();
+  }
+
+  std::vector<Row> rows_;
+  KeyIndex<std::size_t> numbers_{0};  // the position in `rows_`, from 1
   Size growth_;
 };
 

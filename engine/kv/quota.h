@@ -39,8 +39,11 @@ struct Size {
   friend bool operator==(const Size&, const Size&) = default;
 };
 
+inline Size SizeOfRow(std::string_view key, std::size_t value_bytes) {
+  return {1, key.size() + value_bytes};
+}
 inline Size SizeOfRow(std::string_view key, std::string_view value) {
-  return {1, key.size() + value.size()};
+  return SizeOfRow(key, value.size());
 }
 
 struct Quota {

@@ -42,6 +42,23 @@ bool DecodeRow(std::string_view bytes, RowView& row) {
   return decoder.ok() && row.version != Version{};
 }
 
+bool AppendRowSummary(std::string_view key, std::string_view stored, std::string& summary) {
+  RowView row;
+  if (!DecodeRow(stored, row)) return false;
+  Encoder encoder(summary);
+  encoder.U64(DigestOfMapRow(Table::kRow, key, stored));
+  encoder.Varint(row.value.size());
+  encoder.Raw(stored.substr(0, stored.size() - row.value.size()));
+  return true;
+}
+
+bool DecodeRowSummary(std::string_view bytes, RowSummary& summary) {
+  Decoder decoder(bytes);
+  summary.digest = decoder.U64();
+  summary.value_bytes = decoder.Varint();
+  return DecodeRow(decoder.Rest(), summary.row) && summary.row.value.empty();
+}
+
 std::string TombstoneKey(const Version& version, std::string_view key) {
   std::string out;
   out.reserve(16 + key.size());

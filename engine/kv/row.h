@@ -59,6 +59,16 @@ inline std::uint64_t DigestOfMapRow(Table table, std::string_view key, std::stri
   return DigestOf(value, of_key.value).value;
 }
 
+// What it takes to replace a stored row: all but the bytes of its value. Never stored or sent.
+struct RowSummary {
+  RowView row;  // with an empty value
+  std::size_t value_bytes = 0;
+  std::uint64_t digest = 0;  // `DigestOfMapRow`
+};
+// false: `stored` is no row.
+bool AppendRowSummary(std::string_view key, std::string_view stored, std::string& summary);
+bool DecodeRowSummary(std::string_view bytes, RowSummary& summary);
+
 // The key in Table::kTombstone of a row that is a tombstone. Its value is empty; it sorts as the versions do.
 std::string TombstoneKey(const Version& version, std::string_view key);
 bool DecodeTombstoneKey(std::string_view bytes, Version& version, std::string_view& key);

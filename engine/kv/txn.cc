@@ -233,6 +233,11 @@ bool DecodeTxnBatch(std::string_view bytes, TxnBatch& batch) {
   decoder.Read(batch.clock.now_ms);
   decoder.Read(batch.clock.offset_ms);
   batch.txns.clear();
+  std::size_t count = 0;
+  for (Decoder ahead = decoder.in; ahead.left() > 0; ++count) {
+    if (ahead.Bytes().empty()) break;
+  }
+  batch.txns.reserve(count);
   while (decoder.in.left() > 0) {
     if (!DecodeTxn(decoder.in.Bytes(), batch.txns.emplace_back())) return false;
   }

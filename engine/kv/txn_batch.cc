@@ -25,6 +25,11 @@ class OverlaySource final : public TxnSource {
     if (!slot.ok()) return slot.status();
     return TxnRow{(*slot)->value(), (*slot)->version(), (*slot)->expiry_ms()};
   }
+  absl::StatusOr<TxnRowSize> Measure(std::string_view key) override {
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows_.Find(key, ReadNeed::kSummary);
+    if (!slot.ok()) return slot.status();
+    return TxnRowSize{(*slot)->value_bytes(), (*slot)->expiry_ms()};
+  }
   absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
                                                            std::string_view to) override {
     return KeepKey(rows_.FirstKey(from, to), keys_);
@@ -63,7 +68,7 @@ class QuerySource final : public TxnSource {
 class UnmergedSource final : public TxnSource {
  public:
   UnmergedSource(RowOverlay& rows, const PreparedRows& prepared,
-                 const KeyIndex<EventualWrite>& earlier)
+                 const KeyIndex<EventualWrite*>& earlier)
       : rows_(rows), prepared_(prepared), earlier_(earlier) {}
 
   absl::StatusOr<TxnRow> Find(std::string_view key) override {
@@ -78,6 +83,13 @@ class UnmergedSource final : public TxnSource {
     if (!own->value || IsOver(own->expiry_ms, rows_.date_ms())) return TxnRow{};
     return TxnRow{own->value, own->rank.version, own->expiry_ms};
   }
+  absl::StatusOr<TxnRowSize> Measure(std::string_view key) override {
+    if (earlier_.Find(key) != nullptr || prepared_.Find(key) != nullptr)
+      return TxnSource::Measure(key);
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows_.Find(key, ReadNeed::kSummary);
+    if (!slot.ok()) return slot.status();
+    return TxnRowSize{(*slot)->value_bytes(), (*slot)->expiry_ms()};
+  }
   absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view /*from*/,
                                                            std::string_view /*to*/) override {
     UNREACHABLE("blind writes have no ranges");
@@ -87,22 +99,25 @@ class UnmergedSource final : public TxnSource {
  private:
   RowOverlay& rows_;
   const PreparedRows& prepared_;
-  const KeyIndex<EventualWrite>& earlier_;
+  const KeyIndex<EventualWrite*>& earlier_;
 };
 
 // Evaluates the transactions of one batch in turn, and builds the reply.
 class BatchRun {
  public:
   BatchRun(const TxnBatch& batch, const RowOverlay& rows, const SizeLimits& sizes) : batch_(batch) {
-    absl::InlinedVector<std::string_view, 8> keys;
+    absl::InlinedVector<std::string_view, 8> read;
+    absl::InlinedVector<std::string_view, 8> replaced;
     for (const Txn& txn : batch.txns) {
       const TxnSummary summary = Summarize(txn);
       is_too_big_.push_back(summary.Exceeds(sizes));
       writes_ |= summary.writes;
-      for (const std::string_view key : summary.keys) keys.push_back(key);
+      for (const std::string_view key : summary.keys)
+        (summary.is_blind ? replaced : read).push_back(key);
     }
-    rows.PrefetchKeys(keys);
-    key_count_ = keys.size();
+    rows.PrefetchKeys(read, ReadNeed::kValue);
+    rows.PrefetchKeys(replaced, ReadNeed::kSummary);
+    key_count_ = read.size() + replaced.size();
   }
 
   bool writes() const { return writes_; }
@@ -158,7 +173,7 @@ absl::StatusOr<bool> FitsQuota(const TxnWrites& writes, RowOverlay& rows, const 
   const Size before = meta.size + rows.growth();
   Size after = before;
   for (const auto& [key, write] : writes) {
-    const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key);
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key, ReadNeed::kSummary);
     if (!slot.ok()) return slot.status();
     after -= (*slot)->SizeUnder(key);
     if (write.value()) after += SizeOfRow(key, *write.value());
@@ -171,7 +186,7 @@ absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version
                                  RowOverlay& rows) {
   bool has_changed = false;
   for (const auto& [key, write] : writes) {
-    const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key);
+    const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key, ReadNeed::kSummary);
     if (!slot.ok()) return slot.status();
     if (!write.value() && !(*slot)->present()) continue;
     has_changed = true;
@@ -253,7 +268,7 @@ absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext contex
   BatchRun run(batch, rows, context.sizes);
   rows.Reserve(run.key_count());
   blind.writes.reserve(run.key_count());  // so that they stay in place
-  KeyIndex<EventualWrite> written(context.version.ord);
+  KeyIndex<EventualWrite*> written(context.version.ord);
   written.Reserve(run.key_count());
   UnmergedSource source(rows, prepared, written);
   std::size_t copied_bytes = 0;

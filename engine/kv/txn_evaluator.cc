@@ -94,13 +94,13 @@ class TxnEvaluator {
   }
 
   void Run(const PutOp& op, OpResult& /*result*/) {
-    const std::uint64_t expiry_ms = ExpiryOf(op.ttl, Find(op.key));
+    const std::uint64_t expiry_ms = ExpiryOf(op.ttl, Measure(op.key).expiry_ms);
     if (IsDue(op.ttl, expiry_ms)) return Erase(op.key);
     effect_.writes[op.key] = {.given = op.value, .expiry_ms = expiry_ms};
   }
 
   void Run(const DeleteOp& op, OpResult& result) {
-    if (!Find(op.key).value) result.status = OpStatus::kNotFound;
+    if (!Measure(op.key).value_bytes) result.status = OpStatus::kNotFound;
     Erase(op.key);
   }
 
@@ -141,7 +141,7 @@ class TxnEvaluator {
       result.status = OpStatus::kNotFound;
       return;
     }
-    const std::uint64_t expiry_ms = ExpiryOf(op.ttl, row);
+    const std::uint64_t expiry_ms = ExpiryOf(op.ttl, row.expiry_ms);
     constexpr std::uint64_t kLatest = std::numeric_limits<std::uint64_t>::max();
     const std::uint64_t before = row.expiry_ms == 0 ? kLatest : row.expiry_ms;
     const std::uint64_t after = expiry_ms == 0 ? kLatest : expiry_ms;
@@ -189,9 +189,9 @@ class TxnEvaluator {
     UNREACHABLE("a test was checked when it was decoded");
   }
 
-  std::uint64_t ExpiryOf(const Ttl& ttl, const TxnRow& row) const {
+  std::uint64_t ExpiryOf(const Ttl& ttl, std::uint64_t current_ms) const {
     if (ttl.has_time()) return context_.clock.Resolve(ttl);
-    return ttl.kind == Ttl::Kind::kKeep ? row.expiry_ms : 0;
+    return ttl.kind == Ttl::Kind::kKeep ? current_ms : 0;
   }
   bool IsDue(const Ttl& ttl, std::uint64_t expiry_ms) const {
     return ttl.has_time() && IsOver(expiry_ms, context_.clock.now_ms);
@@ -206,9 +206,23 @@ class TxnEvaluator {
     const absl::StatusOr<TxnRow> row = source_.Find(key);
     if (!row.ok()) failure_ = row.status();
     if (!row.ok() || !row->value) return {};
-    effect_.read_bytes += row->value->size();
-    is_too_big_ |= effect_.read_bytes > kTxnReadFactor * context_.sizes.max_batch_bytes;
+    CountRead(row->value->size());
     return *row;
+  }
+
+  // It counts towards the limits as `Find` does.
+  TxnRowSize Measure(std::string_view key) {
+    if (has_failed() || effect_.writes.contains(key)) return TxnRowSize::Of(Find(key));
+    const absl::StatusOr<TxnRowSize> row = source_.Measure(key);
+    if (!row.ok()) failure_ = row.status();
+    if (!row.ok() || !row->value_bytes) return {};
+    CountRead(*row->value_bytes);
+    return *row;
+  }
+
+  void CountRead(std::size_t bytes) {
+    effect_.read_bytes += bytes;
+    is_too_big_ |= effect_.read_bytes > kTxnReadFactor * context_.sizes.max_batch_bytes;
   }
 
   TxnRow Visit(std::string_view key) {

@@ -32,11 +32,27 @@ struct TxnRow {
   std::uint64_t expiry_ms = 0;
 };
 
+// What a put or a delete needs to know of the row that it replaces.
+struct TxnRowSize {
+  std::optional<std::size_t> value_bytes = {};  // nullopt: absent
+  std::uint64_t expiry_ms = 0;
+
+  static TxnRowSize Of(const TxnRow& row) {
+    return {row.value ? std::optional(row.value->size()) : std::nullopt, row.expiry_ms};
+  }
+};
+
 class TxnSource {
  public:
   virtual ~TxnSource() = default;
   // The value is valid until the next call.
   virtual absl::StatusOr<TxnRow> Find(std::string_view key) = 0;
+  // As `Find`, for a source that can skip reading the value.
+  virtual absl::StatusOr<TxnRowSize> Measure(std::string_view key) {
+    const absl::StatusOr<TxnRow> row = Find(key);
+    if (!row.ok()) return row.status();
+    return TxnRowSize::Of(*row);
+  }
   // The first present key with from <= key < to (`to` empty: no upper bound). It stays valid as long as the source.
   virtual absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
                                                                    std::string_view to) = 0;

@@ -57,6 +57,22 @@ absl::StatusOr<std::optional<std::string>> CheckedKv::Get(std::string_view key) 
   return GetBoth({backend(), reference_, reference_.corrupt_keys()}, key);
 }
 
+absl::StatusOr<RowOrSummary> CheckedKv::GetOrSummary(std::string_view key) const {
+  if (reference_.corrupt_keys().contains(std::string(key))) return AsRow(Get(key));
+  absl::StatusOr<RowOrSummary> row = backend().GetOrSummary(key);
+  std::optional<std::string> expected = *reference_.Get(key);
+  if (row.ok() && row->is_summary && expected) {
+    SOMETIMES(true, "buffer.summary_read");
+    std::string summary;
+    if (summarizer_(key, *expected, summary)) expected = std::move(summary);
+  }
+  verdicts_.Expect(Check::kBackendResult, row.ok() && row->bytes == expected, [&] {
+    return absl::StrCat(name_, " returns neither the last write of key ", HexKey(key),
+                        " nor its summary", ErrorSuffix(row.status()));
+  });
+  return row;
+}
+
 absl::StatusOr<KvPage> CheckedKv::Scan(std::string_view from, std::optional<std::string_view> to,
                                        KvLimit limit) const {
   return ScanBoth({backend(), reference_, reference_.corrupt_keys()}, from, to, limit);

@@ -23,6 +23,11 @@ class CheckedKv : public Kv {
       : verdicts_(verdicts), name_(std::move(name)), reference_(reference) {}
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const final;
+  absl::StatusOr<RowOrSummary> GetOrSummary(std::string_view key) const final;
+  void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const final {
+    backend().Prefetch(keys, need);
+  }
+  void SetSummarizer(const Summarizer& summarizer) override { summarizer_ = summarizer; }
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const final;
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
@@ -54,6 +59,7 @@ class CheckedKv : public Kv {
   Verdicts& verdicts_;
   const std::string name_;
   MemKv& reference_;
+  Summarizer summarizer_;
 };
 
 }  // namespace quorate::sim

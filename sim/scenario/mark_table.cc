@@ -11,6 +11,7 @@ const std::vector<KnownMark>& KnownMarks() {
   static const auto* const marks = new std::vector<KnownMark>{
       {"buffer.crashed_during_flush",
        "a node crashed after its write buffer had written rows to the disk, but before their sync"},
+      {"buffer.summary_read", "a row cache returned the summary of an evicted row"},
       {"buffer.written_during_flush", "a write buffer accepted a write during a flush"},
       {"burst.bad_disk",
        "four or more operations of one namespace were pending at a node whose disk was full, "
@@ -115,12 +116,15 @@ const std::vector<KnownMark>& KnownMarks() {
        "a session opening that was in the log twice opened one session"},
       {"kv.over_quota", "a write was refused by a strong namespace's quota"},
       {"kv.quota_set_again", "a repeated quota request found its quota already set"},
+      {"kv.replaced_by_summary", "a write replaced a row of which it had only the summary"},
       {"kv.retry_answered", "a state machine answered a repeated request from its session table"},
       {"kv.retry_answered_without_rows",
        "a state machine answered a repeated request whose reply it had not kept in full"},
       {"kv.session_of_earlier_boot_closed",
        "an implicit session of a node's earlier boot was closed"},
       {"kv.unknown_session_refused", "a request of an unknown session was refused"},
+      {"kv.value_read_after_summary",
+       "a batch needed the value of a row of which it had only the summary"},
       {"leader.changed", "a group's leader changed"},
       {"leader.resigned_for_disk", "a leader stepped down because its disk stalled"},
       {"lease.checkpoint", "the age of a lease was logged before it expired"},

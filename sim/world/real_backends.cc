@@ -8,7 +8,7 @@ namespace quorate::sim {
 namespace {
 
 // A buffered row takes about 200 bytes.
-constexpr std::array<std::size_t, 4> kBufferCacheBytes = {0, 512, 4096, 65536};
+constexpr std::array<std::size_t, 4> kBufferCacheBytes = {0, 1024, 2048, 65536};
 constexpr std::array<std::size_t, 3> kBufferFlushBytes = {512, 2048, 16384};
 
 Choice BackendChoice(const Shared& shared, std::string_view site, NodeId node) {

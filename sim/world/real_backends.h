@@ -72,6 +72,11 @@ class BufferBackend final : public CheckedKv {
 
   absl::Status Write(KvBatch batch) override;
   absl::Status Sync() override { return SyncUpTo(reference().written()); }
+  // Requires: open.
+  void SetSummarizer(const Summarizer& summarizer) override {
+    CheckedKv::SetSummarizer(summarizer);
+    buffer_->SetSummarizer(summarizer);
+  }
   // Begins a flush of everything written so far, after finishing the one in flight.
   void BeginFlush();
   // As `MemKv::SyncUpTo`.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "engine/kv/row.h"
 #include "sim/world/quiet.h"
 #include "sim/world/real_backends.h"
 #include "storage/keys.h"
@@ -447,12 +448,13 @@ static void TellMapRead(Shared& shared, Invariants& watch, NodeId node, bool is_
   });
 }
 
-absl::StatusOr<std::optional<std::string>> SimMap::Get(const MapSpace& space, Table table,
-                                                       std::string_view key) const {
+template <class Read>
+auto SimMap::ReadRow(const MapSpace& space, Table table, std::string_view key,
+                     const Read& read) const {
   if (table == Table::kRow && disk_.corrupts()) {
     disk_.MaybeCorrupt(disk_.map, TablePrefix(space, table) + std::string(key), std::nullopt);
   }
-  absl::StatusOr<std::optional<std::string>> row = store_.Get(space, table, key);
+  auto row = read();
   shared_.Watch([&](Invariants& watch) {
     const auto& spoiled = disk_.map.corrupt_keys();
     TellMapRead(shared_, watch, node_,
@@ -460,6 +462,22 @@ absl::StatusOr<std::optional<std::string>> SimMap::Get(const MapSpace& space, Ta
                 row.ok());
   });
   return row;
+}
+
+absl::StatusOr<std::optional<std::string>> SimMap::Get(const MapSpace& space, Table table,
+                                                       std::string_view key) const {
+  return ReadRow(space, table, key, [&] { return store_.Get(space, table, key); });
+}
+
+// Nodes with an odd ID get a summary of every row, so replicas diverge if a result depends on it.
+absl::StatusOr<RowOrSummary> SimMap::GetOrSummary(const MapSpace& space,
+                                                  std::string_view key) const {
+  absl::StatusOr<RowOrSummary> row =
+      ReadRow(space, Table::kRow, key, [&] { return store_.GetOrSummary(space, key); });
+  if (!row.ok() || !row->bytes || row->is_summary || node_.value() % 2 == 0) return row;
+  std::string summary;
+  if (!AppendRowSummary(key, *row->bytes, summary)) return row;
+  return RowOrSummary{.bytes = std::move(summary), .is_summary = true};
 }
 
 absl::StatusOr<MapPage> SimMap::Scan(const MapSpace& space, Table table, std::string_view from,

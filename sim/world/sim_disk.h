@@ -234,6 +234,12 @@ class SimMap final : public MapPort {
 
   absl::StatusOr<std::optional<std::string>> Get(const MapSpace& space, Table table,
                                                  std::string_view key) const override;
+  absl::StatusOr<RowOrSummary> GetOrSummary(const MapSpace& space,
+                                            std::string_view key) const override;
+  void Prefetch(const MapSpace& space, std::span<const std::string_view> keys,
+                ReadNeed need) const override {
+    store_.Prefetch(space, keys, need);
+  }
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
                                std::optional<std::string_view> to, MapLimit limit) const override;
   absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) override;
@@ -252,6 +258,9 @@ class SimMap final : public MapPort {
     std::uint64_t upto = 0;
   };
 
+  // Injects corruption before `read`, and tells the checkers what came of it.
+  template <class Read>
+  auto ReadRow(const MapSpace& space, Table table, std::string_view key, const Read& read) const;
   bool Damaged(const MapSpace& space, Table table, const absl::StatusOr<MapPage>& page) const;
 
   Shared& shared_;

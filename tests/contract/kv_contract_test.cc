@@ -102,6 +102,30 @@ TEST_P(KvContract, WhatWasSyncedIsThereAfterARestart) {
   EXPECT_EQ(AllOf(kv()), (std::vector<KvRow>{{"b", "2"}, {"c", "3"}}));
 }
 
+TEST_P(KvContract, GetManyReturnsPresentAndAbsentKeysUpToItsLimit) {
+  std::vector<std::string> keys;
+  std::map<std::string, std::optional<std::string>, std::less<>> expected;
+  KvBatch batch;
+  for (int i = 0; i < 300; ++i) {
+    std::optional<std::string>& value = expected[keys.emplace_back(std::to_string(i))];
+    if (i % 3 != 0) batch.push_back(KvPut{keys.back(), value.emplace(1000, static_cast<char>(i))});
+  }
+  ASSERT_TRUE(kv().Write(std::move(batch)).ok());
+  ASSERT_TRUE(kv().Sync().ok());
+  const std::vector<std::string_view> views(keys.begin(), keys.end());
+  const auto get_many = [&](std::size_t max_bytes) {
+    decltype(expected) found;
+    kv().GetMany(views, max_bytes,
+                 [&](std::string_view key, std::optional<std::string_view> value) {
+                   EXPECT_TRUE(found.emplace(key, value).second);
+                   EXPECT_EQ(value, expected.find(key)->second);
+                 });
+    return found.size();
+  };
+  for (int round = 0; round < 50; ++round) EXPECT_EQ(get_many(1'000'000), keys.size());
+  EXPECT_LT(get_many(5000), keys.size() / 3);
+}
+
 TEST_P(KvContract, SyncOfNothingIsFine) {
   EXPECT_TRUE(kv().Sync().ok());
   EXPECT_TRUE(kv().Sync().ok());

@@ -63,7 +63,7 @@ BANNED = [
     ('sim/*', REAL_LEAVES, [], 'the simulator replaces this leaf'),
     ('storage/*', JSON + RANDOM, [], 'the stores only store'),
     ('storage/*', CLOCKS, ['storage/threaded_log*', 'storage/rocks_reclaimer*'], 'the stores only store'),
-    ('storage/*', THREADS, ['storage/threaded_log*', 'storage/rocks_*', 'storage/buffered_kv*'],
+    ('storage/*', THREADS, ['storage/threaded_log*', 'storage/rocks_*', 'storage/buffered_kv*', 'storage/write_layer*'],
      'only what is used beside the disk knows of threads'),
     ('net/*', JSON, [], 'frames are bytes'),
     ('net/*', CLOCKS + RANDOM + THREADS + FILES, ['net/tcp*'], 'codec and link are pure'),

@@ -1,0 +1,44 @@
+// storage/compaction_shape.h — chooses RocksDB's level sizes from the size of the data.
+//
+// Model: a flush adds one file to level 0, and compacting level 0 rewrites all of level 1. RocksDB's defaults rewrite each
+//   row of a gigabyte about seven times. Here a store of up to `kMaxFirstLevelBytes` stays in level 1, and level 0 may grow
+//   almost as large before it is compacted, which rewrites a row about twice.
+// Limits: level 0, the other levels and the output of a compaction together stay below three times the data.
+#pragma once
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <span>
+
+namespace quorate {
+
+inline constexpr std::uint64_t kMaxFirstLevelBytes = std::uint64_t{1536} << 20;
+inline constexpr int kMinLevel0Files = 4;
+inline constexpr int kMaxLevel0Files = 16;  // a lookup checks the filter of each
+
+struct CompactionShape {
+  int level0_files = kMinLevel0Files;  // that start a compaction
+  std::uint64_t level1_bytes = kMaxFirstLevelBytes;
+  friend bool operator==(const CompactionShape&, const CompactionShape&) = default;
+};
+
+// `level_bytes`: from level 1 on. `file_bytes`: of a typical file of level 0.
+inline CompactionShape ChooseCompactionShape(std::span<const std::uint64_t> level_bytes,
+                                             std::uint64_t file_bytes) {
+  constexpr std::uint64_t kStep = std::uint64_t{256} << 20;
+  std::uint64_t data_bytes = 0;
+  bool is_one_level = true;
+  for (std::size_t i = 0; i < level_bytes.size(); ++i) {
+    data_bytes = std::max(data_bytes, level_bytes[i]);
+    is_one_level &= i == 0 || level_bytes[i] == 0;
+  }
+  const std::uint64_t level0_bytes = is_one_level ? data_bytes / 8 * 7 : data_bytes / 2;
+  CompactionShape shape;
+  shape.level0_files = static_cast<int>(std::clamp<std::uint64_t>(
+      level0_bytes / std::max<std::uint64_t>(file_bytes, 1), kMinLevel0Files, kMaxLevel0Files));
+  if (!is_one_level)
+    shape.level1_bytes = std::clamp(data_bytes / 4 / kStep * kStep, kStep, kMaxFirstLevelBytes);
+  return shape;
+}
+
+}  // namespace quorate

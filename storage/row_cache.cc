@@ -1,0 +1,131 @@
+#include "storage/row_cache.h"
+
+#include <algorithm>
+
+#include "absl/container/inlined_vector.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kCacheLineBytes = 64;
+constexpr std::size_t kPrefetchedRowBytes = 8 * kCacheLineBytes;  // the processor detects the rest
+// One call of `Evict` gives second chances in so many chunks, which bounds its time.
+constexpr int kMaxSparingChunks = 16;
+
+}  // namespace
+
+RowCache::RowCache(std::size_t max_bytes) : max_bytes_(max_bytes), summaries_(max_bytes / 3 * 2) {}
+
+// A lookup misses the processor's caches three times in a row: index, header, value. Each step runs for all keys at once, so
+// that their misses overlap.
+std::vector<std::string_view> RowCache::Prefetch(std::span<const std::string_view> keys,
+                                                 ReadNeed need) {
+  absl::InlinedVector<std::uint32_t, 256> hashes;
+  for (const std::string_view key : keys) index_.Prefetch(hashes.emplace_back(HashOfKey(key)));
+  for (const std::uint32_t hash : hashes) __builtin_prefetch(index_.Guess(hash));
+  std::vector<std::string_view> missing;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const PackedRow* const row = index_.Find(keys[i], hashes[i]);
+    if (row == nullptr) {
+      missing.push_back(keys[i]);
+      if (need == ReadNeed::kSummary) summaries_.Prefetch(keys[i]);
+      continue;
+    }
+    const std::size_t bytes = std::min(row->footprint(), kPrefetchedRowBytes);
+    for (std::size_t at = kCacheLineBytes; at < bytes + kCacheLineBytes; at += kCacheLineBytes)
+      __builtin_prefetch(reinterpret_cast<const char*>(row) + std::min(at, bytes - 1));
+  }
+  if (need == ReadNeed::kSummary)
+    std::erase_if(missing, [this](std::string_view key) { return FindSummary(key).has_value(); });
+  return missing;
+}
+
+void RowCache::AddWritten(PackedRow& row) {
+  index_.Insert(row);
+  added_bytes_ += row.footprint();
+}
+
+PackedRow& RowCache::AddRead(std::string_view key, OptionalBytes value) {
+  PackedRow& row = Append(key, HashOfKey(key), value);
+  added_bytes_ += row.footprint();
+  return row;
+}
+
+PackedRow& RowCache::Append(std::string_view key, std::uint32_t hash, OptionalBytes value) {
+  const std::size_t footprint = PackedRow::FootprintOf(key.size() + (value ? value->size() : 0));
+  const std::size_t usual_bytes = std::min(max_bytes_ / 16, kMaxChunkBytes);
+  RowChunk* chunk = filling_;
+  if (chunk == nullptr || !chunk->HasSpaceFor(footprint)) {
+    const bool is_large = footprint > usual_bytes / 8;
+    Adopt(std::make_shared<RowChunk>(is_large ? footprint : usual_bytes));
+    chunk = chunks_.back().get();
+    if (!is_large) filling_ = chunk;
+  }
+  PackedRow& row = chunk->Append(key, hash, value, footprint);
+  index_.Insert(row);
+  return row;
+}
+
+void RowCache::Adopt(RowChunkPtr chunk) {
+  chunk_bytes_ += chunk->capacity();
+  chunks_.push_back(std::move(chunk));
+}
+
+void RowCache::EraseRange(const KvDeleteRange& range, std::span<const RowChunkPtr> unadopted) {
+  const auto erase = [&](PackedRow& row) {
+    if (row.is_indexed && row.key() >= range.from && row.key() < range.to) index_.Erase(row);
+  };
+  for (const RowChunkPtr& chunk : chunks_) chunk->ForEachRow(erase);
+  for (const RowChunkPtr& chunk : unadopted) chunk->ForEachRow(erase);
+  summaries_.EraseRange(range.from, range.to);
+}
+
+// Rows that were prefetched must stay until they are read, however large the index of the write buffer is.
+bool RowCache::IsOverBudget() const {
+  return chunk_bytes_ > max_bytes_ / 8 &&
+         chunk_bytes_ + index_.bytes() + summaries_.bytes() > max_bytes_;
+}
+
+void RowCache::Evict() {
+  for (int chunks = 0; freed_bytes_ < 2 * added_bytes_ && IsOverBudget(); ++chunks)
+    freed_bytes_ += EvictOldestChunk(chunks < kMaxSparingChunks ? chunks_.front()->capacity() : 0);
+  freed_bytes_ = IsOverBudget() ? freed_bytes_ - 2 * added_bytes_ : 0;
+  added_bytes_ = 0;
+}
+
+std::size_t RowCache::EvictOldestChunk(std::size_t max_kept_bytes) {
+  const RowChunkPtr chunk = std::move(chunks_.front());
+  chunks_.pop_front();
+  chunk_bytes_ -= chunk->capacity();
+  if (chunk.get() == filling_) filling_ = nullptr;
+  std::vector<PackedRow*> rows;
+  chunk->ForEachRow([&rows](PackedRow& row) {
+    if (row.is_indexed) rows.push_back(&row);
+  });
+  constexpr std::size_t kAhead = 4;
+  std::size_t kept_bytes = 0;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if (i + kAhead < rows.size()) {
+      index_.Prefetch(rows[i + kAhead]->hash());
+      if (rows[i + kAhead]->layer != 0) summaries_.Prefetch(rows[i + kAhead]->key());
+    }
+    PackedRow& row = *rows[i];
+    if (row.is_used && kept_bytes < max_kept_bytes) {
+      Append(row.key(), row.hash(), row.value()).layer = row.layer;
+      kept_bytes += row.footprint();
+      continue;
+    }
+    if (row.layer != 0) Summarize(row);
+    index_.Erase(row);
+  }
+  return chunk->capacity() - kept_bytes;
+}
+
+void RowCache::Summarize(const PackedRow& row) {
+  summary_.clear();
+  const OptionalBytes value = row.value();
+  const bool has_summary = value && summarizer_ && summarizer_(row.key(), *value, summary_);
+  summaries_.Put(row.key(), has_summary ? OptionalBytes(summary_) : std::nullopt);
+}
+
+}  // namespace quorate

@@ -1,0 +1,74 @@
+// storage/row_cache.h — the rows of the state store that are in memory, by key.
+//
+// Model: it indexes the rows of the write buffer, and owns rows that the disk has too. Its own chunks form a queue. Over
+//   budget, the oldest chunk is evicted, and the rows in it that were used get a second chance at the end of the queue.
+//   An evicted row that had been written leaves its *summary* (kv.h) behind, in up to two thirds of the budget.
+// Invariants: a row of the write buffer is never evicted. A summary is current unless its key has an indexed row.
+// Limits: adopted chunks may exceed the budget. Eviction then runs at twice the rate at which rows are added.
+// Threads: one.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "storage/kv.h"
+#include "storage/row_index.h"
+#include "storage/summary_cache.h"
+
+namespace quorate {
+
+class RowCache {
+ public:
+  explicit RowCache(std::size_t max_bytes);
+
+  void SetSummarizer(Summarizer summarizer) { summarizer_ = std::move(summarizer); }
+  std::size_t max_bytes() const { return max_bytes_; }
+
+  // Marks the row as used. nullptr: there is none. Valid until the next `Evict`.
+  PackedRow* Find(std::string_view key, std::uint32_t hash) {
+    PackedRow* const row = index_.Find(key, hash);
+    if (row != nullptr) row->is_used = !std::exchange(row->is_prefetched, false);
+    return row;
+  }
+  // Requires: `Find` finds no row.
+  OptionalBytes FindSummary(std::string_view key) const { return summaries_.Find(key); }
+  // Loads what is cached of the keys into the processor's caches. Returns the keys of which not enough is cached.
+  std::vector<std::string_view> Prefetch(std::span<const std::string_view> keys, ReadNeed need);
+
+  // Indexes a row of the write buffer. Its chunk must stay alive until it is adopted.
+  void AddWritten(PackedRow& row);
+  // Caches a copy of what the disk has.
+  PackedRow& AddRead(std::string_view key, OptionalBytes value);
+  // The disk now has the rows of this chunk of the write buffer.
+  void Adopt(RowChunkPtr chunk);
+  // Forgets the keys in the range. `unadopted`: the chunks of the write buffer.
+  void EraseRange(const KvDeleteRange& range, std::span<const RowChunkPtr> unadopted);
+  // Makes space for the rows that were added since the last call.
+  void Evict();
+
+ private:
+  bool IsOverBudget() const;
+  PackedRow& Append(std::string_view key, std::uint32_t hash, OptionalBytes value);
+  // Returns the bytes that it freed.
+  std::size_t EvictOldestChunk(std::size_t max_kept_bytes);
+  void Summarize(const PackedRow& row);
+
+  const std::size_t max_bytes_;
+  RowIndex index_;
+  SummaryCache summaries_;
+  Summarizer summarizer_;
+  std::string summary_;             // reused
+  std::deque<RowChunkPtr> chunks_;  // the oldest first
+  RowChunk* filling_ = nullptr;     // one of them
+  std::size_t chunk_bytes_ = 0;
+  std::size_t added_bytes_ = 0;
+  std::size_t freed_bytes_ = 0;
+};
+
+}  // namespace quorate

@@ -1,0 +1,245 @@
+// The write buffer, its row cache and its summaries, against a plain ordered map.
+#include "storage/buffered_kv.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+
+#include "absl/strings/str_cat.h"
+#include "engine/base/prf.h"
+#include "storage/compaction_shape.h"
+#include "storage/keys.h"
+#include "storage/mem_kv.h"
+
+namespace quorate::buffered_kv_test {
+namespace {
+
+constexpr KvLimit kAll{1'000'000, 1'000'000'000};
+constexpr std::uint64_t kMiB = std::uint64_t{1} << 20;
+
+class CountingDisk final : public Kv {
+ public:
+  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
+    ++reads;
+    return rows_.Get(key);
+  }
+  absl::StatusOr<KvPage> Scan(std::string_view from, OptionalBytes to,
+                              KvLimit limit) const override {
+    return rows_.Scan(from, to, limit);
+  }
+  absl::Status Write(KvBatch batch) override { return rows_.Write(std::move(batch)); }
+  absl::Status Sync() override { return rows_.Sync(); }
+  absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
+                                                OptionalBytes to) const override {
+    return rows_.Pin(from, to);
+  }
+
+  mutable std::size_t reads = 0;
+
+ private:
+  MemKv rows_;
+};
+
+// A value that starts with '!' has no summary.
+bool SummarizeAsHead(std::string_view /*key*/, std::string_view value, std::string& summary) {
+  summary.append(value.substr(0, 8));
+  return !value.starts_with('!');
+}
+
+std::string NumberedKey(std::uint64_t number) { return absl::StrCat("key:", number); }
+
+class RandomCalls {
+ public:
+  RandomCalls(std::uint64_t seed, std::size_t cache_bytes) : seed_(seed), kv_(disk_, cache_bytes) {
+    kv_.SetSummarizer(SummarizeAsHead);
+  }
+
+  void Step() {
+    const std::uint64_t what = Draw(100);
+    if (what < 45) return Write();
+    if (what < 70) return Read();
+    if (what < 78) return Prefetch();
+    if (what < 86) return ExpectScan(kv_, model_);
+    if (what < 88) return CheckAndRenewView();
+    if (what < 89) return Drop();
+    if (!sync_) {
+      sync_ = kv_.BeginSync();
+    } else if (!kv_.WriteNextLayer(*sync_)) {
+      ASSERT_TRUE(kv_.FinishSync(*std::exchange(sync_, std::nullopt)).ok());
+    }
+  }
+  void Finish() {
+    if (sync_) {
+      ASSERT_TRUE(kv_.FinishSync(*std::exchange(sync_, std::nullopt)).ok());
+    }
+    ASSERT_TRUE(kv_.Sync().ok());
+    EXPECT_EQ(disk_.Scan("", std::nullopt, kAll)->rows, model_.Scan("", std::nullopt, kAll)->rows);
+  }
+  std::size_t summaries_read() const { return summaries_read_; }
+
+ private:
+  std::uint64_t Draw(std::uint64_t below) { return Below(seed_ = Mix(seed_ + 1), below); }
+
+  // In several tables, cut off within their prefix, and with ties in their first eight bytes.
+  std::string Key() {
+    const MapSpace space{GroupId(Draw(2) == 0 ? 1 : 300), Generation(0)};
+    const std::string prefix = TablePrefix(space, Draw(4) == 0 ? Table::kExpiry : Table::kRow);
+    if (Draw(20) == 0) return prefix.substr(0, Draw(prefix.size() + 1));
+    const std::array<std::string, 3> stems = {"", std::string(9, '\0'), "a-long-shared-stem\xff"};
+    return prefix + stems.at(Draw(3)) + std::string(Draw(3), static_cast<char>(Draw(4) * 85));
+  }
+
+  void Apply(const KvChange& change) {
+    ASSERT_TRUE(kv_.Write({change}).ok());
+    ASSERT_TRUE(model_.Write({change}).ok());
+  }
+  void Write() {
+    if (Draw(6) == 0) return Apply(KvDelete{Key()});
+    const std::string padding(Draw(Draw(10) == 0 ? 3000 : 200), 'v');
+    Apply(KvPut{Key(), absl::StrCat(Draw(8) == 0 ? "!" : "", Draw(1'000'000), padding)});
+  }
+  void Drop() { Apply(KvDeleteRange{Key(), Key()}); }
+
+  void Read() {
+    const std::string key = Key();
+    std::optional<std::string> expected = *model_.Get(key);
+    const RowOrSummary found = *(Draw(3) == 0 ? AsRow(kv_.Get(key)) : kv_.GetOrSummary(key));
+    if (found.is_summary) {
+      ++summaries_read_;
+      std::string summary;
+      ASSERT_TRUE(expected && SummarizeAsHead(key, *expected, summary));
+      expected = summary;
+    }
+    ASSERT_EQ(found.bytes, expected);
+  }
+  void Prefetch() {
+    const std::array<std::string, 3> keys = {Key(), Key(), Key()};
+    const std::array<std::string_view, 4> views = {keys[0], keys[1], keys[2], keys[0]};
+    kv_.Prefetch(views, Draw(2) == 0 ? ReadNeed::kValue : ReadNeed::kSummary);
+  }
+
+  void ExpectScan(const KvReader& actual, const KvReader& expected) {
+    const std::string from = Key();
+    const std::optional<std::string> to = Draw(4) == 0 ? std::nullopt : std::optional(Key());
+    const KvLimit limit{1 + Draw(30), Draw(5000)};
+    const KvPage page = *actual.Scan(from, to, limit);
+    const KvPage wanted = *expected.Scan(from, to, limit);
+    ASSERT_EQ(page.rows, wanted.rows);
+    ASSERT_EQ(page.more, wanted.more);
+  }
+  void CheckAndRenewView() {
+    if (view_ != nullptr) {
+      const std::string key = Key();
+      ASSERT_EQ(*view_->Get(key), *model_view_->Get(key));
+      ExpectScan(*view_, *model_view_);
+    }
+    view_ = *kv_.Pin("", std::nullopt);
+    model_view_ = *model_.Pin("", std::nullopt);
+  }
+
+  std::uint64_t seed_;
+  MemKv model_;
+  MemKv disk_;
+  BufferedKv kv_;
+  std::optional<BufferedKv::PendingSync> sync_;
+  std::unique_ptr<KvReader> view_;
+  std::unique_ptr<KvReader> model_view_;
+  std::size_t summaries_read_ = 0;
+};
+
+TEST(BufferedKv, BehavesAsAnOrderedMapWithAnyCacheSize) {
+  std::size_t summaries_read = 0;
+  for (const std::size_t cache_bytes : {0u, 1000u, 8000u, 30'000u, 1'000'000u}) {
+    for (std::uint64_t seed = 1; seed <= 8 && !HasFailure(); ++seed) {
+      SCOPED_TRACE(absl::StrCat("cache of ", cache_bytes, " bytes, seed ", seed));
+      RandomCalls calls(seed, cache_bytes);
+      for (int step = 0; step < 5000 && !HasFailure(); ++step) calls.Step();
+      calls.Finish();
+      summaries_read += calls.summaries_read();
+    }
+  }
+  EXPECT_GT(summaries_read, 1000u);
+}
+
+class LargerThanTheCache : public testing::Test {
+ protected:
+  static constexpr std::uint64_t kKeys = 20'000;  // six times the cache
+
+  LargerThanTheCache() {
+    kv_.SetSummarizer(SummarizeAsHead);
+    for (std::uint64_t i = 0; i < kKeys; ++i) {
+      EXPECT_TRUE(kv_.Write({KvPut{NumberedKey(i), std::string(300, 'v')}}).ok());
+      if (i % 500 == 499) kv_.Sync().IgnoreError();
+    }
+  }
+
+  CountingDisk disk_;
+  BufferedKv kv_{disk_, kMiB};
+};
+
+TEST_F(LargerThanTheCache, SummariesSpareMostOverwritesARead) {
+  for (std::uint64_t i = 0; i < kKeys; ++i) ASSERT_TRUE(kv_.GetOrSummary(NumberedKey(i))->bytes);
+  EXPECT_LT(disk_.reads, kKeys / 20);
+}
+
+TEST_F(LargerThanTheCache, ValuesAreEvicted) {
+  for (std::uint64_t i = 0; i < kKeys; ++i) ASSERT_TRUE(kv_.Get(NumberedKey(i))->has_value());
+  EXPECT_GT(disk_.reads, kKeys * 5 / 6);
+}
+
+TEST_F(LargerThanTheCache, AHotRowSurvivesAPassOverColdOnes) {
+  for (std::uint64_t i = 1; i < kKeys / 2; ++i) {
+    ASSERT_TRUE(kv_.Get(NumberedKey(i)).ok());
+    const std::size_t before = disk_.reads;
+    ASSERT_TRUE(kv_.Get(NumberedKey(0)).ok());
+    ASSERT_EQ(disk_.reads - before, i == 1 ? 1u : 0u);
+  }
+}
+
+TEST_F(LargerThanTheCache, APrefetchedKeyIsReadOnceEvenIfItIsAbsent) {
+  const std::array<std::string_view, 2> keys = {"key:1", "absent"};
+  kv_.Prefetch(keys, ReadNeed::kValue);
+  EXPECT_EQ(*kv_.Get(keys[0]), std::string(300, 'v'));
+  EXPECT_EQ(*kv_.Get(keys[1]), std::nullopt);
+  EXPECT_EQ(disk_.reads, 2u);
+}
+
+TEST(BufferedKv, AGrowingValueTakesAFewTimesItsSize) {
+  MemKv disk;
+  BufferedKv kv(disk, 0);
+  std::string value;
+  while (value.size() < 20'000) ASSERT_TRUE(kv.Write({KvPut{"log", value += "line\n"}}).ok());
+  EXPECT_LT(kv.unsynced_bytes(), 7 * value.size());
+}
+
+TEST(SummaryCache, GrowsWithItsEntriesUpToItsLimit) {
+  SummaryCache cache(2 * kMiB);
+  for (std::uint64_t i = 0; i < 1000; ++i) cache.Put(NumberedKey(i), "summary");
+  EXPECT_LT(cache.bytes(), kMiB / 16);
+  for (std::uint64_t i = 0; i < 300'000; ++i) cache.Put(NumberedKey(i), "summary");
+  EXPECT_LE(cache.bytes(), 2 * kMiB);
+  EXPECT_EQ(cache.Find(NumberedKey(299'999)), "summary");
+  cache.EraseRange("key:", "key;");
+  EXPECT_EQ(cache.bytes(), 0u);
+}
+
+TEST(SummaryCache, AnOversizedSummaryErasesTheEarlierOne) {
+  SummaryCache cache(kMiB);
+  cache.Put("key", "small");
+  cache.Put("key", std::string(SummaryCache::kMaxEntryBytes, 'x'));
+  EXPECT_EQ(cache.Find("key"), std::nullopt);
+}
+
+TEST(CompactionShape, Level0GrowsWithTheData) {
+  const auto shape = [](std::uint64_t level1_mib, std::uint64_t level2_mib) {
+    return ChooseCompactionShape(std::array{level1_mib * kMiB, level2_mib * kMiB}, 64 * kMiB);
+  };
+  EXPECT_EQ(shape(0, 0), CompactionShape());
+  EXPECT_EQ(shape(100, 0), CompactionShape());
+  EXPECT_EQ(shape(1024, 0), (CompactionShape{14, kMaxFirstLevelBytes}));
+  EXPECT_EQ(shape(200, 1024), (CompactionShape{8, 256 * kMiB}));
+  EXPECT_EQ(shape(1000, 100'000), (CompactionShape{kMaxLevel0Files, kMaxFirstLevelBytes}));
+}
+
+}  // namespace
+}  // namespace quorate::buffered_kv_test
