@@ -51,7 +51,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' contention failover grpc peers scale scripts soak' # minutes each: only when named
+  of_clusters=' contention failover grpc peers scale scripts seeds soak' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;
@@ -62,6 +62,11 @@ run_benches() {
     esac
   done
   for name in ${names:-$known}; do
+    if [ "$name" = seeds ]; then
+      # shellcheck disable=SC2086  # a list of words
+      run_seeds_bench $options
+      continue
+    fi
     if [ -f "$root/tests/bench/${name}_bench.py" ]; then
       # shellcheck disable=SC2086  # a list of words
       run_cluster_bench "$name" $options

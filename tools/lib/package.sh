@@ -1,14 +1,18 @@
-# tools/lib/package.sh — the Debian package. Read by tools/dev after setup.sh.
+# tools/lib/package.sh — the Debian package. Read by tools/dev after setup.sh; uses pgo.sh.
 
 # make_package — builds it into out/ and says where.
 make_package() {
   configure_optimized
   build_quietly build-package node/quorate-node tools/cli/quorate sim/quorate-sim
+  build_packaged_simulator
+  python3 "$root/tools/lib/compare_builds.py" --suite "$root/scenarios/smoke" --seeds 64 --first-seed 1 \
+    "$root/build-package/sim/quorate-sim" "$packaged_simulator" >&2
   stage=$root/build-package/package
   from=$root/tools/package
   rm -rf "$stage"
   mkdir -p "$stage/DEBIAN" "$root/out"
   meson install -C "$root/build-package" --no-rebuild --quiet --strip --destdir "$stage" >&2
+  install -s "$packaged_simulator" "$stage/usr/bin/quorate-sim"
   install -D -m 644 "$from/node.json" "$stage/etc/quorate/node.json"
   install -m 755 "$from/postinst" "$from/prerm" "$from/postrm" "$stage/DEBIAN/"
   echo /etc/quorate/node.json >"$stage/DEBIAN/conffiles"

@@ -31,7 +31,7 @@ packages_libraries='prometheus-redis-exporter:command:prometheus-redis-exporter 
   php-redis:php:redis php-symfony-cache:phplib:Symfony/Component/Cache php-illuminate-cache:phplib:Illuminate/Cache
   php-illuminate-redis:phplib:Illuminate/Redis ruby-redis:ruby:redis ruby-rack-attack:ruby:rack/attack
   ruby-activesupport:ruby:active_support'
-packages_package='dpkg-dev:command:dpkg-shlibdeps'
+packages_package='dpkg-dev:command:dpkg-shlibdeps make:command:make' # GCC needs make for link-time optimisation in parallel
 packages_install='systemd-standalone-sysusers:command:systemd-sysusers' # the package depends on it
 
 # is_installed KIND NAME
@@ -163,7 +163,11 @@ configure() {
   rm -rf "$folder"
   mkdir -p "$folder"
   [ $# -ne 0 ] || set -- -Doptimization=1 -Ddebug=false
-  if ! CXX="ccache $compiler" CXX_LD=lld meson setup -Dtests=disabled "$@" "$folder" "$root" >"$folder/setup.log" 2>&1; then
+  case $* in
+    *b_lto=true*) linker=bfd ;; # lld cannot read GCC's intermediate code
+    *) linker=lld ;;
+  esac
+  if ! CXX="ccache $compiler" CXX_LD=$linker meson setup -Dtests=disabled "$@" "$folder" "$root" >"$folder/setup.log" 2>&1; then
     cat "$folder/setup.log" >&2
     rm -f "$folder/build.ninja"
     return 1

@@ -167,6 +167,7 @@ part_simulations() {
 part_package() {
   need_packages build test clients package install
   step 'build: g++ -O2' build_optimized node/quorate-node tools/cli/quorate sim/quorate-sim
+  step 'build: simulator with a profile' build_packaged_simulator
   step 'tests: package' run_suites build-package --suite package
 }
 

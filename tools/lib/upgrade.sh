@@ -6,6 +6,7 @@ released_commit=6523790
 released_tree=build-released/$released_commit
 
 # build_released DIRECTORY [OPTION...] — builds the released node from the git history into $released_tree/DIRECTORY, once.
+# $released_target names another program.
 build_released() {
   tree=$root/$released_tree
   released_build=$1
@@ -24,7 +25,7 @@ build_released() {
       return 1
     fi
   fi
-  CCACHE_BASEDIR=$tree build_quietly "$released_tree/$released_build" node/quorate-node
+  CCACHE_BASEDIR=$tree build_quietly "$released_tree/$released_build" "${released_target:-node/quorate-node}"
 }
 
 # test_upgrade RELEASED_BUILD_DIRECTORY
