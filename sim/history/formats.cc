@@ -67,13 +67,14 @@ void Search(std::vector<Problem> problems, const SearchLimits& limits, CheckRepo
 }
 
 absl::StatusOr<CheckReport> CheckOurs(std::string_view text, const SearchLimits& limits) {
-  const absl::StatusOr<History> history = ReadHistory(text);
+  absl::StatusOr<History> history = ReadHistory(text);
   if (!history.ok()) return history.status();
   CheckReport report;
   report.operations = history->operations.size();
   for (const Operation& op : history->operations) {
     if (op.outcome() == OutcomeClass::kInfo) ++report.infos;
   }
+  history = WithoutEventual(*std::move(history));
   if (std::optional<VersionFinding> found = CheckVersions(*history, nullptr)) {
     report.verdict = SearchVerdict::kViolation;
     report.found_by = "versions";

@@ -174,7 +174,20 @@ void WriteCompletion(const Operation& op, std::string& out) {
     }
     absl::StrAppend(&out, ",\"w\":{\"era\":0,\"index\":", done.serial.value(), "}");
   }
+  if (done.eventual) out.append(",\"eventual\":true");
   absl::StrAppend(&out, ",\"node\":", done.node.value(), "}\n");
+}
+
+std::string WrittenEras(const BasedEras& eras) {
+  std::string list;
+  for (const auto& [group, own] : eras) {
+    for (const BasedEra& era : own) {
+      absl::StrAppend(&list, list.empty() ? "" : ",", "{\"ns\":", group.value(),
+                      ",\"era\":", era.era, ",\"index\":", era.at.value(),
+                      ",\"rev\":", era.revision.value(), "}");
+    }
+  }
+  return list.empty() ? list : absl::StrCat(",\"strong_eras\":[", list, "]");
 }
 
 // ---- reading ------------------------------------------------------------------------------------------
@@ -412,7 +425,8 @@ Call ReadCall(Fields& fields) {
 
 void ReadReply(Fields& fields, Completion& completion) {
   const std::uint64_t status = fields.Number("st");
-  if (status < 1 || status > 7) fields.Fail("st: no such status");
+  if (status < 1 || status > static_cast<std::uint64_t>(ReplyStatus::kOverQuota))
+    fields.Fail("st: no such status");
   completion.reply.status = static_cast<ReplyStatus>(status);
   completion.reply.revision = Revision(fields.Number("rev"));
   fields.Each("rows", [&](Fields& row) {
@@ -482,7 +496,21 @@ class Reader {
     history_.header.commit = fields.Text("commit");
     history_.header.scenario = fields.Text("scenario");
     if (fields.Has("events")) promised_ = fields.Number("events");
+    if (fields.Has("strong_eras"))
+      fields.Each("strong_eras", [this](Fields& era) { TakeEra(era); });
     header_seen_ = true;
+  }
+
+  void TakeEra(Fields& fields) {
+    const std::uint64_t group = fields.Number("ns");
+    const std::uint64_t number = fields.Number("era");
+    if (std::max(group, number) > 0xffff'ffffu) return fields.Fail("ns or era: too large");
+    const BasedEra era{static_cast<std::uint32_t>(number), Index(fields.Number("index")),
+                       Revision(fields.Number("rev"))};
+    std::vector<BasedEra>& eras = history_.based_eras[GroupId(static_cast<std::uint32_t>(group))];
+    if (!eras.empty() && (era.era <= eras.back().era || era.revision <= eras.back().revision))
+      return fields.Fail("the eras of a namespace are not in ascending order");
+    eras.push_back(era);
   }
 
   void TakeInvocation(Process process, Fields& fields) {
@@ -511,6 +539,7 @@ class Reader {
     }
     completion.event = fields.Number("i");
     completion.ns = fields.Signed("t");
+    completion.eventual = fields.Flag("eventual");
     const std::uint64_t node = fields.Number("node");
     if (node > 0xffff'ffffu) fields.Fail("node: too large");
     completion.node = NodeId(static_cast<std::uint32_t>(node));
@@ -555,10 +584,11 @@ std::string WriteHistory(const History& history) {
   }
   std::sort(lines.begin(), lines.end(),
             [](const Line& a, const Line& b) { return a.place < b.place; });
-  std::string out = absl::StrCat("{\"quorate_history\":1,\"seed\":", history.header.seed,
-                                 ",\"commit\":", Quoted(history.header.commit),
-                                 ",\"scenario\":", Quoted(history.header.scenario),
-                                 ",\"events\":", lines.size(), "}\n");
+  std::string out =
+      absl::StrCat("{\"quorate_history\":1,\"seed\":", history.header.seed,
+                   ",\"commit\":", Quoted(history.header.commit),
+                   ",\"scenario\":", Quoted(history.header.scenario),
+                   WrittenEras(history.based_eras), ",\"events\":", lines.size(), "}\n");
   for (const Line& line : lines) {
     if (line.completes) {
       WriteCompletion(*line.op, out);

@@ -6,6 +6,8 @@
 //     {"i":event,"t":ns,"p":process,"ty":"invoke|ok|fail|info","f":"get|scan|put|pia|del|cas|casv|incr|batch|
 //      open","ns":group,"s":session,"q":seq, …arguments…}
 //   and, of an ok, "st" status, "rev", "rows", "next", "w":{"era":…,"index":…} and "node".
+//   A reply of an eventual era has "eventual":true, and is not checked for linearizability. The header's optional
+//   "strong_eras":[{"ns":…,"era":…,"index":…,"rev":…}] lists where a namespace became strong again.
 //   A string holds bytes: each byte is one code point below 256, so any key or value survives.
 // Errors: InvalidArgument "line N: …" for the first line that is not what it should be; a file that was cut
 //   off, in the middle of a line or between two, is one of these.

@@ -108,8 +108,11 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
     run.seed = seed;
     run.commit = settings.commit;
   }
-  if (settings.history_to != nullptr)
-    *settings.history_to << WriteHistory(shared.recorder.history());
+  if (settings.history_to != nullptr) {
+    History history = shared.recorder.history();
+    history.based_eras = shared.serial.based_eras();
+    *settings.history_to << WriteHistory(history);
+  }
   return result;
 }
 

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/kv/meta.h"
+#include "sim/history/formats.h"
 #include "sim/scenario/scenario.h"
 #include "sim/world/liveness.h"
 #include "sim/world/run.h"
@@ -94,6 +95,23 @@ TEST(Run, LookingOnChangesNothing) {
   EXPECT_EQ(RunOf(kWild, 3).digest, RunOf(kWild, 3, settings).digest);
   EXPECT_GT(trace.str().size(), 10'000u);
   EXPECT_GT(history.str().size(), 1'000u);
+}
+
+TEST(Run, TheWrittenHistoryOfModeSwitchesPassesItsCheck) {
+  constexpr const char* kSwitches = R"({"format": 1, "time": {"horizon": "6s"},
+    "cluster": {"nodes": 3, "namespaces": [{"name": "carts", "mode": "eventual"}]},
+    "workload": {"clients": 3, "rate": "100/s", "keys": 5,
+                 "ops": {"put": 40, "get": 40, "cas": 15, "switch_mode": 2}}})";
+  for (std::uint64_t seed = 1; seed <= 5; ++seed) {
+    std::ostringstream history;
+    RunSettings settings;
+    settings.history_to = &history;
+    ASSERT_EQ(RunOf(kSwitches, seed, settings).verdict, Verdict::kPass);
+    EXPECT_NE(history.str().find("\"eventual\":true"), std::string::npos);
+    const absl::StatusOr<CheckReport> report = CheckText(history.str());
+    ASSERT_TRUE(report.ok()) << report.status();
+    EXPECT_EQ(report->verdict, SearchVerdict::kLinearizable) << report->counterexample;
+  }
 }
 
 TEST(Run, FaultsAreInjectedAndCheckersLook) {
