@@ -31,7 +31,7 @@ class ParallelReads::Batch {
       rocksdb::ReadOptions options;
       options.value_size_soft_limit = max_bytes_ - bytes;
       db_.MultiGet(options, db_.DefaultColumnFamily(), count, &keys_[first], &values_[first],
-                   &statuses_[first]);
+                   &statuses_[first], /*sorted_input=*/true);
       for (std::size_t i = first; i < first + count; ++i) bytes_ += values_[i].size();
     }
   }
@@ -64,8 +64,12 @@ ParallelReads::~ParallelReads() {
 
 void ParallelReads::GetMany(std::span<const std::string_view> keys, std::size_t max_bytes,
                             TakeRow take) {
-  Batch batch(db_, keys, max_bytes);
-  if (keys.size() >= 2 * kSliceKeys) {
+  // Before release 9.0, RocksDB's MultiGet can return a wrong result for a key that is given twice.
+  std::vector<std::string_view> unique(keys.begin(), keys.end());
+  std::sort(unique.begin(), unique.end());
+  unique.erase(std::unique(unique.begin(), unique.end()), unique.end());
+  Batch batch(db_, unique, max_bytes);
+  if (unique.size() >= 2 * kSliceKeys) {
     Share(batch);
   } else {
     batch.Read();

@@ -57,8 +57,9 @@ PackedRow& RowCache::Append(std::string_view key, std::uint32_t hash, OptionalBy
   RowChunk* chunk = filling_;
   if (chunk == nullptr || !chunk->HasSpaceFor(footprint)) {
     const bool is_large = footprint > usual_bytes / 8;
-    Adopt(std::make_shared<RowChunk>(is_large ? footprint : usual_bytes));
-    chunk = chunks_.back().get();
+    chunk =
+        chunks_.emplace_back(std::make_shared<RowChunk>(is_large ? footprint : usual_bytes)).get();
+    chunk_bytes_ += chunk->capacity();
     if (!is_large) filling_ = chunk;
   }
   PackedRow& row = chunk->Append(key, hash, value, footprint);
@@ -67,6 +68,7 @@ PackedRow& RowCache::Append(std::string_view key, std::uint32_t hash, OptionalBy
 }
 
 void RowCache::Adopt(RowChunkPtr chunk) {
+  added_bytes_ += chunk->free_bytes();  // its rows were counted when they were written
   chunk_bytes_ += chunk->capacity();
   chunks_.push_back(std::move(chunk));
 }

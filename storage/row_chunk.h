@@ -76,7 +76,8 @@ class RowChunk {
       : memory_(std::make_unique_for_overwrite<char[]>(capacity)), capacity_(capacity) {}
 
   std::size_t capacity() const { return capacity_; }
-  bool HasSpaceFor(std::size_t footprint) const { return footprint <= capacity_ - used_; }
+  std::size_t free_bytes() const { return capacity_ - used_; }
+  bool HasSpaceFor(std::size_t footprint) const { return footprint <= free_bytes(); }
 
   // Requires: the chunk has space for `footprint`, and that is enough for the key and the value.
   PackedRow& Append(std::string_view key, std::uint32_t hash, OptionalBytes value,
