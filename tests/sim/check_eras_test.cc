@@ -115,7 +115,7 @@ TEST_F(EraChecks, AnEraEndsWithWhatWasAcknowledged) {
 
 TEST_F(EraChecks, TheNextEraBeginsWithTheMergeOfTheCut) {
   Make();
-  const std::vector<ReplyRow> rows = eras.OnEnded({kCarts, 0}, Index(9), Vector(1));
+  const std::vector<ReplyRow> rows = eras.OnEnded({kCarts, 0}, Index(9), Vector(1)).rows;
   ASSERT_EQ(rows.size(), 1u);
   EXPECT_EQ(rows[0].value, "v");
   EXPECT_EQ(found(), "");
