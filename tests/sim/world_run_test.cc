@@ -98,7 +98,8 @@ TEST(Run, LookingOnChangesNothing) {
 }
 
 TEST(Run, TheWrittenHistoryOfModeSwitchesPassesItsCheck) {
-  constexpr const char* kSwitches = R"({"format": 1, "time": {"horizon": "6s"},
+  constexpr const char* kSwitches =
+      R"({"format": 1, "about": "Mode switches.", "time": {"horizon": "6s"},
     "cluster": {"nodes": 3, "namespaces": [{"name": "carts", "mode": "eventual"}]},
     "workload": {"clients": 3, "rate": "100/s", "keys": 5,
                  "ops": {"put": 40, "get": 40, "cas": 15, "switch_mode": 2}}})";
