@@ -3,7 +3,8 @@
 // Model: a flush adds one file to level 0, and compacting level 0 rewrites all of level 1. RocksDB's defaults rewrite each
 //   row of a gigabyte about seven times. Here a store of up to `kMaxFirstLevelBytes` stays in level 1, and level 0 may grow
 //   almost as large before it is compacted, which rewrites a row about twice.
-// Limits: level 0, the other levels and the output of a compaction together stay below three times the data.
+// Limits: level 0, the other levels and the output of a compaction together stay below three times the data. On a disk with little
+//   space level 0 stays small, because compactions are disabled once the disk may be too small for one (rocks_reclaimer.h).
 #pragma once
 #include <algorithm>
 #include <cstddef>
@@ -13,6 +14,7 @@
 namespace quorate {
 
 inline constexpr std::uint64_t kMaxFirstLevelBytes = std::uint64_t{1536} << 20;
+inline constexpr std::uint64_t kLargestCompactionBytes = 2 * kMaxFirstLevelBytes;
 inline constexpr int kMinLevel0Files = 4;
 inline constexpr int kMaxLevel0Files = 16;  // a lookup checks the filter of each
 
@@ -22,9 +24,10 @@ struct CompactionShape {
   friend bool operator==(const CompactionShape&, const CompactionShape&) = default;
 };
 
-// `level_bytes`: from level 1 on. `file_bytes`: of a typical file of level 0.
+// `level_bytes`: from level 1 on. `file_bytes`: of a typical file of level 0. `spare_bytes`: free on the disk, or in level 0.
 inline CompactionShape ChooseCompactionShape(std::span<const std::uint64_t> level_bytes,
-                                             std::uint64_t file_bytes) {
+                                             std::uint64_t file_bytes, std::uint64_t spare_bytes) {
+  constexpr std::uint64_t kReserveBytes = std::uint64_t{1} << 30;  // for the log, and for flushes
   constexpr std::uint64_t kStep = std::uint64_t{256} << 20;
   std::uint64_t data_bytes = 0;
   bool is_one_level = true;
@@ -32,7 +35,12 @@ inline CompactionShape ChooseCompactionShape(std::span<const std::uint64_t> leve
     data_bytes = std::max(data_bytes, level_bytes[i]);
     is_one_level &= i == 0 || level_bytes[i] == 0;
   }
-  const std::uint64_t level0_bytes = is_one_level ? data_bytes / 8 * 7 : data_bytes / 2;
+  // A compaction needs as much free space as its input takes, so level 0 counts twice.
+  const std::uint64_t needed_bytes =
+      std::min(data_bytes, kLargestCompactionBytes) + kReserveBytes + 6 * file_bytes;
+  const std::uint64_t level0_bytes =
+      std::min(is_one_level ? data_bytes / 8 * 7 : data_bytes / 2,
+               (spare_bytes - std::min(spare_bytes, needed_bytes)) / 2);
   CompactionShape shape;
   shape.level0_files = static_cast<int>(std::clamp<std::uint64_t>(
       level0_bytes / std::max<std::uint64_t>(file_bytes, 1), kMinLevel0Files, kMaxLevel0Files));

@@ -384,7 +384,10 @@ void RocksKv::AdaptCompactions() {
   if (files.levels.front().files.size() < kMinLevel0Files - 1) return;
   std::vector<std::uint64_t> level_bytes;
   for (std::size_t i = 1; i < files.levels.size(); ++i) level_bytes.push_back(files.levels[i].size);
-  const CompactionShape shape = ChooseCompactionShape(level_bytes, file_bytes);
+  std::uint64_t free_bytes = 0;
+  if (!db_->GetEnv()->GetFreeSpace(db_->GetName(), &free_bytes).ok()) free_bytes = 0;
+  const CompactionShape shape =
+      ChooseCompactionShape(level_bytes, file_bytes, free_bytes + files.levels.front().size);
   if (shape == shape_) return;
   const rocksdb::Status changed =
       db_->SetOptions({{"level0_file_num_compaction_trigger", absl::StrCat(shape.level0_files)},

@@ -35,8 +35,7 @@ constexpr std::uint64_t kLargeDenseGarbage = std::uint64_t{64} << 20;
 constexpr int kLowPriorityPause = 10;  // times the duration of the last compaction
 constexpr std::size_t kMaxRanges = 4096;
 constexpr std::uint64_t kMinFreeBytes = std::uint64_t{64} << 20;  // are left for the log
-constexpr std::uint64_t kLargestCompaction = kMaxFirstLevelBytes * 2;
-constexpr const char* kSuspected = "\xff";  // no table has this prefix
+constexpr const char* kSuspected = "\xff";                        // no table has this prefix
 constexpr std::chrono::milliseconds kFreeSpacePoll(10);
 constexpr std::chrono::milliseconds kRecheck(250);
 constexpr std::chrono::seconds kRetry(10);
@@ -167,7 +166,7 @@ bool Reclaimer::GateAutoCompactions(std::uint64_t incoming_bytes) {
     return compacts_automatically_;
   // The batch is written, compacted with the rest, and followed by another meanwhile.
   const bool has_room =
-      free >= std::min(stored, kLargestCompaction) + 3 * incoming_bytes + kMinFreeBytes;
+      free >= std::min(stored, kLargestCompactionBytes) + 3 * incoming_bytes + kMinFreeBytes;
   if (has_room != compacts_automatically_ &&
       db_.SetOptions({{"disable_auto_compactions", has_room ? "false" : "true"}}).ok())
     compacts_automatically_ = has_room;

@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::size_t kMinChunkBytes = 512;
 constexpr std::size_t kSortedRowBytes = 32;  // of a row in its table
+// Of one table. It bounds how long the first scan of a large layer takes.
+constexpr std::size_t kMaxUnsortedRows = 256 << 10;
 // Of the disk, once more than was asked for is needed: rows may be hidden.
 constexpr KvLimit kNextPage{.rows = 256, .bytes = 64 << 10};
 
@@ -109,6 +111,10 @@ class LayerMerge {
 
 void WriteLayer::Table::Add(const PackedRow& row) {
   const std::string_view key = row.key();
+  if (unsorted.size() == kMaxUnsortedRows) {
+    sorted.insert_or_assign(key, &row);
+    return;
+  }
   const std::string_view shared =
       unsorted.empty() ? key : unsorted.front()->key().substr(0, shared_bytes);
   shared_bytes = static_cast<std::size_t>(
@@ -180,6 +186,8 @@ PackedRow* WriteLayer::Set(std::string_view key, std::uint32_t hash, OptionalByt
 void WriteLayer::Drop(KvDeleteRange range) {
   for (auto table = tables_.lower_bound(PartitionOf(range.from));
        table != tables_.end() && table->first < range.to; ++table) {
+    const bool covers_table = range.from <= table->first && !range.to.starts_with(table->first);
+    if (covers_table) table->second.unsorted.clear();
     SortedRows& rows = table->second.Sorted();
     rows.erase(rows.lower_bound(range.from), rows.lower_bound(range.to));
   }

@@ -232,13 +232,42 @@ TEST(SummaryCache, AnOversizedSummaryErasesTheEarlierOne) {
 
 TEST(CompactionShape, Level0GrowsWithTheData) {
   const auto shape = [](std::uint64_t level1_mib, std::uint64_t level2_mib) {
-    return ChooseCompactionShape(std::array{level1_mib * kMiB, level2_mib * kMiB}, 64 * kMiB);
+    return ChooseCompactionShape(std::array{level1_mib * kMiB, level2_mib * kMiB}, 64 * kMiB,
+                                 1'000'000 * kMiB);
   };
   EXPECT_EQ(shape(0, 0), CompactionShape());
   EXPECT_EQ(shape(100, 0), CompactionShape());
   EXPECT_EQ(shape(1024, 0), (CompactionShape{14, kMaxFirstLevelBytes}));
   EXPECT_EQ(shape(200, 1024), (CompactionShape{8, 256 * kMiB}));
   EXPECT_EQ(shape(1000, 100'000), (CompactionShape{kMaxLevel0Files, kMaxFirstLevelBytes}));
+}
+
+// On the disk that the manual asks for, a compaction must still fit once level 0 is full.
+TEST(CompactionShape, Level0LeavesSpaceForItsCompaction) {
+  for (const std::uint64_t file : {64 * kMiB, 128 * kMiB}) {
+    for (std::uint64_t data = 1000 * kMiB; data <= kMaxFirstLevelBytes; data += 50 * kMiB) {
+      const std::uint64_t spare = 2 * data + 4 * file + 256 * kMiB;  // with a full log
+      const int files = ChooseCompactionShape(std::array{data}, file, spare).level0_files;
+      const std::uint64_t level0 = static_cast<std::uint64_t>(files) * file;
+      EXPECT_GE(spare - level0, data + level0 + 3 * file + 64 * kMiB) << data / kMiB;
+    }
+  }
+}
+
+TEST(BufferedKv, ALayerOfVeryManyRowsIsScannedInOrder) {
+  constexpr std::uint64_t kRows = 270'000;
+  const std::string prefix = TablePrefix({GroupId(1), Generation(0)}, Table::kRow);
+  const auto key = [&](std::uint64_t i) { return absl::StrCat(prefix, 1'000'000 + i); };
+  WriteLayer layer(1);
+  PackedRow* const early = layer.Set(key(0), 0, "old", nullptr);
+  for (std::uint64_t i = 1; i < kRows; ++i) layer.Set(key(i), 0, "", nullptr);
+  const std::string longer(100, 'n');
+  layer.Set(key(0), 0, longer, early);
+  std::uint64_t rows = 0;
+  for (WriteLayer::Cursor at(layer, "", std::nullopt); at.row() != nullptr; at.Next())
+    ASSERT_EQ(at.row()->key(), key(rows++));
+  EXPECT_EQ(rows, kRows);
+  EXPECT_EQ(layer.Find(key(0))->value(), longer);
 }
 
 }  // namespace
