@@ -9,7 +9,8 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kSliceKeys = 16;
-constexpr unsigned kMaxReadThreads = 4;  // with the caller's
+// More than a small machine has cores: a read that misses the page cache only waits.
+constexpr std::size_t kReadWorkers = 7;
 
 }  // namespace
 
@@ -78,14 +79,11 @@ void ParallelReads::GetMany(std::span<const std::string_view> keys, std::size_t 
 }
 
 void ParallelReads::Share(Batch& batch) {
-  if (workers_.empty()) {
-    const unsigned threads = std::clamp(std::thread::hardware_concurrency(), 2u, kMaxReadThreads);
-    for (unsigned i = 1; i < threads; ++i) workers_.emplace_back([this] { Work(); });
-  }
+  while (workers_.size() < kReadWorkers) workers_.emplace_back([this] { Work(); });
   std::unique_lock<std::mutex> lock(mutex_);
   batch_ = &batch;
   lock.unlock();
-  has_work_.notify_all();
+  has_work_.notify_one();
   batch.Read();
   lock.lock();
   batch_ = nullptr;
@@ -100,6 +98,8 @@ void ParallelReads::Work() {
     Batch& batch = *batch_;
     ++busy_workers_;
     lock.unlock();
+    // Each worker wakes the next once it runs, so none is woken while all cores are busy.
+    has_work_.notify_one();
     batch.Read();
     lock.lock();
     batch_ = nullptr;  // it has no slice left, and no other batch starts while a worker is busy
