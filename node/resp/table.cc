@@ -328,17 +328,23 @@ std::string CommandReference() {
       "\n"
       "The commands that a node accepts on its client port. `quorate-node commands` generates this "
       "page.\n"
-      "See the [data model](../use/data-model.md) for their guarantees.\n"
+      "See the [data model](../use/data-model.md) for their guarantees, and\n"
+      "[differences from Redis](../use/redis.md) for details such as when `FLUSHDB` is atomic.\n"
       "\n"
-      "**Permission** applies if `users_file` is set. `read`, `write` and `admin` refer to the "
-      "connection's namespace;\n"
-      "for `NS.*` commands, to the namespace they name; for `CLUSTER.*` and `CONFIG`, to `*` (all "
-      "namespaces).\n"
-      "Any authenticated user may run `CLUSTER.HEALTH`, `CLUSTER.MEMBERS`, `CLUSTER.STATUS`, "
-      "`NS.LIST` and `CONFIG "
-      "GET`.\n"
-      "`CLIENT LIST` and `CLIENT KILL` require `admin` on `*`. **In MULTI** marks the commands "
-      "that a transaction can queue.\n"
+      "**Permission** applies if `users_file` is set. `read`, `write` and `admin` refer to the\n"
+      "connection's namespace, with these exceptions:\n"
+      "\n"
+      "| Commands | Permission |\n"
+      "|---|---|\n"
+      "| `NS.*` | Refers to the namespace that the command names. |\n"
+      "| `CLUSTER.*`, `CONFIG` | Refers to `*` (all namespaces). |\n"
+      "| `CLUSTER.HEALTH`, `CLUSTER.MEMBERS`, `CLUSTER.STATUS` | Any authenticated user. |\n"
+      "| `NS.LIST`, `CONFIG GET` | Any authenticated user. |\n"
+      "| `CLIENT LIST`, `CLIENT KILL`, `SCRIPT FLUSH` | `admin` on `*`. |\n"
+      "| `EVAL`, `EVALSHA` | `read` to run a script, and `write` for each write that it makes. |\n"
+      "| `FLUSHALL` | `write` on every namespace. |\n"
+      "\n"
+      "**In MULTI** marks the commands that a transaction can queue.\n"
       "\n"
       "| Command | Description | Permission | In MULTI |\n"
       "|---|---|---|---|\n";
@@ -349,8 +355,12 @@ std::string CommandReference() {
     for (const char* at = info.syntax; *at != 0; ++at)
       syntax += *at == '|' ? "\\|" : std::string(1, *at);
     const char* const needs[] = {"none", "any user", "read", "write", "admin"};
+    // A script's writes are checked as it makes them.
+    const char* const permission = info.run == RunEval && info.access == kWrite
+                                       ? "read; write if the script writes"
+                                       : needs[static_cast<std::size_t>(info.access)];
     absl::StrAppend(&page, "| `", name, syntax.empty() ? "" : " ", syntax, "` | ", info.about,
-                    " | ", needs[static_cast<std::size_t>(info.access)], " | ",
+                    " | ", permission, " | ",
                     info.may_be_queued() || info.run == RunEval ? "yes" : "", " |\n");
   }
   return page;

@@ -14,15 +14,8 @@ const char* MeaningOf(Check check) {
     case Check::kOneVoteATerm:
       return "a node votes at most once per term, across restarts";
     case Check::kRoles:
-      return "role changes follow the election rules. A leader, or a node that has just heard from "
-             "one, grants no votes. A candidate counts only votes of its own term, and leads in "
-             "the step in which it wins. A campaign starts with a won pre-vote or a transfer "
-             "order; the order is sent only to a voter with the whole log, which ignores it while "
-             "its disk is stalled. A node campaigns only if it is a voter, was one until a change "
-             "that it does not know to be committed, or is a learner whose vote was requested by a "
-             "node with a shorter log. A leader steps down, and stops sending as leader, exactly "
-             "when it hears from no quorum or its disk stalls. A node that hears from its leader "
-             "follows it and requests no votes; nothing else resets its election timer";
+      return "a node grants votes, campaigns, leads, steps down and resets its election timer "
+             "only as the election rules allow, and changes its role when they require it";
     case Check::kLogMatching:
       return "two logs with the same term at an index have the same entry there and the same "
              "prefix";
@@ -37,9 +30,8 @@ const char* MeaningOf(Check check) {
     case Check::kOwnTermCommit:
       return "a leader advances the commit index only to an entry of its own term";
     case Check::kCommittedStays:
-      return "no entry is truncated or overwritten at or below the node's commit index, or that of "
-             "any leader up to the node's term (a node in an earlier term may drop such an entry "
-             "for a deposed leader, and receives it again)";
+      return "a node never truncates or overwrites an entry that it, or a leader of its own or an "
+             "earlier term, has committed";
     case Check::kCommitKnown:
       return "the commit index never passes the end of the log, and on a follower never passes "
              "what the messages of that step verified";
@@ -59,8 +51,7 @@ const char* MeaningOf(Check check) {
       return "a read index covers every write acknowledged before the read arrived, and is "
              "confirmed by messages sent after it arrived";
     case Check::kFewTerms:
-      return "elections settle: the healed core uses few new terms, a healthy quorum does not "
-             "start term after term without progress while faults continue elsewhere, and election "
+      return "elections settle: a healthy quorum does not start term after term, and election "
              "timeouts are randomised";
     case Check::kTermSource:
       return "a node never adopts a term from a snapshot or an entry; messages carry the sender's "
@@ -80,17 +71,15 @@ const char* MeaningOf(Check check) {
     case Check::kJointLeft:
       return "a joint configuration is left exactly once";
     case Check::kOwnLife:
-      return "no frame from another cluster, boot or data directory is acted on: a frame that "
-             "reaches the engine was sent between the two boots that agreed on the link, and names "
-             "its true sender";
+      return "no frame from another cluster, boot or data directory is acted on, and a frame "
+             "names its true sender";
     case Check::kInstall:
       return "after a snapshot is installed, the log start, configuration and applied index are "
              "those of the snapshot";
     case Check::kNoGap:
-      return "there is no gap between snapshot and log, at any sync or after recovery; a log is "
-             "reset to a snapshot only once the state store holds it durably; the log after a "
-             "snapshot is kept while the snapshot is sent; a flush never reports more than was "
-             "written when it began";
+      return "there is never a gap between the state store and the log: the log keeps the entries "
+             "that recovery or a snapshot transfer needs, and a flush covers only what was "
+             "written before it";
     case Check::kSnapshotContent:
       return "a snapshot holds exactly the reference model's rows at its index, and has the same "
              "bytes on every node that sends or installs it";
@@ -114,9 +103,8 @@ const char* MeaningOf(Check check) {
     case Check::kRecoveredTwice:
       return "recovering twice gives the same result";
     case Check::kExactlyOnce:
-      return "a (session, sequence number) takes effect at one index only, and so does opening a "
-             "session; a retry gets the same reply, or its status and revision if the session had "
-             "no space for the rows";
+      return "a write with a session and a sequence number takes effect at one index only, as "
+             "does opening a session, and a retry gets the same result";
     case Check::kSessions:
       return "session tables are equal at equal applied indexes, and no command of an evicted "
              "session succeeds";
@@ -134,11 +122,8 @@ const char* MeaningOf(Check check) {
     case Check::kTruthfulFail:
       return "a command that was refused as certainly not applied is in no committed log";
     case Check::kLimits:
-      return "every queue, message and apply batch stays within its limit; applied entries are "
-             "neither counted as unapplied nor waited for; no bytes count as in flight without a "
-             "message; a pinned snapshot is released when the leadership ends, or when it is too "
-             "old and its transfer has stalled; "
-             "the state store is flushed when the log is due for compaction";
+      return "queues, messages and apply batches stay within their limits, their accounting is "
+             "correct, and pinned snapshots and the log are released in time";
     case Check::kSerialReply:
       return "a reply equals the reference model's reply at the operation's log position";
     case Check::kSerialTime:
@@ -150,20 +135,15 @@ const char* MeaningOf(Check check) {
       return "the history of each key is linearizable, judged by versions alone, without log "
              "positions";
     case Check::kSearch:
-      return "some order of the operations keeps real time and explains every reply. The search "
-             "runs on "
-             "sampled and failing runs, and tries the order of the log first; beyond its limits "
-             "the result is "
-             "*unknown*";
+      return "some order of the operations respects real time and explains every reply";
     case Check::kOneModeAnEra:
       return "all nodes agree on the mode and era of each epoch of a namespace";
     case Check::kStandingStays:
       return "the era and epoch that a node reports never decrease, across restarts; a request "
              "that names a mode or an epoch is served in it";
     case Check::kFence:
-      return "a node that has reported itself fenced accepts no writes until it has applied the "
-             "outcome of the switch; a cut is made, and the era ends, only once all members are "
-             "fenced and hold exactly the cut; the members of an era do not change";
+      return "a fenced node accepts no writes, and an eventual era keeps its members and ends "
+             "only once all of them are fenced and hold exactly the cut";
     case Check::kCut:
       return "an eventual era ends with every entry that any member reported holding, and with no "
              "entry that was never created";
@@ -178,10 +158,8 @@ const char* MeaningOf(Check check) {
       return "the visible state of an eventual namespace is the merge of exactly the entries that "
              "its vector names; equal vectors mean equal states";
     case Check::kCollected:
-      return "tombstones are garbage-collected only once every member holds all entries up to "
-             "their timestamp, and no entry gets such a timestamp afterwards; entries are "
-             "compacted only once every member holds them or, beyond the retention limit, once a "
-             "single majority holds all entries ever compacted";
+      return "tombstones and entries of an eventual era are removed only once enough members hold "
+             "them, and no later entry is as old as a removed tombstone";
     case Check::kOneDot:
       return "a sequence number of an origin identifies one entry, created by one node; an "
              "origin's timestamps increase, and its writes see its earlier writes";
@@ -225,8 +203,8 @@ const char* MeaningOf(Check check) {
       return "a strong request's result equals the reference model's at its log position, in the "
              "mode that it required";
     case Check::kResultInRealTime:
-      return "that position is committed, and follows everything that was committed when the "
-             "request was submitted (for a stale read, everything in its token)";
+      return "a strong request's log position is committed, and follows everything that was "
+             "committed when the request was submitted (for a stale read, everything in its token)";
     case Check::kAppliedAtMostOnce:
       return "a transaction takes effect at most once, and never if it was reported as not applied";
     case Check::kConnectionOrder:
@@ -280,18 +258,15 @@ const char* MeaningOf(Check check) {
       return "the logs and states of the healed core converge in time, and every log is compacted "
              "to its limit";
     case Check::kProgressInCalm:
-      return "groups make progress during faults: while no lasting fault is active, within a bound "
-             "derived from the run's network and disk fault rates (unless these are too high for "
-             "any bound); and under any faults, whenever the nodes and links of a quorum are "
-             "healthy";
+      return "a group makes progress in time during faults, whenever no lasting fault is active "
+             "or the nodes and links of a quorum are healthy";
     case Check::kWakeups:
       return "no node requests wake-ups at the same instant forever";
     case Check::kRunEnds:
       return "the run terminates";
     case Check::kSwitchEnds:
-      return "a requested switch reaches its fence or is aborted in time, and a node's write pause "
-             "ends in time, provided that all nodes are healthy, or that the node is healthy and "
-             "its leader has a healthy majority; an aborted switch gives its reason";
+      return "with enough healthy nodes, a requested switch reaches its fence or is aborted with "
+             "a reason in time, and a node's write pause ends in time";
     case Check::kDigestOfContent:
       return "a state's digest and size equal those recomputed from its rows";
     case Check::kLogMakesState:

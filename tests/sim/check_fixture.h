@@ -1,4 +1,4 @@
-// tests/sim/check_fixture.h — event sequences made by hand, for the tests of the online invariants.
+// tests/sim/check_fixture.h — explicit event sequences, for the tests of the online invariants.
 //
 // Model: nodes of one group whose views a test may bend as it likes; helpers that play what a correct node
 //   does (boot, elect, append, replicate, commit), so that a test changes one thing and nothing else.

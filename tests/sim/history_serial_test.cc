@@ -8,7 +8,7 @@ namespace {
 
 constexpr GroupId kGroup = kDefaultNamespace;
 
-// A checker that was told a log by hand.
+// A checker that is given an explicit example of a log.
 class SerialCheck : public ::testing::Test {
  protected:
   void Commit(const Entry& entry) {

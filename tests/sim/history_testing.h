@@ -1,4 +1,4 @@
-// tests/sim/history_testing.h — hand-made histories, and random ones of a store that is atomic.
+// tests/sim/history_testing.h — explicit example histories, and random ones of an atomic store.
 //
 // Model: `HandHistory` is a recorder with short words. `AtomicRun` drives the real state machine: every operation
 //   takes effect at one moment between invocation and completion, so each history is linearizable by

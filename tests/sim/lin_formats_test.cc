@@ -244,7 +244,7 @@ TEST(OwnHistories, EveryCutIsRefused) {
   EXPECT_FALSE(ReadHistory(text + text.substr(first)).ok());
 }
 
-// Whoever writes a history by hand need not count.
+// The writer of a history file need not count its events.
 TEST(OwnHistories, AHeaderNeedNotSayHowManyEventsThereAre) {
   std::string text = WriteHistory(EverythingOnce().history());
   const std::size_t from = text.find(",\"events\":");

@@ -1,4 +1,5 @@
-// Hand-made nasty histories, each judged by all three checkers: by serial points, by versions, by search.
+// Explicit examples of difficult histories, with model-labelled verdicts. All three checkers judge
+// each of them: by serial points, by versions and by search.
 #include <gtest/gtest.h>
 
 #include "sim/history/black_box.h"

@@ -1,4 +1,5 @@
-// Layer 2: the search for an order, against hand-made histories and against trying every order.
+// Layer 2: the search for an order, against explicit example histories with model-labelled
+// verdicts, and against trying every order.
 #include <gtest/gtest.h>
 
 #include <charconv>

@@ -241,7 +241,7 @@ INSTANTIATE_TEST_SUITE_P(Formats, OtherWords,
                                            Format::kRegister, Format::kIndependent,
                                            Format::kVersioned));
 
-// ---- by hand ----------------------------------------------------------------------------------------------------
+// ---- explicit examples --------------------------------------------------------------------------
 
 // "pass", "fail", or why the text is refused.
 std::string VerdictOn(const std::string& text) {
