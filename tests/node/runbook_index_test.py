@@ -56,12 +56,13 @@ REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md']
 REFERENCE_SECTIONS = {
     'clocks.md': ['Clocks'],
     'kubernetes.md': ['Kubernetes'],
-    'members.md': ['How it works', 'Host names and unreachable peers'],
+    'members.md': ['How it works', 'Eventual namespaces', 'Host names and unreachable peers'],
     'operations.md': ['Operations', 'Authentication and TLS', 'Readiness', 'Alarms', 'Log', 'Exit codes'],
     'secure-cluster.md': ['Set up a secure cluster', 'On separate machines'],
-    'storage.md': ['Storage and backups', 'Log size', 'Memory and compression', 'Space after deletes', 'Open files'],
+    'storage.md': ['Storage and backups', 'Log size', 'Members that lag', 'When the logs exceed the budget', 'Memory and compression',
+                   'Cache size', 'Write buffer and compression', 'Space after deletes', 'Open files'],
     'tls-and-passwords.md': ['Certificates and passwords', 'Trust anchors'],
-    'upgrades.md': ['Cluster version'],
+    'upgrades.md': ['Cluster version', 'Version 2', 'Version 3'],
 }
 
 
