@@ -1,0 +1,174 @@
+"""The texts of docs/reference/log-events.md. log_events.py joins them with the names and fields in node/."""
+
+INTRODUCTION = '''\
+# Log events
+
+A node writes its log to standard error, one event per line. On a terminal the line is plain text. Otherwise it is a JSON
+object with `time` (UTC), `event` and the fields listed below:
+
+```
+{"time":"2026-01-31T09:15:02.114Z","event":"namespace.leader","namespace":"default","leader":2,"term":7}
+```
+
+Event names are stable; the wording of `why` is not. If a line would exceed 4 KiB, each text in it is truncated to 100
+bytes. A field in parentheses is not always present. See also [monitoring](../operate/operations.md#monitoring).
+
+| Field | Content |
+|---|---|
+| `node`, `peer`, `member`, `leader` | A node ID. |
+| `namespace` | A namespace's name, or its ID if the node does not know the name. `(catalogue)` is the system group. |
+| `why` | The reason, as text. |
+| `suppressed` | How many events of this name were left out since the previous line. |
+
+A failed assertion is not an event: the node prints it to standard error as plain text and aborts.
+
+This page is generated. Names and fields come from the logger's calls in `node/`, and the descriptions from
+`tools/lib/log_event_texts.py`. After changing either, run:
+
+```
+tools/lib/log_events.py > docs/reference/log-events.md
+```
+'''
+
+# heading -> event -> (what it means, what an operator should do)
+SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
+    'Start and stop': {
+        'node.started': (
+            'The node has opened its data directory and its ports. `boot` is the number of this boot; `clients` and `peers` are '
+            'its listen addresses. It may not be [ready](../operate/operations.md#readiness) yet.', ''),
+        'node.failed': (
+            'The node could not start. `code` is its [exit code](../operate/operations.md#exit-codes).',
+            'Correct what `why` names.'),
+        'node.insecure': (
+            '`insecure_listen` is set, and a port is reachable from other machines without authentication.',
+            '[Secure the cluster](../operate/secure-cluster.md).'),
+        'node.ends': (
+            'A graceful shutdown has begun; `signal` is the number of the signal. The node transfers its leaderships and finishes '
+            'pending requests, for at most 8 seconds.', ''),
+        'node.ended': ('The graceful shutdown is complete. The exit code is 0.', ''),
+        'node.stopped': (
+            'A fatal error stopped the node: corrupt data or an old copy of the data directory (exit code 65), or a failed disk '
+            'operation (74).',
+            'After 74, check the disk and restart. After 65, see [corruption](../operate/storage.md#corruption); for an old copy, '
+            '[replace the member](../operate/members.md).'),
+    },
+    'Peers': {
+        'peer.up': ('A link to the peer is established. `boot` is the number of the peer\'s boot.', ''),
+        'peer.down': ('The link to the peer has ended. The nodes try to reconnect.',
+                      'If no `peer.up` follows, check the peer and the network.'),
+        'peer.unreachable': (
+            'No address of the peer worked; `why` has the reason for each. The node keeps trying, but does not log the same reason '
+            'again until it has reached the peer.',
+            'See [unreachable peers](../operate/members.md#host-names-and-unreachable-peers).'),
+        'peer.not_found': ('The peer\'s host name could not be resolved. It accompanies `peer.unreachable`.',
+                           'Check the name and DNS.'),
+        'peer.connection_ended': (
+            'A peer connection was closed. `from` is the remote address. `peer` is 0 if the other side had not been accepted as a '
+            'member; such connections are logged at most five times a second.',
+            'Normal when a peer restarts. If it repeats, compare `cluster`, `members` and the secret or certificates on both nodes.'),
+        'peer.strangers_untold': (
+            'This many connections of unknown peers were closed without a `peer.connection_ended` line.',
+            'Find out what connects to the peer port, such as a port scanner or a misconfigured node.'),
+        'peer.unknown_yet': (
+            'A node of this cluster has connected that this node does not know as a member yet. This is normal while a member is '
+            'being added.', ''),
+        'peer.frame_rejected': (
+            'A frame was dropped because it does not belong to the current link. [The reasons](#rejected-frames) are listed below.',
+            'Depends on the reason.'),
+    },
+    'Members and cluster': {
+        'members.changed': ('The members or their peer addresses have changed. `members` lists them all, as `1=HOST:PORT,2=…`.', ''),
+        'members.no_place': (
+            'This node knows no address for a member, so it cannot connect to it.',
+            'Add the member to the `members` setting and restart, or give its address with `CLUSTER.ADD`.'),
+        'members.unreadable': (
+            'The `members` file in the data directory is corrupt or cannot be read. The node uses the `members` setting instead.',
+            'Check the disk, and that the setting lists the current members.'),
+        'members.not_written': (
+            'The `members` file could not be updated. After a restart the node may not know the current addresses.',
+            'Check the free space and permissions of the data directory.'),
+        'cluster.version': (
+            'This node now uses this [cluster version](../operate/upgrades.md#cluster-version). A version above 1 is also logged after '
+            'each start.', ''),
+        'clock.skewed': (
+            'The node\'s wall clock is more than a second from cluster time. `wall_minus_cluster_ms` is the difference, as a string.',
+            'Check NTP on this node. If every node logs it, see [clocks](../operate/clocks.md#recovering-from-a-wrong-cluster-time).'),
+        'clock.in_sync': ('The wall clock is within a second of cluster time again.', ''),
+    },
+    'Namespaces and snapshots': {
+        'namespace.leader': (
+            'This node has learned of a different leader of the namespace, or of the first one since it started.',
+            'If leaders change often, look for slow disks, an unreliable network or `loop.stalled`.'),
+        'namespace.state_lost': (
+            'The state store is missing or older than the log. The node answers `LOADING` for the namespace until it has a snapshot.',
+            'Wait for `namespace.repaired`. See [lost state store](../operate/storage.md#lost-state-store).'),
+        'namespace.diverged': (
+            'A majority of the replicas has a different state. The node answers `LOADING` for the namespace until it has a snapshot.',
+            'Wait for `namespace.repaired`. The cause is a bug or faulty hardware.'),
+        'namespace.mismatch': (
+            'That member has a different state at the same log index. This node is not outvoted, and keeps serving.',
+            'If it persists, see [replica divergence](../operate/storage.md#replica-divergence).'),
+        'namespace.repaired': ('The condition of one of the three previous events has ended.', ''),
+        'snapshot.started': ('A snapshot transfer has begun. Both sides log it; `direction` is `send` or `receive`.', ''),
+        'snapshot.completed': ('The transfer has finished. `bytes` includes retransmissions.', ''),
+        'snapshot.aborted': (
+            'The transfer ended early, for example because the connection or the leadership was lost.',
+            'If it repeats, the member cannot catch up: check its disk and its network.'),
+    },
+    'Clients': {
+        'auth.failed': (
+            'A login had a wrong password or an unknown user. `user` is empty for an unknown name, which could be a password. '
+            'It is logged at most once a second; `failures_total` counts all failures since the start.',
+            'Check the client at `address`.'),
+        'client.evicted': (
+            'A connection was closed to keep client buffers within `client_memory_mb`. `client` is its `CLIENT ID`; a gRPC '
+            'connection has none.',
+            'Make the client read its replies sooner or send less at once, or raise `client_memory_mb`.'),
+        'clients.limited': (
+            'The limit of open files is too low for the `configured` number of clients, so the node accepts only `max_clients`.',
+            'Raise the limit of [open files](../operate/storage.md#open-files).'),
+        'request.slow': (
+            'A request or batch took at least `slow_request_ms`. `kind` is `read`, `write` or `management`. `outcome` is `done`, '
+            '`unknown` or the reason for a refusal. It is logged at most once a second.',
+            'Look for an election, a slow disk or `loop.stalled` at the same time.'),
+    },
+    'Certificates and users': {
+        'tls.invalid': (
+            'A certificate failed its check at startup. The node starts anyway, because it may be needed for the quorum.',
+            '[Renew the certificate](../operate/tls-and-passwords.md#renewing-certificates).'),
+        'tls.reloaded': ('After SIGHUP, the certificate of this setting was reloaded.', ''),
+        'tls.refused': ('After SIGHUP, the files of this setting failed their check. The previous ones stay in use.',
+                        'Correct the files and send SIGHUP again.'),
+        'users.read': ('After SIGHUP, the users file was reloaded.', ''),
+        'users.refused': ('After SIGHUP, the users file was invalid or unreadable. The previous users stay in effect.',
+                          'Correct the file and send SIGHUP again.'),
+        'users.none': ('SIGHUP had no effect: the node was started with neither a users file nor certificates.',
+                       'To add either, change the settings and restart.'),
+    },
+    'Resources': {
+        'disk.low': ('Free disk space is below `disk_reserve_mb`. The node refuses writes with `NOSPACE`.',
+                     'Free some space. See [full disk](../operate/storage.md#full-disk).'),
+        'disk.enough': ('Free space is back at one and a half times `disk_reserve_mb`. The node accepts writes again.', ''),
+        'loop.stalled': (
+            'An event-loop iteration took 100 ms or longer; requests and heartbeats waited. It is logged at most once a second.',
+            'Check for a slow disk, swapping or CPU throttling.'),
+        'log.lost': ('This many lines were dropped because standard error was not accepting them. Logging never blocks the node.',
+                     'Check the program that collects the log.'),
+    },
+}
+
+APPENDIX = '''
+## Rejected frames
+
+The values of `why` in `peer.frame_rejected`:
+
+| Reason | Meaning | What to do |
+|---|---|---|
+| `older-attempt`, `other-session` | The frame belongs to an earlier connection. | Nothing; this is normal after a reconnect. |
+| `other-cluster`, `other-node` | The frame names another cluster, sender or receiver. | Compare the settings of both nodes. |
+| `other-protocol` | The peer speaks an unknown peer protocol. | See [upgrades](../operate/upgrades.md). |
+| `older-incarnation` | The peer runs on a data directory that was replaced. | Stop that process. |
+| `older-boot` | The frame is from a past boot, or the peer runs on an old copy. | If it repeats, stop the copy and replace the member. |
+| `other-disk` | One node's data directory is not the one that the other has seen under its ID. | Replace the wiped or copied member. |
+| `own-past` | The peer has seen a later boot of this node, so this node runs on an old copy. It stops. | Replace this member. |
+'''
