@@ -1,6 +1,7 @@
-# The gate and the full test tier on GitHub Actions; copy it to .github/workflows/test.yml.
+# A template for the gate and the full test tier on GitHub Actions. It does nothing until you copy it to
+# .github/workflows/test.yml.
 #
-# A change runs the gate. The nightly run gives each part of `tools/dev test --full` a machine of its own.
+# A change then runs the gate. The scheduled run gives each part of `tools/dev test --full` a machine of its own.
 # The containers are privileged because tests create network namespaces and mounts; --init reaps the nodes that they kill.
 name: test
 on:

@@ -1,6 +1,7 @@
-# Runs a sharded simulation suite on GitHub Actions; copy it to .github/workflows/simulate.yml.
+# A template for a sharded simulation suite on GitHub Actions. It does nothing until you copy it to
+# .github/workflows/simulate.yml.
 #
-# The simulator is built once and shared by all shards. A push or pull request derives its seeds from the commit. The nightly
+# The simulator is built once and shared by all shards. A push or pull request derives its seeds from the commit. The scheduled
 # run draws random seeds and adds scenarios/nightly. The job "build" and the summary show the seeds and scenarios.
 # The job "merge" gives the verdict: a shard that finds a failure still succeeds.
 name: simulate
