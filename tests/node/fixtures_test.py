@@ -1,63 +1,145 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """The current programs open everything that a release has written (tests/fixtures).
 
-usage: fixtures_test.py QUORATE_NODE QUORATE_SIM
+usage: fixtures_test.py QUORATE QUORATE_NODE QUORATE_SIM [-k COMMIT]
 """
+import contextlib
 import json
 import pathlib
+import re
 import subprocess
 import sys
 import tarfile
 import tempfile
 import unittest
 
+import grpc
+
+import namespace_state as state
 from common import wait_until
-from local_cluster import Cluster
+from grpc_client import GrpcCluster, failure
+from grpc_main import main
+from namespace_state import ETCD_NAMESPACE, retry
 
-NODE, SIM = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
-FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures' / '6523790'
+QUORATE, NODE, SIM = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(3))
+FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
 PORT = 16070
+YEAR_2201_MS = 7_289_654_400_000
+RESTORE_JUMP = 1_000_000_000
 
 
-class DataTest(unittest.TestCase):
-    def test_strong(self):
-        self.opens('strong')
+class ArchiveCase(unittest.TestCase):
+    """Compares a cluster with the `expected.json` of an archive. The archives of release 0.1.0 lack some of its fields."""
+    archive = None
+    maxDiff = None
 
-    def test_eventual(self):
-        self.opens('eventual')
-
-    def test_killed(self):
-        self.opens('killed')
-
-    def test_mid_switch(self):
-        self.opens('mid_switch')
-
-    def opens(self, fixture):
-        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        with tarfile.open(FIXTURES / f'{fixture}.tar.xz') as archive:
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        with tarfile.open(self.archive) as archive:
             archive.extraction_filter = getattr(tarfile, 'data_filter', None)
-            archive.extractall(directory)
-        expected = json.loads((directory / 'expected.json').read_text())
-        self.cluster = self.enterContext(Cluster(directory, PORT, expected['nodes']))
-        self.check_offline()
-        for boot in ('first', 'second'):  # the second one reads what the current program has written on top
-            self.cluster.start(NODE, *self.cluster.ids)
-            wait_until(lambda: self.namespaces() == {'default', *expected['namespaces']}, 'the catalogue is replayed')
-            for name, namespace in expected['namespaces'].items():
-                if namespace['mode'] == 'switching':
-                    self.finish_switch(name)
-                    namespace['mode'] = 'strong'
-                self.write(name, namespace, f'written in the {boot} boot')
-                for node in self.cluster.ids:
-                    with self.subTest(boot=boot, namespace=name, node=node), self.cluster.client(node, name) as client:
-                        self.holds(client, name, namespace)
-            for node in self.cluster.ids:
-                self.cluster.stop(node)
-            self.check_offline()
+            archive.extractall(self.directory)
+        expected = json.loads((self.directory / 'expected.json').read_text())
+        self.namespaces = expected['namespaces']
+        self.cluster = self.enterContext(GrpcCluster(self.directory, PORT, expected['nodes'], etcd_namespace=ETCD_NAMESPACE,
+                                                     **expected.get('settings', {})))
 
-    def namespaces(self):
+    def on_every_node(self, check, **labels):
+        for name, namespace in self.namespaces.items():
+            for node in self.cluster.ids:
+                with (self.subTest(check.__name__, namespace=name, node=node, **labels),
+                      self.cluster.client(node, name) as client, self.cluster.api(node) as api):
+                    check(client, api, name, namespace)
+
+    def holds_rows(self, client, _api, name, namespace):
+        rows, expiry_ms = namespace['rows'], namespace['expiry_ms']
+        if namespace['mode'] == 'eventual':
+            with contextlib.suppress(AssertionError):  # the assertions below show the difference
+                wait_until(lambda: client.rows() == rows and state.expiry_times(client, rows) == expiry_ms, f'{name} converges')
+        self.assertEqual(client.rows(), rows)
+        self.assertEqual(state.expiry_times(client, rows), expiry_ms)
+        self.assertEqual(client.fields('NS.INFO', name)['mode'], namespace['mode'])
+        for key in namespace['expired']:
+            self.assertIsNone(client.retry('GET', key), key)
+        if 'quota' in namespace:
+            self.assertEqual(state.quota(client, name), namespace['quota'])
+
+    def assert_current_history(self, client, api, name, namespace):
+        """The revisions and leases of the current keys, and the retention."""
+        history, status = namespace['history'], client.fields('NS.HISTORY', name)
+        self.assertEqual([status['max_revisions'], status['max_bytes']], history['retention'])
+        self.assertEqual(status['leases'], len(namespace['leases']))
+        last_rows = history['rows_at'][-1][1]
+        self.assertEqual(state.rows_at(api, name, state.revision(client)), {key: last_rows[key] for key in namespace['rows']})
+        if name == ETCD_NAMESPACE:
+            self.assertEqual(state.write_counts(api), history['write_counts'])
+            self.assertEqual(state.etcd_leases(api), history['etcd_leases'])
+
+    def make_strong(self, name):
+        with self.cluster.client(1, name) as client:
+            def is_strong():
+                client('NS.MODE', name, 'strong')
+                return client.fields('NS.INFO', name)['mode'] == 'strong'
+
+            wait_until(is_strong, f'{name} is strong')
+        self.namespaces[name]['mode'] = 'strong'
+
+    def revoke_leases(self):
+        """Each lease has its TTL, and revoking it deletes exactly its keys."""
+        for name, namespace in self.namespaces.items():
+            if 'leases' not in namespace:
+                continue
+            self.make_strong(name)
+            with self.subTest('leases', namespace=name), self.cluster.client(1, name) as client, self.cluster.api(1) as api:
+                leased = state.leased_keys(client, api, name)
+                self.assertEqual(leased, namespace['leased_keys'])
+                for lease, ttl_ms in namespace['leases']:
+                    self.assertEqual(retry(api.kv.RenewLease, namespace=name, id=lease).ttl_ms, ttl_ms)
+                    wait_until(lambda: failure(api.kv.RevokeLease, namespace=name, id=lease)[0] == 'NOT_FOUND', 'the lease is revoked')
+                    for key in (key for key in leased if leased[key] == lease):
+                        del namespace['rows'][key]
+                        namespace['expiry_ms'].pop(key, None)
+                    self.assertEqual(client.rows(), namespace['rows'])
+                self.assertEqual(client.fields('NS.HISTORY', name)['leases'], 0)
+
+
+class DataCase(ArchiveCase):
+    def test_opens(self):
+        self.start()
+        for name, namespace in self.namespaces.items():
+            if namespace['mode'] == 'switching':
+                self.finish_switch(name)
+        self.on_every_node(self.holds_rows)
+        self.on_every_node(self.holds_versions)
+        self.on_every_node(self.holds_revision)
+        self.on_every_node(self.holds_past)
+        self.on_every_node(self.answers_retries)
+        self.write_on_top()
+        self.on_every_node(self.holds_rows, after='writes')
+        self.stop()
+
+        self.start()  # reads what the current program has stored
+        for check in (self.answers_retries, self.holds_rows, self.holds_versions, self.holds_past):
+            self.on_every_node(check, after='a restart')
+        self.revoke_leases()
+        self.stop()
+
+    def start(self):
+        self.check_offline()
+        self.cluster.start(NODE, *self.cluster.ids)
         with self.cluster.client(1) as client:
-            return {entry[entry.index(b'name') + 1].decode() for entry in client.retry('NS.LIST')}
+            def names():
+                return {entry[entry.index(b'name') + 1].decode() for entry in client.retry('NS.LIST')}
+
+            wait_until(lambda: names() == {'default', *self.namespaces}, 'the catalogue is replayed')
+        state.wait_for_cluster_version(self.cluster, state.max_cluster_version(NODE))
+
+    def stop(self):
+        for node in self.cluster.ids:
+            self.cluster.stop(node)
+            # A repair would hide that this node has read its data differently.
+            for event in ('namespace.mismatch', 'namespace.diverged'):
+                self.assertEqual(self.cluster.events(node, event), [])
+        self.check_offline()
 
     def check_offline(self):
         for node in self.cluster.ids:
@@ -71,34 +153,84 @@ class DataTest(unittest.TestCase):
                 status = client.fields('NS.INFO', name)
                 return status['phase'] == 'steady' and (status['mode'] == 'strong' or status['last_given_up'] != 'not')
 
-            def is_strong():
-                client('NS.MODE', name, 'strong')
-                return client.fields('NS.INFO', name)['mode'] == 'strong'
-
             wait_until(has_ended, f'the switch of {name} ends')
-            wait_until(is_strong, f'{name} is strong')
+        self.make_strong(name)
 
-    def write(self, name, namespace, value):
-        """Overwrites an old row, so new versions must be later than old ones."""
-        key = min(namespace['rows'])
-        with self.cluster.client(self.cluster.ids[-1], name) as client:
-            client.retry('SET', key, value)
-        namespace['rows'][key] = value
+    def holds_versions(self, client, _api, _name, namespace):
+        versions = namespace.get('versions', {})
+        self.assertEqual(state.versions(client, versions), versions)
 
-    def holds(self, client, name, namespace):
+    def holds_revision(self, client, api, name, namespace):
+        """Before any new write. The keys that expired while the cluster was down add one revision."""
+        if 'revision' not in namespace:
+            return
+        revision = namespace['revision'] + bool(namespace['expired'])
+        self.assertEqual(state.revision(client), revision)
+        if 'history' in namespace:
+            self.assert_current_history(client, api, name, namespace)
+            changes = state.changes(api, name, namespace['revision'] + 1, revision)
+            self.assertCountEqual([(change['type'], change['key']) for change in changes],
+                                  [('DELETE', key) for key in namespace['expired']])
+
+    def holds_past(self, client, api, name, namespace):
+        if 'history' not in namespace:
+            return
+        history = namespace['history']
+        first = history['compacted_revision']
+        for revision, rows in history['rows_at']:
+            self.assertEqual(state.rows_at(api, name, revision), rows, f'at revision {revision}')
+        self.assertEqual(client.fields('NS.HISTORY', name)['compacted_revision'], first)
+        with self.assertRaisesRegex(grpc.RpcError, 'OUT_OF_RANGE'):
+            state.rows_at(api, name, first - 1)
+        self.assertEqual(state.changes(api, name, first + 1, namespace['revision']), history['changes'])
+
+    def answers_retries(self, client, api, name, namespace):
         for request in namespace['requests']:
-            self.assertEqual(client.retry('KV.PUT', request['key'], 'applied twice', 'REQID', request['id']).decode(), request['reply'])
-        if namespace['mode'] == 'eventual':
-            wait_until(lambda: client.rows() == namespace['rows'], f'{name} converges')
-        self.assertEqual(client.rows(), namespace['rows'])
-        self.assertEqual(client.fields('NS.INFO', name)['mode'], namespace['mode'])
-        for key in namespace['rows']:
-            self.assertEqual(client.retry('PEXPIRETIME', key), namespace['expiry_ms'].get(key, -1), key)
-        for key in namespace['expired']:
-            self.assertIsNone(client.retry('GET', key), key)
+            reply = client.retry('KV.PUT', request['key'], 'applied twice', 'REQID', request['id'])
+            self.assertEqual(reply and reply.decode(), request['reply'], request)
+        for call in namespace.get('calls', ()):
+            self.assertEqual(state.repeat_call(api, name, call), call['response'], call)
+
+    def write_on_top(self):
+        """Overwrites an old row and refreshes others, so new versions must be later than old ones."""
+        for name, namespace in self.namespaces.items():
+            key = min(namespace['rows'])
+            refreshed = [max(namespace['expiry_ms']), *(key for key in namespace['rows'] if key.endswith(':refresh:twice'))]
+            with self.cluster.client(self.cluster.ids[-1], name) as client:
+                client.retry('SET', key, 'overwritten')
+                for other in refreshed:
+                    self.assertEqual(client.retry('PEXPIREAT', other, YEAR_2201_MS), 1)
+            namespace['rows'][key] = 'overwritten'
+            namespace['expiry_ms'].update(dict.fromkeys(refreshed, YEAR_2201_MS))
+            # In an eventual namespace a refresh keeps the version.
+            for changed in (key, *refreshed) if namespace['mode'] == 'strong' else (key,):
+                namespace.get('versions', {}).pop(changed, None)
 
 
-class SimulatorTest(unittest.TestCase):
+class BackupCase(ArchiveCase):
+    def quorate(self, *words):
+        done = subprocess.run([QUORATE, *words, '--json'], cwd=self.directory, text=True, capture_output=True, check=False)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+        return json.loads(done.stdout)
+
+    def test_restores(self):
+        self.assertCountEqual([space['name'] for space in self.quorate('backup', '--verify', 'backup.bin')['namespaces']], self.namespaces)
+        self.cluster.create(NODE)
+        state.wait_for_cluster_version(self.cluster, state.max_cluster_version(NODE))
+        self.quorate('restore', 'backup.bin', '--at', self.cluster.place(1))
+        self.on_every_node(self.holds_rows)
+        self.on_every_node(self.has_restarted_history)
+        self.revoke_leases()
+
+    def has_restarted_history(self, client, api, name, namespace):
+        if 'history' in namespace:
+            self.assertGreater(client.fields('NS.HISTORY', name)['compacted_revision'], namespace['revision'] + RESTORE_JUMP)
+            self.assert_current_history(client, api, name, namespace)
+
+
+class SimulatorCase(unittest.TestCase):
+    release = None
+
     def setUp(self):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
@@ -108,19 +240,46 @@ class SimulatorTest(unittest.TestCase):
         return done.stdout
 
     def test_the_scenario_runs(self):
-        self.simulate('run', FIXTURES / 'scenario.json', '--seeds', '5', '--first-seed', '1', '-j1', '--json', 'report.json')
+        self.simulate('run', self.release / 'scenario.json', '--seeds', '5', '--first-seed', '1', '-j1', '--json', 'report.json')
 
     def test_the_shrunk_file_replays(self):
-        """Its format is under test, not its bug: it may pass, or fail for liveness as it did."""
-        self.assertIn('mode.fenced', self.simulate('replay', FIXTURES / 'shrunk.json', codes=(0, 2)))
+        if self.release.name == '6523790':
+            # Its format is under test, not its bug: it may pass, or fail for liveness as it did.
+            self.assertIn('mode.fenced', self.simulate('replay', self.release / 'shrunk.json', codes=(0, 2)))
+        else:
+            self.assertIn('lost synced data', self.simulate('replay', self.release / 'shrunk.json', codes=(1,)))
 
     def test_the_shard_reports_merge(self):
-        self.simulate('merge', FIXTURES / 'shard-0.json', FIXTURES / 'shard-1.json', '--junit', 'report.xml')
+        self.simulate('merge', self.release / 'shard-0.json', self.release / 'shard-1.json', '--junit', 'report.xml')
         self.assertEqual((self.directory / 'report.xml').read_text().count('<testcase '), 4)
 
     def test_the_history_is_linearizable(self):
-        self.assertIn('linearizable', self.simulate('check', FIXTURES / 'history.jsonl'))
+        self.assertIn('linearizable', self.simulate('check', self.release / 'history.jsonl'))
+
+
+class ResolvedCase(SimulatorCase):
+    def test_the_resolved_scenario_replays(self):
+        """Its digest may change with the engine, but its requests must still reach each feature, with any seed."""
+        reports = [self.simulate('replay', self.release / 'resolved.json', '--seed', seed) for seed in ('1', '2')]
+        self.assertEqual(*(re.search(r'^digest +(\w+)', report, re.MULTILINE)[1] for report in reports))
+        for counter in ('ok.execute', 'ok.procedure', 'ok.watch', 'history.read_of_the_past', 'lease.expired_with_keys', 'watch.resumed',
+                        'mode.became_strong', 'scheduled.crash'):
+            self.assertIn(f' {counter} ', reports[0])
+
+
+def load_tests(loader, _tests, _pattern):
+    """One test class for each archive of each release, and one for its simulator files, with names such as `16656c2_killed`."""
+    cases = []
+    for release in sorted(path.parent for path in FIXTURES.glob('*/scenario.json')):
+        simulator_case = ResolvedCase if (release / 'resolved.json').exists() else SimulatorCase
+        cases.append(type(f'{release.name}_simulator', (simulator_case,), {'release': release}))
+        for archive in sorted(release.glob('*.tar.xz')):
+            name = archive.name.removesuffix('.tar.xz')
+            cases.append(type(f'{release.name}_{name}', (BackupCase if name == 'backup' else DataCase,), {'archive': archive}))
+    suite = unittest.TestSuite(map(loader.loadTestsFromTestCase, cases))
+    assert suite.countTestCases() > 0, 'no fixture matches'
+    return suite
 
 
 if __name__ == '__main__':
-    unittest.main()
+    main()
