@@ -1,7 +1,7 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A rolling upgrade of three nodes under load, with one node rolled back midway. No acknowledged write is lost, transactions
-stay atomic, locks exclude each other throughout, and the cluster version rises only after the last node. `tools/dev upgrade` builds
-both programs.
+stay atomic, locks exclude each other throughout, and the cluster version rises only after the last node. If the release supports
+cluster version 3, the load also has scripts, TTL refreshes, a history, watches and leases. `tools/dev upgrade` builds both programs.
 
 usage: upgrade_test.py RELEASED_QUORATE_NODE QUORATE_NODE
 """
@@ -18,11 +18,15 @@ import unittest
 
 import common
 from common import wait_until
+from grpc_client import GrpcCluster
+from grpc_main import main
 from local_cluster import Cluster, Error
+from namespace_state import ETCD_NAMESPACE, cluster_version, max_cluster_version, wait_for_cluster_version
+from upgrade_load import TEMPORARY, Failed, Version3Load
 
 OLD, NEW = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PORT = 16100
-CLUSTER_VERSION = 3
+OLD_VERSION, NEW_VERSION = max_cluster_version(OLD), max_cluster_version(NEW)
 LOCK_MS = 1500
 LOCK_TOLERANCE_MS = 250  # cluster time may lag the clocks by this much
 
@@ -50,21 +54,17 @@ class Locker(threading.Thread):
                 time.sleep(0.02)
 
 
-class Failed(Exception):
-    """A request was refused, or its outcome is unknown."""
-
-
 class Transactor(threading.Thread):
     """Runs transactions, read-modify-write commands and multi-key commands at one node, on keys that all transactors share."""
     GROUP = [f'group:{number}' for number in range(20)]
-    # What a restart or contention may cause. Any other error fails the test.
-    TEMPORARY = ('INDOUBT', 'TRYAGAIN', 'CLUSTERDOWN', 'LOADING', 'BUSY', 'STOPPED')
 
     def __init__(self, cluster, node):
         super().__init__(daemon=True)
         self.cluster = cluster
         self.node = node
         self.steps = [self.increment, self.transfer, self.append, self.overwrite, self.set_group, self.delete_group, self.audit]
+        if OLD_VERSION >= 3:
+            self.steps += [self.increment_by_script, self.append_by_script]
         self.done = collections.Counter()  # by step
         self.sent = collections.defaultdict(dict)  # for each step, the outcome by token: 'applied', 'refused' or 'in doubt'
         self.failure = None
@@ -92,7 +92,7 @@ class Transactor(threading.Thread):
         outcomes[token] = 'in doubt'
         replies = self.client.pipeline(commands)
         errors = [reply for reply in replies if isinstance(reply, Error)]
-        assert not errors or errors[0].startswith(self.TEMPORARY), (commands, replies)
+        assert not errors or errors[0].startswith(TEMPORARY), (commands, replies)
         if not any(error.startswith('INDOUBT') for error in errors):
             outcomes[token] = 'refused' if errors or replies[-1] is None else 'applied'
         if errors:
@@ -111,6 +111,15 @@ class Transactor(threading.Thread):
 
     def append(self, token):
         self.send(('APPEND', 'log', token), outcomes=self.sent['log'], token=token)
+
+    def increment_by_script(self, token):
+        script = "return {redis.call('INCR', KEYS[1]), redis.call('INCR', KEYS[2])}"
+        first, second = self.send(('EVAL', script, 2, 'first', 'second'), outcomes=self.sent['first'], token=token)
+        assert first == second, (first, second)
+
+    def append_by_script(self, token):
+        script = "return redis.call('SET', KEYS[1], (redis.call('GET', KEYS[1]) or '') .. ARGV[1])"
+        self.send(('EVAL', script, 1, 'log', token), outcomes=self.sent['log'], token=token)
 
     def overwrite(self, token):
         own = f'own:{self.node}'
@@ -142,46 +151,58 @@ class UpgradeTest(unittest.TestCase):
     def setUp(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
         # A restarted node is behind by more than the log keeps, so snapshots cross between the versions too.
-        self.cluster = cluster = self.enterContext(Cluster(directory, PORT, snapshot_every=50, log_keep=10))
+        settings = {'snapshot_every': 50, 'log_keep': 10}
+        self.cluster = cluster = self.enterContext(GrpcCluster(directory, PORT, etcd_namespace=ETCD_NAMESPACE, **settings)
+                                                   if OLD_VERSION >= 3 else Cluster(directory, PORT, **settings))
         cluster.create(OLD)
-        self.programs = dict.fromkeys(cluster.ids, OLD)
+        wait_for_cluster_version(cluster, OLD_VERSION)
         with cluster.client(1) as client:
             client.retry('NS.CREATE', 'carts', 'eventual')
+            client.retry('NS.CREATE', 'switching', 'eventual')
             client.retry('SET', 'long lock', 'first', 'EX', 3600)
             self.version = client.retry('KV.PUT', 'once', 'first', 'REQID', 'upgrade:1')
         places = [cluster.place(node) for node in cluster.ids]
         self.writers = [common.Writer(f'{namespace}:{first}', places[first:] + places[:first], namespace)
-                        for namespace in ('default', 'carts') for first in range(3)]
+                        for namespace in ('default', 'carts', 'switching') for first in range(3)]
         self.lockers = [Locker(cluster, node) for node in cluster.ids]
         self.transactors = [Transactor(cluster, node) for node in cluster.ids]
-        self.threads = self.writers + self.lockers + self.transactors
+        self.version3_load = Version3Load(self, cluster) if OLD_VERSION >= 3 else None
+        self.threads = self.writers + self.lockers + self.transactors + (self.version3_load.workers if self.version3_load else [])
+        self.modes = itertools.cycle(('strong', 'eventual'))
         for thread in self.threads:
             thread.start()
         self.addCleanup(common.end, self.threads)
 
-    def cluster_version(self, node):
-        with self.cluster.client(node) as client:
-            return int(re.search(rb'^cluster_version:(\d+)', client.retry('INFO'), re.MULTILINE)[1])
-
     def grants(self):
         return sorted(grant for locker in self.lockers for grant in locker.grants)
 
-    def restart(self, node, program):
-        print(f'node {node}: {"released" if program == OLD else "current"} program', flush=True)
-        self.cluster.stop(node)
+    def restart(self, node, program, is_killed=False):
+        """After a kill, `program` replays the logs that the other one has written."""
+        print(f'node {node}: {"released" if program is OLD else "current"} program{", after a kill" if is_killed else ""}', flush=True)
+        if is_killed:
+            self.cluster.kill(node)
+        else:
+            self.cluster.stop(node)
         common.wait_for_progress(self.writers)
         self.cluster.start(program, node)
-        self.programs[node] = program
         self.serves(node)
 
     def serves(self, node):
-        """The node leads, and the cluster takes writes, expires locks and keeps what it had."""
+        """The node leads, and the cluster takes writes, switches modes, expires locks and keeps what it had."""
         with self.cluster.client(node) as client:
-            def leads():
-                client('CLUSTER.TRANSFER', 'default', node)
-                return client.fields('NS.INFO', 'default')['leader'] == node
+            def leads(name):
+                client('CLUSTER.TRANSFER', name, node)
+                return client.fields('NS.INFO', name)['leader'] == node
 
-            wait_until(leads, f'node {node} leads')
+            def has_switched(mode):
+                client('NS.MODE', 'switching', mode)
+                status = client.fields('NS.INFO', 'switching')
+                return (status['mode'], status['phase']) == (mode, 'steady')
+
+            for name in ('default', 'switching', *([ETCD_NAMESPACE] if self.version3_load else [])):
+                wait_until(lambda: leads(name), f'node {node} leads {name}')
+            mode = next(self.modes)
+            wait_until(lambda: has_switched(mode), f'the namespace is {mode}')
             self.assertIsNone(client.retry('SET', 'long lock', 'second', 'NX', 'EX', 1))
             self.assertEqual(client.retry('KV.PUT', 'once', 'second', 'REQID', 'upgrade:1'), self.version)
             self.assertEqual(client.retry('MGET', 'long lock', 'once'), [b'first', b'first'])
@@ -190,11 +211,16 @@ class UpgradeTest(unittest.TestCase):
         wait_until(lambda: len(self.grants()) >= before + 2, 'the lock expires and is taken again')
         for transactor in self.transactors:
             transactor.wait_for_each_step()
+        if self.version3_load:
+            self.version3_load.check_through(node)
 
     def large_mset(self, node):
-        """The reply to an MSET that is too large for the released program."""
+        """The reply to an MSET that is too large for cluster version 1."""
         with self.cluster.client(node) as client:
-            return client('MSET', *(word for number in range(129) for word in (f'large:{number}', node)))
+            words = [word for number in range(129) for word in (f'large:{number}', node)]
+            replies = []
+            wait_until(lambda: replies.append(client('MSET', *words)) or not replies[-1].startswith(TEMPORARY), 'the MSET is decided')
+            return replies[-1]
 
     def check_transactions(self):
         self.assertEqual([transactor.failure for transactor in self.transactors], [None] * 3)
@@ -232,18 +258,23 @@ class UpgradeTest(unittest.TestCase):
 
     def test_rolling_upgrade(self):
         self.serves(1)
-        for node, program in ((1, NEW), (2, NEW), (1, OLD), (1, NEW)):
-            self.restart(node, program)
-            self.assertEqual({self.cluster_version(one) for one in self.cluster.ids if self.programs[one] == NEW}, {1})
-            self.assertEqual({self.large_mset(one).split()[0] for one in self.cluster.ids}, {'TOOBIG'})
+        for node, program, is_killed in ((1, NEW, False), (2, NEW, True), (1, OLD, False), (2, OLD, True), (2, NEW, False), (1, NEW, True)):
+            self.restart(node, program, is_killed)
+            wait_for_cluster_version(self.cluster, OLD_VERSION)
+            self.assertEqual({self.large_mset(one).split()[0] for one in self.cluster.ids}, {'OK' if OLD_VERSION >= 3 else 'TOOBIG'})
         self.restart(3, NEW)
-        wait_until(lambda: all(self.cluster_version(node) == CLUSTER_VERSION for node in self.cluster.ids), 'the cluster version rises', 30)
+        wait_for_cluster_version(self.cluster, NEW_VERSION)
         self.assertEqual({self.large_mset(node) for node in self.cluster.ids}, {'OK'})
         for node in self.cluster.ids:
-            self.old_program_refuses(node)
+            if NEW_VERSION > OLD_VERSION:
+                self.old_program_refuses(node)
+            else:
+                self.restart(node, OLD)
         common.end(self.threads)
 
         self.check_transactions()
+        if self.version3_load:
+            self.version3_load.check_results()
         for writer, node in itertools.product(self.writers, self.cluster.ids):
             with self.cluster.client(node, writer.namespace) as client:
                 wait_until(lambda: writer.written().items() <= client.rows().items(), f'node {node} has all writes of {writer.name}')
@@ -253,6 +284,8 @@ class UpgradeTest(unittest.TestCase):
         for node in self.cluster.ids:
             self.cluster.stop(node)
             self.assertEqual(self.cluster.run(NEW, 'check', f'node{node}').returncode, 0)
+            for event in ('namespace.mismatch', 'namespace.diverged'):
+                self.assertEqual(self.cluster.events(node, event), [])
         print(f'{sum(writer.acknowledged for writer in self.writers)} acknowledged writes and {len(self.grants())} locks checked')
 
 
@@ -264,16 +297,16 @@ class RollbackTest(unittest.TestCase):
         settings, written = cluster.settings, {}
         for step, (program, node) in enumerate(itertools.product((NEW, OLD), cluster.ids)):
             cluster.stop(node)
-            cluster.settings = {**settings, 'max_cluster_version': 1} if (program, node) == (NEW, 1) else settings
+            cluster.settings = {**settings, 'max_cluster_version': OLD_VERSION} if program is NEW and node == 1 else settings
             cluster.start(program, node)
             with cluster.client(node) as client:
                 client.retry('SET', step, node)
                 written[str(step)] = str(node)
                 self.assertEqual(client.rows(), written)
-                if (program, node) == (NEW, 3):
+                if program is NEW and node == 3:
                     time.sleep(5)  # without the setting, the version would rise in this time
-                    self.assertIn(b'cluster_version:1', client('INFO'))
+                    self.assertEqual(cluster_version(cluster, node), OLD_VERSION)
 
 
 if __name__ == '__main__':
-    unittest.main()
+    main()

@@ -2,11 +2,21 @@
 # tools/lib/upgrade.sh — `tools/dev upgrade`. Sourced by tools/dev after setup.sh.
 : "${root:?}"
 
-released_commit=6523790
-released_tree=build-released/$released_commit
+# The commits of all releases, oldest first.
+releases='6523790 16656c2'
 
-# build_released DIRECTORY [OPTION...] — builds the released node from the git history into $released_tree/DIRECTORY, once.
-# $released_target names another program.
+# shellcheck disable=SC2034  # read by need_packages
+packages_upgrade='python3-grpcio:python:grpc python3-protobuf:python:google.protobuf iproute2:command:ip'
+
+# select_release COMMIT — chooses the release that build_released builds. By default that is the last one.
+select_release() {
+  released_commit=$1
+  released_tree=build-released/$1
+}
+select_release "${releases##* }"
+
+# build_released DIRECTORY [OPTION...] — builds the selected release's node from the git history into $released_tree/DIRECTORY,
+# once. $released_target names another program.
 build_released() {
   tree=$root/$released_tree
   released_build=$1
@@ -19,6 +29,11 @@ build_released() {
     rm -rf "${tree:?}/$released_build"
     mkdir -p "$tree"
     git -C "$root" archive "$released_commit" | tar -x -C "$tree"
+    if grep -qs "'tests'" "$tree/meson_options.txt"; then
+      set -- "$@" -Dtests=disabled
+    else
+      need_packages test # release 0.1.0 cannot be configured without the test libraries
+    fi
     if ! CXX="ccache ${CXX:-g++}" CXX_LD=lld meson setup "$@" -Dwerror=false \
       "$tree/$released_build" "$tree" >"$tree/setup.log" 2>&1; then
       cat "$tree/setup.log" >&2
@@ -30,23 +45,30 @@ build_released() {
 
 # test_upgrade RELEASED_BUILD_DIRECTORY
 test_upgrade() {
-  "$root/tests/node/isolated.sh" python3 -B "$root/tests/node/upgrade_test.py" "$1/node/quorate-node" "$root/build/node/quorate-node" &&
+  # Debian's python3-grpcio is installed for the system's Python, which need not be the first on PATH.
+  "$root/tests/node/isolated.sh" /usr/bin/python3 -B "$root/tests/node/upgrade_test.py" "$1/node/quorate-node" \
+    "$root/build/node/quorate-node" &&
     "$root/tests/node/isolated.sh" python3 -B "$root/tests/node/secret_upgrade_test.py" "$1/node/quorate-node" \
       "$root/build/node/quorate-node" "$root/build/tools/cli/quorate"
 }
 
-# run_upgrade [--released BUILD_DIRECTORY]
+# run_upgrade [--released BUILD_DIRECTORY] — upgrades from each release, or from the one in that directory.
 run_upgrade() {
-  if [ $# -eq 0 ]; then
-    need_packages build test # the released tree cannot be configured without the test libraries
-    build_released build -Doptimization=1 -Ddebug=false
-    set -- --released "$root/$released_tree/build"
-  elif [ $# -ne 2 ] || [ "$1" != --released ] || [ ! -x "$2/node/quorate-node" ]; then
+  if [ $# -ne 0 ] && { [ $# -ne 2 ] || [ "$1" != --released ] || [ ! -x "$2/node/quorate-node" ]; }; then
     echo 'tools/dev upgrade: expected no argument, or --released and a build directory that contains node/quorate-node' >&2
     exit 64
   fi
-  need_packages build
+  need_packages build upgrade
   configure build
   build_quietly build node/quorate-node tools/cli/quorate
-  test_upgrade "$2"
+  if [ $# -ne 0 ]; then
+    test_upgrade "$2"
+    return
+  fi
+  for release in $releases; do
+    printf '\n== upgrade from %s\n' "$release"
+    select_release "$release"
+    build_released build -Doptimization=1 -Ddebug=false
+    test_upgrade "$root/$released_tree/build"
+  done
 }
