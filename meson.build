@@ -1,7 +1,7 @@
 project(
   'quorate',
   'cpp',
-  version: '0.1.0',
+  version: '0.3.0',  # the only place that has this number
   license: 'Apache-2.0',
   meson_version: '>=1.0.0',
   default_options: [
@@ -9,10 +9,10 @@ project(
     'buildtype=debugoptimized',
     'warning_level=3',
     'b_staticpic=false',
-    # Most of a source's time goes to templates that its neighbours have, too: a dozen compiled as one take a third
-    # of it. The price: names in anonymous namespaces must differ within a room (tests/layers/check_names.py).
+    # Most of a source's time goes to headers and templates that its neighbours have too, so each library is compiled
+    # as one file. The price: names in anonymous namespaces must differ within a module (tests/layers/check_names.py).
     'unity=on',
-    'unity_size=12',
+    'unity_size=100',
   ],
 )
 
@@ -51,6 +51,7 @@ endif
 
 # Every include path starts at the root: "engine/raft/log.h".
 root_inc = include_directories('.')
+version_args = '-DQUORATE_VERSION="@0@"'.format(meson.project_version())
 
 # ---- dependencies: tools/lib/setup.sh lists their Debian packages --------------------------------
 absl_deps = []
@@ -93,8 +94,8 @@ benchmark_dep = dependency('benchmark', include_type: 'system', required: get_op
 subdir('engine')
 subdir('storage')
 subdir('net')
-subdir('sim')
 subdir('node')
+subdir('sim')
 subdir('tools/cli')
 subdir('tools/package')
 install_subdir('docs', install_dir: doc_dir, strip_directory: true)

@@ -32,6 +32,36 @@ configure_file(
   configuration: {'HTML': fs.read('report/page.html'), 'CSS': fs.read('report/page.css'), 'JS': fs.read('report/page.js')},
 )
 
+# The linearizability checker and the page that draws its result: all that `quorate verify` needs of the simulator.
+checker_lib = static_library(
+  'sim_checker',
+  'history/cells.cc',
+  'history/components.cc',
+  'history/edn.cc',
+  'history/edn_history.cc',
+  'history/evidence.cc',
+  'history/expiring.cc',
+  'history/formats.cc',
+  'history/history.cc',
+  'history/jepsen_etcd.cc',
+  'history/jsonl.cc',
+  'history/reference_txn.cc',
+  'history/shrink.cc',
+  'history/version_check.cc',
+  'history/wgl.cc',
+  include_directories: root_inc,
+  dependencies: [engine_dep, json_dep],
+)
+checker_page_lib = static_library(
+  'sim_checker_page',
+  'report/history_page.cc',
+  'report/page_data.cc',
+  'report/text.cc',
+  include_directories: root_inc,
+  dependencies: engine_dep,
+)
+checker_dep = declare_dependency(link_with: [checker_page_lib, checker_lib], dependencies: engine_dep)
+
 # The simulator: one static library, and the program around it.
 sim_sources = [
   'cases/describe.cc',
@@ -105,30 +135,15 @@ sim_sources = [
   'history/catalogue_check.cc',
   'history/catalogue_model.cc',
   'history/chunk.cc',
-  'history/components.cc',
   'history/connection_request.cc',
-  'history/edn.cc',
-  'history/edn_history.cc',
-  'history/evidence.cc',
-  'history/expiring.cc',
-  'history/formats.cc',
-  'history/history.cc',
-  'history/jepsen_etcd.cc',
-  'history/jsonl.cc',
   'history/reference_commands.cc',
   'history/reference_model.cc',
-  'history/reference_txn.cc',
   'history/size_model.cc',
   'history/serial_check.cc',
-  'history/shrink.cc',
-  'history/version_check.cc',
-  'history/wgl.cc',
-  'history/cells.cc',
   'report/facts.cc',
   'report/failure_report.cc',
   'report/page.cc',
   'report/slice.cc',
-  'report/text.cc',
   'report/timeline.cc',
   'scenario/ablation.cc',
   'scenario/draw.cc',
@@ -222,18 +237,18 @@ foreach folder : ['cases', 'check', 'cli', 'history', 'report', 'scenario', 'shr
   sim_objects += static_library(
     'sim_' + folder,
     [sources, invariant_texts],
-    cpp_args: '-DQUORATE_VERSION="@0@"'.format(meson.project_version()),
+    cpp_args: version_args,
     include_directories: root_inc,
     dependencies: [absl_deps, json_dep],
-    # Meson 1.0 extracts one object too many if the sources fill the last unity file exactly.
-    override_options: sources.length() % 12 == 0 ? ['unity_size=13'] : [],
+    # Smaller batches keep rebuilds short. Meson 1.0 extracts one object too many if the sources fill the last one exactly.
+    override_options: [sources.length() % 16 == 0 ? 'unity_size=17' : 'unity_size=16'],
   ).extract_all_objects(recursive: false)
 endforeach
-sim_lib = static_library('sim', objects: sim_objects, dependencies: [cases_dep, engine_dep, storage_dep, net_dep])
+sim_lib = static_library('sim', objects: sim_objects, dependencies: [cases_dep, checker_dep, engine_dep, storage_dep, net_dep])
 sim_dep = declare_dependency(
   link_with: sim_lib,
   include_directories: root_inc,
-  dependencies: [cases_dep, engine_dep, storage_dep, net_dep],
+  dependencies: [cases_dep, checker_dep, engine_dep, storage_dep, net_dep],
 )
 
 scenario_dir = get_option('datadir') / 'quorate' / 'scenarios'

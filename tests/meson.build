@@ -2,11 +2,12 @@
 #   unit, step, golden                                    `tools/dev test --quick`, unless the test is also in `slow`
 #   contract, property, fuzz, layers, node, tools, slow   `tools/dev test`
 #   package, operations, libraries, long                  `tools/dev test --full`
+# The gate runs the tests that are also in `asan` a second time, built with ASan and UBSan.
 py = find_program('python3')
 
 # What a test's own code needs is to compile quickly: without optimization it takes a third of the time under
 # the sanitizers, and the libraries, where the time of a run goes, keep theirs.
-test_options = ['optimization=0']
+test_options = ['optimization=0', 'unity_size=12']
 
 # A folder's tests are one program, and each file of it is one test of Meson's (main.cc). They too are compiled a dozen at a
 # time, each in a namespace of its name.
@@ -17,7 +18,7 @@ test_main_dep = declare_dependency(
   dependencies: [gtest_dep, rapidcheck_dep],
 )
 storage_libs = [engine_lib, storage_lib]
-sim_libs = [storage_libs, net_lib, cases_lib, sim_lib]
+sim_libs = [storage_libs, net_lib, cases_lib, checker_lib, checker_page_lib, sim_lib]
 node_libs = [storage_libs, net_lib, node_lib]
 
 subdir('layers')

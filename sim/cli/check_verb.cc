@@ -6,7 +6,7 @@
 #include "sim/cli/outputs.h"
 #include "sim/cli/report.h"
 #include "sim/history/formats.h"
-#include "sim/report/page.h"
+#include "sim/report/history_page.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {

@@ -198,9 +198,6 @@ std::string HelpText(const std::string& verb) {
   return "";
 }
 
-#ifndef QUORATE_VERSION
-#define QUORATE_VERSION "unreleased"
-#endif
 std::string ReleaseNumber() { return QUORATE_VERSION; }
 std::string VersionText(const std::string& commit) {
   return "quorate-sim " QUORATE_VERSION " (commit " + commit + "), scenario format 1\n";

@@ -1,73 +1,16 @@
 #include "sim/report/page.h"
 
 #include <algorithm>
-#include <initializer_list>
-#include <map>
 #include <set>
 
-#include "sim/page_files.h"
 #include "sim/report/facts.h"
-#include "sim/scenario/script_text.h"
+#include "sim/report/page_data.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
 namespace {
 
-constexpr std::size_t kMaxPageText = 1'000;  // of one step, message or operation
 constexpr std::size_t kMaxListItems = 200;
-
-// A JSON string that cannot end the script element around it.
-std::string ScriptString(std::string_view text) {
-  std::string json;
-  for (const char c : QuoteJson(text)) {
-    if (c == '<') {
-      json += "\\u003c";
-    } else {
-      json += c;
-    }
-  }
-  return json;
-}
-
-// A JSON object of strings and tables. A table is a flat array of integers, and refers to texts by number.
-class PageData {
- public:
-  std::int64_t Text(std::string_view text) {
-    const auto [known, is_new] = ids_.try_emplace(CutText(text, kMaxPageText), ids_.size());
-    if (is_new) Append("texts", ScriptString(known->first));
-    return known->second;
-  }
-  void Set(std::string_view key, std::string_view text) {
-    scalars_ += Cat("\"", key, "\":", ScriptString(text), ",\n");
-  }
-  void AddRow(const std::string& table, std::initializer_list<std::int64_t> row) {
-    for (const std::int64_t cell : row) Append(table, std::to_string(cell));
-  }
-
-  std::string Page() const {
-    std::string json = Cat("{", scalars_);
-    for (const auto& [name, items] : arrays_) json += Cat("\"", name, "\":[", items, "],\n");
-    return Cat(kPageBeforeData, json, "\"format\":1}", kPageAfterData);
-  }
-
- private:
-  void Append(const std::string& array, std::string_view item) {
-    std::string& items = arrays_[array];
-    if (!items.empty()) items += ',';
-    items += item;
-  }
-
-  std::string scalars_;
-  std::map<std::string, std::string> arrays_;
-  std::map<std::string, std::int64_t> ids_;
-};
-
-// The flags of page.js.
-constexpr std::int64_t kRoutineFlag = 1;
-constexpr std::int64_t kSliceFlag = 2;
-constexpr std::int64_t kViolationFlag = 4;
-constexpr std::int64_t kLostFlag = 8;
-constexpr std::int64_t kContextFlag = 16;
 
 void AddFrames(const Timeline& timeline, const TraceStep& step, std::int64_t flags,
                PageData& data) {
@@ -164,38 +107,6 @@ std::string RenderRunPage(const Timeline& timeline, const std::optional<FailureR
                 {operation.begin_ns, operation.end_ns, data.Text(Cat("c", operation.client)),
                  operation.node, in_slice ? kSliceFlag : 0, data.Text(operation.request),
                  data.Text(operation.result), data.Text(timeline.names.Short(operation.group))});
-  }
-  return data.Page();
-}
-
-std::string RenderHistoryPage(const CheckReport& report, const std::string& title) {
-  PageData data;
-  const bool fails = report.verdict == SearchVerdict::kViolation;
-  data.Set("kind", "history");
-  data.Set("title", title);
-  data.Set("verdict", fails ? "fail" : "other");
-  data.Set("headline", fails ? "The history is not linearizable."
-                       : report.verdict == SearchVerdict::kUnknown
-                           ? "The search reached its limit, so the verdict is unknown."
-                           : "The history is linearizable.");
-  data.Set("finding", report.counterexample.substr(0, report.counterexample.find('\n')));
-  data.Set("footer", Cat(report.operations, " operations in the format ", NameOf(report.format),
-                         ". The axis is the position in the history."));
-  std::vector<WitnessOp> witness = report.witness;
-  std::sort(witness.begin(), witness.end(),
-            [](const WitnessOp& a, const WitnessOp& b) { return a.call < b.call; });
-  for (const WitnessOp& op : witness) {
-    std::string_view text = op.text;
-    const std::string_view process = TakeWord(text);
-    text.remove_prefix(std::min(text.find("] ") + 2, text.size()));
-    const std::int64_t flags = op.role == WitnessOp::Role::kContext ? kContextFlag
-                               : op.role == WitnessOp::Role::kPart  ? kSliceFlag
-                                                                    : kSliceFlag | kViolationFlag;
-    const bool is_open = op.ret == kForever;
-    data.AddRow("operations",
-                {static_cast<std::int64_t>(op.call),
-                 is_open ? kStillOpen : static_cast<std::int64_t>(op.ret), data.Text(process), 0,
-                 flags, data.Text(text), data.Text(""), data.Text("")});
   }
   return data.Page();
 }

@@ -1,13 +1,8 @@
-// sim/report/page.h — a run or a history as one HTML page that needs no network.
-//
-// Model: the page is page.html with page.css, page.js and the data as JSON. The script treats all data as text.
-//   The layout of the data is described at the top of page.js.
-// Errors: none.
+// sim/report/page.h — a run as one HTML page.
 #pragma once
 #include <optional>
 #include <string>
 
-#include "sim/history/formats.h"
 #include "sim/report/failure_report.h"
 #include "sim/report/timeline.h"
 
@@ -21,7 +16,5 @@ struct PageHeading {
 
 std::string RenderRunPage(const Timeline& timeline, const std::optional<FailureReport>& failure,
                           const PageHeading& heading);
-// Draws the counterexample, if the report has one.
-std::string RenderHistoryPage(const CheckReport& report, const std::string& title);
 
 }  // namespace quorate::sim

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "sim/report/page_data.h"
 #include "sim/report/text.h"
 
 namespace quorate::sim {
@@ -45,8 +46,6 @@ struct TraceStep {
   std::vector<std::string> notes;  // boots, crashes, faults, marks and what clients did
   std::size_t bytes = 0;           // roughly, in memory
 };
-
-inline constexpr std::int64_t kStillOpen = -1;
 
 struct FaultSpan {
   enum class Kind : std::uint8_t { kNetwork, kDown, kPaused, kDisk, kClock, kOther };

@@ -33,7 +33,4 @@ std::string ScriptSchema();
 // The whole file. Requires: config.script.
 std::string WriteResolved(std::string_view name, std::string_view about, const RunConfig& config);
 
-// A text with its quotes, as JSON.
-std::string QuoteJson(std::string_view text);
-
 }  // namespace quorate::sim

@@ -404,24 +404,6 @@ std::string WriteOptions(const RunConfig& config) {
 
 }  // namespace
 
-std::string QuoteJson(std::string_view text) {
-  std::string out = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') {
-      out += '\\';
-      out += c;
-    } else if (static_cast<unsigned char>(c) < 0x20) {
-      constexpr std::string_view kDigits = "0123456789abcdef";
-      out += "\\u00";
-      out += kDigits[(static_cast<unsigned char>(c) >> 4) & 15];
-      out += kDigits[static_cast<unsigned char>(c) & 15];
-    } else {
-      out += c;
-    }
-  }
-  return out + "\"";
-}
-
 std::string WriteEntry(const ScheduleEntry& entry) {
   Object out;
   if (const AtTime* at = std::get_if<AtTime>(&entry.when)) {

@@ -20,4 +20,23 @@ std::string Cat(const Ts&... parts) {
   return out;
 }
 
+// A text with its quotes, as JSON.
+inline std::string QuoteJson(std::string_view text) {
+  std::string out = "\"";
+  for (const char c : text) {
+    if (c == '"' || c == '\\') {
+      out += '\\';
+      out += c;
+    } else if (static_cast<unsigned char>(c) < 0x20) {
+      constexpr std::string_view kDigits = "0123456789abcdef";
+      out += "\\u00";
+      out += kDigits[(static_cast<unsigned char>(c) >> 4) & 15];
+      out += kDigits[static_cast<unsigned char>(c) & 15];
+    } else {
+      out += c;
+    }
+  }
+  return out + "\"";
+}
+
 }  // namespace quorate::sim

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <string>
 
+#include "sim/report/history_page.h"
 #include "sim/report/page.h"
 #include "sim/scenario/text.h"
 #include "sim/shrink/fingerprint.h"

@@ -35,17 +35,17 @@ cli_lib = static_library(
   'health_verdict.cc',
   'watch_verb.cc',
   include_directories: root_inc,
-  dependencies: [engine_dep, net_dep, tcp_dep, json_dep, reply_json_dep, loop_dep, sim_dep, threads_dep],
+  dependencies: [engine_dep, net_dep, tcp_dep, json_dep, reply_json_dep, loop_dep, checker_dep, threads_dep],
 )
 cli_dep = declare_dependency(
   link_with: cli_lib,
   include_directories: root_inc,
-  dependencies: [engine_dep, net_dep, tcp_dep, sim_dep, threads_dep],
+  dependencies: [engine_dep, net_dep, tcp_dep, checker_dep, threads_dep],
 )
 quorate = executable(
   'quorate',
   'main.cc',
-  cpp_args: '-DQUORATE_VERSION="@0@"'.format(meson.project_version()),
+  cpp_args: version_args,
   include_directories: root_inc,
   dependencies: [cli_dep, json_dep],
   install: true,

@@ -10,7 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "sim/history/formats.h"
-#include "sim/report/page.h"
+#include "sim/report/history_page.h"
 #include "tools/cli/interrupt.h"
 #include "tools/cli/verify_clients.h"
 #include "tools/cli/verify_faults.h"

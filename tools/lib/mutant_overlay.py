@@ -48,11 +48,11 @@ def run(command: Sequence[str], directory: Path) -> str:
 
 def read_recipe(build: Path) -> Recipe:
     """Reads from a Meson build directory how it compiles and links the simulator."""
-    link = shlex.split(run(['ninja', '-t', 'commands', TARGET], build).splitlines()[-1])
+    commands = [shlex.split(line) for line in run(['ninja', '-t', 'commands', TARGET], build).splitlines()]
+    words = {word for command in commands for word in command}
     units = []
     for entry in json.loads((build / 'compile_commands.json').read_text(encoding='utf-8')):
-        library = entry['output'].partition('.p/')[0]
-        if library not in link or not library.startswith(MAY_TOUCH):
+        if entry['output'] not in words or not entry['output'].startswith(MAY_TOUCH):
             continue
         files = [entry['file']]
         if not entry['file'].startswith('../'):  # a generated unity file
@@ -60,7 +60,7 @@ def read_recipe(build: Path) -> Recipe:
         command = shlex.split(entry['command'])
         units.append(Unit(output=entry['output'], sources=[os.path.relpath(build / file, build.parent) for file in files],
                           compiler=command[:command.index('-MD')]))
-    return Recipe(units=units, link=link)
+    return Recipe(units=units, link=commands[-1])
 
 
 def unoptimized(unit: Unit) -> list[str]:

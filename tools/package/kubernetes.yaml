@@ -82,7 +82,7 @@ spec:
                 matchLabels: {app.kubernetes.io/name: quorate}
       containers:
         - name: quorate
-          image: quorate:0.1.0  # built from tools/package/Containerfile; prefix it with your registry
+          image: quorate:local  # built from tools/package/Containerfile; replace with your registry and tag
           command:
             - /bin/sh
             - -ec

@@ -1,0 +1,173 @@
+#include "node/command_line.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <iostream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "net/secret_text.h"
+#include "node/descriptors.h"
+#include "node/journal.h"
+#include "node/node.h"
+#include "node/offline.h"
+#include "node/resp/table.h"
+#include "node/trust.h"
+#include "node/users.h"
+
+namespace quorate {
+namespace {
+
+constexpr int kUsage = 64;
+
+constexpr const char* kHelp = R"(quorate-node: one node of a Quorate cluster
+
+usage: quorate-node [run] [SETTINGS]      run the node
+       quorate-node init SETTINGS         initialize a node of a new cluster; run once on each node
+       quorate-node join SETTINGS         initialize a new node for an existing cluster; then add it with
+                                          `quorate members add` (CLUSTER.ADD)
+       quorate-node config SETTINGS       validate and print the settings (also --print-config;
+                                          --check-config only validates)
+       quorate-node password              read a password from standard input and print its hash for users_file
+       quorate-node check DIR             verify the checksums of all data of a stopped node
+       quorate-node alone DIR SETTINGS    force a new cluster from the data in DIR after a majority is permanently
+                                          lost; SETTINGS must give a new cluster name and an empty data directory
+       quorate-node options [--markdown]  list the settings
+       quorate-node commands              print the command reference as Markdown
+       quorate-node --version
+
+Settings are read from --config FILE (JSON), the environment (QUORATE_NAME) and flags (--name VALUE).
+Flags override the environment, which overrides the file.
+
+exit codes:
+  0   success, or shut down by SIGTERM or SIGINT
+  64  usage error
+  65  the data is corrupt or was restored from an old copy
+  69  a port or the data directory is in use, or a host name cannot be resolved; a retry may succeed
+  74  disk I/O error
+  78  invalid settings
+
+examples:
+  quorate-node init --node 1 --data /var/lib/quorate --members 1=10.0.0.1:7100,2=10.0.0.2:7100,3=10.0.0.3:7100
+  quorate-node run --config /etc/quorate.json
+)";
+
+int CodeOf(const absl::Status& status) {
+  if (absl::IsDataLoss(status)) return 65;
+  if (absl::IsUnavailable(status)) return 69;
+  return absl::IsInvalidArgument(status) || absl::IsFailedPrecondition(status) ? 78 : 74;
+}
+
+int Fail(const absl::Status& status) {
+  std::fprintf(stderr, "quorate-node: %s\n", std::string(status.message()).c_str());
+  return CodeOf(status);
+}
+
+// Of a service: whoever collects its log is to find it there.
+int FailToRun(Journal& journal, const absl::Status& status) {
+  const int code = CodeOf(status);
+  journal.Say("node.failed", {{"why", std::string(status.message())}, {"code", code}});
+  return code;
+}
+
+int Misused(std::string_view verb, const char* why) {
+  std::fprintf(stderr, "quorate-node: %s: %s; see `quorate-node help`\n", std::string(verb).c_str(),
+               why);
+  return kUsage;
+}
+
+int Password() {
+  const std::string password = ReadPassword(std::cin).text;
+  if (password.empty()) return Misused("password", "expected a password on standard input");
+  const std::string hash = HashPassword(password);
+  if (hash.empty()) return Fail(absl::ResourceExhaustedError("password: out of memory"));
+  std::puts(hash.c_str());
+  return 0;
+}
+
+int Main(std::vector<std::string_view> words) {
+  std::string_view verb = "run";
+  if (!words.empty() && !words[0].starts_with("--")) {
+    verb = words[0];
+    words.erase(words.begin());
+  }
+  const bool wants_help = verb == "help" || (!words.empty() && words[0] == "--help");
+  if (wants_help) {
+    std::fputs(kHelp, stdout);
+    return 0;
+  }
+  if (!words.empty() && words[0] == "--version") {
+    std::puts("quorate-node " QUORATE_VERSION);
+    return 0;
+  }
+  // As flags, too: what other servers have.
+  for (const std::string_view flag : {"--check-config", "--print-config"}) {
+    const auto at = std::find(words.begin(), words.end(), flag);
+    if (at == words.end()) continue;
+    verb = flag == "--print-config" ? "config" : "check-config";
+    words.erase(at);
+  }
+  if (verb == "options") {
+    const bool markdown = !words.empty() && words[0] == "--markdown";
+    std::fputs(
+        SettingsReference(markdown ? ReferenceForm::kMarkdown : ReferenceForm::kText).c_str(),
+        stdout);
+    return 0;
+  }
+  if (verb == "password") return Password();
+  if (verb == "commands") {
+    std::fputs(CommandReference().c_str(), stdout);
+    return 0;
+  }
+  if (verb == "check") {
+    if (words.size() != 1) return Misused("check", "expected the data directory of a stopped node");
+    const absl::StatusOr<std::string> found = CheckData(std::string(words[0]));
+    if (!found.ok()) return Fail(found.status());
+    std::fputs(found->c_str(), stdout);
+    return 0;
+  }
+  std::string from;
+  if (verb == "alone") {
+    if (words.empty() || words[0].starts_with("--"))
+      return Misused("alone", "expected the old data directory as the first argument");
+    from = std::string(words[0]);
+    words.erase(words.begin());
+  }
+  if (verb != "run" && verb != "init" && verb != "join" && verb != "config" &&
+      verb != "check-config" && verb != "alone") {
+    return Misused(verb, "unknown subcommand");
+  }
+  std::vector<std::string_view> environment;
+  for (char** at = environ; *at != nullptr; ++at) environment.emplace_back(*at);
+  const absl::StatusOr<Settings> settings = ReadSettings(words, environment);
+  Journal journal(STDERR_FILENO);
+  if (!settings.ok())
+    return verb == "run" ? FailToRun(journal, settings.status()) : Fail(settings.status());
+  if (verb == "config") std::fputs(Print(*settings).c_str(), stdout);
+  if (verb == "config" || verb == "check-config") {
+    const absl::Status files = CheckTrust(*settings);
+    return files.ok() ? 0 : Fail(files);
+  }
+  if (verb == "init" || verb == "join" || verb == "alone") {
+    const absl::Status begun = verb == "init"   ? InitStores(*settings)
+                               : verb == "join" ? InitNewcomer(*settings)
+                                                : BeginAlone(from, *settings);
+    return begun.ok() ? 0 : Fail(begun);
+  }
+  if (const absl::Status limit = CheckDescriptorLimit(); !limit.ok())
+    return FailToRun(journal, limit);
+  const absl::StatusOr<std::unique_ptr<Node>> node = Node::Start(*settings, journal);
+  return node.ok() ? (*node)->Run() : FailToRun(journal, node.status());
+}
+
+}  // namespace
+
+int RunCommandLine(std::vector<std::string_view> arguments) {
+  RaiseDescriptorLimit();
+  return Main(std::move(arguments));
+}
+
+}  // namespace quorate
