@@ -54,7 +54,7 @@ ModeState Take(const ModeState& state, ModeEvent event) {
 constexpr ModeEvent kEvents[] = {ModeEvent::kAskEventual, ModeEvent::kAskStrong, ModeEvent::kFence,
                                  ModeEvent::kCut,         ModeEvent::kComplete,  ModeEvent::kAbort};
 
-// Said once more, by hand: what leads where. Anything else changes nothing.
+// Stated again, explicitly: what leads where. Anything else changes nothing.
 struct Way {
   Phase from;
   ModeEvent on;

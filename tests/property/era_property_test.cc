@@ -780,7 +780,7 @@ TEST(Eras, ATombstoneOutlastsARefreshInFlight) {
 }
 
 TEST(Eras, TheSchedulesGetEverywhere) {
-  if (reached.written < 10) GTEST_SKIP() << "the schedules were not run";
+  ASSERT_GE(reached.written, 10u) << "the schedules did not run, or reached nothing";
   EXPECT_GT(reached.acknowledged, reached.written / 10);
   EXPECT_GT(reached.timeouts, 0u);
   EXPECT_GT(reached.ahead, 0u);

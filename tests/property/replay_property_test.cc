@@ -455,7 +455,7 @@ RC_GTEST_PROP(Replay, LeavesWhatIsThereWithoutACrash, ()) {
 }
 
 TEST(Replay, TheSchedulesGetEverywhere) {
-  if (reached.crashes == 0) GTEST_SKIP() << "the schedules were not run";
+  ASSERT_GT(reached.crashes, 0u) << "the schedules did not run, or reached nothing";
   EXPECT_GT(reached.became_eventual, 0u);
   EXPECT_GT(reached.became_strong, 0u);
   EXPECT_GT(reached.given_up, 0u);

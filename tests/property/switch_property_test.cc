@@ -320,7 +320,7 @@ RC_GTEST_PROP(Switches, LoseNothingAndShowNobodyLess, ()) {
 }
 
 TEST(Switches, TheSchedulesGetEverywhere) {
-  if (reached.read == 0) GTEST_SKIP() << "the schedules were not run";
+  ASSERT_GT(reached.read, 0u) << "the schedules did not run, or reached nothing";
   EXPECT_GT(reached.written, 0u);
   EXPECT_GT(reached.written_strong, 0u);
   EXPECT_GT(reached.carried_over_a_switch, 0u);

@@ -5,7 +5,6 @@
 #include <cstdint>
 #include <cstdlib>
 #include <new>
-#include <string_view>
 #include <vector>
 
 #include "engine/base/prf.h"
@@ -41,7 +40,7 @@ TEST(Allocator, ThrowsWhenMemoryRunsOut) {
 // Determinism reruns depend on this.
 TEST(Allocator, FillsNewMemoryUnderMallocPerturb) {
   const char* const fill = std::getenv("MALLOC_PERTURB_");
-  if (fill == nullptr || std::string_view(fill) != "7") GTEST_SKIP();
+  ASSERT_STREQ(fill, "7") << "run this case with MALLOC_PERTURB_=7";
   // More objects than malloc's thread cache holds, because it does not fill those.
   std::vector<std::uint8_t*> objects(100);
   for (std::uint8_t*& object : objects) object = static_cast<std::uint8_t*>(operator new(900));

@@ -120,7 +120,7 @@ if sim_allocator.length() > 0
     override_options: test_options,
   )
   # Meson sets MALLOC_PERTURB_ unless the test does.
-  test('cli_allocator_test', allocator_test, suite: 'unit', env: {'MALLOC_PERTURB_': '0'})
+  test('cli_allocator_test', allocator_test, args: '--gtest_filter=-*MallocPerturb', suite: 'unit', env: {'MALLOC_PERTURB_': '0'})
   test('cli_allocator_perturbed_test', allocator_test, suite: 'unit', env: {'MALLOC_PERTURB_': '7'})
 endif
 
