@@ -1,5 +1,6 @@
 #include "storage/rocks_parallel_reads.h"
 
+#include <pthread.h>
 #include <rocksdb/db.h>
 
 #include <algorithm>
@@ -91,6 +92,7 @@ void ParallelReads::Share(Batch& batch) {
 }
 
 void ParallelReads::Work() {
+  pthread_setname_np(pthread_self(), "state-reader");
   std::unique_lock<std::mutex> lock(mutex_);
   for (;;) {
     has_work_.wait(lock, [this] { return is_stopping_ || batch_ != nullptr; });

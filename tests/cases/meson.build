@@ -48,3 +48,11 @@ test(
   ),
   suite: 'unit',
 )
+
+# A case that release 0.2.0 generated must still compile. It records a failure, so it is not run.
+executable(
+  'released_case',
+  configure_file(input: '../fixtures/16656c2/engine_case.cc.in', output: 'released_case.cc', copy: true),
+  dependencies: [cases_dep, gtest_dep, gtest_main_dep],
+  override_options: test_options,
+)

@@ -20,7 +20,7 @@ foreach name, target : fuzz_targets
   compiled = static_library(name, name + '.cc', cpp_args: fuzzer_args, dependencies: target[0], override_options: test_options)
   program = executable(name, link_whole: [target[1], driver, compiled], link_args: fuzzer_args, dependencies: target[0])
   if not get_option('libfuzzer')
-    test(name, program, args: ['--seed', '1', '--runs', target[2]], suite: 'fuzz', timeout: 120)
+    test(name, program, args: ['--seed', '1', '--runs', target[2]], suite: ['fuzz', 'asan'], timeout: 120)
     test(name + '_long', program, args: ['--seed', '2', '--runs', (4 * target[2].to_int()).to_string()], suite: 'long', timeout: 600)
   endif
 endforeach

@@ -28,7 +28,7 @@ redis-benchmark -p 17803 -t set,get,incr,mset -n 2000 -c 20 -P 4 -q | grep -c 'r
   redis://127.0.0.1:17803
 ${CC:-gcc} -o with_hiredis "$sources/clients/with_hiredis.c" -lhiredis
 ./with_hiredis 17801 17802 17803
-"$sources/clients/npm_install.sh" "$modules"
+"$sources/npm_install.sh" "$sources/clients" "$modules"
 node "$sources/clients/with_node.mjs" "$modules" 17801 17802 17803
 
 # ---- the examples of docs/use/clients.md

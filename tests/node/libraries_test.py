@@ -2,7 +2,7 @@
 """Lock, rate-limit, cache and session libraries for Redis work unchanged, with their clients spread over three nodes.
 
 usage: libraries_test.py QUORATE_NODE|redis-server DIRECTORY [UNITTEST OPTIONS]
-DIRECTORY is where libraries/npm_install.sh has installed the Node.js libraries. With redis-server, the checks themselves are tested.
+DIRECTORY is where npm_install.sh has installed the Node.js libraries. With redis-server, the checks themselves are tested.
 """
 import pathlib
 import subprocess

@@ -12,7 +12,7 @@ program = executable(
 )
 
 foreach name : node_tests
-  test(name, program, args: name, suite: 'unit')
+  test(name, program, args: name, suite: name in ['commands_test', 'scripts_test'] ? ['unit', 'asan'] : 'unit', timeout: 60)
 endforeach
 
 redis_server = find_program('redis-server', required: false)
@@ -49,11 +49,11 @@ python_tests = {
   'backup_test': [quorate, quorate_node],
   'certificates_test': [quorate, quorate_node],
   'clocks_and_settings_test': [quorate_node, mock_clock],
+  'cold_reads_test': [quorate_node],
   'damage_test': [quorate_node],
   'deployment_test': [quorate, quorate_node],
   'descriptors_test': [quorate_node],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
-  'fixtures_test': [quorate_node, quorate_sim],
   'health_test': [quorate, quorate_node],
   'monitoring_test': [quorate_node],
   'names_test': [quorate, quorate_node],
@@ -64,6 +64,7 @@ python_tests = {
   'refusals_test': [quorate, quorate_node],
   'repair_test': [quorate, quorate_node],
   'rolling_test': [quorate],
+  'scripts_cluster_test': [quorate_node],
   'service_test': [quorate, quorate_node],
   'stalled_node_test': [quorate_node, stalled_recv],
   'transactions_test': [quorate_node],
@@ -79,31 +80,32 @@ real_nodes = {
   'suite': 'node',
   'timeout': 400,
 }
+# The tests of RESP, gRPC and scripts, which the gate also runs under ASan and UBSan.
+with_asan = real_nodes + {'suite': ['node', 'asan']}
+resp_tests = ['abuse_test', 'client_tls_test', 'pipeline_test', 'refusals_test', 'scripts_cluster_test', 'transactions_test', 'wait_test', 'watch_test']
 foreach name, programs : shell_tests
-  test(name, isolated, args: [files(name + '.sh'), programs], kwargs: real_nodes)
+  test(name, isolated, args: [files(name + '.sh'), programs], kwargs: name in resp_tests ? with_asan : real_nodes)
 endforeach
 foreach name, programs : python_tests
-  test(name, isolated, args: [py.full_path(), files(name + '.py'), programs], kwargs: real_nodes)
+  test(name, isolated, args: [py.full_path(), files(name + '.py'), programs], kwargs: name in resp_tests ? with_asan : real_nodes)
 endforeach
+
+npm_install = find_program('npm_install.sh')
+clients_modules = meson.project_build_root() / 'node-clients'
+with_clients = [meson.current_source_dir() / 'clients', clients_modules, files('isolated.sh')]
 
 if find_program('redis-cli', required: false).found()
   test('node_docs_test', isolated, args: [py.full_path(), files('docs_test.py'), quorate, quorate_node], kwargs: real_nodes)
   test(
     'clients_test',
-    find_program('clients/npm_install.sh'),
-    args: [
-      meson.project_build_root() / 'node-clients',
-      files('isolated.sh', 'clients_test.sh'),
-      [quorate, quorate_node, meson.current_source_dir(), meson.project_build_root()],
-    ],
-    kwargs: real_nodes,
+    npm_install,
+    args: [with_clients, files('clients_test.sh'), quorate, quorate_node, meson.current_source_dir(), meson.project_build_root()],
+    kwargs: with_asan,
   )
-  # A directory of its own, because the two tests may install at the same time.
-  switches_modules = meson.project_build_root() / 'node-clients-switches'
   test(
     'switches_test',
-    find_program('clients/npm_install.sh'),
-    args: [switches_modules, files('isolated.sh'), py.full_path(), files('switches_test.py'), quorate_node, switches_modules],
+    npm_install,
+    args: [with_clients, py.full_path(), files('switches_test.py'), quorate_node, clients_modules],
     kwargs: real_nodes,
   )
 endif
@@ -117,18 +119,18 @@ grpc_tests = {
   'history_test': [quorate, quorate_node],
 }
 foreach name, programs : grpc_tests
-  test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), programs], kwargs: real_nodes)
+  test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), programs], kwargs: with_asan)
 endforeach
+test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes)
 
 # etcd's clients, and a comparison with etcd itself.
 if find_program('etcd', required: false).found() and find_program('etcdctl', required: false).found()
-  test('etcd_diff_test', isolated, args: [grpc_python.full_path(), files('etcd_diff_test.py'), quorate_node, '8'], kwargs: real_nodes)
-  etcd_modules = meson.project_build_root() / 'node-clients-etcd'
+  test('etcd_diff_test', isolated, args: [grpc_python.full_path(), files('etcd_diff_test.py'), quorate_node, '8'], kwargs: with_asan)
   test(
     'etcd_clients_test',
-    find_program('clients/npm_install.sh'),
-    args: [etcd_modules, files('isolated.sh'), grpc_python.full_path(), files('etcd_clients_test.py'), quorate_node, etcd_modules],
-    kwargs: real_nodes,
+    npm_install,
+    args: [with_clients, grpc_python.full_path(), files('etcd_clients_test.py'), quorate_node, clients_modules],
+    kwargs: with_asan,
   )
 endif
 
@@ -176,8 +178,11 @@ libraries = real_nodes + {'suite': 'libraries', 'is_parallel': false, 'timeout':
 libraries_modules = meson.project_build_root() / 'node-libraries'
 test(
   'libraries_test',
-  find_program('libraries/npm_install.sh'),
-  args: [libraries_modules, files('isolated.sh'), py.full_path(), files('libraries_test.py'), quorate_node, libraries_modules],
+  npm_install,
+  args: [
+    [meson.current_source_dir() / 'libraries', libraries_modules, files('isolated.sh')],
+    [py.full_path(), files('libraries_test.py'), quorate_node, libraries_modules],
+  ],
   kwargs: libraries,
 )
 foreach name : ['lock_faults_test', 'redis_tools_test']

@@ -3,7 +3,7 @@
 # this machine that is gone afterwards. Needs root, and a kernel that can lay one file system over another.
 # usage: package_test.sh DEV
 set -eu
-[ "$(id -u)" -eq 0 ] || exit 77  # skipped
+[ "$(id -u)" -eq 0 ] || { echo 'skipped: installing the package needs root'; exit 77; }
 dev=$(realpath "$1")
 package=$("$dev" package)
 root=$(dirname "$dev")/..

@@ -2,7 +2,7 @@
 """redis-py, ioredis and node-redis, with default settings and at every node, see no error and no wrong reply during mode switches.
 
 usage: switches_test.py QUORATE_NODE DIRECTORY [SWITCHES]
-DIRECTORY is where clients/npm_install.sh has installed the Node.js clients. SWITCHES defaults to 100.
+DIRECTORY is where npm_install.sh has installed the Node.js clients. SWITCHES defaults to 100.
 """
 import contextlib
 import json

@@ -11,6 +11,7 @@ test('docs_test', py, args: [files('docs_test.py'), quorate_sim], suite: 'tools'
 test('outages_test', py, args: [files('outages_test.py'), quorate_sim], suite: ['tools', 'long'], timeout: 300)
 test('failover_test', py, args: [files('failover_test.py'), quorate_sim], suite: 'tools', timeout: 120)
 test('peers_report_test', py, args: files('peers_report_test.py'), suite: 'unit')
+test('log_events_test', py, args: files('log_events_test.py'), suite: 'unit')
 test('links_test', py, args: files('links_test.py'), suite: 'unit')
 # The keys and values of `quorate bench`.
 test(
