@@ -1,44 +1,72 @@
 #!/usr/bin/env python3
-"""Prints `PASSED FAILED` for a run of `meson test`: GoogleTest's cases one by one, any other test as one.
+"""Prints `PASSED FAILED SKIPPED` for a run of `meson test`, then a line for each skip.
 
 usage: count_cases.py TESTLOG_JSON REPORT_FOLDER
+GoogleTest's cases count one by one. Any other test counts as one, plus the cases that Python's unittest skipped in it.
 A test that ended badly without a report (it crashed) counts as one failure.
 """
 import hashlib
 import json
 import pathlib
+import re
 import sys
 import xml.etree.ElementTree as xml
 
 
+def last_line(text):
+    return (text or '').strip().rpartition('\n')[2]
+
+
 def cases_of(report):
-    """(passed, failed) of one GoogleTest report; (0, 0) if it cannot be read."""
+    """(passed, failed, names of the skipped) of one GoogleTest report; nothing if it cannot be read."""
     try:
         root = xml.parse(report).getroot()
     except (OSError, xml.ParseError):
-        return 0, 0
-    failed = int(root.get('failures', 0)) + int(root.get('errors', 0))
-    run = sum(1 for case in root.iter('testcase')
-              if case.get('status') == 'run' and case.get('result') == 'completed')
-    return run - failed, failed
+        return 0, 0, []
+    passed, failed, skipped = 0, 0, []
+    for case in root.iter('testcase'):
+        name = f'{case.get("classname")}.{case.get("name")}'
+        if case.find('failure') is not None:
+            failed += 1
+        elif case.get('result') == 'completed':
+            passed += 1
+        elif case.get('result') == 'suppressed':
+            skipped.append(f'{name} (disabled)')
+        else:
+            # The message follows a line with the place of GTEST_SKIP.
+            reason = (case.findtext('skipped') or '').partition('\n')[2].strip()
+            skipped.append(f'{name} ({reason})' if reason else name)
+    return passed, failed, skipped
+
+
+def whole_test(test):
+    """The same for a test without such a report."""
+    output = test.get('stdout', '')
+    if test['result'] == 'SKIP':
+        return 0, 0, [last_line(output) or 'all of it']
+    summary = re.search(r'^Ran (\d+) tests? in .*\n\n(?:OK|FAILED) \(.*?skipped=(\d+)', output, re.MULTILINE)
+    ran, skips = map(int, summary.groups()) if summary else (1, 0)
+    return int(test['result'] in ('OK', 'EXPECTEDFAIL') and ran > skips), 0, [f'a case ({skips} of {ran} skipped)'] * skips
 
 
 def main(arguments):
     log, reports = arguments
     passed = failed = 0
+    skipped = []
     for line in pathlib.Path(log).read_text(encoding='utf-8').splitlines():
         test = json.loads(line)
         command = ' '.join(word for word in test['command'] if not word.endswith('with_report.sh'))
         part = test['env'].get('GTEST_SHARD_INDEX', '')
-        case_passed, case_failed = cases_of(pathlib.Path(reports) / f'{hashlib.sha1(command.encode()).hexdigest()}{part}.xml')
-        good = test['result'] in ('OK', 'EXPECTEDFAIL', 'SKIP')
-        if case_passed + case_failed == 0:
-            case_passed, case_failed = (1, 0) if good else (0, 1)
-        elif not good and case_failed == 0:
+        cases = cases_of(pathlib.Path(reports) / f'{hashlib.sha1(command.encode()).hexdigest()}{part}.xml')
+        case_passed, case_failed, case_skipped = cases if any(cases) else whole_test(test)
+        if test['result'] not in ('OK', 'EXPECTEDFAIL', 'SKIP') and case_failed == 0:
             case_failed = 1
         passed += case_passed
         failed += case_failed
-    print(passed, failed)
+        skipped += [f'{test["name"].rpartition(" / ")[2]}: {case}' for case in case_skipped]
+    print(passed, failed, len(skipped))
+    for case in skipped:
+        print(' '.join(case.split()))
 
 
 if __name__ == '__main__':

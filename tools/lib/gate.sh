@@ -1,13 +1,14 @@
 # shellcheck shell=sh
 # tools/lib/gate.sh — runs and times the steps of a test tier (tiers.sh). Sourced by tools/dev after setup.sh.
 #
-# A failed step does not stop the others, so one run shows every problem. The output ends with a table of the steps
-# and the line `N passed, N failed`.
+# A failed step does not stop the others, so one run shows every problem. The output ends with a list of what was
+# skipped, a table of the steps and the line `N passed, N failed, N skipped`.
 
 gate_dir=$root/build-gate # not in build/, which is deleted when its options change
 skipped=77                # the exit code of a step that cannot run on this machine
 
-# step NAME COMMAND... — counts as one check, unless the command writes `PASSED FAILED` to $step_dir/cases.
+# step NAME COMMAND... — counts as one check, unless the command writes `PASSED FAILED SKIPPED` to $step_dir/cases,
+# followed by lines that name the skipped cases.
 step() {
   step_name=$1
   shift
@@ -23,20 +24,24 @@ step() {
   code=$?
   set -e
   seconds=$(($(date +%s) - begun))
-  passed=0 failed=0 word=ok
+  passed=0 failed=0 skips=0
   if [ -s "$step_dir/cases" ]; then
-    read -r passed failed <"$step_dir/cases"
+    read -r passed failed skips <"$step_dir/cases"
+    tail -n +2 "$step_dir/cases" >>"$table.skipped"
     [ "$code" -eq 0 ] || [ "$failed" -ne 0 ] || failed=1
   elif [ "$code" -eq 0 ]; then
     passed=1
   elif [ "$code" -eq "$skipped" ]; then
-    word=skipped
+    skips=1
+    printf 'the step "%s"\n' "$step_name" >>"$table.skipped"
   else
     failed=1
   fi
   rm -rf "$step_dir"
+  word=ok
+  [ "$passed" -ne 0 ] || word=skipped
   [ "$failed" -eq 0 ] || word=FAILED
-  printf '%-7s %-46s %5d passed %4d failed %5d s\n' "$word" "$step_name" "$passed" "$failed" "$seconds" >>"$table"
+  printf '%-7s %-46s %5d passed %4d failed %3d skipped %5d s\n' "$word" "$step_name" "$passed" "$failed" "$skips" "$seconds" >>"$table"
   printf -- '-- %s: %s (%d s)\n' "$step_name" "$word" "$seconds"
 }
 
@@ -60,14 +65,25 @@ run_suites() {
   return "$code"
 }
 
-# run_steps FUNCTION... — calls functions that consist of steps, then prints the table. Fails if a step failed.
+# totals FIRST_ROW — prints `PASSED FAILED SKIPPED`, summed over the table from that row on.
+totals() {
+  awk -v first="$1" 'NR >= first { passed += $(NF - 7); failed += $(NF - 5); skips += $(NF - 3) }
+    END { print passed + 0, failed + 0, skips + 0 }' "$table"
+}
+
+# run_steps COMMAND... — calls functions that consist of steps, then prints the table. Fails if a step failed.
+# A COMMAND is a function's name, and any arguments after spaces.
 run_steps() {
   mkdir -p "$gate_dir"
   table=$(mktemp "$gate_dir/table.XXXXXX") # its own: a test may call tools/dev while the gate runs
-  trap 'rm -f "$table"' EXIT
+  trap 'rm -f "$table" "$table.skipped"' EXIT
   steps_begun=$(date +%s)
-  for steps in "$@"; do "$steps"; done
+  for steps in "$@"; do $steps; done
+  if [ -s "$table.skipped" ]; then
+    printf '\n== skipped\n'
+    cat "$table.skipped"
+  fi
   printf '\n== summary (%d s)\n' $(($(date +%s) - steps_begun))
-  awk '{ print; passed += $(NF - 5); failed += $(NF - 3) }
-    END { printf "\n%d passed, %d failed\n", passed, failed; exit failed != 0 }' "$table"
+  cat "$table"
+  totals 1 | awk '{ printf "\n%d passed, %d failed, %d skipped\n", $1, $2, $3; exit $2 != 0 }'
 }

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# tools/lib/tiers.sh — what `tools/dev test` and `tools/dev test --full` run. Sourced by tools/dev after gate.sh.
+# tools/lib/tiers.sh — what `tools/dev test` and `tools/dev test --full` run. Sourced by tools/dev after gate.sh and status.sh.
 : "${root:?}" "${gate_dir:?}" "${skipped:?}"
 
 # The parts of the full tier, in order. To add one, add a line here and to the matrix in tools/ci/github-actions-full.yml,
@@ -12,11 +12,11 @@ libraries    lock, rate-limit, cache and session libraries for Redis, the Redis 
 etcd         500 random sequences of calls give the same results as on etcd
 kubernetes   kube-apiserver stores its objects in three nodes, through leader kills (needs micromamba or kube-apiserver)
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
-upgrade      a rolling upgrade from the last release, built from git, under load
+upgrade      a rolling upgrade from each release, built from git, under load
 sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan; longer static analysis
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
-nodes-asan   the tests of real nodes under ASan and UBSan
-nodes-tsan   the tests of real nodes under TSan
+nodes-asan   all tests of real nodes under ASan and UBSan
+nodes-tsan   all tests of real nodes under TSan
 non-unity    every source compiled on its own
 mutants      every mutant built and killed'
 
@@ -64,24 +64,27 @@ build_optimized() {
   build_quietly build-package "$@"
 }
 
-# build_with_clang DIRECTORY SANITIZERS [TARGET...]. With this, both compilers see the whole tree with -Werror.
-build_with_clang() {
-  directory=$1 sanitizers=$2
-  shift 2
-  CXX=clang++ configure "$directory" "-Db_sanitize=$sanitizers" -Db_lundef=false -Doptimization=1 -Ddebug=true
-  reconfigure_strict "$directory"
-  build_quietly "$directory" "$@"
+# configure_sanitized DIRECTORY SANITIZERS — with Clang, so that both compilers see the tree with -Werror.
+configure_sanitized() {
+  CXX=clang++ configure "$1" "-Db_sanitize=$2" -Db_lundef=false -Doptimization=1 -Ddebug=true
+  reconfigure_strict "$1"
 }
 
 build_asan() {
-  build_with_clang build-asan address,undefined "$@"
+  configure_sanitized build-asan address,undefined
+  build_quietly build-asan "$@"
 }
 
-# build_sanitized_nodes DIRECTORY SANITIZERS — what the tests of real nodes use, but not the other test programs.
-build_sanitized_nodes() {
-  build_with_clang "$1" "$2" node/quorate-node
+# build_sanitized_suite DIRECTORY SANITIZERS SUITE — only the programs that the tests of SUITE use.
+build_sanitized_suite() {
+  configure_sanitized "$1" "$2"
   # Meson builds the dependencies of the selected tests, and then runs `true` in place of each test.
-  meson test -C "$1" --suite node --wrapper true --quiet >"$1/build.log" 2>&1 || { cat "$1/build.log"; return 1; }
+  meson test -C "$1" --suite "$3" --wrapper true --quiet >"$1/build.log" 2>&1 || { cat "$1/build.log"; return 1; }
+}
+
+build_asan_for_gate() {
+  build_asan sim/quorate-sim
+  build_sanitized_suite build-asan address,undefined asan
 }
 
 build_non_unity() {
@@ -111,23 +114,17 @@ real_node_tests() {
   step 'tests: real nodes (beside the other tests)' run_suites build --suite node --num-processes $((2 * $(nproc)))
 }
 
+# with_sanitizers COMMAND... — the tests discard the output of nodes and expect some to die, so reports go to files, and
+# any report fails the step. TSan cannot see the synchronization inside RocksDB and other system libraries, so it ignores
+# their memory accesses.
 with_sanitizers() {
-  ASAN_SYMBOLIZER_PATH=$(command -v llvm-symbolizer)
-  export ASAN_SYMBOLIZER_PATH UBSAN_OPTIONS=halt_on_error=1:print_stacktrace=1
-  "$@"
-}
-
-# test_sanitized_nodes DIRECTORY. The tests discard the nodes' output and expect nodes to die, so reports go to files,
-# and any report fails the step. TSan cannot see the synchronization inside RocksDB and other system libraries, so it
-# ignores their memory accesses.
-test_sanitized_nodes() {
-  findings=$gate_dir/$1-reports
+  findings=$gate_dir/reports-$(printf '%s' "${step_name:?}" | tr -cs 'a-zA-Z0-9' -)
   rm -rf "$findings"
   mkdir "$findings"
   export ASAN_OPTIONS="log_path=$findings/report" UBSAN_OPTIONS="log_path=$findings/report:print_stacktrace=1"
   export TSAN_OPTIONS="log_path=$findings/report:ignore_noninstrumented_modules=1"
   result=0
-  run_suites "$1" --suite node --timeout-multiplier 3 || result=$?
+  "$@" || result=$?
   for report in "$findings"/*; do
     [ -f "$report" ] || continue
     printf '\n%s:\n' "$report"
@@ -137,10 +134,20 @@ test_sanitized_nodes() {
   return "$result"
 }
 
+# test_sanitized DIRECTORY MESON_ARGUMENT...
+test_sanitized() {
+  with_sanitizers run_suites "$@" --timeout-multiplier 5
+}
+
+# simulate_sanitized SEEDS
+simulate_sanitized() {
+  with_sanitizers build-asan/sim/quorate-sim run scenarios/smoke --seeds "$1" --first-seed "$(commit_seed)" -j "$(nproc)"
+}
+
 # ---- the parts -------------------------------------------------------------------------------------------------------
 
 part_gate() {
-  need_packages build test clients format lint
+  need_packages build test clients format lint sanitizers
   step 'format' check_format
   step 'scripts' check_scripts
   step 'build: g++ -O1' build_default
@@ -152,6 +159,9 @@ part_gate() {
   step 'simulation: outages, seeds of this commit' simulate outages 400
   step 'mutants: patches apply, schedules run once' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim --seeds 1
   step 'mutants: a sample is killed' python3 tools/lib/mutants.py --sample 1 --fresh
+  step 'build: clang++ -O1, ASan, UBSan' build_asan_for_gate
+  step 'ASan, UBSan: protocols, scripts and fuzzing' test_sanitized build-asan --suite asan --num-processes $(($(nproc) + 1))
+  step 'ASan, UBSan: 200 simulations' simulate_sanitized 200
 }
 
 part_simulations() {
@@ -207,17 +217,15 @@ part_patroni() {
 
 part_upgrade() {
   need_packages build test
-  step 'rolling upgrade from the last release' run_upgrade
+  step 'rolling upgrade from each release' run_upgrade
 }
 
 part_sanitizers() {
   need_packages build test clients sanitizers lint
   step 'lint: static analysis of more paths' env LINT_ALL_PATHS=1 tools/dev lint
   step 'build: clang++ -O1, ASan, UBSan' build_asan
-  step 'ASan, UBSan: tests' with_sanitizers \
-    run_suites build-asan --suite unit --suite step --suite golden --suite fuzz --timeout-multiplier 5
-  step 'ASan, UBSan: simulation' with_sanitizers \
-    build-asan/sim/quorate-sim run scenarios/smoke --seeds 60 --first-seed "$(commit_seed)" -j "$(nproc)"
+  step 'ASan, UBSan: tests' test_sanitized build-asan --suite unit --suite step --suite golden --suite fuzz
+  step 'ASan, UBSan: 200 simulations' simulate_sanitized 200
 }
 
 part_determinism() {
@@ -231,14 +239,14 @@ part_determinism() {
 
 part_nodes_asan() {
   need_packages build test clients sanitizers
-  step 'build: programs, ASan, UBSan' build_sanitized_nodes build-asan address,undefined
-  step 'ASan, UBSan: real nodes' test_sanitized_nodes build-asan
+  step 'build: programs, ASan, UBSan' build_sanitized_suite build-asan address,undefined node
+  step 'ASan, UBSan: real nodes' test_sanitized build-asan --suite node
 }
 
 part_nodes_tsan() {
   need_packages build test clients sanitizers
-  step 'build: programs, TSan' build_sanitized_nodes build-tsan thread
-  step 'TSan: real nodes' test_sanitized_nodes build-tsan
+  step 'build: programs, TSan' build_sanitized_suite build-tsan thread node
+  step 'TSan: real nodes' test_sanitized build-tsan --suite node
 }
 
 part_non_unity() {
@@ -254,18 +262,22 @@ part_mutants() {
   step 'mutants: reports show the cause' python3 tools/lib/mutant_reports.py
 }
 
-# run_full [PART...]
+# run_full [--status] [PART...]
 run_full() {
   known=$(printf '%s\n' "$full_parts" | cut -d ' ' -f 1)
-  # shellcheck disable=SC2086  # a list of words
-  [ $# -ne 0 ] || set -- $known
+  action=run_parts
   for part in "$@"; do
-    if ! printf '%s\n' "$known" | grep -qxF -- "$part"; then
+    shift
+    if [ "$part" = --status ]; then
+      action=print_status
+    elif printf '%s\n' "$known" | grep -qxF -- "$part"; then
+      set -- "$@" "$part"
+    else
       printf 'tools/dev test --full: unknown part "%s"; the parts are:\n%s\n' "$part" "$full_parts" >&2
       exit 64
     fi
-    shift
-    set -- "$@" "part_$(printf '%s' "$part" | tr - _)"
   done
-  run_steps "$@"
+  # shellcheck disable=SC2086  # a list of words
+  [ $# -ne 0 ] || set -- $known
+  "$action" "$@"
 }
