@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 from peers_loads import ETCD, QUORATE, REDIS, RELEASED
-from peers_results import Record, Results, label, targets
+from peers_results import Record, Results, headline_ratios, label
 
 HERE = pathlib.Path(__file__).resolve().parent
 PAGE = HERE.parents[1] / 'docs/operate/cluster-performance.md'
@@ -101,17 +101,17 @@ def release(results: Results) -> str:
     return table(['Current / released', *LOAD_HEADS[1:], 'Requests/s', 'p50', 'p99', 'CPU', 'RSS', 'Requests/s, all rounds'], rows)
 
 
-def target_table(results: Results) -> str:
-    return table(['Measure', 'Result', 'Range of rounds', 'Target', 'Status'], [
-        [target.title, number(statistics.median(target.values) if target.values else None),
-         f'{number(min(target.values))} to {number(max(target.values))}' if len(target.values) > 1 else NONE,
-         f'{"≤" if target.is_maximum else "≥"} {target.bound}', target.verdict()] for target in targets(results)])
+def ratio_table(results: Results) -> str:
+    return table(['Measure', 'Ratio', 'Range of rounds'], [
+        [title, number(statistics.median(values) if values else None),
+         f'{number(min(values))} to {number(max(values))}' if len(values) > 1 else NONE]
+        for title, values in headline_ratios(results).items()])
 
 
 def sections(results: Results) -> dict[str, str]:
     """By the names of their markers in the page."""
     return {'setup': setup(results), 'throughput': throughput(results), 'latency': latency(results), 'resources': resources(results),
-            'compaction': compaction(results), 'targets': target_table(results)}
+            'compaction': compaction(results), 'ratios': ratio_table(results)}
 
 
 def fill(page: str, results: Results) -> str:

@@ -1,5 +1,4 @@
-"""The JSON results of peers_bench.py, and the targets that they are held to."""
-import dataclasses
+"""The JSON results of peers_bench.py, and the ratios that sum them up."""
 import json
 import pathlib
 import statistics
@@ -59,21 +58,8 @@ def label(load: Record) -> str:
                       *(['all nodes'] if load['spread'] else [])])
 
 
-@dataclasses.dataclass(frozen=True)
-class Target:
-    title: str
-    values: list[float]  # one per round; none if a load was left out or failed
-    bound: float
-    is_maximum: bool = False
-
-    def verdict(self) -> str:
-        if not self.values:
-            return 'not measured'
-        result = statistics.median(self.values)
-        return 'met' if (result <= self.bound if self.is_maximum else result >= self.bound) else 'MISSED'
-
-
-def targets(results: Results) -> list[Target]:
+def headline_ratios(results: Results) -> dict[str, list[float]]:
+    """By title, one value per round; none if a load was left out or failed."""
     def to_peer(load: str, data: str, peer: str) -> list[float]:
         return results.ratios((load, data, QUORATE), (load, data, peer))
 
@@ -83,20 +69,16 @@ def targets(results: Results) -> list[Target]:
     def sustained(statistic: str) -> list[float]:
         return list(results.rounds(('sustained-put', 'large', QUORATE), statistic).values())
 
-    return [
-        Target('Sustained pipelined puts, large set / small set', to_small('sustained-put'), 0.5),
-        Target('Sustained pipelined puts, large set, p99.9 / p50',
-               [tail / middle for tail, middle in zip(sustained('p999_ms'), sustained('p50_ms'))], 5, is_maximum=True),
-        Target('Sustained pipelined puts, large set, elections', sustained('elections'), 0, is_maximum=True),
-        Target('Pipelined linearizable gets, large set / small set', to_small('pipelined-get'), 0.5),
-        Target('Strong puts, 256 clients, small set, Quorate / etcd', to_peer('put', 'small', ETCD), 7),
-        Target('Strong puts, 256 clients, large set, Quorate / etcd', to_peer('put', 'large', ETCD), 5),
-        *(Target(f'Linearizable gets, 256 clients, {data} set, Quorate / etcd', to_peer('get', data, ETCD), 10)
-          for data in ('small', 'large')),
-        *(Target(f'Pipelined eventual puts, {data} set, Quorate / Redis', to_peer('eventual-put', data, REDIS), 1)
-          for data in ('small', 'large')),
-        Target('Pipelined puts, small set, eventual / strong',
-               results.ratios(('eventual-put', 'small', QUORATE), ('pipelined-put', 'small', QUORATE)), 1),
-        *(Target(f'Pipelined stale gets, {data} set, Quorate / Redis', to_peer('stale-get', data, REDIS), 0.7)
-          for data in ('small', 'large')),
-    ]
+    sets = ('small', 'large')
+    return {
+        'Sustained pipelined puts, large set / small set': to_small('sustained-put'),
+        'Sustained pipelined puts, large set, p99.9 / p50':
+            [tail / middle for tail, middle in zip(sustained('p999_ms'), sustained('p50_ms'))],
+        'Pipelined linearizable gets, large set / small set': to_small('pipelined-get'),
+        **{f'Strong puts, 256 clients, {data} set, Quorate (RESP) / etcd (gRPC)': to_peer('put', data, ETCD) for data in sets},
+        **{f'Linearizable gets, 256 clients, {data} set, Quorate (RESP) / etcd (gRPC)': to_peer('get', data, ETCD) for data in sets},
+        **{f'Pipelined eventual puts, {data} set, Quorate / Redis': to_peer('eventual-put', data, REDIS) for data in sets},
+        'Pipelined puts, small set, eventual / strong':
+            results.ratios(('eventual-put', 'small', QUORATE), ('pipelined-put', 'small', QUORATE)),
+        **{f'Pipelined stale gets, {data} set, Quorate / Redis': to_peer('stale-get', data, REDIS) for data in sets},
+    }

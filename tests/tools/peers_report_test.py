@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The comparison with etcd and Redis judges its results correctly, and its page shows the results that are committed."""
+"""The comparison with etcd and Redis sums up its results correctly, and its page shows the results that are committed."""
 import contextlib
 import io
 import pathlib
@@ -10,7 +10,7 @@ sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'bench'))
 import peers_loads  # noqa: E402
 import peers_measure  # noqa: E402
 import peers_report  # noqa: E402
-from peers_results import Record, Results, targets  # noqa: E402
+from peers_results import Record, Results  # noqa: E402
 
 PUBLISHED = Results.read(peers_report.PAGE.with_suffix('.json'))
 
@@ -24,8 +24,9 @@ def puts(system: str, *rates: int) -> list[Record]:
             for number, rate in enumerate(rates, 1)]
 
 
-def verdict(results: Results, title: str) -> str:
-    return next(target.verdict() for target in targets(results) if title in target.title)
+def ratio_cells(results: Results, title: str) -> list[str]:
+    row = next(line for line in peers_report.ratio_table(results).splitlines() if title in line)
+    return row.strip('| ').split(' | ')[1:]
 
 
 class PeersReportTest(unittest.TestCase):
@@ -39,14 +40,9 @@ class PeersReportTest(unittest.TestCase):
 
     def test_a_ratio_is_taken_within_each_round(self) -> None:
         title = 'Strong puts, 256 clients, small set'
-        self.assertEqual(verdict(results_of(*puts('Quorate', 70, 140, 100), *puts('etcd', 10, 20, 30)), title), 'met')
-        self.assertEqual(verdict(results_of(*puts('Quorate', 69, 139, 900), *puts('etcd', 10, 20, 30)), title), 'MISSED')
-        self.assertEqual(verdict(results_of(*puts('Quorate', 70)), title), 'not measured')
-
-    def test_one_election_misses_the_target(self) -> None:
-        run = {'load': 'sustained-put', 'data': 'large', 'system': 'Quorate', 'round': 1}
-        self.assertEqual(verdict(results_of({**run, 'elections': 0}), 'elections'), 'met')
-        self.assertEqual(verdict(results_of({**run, 'elections': 1}), 'elections'), 'MISSED')
+        results = results_of(*puts('Quorate', 70, 140, 100), *puts('etcd', 10, 20, 50))
+        self.assertEqual(ratio_cells(results, title), ['7', '2 to 7'])
+        self.assertEqual(ratio_cells(results_of(*puts('Quorate', 70)), title), ['–', '–'])
 
     def test_errors_and_misses_fail_a_load(self) -> None:
         good = {'a_second': 5, 'errors': 0, 'warm_up_errors': 0, 'first_error': None, 'misses': 0}
