@@ -44,6 +44,14 @@ if get_option('b_sanitize').contains('undefined')
   # The first finding ends the program, whoever runs it; and code that need not go on after one is a fifth smaller.
   add_project_arguments('-fno-sanitize-recover=undefined', language: 'cpp')
 endif
+if cpp.get_id() == 'clang' and get_option('b_sanitize') != 'none'
+  # Instrumented code is large. The code generator of -O0, after the optimizer, compiles it in two thirds of the time.
+  fast_codegen = ['-mllvm', '-fast-isel', '-mllvm', '-optimize-regalloc=false']
+  add_project_arguments(cpp.has_multi_arguments(fast_codegen) ? fast_codegen : [], language: 'cpp')
+  # A copy, because its path in the build directory is the same in every checkout, which the compiler cache needs.
+  configure_file(input: 'tests/ubsan_ignorelist.txt', output: 'ubsan_ignorelist.txt', copy: true)
+  add_project_arguments('-fsanitize-ignorelist=ubsan_ignorelist.txt', language: 'cpp')
+endif
 if get_option('debug') and get_option('optimization') != '0'
   # Enough for stack traces, a fifth less to compile, a third of the size. -Dbuildtype=debug has all of it.
   add_project_arguments('-g1', language: 'cpp')
