@@ -22,8 +22,8 @@ MAX_BATCH_FILES = 32
 # The static analyzer follows calls into small functions only. Its deep mode takes up to ten times as long.
 SHALLOW_ANALYSIS = ['-Xclang', '-analyzer-config', '-Xclang', 'mode=shallow']
 # The gate also explores fewer paths of each function, which halves the time. The full tier sets the variable.
-if not os.environ.get('LINT_ALL_PATHS'):
-    SHALLOW_ANALYSIS += ['-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=6000']
+ALL_PATHS = bool(os.environ.get('LINT_ALL_PATHS'))
+PATH_LIMIT = [] if ALL_PATHS else ['-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=6000']
 
 
 def compiler_flags(build: pathlib.Path) -> list[str]:
@@ -72,10 +72,10 @@ class Tidy:
         digest = hashlib.sha256(self.setup + command.replace(str(self.root), '').encode())
         for name in sorted(inputs):
             digest.update(hashlib.sha256((self.root / name).read_bytes()).digest())
-        return self.cache / digest.hexdigest()
+        return self.cache / (digest.hexdigest() + ('.all-paths' if ALL_PATHS else ''))
 
     def run(self, path: str, reported: set[str]) -> str:
-        done = subprocess.run(self.command(path, reported), cwd=self.root, text=True, capture_output=True, check=False)
+        done = subprocess.run(self.command(path, reported) + PATH_LIMIT, cwd=self.root, text=True, capture_output=True, check=False)
         if done.returncode == 0:
             return ''
         return done.stdout or f'{path}: clang-tidy exited with {done.returncode}\n{done.stderr}'
@@ -99,6 +99,7 @@ class Tidy:
         found = '' if record.exists() else self.run(path, included_by(self.root, path) & self.headers)
         if not found:
             record.touch()
+            record.with_suffix('').touch()  # a pass on all paths is also a pass on fewer
         return found
 
     def trim_cache(self) -> None:
