@@ -98,7 +98,9 @@ TEST(Scripts, TombstonesCountTowardsTheLimitOfARange) {
 }
 
 TEST(Scripts, AValueBeyondTheLimitAppliesNothing) {
-  TestClient client;
+  Settings settings;
+  settings.script_timeout = Seconds(60);  // under a sanitizer, the time limit would come first
+  TestClient client(settings);
   EXPECT_TRUE(Eval(client, "redis.call('SET', 'k', 1) redis.pcall('SETRANGE', 'big', 2^21, 'x')")
                   .starts_with("-TOOBIG"));
   EXPECT_TRUE(
