@@ -7,6 +7,7 @@
 #include "sim/cli/report.h"
 #include "sim/history/formats.h"
 #include "sim/report/history_page.h"
+#include "sim/report/text.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
