@@ -568,17 +568,17 @@ class Cases(unittest.TestCase):
             report.write_text(xml, encoding='utf-8')
             return count_cases.cases_of(report)
 
-    def test_cases_are_counted_and_skipped_ones_are_not(self):
+    def test_cases_are_counted_and_skipped_ones_are_named(self):
         self.assertEqual(self.count(
             '<testsuites tests="4" failures="1" errors="0"><testsuite name="A">'
-            '<testcase name="a" status="run" result="completed"/>'
-            '<testcase name="b" status="run" result="completed"><failure/></testcase>'
-            '<testcase name="c" status="run" result="skipped"/>'
-            '<testcase name="d" status="notrun" result="suppressed"/>'
-            '</testsuite></testsuites>'), (1, 1))
+            '<testcase classname="S" name="a" status="run" result="completed"/>'
+            '<testcase classname="S" name="b" status="run" result="completed"><failure/></testcase>'
+            '<testcase classname="S" name="c" status="run" result="skipped"/>'
+            '<testcase classname="S" name="d" status="notrun" result="suppressed"/>'
+            '</testsuite></testsuites>'), (1, 1, ['S.c', 'S.d (disabled)']))
 
     def test_a_report_cut_off_in_the_middle_counts_nothing(self):
-        self.assertEqual(self.count('<testsuites tests="4"'), (0, 0))
+        self.assertEqual(self.count('<testsuites tests="4"'), (0, 0, []))
 
 
 if __name__ == '__main__':
