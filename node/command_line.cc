@@ -66,7 +66,7 @@ int Fail(const absl::Status& status) {
   return CodeOf(status);
 }
 
-// Of a service: whoever collects its log is to find it there.
+// Logs the failure as an event, so that the log collector of a service sees it.
 int FailToRun(Journal& journal, const absl::Status& status) {
   const int code = CodeOf(status);
   journal.Say("node.failed", {{"why", std::string(status.message())}, {"code", code}});
