@@ -28,9 +28,6 @@
 
 namespace quorate {
 
-inline constexpr const char* kLoginThrottledText =
-    "TRYAGAIN too many failed or pending logins; the password was not checked; retry later";
-
 struct Login {
   enum class State : std::uint8_t { kPending, kAccepted, kWrong, kThrottled };
   State state = State::kPending;

@@ -66,6 +66,7 @@ node_batches = {
   'commands': [
     'api/call.cc',
     'api/cluster.cc',
+    'api/error.cc',
     'api/errors.cc',
     'api/health.cc',
     'api/history.cc',
@@ -123,6 +124,7 @@ grpc_lib = static_library(
   'grpc/rpc.cc',
   'grpc/scheduler.cc',
   'grpc/server.cc',
+  'grpc/status.cc',
   'grpc/etcd_checks.cc',
   'grpc/etcd_cluster.cc',
   'grpc/etcd_kv.cc',

@@ -12,26 +12,26 @@ namespace quorate {
 void Call::Ask(service::Request&& request, Formatter format) {
   Submit(std::move(request), [&node = node_, format = std::move(format)](
                                  const service::Result& result, ValueWriter& out) {
-    const std::string error = ErrorText(node, result);
-    if (!error.empty()) return out.Error(error);
+    if (const auto error = ResultError(node, result)) return out.Error(error->message());
     format(result, out);
   });
 }
 
 void FormatOk(const service::Result& /*result*/, ValueWriter& out) { out.Simple("OK"); }
 
-const char* WhyForbidden(const NodeContext& node, const User* user, Access access,
-                         std::string_view name_space) {
-  if (node.users == nullptr || access == Access::kStranger) return nullptr;
-  if (user == nullptr) return "NOAUTH Authentication required.";
+std::optional<Error> WhyForbidden(const NodeContext& node, const User* user, Access access,
+                                  std::string_view name_space) {
+  if (node.users == nullptr || access == Access::kStranger) return std::nullopt;
+  if (user == nullptr) return Error(ErrorCode::kNoAuth, "Authentication required.");
   const Grant grant = user->In(name_space);
   const bool is_allowed =
       access == Access::kOpen ||
       (access == Access::kRead && (name_space == kWholeCluster || grant >= Grant::kRead)) ||
       (access == Access::kWrite && grant >= Grant::kWrite) ||
       (access == Access::kAdmin && grant >= Grant::kAdmin);
-  if (is_allowed) return nullptr;
-  return "NOPERM this user lacks the permission for this command in this namespace; see users_file";
+  if (is_allowed) return std::nullopt;
+  return Error(ErrorCode::kNoPerm,
+               "this user lacks the permission for this command in this namespace; see users_file");
 }
 
 std::shared_ptr<Login> BeginLogin(const NodeContext& node, std::string_view name,

@@ -12,6 +12,7 @@
 
 #include "engine/service/service.h"
 #include "net/value_writer.h"
+#include "node/api/error.h"
 #include "node/settings.h"
 #include "node/users.h"
 
@@ -69,6 +70,7 @@ class Call {
   void Ask(service::Request&& request, Formatter format);
   void Ok() { reply().Simple("OK"); }
   void Error(std::string_view text) { reply().Error(text); }
+  virtual void Fail(const quorate::Error& error) { Error(error.message()); }
 
  private:
   NodeContext& node_;
@@ -85,9 +87,9 @@ enum class Access : std::uint8_t {
 };
 inline constexpr std::string_view kWholeCluster = "*";
 
-// The error for a user (nullptr: not authenticated) who lacks the access to that namespace; nullptr: it is allowed.
-const char* WhyForbidden(const NodeContext& node, const User* user, Access access,
-                         std::string_view name_space);
+// The error for a user (nullptr: not authenticated) who lacks the access to that namespace; nullopt: it is allowed.
+std::optional<Error> WhyForbidden(const NodeContext& node, const User* user, Access access,
+                                  std::string_view name_space);
 
 // Starts to verify a password. Requires: the node has users.
 std::shared_ptr<Login> BeginLogin(const NodeContext& node, std::string_view name,

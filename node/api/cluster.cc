@@ -36,9 +36,9 @@ const char* StandingOf(const Replica& replica, NodeId node) {
 void AskCatalogue(Call& call, const CatalogueCommand& command, Formatter format) {
   call.Ask(service::ChangeCatalogue{command},
            [command, format = std::move(format)](const service::Result& result, ValueWriter& out) {
-             const std::string error =
-                 CatalogueErrorText(std::get<CatalogueReply>(result.body).status, command);
-             if (!error.empty()) return out.Error(error);
+             const CatalogueStatus status = std::get<CatalogueReply>(result.body).status;
+             if (const auto error = CatalogueError(status, command))
+               return out.Error(error->message());
              format(result, out);
            });
 }
@@ -66,13 +66,14 @@ void ListMembers(Call& call) {
   const Replica& replica = call.node().replica();
   const Raft* const system = replica.group(kSystemGroup);
   if (system == nullptr || !system->configuration().IsValid())
-    return call.Error(
-        "LOADING this node has not been added to the cluster yet; run CLUSTER.ADD on a member");
+    return call.Fail(
+        {ErrorCode::kLoading,
+         "this node has not been added to the cluster yet; run CLUSTER.ADD on a member"});
   const bool goes = StandingOf(replica, replica.self()) == std::string_view("goes");
   if (goes && system->leader() == NodeId())
-    return call.Error(
-        "LEFT this node was removed from the cluster and has no leader; check "
-        "CLUSTER.MEMBERS on a member, then stop this node");
+    return call.Fail({ErrorCode::kLeft,
+                      "this node was removed from the cluster and has no leader; check "
+                      "CLUSTER.MEMBERS on a member, then stop this node"});
   NodeSet known = system->configuration().Members();
   const bool is_alone = system->configuration().ordered_at > replica.catalogue().members_at();
   for (const auto& [node, info] : replica.catalogue().members()) {

@@ -13,63 +13,68 @@
 namespace quorate {
 namespace {
 
-std::string HistoryVersionText(const Replica& replica) {
+Error HistoryVersionError(const Replica& replica) {
   const Raft* const system = replica.group(kSystemGroup);
   const auto is_upgraded = [&replica](NodeId member) {
     return replica.VersionSupportedBy(member) >= kClusterVersion3;
   };
   if (system == nullptr || system->replays() ||
       std::ranges::all_of(system->configuration().Members(), is_upgraded))
-    return "TRYAGAIN not applied: the cluster has not reached version 3 yet; retry shortly";
-  return absl::StrCat("ERR a history requires cluster version 3, and the cluster is at version ",
-                      replica.cluster_version().value(),
-                      "; upgrade and start every member, and check max_cluster_version");
+    return Error(ErrorCode::kTryAgain,
+                 "not applied: the cluster has not reached version 3 yet; retry shortly");
+  return GenericError(
+      absl::StrCat("a history requires cluster version 3, and the cluster is at version ",
+                   replica.cluster_version().value(),
+                   "; upgrade and start every member, and check max_cluster_version"));
 }
 
-std::string HistoryModeText(const NodeContext& node, GroupId group) {
-  return absl::StrCat("WRONGMODE ns=", NameOfSpace(node, group),
-                      ": not applied: a history needs a strong namespace, and this one is "
-                      "eventual; switch it with NS.MODE first");
+Error HistoryModeError(const NodeContext& node, GroupId group) {
+  return Error(ErrorCode::kWrongMode,
+               absl::StrCat("ns=", NameOfSpace(node, group),
+                            ": not applied: a history needs a strong namespace, and this one is "
+                            "eventual; switch it with NS.MODE first"));
 }
 
-// Empty if the request succeeded.
-std::string HistoryRequestText(const NodeContext& node, GroupId group, TxnResult txn) {
+// nullopt if the request succeeded.
+std::optional<Error> HistoryRequestError(const NodeContext& node, GroupId group, TxnResult txn) {
   history::Result answer;
   if (txn.status != ReplyStatus::kOk) {
     service::Result refused = service::Done();
     refused.body = std::move(txn);
-    return ErrorText(node, refused);
+    return ResultError(node, refused);
   }
   if (txn.results.size() != 1 || !history::Decode(txn.results[0].value.value_or(""), answer))
     answer.status = history::Status::kMalformed;
   if (answer.status == history::Status::kOk || answer.status == history::Status::kLeaseExists)
-    return "";
-  return absl::StrCat("ERR ns=", NameOfSpace(node, group),
-                      ": the history refused the request: ", history::NameOf(answer.status));
+    return std::nullopt;
+  return GenericError(
+      absl::StrCat("ns=", NameOfSpace(node, group),
+                   ": the history refused the request: ", history::NameOf(answer.status)));
 }
 
-// Empty if all `count` requests succeeded.
-std::string HistoryBatchText(const NodeContext& node, service::Result result, std::size_t count) {
-  if (result.outcome.refusal == Refusal::kWrongMode) return HistoryModeText(node, result.group);
-  if (!result.is_done()) return ErrorText(node, result);
+// nullopt if all `count` requests succeeded.
+std::optional<Error> HistoryBatchError(const NodeContext& node, service::Result result,
+                                       std::size_t count) {
+  if (result.outcome.refusal == Refusal::kWrongMode) return HistoryModeError(node, result.group);
+  if (!result.is_done()) return ResultError(node, result);
   const absl::StatusOr<KvReply> reply = DecodeReply(result.outcome.result.bytes());
   if (reply.ok()) result.body = *reply;
-  if (std::string error = ErrorText(node, result); !error.empty()) return error;
+  if (std::optional<Error> error = ResultError(node, result)) return error;
   std::vector<TxnResult> txns;
   if (!reply.ok() || !DecodeTxnResults(reply->results, txns) || txns.size() != count) {
     result.failure = service::Failure::kResultLost;
-    return ErrorText(node, result);
+    return ResultError(node, result);
   }
   for (TxnResult& txn : txns) {
-    std::string error = HistoryRequestText(node, result.group, std::move(txn));
-    if (!error.empty()) return error;
+    if (auto error = HistoryRequestError(node, result.group, std::move(txn))) return error;
   }
-  return "";
+  return std::nullopt;
 }
 
 void WriteHistoryState(const NodeContext& node, GroupId group, ValueWriter& out) {
   const StateMachine* const machine = node.host.machine(group);
-  if (machine == nullptr) return out.Error(RefusalText(node, group, Refusal::kNoReplica));
+  if (machine == nullptr)
+    return out.Error(RefusalError(node, group, Refusal::kNoReplica).message());
   // It is also stored during an eventual era, where it records nothing.
   const std::optional<history::State>& stored = machine->stored().meta.history;
   const history::State state = stored.value_or(history::State{.max_revisions = 0, .max_bytes = 0});
@@ -124,7 +129,7 @@ void ChangeHistory(Call& call, std::string_view name, const HistoryArguments& ar
 void WriteToHistory(Call& call, GroupId group, std::span<const std::string> txns) {
   const NodeContext& node = call.node();
   if (node.replica().cluster_version() < kClusterVersion3)
-    return call.Error(HistoryVersionText(node.replica()));
+    return call.Fail(HistoryVersionError(node.replica()));
   std::string command =
       service::EncodeTransactions(service::ClockOf(node.replica(), node.now), txns[0]);
   for (const std::string& txn : txns.subspan(1)) AppendTxn(txn, command);
@@ -134,8 +139,8 @@ void WriteToHistory(Call& call, GroupId group, std::span<const std::string> txns
   write.require_mode = Mode::kStrong;
   call.Submit(service::Passthrough{std::move(write)},
               [&node, count = txns.size()](const service::Result& result, ValueWriter& out) {
-                const std::string error = HistoryBatchText(node, result, count);
-                if (!error.empty()) return out.Error(error);
+                if (const auto error = HistoryBatchError(node, result, count))
+                  return out.Error(error->message());
                 out.Simple("OK");
               });
 }

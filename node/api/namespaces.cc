@@ -21,7 +21,7 @@ const StateMachine* FindMachine(Call& call, std::string_view name) {
   if (!group) return nullptr;
   const Raft* const raft = call.node().replica().group(*group);
   if (raft != nullptr && raft->state_fault() != StateFault::kNone) {
-    call.Error(RefusalText(call.node(), *group, Refusal::kLoading));
+    call.Fail(RefusalError(call.node(), *group, Refusal::kLoading));
     return nullptr;
   }
   const StateMachine* const machine = call.node().host.machine(*group);
@@ -104,7 +104,7 @@ std::optional<Mode> ParseMode(std::string_view word) {
 std::optional<GroupId> FindSpace(Call& call, std::string_view name) {
   GroupId group;
   if (call.node().replica().catalogue().Find(name, &group) != nullptr) return group;
-  call.Error(NoSuchSpaceText(call.node()));
+  call.Fail(CatalogueLoadingError(call.node()).value_or(NoNamespaceError()));
   return std::nullopt;
 }
 

@@ -15,12 +15,13 @@ constexpr int kMaxOperations = 128;
 // Each level of nesting uses up as many operations as its longest list has.
 Status CheckParts(const pb::TxnRequest& txn, int allowed) {
   const int longest = std::max({txn.compare_size(), txn.success_size(), txn.failure_size()});
-  if (longest > allowed) return Error(Code::kInvalidArgument, "too many operations in txn request");
+  if (longest > allowed)
+    return ServerError(Code::kInvalidArgument, "too many operations in txn request");
   for (const pb::Compare& compare : txn.compare()) {
     if (compare.key().empty()) return NoKey();
     if (!pb::Compare::CompareResult_IsValid(compare.result()) ||
         !pb::Compare::CompareTarget_IsValid(compare.target()))
-      return StatusOfError("ERR a compare has an unknown result or target");
+      return ToStatus(GenericError("a compare has an unknown result or target"));
   }
   for (const Operations* const branch : {&txn.success(), &txn.failure()}) {
     for (const pb::RequestOp& op : *branch) {
@@ -28,7 +29,7 @@ Status CheckParts(const pb::TxnRequest& txn, int allowed) {
                       : op.has_request_put()          ? Check(op.request_put())
                       : op.has_request_delete_range() ? Check(op.request_delete_range())
                       : op.has_request_txn() ? CheckParts(op.request_txn(), allowed - longest)
-                                             : Error(Code::kInvalidArgument, "key not found");
+                                             : ServerError(Code::kInvalidArgument, "key not found");
       if (!status.ok()) return status;
     }
   }
@@ -89,16 +90,16 @@ Status Check(const pb::RangeRequest& request) {
   if (request.key().empty()) return NoKey();
   if (!pb::RangeRequest::SortOrder_IsValid(request.sort_order()) ||
       !pb::RangeRequest::SortTarget_IsValid(request.sort_target()))
-    return Error(Code::kInvalidArgument, "invalid sort option");
+    return ServerError(Code::kInvalidArgument, "invalid sort option");
   return {};
 }
 
 Status Check(const pb::PutRequest& request) {
   if (request.key().empty()) return NoKey();
   if (request.ignore_value() && !request.value().empty())
-    return Error(Code::kInvalidArgument, "value is provided");
+    return ServerError(Code::kInvalidArgument, "value is provided");
   if (request.ignore_lease() && request.lease() != 0)
-    return Error(Code::kInvalidArgument, "lease is provided");
+    return ServerError(Code::kInvalidArgument, "lease is provided");
   return {};
 }
 
@@ -115,7 +116,7 @@ Status Check(const pb::TxnRequest& request) {
     return status;
   for (const Operations* const branch : {&request.success(), &request.failure()}) {
     if (Footprint footprint; !Collect(*branch, footprint))
-      return Error(Code::kInvalidArgument, "duplicate key given in txn request");
+      return ServerError(Code::kInvalidArgument, "duplicate key given in txn request");
   }
   return {};
 }

@@ -34,7 +34,8 @@ void ServeMemberList(Rpc& rpc, const pb::MemberListRequest& /*request*/) {
       rpc.Require(Access::kRead) ? FindBoundGroup(rpc) : std::nullopt;
   if (!group) return;
   const Raft* const raft = rpc.node().replica().group(*group);
-  if (raft == nullptr) return rpc.Fail("NOREPLICA this node has no replica; try another node");
+  if (raft == nullptr)
+    return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
   FillLocalHeader(rpc, *response.mutable_header());
   for (const NodeId id : raft->configuration().Members()) ListMember(rpc, id, raft, response);
   rpc.Reply(response);
@@ -54,8 +55,8 @@ std::vector<pb::AlarmType> AlarmsOfNode(const NodeContext& node, GroupId group) 
 
 void ServeAlarm(Rpc& rpc, const pb::AlarmRequest& request) {
   if (request.action() != pb::AlarmRequest::GET)
-    return rpc.Finish(
-        {Code::kUnimplemented, "ERR alarms can only be listed; they clear by themselves"});
+    return rpc.Fail(Code::kUnimplemented,
+                    GenericError("alarms can only be listed; they clear by themselves"));
   const std::optional<GroupId> group = FindBoundGroup(rpc);
   if (!group) return;
   pb::AlarmResponse response;
@@ -76,7 +77,7 @@ void ServeStatus(Rpc& rpc, const pb::StatusRequest& /*request*/) {
   const Raft* const raft = node.replica().group(*group);
   const StateMachine* const machine = node.host.machine(*group);
   if (raft == nullptr || machine == nullptr)
-    return rpc.Fail("NOREPLICA this node has no replica; try another node");
+    return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
   pb::StatusResponse response;
   FillLocalHeader(rpc, *response.mutable_header());
   response.set_version(kServerVersion);
@@ -98,13 +99,13 @@ void ServeStatus(Rpc& rpc, const pb::StatusRequest& /*request*/) {
 
 void ServeAuthenticate(Rpc& rpc, const pb::AuthenticateRequest& request) {
   if (rpc.node().users == nullptr)
-    return rpc.Finish(Error(Code::kFailedPrecondition, "authentication is not enabled"));
+    return rpc.Finish(ServerError(Code::kFailedPrecondition, "authentication is not enabled"));
   rpc.Await(BeginLogin(rpc.node(), request.name(), request.password(), rpc.peer().address),
             [&rpc](const Login& login) {
               if (login.state == Login::State::kThrottled) return rpc.Finish(TooManyRequests());
               if (login.state != Login::State::kAccepted) {
-                return rpc.Finish(Error(Code::kInvalidArgument,
-                                        "authentication failed, invalid user ID or password"));
+                return rpc.Finish(ServerError(
+                    Code::kInvalidArgument, "authentication failed, invalid user ID or password"));
               }
               pb::AuthenticateResponse response;
               FillHeader(rpc, 0, *response.mutable_header());

@@ -10,17 +10,23 @@ namespace quorate::rpc::etcd {
 inline constexpr const char* kServerVersion = "3.5.13";
 inline constexpr const char* kClusterVersion = "3.5.0";
 
-inline Status Error(Code code, const char* text) {
+inline Status ServerError(Code code, const char* text) {
   return {code, std::string("etcdserver: ") + text};
 }
 
-inline Status TooLarge() { return Error(Code::kInvalidArgument, "request is too large"); }
-inline Status NoKey() { return Error(Code::kInvalidArgument, "key is not provided"); }
-inline Status NoLeader() { return Error(Code::kUnavailable, "no leader"); }
-inline Status NoSpace() { return Error(Code::kResourceExhausted, "mvcc: database space exceeded"); }
-inline Status TooManyRequests() { return Error(Code::kResourceExhausted, "too many requests"); }
-inline Status NoUser() { return Error(Code::kInvalidArgument, "user name is empty"); }
-inline Status InvalidToken() { return Error(Code::kUnauthenticated, "invalid auth token"); }
-inline Status PermissionDenied() { return Error(Code::kPermissionDenied, "permission denied"); }
+inline Status TooLarge() { return ServerError(Code::kInvalidArgument, "request is too large"); }
+inline Status NoKey() { return ServerError(Code::kInvalidArgument, "key is not provided"); }
+inline Status NoLeader() { return ServerError(Code::kUnavailable, "no leader"); }
+inline Status NoSpace() {
+  return ServerError(Code::kResourceExhausted, "mvcc: database space exceeded");
+}
+inline Status TooManyRequests() {
+  return ServerError(Code::kResourceExhausted, "too many requests");
+}
+inline Status NoUser() { return ServerError(Code::kInvalidArgument, "user name is empty"); }
+inline Status InvalidToken() { return ServerError(Code::kUnauthenticated, "invalid auth token"); }
+inline Status PermissionDenied() {
+  return ServerError(Code::kPermissionDenied, "permission denied");
+}
 
 }  // namespace quorate::rpc::etcd

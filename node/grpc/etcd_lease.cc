@@ -19,7 +19,7 @@ std::int64_t GrantedSeconds(std::uint64_t ms) {
 
 void ServeGrant(Rpc& rpc, const pb::LeaseGrantRequest& request) {
   if (request.ttl() > kMaxTtlSeconds)
-    return rpc.Finish(Error(Code::kOutOfRange, "too large lease TTL"));
+    return rpc.Finish(ServerError(Code::kOutOfRange, "too large lease TTL"));
   const auto seconds = static_cast<std::uint64_t>(std::max(request.ttl(), kMinTtlSeconds));
   const history::Step step = history::Grant{request.id(), 1000 * seconds};
   AskAndReply<pb::LeaseGrantResponse>(rpc, {&step, 1}, false, [](const auto& result, auto& out) {

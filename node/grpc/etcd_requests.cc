@@ -11,8 +11,8 @@ namespace {
 Status StatusOfFailure(const Rpc& rpc, const service::Result& result) {
   const Outcome& outcome = result.outcome;
   if (outcome.kind == OutcomeKind::kUnknown || outcome.refusal == Refusal::kTimeout) {
-    Status status = Error(Code::kUnavailable, "request timed out");
-    status.may_be_applied = outcome.kind == OutcomeKind::kUnknown;
+    Status status = ServerError(Code::kUnavailable, "request timed out");
+    if (outcome.kind == OutcomeKind::kUnknown) status.outcome = ErrorOutcome::kUnknown;
     return status;
   }
   if (const auto* const txn = std::get_if<TxnResult>(&result.body))
@@ -25,7 +25,8 @@ Status StatusOfFailure(const Rpc& rpc, const service::Result& result) {
   if (refusal == Refusal::kWrongMode || refusal == Refusal::kWrongEpoch ||
       refusal == Refusal::kMalformed)
     return NoHistory(rpc);
-  return StatusOfError(ErrorText(rpc.node(), result));
+  return ToStatus(
+      ResultError(rpc.node(), result).value_or(RefusalError(rpc.node(), result.group, refusal)));
 }
 
 const Raft* BoundRaft(const Rpc& rpc) {
@@ -36,16 +37,17 @@ const Raft* BoundRaft(const Rpc& rpc) {
 }  // namespace
 
 Status NoHistory(const Rpc& rpc) {
-  return StatusOfError(
-      absl::StrCat("NOHISTORY the etcd API needs a strong namespace with a history, and \"",
-                   rpc.name_space(), "\" is not one; see NS.CREATE, NS.MODE and NS.HISTORY"));
+  return ToStatus(
+      {ErrorCode::kNoHistory,
+       absl::StrCat("the etcd API needs a strong namespace with a history, and \"",
+                    rpc.name_space(), "\" is not one; see NS.CREATE, NS.MODE and NS.HISTORY")});
 }
 
 std::optional<GroupId> FindBoundGroup(Rpc& rpc) {
   const std::optional<GroupId> group = GroupOf(rpc);
   if (group) return group;
-  const char* const loading = NoSuchSpaceText(rpc.node(), nullptr);
-  rpc.Finish(loading != nullptr ? StatusOfError(loading) : NoHistory(rpc));
+  const auto loading = CatalogueLoadingError(rpc.node());
+  rpc.Finish(loading ? ToStatus(*loading) : NoHistory(rpc));
   return std::nullopt;
 }
 
@@ -54,23 +56,24 @@ Status StatusOf(const Rpc& rpc, history::Status status) {
     case history::Status::kOk:
       return {};
     case history::Status::kMalformed:
-      return Error(Code::kInvalidArgument, "too many operations in txn request");
+      return ServerError(Code::kInvalidArgument, "too many operations in txn request");
     case history::Status::kNoHistory:
       return NoHistory(rpc);
     case history::Status::kCompacted:
-      return Error(Code::kOutOfRange, "mvcc: required revision has been compacted");
+      return ServerError(Code::kOutOfRange, "mvcc: required revision has been compacted");
     case history::Status::kFutureRevision:
-      return Error(Code::kOutOfRange, "mvcc: required revision is a future revision");
+      return ServerError(Code::kOutOfRange, "mvcc: required revision is a future revision");
     case history::Status::kKeyNotFound:
-      return Error(Code::kInvalidArgument, "key not found");
+      return ServerError(Code::kInvalidArgument, "key not found");
     case history::Status::kLeaseNotFound:
-      return Error(Code::kNotFound, "requested lease not found");
+      return ServerError(Code::kNotFound, "requested lease not found");
     case history::Status::kLeaseExists:
-      return Error(Code::kFailedPrecondition, "lease already exists");
+      return ServerError(Code::kFailedPrecondition, "lease already exists");
     case history::Status::kLeaseFull:
-      return StatusOfError("OVERQUOTA the lease has too many keys or bytes; use another lease");
+      return ToStatus(
+          {ErrorCode::kOverQuota, "the lease has too many keys or bytes; use another lease"});
     case history::Status::kTooManyLeases:
-      return StatusOfError("OVERQUOTA the namespace has too many leases; revoke some");
+      return ToStatus({ErrorCode::kOverQuota, "the namespace has too many leases; revoke some"});
   }
   UNREACHABLE("a status was checked when it was decoded");
 }

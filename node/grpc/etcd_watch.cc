@@ -54,7 +54,7 @@ void SendEvents(Rpc& rpc, const WatchMessage& message, pb::WatchResponse& respon
 Status StatusOfEnd(const Rpc& rpc, WatchEnd why) {
   if (why == WatchEnd::kNoLeader) return NoLeader();
   if (why != WatchEnd::kUnavailable) return NoHistory(rpc);
-  return StatusOfError("LOADING this node cannot read its replica; try another node");
+  return ToStatus({ErrorCode::kLoading, "this node cannot read its replica; try another node"});
 }
 
 void SendWatchResponse(Rpc& rpc, const WatchMessage& message) {

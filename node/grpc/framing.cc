@@ -58,21 +58,24 @@ ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
   const std::uint8_t flag = in.U8();
   const std::uint32_t size = in.BigU32();
   if (flag == 1)
-    return {
-        {Code::kUnimplemented, "ERR compressed messages are not supported; turn compression off"}};
-  if (flag != 0) return {{Code::kInternal, "ERR the message has an invalid prefix"}};
+    return {ToStatus(Code::kUnimplemented,
+                     GenericError("compressed messages are not supported; turn compression off"))};
+  if (flag != 0)
+    return {ToStatus(Code::kInternal, GenericError("the message has an invalid prefix"))};
   if (size > max_bytes) {
-    return {{Code::kResourceExhausted,
-             absl::StrCat("TOOBIG the message has ", size, " bytes; the limit is ", max_bytes)}};
+    return {ToStatus(Code::kResourceExhausted,
+                     Error(ErrorCode::kTooBig, absl::StrCat("the message has ", size,
+                                                            " bytes; the limit is ", max_bytes)))};
   }
   if (in.left() < size) return {};
   const std::string_view body = in.Raw(size);
   if (HasTooManyFields(body, *message.GetDescriptor()))
-    return {{Code::kResourceExhausted, "TOOBIG the message has too many fields"}};
+    return {ToStatus(Code::kResourceExhausted,
+                     Error(ErrorCode::kTooBig, "the message has too many fields"))};
   if (!message.ParseFromArray(body.data(), static_cast<int>(body.size()))) {
-    return {
-        {Code::kInvalidArgument, absl::StrCat("ERR the message is not a valid ",
-                                              message.GetTypeName(), ", or is nested too deeply")}};
+    return {ToStatus(Code::kInvalidArgument,
+                     GenericError(absl::StrCat("the message is not a valid ", message.GetTypeName(),
+                                               ", or is nested too deeply")))};
   }
   return {.used = kPrefixBytes + size};
 }

@@ -117,11 +117,13 @@ void GatewayCall::Route(std::string_view verb, std::string_view path, bool is_fr
                            : Respond(503, R"({"health":"false"})");
   }
   if (is_from_web_page)
-    return Fail("NOPERM requests from web pages (with an Origin header) are not allowed");
+    return Fail(
+        {ErrorCode::kNoPerm, "requests from web pages (with an Origin header) are not allowed"});
   if (!path.starts_with("/v3"))
-    return Finish(
-        {Code::kNotFound, "ERR unknown path; this port serves gRPC, and JSON under /v3/"});
-  if (verb != "POST") return Finish({Code::kUnimplemented, "ERR method not allowed; use POST"});
+    return Fail(Code::kNotFound,
+                GenericError("unknown path; this port serves gRPC, and JSON under /v3/"));
+  if (verb != "POST")
+    return Fail(Code::kUnimplemented, GenericError("method not allowed; use POST"));
   if (is_too_big_) return Finish(etcd::TooLarge());
   if (body_.find_first_not_of(kJsonSpace) == body_.npos) body_ = "{}";
   mutable_metadata().path = MethodPathOf(path);
@@ -146,8 +148,8 @@ Rpc::Input GatewayCall::Receive(Message& request, std::size_t& bytes) {
   } else if (bytes == 0 ||
              !google::protobuf::util::JsonStringToMessage({rest.data(), bytes}, &request, options)
                   .ok()) {
-    Fail(absl::StrCat("ERR the body is not a valid ", request.GetTypeName(),
-                      " in JSON; keys and values must be in base64"));
+    Fail(GenericError(absl::StrCat("the body is not a valid ", request.GetTypeName(),
+                                   " in JSON; keys and values must be in base64")));
   }
   return Input::kMessage;
 }
@@ -157,7 +159,7 @@ void GatewayCall::Send(const Message& response) {
   options.preserve_proto_field_names = true;
   std::string json;
   if (!google::protobuf::util::MessageToJsonString(response, &json, options).ok())
-    return Finish({Code::kInternal, "ERR the response cannot be written as JSON", true});
+    return Fail(Code::kInternal, GenericError("the response cannot be written as JSON"));
   http_status_ = 200;
   is_chunked_ = method()->streams_responses;
   absl::StrAppend(&out_, is_chunked_ ? R"({"result":)" : "", json, is_chunked_ ? "}\n" : "");

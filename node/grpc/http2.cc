@@ -76,7 +76,7 @@ class Http2Call final : public Rpc {
   void OnHeadersEnd() {
     if (is_post_ && is_grpc_) return Start();
     http_status_ = is_post_ ? "415" : "405";
-    Finish({Code::kInternal, "ERR expected a gRPC call; the JSON gateway needs HTTP/1.1"});
+    Fail(Code::kInternal, GenericError("expected a gRPC call; the JSON gateway needs HTTP/1.1"));
   }
 
   void OnData(std::string_view bytes) {
@@ -127,7 +127,8 @@ class Http2Call final : public Rpc {
     }
     if (parsed.used > 0) return Input::kMessage;
     in_.erase(0, std::exchange(taken_, 0));
-    if (has_ended_ && !in_.empty()) Finish({Code::kInternal, "ERR the last message is incomplete"});
+    if (has_ended_ && !in_.empty())
+      Fail(Code::kInternal, GenericError("the last message is incomplete"));
     if (has_ended_) return Input::kEnd;
     nghttp2_session_consume_stream(link_.session, id_, std::exchange(unconsumed_, 0));
     return Input::kIncomplete;
@@ -177,9 +178,9 @@ class Http2Call final : public Rpc {
     if (!status.ok()) {
       headers.push_back(HeaderOf("grpc-message", message));
       headers.push_back(HeaderOf("grpc-accept-encoding", "identity"));
-      headers.push_back(HeaderOf("quorate-error", status.error_word()));
-      headers.push_back(
-          HeaderOf("quorate-outcome", status.may_be_applied ? "unknown" : "not-applied"));
+      headers.push_back(HeaderOf("quorate-error", NameOf(status.error)));
+      headers.push_back(HeaderOf(
+          "quorate-outcome", status.outcome == ErrorOutcome::kUnknown ? "unknown" : "not-applied"));
     }
     if (is_trailer) {
       nghttp2_submit_trailer(link_.session, id_, headers.data(), headers.size());

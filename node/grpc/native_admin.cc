@@ -33,18 +33,19 @@ void ChangeCatalogue(Rpc& rpc, const CatalogueCommand& command, std::function<vo
             [&rpc, command, then = std::move(then)](const service::Result& result) {
               const auto& reply = std::get<CatalogueReply>(result.body);
               if (reply.status == CatalogueStatus::kOtherMode)
-                return rpc.Fail("EXISTS a namespace with this name exists in the other mode");
-              std::string error = CatalogueErrorText(reply.status, command);
-              if (error.empty()) return then(reply.number);
-              rpc.Fail(std::move(error));
+                return rpc.Fail(
+                    {ErrorCode::kExists, "a namespace with this name exists in the other mode"});
+              if (const auto error = CatalogueError(reply.status, command)) return rpc.Fail(*error);
+              then(reply.number);
             });
 }
 
 void HandleCreate(Rpc& rpc, const v1::CreateNamespaceRequest& request) {
-  if (!v1::Mode_IsValid(request.mode())) return rpc.Fail("ERR mode must be STRONG or EVENTUAL");
+  if (!v1::Mode_IsValid(request.mode()))
+    return rpc.Fail(GenericError("mode must be STRONG or EVENTUAL"));
   const Mode mode = ModeOf(request.mode()).value_or(Mode::kStrong);
   if (request.history() && mode != Mode::kStrong)
-    return rpc.Fail("ERR only a strong namespace can keep a history");
+    return rpc.Fail(GenericError("only a strong namespace can keep a history"));
   ChangeCatalogue(rpc, CreateNamespace{rpc.name_space(), mode},
                   [&rpc, mode, with_history = request.history()](GroupId group) {
                     v1::Namespace created;
@@ -82,18 +83,18 @@ void HandleSetQuota(Rpc& rpc, const v1::SetQuotaRequest& request) {
   if (!group) return;
   const Quota quota{request.quota().max_keys(), request.quota().max_bytes()};
   if (!std::in_range<std::int64_t>(quota.rows | quota.bytes))
-    return rpc.Fail("ERR a limit must be below 2^63");
-  AskOrFail(
-      rpc, {}, service::LimitNamespace{*group, quota},
-      [&rpc, set = request.quota()](const service::Result& result) {
-        if (std::get<QuotaReply>(result.body).set) return rpc.Reply(set);
-        rpc.Fail("TRYAGAIN not applied: the quota was changed concurrently; check it and retry");
-      });
+    return rpc.Fail(GenericError("a limit must be below 2^63"));
+  AskOrFail(rpc, {}, service::LimitNamespace{*group, quota},
+            [&rpc, set = request.quota()](const service::Result& result) {
+              if (std::get<QuotaReply>(result.body).set) return rpc.Reply(set);
+              rpc.Fail({ErrorCode::kTryAgain,
+                        "not applied: the quota was changed concurrently; check it and retry"});
+            });
 }
 
 void HandleSetHistory(Rpc& rpc, const v1::SetHistoryRequest& request) {
   if (!std::in_range<std::int64_t>(request.max_revisions() | request.max_bytes()))
-    return rpc.Fail("ERR a limit must be below 2^63");
+    return rpc.Fail(GenericError("a limit must be below 2^63"));
   history::Configure configure;
   if (request.has_max_revisions())
     configure.max_revisions = static_cast<std::int64_t>(request.max_revisions());
@@ -174,8 +175,9 @@ void HandleCheckSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
 
 void ReplyToSwitch(Rpc& rpc, GroupId group, const SwitchReply& reply) {
   if (reply.status == SwitchStatus::kOtherEpoch) {
-    return rpc.Fail(absl::StrCat("WRONGEPOCH not applied: the namespace is at epoch ",
-                                 reply.now.epoch, ", in mode ", NameOf(reply.now.mode)));
+    return rpc.Fail({ErrorCode::kWrongEpoch,
+                     absl::StrCat("not applied: the namespace is at epoch ", reply.now.epoch,
+                                  ", in mode ", NameOf(reply.now.mode))});
   }
   const Raft* const raft = rpc.node().replica().group(group);
   rpc.Reply(SwitchStatusOf({raft == nullptr ? NodeId() : raft->leader(), {reply.now}}));
@@ -183,7 +185,7 @@ void ReplyToSwitch(Rpc& rpc, GroupId group, const SwitchReply& reply) {
 
 void HandleStartSwitch(Rpc& rpc, const v1::StartSwitchRequest& request) {
   const std::optional<Mode> mode = ModeOf(request.mode());
-  if (!mode) return rpc.Fail("ERR mode must be STRONG or EVENTUAL");
+  if (!mode) return rpc.Fail(GenericError("mode must be STRONG or EVENTUAL"));
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
   const auto epoch = request.has_epoch() ? std::optional(request.epoch()) : std::nullopt;
@@ -198,7 +200,8 @@ void AbortSwitch(Rpc& rpc, int attempts) {
   Inspect(rpc, [&rpc, attempts](GroupId group, const Inspection& seen) {
     const ModeState& now = seen.outlook.now;
     if (now.mode == Mode::kStrong)
-      return rpc.Fail("WRONGMODE the namespace is strong; there is no switch to abort");
+      return rpc.Fail(
+          {ErrorCode::kWrongMode, "the namespace is strong; there is no switch to abort"});
     if (now.phase == Phase::kSteady) return rpc.Reply(SwitchStatusOf(seen));
     AskOrFail(rpc, {}, service::SwitchNamespace{group, Mode::kEventual, now.epoch},
               [&rpc, attempts](const service::Result& result) {
@@ -219,7 +222,7 @@ void FollowSwitch(Rpc& rpc) {
     const v1::SwitchStatus status = SwitchStatusOf(seen);
     // Without a leader this node's own view may be out of date.
     if (seen.leader == NodeId() && status.phase() == v1::SwitchStatus::STEADY)
-      return rpc.Fail("CLUSTERDOWN this node has no leader; try another node");
+      return rpc.Fail({ErrorCode::kClusterDown, "this node has no leader; try another node"});
     auto& last = rpc.state<std::string>();
     if (std::exchange(last, status.SerializeAsString()) != last) rpc.Reply(status);
     if (status.phase() != v1::SwitchStatus::STEADY)
@@ -234,8 +237,8 @@ void HandleFollowSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) { Fol
 void ReplyWithMembers(Rpc& rpc) {
   JsonCall call(rpc.node());
   ListMembers(call);
+  if (const std::optional<Error>& error = call.error()) return rpc.Fail(*error);
   const RespReply listed = call.Poll().value_or(RespReply{});
-  if (listed.is_error()) return rpc.Fail(listed.text);
   v1::MembersResponse response;
   for (const RespReply& one : listed.Find("members")->parts) {
     v1::Member& member = *response.add_members();
@@ -255,13 +258,15 @@ void HandleMembers(Rpc& rpc, const v1::ClusterRequest& /*request*/) { ReplyWithM
 
 void HandleChangeMembers(Rpc& rpc, const v1::ChangeMembersRequest& request) {
   ChangeMembers change{NodeId(request.add()), "", NodeId(request.remove()), request.lost()};
-  if (request.add() == 0 && request.remove() == 0) return rpc.Fail("ERR set add, remove or both");
+  if (request.add() == 0 && request.remove() == 0)
+    return rpc.Fail(GenericError("set add, remove or both"));
   if (request.lost() && request.remove() == 0)
-    return rpc.Fail("ERR only a member that is removed can be lost");
+    return rpc.Fail(GenericError("only a member that is removed can be lost"));
   if (request.add() != 0) {
     const absl::StatusOr<Endpoint> address = ParseEndpoint(request.peer_address());
     if (!address.ok())
-      return rpc.Fail(absl::StrCat("ERR invalid peer_address: ", address.status().message()));
+      return rpc.Fail(
+          GenericError(absl::StrCat("invalid peer_address: ", address.status().message())));
     change.place = Render(*address);
   }
   ChangeCatalogue(rpc, change, [&rpc](GroupId) { ReplyWithMembers(rpc); });

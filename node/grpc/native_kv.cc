@@ -25,12 +25,12 @@ void Fill(const service::Result& result, v1::Header& out) {
 namespace {
 
 constexpr std::uint64_t kMaxTtlMs = std::uint64_t{100} * 365 * 24 * 3600 * 1000;
-constexpr const char* kTtlTooLong = "ERR ttl_ms is more than 100 years";
+constexpr const char* kTtlTooLong = "ttl_ms is more than 100 years";
 
 // nullopt: it has failed the call.
 std::optional<service::Scope> ScopeOf(Rpc& rpc, v1::Mode required) {
   const std::optional<GroupId> group = FindGroup(rpc);
-  if (!v1::Mode_IsValid(required)) rpc.Fail("ERR require_mode is not a mode");
+  if (!v1::Mode_IsValid(required)) rpc.Fail(GenericError("require_mode is not a mode"));
   if (!group || rpc.is_finished()) return std::nullopt;
   return service::Scope{*group, ModeOf(required)};
 }
@@ -50,17 +50,17 @@ const char* ApplyOptions(const v1::ReadOptions& options, service::Read& read) {
       service::Consistency::kDefault, service::Consistency::kLinearizable,
       service::Consistency::kQuorum, service::Consistency::kLocal};
   if (!v1::ReadOptions::Consistency_IsValid(options.consistency()))
-    return "ERR consistency is not a known level";
+    return "consistency is not a known level";
   read.consistency = kLevels[options.consistency()];
   read.max_lag = Milliseconds(options.max_lag_ms());
-  if (options.max_lag_ms() > kDayMs) return "ERR max_lag_ms is more than one day";
+  if (options.max_lag_ms() > kDayMs) return "max_lag_ms is more than one day";
   if (options.max_lag_ms() > 0 && options.consistency() == v1::ReadOptions::LINEARIZABLE)
-    return "ERR max_lag_ms cannot be combined with a linearizable read, which never lags";
-  if (options.revision() < 0) return "ERR revision is negative";
+    return "max_lag_ms cannot be combined with a linearizable read, which never lags";
+  if (options.revision() < 0) return "revision is negative";
   if (options.revision() > 0 && (options.max_lag_ms() > 0 || !options.at_least().empty()))
-    return "ERR revision cannot be combined with max_lag_ms or at_least";
+    return "revision cannot be combined with max_lag_ms or at_least";
   if (!options.at_least().empty() && !Decode(options.at_least(), read.at_least.emplace()))
-    return "ERR at_least is not the token of a response";
+    return "at_least is not the token of a response";
   return nullptr;
 }
 
@@ -70,7 +70,8 @@ void RunRead(Rpc& rpc, const Request& request, Query query, const history::Read&
              Reply reply) {
   const std::optional<service::Scope> scope = ScopeOf(rpc, request.require_mode());
   service::Read read{std::move(query)};
-  if (const char* const error = ApplyOptions(request.options(), read)) rpc.Fail(error);
+  if (const char* const error = ApplyOptions(request.options(), read))
+    rpc.Fail(GenericError(error));
   if (!scope || rpc.is_finished()) return;
   if (past.revision == 0) {
     return AskOrFail(rpc, *scope, std::move(read), [reply](service::Result& result) {
@@ -80,7 +81,7 @@ void RunRead(Rpc& rpc, const Request& request, Query query, const history::Read&
     });
   }
   if (scope->required_mode == Mode::kEventual)
-    return rpc.Fail("WRONGMODE revisions need a strong namespace");
+    return rpc.Fail({ErrorCode::kWrongMode, "revisions need a strong namespace"});
   const history::Step step = past;
   AskHistory(rpc, {&step, 1}, read.consistency == service::Consistency::kLocal,
              [reply](const service::Result& result, history::StepResult& found) {
@@ -130,10 +131,11 @@ void RunWrite(Rpc& rpc, const Request& request, Command command,
   if (!scope) return;
   const v1::WriteOptions& options = request.options();
   if (!v1::WriteOptions::Durability_IsValid(options.durability()))
-    return rpc.Fail("ERR durability is not a known level");
+    return rpc.Fail(GenericError("durability is not a known level"));
   if (options.client().size() > kMaxClientNameBytes ||
       !std::in_range<std::int64_t>(options.sequence()))
-    return rpc.Fail("ERR client must have at most 128 bytes, and sequence must be below 2^63");
+    return rpc.Fail(
+        GenericError("client must have at most 128 bytes, and sequence must be below 2^63"));
   constexpr Copies kCopies[] = {kOneCopy, kQuorumOfCopies, kAllCopies};
   service::Write write{std::move(command), kCopies[options.durability()]};
   if (!options.client().empty()) {
@@ -145,9 +147,9 @@ void RunWrite(Rpc& rpc, const Request& request, Command command,
 
 void PutWithLease(Rpc& rpc, const v1::PutRequest& request) {
   if (request.ttl_ms() != 0 || request.has_if_version() || request.options().ByteSizeLong() > 0)
-    return rpc.Fail("ERR lease cannot be combined with ttl_ms, if_version or options");
+    return rpc.Fail(GenericError("lease cannot be combined with ttl_ms, if_version or options"));
   if (request.require_mode() == v1::EVENTUAL)
-    return rpc.Fail("WRONGMODE leases need a strong namespace");
+    return rpc.Fail({ErrorCode::kWrongMode, "leases need a strong namespace"});
   const history::Step step = history::Write{request.key(), request.value(), request.lease()};
   AskHistory(rpc, {&step, 1}, false, [&rpc](const service::Result& result, auto& /*step*/) {
     v1::PutResponse response;
@@ -159,7 +161,7 @@ void PutWithLease(Rpc& rpc, const v1::PutRequest& request) {
 
 void HandlePut(Rpc& rpc, const v1::PutRequest& request) {
   if (request.lease() != 0) return PutWithLease(rpc, request);
-  if (request.ttl_ms() > kMaxTtlMs) return rpc.Fail(kTtlTooLong);
+  if (request.ttl_ms() > kMaxTtlMs) return rpc.Fail(GenericError(kTtlTooLong));
   const TxnClock clock = service::ClockOf(rpc.node().replica(), rpc.node().now);
   const std::uint64_t expiry_ms = request.ttl_ms() == 0 ? 0 : clock.now_ms + request.ttl_ms();
   Command command = request.has_if_version()
@@ -217,7 +219,7 @@ class NativeTxn {
       compare.test = given.has_version() ? TxnCompare::Test::kVersion : TxnCompare::Test::kValue;
       compare.relation = kRelations[given.relation()];
     } else {
-      error = "ERR a compare needs a known relation, and one of exists, version and value";
+      error = "a compare needs a known relation, and one of exists, version and value";
     }
     AppendCompare(compare, encoded);
   }
@@ -249,7 +251,7 @@ class NativeTxn {
       case v1::Operation::KIND_NOT_SET:
         break;
     }
-    error = "ERR an operation is empty";
+    error = "an operation is empty";
     return CountOp{};
   }
 };
@@ -270,7 +272,7 @@ void FillOperation(OpResult& op, const std::optional<std::string>& key_of_get,
 void HandleTxn(Rpc& rpc, const v1::TxnRequest& request) {
   NativeTxn txn(request);
   if (txn.writes && !rpc.Require(Access::kWrite)) return;
-  if (txn.error != nullptr) return rpc.Fail(txn.error);
+  if (txn.error != nullptr) return rpc.Fail(GenericError(txn.error));
   std::optional<service::Scope> scope = ScopeOf(rpc, request.require_mode());
   if (!scope) return;
   scope->reads_stale = request.local();
@@ -294,11 +296,12 @@ void SendWatchMessage(Rpc& rpc, const service::WatchMessage& message) {
   using enum service::WatchMessage::Kind;
   if (message.kind == kEnded || message.kind == kRefused) {
     if (message.why == service::WatchEnd::kNoNamespace)
-      return rpc.Fail("NONAMESPACE the namespace was dropped");
-    return rpc.Fail(
-        message.why == service::WatchEnd::kNoLeader
-            ? "CLUSTERDOWN this node has no leader; resume the watch on another node"
-            : "LOADING this node cannot read its replica; resume the watch on another node");
+      return rpc.Fail({ErrorCode::kNoNamespace, "the namespace was dropped"});
+    if (message.why == service::WatchEnd::kNoLeader)
+      return rpc.Fail(
+          {ErrorCode::kClusterDown, "this node has no leader; resume the watch on another node"});
+    return rpc.Fail({ErrorCode::kLoading,
+                     "this node cannot read its replica; resume the watch on another node"});
   }
   constexpr std::pair<service::WatchMessage::Kind, v1::WatchResponse::Kind> kKinds[] = {
       {kCreated, v1::WatchResponse::CREATED},   {kChanges, v1::WatchResponse::CHANGES},
@@ -364,7 +367,7 @@ void HandleCompact(Rpc& rpc, const v1::CompactRequest& request) {
 
 void HandleGrantLease(Rpc& rpc, const v1::GrantLeaseRequest& request) {
   if (request.ttl_ms() < 100 || request.ttl_ms() > kMaxTtlMs)
-    return rpc.Fail("ERR ttl_ms must be from 100 ms to 100 years");
+    return rpc.Fail(GenericError("ttl_ms must be from 100 ms to 100 years"));
   AskOneStep<v1::Lease>(rpc, history::Grant{request.id(), request.ttl_ms()},
                         [](const auto& done, v1::Lease& lease) {
                           lease.set_id(done.number);

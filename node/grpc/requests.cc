@@ -7,29 +7,32 @@
 namespace quorate::rpc {
 namespace {
 
-const char* HistoryErrorText(history::Status status) {
+Error HistoryError(history::Status status) {
   switch (status) {
     case history::Status::kOk:
     case history::Status::kMalformed:
       break;
     case history::Status::kNoHistory:
-      return "NOHISTORY the namespace keeps no history; turn it on with SetHistory or NS.HISTORY";
+      return Error(ErrorCode::kNoHistory,
+                   "the namespace keeps no history; turn it on with SetHistory or NS.HISTORY");
     case history::Status::kCompacted:
-      return "COMPACTED the revision has been compacted";
+      return Error(ErrorCode::kCompacted, "the revision has been compacted");
     case history::Status::kFutureRevision:
-      return "FUTURE the namespace has not reached this revision";
+      return Error(ErrorCode::kFuture, "the namespace has not reached this revision");
     case history::Status::kKeyNotFound:
-      return "ERR the key does not exist";
+      return GenericError("the key does not exist");
     case history::Status::kLeaseNotFound:
-      return "NOLEASE the lease does not exist; it may have expired";
+      return Error(ErrorCode::kNoLease, "the lease does not exist; it may have expired");
     case history::Status::kLeaseExists:
-      return "EXISTS a lease with this ID exists already";
+      return Error(ErrorCode::kExists, "a lease with this ID exists already");
     case history::Status::kLeaseFull:
-      return "OVERQUOTA the lease has too many keys or bytes; use another lease";
+      return Error(ErrorCode::kOverQuota,
+                   "the lease has too many keys or bytes; use another lease");
     case history::Status::kTooManyLeases:
-      return "OVERQUOTA the namespace has too many leases; revoke some, or share them between keys";
+      return Error(ErrorCode::kOverQuota,
+                   "the namespace has too many leases; revoke some, or share them between keys");
   }
-  return "ERR not applied: the engine could not decode the request";
+  return GenericError("not applied: the engine could not decode the request");
 }
 
 }  // namespace
@@ -42,7 +45,9 @@ std::optional<GroupId> GroupOf(const Rpc& rpc) {
 
 std::optional<GroupId> FindGroup(Rpc& rpc) {
   const std::optional<GroupId> group = GroupOf(rpc);
-  if (!group) rpc.Fail(NoSuchSpaceText(rpc.node(), "NONAMESPACE the namespace does not exist"));
+  if (!group)
+    rpc.Fail(CatalogueLoadingError(rpc.node())
+                 .value_or(Error(ErrorCode::kNoNamespace, "the namespace does not exist")));
   return group;
 }
 
@@ -53,9 +58,8 @@ void AskOrFail(Rpc& rpc, const service::Scope& scope, service::Request request,
     Outcome& outcome = result.outcome;
     if (outcome.refusal == Refusal::kWrongEpoch) outcome.refusal = Refusal::kWrongMode;
     if (result.failure == service::Failure::kOptionsNeedMode) result.failure = {};
-    std::string error = ErrorText(rpc.node(), result);
-    if (error.empty()) return then(result);
-    rpc.Fail(std::move(error));
+    if (const std::optional<Error> error = ResultError(rpc.node(), result)) return rpc.Fail(*error);
+    then(result);
   });
 }
 
@@ -72,19 +76,21 @@ void AskHistory(Rpc& rpc, std::span<const history::Step> steps, bool reads_stale
                 std::function<void(const service::Result&, history::StepResult&)> then) {
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
-  rpc.Ask({*group, Mode::kStrong, reads_stale}, service::Execute{history::EncodeAsTxn(steps)},
-          [&rpc, then = std::move(then)](service::Result& result) {
-            std::optional<history::Result> done = TakeHistoryResult(result);
-            const Refusal refusal = result.outcome.refusal;
-            if (done && done->status == history::Status::kOk)
-              return then(result, done->steps.at(0));
-            if (done) return rpc.Fail(HistoryErrorText(done->status));
-            if (refusal == Refusal::kWrongEpoch || refusal == Refusal::kWrongMode)
-              return rpc.Fail("WRONGMODE revisions and leases need a strong namespace");
-            if (refusal == Refusal::kMalformed)
-              return rpc.Fail("NOHISTORY a history needs cluster version 3; upgrade every member");
-            rpc.Fail(ErrorText(rpc.node(), result));
-          });
+  rpc.Ask(
+      {*group, Mode::kStrong, reads_stale}, service::Execute{history::EncodeAsTxn(steps)},
+      [&rpc, then = std::move(then)](service::Result& result) {
+        std::optional<history::Result> done = TakeHistoryResult(result);
+        const Refusal refusal = result.outcome.refusal;
+        if (done && done->status == history::Status::kOk) return then(result, done->steps.at(0));
+        if (done) return rpc.Fail(HistoryError(done->status));
+        if (refusal == Refusal::kWrongEpoch || refusal == Refusal::kWrongMode)
+          return rpc.Fail({ErrorCode::kWrongMode, "revisions and leases need a strong namespace"});
+        if (refusal == Refusal::kMalformed)
+          return rpc.Fail(
+              {ErrorCode::kNoHistory, "a history needs cluster version 3; upgrade every member"});
+        rpc.Fail(
+            ResultError(rpc.node(), result).value_or(HistoryError(history::Status::kMalformed)));
+      });
 }
 
 // Members on different machines usually use the same port.

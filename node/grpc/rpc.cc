@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/api/errors.h"
 #include "node/grpc/etcd_errors.h"
 
 namespace quorate::rpc {
@@ -38,10 +39,11 @@ void Rpc::Start() {
   const Settings& settings = node().settings;
   method_ = FindMethod(metadata_.path);
   if (method_ == nullptr)
-    return Finish({Code::kUnimplemented, "ERR Quorate does not implement this method"});
+    return Fail(Code::kUnimplemented, GenericError("Quorate does not implement this method"));
   if (method_->is_etcd && settings.etcd_namespace.empty()) {
-    return Finish({Code::kUnimplemented,
-                   "ERR this node does not serve the etcd API; set etcd_namespace to turn it on"});
+    return Fail(
+        Code::kUnimplemented,
+        GenericError("this node does not serve the etcd API; set etcd_namespace to turn it on"));
   }
   name_space_ = method_->is_etcd ? settings.etcd_namespace : kWholeCluster;
   users_edition_ = scheduler_.users_edition();
@@ -60,23 +62,24 @@ void Rpc::OnLoggedIn(const Login& login) {
   peer_.has_logged_in |= user_ != nullptr;
   const bool has_failed = login.state != Login::State::kAccepted || (login.user && !user_);
   if (has_failed && method_->access != Access::kStranger) {
-    if (login.state == Login::State::kThrottled) return Fail(kLoginThrottledText);
-    return Finish(method_->is_etcd ? etcd::InvalidToken()
-                                   : StatusOfError("NOAUTH invalid user name, password or token"));
+    if (login.state == Login::State::kThrottled) return Fail(LoginThrottledError());
+    return Finish(method_->is_etcd
+                      ? etcd::InvalidToken()
+                      : ToStatus({ErrorCode::kNoAuth, "invalid user name, password or token"}));
   }
   may_receive_ = Require(method_->namespace_field != nullptr ? Access::kOpen : method_->access);
 }
 
 bool Rpc::Has(Access access) const {
-  return WhyForbidden(node(), user_.get(), access, name_space_) == nullptr;
+  return !WhyForbidden(node(), user_.get(), access, name_space_);
 }
 
 bool Rpc::Require(Access access) {
   access_ = std::max(access_, access);
-  const char* const why = WhyForbidden(node(), user_.get(), access, name_space_);
-  if (why == nullptr) return true;
+  const std::optional<Error> why = WhyForbidden(node(), user_.get(), access, name_space_);
+  if (!why) return true;
   if (!method_->is_etcd) {
-    Fail(why);
+    Fail(*why);
   } else {
     Finish(user_ == nullptr ? etcd::NoUser() : etcd::PermissionDenied());
   }
@@ -139,7 +142,7 @@ void Rpc::Run() {
 void Rpc::FireTimers() {
   const MonoTime now = node().now.mono;
   if (is_finished_ || std::min(deadline_, alarm_at_) > now) return;
-  if (deadline_ <= now) return Finish({Code::kDeadlineExceeded, "TIMEOUT the deadline has passed"});
+  if (deadline_ <= now) return Fail({ErrorCode::kTimeout, "the deadline has passed"});
   // A client that does not read gets nothing new.
   alarm_at_ = has_space() ? kNever : now + Seconds(1);
   SetTimer();
@@ -154,7 +157,7 @@ void Rpc::TakeRequests() {
     if (input == Input::kIncomplete || is_finished_) return;
     has_input_ended_ = input == Input::kEnd || !method_->streams_requests;
     if (input == Input::kEnd && !method_->streams_requests)
-      return Finish({Code::kInternal, "ERR the call has ended without a request message"});
+      return Fail(Code::kInternal, GenericError("the call has ended without a request message"));
     if (input == Input::kEnd) return;
     has_request_ = true;
     if (Admit(*request)) method_->handle(*this, *request);
@@ -193,7 +196,7 @@ void Rpc::SetTimer() {
 
 void Rpc::Shut() {
   if (method_ != nullptr && method_->streams_responses)
-    Fail("STOPPED this node is shutting down; try another node");
+    Fail({ErrorCode::kStopped, "this node is shutting down; try another node"});
 }
 
 // ---- for handlers --------------------------------------------------------------------------------------
@@ -206,7 +209,8 @@ void Rpc::Reply(const Message& response) {
 
 void Rpc::Finish(Status status) {
   if (std::exchange(is_finished_, true)) return;
-  status.may_be_applied |= has_written_ || (!asked_.empty() && access_ >= Access::kWrite);
+  if (has_written_ || (!asked_.empty() && access_ >= Access::kWrite))
+    status.outcome = ErrorOutcome::kUnknown;
   Release();
   scheduler_.Count(status.code);
   SendStatus(status);

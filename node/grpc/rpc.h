@@ -52,7 +52,8 @@ class Rpc {
   // Finishes a call that has a single response.
   void Reply(const Message& response);
   void Finish(Status status);
-  void Fail(std::string error_text) { Finish(StatusOfError(std::move(error_text))); }
+  void Fail(const Error& error) { Finish(ToStatus(error)); }
+  void Fail(Code code, const Error& error) { Finish(ToStatus(code, error)); }
   bool is_finished() const { return is_finished_; }
 
   // Results arrive in the order of the requests.

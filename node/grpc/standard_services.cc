@@ -30,16 +30,15 @@ health::HealthCheckResponse HealthOfService(const NodeContext& node, const std::
 void HandleHealthCheck(Rpc& rpc, const health::HealthCheckRequest& request) {
   const health::HealthCheckResponse response = HealthOfService(rpc.node(), request.service());
   if (response.status() != health::HealthCheckResponse::SERVICE_UNKNOWN) return rpc.Reply(response);
-  rpc.Finish({Code::kNotFound, "ERR unknown service"});
+  rpc.Fail(Code::kNotFound, GenericError("unknown service"));
 }
 
 void HandleHealthWatch(Rpc& rpc, const health::HealthCheckRequest& request) {
   const health::HealthCheckResponse response = HealthOfService(rpc.node(), request.service());
   if (std::exchange(rpc.state<int>(), response.status()) != response.status()) rpc.Reply(response);
   if (response.status() == health::HealthCheckResponse::SERVICE_UNKNOWN)
-    return rpc.After(Seconds(3600), [&rpc] {
-      rpc.Finish({Code::kNotFound, "ERR unknown service"});
-    });
+    return rpc.After(Seconds(3600),
+                     [&rpc] { rpc.Fail(Code::kNotFound, GenericError("unknown service")); });
   rpc.After(kHealthPollEvery, [&rpc, request] { HandleHealthWatch(rpc, request); });
 }
 

@@ -2,7 +2,8 @@
 #pragma once
 #include <cstdint>
 #include <string>
-#include <string_view>
+
+#include "node/api/error.h"
 
 namespace quorate::rpc {
 
@@ -26,44 +27,14 @@ enum class Code : std::uint8_t {  // gRPC's numbers
 struct Status {
   Code code = Code::kOk;
   std::string message = {};
-  bool may_be_applied = false;
+  ErrorCode error = ErrorCode::kErr;                 // the trailer quorate-error
+  ErrorOutcome outcome = ErrorOutcome::kNotApplied;  // the trailer quorate-outcome
 
   bool ok() const { return code == Code::kOk; }
-  // The message's first word if that is in capitals, as in the errors of the client port; otherwise "ERR".
-  std::string_view error_word() const {
-    const std::string_view word = std::string_view(message).substr(0, message.find_first_of(" :"));
-    const bool is_code =
-        !word.empty() && word.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ") == word.npos;
-    return is_code ? word : "ERR";
-  }
 };
 
-// For an error text of node/api/errors.h.
-inline Status StatusOfError(std::string text) {
-  constexpr std::pair<std::string_view, Code> kCodes[] = {{"ERR", Code::kInvalidArgument},
-                                                          {"TOOBIG", Code::kInvalidArgument},
-                                                          {"INDOUBT", Code::kUnknown},
-                                                          {"SESSIONLOST", Code::kUnknown},
-                                                          {"NONAMESPACE", Code::kNotFound},
-                                                          {"NOLEASE", Code::kNotFound},
-                                                          {"EXISTS", Code::kAlreadyExists},
-                                                          {"NOPERM", Code::kPermissionDenied},
-                                                          {"NOAUTH", Code::kUnauthenticated},
-                                                          {"OVERQUOTA", Code::kResourceExhausted},
-                                                          {"NOSPACE", Code::kResourceExhausted},
-                                                          {"BUSY", Code::kResourceExhausted},
-                                                          {"WRONGMODE", Code::kFailedPrecondition},
-                                                          {"WRONGEPOCH", Code::kFailedPrecondition},
-                                                          {"NOHISTORY", Code::kFailedPrecondition},
-                                                          {"NOREPLICAS", Code::kFailedPrecondition},
-                                                          {"COMPACTED", Code::kOutOfRange},
-                                                          {"FUTURE", Code::kOutOfRange}};
-  Status status{Code::kUnavailable, std::move(text)};
-  for (const auto& [word, code] : kCodes) {
-    if (status.error_word() == word) status.code = code;
-  }
-  status.may_be_applied = status.code == Code::kUnknown;
-  return status;
-}
+Status ToStatus(const Error& error);
+// For a failure of the transport, whose status gRPC prescribes.
+Status ToStatus(Code code, const Error& error);
 
 }  // namespace quorate::rpc

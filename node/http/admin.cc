@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "node/api/errors.h"
 #include "node/authenticator.h"
 #include "node/descriptors.h"
 #include "node/http/json_call.h"
@@ -258,7 +259,8 @@ class AdminCalls {
       return MHD_YES;
     }
     if (login == Login::State::kThrottled)
-      return Respond(connection, {MHD_HTTP_TOO_MANY_REQUESTS, ErrorJson(kLoginThrottledText)});
+      return Respond(connection,
+                     {MHD_HTTP_TOO_MANY_REQUESTS, ErrorJson(LoginThrottledError().message())});
     if (login == Login::State::kWrong) return AskForLogin(connection);
     if (reads && asked.path == "/") {
       const StatusView view{Argument(connection, "filter"), Argument(connection, "refresh") == "1"};
@@ -278,9 +280,9 @@ class AdminCalls {
                      {MHD_HTTP_SERVICE_UNAVAILABLE,
                       ErrorJson(absl::StrCat("BUSY ", kMostQuestions,
                                              " admin requests are in flight; retry later"))});
-    if (const char* const why =
+    if (const auto why =
             WhyForbidden(self.node_, request.user.get(), route->access, route->name_space)) {
-      request.call.Error(why);
+      request.call.Fail(*why);
     } else {
       route->run(request.call,
                  [connection](const char* name) { return Argument(connection, name); });

@@ -65,6 +65,9 @@ class JsonCall final : public Call {
     node().service.Submit(*connection_, std::move(request));
   }
 
+  void Fail(const quorate::Error& error) override { Call::Fail(error_.emplace(error)); }
+
+  const std::optional<quorate::Error>& error() const { return error_; }
   bool is_waiting() const { return connection_.has_value(); }
   // The reply, once there is one.
   const std::optional<RespReply>& Poll() {
@@ -80,6 +83,7 @@ class JsonCall final : public Call {
   TreeWriter writer_;
   std::optional<service::ConnectionId> connection_;
   Formatter format_;
+  std::optional<quorate::Error> error_;
 };
 
 }  // namespace quorate

@@ -33,7 +33,7 @@ void OpenBackupView(Session& call, const service::Result& read, ValueWriter& out
   const StateMachine* const machine = node.host.machine(read.group);
   if (raft == nullptr || machine == nullptr || raft->state_fault() != StateFault::kNone ||
       !HoldsWhatWasRead(*machine, read))
-    return out.Error(RefusalText(node, read.group, Refusal::kLoading));
+    return out.Error(RefusalError(node, read.group, Refusal::kLoading).message());
   const TxnClock clock{node.replica().clock().ReadTimeAt(node.now.mono),
                        node.replica().catalogue().calendar().offset_ms};
   const absl::Status opened = node.backups->Open(call.id(), *machine, clock, node.now.mono);
@@ -94,7 +94,7 @@ void RunBackupImport(Session& call, Words words) {
   if (!page) return call.Error(kMalformedPage);
   const GroupId group = call.connection().scope().group;
   const StateMachine* const machine = call.node().host.machine(group);
-  if (machine == nullptr) return call.Error(RefusalText(call.node(), group, Refusal::kNoReplica));
+  if (machine == nullptr) return call.Fail(RefusalError(call.node(), group, Refusal::kNoReplica));
   std::vector<std::string> txns;
   txns.reserve(page->leases.size() + 1);
   for (const BackupLease& lease : page->leases)

@@ -55,7 +55,7 @@ bool LogIn(Session& call, std::string_view name, std::string_view password) {
   if (node.users != nullptr) {
     const Login* const login = call.AwaitLogin(name.substr(0, at), password);
     if (login == nullptr) return false;
-    if (login->state == Login::State::kThrottled) return refuse(kLoginThrottledText);
+    if (login->state == Login::State::kThrottled) return refuse(LoginThrottledError().message());
     // The users file may have been reloaded meanwhile.
     if (login->user != nullptr) user = node.users->Again(*login->user);
     if (user == nullptr)
@@ -69,7 +69,7 @@ bool LogIn(Session& call, std::string_view name, std::string_view password) {
       return refuse("ERR AUTH cannot change the namespace during MULTI or WATCH");
     GroupId group;
     if (node.replica().catalogue().Find(name.substr(at + 1), &group) == nullptr)
-      return refuse(NoSuchSpaceText(node));
+      return refuse(CatalogueLoadingError(node).value_or(NoNamespaceError()).message());
     Enter(call, group);
   }
   call.state().user = std::move(user);
@@ -136,8 +136,10 @@ void RunSelect(Session& call, Words words) {
   const GroupId group(static_cast<std::uint32_t>(*number));
   if (*number < 0 || *number >= kEveryGroup.value() ||
       !call.node().replica().catalogue().namespaces().contains(group))
-    return call.Error(NoSuchSpaceText(
-        call.node(), "ERR DB index is out of range: NS.LIST lists the namespaces and their IDs"));
+    return call.Fail(
+        CatalogueLoadingError(call.node())
+            .value_or(GenericError(
+                "DB index is out of range: NS.LIST lists the namespaces and their IDs")));
   if (IsInTransaction(call)) return call.Error("ERR SELECT is not allowed during MULTI or WATCH");
   Enter(call, group);
   call.Ok();
@@ -151,7 +153,7 @@ void RunSpaceUse(Session& call, Words words) {
   if (!group) return;
   if (IsInTransaction(call)) return call.Error("ERR NS.USE is not allowed during MULTI or WATCH");
   if (const std::optional<Standing> other = Enter(call, *group, mode))
-    return call.Error(RefusalText(call.node(), *group, Refusal::kWrongEpoch, other));
+    return call.Fail(RefusalError(call.node(), *group, Refusal::kWrongEpoch, other));
   call.Ok();
 }
 

@@ -39,9 +39,9 @@ bool RunsDuringMulti(const CommandInfo& info) {
          (info.run == RunDiscard && info.translate == nullptr);
 }
 
-const char* WhyNotPermitted(const Session& session, const CommandInfo& info, Words words) {
+std::optional<Error> WhyNotPermitted(const Session& session, const CommandInfo& info, Words words) {
   const NodeContext& node = session.node();
-  if (node.users == nullptr) return nullptr;
+  if (node.users == nullptr) return std::nullopt;
   const User* const user = session.state().user.get();
   const std::string_view name = info.name;
   // Its replies reveal no more than INFO.
@@ -98,8 +98,8 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
   if (!HasArity(*info, words.size()))
     return RefuseCommand(
         session, absl::StrCat("ERR wrong number of arguments for '", info->name, "' command"));
-  if (const char* const why = WhyNotPermitted(session, *info, words))
-    return RefuseCommand(session, why);
+  if (const auto why = WhyNotPermitted(session, *info, words))
+    return RefuseCommand(session, why->message());
   if (info->keys.first == 0 && info->run != RunEval && words.size() > kMaxKeylessWords)
     return RefuseCommand(session, absl::StrCat("TOOBIG '", info->name, "' takes at most ",
                                                kMaxKeylessWords, " arguments"));

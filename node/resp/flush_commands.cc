@@ -85,13 +85,13 @@ class NamespaceFlush {
   }
 
   bool ReportsFailure(const service::Result& result, ValueWriter& out) const {
-    const std::string error = ErrorText(call_->node(), result);
-    if (error.empty()) return false;
+    const std::optional<Error> error = ResultError(call_->node(), result);
+    if (!error) return false;
     out.Error(
         has_deleted_
             ? "INDOUBT some keys may have been deleted; repeat the command. It was stopped by: " +
-                  error
-            : error);
+                  error->message()
+            : error->message());
     return true;
   }
 
@@ -110,12 +110,11 @@ void RunFlushDb(Session& call, Words words) {
 void RunFlushAll(Session& call, Words words) {
   if (!HasFlushSyntax(words)) return call.Error(kBadSyntax);
   const NodeContext& node = call.node();
-  if (const char* const loading = NoSuchSpaceText(node, nullptr)) return call.Error(loading);
+  if (const auto loading = CatalogueLoadingError(node)) return call.Fail(*loading);
   std::vector<GroupId> groups;
   for (const auto& [group, space] : node.replica().catalogue().namespaces()) {
-    if (const char* const why =
-            WhyForbidden(node, call.state().user.get(), Access::kWrite, space.name))
-      return call.Error(why);
+    if (const auto why = WhyForbidden(node, call.state().user.get(), Access::kWrite, space.name))
+      return call.Fail(*why);
     groups.push_back(group);
   }
   NamespaceFlush(call, std::move(groups)).Begin();

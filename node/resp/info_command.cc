@@ -148,7 +148,7 @@ void WriteKeyspaceSection(const Session& call, std::string& text) {
   for (const auto& [group, info] : node.replica().catalogue().namespaces()) {
     const StateMachine* const machine = node.host.machine(group);
     if (machine != nullptr && machine->size().rows > 0 &&
-        WhyForbidden(node, call.state().user.get(), Access::kRead, info.name) == nullptr)
+        !WhyForbidden(node, call.state().user.get(), Access::kRead, info.name))
       groups.push_back(group);
   }
   const std::vector<ExpiryCount> counts =

@@ -177,8 +177,8 @@ void RunKvPut(Session& call, Words words) {
   }
   call.Submit(std::move(write),
               [&node = call.node(), request_id](const service::Result& result, ValueWriter& out) {
-                const std::string error = ErrorText(node, result, request_id);
-                if (!error.empty()) return out.Error(error);
+                if (const auto error = ResultError(node, result, request_id))
+                  return out.Error(error->message());
                 const auto& reply = std::get<KvReply>(result.body);
                 if (reply.status != ReplyStatus::kOk) return out.Null();
                 // The reply to a retry may have lost its row.

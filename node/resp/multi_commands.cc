@@ -127,8 +127,9 @@ void RunStep(Session& call, PlannedStep step, Words words) {
 void RunExec(Session& call, Words /*words*/) {
   if (!call.state().multi.is_open) return call.Error("ERR EXEC without MULTI");
   if (call.state().multi.has_failed) {
-    return DiscardTransaction(
-        call, [](const service::Result&, ValueWriter& out) { out.Error(kExecAborted); });
+    return DiscardTransaction(call, [](const service::Result&, ValueWriter& out) {
+      out.Error(ExecAbortedError().message());
+    });
   }
   Multi multi = std::exchange(call.state().multi, {});
   if (std::any_of(multi.commands.begin(), multi.commands.end(),

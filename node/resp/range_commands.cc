@@ -87,8 +87,7 @@ struct KeysListing {
 void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing) {
   call.SubmitStep(service::Read{listing->range}, [&call, listing](const service::Result& result,
                                                                   ValueWriter& out) {
-    if (const std::string error = ErrorText(call.node(), result); !error.empty())
-      return out.Error(error);
+    if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
     const ScanPage page = PageOf(listing->scan, std::get<KvReply>(result.body));
     for (const std::string_view key : page.keys)
       listing->bytes += listing->keys.emplace_back(key).size();
@@ -108,8 +107,7 @@ void SampleKey(Session& call, std::string from, std::optional<std::string> best,
   call.SubmitStep(
       service::Read{Range{std::move(from), "", kRowsOfSample}},
       [&call, best = std::move(best), pages_left](const service::Result& result, ValueWriter& out) {
-        if (const std::string error = ErrorText(call.node(), result); !error.empty())
-          return out.Error(error);
+        if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
         const auto& page = std::get<KvReply>(result.body);
         if (page.rows.empty() && !best)
           return page.continuation ? SampleKey(call, *page.continuation, best, pages_left)

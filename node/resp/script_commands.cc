@@ -25,8 +25,8 @@ struct StoredScript {
 // What a script's commands are checked against, and run in.
 class ScriptCommands final : public script::CommandRunner {
  public:
-  // `write_error`: the reply to a command that writes; nullptr: it may.
-  ScriptCommands(Computation& outer, const char* write_error)
+  // `write_error`: the reply to a command that writes; nullopt: it may.
+  ScriptCommands(Computation& outer, const std::optional<Error>& write_error)
       : outer_(outer), write_error_(write_error) {}
 
   bool Run(Words words, std::string& reply) override {
@@ -56,11 +56,11 @@ class ScriptCommands final : public script::CommandRunner {
                  : "ERR a script cannot select another namespace";
     if (!info->may_be_queued() || info->access == Access::kAdmin || info->run == RunDiscard)
       return "ERR This Redis command is not allowed from script";
-    return info->access == Access::kWrite && write_error_ != nullptr ? write_error_ : "";
+    return info->access == Access::kWrite && write_error_ ? write_error_->message() : "";
   }
 
   Computation& outer_;
-  const char* const write_error_;
+  const std::optional<Error>& write_error_;
 };
 
 script::Limits ScriptLimitsOf(const Settings& settings) {
@@ -126,11 +126,12 @@ std::optional<StoredScript> FindScript(Session& call, std::string_view name) {
   return stored;
 }
 
-const char* WhyNoWrites(const Session& call, std::string_view command, const StoredScript& stored) {
+std::optional<Error> WhyNoWrites(const Session& call, std::string_view command,
+                                 const StoredScript& stored) {
   if (Is(command.substr(command.size() - 3), "_RO") || ParseShebang(*stored.source).forbids_writes)
-    return "ERR Write commands are not allowed from read-only scripts.";
+    return GenericError("Write commands are not allowed from read-only scripts.");
   const NodeContext& node = call.node();
-  if (node.users == nullptr) return nullptr;
+  if (node.users == nullptr) return std::nullopt;
   return WhyForbidden(node, call.state().user.get(), Access::kWrite,
                       NameOfSpace(node, call.connection().scope().group));
 }
@@ -140,7 +141,7 @@ PlannedStep PlanScript(Session& call, Words words, StoredScript stored, std::siz
   if (interpreter == nullptr)
     interpreter = std::make_shared<script::Interpreter>(ScriptLimitsOf(call.node().settings),
                                                         call.node().now.wall.ns);
-  const char* const write_error = WhyNoWrites(call, words[0], stored);
+  const std::optional<Error> write_error = WhyNoWrites(call, words[0], stored);
   Step step = [interpreter, stored = std::move(stored), owned = OwnedWords(words.subspan(3)),
                key_count, write_error](Computation& outer) {
     ScriptCommands commands(outer, write_error);
@@ -152,8 +153,7 @@ PlannedStep PlanScript(Session& call, Words words, StoredScript stored, std::siz
                          outer.reply_bytes());
     if (exceeded != script::Limit::kNone) outer.Abort(interpreter->ErrorOf(exceeded));
   };
-  return {std::move(step),
-          service::Footprint::Of(words.subspan(3, key_count), write_error == nullptr)};
+  return {std::move(step), service::Footprint::Of(words.subspan(3, key_count), !write_error)};
 }
 
 void FailScript(Session& call, Words words, std::string error) {
@@ -174,9 +174,9 @@ void RunScriptFlush(Session& call, Words options) {
   if (options.size() > 1 ||
       (options.size() == 1 && !Is(options[0], "SYNC") && !Is(options[0], "ASYNC")))
     return call.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
-  if (const char* const why =
+  if (const auto why =
           WhyForbidden(call.node(), call.state().user.get(), Access::kAdmin, kWholeCluster))
-    return call.Error(why);
+    return call.Fail(*why);
   call.sessions().caches.scripts.Clear();
   call.Ok();
 }

@@ -73,7 +73,7 @@ void Session::End() {
   lookup_ = nullptr;
   node().service.LimitWaits(id_, Duration(), node().now.mono);
   if (!watch_) return;
-  Error(RefusalText(node(), watch_->group(), Refusal::kStopped));
+  Fail(RefusalError(node(), watch_->group(), Refusal::kStopped));
   DropWatch();
 }
 
@@ -228,10 +228,10 @@ void Session::BeginWatch(service::AddWatch watch) {
 
 void Session::CheckWatchGrant() {
   if (!watch_) return;
-  const char* const why =
+  const auto why =
       WhyForbidden(node(), state_.user.get(), Access::kRead, NameOfSpace(node(), watch_->group()));
-  if (why == nullptr) return;
-  Error(why);
+  if (!why) return;
+  Fail(*why);
   DropWatch();
   sessions_.woken.push_back(id_);
 }
@@ -282,7 +282,7 @@ void Session::SubmitStep(service::Request&& request, Formatter next) {
 void Session::Format(const Pending& pending, const service::Result& result) {
   RespWriter out(out_, pending.version);
   if (pending.format) return pending.format(result, out);
-  if (const std::string error = ErrorText(node(), result); !error.empty()) return out.Error(error);
+  if (const auto error = ResultError(node(), result)) return out.Error(error->message());
   const auto& txn = std::get<TxnResult>(result.body);
   if (pending.procedure == nullptr) {
     pending.format_ops(txn.results, result, out);

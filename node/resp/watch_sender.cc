@@ -39,7 +39,7 @@ const char* WatchKindName(service::WatchMessage::Kind kind) {
 
 std::string WatchEndText(const NodeContext& node, GroupId group, service::WatchEnd why) {
   if (why == service::WatchEnd::kNoNamespace)
-    return RefusalText(node, group, Refusal::kNoSuchNamespace);
+    return RefusalError(node, group, Refusal::kNoSuchNamespace).message();
   const bool lacks_leader = why == service::WatchEnd::kNoLeader;
   return absl::StrCat(lacks_leader ? "CLUSTERDOWN NOQUORUM" : "LOADING",
                       " ns=", NameOfSpace(node, group), ": the watch has ended: ",
@@ -126,9 +126,9 @@ void RunKvWatch(Session& call, Words words) {
   const GroupId group = call.connection().scope().group;
   const Raft* const raft = node.replica().group(group);
   if (node.replica().catalogue().IsGone(group))
-    return call.Error(RefusalText(node, group, Refusal::kNoSuchNamespace));
-  if (raft == nullptr) return call.Error(RefusalText(node, group, Refusal::kNoReplica));
-  if (raft->replays()) return call.Error(RefusalText(node, group, Refusal::kLoading));
+    return call.Fail(RefusalError(node, group, Refusal::kNoSuchNamespace));
+  if (raft == nullptr) return call.Fail(RefusalError(node, group, Refusal::kNoReplica));
+  if (raft->replays()) return call.Fail(RefusalError(node, group, Refusal::kLoading));
   call.BeginWatch({.key = std::string(words[1]),
                    .end = EndOfWatchedPrefix(words[1]),
                    .reports_progress = true,
