@@ -71,6 +71,7 @@ node_batches = {
     'api/health.cc',
     'api/history.cc',
     'api/namespaces.cc',
+    'api/text_commands.cc',
     'resp/backup_commands.cc',
     'resp/client_command.cc',
     'resp/computation.cc',

@@ -1,23 +1,11 @@
 #include "node/api/call.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/ascii.h"
-#include "node/api/errors.h"
 #include "node/authenticator.h"
 
 namespace quorate {
-
-void Call::Ask(service::Request&& request, Formatter format) {
-  Submit(std::move(request), [&node = node_, format = std::move(format)](
-                                 const service::Result& result, ValueWriter& out) {
-    if (const auto error = ResultError(node, result)) return out.Error(error->message());
-    format(result, out);
-  });
-}
-
-void FormatOk(const service::Result& /*result*/, ValueWriter& out) { out.Simple("OK"); }
 
 std::optional<Error> WhyForbidden(const NodeContext& node, const User* user, Access access,
                                   std::string_view name_space) {

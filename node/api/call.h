@@ -1,4 +1,4 @@
-// node/api/call.h — one command being handled, whichever protocol it came by.
+// node/api/call.h — the node as all protocols see it, and one RESP or HTTP command being handled.
 //
 // Model: a handler either replies at once, or submits one request to the service together with the function that formats
 //   its result. It does exactly one of the two before it returns.
@@ -66,17 +66,15 @@ class Call {
   // `format` is called with the result, whatever it is, unless the client has disconnected.
   virtual void Submit(service::Request&& request, Formatter format) = 0;
 
-  // As `Submit`, but failures are replied as errors without calling `format`.
-  void Ask(service::Request&& request, Formatter format);
+  // `out`: `reply()`, or the writer that a formatter was given.
+  virtual void WriteError(const Error& error, ValueWriter& out) { out.Error(error.message()); }
+
   void Ok() { reply().Simple("OK"); }
-  void Error(std::string_view text) { reply().Error(text); }
-  virtual void Fail(const quorate::Error& error) { Error(error.message()); }
+  void Fail(const Error& error) { WriteError(error, reply()); }
 
  private:
   NodeContext& node_;
 };
-
-void FormatOk(const service::Result& result, ValueWriter& out);
 
 enum class Access : std::uint8_t {
   kStranger,  // any connection

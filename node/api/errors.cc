@@ -123,10 +123,7 @@ std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueComma
           "invalid namespace name: use 1 to 64 characters from a-z, 0-9, \".\", \"_\" and "
           "\"-\", starting with a letter");
     case CatalogueStatus::kOtherMode:
-      // `quorate dev up` and `quorate verify` match the text up to "already".
-      return GenericError(
-          "it is there already: a namespace with this name exists in the other mode; use "
-          "NS.MODE to switch it");
+      return Error(ErrorCode::kExists, "a namespace with this name exists in the other mode");
     case CatalogueStatus::kNotSupported:
       return GenericError("the default namespace cannot be dropped");
     case CatalogueStatus::kLimit:

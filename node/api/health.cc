@@ -1,24 +1,14 @@
 // CLUSTER.HEALTH and /api/health: what this node knows about quorums and about its own replicas.
 #include <algorithm>
 
-#include "node/api/management.h"
+#include "node/api/text_commands.h"
 #include "node/group_watch.h"
 #include "node/monitor/catch_up.h"
 #include "node/readiness.h"
 #include "node/replica_health.h"
 
-namespace quorate {
+namespace quorate::text {
 namespace {
-
-void WriteNumberField(const char* name, std::uint64_t number, ValueWriter& out) {
-  out.Bulk(name);
-  out.Integer(static_cast<std::int64_t>(number));
-}
-
-void WriteTextField(const char* name, std::string_view text, ValueWriter& out) {
-  out.Bulk(name);
-  out.Bulk(text);
-}
 
 void WriteNodesField(const char* name, const NodeSet& nodes, ValueWriter& out) {
   out.Bulk(name);
@@ -50,16 +40,15 @@ void WriteGroupHealth(const NodeContext& node, const Raft& raft, ValueWriter& ou
   const GroupId group = raft.group();
   const char* const problem = WhyNotReady(node, group);
   out.Map(12);
-  WriteNumberField("id", group.value(), out);
-  WriteTextField("name", NameOfGroup(node.replica(), group), out);
-  WriteNumberField("leader", raft.leader().value(), out);
-  WriteNumberField("term", raft.term().value(), out);
-  WriteNumberField("quorum", HasWorkingQuorum(node.replica(), raft, node.now.mono), out);
-  WriteTextField("problem", problem == nullptr ? "" : problem, out);
-  out.Bulk("lag_ms");
-  out.Integer(LagOfReplica(node, group).ns / 1'000'000);
-  WriteNumberField("switching", raft.mode().phase != Phase::kSteady, out);
-  WriteNumberField("unreplicated_writes", HoldsUnreplicatedWrites(node, group), out);
+  WriteField("id", group.value(), out);
+  WriteField("name", NameOfGroup(node.replica(), group), out);
+  WriteField("leader", raft.leader().value(), out);
+  WriteField("term", raft.term().value(), out);
+  WriteField("quorum", HasWorkingQuorum(node.replica(), raft, node.now.mono), out);
+  WriteField("problem", problem == nullptr ? "" : problem, out);
+  WriteField("lag_ms", LagOfReplica(node, group).ns / 1'000'000, out);
+  WriteField("switching", raft.mode().phase != Phase::kSteady, out);
+  WriteField("unreplicated_writes", HoldsUnreplicatedWrites(node, group), out);
   WriteNodesField("voters", raft.configuration().incoming, out);
   WriteNodesField("outgoing_voters", raft.configuration().outgoing, out);
   WriteNodesField("snapshot_receivers", SnapshotReceivers(raft), out);
@@ -69,28 +58,27 @@ void WriteMemberHealth(const NodeContext& node, NodeId member, const Endpoint& a
                        ValueWriter& out) {
   const auto client = node.settings.client_addresses.find(member);
   out.Map(4);
-  WriteNumberField("node", member.value(), out);
-  WriteTextField("peer_address", Render(address), out);
-  WriteTextField("client_address",
-                 client == node.settings.client_addresses.end() ? "" : Render(client->second), out);
-  WriteNumberField("connected",
-                   member == node.replica().self() || node.replica().IsLinkedWith(member), out);
+  WriteField("node", member.value(), out);
+  WriteField("peer_address", Render(address), out);
+  WriteField("client_address",
+             client == node.settings.client_addresses.end() ? "" : Render(client->second), out);
+  WriteField("connected", member == node.replica().self() || node.replica().IsLinkedWith(member),
+             out);
 }
 
 }  // namespace
 
-void DescribeHealth(Call& call) {
+void DescribeHealth(Call& call, Arguments /*arguments*/) {
   const NodeContext& node = call.node();
-  std::vector<Alarm> alarms = node.alarms();
-  std::erase_if(alarms, [](const Alarm& alarm) { return !alarm.is_active; });
+  const std::vector<const char*> alarms = api::ListActiveAlarms(node);
   ValueWriter& out = call.reply();
   out.Map(6);
-  WriteTextField("cluster", node.settings.cluster, out);
-  WriteNumberField("node", node.replica().self().value(), out);
-  WriteNumberField("ready", IsReady(node), out);
+  WriteField("cluster", node.settings.cluster, out);
+  WriteField("node", node.replica().self().value(), out);
+  WriteField("ready", IsReady(node), out);
   out.Bulk("alarms");
   out.Array(alarms.size());
-  for (const Alarm& alarm : alarms) out.Bulk(alarm.name);
+  for (const char* const alarm : alarms) out.Bulk(alarm);
   out.Bulk("members");
   out.Array(node.members.size());
   for (const auto& [member, address] : node.members) WriteMemberHealth(node, member, address, out);
@@ -99,4 +87,4 @@ void DescribeHealth(Call& call) {
   for (const auto& one : node.replica().groups()) WriteGroupHealth(node, one.second, out);
 }
 
-}  // namespace quorate
+}  // namespace quorate::text

@@ -1,16 +1,10 @@
-#include "node/api/history.h"
-
 #include <algorithm>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "engine/history/request.h"
-#include "engine/kv/txn_evaluator.h"
-#include "node/api/errors.h"
 #include "node/api/management.h"
 
-namespace quorate {
+namespace quorate::api {
 namespace {
 
 Error HistoryVersionError(const Replica& replica) {
@@ -35,101 +29,59 @@ Error HistoryModeError(const NodeContext& node, GroupId group) {
                             "eventual; switch it with NS.MODE first"));
 }
 
-// nullopt if the request succeeded.
-std::optional<Error> HistoryRequestError(const NodeContext& node, GroupId group, TxnResult txn) {
+// nullopt if the request whose TxnResult is the body succeeded.
+std::optional<Error> HistoryRequestError(const NodeContext& node, const service::Result& result) {
+  if (std::optional<Error> error = ResultError(node, result)) return error;
+  const auto& txn = std::get<TxnResult>(result.body);
+  if (txn.status != ReplyStatus::kOk) return std::nullopt;
   history::Result answer;
-  if (txn.status != ReplyStatus::kOk) {
-    service::Result refused = service::Done();
-    refused.body = std::move(txn);
-    return ResultError(node, refused);
-  }
   if (txn.results.size() != 1 || !history::Decode(txn.results[0].value.value_or(""), answer))
     answer.status = history::Status::kMalformed;
   if (answer.status == history::Status::kOk || answer.status == history::Status::kLeaseExists)
     return std::nullopt;
   return GenericError(
-      absl::StrCat("ns=", NameOfSpace(node, group),
+      absl::StrCat("ns=", NameOfSpace(node, result.group),
                    ": the history refused the request: ", history::NameOf(answer.status)));
 }
 
-// nullopt if all `count` requests succeeded.
-std::optional<Error> HistoryBatchError(const NodeContext& node, service::Result result,
-                                       std::size_t count) {
+// Of a batch of `count` requests.
+Expected<service::Result> FinishHistoryWrite(std::size_t count, const NodeContext& node,
+                                             service::Result result) {
   if (result.outcome.refusal == Refusal::kWrongMode) return HistoryModeError(node, result.group);
-  if (!result.is_done()) return ResultError(node, result);
   const absl::StatusOr<KvReply> reply = DecodeReply(result.outcome.result.bytes());
   if (reply.ok()) result.body = *reply;
-  if (std::optional<Error> error = ResultError(node, result)) return error;
+  if (const std::optional<Error> error = ResultError(node, result)) return *error;
   std::vector<TxnResult> txns;
-  if (!reply.ok() || !DecodeTxnResults(reply->results, txns) || txns.size() != count) {
+  if (!reply.ok() || !DecodeTxnResults(reply->results, txns) || txns.size() != count)
     result.failure = service::Failure::kResultLost;
-    return ResultError(node, result);
-  }
+  if (const std::optional<Error> error = ResultError(node, result)) return *error;
   for (TxnResult& txn : txns) {
-    if (auto error = HistoryRequestError(node, result.group, std::move(txn))) return error;
+    result.body = std::move(txn);
+    if (const std::optional<Error> error = HistoryRequestError(node, result)) return *error;
   }
-  return std::nullopt;
-}
-
-void WriteHistoryState(const NodeContext& node, GroupId group, ValueWriter& out) {
-  const StateMachine* const machine = node.host.machine(group);
-  if (machine == nullptr)
-    return out.Error(RefusalError(node, group, Refusal::kNoReplica).message());
-  // It is also stored during an eventual era, where it records nothing.
-  const std::optional<history::State>& stored = machine->stored().meta.history;
-  const history::State state = stored.value_or(history::State{.max_revisions = 0, .max_bytes = 0});
-  const std::pair<const char*, std::uint64_t> numbers[] = {
-      {"enabled", stored ? 1 : 0},
-      {"revision", machine->revision().value()},
-      {"compacted_revision", std::max<std::int64_t>(state.floor, 0)},
-      {"bytes", state.bytes},
-      {"leases", state.leases},
-      {"max_revisions", state.max_revisions},
-      {"max_bytes", state.max_bytes}};
-  out.Map(std::size(numbers));
-  for (const auto& [field, number] : numbers) {
-    out.Bulk(field);
-    out.Integer(static_cast<std::int64_t>(number));
-  }
-}
-
-// -1 if it is not given; nullopt if it is invalid.
-std::optional<std::int64_t> ParseRetention(const std::optional<std::string_view>& word) {
-  if (!word) return -1;
-  const std::int64_t limit = ParseInteger(*word).value_or(-1);
-  return limit < 0 ? std::nullopt : std::optional(limit);
+  return result;
 }
 
 }  // namespace
 
-// The read brings this replica up to date.
-void DescribeHistory(Call& call, std::string_view name) {
-  const std::optional<GroupId> group = FindSpace(call, name);
-  if (!group) return;
+Operation<const StateMachine*> ReadReplica(GroupId group) {
   ClientRequest read;
-  read.group = *group;
+  read.group = group;
   read.kind = RequestKind::kRead;
   read.payload = Payload(EncodeQuery(Get{"history"}));
-  call.Ask(service::Passthrough{std::move(read)},
-           [&node = call.node()](const service::Result& result, ValueWriter& out) {
-             WriteHistoryState(node, result.group, out);
-           });
+  return {
+      service::Passthrough{std::move(read)},
+      [](const NodeContext& node, const service::Result& result) -> Expected<const StateMachine*> {
+        if (const std::optional<Error> error = ResultError(node, result)) return *error;
+        if (const StateMachine* const machine = node.host.machine(result.group)) return machine;
+        return RefusalError(node, result.group, Refusal::kNoReplica);
+      }};
 }
 
-void ChangeHistory(Call& call, std::string_view name, const HistoryArguments& arguments) {
-  const std::optional<std::int64_t> max_revisions = ParseRetention(arguments.max_revisions);
-  const std::optional<std::int64_t> max_bytes = ParseRetention(arguments.max_bytes);
-  if (!max_revisions || !max_bytes) return call.Error(kHistorySyntax);
-  const std::optional<GroupId> group = FindSpace(call, name);
-  if (!group) return;
-  const std::string txn = history::EncodeAsTxn(history::Configure{*max_revisions, *max_bytes});
-  WriteToHistory(call, *group, {&txn, 1});
-}
-
-void WriteToHistory(Call& call, GroupId group, std::span<const std::string> txns) {
-  const NodeContext& node = call.node();
+Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
+                                                    std::span<const std::string> txns) {
   if (node.replica().cluster_version() < kClusterVersion3)
-    return call.Fail(HistoryVersionError(node.replica()));
+    return HistoryVersionError(node.replica());
   std::string command =
       service::EncodeTransactions(service::ClockOf(node.replica(), node.now), txns[0]);
   for (const std::string& txn : txns.subspan(1)) AppendTxn(txn, command);
@@ -137,12 +89,14 @@ void WriteToHistory(Call& call, GroupId group, std::span<const std::string> txns
   write.group = group;
   write.payload = Payload(std::move(command));
   write.require_mode = Mode::kStrong;
-  call.Submit(service::Passthrough{std::move(write)},
-              [&node, count = txns.size()](const service::Result& result, ValueWriter& out) {
-                if (const auto error = HistoryBatchError(node, result, count))
-                  return out.Error(error->message());
-                out.Simple("OK");
-              });
+  return Operation<service::Result>{service::Passthrough{std::move(write)},
+                                    std::bind_front(FinishHistoryWrite, txns.size())};
 }
 
-}  // namespace quorate
+Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId group,
+                                                const history::Configure& retention) {
+  const std::string txn = history::EncodeAsTxn(retention);
+  return WriteToHistory(node, group, {&txn, 1});
+}
+
+}  // namespace quorate::api

@@ -1,54 +1,96 @@
-// node/api/management.h — the commands that manage namespaces and the cluster, shared by the client port and the admin API.
+// node/api/management.h — the operations that manage namespaces and the cluster, for every protocol.
 //
-// Model: arguments are the user's text; each function validates them, and replies to `call`. The caller has checked the
-//   user's permission.
+// Model: arguments and results are typed. What this node can answer by itself is returned at once. Anything else is an
+//   `Operation`: the adapter submits its request to the service, and passes the result to `finish`. The adapter has checked
+//   the user's permission.
 #pragma once
+#include <functional>
 #include <optional>
+#include <span>
+#include <string>
 #include <string_view>
+#include <vector>
 
-#include "node/api/call.h"
+#include "engine/history/request.h"
+#include "node/api/errors.h"
+#include "node/replica_health.h"
 
-namespace quorate {
+namespace quorate::api {
+
+template <class T>
+Expected<T> BodyOf(const NodeContext& node, const service::Result& result) {
+  if (const std::optional<Error> error = ResultError(node, result)) return *error;
+  return std::get<T>(result.body);
+}
+
+template <class T>
+struct Operation {
+  service::Request request;
+  std::function<Expected<T>(const NodeContext&, const service::Result&)> finish;
+};
 
 // ---- namespaces.cc
-std::optional<Mode> ParseMode(std::string_view word);
-// nullopt: it has replied with an error.
-std::optional<GroupId> FindSpace(Call& call, std::string_view name);
-
-void CreateSpace(Call& call, std::string_view name, std::string_view mode);
-void DropSpace(Call& call, std::string_view name);
-void ListSpaces(Call& call);
-void DescribeSpace(Call& call, std::string_view name);
-struct SwitchArguments {
-  std::string_view mode;
-  std::optional<std::string_view> epoch = {};
-  bool only_check = false;
+struct Namespace {
+  GroupId id;
+  std::string name;
+  Mode mode = Mode::kStrong;
 };
-inline constexpr const char* kSwitchSyntax =
-    "ERR syntax error: NS.MODE name strong|eventual [CHECK] [EPOCH n]";
-void SwitchSpace(Call& call, std::string_view name, const SwitchArguments& arguments);
-inline constexpr const char* kQuotaSyntax =
-    "ERR syntax error: NS.QUOTA name [rows bytes], where 0 means unlimited";
-void DescribeQuota(Call& call, std::string_view name);
-void ChangeQuota(Call& call, std::string_view name, std::string_view rows, std::string_view bytes);
-void ListConflicts(Call& call, std::string_view name, std::string_view from);
+// In this node's catalogue. Every protocol resolves a name here. Errors: NONAMESPACE, LOADING.
+Expected<GroupId> FindNamespace(const NodeContext& node, std::string_view name);
+// Requires: this node's catalogue has it.
+Namespace NamespaceOf(const NodeContext& node, GroupId group);
+std::vector<Namespace> ListNamespaces(const NodeContext& node);
+Operation<Inspection> Inspect(GroupId group);
+Operation<SwitchReply> SwitchMode(GroupId group, Mode mode, std::optional<std::uint32_t> epoch);
+Operation<QuotaReply> SetQuota(GroupId group, Quota quota);
+// This node's replica, unless it is being repaired.
+Expected<const StateMachine*> FindReplica(const NodeContext& node, GroupId group);
+
+// ---- history.cc
+// This node's replica, once it is up to date.
+Operation<const StateMachine*> ReadReplica(GroupId group);
+// Logs requests (history::EncodeAsTxn) in one entry, and applies each separately. The result's body is that of the last; a
+// lease that exists already is no error. Fails at once only below cluster version 3. Requires: at least one.
+Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
+                                                    std::span<const std::string> txns);
+Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId group,
+                                                const history::Configure& retention);
 
 // ---- cluster.cc
-// `format` is called if the catalogue accepts the command.
-void AskCatalogue(Call& call, const CatalogueCommand& command, Formatter format);
-
-void DescribeCluster(Call& call);
-void ListMembers(Call& call);
-struct MemberArguments {
-  std::optional<std::string_view> remove = {};
-  std::optional<std::string_view> add = {};
-  std::string_view address = {};  // of `add`
-  bool lost = false;              // of `remove`
+enum class MemberState : std::uint8_t { kMember, kJoining, kLeaving };
+struct Membership {
+  struct Member {
+    NodeId id;
+    std::string peer_address;  // "?" if it is not known
+    MemberState state = MemberState::kMember;
+  };
+  std::vector<Member> members;
+  std::vector<GroupId> behind;  // the groups that have not finished the last change
 };
-void ChangeMembership(Call& call, const MemberArguments& arguments);
+Expected<Membership> ListMembers(const NodeContext& node);
 
-// ---- health.cc
-// This node's part of the cluster's health; `quorate health` combines those of all members.
-void DescribeHealth(Call& call);
+// Creates or drops a namespace, whose ID is the result, or changes the members. Creating succeeds if the namespace exists
+// in this mode, and fails with EXISTS if it exists in the other.
+Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command);
 
-}  // namespace quorate
+// The command that sets the calendar from this node's wall clock, if a majority's clocks agree with it.
+struct ClockReset {
+  SetCalendar calendar;
+  std::int64_t correction_ms = 0;
+};
+Expected<ClockReset> PlanClockReset(const NodeContext& node);
+// Starts a transfer. Without a target, it is to this node, or away from it if it is the leader.
+std::optional<Error> TransferLeader(NodeContext& node, GroupId group, NodeId target);
+
+struct GroupStatus {
+  std::string name;
+  NodeId leader;
+  Term term;
+  Index commit;
+  Index applied;
+  ReplicaHealth health = ReplicaHealth::kOk;
+};
+std::vector<GroupStatus> ListGroups(const NodeContext& node);
+std::vector<const char*> ListActiveAlarms(const NodeContext& node);
+
+}  // namespace quorate::api

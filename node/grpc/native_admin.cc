@@ -4,13 +4,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "node/api/errors.h"
 #include "node/api/management.h"
 #include "node/grpc/native_values.h"
 #include "node/grpc/requests.h"
-#include "node/http/json_call.h"
 #include "node/readiness.h"
-#include "node/replica_health.h"
 
 namespace quorate::rpc {
 namespace {
@@ -18,26 +15,44 @@ namespace {
 constexpr Duration kSwitchPollEvery = Milliseconds(20);
 constexpr int kMaxAbortAttempts = 4;
 
-// ---- namespaces ----------------------------------------------------------------------------------------
-
-void FillNamespace(const Replica& replica, GroupId group, const NamespaceInfo& info,
-                   v1::Namespace& out) {
-  const Raft* const raft = replica.group(group);
-  out.set_id(group.value());
-  out.set_name(info.name);
-  out.set_mode(ToMessage(raft == nullptr ? info.mode : raft->mode().mode));
+// Fails the call with the operation's error, or calls `then(value)`.
+template <class T, class Then>
+void RunOperation(Rpc& rpc, api::Operation<T> operation, Then then) {
+  AskOrFail(rpc, {}, std::move(operation.request),
+            [&rpc, finish = std::move(operation.finish), then](const service::Result& result) {
+              Expected<T> value = finish(rpc.node(), result);
+              if (!value.ok()) return rpc.Fail(value.error());
+              then(*value);
+            });
 }
 
-void ChangeCatalogue(Rpc& rpc, const CatalogueCommand& command, std::function<void(GroupId)> then) {
-  AskOrFail(rpc, {}, service::ChangeCatalogue{command},
-            [&rpc, command, then = std::move(then)](const service::Result& result) {
-              const auto& reply = std::get<CatalogueReply>(result.body);
-              if (reply.status == CatalogueStatus::kOtherMode)
-                return rpc.Fail(
-                    {ErrorCode::kExists, "a namespace with this name exists in the other mode"});
-              if (const auto error = CatalogueError(reply.status, command)) return rpc.Fail(*error);
-              then(reply.number);
-            });
+// ---- namespaces ----------------------------------------------------------------------------------------
+
+v1::Namespace NamespaceMessage(const api::Namespace& from) {
+  v1::Namespace out;
+  out.set_id(from.id.value());
+  out.set_name(from.name);
+  out.set_mode(ToMessage(from.mode));
+  return out;
+}
+
+// Its errors have the texts of this port's other requests to a history.
+void RunSetHistory(Rpc& rpc, const history::Configure& retention,
+                   std::function<void(const service::Result&)> then) {
+  const std::optional<GroupId> group = FindGroup(rpc);
+  if (!group) return;
+  auto write = api::SetHistory(rpc.node(), *group, retention);
+  const bool is_strong = api::NamespaceOf(rpc.node(), *group).mode == Mode::kStrong;
+  if (!write.ok()) return rpc.Fail(is_strong ? HistoryNeedsUpgrade() : HistoryNeedsStrongMode());
+  rpc.Ask({*group, Mode::kStrong}, std::move(write->request),
+          [&rpc, finish = write->finish, then = std::move(then)](const service::Result& result) {
+            Expected<service::Result> done = finish(rpc.node(), result);
+            if (done.ok()) return then(*done);
+            const ErrorCode code = done.error().code;
+            const bool is_eventual =
+                code == ErrorCode::kWrongMode || code == ErrorCode::kWrongEpoch;
+            rpc.Fail(is_eventual ? HistoryNeedsStrongMode() : done.error());
+          });
 }
 
 void HandleCreate(Rpc& rpc, const v1::CreateNamespaceRequest& request) {
@@ -46,36 +61,29 @@ void HandleCreate(Rpc& rpc, const v1::CreateNamespaceRequest& request) {
   const Mode mode = ModeOf(request.mode()).value_or(Mode::kStrong);
   if (request.history() && mode != Mode::kStrong)
     return rpc.Fail(GenericError("only a strong namespace can keep a history"));
-  ChangeCatalogue(rpc, CreateNamespace{rpc.name_space(), mode},
-                  [&rpc, mode, with_history = request.history()](GroupId group) {
-                    v1::Namespace created;
-                    created.set_id(group.value());
-                    created.set_name(rpc.name_space());
-                    created.set_mode(ToMessage(mode));
-                    if (!with_history) return rpc.Reply(created);
-                    const history::Step step = history::Configure{};
-                    AskHistory(rpc, {&step, 1}, false,
-                               [&rpc, created](const auto& /*result*/, const auto& /*step*/) {
-                                 rpc.Reply(created);
-                               });
-                  });
+  RunOperation(rpc, api::ChangeCatalogue(CreateNamespace{rpc.name_space(), mode}),
+               [&rpc, mode, with_history = request.history()](GroupId group) {
+                 const v1::Namespace created = NamespaceMessage({group, rpc.name_space(), mode});
+                 if (!with_history) return rpc.Reply(created);
+                 rpc.NoteWritten();
+                 RunSetHistory(rpc, {},
+                               [&rpc, created](const service::Result&) { rpc.Reply(created); });
+               });
 }
 
 void HandleList(Rpc& rpc, const v1::ListNamespacesRequest& /*request*/) {
-  const Replica& replica = rpc.node().replica();
   v1::ListNamespacesResponse response;
-  for (const auto& [group, info] : replica.catalogue().namespaces())
-    FillNamespace(replica, group, info, *response.add_namespaces());
+  for (const api::Namespace& one : api::ListNamespaces(rpc.node()))
+    *response.add_namespaces() = NamespaceMessage(one);
   rpc.Reply(response);
 }
 
 void HandleDrop(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
-  const Replica& replica = rpc.node().replica();
-  v1::Namespace dropped;
-  FillNamespace(replica, *group, replica.catalogue().namespaces().at(*group), dropped);
-  ChangeCatalogue(rpc, DropNamespace{*group}, [&rpc, dropped](GroupId) { rpc.Reply(dropped); });
+  const v1::Namespace dropped = NamespaceMessage(api::NamespaceOf(rpc.node(), *group));
+  RunOperation(rpc, api::ChangeCatalogue(DropNamespace{*group}),
+               [&rpc, dropped](GroupId) { rpc.Reply(dropped); });
 }
 
 void HandleSetQuota(Rpc& rpc, const v1::SetQuotaRequest& request) {
@@ -84,12 +92,12 @@ void HandleSetQuota(Rpc& rpc, const v1::SetQuotaRequest& request) {
   const Quota quota{request.quota().max_keys(), request.quota().max_bytes()};
   if (!std::in_range<std::int64_t>(quota.rows | quota.bytes))
     return rpc.Fail(GenericError("a limit must be below 2^63"));
-  AskOrFail(rpc, {}, service::LimitNamespace{*group, quota},
-            [&rpc, set = request.quota()](const service::Result& result) {
-              if (std::get<QuotaReply>(result.body).set) return rpc.Reply(set);
-              rpc.Fail({ErrorCode::kTryAgain,
-                        "not applied: the quota was changed concurrently; check it and retry"});
-            });
+  RunOperation(rpc, api::SetQuota(*group, quota),
+               [&rpc, set = request.quota()](const QuotaReply& reply) {
+                 if (reply.set) return rpc.Reply(set);
+                 rpc.Fail({ErrorCode::kTryAgain,
+                           "not applied: the quota was changed concurrently; check it and retry"});
+               });
 }
 
 void HandleSetHistory(Rpc& rpc, const v1::SetHistoryRequest& request) {
@@ -99,8 +107,7 @@ void HandleSetHistory(Rpc& rpc, const v1::SetHistoryRequest& request) {
   if (request.has_max_revisions())
     configure.max_revisions = static_cast<std::int64_t>(request.max_revisions());
   if (request.has_max_bytes()) configure.max_bytes = static_cast<std::int64_t>(request.max_bytes());
-  const history::Step step = configure;
-  AskHistory(rpc, {&step, 1}, false, [&rpc](const service::Result& result, const auto& /*step*/) {
+  RunSetHistory(rpc, configure, [&rpc](const service::Result& result) {
     v1::Header header;
     Fill(result, header);
     rpc.Reply(header);
@@ -132,12 +139,8 @@ v1::SwitchStatus SwitchStatusOf(const Inspection& seen) {
 }
 
 void Inspect(Rpc& rpc, std::function<void(GroupId, const Inspection&)> then) {
-  const std::optional<GroupId> group = FindGroup(rpc);
-  if (!group) return;
-  AskOrFail(rpc, {}, service::InspectNamespace{*group},
-            [then = std::move(then)](const service::Result& result) {
-              then(result.group, std::get<Inspection>(result.body));
-            });
+  if (const std::optional<GroupId> group = FindGroup(rpc))
+    RunOperation(rpc, api::Inspect(*group), std::bind_front(std::move(then), *group));
 }
 
 void FillReplica(const StateMachine& machine, v1::NamespaceStatus& out) {
@@ -159,9 +162,8 @@ void FillReplica(const StateMachine& machine, v1::NamespaceStatus& out) {
 void HandleInspect(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
   Inspect(rpc, [&rpc](GroupId group, const Inspection& seen) {
     v1::NamespaceStatus status;
-    status.mutable_namespace_()->set_id(group.value());
-    status.mutable_namespace_()->set_name(rpc.name_space());
-    status.mutable_namespace_()->set_mode(ToMessage(seen.outlook.now.mode));
+    *status.mutable_namespace_() =
+        NamespaceMessage({group, rpc.name_space(), seen.outlook.now.mode});
     *status.mutable_switch_status() = SwitchStatusOf(seen);
     if (const StateMachine* const machine = rpc.node().host.machine(group))
       FillReplica(*machine, status);
@@ -189,10 +191,8 @@ void HandleStartSwitch(Rpc& rpc, const v1::StartSwitchRequest& request) {
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
   const auto epoch = request.has_epoch() ? std::optional(request.epoch()) : std::nullopt;
-  AskOrFail(rpc, {}, service::SwitchNamespace{*group, *mode, epoch},
-            [&rpc](const service::Result& result) {
-              ReplyToSwitch(rpc, result.group, std::get<SwitchReply>(result.body));
-            });
+  RunOperation(rpc, api::SwitchMode(*group, *mode, epoch),
+               std::bind_front(ReplyToSwitch, std::ref(rpc), *group));
 }
 
 // It names the epoch of the switch, so it cannot turn a namespace that has just become strong back.
@@ -203,13 +203,12 @@ void AbortSwitch(Rpc& rpc, int attempts) {
       return rpc.Fail(
           {ErrorCode::kWrongMode, "the namespace is strong; there is no switch to abort"});
     if (now.phase == Phase::kSteady) return rpc.Reply(SwitchStatusOf(seen));
-    AskOrFail(rpc, {}, service::SwitchNamespace{group, Mode::kEventual, now.epoch},
-              [&rpc, attempts](const service::Result& result) {
-                const auto& reply = std::get<SwitchReply>(result.body);
-                if (reply.status == SwitchStatus::kOtherEpoch && attempts > 1)
-                  return AbortSwitch(rpc, attempts - 1);
-                ReplyToSwitch(rpc, result.group, reply);
-              });
+    RunOperation(rpc, api::SwitchMode(group, Mode::kEventual, now.epoch),
+                 [&rpc, group, attempts](const SwitchReply& reply) {
+                   if (reply.status == SwitchStatus::kOtherEpoch && attempts > 1)
+                     return AbortSwitch(rpc, attempts - 1);
+                   ReplyToSwitch(rpc, group, reply);
+                 });
   });
 }
 
@@ -235,22 +234,18 @@ void HandleFollowSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) { Fol
 // ---- the cluster ---------------------------------------------------------------------------------------
 
 void ReplyWithMembers(Rpc& rpc) {
-  JsonCall call(rpc.node());
-  ListMembers(call);
-  if (const std::optional<Error>& error = call.error()) return rpc.Fail(*error);
-  const RespReply listed = call.Poll().value_or(RespReply{});
+  Expected<api::Membership> membership = api::ListMembers(rpc.node());
+  if (!membership.ok()) return rpc.Fail(membership.error());
   v1::MembersResponse response;
-  for (const RespReply& one : listed.Find("members")->parts) {
+  for (const api::Membership::Member& one : membership->members) {
     v1::Member& member = *response.add_members();
-    member.set_id(static_cast<std::uint32_t>(one.Find("node")->integer));
-    member.set_peer_address(one.Find("at")->text);
-    member.set_grpc_address(GrpcAddressOf(rpc, NodeId(member.id())));
-    const std::string& standing = one.Find("standing")->text;
-    if (standing != "member")
-      member.set_state(standing == "comes" ? v1::Member::JOINING : v1::Member::LEAVING);
+    member.set_id(one.id.value());
+    member.set_peer_address(one.peer_address);
+    member.set_grpc_address(GrpcAddressOf(rpc, one.id));
+    if (one.state == api::MemberState::kJoining) member.set_state(v1::Member::JOINING);
+    if (one.state == api::MemberState::kLeaving) member.set_state(v1::Member::LEAVING);
   }
-  response.set_namespaces_behind(
-      static_cast<std::uint32_t>(listed.Find("namespaces_behind")->integer));
+  response.set_namespaces_behind(static_cast<std::uint32_t>(membership->behind.size()));
   rpc.Reply(response);
 }
 
@@ -269,7 +264,7 @@ void HandleChangeMembers(Rpc& rpc, const v1::ChangeMembersRequest& request) {
           GenericError(absl::StrCat("invalid peer_address: ", address.status().message())));
     change.place = Render(*address);
   }
-  ChangeCatalogue(rpc, change, [&rpc](GroupId) { ReplyWithMembers(rpc); });
+  RunOperation(rpc, api::ChangeCatalogue(change), [&rpc](GroupId) { ReplyWithMembers(rpc); });
 }
 
 void HandleStatus(Rpc& rpc, const v1::ClusterRequest& /*request*/) {
@@ -280,17 +275,15 @@ void HandleStatus(Rpc& rpc, const v1::ClusterRequest& /*request*/) {
   response.set_release(QUORATE_VERSION);
   response.set_cluster_version(replica.cluster_version().value());
   response.set_ready(IsReady(node));
-  for (const Alarm& alarm : node.alarms()) {
-    if (alarm.is_active) response.add_alarms(alarm.name);
-  }
-  for (const auto& [id, raft] : replica.groups()) {
+  for (const char* const alarm : api::ListActiveAlarms(node)) response.add_alarms(alarm);
+  for (const api::GroupStatus& one : api::ListGroups(node)) {
     v1::StatusResponse::Group& group = *response.add_groups();
-    group.set_name(NameOfSpace(node, id));
-    group.set_leader(raft.leader().value());
-    group.set_term(raft.term().value());
-    group.set_commit_index(raft.commit().value());
-    group.set_applied_index(raft.applied().value());
-    group.set_state(NameOf(HealthOf(replica, raft)));
+    group.set_name(one.name);
+    group.set_leader(one.leader.value());
+    group.set_term(one.term.value());
+    group.set_commit_index(one.commit.value());
+    group.set_applied_index(one.applied.value());
+    group.set_state(NameOf(one.health));
   }
   rpc.Reply(response);
 }

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/api/errors.h"
+#include "node/api/management.h"
 
 namespace quorate::rpc {
 namespace {
@@ -38,17 +38,17 @@ Error HistoryError(history::Status status) {
 }  // namespace
 
 std::optional<GroupId> GroupOf(const Rpc& rpc) {
-  GroupId group;
-  if (rpc.node().replica().catalogue().Find(rpc.name_space(), &group) != nullptr) return group;
-  return std::nullopt;
+  Expected<GroupId> group = api::FindNamespace(rpc.node(), rpc.name_space());
+  return group.ok() ? std::optional(*group) : std::nullopt;
 }
 
 std::optional<GroupId> FindGroup(Rpc& rpc) {
-  const std::optional<GroupId> group = GroupOf(rpc);
-  if (!group)
-    rpc.Fail(CatalogueLoadingError(rpc.node())
-                 .value_or(Error(ErrorCode::kNoNamespace, "the namespace does not exist")));
-  return group;
+  Expected<GroupId> group = api::FindNamespace(rpc.node(), rpc.name_space());
+  if (group.ok()) return *group;
+  Error error = group.error();
+  if (error.code == ErrorCode::kNoNamespace) error.text = "the namespace does not exist";
+  rpc.Fail(error);
+  return std::nullopt;
 }
 
 void AskOrFail(Rpc& rpc, const service::Scope& scope, service::Request request,
@@ -84,10 +84,8 @@ void AskHistory(Rpc& rpc, std::span<const history::Step> steps, bool reads_stale
         if (done && done->status == history::Status::kOk) return then(result, done->steps.at(0));
         if (done) return rpc.Fail(HistoryError(done->status));
         if (refusal == Refusal::kWrongEpoch || refusal == Refusal::kWrongMode)
-          return rpc.Fail({ErrorCode::kWrongMode, "revisions and leases need a strong namespace"});
-        if (refusal == Refusal::kMalformed)
-          return rpc.Fail(
-              {ErrorCode::kNoHistory, "a history needs cluster version 3; upgrade every member"});
+          return rpc.Fail(HistoryNeedsStrongMode());
+        if (refusal == Refusal::kMalformed) return rpc.Fail(HistoryNeedsUpgrade());
         rpc.Fail(
             ResultError(rpc.node(), result).value_or(HistoryError(history::Status::kMalformed)));
       });

@@ -19,6 +19,13 @@ std::optional<GroupId> FindGroup(Rpc& rpc);
 void AskOrFail(Rpc& rpc, const service::Scope& scope, service::Request request,
                std::function<void(service::Result&)> then);
 
+inline Error HistoryNeedsStrongMode() {
+  return {ErrorCode::kWrongMode, "revisions and leases need a strong namespace"};
+}
+inline Error HistoryNeedsUpgrade() {
+  return {ErrorCode::kNoHistory, "a history needs cluster version 3; upgrade every member"};
+}
+
 // The result of a request to a history. nullopt: it is not done, or was refused for its size or the quota.
 std::optional<history::Result> TakeHistoryResult(service::Result& result);
 // As `AskOrFail`, for a request to the history of the call's namespace. `then` gets only results that are kOk.

@@ -172,9 +172,7 @@ void Rpc::TakeResults() {
     const Asked asked = std::move(asked_.front());
     asked_.pop_front();
     asked_bytes_ -= asked.bytes;
-    const bool is_done = result->is_done();
     asked.then(*result);
-    has_written_ |= is_done && std::holds_alternative<CatalogueReply>(result->body);
   }
 }
 

@@ -54,6 +54,8 @@ class Rpc {
   void Finish(Status status);
   void Fail(const Error& error) { Finish(ToStatus(error)); }
   void Fail(Code code, const Error& error) { Finish(ToStatus(code, error)); }
+  // The call has changed something, so a later failure has an unknown outcome.
+  void NoteWritten() { has_written_ = true; }
   bool is_finished() const { return is_finished_; }
 
   // Results arrive in the order of the requests.

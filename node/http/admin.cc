@@ -45,12 +45,42 @@ std::string ErrorJson(std::string_view why) {
   return JsonOf(reply);
 }
 
-unsigned StatusOfError(std::string_view error) {
-  const std::string_view word = error.substr(0, error.find(' '));
-  if (word == "NONAMESPACE") return MHD_HTTP_NOT_FOUND;
-  if (word == "WRONGEPOCH" || word == "WRONGMODE") return MHD_HTTP_CONFLICT;
-  if (word == "NOPERM" || word == "NOAUTH") return MHD_HTTP_FORBIDDEN;
-  return word == "ERR" ? MHD_HTTP_BAD_REQUEST : MHD_HTTP_SERVICE_UNAVAILABLE;
+unsigned AdminStatusOf(ErrorCode code) {
+  switch (code) {
+    case ErrorCode::kErr:
+      return MHD_HTTP_BAD_REQUEST;
+    case ErrorCode::kNoNamespace:
+      return MHD_HTTP_NOT_FOUND;
+    case ErrorCode::kWrongEpoch:
+    case ErrorCode::kWrongMode:
+      return MHD_HTTP_CONFLICT;
+    case ErrorCode::kNoPerm:
+    case ErrorCode::kNoAuth:
+      return MHD_HTTP_FORBIDDEN;
+    case ErrorCode::kBusy:
+    case ErrorCode::kClockSkewed:
+    case ErrorCode::kClusterDown:
+    case ErrorCode::kCompacted:
+    case ErrorCode::kExecAbort:
+    case ErrorCode::kExists:
+    case ErrorCode::kFuture:
+    case ErrorCode::kInDoubt:
+    case ErrorCode::kLeft:
+    case ErrorCode::kLoading:
+    case ErrorCode::kNoHistory:
+    case ErrorCode::kNoLease:
+    case ErrorCode::kNoReplica:
+    case ErrorCode::kNoReplicas:
+    case ErrorCode::kNoSpace:
+    case ErrorCode::kOverQuota:
+    case ErrorCode::kSessionLost:
+    case ErrorCode::kStopped:
+    case ErrorCode::kTimeout:
+    case ErrorCode::kTooBig:
+    case ErrorCode::kTryAgain:
+      return MHD_HTTP_SERVICE_UNAVAILABLE;
+  }
+  UNREACHABLE("a code is in the list");
 }
 
 std::string Argument(MHD_Connection* connection, const char* name) {
@@ -125,7 +155,8 @@ class Admin::Request {
   // Requires: it is answered.
   Answer Take() {
     const RespReply& reply = call.Poll().value();
-    return {reply.is_error() ? StatusOfError(reply.text) : unsigned{MHD_HTTP_OK}, JsonOf(reply)};
+    const std::optional<Error>& error = call.error();
+    return {error ? AdminStatusOf(error->code) : unsigned{MHD_HTTP_OK}, JsonOf(reply)};
   }
 
   JsonCall call;

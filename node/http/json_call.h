@@ -65,9 +65,12 @@ class JsonCall final : public Call {
     node().service.Submit(*connection_, std::move(request));
   }
 
-  void Fail(const quorate::Error& error) override { Call::Fail(error_.emplace(error)); }
+  void WriteError(const Error& error, ValueWriter& out) override {
+    Call::WriteError(error_.emplace(error), out);
+  }
 
-  const std::optional<quorate::Error>& error() const { return error_; }
+  // What the reply is, if it is an error.
+  const std::optional<Error>& error() const { return error_; }
   bool is_waiting() const { return connection_.has_value(); }
   // The reply, once there is one.
   const std::optional<RespReply>& Poll() {
@@ -83,7 +86,7 @@ class JsonCall final : public Call {
   TreeWriter writer_;
   std::optional<service::ConnectionId> connection_;
   Formatter format_;
-  std::optional<quorate::Error> error_;
+  std::optional<Error> error_;
 };
 
 }  // namespace quorate

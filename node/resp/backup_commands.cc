@@ -7,8 +7,7 @@
 #include "engine/history/request.h"
 #include "engine/kv/txn_evaluator.h"
 #include "net/backup_rows.h"
-#include "node/api/errors.h"
-#include "node/api/history.h"
+#include "node/api/text_commands.h"
 #include "node/backup_views.h"
 #include "node/resp/own_commands.h"
 
@@ -52,10 +51,7 @@ void OpenBackupView(Session& call, const service::Result& read, ValueWriter& out
   out.Map(1 + std::size(numbers));
   out.Bulk("mode");
   out.Bulk(NameOf(machine->mode().mode));
-  for (const auto& [name, number] : numbers) {
-    out.Bulk(name);
-    out.Integer(static_cast<std::int64_t>(number));
-  }
+  for (const auto& [name, number] : numbers) text::WriteField(name, number, out);
 }
 
 }  // namespace
@@ -84,9 +80,9 @@ void RunBackupHistory(Session& call, Words words) {
   const std::int64_t max_bytes = ParseInteger(words[3]).value_or(-1);
   if (revision < 0 || revision > kMaxRestoredRevision || max_revisions < 0 || max_bytes < 0)
     return call.Error("ERR syntax error: BACKUP.HISTORY revision revisions bytes");
-  const std::string txn = history::EncodeAsTxn(
-      history::Configure{max_revisions, max_bytes, revision + history::kRecoveryJump});
-  WriteToHistory(call, call.connection().scope().group, {&txn, 1});
+  const history::Configure restored{max_revisions, max_bytes, revision + history::kRecoveryJump};
+  const GroupId group = call.connection().scope().group;
+  text::RunHistoryWrite(call, api::SetHistory(call.node(), group, restored));
 }
 
 void RunBackupImport(Session& call, Words words) {
@@ -112,7 +108,7 @@ void RunBackupImport(Session& call, Words words) {
   }
   if (!page->rows.empty()) txns.push_back(history::EncodeAsTxn(steps));
   if (txns.empty()) return call.Ok();
-  WriteToHistory(call, group, txns);
+  text::RunHistoryWrite(call, api::WriteToHistory(call.node(), group, txns));
 }
 
 OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft) {

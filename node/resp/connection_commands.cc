@@ -2,8 +2,7 @@
 #include <utility>
 
 #include "engine/kv/txn_evaluator.h"
-#include "node/api/errors.h"
-#include "node/api/management.h"
+#include "node/api/text_commands.h"
 #include "node/authenticator.h"
 #include "node/resp/own_commands.h"
 
@@ -67,10 +66,9 @@ bool LogIn(Session& call, std::string_view name, std::string_view password) {
   if (at != std::string_view::npos) {
     if (IsInTransaction(call))
       return refuse("ERR AUTH cannot change the namespace during MULTI or WATCH");
-    GroupId group;
-    if (node.replica().catalogue().Find(name.substr(at + 1), &group) == nullptr)
-      return refuse(CatalogueLoadingError(node).value_or(NoNamespaceError()).message());
-    Enter(call, group);
+    const std::optional<GroupId> group = text::FindNamespace(call, name.substr(at + 1));
+    if (!group) return false;
+    Enter(call, *group);
   }
   call.state().user = std::move(user);
   return true;
@@ -146,10 +144,10 @@ void RunSelect(Session& call, Words words) {
 }
 
 void RunSpaceUse(Session& call, Words words) {
-  const std::optional<Mode> mode = words.size() == 3 ? ParseMode(words[2]) : std::nullopt;
+  const std::optional<Mode> mode = words.size() == 3 ? text::ParseMode(words[2]) : std::nullopt;
   if (words.size() > 3 || (words.size() == 3 && !mode))
     return call.Error("ERR syntax error: NS.USE name [strong | eventual]");
-  const std::optional<GroupId> group = FindSpace(call, words[1]);
+  const std::optional<GroupId> group = text::FindNamespace(call, words[1]);
   if (!group) return;
   if (IsInTransaction(call)) return call.Error("ERR NS.USE is not allowed during MULTI or WATCH");
   if (const std::optional<Standing> other = Enter(call, *group, mode))

@@ -11,6 +11,8 @@
 namespace quorate {
 namespace {
 
+void FormatOk(const service::Result& /*result*/, ValueWriter& out) { out.Simple("OK"); }
+
 void FormatExec(const std::vector<Multi::Queued>& commands, const service::Result& result,
                 ValueWriter& out) {
   const auto& txn = std::get<TxnResult>(result.body);

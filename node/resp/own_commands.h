@@ -38,23 +38,12 @@ void RunConfig(Session& call, Words words);
 void RunTime(Session& call, Words words);
 
 // ---- management_commands.cc
-void RunClusterHealth(Session& call, Words words);
-void RunClusterStatus(Session& call, Words words);
 void RunClusterResetClock(Session& call, Words words);
 void RunClusterCut(Session& call, Words words);
 void RunClusterTransfer(Session& call, Words words);
-void RunClusterMembers(Session& call, Words words);
 void RunClusterAdd(Session& call, Words words);
 void RunClusterRemove(Session& call, Words words);
 void RunClusterReplace(Session& call, Words words);
-void RunSpaceCreate(Session& call, Words words);
-void RunSpaceDrop(Session& call, Words words);
-void RunSpaceList(Session& call, Words words);
-void RunSpaceInfo(Session& call, Words words);
-void RunSpaceMode(Session& call, Words words);
-void RunSpaceQuota(Session& call, Words words);
-void RunSpaceHistory(Session& call, Words words);
-void RunSpaceConflicts(Session& call, Words words);
 
 // ---- backup_commands.cc
 void RunBackupOpen(Session& call, Words words);

@@ -264,6 +264,14 @@ void Session::Submit(service::Request&& request, Formatter format) {
   node().service.Submit(id_, std::move(request));
 }
 
+void Session::Ask(service::Request&& request, Formatter format) {
+  Submit(std::move(request),
+         [this, format = std::move(format)](const service::Result& result, ValueWriter& out) {
+           if (const auto error = ResultError(node(), result)) return WriteError(*error, out);
+           format(result, out);
+         });
+}
+
 void Session::Execute(std::string txn, OpsFormatter format) {
   Submit(service::Execute{std::move(txn)}, nullptr);
   pending_.back().format_ops = std::move(format);

@@ -110,6 +110,9 @@ class Session final : public Call {
   // ---- for commands
   ValueWriter& reply() override;
   void Submit(service::Request&& request, Formatter format) override;
+  // As `Submit`, but failures are replied as errors without calling `format`.
+  void Ask(service::Request&& request, Formatter format);
+  void Error(std::string_view text) { reply().Error(text); }
   // A transaction of one command.
   void Execute(std::string txn, OpsFormatter format);
   void Compute(std::shared_ptr<CommandProcedure> procedure);

@@ -6,12 +6,18 @@
 #include "absl/container/flat_hash_map.h"
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "node/api/text_commands.h"
 #include "node/resp/data_commands.h"
 #include "node/resp/own_commands.h"
 #include "node/resp/string_commands.h"
 
 namespace quorate {
 namespace {
+
+template <auto Handler>
+void RunShared(Session& call, Words words) {
+  Handler(call, words.subspan(1));
+}
 
 using enum Access;
 
@@ -63,11 +69,11 @@ constexpr CommandInfo kCommands[] = {
     {"cluster.health", 1, kRead, kNoKeys, "",
      "Returns this node's readiness, alarms and peer connections, and for each namespace whether "
      "it has a quorum and this replica has caught up. `quorate health` sends it to every member.",
-     RunClusterHealth},
+     RunShared<text::DescribeHealth>},
     {"cluster.members", 1, kRead, kNoKeys, "",
      "Lists the members, including those joining or leaving, and the namespaces that have not "
      "completed a membership change.",
-     RunClusterMembers},
+     RunShared<text::ListMembers>},
     {"cluster.remove", -2, kAdmin, kNoKeys, "node [LOST]",
      "Removes a member after the others have received the writes that only it holds. With LOST, "
      "its disk is permanently lost, and so are those writes.",
@@ -82,7 +88,7 @@ constexpr CommandInfo kCommands[] = {
     {"cluster.status", 1, kRead, kNoKeys, "",
      "Returns the members and the leader, term, commit index, applied index and replica state of "
      "each namespace, as seen by this node.",
-     RunClusterStatus},
+     RunShared<text::DescribeCluster>},
     {"cluster.transfer", -2, kAdmin, kNoKeys, "namespace [node]",
      "Starts a leadership transfer to the given node. Without a node, a follower requests "
      "leadership for itself and a leader chooses its successor. Rebalancing does not undo it.",
@@ -192,28 +198,29 @@ constexpr CommandInfo kCommands[] = {
     {"ns.conflicts", -2, kRead, kNoKeys, "name [from]",
      "Lists the values that lost a conflict between concurrent writes, as seen by this node. The "
      "lost_kept_ms setting controls how long they are kept.",
-     RunSpaceConflicts},
+     RunShared<text::ListConflicts>},
     {"ns.create", 3, kAdmin, kNoKeys, "name strong|eventual",
-     "Creates a namespace and returns its ID.", RunSpaceCreate},
-    {"ns.drop", 2, kAdmin, kNoKeys, "name", "Deletes a namespace and all its keys.", RunSpaceDrop},
+     "Creates a namespace and returns its ID.", RunShared<text::Create>},
+    {"ns.drop", 2, kAdmin, kNoKeys, "name", "Deletes a namespace and all its keys.",
+     RunShared<text::Drop>},
     {"ns.history", -2, kAdmin, kNoKeys, "name [ON [REVISIONS n] [BYTES n]]",
      "Returns the revision, size and retention of a namespace's history. ON turns it on for a "
      "strong namespace, which cannot be undone, or changes its retention; 0 means unlimited.",
-     RunSpaceHistory},
+     RunShared<text::ShowOrSetHistory>},
     {"ns.info", 2, kRead, kNoKeys, "name",
      "Returns the status of a namespace: mode, leader, progress of a mode switch and replication "
      "lag.",
-     RunSpaceInfo},
+     RunShared<text::Inspect>},
     {"ns.list", 1, kRead, kNoKeys, "", "Lists the namespaces with their IDs and modes.",
-     RunSpaceList},
+     RunShared<text::ListNamespaces>},
     {"ns.mode", -3, kAdmin, kNoKeys, "name strong|eventual [CHECK] [EPOCH n]",
      "Switches the mode of a namespace while it is in use. CHECK only reports what would block the "
      "switch. EPOCH switches only if the namespace is in that epoch.",
-     RunSpaceMode},
+     RunShared<text::SwitchMode>},
     {"ns.quota", -2, kAdmin, kNoKeys, "name [rows bytes]",
      "Returns the size and quota of a namespace, or sets its quota in keys (rows) and bytes; 0 "
      "means unlimited.",
-     RunSpaceQuota},
+     RunShared<text::ShowOrSetQuota>},
     {"ns.use", -2, kOpen, kNoKeys, "name [strong | eventual]",
      "Selects the namespace of the connection by name. With a mode, commands are rejected while "
      "the namespace is in the other mode.",
