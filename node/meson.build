@@ -27,6 +27,7 @@ node_batches = {
     'authenticator.cc',
     'backup_views.cc',
     'certificates.cc',
+    'client_memory.cc',
     'command_line.cc',
     'descriptors.cc',
     'dial_plan.cc',

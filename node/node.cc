@@ -85,8 +85,8 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   std::unique_ptr<Node> node(new Node(effective, journal, *std::move(poller), *std::move(stores),
                                       *std::move(trust), ports));
   absl::StatusOr<std::unique_ptr<Admin>> admin = Admin::Open(
-      node->poller_, node->context_, [self = node.get()] { return self->Metrics(); },
-      node->trust_.admin, std::move(ports.admin));
+      node->poller_, node->client_memory_, node->context_,
+      [self = node.get()] { return self->Metrics(); }, node->trust_.admin, std::move(ports.admin));
   if (!admin.ok()) return admin.status();
   node->admin_ = *std::move(admin);
   return node;
@@ -114,8 +114,8 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
       host_(boot_from_, EngineOptions(settings_),
             HostPorts{log_, *stores_.map, peers_, service_, &monitor_}),
       context_{settings_, members_.places(), now_, service_, host_, users_ ? &*users_ : nullptr},
-      clients_(poller_, journal_, context_, counters_, std::move(ports.clients)),
-      grpc_(poller_, journal_, context_, std::move(ports.grpc), trust_.token_secret) {
+      clients_(poller_, client_memory_, context_, counters_, std::move(ports.clients)),
+      grpc_(poller_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret) {
   context_.backups = &backups_;
   service_.Attach(host_);
   context_.catch_up = &monitor_.catch_up();

@@ -13,6 +13,7 @@
 #include "engine/host.h"
 #include "node/authenticator.h"
 #include "node/backup_views.h"
+#include "node/client_memory.h"
 #include "node/disk_watch.h"
 #include "node/flush_trigger.h"
 #include "node/grpc/server.h"
@@ -94,6 +95,7 @@ class Node {
   Host host_;
   RoundRunner round_runner_{poller_.wake_fd()};
   NodeContext context_;
+  ClientMemory client_memory_{journal_, settings_.client_memory_mb};
   RespServer clients_;
   std::unique_ptr<Admin> admin_;
   rpc::Server grpc_;

@@ -97,9 +97,8 @@ const Field kFields[] = {
     {"max_clients", "maximum number of client connections; further connections are refused",
      [](Settings& s) { return Place(&s.max_clients); }},
     {"client_memory_mb",
-     "memory limit in MiB for the buffered requests and replies of all clients of a port; above "
-     "it, the "
-     "clients that use the most are disconnected",
+     "memory limit in MiB for the buffered requests and replies of all clients, on all ports "
+     "together; above it, the clients that use the most are disconnected",
      [](Settings& s) { return Place(&s.client_memory_mb); }},
     {"cache_mb", "size in MiB of the state store's read cache",
      [](Settings& s) { return Place(&s.cache_mb); }},

@@ -23,10 +23,13 @@ constexpr Duration kTimeToClose = Seconds(2);
 
 }  // namespace
 
-class Server::Connection final : public Waiter, private Protocol::Owner {
+class Server::Connection final : public Waiter,
+                                 public ClientMemory::Holder,
+                                 private Protocol::Owner {
  public:
   Connection(Server& server, std::uint64_t id, Fd fd)
-      : server_(server),
+      : Holder(server.memory_),
+        server_(server),
         id_(id),
         stream_(std::move(fd), TlsOf(server)),
         peer_{PeerOf(stream_.fd())} {
@@ -53,7 +56,7 @@ class Server::Connection final : public Waiter, private Protocol::Owner {
       server_.scheduler_->RunWoken();
     }
     Touch();
-    server_.Weigh(*this);
+    Weigh();
   }
 
   void Touch() override {
@@ -102,13 +105,19 @@ class Server::Connection final : public Waiter, private Protocol::Owner {
   }
 
   std::uint64_t id() const { return id_; }
-  const std::string& address() const { return peer_.address; }
   bool is_closed() const { return !stream_.fd().is_open(); }
-  std::size_t held_bytes() const {
-    return stream_.queued() + (protocol_ == nullptr ? 0 : protocol_->held_bytes());
+  // Updates its share of the memory. May close any connection.
+  void Weigh() {
+    if (!is_closed()) Hold(stream_.queued() + (protocol_ == nullptr ? 0 : protocol_->held_bytes()));
+  }
+  ClientMemory::Client Describe() const override {
+    return {peer_.address, "read responses sooner, make fewer calls at once"};
+  }
+  void Evict() override {
+    ++server_.evicted_;
+    server_.Close(*this);
   }
 
-  std::size_t weight = 0;  // `held_bytes`, as the server has counted them
   bool is_touched = false;
 
  private:
@@ -160,10 +169,10 @@ class Server::Connection final : public Waiter, private Protocol::Owner {
   bool has_sent_all_ = false;
 };
 
-Server::Server(Poller& poller, Journal& journal, NodeContext& node, Fd listener,
+Server::Server(Poller& poller, ClientMemory& memory, NodeContext& node, Fd listener,
                std::string token_secret)
     : poller_(poller),
-      journal_(journal),
+      memory_(memory),
       node_(node),
       listener_(std::move(listener)),
       scheduler_(std::make_unique<Scheduler>(node, std::move(token_secret))),
@@ -208,33 +217,9 @@ void Server::OnReady(Readiness /*ready*/) {
 
 void Server::Close(Connection& connection) {
   if (connection.is_closed()) return;
-  held_bytes_ -= std::exchange(connection.weight, 0);
+  connection.Release();
   connection.CloseSocket();
   closed_.push_back(std::move(connections_.extract(connection.id()).mapped()));
-}
-
-void Server::Weigh(Connection& connection) {
-  if (connection.is_closed()) return;
-  held_bytes_ -= connection.weight;
-  connection.weight = connection.held_bytes();
-  held_bytes_ += connection.weight;
-  while (held_bytes_ > node_.settings.client_memory_mb << 20) EvictLargest();
-}
-
-void Server::EvictLargest() {
-  Connection& largest = *std::ranges::max_element(connections_, {}, [](const auto& one) {
-                           return one.second->weight;
-                         })->second;
-  ++evicted_;
-  journal_.Say(
-      "client.evicted",
-      {{"address", largest.address()},
-       {"held_bytes", largest.weight},
-       {"client_memory_mb", node_.settings.client_memory_mb},
-       {"why",
-        "the buffers of gRPC clients exceed client_memory_mb and this client holds the "
-        "most; read responses sooner, make fewer calls at once, or raise client_memory_mb"}});
-  Close(largest);
 }
 
 void Server::CloseOverdue() {
@@ -254,7 +239,7 @@ void Server::Flush(std::span<const service::ConnectionId> results,
   for (Connection* const connection : std::exchange(touched_, {})) {
     if (!connection->is_closed() && !connection->Flush()) Close(*connection);
     connection->is_touched = false;
-    Weigh(*connection);
+    connection->Weigh();
   }
   std::erase_if(touched_, [](const Connection* connection) { return connection->is_closed(); });
   closed_.clear();

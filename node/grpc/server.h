@@ -1,8 +1,8 @@
-// node/grpc/server.h — the gRPC port: sockets around HTTP/2 and the JSON gateway, and the memory that they share.
+// node/grpc/server.h — the gRPC port: sockets around HTTP/2 and the JSON gateway.
 //
 // Model: a connection's first bytes choose its protocol. Responses leave at the end of each event-loop iteration.
-// Limits: `max_clients`, together with the client port. `client_memory_mb`, for this port by itself: above it, the
-//   connections that hold the most are closed. A connection that has not logged in and has no call is closed after a while.
+// Limits: `max_clients`, together with the client port. The node's client memory (client_memory.h). A connection that
+//   has not logged in and has no call is closed after a while.
 // Threads: one.
 #pragma once
 #include <cstdint>
@@ -15,7 +15,7 @@
 
 #include "engine/service/service.h"
 #include "node/api/call.h"
-#include "node/journal.h"
+#include "node/client_memory.h"
 #include "node/poller.h"
 
 namespace quorate::rpc {
@@ -26,7 +26,7 @@ class Scheduler;
 class Server final : private Waiter {
  public:
   // The references must outlive it. `listener` is not open on a node without this port. `token_secret`: see credentials.h.
-  Server(Poller& poller, Journal& journal, NodeContext& node, Fd listener,
+  Server(Poller& poller, ClientMemory& memory, NodeContext& node, Fd listener,
          std::string token_secret);
   ~Server() override;
 
@@ -53,12 +53,10 @@ class Server final : private Waiter {
   // Whether max_clients allows so many more.
   bool HasDescriptors(std::size_t count);
   void Close(Connection& connection);
-  void Weigh(Connection& connection);
-  void EvictLargest();
   void CloseOverdue();
 
   Poller& poller_;
-  Journal& journal_;
+  ClientMemory& memory_;
   NodeContext& node_;
   Fd listener_;
   std::shared_ptr<const TlsContext> tls_;
@@ -69,7 +67,6 @@ class Server final : private Waiter {
   std::vector<std::unique_ptr<Connection>> closed_;  // destroyed at the end of the iteration
   std::vector<Connection*> touched_;
   std::multimap<MonoTime, std::uint64_t> deadlines_;
-  std::size_t held_bytes_ = 0;
   std::uint64_t evicted_ = 0;
   std::uint64_t refused_ = 0;
   std::vector<char> buffer_;

@@ -126,7 +126,7 @@ Answer Readyz(const NodeContext& node, bool verbose) {
           "text/plain"};
 }
 
-MHD_Result Respond(MHD_Connection* connection, const Answer& answer) {
+MHD_Result QueueResponse(MHD_Connection* connection, const Answer& answer) {
   MHD_Response* const response = MHD_create_response_from_buffer(
       answer.text.size(), const_cast<char*>(answer.text.data()), MHD_RESPMEM_MUST_COPY);
   if (response == nullptr) return MHD_NO;
@@ -146,15 +146,34 @@ int FdOf(MHD_Connection* connection) {
   return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
 }
 
+std::string AdminClientAddress(int connection) {
+  Fd borrowed(connection);
+  std::string address = PeerOf(borrowed);
+  borrowed.Release();
+  return address;
+}
+
 }  // namespace
 
-class Admin::Request {
+class Admin::Request final : public ClientMemory::Holder {
  public:
-  explicit Request(NodeContext& node) : call(node) {}
+  Request(Admin& admin, int fd) : Holder(admin.memory_), call(admin.node_), fd_(fd) {}
+
+  // May close any client's connection.
+  MHD_Result Respond(MHD_Connection* connection, const Answer& answer) {
+    const MHD_Result queued = QueueResponse(connection, answer);
+    Hold(kConnectionBytes + answer.text.size());
+    return queued;
+  }
+  ClientMemory::Client Describe() const override {
+    return {AdminClientAddress(fd_), "read responses sooner"};
+  }
+  // The library notices, and ends the request.
+  void Evict() override { HangUp(fd_); }
 
   // Requires: it is answered.
   Answer Take() {
-    const RespReply& reply = call.Poll().value();
+    const RespReply reply = call.TakeReply();
     const std::optional<Error>& error = call.error();
     return {error ? AdminStatusOf(error->code) : unsigned{MHD_HTTP_OK}, JsonOf(reply)};
   }
@@ -165,6 +184,9 @@ class Admin::Request {
   bool is_asked = false;
   bool is_ended = false;
   MHD_Connection* waits = nullptr;  // for the reply
+
+ private:
+  const int fd_;
 };
 
 // What the library calls.
@@ -200,7 +222,7 @@ class AdminCalls {
                            std::size_t* upload_size, void** kept) {
     Admin& self = *static_cast<Admin*>(admin);
     if (*kept == nullptr) {
-      self.requests_.push_back(std::make_unique<Admin::Request>(self.node_));
+      self.requests_.push_back(std::make_unique<Admin::Request>(self, FdOf(connection)));
       *kept = self.requests_.back().get();
       self.IsHeardOf(FdOf(connection));
       return MHD_YES;
@@ -215,7 +237,7 @@ class AdminCalls {
       const std::string_view wanted = method;
       return Begin(self, request, connection, {wanted == "HEAD" ? "GET" : wanted, url});
     }
-    if (request.call.Poll()) return Respond(connection, request.Take());
+    if (request.call.Poll()) return request.Respond(connection, request.Take());
     request.waits = connection;
     std::erase(self.silent_, FdOf(connection));
     MHD_suspend_connection(connection);
@@ -227,6 +249,7 @@ class AdminCalls {
     if (*kept == nullptr) return;
     Admin::Request& request = *static_cast<Admin::Request*>(*kept);
     request.is_ended = true;
+    request.Release();
     request.waits = nullptr;
   }
 
@@ -243,11 +266,8 @@ class AdminCalls {
     if (request.login == nullptr) {
       char* password = nullptr;
       char* const name = MHD_basic_auth_get_username_password(connection, &password);
-      if (name != nullptr && password != nullptr) {
-        Fd borrowed(FdOf(connection));
-        request.login = BeginLogin(node, name, password, PeerOf(borrowed));
-        borrowed.Release();
-      }
+      if (name != nullptr && password != nullptr)
+        request.login = BeginLogin(node, name, password, AdminClientAddress(FdOf(connection)));
       MHD_free(name);
       MHD_free(password);
     }
@@ -272,16 +292,16 @@ class AdminCalls {
     request.is_asked = true;
     const bool reads = asked.method == "GET";
     if (!reads && MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Origin") != nullptr)
-      return Respond(
+      return request.Respond(
           connection,
           {MHD_HTTP_FORBIDDEN,
            ErrorJson("requests from web pages (with an Origin header) may only use GET or HEAD")});
     if (reads && asked.path == "/livez")
-      return Respond(connection, {MHD_HTTP_OK, "ok\n", "text/plain"});
+      return request.Respond(connection, {MHD_HTTP_OK, "ok\n", "text/plain"});
     if (reads && asked.path == "/readyz") {
       const bool verbose = MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND,
                                                          "verbose", 7, nullptr, nullptr) == MHD_YES;
-      return Respond(connection, Readyz(self.node_, verbose));
+      return request.Respond(connection, Readyz(self.node_, verbose));
     }
     const Login::State login = LogIn(self.node_, request, connection);
     if (login == Login::State::kPending) {
@@ -290,27 +310,29 @@ class AdminCalls {
       return MHD_YES;
     }
     if (login == Login::State::kThrottled)
-      return Respond(connection,
-                     {MHD_HTTP_TOO_MANY_REQUESTS, ErrorJson(LoginThrottledError().message())});
+      return request.Respond(
+          connection, {MHD_HTTP_TOO_MANY_REQUESTS, ErrorJson(LoginThrottledError().message())});
     if (login == Login::State::kWrong) return AskForLogin(connection);
     if (reads && asked.path == "/") {
       const StatusView view{Argument(connection, "filter"), Argument(connection, "refresh") == "1"};
-      return Respond(connection, {MHD_HTTP_OK, StatusPage(self.node_, view), kStatusPageType});
+      return request.Respond(connection,
+                             {MHD_HTTP_OK, StatusPage(self.node_, view), kStatusPageType});
     }
     if (reads && asked.path == "/metrics")
-      return Respond(connection, {MHD_HTTP_OK, self.metrics_(), "text/plain; version=0.0.4"});
+      return request.Respond(connection,
+                             {MHD_HTTP_OK, self.metrics_(), "text/plain; version=0.0.4"});
     if (reads && asked.path == "/version")
-      return Respond(
+      return request.Respond(
           connection,
           {MHD_HTTP_OK, "{\"name\": \"quorate\", \"version\": \"" QUORATE_VERSION "\"}\n"});
     const std::optional<Route> route = FindRoute(asked.method, asked.path);
-    if (!route) return Respond(connection, Nothing(asked.path));
+    if (!route) return request.Respond(connection, Nothing(asked.path));
     const auto asks = [](const auto& other) { return other->call.is_waiting(); };
     if (std::count_if(self.requests_.begin(), self.requests_.end(), asks) >= kMostQuestions)
-      return Respond(connection,
-                     {MHD_HTTP_SERVICE_UNAVAILABLE,
-                      ErrorJson(absl::StrCat("BUSY ", kMostQuestions,
-                                             " admin requests are in flight; retry later"))});
+      return request.Respond(
+          connection, {MHD_HTTP_SERVICE_UNAVAILABLE,
+                       ErrorJson(absl::StrCat("BUSY ", kMostQuestions,
+                                              " admin requests are in flight; retry later"))});
     if (const auto why =
             WhyForbidden(self.node_, request.user.get(), route->access, route->name_space)) {
       request.call.Fail(*why);
@@ -318,18 +340,20 @@ class AdminCalls {
       route->run(request.call,
                  [connection](const char* name) { return Argument(connection, name); });
     }
-    if (request.call.Poll()) return Respond(connection, request.Take());
+    if (request.call.Poll()) return request.Respond(connection, request.Take());
     // The library calls `Handle` again, which suspends the connection. If it were suspended in this first call, the library
     // would read once more on resuming it, and drop the request of a client that has closed its side.
     return MHD_YES;
   }
 };
 
-absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, NodeContext& node,
+absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, ClientMemory& memory,
+                                                   NodeContext& node,
                                                    std::function<std::string()> metrics,
                                                    std::shared_ptr<const AdminTls> tls,
                                                    Fd listener) {
-  std::unique_ptr<Admin> admin(new Admin(poller, node, std::move(metrics), std::move(listener)));
+  std::unique_ptr<Admin> admin(
+      new Admin(poller, memory, node, std::move(metrics), std::move(listener)));
   std::vector<MHD_OptionItem> options = {
       {MHD_OPTION_CONNECTION_LIMIT, static_cast<intptr_t>(BudgetDescriptors().admin_connections),
        nullptr},
@@ -361,8 +385,13 @@ absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, NodeContext& 
   return admin;
 }
 
-Admin::Admin(Poller& poller, NodeContext& node, std::function<std::string()> metrics, Fd listener)
-    : poller_(poller), node_(node), metrics_(std::move(metrics)), listener_(std::move(listener)) {}
+Admin::Admin(Poller& poller, ClientMemory& memory, NodeContext& node,
+             std::function<std::string()> metrics, Fd listener)
+    : poller_(poller),
+      memory_(memory),
+      node_(node),
+      metrics_(std::move(metrics)),
+      listener_(std::move(listener)) {}
 
 Admin::~Admin() {
   if (daemon_ == nullptr) return;

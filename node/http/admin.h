@@ -4,6 +4,7 @@
 //   and reply with JSON. GNU libmicrohttpd parses HTTP; it neither blocks nor has a thread.
 // Limits: connections, and the size and time of each request. If all connections are in use, the one that has been idle
 //   longest is closed for the new one, so a health check gets through. A request from a web page may not change anything.
+//   A response counts towards the node's client memory (client_memory.h) until it has been sent.
 // Errors: 4xx and 5xx with {"error": …}. Threads: one.
 #pragma once
 #include <functional>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "node/api/call.h"
+#include "node/client_memory.h"
 #include "node/http/admin_tls.h"
 #include "node/poller.h"
 
@@ -22,8 +24,9 @@ namespace quorate {
 
 class Admin final : private Waiter {
  public:
-  // `node` must outlive it. `tls`: nullptr for plain HTTP.
-  static absl::StatusOr<std::unique_ptr<Admin>> Open(Poller& poller, NodeContext& node,
+  // The references must outlive it. `tls`: nullptr for plain HTTP.
+  static absl::StatusOr<std::unique_ptr<Admin>> Open(Poller& poller, ClientMemory& memory,
+                                                     NodeContext& node,
                                                      std::function<std::string()> metrics,
                                                      std::shared_ptr<const AdminTls> tls,
                                                      Fd listener);
@@ -39,12 +42,14 @@ class Admin final : private Waiter {
   class Request;
 
  private:
-  Admin(Poller& poller, NodeContext& node, std::function<std::string()> metrics, Fd listener);
+  Admin(Poller& poller, ClientMemory& memory, NodeContext& node,
+        std::function<std::string()> metrics, Fd listener);
   void OnReady(Readiness ready) override;
   void Welcome(Fd connection);
   void IsHeardOf(int connection);
 
   Poller& poller_;
+  ClientMemory& memory_;
   NodeContext& node_;
   MonoTime run_at_;  // the library, if nothing but time asks for it
   const std::function<std::string()> metrics_;

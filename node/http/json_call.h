@@ -25,7 +25,7 @@ class TreeWriter final : public ValueWriter {
   void Map(std::size_t pairs) override { Begin(RespReply::Kind::kMap, 2 * pairs); }
 
   // nullopt: nothing was written.
-  const std::optional<RespReply>& tree() const { return root_; }
+  std::optional<RespReply>& tree() { return root_; }
 
  private:
   RespReply& Add(RespReply::Kind kind) {
@@ -80,6 +80,10 @@ class JsonCall final : public Call {
       node().service.Close(*std::exchange(connection_, std::nullopt));
     }
     return writer_.tree();
+  }
+  // Requires: `Poll` has returned one.
+  RespReply TakeReply() {
+    return std::exchange(writer_.tree(), std::nullopt).value_or(RespReply{});
   }
 
  private:

@@ -24,14 +24,14 @@ constexpr Duration kReadAheadPerKiB = Microseconds(4);
 constexpr Duration kStallPoll = Milliseconds(10);
 constexpr Duration kStallPollPerClient = Microseconds(50);
 constexpr Duration kDeadlockTimeout = Seconds(5);
-constexpr std::size_t kMinHeadroom = std::size_t{12} << 20;  // for one client's commands in flight
 
 }  // namespace
 
-class RespServer::Connection final : public Waiter {
+class RespServer::Connection final : public Waiter, public ClientMemory::Holder {
  public:
   Connection(RespServer& server, Fd fd)
-      : server_(server),
+      : Holder(server.memory_),
+        server_(server),
         stream_(std::move(fd),
                 server.tls_ ? std::make_unique<Tls>(server.tls_, TlsSide::kIsDialled) : nullptr),
         replies_(stream_),
@@ -93,15 +93,23 @@ class RespServer::Connection final : public Waiter {
   Session& session() { return session_; }
   bool is_closed() const { return !stream_.fd().is_open(); }
   std::size_t held_bytes() const { return session_.held_bytes() + replies_.unsent_bytes(); }
-  bool has_stopped_reading() const {
-    return replies_.stalled_for(server_.now_.mono) >= kDeadlockTimeout;
+  ClientMemory::Client Describe() const override {
+    return {session_.address(), "send smaller requests, use fewer connections",
+            session_.id().value()};
+  }
+  void Evict() override {
+    ++server_.counters_.evicted_clients;
+    ++server_.sessions_.stats.evicted_connections;
+    server_.Close(*this);
+  }
+  bool is_draining() const override {
+    return replies_.stalled_for(server_.now_.mono) < kDeadlockTimeout;
   }
   // It does not read, and there is no memory for what it is trying to send.
   bool is_deadlocked() const {
     return starved_since_ != kNever && server_.now_.mono - starved_since_ >= kDeadlockTimeout &&
-           has_stopped_reading();
+           !is_draining();
   }
-  std::size_t weight = 0;  // `held_bytes`, as the server has counted them
   bool is_touched = false;
 
  private:
@@ -115,7 +123,7 @@ class RespServer::Connection final : public Waiter {
 
   // How many bytes of requests may be queued now.
   std::size_t ReadAhead() const {
-    if (!server_.HasSpareMemory()) return 0;
+    if (!server_.memory_.has_spare()) return 0;
     const Duration stalled = replies_.stalled_for(server_.now_.mono);
     return static_cast<std::size_t>(stalled.ns / kReadAheadPerKiB.ns) << 10;
   }
@@ -126,7 +134,7 @@ class RespServer::Connection final : public Waiter {
     if (session_.wants_bytes()) return true;
     if (session_.has_reply_space() || is_half_closed_) return false;
     if (session_.waiting_bytes() < ReadAhead()) return true;
-    if (starved_since_ == kNever && !server_.HasSpareMemory() &&
+    if (starved_since_ == kNever && !server_.memory_.has_spare() &&
         WaitFor(stream_.fd(), Direction::kRead, 0))
       starved_since_ = server_.now_.mono;
     const auto clients = static_cast<std::int64_t>(server_.connections_.size());
@@ -160,10 +168,10 @@ class RespServer::Connection final : public Waiter {
   MonoTime starved_since_ = kNever;  // since when its input waits for client memory
 };
 
-RespServer::RespServer(Poller& poller, Journal& journal, NodeContext& node, Counters& counters,
+RespServer::RespServer(Poller& poller, ClientMemory& memory, NodeContext& node, Counters& counters,
                        Fd listener)
     : poller_(poller),
-      journal_(journal),
+      memory_(memory),
       node_(node),
       settings_(node.settings),
       now_(node.now),
@@ -227,7 +235,8 @@ void RespServer::OnReady(Readiness /*ready*/) {
 }
 
 MonoTime RespServer::NextTimer() const {
-  if (!sessions_.killed.empty()) return MonoTime();
+  // Another port may have caused an eviction after `Flush`, which frees the connection.
+  if (!sessions_.killed.empty() || !closed_.empty()) return MonoTime();
   return std::min({revisit_at_, strangers_.empty() ? kNever : strangers_.front().until,
                    lingering_.empty() ? kNever : lingering_.front().until});
 }
@@ -257,36 +266,11 @@ void RespServer::Revisit(ClientId client, Duration delay) {
   revisit_at_ = std::min(revisit_at_, now_.mono + delay);
 }
 
-bool RespServer::HasSpareMemory() const {
-  const std::size_t limit = settings_.client_memory_mb << 20;
-  return sessions_.stats.held_bytes + std::max(limit / 16, kMinHeadroom) < limit;
-}
-
 // Closes one client at most: its memory may be enough for the others.
 void RespServer::BreakDeadlock() {
-  if (HasSpareMemory()) return;
-  bool is_deadlocked = false;
-  Connection* largest = nullptr;
-  for (const auto& [id, connection] : connections_) {
-    if (!connection->has_stopped_reading()) continue;
-    is_deadlocked |= connection->is_deadlocked();
-    if (largest == nullptr || connection->weight > largest->weight) largest = connection.get();
-  }
-  if (!is_deadlocked) return;
-  Evict(*largest,
-        "client buffers have reached client_memory_mb and this client does not read its replies; "
-        "send smaller pipelines, read while sending, or raise client_memory_mb");
-}
-
-void RespServer::Evict(Connection& connection, std::string_view why) {
-  ++counters_.evicted_clients;
-  ++sessions_.stats.evicted_connections;
-  journal_.Say("client.evicted", {{"client", connection.session().id().value()},
-                                  {"address", connection.session().address()},
-                                  {"held_bytes", connection.weight},
-                                  {"client_memory_mb", settings_.client_memory_mb},
-                                  {"why", why}});
-  Close(connection);
+  const auto is_deadlocked = [](const auto& one) { return one.second->is_deadlocked(); };
+  if (!memory_.has_spare() && std::any_of(connections_.begin(), connections_.end(), is_deadlocked))
+    memory_.EvictLargestStalled();
 }
 
 void RespServer::Touch(Connection& connection) {
@@ -295,29 +279,16 @@ void RespServer::Touch(Connection& connection) {
 
 void RespServer::Weigh(Connection& connection) {
   if (connection.is_closed()) return;
-  sessions_.stats.held_bytes -= connection.weight;
-  connection.weight = connection.held_bytes();
-  sessions_.stats.held_bytes += connection.weight;
-  if (sessions_.stats.held_bytes > settings_.client_memory_mb << 20) EvictLargest();
-}
-
-// An eighth more than is needed, so that not every next byte has all of them sorted.
-void RespServer::EvictLargest() {
-  std::vector<Connection*> all;
-  for (const auto& one : connections_) all.push_back(one.second.get());
-  std::sort(all.begin(), all.end(),
-            [](const Connection* a, const Connection* b) { return a->weight > b->weight; });
-  for (Connection* const heaviest : all) {
-    if (sessions_.stats.held_bytes <= (settings_.client_memory_mb << 20) / 8 * 7) return;
-    Evict(*heaviest,
-          "client buffers exceed client_memory_mb and this client holds the most; send smaller "
-          "requests, use fewer connections, or raise client_memory_mb");
-  }
+  const std::size_t bytes = connection.held_bytes();
+  sessions_.stats.held_bytes -= connection.counted_bytes();
+  sessions_.stats.held_bytes += bytes;
+  connection.Hold(bytes);
 }
 
 void RespServer::Close(Connection& connection) {
   if (connection.is_closed()) return;
-  sessions_.stats.held_bytes -= std::exchange(connection.weight, 0);
+  sessions_.stats.held_bytes -= connection.counted_bytes();
+  connection.Release();
   connection.CloseSocket();
   sessions_.open.erase(connection.session().id());
   closed_.push_back(std::move(connections_.extract(connection.session().id()).mapped()));

@@ -1,12 +1,12 @@
-// node/resp/server.h — the client port: sockets around RESP sessions, and the memory that they share.
+// node/resp/server.h — the client port: sockets around RESP sessions.
 //
 // Model: replies leave at the end of each event-loop iteration. A client that half-closes its connection still gets the
 //   replies to what it has sent.
 //   Many clients send a whole pipeline before they read. While a client is not reading, its requests are therefore read
 //   ahead into memory, and executed as long as the unsent replies are smaller than the queued requests.
-// Limits: `max_clients`: one too many gets an error and is closed. Each session's own (session.h). `client_memory_mb` for the
-//   buffers of all clients: near it nothing more is read ahead, and if a client then stays blocked in both directions, the
-//   largest client that is not reading is closed. Above it the largest clients are closed at once. Each is logged.
+// Limits: `max_clients`: one too many gets an error and is closed. Each session's own (session.h). The node's client
+//   memory (client_memory.h): near its limit nothing more is read ahead, and if a client then stays blocked in both
+//   directions, the largest client that is not reading is closed.
 // Threads: one.
 #pragma once
 #include <cstddef>
@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "absl/container/btree_set.h"
-#include "node/journal.h"
+#include "node/client_memory.h"
 #include "node/metrics.h"
 #include "node/poller.h"
 #include "node/resp/session.h"
@@ -26,7 +26,8 @@ namespace quorate {
 class RespServer final : private Waiter {
  public:
   // The references must outlive the server.
-  RespServer(Poller& poller, Journal& journal, NodeContext& node, Counters& counters, Fd listener);
+  RespServer(Poller& poller, ClientMemory& memory, NodeContext& node, Counters& counters,
+             Fd listener);
   ~RespServer() override;
 
   // Starts accepting connections.
@@ -61,9 +62,6 @@ class RespServer final : private Waiter {
   Connection* Find(ClientId client) const;
   // Updates its share of the memory. May close any connection.
   void Weigh(Connection& connection);
-  bool HasSpareMemory() const;
-  void EvictLargest();
-  void Evict(Connection& connection, std::string_view why);
   // Flushes the connection again within `delay`, even if its socket reports nothing.
   void Revisit(ClientId client, Duration delay);
   void BreakDeadlock();
@@ -71,7 +69,7 @@ class RespServer final : private Waiter {
   void Close(Connection& connection);
 
   Poller& poller_;
-  Journal& journal_;
+  ClientMemory& memory_;
   NodeContext& node_;
   const Settings& settings_;
   const Now& now_;

@@ -38,7 +38,7 @@ struct ServerStats {
   std::uint64_t connections = 0;
   std::uint64_t rejected_connections = 0;
   std::uint64_t evicted_connections = 0;
-  std::size_t held_bytes = 0;  // in the buffers of all connections
+  std::size_t held_bytes = 0;  // in the buffers of this port's connections
   std::uint64_t input_bytes = 0;
   std::uint64_t output_bytes = 0;
   std::uint64_t calls = 0;

@@ -113,6 +113,7 @@ endif
 # Debian's python3-grpcio is installed for the system's Python, which need not be the first on PATH.
 grpc_python = find_program('/usr/bin/python3', 'python3')
 grpc_tests = {
+  'client_memory_test': [quorate_node],
   'grpc_access_test': [quorate_node],
   'grpc_native_test': [quorate_node],
   'grpc_transport_test': [quorate_node],

@@ -1,5 +1,7 @@
 // tests/node/operators.h — clients of the admin door of a node that is alone, over real connections.
 #pragma once
+#include <unistd.h>
+
 #include <memory>
 #include <string>
 #include <string_view>
@@ -16,7 +18,7 @@ class DoorForOperators {
     Fd listener = Listen({"127.0.0.1", 0}).value();
     at_ = {"127.0.0.1", PortOf(listener)};
     admin_ = Admin::Open(
-                 poller_, node_.context(), [] { return std::string("metrics"); }, {},
+                 poller_, memory_, node_.context(), [] { return std::string("metrics"); }, {},
                  std::move(listener))
                  .value();
   }
@@ -58,6 +60,8 @@ class DoorForOperators {
  private:
   TestNode node_;
   Poller poller_;
+  Journal journal_{STDERR_FILENO};
+  ClientMemory memory_{journal_, node_.context().settings.client_memory_mb};
   Endpoint at_;
   std::unique_ptr<Admin> admin_;
 };

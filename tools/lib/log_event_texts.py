@@ -122,7 +122,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'Check the client at `address`.'),
         'client.evicted': (
             'A connection was closed to keep client buffers within `client_memory_mb`. `client` is its `CLIENT ID`; a gRPC '
-            'connection has none.',
+            'or admin API connection has none.',
             'Make the client read its replies sooner or send less at once, or raise `client_memory_mb`.'),
         'clients.limited': (
             'The limit of open files is too low for the `configured` number of clients, so the node accepts only `max_clients`.',
