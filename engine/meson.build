@@ -103,6 +103,7 @@ engine_batches = {
     'service/service.cc',
     'service/waits.cc',
     'service/watch_hub.cc',
+    'service/watch_stream.cc',
     'service/watched_namespace.cc',
     'service/workspace.cc',
     'service/write_budget.cc',

@@ -71,10 +71,11 @@ void WatchHub::Submit(StreamId id, WatchCommand command) {
   runnable_.insert(id);
 }
 
-std::optional<WatchMessage> WatchHub::Take(StreamId id) {
+std::optional<WatchMessage> WatchHub::Take(StreamId id, std::size_t max_changes) {
   WatchStream& stream = streams_.at(id);
   const bool was_full = !stream.has_space();
-  std::optional<WatchMessage> message = stream.Pop();
+  const bool is_too_long = stream.has_messages() && stream.Peek()->changes.size() > max_changes;
+  std::optional<WatchMessage> message = is_too_long ? stream.PopPart(max_changes) : stream.Pop();
   if (was_full && stream.has_space() && !stream.has_ended) runnable_.insert(id);
   return message;
 }

@@ -5,6 +5,7 @@
 // Limits: see `Limits`. The adapter stops submitting while a stream is full, and closes streams that hold too much.
 #pragma once
 #include <cstddef>
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <vector>
@@ -26,7 +27,10 @@ class WatchHub {
   StreamId Open(GroupId group, bool needs_leader);
   void Close(StreamId id);
   void Submit(StreamId id, WatchCommand command);
-  std::optional<WatchMessage> Take(StreamId id);
+  // The next message, until the hub is next changed. nullptr: there is none.
+  const WatchMessage* Peek(StreamId id) const { return streams_.at(id).Peek(); }
+  // A message with more than `max_changes` is taken in parts (WatchStream::PopPart).
+  std::optional<WatchMessage> Take(StreamId id, std::size_t max_changes = SIZE_MAX);
   bool IsFull(StreamId id) const;
   std::size_t HeldBytes(StreamId id) const;
   // Streams that have new messages, or have run commands, since the last call.

@@ -10,6 +10,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -63,7 +64,7 @@ struct WatchMessage {
   enum class Kind : std::uint8_t {
     kCreated,  // this or kRefused answers each AddWatch, in order
     kRefused,
-    kChanges,   // in order; those of one write are never split
+    kChanges,   // in order; those of one write are split only by `PopPart`
     kProgress,  // every change up to `revision` has been delivered
     kReset,     // forget all keys: kRows follow, mixed with the changes of rows that were listed
     kRows,
@@ -79,6 +80,8 @@ struct WatchMessage {
   Standing standing = {};
   WatchEnd why = WatchEnd::kCancelled;
   std::int64_t floor = 0;  // of kCompacted
+  // Of kChanges: they are all of one write, which continues in the next message. The token resumes before that write.
+  bool is_partial = false;
 
   std::size_t bytes() const {
     std::size_t bytes = sizeof(WatchMessage);
@@ -86,6 +89,9 @@ struct WatchMessage {
     return bytes;
   }
 };
+
+// Resumes at the position `next` of `source`.
+std::string ResumeToken(std::string_view source, std::int64_t next);
 
 class WatchStream;
 
@@ -121,6 +127,11 @@ class WatchStream {
     bytes_ -= message.bytes();
     return message;
   }
+  // The first `max_changes` of the first message, or fewer to end with a write; the rest stays first.
+  // Requires: 0 < max_changes < its changes.
+  WatchMessage PopPart(std::size_t max_changes);
+  // nullptr: there is none.
+  const WatchMessage* Peek() const { return messages_.empty() ? nullptr : &messages_.front(); }
   bool has_space() const { return bytes_ < max_bytes_; }
   bool has_messages() const { return !messages_.empty(); }
   std::size_t message_bytes() const { return bytes_; }

@@ -25,19 +25,14 @@ void Emit(WatchStream& stream, WatchMessage message, WatchRound& round) {
 
 }  // namespace
 
-std::string WatchedNamespace::TokenAt(std::int64_t next) const {
-  std::string token = source_;
-  Encoder(token).U64(static_cast<std::uint64_t>(next));
-  return token;
-}
-
 WatchMessage WatchedNamespace::Message(WatchMessage::Kind kind, const Watcher* watcher) const {
   WatchMessage message{
       .kind = kind, .revision = has_history_ ? next_ - 1 : 0, .standing = standing_};
   if (watcher == nullptr) return message;
   message.watch = watcher->spec.id;
   if (watcher->spec.resets && !watcher->list_from && watcher->source == source_)
-    message.resume_token = TokenAt(std::max(watcher->next, watcher->is_synced ? next_ : 0));
+    message.resume_token =
+        ResumeToken(source_, std::max(watcher->next, watcher->is_synced ? next_ : 0));
   return message;
 }
 

@@ -59,7 +59,6 @@ class WatchedNamespace {
   bool Step(Watcher& watcher, const StateMachine& machine, WatchRound& round);
   bool ListRows(Watcher& watcher, const StateMachine& machine, WatchRound& round);
   void Reset(Watcher& watcher, WatchRound& round);
-  std::string TokenAt(std::int64_t next) const;
 
   const GroupId group_;
   const std::string owner_;

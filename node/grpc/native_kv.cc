@@ -292,6 +292,30 @@ void HandleTxn(Rpc& rpc, const v1::TxnRequest& request) {
 
 // ---- watches -------------------------------------------------------------------------------------------
 
+// gRPC clients accept 4 MiB by default. The rest is for the response's other fields.
+constexpr std::size_t kMaxEventBytes = (std::size_t{4} << 20) - 256;
+
+void FillEvent(const history::Change& change, const TxnClock& clock, v1::Event& out) {
+  out.set_type(change.is_delete ? v1::Event::DELETE : v1::Event::PUT);
+  Fill(change.row, clock, *out.mutable_kv());
+}
+
+// It measures the encoding, so a write that a client can receive whole is not split.
+std::size_t CountFittingEvents(const Rpc& rpc, const service::WatchMessage& message) {
+  if (message.bytes() <= kMaxEventBytes) return SIZE_MAX;  // a change is larger than its encoding
+  const TxnClock clock = service::ClockOf(rpc.node().replica(), rpc.node().now);
+  std::size_t count = 0;
+  std::size_t bytes = 0;
+  for (const history::SharedChange& change : message.changes) {
+    v1::WatchResponse alone;
+    FillEvent(*change, clock, *alone.add_events());
+    bytes += alone.ByteSizeLong();
+    if (bytes > kMaxEventBytes) break;
+    ++count;
+  }
+  return std::max<std::size_t>(count, 1);
+}
+
 void SendWatchMessage(Rpc& rpc, const service::WatchMessage& message) {
   using enum service::WatchMessage::Kind;
   if (message.kind == kEnded || message.kind == kRefused) {
@@ -314,12 +338,10 @@ void SendWatchMessage(Rpc& rpc, const service::WatchMessage& message) {
   response.set_resume_token(message.resume_token);
   response.set_mode(ToMessage(message.standing.mode));
   response.set_era(message.standing.era);
+  response.set_more(message.is_partial);
   const TxnClock clock = service::ClockOf(rpc.node().replica(), rpc.node().now);
-  for (const history::SharedChange& change : message.changes) {
-    v1::Event& event = *response.add_events();
-    event.set_type(change->is_delete ? v1::Event::DELETE : v1::Event::PUT);
-    Fill(change->row, clock, *event.mutable_kv());
-  }
+  for (const history::SharedChange& change : message.changes)
+    FillEvent(*change, clock, *response.add_events());
   rpc.Reply(response);
 }
 
@@ -333,7 +355,9 @@ void HandleWatch(Rpc& rpc, const v1::WatchRequest& request) {
   } else {
     end.back() = static_cast<char>(static_cast<unsigned char>(end.back()) + 1);
   }
-  rpc.OpenWatch(*group, true, [&rpc](const auto& message) { SendWatchMessage(rpc, message); });
+  rpc.OpenWatch(
+      *group, true, [&rpc](const auto& message) { SendWatchMessage(rpc, message); },
+      [&rpc](const auto& message) { return CountFittingEvents(rpc, message); });
   rpc.SubmitWatch(service::AddWatch{
       .key = request.prefix(),
       .end = std::move(end),

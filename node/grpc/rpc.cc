@@ -177,10 +177,11 @@ void Rpc::TakeResults() {
 }
 
 void Rpc::TakeWatchMessages() {
-  while (watch_ && has_space()) {
-    std::optional<service::WatchMessage> message = node().service.watches().Take(*watch_);
-    if (!message) return;
-    on_watch_(*message);
+  service::WatchHub& hub = node().service.watches();
+  while (watch_ && has_space() && hub.Peek(*watch_) != nullptr) {
+    const std::size_t count = watch_part_size_ ? watch_part_size_(*hub.Peek(*watch_)) : SIZE_MAX;
+    if (std::optional<service::WatchMessage> message = hub.Take(*watch_, count))
+      on_watch_(*message);
   }
 }
 
@@ -244,9 +245,10 @@ void Rpc::Await(std::shared_ptr<Login> login, std::function<void(const Login&)> 
 }
 
 void Rpc::OpenWatch(GroupId group, bool needs_leader,
-                    std::function<void(service::WatchMessage&)> then) {
+                    std::function<void(service::WatchMessage&)> then, PartSize part_size) {
   watch_ = scheduler_.OpenWatch(*this, group, needs_leader);
   on_watch_ = std::move(then);
+  watch_part_size_ = std::move(part_size);
 }
 
 void Rpc::SubmitWatch(service::WatchCommand command) {

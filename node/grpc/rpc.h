@@ -64,9 +64,11 @@ class Rpc {
   // These replace an earlier callback of their kind.
   void After(Duration delay, std::function<void()> then);
   void Await(std::shared_ptr<Login> login, std::function<void(const Login&)> then);
-  // At most once.
-  void OpenWatch(GroupId group, bool needs_leader,
-                 std::function<void(service::WatchMessage&)> then);
+  // How many changes of a message fit into one response; at least 1.
+  using PartSize = std::function<std::size_t(const service::WatchMessage&)>;
+  // At most once. With `part_size`, `then` gets a larger message in parts, each when there is space.
+  void OpenWatch(GroupId group, bool needs_leader, std::function<void(service::WatchMessage&)> then,
+                 PartSize part_size = nullptr);
   bool has_watch() const { return watch_.has_value(); }
   void SubmitWatch(service::WatchCommand command);
   // What a handler keeps between the messages of a call.
@@ -137,6 +139,7 @@ class Rpc {
   std::size_t asked_bytes_ = 0;
   std::optional<service::StreamId> watch_;
   std::function<void(service::WatchMessage&)> on_watch_;
+  PartSize watch_part_size_;
   std::shared_ptr<Login> login_;
   std::function<void(const Login&)> on_login_;
   MonoTime deadline_ = kNever;

@@ -69,8 +69,9 @@ class Stub:
 class Api:
     called = set()  # the full names of the methods that any client has called
 
-    def __init__(self, address, tls=None, metadata=()):
-        options = [('grpc.enable_http_proxy', 0), ('grpc.use_local_subchannel_pool', 1), ('grpc.max_receive_message_length', -1)]
+    def __init__(self, address, tls=None, metadata=(), max_receive_bytes=-1):
+        options = [('grpc.enable_http_proxy', 0), ('grpc.use_local_subchannel_pool', 1),
+                   ('grpc.max_receive_message_length', max_receive_bytes)]
         self.channel = grpc.secure_channel(address, tls, options) if tls else grpc.insecure_channel(address, options)
         self.metadata = metadata
         self.kv, self.namespaces, self.cluster = (Stub(self, f'quorate.v1.{name}') for name in ('KV', 'Namespaces', 'Cluster'))

@@ -117,6 +117,7 @@ grpc_tests = {
   'grpc_access_test': [quorate_node],
   'grpc_native_test': [quorate_node],
   'grpc_transport_test': [quorate_node],
+  'grpc_watch_parts_test': [quorate_node],
   'history_test': [quorate, quorate_node],
 }
 foreach name, programs : grpc_tests
