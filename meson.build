@@ -46,8 +46,11 @@ if get_option('b_sanitize').contains('undefined')
 endif
 if cpp.get_id() == 'clang' and get_option('b_sanitize') != 'none'
   # Instrumented code is large. The code generator of -O0, after the optimizer, compiles it in two thirds of the time.
+  # Not for TSan: Clang 14 then miscompiles the cleanup of strings after an exception.
   fast_codegen = ['-mllvm', '-fast-isel', '-mllvm', '-optimize-regalloc=false']
-  add_project_arguments(cpp.has_multi_arguments(fast_codegen) ? fast_codegen : [], language: 'cpp')
+  if get_option('b_sanitize') != 'thread' and cpp.has_multi_arguments(fast_codegen)
+    add_project_arguments(fast_codegen, language: 'cpp')
+  endif
   # A copy, because its path in the build directory is the same in every checkout, which the compiler cache needs.
   configure_file(input: 'tests/ubsan_ignorelist.txt', output: 'ubsan_ignorelist.txt', copy: true)
   add_project_arguments('-fsanitize-ignorelist=ubsan_ignorelist.txt', language: 'cpp')

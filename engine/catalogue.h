@@ -5,7 +5,7 @@
 //   namespace 0, `default`, strong.
 // Origins: whose writes are whose in eventual eras. An origin stands for one life of one node's data directory, and
 //   is never given again. The members of a new cluster have theirs from the beginning, others from when they are asked in.
-// Members: the target membership. Each group's leader applies it to the group (engine/membership/). A number stands for one
+// Members: the target membership. Each group's leader applies it to the group (replica/membership_driver.h). A number stands for one
 //   data directory: who was a member once, and is none any more, never is one again under it.
 // Also: the cluster version (version.h), and how cluster time relates to the calendar (cluster_clock.h).
 // Invariants: numbers ascend; names of living namespaces are unique; next_number > every number given.

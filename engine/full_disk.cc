@@ -5,27 +5,12 @@
 
 #include "engine/catalogue.h"
 #include "engine/history/request.h"
-#include "engine/kv/command_view.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
+#include "engine/kv/v1/command_view.h"
 
 namespace quorate {
 namespace {
-
-bool OnlyDeletes(const Txn& txn) {
-  if (const std::optional<std::string_view> request = history::RequestOf(txn))
-    return history::OnlyFrees(*request);
-  bool deletes = false;
-  const auto stores_nothing = [&deletes](const TxnOp& op) {
-    if (std::holds_alternative<DeleteOp>(op) || std::holds_alternative<DeleteRangeOp>(op)) {
-      deletes = true;
-      return true;
-    }
-    return std::visit([]<class Op>(const Op&) { return Op::kClass == OpClass::kRead; }, op);
-  };
-  return std::all_of(txn.then.begin(), txn.then.end(), stores_nothing) &&
-         std::all_of(txn.otherwise.begin(), txn.otherwise.end(), stores_nothing) && deletes;
-}
 
 template <class Writes>
 bool HasNoValue(const Writes& writes) {
@@ -43,9 +28,18 @@ bool DropsNamespace(std::string_view payload) {
 
 }  // namespace
 
-bool TxnOnlyDeletes(std::string_view txn) {
-  Txn decoded;
-  return DecodeTxn(txn, decoded) && OnlyDeletes(decoded);
+bool OnlyDeletes(const Txn& txn) {
+  if (const auto* const request = HistoryRequestOf(txn)) return history::OnlyFrees(*request);
+  bool deletes = false;
+  const auto stores_nothing = [&deletes](const TxnOp& op) {
+    if (std::holds_alternative<DeleteOp>(op) || std::holds_alternative<DeleteRangeOp>(op)) {
+      deletes = true;
+      return true;
+    }
+    return std::visit([]<class Op>(const Op&) { return Op::kClass == OpClass::kRead; }, op);
+  };
+  return std::all_of(txn.then.begin(), txn.then.end(), stores_nothing) &&
+         std::all_of(txn.otherwise.begin(), txn.otherwise.end(), stores_nothing) && deletes;
 }
 
 bool CommandOnlyDeletes(std::string_view command) {

@@ -6,12 +6,13 @@
 #include <string_view>
 
 #include "engine/eventual/entry.h"
+#include "engine/kv/txn.h"
 #include "engine/raft/types.h"
 
 namespace quorate {
 
-// Whether the encoded transaction, or command, deletes keys and writes nothing else.
-bool TxnOnlyDeletes(std::string_view txn);
+// Whether the transaction, or the encoded command, deletes keys and writes nothing else.
+bool OnlyDeletes(const Txn& txn);
 bool CommandOnlyDeletes(std::string_view command);
 
 bool IsAllowedOnFullDisk(GroupId group, const Entry& entry);

@@ -234,7 +234,7 @@ struct TransferLeadership {
   NodeId target;  // 0 = whoever is best
   friend bool operator==(const TransferLeadership&, const TransferLeadership&) = default;
 };
-// Changes the voters of one group at once. Clients change the members through the catalogue (engine/membership/).
+// Changes the voters of one group at once. Clients change the members through the catalogue (replica/membership_driver.h).
 struct ChangeConfiguration {
   GroupId group;
   absl::InlinedVector<MemberChange, 4> changes;  // empty: leave the joint state

@@ -13,7 +13,7 @@ namespace quorate {
 
 inline constexpr std::uint64_t kNoByteLimit = std::numeric_limits<std::uint64_t>::max();
 
-// The share of the node's budget that one log gets (engine/budget/log_budget.h).
+// The share of the node's budget that one log gets (engine/replica/log_budget.h).
 struct LogLimit {
   std::uint64_t bytes = 0;                     // of entries that every member has
   std::uint64_t lagging_bytes = kNoByteLimit;  // of entries that a member lacks

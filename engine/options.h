@@ -100,7 +100,7 @@ struct Options {
   // The highest cluster version that this node agrees to. It has no effect once the cluster's is higher.
   ClusterVersion max_cluster_version = kLatestClusterVersion;
 
-  // Of all logs of the node together (engine/budget/log_budget.h): on disk, and in memory.
+  // Of all logs of the node together (engine/replica/log_budget.h): on disk, and in memory.
   std::uint64_t log_budget_bytes = std::uint64_t{512} << 20;
   std::uint64_t log_cache_budget_bytes = std::uint64_t{64} << 20;
   // Entries that a leader keeps for a follower that lacks them. 0: derived from `log_keep`.

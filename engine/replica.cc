@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "engine/replica/status.h"
 #include "engine/request/eventual_requests.h"
-#include "engine/status/status.h"
 
 namespace quorate {
 

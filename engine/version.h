@@ -21,8 +21,9 @@ namespace quorate {
 using ClusterVersion = Strong<struct ClusterVersionTag, std::uint32_t>;
 inline constexpr ClusterVersion kClusterVersion1{1};  // release 0.1.0
 inline constexpr ClusterVersion kClusterVersion2{2};
-inline constexpr ClusterVersion kClusterVersion3{3};
-inline constexpr ClusterVersion kLatestClusterVersion = kClusterVersion3;
+inline constexpr ClusterVersion kClusterVersion3{3};  // release 0.2.0
+inline constexpr ClusterVersion kClusterVersion4{4};
+inline constexpr ClusterVersion kLatestClusterVersion = kClusterVersion4;
 
 // The payload of an entry of kind kClusterVersion. Decoding refuses versions that this release does not support.
 std::string EncodeClusterVersion(ClusterVersion version);

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "engine/base/bytes.h"
-#include "engine/kv/row.h"
+#include "engine/rows/row.h"
 
 namespace quorate {
 

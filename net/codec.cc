@@ -10,9 +10,9 @@
 #include "engine/eventual/collect.h"
 #include "engine/inspection.h"
 #include "engine/kv/expire.h"
-#include "engine/kv/quota.h"
 #include "engine/mode/switch.h"
 #include "engine/raft/codec.h"
+#include "engine/rows/quota.h"
 
 namespace quorate {
 namespace {

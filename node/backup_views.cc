@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/history/table.h"
-#include "engine/kv/row.h"
+#include "engine/rows/row.h"
 #include "net/backup_rows.h"
 
 namespace quorate {

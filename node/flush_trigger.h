@@ -9,7 +9,7 @@
 #include <cstdint>
 
 #include "engine/host.h"
-#include "node/gap_cache.h"
+#include "storage/gap_cache.h"
 
 namespace quorate {
 

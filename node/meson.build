@@ -32,7 +32,6 @@ node_batches = {
     'descriptors.cc',
     'dial_plan.cc',
     'files.cc',
-    'gap_cache.cc',
     'group_watch.cc',
     'journal.cc',
     'lives.cc',

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/clocks.h"
 #include "node/descriptors.h"
 #include "node/files.h"
 #include "storage/buffered_kv.h"
@@ -123,7 +124,7 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
   if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;
   stores.map_disk = *std::move(map);
   stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 8);
-  stores.map_gaps = std::make_unique<GapCache>(*stores.map_kv);
+  stores.map_gaps = std::make_unique<GapCache>(*stores.map_kv, [] { return ReadClocks().mono; });
   absl::StatusOr<MapStore> opened = MapStore::Open(*stores.map_gaps, identity);
   if (!opened.ok()) return In(data + "/map", opened.status());
   stores.map = std::make_unique<MapStore>(*std::move(opened));

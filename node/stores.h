@@ -8,9 +8,9 @@
 #include <optional>
 
 #include "absl/status/statusor.h"
-#include "node/gap_cache.h"
 #include "node/settings.h"
 #include "storage/buffered_kv.h"
+#include "storage/gap_cache.h"
 #include "storage/recovery.h"
 
 namespace quorate {

@@ -8,9 +8,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/history/request.h"
-#include "engine/kv/command_view.h"
 #include "engine/kv/envelope.h"
-#include "engine/kv/meta.h"
+#include "engine/kv/txn.h"
+#include "engine/rows/meta.h"
 #include "storage/log_store.h"
 #include "storage/map_store.h"
 #include "storage/mem_kv.h"
@@ -46,10 +46,9 @@ bool ConfiguresHistory(const Entry& entry) {
   TxnBatch batch;
   if (!bytes || !DecodeTxnBatch(*bytes, batch)) return false;
   return std::ranges::any_of(batch.txns, [](const Txn& txn) {
-    const std::optional<std::string_view> request = history::RequestOf(txn);
-    history::Steps steps;
-    return request && history::Decode(*request, steps) &&
-           std::holds_alternative<history::Configure>(steps.front());
+    const history::Steps* const steps = HistoryRequestOf(txn);
+    return steps != nullptr && steps->size() == 1 &&
+           std::holds_alternative<history::Configure>(steps->front());
   });
 }
 

@@ -6,7 +6,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "engine/kv/row.h"
+#include "engine/rows/row.h"
 #include "storage/keys.h"
 #include "storage/rows.h"
 

@@ -4,6 +4,7 @@ storage_lib = static_library(
   'quorate_storage',
   'alone.cc',
   'buffered_kv.cc',
+  'gap_cache.cc',
   'keys.cc',
   'log_image.cc',
   'log_store.cc',

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/scan.h"
 #include "engine/kv/state_machine.h"
+#include "engine/rows/scan.h"
 
 namespace quorate {
 namespace {

@@ -25,7 +25,7 @@
 namespace quorate {
 
 // One entry takes what one batch can hold: of rows that were deleted, and of those that are over, only what stands before these
-// places in the tables that list them (engine/kv/row.h). Empty: all. A later entry takes the next part.
+// places in the tables that list them (engine/rows/row.h). Empty: all. A later entry takes the next part.
 struct WasteEnd {
   std::string deleted;
   std::string over;

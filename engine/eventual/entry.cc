@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <bitset>
 
-#include "engine/kv/command_view.h"
+#include "engine/rows/row_version.h"
 
 namespace quorate {
 namespace {

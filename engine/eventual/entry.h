@@ -21,7 +21,7 @@
 #include "absl/container/inlined_vector.h"
 #include "engine/base/payload.h"
 #include "engine/eventual/clock.h"
-#include "engine/kv/command.h"
+#include "engine/rows/row_version.h"
 
 namespace quorate {
 

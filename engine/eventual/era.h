@@ -24,7 +24,7 @@
 //   shows nothing any more and asks for another map; its logs are as good as any.
 // Base: an era builds upon a state. Who has not got that yet, since it lags, holds and passes on what the others write, and
 //   merges and shows nothing.
-// Members: may change while the era goes on (engine/membership/membership_driver.h), one voter at a time, so that majorities of one
+// Members: may change while the era goes on (engine/replica/membership_driver.h), one voter at a time, so that majorities of one
 //   configuration and the next share a member. Who goes by an older one counts nothing that others say who go by a later one, and
 //   nobody goes on to the next before all hold what any of them held in this one. Only voters write: who is to go writes no more,
 //   and is there until the others have what it has written.
@@ -248,7 +248,7 @@ class Era {
   // Such a state may take the place of the map: the logs hold durably what they have to, and go on behind it.
   enum class Goes : std::uint8_t { kYes, kNotYet, kTooOld };
   Goes GoesOnBehind(const VersionVector& state) const;
-  // The node's byte budgets (engine/budget/log_budget.h). Each limit is for one origin's log.
+  // The node's byte budgets (engine/replica/log_budget.h). Each limit is for one origin's log.
   void SetLogSizes(OriginId origin, LogSizes sizes) { logs_.at(origin).SetSizes(std::move(sizes)); }
   void TrimCaches(std::uint64_t bytes);
   void TrimLogs(EraContext& context, LogLimit limit);

@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "engine/eventual/entry.h"
-#include "engine/kv/executor.h"
+#include "engine/rows/overlay.h"
 
 namespace quorate {
 

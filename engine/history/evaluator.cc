@@ -15,17 +15,16 @@ namespace {
 
 constexpr std::size_t kPagesAtOnce = 4;  // of max_range_rows, or max_range_bytes
 static_assert(QueryBudget(1) <= kPagesAtOnce);
-constexpr std::size_t kLeaseBytesFactor = 4;
 
-bool HasRelation(std::strong_ordering order, TxnCompare::Relation relation) {
+bool HasRelation(std::strong_ordering order, Relation relation) {
   switch (relation) {
-    case TxnCompare::Relation::kEqual:
+    case Relation::kEqual:
       return std::is_eq(order);
-    case TxnCompare::Relation::kNotEqual:
+    case Relation::kNotEqual:
       return !std::is_eq(order);
-    case TxnCompare::Relation::kLess:
+    case Relation::kLess:
       return std::is_lt(order);
-    case TxnCompare::Relation::kGreater:
+    case Relation::kGreater:
       return std::is_gt(order);
   }
   UNREACHABLE("a relation was checked when it was decoded");
@@ -134,7 +133,7 @@ class KeySteps {
     for (const Step* const step : chosen_) {
       const auto* const write = std::get_if<Write>(step);
       if (write == nullptr) continue;
-      const Status of_lease = CheckLease(*write);
+      const Status of_lease = CheckLeaseOf(*write);
       const bool lacks_key = (write->keeps_value || write->keeps_lease) && !Find(write->key);
       if (lacks_key && (!is_lone_ || of_lease == Status::kOk)) return Status::kKeyNotFound;
       if (of_lease != Status::kOk) return of_lease;
@@ -149,17 +148,10 @@ class KeySteps {
     return Status::kOk;
   }
 
-  // A lease is revoked in one step, so its size is limited.
-  Status CheckLease(const Write& write) const {
+  Status CheckLeaseOf(const Write& write) const {
     std::int64_t id = write.lease;
     if (write.keeps_lease) id = Find(write.key).value_or(RowRevisions{}).lease;
-    if (id == 0) return Status::kOk;
-    const std::optional<Lease> lease = table_.FindLease(id);
-    if (!lease) return Status::kLeaseNotFound;
-    const bool is_full = lease->bytes >= kLeaseBytesFactor * context_.sizes.max_batch_bytes ||
-                         (lease->keys >= context_.sizes.max_batch_operations &&
-                          !table_.Get(AttachmentKey(id, write.key)));
-    return is_full ? Status::kLeaseFull : Status::kOk;
+    return id == 0 ? Status::kOk : CheckLease(table_, id, write.key, context_.sizes);
   }
 
   std::optional<RowRevisions> Find(std::string_view key) const {
@@ -214,7 +206,8 @@ class KeySteps {
         rest.keys.key = key;
         rest.revision = read.revision > 0 ? read.revision : revision_;
         rest.is_continued = true;
-        result.rest = EncodeAsTxn(rest);
+        FieldEncoder encoder{Encoder(result.rest)};
+        WriteSteps(Steps{rest}, encoder);
         return false;
       }
       ++visited_;
@@ -296,22 +289,19 @@ bool WorksOnKeys(const Step& step) {
          std::holds_alternative<Import>(step);
 }
 
-void SetResult(const Result& result, TxnEffect& effect) {
-  effect.result.results.emplace_back().value = Encode(result);
-}
-
-void SetLoneResult(Status status, StepResult step, const KvMeta& meta, TxnEffect& effect) {
+Evaluation LoneResult(Status status, StepResult step, const KvMeta& meta) {
   step.revision = Signed(meta.revision);
-  Result result{status};
-  if (status == Status::kOk) result.steps.push_back(std::move(step));
-  SetResult(result, effect);
+  Evaluation done{{status}};
+  if (status == Status::kOk) done.result.steps.push_back(std::move(step));
+  return done;
 }
 
-void SetKeyResult(const Result& result, const KeySteps& steps, TxnEffect& effect) {
-  effect.read_bytes = steps.read_bytes();
-  if (steps.is_too_big()) return effect.Reset(ReplyStatus::kTooBig);
-  effect.reply_bytes = steps.reply_bytes();
-  SetResult(result, effect);
+Evaluation RunKeySteps(KeySteps& run, std::span<const Step> steps) {
+  Evaluation done{run.Run(steps)};
+  done.is_too_big = run.is_too_big();
+  done.read_bytes = run.read_bytes();
+  done.reply_bytes = run.reply_bytes();
+  return done;
 }
 
 // Requires: it is InspectLease or ListLeases.
@@ -323,21 +313,25 @@ Status ReadLeases(const Step& step, const RowOverlay& rows, const StagedTable& t
   return Status::kOk;
 }
 
-void ApplyKeySteps(const Steps& steps, const TxnContext& context, Recorder& recorder,
-                   RangeKeys& keys, TxnEffect& effect) {
+Evaluation ApplyKeySteps(std::span<const Step> steps, const TxnContext& context, Recorder& recorder,
+                         RangeKeys& keys) {
   RowOverlay& rows = recorder.rows();
   KvMeta& meta = recorder.meta();
   const Size before = meta.size + rows.growth();
   KeySteps::Writer writer{rows, keys};
   KeySteps run(context, rows, recorder.table(), meta, &writer);
-  SetKeyResult(run.Run(steps), run, effect);
-  if (!run.is_too_big() && !meta.quota.quota.Allows(before, meta.size + rows.growth()))
-    effect.Reset(ReplyStatus::kOverQuota);
-  SOMETIMES(effect.result.status != ReplyStatus::kOk && run.has_changed(), "history.rolled_back");
-  if (effect.result.status != ReplyStatus::kOk) return recorder.Rollback();
-  if (!run.has_changed()) return recorder.CommitWithoutEvents();
-  meta.revision = Next(meta.revision);
-  recorder.Commit();
+  Evaluation done = RunKeySteps(run, steps);
+  done.is_over_quota = !meta.quota.quota.Allows(before, meta.size + rows.growth());
+  if (done.is_too_big || done.is_over_quota) {
+    SOMETIMES(run.has_changed(), "history.rolled_back");
+    recorder.Rollback();
+  } else if (run.has_changed()) {
+    meta.revision = Next(meta.revision);
+    recorder.Commit();
+  } else {
+    recorder.CommitWithoutEvents();
+  }
+  return done;
 }
 
 Status ApplyLoneStep(const Step& step, const TxnContext& context, Recorder& recorder,
@@ -358,53 +352,51 @@ Status ApplyLoneStep(const Step& step, const TxnContext& context, Recorder& reco
   return ReadLeases(step, recorder.rows(), recorder.table(), result);
 }
 
-}  // namespace
-
-absl::Status ApplyRequest(std::string_view request, const TxnContext& context, Recorder& recorder,
-                          RangeKeys& keys, TxnEffect& effect) {
-  effect.Reset(ReplyStatus::kOk);
-  effect.read_bytes = 0;
-  Steps steps;
+Evaluation ApplyWellFormed(std::span<const Step> steps, const TxnContext& context,
+                           Recorder& recorder, RangeKeys& keys) {
   StepResult result;
   Status status = Status::kOk;
-  if (!Decode(request, steps)) {
-    status = Status::kMalformed;
-  } else if (const auto* const configure = std::get_if<Configure>(steps.data())) {
+  if (const auto* const configure = std::get_if<Configure>(steps.data())) {
     Run(*configure, recorder.meta());
   } else if (recorder.state() == nullptr) {
     status = Status::kNoHistory;
   } else if (WorksOnKeys(steps.front())) {
-    ApplyKeySteps(steps, context, recorder, keys, effect);
-    return recorder.table().status();
+    return ApplyKeySteps(steps, context, recorder, keys);
   } else {
     status = ApplyLoneStep(steps.front(), context, recorder, keys, result);
   }
   recorder.Commit();
-  SetLoneResult(status, std::move(result), recorder.meta(), effect);
-  return recorder.table().status();
+  return LoneResult(status, std::move(result), recorder.meta());
 }
 
-absl::Status AnswerRequest(std::string_view request, const TxnContext& context,
-                           const RowOverlay& rows, const KvMeta& meta, TxnEffect& effect) {
-  effect.Reset(ReplyStatus::kOk);
-  effect.read_bytes = 0;
+}  // namespace
+
+absl::StatusOr<Evaluation> ApplyRequest(std::span<const Step> steps, const TxnContext& context,
+                                        Recorder& recorder, RangeKeys& keys) {
+  if (!IsRequest(steps)) return Evaluation{{Status::kMalformed}};
+  Evaluation done = ApplyWellFormed(steps, context, recorder, keys);
+  if (!recorder.table().status().ok()) return recorder.table().status();
+  return done;
+}
+
+absl::StatusOr<Evaluation> AnswerRequest(std::span<const Step> steps, const TxnContext& context,
+                                         const RowOverlay& rows, const KvMeta& meta) {
+  if (!IsRequest(steps) || Writes(steps)) return Evaluation{{Status::kMalformed}};
+  if (!meta.history || meta.mode.mode != Mode::kStrong) return Evaluation{{Status::kNoHistory}};
   const StagedTable table(rows.map(), rows.space());
-  Steps steps;
-  if (!Decode(request, steps) || Writes(steps)) {
-    SetResult({Status::kMalformed}, effect);
-  } else if (!meta.history || meta.mode.mode != Mode::kStrong) {
-    SetResult({Status::kNoHistory}, effect);
-  } else if (WorksOnKeys(steps.front())) {
+  Evaluation done;
+  if (WorksOnKeys(steps.front())) {
     KeySteps run(context, rows, table, meta, nullptr);
-    SetKeyResult(run.Run(steps), run, effect);
-    effect.read_bytes = run.query_cost();
+    done = RunKeySteps(run, steps);
+    done.read_bytes = run.query_cost();
   } else {
     StepResult result;
     const Status status = ReadLeases(steps.front(), rows, table, result);
-    SetLoneResult(status, std::move(result), meta, effect);
-    effect.read_bytes = effect.result.results.front().value.value_or("").size();
+    done = LoneResult(status, std::move(result), meta);
+    done.read_bytes = Encode(done.result).size();
   }
-  return table.status();
+  if (!table.status().ok()) return table.status();
+  return done;
 }
 
 }  // namespace quorate::history

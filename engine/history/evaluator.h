@@ -6,18 +6,27 @@
 //   `reply_space`. A query that is one `Read` has no such limits: it pauses instead.
 // Errors: a status from the state store.
 #pragma once
-#include <string_view>
+#include <cstddef>
+#include <span>
 
-#include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "engine/history/recorder.h"
-#include "engine/kv/txn_batch.h"
+#include "engine/history/request.h"
 
 namespace quorate::history {
 
-// Both overwrite `effect`, and leave its `writes` empty.
-absl::Status ApplyRequest(std::string_view request, const TxnContext& context, Recorder& recorder,
-                          RangeKeys& keys, TxnEffect& effect);
-absl::Status AnswerRequest(std::string_view request, const TxnContext& context,
-                           const RowOverlay& rows, const KvMeta& meta, TxnEffect& effect);
+struct Evaluation {
+  Result result = {};
+  // Either means that it has changed nothing, and has no result.
+  bool is_too_big = false;
+  bool is_over_quota = false;
+  std::size_t read_bytes = 0;   // of stored values
+  std::size_t reply_bytes = 0;  // used of `reply_space`
+};
+
+absl::StatusOr<Evaluation> ApplyRequest(std::span<const Step> steps, const TxnContext& context,
+                                        Recorder& recorder, RangeKeys& keys);
+absl::StatusOr<Evaluation> AnswerRequest(std::span<const Step> steps, const TxnContext& context,
+                                         const RowOverlay& rows, const KvMeta& meta);
 
 }  // namespace quorate::history

@@ -97,6 +97,17 @@ Status Leases::Run(const Age& age, StepResult& result) {
   return Status::kOk;
 }
 
+Status CheckLease(const StagedTable& table, std::int64_t id, std::string_view key,
+                  const SizeLimits& sizes) {
+  constexpr std::size_t kLeaseBytesFactor = 4;
+  const std::optional<Lease> lease = table.FindLease(id);
+  if (!lease) return Status::kLeaseNotFound;
+  const bool is_full =
+      lease->bytes >= kLeaseBytesFactor * sizes.max_batch_bytes ||
+      (lease->keys >= sizes.max_batch_operations && !table.Get(AttachmentKey(id, key)));
+  return is_full ? Status::kLeaseFull : Status::kOk;
+}
+
 Status Inspect(const InspectLease& inspect, const RowOverlay& rows, const StagedTable& table,
                StepResult& result) {
   const std::optional<Lease> lease = table.FindLease(inspect.lease);

@@ -7,7 +7,7 @@
 #include <cstdint>
 
 #include "engine/history/recorder.h"
-#include "engine/kv/txn_batch.h"
+#include "engine/history/request.h"
 
 namespace quorate::history {
 
@@ -36,6 +36,9 @@ class Leases {
   const TxnContext& context_;
 };
 
+// Whether the key may be attached. A lease is revoked in one step, so its size is limited.
+Status CheckLease(const StagedTable& table, std::int64_t id, std::string_view key,
+                  const SizeLimits& sizes);
 Status Inspect(const InspectLease& inspect, const RowOverlay& rows, const StagedTable& table,
                StepResult& result);
 std::vector<std::int64_t> LeaseIds(const StagedTable& table);

@@ -15,6 +15,19 @@ RowView RowIn(std::string_view stored) {
 
 }  // namespace
 
+void Recorder::PutWithLease(std::string_view key, RowOverlay::Slot& slot, RowView row,
+                            std::int64_t lease) {
+  const std::int64_t revision = Signed(meta_.revision) + 1;
+  row.flags = kRowRevisions;
+  row.revisions = {revision, revision, 1, lease};
+  if (slot.present()) {
+    const RowRevisions last = RevisionsOf(RowIn(slot.stored()), *state());
+    row.revisions.created = last.created;
+    row.revisions.writes = last.writes + 1;
+  }
+  rows_.Store(key, slot, row);
+}
+
 void Recorder::Rollback() {
   const std::vector<RowOverlay::Undo> changed = rows_.EndTracking();
   for (const RowOverlay::Undo& one : changed) {

@@ -8,7 +8,7 @@
 
 #include "engine/history/changes.h"
 #include "engine/history/table.h"
-#include "engine/kv/executor.h"
+#include "engine/rows/overlay.h"
 
 namespace quorate::history {
 
@@ -30,6 +30,8 @@ class Recorder {
     Record(false);
     rows_.Track(IsRecording());
   }
+  // As `RowOverlay::Store`, for a write that will raise the revision. Requires: `state()`, and the lease exists.
+  void PutWithLease(std::string_view key, RowOverlay::Slot& slot, RowView row, std::int64_t lease);
   // Undoes the changes to rows since the last commit. Requires: `state()`.
   void Rollback();
 

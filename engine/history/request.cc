@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
-#include "engine/kv/field_codec.h"
 
 namespace quorate::history {
 namespace {
@@ -93,38 +92,26 @@ struct StepRenderer {
 
 }  // namespace
 
-std::string EncodeAsTxn(std::span<const Step> steps) {
-  std::string request;
-  FieldEncoder encoder{Encoder(request)};
-  for (const Step& step : steps) {
-    encoder.out.U8(static_cast<std::uint8_t>(step.index()));
-    std::visit([&encoder](const auto& one) { one.Fields(one, encoder); }, step);
-  }
-  std::string txn;
-  txn.reserve(request.size() + 8);
-  AppendOperation(Writes(steps) ? TxnOp(HistoryWriteOp{request}) : HistoryReadOp{request}, txn);
-  return txn;
-}
-
-std::optional<std::string_view> RequestOf(const Txn& txn) {
-  if (txn.then.size() != 1 || !txn.compares.empty() || !txn.otherwise.empty()) return std::nullopt;
-  if (const auto* const read = std::get_if<HistoryReadOp>(txn.then.data())) return read->request;
-  if (const auto* const write = std::get_if<HistoryWriteOp>(txn.then.data())) return write->request;
-  return std::nullopt;
+std::size_t EncodedSize(std::span<const Step> steps) {
+  FieldSizer sizer{};
+  WriteSteps(steps, sizer);
+  return sizer.out.bytes;
 }
 
 bool Decode(std::string_view request, Steps& steps) {
   steps.clear();
   FieldDecoder decoder{Decoder(request)};
   while (decoder.in.left() > 0) DecodeStep(decoder.in.U8(), decoder, steps.emplace_back());
-  if (!decoder.in.done() || steps.empty()) return false;
+  return decoder.in.done();
+}
+
+bool IsRequest(std::span<const Step> steps) {
+  if (steps.empty()) return false;
   if (IsAnyOf<If, Compare>(steps.front())) return CountBranch(steps, 0) == 1U;
   return steps.size() == 1;
 }
 
-std::string RenderRequest(std::string_view request) {
-  Steps steps;
-  if (!Decode(request, steps)) return " malformed";
+std::string Render(std::span<const Step> steps) {
   std::string out;
   for (const Step& step : steps) {
     std::visit(
@@ -143,39 +130,8 @@ bool Writes(std::span<const Step> steps) {
 }
 
 // Renewals count too: otherwise a full disk would let every lease expire.
-bool OnlyFrees(std::string_view request) {
-  Steps steps;
-  return Decode(request, steps) && std::ranges::none_of(steps, IsAnyOf<Write, Import, Grant>);
-}
-
-void AddToSummary(std::string_view request, TxnSummary& summary) {
-  summary.is_history = true;
-  Steps steps;
-  if (!Decode(request, steps)) return;
-  const auto stores = [&summary](std::string_view key, std::string_view value) {
-    summary.longest_key = std::max(summary.longest_key, key.size());
-    summary.longest_value =
-        std::max(summary.longest_value, value.size() - std::min(value.size(), kExtraValueBytes));
-  };
-  // A value counts twice, because it may be longer than max_value_bytes.
-  const auto touches = [&summary](const KeyRange& keys, bool returns_value) {
-    summary.has_range |= !keys.end.empty();
-    summary.values_returned += returns_value ? 2 : 0;
-  };
-  for (const Step& step : steps) {
-    if (const auto* const write = std::get_if<Write>(&step)) {
-      stores(write->key, write->value);
-      touches({write->key}, write->returns_previous);
-    } else if (const auto* const read = std::get_if<Read>(&step)) {
-      touches(read->keys, true);
-    } else if (const auto* const erase = std::get_if<Erase>(&step)) {
-      touches(erase->keys, erase->returns_previous);
-    } else if (const auto* const compare = std::get_if<Compare>(&step)) {
-      touches(compare->keys, false);
-    } else if (const auto* const import = std::get_if<Import>(&step)) {
-      stores(import->key, import->value);
-    }
-  }
+bool OnlyFrees(std::span<const Step> steps) {
+  return IsRequest(steps) && std::ranges::none_of(steps, IsAnyOf<Write, Import, Grant>);
 }
 
 const char* NameOf(Status status) {

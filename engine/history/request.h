@@ -15,8 +15,7 @@
 #include <variant>
 #include <vector>
 
-#include "absl/container/inlined_vector.h"
-#include "engine/kv/txn.h"
+#include "engine/rows/field_codec.h"
 
 namespace quorate::history {
 
@@ -62,7 +61,7 @@ struct Compare {
   static constexpr const char* kName = "compare";
   KeyRange keys;
   Attribute attribute = Attribute::kWrites;
-  TxnCompare::Relation relation = TxnCompare::Relation::kEqual;
+  Relation relation = Relation::kEqual;
   std::int64_t number = 0;
   std::string_view value = {};
 
@@ -263,20 +262,24 @@ struct ListLeases {
 
 using Step = std::variant<If, Compare, Read, Write, Erase, Import, Configure, Compact, Trim, Grant,
                           Renew, Revoke, Age, InspectLease, ListLeases>;
-using Steps = absl::InlinedVector<Step, 4>;
+using Steps = std::vector<Step>;
 
-// The encoded transaction that carries the request. Requires: the steps form one request.
-std::string EncodeAsTxn(std::span<const Step> steps);
-inline std::string EncodeAsTxn(const Step& step) { return EncodeAsTxn({&step, 1}); }
-// The request of a transaction that consists of one; nullopt for any other transaction.
-std::optional<std::string_view> RequestOf(const Txn& txn);
-bool Decode(std::string_view request, Steps& steps);
-std::string RenderRequest(std::string_view request);
-
+// Whether the steps form one request. Any others are refused as kMalformed.
+bool IsRequest(std::span<const Step> steps);
 bool Writes(std::span<const Step> steps);
 // Whether it stores no new keys, values or leases.
-bool OnlyFrees(std::string_view request);
-void AddToSummary(std::string_view request, TxnSummary& summary);
+bool OnlyFrees(std::span<const Step> steps);
+
+// `writer`: a FieldWriter.
+void WriteSteps(std::span<const Step> steps, auto& writer) {
+  for (const Step& step : steps) {
+    writer.out.U8(static_cast<std::uint8_t>(step.index()));
+    std::visit([&writer](const auto& one) { one.Fields(one, writer); }, step);
+  }
+}
+std::size_t EncodedSize(std::span<const Step> steps);
+bool Decode(std::string_view request, Steps& steps);
+std::string Render(std::span<const Step> steps);
 
 // ---- results -------------------------------------------------------------------------------------------
 
@@ -316,7 +319,7 @@ struct StepResult {
   std::uint64_t ttl_ms = 0;
   std::vector<KeyValue> rows = {};
   std::vector<std::int64_t> leases = {};
-  // A query that is one long `Read` pauses. This transaction continues it at the same revision (range_rows.h).
+  // A query that is one long `Read` pauses. This encoded `Read` continues it at the same revision (range_rows.h).
   std::string rest = {};
   friend bool operator==(const StepResult&, const StepResult&) = default;
 };

@@ -18,10 +18,10 @@
 #include "absl/container/btree_map.h"
 #include "absl/status/statusor.h"
 #include "engine/history/request.h"
-#include "engine/history/state.h"
-#include "engine/kv/meta.h"
-#include "engine/kv/row.h"
-#include "engine/kv/scan.h"
+#include "engine/rows/history_state.h"
+#include "engine/rows/meta.h"
+#include "engine/rows/row.h"
+#include "engine/rows/scan.h"
 
 namespace quorate::history {
 

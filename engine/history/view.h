@@ -7,7 +7,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "engine/history/table.h"
-#include "engine/kv/executor.h"
+#include "engine/rows/overlay.h"
 
 namespace quorate::history {
 

@@ -5,9 +5,10 @@
 
 #include "absl/container/inlined_vector.h"
 #include "engine/history/recorder.h"
-#include "engine/kv/executor.h"
 #include "engine/kv/state_machine.h"
 #include "engine/kv/txn_batch.h"
+#include "engine/kv/v1/execute.h"
+#include "engine/rows/overlay.h"
 
 namespace quorate {
 namespace {

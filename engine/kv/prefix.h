@@ -5,15 +5,14 @@
 #include <string>
 #include <string_view>
 
-#include "engine/kv/command.h"
-
 namespace quorate {
 
-inline Range RangeOfPrefix(std::string_view prefix, std::uint64_t limit = 0) {
-  Range range{std::string(prefix), std::string(prefix), limit};
-  while (!range.to.empty() && range.to.back() == '\xff') range.to.pop_back();
-  if (!range.to.empty()) range.to.back() = static_cast<char>(range.to.back() + 1);
-  return range;
+// The end of the range, which is excluded; empty: it has none.
+inline std::string EndOfPrefix(std::string_view prefix) {
+  std::string end(prefix);
+  while (end.ends_with('\xff')) end.pop_back();
+  if (!end.empty()) end.back() = static_cast<char>(end.back() + 1);
+  return end;
 }
 
 }  // namespace quorate

@@ -13,8 +13,8 @@
 
 #include "engine/base/payload.h"
 #include "engine/eventual/entry.h"
-#include "engine/kv/key_index.h"
-#include "engine/kv/quota.h"
+#include "engine/rows/key_index.h"
+#include "engine/rows/quota.h"
 
 namespace quorate {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "engine/kv/row.h"
-#include "engine/kv/scan.h"
+#include "engine/rows/row.h"
+#include "engine/rows/scan.h"
 
 namespace quorate {
 namespace {

@@ -30,8 +30,8 @@
 #include "absl/container/btree_map.h"
 #include "absl/status/status.h"
 #include "engine/base/strong.h"
-#include "engine/kv/command_view.h"
 #include "engine/kv/nonce_table.h"
+#include "engine/kv/reply.h"
 #include "engine/options.h"
 #include "engine/ports.h"
 

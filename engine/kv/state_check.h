@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
-#include "engine/kv/quota.h"
 #include "engine/ports.h"
 #include "engine/raft/types.h"
+#include "engine/rows/quota.h"
 
 namespace quorate {
 

@@ -8,12 +8,13 @@
 #include "engine/eventual/collect.h"
 #include "engine/history/recorder.h"
 #include "engine/kv/envelope.h"
-#include "engine/kv/executor.h"
 #include "engine/kv/expire.h"
-#include "engine/kv/row.h"
-#include "engine/kv/scan.h"
 #include "engine/kv/txn_batch.h"
+#include "engine/kv/v1/execute.h"
 #include "engine/mode/switch.h"
+#include "engine/rows/overlay.h"
+#include "engine/rows/row.h"
+#include "engine/rows/scan.h"
 
 namespace quorate {
 
@@ -533,97 +534,22 @@ absl::StatusOr<Payload> StateMachine::RecordedReply(SessionId session, SessionSe
 absl::StatusOr<Payload> StateMachine::Answer(std::string_view query, std::uint64_t date_ms) const {
   REQUIRE(map_ != nullptr);
   QueryView view;
-  if (!DecodeQueryView(query, view)) return Refused(ReplyStatus::kMalformed, meta_.revision);
-  switch (view.tag) {
-    case QueryTag::kGet:
-      return AnswerGet(view.from, date_ms);
-    case QueryTag::kRange:
-      return AnswerRange(view.from, view.to, view.limit, date_ms);
-    case QueryTag::kTransactions:
-      return AnswerTransactions(view.from, date_ms);
-  }
-  UNREACHABLE("a query's tag was checked when it was decoded");
-}
-
-absl::StatusOr<Payload> StateMachine::AnswerTransactions(std::string_view bytes,
-                                                         std::uint64_t date_ms) const {
   TxnBatch batch;
-  if (!DecodeTxnBatch(bytes, batch)) return Refused(ReplyStatus::kMalformed, meta_.revision);
+  const bool is_batch = TxnBatchOf(query).has_value();
+  if (!DecodeQueryView(query, view) || (is_batch && !DecodeTxnBatch(view.from, batch)))
+    return Refused(ReplyStatus::kMalformed, meta_.revision);
   const RowOverlay rows(*map_, space_, std::max(date_ms, meta_.expired_before));
   absl::StatusOr<std::string> reply =
-      AnswerBatch(batch, ContextOf(batch.clock, {}, limits_.txn_sizes(), limits_), rows, meta_);
+      is_batch ? AnswerBatch(batch, ContextOf(batch.clock, {}, limits_.txn_sizes(), limits_), rows,
+                             meta_)
+               : AnswerQuery(view, limits_, rows, meta_);
   if (!reply.ok()) return reply.status();
   return Payload(*std::move(reply));
 }
 
-bool StateMachine::IsAbsent(const RowView& row, std::uint64_t date_ms) const {
-  if (row.tombstone() || IsOver(row.expiry_ms, meta_.expired_before)) return true;
-  const bool over = IsOver(row.expiry_ms, date_ms);
-  SOMETIMES(over, "expiry.hidden_by_the_date");
-  return over;
-}
-
-absl::StatusOr<Payload> StateMachine::AnswerGet(std::string_view key, std::uint64_t date_ms) const {
-  if (key.size() > limits_.max_key_bytes) return Refused(ReplyStatus::kTooBig, meta_.revision);
-  const absl::StatusOr<std::optional<std::string>> stored = map_->Get(space_, Table::kRow, key);
-  if (!stored.ok()) return stored.status();
-  RowView row;
-  if (stored->has_value() && !DecodeRow(**stored, row)) {
-    return absl::DataLossError("a stored row is none");
-  }
-  if (!stored->has_value() || IsAbsent(row, date_ms)) {
-    ReplyWriter writer(ReplyStatus::kNotFound, meta_.revision, key.size() + 8);
-    writer.Row(key, Version{}, std::nullopt);
-    return Payload(std::move(writer).Finish());
-  }
-  ReplyWriter writer(ReplyStatus::kOk, meta_.revision, key.size() + (*stored)->size() + 8);
-  writer.Row(key, row.version, row.value, row.expiry_ms);
-  return Payload(std::move(writer).Finish());
-}
-
-// The page of a map may end early for reasons of its own; a reply must be the same on every node, so
-// it ends where the limits say: after `limit` rows, or once keys and values reach the limit in bytes.
-// What was deleted or is over costs time too: after so many such rows the reply goes on where it stands, be it empty.
-absl::StatusOr<Payload> StateMachine::AnswerRange(std::string_view from, std::string_view to,
-                                                  std::uint64_t limit,
-                                                  std::uint64_t date_ms) const {
-  const std::size_t most = std::max<std::size_t>(limits_.max_range_rows, 1);
-  const std::size_t row_limit =
-      limit == 0 ? most : static_cast<std::size_t>(std::min<std::uint64_t>(limit, most));
-  ReplyWriter writer(ReplyStatus::kOk, meta_.revision);
-  std::size_t rows = 0;
-  std::size_t bytes = 0;
-  std::size_t tombstones = 0;
-  std::optional<std::string> continuation;
-  const auto take = [&](MapRow& stored) -> absl::StatusOr<ScanStep> {
-    RowView row;
-    if (!DecodeRow(stored.value, row)) return absl::DataLossError("a stored row is none");
-    const bool full = rows == row_limit || (rows > 0 && bytes >= limits_.max_range_bytes);
-    const bool absent = IsAbsent(row, date_ms);
-    // In a strong era no tombstones are made, and those of a former one go soon, as does what is over: they cost the time to
-    // pass over them, and end no reply.
-    if (absent && (tombstones < most || meta_.mode.mode == Mode::kStrong)) {
-      ++tombstones;
-      return ScanStep::kGoOn;
-    }
-    if (absent || full) {
-      continuation = std::move(stored.key);
-      return ScanStep::kStop;
-    }
-    writer.Row(stored.key, row.version, row.value, row.expiry_ms);
-    bytes += stored.key.size() + row.value.size();
-    ++rows;
-    return ScanStep::kGoOn;
-  };
-  const bool none = !to.empty() && from >= to;
-  if (!none) {
-    const std::optional<std::string_view> end = to.empty() ? std::nullopt : std::optional(to);
-    const MapLimit page{.rows = row_limit + 1, .bytes = limits_.max_range_bytes + 1};
-    absl::Status scanned = ScanRows(*map_, space_, {Table::kRow, from, end, page}, take);
-    if (!scanned.ok()) return scanned;
-  }
-  if (continuation.has_value()) return Payload(std::move(writer).FinishWith(*continuation));
-  return Payload(std::move(writer).Finish());
+absl::StatusOr<TxnResult> StateMachine::Answer(const Txn& txn, std::uint64_t date_ms) const {
+  const RowOverlay rows(*map_, space_, std::max(date_ms, meta_.expired_before));
+  return AnswerTxn(txn, ContextOf({}, {}, limits_.txn_sizes(), limits_), rows, meta_);
 }
 
 absl::StatusOr<WasteEnd> StateMachine::FindWaste(Stamp upto, std::size_t most) {

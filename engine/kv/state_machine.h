@@ -29,13 +29,13 @@
 #include "engine/history/table.h"
 #include "engine/input.h"
 #include "engine/kv/claims.h"
-#include "engine/kv/command.h"
-#include "engine/kv/meta.h"
 #include "engine/kv/prepared_rows.h"
 #include "engine/kv/session_table.h"
 #include "engine/kv/state_check.h"
+#include "engine/kv/txn.h"
 #include "engine/options.h"
 #include "engine/ports.h"
+#include "engine/rows/meta.h"
 
 namespace quorate {
 
@@ -81,6 +81,9 @@ class StateMachine {
   // The encoded reply to an encoded query, of the state as applied. Malformed: a reply that says so. In eventual eras
   // rows that are over at `date_ms` are left out: they go later.
   absl::StatusOr<Payload> Answer(std::string_view query, std::uint64_t date_ms = 0) const;
+
+  // The same for one transaction. Requires: it does not write.
+  absl::StatusOr<TxnResult> Answer(const Txn& txn, std::uint64_t date_ms = 0) const;
 
   absl::StatusOr<Digest> RecomputeDigest() const;
 
@@ -165,11 +168,6 @@ class StateMachine {
                              Take take);
   absl::StatusOr<Payload> RecordedReply(SessionId session, SessionSeq seq, Index took_effect,
                                         const Round& round) const;
-  bool IsAbsent(const RowView& row, std::uint64_t date_ms) const;
-  absl::StatusOr<Payload> AnswerTransactions(std::string_view bytes, std::uint64_t date_ms) const;
-  absl::StatusOr<Payload> AnswerGet(std::string_view key, std::uint64_t date_ms) const;
-  absl::StatusOr<Payload> AnswerRange(std::string_view from, std::string_view to,
-                                      std::uint64_t limit, std::uint64_t date_ms) const;
 
   MapPort* map_ = nullptr;
   MapSpace space_;

@@ -10,9 +10,9 @@
 #include <optional>
 #include <utility>
 
-#include "engine/kv/row.h"
-#include "engine/kv/scan.h"
 #include "engine/kv/state_machine.h"
+#include "engine/rows/row.h"
+#include "engine/rows/scan.h"
 
 namespace quorate {
 namespace {

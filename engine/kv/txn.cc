@@ -6,8 +6,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "engine/history/request.h"
-#include "engine/kv/field_codec.h"
 
 namespace quorate {
 namespace {
@@ -24,8 +22,41 @@ constexpr unsigned kHasExpiry = 4;
 constexpr unsigned kHasValue = 8;
 constexpr unsigned kHasRows = 16;
 
+using HistorySteps = std::vector<history::Step>;
+
+// A history request is one field, with its length in front.
+template <class Out>
+struct TxnWriter : FieldWriter<Out> {
+  using FieldWriter<Out>::operator();
+  void operator()(const char* /*name*/, const HistorySteps& steps, FieldRole /*role*/) {
+    this->out.Varint(history::EncodedSize(steps));
+    history::WriteSteps(steps, *this);
+  }
+
+  void Add(const TxnOp& op) {
+    this->out.U8(static_cast<std::uint8_t>(kFirstOpTag + op.index()));
+    std::visit([this](const auto& one) { one.Fields(one, *this); }, op);
+  }
+  void Add(const Txn& txn) {
+    for (const TxnCompare& compare : txn.compares) {
+      this->out.U8(kCompareTag);
+      TxnCompare::Fields(compare, *this);
+    }
+    for (const TxnOp& op : txn.then) Add(op);
+    if (!txn.otherwise.empty()) this->out.U8(kElseTag);
+    for (const TxnOp& op : txn.otherwise) Add(op);
+  }
+};
+
+struct TxnReader : FieldDecoder {
+  using FieldDecoder::operator();
+  void operator()(const char* /*name*/, HistorySteps& steps, FieldRole /*role*/) {
+    if (!history::Decode(in.Bytes(), steps)) in.Fail();
+  }
+};
+
 template <std::size_t kIndex = 0>
-void DecodeOperation(std::size_t index, FieldDecoder& decoder, TxnOp& op) {
+void DecodeOperation(std::size_t index, TxnReader& decoder, TxnOp& op) {
   if constexpr (kIndex == std::variant_size_v<TxnOp>) {
     decoder.in.Fail();
   } else if (index == kIndex) {
@@ -35,10 +66,44 @@ void DecodeOperation(std::size_t index, FieldDecoder& decoder, TxnOp& op) {
   }
 }
 
+void SummarizeStep(const history::Step& step, TxnSummary& summary) {
+  // A value counts twice, because it may be longer than max_value_bytes.
+  const auto touches = [&summary](const history::KeyRange& keys, bool returns_value) {
+    summary.has_range |= !keys.end.empty();
+    summary.values_returned += returns_value ? 2 : 0;
+    if (keys.end.empty()) summary.keys.push_back(keys.key);
+  };
+  const auto stores = [&summary](std::string_view key, std::string_view value) {
+    summary.longest_key = std::max(summary.longest_key, key.size());
+    summary.longest_value = std::max(
+        summary.longest_value, value.size() - std::min(value.size(), history::kExtraValueBytes));
+  };
+  if (const auto* const write = std::get_if<history::Write>(&step)) {
+    stores(write->key, write->value);
+    touches({write->key}, write->returns_previous);
+  } else if (const auto* const read = std::get_if<history::Read>(&step)) {
+    touches(read->keys, true);
+    summary.is_namespace_wide |= read->revision > 0;
+  } else if (const auto* const erase = std::get_if<history::Erase>(&step)) {
+    touches(erase->keys, erase->returns_previous);
+  } else if (const auto* const compare = std::get_if<history::Compare>(&step)) {
+    touches(compare->keys, false);
+  } else if (const auto* const import = std::get_if<history::Import>(&step)) {
+    stores(import->key, import->value);
+    touches({import->key}, false);
+  } else {
+    summary.is_namespace_wide |= !std::holds_alternative<history::If>(step);
+  }
+}
+
+template <class Op, class... Kinds>
+constexpr bool kIsOneOf = (std::is_same_v<Op, Kinds> || ...);
+
 struct FieldSummarizer {
   TxnSummary& summary;
   std::size_t blind_writes = 0;
   std::size_t gets = 0;
+  std::size_t without_rows = 0;
 
   void operator()(const char* /*name*/, std::string_view bytes, FieldRole role) {
     summary.bytes += bytes.size();
@@ -54,18 +119,23 @@ struct FieldSummarizer {
   void operator()(const char* /*name*/, TxnCompare::Test test, FieldRole /*role*/) {
     summary.has_range |= test == TxnCompare::Test::kKeyCount;
   }
+  void operator()(const char* /*name*/, const HistorySteps& steps, FieldRole /*role*/) {
+    summary.is_history = true;
+    summary.bytes += history::EncodedSize(steps);
+    if (!history::IsRequest(steps)) return;
+    for (const history::Step& step : steps) SummarizeStep(step, summary);
+  }
   void operator()(const char* /*name*/, const auto& /*field*/, FieldRole /*role*/) {}
 
   template <class Op>
   void Add(const Op& op) {
     Op::Fields(op, *this);
+    constexpr bool kIsWithoutRows = kIsOneOf<Op, VersionOp, BatchOp>;
     summary.writes |= Op::kClass != OpClass::kRead;
-    summary.is_blind &= Op::kClass == OpClass::kBlindWrite;
-    if constexpr (requires { op.request; }) {
-      history::AddToSummary(op.request, summary);
-    } else if constexpr (!std::is_same_v<Op, GuardOp> && !std::is_same_v<Op, ClaimOp>) {
-      summary.has_range |= !requires { op.key; };
-    }
+    summary.is_blind &= Op::kClass == OpClass::kBlindWrite || kIsWithoutRows;
+    summary.has_range |= kIsOneOf<Op, RangeOp, CountOp, DeleteRangeOp>;
+    summary.needs_version4 |= kIsOneOf<Op, VersionOp, BatchOp, LeasedPutOp>;
+    without_rows += kIsWithoutRows ? 1 : 0;
     blind_writes += Op::kClass == OpClass::kBlindWrite ? 1 : 0;
     if constexpr (std::is_same_v<Op, ExpireOp>) summary.refreshes += op.is_refresh() ? 1 : 0;
     if constexpr (std::is_same_v<Op, GetOp>) {
@@ -83,7 +153,10 @@ struct FieldRenderer {
     return bytes.empty() ? "" : RenderBytes(bytes);
   }
   static std::string Text(const Version& version) {
-    return version == Version{} ? "" : absl::StrCat(version.era, ".", version.ord);
+    return version == Version{}
+               ? ""
+               : absl::StrCat(version.era, ".", version.ord,
+                              version.origin == 0 ? "" : absl::StrCat(".", version.origin));
   }
   static std::string Text(const Ttl& ttl) {
     if (!ttl.has_time()) return ttl.kind == Ttl::Kind::kKeep ? "keep" : "";
@@ -108,8 +181,8 @@ struct FieldRenderer {
     std::visit(
         [this](const auto& one) {
           absl::StrAppend(&out, " (", one.kName);
-          if constexpr (requires { one.request; }) {
-            out += history::RenderRequest(one.request);
+          if constexpr (requires { one.steps; }) {
+            out += history::Render(one.steps);
           } else {
             one.Fields(one, *this);
           }
@@ -161,24 +234,36 @@ void DecodeOpResult(FieldDecoder& decoder, OpResult& result) {
 
 }  // namespace
 
-void AppendCompare(const TxnCompare& compare, std::string& txn) {
-  Encoder(txn).U8(kCompareTag);
-  TxnCompare::Fields(compare, FieldEncoder{Encoder(txn)});
+TxnOp HistoryOpOf(std::span<const history::Step> steps) {
+  HistorySteps request(steps.begin(), steps.end());
+  if (history::Writes(steps)) return HistoryWriteOp{std::move(request)};
+  return HistoryReadOp{std::move(request)};
 }
 
-void AppendOperation(const TxnOp& op, std::string& txn) {
-  Encoder(txn).U8(static_cast<std::uint8_t>(kFirstOpTag + op.index()));
-  FieldEncoder encoder{Encoder(txn)};
-  std::visit([&encoder](const auto& one) { one.Fields(one, encoder); }, op);
+const HistorySteps* HistoryRequestOf(const Txn& txn) {
+  if (txn.then.size() != 1 || !txn.compares.empty() || !txn.otherwise.empty()) return nullptr;
+  if (const auto* const read = std::get_if<HistoryReadOp>(txn.then.data())) return &read->steps;
+  if (const auto* const write = std::get_if<HistoryWriteOp>(txn.then.data())) return &write->steps;
+  return nullptr;
 }
 
-void AppendElse(std::string& txn) { Encoder(txn).U8(kElseTag); }
+std::string EncodeTxn(const Txn& txn) {
+  std::string bytes;
+  TxnWriter<Encoder>{{Encoder(bytes)}}.Add(txn);
+  return bytes;
+}
+
+std::size_t EncodedSize(const Txn& txn) {
+  TxnWriter<ByteCounter> sizer{};
+  sizer.Add(txn);
+  return sizer.out.bytes;
+}
 
 bool DecodeTxn(std::string_view bytes, Txn& txn) {
   txn.compares.clear();
   txn.then.clear();
   txn.otherwise.clear();
-  FieldDecoder decoder{Decoder(bytes)};
+  TxnReader decoder{{Decoder(bytes)}};
   bool is_else = false;
   while (decoder.in.left() > 0) {
     const std::uint8_t tag = decoder.in.U8();
@@ -204,29 +289,28 @@ TxnSummary Summarize(const Txn& txn) {
   for (const TxnCompare& compare : txn.compares) TxnCompare::Fields(compare, summarizer);
   for (const TxnOp& op : txn.then) std::visit(add, op);
   for (const TxnOp& op : txn.otherwise) std::visit(add, op);
+  const std::size_t on_rows = summary.operations - summarizer.without_rows;
+  summary.only_gets = txn.otherwise.empty() && summarizer.gets == on_rows;
   summary.is_mergeable =
       summary.writes && txn.otherwise.empty() &&
-      summary.refreshes + std::max(summarizer.blind_writes, summarizer.gets) == summary.operations;
+      summary.refreshes + std::max(summarizer.blind_writes, summarizer.gets) == on_rows;
   return summary;
 }
 
-std::uint64_t TxnClock::Resolve(const Ttl& ttl) const {
-  REQUIRE(ttl.has_time());
-  constexpr std::int64_t kLatest = std::numeric_limits<std::int64_t>::max();
-  std::int64_t base = ttl.kind == Ttl::Kind::kUnixTime ? offset_ms : 0;
-  if (ttl.kind == Ttl::Kind::kRelative) base = static_cast<std::int64_t>(now_ms);
-  std::int64_t at = 0;
-  if (__builtin_add_overflow(ttl.ms, base, &at)) at = ttl.ms > 0 ? kLatest : 1;
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(at, 1));
-}
-
-void AppendClock(const TxnClock& clock, std::string& batch) {
-  FieldEncoder encoder{Encoder(batch)};
+TxnBatchWriter::TxnBatchWriter(const TxnClock& clock, std::size_t bytes) {
+  constexpr std::size_t kHeadBytes = 32;
+  bytes_.reserve(kHeadBytes + bytes);
+  FieldEncoder encoder{Encoder(bytes_)};
+  encoder.out.U8(kTxnBatchTag);
   encoder.Write(clock.now_ms);
   encoder.Write(clock.offset_ms);
 }
 
-void AppendTxn(std::string_view txn, std::string& batch) { Encoder(batch).Bytes(txn); }
+void TxnBatchWriter::Add(const Txn& txn) {
+  TxnWriter<Encoder> writer{{Encoder(bytes_)}};
+  writer.out.Varint(EncodedSize(txn));
+  writer.Add(txn);
+}
 
 bool DecodeTxnBatch(std::string_view bytes, TxnBatch& batch) {
   FieldDecoder decoder{Decoder(bytes)};
@@ -273,7 +357,7 @@ bool DecodeTxnResults(std::string_view bytes, std::vector<TxnResult>& results) {
   while (decoder.in.left() > 0) {
     TxnResult& result = results.emplace_back();
     result.status = static_cast<ReplyStatus>(decoder.in.U8());
-    if (result.status < ReplyStatus::kOk || result.status > ReplyStatus::kOverQuota) return false;
+    if (result.status < ReplyStatus::kOk || result.status > ReplyStatus::kLeaseFull) return false;
     result.revision = Revision(decoder.in.Varint());
     result.results.resize(decoder.in.CountOf(kMinResultBytes));
     for (OpResult& one : result.results) DecodeOpResult(decoder, one);

@@ -3,37 +3,31 @@
 // Model: if every compare holds, `then` runs, otherwise `otherwise`. Each operation sees the writes of the operations
 //   before it, and yields one result. All writes take effect together, or none does.
 //   A *batch* is a list of independent transactions in one command. They run in order, and each has its own status.
-// Ownership: transactions are views. They point into the bytes that they were decoded from, or that the caller holds.
+// Ownership: transactions are views. They point into the bytes that they were decoded from, or that the caller holds
+//   (owned_txn.h).
 // Adding an operation: append a struct to `TxnOp`, and a `Run` overload to txn_evaluator.cc. Encoding, rendering and
 //   size limits follow from its `Fields`.
-// Units: milliseconds. Stored: do not change the layouts, or reorder `TxnOp`. Logged from cluster version 3 on.
+// Units: milliseconds. Stored: do not change the layouts, or reorder `TxnOp`. Logged from cluster version 3 on; the
+//   operations after ClaimOp from version 4 on.
 // Errors: `false` for bytes that the encoders would not have written.
 #pragma once
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
-#include "engine/kv/command.h"
+#include "engine/history/request.h"
+#include "engine/kv/reply.h"
 #include "engine/options.h"
+#include "engine/rows/field_codec.h"
 
 namespace quorate {
-
-// An expiry time as the client gave it. The batch carries the cluster time that it is resolved against.
-struct Ttl {
-  enum class Kind : std::uint8_t { kNone, kKeep, kRelative, kUnixTime, kClusterTime };
-  Kind kind = Kind::kNone;
-  std::int64_t ms = 0;  // if it has a time
-
-  bool has_time() const { return kind >= Kind::kRelative; }
-};
-
-// Which size limit applies to a field. Every string counts towards the size of its transaction.
-enum class FieldRole : std::uint8_t { kOther, kKey, kValue, kEncoded };
 
 enum class OpClass : std::uint8_t {
   kRead,
@@ -52,7 +46,7 @@ struct TxnCompare {
     kUnchanged,  // the row has this version, and `number` is its expiry time
     kKeyCount,   // `number` keys are present in the range from `key` to `value` (see RangeOp)
   };
-  enum class Relation : std::uint8_t { kEqual, kNotEqual, kLess, kGreater };
+  using Relation = quorate::Relation;
   std::string_view key;
   Test test = Test::kAbsent;
   Relation relation = Relation::kEqual;  // of the stored version or value to the given one
@@ -70,6 +64,8 @@ struct TxnCompare {
   }
 };
 
+constexpr TxnCompare::Test LastOf(TxnCompare::Test /*any*/) { return TxnCompare::Test::kKeyCount; }
+
 // kOk: version, expiry, the length as `number`, and the value if it was requested. Otherwise kNotFound.
 struct GetOp {
   static constexpr const char* kName = "get";
@@ -83,8 +79,9 @@ struct GetOp {
   }
 };
 
-// The rows with from <= key < to (`to` empty: no upper bound), limited like a `Range` query. If more follow, `value` is
-// the key to continue from.
+// The rows with from <= key < to (`to` empty: no upper bound), at most `limit` (0: any number) and within
+// KvLimits::max_range_rows and max_range_bytes. If more may follow, `value` is the key to continue from. In an eventual
+// era a page also ends after max_range_rows deleted or expired rows, so it may be empty.
 struct RangeOp {
   static constexpr const char* kName = "range";
   static constexpr OpClass kClass = OpClass::kRead;
@@ -157,7 +154,8 @@ struct DeleteRangeOp {
   }
 };
 
-// As the `Increment` command. kOk: the sum as `number`. kNotANumber and kOverflow write nothing.
+// The value is a decimal 64-bit integer, and an absent key counts as 0. The expiry time stays.
+// kOk: the sum as `number`. kNotANumber and kOverflow write nothing.
 struct IncrementOp {
   static constexpr const char* kName = "increment";
   static constexpr OpClass kClass = OpClass::kUpdate;
@@ -215,11 +213,9 @@ template <OpClass kKind>
 struct HistoryOp {
   static constexpr const char* kName = kKind == OpClass::kRead ? "history_read" : "history_write";
   static constexpr OpClass kClass = kKind;
-  std::string_view request;
+  std::vector<history::Step> steps;
 
-  static void Fields(auto& self, auto&& field) {
-    field("request", self.request, FieldRole::kEncoded);
-  }
+  static void Fields(auto& self, auto&& field) { field("request", self.steps, FieldRole::kOther); }
 };
 using HistoryReadOp = HistoryOp<OpClass::kRead>;
 using HistoryWriteOp = HistoryOp<OpClass::kUpdate>;
@@ -241,8 +237,48 @@ struct ClaimOp {
   }
 };
 
+// Always kOk. `version` is that of the rows which the transaction writes.
+struct VersionOp {
+  static constexpr const char* kName = "version";
+  static constexpr OpClass kClass = OpClass::kRead;
+
+  static void Fields(auto& /*self*/, auto&& /*field*/) {}
+};
+
+// Always kOk, and touches no row. It concerns the later transactions of a batch that writes.
+struct BatchOp {
+  static constexpr const char* kName = "batch";
+  static constexpr OpClass kClass = OpClass::kRead;
+  // In a strong era their writes get the next version, which has the next `origin`.
+  bool starts_version = false;
+  // Unless it is 0: once the batch has returned this many bytes, the remaining ones do not run and have no results.
+  std::uint64_t max_reply_bytes = 0;
+
+  static void Fields(auto& self, auto&& field) {
+    field("starts_version", self.starts_version, FieldRole::kOther);
+    field("max_reply_bytes", self.max_reply_bytes, FieldRole::kOther);
+  }
+};
+
+// A put that attaches the key to a lease, which any later write of the key undoes. Always kOk, but the transaction is
+// refused unless the namespace has a history and the lease can take the key.
+struct LeasedPutOp {
+  static constexpr const char* kName = "leased_put";
+  static constexpr OpClass kClass = OpClass::kUpdate;
+  std::string_view key;
+  std::string_view value;
+  std::int64_t lease = 0;
+
+  static void Fields(auto& self, auto&& field) {
+    field("key", self.key, FieldRole::kKey);
+    field("value", self.value, FieldRole::kValue);
+    field("lease", self.lease, FieldRole::kOther);
+  }
+};
+
 using TxnOp = std::variant<GetOp, RangeOp, CountOp, GuardOp, PutOp, DeleteOp, DeleteRangeOp,
-                           IncrementOp, AppendOp, ExpireOp, HistoryReadOp, HistoryWriteOp, ClaimOp>;
+                           IncrementOp, AppendOp, ExpireOp, HistoryReadOp, HistoryWriteOp, ClaimOp,
+                           VersionOp, BatchOp, LeasedPutOp>;
 using TxnOps = absl::InlinedVector<TxnOp, 1>;
 
 struct Txn {
@@ -251,16 +287,20 @@ struct Txn {
   std::vector<TxnOp> otherwise;
 };
 
-// An encoded transaction is its compares, its operations, and optionally the else mark and more operations. Appending
-// in this order builds one.
-void AppendCompare(const TxnCompare& compare, std::string& txn);
-void AppendOperation(const TxnOp& op, std::string& txn);
-void AppendElse(std::string& txn);
+// The operation that carries the request.
+TxnOp HistoryOpOf(std::span<const history::Step> steps);
+inline TxnOp HistoryOpOf(const history::Step& step) { return HistoryOpOf({&step, 1}); }
+// The request of a transaction that consists of one; nullptr for any other transaction.
+const std::vector<history::Step>* HistoryRequestOf(const Txn& txn);
+
+// Its compares, its operations, and if there are any the else mark and those of `otherwise`.
+std::string EncodeTxn(const Txn& txn);
+std::size_t EncodedSize(const Txn& txn);
 bool DecodeTxn(std::string_view bytes, Txn& txn);
 
 // What limits, scheduling and routing need to know. It covers the compares and both branches.
 struct TxnSummary {
-  absl::InlinedVector<std::string_view, 2> keys;  // with repetitions; without those of ranges
+  absl::InlinedVector<std::string_view, 2> keys;  // with repetitions
   std::size_t operations = 0;                     // compares too
   std::size_t bytes = 0;                          // of all strings
   std::size_t longest_key = 0;
@@ -271,9 +311,13 @@ struct TxnSummary {
   bool is_blind = true;  // nothing but blind writes
   // An eventual namespace takes it as a write: it has only refreshes, and either blind writes or gets.
   bool is_mergeable = false;
+  bool only_gets = false;  // a batch that writes may contain it in an eventual namespace too
   bool has_range = false;  // or a count: it depends on keys that it does not name
   bool sets_expiry = false;
-  bool is_history = false;  // it has a HistoryOp, whose keys are not listed
+  bool is_history = false;  // it has a HistoryOp
+  // It is one whose result or effect concerns more than its keys: leases, or the history itself.
+  bool is_namespace_wide = false;
+  bool needs_version4 = false;  // in the log
 
   bool Exceeds(const SizeLimits& limits) const {
     return operations > limits.max_batch_operations || bytes > limits.max_batch_bytes ||
@@ -282,27 +326,33 @@ struct TxnSummary {
 };
 TxnSummary Summarize(const Txn& txn);
 
-// Cluster time at the node that accepted a batch.
-struct TxnClock {
-  std::uint64_t now_ms = 0;
-  std::int64_t offset_ms = 0;  // cluster time minus calendar time
-
-  // The expiry time in cluster time: at least 1, and saturated. Requires: ttl.has_time().
-  std::uint64_t Resolve(const Ttl& ttl) const;
-  // Of a stored expiry time; 0 (none) stays 0.
-  std::uint64_t ToCalendar(std::uint64_t expiry_ms) const {
-    return expiry_ms == 0 ? 0 : expiry_ms - static_cast<std::uint64_t>(offset_ms);
-  }
-};
-
 struct TxnBatch {
   TxnClock clock;
   absl::InlinedVector<Txn, 1> txns;  // at least one
 };
 
-// The content of a `Transactions` command or query: the clock, then each encoded transaction.
-void AppendClock(const TxnClock& clock, std::string& batch);
-void AppendTxn(std::string_view txn, std::string& batch);
+// The first byte of a command or query that is a batch. The others are those of kv/v1/.
+inline constexpr std::uint8_t kTxnBatchTag = 9;
+
+// Builds such a command or query: the tag, the clock, then each encoded transaction.
+class TxnBatchWriter {
+ public:
+  // `bytes`: the expected size of the transactions.
+  explicit TxnBatchWriter(const TxnClock& clock, std::size_t bytes = 0);
+  void Add(const Txn& txn);
+  void Add(const TxnOp& op) { Add(Txn{.compares = {}, .then = {op}, .otherwise = {}}); }
+  std::size_t size() const { return bytes_.size(); }
+  std::string Finish() && { return std::move(bytes_); }
+
+ private:
+  std::string bytes_;
+};
+
+// What follows the tag, not validated; nullopt if it has another tag.
+inline std::optional<std::string_view> TxnBatchOf(std::string_view bytes) {
+  if (!bytes.starts_with(static_cast<char>(kTxnBatchTag))) return std::nullopt;
+  return bytes.substr(1);
+}
 bool DecodeTxnBatch(std::string_view bytes, TxnBatch& batch);
 std::string Render(const Txn& txn);
 
@@ -316,6 +366,7 @@ enum class OpStatus : std::uint8_t {
   kOverflow,
   kSkipped,
 };
+constexpr OpStatus LastOf(OpStatus /*any*/) { return OpStatus::kSkipped; }
 
 // A row that the transaction itself has written has version {}.
 struct OpResult {
@@ -328,7 +379,7 @@ struct OpResult {
   friend bool operator==(const OpResult&, const OpResult&) = default;
 };
 
-// kOk: `then` ran. kConditionFailed: `otherwise` ran. kTooBig and kOverQuota: nothing changed, and there are no results.
+// kOk: `then` ran. kConditionFailed: `otherwise` ran. Any other: nothing changed, and there are no results.
 struct TxnResult {
   ReplyStatus status = ReplyStatus::kOk;
   Revision revision = {};  // after it; one more than before if it changed a row
@@ -336,7 +387,7 @@ struct TxnResult {
   friend bool operator==(const TxnResult&, const TxnResult&) = default;
 };
 
-// `KvReply::results` is one TxnResult for each transaction of the batch; a query may stop early (txn_batch.h).
+// `KvReply::results` is one TxnResult for each transaction of the batch; it may stop early (txn_batch.h, BatchOp).
 // The reply's own status is kOk if all of theirs
 // are, and otherwise kConditionFailed.
 void AppendResult(const TxnResult& result, std::string& results);

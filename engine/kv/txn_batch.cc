@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "engine/history/evaluator.h"
+#include "engine/history/leases.h"
 
 namespace quorate {
 namespace {
@@ -49,11 +50,24 @@ class QuerySource final : public TxnSource {
 
   absl::StatusOr<TxnRow> Find(std::string_view key) override {
     if (absl::Status loaded = rows_.Load(key, last_); !loaded.ok()) return loaded;
+    SOMETIMES(
+        meta_.mode.mode == Mode::kEventual && !last_.present() && last_.SizeUnder(key).rows > 0,
+        "expiry.hidden_by_the_date");
     return TxnRow{last_.value(), last_.version(), last_.expiry_ms()};
   }
   absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
                                                            std::string_view to) override {
     return KeepKey(rows_.FirstKey(from, to), keys_);
+  }
+  // A strong era makes no tombstones, and removes inherited ones and expired rows soon, so they end no page.
+  absl::Status ForEach(std::string_view from, std::string_view to, std::size_t rows,
+                       Visitor visit) override {
+    const bool is_strong = meta_.mode.mode == Mode::kStrong;
+    return rows_.ForEachStored(from, to, {.rows = rows, .bytes = kScanPage.bytes},
+                               [&](std::string_view key, const RowView* row) {
+                                 if (row == nullptr) return is_strong || visit(key, {});
+                                 return visit(key, {row->value, row->version, row->expiry_ms});
+                               });
   }
   std::uint64_t StoredKeys() const override { return meta_.size.rows; }
 
@@ -112,6 +126,7 @@ class BatchRun {
       const TxnSummary summary = Summarize(txn);
       is_too_big_.push_back(summary.Exceeds(sizes));
       writes_ |= summary.writes;
+      if (summary.is_history) continue;
       for (const std::string_view key : summary.keys)
         (summary.is_blind ? replaced : read).push_back(key);
     }
@@ -122,7 +137,11 @@ class BatchRun {
 
   bool writes() const { return writes_; }
   std::size_t key_count() const { return key_count_; }
-  bool has_next() const { return next_ < batch_.txns.size(); }
+  bool has_next() const {
+    const bool is_full = max_reply_bytes_ != 0 && reply_bytes_ >= max_reply_bytes_;
+    SOMETIMES(is_full && next_ < batch_.txns.size(), "txn.batch_stopped_early");
+    return next_ < batch_.txns.size() && !is_full;
+  }
   const Txn& next() const { return batch_.txns[next_]; }
   // Of the transaction that was evaluated last. The caller may still refuse it.
   TxnEffect& effect() { return effect_; }
@@ -134,12 +153,12 @@ class BatchRun {
     return absl::OkStatus();
   }
   // The next transaction's request to the history, if it is one within the limits. It then counts as evaluated.
-  std::optional<std::string_view> TakeHistoryRequest() {
-    const std::optional<std::string_view> request = history::RequestOf(next());
-    if (!request || is_too_big_[next_]) return std::nullopt;
-    ++next_;
+  const std::vector<history::Step>* TakeHistoryRequest() {
+    const auto* const request = is_too_big_[next_] ? nullptr : HistoryRequestOf(next());
+    if (request != nullptr) ++next_;
     return request;
   }
+
   void AddResult(Revision revision) {
     const ReplyStatus status = effect_.result.status;
     SOMETIMES(status == ReplyStatus::kTooBig, "txn.too_big");
@@ -147,6 +166,8 @@ class BatchRun {
     if (status != ReplyStatus::kOk) head_.status = ReplyStatus::kConditionFailed;
     head_.revision = effect_.result.revision = revision;
     AppendResult(effect_.result, results_);
+    reply_bytes_ += effect_.reply_bytes;
+    if (effect_.batch.max_reply_bytes != 0) max_reply_bytes_ = effect_.batch.max_reply_bytes;
   }
   std::string Reply() const {
     return ReplyWriter(head_.status, head_.revision, results_.size()).FinishWithResults(results_);
@@ -158,14 +179,47 @@ class BatchRun {
   bool writes_ = false;
   std::size_t key_count_ = 0;
   std::size_t next_ = 0;
+  std::uint64_t reply_bytes_ = 0;
+  std::uint64_t max_reply_bytes_ = 0;
   TxnEffect effect_;
   ReplyHead head_;
   std::string results_;
 };
 
-bool IsOneGet(const Txn& txn) {
-  return txn.compares.empty() && txn.then.size() == 1 &&
-         std::holds_alternative<GetOp>(txn.then.front());
+// A stored value, and a page of a range, can always be read on its own, whatever the limits of transactions are.
+TxnContext QueryLimitsOf(const Txn& txn, TxnContext context) {
+  const TxnOp* const only =
+      txn.compares.empty() && txn.then.size() == 1 ? txn.then.data() : nullptr;
+  if (std::get_if<GetOp>(only) == nullptr && std::get_if<RangeOp>(only) == nullptr) return context;
+  context.reply_space = context.sizes.max_batch_bytes =
+      2 * kMostValueBytes + context.max_range_bytes;
+  context.sizes.max_batch_operations = context.max_range_rows + 1;
+  return context;
+}
+
+absl::Status SetHistoryEffect(const absl::StatusOr<history::Evaluation>& evaluated,
+                              TxnEffect& effect) {
+  if (!evaluated.ok()) return evaluated.status();
+  effect.Reset(evaluated->is_too_big      ? ReplyStatus::kTooBig
+               : evaluated->is_over_quota ? ReplyStatus::kOverQuota
+                                          : ReplyStatus::kOk);
+  effect.read_bytes = evaluated->read_bytes;
+  if (effect.result.status != ReplyStatus::kOk) return absl::OkStatus();
+  effect.reply_bytes = evaluated->reply_bytes;
+  effect.result.results.emplace_back().value = Encode(evaluated->result);
+  return absl::OkStatus();
+}
+
+ReplyStatus CheckLeases(const TxnWrites& writes, const SizeLimits& sizes,
+                        history::Recorder& recorder) {
+  for (const auto& [key, write] : writes) {
+    if (write.lease == 0) continue;
+    if (recorder.state() == nullptr) return ReplyStatus::kNoHistory;
+    const history::Status status = history::CheckLease(recorder.table(), write.lease, key, sizes);
+    if (status == history::Status::kLeaseNotFound) return ReplyStatus::kLeaseNotFound;
+    if (status != history::Status::kOk) return ReplyStatus::kLeaseFull;
+  }
+  return ReplyStatus::kOk;
 }
 
 absl::StatusOr<bool> FitsQuota(const TxnWrites& writes, RowOverlay& rows, const KvMeta& meta) {
@@ -183,14 +237,19 @@ absl::StatusOr<bool> FitsQuota(const TxnWrites& writes, RowOverlay& rows, const 
 
 // Returns whether a row changed.
 absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version,
-                                 RowOverlay& rows) {
+                                 history::Recorder& recorder) {
+  RowOverlay& rows = recorder.rows();
   bool has_changed = false;
   for (const auto& [key, write] : writes) {
     const absl::StatusOr<RowOverlay::Slot*> slot = rows.Find(key, ReadNeed::kSummary);
     if (!slot.ok()) return slot.status();
     if (!write.value() && !(*slot)->present()) continue;
     has_changed = true;
-    if (write.value()) {
+    if (write.lease != 0) {
+      SOMETIMES(true, "txn.put_with_lease");
+      recorder.PutWithLease(key, **slot, {.version = version, .value = *write.value()},
+                            write.lease);
+    } else if (write.value()) {
       rows.Put(key, **slot, version, *write.value(), write.expiry_ms);
     } else {
       rows.Delete(key, **slot);
@@ -202,21 +261,31 @@ absl::StatusOr<bool> StoreWrites(const TxnWrites& writes, const Version& version
 absl::Status ApplyNext(BatchRun& run, const TxnContext& context, history::Recorder& recorder,
                        RangeKeys& keys) {
   TxnEffect& effect = run.effect();
-  if (const std::optional<std::string_view> request = run.TakeHistoryRequest())
-    return history::ApplyRequest(*request, context, recorder, keys, effect);
+  if (const auto* const request = run.TakeHistoryRequest())
+    return SetHistoryEffect(history::ApplyRequest(*request, context, recorder, keys), effect);
   RowOverlay& rows = recorder.rows();
   KvMeta& meta = recorder.meta();
   OverlaySource source(rows, meta, keys);
   if (absl::Status evaluated = run.EvaluateNext(context, source); !evaluated.ok()) return evaluated;
+  const ReplyStatus of_leases = CheckLeases(effect.writes, context.sizes, recorder);
+  if (of_leases != ReplyStatus::kOk) effect.Reset(of_leases);
   const absl::StatusOr<bool> fits = FitsQuota(effect.writes, rows, meta);
   if (!fits.ok()) return fits.status();
   SOMETIMES(!*fits, "txn.over_quota");
   if (!*fits) effect.Reset(ReplyStatus::kOverQuota);
-  const absl::StatusOr<bool> has_changed = StoreWrites(effect.writes, context.version, rows);
+  const absl::StatusOr<bool> has_changed = StoreWrites(effect.writes, context.version, recorder);
   if (!has_changed.ok()) return has_changed.status();
   if (*has_changed) meta.revision = Next(meta.revision);
   recorder.Commit();
   return absl::OkStatus();
+}
+
+absl::Status AnswerNext(BatchRun& run, const TxnContext& context, const RowOverlay& rows,
+                        const KvMeta& meta) {
+  if (const auto* const request = run.TakeHistoryRequest())
+    return SetHistoryEffect(history::AnswerRequest(*request, context, rows, meta), run.effect());
+  QuerySource source(rows, meta);
+  return run.EvaluateNext(QueryLimitsOf(run.next(), context), source);
 }
 
 }  // namespace
@@ -236,6 +305,7 @@ absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context
     // Otherwise a run of transactions could fill memory with the rows that they only looked up.
     if (effect.read_bytes > context.sizes.max_batch_bytes) rows.ForgetUnchanged();
     context.reply_space -= effect.reply_bytes;
+    if (effect.batch.starts_version) ++context.version.origin;
     run.AddResult(meta.revision);
   }
   return run.Reply();
@@ -243,23 +313,26 @@ absl::StatusOr<std::string> ApplyBatch(const TxnBatch& batch, TxnContext context
 
 absl::StatusOr<std::string> AnswerBatch(const TxnBatch& batch, const TxnContext& context,
                                         const RowOverlay& rows, const KvMeta& meta) {
-  QuerySource source(rows, meta);
   BatchRun run(batch, rows, context.sizes);
   if (run.writes()) return ReplyWriter(ReplyStatus::kMalformed, meta.revision).Finish();
-  // A stored value can always be read on its own, whatever the limits of transactions are.
-  TxnContext of_one_value = context;
-  of_one_value.reply_space = of_one_value.sizes.max_batch_bytes = kMostValueBytes;
   for (std::size_t spent = 0; run.has_next() && spent < QueryBudget(context.max_range_bytes);) {
-    const TxnContext& limits = IsOneGet(run.next()) ? of_one_value : context;
-    const std::optional<std::string_view> request = run.TakeHistoryRequest();
-    const absl::Status evaluated =
-        request ? history::AnswerRequest(*request, context, rows, meta, run.effect())
-                : run.EvaluateNext(limits, source);
-    if (!evaluated.ok()) return evaluated;
+    if (absl::Status evaluated = AnswerNext(run, context, rows, meta); !evaluated.ok())
+      return evaluated;
     spent += std::max(run.effect().read_bytes, run.effect().reply_bytes);
     run.AddResult(meta.revision);
   }
   return run.Reply();
+}
+
+absl::StatusOr<TxnResult> AnswerTxn(const Txn& txn, const TxnContext& context,
+                                    const RowOverlay& rows, const KvMeta& meta) {
+  const TxnBatch batch{context.clock, {txn}};
+  BatchRun run(batch, rows, context.sizes);
+  REQUIRE(!run.writes());
+  if (absl::Status evaluated = AnswerNext(run, context, rows, meta); !evaluated.ok())
+    return evaluated;
+  run.effect().result.revision = meta.revision;
+  return std::move(run.effect().result);
 }
 
 absl::StatusOr<BlindBatch> PrepareBatch(const TxnBatch& batch, TxnContext context, RowOverlay& rows,

@@ -71,16 +71,33 @@ class TxnEvaluator {
     const std::uint64_t max_rows = std::max<std::uint64_t>(context_.max_range_rows, 1);
     const std::uint64_t limit = op.limit == 0 ? max_rows : std::min(op.limit, max_rows);
     std::size_t bytes = 0;
-    for (auto key = FirstKey(op.from, op.to); key; key = NextKey(*key, op.to)) {
-      if (result.rows.size() == limit || (bytes > 0 && bytes >= context_.max_range_bytes)) {
-        result.value = Returned(*key);
-        return;
-      }
-      const TxnRow row = Visit(*key);
+    std::uint64_t absent = 0;
+    const auto is_full = [&] {
+      return result.rows.size() == limit || (bytes > 0 && bytes >= context_.max_range_bytes);
+    };
+    const auto add = [&](std::string_view key, const TxnRow& row) {
       if (!row.value) return;
-      bytes += key->size() + row.value->size();
-      result.rows.push_back({Returned(*key), row.version, Returned(*row.value), row.expiry_ms});
+      bytes += key.size() + row.value->size();
+      result.rows.push_back({Returned(key), row.version, Returned(*row.value), row.expiry_ms});
+    };
+    if (!effect_.writes.empty()) {
+      auto key = FirstKey(op.from, op.to);
+      for (; key && !is_full(); key = NextKey(*key, op.to)) add(*key, Visit(*key));
+      if (key) result.value = Returned(*key);
+      return;
     }
+    failure_ =
+        source_.ForEach(op.from, op.to, limit + 1, [&](std::string_view key, const TxnRow& row) {
+          if (!row.value && ++absent <= max_rows) return true;
+          if (!row.value || is_full()) {
+            result.value = Returned(key);
+            return false;
+          }
+          CountVisit();
+          CountRead(row.value->size());
+          add(key, row);
+          return !is_too_big_;
+        });
   }
 
   void Run(const CountOp& /*op*/, OpResult& result) {
@@ -161,6 +178,15 @@ class TxnEvaluator {
 
   void Run(const ClaimOp& op, OpResult& /*result*/) { effect_.claim = &op; }
 
+  void Run(const VersionOp& /*op*/, OpResult& result) const { result.version = context_.version; }
+
+  void Run(const BatchOp& op, OpResult& /*result*/) { effect_.batch = op; }
+
+  void Run(const LeasedPutOp& op, OpResult& result) {
+    Run(PutOp{op.key, op.value}, result);
+    effect_.writes[op.key].lease = op.lease;
+  }
+
   std::uint64_t CountKeys(std::string_view from, std::string_view to) {
     std::uint64_t count = 0;
     for (auto key = FirstKey(from, to); key; key = NextKey(*key, to), ++count) Visit(*key);
@@ -225,8 +251,10 @@ class TxnEvaluator {
     is_too_big_ |= effect_.read_bytes > kTxnReadFactor * context_.sizes.max_batch_bytes;
   }
 
+  void CountVisit() { is_too_big_ |= ++visited_ > context_.sizes.max_batch_operations; }
+
   TxnRow Visit(std::string_view key) {
-    is_too_big_ |= ++visited_ > context_.sizes.max_batch_operations;
+    CountVisit();
     return Find(key);
   }
 
@@ -283,14 +311,16 @@ class TxnEvaluator {
 
 }  // namespace
 
-TxnContext ContextOf(const TxnClock& clock, const Version& version, const SizeLimits& sizes,
-                     const KvLimits& limits) {
-  return {.clock = clock,
-          .version = version,
-          .sizes = sizes,
-          .max_range_rows = limits.max_range_rows,
-          .max_range_bytes = limits.max_range_bytes,
-          .reply_space = kTxnReplyFactor * sizes.max_batch_bytes};
+absl::Status TxnSource::ForEach(std::string_view from, std::string_view to, std::size_t /*rows*/,
+                                Visitor visit) {
+  for (std::string next(from); to.empty() || next < to;) {
+    const absl::StatusOr<std::optional<std::string_view>> key = FirstKey(next, to);
+    if (!key.ok() || !*key) return key.status();
+    const absl::StatusOr<TxnRow> row = Find(**key);
+    if (!row.ok() || !visit(**key, *row)) return row.status();
+    next = std::string(**key) + '\0';
+  }
+  return absl::OkStatus();
 }
 
 absl::Status Evaluate(const Txn& txn, const TxnContext& context, TxnSource& source,

@@ -17,14 +17,11 @@
 #include <string_view>
 
 #include "absl/container/btree_map.h"
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "engine/kv/txn.h"
 
 namespace quorate {
-
-inline constexpr std::size_t kTxnReadFactor = 8;
-// A batch may return this many times max_batch_bytes.
-inline constexpr std::size_t kTxnReplyFactor = 2;
 
 struct TxnRow {
   std::optional<std::string_view> value = {};  // nullopt: absent
@@ -56,6 +53,11 @@ class TxnSource {
   // The first present key with from <= key < to (`to` empty: no upper bound). It stays valid as long as the source.
   virtual absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
                                                                    std::string_view to) = 0;
+  // Visits the keys in that range in order, until `visit` returns false. A source that limits the cost of a page passes
+  // absent keys too. `rows`: how many present ones are probably needed.
+  using Visitor = absl::FunctionRef<bool(std::string_view key, const TxnRow& row)>;
+  virtual absl::Status ForEach(std::string_view from, std::string_view to, std::size_t rows,
+                               Visitor visit);
   virtual std::uint64_t StoredKeys() const = 0;
 };
 
@@ -65,6 +67,7 @@ struct TxnWrite {
   std::optional<std::string> computed = {};    // instead
   std::uint64_t expiry_ms = 0;
   bool is_only_expiry = false;  // the value is still the source's
+  std::int64_t lease = 0;
 
   // nullopt: a delete, possibly of an absent key.
   std::optional<std::string_view> value() const {
@@ -73,24 +76,13 @@ struct TxnWrite {
 };
 using TxnWrites = absl::btree_map<std::string_view, TxnWrite>;
 
-struct TxnContext {
-  TxnClock clock;
-  Version version;  // that compares see for a row that the transaction has written
-  SizeLimits sizes;
-  std::size_t max_range_rows = 0;
-  std::size_t max_range_bytes = 0;
-  std::size_t reply_space = 0;
-};
-// For the first transaction of a batch.
-TxnContext ContextOf(const TxnClock& clock, const Version& version, const SizeLimits& sizes,
-                     const KvLimits& limits);
-
 struct TxnEffect {
   TxnResult result;  // without its revision
   TxnWrites writes;
   std::size_t reply_bytes = 0;     // used of `reply_space`
   std::size_t read_bytes = 0;      // of stored values
   const ClaimOp* claim = nullptr;  // the last one that ran
+  BatchOp batch;                   // likewise
 
   // Keeps the allocated memory.
   void Reset(ReplyStatus status) {
@@ -99,6 +91,7 @@ struct TxnEffect {
     writes.clear();
     reply_bytes = 0;
     claim = nullptr;
+    batch = {};
   }
 };
 

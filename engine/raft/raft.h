@@ -224,7 +224,7 @@ class Raft {
   // Heartbeats, and timers that wait for them, again.
   void WakeUp(const StepContext& context);
 
-  // The node's byte budgets (engine/budget/log_budget.h).
+  // The node's byte budgets (engine/replica/log_budget.h).
   void SetLogSizes(LogSizes sizes) { log_.SetSizes(std::move(sizes)); }
   void TrimCache(std::uint64_t bytes) { log_.TrimMemory(bytes); }
   // Compacts the log once, as far towards `limit` as snapshot transfers allow.

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "engine/kv/command_view.h"
-#include "engine/kv/quota.h"
 #include "engine/kv/txn.h"
+#include "engine/kv/v1/command_view.h"
 #include "engine/mode/switch.h"
 #include "engine/raft/quorum.h"
+#include "engine/rows/quota.h"
 
 namespace quorate::admission {
 namespace {
@@ -44,7 +44,11 @@ Duration ClockOffset(const StepContext& step) {
 std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTable& table,
                                   const ClientRequest& request) {
   const Options& options = context.step.options;
-  if ((request.kind == RequestKind::kCatalogue) != (request.group == kSystemGroup))
+  // A read of the system group has no query. It is done once this node's catalogue is up to date.
+  const bool awaits_catalogue = request.kind == RequestKind::kRead &&
+                                request.group == kSystemGroup && request.payload.empty();
+  if ((request.kind == RequestKind::kCatalogue || awaits_catalogue) !=
+      (request.group == kSystemGroup))
     return Refusal::kMalformed;
   if (request.group == kEveryGroup) return Refusal::kMalformed;
   if (request.payload.size() > MaxPayloadBytes(request, options.kv)) return Refusal::kTooBig;

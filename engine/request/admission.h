@@ -2,7 +2,7 @@
 #pragma once
 #include <optional>
 
-#include "engine/group/context.h"
+#include "engine/replica/context.h"
 #include "engine/request/request_table.h"
 
 namespace quorate::admission {

@@ -5,7 +5,7 @@
 
 #include "engine/eventual/token.h"
 #include "engine/full_disk.h"
-#include "engine/kv/executor.h"
+#include "engine/kv/v1/execute.h"
 
 namespace quorate {
 namespace {

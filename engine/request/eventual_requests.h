@@ -3,7 +3,7 @@
 // Model: the node that received the request serves it, without a leader. The client's token names the writes that it
 //   has seen, and the era waits until it holds them.
 #pragma once
-#include "engine/era/era_table.h"
+#include "engine/replica/era_table.h"
 
 namespace quorate {
 

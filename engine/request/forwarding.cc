@@ -6,8 +6,8 @@
 #include "absl/container/btree_set.h"
 #include "engine/eventual/token.h"
 #include "engine/full_disk.h"
-#include "engine/kv/command.h"
-#include "engine/kv/command_view.h"
+#include "engine/kv/v1/command.h"
+#include "engine/kv/v1/command_view.h"
 #include "engine/request/admission.h"
 
 namespace quorate {
@@ -370,8 +370,13 @@ void Forwarding::FinishWrite(ReplicaContext& context, RequestId id, Index took_e
 void Forwarding::OnConfirmed(ReplicaContext& context, const RaftEvents::Confirmed& confirmed) {
   if (!reads_.OnConfirmed(table_, confirmed)) return context.step.out.Drop(DropReason::kStaleReply);
   if (context.step.space == Space::kLow) OnSpaceLow(context);
-  reads_.EvaluateReady(context, table_, confirmed.group);
+  OnApplied(context, confirmed.group);
   reads_.Ask(context, table_, confirmed.group);
+}
+
+void Forwarding::OnApplied(ReplicaContext& context, GroupId group) {
+  for (const RequestId id : reads_.EvaluateReady(context, table_, group))
+    Finish(context, table_.at(id), DoneAt(context.groups.at(group).applied(), Payload()));
 }
 
 void Forwarding::OnQueryAnswered(ReplicaContext& context, const Answered& answered) {
@@ -408,7 +413,7 @@ bool Forwarding::Retry(ReplicaContext& context, PendingRequest& pending) {
   const GroupId group = pending.request.group;
   if (pending.is_read()) {
     if (!reads_.Keeps(group)) return false;
-    reads_.EvaluateReady(context, table_, group);  // its wait for an expiry may be over
+    if (group != kSystemGroup) OnApplied(context, group);  // its wait for an expiry may be over
     if (!admission::IsPartitioned(context, group)) return reads_.OnTimer(context, table_, pending);
     for (const RequestId id : reads_.Abandon(context.groups.at(group)))
       RefuseUnlessExposed(context, table_.at(id), Refusal::kNoLeader);

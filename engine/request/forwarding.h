@@ -18,7 +18,7 @@
 #pragma once
 #include <vector>
 
-#include "engine/group/context.h"
+#include "engine/replica/context.h"
 #include "engine/request/read_batches.h"
 #include "engine/request/request_table.h"
 #include "engine/request/write_numbers.h"
@@ -45,9 +45,7 @@ class Forwarding {
   // The namespace is in another era, or the replay of its log has ended.
   void OnModeChanged(ReplicaContext& context, GroupId group);
   // The group's applied index may have risen.
-  void OnApplied(ReplicaContext& context, GroupId group) {
-    reads_.EvaluateReady(context, table_, group);
-  }
+  void OnApplied(ReplicaContext& context, GroupId group);
   // The clock is verified now, or may no longer be expected to be soon.
   void OnClockChanged(ReplicaContext& context);
   // Ends the requests of dropped namespaces.

@@ -3,14 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/kv/command.h"
+#include "engine/kv/reply.h"
 #include "engine/kv/txn.h"
 
 namespace quorate {
 namespace {
-
-// A working leader logs an expiry within the grace period.
-constexpr Duration kExpiryGrace = Milliseconds(100);
 
 Duration LongestExpiryWait(const Options& options) { return options.election_timeout_max * 2; }
 
@@ -129,25 +126,35 @@ bool ReadBatches::OnConfirmed(RequestTable& table, const RaftEvents::Confirmed& 
 
 // ---- evaluation ------------------------------------------------------------------------------------------------
 
-void ReadBatches::EvaluateReady(ReplicaContext& context, RequestTable& table, GroupId group) {
+std::vector<RequestId> ReadBatches::EvaluateReady(ReplicaContext& context, RequestTable& table,
+                                                  GroupId group) {
   StepContext& step = context.step;
   Group* reads = Find(group);
-  if (reads == nullptr || reads->confirmed.empty()) return;
+  if (reads == nullptr || reads->confirmed.empty()) return {};
   const Raft* raft = context.groups.Find(group);
-  if (raft == nullptr) return;
+  if (raft == nullptr) return {};
+  std::vector<RequestId> done;
   std::deque<Batch>& confirmed = reads->confirmed;
   while (!confirmed.empty() && confirmed.front().index <= raft->applied()) {
     if (WaitsForExpiry(step, *raft, confirmed.front().asked_at)) {
       const MonoTime until = std::max(confirmed.front().asked_at, raft->leader_changed_at()) +
                              LongestExpiryWait(step.options);
       PendingRequest& first = table.at(confirmed.front().requests.front());
-      if (step.now.mono < until) return table.Schedule(first, std::min(first.wake_at, until));
+      if (step.now.mono < until) {
+        table.Schedule(first, std::min(first.wake_at, until));
+        break;
+      }
     }
     const Batch batch = std::move(confirmed.front());
     confirmed.pop_front();
     reads->complete_at = batch.asked_at;
-    Evaluate(step, table, group, batch.requests, batch.index);
+    if (group == kSystemGroup) {
+      done.insert(done.end(), batch.requests.begin(), batch.requests.end());
+    } else {
+      Evaluate(step, table, group, batch.requests, batch.index);
+    }
   }
+  return done;
 }
 
 void ReadBatches::Evaluate(StepContext& step, RequestTable& table, GroupId group,

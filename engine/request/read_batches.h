@@ -13,10 +13,13 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "engine/group/context.h"
+#include "engine/replica/context.h"
 #include "engine/request/request_table.h"
 
 namespace quorate {
+
+// A working leader logs an expiry within the grace period.
+inline constexpr Duration kExpiryGrace = Milliseconds(100);
 
 class ReadBatches {
  public:
@@ -34,8 +37,8 @@ class ReadBatches {
   bool OnTimer(ReplicaContext& context, RequestTable& table, const PendingRequest& pending);
   // false: it is not the reply to the request in flight.
   bool OnConfirmed(RequestTable& table, const RaftEvents::Confirmed& confirmed);
-  // Evaluates the batches whose read index is applied.
-  void EvaluateReady(ReplicaContext& context, RequestTable& table, GroupId group);
+  // Evaluates the batches whose read index is applied. Returns the reads of the system group, which are done then.
+  std::vector<RequestId> EvaluateReady(ReplicaContext& context, RequestTable& table, GroupId group);
   // Passes these reads to the state machine, to be answered once it has applied `index`.
   static void Evaluate(StepContext& step, RequestTable& table, GroupId group,
                        const std::vector<RequestId>& requests, Index index);

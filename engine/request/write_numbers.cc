@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/kv/command_view.h"
 #include "engine/kv/envelope.h"
+#include "engine/kv/v1/command_view.h"
 
 namespace quorate {
 namespace {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "engine/group/context.h"
+#include "engine/replica/context.h"
 #include "engine/request/request_table.h"
 
 namespace quorate {

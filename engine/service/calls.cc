@@ -2,9 +2,6 @@
 
 #include <utility>
 
-#include "engine/service/consistency.h"
-#include "engine/service/write_budget.h"
-
 namespace quorate::service {
 namespace {
 
@@ -18,8 +15,12 @@ Planned PlanQuota(const Context& context, const LimitNamespace& request) {
 }
 
 Planned PlanCall(const Context& context, const Scope& scope, const Request& request) {
-  if (const auto* const write = std::get_if<Write>(&request)) return Plan(context, scope, *write);
-  if (const auto* const raw = std::get_if<Passthrough>(&request)) return raw->request;
+  if (std::holds_alternative<AwaitCatalogue>(request)) {
+    ClientRequest read = RequestIn(scope, RequestKind::kRead, "");
+    read.timeout =
+        std::min(context.options.request_timeout, context.options.election_timeout_max * 2);
+    return read;
+  }
   if (const auto* const limit = std::get_if<LimitNamespace>(&request))
     return PlanQuota(context, *limit);
   if (const auto* const change = std::get_if<ChangeCatalogue>(&request))
@@ -60,42 +61,14 @@ void Calls::Start(const Context& context, Ticket ticket, const Scope& scope, Req
 }
 
 void Calls::Send(const Context& context, Ticket ticket, Call call) {
+  context.engine.Send(Part::kCalls, ticket, call.sent, context.now.mono);
   calls_.emplace(ticket, std::move(call));
-  OnWakeup(context, ticket);
-}
-
-void Calls::OnWakeup(const Context& context, Ticket ticket) {
-  const Call& call = calls_.at(ticket);
-  const std::size_t bytes =
-      std::holds_alternative<Write>(call.request) ? call.sent.payload.size() : 0;
-  const WriteBudget::Verdict verdict =
-      context.budget.Request(context, {Part::kCalls, ticket, bytes, context.now.mono});
-  if (verdict != WriteBudget::Verdict::kQueued)
-    OnBudget(context, ticket, verdict == WriteBudget::Verdict::kGranted);
-}
-
-void Calls::OnBudget(const Context& context, Ticket ticket, bool is_granted) {
-  if (is_granted)
-    return context.engine.Send(Part::kCalls, ticket, calls_.at(ticket).sent, context.now.mono);
-  calls_.erase(ticket);
-  context.Finish(ticket, NotApplied(Refusal::kBusy));
 }
 
 void Calls::OnOutcome(const Context& context, Ticket ticket, const Outcome& outcome, Waits& waits) {
   Call call = std::move(calls_.extract(ticket).mapped());
-  context.budget.Release(context, ticket);
-  if (std::holds_alternative<Passthrough>(call.request))
-    return context.Finish(ticket, {.outcome = outcome});
   const RequestKind kind = call.sent.kind;
   if (kind == RequestKind::kInspect) return OnInspected(context, ticket, std::move(call), outcome);
-  // A write under a session has used up its number when the log refuses it.
-  if (kind == RequestKind::kWrite && call.sent.session == SessionId()) {
-    if (const std::optional<MonoTime> at = call.retries.Next(context, call.scope, outcome)) {
-      context.engine.Sleep(Part::kCalls, ticket, *at);
-      calls_.emplace(ticket, std::move(call));
-      return;
-    }
-  }
   Result result = ResultOf(call.scope, outcome);
   if (!result.is_done()) return context.Finish(ticket, std::move(result));
   const std::string_view reply = outcome.result.bytes();
@@ -104,7 +77,6 @@ void Calls::OnOutcome(const Context& context, Ticket ticket, const Outcome& outc
     result.body = Decoded(DecodeCatalogueReply(reply));
     return waits.ForCatalogue(context, ticket, std::move(result));
   }
-  if (kind == RequestKind::kWrite) result.body = Decoded(DecodeReply(reply));
   if (kind == RequestKind::kSwitchMode) result.body = Decoded(DecodeSwitchReply(reply));
   if (kind == RequestKind::kSetQuota) result.body = Decoded(DecodeQuotaReply(reply));
   context.Finish(ticket, std::move(result));

@@ -16,8 +16,7 @@ std::size_t BytesOf(const std::vector<ReplyRow>& rows) {
 }
 
 std::size_t BytesOf(const Result& result) {
-  if (const auto* const reply = std::get_if<KvReply>(&result.body)) return BytesOf(reply->rows);
-  std::size_t bytes = result.outcome.result.size();
+  std::size_t bytes = 0;
   if (const auto* const txn = std::get_if<TxnResult>(&result.body)) {
     for (const OpResult& op : txn->results)
       bytes += sizeof(op) + (op.value ? op.value->size() : 0) + BytesOf(op.rows);
@@ -26,14 +25,9 @@ std::size_t BytesOf(const Result& result) {
 }
 
 std::size_t BytesOf(const Request& request) {
-  if (const auto* const execute = std::get_if<Execute>(&request)) return execute->txn.size();
+  if (const auto* const execute = std::get_if<Execute>(&request)) return execute->txn.held_bytes();
   if (const auto* const run = std::get_if<RunProcedure>(&request))
     return run->procedure->request_bytes();
-  if (const auto* const read = std::get_if<Read>(&request)) return EncodeQuery(read->query).size();
-  if (const auto* const write = std::get_if<Write>(&request))
-    return EncodeCommand(write->command).size();
-  if (const auto* const raw = std::get_if<Passthrough>(&request))
-    return raw->request.payload.size();
   std::size_t bytes = 0;
   if (const auto* const watch = std::get_if<Watch>(&request)) {
     for (const std::string& key : watch->keys) bytes += sizeof(std::string) + key.size();
@@ -43,13 +37,15 @@ std::size_t BytesOf(const Request& request) {
 
 // Management requests apply to the group that they name, whatever the connection has selected.
 Scope ScopeOf(const Request& request, const Scope& selected) {
-  if (std::holds_alternative<Execute>(request)) return selected;
+  if (const auto* const execute = std::get_if<Execute>(&request))
+    return execute->scope.value_or(selected);
   // Procedures that may be stale have a queue of their own, which never goes through the log.
   if (const auto* const run = std::get_if<RunProcedure>(&request))
     return {selected.group, selected.required_mode,
             selected.reads_stale && !run->procedure->footprint().writes};
-  if (std::holds_alternative<ChangeCatalogue>(request)) return {kSystemGroup};
-  if (const auto* const raw = std::get_if<Passthrough>(&request)) return {raw->request.group};
+  if (std::holds_alternative<ChangeCatalogue>(request) ||
+      std::holds_alternative<AwaitCatalogue>(request))
+    return {kSystemGroup};
   return std::visit(
       [&selected](const auto& one) -> Scope {
         if constexpr (requires { one.group; }) return {one.group};
@@ -72,23 +68,8 @@ bool UsesWatches(const Request& request) {
   return std::holds_alternative<Watch>(request) || std::holds_alternative<Unwatch>(request);
 }
 
-Footprint FootprintOfKey(std::string_view key, bool writes) {
-  return Footprint::Of({&key, 1}, writes);
-}
-
+// Requires: it is not an Execute.
 Footprint FootprintOf(const Request& request) {
-  if (const auto* const read = std::get_if<Read>(&request)) {
-    const auto* const get = std::get_if<Get>(&read->query);
-    return get != nullptr ? FootprintOfKey(get->key, false) : Footprint::OfAllKeys(false);
-  }
-  if (const auto* const write = std::get_if<Write>(&request)) {
-    return std::visit(
-        [](const auto& command) {
-          if constexpr (requires { command.key; }) return FootprintOfKey(command.key, true);
-          return Footprint::OfAllKeys(true);
-        },
-        write->command);
-  }
   if (const auto* const watch = std::get_if<Watch>(&request)) {
     const std::vector<std::string_view> keys(watch->keys.begin(), watch->keys.end());
     return Footprint::Of(keys, false);
@@ -112,13 +93,34 @@ Payload Connection::TokenOf(GroupId group) const {
   return found == tokens_.end() ? Payload() : found->second;
 }
 
+bool Connection::IsAheadOfReplica(const Context& context, GroupId group) const {
+  const auto read_at = read_at_.find(group);
+  if (read_at == read_at_.end()) return false;
+  const StateMachine* const machine = context.host.machine(group);
+  return machine == nullptr || machine->applied().index < read_at->second;
+}
+
 void Connection::Submit(Request&& request) {
   if (UsesWatches(request)) is_watching_ = std::holds_alternative<Watch>(request);
-  const std::size_t bytes = BytesOf(request);
-  request_bytes_ += bytes;
-  queued_bytes_ += bytes;
   const Scope scope = ScopeOf(request, scope_);
-  slots_.emplace_back(std::move(request), scope, bytes);
+  Slot& slot = slots_.emplace_back(std::move(request), scope);
+  slot.request_bytes = BytesOf(slot.request);
+  request_bytes_ += slot.request_bytes;
+  queued_bytes_ += slot.request_bytes;
+  Analyze(slot);
+}
+
+void Connection::Analyze(Slot& slot) {
+  const auto* const execute = std::get_if<Execute>(&slot.request);
+  if (execute == nullptr) {
+    slot.footprint = FootprintOf(slot.request);
+    return;
+  }
+  TxnSummary& summary = slot.summary = Summarize(*execute->txn);
+  slot.footprint = {.writes = summary.writes};
+  slot.footprint.covers_all_keys = summary.has_range || summary.is_namespace_wide;
+  slot.footprint.Add(std::exchange(summary.keys, {}));
+  slot.may_be_in_sequence = Sequence::MayContain(*execute, summary);
 }
 
 std::optional<Result> Connection::TakeResult() {
@@ -135,6 +137,7 @@ std::optional<Result> Connection::TakeResult() {
 void Connection::Start(const Context& context, SharedParts& parts) {
   claimed_until_ = kNever;
   for (const std::uint64_t end = first_ + slots_.size(); next_ < end; ++next_) {
+    if (finished_ < sequence_end_ || StartsSequence(context, parts.sequences)) break;
     Slot& slot = SlotOf(next_);
     if (!TryStart(context, parts, slot)) break;
     queued_bytes_ -= slot.request_bytes;
@@ -144,13 +147,49 @@ void Connection::Start(const Context& context, SharedParts& parts) {
   SendReads(context, parts.reads);
 }
 
-bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot) {
-  if (!slot.is_analyzed) {
-    if (UsesWatches(slot.request) && watches_.is_reading()) return false;
-    slot.is_analyzed = true;
-    if (!Analyze(context, slot)) return true;
+bool Connection::StartsSequence(const Context& context, Sequences& sequences) {
+  Slot& first = SlotOf(next_);
+  has_dependent_requests_ &= first.may_be_in_sequence;
+  if (!has_dependent_requests_) return false;
+  if (finished_ < next_ || (FreeResultBytes() == 0 && next_ != first_)) return true;
+  Sequence sequence(context, first.scope, FreeResultBytes(), typical_read_bytes_);
+  for (std::uint64_t number = next_; number < first_ + slots_.size(); ++number) {
+    const Slot& slot = SlotOf(number);
+    if (!slot.may_be_in_sequence || slot.scope != first.scope ||
+        !sequence.TryAdd(context, std::get<Execute>(slot.request), slot.summary, slot.footprint))
+      break;
   }
-  if (slot.write.operations > 0) return TryStartWrite(context, parts, slot);
+  has_dependent_requests_ = sequence.has_dependency();
+  if (!has_dependent_requests_) return false;
+  claimed_until_ =
+      first.claim_wait.Until(context, first.scope.group, sequence.written()).value_or(kNever);
+  if (claimed_until_ != kNever) return true;
+  const Ticket ticket{id_, next_};
+  for (sequence_end_ = next_ + sequence.size(); next_ < sequence_end_; ++next_)
+    queued_bytes_ -= SlotOf(next_).request_bytes;
+  sequences.Start(context, ticket, std::move(sequence));
+  return true;
+}
+
+void Connection::Rewind(std::uint64_t number, ResultSink::Restart restart) {
+  for (; next_ > number; --next_) {
+    Slot& slot = SlotOf(next_ - 1);
+    queued_bytes_ += slot.request_bytes;
+    slot.may_be_in_sequence = restart == ResultSink::Restart::kAsBefore;
+  }
+  sequence_end_ = number;
+}
+
+bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot) {
+  if (!slot.is_checked) {
+    if (UsesWatches(slot.request) && watches_.is_reading()) return false;
+    slot.is_checked = true;
+    if (std::optional<Result> result = ResultWithoutEngine(context, slot)) {
+      context.Finish({id_, next_}, *std::move(result));
+      return true;
+    }
+  }
+  if (slot.summary.writes) return TryStartWrite(context, parts, slot);
   if (std::holds_alternative<RunProcedure>(slot.request))
     return TryStartProcedure(context, parts, slot);
   if (slot.footprint.writes || unlocked_write_) LockStarted();
@@ -160,36 +199,47 @@ bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot
 }
 
 bool Connection::TryStartWrite(const Context& context, SharedParts& parts, Slot& slot) {
-  const bool extends_batch =
-      batching_in_ == slot.scope && parts.writes.JoinsOpenBatch(context, slot.scope, slot.write);
-  if (!extends_batch) LockStarted();
-  const std::size_t values = slot.write.values_returned;
+  auto& execute = std::get<Execute>(slot.request);
+  const WriteOptions options{slot.scope, execute.copies};
+  const std::size_t values = ValuesReturnedBy(slot.summary);
   const std::size_t value_bytes = typical_value_bytes_.value_or(context.options.kv.max_value_bytes);
+  PendingWrite write{.ticket = {id_, next_},
+                     .txn = {},
+                     .summary = slot.summary,
+                     .bytes = EncodedSize(*execute.txn),
+                     .expected_bytes = values * value_bytes,
+                     .request_id = execute.request_id,
+                     .is_alone = execute.request_id || execute.at_least,
+                     .is_only_puts = slot.summary.is_blind && IsOnlyPuts(*execute.txn)};
+  const bool extends_batch = batching_in_ == options &&
+                             parts.writes.JoinsOpenBatch(context, options, write, slot.footprint);
+  if (!extends_batch) LockStarted();
   if (!HasSpaceForValues(values, value_bytes) || !IsUnblocked(slot)) return false;
   claimed_until_ =
       slot.claim_wait.Until(context, slot.scope.group, slot.footprint).value_or(kNever);
   SOMETIMES(claimed_until_ != kNever, "service.waited_for_claim");
   if (claimed_until_ != kNever) return false;
   SOMETIMES(extends_batch, "service.pipeline_in_one_batch");
-  returned_values_ += values;
-  batching_in_ = slot.scope;
-  PendingWrite write = std::exchange(slot.write, {});
-  slot.write.values_returned = values;
-  write.expected_bytes = values * value_bytes;
-  parts.writes.Add(context, slot.scope, std::move(write));
+  returned_values_ += slot.values_returned = values;
+  batching_in_ = options;
+  write.txn = std::move(execute.txn);
+  if (execute.at_least) write.at_least = Payload(Encode(*execute.at_least));
+  parts.writes.Add(context, options, std::move(write), slot.footprint);
+  if (execute.shows_versions) parts.writes.ShowVersions(options, slot.footprint);
   return true;
 }
 
 bool Connection::TryStartProcedure(const Context& context, SharedParts& parts, Slot& slot) {
+  if (IsAheadOfReplica(context, slot.scope.group)) slot.scope.reads_stale = false;
   if (queuing_in_ != slot.scope) LockStarted();
   const std::size_t reply_bytes = typical_value_bytes_.value_or(context.options.kv.max_value_bytes);
   if (!HasSpaceForValues(1, reply_bytes) || !IsUnblocked(slot)) return false;
-  returned_values_ += slot.write.values_returned = 1;
+  returned_values_ += slot.values_returned = 1;
   queuing_in_ = slot.scope;
   const GroupId group = slot.scope.group;
   parts.procedures.Add(slot.scope, {.ticket = {id_, next_},
                                     .procedure = std::get<RunProcedure>(slot.request).procedure,
-                                    .compares = std::move(slot.write.txn),
+                                    .compares = std::move(slot.compares),
                                     .token = TokenOf(group),
                                     .since = context.now.mono,
                                     .acknowledged = context.acknowledged.Of(group)});
@@ -206,6 +256,7 @@ bool Connection::HasSpaceForValues(std::size_t values, std::size_t value_bytes) 
 bool Connection::IsUnblocked(const Slot& slot) {
   const bool is_allowed = locks_.Allows(slot.footprint);
   SOMETIMES(!is_allowed, "service.waited_for_key");
+  has_dependent_requests_ |= !is_allowed && (!slot.footprint.writes || !reads_.empty());
   unlocked_write_ |= is_allowed && slot.footprint.writes;
   return is_allowed;
 }
@@ -222,79 +273,51 @@ void Connection::LockStarted() {
   queuing_in_.reset();
 }
 
-bool Connection::Analyze(const Context& context, Slot& slot) {
-  if (std::holds_alternative<Unwatch>(slot.request)) {
-    watches_ = {};
-    context.Finish({id_, next_}, Done());
-    return false;
-  }
+std::optional<Result> Connection::ResultWithoutEngine(const Context& context, Slot& slot) {
+  auto* const execute = std::get_if<Execute>(&slot.request);
   if (UsesWatches(slot.request) && !std::holds_alternative<Watch>(slot.request)) {
     const Watches watches = std::exchange(watches_, {});
-    if (watches.has_failed()) {
-      context.Finish({id_, next_}, NotApplied(Refusal::kNone, Failure::kWatchFailed));
-      return false;
-    }
-    slot.write.txn = watches.Compares();
+    if (std::holds_alternative<Unwatch>(slot.request)) return Done();
+    if (watches.has_failed()) return NotApplied(Refusal::kNone, Failure::kWatchFailed);
+    watches.AddCompares(execute == nullptr ? slot.compares : execute->txn);
+    Analyze(slot);
   }
-  if (auto* const execute = std::get_if<Execute>(&slot.request))
-    return AnalyzeTxn(context, slot, *execute);
-  slot.footprint = FootprintOf(slot.request);
-  return true;
+  if (execute == nullptr) return std::nullopt;
+  const TxnSummary& summary = slot.summary;
+  if (summary.Exceeds(context.options.kv.txn_sizes())) return NotApplied(Refusal::kTooBig);
+  if (summary.operations == 0) return Result{.outcome = Done().outcome, .body = TxnResult{}};
+  if (summary.is_history && slot.scope.required_mode != Mode::kStrong)
+    return NotApplied(Refusal::kWrongMode, Failure::kOptionsNeedMode);
+  return summary.writes ? CheckWrite(context, slot.scope, *execute) : std::nullopt;
 }
 
-bool Connection::AnalyzeTxn(const Context& context, Slot& slot, Execute& execute) {
-  const auto finish = [&](Result result) {
-    context.Finish({id_, next_}, std::move(result));
-    return false;
-  };
-  if (execute.uses_watches) execute.txn.insert(0, std::exchange(slot.write.txn, {}));
-  Txn txn;
-  if (!DecodeTxn(execute.txn, txn)) return finish(NotApplied(Refusal::kMalformed));
-  const TxnSummary summary = Summarize(txn);
-  if (summary.Exceeds(context.options.kv.txn_sizes())) return finish(NotApplied(Refusal::kTooBig));
-  if (summary.operations == 0) return finish({.outcome = Done().outcome, .body = TxnResult{}});
-  slot.footprint.writes = summary.writes;
-  if (summary.is_history && slot.scope.required_mode != Mode::kStrong)
-    return finish(NotApplied(Refusal::kWrongMode, Failure::kOptionsNeedMode));
-  slot.is_history = summary.is_history;
-  slot.footprint.covers_all_keys = summary.has_range || summary.is_history;
-  slot.footprint.Add(summary.keys);
-  if (!summary.writes) return true;
-  PendingWrite& write = slot.write;
-  write.ticket = {id_, next_};
-  write.operations = summary.operations;
-  write.values_returned = summary.values_returned + (summary.has_range ? 2 : 0);
-  write.refreshes = summary.refreshes;
-  write.is_mergeable = summary.is_mergeable;
-  write.is_only_puts = summary.is_blind && IsOnlyPuts(txn);
-  write.has_range = summary.has_range;
-  write.txn = std::move(execute.txn);
-  return true;
+void Connection::AddRead(const Context& context, Slot& slot, Execute& execute) {
+  const Ticket ticket{id_, next_};
+  std::variant<ReadOptions, Result> planned = PlanRead(context, slot.scope, execute);
+  if (auto* const result = std::get_if<Result>(&planned))
+    return context.Finish(ticket, std::move(*result));
+  auto& options = std::get<ReadOptions>(planned);
+  const bool is_history = slot.summary.is_history;
+  const GroupId group = slot.scope.group;
+  if (IsAheadOfReplica(context, group) || (is_history && LacksHistory(context, group)))
+    options.kind = RequestKind::kRead;
+  reads_.push_back({ticket, options, std::move(execute.txn),
+                    execute.at_least ? Payload(Encode(*execute.at_least)) : Payload(),
+                    slot.summary.has_range && !is_history});
 }
 
 void Connection::Dispatch(const Context& context, SharedParts& parts, Slot& slot) {
   const Ticket ticket{id_, next_};
   const Scope& scope = slot.scope;
   if (auto* const execute = std::get_if<Execute>(&slot.request)) {
-    const bool is_behind =
-        slot.is_history && scope.reads_stale && LacksHistory(context, scope.group);
-    const RequestKind kind =
-        scope.reads_stale && !is_behind ? RequestKind::kStaleRead : RequestKind::kRead;
-    reads_.push_back({ticket,
-                      {.scope = scope, .kind = kind, .required_mode = scope.required_mode},
-                      std::move(execute->txn)});
+    AddRead(context, slot, *execute);
   } else if (auto* const watch = std::get_if<Watch>(&slot.request)) {
-    std::optional<std::string> gets =
+    std::optional<OwnedTxn> gets =
         watches_.Begin(std::exchange(watch->keys, {}), context.options.kv.txn_sizes());
-    if (!gets || gets->empty())
+    if (!gets || (*gets)->then.empty())
       return context.Finish(ticket, gets ? Done() : NotApplied(Refusal::kTooBig));
     reads_.push_back(
         {ticket, {.scope = scope, .required_mode = scope.required_mode}, *std::move(gets)});
-  } else if (const auto* const read = std::get_if<Read>(&slot.request)) {
-    std::variant<PendingRead, Result> planned = Plan(context, ticket, scope, *read);
-    if (auto* const result = std::get_if<Result>(&planned))
-      return context.Finish(ticket, std::move(*result));
-    reads_.push_back(std::get<PendingRead>(std::move(planned)));
   } else if (const auto* const wait = std::get_if<AwaitReplicas>(&slot.request)) {
     parts.waits.ForReplicas(context, ticket, *wait, scope.group, TokenOf(scope.group));
     if (wait_limit_) parts.waits.Shorten(id_, context.now.mono + *wait_limit_);
@@ -312,7 +335,7 @@ void Connection::SendReads(const Context& context, Reads& reads) {
   // An unfinished read before this one is a long one. Its result may take all the space.
   for (std::uint64_t number = first_; number < first.ticket.number; ++number) {
     const Slot& earlier = SlotOf(number);
-    if (earlier.is_history && !earlier.footprint.writes && !earlier.result) return;
+    if (earlier.summary.is_history && !earlier.footprint.writes && !earlier.result) return;
   }
   reads_in_flight_ = reads.Add(context, reads_, space / typical_read_bytes_,
                                TokenOf(first.options.scope.group), typical_read_bytes_);
@@ -327,24 +350,18 @@ void Connection::DeferRead() {
 
 std::optional<GroupId> Connection::HandOverHistoryRead(std::uint64_t number) {
   const Slot& slot = SlotOf(number);
-  if (!slot.is_history) return std::nullopt;
+  if (!slot.summary.is_history) return std::nullopt;
   reads_.pop_front();
   --reads_in_flight_;
   return slot.scope.group;
 }
 
-void Connection::FinishRead(const Slot& slot, Result& result) {
+void Connection::FinishRead(const Slot& slot, const Result& result) {
   reads_.pop_front();
   --reads_in_flight_;
-  typical_read_bytes_ =
-      std::max({slot.result_bytes, typical_read_bytes_ - typical_read_bytes_ / 8, std::size_t{1}});
-  if (std::holds_alternative<Watch>(slot.request)) {
-    if (!result.is_done()) return watches_.Fail();
-    watches_.Complete(std::get<TxnResult>(result.body));
-  } else if (const auto* const read = std::get_if<Read>(&slot.request);
-             read != nullptr && result.is_done()) {
-    CompleteRead(*read, result);
-  }
+  if (!std::holds_alternative<Watch>(slot.request)) return;
+  if (!result.is_done()) return watches_.Fail();
+  watches_.Complete(std::get<TxnResult>(result.body));
 }
 
 void Connection::Finish(std::uint64_t number, Result&& result) {
@@ -352,19 +369,28 @@ void Connection::Finish(std::uint64_t number, Result&& result) {
   REQUIRE(!slot.result);
   if (slot.holds_locks) locks_.Remove(slot.footprint);
   request_bytes_ -= slot.request_bytes;
-  returned_values_ -= slot.write.values_returned;
+  returned_values_ -= slot.values_returned;
   slot.result_bytes = BytesOf(result);
   if (const auto* const run = std::get_if<RunProcedure>(&slot.request))
     slot.result_bytes += run->procedure->reply_bytes();
   result_bytes_ += slot.result_bytes;
-  if (slot.write.values_returned > 0)
-    typical_value_bytes_ = std::max(slot.result_bytes / slot.write.values_returned,
-                                    typical_value_bytes_.value_or(0) / 2);
+  if (slot.values_returned > 0)
+    typical_value_bytes_ =
+        std::max(slot.result_bytes / slot.values_returned, typical_value_bytes_.value_or(0) / 2);
   if (!result.outcome.token.empty()) {
     Payload& token = tokens_[slot.scope.group];
     token = MergeTokens(token, result.outcome.token);
   }
-  if (reads_in_flight_ > 0 && reads_.front().ticket.number == number) FinishRead(slot, result);
+  if (number < sequence_end_ && !slot.summary.writes && result.is_done() &&
+      result.outcome.token.empty())
+    read_at_[slot.scope.group] = result.outcome.serial;
+  const bool is_read = reads_in_flight_ > 0 && reads_.front().ticket.number == number;
+  if (is_read || (number < sequence_end_ && slot.summary.values_returned > 0))
+    typical_read_bytes_ = std::max(
+        {slot.result_bytes, typical_read_bytes_ - typical_read_bytes_ / 8, std::size_t{1}});
+  if (is_read) FinishRead(slot, result);
+  if (number < sequence_end_) std::get<Execute>(slot.request).txn = {};
+  ++finished_;
   result.group = slot.scope.group;
   slot.result.emplace(std::move(result));
 }

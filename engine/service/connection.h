@@ -3,6 +3,7 @@
 // Model: requests start in order, and their results are taken in order. A request waits while an earlier one that conflicts
 //   with it is in flight (key_locks.h), so it sees the effects of all earlier requests and of no later one. Consecutive
 //   writes that share a batch do not wait for each other, because a batch runs in order. Nor do consecutive procedures.
+//   Once a read and a write have had to wait for each other, the next transactions go as a sequence (sequences.h).
 // Limits: see `Limits`. The caller stops submitting while the connection is full.
 #pragma once
 #include <cstddef>
@@ -15,6 +16,7 @@
 #include "engine/service/key_locks.h"
 #include "engine/service/procedures.h"
 #include "engine/service/reads.h"
+#include "engine/service/sequences.h"
 #include "engine/service/waits.h"
 #include "engine/service/watches.h"
 #include "engine/service/writes.h"
@@ -25,6 +27,7 @@ namespace quorate::service {
 struct SharedParts {
   Reads reads;
   Writes writes;
+  Sequences sequences;
   Calls calls;
   Waits waits;
   Procedures procedures;
@@ -60,21 +63,23 @@ class Connection {
   MonoTime claimed_until() const { return claimed_until_; }
   void Finish(std::uint64_t number, Result&& result);
   void DeferRead();
+  void Rewind(std::uint64_t number, ResultSink::Restart restart);
   // If the request is a read of a history: it leaves its batch and finishes later. Returns its namespace.
   std::optional<GroupId> HandOverHistoryRead(std::uint64_t number);
 
  private:
   struct Slot {
-    Slot(Request&& submitted, const Scope& in, std::size_t bytes)
-        : request(std::move(submitted)), scope(in), request_bytes(bytes) {}
+    Slot(Request&& submitted, const Scope& in) : request(std::move(submitted)), scope(in) {}
 
-    Request request;  // emptied when it starts; the alternative stays
+    Request request;  // emptied when it starts, unless in a sequence; the alternative stays
     Scope scope;
-    std::size_t request_bytes;
-    bool is_analyzed = false;
-    bool is_history = false;
+    std::size_t request_bytes = 0;
+    TxnSummary summary;  // of an Execute; without its keys
     Footprint footprint;
-    PendingWrite write;  // of a writing transaction; of a procedure, `txn` has its compares
+    bool is_checked = false;
+    bool may_be_in_sequence = false;
+    std::size_t values_returned = 0;  // that it counts in `returned_values_`
+    OwnedTxn compares;                // of the watched keys, for a procedure
     ClaimWait claim_wait;
     bool holds_locks = false;
     std::optional<Result> result;
@@ -84,9 +89,13 @@ class Connection {
   Slot& SlotOf(std::uint64_t number) { return slots_[static_cast<std::size_t>(number - first_)]; }
   std::size_t FreeResultBytes() const;
   Payload TokenOf(GroupId group) const;
-  // Computes the footprint. false: it has finished the request.
-  bool Analyze(const Context& context, Slot& slot);
-  bool AnalyzeTxn(const Context& context, Slot& slot, Execute& execute);
+  // Whether a stale read could show an older state than an earlier read has.
+  bool IsAheadOfReplica(const Context& context, GroupId group) const;
+  static void Analyze(Slot& slot);
+  // nullopt: it goes to the engine.
+  std::optional<Result> ResultWithoutEngine(const Context& context, Slot& slot);
+  // false: the next request is to start by itself.
+  bool StartsSequence(const Context& context, Sequences& sequences);
   bool TryStart(const Context& context, SharedParts& parts, Slot& slot);
   bool TryStartWrite(const Context& context, SharedParts& parts, Slot& slot);
   bool TryStartProcedure(const Context& context, SharedParts& parts, Slot& slot);
@@ -94,22 +103,26 @@ class Connection {
   bool IsUnblocked(const Slot& slot);
   void LockStarted();
   void Dispatch(const Context& context, SharedParts& parts, Slot& slot);
+  void AddRead(const Context& context, Slot& slot, Execute& execute);
   void SendReads(const Context& context, Reads& reads);
-  void FinishRead(const Slot& slot, Result& result);
+  void FinishRead(const Slot& slot, const Result& result);
 
   const ConnectionId id_;
   const Limits& limits_;
   Scope scope_;
   std::optional<Duration> wait_limit_;
   std::deque<Slot> slots_;
-  std::uint64_t first_ = 0;  // the number of slots_.front()
-  std::uint64_t next_ = 0;   // of the first request that has not started
+  std::uint64_t first_ = 0;         // the number of slots_.front()
+  std::uint64_t next_ = 0;          // of the first request that has not started
+  std::uint64_t finished_ = 0;      // how many have a result
+  std::uint64_t sequence_end_ = 0;  // after the last request that started in a sequence
+  bool has_dependent_requests_ = false;
   // Locks are taken only when a later request could conflict. The requests from here to `next_` hold none yet: either
   // they are all reads, or one other request, or writes of one batch.
   std::uint64_t unlocked_ = 0;
   bool unlocked_write_ = false;
-  std::optional<Scope> batching_in_;  // these are writes of the scope's open batch
-  std::optional<Scope> queuing_in_;   // these are procedures of the scope
+  std::optional<WriteOptions> batching_in_;  // these are writes of that open batch
+  std::optional<Scope> queuing_in_;          // these are procedures of the scope
   MonoTime claimed_until_ = kNever;
   KeyLocks locks_;
   std::deque<PendingRead> reads_;  // that have started; the first `reads_in_flight_` are in a batch
@@ -118,8 +131,10 @@ class Connection {
   Watches watches_;
   bool is_watching_ = false;
   absl::btree_map<GroupId, Payload> tokens_;  // what it has seen of eventual namespaces
-  std::size_t request_bytes_ = 0;             // of unfinished requests
-  std::size_t queued_bytes_ = 0;              // of those that have not started
+  // Of its last read in a strong sequence, which the leader answers before this node has applied it.
+  absl::btree_map<GroupId, Index> read_at_;
+  std::size_t request_bytes_ = 0;  // of unfinished requests
+  std::size_t queued_bytes_ = 0;   // of those that have not started
   std::size_t result_bytes_ = 0;
   std::size_t returned_values_ = 0;                 // by writes in flight
   std::optional<std::size_t> typical_value_bytes_;  // of these; until it is known, the limit counts

@@ -36,24 +36,12 @@ std::optional<Result> WhyInVain(const Context& context, const Scope& scope,
   return result;
 }
 
-KvReply ReplyToGet(const Get& get, TxnResult txn) {
-  KvReply reply{.status = txn.status, .revision = txn.revision, .rows = {}, .continuation = {}};
-  if (txn.status != ReplyStatus::kOk) return reply;
-  OpResult& row = txn.results.front();
-  if (row.status != OpStatus::kOk) reply.status = ReplyStatus::kNotFound;
-  reply.rows.push_back({get.key, row.version, std::move(row.value), row.expiry_ms});
-  return reply;
-}
-
 }  // namespace
 
-std::variant<PendingRead, Result> Plan(const Context& context, Ticket ticket, const Scope& scope,
-                                       const Read& read) {
-  // Transactions are for `Execute`, which checks them.
-  if (std::holds_alternative<Transactions>(read.query)) return NotApplied(Refusal::kMalformed);
-  PendingRead pending{
-      ticket, {.scope = scope, .max_lag = read.max_lag, .required_mode = scope.required_mode}};
-  ReadOptions& options = pending.options;
+std::variant<ReadOptions, Result> PlanRead(const Context& context, const Scope& scope,
+                                           const Execute& read) {
+  ReadOptions options{
+      .scope = scope, .max_lag = read.max_lag, .required_mode = scope.required_mode};
   if (read.max_lag > Duration() || read.consistency == Consistency::kLocal ||
       (read.consistency == Consistency::kDefault && scope.reads_stale))
     options.kind = RequestKind::kStaleRead;
@@ -61,7 +49,6 @@ std::variant<PendingRead, Result> Plan(const Context& context, Ticket ticket, co
   if (read.consistency == Consistency::kLinearizable || read.max_lag > Duration())
     options.required_mode = Mode::kStrong;
   if (read.at_least) {
-    pending.at_least = Payload(Encode(*read.at_least));
     // A replica that has not applied that much yet asks its leader. It may still be in an earlier era.
     const Raft* const raft = context.replica().group(scope.group);
     const Index applied = raft == nullptr ? Index() : raft->applied();
@@ -71,36 +58,21 @@ std::variant<PendingRead, Result> Plan(const Context& context, Ticket ticket, co
   const Copies copies = options.level == ReadLevel::kQuorum ? kQuorumOfCopies : kOneCopy;
   if (std::optional<Result> refused = WhyInVain(context, scope, options.required_mode, copies))
     return *std::move(refused);
-  if (const auto* const get = std::get_if<Get>(&read.query)) {
-    AppendOperation(GetOp{get->key}, pending.txn);
-  } else {
-    pending.query = Payload(EncodeQuery(read.query));
-  }
-  return pending;
+  return options;
 }
 
-std::variant<ClientRequest, Result> Plan(const Context& context, const Scope& scope,
-                                         const Write& write) {
-  ClientRequest request = RequestIn(scope, RequestKind::kWrite, EncodeCommand(write.command));
-  request.copies = write.copies;
-  request.session = write.session;
-  request.seq = write.seq;
-  // A strong write is acknowledged at a majority, and cannot wait for more.
-  const Raft* const raft = context.replica().group(scope.group);
+bool NeedsEventualMode(const Replica& replica, GroupId group, Copies copies) {
+  if (copies == kOneCopy || copies == kQuorumOfCopies) return false;
+  const Raft* const raft = replica.group(group);
   const std::size_t voters = raft == nullptr ? 0 : raft->configuration().incoming.size();
-  if (write.copies != kQuorumOfCopies && write.copies.value() > voters / 2 + 1)
-    request.require_mode = Mode::kEventual;
-  // A write under a session goes by the log in either mode.
-  const Copies copies = write.session == SessionId() ? write.copies : kOneCopy;
-  if (std::optional<Result> refused = WhyInVain(context, scope, request.require_mode, copies))
-    return *std::move(refused);
-  return request;
+  return copies.value() > voters / 2 + 1;
 }
 
-void CompleteRead(const Read& read, Result& result) {
-  if (const auto* const get = std::get_if<Get>(&read.query))
-    result.body = ReplyToGet(*get, std::get<TxnResult>(std::move(result.body)));
-  result.outcome.token = TokenOf(result.outcome);
+std::optional<Result> CheckWrite(const Context& context, const Scope& scope, const Execute& write) {
+  const bool needs_eventual = NeedsEventualMode(context.replica(), scope.group, write.copies);
+  // A write with a request ID goes by the log in either mode.
+  return WhyInVain(context, scope, needs_eventual ? Mode::kEventual : scope.required_mode,
+                   write.request_id ? kOneCopy : write.copies);
 }
 
 Payload TokenOf(const Outcome& outcome) {

@@ -1,4 +1,4 @@
-// engine/service/consistency.h — the consistency options of a `Read` or `Write` as a request for the engine.
+// engine/service/consistency.h — the consistency options of an `Execute` as those of a request for the engine.
 //
 // Model: a strong namespace's token names the log index that its holder has seen, as if the log were origin 0.
 #pragma once
@@ -9,14 +9,14 @@
 namespace quorate::service {
 
 // A Result if the options cannot be met.
-std::variant<PendingRead, Result> Plan(const Context& context, Ticket ticket, const Scope& scope,
-                                       const Read& read);
-std::variant<ClientRequest, Result> Plan(const Context& context, const Scope& scope,
-                                         const Write& write);
+std::variant<ReadOptions, Result> PlanRead(const Context& context, const Scope& scope,
+                                           const Execute& read);
+// Why the options of a write cannot be met; nullopt: they may.
+std::optional<Result> CheckWrite(const Context& context, const Scope& scope, const Execute& write);
+// Whether only an eventual namespace can wait for so many copies. A strong write is acknowledged at a majority.
+bool NeedsEventualMode(const Replica& replica, GroupId group, Copies copies);
 
-// Turns the result of a planned read into its KvReply, with a token in either mode. Requires: it is done.
-void CompleteRead(const Read& read, Result& result);
-// For `Read::at_least`, in either mode. Requires: it is done.
+// For `Execute::at_least`, in either mode. Requires: it is done.
 Payload TokenOf(const Outcome& outcome);
 
 }  // namespace quorate::service

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "engine/kv/command_view.h"
-
 namespace quorate::service {
 namespace {
 
@@ -86,13 +84,10 @@ ClientRequest RequestIn(const Scope& scope, RequestKind kind, std::string payloa
   return request;
 }
 
-std::string EncodeTransactions(const TxnClock& clock, std::string_view txn) {
-  std::string bytes;
-  bytes.reserve(txn.size() + 24);
-  Encoder(bytes).U8(static_cast<std::uint8_t>(CommandTag::kTransactions));
-  AppendClock(clock, bytes);
-  AppendTxn(txn, bytes);
-  return bytes;
+std::string BatchOf(const TxnClock& clock, const Txn& txn) {
+  TxnBatchWriter batch(clock);
+  batch.Add(txn);
+  return std::move(batch).Finish();
 }
 
 Result Done() {

@@ -22,15 +22,7 @@ struct Ticket {
   friend constexpr auto operator<=>(const Ticket&, const Ticket&) = default;
 };
 
-// The settings of a connection that a request was submitted under.
-struct Scope {
-  GroupId group = kDefaultNamespace;
-  std::optional<Mode> required_mode = {};
-  bool reads_stale = false;
-  friend bool operator==(const Scope&, const Scope&) = default;
-};
-
-enum class Part : std::uint8_t { kReads, kWrites, kCalls, kKeeper };
+enum class Part : std::uint8_t { kReads, kWrites, kSequences, kCalls, kKeeper };
 
 struct Sender {
   Part part = Part::kReads;
@@ -70,6 +62,9 @@ class ResultSink {
   virtual void Finish(Ticket ticket, Result&& result) = 0;
   // The read was not evaluated.
   virtual void Defer(Ticket ticket) = 0;
+  // This request of a sequence, and the later ones, have had no effect and start again.
+  enum class Restart : std::uint8_t { kAsBefore, kSeparately };
+  virtual void Rewind(Ticket ticket, Restart restart) = 0;
 };
 
 // How far this node's clients know each strong namespace's log to be. The leader acknowledges a write before a follower has
@@ -117,7 +112,8 @@ bool IsModeDurable(const Replica& replica, GroupId group);
 Payload MergeTokens(const Payload& a, const Payload& b);
 
 ClientRequest RequestIn(const Scope& scope, RequestKind kind, std::string payload);
-std::string EncodeTransactions(const TxnClock& clock, std::string_view txn);
+// The command or query that is a batch of this transaction alone.
+std::string BatchOf(const TxnClock& clock, const Txn& txn);
 
 Result Done();
 Result NotApplied(Refusal refusal, Failure failure = Failure::kNone);

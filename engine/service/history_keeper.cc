@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "engine/history/merged_cursor.h"
-#include "engine/kv/command_view.h"
 #include "engine/request/admission.h"
 
 namespace quorate::service {
@@ -75,14 +74,14 @@ void LeaseTimers::ForgetRevoked(const history::StagedTable& table, std::uint64_t
   }
 }
 
-std::vector<std::string> LeaseTimers::TakeDue(const Context& context, const StateMachine& machine,
-                                              std::size_t max_count) {
+history::Steps LeaseTimers::TakeDue(const Context& context, const StateMachine& machine,
+                                    std::size_t max_count) {
   const MonoTime now = context.now.mono;
   const history::StagedTable table(machine.stored().map, machine.space());
   const KvLimits& kv = context.options.kv;
-  std::vector<std::string> txns;
+  history::Steps steps;
   Size revoked;
-  for (std::size_t i = 0; i < kLeasesAtOnce && NextDue() <= now && txns.size() < max_count &&
+  for (std::size_t i = 0; i < kLeasesAtOnce && NextDue() <= now && steps.size() < max_count &&
                           revoked.rows < kv.max_range_rows && revoked.bytes < kv.max_txn_bytes;
        ++i) {
     const std::int64_t id = due_.begin()->second;
@@ -104,10 +103,10 @@ std::vector<std::string> LeaseTimers::TakeDue(const Context& context, const Stat
       Schedule(id, timer, grace_until_);
     } else {
       if (expires) revoked += {lease->keys, lease->bytes};
-      txns.push_back(history::EncodeAsTxn(history::Age{id, timer.serial, elapsed_ms}));
+      steps.emplace_back(history::Age{id, timer.serial, elapsed_ms});
     }
   }
-  return txns;
+  return steps;
 }
 
 void HistoryKeeper::Advance(const Context& context) {
@@ -143,18 +142,17 @@ void HistoryKeeper::Look(const Context& context, GroupId group) {
 }
 
 void HistoryKeeper::Send(const Context& context, const StateMachine& machine, Kept& kept) {
-  std::vector<std::string> txns =
-      kept.leases.TakeDue(context, machine, context.limits.max_batch_txns);
+  history::Steps steps = kept.leases.TakeDue(context, machine, context.limits.max_batch_txns);
   if (machine.history()->NeedsTrim(history::Signed(machine.revision())))
-    txns.push_back(
-        history::EncodeAsTxn(history::Trim{kTrimPages * context.options.kv.max_range_rows}));
-  if (txns.empty()) return;
-  std::string command = EncodeTransactions(context.clock, txns.front());
-  for (std::size_t i = 1; i < txns.size(); ++i) AppendTxn(txns[i], command);
+    steps.emplace_back(history::Trim{kTrimPages * context.options.kv.max_range_rows});
+  if (steps.empty()) return;
+  TxnBatchWriter command(context.clock);
+  for (const history::Step& step : steps) command.Add(HistoryOpOf(step));
   const GroupId group = machine.space().group;
-  context.engine.Send(Part::kKeeper, {ConnectionId(), group.value()},
-                      RequestIn({group, Mode::kStrong}, RequestKind::kWrite, std::move(command)),
-                      context.now.mono);
+  context.engine.Send(
+      Part::kKeeper, {ConnectionId(), group.value()},
+      RequestIn({group, Mode::kStrong}, RequestKind::kWrite, std::move(command).Finish()),
+      context.now.mono);
   kept.is_in_flight = true;
 }
 

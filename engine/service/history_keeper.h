@@ -21,9 +21,9 @@ class LeaseTimers {
  public:
   // Starts the timers of new grants and renewals, some at a time. Returns whether it has seen all.
   bool Follow(const Context& context, const StateMachine& machine);
-  // The `Age` steps that are due, as transactions. They are due again after a pause.
-  std::vector<std::string> TakeDue(const Context& context, const StateMachine& machine,
-                                   std::size_t max_count);
+  // The `Age` steps that are due. They are due again after a pause.
+  history::Steps TakeDue(const Context& context, const StateMachine& machine,
+                         std::size_t max_count);
   MonoTime NextDue() const { return due_.empty() ? kNever : due_.begin()->first; }
 
  private:

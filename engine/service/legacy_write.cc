@@ -4,16 +4,11 @@
 #include <limits>
 #include <utility>
 
-#include "engine/kv/command_view.h"
 #include "engine/kv/txn_evaluator.h"
+#include "engine/kv/v1/translate.h"
 
 namespace quorate::service {
 namespace {
-
-const PutOp* AsPlainPut(const TxnOp& op) {
-  const auto* const put = std::get_if<PutOp>(&op);
-  return put != nullptr && put->ttl.kind != Ttl::Kind::kKeep ? put : nullptr;
-}
 
 bool IsOnlyDeletes(const Txn& txn) {
   return txn.compares.empty() && std::all_of(txn.then.begin(), txn.then.end(), [](const TxnOp& op) {
@@ -21,70 +16,13 @@ bool IsOnlyDeletes(const Txn& txn) {
          });
 }
 
-std::uint64_t LegacyExpiry(const PutOp& put, const TxnClock& clock) {
-  return put.ttl.has_time() ? clock.Resolve(put.ttl) : 0;
-}
+// The version of a transaction's writes while it is evaluated on this node.
+constexpr Version kNotCommitted{.era = std::numeric_limits<std::uint32_t>::max()};
 
-// The put deletes its key instead.
-bool IsDue(std::uint64_t expiry_ms, const TxnClock& clock) {
-  return expiry_ms != 0 && expiry_ms <= clock.now_ms;
-}
-
-BatchWrite WriteOf(const PutOp& put, const TxnClock& clock) {
-  const std::uint64_t expiry_ms = LegacyExpiry(put, clock);
-  if (IsDue(expiry_ms, clock)) return {std::string(put.key), std::nullopt};
-  return {std::string(put.key), std::string(put.value), expiry_ms};
-}
-
-std::optional<Command> GuardedPut(const GuardOp& guard, const PutOp& put, const TxnClock& clock) {
-  const TxnCompare& compare = guard.compare;
-  const std::uint64_t expiry_ms = LegacyExpiry(put, clock);
-  if (guard.skip != 1 || compare.key != put.key || IsDue(expiry_ms, clock)) return std::nullopt;
-  if (compare.test == TxnCompare::Test::kAbsent)
-    return PutIfAbsent{std::string(put.key), std::string(put.value), expiry_ms};
-  if (compare.test != TxnCompare::Test::kValue || compare.relation != TxnCompare::Relation::kEqual)
-    return std::nullopt;
-  return CasValue{std::string(put.key), std::string(compare.value), std::string(put.value),
-                  expiry_ms};
-}
-
-// The older command that does the same, if there is one.
-std::optional<Command> DirectCommand(const Txn& txn, const TxnClock& clock) {
-  if (!txn.compares.empty() || txn.then.empty()) return std::nullopt;
-  if (IsOnlyPuts(txn)) {
-    Batch batch;
-    for (const TxnOp& op : txn.then) batch.writes.push_back(WriteOf(std::get<PutOp>(op), clock));
-    return batch;
+void SetWrittenVersion(const Version& version, TxnResult& result) {
+  for (OpResult& op : result.results) {
+    if (op.version == kNotCommitted) op.version = version;
   }
-  const TxnOp& first = txn.then.front();
-  if (txn.then.size() == 2 && std::holds_alternative<GuardOp>(first) && AsPlainPut(txn.then[1]))
-    return GuardedPut(std::get<GuardOp>(first), std::get<PutOp>(txn.then[1]), clock);
-  if (txn.then.size() != 1) return std::nullopt;
-  if (const auto* const op = std::get_if<DeleteOp>(&first)) return Delete{std::string(op->key)};
-  if (const auto* const op = std::get_if<IncrementOp>(&first))
-    return Increment{std::string(op->key), op->by};
-  return std::nullopt;
-}
-
-// The results of a transaction that was sent as its DirectCommand. nullopt: a retry found them evicted.
-std::optional<TxnResult> DirectResult(const Txn& txn, const KvReply& reply) {
-  TxnResult result{.revision = reply.revision};
-  result.results.resize(txn.then.size());
-  OpResult& first = result.results.front();
-  if (reply.status == ReplyStatus::kNotFound) first.status = OpStatus::kNotFound;
-  if (reply.status == ReplyStatus::kConditionFailed) {
-    first.status = OpStatus::kConditionFailed;
-    result.results.back().status = OpStatus::kSkipped;
-  }
-  if (!std::holds_alternative<IncrementOp>(txn.then.front())) return result;
-  if (reply.rows.empty()) return std::nullopt;
-  const std::optional<std::int64_t> number = ParseInteger(reply.rows[0].value.value_or(""));
-  if (reply.status == ReplyStatus::kNotANumber) {
-    first.status = number ? OpStatus::kOverflow : OpStatus::kNotANumber;
-  } else {
-    first.number = number.value_or(0);
-  }
-  return result;
 }
 
 // The rows that were read. Any other key is only overwritten, so it counts as absent.
@@ -114,13 +52,16 @@ bool IsOnlyPuts(const Txn& txn) {
   return txn.compares.empty() && std::all_of(txn.then.begin(), txn.then.end(), AsPlainPut);
 }
 
-LegacyWrite::LegacyWrite(GroupId group, std::string txn) : group_(group), bytes_(std::move(txn)) {
-  const bool is_txn = DecodeTxn(bytes_, whole_);
-  REQUIRE(is_txn);
+bool HasLegacyCommand(const Txn& txn) { return CommandFor(txn, {}).has_value(); }
+
+std::optional<TxnResult> ResultOfRetry(const Txn& txn, std::string_view reply) {
+  const absl::StatusOr<KvReply> decoded = DecodeReply(reply);
+  REQUIRE(decoded.ok());
+  return ResultFromReply(txn, *decoded, ReplySource::kAny);
 }
 
 bool LegacyWrite::IsDirect(const Context& context) const {
-  return !Summarize(whole_).Exceeds(context.options.kv.sizes()) && DirectCommand(whole_, {});
+  return !Summarize(whole_).Exceeds(context.options.kv.sizes()) && HasLegacyCommand(whole_);
 }
 
 ClientRequest LegacyWrite::StrongRequest(RequestKind kind, std::string payload) const {
@@ -129,9 +70,14 @@ ClientRequest LegacyWrite::StrongRequest(RequestKind kind, std::string payload) 
 
 LegacyWrite::Step LegacyWrite::Start(const Context& context) {
   clock_ = context.clock;
-  if (const std::optional<Command> command = DirectCommand(whole_, clock_))
+  if (const std::optional<Command> command = CommandFor(whole_, clock_))
     return StrongRequest(RequestKind::kWrite, EncodeCommand(*command));
   const TxnSummary summary = Summarize(whole_);
+  const auto has_lease = [](const TxnOp& op) { return std::holds_alternative<LeasedPutOp>(op); };
+  // A conflict would use up the request ID.
+  if (has_request_id_ || std::ranges::any_of(whole_.then, has_lease) ||
+      std::ranges::any_of(whole_.otherwise, has_lease))
+    return NotApplied(Refusal::kTimeout, Failure::kNeedsVersion4);
   if (summary.has_range || summary.is_history) return NotApplied(Refusal::kMalformed);
   return ReadKeys(context);
 }
@@ -157,10 +103,10 @@ LegacyWrite::Step LegacyWrite::ReadKeys(const Context& context) {
     needs_value_[compare.key] |= compare.test == TxnCompare::Test::kValue;
   std::for_each(part_.then.begin(), part_.then.end(), add);
   std::for_each(part_.otherwise.begin(), part_.otherwise.end(), add);
-  std::string gets;
-  for (const auto& [key, with_value] : needs_value_) AppendOperation(GetOp{key, with_value}, gets);
+  Txn gets;
+  for (const auto& [key, with_value] : needs_value_) gets.then.emplace_back(GetOp{key, with_value});
   phase_ = Phase::kReading;
-  return StrongRequest(RequestKind::kRead, EncodeTransactions({}, gets));
+  return StrongRequest(RequestKind::kRead, BatchOf({}, gets));
 }
 
 LegacyWrite::Step LegacyWrite::OnReply(const Context& context, const Outcome& outcome) {
@@ -170,13 +116,15 @@ LegacyWrite::Step LegacyWrite::OnReply(const Context& context, const Outcome& ou
   if (reply->status >= ReplyStatus::kTooBig)
     return Finished(outcome, {.status = reply->status, .revision = reply->revision});
   if (phase_ == Phase::kDirect) {
-    if (std::optional<TxnResult> result = DirectResult(whole_, *reply))
+    const ReplySource source = has_request_id_ ? ReplySource::kAny : ReplySource::kCommand;
+    if (std::optional<TxnResult> result = ResultFromReply(whole_, *reply, source))
       return Finished(outcome, *std::move(result));
     return Result{.outcome = {}, .failure = Failure::kResultLost};
   }
   SOMETIMES(reply->status == ReplyStatus::kConditionFailed, "service.optimistic_conflict");
   if (reply->status == ReplyStatus::kConditionFailed) return ReadKeys(context);
   evaluated_.revision = reply->revision;
+  SetWrittenVersion(VersionWrittenBy(*reply), evaluated_);
   return FinishPart(context, outcome, std::move(evaluated_));
 }
 
@@ -197,11 +145,10 @@ LegacyWrite::Step LegacyWrite::Commit(const Context& context, const Outcome& rea
     if (row.status == OpStatus::kOk) unchanged.must_be = row.version;
   }
   clock_ = context.clock;
-  const Version newest{.era = std::numeric_limits<std::uint32_t>::max()};
   const KvLimits& limits = context.options.kv;
   TxnEffect effect;
   const absl::Status evaluated =
-      Evaluate(part_, ContextOf(clock_, newest, limits.txn_sizes(), limits), rows, effect);
+      Evaluate(part_, ContextOf(clock_, kNotCommitted, limits.txn_sizes(), limits), rows, effect);
   REQUIRE(evaluated.ok());
   for (const auto& [key, write] : effect.writes) {
     const bool was_absent = needs_value_.contains(key) && !rows.Find(key)->value;
@@ -211,7 +158,10 @@ LegacyWrite::Step LegacyWrite::Commit(const Context& context, const Outcome& rea
   }
   evaluated_ = std::move(effect.result);
   evaluated_.revision = copies.revision;
-  if (batch.writes.empty()) return FinishPart(context, read, std::move(evaluated_));
+  if (batch.writes.empty()) {
+    SetWrittenVersion({}, evaluated_);
+    return FinishPart(context, read, std::move(evaluated_));
+  }
   phase_ = Phase::kCommitting;
   return StrongRequest(RequestKind::kWrite, EncodeCommand(batch));
 }

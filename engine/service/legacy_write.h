@@ -1,10 +1,11 @@
-// engine/service/legacy_write.h — a writing transaction in a strong namespace below cluster version 3.
+// engine/service/legacy_write.h — a writing transaction in a strong namespace whose cluster version is too low to log it.
 //
-// Model: such a cluster has members that cannot apply transactions. One that equals an older command is sent as that
+// Model: such a cluster has members that cannot apply transactions, or not this one. One that equals an older command is sent as that
 //   command. Any other runs optimistically: its keys are read, it is evaluated on this node, and its writes are sent as a
 //   `Batch` on the condition that those keys are unchanged. After a conflict it starts again.
 //   A delete of more keys than a `Batch` holds runs in parts, and is not atomic.
-// Limits: those of a `Batch`. Ranges and counts are refused as malformed.
+// Limits: those of a `Batch`. Ranges and counts are refused as malformed. So are leases, and a request ID unless the
+//   transaction equals an older command, with `Failure::kNeedsVersion4`.
 #pragma once
 #include <cstddef>
 #include <string>
@@ -19,8 +20,9 @@ class LegacyWrite {
   // The next request for the engine, or the result.
   using Step = std::variant<ClientRequest, Result>;
 
-  // Requires: `txn` is an encoded transaction.
-  LegacyWrite(GroupId group, std::string txn);
+  // The strings of `txn` must outlive it. The caller adds the request ID to each request.
+  LegacyWrite(GroupId group, Txn txn, bool has_request_id)
+      : group_(group), whole_(std::move(txn)), has_request_id_(has_request_id) {}
   LegacyWrite(const LegacyWrite&) = delete;
   LegacyWrite& operator=(const LegacyWrite&) = delete;
 
@@ -41,8 +43,8 @@ class LegacyWrite {
   Result Finished(const Outcome& outcome, TxnResult result) const;
 
   const GroupId group_;
-  const std::string bytes_;
-  Txn whole_;
+  const Txn whole_;
+  const bool has_request_id_;
   Txn part_;  // all of it, unless it is a large delete
   Phase phase_ = Phase::kDirect;
   TxnClock clock_;
@@ -54,5 +56,10 @@ class LegacyWrite {
 
 // Whether it only puts values, without reading any row.
 bool IsOnlyPuts(const Txn& txn);
+// Whether it equals a command of release 0.1.0.
+bool HasLegacyCommand(const Txn& txn);
+// The result in the reply to a retry, whose first attempt may have been such a command. nullopt: the
+// session has not kept it.
+std::optional<TxnResult> ResultOfRetry(const Txn& txn, std::string_view reply);
 
 }  // namespace quorate::service

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "engine/history/range_rows.h"
-#include "engine/kv/command_view.h"
 
 namespace quorate::service {
 namespace {
@@ -27,11 +26,9 @@ std::optional<history::StepResult> PageIn(const TxnResult& txn) {
 std::optional<history::StepResult> Evaluate(const StateMachine* machine,
                                             const history::Read& read) {
   if (machine == nullptr) return std::nullopt;
-  const auto reply = machine->Answer(EncodeTransactions({}, history::EncodeAsTxn(read)));
-  std::vector<TxnResult> results;
-  if (!reply.ok() || !DecodeTxnResults(ResultsOf(reply->bytes()), results) || results.empty())
-    return std::nullopt;
-  return PageIn(results.front());
+  const absl::StatusOr<TxnResult> result =
+      machine->Answer(Txn{.compares = {}, .then = {HistoryOpOf(read)}, .otherwise = {}});
+  return result.ok() ? PageIn(*result) : std::nullopt;
 }
 
 }  // namespace
@@ -85,10 +82,8 @@ void LongReads::Advance(const Context& context) {
 std::optional<Result> LongReads::ReadPage(const Context& context, LongRead& read) {
   history::StepResult& so_far = read.so_far;
   const std::string rest = std::exchange(so_far.rest, {});
-  Txn txn;
   history::Steps steps;
-  const bool is_request =
-      DecodeTxn(rest, txn) && Decode(history::RequestOf(txn).value_or(""), steps);
+  const bool is_request = Decode(rest, steps) && steps.size() == 1;
   INVARIANT(is_request);
   auto& step = std::get<history::Read>(steps.front());
   step.count_only = !WantsMoreRows(step, so_far.rows);

@@ -8,8 +8,8 @@ void Round::Run(RoundEnvironment& environment) {
   std::size_t reply_bytes = 0;
   for (Member& member : members_) {
     ++count;
-    member.has_run =
-        member.compares.empty() || workspace_.Execute(member.compares).status == ReplyStatus::kOk;
+    member.has_run = member.compares->compares.empty() ||
+                     workspace_.Execute(*member.compares).status == ReplyStatus::kOk;
     if (member.has_run) {
       if (member.procedure->Run(workspace_) == Procedure::Verdict::kDiscardWrites)
         workspace_.Rollback();

@@ -33,7 +33,7 @@ class Round {
  public:
   struct Member {
     std::shared_ptr<Procedure> procedure;
-    std::string compares;  // encoded; the procedure runs only if they hold
+    OwnedTxn compares;  // the procedure runs only if they hold
     bool has_run = false;
   };
 

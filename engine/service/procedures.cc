@@ -70,7 +70,7 @@ void ProcedureQueue::StartIfReady(const Context& context, const Outlets& outlets
   SOMETIMES(true, "procedure.caught_up_by_read");
   in_flight_ = pending_.size();
   id_ = ++outlets.last_id;
-  SendRead(context, outlets, Purpose::kCatchUp, "");
+  SendRead(context, outlets, Purpose::kCatchUp, {});
 }
 
 // A round on a replica that is behind this node's own replies would most likely fail.
@@ -106,7 +106,7 @@ void ProcedureQueue::StartRound(const Context& context, const Outlets& outlets,
   Workspace workspace(context.host, scope_.group, context.clock, context.options.kv);
   // Only the procedures that started before the read may be answered from it.
   const std::size_t max_count = read ? in_flight_ : context.limits.max_batch_txns;
-  if (read) workspace.Preload(gets_, std::move(std::get<TxnResult>(read->body).results));
+  if (read) workspace.Preload(*gets_, std::move(std::get<TxnResult>(read->body).results));
   std::vector<Round::Member> members;
   for (const PendingProcedure& one : pending_) {
     if (members.size() == max_count || (!members.empty() && pending_.front().runs_alone)) break;
@@ -153,27 +153,31 @@ void ProcedureQueue::ConcludeRun(const Context& context, const Outlets& outlets)
 void ProcedureQueue::SendCommit(const Context& context, const Outlets& outlets) {
   const Workspace& workspace = round_->workspace();
   ClaimOp claim{.node = context.replica().self().value(), .round = id_};
-  PendingWrite write{.ticket = {Procedures::kConnection, id_},
-                     .txn = workspace.Compares() + workspace.Writes()};
-  AppendOperation(claim, write.txn);
+  OwnedTxn txn = workspace.Compares();
+  workspace.AddWrites(txn);
+  txn.Add(claim);
   const std::string keys = workspace.KeyChecksums();
   const Duration hold = (context.options.heartbeat + (context.now.mono - started_at_)) * 2;
   claim.hold_ms = static_cast<std::uint64_t>(hold.ns / Milliseconds(1).ns) + 1;
   claim.keys = keys;
-  AppendElse(write.txn);
-  AppendOperation(claim, write.txn);
-  write.has_range = true;  // so that it is sent alone, and refused alone
+  txn.AddOtherwise(claim);
+  const std::size_t bytes = EncodedSize(*txn);
   purpose_ = Purpose::kCommit;
   phase_ = Phase::kSent;
-  outlets.writes.Add(context, scope_, std::move(write));
+  outlets.writes.Add(context, {scope_},
+                     {.ticket = {Procedures::kConnection, id_},
+                      .txn = std::move(txn),
+                      .summary = {},
+                      .bytes = bytes,
+                      .is_alone = true},
+                     {});
 }
 
 void ProcedureQueue::SendRead(const Context& context, const Outlets& outlets, Purpose purpose,
-                              std::string txn) {
-  AppendOperation(CountOp{}, txn);  // a transaction needs an operation
-  if (purpose == Purpose::kValidate && !gets_.empty()) {
-    AppendElse(txn);
-    txn += gets_;
+                              OwnedTxn txn) {
+  txn.Add(CountOp{});  // a transaction needs an operation
+  if (purpose == Purpose::kValidate) {
+    for (const TxnOp& get : gets_->then) txn.AddOtherwise(get);
   }
   Payload token;
   for (std::size_t i = 0; i < in_flight_; ++i) token = MergeTokens(token, pending_[i].token);
@@ -183,8 +187,9 @@ void ProcedureQueue::SendRead(const Context& context, const Outlets& outlets, Pu
       .required_mode = scope_.required_mode};
   purpose_ = purpose;
   phase_ = Phase::kSent;
-  outlets.reads.Add(context, {PendingRead{{Procedures::kConnection, id_}, options, std::move(txn)}},
-                    1, token, 0);
+  std::deque<PendingRead> reads;
+  reads.push_back({{Procedures::kConnection, id_}, options, std::move(txn)});
+  outlets.reads.Add(context, reads, 1, token, 0);
 }
 
 // ---- after a request -----------------------------------------------------------------------------------
@@ -211,7 +216,7 @@ void ProcedureQueue::ConcludeRequest(const Context& context, const Outlets& outl
   if (!is_conflict) return Refuse(context, result);
   SOMETIMES(purpose_ == Purpose::kCommit, "procedure.commit_conflicted");
   for (std::size_t i = 0; i < in_flight_; ++i) pending_[i].has_conflicted = true;
-  const bool has_rows = purpose_ == Purpose::kValidate && !gets_.empty() &&
+  const bool has_rows = purpose_ == Purpose::kValidate && !gets_->then.empty() &&
                         context.now.mono - pending_.front().since < context.options.request_timeout;
   if (has_rows) return StartRound(context, outlets, std::move(result));
   EndAttempt();

@@ -28,8 +28,8 @@ namespace quorate::service {
 struct PendingProcedure {
   Ticket ticket;
   std::shared_ptr<Procedure> procedure;
-  std::string compares;  // of watched keys
-  Payload token;         // what its connection has seen
+  OwnedTxn compares;  // of watched keys
+  Payload token;      // what its connection has seen
   MonoTime since;
   Index acknowledged;  // by this node, when it started
   bool runs_alone = false;
@@ -73,7 +73,7 @@ class ProcedureQueue {
   void StartRound(const Context& context, const Outlets& outlets, std::optional<Result> read);
   void ConcludeRun(const Context& context, const Outlets& outlets);
   void SendCommit(const Context& context, const Outlets& outlets);
-  void SendRead(const Context& context, const Outlets& outlets, Purpose purpose, std::string txn);
+  void SendRead(const Context& context, const Outlets& outlets, Purpose purpose, OwnedTxn txn);
   void ConcludeRequest(const Context& context, const Outlets& outlets);
   void Refuse(const Context& context, const Result& result);
   // Finishes the procedures in flight.
@@ -99,7 +99,7 @@ class ProcedureQueue {
   MonoTime started_at_;
   bool was_clock_verified_ = false;
   Purpose purpose_ = Purpose::kCatchUp;
-  std::string gets_;
+  OwnedTxn gets_;
   std::optional<Result>
       result_;  // of the request; during a run, of the read that its rows are from
 };

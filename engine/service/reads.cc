@@ -12,7 +12,7 @@ bool Reads::HasRoom(const Context& context, const ReadBatch& batch, const Pendin
   return read.is_batchable() && read.options == batch.options &&
          batch.tickets.size() < context.limits.max_batch_txns &&
          batch.expected_bytes < QueryBudget(kv.max_range_bytes) &&
-         batch.transactions.size() + read.txn.size() <=
+         batch.query.size() + EncodedSize(*read.txn) <=
              std::min(context.limits.max_batch_bytes, kv.max_txn_bytes);
 }
 
@@ -30,17 +30,12 @@ std::size_t Reads::Add(const Context& context, const std::deque<PendingRead>& re
   SOMETIMES(!batch.tickets.empty(), "service.reads_of_connections");
   // Connections' tokens come from this node, so the batch waits at most for this node's own writes to be merged.
   batch.request.token = MergeTokens(MergeTokens(batch.request.token, token), first.at_least);
-  batch.request.payload = first.query;
   std::size_t count = 0;
   for (const PendingRead& read : reads) {
     if (count > 0 &&
         (count >= max_count || !first.is_batchable() || !HasRoom(context, batch, read)))
       break;
-    if (batch.tickets.empty()) {
-      batch.transactions = EncodeTransactions({}, read.txn);
-    } else {
-      AppendTxn(read.txn, batch.transactions);
-    }
+    batch.query.Add(*read.txn);
     batch.tickets.push_back(read.ticket);
     batch.expected_bytes += result_bytes;
     ++count;
@@ -63,7 +58,7 @@ void Reads::Send(const Context& context, ReadBatch batch) {
   request.read_level = batch.options.level;
   request.max_lag = batch.options.max_lag;
   request.require_mode = batch.options.required_mode;
-  if (request.payload.empty()) request.payload = Payload(std::move(batch.transactions));
+  request.payload = Payload(std::move(batch.query).Finish());
   const Ticket ticket = batch.tickets.front();
   context.engine.Send(Part::kReads, ticket, request, context.now.mono);
   sent_.emplace(ticket, std::move(batch));
@@ -87,13 +82,6 @@ void Reads::Finish(const Context& context, const ReadBatch& batch, const Outcome
   if (outcome.kind != OutcomeKind::kDone) {
     for (const Ticket ticket : batch.tickets) context.Finish(ticket, ResultOf(scope, outcome));
     return;
-  }
-  if (!outcome.result.empty() && !TxnBatchOf(batch.request.payload.bytes())) {
-    absl::StatusOr<KvReply> reply = DecodeReply(outcome.result.bytes());
-    REQUIRE(reply.ok());
-    Result result = ResultOf(scope, outcome);
-    result.body = *std::move(reply);
-    return context.Finish(batch.tickets.front(), std::move(result));
   }
   std::vector<TxnResult> results;
   results.reserve(batch.tickets.size());

@@ -28,11 +28,11 @@ struct ReadOptions {
 struct PendingRead {
   Ticket ticket;
   ReadOptions options;
-  std::string txn = {};   // encoded. Result: TxnResult
-  Payload query = {};     // instead. Result: KvReply
-  Payload at_least = {};  // a token that the client brought, which this node may not have reached
+  OwnedTxn txn;
+  Payload at_least = {};   // a token that the client brought, which this node may not have reached
+  bool has_range = false;  // which can take long without returning much
 
-  bool is_batchable() const { return query.empty() && at_least.empty(); }
+  bool is_batchable() const { return !has_range && at_least.empty(); }
 };
 
 class Reads {
@@ -52,7 +52,7 @@ class Reads {
   struct ReadBatch {
     ReadOptions options;
     std::vector<Ticket> tickets = {};
-    std::string transactions = {};  // the query, while it is open
+    TxnBatchWriter query = TxnBatchWriter({});  // while it is open
     std::size_t expected_bytes = 0;
     ClientRequest request = {};
     SwitchRetries retries = {};

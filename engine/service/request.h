@@ -15,19 +15,52 @@
 #include "engine/effect.h"
 #include "engine/eventual/token.h"
 #include "engine/inspection.h"
-#include "engine/kv/quota.h"
-#include "engine/kv/txn.h"
+#include "engine/kv/owned_txn.h"
 #include "engine/mode/switch.h"
+#include "engine/rows/quota.h"
 
 namespace quorate::service {
 
 using ConnectionId = Strong<struct ConnectionIdTag>;  // from 1, never reused in a boot
 
-// Runs a transaction. Result: TxnResult. For a request of history/request.h the scope must require the strong mode.
+// The settings of a connection that a request was submitted under.
+struct Scope {
+  GroupId group = kDefaultNamespace;
+  std::optional<Mode> required_mode = {};
+  bool reads_stale = false;
+  friend bool operator==(const Scope&, const Scope&) = default;
+};
+
+enum class Consistency : std::uint8_t {
+  kDefault,  // as the connection has set it
+  kLinearizable,
+  kQuorum,
+  kLocal,
+};
+
+// A client's name for one write: a retry with the same one is applied at most once, and gets the first result.
+struct WriteId {
+  SessionId session;
+  SessionSeq seq;
+};
+
+// Runs a transaction. This is the only request that reads or writes keys. Result: TxnResult.
+// For a request of history/request.h the scope must require the strong mode.
 struct Execute {
-  std::string txn;  // encoded, see txn.h
+  OwnedTxn txn;
+  // If it only reads:
+  Consistency consistency = Consistency::kDefault;
+  Duration max_lag = {};
+  // It sees at least this (`TokenOf` in consistency.h), besides all that its connection has seen.
+  std::optional<Token> at_least = {};
+  // If it writes. With a request ID it gets a log entry of its own, and an eventual namespace only answers retries.
+  Copies copies = kOneCopy;
+  std::optional<WriteId> request_id = {};
+  // The client is told the versions in the result, so no later write of those keys may get the same one.
+  bool shows_versions = false;
   // Compares the versions of the connection's watched keys first, and stops watching them.
   bool uses_watches = false;
+  std::optional<Scope> scope = {};  // instead of the connection's
 };
 
 class Procedure;
@@ -51,28 +84,8 @@ struct AwaitReplicas {
   std::optional<Duration> timeout;
 };
 
-enum class Consistency : std::uint8_t {
-  kDefault,  // as the connection has set it
-  kLinearizable,
-  kQuorum,
-  kLocal,
-};
-
-// A Get or Range with explicit consistency. Result: KvReply, and a token for `at_least`.
-struct Read {
-  Query query;
-  Consistency consistency = Consistency::kDefault;
-  Duration max_lag = {};
-  std::optional<Token> at_least = {};
-};
-
-// A write with explicit durability, optionally exactly once under a session. It is never batched. Result: KvReply.
-struct Write {
-  Command command;
-  Copies copies = kOneCopy;
-  SessionId session = {};
-  SessionSeq seq = {};
-};
+// Waits until this node knows every namespace whose creation was acknowledged before, at any node.
+struct AwaitCatalogue {};
 
 // Result: CatalogueReply, once this node has applied the change too.
 struct ChangeCatalogue {
@@ -94,15 +107,8 @@ struct LimitNamespace {
   Quota quota;
 };
 
-// For clients that manage sessions, tokens and retries themselves: sent once and unchanged, except for its ID. The result's
-// outcome is the engine's.
-struct Passthrough {
-  ClientRequest request;
-};
-
-using Request =
-    std::variant<Execute, Watch, Unwatch, AwaitReplicas, Read, Write, ChangeCatalogue,
-                 InspectNamespace, SwitchNamespace, LimitNamespace, Passthrough, RunProcedure>;
+using Request = std::variant<Execute, RunProcedure, Watch, Unwatch, AwaitReplicas, AwaitCatalogue,
+                             ChangeCatalogue, InspectNamespace, SwitchNamespace, LimitNamespace>;
 
 // Why a request is not done, where the reason is the service's and not a `Refusal` of the engine.
 enum class Failure : std::uint8_t {
@@ -114,6 +120,7 @@ enum class Failure : std::uint8_t {
   kContention,       // not applied: other writes kept changing what it had read
   kPartlyApplied,    // unknown: a large delete failed midway
   kNeedsUpgrade,     // not applied: it needs cluster version 3
+  kNeedsVersion4,    // not applied
 };
 
 struct Replicas {
@@ -123,12 +130,12 @@ struct Replicas {
 };
 
 struct Result {
-  // `result` is empty except for a Passthrough. `serial` of a transaction is that of its batch.
+  // `result` is empty. `serial` of a transaction is that of its batch.
   Outcome outcome;
   Failure failure = Failure::kNone;
   // Of a request that is done. Its status may still be a refusal by the state machine, such as kOverQuota.
-  std::variant<std::monostate, TxnResult, KvReply, Replicas, CatalogueReply, Inspection,
-               SwitchReply, QuotaReply>
+  std::variant<std::monostate, TxnResult, Replicas, CatalogueReply, Inspection, SwitchReply,
+               QuotaReply>
       body = {};
   GroupId group = {};
   TxnClock clock = {};           // when it finished

@@ -144,7 +144,7 @@ void Service::StartQueuedWrites(const Context& context) {
     if (next->claim.part == Part::kWrites) {
       parts_.writes.OnBudget(context, next->claim.ticket, next->is_granted);
     } else {
-      parts_.calls.OnBudget(context, next->claim.ticket, next->is_granted);
+      parts_.sequences.OnBudget(context, next->claim.ticket, next->is_granted);
     }
   }
 }
@@ -162,6 +162,8 @@ void Service::OnOutcome(const Context& context, const Sender& sender, const Outc
   switch (sender.part) {
     case Part::kWrites:
       return parts_.writes.OnOutcome(context, ticket, outcome);
+    case Part::kSequences:
+      return parts_.sequences.OnOutcome(context, ticket, outcome);
     case Part::kCalls:
       return parts_.calls.OnOutcome(context, ticket, outcome, parts_.waits);
     case Part::kReads:
@@ -176,12 +178,12 @@ void Service::OnWakeup(const Context& context, const Sender& sender) {
   switch (sender.part) {
     case Part::kWrites:
       return parts_.writes.OnWakeup(context, ticket);
-    case Part::kCalls:
-      return parts_.calls.OnWakeup(context, ticket);
     case Part::kReads:
       return parts_.reads.OnWakeup(context, ticket);
+    case Part::kSequences:
+    case Part::kCalls:
     case Part::kKeeper:
-      return;  // it has its own timers
+      return;  // they do not sleep
   }
 }
 
@@ -208,6 +210,13 @@ void Service::Defer(Ticket ticket) {
   Tracked* const tracked = Find(ticket.connection);
   if (tracked == nullptr) return;
   tracked->connection.DeferRead();
+  MarkStartable(ticket.connection, *tracked);
+}
+
+void Service::Rewind(Ticket ticket, Restart restart) {
+  Tracked* const tracked = Find(ticket.connection);
+  if (tracked == nullptr) return;
+  tracked->connection.Rewind(ticket.number, restart);
   MarkStartable(ticket.connection, *tracked);
 }
 

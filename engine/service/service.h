@@ -112,6 +112,7 @@ class Service final : public ClientsPort, private ResultSink {
   void RetryClaimed();
   void Finish(Ticket ticket, Result&& result) override;
   void Defer(Ticket ticket) override;
+  void Rewind(Ticket ticket, Restart restart) override;
 
   const Options options_;
   const Limits limits_;

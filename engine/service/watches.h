@@ -9,15 +9,15 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "engine/kv/txn.h"
+#include "engine/kv/owned_txn.h"
 
 namespace quorate::service {
 
 class Watches {
  public:
   // The read of the keys that are not watched yet; nullopt: they exceed the limits.
-  std::optional<std::string> Begin(std::vector<std::string>&& keys, const SizeLimits& limits) {
-    std::string gets;
+  std::optional<OwnedTxn> Begin(std::vector<std::string>&& keys, const SizeLimits& limits) {
+    OwnedTxn gets;
     for (std::string& key : keys) {
       const std::size_t key_bytes = key.size();
       const auto [added, is_new] = versions_.try_emplace(std::move(key));
@@ -28,7 +28,7 @@ class Watches {
         return std::nullopt;
       }
       reading_.push_back(added->first);
-      AppendOperation(GetOp{added->first, false}, gets);
+      gets.Add(GetOp{added->first, false});
     }
     return gets;
   }
@@ -43,13 +43,11 @@ class Watches {
     has_failed_ = true;
   }
 
-  // The beginning of an encoded transaction.
-  std::string Compares() const {
-    std::string compares;
+  void AddCompares(OwnedTxn& txn) const {
     for (const auto& [key, version] : versions_)
-      AppendCompare({.key = key, .test = TxnCompare::Test::kVersion, .version = version}, compares);
-    return compares;
+      txn.AddCompare({.key = key, .test = TxnCompare::Test::kVersion, .version = version});
   }
+
   bool is_reading() const { return !reading_.empty(); }
   bool has_failed() const { return has_failed_; }
   std::size_t held_bytes() const { return bytes_ + versions_.size() * kBytesPerKey; }

@@ -20,7 +20,7 @@ bool IsBelowBound(std::string_view key, std::string_view bound) {
   return bound.empty() || key < bound;
 }
 
-// A get or a range. A `Range` query ends its page after many absent rows, but only in an eventual era, so a strong one is
+// A get or a range. A range ends its page after many absent rows, but only in an eventual era, so a strong one is
 // not read while it has many tombstones left.
 absl::StatusOr<OpResult> ReadMachine(const StateMachine& machine, const TxnOp& op,
                                      const TxnContext& context) {
@@ -29,22 +29,12 @@ absl::StatusOr<OpResult> ReadMachine(const StateMachine& machine, const TxnOp& o
   const std::uint64_t tombstones = machine.stored().meta.row_count - machine.size().rows;
   if (range != nullptr && !is_eventual && tombstones > context.sizes.max_batch_operations)
     return absl::ResourceExhaustedError("too many tombstones");
-  const Query query =
-      range == nullptr
-          ? Query(Get{std::string(std::get<GetOp>(op).key)})
-          : Query(Range{std::string(range->from), std::string(range->to), range->limit});
-  const absl::StatusOr<Payload> bytes =
-      machine.Answer(EncodeQuery(query), is_eventual ? context.clock.now_ms : 0);
-  if (!bytes.ok()) return bytes.status();
-  absl::StatusOr<KvReply> reply = DecodeReply(bytes->bytes());
-  if (!reply.ok()) return reply.status();
-  if (reply->status == ReplyStatus::kTooBig)
+  absl::StatusOr<TxnResult> result = machine.Answer(
+      Txn{.compares = {}, .then = {op}, .otherwise = {}}, is_eventual ? context.clock.now_ms : 0);
+  if (!result.ok()) return result.status();
+  if (result->status == ReplyStatus::kTooBig)
     return absl::ResourceExhaustedError("the key is too long");
-  if (range != nullptr)
-    return OpResult{.value = std::move(reply->continuation), .rows = std::move(reply->rows)};
-  ReplyRow& row = reply->rows.front();
-  return OpResult{
-      .version = row.version, .expiry_ms = row.expiry_ms, .value = std::move(row.value)};
+  return std::move(result->results.front());
 }
 
 }  // namespace
@@ -56,13 +46,10 @@ Workspace::Workspace(const Host& host, GroupId group, const TxnClock& clock, con
 
 // ---- running -------------------------------------------------------------------------------------------
 
-TxnResult Workspace::Execute(std::string_view txn) {
-  Txn decoded;
-  const bool is_txn = DecodeTxn(txn, decoded);
-  REQUIRE(is_txn);
+TxnResult Workspace::Execute(const Txn& txn) {
   TxnEffect effect;
-  if (has_failed() || Summarize(decoded).Exceeds(context_.sizes) ||
-      !Evaluate(decoded, context_, *this, effect).ok())
+  if (has_failed() || Summarize(txn).Exceeds(context_.sizes) ||
+      !Evaluate(txn, context_, *this, effect).ok())
     return {.status = ReplyStatus::kTooBig};
   for (auto& [key, write] : effect.writes) {
     if (write.given) write.computed = std::string(*write.given);
@@ -170,12 +157,10 @@ std::optional<OpResult> Workspace::ReadReplica(const TxnOp& op) {
 
 // ---- the commit ----------------------------------------------------------------------------------------
 
-void Workspace::Preload(std::string_view gets, std::vector<OpResult> rows) {
-  Txn txn;
-  const bool is_txn = DecodeTxn(gets, txn);
-  REQUIRE(is_txn && txn.then.size() == rows.size());
+void Workspace::Preload(const Txn& gets, std::vector<OpResult> rows) {
+  REQUIRE(gets.then.size() == rows.size());
   for (std::size_t i = 0; i < rows.size(); ++i)
-    AddRow(std::get<GetOp>(txn.then[i]).key, {std::move(rows[i].value), rows[i].expiry_ms},
+    AddRow(std::get<GetOp>(gets.then[i]).key, {std::move(rows[i].value), rows[i].expiry_ms},
            rows[i].version);
 }
 
@@ -191,19 +176,17 @@ bool Workspace::sets_expiry() const {
 }
 
 // A range is unchanged if each of its known keys is present, and it has no more.
-std::string Workspace::Compares() const {
+OwnedTxn Workspace::Compares() const {
   using Test = TxnCompare::Test;
-  std::string compares;
+  OwnedTxn compares;
   for (const auto& [key, row] : rows_) {
     if (row.is_used) {
-      AppendCompare({.key = key,
-                     .test = Test::kUnchanged,
-                     .version = row.version,
-                     .number = row.stored.expiry_ms},
-                    compares);
+      compares.AddCompare({.key = key,
+                           .test = Test::kUnchanged,
+                           .version = row.version,
+                           .number = row.stored.expiry_ms});
     } else if (!ranges_.empty()) {
-      AppendCompare({.key = key, .test = row.stored.value ? Test::kPresent : Test::kAbsent},
-                    compares);
+      compares.AddCompare({.key = key, .test = row.stored.value ? Test::kPresent : Test::kAbsent});
     }
   }
   for (const auto& [from, to] : ranges_) {
@@ -211,30 +194,28 @@ std::string Workspace::Compares() const {
     for (auto row = rows_.lower_bound(from); row != rows_.end() && IsBelowBound(row->first, to);
          ++row)
       keys += row->second.stored.value ? 1 : 0;
-    AppendCompare({.key = from, .test = Test::kKeyCount, .value = to, .number = keys}, compares);
+    compares.AddCompare({.key = from, .test = Test::kKeyCount, .value = to, .number = keys});
   }
   return compares;
 }
 
-std::string Workspace::Writes() const {
-  std::string writes;
+void Workspace::AddWrites(OwnedTxn& txn) const {
   for (const auto& [key, row] : rows_) {
     if (!row.written) continue;
     const auto& [value, expiry_ms] = *row.written;
     const Ttl ttl{expiry_ms == 0 ? Ttl::Kind::kNone : Ttl::Kind::kClusterTime,
                   static_cast<std::int64_t>(expiry_ms)};
-    AppendOperation(value ? TxnOp(PutOp{key, *value, ttl}) : TxnOp(DeleteOp{key}), writes);
+    txn.Add(value ? TxnOp(PutOp{key, *value, ttl}) : TxnOp(DeleteOp{key}));
   }
-  return writes;
 }
 
-std::string Workspace::Gets() const {
+OwnedTxn Workspace::Gets() const {
   const SizeLimits& sizes = context_.sizes;
-  std::string gets;
+  OwnedTxn gets;
   if (!ranges_.empty() || rows_.size() > sizes.max_batch_operations / 4 ||
       copied_bytes_ > sizes.max_batch_bytes / 4)
     return gets;
-  for (const auto& one : rows_) AppendOperation(GetOp{one.first}, gets);
+  for (const auto& one : rows_) gets.Add(GetOp{one.first});
   return gets;
 }
 

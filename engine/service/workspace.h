@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "engine/kv/owned_txn.h"
 #include "engine/kv/txn_evaluator.h"
 
 namespace quorate {
@@ -50,8 +51,8 @@ class Workspace final : private TxnSource {
   Workspace(Workspace&&) = default;
 
   // ---- for procedures
-  // Requires: it is an encoded transaction without a count or a history request.
-  TxnResult Execute(std::string_view txn);
+  // Requires: it has no count, lease or history request.
+  TxnResult Execute(const Txn& txn);
   // The first present key with from <= key < to (`to` empty: no upper bound). Valid as long as the workspace.
   std::optional<std::string_view> KeyFrom(std::string_view from, std::string_view to);
   GroupId group() const { return group_; }
@@ -69,16 +70,16 @@ class Workspace final : private TxnSource {
 
   // ---- for the commit
   // Takes these rows instead of the replica's. `gets` is from `Gets`, and `rows` its results.
-  void Preload(std::string_view gets, std::vector<OpResult> rows);
+  void Preload(const Txn& gets, std::vector<OpResult> rows);
   bool is_too_big() const { return is_too_big_; }
   bool has_read_replica() const { return has_read_replica_; }
   bool has_writes() const;
   bool sets_expiry() const;
-  // Parts of an encoded transaction.
-  std::string Compares() const;
-  std::string Writes() const;
+  // They hold if the rows that were read are unchanged.
+  OwnedTxn Compares() const;
+  void AddWrites(OwnedTxn& txn) const;
   // Of all rows; empty if there are many, or a range was read.
-  std::string Gets() const;
+  OwnedTxn Gets() const;
   // As `ClaimOp::keys`.
   std::string KeyChecksums() const;
 

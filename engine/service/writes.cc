@@ -1,42 +1,37 @@
 #include "engine/service/writes.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 
 #include "engine/full_disk.h"
-#include "engine/kv/command_view.h"
 #include "engine/kv/txn_evaluator.h"
+#include "engine/service/consistency.h"
 #include "engine/service/write_budget.h"
 
 namespace quorate::service {
 namespace {
 
-enum class WritePath : std::uint8_t { kLog, kEventual, kLegacy };
-
 constexpr std::size_t kTypicalWrites = 16;
-
-WritePath PathOf(const Context& context, const Scope& scope) {
-  const Replica& replica = context.replica();
-  const Raft* const raft = replica.group(scope.group);
-  const Mode mode =
-      scope.required_mode.value_or(raft == nullptr ? Mode::kStrong : raft->mode().mode);
-  if (mode == Mode::kEventual) return WritePath::kEventual;
-  return replica.cluster_version() >= kClusterVersion3 ? WritePath::kLog : WritePath::kLegacy;
-}
 
 // Whether it can share a batch without causing the refusal of the others.
 bool IsBatchable(WritePath path, const PendingWrite& write) {
-  if (path == WritePath::kLog) return !write.has_range;
-  return path == WritePath::kEventual ? write.is_mergeable : write.is_only_puts;
+  if (write.is_alone) return false;
+  if (path == WritePath::kLog) return !write.summary.has_range;
+  return path == WritePath::kEventual ? write.summary.is_mergeable : write.is_only_puts;
 }
 
 // A new cluster starts at version 1, and a restarted node learns the version by replaying its log.
-bool IsVersionAboutToRise(const Replica& replica) {
+bool IsVersionAboutToRise(const Replica& replica, ClusterVersion version) {
   const Raft& system = *replica.group(kSystemGroup);
   const NodeSet members = system.configuration().Members();
   return system.replays() || std::all_of(members.begin(), members.end(), [&](NodeId member) {
-           return replica.VersionSupportedBy(member) >= kClusterVersion3;
+           return replica.VersionSupportedBy(member) >= version;
          });
+}
+
+auto FindOpenBatch(auto& batches, const WriteOptions& options) {
+  return std::ranges::find_if(batches, [&](const auto& batch) { return batch.options == options; });
 }
 
 TxnResult AllOk(std::size_t operations, Revision revision) {
@@ -47,22 +42,46 @@ TxnResult AllOk(std::size_t operations, Revision revision) {
 
 }  // namespace
 
+WritePath PathOf(const Context& context, const WriteOptions& options, bool needs_version4) {
+  const Replica& replica = context.replica();
+  const Scope& scope = options.scope;
+  const Raft* const raft = replica.group(scope.group);
+  const Mode mode =
+      scope.required_mode.value_or(raft == nullptr ? Mode::kStrong : raft->mode().mode);
+  if (mode == Mode::kEventual || NeedsEventualMode(replica, scope.group, options.copies))
+    return WritePath::kEventual;
+  const ClusterVersion needed = needs_version4 ? kClusterVersion4 : kClusterVersion3;
+  return replica.cluster_version() >= needed ? WritePath::kLog : WritePath::kLegacy;
+}
+
+WritePath Writes::PathOfBatch(const Context& context, const WriteBatch& batch) {
+  const PendingWrite& first = batch.writes.front();
+  if (!first.request_id) return PathOf(context, batch.options, batch.needs_version4);
+  // It goes by the log in either mode. The client may retry it at an older member, which expects the reply to a command.
+  return PathOf(context, {{batch.options.scope.group, Mode::kStrong}},
+                batch.needs_version4 || HasLegacyCommand(*first.txn));
+}
+
 void Writes::WriteBatch::Append(PendingWrite&& write) {
   constexpr std::size_t kLengthBytes = 4;
-  bytes += write.txn.size() + kLengthBytes;
-  operations += write.operations;
-  values_returned += write.values_returned;
+  bytes += write.bytes + kLengthBytes;
+  operations += write.summary.operations;
+  values_returned += ValuesReturnedBy(write.summary);
   expected_bytes += write.expected_bytes;
-  refreshes += write.refreshes;
+  refreshes += write.summary.refreshes;
+  needs_version4 |= write.summary.needs_version4 || write.starts_version;
   writes.push_back(std::move(write));
 }
 
-bool Writes::JoinsOpenBatch(const Context& context, const Scope& scope,
-                            const PendingWrite& write) const {
-  const auto open = std::find_if(open_.begin(), open_.end(),
-                                 [&](const WriteBatch& batch) { return batch.scope == scope; });
-  const WritePath path = PathOf(context, scope);
-  if (open == open_.end() || !IsBatchable(path, write) || !IsBatchable(path, open->writes.front()))
+bool Writes::JoinsOpenBatch(const Context& context, const WriteOptions& options,
+                            const PendingWrite& write, const Footprint& footprint) const {
+  const auto open = FindOpenBatch(open_, options);
+  if (open == open_.end()) return false;
+  const bool starts_version = open->shown != nullptr && open->shown->NeedsNewVersion(footprint);
+  const WritePath path = PathOf(
+      context, options, open->needs_version4 || write.summary.needs_version4 || starts_version);
+  if (!IsBatchable(path, write) || !IsBatchable(path, open->writes.front()) ||
+      (starts_version && path != WritePath::kLog))
     return false;
   const KvLimits& kv = context.options.kv;
   const SizeLimits sizes = path == WritePath::kLegacy ? kv.sizes() : kv.txn_sizes();
@@ -70,27 +89,36 @@ bool Writes::JoinsOpenBatch(const Context& context, const Scope& scope,
   const std::size_t max_values = kTxnReplyFactor * sizes.max_batch_bytes / kv.max_value_bytes;
   // The entry of an eventual era repeats each value that it refreshes.
   const std::size_t refreshes =
-      path == WritePath::kEventual ? open->refreshes + write.refreshes : 0;
+      path == WritePath::kEventual ? open->refreshes + write.summary.refreshes : 0;
   return refreshes <= sizes.max_batch_bytes / kv.max_value_bytes &&
          open->writes.size() < context.limits.max_batch_txns &&
-         open->bytes + write.txn.size() <= max_bytes &&
-         open->operations + write.operations <= sizes.max_batch_operations &&
-         open->values_returned + write.values_returned <= max_values;
+         open->bytes + write.bytes <= max_bytes &&
+         open->operations + write.summary.operations <= sizes.max_batch_operations &&
+         open->values_returned + ValuesReturnedBy(write.summary) <= max_values;
 }
 
-void Writes::Add(const Context& context, const Scope& scope, PendingWrite&& write) {
-  const bool joins = JoinsOpenBatch(context, scope, write);
-  auto open = std::find_if(open_.begin(), open_.end(),
-                           [&](const WriteBatch& batch) { return batch.scope == scope; });
+void Writes::Add(const Context& context, const WriteOptions& options, PendingWrite&& write,
+                 const Footprint& footprint) {
+  const bool joins = JoinsOpenBatch(context, options, write, footprint);
+  auto open = FindOpenBatch(open_, options);
   if (open == open_.end()) {
-    open = open_.insert(open, {.scope = scope, .since = context.now.mono});
+    open = open_.insert(open, {.options = options, .since = context.now.mono});
     open->writes.reserve(kTypicalWrites);
   } else if (!joins) {
-    Send(context, std::exchange(*open, {.scope = scope, .since = context.now.mono}));
+    Send(context, std::exchange(*open, {.options = options, .since = context.now.mono}));
   }
   SOMETIMES(joins && open->writes.back().ticket.connection != write.ticket.connection,
             "service.batch_of_connections");
+  write.starts_version = open->shown != nullptr && open->shown->NeedsNewVersion(footprint);
+  SOMETIMES(write.starts_version, "service.new_version_in_batch");
+  if (write.starts_version) open->shown.reset();
   open->Append(std::move(write));
+}
+
+void Writes::ShowVersions(const WriteOptions& options, const Footprint& footprint) {
+  std::unique_ptr<ShownVersions>& shown = FindOpenBatch(open_, options)->shown;
+  if (shown == nullptr) shown = std::make_unique<ShownVersions>();
+  shown->Add(footprint);
 }
 
 void Writes::Flush(const Context& context) {
@@ -123,29 +151,39 @@ void Writes::OnBudget(const Context& context, Ticket batch, bool is_granted) {
 }
 
 void Writes::SendNow(const Context& context, WriteBatch batch) {
-  const WritePath path = PathOf(context, batch.scope);
+  const WritePath path = PathOfBatch(context, batch);
   if (path == WritePath::kLegacy) return SendLegacy(context, std::move(batch));
-  const TxnClock& clock = context.clock;
-  std::string command = EncodeTransactions(clock, batch.writes.front().txn);
-  command.reserve(command.size() + batch.bytes - batch.writes.front().txn.size());
-  for (std::size_t i = 1; i < batch.writes.size(); ++i) AppendTxn(batch.writes[i].txn, command);
-  ClientRequest request = RequestIn(batch.scope, RequestKind::kWrite, std::move(command));
-  // Only eventual namespaces take transactions at every cluster version: they replicate the resulting writes.
-  if (context.replica().cluster_version() < kClusterVersion3)
-    request.require_mode = Mode::kEventual;
-  batch.started_ms = clock.now_ms;
+  const bool has_versions = std::ranges::any_of(batch.writes, &PendingWrite::starts_version);
+  // The mode has switched since the batch was formed, and an eventual entry has one version.
+  if (has_versions && path == WritePath::kEventual) return Split(context, std::move(batch));
+  TxnBatchWriter command(context.clock, batch.bytes);
+  for (const PendingWrite& write : batch.writes) {
+    if (write.starts_version) command.Add(BatchOp{.starts_version = true});
+    command.Add(*write.txn);
+  }
+  ClientRequest request =
+      RequestIn(batch.options.scope, RequestKind::kWrite, std::move(command).Finish());
+  // Eventual namespaces take any transaction at every cluster version: they replicate the resulting writes.
+  const ClusterVersion needed = batch.needs_version4 ? kClusterVersion4 : kClusterVersion3;
+  if (context.replica().cluster_version() < needed) request.require_mode = Mode::kEventual;
+  if (has_versions) request.require_mode = Mode::kStrong;
+  batch.started_ms = context.clock.now_ms;
   Continue(context, std::move(batch), std::move(request));
 }
 
 void Writes::SendLegacy(const Context& context, WriteBatch batch) {
-  std::string joined;
-  for (const PendingWrite& write : batch.writes) {
-    if (batch.writes.size() > 1 && !write.is_only_puts) return Split(context, std::move(batch));
-    joined += write.txn;
-  }
-  auto legacy = std::make_unique<LegacyWrite>(batch.scope.group, std::move(joined));
+  const auto is_only_puts = &PendingWrite::is_only_puts;
+  if (batch.writes.size() > 1 && !std::ranges::all_of(batch.writes, is_only_puts))
+    return Split(context, std::move(batch));
+  const PendingWrite& first = batch.writes.front();
+  Txn joined = *first.txn;
+  for (const PendingWrite& write : std::span(batch.writes).subspan(1))
+    joined.then.insert(joined.then.end(), write.txn->then.begin(), write.txn->then.end());
+  auto legacy = std::make_unique<LegacyWrite>(batch.options.scope.group, std::move(joined),
+                                              first.request_id.has_value());
+  const ClusterVersion needed = batch.needs_version4 ? kClusterVersion4 : kClusterVersion3;
   const bool may_wait = context.now.mono - batch.since < context.options.election_timeout_max * 2;
-  if (may_wait && IsVersionAboutToRise(context.replica()) && !legacy->IsDirect(context))
+  if (may_wait && IsVersionAboutToRise(context.replica(), needed) && !legacy->IsDirect(context))
     return Sleep(context, std::move(batch), context.now.mono + context.options.heartbeat / 4);
   SOMETIMES(true, "service.legacy_write");
   LegacyWrite::Step step = legacy->Start(context);
@@ -156,7 +194,19 @@ void Writes::SendLegacy(const Context& context, WriteBatch batch) {
 void Writes::Continue(const Context& context, WriteBatch batch, LegacyWrite::Step step) {
   if (auto* const request = std::get_if<ClientRequest>(&step)) {
     const Ticket ticket = batch.writes.front().ticket;
+    const auto& [scope, copies] = batch.options;
+    request->copies = copies;
+    request->token = batch.writes.front().at_least;
+    if (const std::optional<WriteId>& id = batch.writes.front().request_id) {
+      request->session = id->session;
+      request->seq = id->seq;
+      request->require_mode = scope.required_mode;
+    }
     batch.assumed_mode = request->require_mode;
+    if (NeedsEventualMode(context.replica(), scope.group, copies)) {
+      request->require_mode = Mode::kEventual;
+      batch.assumed_mode.reset();
+    }
     context.engine.Send(Part::kWrites, ticket, std::move(*request), context.now.mono);
     sent_.emplace(ticket, std::move(batch));
     return;
@@ -169,7 +219,7 @@ void Writes::Continue(const Context& context, WriteBatch batch, LegacyWrite::Ste
   context.budget.Release(context, batch.writes.front().ticket);
   const Revision revision = txn->revision;
   for (const PendingWrite& write : batch.writes) {
-    result.body = AllOk(write.operations, revision);
+    result.body = AllOk(write.summary.operations, revision);
     context.Finish(write.ticket, result);
   }
 }
@@ -191,17 +241,19 @@ void Writes::OnOutcome(const Context& context, Ticket batch, const Outcome& outc
 }
 
 void Writes::OnRefused(const Context& context, WriteBatch batch, const Outcome& outcome) {
-  Result result = ResultOf(batch.scope, outcome);
+  Result result = ResultOf(batch.options.scope, outcome);
   const bool is_partly_applied = batch.legacy != nullptr && batch.legacy->is_partly_applied();
-  if (outcome.kind == OutcomeKind::kUnknown || is_partly_applied)
+  // A write has used up its request ID when the log refuses it.
+  if (outcome.kind == OutcomeKind::kUnknown || is_partly_applied || batch.writes.front().request_id)
     return FinishAll(context, std::move(batch), result);
   Refusal& refusal = result.outcome.refusal;
   if (refusal == Refusal::kWrongMode && batch.assumed_mode && outcome.standing &&
       outcome.standing->mode != *batch.assumed_mode)
     refusal = Refusal::kWrongEpoch;
-  if (const std::optional<MonoTime> at = batch.retries.Next(context, batch.scope, result.outcome))
+  if (const std::optional<MonoTime> at =
+          batch.retries.Next(context, batch.options.scope, result.outcome))
     return Sleep(context, std::move(batch), *at);
-  const auto deletes = [](const PendingWrite& write) { return TxnOnlyDeletes(write.txn); };
+  const auto deletes = [](const PendingWrite& write) { return OnlyDeletes(*write.txn); };
   const bool may_concern_some = refusal == Refusal::kWrongMode || refusal == Refusal::kOverQuota ||
                                 refusal == Refusal::kTooBig || refusal == Refusal::kClockSkewed ||
                                 (refusal == Refusal::kNoSpace &&
@@ -210,22 +262,38 @@ void Writes::OnRefused(const Context& context, WriteBatch batch, const Outcome& 
   FinishAll(context, std::move(batch), result);
 }
 
+std::vector<std::optional<TxnResult>> Writes::ResultsIn(const WriteBatch& batch,
+                                                        std::string_view reply) {
+  if (batch.writes.front().request_id) return {ResultOfRetry(*batch.writes.front().txn, reply)};
+  ReplyHead head;
+  std::vector<TxnResult> logged;
+  logged.reserve(batch.writes.size());
+  const bool is_reply = DecodeReplyHead(reply, head) && DecodeTxnResults(ResultsOf(reply), logged);
+  REQUIRE(is_reply);
+  std::vector<std::optional<TxnResult>> results(batch.writes.size());
+  std::size_t next = 0;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    const PendingWrite& write = batch.writes[i];
+    next += write.starts_version ? 1 : 0;
+    if (!logged.empty()) {
+      REQUIRE(next < logged.size());
+      results[i] = std::move(logged[next++]);
+    } else if (head.status == ReplyStatus::kOk) {
+      results[i] = ResultOfRetry(*write.txn, reply);
+    }
+  }
+  return results;
+}
+
 void Writes::OnDone(const Context& context, WriteBatch batch, const Outcome& outcome) {
   context.budget.Release(context, batch.writes.front().ticket);
-  ReplyHead head;
-  std::vector<TxnResult> results;
-  results.reserve(batch.writes.size());
-  const bool is_reply = DecodeReplyHead(outcome.result.bytes(), head) &&
-                        DecodeTxnResults(ResultsOf(outcome.result.bytes()), results);
-  REQUIRE(is_reply && (results.empty() || results.size() == batch.writes.size()));
+  std::vector<std::optional<TxnResult>> results = ResultsIn(batch, outcome.result.bytes());
   for (std::size_t i = 0; i < batch.writes.size(); ++i) {
     const PendingWrite& write = batch.writes[i];
-    Result result = ResultOf(batch.scope, outcome);
+    Result result = ResultOf(batch.options.scope, outcome);
     result.started_ms = batch.started_ms;
-    if (!results.empty()) {
-      result.body.emplace<TxnResult>(std::move(results[i]));
-    } else if (head.status == ReplyStatus::kOk && write.is_only_puts) {
-      result.body = AllOk(write.operations, head.revision);
+    if (std::optional<TxnResult>& own = results[i]) {
+      result.body.emplace<TxnResult>(*std::move(own));
     } else {
       SOMETIMES(true, "service.result_lost");
       result.outcome.kind = OutcomeKind::kUnknown;
@@ -233,7 +301,7 @@ void Writes::OnDone(const Context& context, WriteBatch batch, const Outcome& out
     }
     context.Finish(write.ticket, std::move(result));
   }
-  SendNextQueued(context, batch.scope, std::move(batch.queued));
+  SendNextQueued(context, batch.options, std::move(batch.queued));
 }
 
 void Writes::Split(const Context& context, WriteBatch batch) {
@@ -243,7 +311,7 @@ void Writes::Split(const Context& context, WriteBatch batch) {
   for (auto write = batch.writes.rbegin(); write != batch.writes.rend(); ++write)
     by_connection[write->ticket.connection].push_back(std::move(*write));
   for (auto& [connection, queued] : by_connection)
-    SendNextQueued(context, batch.scope, std::move(queued));
+    SendNextQueued(context, batch.options, std::move(queued));
 }
 
 void Writes::FinishAll(const Context& context, WriteBatch batch, const Result& result) {
@@ -254,13 +322,14 @@ void Writes::FinishAll(const Context& context, WriteBatch batch, const Result& r
   } else {
     for (const PendingWrite& write : batch.writes) context.Finish(write.ticket, result);
   }
-  SendNextQueued(context, batch.scope, std::move(batch.queued));
+  SendNextQueued(context, batch.options, std::move(batch.queued));
 }
 
-void Writes::SendNextQueued(const Context& context, const Scope& scope,
+void Writes::SendNextQueued(const Context& context, const WriteOptions& options,
                             std::vector<PendingWrite> queued) {
   if (queued.empty()) return;
-  WriteBatch next{.scope = scope, .since = context.now.mono};
+  WriteBatch next{.options = options, .since = context.now.mono};
+  queued.back().starts_version = false;
   next.Append(std::move(queued.back()));
   queued.pop_back();
   next.queued = std::move(queued);

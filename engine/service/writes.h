@@ -15,26 +15,48 @@
 #include "absl/container/btree_map.h"
 #include "engine/service/context.h"
 #include "engine/service/legacy_write.h"
+#include "engine/service/shown_versions.h"
 
 namespace quorate::service {
 
+// The writes of a batch have the same options.
+struct WriteOptions {
+  Scope scope;
+  Copies copies = kOneCopy;
+  friend bool operator==(const WriteOptions&, const WriteOptions&) = default;
+};
+
 struct PendingWrite {
   Ticket ticket;
-  std::string txn;
-  std::size_t operations = 0;
-  std::size_t values_returned = 0;
-  std::size_t expected_bytes = 0;  // of those values
-  std::size_t refreshes = 0;
-  bool is_mergeable = false;
+  OwnedTxn txn;
+  TxnSummary summary;
+  std::size_t bytes = 0;           // encoded
+  std::size_t expected_bytes = 0;  // of the values that it returns
+  Payload at_least = {};           // a token that the client brought
+  std::optional<WriteId> request_id = {};
+  bool is_alone = false;  // it is sent, and refused, by itself
   bool is_only_puts = false;
-  bool has_range = false;
+  bool starts_version = false;  // in its batch
 };
+
+// A range counts as two values.
+inline std::size_t ValuesReturnedBy(const TxnSummary& summary) {
+  return summary.values_returned + (summary.has_range ? 2 : 0);
+}
+
+// How a transaction is written.
+enum class WritePath : std::uint8_t { kLog, kEventual, kLegacy };
+WritePath PathOf(const Context& context, const WriteOptions& options, bool needs_version4);
 
 class Writes {
  public:
-  // Whether `Add` would put it into the batch that the scope's previous write went into.
-  bool JoinsOpenBatch(const Context& context, const Scope& scope, const PendingWrite& write) const;
-  void Add(const Context& context, const Scope& scope, PendingWrite&& write);
+  // Whether `Add` would put it into the batch that the previous write with these options went into.
+  bool JoinsOpenBatch(const Context& context, const WriteOptions& options,
+                      const PendingWrite& write, const Footprint& footprint) const;
+  void Add(const Context& context, const WriteOptions& options, PendingWrite&& write,
+           const Footprint& footprint);
+  // The client of the write that was just added is shown the versions of these keys.
+  void ShowVersions(const WriteOptions& options, const Footprint& footprint);
   // Sends the open batches.
   void Flush(const Context& context);
 
@@ -45,7 +67,7 @@ class Writes {
  private:
   // Named by the ticket of its first write.
   struct WriteBatch {
-    Scope scope;
+    WriteOptions options;
     std::vector<PendingWrite> writes = {};
     std::vector<PendingWrite> queued = {};  // of a split batch: sent one at a time, from the back
     std::size_t bytes = 0;
@@ -53,6 +75,8 @@ class Writes {
     std::size_t values_returned = 0;
     std::size_t expected_bytes = 0;
     std::size_t refreshes = 0;
+    bool needs_version4 = false;
+    std::unique_ptr<ShownVersions> shown = {};  // since its last new version
     MonoTime since = {};
     SwitchRetries retries = {};
     // Of the attempt in flight:
@@ -68,14 +92,18 @@ class Writes {
   void SendLegacy(const Context& context, WriteBatch batch);
   void Continue(const Context& context, WriteBatch batch, LegacyWrite::Step step);
   void OnRefused(const Context& context, WriteBatch batch, const Outcome& outcome);
+  static std::vector<std::optional<TxnResult>> ResultsIn(const WriteBatch& batch,
+                                                         std::string_view reply);
   void OnDone(const Context& context, WriteBatch batch, const Outcome& outcome);
   void Split(const Context& context, WriteBatch batch);
   void FinishAll(const Context& context, WriteBatch batch, const Result& result);
-  void SendNextQueued(const Context& context, const Scope& scope, std::vector<PendingWrite> queued);
+  void SendNextQueued(const Context& context, const WriteOptions& options,
+                      std::vector<PendingWrite> queued);
   void Sleep(const Context& context, WriteBatch batch, MonoTime until);
+  static WritePath PathOfBatch(const Context& context, const WriteBatch& batch);
   WriteBatch Take(Ticket batch);
 
-  std::vector<WriteBatch> open_;              // at most one for each scope
+  std::vector<WriteBatch> open_;              // at most one for each set of options
   absl::btree_map<Ticket, WriteBatch> sent_;  // or sleeping, or waiting for the budget
 };
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "engine/kv/command.h"
 #include "engine/kv/expire.h"
+#include "engine/rows/row_version.h"
 
 namespace quorate {
 

@@ -1,7 +1,7 @@
 // node/api/call.h — the node as all protocols see it, and one RESP or HTTP command being handled.
 //
 // Model: a handler either replies at once, or submits one request to the service together with the function that formats
-//   its result. It does exactly one of the two before it returns.
+//   its result. It does exactly one of the two before it returns, unless it is to run again.
 // Threads: one.
 #pragma once
 #include <cstdint>
@@ -65,6 +65,10 @@ class Call {
   virtual ValueWriter& reply() = 0;
   // `format` is called with the result, whatever it is, unless the client has disconnected.
   virtual void Submit(service::Request&& request, Formatter format) = 0;
+
+  // For a namespace that this node does not know, and that another node may just have created. true: the handler must
+  // return without a reply or any other effect, and runs again once the catalogue is up to date. false: it has waited already.
+  virtual bool AwaitCatalogue() = 0;
 
   // `out`: `reply()`, or the writer that a formatter was given.
   virtual void WriteError(const Error& error, ValueWriter& out) { out.Error(error.message()); }

@@ -60,6 +60,12 @@ std::optional<Error> ReplyStatusError(const NodeContext& node, ReplyStatus statu
       return Error(ErrorCode::kOverQuota,
                    "not applied: the write would exceed the namespace's quota; delete keys or "
                    "raise it with NS.QUOTA");
+    case ReplyStatus::kNoHistory:
+      return HistoryError(history::Status::kNoHistory);
+    case ReplyStatus::kLeaseNotFound:
+      return HistoryError(history::Status::kLeaseNotFound);
+    case ReplyStatus::kLeaseFull:
+      return HistoryError(history::Status::kLeaseFull);
   }
   UNREACHABLE("a status is in the list");
 }
@@ -98,6 +104,10 @@ Error FailureError(const NodeContext& node, const service::Result& result) {
       return Error(ErrorCode::kTryAgain,
                    "UPGRADE: not applied: this command needs cluster version 3; finish "
                    "upgrading all members");
+    case service::Failure::kNeedsVersion4:
+      return Error(ErrorCode::kTryAgain,
+                   "UPGRADE: not applied: this command needs cluster version 4; finish "
+                   "upgrading all members");
     case service::Failure::kNone:
       break;
   }
@@ -105,6 +115,34 @@ Error FailureError(const NodeContext& node, const service::Result& result) {
 }
 
 }  // namespace
+
+Error HistoryError(history::Status status) {
+  switch (status) {
+    case history::Status::kOk:
+    case history::Status::kMalformed:
+      break;
+    case history::Status::kNoHistory:
+      return Error(ErrorCode::kNoHistory,
+                   "the namespace keeps no history; turn it on with SetHistory or NS.HISTORY");
+    case history::Status::kCompacted:
+      return Error(ErrorCode::kCompacted, "the revision has been compacted");
+    case history::Status::kFutureRevision:
+      return Error(ErrorCode::kFuture, "the namespace has not reached this revision");
+    case history::Status::kKeyNotFound:
+      return GenericError("the key does not exist");
+    case history::Status::kLeaseNotFound:
+      return Error(ErrorCode::kNoLease, "the lease does not exist; it may have expired");
+    case history::Status::kLeaseExists:
+      return Error(ErrorCode::kExists, "a lease with this ID exists already");
+    case history::Status::kLeaseFull:
+      return Error(ErrorCode::kOverQuota,
+                   "the lease has too many keys or bytes; use another lease");
+    case history::Status::kTooManyLeases:
+      return Error(ErrorCode::kOverQuota,
+                   "the namespace has too many leases; revoke some, or share them between keys");
+  }
+  return GenericError("not applied: the engine could not decode the request");
+}
 
 std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueCommand& command) {
   const auto* const change = std::get_if<ChangeMembers>(&command);
@@ -196,10 +234,8 @@ std::optional<Error> ResultError(const NodeContext& node, const service::Result&
                                  std::string_view request_id) {
   if (result.failure != service::Failure::kNone) return FailureError(node, result);
   if (result.is_done()) {
-    if (const auto* const txn = std::get_if<TxnResult>(&result.body))
-      return ReplyStatusError(node, txn->status);
-    const auto* const reply = std::get_if<KvReply>(&result.body);
-    return reply == nullptr ? std::nullopt : ReplyStatusError(node, reply->status);
+    const auto* const txn = std::get_if<TxnResult>(&result.body);
+    return txn == nullptr ? std::nullopt : ReplyStatusError(node, txn->status);
   }
   const Outcome& outcome = result.outcome;
   const std::string in = "ns=" + NameOfSpace(node, result.group);

@@ -17,6 +17,8 @@ std::optional<Error> ResultError(const NodeContext& node, const service::Result&
                                  std::string_view request_id = {});
 Error RefusalError(const NodeContext& node, GroupId group, Refusal refusal,
                    const std::optional<Standing>& standing = {});
+// Requires: it is not kOk.
+Error HistoryError(history::Status status);
 // nullopt if the command succeeded.
 std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueCommand& command);
 // nullopt once this node has loaded the list of namespaces.

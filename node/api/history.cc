@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "node/api/management.h"
@@ -29,48 +28,28 @@ Error HistoryModeError(const NodeContext& node, GroupId group) {
                             "eventual; switch it with NS.MODE first"));
 }
 
-// nullopt if the request whose TxnResult is the body succeeded.
-std::optional<Error> HistoryRequestError(const NodeContext& node, const service::Result& result) {
-  if (std::optional<Error> error = ResultError(node, result)) return error;
+Expected<service::Result> FinishHistoryWrite(const NodeContext& node,
+                                             const service::Result& result) {
+  const Refusal refusal = result.outcome.refusal;
+  if (refusal == Refusal::kWrongMode || refusal == Refusal::kWrongEpoch)
+    return HistoryModeError(node, result.group);
+  if (const std::optional<Error> error = ResultError(node, result)) return *error;
   const auto& txn = std::get<TxnResult>(result.body);
-  if (txn.status != ReplyStatus::kOk) return std::nullopt;
   history::Result answer;
   if (txn.results.size() != 1 || !history::Decode(txn.results[0].value.value_or(""), answer))
     answer.status = history::Status::kMalformed;
   if (answer.status == history::Status::kOk || answer.status == history::Status::kLeaseExists)
-    return std::nullopt;
+    return result;
   return GenericError(
       absl::StrCat("ns=", NameOfSpace(node, result.group),
                    ": the history refused the request: ", history::NameOf(answer.status)));
 }
 
-// Of a batch of `count` requests.
-Expected<service::Result> FinishHistoryWrite(std::size_t count, const NodeContext& node,
-                                             service::Result result) {
-  if (result.outcome.refusal == Refusal::kWrongMode) return HistoryModeError(node, result.group);
-  const absl::StatusOr<KvReply> reply = DecodeReply(result.outcome.result.bytes());
-  if (reply.ok()) result.body = *reply;
-  if (const std::optional<Error> error = ResultError(node, result)) return *error;
-  std::vector<TxnResult> txns;
-  if (!reply.ok() || !DecodeTxnResults(reply->results, txns) || txns.size() != count)
-    result.failure = service::Failure::kResultLost;
-  if (const std::optional<Error> error = ResultError(node, result)) return *error;
-  for (TxnResult& txn : txns) {
-    result.body = std::move(txn);
-    if (const std::optional<Error> error = HistoryRequestError(node, result)) return *error;
-  }
-  return result;
-}
-
 }  // namespace
 
 Operation<const StateMachine*> ReadReplica(GroupId group) {
-  ClientRequest read;
-  read.group = group;
-  read.kind = RequestKind::kRead;
-  read.payload = Payload(EncodeQuery(Get{"history"}));
   return {
-      service::Passthrough{std::move(read)},
+      service::Execute{.txn = {GetOp{"history", false}}, .scope = service::Scope{group}},
       [](const NodeContext& node, const service::Result& result) -> Expected<const StateMachine*> {
         if (const std::optional<Error> error = ResultError(node, result)) return *error;
         if (const StateMachine* const machine = node.host.machine(result.group)) return machine;
@@ -79,24 +58,18 @@ Operation<const StateMachine*> ReadReplica(GroupId group) {
 }
 
 Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
-                                                    std::span<const std::string> txns) {
+                                                    std::span<const history::Step> request) {
   if (node.replica().cluster_version() < kClusterVersion3)
     return HistoryVersionError(node.replica());
-  std::string command =
-      service::EncodeTransactions(service::ClockOf(node.replica(), node.now), txns[0]);
-  for (const std::string& txn : txns.subspan(1)) AppendTxn(txn, command);
-  ClientRequest write;
-  write.group = group;
-  write.payload = Payload(std::move(command));
-  write.require_mode = Mode::kStrong;
-  return Operation<service::Result>{service::Passthrough{std::move(write)},
-                                    std::bind_front(FinishHistoryWrite, txns.size())};
+  return Operation<service::Result>{service::Execute{.txn = {HistoryOpOf(request)},
+                                                     .scope = service::Scope{group, Mode::kStrong}},
+                                    FinishHistoryWrite};
 }
 
 Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId group,
                                                 const history::Configure& retention) {
-  const std::string txn = history::EncodeAsTxn(retention);
-  return WriteToHistory(node, group, {&txn, 1});
+  const history::Step step = retention;
+  return WriteToHistory(node, group, {&step, 1});
 }
 
 }  // namespace quorate::api

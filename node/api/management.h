@@ -37,6 +37,10 @@ struct Namespace {
 };
 // In this node's catalogue. Every protocol resolves a name here. Errors: NONAMESPACE, LOADING.
 Expected<GroupId> FindNamespace(const NodeContext& node, std::string_view name);
+// The adapter then submits service::AwaitCatalogue once, and looks again.
+inline bool IsUnknown(const Expected<GroupId>& found) {
+  return !found.ok() && found.error().code == ErrorCode::kNoNamespace;
+}
 // Requires: this node's catalogue has it.
 Namespace NamespaceOf(const NodeContext& node, GroupId group);
 std::vector<Namespace> ListNamespaces(const NodeContext& node);
@@ -49,10 +53,9 @@ Expected<const StateMachine*> FindReplica(const NodeContext& node, GroupId group
 // ---- history.cc
 // This node's replica, once it is up to date.
 Operation<const StateMachine*> ReadReplica(GroupId group);
-// Logs requests (history::EncodeAsTxn) in one entry, and applies each separately. The result's body is that of the last; a
-// lease that exists already is no error. Fails at once only below cluster version 3. Requires: at least one.
+// A lease that exists already is no error. Fails at once only below cluster version 3.
 Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
-                                                    std::span<const std::string> txns);
+                                                    std::span<const history::Step> request);
 Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId group,
                                                 const history::Configure& retention);
 

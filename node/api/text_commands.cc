@@ -27,7 +27,7 @@ NodeId NodeOf(std::string_view word) {
   return good ? NodeId(number) : NodeId();
 }
 
-// This node's replica. nullptr: it has replied with an error.
+// This node's replica. nullptr: as for `FindNamespace`.
 const StateMachine* FindMachine(Call& call, std::string_view name) {
   const std::optional<GroupId> group = FindNamespace(call, name);
   return group ? ValueOrFail(call, api::FindReplica(call.node(), *group)).value_or(nullptr)
@@ -119,7 +119,9 @@ std::optional<Mode> ParseMode(std::string_view word) {
 }
 
 std::optional<GroupId> FindNamespace(Call& call, std::string_view name) {
-  return ValueOrFail(call, api::FindNamespace(call.node(), name));
+  Expected<GroupId> group = api::FindNamespace(call.node(), name);
+  if (api::IsUnknown(group) && call.AwaitCatalogue()) return std::nullopt;
+  return ValueOrFail(call, std::move(group));
 }
 
 void Create(Call& call, Arguments arguments) {

@@ -49,7 +49,7 @@ void WriteField(const char* name, std::integral auto value, ValueWriter& out) {
 }
 
 std::optional<Mode> ParseMode(std::string_view word);
-// nullopt: it has replied with an error.
+// nullopt: it has replied with an error, or the command will run again (`Call::AwaitCatalogue`).
 std::optional<GroupId> FindNamespace(Call& call, std::string_view name);
 
 // Those after the command's name, as many as the RESP command table allows.

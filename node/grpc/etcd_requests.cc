@@ -47,6 +47,7 @@ std::optional<GroupId> FindBoundGroup(Rpc& rpc) {
   const std::optional<GroupId> group = GroupOf(rpc);
   if (group) return group;
   const auto loading = CatalogueLoadingError(rpc.node());
+  if (!loading && rpc.AwaitCatalogue()) return std::nullopt;
   rpc.Finish(loading ? ToStatus(*loading) : NoHistory(rpc));
   return std::nullopt;
 }
@@ -82,7 +83,7 @@ void Ask(Rpc& rpc, std::span<const history::Step> steps, bool is_serializable,
          std::function<void(history::Result&, const service::Result&)> then) {
   const std::optional<GroupId> group = FindBoundGroup(rpc);
   if (!group) return;
-  rpc.Ask({*group, Mode::kStrong, is_serializable}, service::Execute{history::EncodeAsTxn(steps)},
+  rpc.Ask({*group, Mode::kStrong, is_serializable}, service::Execute{{HistoryOpOf(steps)}},
           [&rpc, then = std::move(then)](service::Result& result) {
             if (std::optional<history::Result> decided = TakeHistoryResult(result))
               return then(*decided, result);

@@ -2,7 +2,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/kv/prefix.h"
 #include "engine/service/consistency.h"
+#include "node/api/data.h"
 #include "node/api/errors.h"
 #include "node/api/request_id.h"
 #include "node/grpc/native_values.h"
@@ -17,8 +19,6 @@ void Fill(const service::Result& result, v1::Header& out) {
   }
   if (const auto* const txn = std::get_if<TxnResult>(&result.body))
     out.set_revision(history::Signed(txn->revision));
-  if (const auto* const reply = std::get_if<KvReply>(&result.body))
-    out.set_revision(history::Signed(reply->revision));
   out.set_token(std::string(service::TokenOf(result.outcome).bytes()));
 }
 
@@ -26,13 +26,19 @@ namespace {
 
 constexpr std::uint64_t kMaxTtlMs = std::uint64_t{100} * 365 * 24 * 3600 * 1000;
 constexpr const char* kTtlTooLong = "ttl_ms is more than 100 years";
+constexpr const char* kLeaseWithTtl = "lease cannot be combined with ttl_ms";
 
-// nullopt: it has failed the call.
+// nullopt: as for `FindGroup`.
 std::optional<service::Scope> ScopeOf(Rpc& rpc, v1::Mode required) {
   const std::optional<GroupId> group = FindGroup(rpc);
-  if (!v1::Mode_IsValid(required)) rpc.Fail(GenericError("require_mode is not a mode"));
-  if (!group || rpc.is_finished()) return std::nullopt;
-  return service::Scope{*group, ModeOf(required)};
+  if (!group) return std::nullopt;
+  if (v1::Mode_IsValid(required)) return service::Scope{*group, ModeOf(required)};
+  rpc.Fail(GenericError("require_mode is not a mode"));
+  return std::nullopt;
+}
+
+Ttl TtlOf(std::uint64_t ttl_ms) {
+  return ttl_ms == 0 ? Ttl{} : Ttl{Ttl::Kind::kRelative, static_cast<std::int64_t>(ttl_ms)};
 }
 
 // No write has an origin above 65,535.
@@ -44,7 +50,7 @@ Version VersionOf(const v1::Version& version) {
 // ---- reads ---------------------------------------------------------------------------------------------
 
 // Returns what is wrong with them, or nullptr.
-const char* ApplyOptions(const v1::ReadOptions& options, service::Read& read) {
+const char* ApplyOptions(const v1::ReadOptions& options, service::Execute& read) {
   constexpr std::uint32_t kDayMs = 86'400'000;
   constexpr service::Consistency kLevels[] = {
       service::Consistency::kDefault, service::Consistency::kLinearizable,
@@ -66,18 +72,22 @@ const char* ApplyOptions(const v1::ReadOptions& options, service::Read& read) {
 
 // Calls `reply(result, rows, next)`, with the engine's rows or those of a history.
 template <class Request, class Reply>
-void RunRead(Rpc& rpc, const Request& request, Query query, const history::Read& past,
+void RunRead(Rpc& rpc, const Request& request, const TxnOp& op, const history::Read& past,
              Reply reply) {
   const std::optional<service::Scope> scope = ScopeOf(rpc, request.require_mode());
-  service::Read read{std::move(query)};
+  if (!scope) return;
+  service::Execute read{.txn = {op}, .shows_versions = true};
   if (const char* const error = ApplyOptions(request.options(), read))
-    rpc.Fail(GenericError(error));
-  if (!scope || rpc.is_finished()) return;
+    return rpc.Fail(GenericError(error));
   if (past.revision == 0) {
-    return AskOrFail(rpc, *scope, std::move(read), [reply](service::Result& result) {
-      auto& found = std::get<KvReply>(result.body);
-      if (found.status != ReplyStatus::kOk) found.rows.clear();
-      reply(result, found.rows, found.continuation);
+    std::optional<std::string> key;
+    if (const auto* const get = std::get_if<GetOp>(&op)) key = get->key;
+    return AskOrFail(rpc, *scope, std::move(read), [reply, key](service::Result& result) {
+      OpResult& found = api::OnlyResult(result);
+      if (key && found.value)
+        found.rows.push_back(
+            {*key, found.version, std::exchange(found.value, {}), found.expiry_ms});
+      reply(result, found.rows, found.value);
     });
   }
   if (scope->required_mode == Mode::kEventual)
@@ -92,7 +102,7 @@ void RunRead(Rpc& rpc, const Request& request, Query query, const history::Read&
 }
 
 void HandleGet(Rpc& rpc, const v1::GetRequest& request) {
-  RunRead(rpc, request, Get{request.key()}, {{request.key()}, request.options().revision()},
+  RunRead(rpc, request, GetOp{request.key()}, {{request.key()}, request.options().revision()},
           [&rpc](const service::Result& result, auto& rows, const auto& /*next*/) {
             v1::GetResponse response;
             Fill(result, *response.mutable_header());
@@ -112,7 +122,7 @@ void HandleRange(Rpc& rpc, const v1::RangeRequest& request) {
   // Only the empty key is below a zero byte, which would mean no bound here.
   if (request.end() == history::kNoUpperBound)
     past.keys = request.start().empty() ? history::KeyRange{""} : history::KeyRange{"a", "a"};
-  RunRead(rpc, request, Range{request.start(), request.end(), limit}, past,
+  RunRead(rpc, request, RangeOp{request.start(), request.end(), limit}, past,
           [&rpc](const service::Result& result, auto& rows, const auto& next) {
             v1::RangeResponse response;
             Fill(result, *response.mutable_header());
@@ -124,32 +134,32 @@ void HandleRange(Rpc& rpc, const v1::RangeRequest& request) {
 
 // ---- writes --------------------------------------------------------------------------------------------
 
-template <class Request>
-void RunWrite(Rpc& rpc, const Request& request, Command command,
-              std::function<void(service::Result&)> then) {
-  const std::optional<service::Scope> scope = ScopeOf(rpc, request.require_mode());
-  if (!scope) return;
-  const v1::WriteOptions& options = request.options();
+// Returns what is wrong with them, or nullptr.
+const char* ApplyOptions(const v1::WriteOptions& options, service::Execute& write) {
   if (!v1::WriteOptions::Durability_IsValid(options.durability()))
-    return rpc.Fail(GenericError("durability is not a known level"));
+    return "durability is not a known level";
   if (options.client().size() > kMaxClientNameBytes ||
       !std::in_range<std::int64_t>(options.sequence()))
-    return rpc.Fail(
-        GenericError("client must have at most 128 bytes, and sequence must be below 2^63"));
+    return "client must have at most 128 bytes, and sequence must be below 2^63";
   constexpr Copies kCopies[] = {kOneCopy, kQuorumOfCopies, kAllCopies};
-  service::Write write{std::move(command), kCopies[options.durability()]};
-  if (!options.client().empty()) {
-    write.session = SessionNamed(options.client());
-    write.seq = SessionSeq(options.sequence() + 1);
-  }
-  AskOrFail(rpc, *scope, std::move(write), std::move(then));
+  write.copies = kCopies[options.durability()];
+  if (!options.client().empty())
+    write.request_id = {SessionNamed(options.client()), SessionSeq(options.sequence() + 1)};
+  return nullptr;
 }
 
-void PutWithLease(Rpc& rpc, const v1::PutRequest& request) {
-  if (request.ttl_ms() != 0 || request.has_if_version() || request.options().ByteSizeLong() > 0)
-    return rpc.Fail(GenericError("lease cannot be combined with ttl_ms, if_version or options"));
-  if (request.require_mode() == v1::EVENTUAL)
-    return rpc.Fail({ErrorCode::kWrongMode, "leases need a strong namespace"});
+template <class Request>
+void RunWithOptions(Rpc& rpc, const Request& request, service::Execute execute,
+                    std::function<void(service::Result&)> then) {
+  const std::optional<service::Scope> scope = ScopeOf(rpc, request.require_mode());
+  if (!scope) return;
+  if (const char* const error = ApplyOptions(request.options(), execute))
+    return rpc.Fail(GenericError(error));
+  AskOrFail(rpc, *scope, std::move(execute), std::move(then));
+}
+
+// Unlike a LeasedPutOp, it works below cluster version 4.
+void PutInHistory(Rpc& rpc, const v1::PutRequest& request) {
   const history::Step step = history::Write{request.key(), request.value(), request.lease()};
   AskHistory(rpc, {&step, 1}, false, [&rpc](const service::Result& result, auto& /*step*/) {
     v1::PutResponse response;
@@ -160,46 +170,58 @@ void PutWithLease(Rpc& rpc, const v1::PutRequest& request) {
 }
 
 void HandlePut(Rpc& rpc, const v1::PutRequest& request) {
-  if (request.lease() != 0) return PutWithLease(rpc, request);
+  const std::int64_t lease = request.lease();
+  if (lease != 0) {
+    if (request.ttl_ms() != 0) return rpc.Fail(GenericError(kLeaseWithTtl));
+    if (request.require_mode() == v1::EVENTUAL)
+      return rpc.Fail({ErrorCode::kWrongMode, "leases need a strong namespace"});
+    if (!request.has_if_version() && request.options().ByteSizeLong() == 0)
+      return PutInHistory(rpc, request);
+  }
   if (request.ttl_ms() > kMaxTtlMs) return rpc.Fail(GenericError(kTtlTooLong));
-  const TxnClock clock = service::ClockOf(rpc.node().replica(), rpc.node().now);
-  const std::uint64_t expiry_ms = request.ttl_ms() == 0 ? 0 : clock.now_ms + request.ttl_ms();
-  Command command = request.has_if_version()
-                        ? Command(CasVersion{request.key(), VersionOf(request.if_version()),
-                                             request.value(), expiry_ms})
-                        : Put{request.key(), request.value(), expiry_ms};
-  RunWrite(rpc, request, std::move(command), [&rpc](service::Result& result) {
-    const auto& reply = std::get<KvReply>(result.body);
+  std::optional<Version> expected;
+  if (request.has_if_version()) expected = VersionOf(request.if_version());
+  service::Execute write =
+      lease != 0 ? api::PutWithVersion(LeasedPutOp{request.key(), request.value(), lease}, expected)
+                 : api::PutWithVersion(
+                       PutOp{request.key(), request.value(), TtlOf(request.ttl_ms())}, expected);
+  RunWithOptions(rpc, request, std::move(write), [&rpc](service::Result& result) {
+    const auto& put = std::get<TxnResult>(result.body);
     v1::PutResponse response;
     Fill(result, *response.mutable_header());
-    response.set_written(reply.status == ReplyStatus::kOk);
-    if (!reply.rows.empty()) Fill(reply.rows[0].version, *response.mutable_version());
+    response.set_written(put.status == ReplyStatus::kOk);
+    if (const std::optional<Version> version = api::VersionAfterPut(put))
+      Fill(*version, *response.mutable_version());
     rpc.Reply(response);
   });
 }
 
 void HandleDelete(Rpc& rpc, const v1::DeleteRequest& request) {
-  RunWrite(rpc, request, Delete{request.key()}, [&rpc](service::Result& result) {
+  RunWithOptions(rpc, request, {{DeleteOp{request.key()}}}, [&rpc](service::Result& result) {
+    // There is no result if the request ID was that of a write whose condition failed.
+    const std::vector<OpResult>& results = std::get<TxnResult>(result.body).results;
     v1::DeleteResponse response;
     Fill(result, *response.mutable_header());
-    response.set_deleted(std::get<KvReply>(result.body).status == ReplyStatus::kOk);
+    response.set_deleted(!results.empty() && results.front().status == OpStatus::kOk);
     rpc.Reply(response);
   });
 }
 
 // ---- transactions --------------------------------------------------------------------------------------
 
-// A TxnRequest in the engine's encoding, and what is needed to format its results.
+// A TxnRequest as the service takes it, and what is needed to format its results.
 class NativeTxn {
  public:
   explicit NativeTxn(const v1::TxnRequest& request) {
     for (const v1::Compare& compare : request.compares()) Add(compare);
-    for (const v1::Operation& operation : request.success()) Add(operation, keys[0]);
-    if (!request.failure().empty()) AppendElse(encoded);
-    for (const v1::Operation& operation : request.failure()) Add(operation, keys[1]);
+    for (const v1::Operation& operation : request.success())
+      execute.txn.Add(Translate(operation, keys[0]));
+    for (const v1::Operation& operation : request.failure())
+      execute.txn.AddOtherwise(Translate(operation, keys[1]));
+    if (request.local()) execute.consistency = service::Consistency::kLocal;
   }
 
-  std::string encoded;
+  service::Execute execute;
   const char* error = nullptr;
   bool writes = false;
   // For each operation of each branch: the key of a get.
@@ -221,13 +243,15 @@ class NativeTxn {
     } else {
       error = "a compare needs a known relation, and one of exists, version and value";
     }
-    AppendCompare(compare, encoded);
+    execute.txn.AddCompare(compare);
   }
 
-  void Add(const v1::Operation& given, std::vector<std::optional<std::string>>& branch) {
+  TxnOp Translate(const v1::Operation& given, std::vector<std::optional<std::string>>& branch) {
     branch.push_back(given.has_get() ? std::optional(given.get().key()) : std::nullopt);
-    writes |= !given.has_get() && !given.has_range();
-    AppendOperation(OperationOf(given), encoded);
+    const bool reads = given.has_get() || given.has_range();
+    writes |= !reads;
+    execute.shows_versions |= reads;
+    return OperationOf(given);
   }
 
   TxnOp OperationOf(const v1::Operation& given) {
@@ -237,10 +261,11 @@ class NativeTxn {
       case v1::Operation::kRange:
         return RangeOp{given.range().start(), given.range().end(), given.range().limit()};
       case v1::Operation::kPut: {
-        const std::uint64_t ttl_ms = given.put().ttl_ms();
-        if (ttl_ms > kMaxTtlMs) error = kTtlTooLong;
-        const Ttl ttl{Ttl::Kind::kRelative, static_cast<std::int64_t>(ttl_ms)};
-        return PutOp{given.put().key(), given.put().value(), ttl_ms == 0 ? Ttl{} : ttl};
+        const v1::Operation::Put& put = given.put();
+        if (put.ttl_ms() > kMaxTtlMs) error = kTtlTooLong;
+        if (put.lease() == 0) return PutOp{put.key(), put.value(), TtlOf(put.ttl_ms())};
+        if (put.ttl_ms() != 0) error = kLeaseWithTtl;
+        return LeasedPutOp{put.key(), put.value(), put.lease()};
       }
       case v1::Operation::kDelete:
         return DeleteOp{given.delete_().key()};
@@ -273,21 +298,18 @@ void HandleTxn(Rpc& rpc, const v1::TxnRequest& request) {
   NativeTxn txn(request);
   if (txn.writes && !rpc.Require(Access::kWrite)) return;
   if (txn.error != nullptr) return rpc.Fail(GenericError(txn.error));
-  std::optional<service::Scope> scope = ScopeOf(rpc, request.require_mode());
-  if (!scope) return;
-  scope->reads_stale = request.local();
-  AskOrFail(rpc, *scope, service::Execute{std::move(txn.encoded)},
-            [&rpc, keys = std::move(txn.keys)](service::Result& result) {
-              auto& done = std::get<TxnResult>(result.body);
-              v1::TxnResponse response;
-              Fill(result, *response.mutable_header());
-              response.set_succeeded(done.status == ReplyStatus::kOk);
-              for (std::size_t i = 0; i < done.results.size(); ++i) {
-                FillOperation(done.results[i], keys[response.succeeded() ? 0 : 1].at(i),
-                              result.clock, *response.add_results());
-              }
-              rpc.Reply(response);
-            });
+  RunWithOptions(rpc, request, std::move(txn.execute),
+                 [&rpc, keys = std::move(txn.keys)](service::Result& result) {
+                   auto& done = std::get<TxnResult>(result.body);
+                   v1::TxnResponse response;
+                   Fill(result, *response.mutable_header());
+                   response.set_succeeded(done.status == ReplyStatus::kOk);
+                   for (std::size_t i = 0; i < done.results.size(); ++i) {
+                     FillOperation(done.results[i], keys[response.succeeded() ? 0 : 1].at(i),
+                                   result.clock, *response.add_results());
+                   }
+                   rpc.Reply(response);
+                 });
 }
 
 // ---- watches -------------------------------------------------------------------------------------------
@@ -348,13 +370,8 @@ void SendWatchMessage(Rpc& rpc, const service::WatchMessage& message) {
 void HandleWatch(Rpc& rpc, const v1::WatchRequest& request) {
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
-  std::string end = request.prefix();
-  while (end.ends_with('\xff')) end.pop_back();
-  if (end.empty()) {
-    end = history::kNoUpperBound;
-  } else {
-    end.back() = static_cast<char>(static_cast<unsigned char>(end.back()) + 1);
-  }
+  std::string end = EndOfPrefix(request.prefix());
+  if (end.empty()) end = history::kNoUpperBound;
   rpc.OpenWatch(
       *group, true, [&rpc](const auto& message) { SendWatchMessage(rpc, message); },
       [&rpc](const auto& message) { return CountFittingEvents(rpc, message); });

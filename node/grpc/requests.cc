@@ -5,37 +5,6 @@
 #include "node/api/management.h"
 
 namespace quorate::rpc {
-namespace {
-
-Error HistoryError(history::Status status) {
-  switch (status) {
-    case history::Status::kOk:
-    case history::Status::kMalformed:
-      break;
-    case history::Status::kNoHistory:
-      return Error(ErrorCode::kNoHistory,
-                   "the namespace keeps no history; turn it on with SetHistory or NS.HISTORY");
-    case history::Status::kCompacted:
-      return Error(ErrorCode::kCompacted, "the revision has been compacted");
-    case history::Status::kFutureRevision:
-      return Error(ErrorCode::kFuture, "the namespace has not reached this revision");
-    case history::Status::kKeyNotFound:
-      return GenericError("the key does not exist");
-    case history::Status::kLeaseNotFound:
-      return Error(ErrorCode::kNoLease, "the lease does not exist; it may have expired");
-    case history::Status::kLeaseExists:
-      return Error(ErrorCode::kExists, "a lease with this ID exists already");
-    case history::Status::kLeaseFull:
-      return Error(ErrorCode::kOverQuota,
-                   "the lease has too many keys or bytes; use another lease");
-    case history::Status::kTooManyLeases:
-      return Error(ErrorCode::kOverQuota,
-                   "the namespace has too many leases; revoke some, or share them between keys");
-  }
-  return GenericError("not applied: the engine could not decode the request");
-}
-
-}  // namespace
 
 std::optional<GroupId> GroupOf(const Rpc& rpc) {
   Expected<GroupId> group = api::FindNamespace(rpc.node(), rpc.name_space());
@@ -45,6 +14,7 @@ std::optional<GroupId> GroupOf(const Rpc& rpc) {
 std::optional<GroupId> FindGroup(Rpc& rpc) {
   Expected<GroupId> group = api::FindNamespace(rpc.node(), rpc.name_space());
   if (group.ok()) return *group;
+  if (api::IsUnknown(group) && rpc.AwaitCatalogue()) return std::nullopt;
   Error error = group.error();
   if (error.code == ErrorCode::kNoNamespace) error.text = "the namespace does not exist";
   rpc.Fail(error);
@@ -77,7 +47,7 @@ void AskHistory(Rpc& rpc, std::span<const history::Step> steps, bool reads_stale
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
   rpc.Ask(
-      {*group, Mode::kStrong, reads_stale}, service::Execute{history::EncodeAsTxn(steps)},
+      {*group, Mode::kStrong, reads_stale}, service::Execute{{HistoryOpOf(steps)}},
       [&rpc, then = std::move(then)](service::Result& result) {
         std::optional<history::Result> done = TakeHistoryResult(result);
         const Refusal refusal = result.outcome.refusal;

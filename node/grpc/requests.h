@@ -12,7 +12,7 @@ namespace quorate::rpc {
 
 // Of the call's namespace. nullopt: this node does not know it.
 std::optional<GroupId> GroupOf(const Rpc& rpc);
-// The same, but it fails the call instead.
+// The same, but it fails the call instead, or the handler will run again (`Rpc::AwaitCatalogue`).
 std::optional<GroupId> FindGroup(Rpc& rpc);
 
 // As `Rpc::Ask`, but a result that is an error fails the call with the client port's text.

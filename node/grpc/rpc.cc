@@ -152,7 +152,7 @@ void Rpc::FireTimers() {
 void Rpc::TakeRequests() {
   while (may_receive_ && !is_finished_ && !has_input_ended_ && has_space() &&
          asked_.size() < kMaxAskedAtOnce && !(watch_ && node().service.watches().IsFull(*watch_))) {
-    const std::unique_ptr<Message> request(method_->request->New());
+    std::unique_ptr<Message> request(method_->request->New());
     const Input input = Receive(*request, request_bytes_);
     if (input == Input::kIncomplete || is_finished_) return;
     has_input_ended_ = input == Input::kEnd || !method_->streams_requests;
@@ -160,8 +160,17 @@ void Rpc::TakeRequests() {
       return Fail(Code::kInternal, GenericError("the call has ended without a request message"));
     if (input == Input::kEnd) return;
     has_request_ = true;
-    if (Admit(*request)) method_->handle(*this, *request);
+    if (!Admit(*request)) return;
+    request_ = std::move(request);
+    HandleRequest();
   }
+}
+
+// While it awaits the catalogue, the call keeps the message and takes no other.
+void Rpc::HandleRequest() {
+  may_receive_ = true;
+  method_->handle(*this, *request_);
+  if (may_receive_) request_.reset();
 }
 
 // A result is small unless it is the call's only one, so it is taken whether or not there is space.
@@ -208,7 +217,8 @@ void Rpc::Reply(const Message& response) {
 
 void Rpc::Finish(Status status) {
   if (std::exchange(is_finished_, true)) return;
-  if (has_written_ || (!asked_.empty() && access_ >= Access::kWrite))
+  const bool awaits_catalogue = request_ != nullptr && !may_receive_;
+  if (has_written_ || (asked_.size() > (awaits_catalogue ? 1 : 0) && access_ >= Access::kWrite))
     status.outcome = ErrorOutcome::kUnknown;
   Release();
   scheduler_.Count(status.code);
@@ -228,6 +238,13 @@ void Rpc::Ask(const service::Scope& scope, service::Request request,
   node().service.Submit(*connection_, std::move(request));
   asked_.push_back({std::move(then), request_bytes_});
   asked_bytes_ += request_bytes_;
+}
+
+bool Rpc::AwaitCatalogue() {
+  if (request_ == nullptr || std::exchange(has_awaited_catalogue_, true)) return false;
+  may_receive_ = false;
+  Ask({}, service::AwaitCatalogue{}, [this](service::Result& /*result*/) { HandleRequest(); });
+  return true;
 }
 
 void Rpc::After(Duration delay, std::function<void()> then) {

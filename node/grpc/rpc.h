@@ -61,6 +61,8 @@ class Rpc {
   // Results arrive in the order of the requests.
   void Ask(const service::Scope& scope, service::Request request,
            std::function<void(service::Result&)> then);
+  // As `Call::AwaitCatalogue`, once per call. The handler runs again with the same message.
+  bool AwaitCatalogue();
   // These replace an earlier callback of their kind.
   void After(Duration delay, std::function<void()> then);
   void Await(std::shared_ptr<Login> login, std::function<void(const Login&)> then);
@@ -113,6 +115,7 @@ class Rpc {
   void FireTimers();
   void TakeRequests();
   bool Admit(const Message& request);
+  void HandleRequest();
   void TakeResults();
   void TakeWatchMessages();
   void SetTimer();
@@ -129,13 +132,15 @@ class Rpc {
   bool may_receive_ = false;
   bool has_request_ = false;
   bool has_input_ended_ = false;
+  bool has_awaited_catalogue_ = false;
   bool has_written_ = false;
   bool is_finished_ = false;
   std::optional<std::size_t> woken_at_;
 
   std::optional<service::ConnectionId> connection_;
   std::list<Asked> asked_;
-  std::size_t request_bytes_ = 0;  // of the message that is being handled
+  std::unique_ptr<Message> request_;  // that is being handled
+  std::size_t request_bytes_ = 0;
   std::size_t asked_bytes_ = 0;
   std::optional<service::StreamId> watch_;
   std::function<void(service::WatchMessage&)> on_watch_;

@@ -337,8 +337,9 @@ class AdminCalls {
             WhyForbidden(self.node_, request.user.get(), route->access, route->name_space)) {
       request.call.Fail(*why);
     } else {
-      route->run(request.call,
-                 [connection](const char* name) { return Argument(connection, name); });
+      request.call.Run([run = route->run, connection](Call& call) {
+        run(call, [connection](const char* name) { return Argument(connection, name); });
+      });
     }
     if (request.call.Poll()) return request.Respond(connection, request.Take());
     // The library calls `Handle` again, which suspends the connection. If it were suspended in this first call, the library

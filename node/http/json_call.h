@@ -2,6 +2,7 @@
 //
 // Model: it has a connection of the service only while it waits for a result.
 #pragma once
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -58,11 +59,23 @@ class JsonCall final : public Call {
     if (connection_) node().service.Close(*connection_);
   }
 
+  // The handler is kept, because it may have to run again.
+  void Run(std::function<void(Call&)> handler) {
+    handler_ = std::move(handler);
+    handler_(*this);
+  }
+
   ValueWriter& reply() override { return writer_; }
   void Submit(service::Request&& request, Formatter format) override {
     connection_ = node().service.Open();
     format_ = std::move(format);
     node().service.Submit(*connection_, std::move(request));
+  }
+  bool AwaitCatalogue() override {
+    if (std::exchange(has_awaited_catalogue_, true)) return false;
+    Submit(service::AwaitCatalogue{},
+           [this](const service::Result&, ValueWriter&) { handler_(*this); });
+    return true;
   }
 
   void WriteError(const Error& error, ValueWriter& out) override {
@@ -76,8 +89,8 @@ class JsonCall final : public Call {
   const std::optional<RespReply>& Poll() {
     if (!connection_) return writer_.tree();
     if (const std::optional<service::Result> result = node().service.TakeResult(*connection_)) {
-      format_(*result, writer_);
       node().service.Close(*std::exchange(connection_, std::nullopt));
+      std::exchange(format_, nullptr)(*result, writer_);
     }
     return writer_.tree();
   }
@@ -89,6 +102,8 @@ class JsonCall final : public Call {
  private:
   TreeWriter writer_;
   std::optional<service::ConnectionId> connection_;
+  std::function<void(Call&)> handler_;
+  bool has_awaited_catalogue_ = false;
   Formatter format_;
   std::optional<Error> error_;
 };

@@ -1,4 +1,5 @@
 // BACKUP.*: what `quorate backup` and `quorate restore` send. Each applies to the connection's namespace.
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -6,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/history/request.h"
 #include "engine/kv/txn_evaluator.h"
+#include "engine/service/consistency.h"
 #include "net/backup_rows.h"
 #include "node/api/text_commands.h"
 #include "node/backup_views.h"
@@ -21,7 +23,7 @@ constexpr std::int64_t kMaxRestoredRevision = std::int64_t{1} << 61;
 // A snapshot may have replaced the state since the read. In an eventual era it then lacks some writes for a moment.
 bool HoldsWhatWasRead(const StateMachine& machine, const service::Result& read) {
   Token token;
-  if (!Decode(read.outcome.token.bytes(), token)) return false;
+  if (!Decode(service::TokenOf(read.outcome).bytes(), token)) return false;
   if (machine.mode().era != token.era) return machine.mode().era > token.era;
   return machine.mode().mode == Mode::kStrong || machine.merged().Covers(token.seen);
 }
@@ -54,13 +56,31 @@ void OpenBackupView(Session& call, const service::Result& read, ValueWriter& out
   for (const auto& [name, number] : numbers) text::WriteField(name, number, out);
 }
 
+// The requests share log entries, as a pipeline does. The reply is the first error, or OK. Requires: at least one.
+void WriteAllToHistory(Session& call, GroupId group, const std::vector<history::Steps>& requests) {
+  const auto first_error = std::make_shared<std::optional<Error>>();
+  for (const history::Steps& request : requests) {
+    auto write = api::WriteToHistory(call.node(), group, request);
+    if (!write.ok()) return call.Fail(write.error());  // the first one, if any
+    call.Submit(std::move(write->request), [&call, first_error, finish = std::move(write->finish),
+                                            is_last = &request == &requests.back()](
+                                               const service::Result& result, ValueWriter& out) {
+      const Expected<service::Result> done = finish(call.node(), result);
+      if (!done.ok() && !*first_error) *first_error = done.error();
+      if (!is_last) return;
+      if (*first_error) return call.WriteError(**first_error, out);
+      out.Simple("OK");
+    });
+  }
+}
+
 }  // namespace
 
 // The read brings this replica up to date: it is linearizable in a strong namespace, and a quorum read in an eventual one.
 void RunBackupOpen(Session& call, Words /*words*/) {
   if (call.node().backups == nullptr) return call.Error(kNoBackups);
   call.Ask(
-      service::Read{Get{"backup"}, service::Consistency::kQuorum},
+      service::Execute{{GetOp{"backup", false}}, service::Consistency::kQuorum},
       [&call](const service::Result& read, ValueWriter& out) { OpenBackupView(call, read, out); });
 }
 
@@ -91,10 +111,10 @@ void RunBackupImport(Session& call, Words words) {
   const GroupId group = call.connection().scope().group;
   const StateMachine* const machine = call.node().host.machine(group);
   if (machine == nullptr) return call.Fail(RefusalError(call.node(), group, Refusal::kNoReplica));
-  std::vector<std::string> txns;
-  txns.reserve(page->leases.size() + 1);
+  std::vector<history::Steps> requests;
+  requests.reserve(page->leases.size() + 1);
   for (const BackupLease& lease : page->leases)
-    txns.push_back(history::EncodeAsTxn(history::Grant{lease.id, lease.ttl_ms}));
+    requests.push_back({history::Grant{lease.id, lease.ttl_ms}});
   std::vector<history::Step> steps = {history::If{.then_steps = page->rows.size()}};
   for (const BackupRow& row : page->rows) {
     const RowRevisions& own = row.revisions;
@@ -106,9 +126,9 @@ void RunBackupImport(Session& call, Words words) {
     steps.emplace_back(history::Import{row.key, row.value, static_cast<std::int64_t>(row.expiry_ms),
                                        own.created, own.modified, own.writes, own.lease});
   }
-  if (!page->rows.empty()) txns.push_back(history::EncodeAsTxn(steps));
-  if (txns.empty()) return call.Ok();
-  text::RunHistoryWrite(call, api::WriteToHistory(call.node(), group, txns));
+  if (!page->rows.empty()) requests.push_back(std::move(steps));
+  if (requests.empty()) return call.Ok();
+  WriteAllToHistory(call, group, requests);
 }
 
 OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft) {

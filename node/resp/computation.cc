@@ -7,16 +7,14 @@
 
 namespace quorate {
 
-TxnResult Computation::Execute(std::string_view txn) {
+TxnResult Computation::Execute(const Txn& txn) {
   TxnResult result = is_aborted() ? TxnResult{.status = ReplyStatus::kTooBig} : rows_.Execute(txn);
   if (result.status == ReplyStatus::kTooBig || out_.size() > max_reply_bytes()) AbortAsTooBig();
   return result;
 }
 
 OpResult Computation::Run(const TxnOp& op) {
-  std::string txn;
-  AppendOperation(op, txn);
-  TxnResult result = Execute(txn);
+  TxnResult result = Execute({.compares = {}, .then = {op}, .otherwise = {}});
   return is_aborted() ? OpResult{.status = OpStatus::kNotFound} : std::move(result.results.front());
 }
 
@@ -25,7 +23,7 @@ void Computation::Put(std::string_view key, std::string_view value, std::uint64_
   Run(PutOp{key, value, {kind, static_cast<std::int64_t>(expiry_ms)}});
 }
 
-void Computation::RunTranslated(std::string_view txn, const OpsFormatter& format) {
+void Computation::RunTranslated(const Txn& txn, const OpsFormatter& format) {
   const TxnResult result = Execute(txn);
   if (is_aborted()) return;
   format(result.results,
@@ -36,7 +34,7 @@ void Computation::RunCommand(const CommandInfo& info, Words words) {
   if (info.compute != nullptr) return info.compute(*this, words);
   TxnDraft draft{rows_.clock()};
   const OpsFormatter format = info.translate(words, draft);
-  RunTranslated(draft.txn, format);
+  RunTranslated(*draft.txn, format);
 }
 
 void Computation::Abort(std::string error) {

@@ -32,7 +32,7 @@ class Computation {
   OpResult Run(const TxnOp& op);
   void Put(std::string_view key, std::string_view value, std::uint64_t expiry_ms);
   // Runs a translated command, and writes its reply.
-  void RunTranslated(std::string_view txn, const OpsFormatter& format);
+  void RunTranslated(const Txn& txn, const OpsFormatter& format);
   // Requires: it has a translation or a computation.
   void RunCommand(const CommandInfo& info, Words words);
 
@@ -43,7 +43,7 @@ class Computation {
   const std::string& error() const { return error_; }
 
  private:
-  TxnResult Execute(std::string_view txn);
+  TxnResult Execute(const Txn& txn);
 
   service::Workspace& rows_;
   std::string& out_;

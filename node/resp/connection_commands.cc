@@ -42,7 +42,8 @@ std::optional<Standing> Enter(Session& call, GroupId group, std::optional<Mode> 
 }
 
 // "ann@carts" is the user "ann" in the namespace "carts": every client library has an option for the user, but none for a
-// namespace. false: it has replied with an error, or the command will run again once the password is verified.
+// namespace. false: it has replied with an error, or the command will run again once the password is verified
+// or the catalogue is up to date.
 bool LogIn(Session& call, std::string_view name, std::string_view password) {
   const NodeContext& node = call.node();
   const auto refuse = [&call](std::string_view why) {
@@ -132,12 +133,12 @@ void RunSelect(Session& call, Words words) {
   const std::optional<std::int64_t> number = ParseInteger(words[1]);
   if (!number) return call.Error("ERR value is not an integer or out of range");
   const GroupId group(static_cast<std::uint32_t>(*number));
-  if (*number < 0 || *number >= kEveryGroup.value() ||
-      !call.node().replica().catalogue().namespaces().contains(group))
-    return call.Fail(
-        CatalogueLoadingError(call.node())
-            .value_or(GenericError(
-                "DB index is out of range: NS.LIST lists the namespaces and their IDs")));
+  const bool is_id = *number >= 0 && *number < kEveryGroup.value();
+  if (!is_id || !call.node().replica().catalogue().namespaces().contains(group)) {
+    if (const auto loading = CatalogueLoadingError(call.node())) return call.Fail(*loading);
+    if (is_id && call.AwaitCatalogue()) return;
+    return call.Error("ERR DB index is out of range: NS.LIST lists the namespaces and their IDs");
+  }
   if (IsInTransaction(call)) return call.Error("ERR SELECT is not allowed during MULTI or WATCH");
   Enter(call, group);
   call.Ok();

@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "engine/service/request.h"
 #include "net/value_writer.h"
@@ -19,13 +20,10 @@ using Words = std::span<const std::string_view>;  // the command's name first
 
 struct TxnDraft {
   TxnClock clock;  // only to validate expiry times
-  std::string txn = {};
-  std::size_t operations = 0;
+  OwnedTxn txn = {};
 
-  void Add(const TxnOp& op) {
-    AppendOperation(op, txn);
-    ++operations;
-  }
+  void Add(TxnOp op) { txn.Add(std::move(op)); }
+  std::size_t operations() const { return txn->then.size(); }
 };
 
 // `ops`: the results of the command's own operations.

@@ -11,7 +11,6 @@ namespace {
 
 constexpr std::size_t kShownBytes = 128;  // of what a client sent, in an error
 constexpr std::size_t kMaxKeylessWords = 4096;
-constexpr std::size_t kBytesPerArgument = 4;  // that its encoding usually adds
 
 std::string UnknownText(Words words) {
   if (const std::string why = UnsupportedText(words[0]); !why.empty())
@@ -69,10 +68,10 @@ const Endpoint* RedirectOf(const Session& session) {
 void RunAsTransaction(Session& session, const CommandInfo& info, Words words) {
   TxnDraft draft{service::ClockOf(session.node().replica(), session.node().now)};
   std::size_t bytes = 0;
-  for (const std::string_view word : words.subspan(1)) bytes += word.size() + kBytesPerArgument;
-  draft.txn.reserve(bytes);
+  for (const std::string_view word : words.subspan(1)) bytes += word.size();
+  draft.txn.Reserve(bytes);
   OpsFormatter format = info.translate(words, draft);
-  if (draft.operations == 0) return format({}, {}, session.reply());
+  if (draft.operations() == 0) return format({}, {}, session.reply());
   session.Execute(std::move(draft.txn), std::move(format));
 }
 

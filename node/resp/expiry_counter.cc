@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "engine/kv/row.h"
+#include "engine/rows/row.h"
 #include "node/clocks.h"
 
 namespace quorate {

@@ -2,6 +2,7 @@
 // reads and unconditional deletes that both modes take, so that no step holds up the node.
 #include <utility>
 
+#include "node/api/data.h"
 #include "node/api/errors.h"
 #include "node/resp/own_commands.h"
 
@@ -29,9 +30,7 @@ class NamespaceFlush {
                            machine->size().bytes <= kMaxAtomicFlush.bytes &&
                            call_->node().replica().cluster_version() >= kClusterVersion3;
     if (!is_atomic) return ReadPage("");
-    std::string txn;
-    AppendOperation(DeleteRangeOp{}, txn);
-    Submit(service::Execute{std::move(txn)},
+    Submit({DeleteRangeOp{}},
            [](NamespaceFlush& flush, const service::Result& result, ValueWriter& out) {
              const auto* const done = std::get_if<TxnResult>(&result.body);
              const bool needs_pages = result.outcome.refusal == Refusal::kWrongMode ||
@@ -43,35 +42,33 @@ class NamespaceFlush {
 
  private:
   template <class Next>
-  void Submit(service::Request request, Next next) const {
-    service::Service& service = call_->node().service;
-    const service::Scope own = call_->connection().scope();
+  void Submit(OwnedTxn txn, Next next) const {
+    const service::Scope& own = call_->connection().scope();
     // Stale reads would miss keys.
-    service.SetScope(call_->id(), {groups_.back(),
-                                   groups_.back() == own.group ? own.required_mode : std::nullopt});
-    call_->SubmitStep(std::move(request), [flush = *this, next](const service::Result& result,
-                                                                ValueWriter& out) mutable {
-      next(flush, result, out);
-    });
-    service.SetScope(call_->id(), own);
+    const service::Scope scope{groups_.back(),
+                               groups_.back() == own.group ? own.required_mode : std::nullopt};
+    call_->SubmitStep(
+        service::Execute{.txn = std::move(txn), .scope = scope},
+        [flush = *this, next](const service::Result& result, ValueWriter& out) mutable {
+          next(flush, result, out);
+        });
   }
 
-  void ReadPage(std::string from) const {
-    Submit(service::Read{Range{std::move(from), "", 0}},
+  void ReadPage(std::string_view from) const {
+    Submit({RangeOp{from, ""}},
            [](NamespaceFlush& flush, const service::Result& result, ValueWriter& out) {
-             if (!flush.ReportsFailure(result, out))
-               flush.DeletePage(std::get<KvReply>(result.body));
+             if (!flush.ReportsFailure(result, out)) flush.DeletePage(api::OnlyResult(result));
            });
   }
 
-  void DeletePage(const KvReply& page) const {
-    std::string txn;
-    for (const ReplyRow& row : page.rows) AppendOperation(DeleteOp{row.key}, txn);
-    Submit(service::Execute{std::move(txn)},
-           [next = page.continuation](NamespaceFlush& flush, const service::Result& result,
-                                      ValueWriter& out) {
+  void DeletePage(const OpResult& page) const {
+    OwnedTxn txn;
+    for (const ReplyRow& row : page.rows) txn.Add(DeleteOp{row.key});
+    Submit(std::move(txn),
+           [next = page.value, deletes = !page.rows.empty()](
+               NamespaceFlush& flush, const service::Result& result, ValueWriter& out) {
              if (flush.ReportsFailure(result, out)) return;
-             flush.has_deleted_ = true;
+             flush.has_deleted_ |= deletes;
              if (next) return flush.ReadPage(*next);
              flush.EndNamespace(out);
            });

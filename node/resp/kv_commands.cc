@@ -7,6 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "engine/base/hex.h"
 #include "engine/kv/txn_evaluator.h"
+#include "engine/service/consistency.h"
+#include "node/api/data.h"
 #include "node/api/errors.h"
 #include "node/api/request_id.h"
 #include "node/resp/own_commands.h"
@@ -40,15 +42,14 @@ std::optional<Version> ParseVersion(std::string_view word) {
 }
 
 // "CLIENT:NUMBER": the same number again is the same write. Returns what is wrong with it, or nullptr.
-const char* ParseRequestNumber(std::string_view word, service::Write& request) {
+const char* ParseRequestNumber(std::string_view word, std::optional<service::WriteId>& id) {
   const std::size_t colon = word.rfind(':');
   const std::int64_t seq = ParseInteger(word.substr(colon + 1)).value_or(-1);
   if (colon == 0 || colon > kMaxClientNameBytes || seq < 0)
     return "ERR syntax error: REQID must be client:number, with a unique client name of 1 to 128 "
            "bytes and the sequence number of the write";
   // The engine counts from 1.
-  request.seq = SessionSeq(static_cast<std::uint64_t>(seq) + 1);
-  request.session = SessionNamed(word.substr(0, colon));
+  id = {SessionNamed(word.substr(0, colon)), SessionSeq(static_cast<std::uint64_t>(seq) + 1)};
   return nullptr;
 }
 
@@ -66,7 +67,7 @@ bool ParseCopies(std::string_view word, Copies& copies) {
   return true;
 }
 
-bool ParseConsistency(std::string_view word, service::Read& read) {
+bool ParseConsistency(std::string_view word, service::Execute& read) {
   if (Is(word, "STALE") || Is(word, "LOCAL")) {
     read.consistency = service::Consistency::kLocal;
   } else if (Is(word, "LINEARIZABLE")) {
@@ -79,7 +80,7 @@ bool ParseConsistency(std::string_view word, service::Read& read) {
   return true;
 }
 
-bool ParseMaxLag(std::string_view word, service::Read& read) {
+bool ParseMaxLag(std::string_view word, service::Execute& read) {
   constexpr std::int64_t kDayMs = 86'400'000;
   const std::int64_t ms = ParseInteger(word).value_or(0);
   if (ms < 1 || ms > kDayMs) return false;
@@ -95,14 +96,13 @@ std::optional<Token> ParseToken(std::string_view word) {
 }
 
 void FormatRowValue(const service::Result& result, ValueWriter& out) {
-  const auto& reply = std::get<KvReply>(result.body);
-  if (reply.status == ReplyStatus::kOk) return out.Bulk(*reply.rows.at(0).value);
+  const OpResult& row = api::OnlyResult(result);
+  if (row.value) return out.Bulk(*row.value);
   out.Null();
 }
 
 void FormatRowWithMeta(const service::Result& result, ValueWriter& out) {
-  const auto& reply = std::get<KvReply>(result.body);
-  const ReplyRow& row = reply.rows.at(0);
+  const OpResult& row = api::OnlyResult(result);
   out.Map(5);
   out.Bulk("value");
   FormatRowValue(result, out);
@@ -111,22 +111,21 @@ void FormatRowWithMeta(const service::Result& result, ValueWriter& out) {
   out.Bulk("expires_ms");
   out.Integer(static_cast<std::int64_t>(result.clock.ToCalendar(row.expiry_ms)));
   out.Bulk("revision");
-  out.Integer(static_cast<std::int64_t>(reply.revision.value()));
+  out.Integer(static_cast<std::int64_t>(std::get<TxnResult>(result.body).revision.value()));
   out.Bulk("token");
   // In hexadecimal, because client libraries decode replies as text.
-  out.Bulk(absl::BytesToHexString(std::string(result.outcome.token.bytes())));
+  out.Bulk(absl::BytesToHexString(std::string(service::TokenOf(result.outcome).bytes())));
 }
 
 }  // namespace
 
 void RunKvGet(Session& call, Words words) {
-  service::Read read{Get{std::string(words[1])}};
-  bool with_meta = false;
+  service::Execute read{{GetOp{words[1]}}};
   std::optional<std::string_view> at_least;
   for (std::size_t i = 2; i < words.size(); ++i) {
     const bool has_next = i + 1 < words.size();
     if (Is(words[i], "META")) {
-      with_meta = true;
+      read.shows_versions = true;
     } else if (Is(words[i], "ATLEAST") && has_next) {
       at_least = words[++i];
     } else if (has_next &&
@@ -144,12 +143,14 @@ void RunKvGet(Session& call, Words words) {
   if (at_least) read.at_least = ParseToken(*at_least);
   if (at_least && !read.at_least)
     return call.Error("ERR ATLEAST: invalid token; use one returned by KV.GET key META");
-  call.Ask(std::move(read), with_meta ? FormatRowWithMeta : FormatRowValue);
+  const auto format = read.shows_versions ? FormatRowWithMeta : FormatRowValue;
+  call.Ask(std::move(read), format);
 }
 
 // Replies with the row's new version, or null if the condition did not hold.
 void RunKvPut(Session& call, Words words) {
-  service::Write write;
+  Copies copies = kOneCopy;
+  std::optional<service::WriteId> id;
   std::optional<Version> expected;
   std::string request_id;
   for (std::size_t i = 3; i < words.size(); i += 2) {
@@ -159,9 +160,9 @@ void RunKvPut(Session& call, Words words) {
       expected = value == "0" ? Version{} : ParseVersion(value);
       is_valid = expected.has_value();
     } else if (Is(words[i], "W")) {
-      is_valid = ParseCopies(value, write.copies);
+      is_valid = ParseCopies(value, copies);
     } else if (Is(words[i], "REQID")) {
-      if (const char* const error = ParseRequestNumber(value, write)) return call.Error(error);
+      if (const char* const error = ParseRequestNumber(value, id)) return call.Error(error);
       request_id = value;
       is_valid = true;
     }
@@ -170,19 +171,17 @@ void RunKvPut(Session& call, Words words) {
           "ERR syntax error: KV.PUT key value [IFREV version|0] [W n|quorum|all] [REQID "
           "client:number]");
   }
-  if (expected) {
-    write.command = CasVersion{std::string(words[1]), *expected, std::string(words[2])};
-  } else {
-    write.command = Put{std::string(words[1]), std::string(words[2])};
-  }
+  service::Execute write = api::PutWithVersion(PutOp{words[1], words[2]}, expected);
+  write.copies = copies;
+  write.request_id = id;
   call.Submit(std::move(write),
               [&node = call.node(), request_id](const service::Result& result, ValueWriter& out) {
                 if (const auto error = ResultError(node, result, request_id))
                   return out.Error(error->message());
-                const auto& reply = std::get<KvReply>(result.body);
-                if (reply.status != ReplyStatus::kOk) return out.Null();
-                // The reply to a retry may have lost its row.
-                out.Bulk(reply.rows.empty() ? "" : Show(reply.rows[0].version));
+                const auto& put = std::get<TxnResult>(result.body);
+                if (put.status != ReplyStatus::kOk) return out.Null();
+                const std::optional<Version> version = api::VersionAfterPut(put);
+                out.Bulk(version ? Show(*version) : "");
               });
 }
 

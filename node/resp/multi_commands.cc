@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <ctime>
 #include <memory>
+#include <span>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -38,12 +39,12 @@ void Queue(Session& call, Words words, const auto& make) {
   const std::size_t bytes = multi.bytes + BytesOfArguments(words);
   const auto fits = [&] {
     return bytes <= limits.max_txn_bytes && multi.commands.size() <= limits.max_txn_operations &&
-           multi.draft.operations <= limits.max_txn_operations;
+           multi.draft.operations() + multi.computed_words <= limits.max_txn_operations;
   };
   if (fits()) {
     multi.commands.push_back(make(multi.draft));
     multi.bytes = bytes;
-    if (multi.commands.back().computation) multi.draft.operations += words.size() - 1;
+    if (multi.commands.back().computation) multi.computed_words += words.size() - 1;
   }
   if (fits()) return call.reply().Simple("QUEUED");
   multi.has_failed = true;
@@ -73,21 +74,20 @@ void LimitTime(std::vector<PlannedStep>& steps, Duration limit) {
 
 std::vector<PlannedStep> StepsOf(const Multi& multi, Duration time_limit) {
   std::vector<PlannedStep> steps;
-  std::size_t start = 0;
+  std::span<const TxnOp> rest = multi.draft.txn->then;
   for (const Multi::Queued& command : multi.commands) {
-    std::string txn = multi.draft.txn.substr(start, command.txn_end - start);
-    start = command.txn_end;
     if (command.computation) {
       steps.push_back(std::move(*command.computation));
-    } else {
-      steps.push_back({[txn = std::move(txn), format = command.format](Computation& call) {
-        call.RunTranslated(txn, format);
-      }});
+      continue;
     }
+    OwnedTxn txn;
+    for (const TxnOp& op : rest.first(command.operations)) txn.Add(op);
+    rest = rest.subspan(command.operations);
+    steps.push_back({[txn = std::move(txn), format = command.format](Computation& call) {
+      call.RunTranslated(*txn, format);
+    }});
   }
-  Txn translated;
-  DecodeTxn(multi.draft.txn, translated);
-  const TxnSummary summary = Summarize(translated);
+  const TxnSummary summary = Summarize(*multi.draft.txn);
   steps.front().footprint.Join(service::Footprint::Of(summary.keys, summary.writes));
   LimitTime(steps, time_limit);
   return steps;
@@ -106,17 +106,16 @@ void RunMulti(Session& call, Words /*words*/) {
 void QueueCommand(Session& call, const CommandInfo& info, Words words) {
   if (info.compute != nullptr) return RunStep(call, PlanComputation(info, words), words);
   Queue(call, words, [&](TxnDraft& draft) {
-    const std::size_t before = draft.operations;
+    const std::size_t before = draft.operations();
     OpsFormatter format = info.translate(words, draft);
-    return Multi::Queued{std::move(format), draft.operations - before, draft.txn.size()};
+    return Multi::Queued{std::move(format), draft.operations() - before};
   });
 }
 
 void RunStep(Session& call, PlannedStep step, Words words) {
   if (call.state().multi.is_open) {
-    return Queue(call, words, [&](TxnDraft& draft) {
-      return Multi::Queued{nullptr, 0, draft.txn.size(),
-                           std::make_shared<PlannedStep>(std::move(step))};
+    return Queue(call, words, [&](TxnDraft& /*draft*/) {
+      return Multi::Queued{nullptr, 0, std::make_shared<PlannedStep>(std::move(step))};
     });
   }
   std::vector<PlannedStep> steps;

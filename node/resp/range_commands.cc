@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/kv/prefix.h"
 #include "engine/kv/txn_evaluator.h"
+#include "node/api/data.h"
 #include "node/api/errors.h"
 #include "node/resp/glob.h"
 #include "node/resp/own_commands.h"
@@ -21,6 +22,16 @@ constexpr std::size_t kMostPattern = 4096;
 // A pattern may be held against every byte of a key, and others wait meanwhile: a page ends after so many.
 constexpr std::uint64_t kMostComparisons = 2'000'000;
 
+// As in RangeOp.
+struct KeySpan {
+  std::string from;
+  std::string to;
+};
+
+service::Execute ReadOfPage(const KeySpan& range, std::uint64_t limit = 0) {
+  return {{RangeOp{range.from, range.to, limit}}};
+}
+
 struct ScanWords {
   std::string pattern = "*";
   std::uint64_t count = kRowsOfScan;
@@ -28,8 +39,9 @@ struct ScanWords {
   const char* error = nullptr;
 
   // Only keys that begin as the pattern does can match.
-  Range Candidates() const {
-    return RangeOfPrefix(pattern.substr(0, pattern.find_first_of("*?[\\")));
+  KeySpan Candidates() const {
+    const std::string prefix = pattern.substr(0, pattern.find_first_of("*?[\\"));
+    return {prefix, EndOfPrefix(prefix)};
   }
 };
 
@@ -60,15 +72,15 @@ struct ScanPage {
   std::optional<std::string> next;
 };
 
-ScanPage PageOf(const ScanWords& scan, const KvReply& reply) {
+ScanPage PageOf(const ScanWords& scan, const OpResult& page) {
   std::vector<std::string_view> keys;
   std::uint64_t comparisons = 0;
-  for (const ReplyRow& row : reply.rows) {
+  for (const ReplyRow& row : page.rows) {
     if (comparisons > kMostComparisons) return {std::move(keys), row.key};
     comparisons += scan.pattern.size() * row.key.size();
     if (scan.wants_strings && MatchesGlob(scan.pattern, row.key)) keys.push_back(row.key);
   }
-  return {std::move(keys), reply.continuation};
+  return {std::move(keys), page.value};
 }
 
 void WriteKeys(const auto& keys, ValueWriter& out) {
@@ -79,16 +91,16 @@ void WriteKeys(const auto& keys, ValueWriter& out) {
 // KEYS reads page by page, so that the node serves other clients in between.
 struct KeysListing {
   ScanWords scan;
-  Range range;
+  KeySpan range;
   std::vector<std::string> keys = {};
   std::size_t bytes = 0;
 };
 
 void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing) {
-  call.SubmitStep(service::Read{listing->range}, [&call, listing](const service::Result& result,
-                                                                  ValueWriter& out) {
+  call.SubmitStep(ReadOfPage(listing->range), [&call, listing](const service::Result& result,
+                                                               ValueWriter& out) {
     if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
-    const ScanPage page = PageOf(listing->scan, std::get<KvReply>(result.body));
+    const ScanPage page = PageOf(listing->scan, api::OnlyResult(result));
     for (const std::string_view key : page.keys)
       listing->bytes += listing->keys.emplace_back(key).size();
     const std::size_t max_bytes = kTxnReplyFactor * call.node().settings.engine.kv.max_txn_bytes;
@@ -105,19 +117,18 @@ void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing) {
 // Keys are ordered, so a random one is found by reading pages at random places near the keys that were seen.
 void SampleKey(Session& call, std::string from, std::optional<std::string> best, int pages_left) {
   call.SubmitStep(
-      service::Read{Range{std::move(from), "", kRowsOfSample}},
+      ReadOfPage({std::move(from), ""}, kRowsOfSample),
       [&call, best = std::move(best), pages_left](const service::Result& result, ValueWriter& out) {
         if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
-        const auto& page = std::get<KvReply>(result.body);
+        const OpResult& page = api::OnlyResult(result);
         if (page.rows.empty() && !best)
-          return page.continuation ? SampleKey(call, *page.continuation, best, pages_left)
-                                   : out.Null();
+          return page.value ? SampleKey(call, *page.value, best, pages_left) : out.Null();
         const std::uint64_t random =
             Mix(static_cast<std::uint64_t>(call.node().now.mono.ns) + Mix(call.commands()) +
                 static_cast<std::uint64_t>(pages_left));
         const std::string& key =
             page.rows.empty() ? *best : page.rows[random % page.rows.size()].key;
-        if (pages_left == 0 || (!best && !page.continuation)) return out.Bulk(key);
+        if (pages_left == 0 || (!best && !page.value)) return out.Bulk(key);
         constexpr std::uint64_t kMaxStride = 16;
         std::string next = key.substr(0, 1 + (random >> 32) % std::max<std::size_t>(key.size(), 1));
         if (!next.empty())
@@ -131,7 +142,7 @@ void SampleKey(Session& call, std::string from, std::optional<std::string> best,
 std::vector<std::string_view> MatchingKeys(Computation& call, const ScanWords& scan,
                                            std::size_t max_count = SIZE_MAX) {
   constexpr std::uint64_t kMaxComparisons = 100 * kMostComparisons;
-  const Range range = scan.Candidates();
+  const KeySpan range = scan.Candidates();
   std::vector<std::string_view> keys;
   std::uint64_t comparisons = 0;
   for (auto key = call.rows().KeyFrom(range.from, range.to); key && keys.size() < max_count;
@@ -183,9 +194,7 @@ void ComputeRandomKey(Computation& call, Words /*words*/) {
 }
 
 void RunDbsize(Session& call, Words /*words*/) {
-  std::string txn;
-  AppendOperation(CountOp{}, txn);
-  call.Execute(std::move(txn), [](OpResults ops, const service::Result&, ValueWriter& out) {
+  call.Execute({CountOp{}}, [](OpResults ops, const service::Result&, ValueWriter& out) {
     out.Integer(ops.front().number);
   });
 }
@@ -193,8 +202,9 @@ void RunDbsize(Session& call, Words /*words*/) {
 void RunScan(Session& call, Words words) {
   const ScanWords scan = ParseScan(words);
   if (scan.error != nullptr) return call.Error(scan.error);
-  Range range = scan.Candidates();
-  range.limit = std::min<std::uint64_t>(scan.count, call.node().settings.engine.kv.max_range_rows);
+  KeySpan range = scan.Candidates();
+  const std::uint64_t limit =
+      std::min<std::uint64_t>(scan.count, call.node().settings.engine.kv.max_range_rows);
   Sessions& sessions = call.sessions();
   const auto from = static_cast<std::uint64_t>(ParseInteger(words[1]).value_or(0));
   if (from != 0) {
@@ -207,9 +217,9 @@ void RunScan(Session& call, Words words) {
           "with cursor 0");
     range.from = std::max<std::string_view>(range.from, ScanCursors::PositionIn(**entry));
   }
-  call.Ask(service::Read{std::move(range)}, [&sessions, scan, from](const service::Result& result,
-                                                                    ValueWriter& out) {
-    const ScanPage page = PageOf(scan, std::get<KvReply>(result.body));
+  call.Ask(ReadOfPage(range, limit), [&sessions, scan, from](const service::Result& result,
+                                                             ValueWriter& out) {
+    const ScanPage page = PageOf(scan, api::OnlyResult(result));
     out.Array(2);
     out.Bulk(std::to_string(
         page.next ? sessions.cursors.Keep(sessions.caches.cursors, result.group, from, *page.next)
@@ -218,9 +228,9 @@ void RunScan(Session& call, Words words) {
   });
 }
 
-// Replies with the rows, and the key to continue from or null.
+// Replies with the rows, and the key to continue from or null. A page without rows may still have such a key.
 void RunKvRange(Session& call, Words words) {
-  Range range{std::string(words[1]), std::string(words[2]), 0};
+  RangeOp range{words[1], words[2]};
   bool keys_only = false;
   bool count_only = false;
   for (std::size_t i = 3; i < words.size(); ++i) {
@@ -236,20 +246,20 @@ void RunKvRange(Session& call, Words words) {
       return call.Error("ERR syntax error: KV.RANGE from to [LIMIT n] [KEYSONLY | COUNTONLY]");
     }
   }
-  call.Ask(service::Read{std::move(range)},
+  call.Ask(service::Execute{{range}},
            [keys_only, count_only](const service::Result& result, ValueWriter& out) {
-             const auto& reply = std::get<KvReply>(result.body);
+             const OpResult& page = api::OnlyResult(result);
              out.Array(2);
              if (count_only) {
-               out.Integer(static_cast<std::int64_t>(reply.rows.size()));
+               out.Integer(static_cast<std::int64_t>(page.rows.size()));
              } else {
-               out.Array(keys_only ? reply.rows.size() : 2 * reply.rows.size());
-               for (const ReplyRow& row : reply.rows) {
+               out.Array(keys_only ? page.rows.size() : 2 * page.rows.size());
+               for (const ReplyRow& row : page.rows) {
                  out.Bulk(row.key);
                  if (!keys_only) out.Bulk(*row.value);
                }
              }
-             if (reply.continuation) return out.Bulk(*reply.continuation);
+             if (page.value) return out.Bulk(*page.value);
              out.Null();
            });
 }

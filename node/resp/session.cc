@@ -43,8 +43,19 @@ bool Session::is_login_pending() const {
   return login_ != nullptr && login_->state == Login::State::kPending;
 }
 
+bool Session::must_wait() const {
+  return is_login_pending() || is_lookup_pending() ||
+         (!pending_.empty() && pending_.back().awaits_catalogue);
+}
+
+void Session::ForgetWaits() {
+  login_ = nullptr;
+  lookup_ = nullptr;
+  has_awaited_catalogue_ = false;
+}
+
 bool Session::is_full() const {
-  return connection_.is_full() || is_login_pending() || is_lookup_pending() || !has_reply_space() ||
+  return connection_.is_full() || must_wait() || !has_reply_space() ||
          (!pending_.empty() && pending_.back().is_step) ||
          (!pending_.empty() && early_bytes_ + pending_.back().after.size() >= kMaxUnsent);
 }
@@ -58,7 +69,8 @@ std::size_t Session::held_bytes() const {
   return rest_.capacity() + backlog_.size() + reader_.held_bytes() + early_bytes_ +
          (pending_.empty() ? 0 : pending_.back().after.size() + pending_.back().step_bytes) +
          state_.multi.bytes + state_.multi.commands.size() * sizeof(Multi::Queued) +
-         connection_.held_bytes() + (watch_ ? watch_->held_bytes() : 0);
+         state_.multi.draft.operations() * sizeof(TxnOp) + connection_.held_bytes() +
+         (watch_ ? watch_->held_bytes() : 0);
 }
 
 void Session::NoteUnsent(std::size_t unsent, std::size_t limit) {
@@ -69,8 +81,7 @@ void Session::NoteUnsent(std::size_t unsent, std::size_t limit) {
 
 void Session::End() {
   is_ending_ = true;
-  login_ = nullptr;
-  lookup_ = nullptr;
+  ForgetWaits();
   node().service.LimitWaits(id_, Duration(), node().now.mono);
   if (!watch_) return;
   Fail(RefusalError(node(), watch_->group(), Refusal::kStopped));
@@ -91,6 +102,13 @@ std::optional<SharedCache::Value> Session::AwaitValue(SharedCache& cache, std::s
   if (!is_lookup_pending()) return value;
   lookup_->on_done.emplace_back([&woken = sessions_.woken, id = id_] { woken.push_back(id); });
   return std::nullopt;
+}
+
+bool Session::AwaitCatalogue() {
+  if (std::exchange(has_awaited_catalogue_, true)) return false;
+  Submit(service::AwaitCatalogue{}, [](const service::Result&, ValueWriter&) {});
+  pending_.back().awaits_catalogue = true;
+  return true;
 }
 
 bool Session::AllowLastLogin() {
@@ -181,14 +199,11 @@ bool Session::Run(RespReader::Found found) {
   const CommandInfo* const info =
       found == RespReader::Found::kRequest ? FindCommand(words_[0]) : nullptr;
   if (info != nullptr && !pending_.empty() && WaitsForEarlier(*this, *info)) return false;
-  if (login_ == nullptr && lookup_ == nullptr) ++commands_;
+  if (!has_run_before()) ++commands_;
   last_at_ = node().now.mono;
   Dispatch(found, info);
-  if (is_lookup_pending()) return false;
-  lookup_ = nullptr;
-  if (login_ == nullptr) return true;
-  if (is_login_pending()) return false;
-  login_ = nullptr;
+  if (must_wait()) return false;
+  ForgetWaits();
   if (std::exchange(is_last_login_, false) && IsStranger()) End();
   return true;
 }
@@ -204,7 +219,7 @@ void Session::Dispatch(RespReader::Found found, const CommandInfo* info) {
     RefuseOversized(*this, words_);
   }
   if (std::exchange(is_rejected_, false)) return sessions_.stats.CountRejection(info);
-  if (is_login_pending() || is_lookup_pending()) return;  // it runs again
+  if (must_wait()) return;  // it runs again
   sessions_.stats.CountCall(info, std::string_view(replies).substr(start), last_at_);
   if (pending_.size() == earlier) return;
   pending_.back().command = info;
@@ -272,7 +287,7 @@ void Session::Ask(service::Request&& request, Formatter format) {
          });
 }
 
-void Session::Execute(std::string txn, OpsFormatter format) {
+void Session::Execute(OwnedTxn txn, OpsFormatter format) {
   Submit(service::Execute{std::move(txn)}, nullptr);
   pending_.back().format_ops = std::move(format);
 }

@@ -1,9 +1,9 @@
 // node/resp/session.h — one RESP connection without its socket: bytes in, service requests out, and results back to bytes.
 //
 // Model: commands are parsed and submitted in order. Results are taken from the service, and formatted, only while the
-//   output has space. A reply that needs no request waits behind those that do. While a password is being verified, or
-//   peers are asked for a value, no command runs: the one that needs it stays in the input, and runs again with the result. A watch streams its messages
-//   while there is space, until the next command.
+//   output has space. A reply that needs no request waits behind those that do. While a password is being verified,
+//   peers are asked for a value, or the catalogue is brought up to date, no command runs: the one that needs it stays in
+//   the input, and runs again with the result. A watch streams its messages while there is space, until the next command.
 // Limits: unsent replies, and the service's pipeline. Beyond them no command is parsed; input that arrives meanwhile is
 //   queued, and the caller bounds it (server.h). An unauthenticated client has smaller limits.
 // Errors: an oversized request is skipped and gets an error. Bytes that are no request get an error, and end the session.
@@ -53,14 +53,14 @@ struct Multi {
   struct Queued {
     OpsFormatter format;
     std::size_t operations = 0;
-    std::size_t txn_end = 0;                        // in `draft`
     std::shared_ptr<PlannedStep> computation = {};  // instead
   };
   bool is_open = false;
   bool has_failed = false;  // a command was refused, so EXEC will be
   TxnDraft draft = {};
   std::vector<Queued> commands = {};
-  std::size_t bytes = 0;  // of their arguments
+  std::size_t bytes = 0;           // of their arguments
+  std::size_t computed_words = 0;  // the arguments of computations, which count as operations
 };
 
 // What a client has set on its connection, beyond what the service keeps.
@@ -91,8 +91,7 @@ class Session final : public Call {
   bool has_reply_space() const { return out_.size() < reply_space_; }
   bool wants_bytes() const;
   bool is_owed_a_reply() const {
-    return !pending_.empty() || login_ != nullptr || lookup_ != nullptr ||
-           (watch_ && !watch_->has_replied());
+    return !pending_.empty() || has_run_before() || (watch_ && !watch_->has_replied());
   }
   // Ends the watch if the user may no longer read its namespace.
   void CheckWatchGrant();
@@ -110,11 +109,12 @@ class Session final : public Call {
   // ---- for commands
   ValueWriter& reply() override;
   void Submit(service::Request&& request, Formatter format) override;
+  bool AwaitCatalogue() override;
   // As `Submit`, but failures are replied as errors without calling `format`.
   void Ask(service::Request&& request, Formatter format);
   void Error(std::string_view text) { reply().Error(text); }
   // A transaction of one command.
-  void Execute(std::string txn, OpsFormatter format);
+  void Execute(OwnedTxn txn, OpsFormatter format);
   void Compute(std::shared_ptr<CommandProcedure> procedure);
   // A request of a command that needs several: `next` either replies or submits the next one. Later commands wait.
   void SubmitStep(service::Request&& request, Formatter next);
@@ -154,12 +154,19 @@ class Session final : public Call {
     MonoTime since = {};
     std::shared_ptr<CommandProcedure> procedure = {};  // instead of a formatter
     bool is_step = false;
+    bool awaits_catalogue = false;
     std::size_t step_bytes = 0;
   };
 
   bool is_full() const;
   bool is_login_pending() const;
   bool is_lookup_pending() const { return lookup_ != nullptr && lookup_->awaited > 0; }
+  // These two concern the command at the start of the input.
+  bool has_run_before() const {
+    return login_ != nullptr || lookup_ != nullptr || has_awaited_catalogue_;
+  }
+  bool must_wait() const;
+  void ForgetWaits();
   bool IsStranger() const { return node().users != nullptr && state_.user == nullptr; }
   RespLimits Limits() const;
   bool FormatResults();
@@ -197,6 +204,7 @@ class Session final : public Call {
   std::shared_ptr<Login> login_;  // of the command at the start of the input
   bool is_last_login_ = false;
   std::shared_ptr<SharedCache::Lookup> lookup_;  // likewise
+  bool has_awaited_catalogue_ = false;           // likewise
 
   bool is_ending_ = false;
   bool is_cut_short_ = false;

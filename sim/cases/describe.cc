@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
-#include "engine/kv/command.h"
+#include "engine/kv/v1/command.h"
 #include "engine/raft/show.h"
 
 namespace quorate::sim {

@@ -31,7 +31,6 @@ std::size_t ReturnedBytes(const service::Result& result) {
   const auto add = [&bytes](const std::vector<ReplyRow>& rows) {
     for (const ReplyRow& row : rows) bytes += row.key.size() + row.value.value_or("").size();
   };
-  if (const auto* const reply = std::get_if<KvReply>(&result.body)) add(reply->rows);
   if (const auto* const txn = std::get_if<TxnResult>(&result.body)) {
     for (const OpResult& op : txn->results) {
       bytes += op.value.value_or("").size();
@@ -46,7 +45,8 @@ bool SuitsEveryMode(const SubmittedRequest& submitted, const TxnShape& shape) {
   const ConnectionRequest& request = submitted.request;
   const bool is_merged = !request.is_procedure() &&
                          (submitted.is_below_version3 ? shape.is_blind : shape.is_mergeable);
-  if (request.required_mode || shape.is_history || (shape.writes && !is_merged)) return false;
+  if (request.required_mode || submitted.id || shape.is_history || (shape.writes && !is_merged))
+    return false;
   if (request.kind == RequestForm::kWrite)
     return request.count == 1 || request.count == kQuorumOfCopies.value();
   return request.level != ConnectionRequest::Level::kLinearizable && request.span_ns == 0;
@@ -70,8 +70,16 @@ void ConnectionCheck::OnSubmitted(std::uint32_t client, SubmittedRequest submitt
                         " unanswered requests");
   });
   const Txn txn = DecodedTxn(submitted.request.txn);
-  if (ShapeOf(txn).writes) ledger_.OnSubmitted(submitted.group, txn);
   submitted.committed = serial_.committed(submitted.group);
+  bool is_retry = false;
+  if (const std::optional<service::WriteId>& id = submitted.id) {
+    const auto [first, is_new] = first_attempts_.try_emplace(
+        {submitted.group, id->session, id->seq}, FirstAttempt{submitted.committed});
+    first->second.is_below_version4 |= submitted.is_below_version4;
+    submitted.committed = first->second.committed;
+    is_retry = first->second.is_repeated = !is_new;
+  }
+  if (ShapeOf(txn).writes && !is_retry) ledger_.OnSubmitted(submitted.group, txn);
   pending.push_back(std::move(submitted));
 }
 
@@ -103,6 +111,11 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
                                MonoTime now) {
   SubmittedRequest submitted = std::move(connection.pending.front());
   connection.pending.pop_front();
+  if (const std::optional<service::WriteId>& id = submitted.id) {
+    const FirstAttempt& first = first_attempts_.at({submitted.group, id->session, id->seq});
+    submitted.is_below_version4 = first.is_below_version4;
+    submitted.has_other_attempts = first.is_repeated;
+  }
   const RequestForm kind = submitted.request.kind;
   if (kind == RequestForm::kWait) return CheckWait(connection, submitted, result);
   if (kind == RequestForm::kUnwatch) {
@@ -116,7 +129,8 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
   if (kind == RequestForm::kWatch) NoteWatch(connection, DecodedTxn(submitted.request.txn), result);
   if (result.outcome.kind == OutcomeKind::kNotApplied) {
     CheckRefusal(submitted, result, now);
-    if (shape.writes) ledger_.OnSettled(submitted.group, DecodedTxn(submitted.request.txn), {});
+    if (shape.writes && !submitted.id)
+      ledger_.OnSettled(submitted.group, DecodedTxn(submitted.request.txn), {});
   }
   if (!result.is_done() || shape.operations == 0) return;
   const std::optional<SerialPoint> point = results_.Locate(submitted, result);
@@ -124,6 +138,10 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
   const bool writes = shape.writes && !(point->is_eventual && submitted.request.is_procedure());
   Finished later{std::move(submitted), *point, writes, std::nullopt};
   if (!shape.has_unnamed_keys) later.keys.emplace(shape.keys.begin(), shape.keys.end());
+  if (shape.history_keys)
+    later.keys.emplace(shape.history_keys->begin(), shape.history_keys->end());
+  // An attempt may get the result of an earlier one on another connection.
+  if (later.submitted.id) return;
   for (const Finished& earlier : connection.finished) CheckOrder(earlier, later);
   if (connection.finished.size() == kRemembered) connection.finished.pop_front();
   connection.finished.push_back(std::move(later));
@@ -134,12 +152,12 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
 // Leaves the read of the keys that are not watched yet.
 void ConnectionCheck::DropWatchedKeys(const Connection& connection, ConnectionRequest& watch) {
   std::set<std::string> added;
-  std::string gets;
+  TxnOps gets;
   for (const std::string& key : ShapeOf(DecodedTxn(watch.txn)).keys) {
     if (!connection.watched.contains(key) && added.insert(key).second)
-      AppendOperation(GetOp{key, false}, gets);
+      gets.emplace_back(GetOp{*added.find(key), false});
   }
-  watch.txn = std::move(gets);
+  watch.txn = EncodedTxn(gets);
 }
 
 void ConnectionCheck::NoteWatch(Connection& connection, const Txn& gets,
@@ -163,11 +181,13 @@ void ConnectionCheck::UseWatches(Connection& connection, SubmittedRequest& submi
         Render(submitted), " -> ", Render(result),
         has_failed ? ", although a watch had failed" : ", although no watch had failed");
   });
-  std::string compares;
-  for (const auto& [key, version] : std::exchange(connection.watched, {}))
-    AppendCompare({.key = key, .test = TxnCompare::Test::kVersion, .version = version}, compares);
-  submitted.has_watched_keys = !compares.empty();
-  submitted.request.txn.insert(0, compares);
+  Txn compares;
+  const std::map<std::string, Version> watched = std::exchange(connection.watched, {});
+  for (const auto& [key, version] : watched)
+    compares.compares.push_back(
+        {.key = key, .test = TxnCompare::Test::kVersion, .version = version});
+  submitted.has_watched_keys = !watched.empty();
+  submitted.request.txn.insert(0, EncodeTxn(compares));
 }
 
 // ---- refusals, order and waits -------------------------------------------------------------------------
@@ -181,10 +201,13 @@ void ConnectionCheck::CheckRefusal(const SubmittedRequest& submitted, const serv
     verdicts_.Expect(Check::kNoNeedlessError, holds,
                      [&] { return absl::StrCat(Render(submitted), " -> ", Render(result), why); });
   };
-  if (refusal == Refusal::kSwitching || (refusal == Refusal::kWrongEpoch && !request.required_mode))
+  if (!submitted.id && (refusal == Refusal::kSwitching ||
+                        (refusal == Refusal::kWrongEpoch && !request.required_mode)))
     expect(now >= submitted.timeout_at, " before the request timeout");
   if (refusal == Refusal::kWrongMode)
     expect(!SuitsEveryMode(submitted, shape), ", but both modes serve it");
+  if (result.failure == service::Failure::kNeedsVersion4)
+    expect(submitted.is_below_version4, ", but the cluster has version 4");
   if (refusal == Refusal::kMalformed)
     expect(submitted.is_below_version3 && shape.has_unnamed_keys, ", but it is well-formed");
 }
@@ -207,9 +230,9 @@ void ConnectionCheck::CheckOrder(const Finished& earlier, const Finished& later)
   bool is_in_order = a.position <= b.last_position;
   if (a.era != b.era) {
     is_in_order = a.era < b.era;
-  } else if (a.is_eventual && !later.writes) {
-    is_in_order = earlier.writes ? b.seen.Holds(a.dot) : b.seen.Covers(a.seen);
-  } else if (a.is_eventual && !earlier.writes) {
+  } else if (a.is_eventual && b.dot == OriginAt{}) {
+    is_in_order = a.dot != OriginAt{} ? b.seen.Holds(a.dot) : b.seen.Covers(a.seen);
+  } else if (a.is_eventual && a.dot == OriginAt{}) {
     is_in_order = !a.seen.Holds(b.dot);
   } else if (a.is_eventual) {
     const Txn txn = DecodedTxn(later.submitted.request.txn);

@@ -15,6 +15,7 @@
 #include <set>
 #include <span>
 #include <string>
+#include <tuple>
 
 #include "sim/check/request_results.h"
 
@@ -35,7 +36,7 @@ class ConnectionCheck {
   ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
                   Cluster cluster);
 
-  // A client has one connection at a time, which begins with its first request.
+  // `client` identifies a connection, which begins with its first request.
   void OnSubmitted(std::uint32_t client, SubmittedRequest submitted);
   // Each time before the service is run.
   void OnClusterTime(std::uint32_t client, std::uint64_t now_ms);
@@ -84,6 +85,13 @@ class ConnectionCheck {
   WriteLedger ledger_;
   ResultCheck results_;
   std::map<std::uint32_t, Connection> connections_;
+  // The first attempt of each write with a request ID.
+  struct FirstAttempt {
+    Index committed;
+    bool is_below_version4 = false;  // it, or a later one
+    bool is_repeated = false;
+  };
+  std::map<std::tuple<GroupId, SessionId, SessionSeq>, FirstAttempt> first_attempts_;
 };
 
 }  // namespace quorate::sim

@@ -40,6 +40,7 @@
 
 #include "engine/effect.h"
 #include "engine/input.h"
+#include "engine/kv/v1/command.h"
 #include "engine/record.h"
 #include "sim/check/eventual_txns.h"
 #include "sim/check/fences.h"

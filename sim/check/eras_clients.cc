@@ -3,7 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/eventual/token.h"
-#include "engine/kv/command_view.h"
+#include "engine/kv/v1/command_view.h"
 #include "sim/check/eras.h"
 #include "sim/check/eras_show.h"
 
@@ -144,8 +144,8 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
     if (const auto* put = std::get_if<Put>(&*command))
       wanted[put->key] = {put->value, put->expiry_ms};
     if (const auto* gone = std::get_if<Delete>(&*command)) wanted[gone->key] = {std::nullopt, 0};
-    if (const auto* batch = std::get_if<Batch>(&*command)) {
-      for (const BatchWrite& write : batch->writes)
+    if (const auto* several = std::get_if<Batch>(&*command)) {
+      for (const BatchWrite& write : several->writes)
         wanted[write.key] = {write.value, write.value ? write.expiry_ms : 0};
     }
   }
@@ -164,6 +164,16 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
   Token brought;
   Decode(asked.request.token.bytes(), brought);
   brought.seen = brought.era == number.era ? StillThere(number, brought.seen) : VersionVector();
+  TxnBatch batch;
+  if (!brought.seen.empty() &&
+      DecodeTxnBatch(TxnBatchOf(asked.request.payload.bytes()).value_or(""), batch)) {
+    for (const Txn& txn : batch.txns) {
+      const TxnShape shape = ShapeOf(txn);
+      for (const std::string& key : shape.keys) {
+        if (shape.is_blind) wanted.try_emplace(key);
+      }
+    }
+  }
   for (const auto& each : wanted) {
     const auto writes = group.writes.find(each.first);
     if (writes == group.writes.end()) continue;
@@ -231,17 +241,23 @@ void Eras::CheckTxnWrites(Group& group, NodeId id, const Asked& asked, const KvR
     }
     const Write* const floor = Latest(writes, seen);
     const Version found = !is_written ? Version{} : about.is_refresh ? own->version : own->replaced;
+    const Write* last_own = nullptr;
+    for (const Write& other : writes) {
+      if (other.dot.origin == dot.origin && other.dot.seq < dot.seq) last_own = &other;
+    }
     about.before.clear();
     for (const Write& other : writes) {
       const bool fits = !is_written || other.version == found;
       const bool is_outdated =
           refreshed.contains(key) && floor != nullptr && other.IsBefore(*floor);
-      if (other.dot == dot || !fits || is_outdated) continue;
+      const bool is_overwritten = !is_written && last_own != nullptr && other.IsBefore(*last_own);
+      if (other.dot == dot || !fits || is_outdated || is_overwritten) continue;
       about.before.push_back(
           other.value ? std::optional(ModelRow{*other.value, other.version, other.expiry_ms})
                       : std::nullopt);
     }
-    if (about.before.empty() || (!is_written && floor == nullptr)) about.before.emplace_back();
+    if (about.before.empty() || (!is_written && floor == nullptr && last_own == nullptr))
+      about.before.emplace_back();
   }
   verdicts_.Expect(Check::kEventualResult,
                    (!refreshed.empty() && IsSpoiled(id, asked.era.group)) ||
@@ -263,7 +279,15 @@ void Eras::CheckTxnReads(const Group& group, NodeId id, const Asked& asked, cons
   MergedRows merged;
   merged.earliest_ms = std::max(asked.date_ms, group.date_ms);
   merged.latest_ms = std::max(merged.earliest_ms, group.latest_date_ms);
+  std::set<std::string> named;
+  bool needs_all = false;
+  for (const Txn& txn : batch.txns) {
+    const TxnShape shape = ShapeOf(txn);
+    named.insert(shape.keys.begin(), shape.keys.end());
+    needs_all |= shape.has_unnamed_keys;
+  }
   for (const auto& [key, writes] : group.writes) {
+    if (!needs_all && !named.contains(key)) continue;
     const Write* const latest = Latest(writes, seen);
     if (latest != nullptr && latest->value)
       merged.rows[key] = {*latest->value, latest->version, latest->expiry_ms};

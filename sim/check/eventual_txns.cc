@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <span>
 #include <vector>
 
 namespace quorate::sim {
@@ -27,6 +28,29 @@ bool HoldsAtSomeTime(const KvReply& reply, const MergedRows& merged, const IsRig
   return std::any_of(times.begin(), times.end(), [&](std::uint64_t now_ms) {
     return is_right(UnexpiredAt(merged.rows, now_ms), results);
   });
+}
+
+// A page may end early at a deleted or expired key. It must then be right for the range up to that key.
+ModelTxn RunWithShortPages(Txn txn, const TxnResult& told, const ModelRows& rows,
+                           const TxnRules& rules) {
+  const std::span<TxnOp> ops =
+      told.status == ReplyStatus::kOk ? std::span<TxnOp>(txn.then) : txn.otherwise;
+  std::vector<std::size_t> shortened;
+  for (std::size_t i = 0; i < std::min(ops.size(), told.results.size()); ++i) {
+    auto* const range = std::get_if<RangeOp>(&ops[i]);
+    const std::optional<std::string>& next = told.results[i].value;
+    if (range == nullptr || !next || rows.contains(*next) || *next <= range->from ||
+        (!range->to.empty() && *next >= range->to))
+      continue;
+    range->to = *next;
+    shortened.push_back(i);
+  }
+  ModelTxn expected = RunReferenceTxn(txn, rows, rules);
+  for (const std::size_t i : shortened) {
+    std::vector<OpResult>& results = expected.result.results;
+    if (i < results.size() && !results[i].value) results[i].value = told.results[i].value;
+  }
+  return expected;
 }
 
 // The operations of one transaction on one key.
@@ -68,7 +92,7 @@ bool IsRightReplyToReads(const TxnBatch& batch, const KvReply& reply, const Merg
       rules.stored_keys = CountSeenBy(batch.txns[i], results[i]).value_or(rows.size());
       if (rules.stored_keys < rows.size() || rules.stored_keys > merged.max_stored_keys)
         return false;
-      ModelTxn expected = RunReferenceTxn(batch.txns[i], rows, rules);
+      ModelTxn expected = RunWithShortPages(batch.txns[i], results[i], rows, rules);
       expected.result.revision = results[i].revision;  // local to the node
       if (expected.result != results[i]) return false;
       bytes += std::max(expected.bytes_looked_up, expected.bytes_returned);
@@ -82,11 +106,13 @@ bool IsRightReplyToReads(const TxnBatch& batch, const KvReply& reply, const Merg
 
 bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const EntryWrites& entry) {
   std::vector<TxnResult> results;
-  if (!DecodeTxnResults(reply.results, results) || results.size() != batch.txns.size())
-    return false;
+  if (!DecodeTxnResults(reply.results, results) || results.size() > batch.txns.size()) return false;
+  std::uint64_t bytes_returned = 0;
+  std::uint64_t max_bytes_returned = 0;
   // Every operation concerns one key, so the keys can be checked one by one.
   std::map<std::string, std::vector<KeySteps>> steps;
   for (std::size_t i = 0; i < results.size(); ++i) {
+    if (max_bytes_returned != 0 && bytes_returned >= max_bytes_returned) return false;
     // The limit on lookups depends on how much the node has merged of its own writes.
     if (results[i].status == ReplyStatus::kTooBig) continue;
     const TxnOps& ops = batch.txns[i].then;
@@ -94,6 +120,11 @@ bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const Ent
       return false;
     std::map<std::string, KeySteps> of_txn;
     for (std::size_t at = 0; at < ops.size(); ++at) {
+      if (const auto* const rest = std::get_if<BatchOp>(&ops[at]))
+        max_bytes_returned = rest->max_reply_bytes;
+      if (std::holds_alternative<BatchOp>(ops[at]) || std::holds_alternative<VersionOp>(ops[at]))
+        continue;
+      bytes_returned += results[i].results[at].value.value_or("").size();
       KeySteps& own =
           of_txn[ShapeOf({.compares = {}, .then = {ops[at]}, .otherwise = {}}).keys.at(0)];
       own.txn.then.push_back(ops[at]);
@@ -101,6 +132,9 @@ bool IsRightReplyToWrites(const TxnBatch& batch, const KvReply& reply, const Ent
     }
     for (auto& [key, own] : of_txn) steps[key].push_back(std::move(own));
   }
+  if (results.size() < batch.txns.size() &&
+      (max_bytes_returned == 0 || bytes_returned < max_bytes_returned))
+    return false;
   std::set<std::uint64_t> times{entry.earliest_ms};
   for (const auto& one : entry.keys) {
     for (const std::optional<ModelRow>& row : one.second.before) {

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
-#include "engine/kv/command_view.h"
+#include "engine/kv/v1/command_view.h"
 #include "sim/history/reference_txn.h"
 
 namespace quorate::sim {

@@ -15,7 +15,7 @@
 #include <tuple>
 #include <utility>
 
-#include "engine/kv/command.h"
+#include "engine/kv/v1/command.h"
 #include "engine/replica.h"
 #include "sim/check/violation.h"
 

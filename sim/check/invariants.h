@@ -119,7 +119,7 @@ class Invariants {
                const VersionVector& merged, std::uint64_t date_ms) {
     eras_.OnShown(node, era, query, reply, merged, date_ms);
   }
-  // A stray row was added to the node's strong state (sim/world/divergence.h).
+  // A stray row was added to the node's strong state (sim/machine/divergence.h).
   void OnDiverged(NodeId node, GroupId group) {
     diverged_.insert(group);
     eras_.OnSpoiled(node, group);

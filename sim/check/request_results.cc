@@ -24,13 +24,21 @@ bool HasRun(const TxnResult& result) {
 
 // The compares may come in any order.
 bool IsSameTxn(const Txn& a, const Txn& b) {
+  if (a.compares.size() < 2) return EncodeTxn(a) == EncodeTxn(b);
   const auto canonical = [](Txn txn) {
     std::multiset<std::string> compares;
     for (const TxnCompare& compare : std::exchange(txn.compares, {}))
-      compares.insert(EncodedTxn({.compares = {compare}, .then = {}, .otherwise = {}}));
-    return std::pair(compares, EncodedTxn(txn));
+      compares.insert(EncodeTxn({.compares = {compare}, .then = {}, .otherwise = {}}));
+    return std::pair(compares, EncodeTxn(txn));
   };
   return canonical(a) == canonical(b);
+}
+
+// What a retry is told if its session has kept only the head of the reply.
+TxnResult WithoutEvicted(TxnResult result) {
+  for (OpResult& op : result.results)
+    op = {.status = result.status == ReplyStatus::kOk ? op.status : OpStatus::kSkipped};
+  return result;
 }
 
 TxnClock StartOf(const service::Result& result) {
@@ -58,15 +66,16 @@ bool ResultCheck::Expect(Check check, bool holds, const Case& c, const char* wha
   return holds;
 }
 
+void ResultCheck::Settle(const Case& c, const WriteFate& fate) {
+  if (c.shape.writes && !c.submitted.id) ledger_.OnSettled(c.submitted.group, c.txn, fate);
+}
+
 std::optional<SerialPoint> ResultCheck::Locate(const SubmittedRequest& submitted,
                                                const service::Result& result) {
   const ConnectionRequest& request = submitted.request;
   Case c{submitted, result, DecodedTxn(request.txn), {}};
   c.shape = ShapeOf(c.txn);
-  const bool is_command = request.kind == ConnectionRequest::Kind::kRead ||
-                          request.kind == ConnectionRequest::Kind::kWrite;
-  const bool has_body = is_command ? std::holds_alternative<KvReply>(result.body)
-                                   : std::holds_alternative<TxnResult>(result.body);
+  const bool has_body = std::holds_alternative<TxnResult>(result.body);
   Token token;
   if (!Expect(Check::kResultOfModel, has_body && Decode(result.outcome.token.bytes(), token), c,
               "the result is malformed"))
@@ -86,7 +95,14 @@ std::optional<SerialPoint> ResultCheck::Locate(const SubmittedRequest& submitted
   if (!is_eventual) return LocateStrong(c);
   if (!eras_.IsTracked({submitted.group, token.era})) return std::nullopt;
   if (request.is_procedure()) return EventualProcedure(c, token);
-  return c.shape.writes ? EventualWrite(c, token) : EventualRead(c, token);
+  if (c.shape.writes) return EventualWrite(c, token);
+  if (result.started_ms == 0) return EventualRead(c, token);
+  // It was part of a sequence, whose reply `Eras` has checked.
+  const std::optional<OriginAt> dot =
+      eras_.DotOf({submitted.group, token.era}, submitted.node, token.seen);
+  if (!Expect(Check::kEventualResult, dot.has_value(), c, "its sequence has no entry"))
+    return std::nullopt;
+  return SerialPoint{.era = token.era, .is_eventual = true, .dot = dot.value_or(OriginAt{})};
 }
 
 // ---- strong eras ---------------------------------------------------------------------------------------
@@ -110,8 +126,6 @@ std::optional<SerialPoint> ResultCheck::LocateStrong(const Case& c) {
     point = StrongProcedure(c, *model);
   } else if (!c.shape.writes) {
     point = StrongRead(c, *model);
-  } else if (c.submitted.request.kind == ConnectionRequest::Kind::kWrite) {
-    point = StrongCommand(c);
   } else {
     point = StrongTxn(c, *model);
   }
@@ -126,7 +140,7 @@ std::optional<SerialPoint> ResultCheck::StrongProcedure(const Case& c,
                                                         const ReferenceModel& model) {
   const auto& told = std::get<TxnResult>(c.result.body);
   if (!HasRun(told)) {
-    if (c.shape.writes) ledger_.OnSettled(c.submitted.group, c.txn, {});
+    Settle(c, {});
     return std::nullopt;
   }
   const auto [run, place] = c.submitted.last_run();
@@ -135,70 +149,81 @@ std::optional<SerialPoint> ResultCheck::StrongProcedure(const Case& c,
   const bool is_logged = logged != nullptr && logged->round.get() == run;
   const RoundEffect effect = ReplayRound(*run, model, Index(serial.value() - (is_logged ? 1 : 0)));
   const RoundRun::Member& own = run->members[place];
-  const bool is_right = effect.is_right &&
-                        own.result.has_value() == (told.status == ReplyStatus::kOk) &&
+  const bool is_right = effect.is_right && own.has_run == (told.status == ReplyStatus::kOk) &&
                         IsSameTxn(DecodedTxn(own.compares + own.txn), c.txn) &&
                         (is_logged || !effect.has_changed[place]);
   if (!Expect(Check::kResultOfModel, is_right, c,
               "the state at that index gives the procedure another result"))
     return std::nullopt;
-  if (c.shape.writes)
-    ledger_.OnSettled(
-        c.submitted.group, c.txn,
-        {effect.has_changed[place] ? WriteFate::Kind::kTransaction : WriteFate::Kind::kNoEffect});
+  Settle(c,
+         {effect.has_changed[place] ? WriteFate::Kind::kTransaction : WriteFate::Kind::kNoEffect});
   const Revision after = model.RevisionAt(serial);
   if (!is_logged || logged->revision_before == after) return PointOfRevision(after, after);
   return PointOfRevision(logged->revision_before, after, place);
 }
 
 std::optional<SerialPoint> ResultCheck::StrongRead(const Case& c, const ReferenceModel& model) {
-  const auto* const reply = std::get_if<KvReply>(&c.result.body);
-  const Query query = reply != nullptr ? *AsQuery(c.txn) : BatchOfOne(c.submitted.request.txn);
-  const KvReply told =
-      reply != nullptr ? *reply : ReplyToBatch({std::get<TxnResult>(c.result.body)});
-  const KvReply expected = model.Answer(query, c.result.outcome.serial);
-  if (!Expect(Check::kResultOfModel, told == expected, c,
-              "the state at that index gives another result"))
-    return std::nullopt;
-  return PointOfRevision(expected.revision, expected.revision);
-}
-
-std::optional<SerialPoint> ResultCheck::StrongCommand(const Case& c) {
-  const Index serial = c.result.outcome.serial;
-  LoggedCommand* const logged =
-      serial > c.submitted.committed ? ledger_.Find(c.submitted.group, serial) : nullptr;
-  const bool is_own =
-      logged != nullptr && logged->command == AsCommand(c.txn) && logged->claimed.insert(0).second;
-  Expect(Check::kResultOfModel, is_own, c, "the entry at that index is not its own");
-  if (!is_own) return std::nullopt;
-  const auto& told = std::get<KvReply>(c.result.body);
-  KvReply expected = logged->reply;
-  if (logged->results_were_evicted && told.rows.empty()) expected.rows.clear();
-  Expect(Check::kResultOfModel, told == expected, c,
-         "the entry at that index gives another result");
-  WriteFate fate{WriteFate::Kind::kOlderCommand};
-  for (const BatchWrite& write : WritesOf(*logged)) fate.keys.push_back(write.key);
-  ledger_.OnSettled(c.submitted.group, c.txn, fate);
-  return PointOfRevision(logged->revision_before, expected.revision);
+  const auto& told = std::get<TxnResult>(c.result.body);
+  std::optional<SerialPoint> point = PointOfRevision(told.revision, told.revision);
+  if (c.result.started_ms != 0) {  // it was part of a sequence
+    point = MatchLogged(c, told);
+  } else if (ReplyToBatch({told}) !=
+             model.Answer(BatchOfOne(c.submitted.request.txn), c.result.outcome.serial)) {
+    point.reset();
+  }
+  Expect(Check::kResultOfModel, point.has_value(), c,
+         "the state at that index gives another result");
+  return point;
 }
 
 std::optional<SerialPoint> ResultCheck::StrongTxn(const Case& c, const ReferenceModel& model) {
   const auto& told = std::get<TxnResult>(c.result.body);
+  // The serial-point check knows the rules of sessions.
+  if (c.submitted.id && told.status == ReplyStatus::kSessionUnknown) return std::nullopt;
   std::optional<SerialPoint> point = MatchLogged(c, told);
-  if (!point && c.submitted.is_below_version3) {
+  if (point) CheckShownVersion(c, told);
+  const bool may_be_older =
+      c.submitted.is_below_version3 ||
+      (c.submitted.is_below_version4 && (c.shape.needs_version4 || c.submitted.id));
+  if (!point && may_be_older) {
     const auto is_delete = [](const TxnOp& op) { return std::holds_alternative<DeleteOp>(op); };
     if (c.txn.compares.empty() && c.txn.then.size() > limits_.max_batch_operations &&
         std::all_of(c.txn.then.begin(), c.txn.then.end(), is_delete))
       return std::nullopt;
     if (!HasRun(told)) {  // refused by the limits of older commands
-      ledger_.OnSettled(c.submitted.group, c.txn, {});
+      Settle(c, {});
       return std::nullopt;
     }
-    point = MatchOlderCommand(c, told, model);
-    if (!point) point = MatchNoEffect(c, told, model);
+    // An older command has no clock. Whether its expiry time had passed was decided by the attempt that was logged.
+    std::vector<std::uint64_t> starts = {c.result.started_ms};
+    if (c.submitted.has_other_attempts && !c.shape.has_relative_ttl)
+      starts.insert(starts.end(), {0, std::numeric_limits<std::int64_t>::max()});
+    service::Result attempt = c.result;
+    const Case of_attempt{c.submitted, attempt, c.txn, c.shape};
+    for (const std::uint64_t start : starts) {
+      attempt.started_ms = start;
+      if (!point) point = MatchOlderCommand(of_attempt, told, model);
+      if (!point) point = MatchNoEffect(of_attempt, told, model);
+    }
   }
   Expect(Check::kResultOfModel, point.has_value(), c, "nothing at that index gives this result");
   return point;
+}
+
+// A later transaction of the entry must not have stored another value under the version that the client was shown.
+void ResultCheck::CheckShownVersion(const Case& c, const TxnResult& told) {
+  if (c.submitted.request.kind != ConnectionRequest::Kind::kWrite ||
+      told.status != ReplyStatus::kOk || !std::holds_alternative<VersionOp>(c.txn.then.back()))
+    return;
+  const ModelRows rows = serial_.model(c.submitted.group)->RowsFor(c.txn, c.result.outcome.serial);
+  const std::map<std::string, std::string> puts(c.shape.puts.rbegin(), c.shape.puts.rend());
+  for (const auto& [key, value] : puts) {
+    const auto row = rows.find(key);
+    Expect(Check::kVersions,
+           row == rows.end() || row->second.version != told.results.back().version ||
+               row->second.value == value,
+           c, "another value of its key has the same version");
+  }
 }
 
 std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResult& told) {
@@ -216,10 +241,15 @@ std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResu
   std::optional<WriteFate::Kind> fate;
   for (std::size_t i = 0; i < results.size(); ++i) {
     TxnResult expected = results[i];
+    if (logged->results_were_evicted && c.submitted.id &&
+        told.status == ReplyStatus::kConditionFailed && !HasRun(expected))
+      expected = told;  // the head does not tell a failed compare from a refusal
     // What is left of an evicted reply has only the revision after the whole batch.
     if (logged->results_were_evicted && told.revision == logged->reply.revision)
       expected.revision = told.revision;
-    if (told != expected || !IsSameTxn(batch.txns[i], c.txn)) continue;
+    const bool is_told =
+        told == expected || (logged->results_were_evicted && told == WithoutEvicted(expected));
+    if (!is_told || !IsSameTxn(batch.txns[i], c.txn)) continue;
     const Revision before = i == 0 ? logged->revision_before : results[i - 1].revision;
     const SerialPoint candidate = PointOfRevision(before, results[i].revision);
     if (!point) point = candidate;
@@ -227,7 +257,7 @@ std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResu
     if (fate) continue;
     if (before == results[i].revision) {
       fate = WriteFate::Kind::kNoEffect;
-    } else if (logged->claimed.insert(i).second) {
+    } else if (c.submitted.id || logged->claimed.insert(i).second) {
       fate = WriteFate::Kind::kTransaction;
     }
   }
@@ -235,7 +265,7 @@ std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResu
   if (c.shape.has_relative_ttl)
     Expect(Check::kTtlStart, batch.clock.now_ms == c.result.started_ms, c,
            "its entry has another start time");
-  ledger_.OnSettled(c.submitted.group, c.txn, {*fate});
+  Settle(c, {*fate});
   return point;
 }
 
@@ -251,12 +281,14 @@ std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const T
       c.txn, rows,
       {.clock = StartOf(c.result), .version = {model.StrongEraAt(serial), serial.value(), 0}});
   expected.result.revision = logged->reply.revision;
-  if (told != expected.result) return std::nullopt;
+  if (told != expected.result &&
+      (!logged->results_were_evicted || told != WithoutEvicted(expected.result)))
+    return std::nullopt;
   std::set<std::size_t> own;
   for (const auto& [key, row] : expected.writes) {
     std::size_t i = 0;
-    while (i < writes.size() &&
-           (writes[i] != AsBatchWrite(key, row) || logged->claimed.contains(i)))
+    while (i < writes.size() && (writes[i] != AsBatchWrite(key, row) ||
+                                 (logged->claimed.contains(i) && !c.submitted.id)))
       ++i;
     if (i < writes.size()) own.insert(i);
     if (i == writes.size() && (row || rows.contains(key))) return std::nullopt;
@@ -264,12 +296,14 @@ std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const T
   // A batch without conditions holds the puts of several transactions, one write for each.
   const auto* const batch = std::get_if<Batch>(&logged->command);
   const bool is_shared = batch != nullptr && batch->conditions.empty();
-  if (own.empty() || (!is_shared && own.size() != writes.size())) return std::nullopt;
+  std::set<std::string> keys;
+  for (const BatchWrite& write : writes) keys.insert(write.key);
+  if (own.empty() || (!is_shared && own.size() != keys.size())) return std::nullopt;
   WriteFate fate{WriteFate::Kind::kOlderCommand};
-  for (const std::size_t i : own) fate.keys.push_back(writes[i].key);
+  for (const BatchWrite& write : writes) fate.keys.push_back(write.key);
   if (is_shared) fate.keys = c.shape.keys;
   logged->claimed.insert(own.begin(), own.end());
-  ledger_.OnSettled(c.submitted.group, c.txn, fate);
+  Settle(c, fate);
   return PointOfRevision(logged->revision_before, logged->reply.revision, *own.rbegin());
 }
 
@@ -285,10 +319,17 @@ std::optional<SerialPoint> ResultCheck::MatchNoEffect(const Case& c, const TxnRe
   const auto changes = [&](const auto& write) {
     return write.second || rows.contains(write.first);
   };
-  if (told != expected.result ||
+  const LoggedCommand* const logged = ledger_.Find(c.submitted.group, serial);
+  const bool is_evicted =
+      logged != nullptr && logged->results_were_evicted && told == WithoutEvicted(expected.result);
+  // It has written nothing, so no row has its version.
+  for (OpResult& op : expected.result.results) {
+    if (op.version.ord == serial.value() + 1) op.version = {};
+  }
+  if ((told != expected.result && !is_evicted) ||
       std::any_of(expected.writes.begin(), expected.writes.end(), changes))
     return std::nullopt;
-  ledger_.OnSettled(c.submitted.group, c.txn, {});
+  Settle(c, {});
   return PointOfRevision(told.revision, told.revision);
 }
 
@@ -297,9 +338,7 @@ std::optional<SerialPoint> ResultCheck::MatchNoEffect(const Case& c, const TxnRe
 
 std::optional<SerialPoint> ResultCheck::EventualRead(const Case& c, const Token& token) {
   const EraId era{c.submitted.group, token.era};
-  const auto* const reply = std::get_if<KvReply>(&c.result.body);
-  for (const ReplyRow& row :
-       reply != nullptr ? reply->rows : RowsSeenBy(c.txn, std::get<TxnResult>(c.result.body))) {
+  for (const ReplyRow& row : RowsSeenBy(c.txn, std::get<TxnResult>(c.result.body))) {
     const Eras::Write* const merged = eras_.RowAt(era, token.seen, row.key);
     const bool is_right = merged == nullptr
                               ? row.version == Version{}
@@ -318,17 +357,19 @@ std::optional<SerialPoint> ResultCheck::EventualRead(const Case& c, const Token&
 }
 
 std::optional<SerialPoint> ResultCheck::EventualProcedure(const Case& c, const Token& token) {
-  if (c.shape.writes) ledger_.OnSettled(c.submitted.group, c.txn, {});
+  Settle(c, {});
   if (!HasRun(std::get<TxnResult>(c.result.body))) return std::nullopt;
   const auto [run, place] = c.submitted.last_run();
   const RoundRun::Member& own = run->members[place];
-  if (!own.result || own.result->status == ReplyStatus::kTooBig || !own.keeps_writes)
+  // The later steps of a procedure see its own writes, which it then discards or is refused for.
+  if (own.steps.size() != 1 || own.steps[0].result.status == ReplyStatus::kTooBig ||
+      !own.keeps_writes)
     return std::nullopt;
-  const Txn txn = DecodedTxn(own.txn);
+  const Txn txn = DecodedTxn(own.steps[0].txn);
   Expect(Check::kEventualResult, !c.shape.is_blind, c,
          "a procedure has written in an eventual era");
   service::Result read = c.result;
-  read.body = *own.result;
+  read.body = own.steps[0].result;
   return EventualRead({c.submitted, read, txn, c.shape}, token);
 }
 
@@ -336,7 +377,7 @@ std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token
   const EraId era{c.submitted.group, token.era};
   const auto* const told = std::get_if<TxnResult>(&c.result.body);
   if (told != nullptr && !HasRun(*told)) {
-    ledger_.OnSettled(era.group, c.txn, {});
+    Settle(c, {});
     return std::nullopt;
   }
   const std::optional<OriginAt> dot = eras_.DotOf(era, c.submitted.node, token.seen);
@@ -349,13 +390,20 @@ std::optional<SerialPoint> ResultCheck::EventualWrite(const Case& c, const Token
     const Eras::Write* const write = eras_.WriteIn(era, *dot, key);
     Expect(Check::kEventualResult, write != nullptr, c, "its entry lacks one of its keys");
     if (write == nullptr) return std::nullopt;
+    const bool shows_version = c.submitted.request.kind == ConnectionRequest::Kind::kWrite;
+    if (row && shows_version && row->expiry_ms == 0)
+      Expect(Check::kVersions, write->value == row->value, c,
+             "another write of its key has the same version");
     if (!row || write->value != row->value) continue;
     point.stored.insert(key);
+    if (told != nullptr && std::holds_alternative<VersionOp>(c.txn.then.back()))
+      Expect(Check::kEventualResult, told->results.back().version == write->version, c,
+             "its entry has another version");
     if (row->expiry_ms != 0 && !write->is_retimed)
       Expect(Check::kTtlStart, write->expiry_ms == row->expiry_ms, c,
              "its entry has another expiry time");
   }
-  ledger_.OnSettled(era.group, c.txn, {WriteFate::Kind::kEventual});
+  Settle(c, {WriteFate::Kind::kEventual});
   return point;
 }
 
@@ -367,8 +415,6 @@ std::string Render(const service::Result& result) {
     absl::StrAppend(&text, " failure=", static_cast<int>(result.failure));
   if (const auto* const txn = std::get_if<TxnResult>(&result.body))
     absl::StrAppend(&text, " ", Render(*txn));
-  if (const auto* const reply = std::get_if<KvReply>(&result.body))
-    absl::StrAppend(&text, " ", Render(*reply));
   if (const auto* const replicas = std::get_if<service::Replicas>(&result.body))
     absl::StrAppend(&text, " replicas=", replicas->count);
   if (outcome.serial != Index()) absl::StrAppend(&text, " @", outcome.serial.value());

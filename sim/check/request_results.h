@@ -1,7 +1,8 @@
 // sim/check/request_results.h — one result of the service, against the reference model at its serial point.
 //
-// Model: a strong result names a log index. A read must equal the model's answer there. A write must be a transaction of
-//   that entry, with the model's result for it; below cluster version 3 it may instead be an older command that wrote
+// Model: a strong result names a log index. A read must equal the model's answer there, unless it was part of a
+//   sequence and so of that entry. A write must be a transaction of
+//   that entry, with the model's result for it; below cluster version 4 it may instead be an older command that wrote
 //   what the transaction would have. Together with real time this is strict serializability in the order of the log.
 //   An eventual result names the entries that it saw, or the one that it created.
 // Reported ids: CONN-1 a strong result that is not the model's · CONN-2 a serial point before the request · CONN-5 the
@@ -25,8 +26,8 @@ namespace quorate::sim {
 
 // A request, and what held while it was pending.
 struct SubmittedRequest {
-  ConnectionRequest
-      request;  // when its result is checked, the compares of watched keys are in front
+  // When its result is checked, the compares of watched keys are in front.
+  ConnectionRequest request;
   NodeId node;
   GroupId group;
   std::optional<Token> at_least = {};
@@ -39,6 +40,11 @@ struct SubmittedRequest {
   bool has_watched_keys = false;
   // Of a procedure: its latest run, and its place in that round.
   std::function<std::pair<const RoundRun*, std::size_t>()> last_run = {};
+
+  // With a request ID, `committed` and the versions are of its first attempt.
+  std::optional<service::WriteId> id = {};
+  bool is_below_version4 = false;
+  bool has_other_attempts = false;
 
   // Whether it may be answered from any state of a strong namespace.
   bool may_be_stale() const;
@@ -56,7 +62,7 @@ struct SerialPoint {
   Index index = {};
   // Eventual:
   VersionVector seen = {};            // of a read
-  OriginAt dot = {};                  // of a write
+  OriginAt dot = {};                  // of a write, or of a read that shared its entry
   std::set<std::string> stored = {};  // the keys for which its entry holds the value that it put
 };
 
@@ -83,7 +89,6 @@ class ResultCheck {
   std::optional<SerialPoint> StrongProcedure(const Case& c, const ReferenceModel& model);
   std::optional<SerialPoint> EventualProcedure(const Case& c, const Token& token);
   std::optional<SerialPoint> StrongRead(const Case& c, const ReferenceModel& model);
-  std::optional<SerialPoint> StrongCommand(const Case& c);
   std::optional<SerialPoint> StrongTxn(const Case& c, const ReferenceModel& model);
   std::optional<SerialPoint> MatchLogged(const Case& c, const TxnResult& told);
   std::optional<SerialPoint> MatchOlderCommand(const Case& c, const TxnResult& told,
@@ -92,6 +97,9 @@ class ResultCheck {
                                            const ReferenceModel& model);
   std::optional<SerialPoint> EventualRead(const Case& c, const Token& token);
   std::optional<SerialPoint> EventualWrite(const Case& c, const Token& token);
+  void CheckShownVersion(const Case& c, const TxnResult& told);
+  // A write with a request ID has one permit for all attempts, and each may get the same result.
+  void Settle(const Case& c, const WriteFate& fate);
   bool Expect(Check check, bool holds, const Case& c, const char* what);
 
   Verdicts& verdicts_;

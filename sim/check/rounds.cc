@@ -39,9 +39,16 @@ RoundEffect ReplayRound(const RoundRun& run, const ReferenceModel& model, Index 
     const bool runs =
         RunReferenceTxn(DecodedTxn(member.compares), effect.rows, rules).result.status ==
         ReplyStatus::kOk;
-    const ModelTxn expected = RunReferenceTxn(DecodedTxn(member.txn), effect.rows, rules);
-    effect.is_right &= member.result == (runs ? std::optional(expected.result) : std::nullopt);
-    effect.has_changed.push_back(runs && member.keeps_writes && StoreInto(effect.rows, expected));
+    effect.is_right &= member.has_run == runs;
+    ModelRows rows = effect.rows;
+    bool has_changed = false;
+    for (const RoundRun::Step& step : member.steps) {
+      const ModelTxn expected = RunReferenceTxn(DecodedTxn(step.txn), rows, rules);
+      effect.is_right &= step.result == expected.result;
+      has_changed |= StoreInto(rows, expected);
+    }
+    effect.has_changed.push_back(has_changed && member.keeps_writes);
+    if (member.keeps_writes) effect.rows = std::move(rows);
   }
   return effect;
 }

@@ -17,11 +17,16 @@ namespace quorate::sim {
 class ReferenceModel;
 
 struct RoundRun {
+  struct Step {
+    std::string txn;
+    TxnResult result;
+  };
   struct Member {
     std::string compares;  // of watched keys
-    std::string txn;
+    std::string txn;       // of its request
     bool keeps_writes = false;
-    std::optional<TxnResult> result = {};  // nullopt: it did not run
+    bool has_run = false;
+    std::vector<Step> steps = {};  // that it has run
   };
   std::uint64_t node = 0;
   std::uint64_t id = 0;

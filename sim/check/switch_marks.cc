@@ -4,8 +4,8 @@
 
 #include "engine/base/check.h"
 #include "engine/eventual/entry.h"
-#include "engine/kv/command_view.h"
 #include "engine/kv/envelope.h"
+#include "engine/kv/v1/command_view.h"
 #include "engine/mode/switch.h"
 
 namespace quorate::sim {
@@ -119,6 +119,16 @@ void SwitchMarks::NoteDeletes(Place& place, const Entry& entry) const {
       place.deleted.erase(std::string(key));
     }
   };
+  if (TxnBatch batch;
+      command.tag == CommandTag::kTransactions && DecodeTxnBatch(command.value, batch)) {
+    for (const Txn& txn : batch.txns) {
+      for (const TxnOp& op : txn.then) {
+        if (const auto* const put = std::get_if<PutOp>(&op)) note(put->key, false);
+        if (const auto* const erase = std::get_if<DeleteOp>(&op)) note(erase->key, true);
+      }
+    }
+    return;
+  }
   if (command.tag != CommandTag::kBatch) note(command.key, command.tag == CommandTag::kDelete);
   for (const WriteView& write : command.writes) note(write.key, !write.value);
 }

@@ -3,8 +3,9 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/command_view.h"
 #include "engine/kv/envelope.h"
+#include "engine/kv/v1/command_view.h"
+#include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
 namespace {
@@ -69,8 +70,14 @@ void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, const Entry
       entry.kind == EntryKind::kCommand || entry.kind == EntryKind::kSizedCommand;
   Envelope envelope;
   if (group != kSystemGroup && is_command && DecodeEnvelope(entry, envelope) &&
-      TxnBatchOf(envelope.command))
+      TxnBatchOf(envelope.command)) {
     ExpectRaised(replica, kClusterVersion3, "transaction");
+    TxnBatch batch;
+    const auto is_new = [](const Txn& txn) { return ShapeOf(txn).needs_version4; };
+    if (committed_ < kClusterVersion4 && DecodeTxnBatch(envelope.command.substr(1), batch) &&
+        std::ranges::any_of(batch.txns, is_new))
+      ExpectRaised(replica, kClusterVersion4, "new kind of operation");
+  }
   Nonce nonce;
   std::string_view tag;
   if (entry.kind == EntryKind::kOpenSession && DecodeNonce(entry.payload.bytes(), nonce, tag) &&

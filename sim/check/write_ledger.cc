@@ -11,7 +11,7 @@ namespace {
 // The service puts the compares of watched keys in front.
 std::string WithoutCompares(Txn txn) {
   txn.compares.clear();
-  return EncodedTxn(txn);
+  return EncodeTxn(txn);
 }
 
 // The leader sends it, and no client.
@@ -65,7 +65,6 @@ void WriteLedger::OnCommitted(GroupId group, Index index, const Entry& entry) {
   if (effect->kind != EntryEffect::Kind::kApplied || !DecodeEnvelope(entry, envelope)) return;
   const LoggedCommand& logged = logged_[{group, index}] = {
       *DecodeCommand(envelope.command), effect->reply, model->RevisionAt(Index(index.value() - 1))};
-  if (serial_.WasInvoked(group, effect->command)) return;  // not by a connection client
   for (const BatchWrite& write : WritesOf(logged)) AddEffect({group, Form::kKey, write.key, ""});
   const auto* const transactions = std::get_if<Transactions>(&logged.command);
   TxnBatch batch;

@@ -1,4 +1,4 @@
-// sim/check/write_ledger.h — every effect of a connection's write has one request behind it.
+// sim/check/write_ledger.h — every effect of a client's write has one request behind it.
 //
 // Model: bookkeeping by content, since equal requests cannot be told apart in a log. A submitted write permits one effect
 //   in each form that it can take: as a logged transaction, as writes to its keys by an older command, and as values in
@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/kv/v1/command.h"
 #include "sim/check/eras.h"
 #include "sim/check/rounds.h"
 #include "sim/check/violation.h"

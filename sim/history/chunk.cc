@@ -3,7 +3,7 @@
 #include <string>
 
 #include "engine/base/bytes.h"
-#include "engine/kv/row.h"
+#include "engine/rows/row.h"
 
 namespace quorate::sim {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/kv/command.h"
+#include "engine/kv/v1/command.h"
 
 namespace quorate::sim {
 

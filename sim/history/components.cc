@@ -70,6 +70,9 @@ Part PartOf(const Operation& op) {
     case ReplyStatus::kMalformed:
     case ReplyStatus::kWrongEpoch:
     case ReplyStatus::kOverQuota:
+    case ReplyStatus::kNoHistory:
+    case ReplyStatus::kLeaseNotFound:
+    case ReplyStatus::kLeaseFull:
       return Part::kNone;
     case ReplyStatus::kSessionUnknown:
       return Part::kMaybe;  // an earlier entry of the same retry may have applied it

@@ -1,6 +1,6 @@
-// sim/history/connection_request.h — a request of a connection client, as scripts and checkers see it.
+// sim/history/connection_request.h — a client's request, as scripts and checkers see it.
 //
-// Model: one shape for all requests of engine/service/request.h that connection clients send. Keys and values are always
+// Model: one shape for all requests of engine/service/request.h that read or write keys. Keys and values are always
 //   an encoded transaction, so nothing that handles requests has to know the individual operations.
 #pragma once
 #include <cstdint>
@@ -8,6 +8,7 @@
 #include <string>
 
 #include "engine/kv/txn.h"
+#include "engine/kv/v1/command.h"
 #include "engine/mode/mode.h"
 
 namespace quorate::sim {
@@ -19,8 +20,8 @@ struct ConnectionRequest {
     kWatch,           // the keys that `txn` names
     kUnwatch,
     kWait,       // for `count` replicas, at most `span_ns` unless that is 0
-    kRead,       // `txn` is one get or range; `span_ns` is the maximum lag
-    kWrite,      // `txn` is one put without a TTL, delete or increment; `count` is the copies
+    kRead,       // with options, as KV.GET; `span_ns` is the maximum lag
+    kWrite,      // with options, as KV.PUT; `count` is the copies
     kProcedure,  // runs `txn` as a script would; it discards its writes unless `count` is 0
     kProcedureWatched,
   };
@@ -36,6 +37,7 @@ struct ConnectionRequest {
   bool at_least = false;  // it carries the token of the client's last kRead in the namespace
   std::int64_t count = 0;
   std::int64_t span_ns = 0;
+  bool is_stepwise = false;  // of a procedure (sim/client/txn_procedure.h)
 
   bool is_procedure() const { return kind >= Kind::kProcedure; }
   bool uses_watches() const {
@@ -46,13 +48,10 @@ struct ConnectionRequest {
 
 // Requires: `bytes` is an encoded transaction, and outlives the result.
 Txn DecodedTxn(std::string_view bytes);
-std::string EncodedTxn(const Txn& txn);
+// The transaction of these operations.
+std::string EncodedTxn(const TxnOps& ops);
 // A batch of this transaction alone.
 Transactions BatchOfOne(std::string_view txn);
-
-// What a kRead or a kWrite sends; nullopt: the transaction has no such form.
-std::optional<Query> AsQuery(const Txn& txn);
-std::optional<Command> AsCommand(const Txn& txn);
 
 const char* NameOf(ConnectionRequest::Kind kind);
 std::string Render(const ConnectionRequest& request);

@@ -23,6 +23,9 @@ bool ShowsRows(ReplyStatus status) {
     case ReplyStatus::kSessionUnknown:
     case ReplyStatus::kWrongEpoch:
     case ReplyStatus::kOverQuota:
+    case ReplyStatus::kNoHistory:
+    case ReplyStatus::kLeaseNotFound:
+    case ReplyStatus::kLeaseFull:
       return false;
   }
   UNREACHABLE("closed list");

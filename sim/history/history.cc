@@ -157,7 +157,8 @@ History ResolveInfos(const History& history, const CommittedEffects& effects) {
       const std::optional<Index> found = effects.Find({op.group, op.session, op.seq});
       fate = found ? Fate::kSomewhere : Fate::kNowhere;
       index = found.value_or(Index(0));
-    } else if (asked[ContentOf(op)] == 1) {
+    } else if (asked[ContentOf(op)] == 1 &&
+               !effects.IsUntraceable(op.group, ContentOf(op).second)) {
       const std::vector<Index>& found = effects.FindContent(op.group, ContentOf(op).second);
       // More than one: each resend under another lent session took effect. Another check's finding.
       if (found.empty()) fate = Fate::kNowhere;

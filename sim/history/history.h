@@ -25,7 +25,7 @@
 #include "absl/container/btree_set.h"
 #include "engine/base/bytes.h"
 #include "engine/base/strong.h"
-#include "engine/kv/command.h"
+#include "engine/kv/v1/command.h"
 
 namespace quorate::sim {
 
@@ -103,6 +103,8 @@ struct HistoryHeader {
   std::uint64_t seed = 0;
   std::string commit;
   std::string scenario;  // digest of the scenario, in hex
+  // Writes of several operations may share a log entry, and so a version, unless both were told the version of one key.
+  bool shares_entries = false;
   friend bool operator==(const HistoryHeader&, const HistoryHeader&) = default;
 };
 
@@ -163,6 +165,11 @@ class CommittedEffects {
   void AddContent(GroupId group, Digest command, Index index) {
     by_content_[{group, command}].push_back(index);
   }
+  // The log may hold it in a form that cannot be recognized.
+  void AddUntraceable(GroupId group, Digest command) { untraceable_.insert({group, command}); }
+  bool IsUntraceable(GroupId group, Digest command) const {
+    return untraceable_.contains({group, command});
+  }
   // What stands there was decided, and refused for its size or a quota: it changed nothing.
   void AddTooBig(GroupId group, Index index) { too_big_.insert({group, index}); }
   bool TooBig(GroupId group, Index index) const { return too_big_.contains({group, index}); }
@@ -174,6 +181,7 @@ class CommittedEffects {
   absl::btree_map<Key, Index> by_session_;
   absl::btree_map<std::pair<GroupId, Digest>, std::vector<Index>> by_content_;
   absl::btree_set<std::pair<GroupId, Index>> too_big_;
+  absl::btree_set<std::pair<GroupId, Digest>> untraceable_;
 };
 
 // The same history with its unknown outcomes resolved from the committed log, which makes a search

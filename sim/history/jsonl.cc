@@ -201,6 +201,9 @@ bool CanBe(const Call& call, ReplyStatus status) {
       case ReplyStatus::kSessionUnknown:
       case ReplyStatus::kWrongEpoch:
       case ReplyStatus::kOverQuota:
+      case ReplyStatus::kNoHistory:
+      case ReplyStatus::kLeaseNotFound:
+      case ReplyStatus::kLeaseFull:
         return true;
       case ReplyStatus::kOk:
       case ReplyStatus::kNotFound:
@@ -495,6 +498,7 @@ class Reader {
     history_.header.seed = fields.Number("seed");
     history_.header.commit = fields.Text("commit");
     history_.header.scenario = fields.Text("scenario");
+    history_.header.shares_entries = fields.Flag("shares_entries");
     if (fields.Has("events")) promised_ = fields.Number("events");
     if (fields.Has("strong_eras"))
       fields.Each("strong_eras", [this](Fields& era) { TakeEra(era); });
@@ -588,6 +592,7 @@ std::string WriteHistory(const History& history) {
       absl::StrCat("{\"quorate_history\":1,\"seed\":", history.header.seed,
                    ",\"commit\":", Quoted(history.header.commit),
                    ",\"scenario\":", Quoted(history.header.scenario),
+                   history.header.shares_entries ? ",\"shares_entries\":true" : "",
                    WrittenEras(history.based_eras), ",\"events\":", lines.size(), "}\n");
   for (const Line& line : lines) {
     if (line.completes) {

@@ -20,6 +20,17 @@ std::optional<std::int64_t> Sum(std::int64_t a, std::int64_t b) {
 }
 
 // nullopt: it is no history request, or exceeds the limits.
+std::optional<ReplyStatus> RefusalOfLeases(const ModelTxn& txn, const HistoryState& state,
+                                           const SizeLimits& sizes) {
+  for (const auto& [key, lease] : txn.leases) {
+    if (!state.is_on()) return ReplyStatus::kNoHistory;
+    const history::Status status = LeaseRefusal(state, lease, key, sizes);
+    if (status == history::Status::kLeaseNotFound) return ReplyStatus::kLeaseNotFound;
+    if (status == history::Status::kLeaseFull) return ReplyStatus::kLeaseFull;
+  }
+  return std::nullopt;
+}
+
 std::optional<history::Steps> StepsWithin(const Txn& txn, const SizeLimits& sizes) {
   std::optional<history::Steps> steps = HistoryStepsOf(txn);
   return steps && ShapeOf(txn).Fits(sizes) ? steps : std::nullopt;
@@ -190,17 +201,25 @@ KvReply ReferenceModel::ExecuteTransactions(Index index, const Transactions& tra
   TxnRules rules{batch.clock, Version{mode_.era, index.value(), 0}, sizes_, limits_.max_range_rows,
                  limits_.max_range_bytes};
   std::vector<TxnResult> results;
+  std::uint64_t max_bytes_returned = 0;
   for (const Txn& txn : batch.txns) {
+    if (max_bytes_returned != 0 && rules.bytes_returned >= max_bytes_returned) break;
     rules.stored_keys = size_.rows();
     const std::optional<history::Steps> steps = StepsWithin(txn, sizes_);
     ModelTxn done = steps ? ExecuteRequest(index, *steps, rules)
                           : RunReferenceTxn(txn, RowsFor(txn, index), rules);
+    if (const auto refusal = RefusalOfLeases(done, history_.now(), sizes_))
+      done = {.result = {.status = *refusal}};
     if (!StoreWrites(index, done)) done = {.result = {.status = ReplyStatus::kOverQuota}};
+    for (const auto& [key, lease] : done.leases) history_.StageLease(key, lease);
+    if (done.batch.starts_version) origin_ = ++rules.version.origin;
+    if (done.batch.max_reply_bytes != 0) max_bytes_returned = done.batch.max_reply_bytes;
     history_.RecordStaged(history::Signed(revision_));
     rules.bytes_returned += done.bytes_returned;
     done.result.revision = revision_;
     results.push_back(std::move(done.result));
   }
+  origin_ = 0;
   return ReplyToBatch(results);
 }
 
@@ -277,7 +296,7 @@ void ReferenceModel::RestartHistoryAfter(std::int64_t last) {
 
 void ReferenceModel::AdoptRowsIntoHistory(Index index, const std::set<std::string>& written) {
   ModelRows rows;
-  for (const ReplyRow& row : RowsBetween(index, "", std::nullopt))
+  for (const ReplyRow& row : RowsBetween(index, std::nullopt, std::nullopt))
     rows[row.key] = {row.value.value_or(""), row.version, row.expiry_ms};
   history_.Adopt(rows, written);
 }

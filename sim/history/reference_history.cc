@@ -214,13 +214,14 @@ void HistoryModel::Stage(const std::string& key, const std::optional<ModelRow>& 
 }
 
 void HistoryModel::RecordStaged(std::int64_t revision) {
+  std::map<std::string, std::int64_t> leases = std::exchange(staged_leases_, {});
   if (!now_.is_configured || revision == now_.revision) return staged_.clear();
   REQUIRE(revision == now_.revision + 1);
   KeyWrites writes;
   for (const auto& [key, row] : std::exchange(staged_, {})) {
     std::optional<history::KeyValue>& written = writes.emplace_back(key, std::nullopt).second;
     if (!row) continue;
-    written = {key, row->value, revision, revision, 1, 0, row->version, row->expiry_ms};
+    written = {key, row->value, revision, revision, 1, leases[key], row->version, row->expiry_ms};
     if (const auto before = now_.rows->find(key); before != now_.rows->end()) {
       written->created = before->second.created;
       written->writes = before->second.writes + 1;

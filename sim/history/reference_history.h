@@ -65,6 +65,10 @@ struct LeaseEvent {
 
 bool IsInRange(const history::KeyRange& keys, std::string_view key);
 
+// Whether the key can be attached to the lease.
+history::Status LeaseRefusal(const HistoryState& state, std::int64_t lease, std::string_view key,
+                             const SizeLimits& sizes);
+
 class HistoryModel {
  public:
   // ---- the log. Each entry ends with `Seal`.
@@ -73,6 +77,7 @@ class HistoryModel {
   void Record(const KeyWrites& writes);
   // Any other write: its rows, and then the revision that it has led to.
   void Stage(const std::string& key, const std::optional<ModelRow>& row);
+  void StageLease(const std::string& key, std::int64_t lease) { staged_leases_[key] = lease; }
   void RecordStaged(std::int64_t revision);
   // Gives up the history, and leaves out the revisions up to `last + 1`. Requires: it is configured.
   void RestartAfter(std::int64_t last);
@@ -118,6 +123,7 @@ class HistoryModel {
   std::deque<StoredChange> stored_;
   std::uint64_t stored_bytes_ = 0;
   std::map<std::string, std::optional<ModelRow>> staged_;
+  std::map<std::string, std::int64_t> staged_leases_;
   std::map<std::int64_t, ModelRevision> revisions_;
   std::map<Index, HistoryState> states_{{Index(), {}}};  // since that index
   std::vector<LeaseEvent> lease_events_;

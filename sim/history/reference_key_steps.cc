@@ -120,7 +120,7 @@ class KeyStepsRun {
       if (write == nullptr) continue;
       const bool lacks_key =
           (write->keeps_value || write->keeps_lease) && !rows_.contains(write->key);
-      const history::Status of_lease = LeaseRefusal(*write);
+      const history::Status of_lease = RefusalOfLease(*write);
       if (of_lease != history::Status::kOk && (is_lone || !lacks_key)) return of_lease;
       if (lacks_key) return history::Status::kKeyNotFound;
     }
@@ -133,17 +133,10 @@ class KeyStepsRun {
     return history::Status::kOk;
   }
 
-  history::Status LeaseRefusal(const history::Write& write) const {
+  history::Status RefusalOfLease(const history::Write& write) const {
     const std::int64_t id = write.keeps_lease ? RowOr(write.key).lease : write.lease;
     if (id == 0) return history::Status::kOk;
-    if (!state_.leases.contains(id)) return history::Status::kLeaseNotFound;
-    const auto& attached = state_.leases.at(id).attached;
-    std::size_t bytes = 0;
-    for (const auto& one : attached) bytes += one.second;
-    const bool has_space =
-        bytes < kLeasedBytesFactor * rules_.sizes.max_batch_bytes &&
-        (attached.size() < rules_.sizes.max_batch_operations || attached.contains(write.key));
-    return has_space ? history::Status::kOk : history::Status::kLeaseFull;
+    return LeaseRefusal(state_, id, write.key, rules_.sizes);
   }
 
   history::StepResult Do(const history::Read& read) {
@@ -222,6 +215,17 @@ class KeyStepsRun {
 };
 
 }  // namespace
+
+history::Status LeaseRefusal(const HistoryState& state, std::int64_t lease, std::string_view key,
+                             const SizeLimits& sizes) {
+  if (!state.leases.contains(lease)) return history::Status::kLeaseNotFound;
+  const auto& attached = state.leases.at(lease).attached;
+  std::size_t bytes = 0;
+  for (const auto& one : attached) bytes += one.second;
+  const bool has_space = bytes < kLeasedBytesFactor * sizes.max_batch_bytes &&
+                         (attached.size() < sizes.max_batch_operations || attached.contains(key));
+  return has_space ? history::Status::kOk : history::Status::kLeaseFull;
+}
 
 ModelRequest RunKeySteps(const history::Steps& steps, const TxnRules& rules,
                          const HistoryState& state,

@@ -7,8 +7,8 @@
 #include "engine/eventual/collect.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/expire.h"
-#include "engine/kv/quota.h"
 #include "engine/mode/switch.h"
+#include "engine/rows/quota.h"
 
 namespace quorate::sim {
 namespace {
@@ -388,7 +388,7 @@ void ReferenceModel::Store(Index index, const std::string& key, std::optional<st
   }
   RowVersion written{index, Version{}, std::move(value)};
   if (written.value) {
-    written.version = {mode_.era, index.value(), 0};
+    written.version = {mode_.era, index.value(), origin_};
     written.expiry_ms = expiry_ms;
     if (expiry_ms != 0) ends_.emplace(expiry_ms, key);
   }
@@ -486,11 +486,11 @@ KvReply ReferenceModel::AnswerRange(const Range& range, Index at) const {
   return reply;
 }
 
-std::vector<ReplyRow> ReferenceModel::RowsBetween(Index at, const std::string& behind,
+std::vector<ReplyRow> ReferenceModel::RowsBetween(Index at,
+                                                  const std::optional<std::string>& behind,
                                                   const std::optional<std::string>& last) const {
   std::vector<ReplyRow> rows;
-  for (auto row = behind.empty() ? rows_.begin() : rows_.upper_bound(behind); row != rows_.end();
-       ++row) {
+  for (auto row = behind ? rows_.upper_bound(*behind) : rows_.begin(); row != rows_.end(); ++row) {
     if (last && row->first > *last) break;
     const RowVersion* found = VersionAt(row->second, at);
     if (found != nullptr)

@@ -2,7 +2,7 @@
 //
 // Model: applies entries in order, once, and remembers what was: rows with all their versions back to a
 //   horizon, the revision at each index, and for each entry what it did. So it answers a query as of any
-//   index that is kept. Written on its own from the contract in engine/kv/command.h; it shares the codec and
+//   index that is kept. Written on its own from the contract in engine/kv/v1/command.h; it shares the codec and
 //   the envelope with the state machine and nothing else, so that a mistake has to be made twice.
 //   Sessions: opened by an entry, whose index is the id; at a limit the one whose last use (opening, command,
 //   retry) is oldest goes; a window of sequence numbers (floor, floor + window] with replies; beyond so many
@@ -31,12 +31,12 @@
 #include <utility>
 #include <vector>
 
-#include "engine/kv/command.h"
 #include "engine/kv/envelope.h"
-#include "engine/kv/quota.h"
+#include "engine/kv/v1/command.h"
 #include "engine/mode/mode.h"
 #include "engine/options.h"
 #include "engine/raft/types.h"
+#include "engine/rows/quota.h"
 #include "sim/history/reference_history.h"
 #include "sim/history/reference_txn.h"
 #include "sim/history/size_model.h"
@@ -107,7 +107,7 @@ class ReferenceModel {
   ModelRows RowsFor(const Txn& txn, Index at) const;
   // The rows with behind < key <= last (nullopt: to the end; "" as `behind`: from the beginning), with their
   // values. Requires: horizon <= at <= applied.
-  std::vector<ReplyRow> RowsBetween(Index at, const std::string& behind,
+  std::vector<ReplyRow> RowsBetween(Index at, const std::optional<std::string>& behind,
                                     const std::optional<std::string>& last) const;
   // nullptr: before the horizon. Requires: start < at <= applied.
   const EntryEffect* EffectAt(Index at) const;
@@ -192,7 +192,8 @@ class ReferenceModel {
   ModeState mode_;
   Index era_began_;
   KvLimits limits_;
-  SizeLimits sizes_;  // of the command that is being decided
+  SizeLimits sizes_;          // of the command that is being decided
+  std::uint16_t origin_ = 0;  // of the version that the entry being applied writes now
   Index start_;
   Index applied_;
   Index horizon_;

@@ -20,6 +20,7 @@ struct ShapeBuilder {
   TxnShape shape;
   std::size_t gets = 0;
   std::size_t blind_writes = 0;
+  std::size_t without_rows = 0;
 
   template <class Field>
   void operator()(const char* /*name*/, const Field& field, [[maybe_unused]] FieldRole role) {
@@ -31,6 +32,11 @@ struct ShapeBuilder {
       if (role != FieldRole::kKey) return;
       sizes.max_key_bytes = std::max(sizes.max_key_bytes, field.size());
       shape.keys.emplace_back(field);
+    } else if constexpr (std::is_same_v<Field, history::Steps>) {
+      std::string bytes;
+      FieldEncoder encoder{Encoder(bytes)};
+      history::WriteSteps(field, encoder);
+      shape.sizes.max_batch_bytes += bytes.size();
     } else if constexpr (std::is_same_v<Field, Ttl>) {
       shape.has_relative_ttl |= field.kind == Ttl::Kind::kRelative;
       shape.sets_expiry |= field.kind != Ttl::Kind::kNone && field.kind != Ttl::Kind::kKeep;
@@ -41,10 +47,20 @@ struct ShapeBuilder {
 
   template <class Op>
   void Add(const Op& op) {
+    if constexpr (std::is_same_v<Op, VersionOp> || std::is_same_v<Op, BatchOp>) {
+      ++without_rows;
+      shape.needs_version4 = true;
+      shape.suits_procedure = false;
+      return;
+    }
+    shape.needs_version4 |= std::is_same_v<Op, LeasedPutOp>;
     const std::size_t keys_before = shape.keys.size();
     Op::Fields(op, *this);
     shape.has_unnamed_keys |= shape.keys.size() == keys_before && !std::is_same_v<Op, ClaimOp>;
-    shape.suits_procedure &= !std::is_same_v<Op, CountOp> && !requires { op.request; };
+    shape.suits_procedure &=
+        !std::is_same_v<Op, CountOp> && !std::is_same_v<Op, LeasedPutOp> && !requires {
+      op.steps;
+    };
     gets += std::is_same_v<Op, GetOp> ? 1 : 0;
     blind_writes += std::is_same_v<Op, PutOp> || std::is_same_v<Op, DeleteOp> ? 1 : 0;
     if constexpr (std::is_same_v<Op, ExpireOp>) {
@@ -59,8 +75,20 @@ struct ShapeBuilder {
       shape.deleted_ranges.emplace_back(op.from, op.to);
   }
 
+  template <class Step>
+  void NameKey(const Step& step) {
+    std::optional<std::string_view> key;
+    if constexpr (requires { step.key; }) key = step.key;
+    if constexpr (requires { step.keys; })
+      key = step.keys.end.empty() ? std::optional(step.keys.key) : std::nullopt;
+    if constexpr (std::is_same_v<Step, history::Read>) key = step.revision > 0 ? std::nullopt : key;
+    if (key && shape.history_keys) shape.history_keys->emplace_back(*key);
+    if (!key && !std::is_same_v<Step, history::If>) shape.history_keys.reset();
+  }
+
   void AddStep(const history::Step& step) {
-    shape.is_history = true;
+    if (!std::exchange(shape.is_history, true)) shape.history_keys.emplace();
+    std::visit([this](const auto& one) { NameKey(one); }, step);
     if (const auto* const write = std::get_if<history::Write>(&step)) {
       shape.keys.emplace_back(write->key);
       SizeLimits& sizes = shape.sizes;
@@ -115,9 +143,10 @@ class ReferenceRun {
       }
       done_.result.results.push_back(std::move(result));
     }
-    const bool is_lone_get =
-        txn.compares.empty() && txn.then.size() == 1 && std::holds_alternative<GetOp>(txn.then[0]);
-    if (rules_.is_query && is_lone_get) return std::move(done_);
+    const bool is_lone_read = txn.compares.empty() && txn.then.size() == 1 &&
+                              (std::holds_alternative<GetOp>(txn.then[0]) ||
+                               std::holds_alternative<RangeOp>(txn.then[0]));
+    if (rules_.is_query && is_lone_read) return std::move(done_);
     const SizeLimits& sizes = rules_.sizes;
     if (longest_value_ > sizes.max_value_bytes || visits_ > sizes.max_batch_operations ||
         done_.bytes_looked_up > kLookupBudget * sizes.max_batch_bytes ||
@@ -226,6 +255,19 @@ class ReferenceRun {
 
   static OpResult Do(const ClaimOp& /*op*/) { return {}; }
 
+  OpResult Do(const VersionOp& /*op*/) const { return {.version = rules_.version}; }
+
+  OpResult Do(const BatchOp& op) {
+    done_.batch = op;
+    return {};
+  }
+
+  OpResult Do(const LeasedPutOp& op) {
+    Do(PutOp{op.key, op.value});
+    if (op.lease != 0) done_.leases[std::string(op.key)] = op.lease;
+    return {};
+  }
+
   bool IsTrue(const TxnCompare& compare) {
     if (compare.test == TxnCompare::Test::kKeyCount) {
       const std::vector<std::string> keys = KeysBetween(compare.key, compare.value);
@@ -271,10 +313,12 @@ class ReferenceRun {
     Store(key, std::move(value), row == nullptr ? 0 : row->expiry_ms);
   }
   void Store(std::string_view key, std::string value, std::uint64_t expiry_ms) {
+    done_.leases.erase(std::string(key));
     done_.writes[std::string(key)] = ModelRow{value, rules_.version, expiry_ms};
     rows_[std::string(key)] = {std::move(value), Version{}, expiry_ms};
   }
   void Remove(std::string_view key) {
+    done_.leases.erase(std::string(key));
     done_.writes[std::string(key)] = std::nullopt;
     rows_.erase(std::string(key));
   }
@@ -312,10 +356,9 @@ bool TxnShape::Fits(const SizeLimits& limits) const {
 }
 
 std::optional<history::Steps> HistoryStepsOf(const Txn& txn) {
-  const std::optional<std::string_view> request = history::RequestOf(txn);
-  history::Steps steps;
-  if (!request || !Decode(*request, steps)) return std::nullopt;
-  return steps;
+  const history::Steps* const steps = HistoryRequestOf(txn);
+  if (steps == nullptr || !history::IsRequest(*steps)) return std::nullopt;
+  return *steps;
 }
 
 TxnShape ShapeOf(const Txn& txn) {
@@ -331,7 +374,8 @@ TxnShape ShapeOf(const Txn& txn) {
   shape.operations = txn.compares.size() + txn.then.size() + txn.otherwise.size();
   shape.sizes.max_batch_operations = shape.operations;
   shape.is_blind &= shape.operations == txn.then.size();
-  const std::size_t others = txn.then.size() - std::min(txn.then.size(), shape.refreshed.size());
+  const std::size_t others =
+      txn.then.size() - std::min(txn.then.size(), shape.refreshed.size() + builder.without_rows);
   shape.is_mergeable = shape.writes && shape.operations == txn.then.size() &&
                        (others == builder.gets || others == builder.blind_writes);
   return std::move(shape);

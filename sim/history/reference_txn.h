@@ -36,6 +36,9 @@ struct TxnShape {
   bool sets_expiry = false;
   bool has_relative_ttl = false;
   bool is_history = false;
+  // Of a history request that concerns nothing but single keys: all of them.
+  std::optional<std::vector<std::string>> history_keys = {};
+  bool needs_version4 = false;
   // Beyond one for each operation: those that a restart of the history skips, or that a lease's expiry makes.
   std::size_t extra_revisions = 0;
 
@@ -71,7 +74,7 @@ struct TxnRules {
   std::size_t max_range_bytes = kAnySize;
   std::size_t bytes_returned = 0;  // by the earlier transactions of its batch
   std::uint64_t stored_keys = 0;
-  bool is_query = false;  // then a lone get may return a value of any size
+  bool is_query = false;  // then a lone get or range is never too big
 };
 
 struct ModelTxn {
@@ -79,6 +82,8 @@ struct ModelTxn {
   std::map<std::string, std::optional<ModelRow>> writes = {};  // nullopt: a delete
   std::size_t bytes_returned = 0;
   std::size_t bytes_looked_up = 0;
+  std::map<std::string, std::int64_t> leases = {};  // of these writes
+  BatchOp batch = {};
 };
 // `rows`: the present rows, or at least those that the transaction can reach.
 ModelTxn RunReferenceTxn(const Txn& txn, ModelRows rows, const TxnRules& rules);

@@ -9,7 +9,9 @@
 #include "absl/container/btree_map.h"
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "engine/kv/envelope.h"
 #include "sim/history/chunk.h"
+#include "sim/history/evidence.h"
 #include "sim/history/reference_model.h"
 
 namespace quorate::sim {
@@ -20,6 +22,7 @@ struct Open {
   Index shown;  // the greatest serial index that any operation had shown
   Index committed;
   Digest command;  // of a command
+  bool is_txn = false;
 };
 
 struct Group {
@@ -32,6 +35,7 @@ struct Group {
   std::map<OpId, Open> open;
   std::map<std::pair<SessionId, SessionSeq>, OpId> failed;
   absl::btree_map<Digest, std::uint64_t> asked;  // commands, by what they say
+  absl::btree_map<Digest, Digest> commands_of_txns;
   std::set<Index> answered_without_rows;  // commands of which a retry was told only how it went
   std::map<Digest, OpId> failed_content;  // of these, those told that they certainly failed
   // Of transferred states, by index and chunk: the last key in it; nullopt: nothing comes behind it.
@@ -73,6 +77,8 @@ struct SerialChecker::State {
   Group& At(GroupId id) { return groups.try_emplace(id, limits, Index(0)).first->second; }
 
   void NoteEffect(GroupId id, Group& group, Index index, const EntryEffect& effect);
+  void NoteTransactions(GroupId id, const Group& group, Index index, const Entry& entry,
+                        const EntryEffect& effect);
   void CheckRead(const Read& read, const Operation& op, const Open& open, Group& group);
   void CheckOver(const Operation& op, const Group& group);
   void CheckCommand(const Operation& op, const Open& open, Group& group);
@@ -134,6 +140,24 @@ void SerialChecker::State::NoteEffect(GroupId id, Group& group, Index index,
   }
 }
 
+void SerialChecker::State::NoteTransactions(GroupId id, const Group& group, Index index,
+                                            const Entry& entry, const EntryEffect& effect) {
+  Envelope envelope;
+  TxnBatch batch;
+  std::vector<TxnResult> results;
+  if (effect.kind != EntryEffect::Kind::kApplied || !DecodeEnvelope(entry, envelope) ||
+      !DecodeTxnBatch(TxnBatchOf(envelope.command).value_or(""), batch) ||
+      !DecodeTxnResults(effect.reply.results, results))
+    return;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    const bool is_refused = results[i].status > ReplyStatus::kConditionFailed;
+    if (is_refused && results.size() == 1) effects.AddTooBig(id, index);
+    const auto command = group.commands_of_txns.find(DigestOf(EncodeTxn(batch.txns[i])));
+    if (!is_refused && command != group.commands_of_txns.end())
+      effects.AddContent(id, command->second, index);
+  }
+}
+
 void SerialChecker::State::ForgetWhatIsOver(Group& group) {
   const Index committed = group.model.applied();
   if (committed.value() <= kKeepEntries) return;
@@ -192,19 +216,22 @@ bool SerialChecker::State::IsOwnEntry(const Operation& op, const Open& open,
 
 void SerialChecker::State::CheckCommand(const Operation& op, const Open& open, Group& group) {
   const Index serial = op.completion->serial;
-  if (serial <= open.shown) {
+  // Below cluster version 4, a read may decide a transaction that changes nothing.
+  const bool may_be_read = open.is_txn && ChangeOf(op) != Change::kSure;
+  if (may_be_read ? serial < open.shown : serial <= open.shown) {
     verdicts.Report(Check::kSerialTime, absl::StrCat("a write at ", sim::At(serial),
                                                      ", but an earlier completed operation saw ",
                                                      sim::At(open.shown), ": ", Render(op)));
     return;
   }
+  if (open.is_txn && op.session == SessionId(0)) return;
   const EntryEffect* effect = group.model.EffectAt(serial);
   if (effect == nullptr) {
     verdicts.Report(Check::kSerialPlace,
                     absl::StrCat(Render(op), ": was committed long before it was invoked"));
     return;
   }
-  if (!IsOwnEntry(op, open, *effect)) return;
+  if (!IsOwnEntry(op, open, *effect) || open.is_txn) return;
   if (op.completion->reply == effect->reply) return;
   // A retry may have been answered when there was no room any more for the rows.
   KvReply head = effect->reply;
@@ -320,6 +347,7 @@ void SerialChecker::OnCommitted(GroupId id, Index index, const Entry& entry) {
   ++state_->counts.entries;
   state_->counts.evictions += group.model.evictions() - evictions;
   state_->NoteEffect(id, group, index, effect);
+  state_->NoteTransactions(id, group, index, entry, effect);
   state_->ForgetWhatIsOver(group);
 }
 
@@ -383,7 +411,7 @@ void SerialChecker::OnChunk(NodeId node, GroupId id, const SnapshotChunk& chunk)
     group.chunks.emplace(place, std::nullopt);
     return;
   }
-  const std::string behind = begins ? std::string() : *previous->second;
+  const std::optional<std::string> behind = begins ? std::nullopt : previous->second;
   std::optional<ChunkRows> found = RowsOfChunk(chunk.rows.bytes());
   const auto where = [&] {
     return absl::StrCat(Who(node, id), "chunk ", chunk.number, " of the state at ", sim::At(at));
@@ -398,25 +426,36 @@ void SerialChecker::OnChunk(NodeId node, GroupId id, const SnapshotChunk& chunk)
     return row.expiry_ms != 0 && row.expiry_ms <= date_ms;
   });
   std::optional<std::string> last;
-  if (!found->complete) last = found->last.value_or(behind);
+  if (!found->complete) last = found->last ? found->last : behind;
+  if (!found->complete && !last) return;  // it has no rows yet
   state_->verdicts.Expect(
       Check::kSnapshotContent, found->rows == group.model.RowsBetween(at, behind, last), [&] {
-        return absl::StrCat(where(), " does not hold the expected rows from '", behind, "' to ",
-                            last ? "'" + *last + "'" : std::string("the end"));
+        return absl::StrCat(where(), " does not hold the expected rows from '", behind.value_or(""),
+                            "' to ", last ? "'" + *last + "'" : std::string("the end"));
       });
   group.chunks.emplace(place, std::move(last));
 }
 
 void SerialChecker::Exempt(GroupId group) { state_->At(group).exempt = true; }
 
-void SerialChecker::OnInvoke(OpId id, const Operation& operation) {
+void SerialChecker::OnUntraceable(const Operation& operation) {
+  if (const Command* command = std::get_if<Command>(&operation.call))
+    state_->effects.AddUntraceable(operation.group, DigestOf(EncodeCommand(*command)));
+}
+
+void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_view txn) {
   if (operation.group == kSystemGroup) return;
   Group& group = state_->At(operation.group);
-  Open open{group.shown, group.model.applied(), Digest{}};
+  Open open{group.shown, group.model.applied(), Digest{}, !txn.empty()};
   if (const Command* command = std::get_if<Command>(&operation.call)) {
     const Digest content = DigestOf(EncodeCommand(*command));
     ++group.asked[content];  // by a session, too: what it asks for may be the same words
     if (operation.session == SessionId(0)) open.command = content;
+    const Digest first = group.commands_of_txns.try_emplace(DigestOf(txn), content).first->second;
+    for (const Digest ambiguous : {first, content}) {
+      if (open.is_txn && first != content)
+        state_->effects.AddUntraceable(operation.group, ambiguous);
+    }
   }
   group.open.emplace_hint(group.open.end(), id, open);
 }
@@ -447,11 +486,6 @@ const ReferenceModel* SerialChecker::model(GroupId group) const {
   return found == nullptr || found->blind ? nullptr : &found->model;
 }
 
-bool SerialChecker::WasInvoked(GroupId group, Digest command) const {
-  const Group* const found = state_->Find(group);
-  return found != nullptr && found->asked.contains(command);
-}
-
 Revision SerialChecker::revision(GroupId group) const {
   const Group* found = state_->Find(group);
   return found == nullptr ? Revision(0) : found->model.revision();
@@ -467,7 +501,8 @@ std::optional<SerialChecker::Base> SerialChecker::BaseOf(GroupId group) const {
   if (found == nullptr || found->model.mode().mode != Mode::kEventual) return std::nullopt;
   const Index began = found->model.era_began();
   const Index at = std::max(began, found->model.horizon());
-  Base base{began, found->model.RowsBetween(at, "", std::nullopt), found->model.DateAt(at)};
+  Base base{began, found->model.RowsBetween(at, std::nullopt, std::nullopt),
+            found->model.DateAt(at)};
   for (const std::string& key : found->model.over())
     base.rows.push_back({key, Version{}, std::nullopt});
   return base;

@@ -79,14 +79,15 @@ class SerialChecker {
   // The replies of this group need not be linearizable: LIN-1 to LIN-3 are not looked for. What replicas do still is.
   void Exempt(GroupId group);
   // As the recorder was told, right after it.
-  void OnInvoke(OpId id, const Operation& operation);
+  // `txn`: the encoded transaction that it is sent as. The entry of such a write may hold others too, so its result is for
+  // sim/check/request_results.h to check. Empty: the log holds its command.
+  void OnInvoke(OpId id, const Operation& operation, std::string_view txn = {});
+  // A node may log its write as neither its transaction nor its command.
+  void OnUntraceable(const Operation& operation);
   void OnComplete(OpId id, const Operation& operation);
 
   // nullptr: nothing is known about the group's rows.
   const ReferenceModel* model(GroupId group) const;
-  // Whether `OnInvoke` was told of a command with this digest.
-  bool WasInvoked(GroupId group, Digest command) const;
-
   // Revision of the model at the last committed entry; for end checks against the replicas.
   Revision revision(GroupId group) const;
   Index committed(GroupId group) const;

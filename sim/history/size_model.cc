@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "engine/kv/row.h"
+#include "engine/rows/row.h"
 
 namespace quorate::sim {
 

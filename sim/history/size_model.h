@@ -2,7 +2,7 @@
 //
 // Model: every row that has a value and was not removed yet, whether it is over or not: a strong era's log removes what is
 //   over in order, so many rows an entry; an eventual era lets go of what its log says. Written on its
-//   own from engine/kv/quota.h.
+//   own from engine/rows/quota.h.
 // Units: bytes of keys and values.
 #pragma once
 #include <cstdint>
@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/kv/command.h"
+#include "engine/kv/v1/command.h"
 
 namespace quorate::sim {
 

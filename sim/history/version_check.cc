@@ -20,7 +20,10 @@ class GroupCheck {
   // `based`: the group's eras that began with rows which nobody wrote in a strong one; ascending.
   GroupCheck(const History& history, std::vector<std::size_t> members, std::vector<BasedEra> based,
              VersionCheckCounts& counts)
-      : members_(std::move(members)), based_(std::move(based)), book_(history, counts) {}
+      : members_(std::move(members)),
+        based_(std::move(based)),
+        shares_entries_(history.header.shares_entries),
+        book_(history, counts) {}
 
   std::optional<VersionFinding> Run() {
     book_.Collect(members_);
@@ -75,13 +78,16 @@ class GroupCheck {
       }
       const Version version = NewVersionOf(reply(made[i].op));
       if (version == Version{}) continue;  // a delete
-      if (newest && NewVersionOf(reply(*newest)) >= version) {
+      const bool is_of_same_entry =
+          shares_entries_ && newest && NewVersionOf(reply(*newest)) == version &&
+          op(*newest).completion->serial == op(made[i].op).completion->serial;
+      if (newest && NewVersionOf(reply(*newest)) >= version && !is_of_same_entry) {
         return Find("version", "a later revision has no later version", *newest, made[i].op);
       }
       // Each change in between is a write of its own, with an index of its own.
       const Version before = newest ? NewVersionOf(reply(*newest)) : Version{};
       const Revision since = newest ? reply(*newest).revision : Revision(0);
-      if (version.era == before.era &&
+      if (version.era == before.era && !shares_entries_ &&
           version.ord - before.ord + shared < made[i].revision.value() - since.value()) {
         return Find("version", "its version leaves no room for the revisions before it",
                     newest.value_or(made[i].op), made[i].op);
@@ -101,7 +107,7 @@ class GroupCheck {
       for (const Evidence& e : list) {
         if (e.kind != Evidence::Kind::kPut) continue;
         const auto [maker, first] = maker_of.emplace(e.version, e.op);
-        if (!first && maker->second != e.op) {
+        if (!first && maker->second != e.op && !shares_entries_) {
           return Find("version", "two changes made one version", maker->second, e.op);
         }
         const auto [version, only] = version_of.emplace(e.op, e.version);
@@ -111,6 +117,7 @@ class GroupCheck {
         made.emplace(e.version, key);
       }
     }
+    if (shares_entries_) return;
     for (const auto& [key, list] : book_.evidence()) {
       for (const Evidence& e : list) {
         const auto maker = maker_of.find(e.version);
@@ -442,6 +449,7 @@ class GroupCheck {
 
   std::vector<std::size_t> members_;
   std::vector<BasedEra> based_;
+  bool shares_entries_;
   EvidenceBook book_;
   std::vector<Revision> claimed_;  // by changes whose replies are known; ascending
 };

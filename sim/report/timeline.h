@@ -27,7 +27,7 @@ struct TracedFrame {
   std::vector<std::string> messages;  // each starts with its group; empty for a link's handshake
 };
 
-// States are in the form of sim/world/tell_step.h, without the group.
+// States are in the form of sim/machine/tell_step.h, without the group.
 struct StateChange {
   std::string group;
   std::string before;  // empty: the node did not have the group

@@ -187,8 +187,8 @@ void AddProcessFields(std::vector<Field>& fields) {
   AddOff(fields, "process.crash");
   Add(fields, "process.aimed_crash",
       PerNodeOrLink{Into(Process, &ProcessConfig::aimed_crash_parts)}, Chance("0"),
-      "Probability that a node crashes within 30ms of truncating or replacing part of a log; an "
-      "eighth of it applies after a compaction.");
+      "Probability that a node crashes within 30ms of truncating or replacing part of a log. Half "
+      "of it applies after a restart, and an eighth after a compaction.");
   Add(fields, "process.restart.after", PerEvent{Into(Process, &ProcessConfig::restart_after_ns)},
       Span(R"({"dist":"log","min":"10ms","max":"5s"})"), "How long a crashed node stays down.");
   AddEpisode(

@@ -101,11 +101,11 @@ void AddWorkloadFields(std::vector<Field>& fields) {
       "Time after which a client gives up; the outcome is then unknown.");
   Add(fields, "workload.sessions", PerRun{Into(Work, &WorkloadConfig::sessions_parts)},
       Chance("0.5"),
-      "Share of clients that open a session and retry with the same sequence number.");
+      "Share of clients that give their writes request IDs, and retry with the same ID.");
   Add(fields, "workload.named_clients", InOut(Work, &WorkloadConfig::named_clients),
       {Unit::kCount, "0", 0, 1000},
-      "Number of clients that use named sessions instead of opening one. If they exceed "
-      "max_sessions, they do not retry.");
+      "Number of clients that may use request IDs even if that exceeds max_sessions. If it does, "
+      "no client retries a write.");
   Add(fields, "workload.retry_after", PerEvent{Into(Work, &WorkloadConfig::retry_after_ns)},
       {Unit::kDuration, R"(["100ms","500ms"])", Milliseconds(1).ns, kHour},
       "Time after which a client with a session retries an unanswered request.");

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "engine/catalogue.h"
-#include "engine/kv/command.h"
-#include "engine/kv/quota.h"
+#include "engine/kv/v1/command.h"
+#include "engine/rows/quota.h"
 #include "sim/history/connection_request.h"
 
 namespace quorate::sim {

@@ -90,6 +90,7 @@ absl::Status ReadRequestKey(const std::string& key, const std::string& at, const
                             ConnectionRequest& out) {
   if (key == "stale") return ReadFlag(at, value, out.reads_stale);
   if (key == "at_least") return ReadFlag(at, value, out.at_least);
+  if (key == "stepwise") return ReadFlag(at, value, out.is_stepwise);
   if (key == "count") return ReadCount(at, value, 0, 65'535, out.count);
   if (key == "span") return ReadSpan(at, value, out.span_ns);
   if (key == "txn") {
@@ -120,10 +121,10 @@ absl::Status ReadRequest(const std::string& path, const Json& json, ConnectionRe
       });
   if (!status.ok()) return status;
   const Txn txn = DecodedTxn(out.txn);
-  if (out.kind == kRead && !AsQuery(txn))
-    return Complaint(Under(path, "txn"), "must be one get or range");
-  if (out.kind == kWrite && !AsCommand(txn))
-    return Complaint(Under(path, "txn"), "must be one put without a TTL, delete or increment");
+  if ((out.kind == kRead && ShapeOf(txn).writes) || (out.kind == kWrite && !ShapeOf(txn).writes))
+    return Complaint(Under(path, "txn"), out.kind == kRead ? "must only read" : "must write");
+  if (out.is_stepwise && !out.is_procedure())
+    return Complaint(Under(path, "stepwise"), "is only for a procedure");
   if (out.is_procedure() && !ShapeOf(txn).suits_procedure)
     return Complaint(Under(path, "txn"), "must not count keys or be a history request");
   if (out.kind == kWrite && out.count == 0)
@@ -533,7 +534,7 @@ class ScriptReader {
          kind <= ConnectionRequest::Kind::kProcedureWatched;
          kind = static_cast<ConnectionRequest::Kind>(static_cast<int>(kind) + 1)) {
       if (word != NameOf(kind)) continue;
-      allowed_.insert({"txn", "mode", "stale", "at_least", "level", "count", "span"});
+      allowed_.insert({"txn", "mode", "stale", "at_least", "level", "count", "span", "stepwise"});
       return ReadRequest(path, json, out.what.emplace<ConnectionRequest>(ConnectionRequest{kind}));
     }
     for (const auto kind : {ScriptedWatch::Kind::kAdd, ScriptedWatch::Kind::kCancel,

@@ -115,6 +115,7 @@ void WriteRequest(const ConnectionRequest& request, Object& out) {
   if (!request.txn.empty()) out.Add("txn", WriteTxn(request.txn));
   if (request.required_mode) out.Add("mode", QuoteJson(NameOf(*request.required_mode)));
   out.AddIf(request.reads_stale, "stale", "true").AddIf(request.at_least, "at_least", "true");
+  out.AddIf(request.is_stepwise, "stepwise", "true");
   out.AddIf(request.level != ConnectionRequest::Level::kDefault, "level",
             QuoteJson(kLevelWords[static_cast<std::size_t>(request.level)]));
   out.AddIf(request.count != 0, "count", std::to_string(request.count));

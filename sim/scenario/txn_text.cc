@@ -4,10 +4,13 @@
 #include <array>
 #include <charconv>
 #include <concepts>
+#include <list>
 #include <set>
 #include <type_traits>
 #include <vector>
 
+#include "absl/strings/escaping.h"
+#include "engine/base/hex.h"
 #include "sim/history/connection_request.h"
 #include "sim/history/reference_txn.h"
 #include "sim/scenario/script_text.h"
@@ -42,7 +45,15 @@ concept NamedByWord = requires(T value) {
 struct TxnFieldWriter {
   std::vector<std::string> members;
 
-  static std::string Text(std::string_view bytes) { return QuoteJson(bytes); }
+  // JSON strings hold only UTF-8.
+  static std::string Text(std::string_view bytes) {
+    if (std::ranges::all_of(bytes, [](char c) { return static_cast<unsigned char>(c) < 0x80; }))
+      return QuoteJson(bytes);
+    return Cat("{\"hex\": \"", absl::BytesToHexString(std::string(bytes)), "\"}");
+  }
+  static std::string Text(const std::string& bytes) { return Text(std::string_view(bytes)); }
+  // A history request is written as a transaction of its own kind.
+  static std::string Text(const history::Steps& /*steps*/) { return "[]"; }
   static std::string Text(bool flag) { return flag ? "true" : "false"; }
   static std::string Text(std::integral auto number) { return std::to_string(number); }
   static std::string Text(NamedByWord auto value) {
@@ -85,21 +96,32 @@ std::string WriteTxnItem(const std::variant<Kinds...>& op) {
   return std::visit([](const auto& one) { return WriteTxnItem(one); }, op);
 }
 
-// Strings point into the JSON.
+using DecodedStrings = std::list<std::string>;
+
+// Strings point into the JSON, or into `decoded`.
 struct TxnFieldReader {
   const std::string& path;
   const Json& object;
+  DecodedStrings& decoded;
   std::set<std::string_view> names = {};
   absl::Status status = {};
 
-  static bool Read(const Json& json, std::string_view& bytes) {
+  bool Read(const Json& json, std::string_view& bytes) {
     bytes = json.text;
-    return json.kind == JsonKind::kText;
+    const Json* const hex = json.members.size() == 1 ? json.Find("hex") : nullptr;
+    if (hex == nullptr) return json.kind == JsonKind::kText;
+    std::optional<std::string> binary = DecodeHex(hex->text);
+    if (!binary || hex->kind != JsonKind::kText) return false;
+    bytes = decoded.emplace_back(*std::move(binary));
+    return true;
   }
-  static bool Read(const Json& json, std::string& bytes) {
-    bytes = json.text;
-    return json.kind == JsonKind::kText;
+  bool Read(const Json& json, std::string& bytes) {
+    std::string_view view;
+    const bool is_string = Read(json, view);
+    bytes = view;
+    return is_string;
   }
+  static bool Read(const Json& /*json*/, history::Steps& /*steps*/) { return false; }
   static bool Read(const Json& json, bool& flag) {
     flag = json.flag;
     return json.kind == JsonKind::kBool;
@@ -134,9 +156,10 @@ struct TxnFieldReader {
 };
 
 template <class Item>
-absl::Status ReadTxnItem(const std::string& path, const Json& json, Item& item) {
+absl::Status ReadTxnItem(const std::string& path, const Json& json, Item& item,
+                         DecodedStrings& decoded) {
   if (json.kind != JsonKind::kObject) return Complaint(path, "must be an object");
-  TxnFieldReader reader{path, json};
+  TxnFieldReader reader{path, json, decoded};
   if constexpr (requires { Item::kName; }) reader.names.insert("op");
   Item::Fields(item, reader);
   for (const JsonMember& member : json.members) {
@@ -148,27 +171,29 @@ absl::Status ReadTxnItem(const std::string& path, const Json& json, Item& item) 
 
 // `Op` is TxnOp or history::Step.
 template <std::size_t kIndex = 0, class Op>
-absl::Status ReadTxnOperation(const std::string& path, const Json& json, Op& op) {
+absl::Status ReadTxnOperation(const std::string& path, const Json& json, Op& op,
+                              DecodedStrings& decoded) {
   if constexpr (kIndex == std::variant_size_v<Op>) {
     return Complaint(Under(path, "op"), "must name an operation of a transaction");
   } else {
     const Json* const name = json.Find("op");
     if (name == nullptr || name->text != std::variant_alternative_t<kIndex, Op>::kName)
-      return ReadTxnOperation<kIndex + 1>(path, json, op);
-    return ReadTxnItem(path, json, op.template emplace<kIndex>());
+      return ReadTxnOperation<kIndex + 1>(path, json, op, decoded);
+    return ReadTxnItem(path, json, op.template emplace<kIndex>(), decoded);
   }
 }
 
 absl::StatusOr<std::string> ReadHistoryRequest(const std::string& path, const Json& list) {
   history::Steps steps;
+  DecodedStrings decoded;
   for (std::size_t i = 0; i < list.items.size(); ++i) {
     history::Step& step = steps.emplace_back();
-    const absl::Status status = ReadTxnOperation(Under(path, i), list.items[i], step);
+    const absl::Status status = ReadTxnOperation(Under(path, i), list.items[i], step, decoded);
     if (!status.ok()) return status;
     if (std::holds_alternative<history::Import>(step) || std::holds_alternative<history::Age>(step))
       return Complaint(Under(path, i), "is not a step that simulated clients send");
   }
-  std::string txn = history::EncodeAsTxn(steps);
+  std::string txn = EncodedTxn({HistoryOpOf(steps)});
   if (!HistoryStepsOf(DecodedTxn(txn))) return Complaint(path, "must be the steps of one request");
   return txn;
 }
@@ -184,7 +209,8 @@ std::string WriteTxn(std::string_view encoded) {
     if (!items.empty()) members.push_back(Cat("\"", name, "\": ", JoinedBetween("[", items, "]")));
   };
   const Txn txn = DecodedTxn(encoded);
-  if (const auto steps = HistoryStepsOf(txn); steps && history::EncodeAsTxn(*steps) == encoded) {
+  if (const auto steps = HistoryStepsOf(txn);
+      steps && EncodedTxn({HistoryOpOf(*steps)}) == encoded) {
     add("history", *steps);
     return JoinedBetween("{", members, "}");
   }
@@ -199,26 +225,30 @@ absl::StatusOr<std::string> ReadTxn(const std::string& path, const Json& json) {
   if (const Json* const steps = json.Find("history"); steps != nullptr && json.members.size() == 1)
     return ReadHistoryRequest(Under(path, "history"), *steps);
   Txn txn;
+  DecodedStrings decoded;
   for (const auto& [key, list] : json.members) {
     const std::string at = Under(path, key);
     if (key != "if" && key != "then" && key != "else") return Complaint(at, "unknown key");
     if (list.kind != JsonKind::kArray) return Complaint(at, "must be a list");
     for (std::size_t i = 0; i < list.items.size(); ++i) {
       const absl::Status status =
-          key == "if" ? ReadTxnItem(Under(at, i), list.items[i], txn.compares.emplace_back())
-                      : ReadTxnOperation(
-                            Under(at, i), list.items[i],
-                            key == "then" ? txn.then.emplace_back() : txn.otherwise.emplace_back());
+          key == "if"
+              ? ReadTxnItem(Under(at, i), list.items[i], txn.compares.emplace_back(), decoded)
+              : ReadTxnOperation(
+                    Under(at, i), list.items[i],
+                    key == "then" ? txn.then.emplace_back() : txn.otherwise.emplace_back(),
+                    decoded);
       if (!status.ok()) return status;
     }
   }
-  return EncodedTxn(txn);
+  return EncodeTxn(txn);
 }
 
 std::string WriteWatch(const ScriptedWatch& watch) { return WriteTxnItem(watch); }
 
 absl::Status ReadWatch(const std::string& path, const Json& json, ScriptedWatch& watch) {
-  return ReadTxnItem(path, json, watch);
+  DecodedStrings decoded;
+  return ReadTxnItem(path, json, watch, decoded);
 }
 
 }  // namespace quorate::sim

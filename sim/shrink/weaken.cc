@@ -35,7 +35,7 @@ std::vector<ConnectionRequest> SmallerRequests(const ConnectionRequest& request)
     for (std::ptrdiff_t i = 0; i < std::ssize(txn.*list); ++i) {
       Txn less = txn;
       (less.*list).erase((less.*list).begin() + i);
-      smaller.emplace_back(request).txn = EncodedTxn(less);
+      smaller.emplace_back(request).txn = EncodeTxn(less);
     }
   };
   without_each(&Txn::compares);

@@ -76,7 +76,6 @@ void Coverage::OnEvent(const Event& event) {
       break;
     case EventKind::kAnswer:
     case EventKind::kClientTurn:
-    case EventKind::kConnectionTurn:
     case EventKind::kClientTimeout:
     case EventKind::kResume:
     case EventKind::kCrash:

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/container/btree_set.h"
+#include "sim/faults/faults.h"
 #include "sim/world/abstract_state.h"
-#include "sim/world/faults.h"
 #include "sim/world/landmarks.h"
 #include "sim/world/shared.h"
 

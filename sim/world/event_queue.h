@@ -18,27 +18,26 @@
 namespace quorate::sim {
 
 enum class EventKind : std::uint8_t {
-  kFrame,           // a frame arrives at node; slot = frame
-  kWakeup,          // node asked to be called
-  kLinkTimer,       // a peer link of node asked to be called
-  kSyncDone,        // the log's sync of node ends; a = its number
-  kLogRead,         // an answer of the log port of node; slot = what was asked
-  kFlushDone,       // the map's flush of node ends; a = port request
-  kWork,            // node does a piece of state-machine work
-  kEndTurn,         // node ends its turn
-  kResume,          // a paused node goes on; life = pause
-  kRestart,         // node boots
-  kCrash,           // node is to die in its next turn
-  kRequest,         // a client's request arrives at node; slot = request
-  kAnswer,          // a node's answer arrives at client; slot = answer
-  kClientTurn,      // client acts; life = operation
-  kClientTimeout,   // client gives up waiting; life = attempt
-  kFault,           // a fault process acts; slot = which
-  kFaultEnd,        // a fault ends; slot = which
-  kAdministrator,   // orders a change of members
-  kPhase,           // the run goes into another phase, or looks whether it can
-  kService,         // node serves its connections; a = which of its plans this is
-  kConnectionTurn,  // connection client acts
+  kFrame,          // a frame arrives at node; slot = frame
+  kWakeup,         // node asked to be called
+  kLinkTimer,      // a peer link of node asked to be called
+  kSyncDone,       // the log's sync of node ends; a = its number
+  kLogRead,        // an answer of the log port of node; slot = what was asked
+  kFlushDone,      // the map's flush of node ends; a = port request
+  kWork,           // node does a piece of state-machine work
+  kEndTurn,        // node ends its turn
+  kResume,         // a paused node goes on; life = pause
+  kRestart,        // node boots
+  kCrash,          // node is to die in its next turn
+  kRequest,        // a client's request arrives at node; slot = request
+  kAnswer,         // a node's answer arrives at client; slot = answer
+  kClientTurn,     // client acts; life = operation
+  kClientTimeout,  // client gives up waiting; life = attempt
+  kFault,          // a fault process acts; slot = which
+  kFaultEnd,       // a fault ends; slot = which
+  kAdministrator,  // orders a change of members
+  kPhase,          // the run goes into another phase, or looks whether it can
+  kService,        // node serves its connections; a = which of its plans this is
 };
 const char* NameOf(EventKind kind);
 

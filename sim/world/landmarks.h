@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "engine/replica.h"
+#include "sim/network/sim_net.h"
 #include "sim/world/abstract_state.h"
 #include "sim/world/shared.h"
-#include "sim/world/sim_net.h"
 
 namespace quorate::sim {
 

@@ -4,8 +4,8 @@
 #include <array>
 #include <utility>
 
-#include "sim/world/liveness.h"
-#include "sim/world/machine.h"
+#include "sim/machine/machine.h"
+#include "sim/phases/liveness.h"
 
 namespace quorate::sim {
 namespace {

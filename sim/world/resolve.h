@@ -5,8 +5,8 @@
 //   else is a deviation.
 // Errors: none. Cost: memory in proportion to the run.
 #pragma once
+#include "sim/network/wire.h"
 #include "sim/world/recording.h"
-#include "sim/world/wire.h"
 
 namespace quorate::sim {
 

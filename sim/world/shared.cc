@@ -69,7 +69,7 @@ Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSet
       trace(settings.trace ? settings.trace_to : nullptr),
       edges(verdicts),
       invariants(verdicts, run_config.cluster.options),
-      recorder(HistoryHeader{run_seed, settings.commit, settings.scenario}),
+      recorder(HistoryHeader{run_seed, settings.commit, settings.scenario, true}),
       serial(run_config.cluster.options.kv, verdicts),
       connections(
           verdicts, serial, invariants.eras(),

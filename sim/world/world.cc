@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "sim/world/configured_faults.h"
+#include "sim/faults/configured_faults.h"
 
 namespace quorate::sim {
 const char* NameOf(EventKind kind) {
@@ -48,8 +48,6 @@ const char* NameOf(EventKind kind) {
       return "phase";
     case EventKind::kService:
       return "service";
-    case EventKind::kConnectionTurn:
-      return "connection turn";
   }
   return "?";
 }
@@ -84,12 +82,11 @@ World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& set
       most_events_(settings.most_events),
       wire_(shared_, Clients::EndpointsOf(config)),
       landmarks_(shared_, wire_.net()),
-      clients_(shared_, wire_),
-      connections_(shared_, machines_, clients_),
+      clients_(shared_, wire_, machines_),
       bursts_(shared_, wire_.net(), machines_, clients_),
       faults_(shared_, wire_, machines_, clients_),
       administrator_(shared_, machines_, clients_),
-      phases_(shared_, wire_, machines_, clients_, connections_, faults_),
+      phases_(shared_, wire_, machines_, clients_, faults_),
       coverage_(shared_, landmarks_, machines_) {
   if (settings.resolve) {
     recording_.emplace(shared_.nodes);
@@ -108,7 +105,6 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
   shared_.trace.Begin(0, 0);
   for (const std::unique_ptr<Machine>& machine : machines_) machine->Boot();
   clients_.Start();
-  connections_.Start();
   faults_.Start();
   administrator_.Start();
   phases_.Start();
@@ -156,8 +152,6 @@ bool World::Hand(const Event& event) {
     case EventKind::kClientTurn:
     case EventKind::kClientTimeout:
       return clients_.OnEvent(event);
-    case EventKind::kConnectionTurn:
-      return connections_.OnEvent(event);
     case EventKind::kFault:
     case EventKind::kFaultEnd:
       return faults_.OnEvent(event);

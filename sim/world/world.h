@@ -9,19 +9,18 @@
 #include <optional>
 
 #include "absl/functional/function_ref.h"
-#include "sim/world/administrator.h"
-#include "sim/world/bursts.h"
-#include "sim/world/clients.h"
-#include "sim/world/connections.h"
+#include "sim/client/bursts.h"
+#include "sim/client/clients.h"
+#include "sim/faults/administrator.h"
+#include "sim/faults/faults.h"
+#include "sim/machine/machine.h"
+#include "sim/network/wire.h"
+#include "sim/phases/phases.h"
 #include "sim/world/coverage.h"
-#include "sim/world/faults.h"
 #include "sim/world/landmarks.h"
-#include "sim/world/machine.h"
-#include "sim/world/phases.h"
 #include "sim/world/recording.h"
 #include "sim/world/resolve.h"
 #include "sim/world/shared.h"
-#include "sim/world/wire.h"
 
 namespace quorate::sim {
 
@@ -63,7 +62,6 @@ class World {
   Landmarks landmarks_;
   Machines machines_;
   Clients clients_;
-  Connections connections_;
   Bursts bursts_;
   Faults faults_;
   Administrator administrator_;

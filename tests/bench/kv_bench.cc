@@ -10,8 +10,8 @@
 #include "engine/base/check.h"
 #include "engine/base/prf.h"
 #include "engine/eventual/entry.h"
-#include "engine/kv/row.h"
 #include "engine/kv/state_machine.h"
+#include "engine/rows/row.h"
 #include "tests/engine/fake_map.h"
 
 namespace quorate {

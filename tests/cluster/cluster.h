@@ -15,6 +15,7 @@
 
 #include "engine/host.h"
 #include "engine/kv/envelope.h"
+#include "engine/kv/v1/command.h"
 #include "tests/cluster/fake_log.h"
 #include "tests/engine/fake_map.h"
 

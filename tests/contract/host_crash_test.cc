@@ -7,7 +7,7 @@
 #include <map>
 
 #include "engine/host.h"
-#include "engine/kv/command.h"
+#include "engine/kv/v1/command.h"
 #include "storage/buffered_kv.h"
 #include "storage/recovery.h"
 #include "storage/threaded_log.h"

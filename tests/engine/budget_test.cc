@@ -3,12 +3,13 @@
 
 #include <string>
 
-#include "engine/budget/log_budget.h"
 #include "engine/catalogue.h"
 #include "engine/full_disk.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/txn.h"
+#include "engine/kv/v1/command.h"
 #include "engine/raft/chunk_window.h"
+#include "engine/replica/log_budget.h"
 
 namespace quorate::budget_test {
 namespace {
@@ -54,15 +55,10 @@ TEST(ChunkWindow, GrowsWithAcknowledgementsAndStartsOverAfterALoss) {
   EXPECT_EQ(window.next(), 0u);
 }
 
-std::string BatchOf(const std::vector<std::vector<TxnOp>>& txns) {
-  std::string batch;
-  AppendClock({}, batch);
-  for (const std::vector<TxnOp>& ops : txns) {
-    std::string txn;
-    for (const TxnOp& op : ops) AppendOperation(op, txn);
-    AppendTxn(txn, batch);
-  }
-  return EncodeCommand(Transactions{batch});
+std::string BatchOf(const std::vector<TxnOps>& txns) {
+  TxnBatchWriter batch({});
+  for (const TxnOps& ops : txns) batch.Add(Txn{.compares = {}, .then = ops, .otherwise = {}});
+  return std::move(batch).Finish();
 }
 
 TEST(FullDisk, TakesOnlyCommandsThatStoreNothing) {

@@ -1,7 +1,7 @@
 // Strong replicas compare digests. Rules: docs/internals/repair.md.
 #include <gtest/gtest.h>
 
-#include "engine/repair/digest_tally.h"
+#include "engine/replica/digest_tally.h"
 #include "tests/engine/replica_fixture.h"
 
 namespace quorate::digest_step_test {

@@ -15,21 +15,20 @@ using namespace std::string_literals;
 
 class History : public ::testing::Test {
  protected:
-  TxnResult RunTxn(std::string_view txn) {
-    Transactions transactions;
-    AppendClock({}, transactions.batch);
-    AppendTxn(txn, transactions.batch);
+  TxnResult RunTxn(const TxnOp& op) {
+    TxnBatchWriter batch({});
+    batch.Add(op);
     std::vector<TxnResult> results;
-    EXPECT_TRUE(DecodeTxnResults(bed_.Do(transactions).results, results));
+    EXPECT_TRUE(DecodeTxnResults(bed_.Do(CommandOf(std::move(batch))).results, results));
     return results.at(0);
   }
-  Result Send(std::string_view txn) {
+  Result Send(const TxnOp& op) {
     Result result;
-    EXPECT_TRUE(Decode(RunTxn(txn).results.at(0).value.value_or(""), result));
+    EXPECT_TRUE(Decode(RunTxn(op).results.at(0).value.value_or(""), result));
     return result;
   }
-  Status StatusOf(const Step& step) { return Send(EncodeAsTxn(step)).status; }
-  StepResult Do(const Step& step) { return Send(EncodeAsTxn(step)).steps.at(0); }
+  Status StatusOf(const Step& step) { return Send(HistoryOpOf(step)).status; }
+  StepResult Do(const Step& step) { return Send(HistoryOpOf(step)).steps.at(0); }
   std::vector<std::string> ValuesAt(std::int64_t revision) {
     std::vector<std::string> values;
     for (const KeyValue& row : Do(Read{{"a", kNoUpperBound}, revision}).rows)
@@ -94,9 +93,9 @@ TEST_F(History, TheLargestLeaseIdsKeepTheirKeysApart) {
 TEST_F(History, AValueMayExceedTheLimitByTheAllowance) {
   Do(Configure{});
   std::string value(bed_.limits.max_value_bytes + kExtraValueBytes, 'v');
-  EXPECT_EQ(RunTxn(EncodeAsTxn(Write{"a", value})).status, ReplyStatus::kOk);
+  EXPECT_EQ(RunTxn(HistoryOpOf(Write{"a", value})).status, ReplyStatus::kOk);
   value.push_back('v');
-  EXPECT_EQ(RunTxn(EncodeAsTxn(Write{"a", value})).status, ReplyStatus::kTooBig);
+  EXPECT_EQ(RunTxn(HistoryOpOf(Write{"a", value})).status, ReplyStatus::kTooBig);
 }
 
 TEST_F(History, MalformedRequestsChangeNothing) {
@@ -109,7 +108,7 @@ TEST_F(History, MalformedRequestsChangeNothing) {
       {If{.compares = ~std::uint64_t{0}, .then_steps = 2}, Write{"a"}},
       {Compare{}}};
   for (const Steps& steps : malformed)
-    EXPECT_EQ(Send(EncodeAsTxn(steps)).status, Status::kMalformed);
+    EXPECT_EQ(Send(HistoryOpOf(steps)).status, Status::kMalformed);
   EXPECT_EQ(Signed(bed_.machine.revision()), revision);
 }
 

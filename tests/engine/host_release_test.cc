@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "engine/kv/v1/command.h"
 #include "tests/cluster/fake_log.h"
 #include "tests/engine/fake_map.h"
 

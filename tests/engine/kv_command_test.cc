@@ -1,5 +1,5 @@
-#include "engine/kv/command.h"
 #include "engine/kv/prefix.h"
+#include "engine/kv/v1/command.h"
 
 #include <gtest/gtest.h>
 
@@ -65,7 +65,7 @@ Query RandomQuery(Dice& dice) {
 
 KvReply RandomReply(Dice& dice) {
   KvReply reply;
-  reply.status = static_cast<ReplyStatus>(1 + dice.Roll(7));
+  reply.status = static_cast<ReplyStatus>(1 + dice.Roll(9));
   reply.revision = Revision(dice.Roll(~0ull));
   for (std::uint64_t n = dice.Roll(4); n > 0; --n) {
     reply.rows.push_back(
@@ -96,11 +96,11 @@ TEST(CommandCodec, WhatWasEncodedDecodesAndNothingShorterOrLongerDoes) {
 }
 
 TEST(Prefix, IsARangeOfAllKeysThatBeginSo) {
-  EXPECT_EQ(RangeOfPrefix("ab"), (Range{"ab", "ac", 0}));
-  EXPECT_EQ(RangeOfPrefix("a\xff\xff", 7), (Range{"a\xff\xff", "b", 7}));
-  EXPECT_EQ(RangeOfPrefix("a\x7f").to, "a\x80");
-  EXPECT_EQ(RangeOfPrefix("\xff"), (Range{"\xff", "", 0}));
-  EXPECT_EQ(RangeOfPrefix(""), (Range{"", "", 0}));
+  EXPECT_EQ(EndOfPrefix("ab"), "ac");
+  EXPECT_EQ(EndOfPrefix("a\xff\xff"), "b");
+  EXPECT_EQ(EndOfPrefix("a\x7f"), "a\x80");
+  EXPECT_EQ(EndOfPrefix("\xff"), "");
+  EXPECT_EQ(EndOfPrefix(""), "");
 }
 
 TEST(QueryCodec, WhatWasEncodedDecodesAndNothingShorterOrLongerDoes) {

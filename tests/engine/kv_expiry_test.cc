@@ -3,9 +3,10 @@
 #include <gtest/gtest.h>
 
 #include "engine/eventual/collect.h"
-#include "engine/kv/executor.h"
 #include "engine/kv/expire.h"
+#include "engine/kv/v1/execute.h"
 #include "engine/mode/switch.h"
+#include "engine/rows/overlay.h"
 #include "tests/engine/install_whole.h"
 #include "tests/engine/kv_testing.h"
 
@@ -241,6 +242,29 @@ struct EraBed {
 
 EventualWrite PutUntil(std::string_view value, std::uint64_t expiry_ms) {
   return {.key = "k", .value = value, .expiry_ms = expiry_ms, .replaced = {}};
+}
+
+TEST(EraRange, APageEndsAfterAsManyAbsentRowsAsItMayReturn) {
+  KvLimits limits;
+  limits.max_range_rows = 2;
+  EraBed bed(limits);
+  std::vector<EventualWrite> writes;
+  for (const char* const key : {"a", "b", "c", "d", "e"})
+    writes.push_back({.key = key, .value = std::nullopt, .expiry_ms = 0, .replaced = {}});
+  writes[2].value = "expired";
+  writes[2].expiry_ms = 50;
+  writes.push_back(PutUntil("v", 0));
+  bed.Merge(kA, 10, writes);
+  const auto page_from = [&bed](std::string_view from) {
+    const Txn txn{.compares = {}, .then = {RangeOp{from, "", 1}}, .otherwise = {}};
+    return bed.machine.Answer(txn, 60).value().results.at(0);
+  };
+  EXPECT_EQ(page_from(""), OpResult{.value = "c"});
+  EXPECT_EQ(page_from("c"), OpResult{.value = "e"});
+  const OpResult last = page_from("e");
+  ASSERT_EQ(last.rows.size(), 1U);
+  EXPECT_EQ(last.rows[0].key, "k");
+  EXPECT_EQ(last.value, std::nullopt);
 }
 
 TEST(EraExpiry, AReadLeavesOutWhatIsOverByItsDateAndTheRowStays) {

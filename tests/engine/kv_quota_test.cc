@@ -4,9 +4,9 @@
 
 #include "engine/eventual/collect.h"
 #include "engine/kv/expire.h"
-#include "engine/kv/quota.h"
-#include "engine/kv/row.h"
 #include "engine/mode/switch.h"
+#include "engine/rows/quota.h"
+#include "engine/rows/row.h"
 #include "tests/engine/kv_testing.h"
 
 namespace quorate::kv_quota_test {

@@ -10,6 +10,7 @@
 #include "engine/base/prf.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/state_machine.h"
+#include "engine/kv/v1/command.h"
 #include "tests/engine/fake_map.h"
 
 namespace quorate {
@@ -21,6 +22,9 @@ inline Entry CommandEntry(const Command& command, std::uint64_t session = 0, std
   const std::string bytes = EncodeCommand(command);
   return {Term(term), EntryKind::kCommand,
           Payload(EncodeEnvelope(SessionId(session), SessionSeq(seq), bytes))};
+}
+inline Transactions CommandOf(TxnBatchWriter batch) {
+  return {std::move(batch).Finish().substr(1)};
 }
 inline Entry OpenEntry() { return {Term(1), EntryKind::kOpenSession, Payload("nonce")}; }
 

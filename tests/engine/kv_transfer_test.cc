@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "engine/base/bytes.h"
-#include "engine/kv/row.h"
+#include "engine/rows/row.h"
 #include "tests/engine/install_whole.h"
 #include "tests/engine/kv_testing.h"
 

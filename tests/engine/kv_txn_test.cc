@@ -1,7 +1,10 @@
 // The general transaction, applied by a state machine.
 #include <gtest/gtest.h>
 
+#include <memory>
+
 #include "absl/strings/escaping.h"
+#include "engine/kv/owned_txn.h"
 #include "engine/kv/txn.h"
 #include "tests/engine/kv_testing.h"
 
@@ -14,21 +17,15 @@ using Relation = TxnCompare::Relation;
 
 constexpr TxnClock kClock{.now_ms = 1000, .offset_ms = 7};
 
-std::string TxnOf(const std::vector<TxnOp>& then, const std::vector<TxnCompare>& compares = {},
-                  const std::vector<TxnOp>& otherwise = {}) {
-  std::string txn;
-  for (const TxnCompare& compare : compares) AppendCompare(compare, txn);
-  for (const TxnOp& op : then) AppendOperation(op, txn);
-  if (!otherwise.empty()) AppendElse(txn);
-  for (const TxnOp& op : otherwise) AppendOperation(op, txn);
-  return txn;
+Txn TxnOf(const std::vector<TxnOp>& then, const std::vector<TxnCompare>& compares = {},
+          const std::vector<TxnOp>& otherwise = {}) {
+  return {compares, {then.begin(), then.end()}, otherwise};
 }
 
-Transactions BatchOf(const std::vector<std::string>& txns) {
-  Transactions transactions;
-  AppendClock(kClock, transactions.batch);
-  for (const std::string& txn : txns) AppendTxn(txn, transactions.batch);
-  return transactions;
+Transactions BatchOf(const std::vector<Txn>& txns) {
+  TxnBatchWriter batch(kClock);
+  for (const Txn& txn : txns) batch.Add(txn);
+  return CommandOf(std::move(batch));
 }
 
 std::vector<TxnResult> ResultsIn(const KvReply& reply) {
@@ -37,9 +34,7 @@ std::vector<TxnResult> ResultsIn(const KvReply& reply) {
   return results;
 }
 
-TxnResult RunOne(Bed& bed, const std::string& txn) {
-  return ResultsIn(bed.Do(BatchOf({txn}))).at(0);
-}
+TxnResult RunOne(Bed& bed, const Txn& txn) { return ResultsIn(bed.Do(BatchOf({txn}))).at(0); }
 
 std::string KeysIn(const OpResult& range) {
   std::string keys;
@@ -107,10 +102,9 @@ TEST(KvTxn, OneThatExceedsALimitChangesNothingAndSparesItsBatch) {
     ops[0] = marker;
     return TxnOf(ops);
   };
-  for (const std::string& too_big :
-       {after_marker(1, AppendOp{"k", "x"}), after_marker(20, CountOp{}),
-        after_marker(5, GetOp{"k"}), after_marker(18, GetOp{"k", false}),
-        after_marker(3, PutOp{"k", "0123456789"})}) {
+  for (const Txn& too_big : {after_marker(1, AppendOp{"k", "x"}), after_marker(20, CountOp{}),
+                             after_marker(5, GetOp{"k"}), after_marker(18, GetOp{"k", false}),
+                             after_marker(3, PutOp{"k", "0123456789"})}) {
     Bed bed(limits);
     bed.Do(Put{"k", "0123456789"});
     const KvReply reply = bed.Do(BatchOf({too_big, TxnOf({PutOp{"other", "1"}})}));
@@ -154,6 +148,136 @@ TEST(KvTxn, AStoredValueCanBeReadWhateverTheLimitsOfTransactions) {
   EXPECT_EQ(results.at(1).status, S::kTooBig);
 }
 
+TEST(KvTxn, ATypedQueryGetsTheResultOfTheEncodedOne) {
+  Bed bed;
+  bed.Do(Put{"k", "v"});
+  const Txn txn = TxnOf({GetOp{"k"}, RangeOp{"", ""}, CountOp{}});
+  EXPECT_EQ(bed.machine.Answer(txn).value(), ResultsIn(bed.Ask(BatchOf({txn}))).at(0));
+}
+
+TEST(KvTxn, AVersionOpTellsTheVersionOfTheWrittenRows) {
+  Bed bed;
+  bed.Do(Put{"a", "1"});
+  EXPECT_EQ(RunOne(bed, TxnOf({PutOp{"b", "2"}, VersionOp{}})).results.at(1),
+            OpResult{.version = At(2)});
+  EXPECT_EQ(bed.Ask(Get{"b"}).rows.at(0), Found("b", 2, "2"));
+}
+
+TEST(KvTxn, ABatchOpStartsTheNextVersionForTheLaterTransactionsOfItsEntry) {
+  Bed bed;
+  const BatchOp next{.starts_version = true};
+  const std::vector<TxnResult> results = ResultsIn(
+      bed.Do(BatchOf({TxnOf({next, VersionOp{}, PutOp{"a", "1"}}),
+                      TxnOf({BatchOp{}, VersionOp{}, PutOp{"b", "1"}}), TxnOf({next, VersionOp{}}),
+                      TxnOf({PutOp{"c", "1"}, VersionOp{}})})));
+  std::vector<Version> told;
+  for (const TxnResult& result : results) told.push_back(result.results.at(1).version);
+  EXPECT_EQ(told, (std::vector<Version>{{0, 1, 0}, {0, 1, 1}, {0, 1, 1}, {0, 1, 2}}));
+  bed.Do(BatchOf({TxnOf({PutOp{"d", "1"}})}));
+  bed.Reopen();
+  std::vector<Version> stored;
+  for (const ReplyRow& row : bed.Ask(Range{"", "", 0}).rows) stored.push_back(row.version);
+  EXPECT_EQ(stored, (std::vector<Version>{{0, 1, 0}, {0, 1, 1}, {0, 1, 2}, {0, 2, 0}}));
+  bed.ExpectDigestFromScratch();
+}
+
+TEST(KvTxn, ABatchStopsOnceItHasReturnedTheBytesOfItsBatchOp) {
+  for (const auto& [max_bytes, runs] :
+       {std::pair(5U, 1U), std::pair(6U, 2U), std::pair(10U, 2U), std::pair(0U, 3U)}) {
+    Bed bed;
+    bed.Do(Put{"k", "12345"});
+    const Txn txn = TxnOf({GetOp{"k"}, IncrementOp{"n", 1}});
+    const KvReply reply =
+        bed.Do(BatchOf({TxnOf({BatchOp{.max_reply_bytes = max_bytes}}), txn, txn, txn}));
+    EXPECT_EQ(reply.status, S::kOk);
+    EXPECT_EQ(ResultsIn(reply).size(), 1 + runs) << max_bytes;
+    EXPECT_EQ(bed.Ask(Get{"n"}).rows.at(0).value, std::to_string(runs)) << max_bytes;
+  }
+}
+
+history::StepResult RunStep(Bed& bed, const history::Step& step) {
+  history::Result result;
+  EXPECT_TRUE(Decode(RunOne(bed, TxnOf({HistoryOpOf(step)})).results.at(0).value.value(), result));
+  return result.steps.at(0);
+}
+
+TEST(KvTxn, ALeasedPutAttachesItsKeyUntilTheNextWrite) {
+  Bed bed;
+  RunStep(bed, history::Configure{});
+  RunStep(bed, history::Grant{7, 1'000});
+  const Txn txn = TxnOf({LeasedPutOp{"a", "1", 7}, LeasedPutOp{"b", "2", 7},
+                         LeasedPutOp{"c", "3", 7}, PutOp{"c", "4"}});
+  EXPECT_EQ(RunOne(bed, txn).status, S::kOk);
+  bed.Do(Put{"b", "5"});
+  bed.Reopen();
+  std::vector<std::int64_t> leases;
+  for (const history::KeyValue& row : RunStep(bed, history::Read{{"a", "z"}}).rows)
+    leases.push_back(row.lease);
+  EXPECT_EQ(leases, (std::vector<std::int64_t>{7, 0, 0}));
+  EXPECT_EQ(RunStep(bed, history::Revoke{7}).number, 1);
+  EXPECT_EQ(KeysIn(RunOne(bed, TxnOf({RangeOp{"", ""}})).results.at(0)), "bc");
+  bed.ExpectDigestFromScratch();
+}
+
+TEST(KvTxn, ARefusedLeasedPutChangesNothing) {
+  KvLimits limits;
+  limits.max_batch_operations = 3;
+  Bed bed(limits);
+  const auto expect_refusal = [&bed](S status) {
+    const Revision revision = bed.machine.revision();
+    const Digest digest = bed.machine.compared_digest();
+    EXPECT_EQ(RunOne(bed, TxnOf({PutOp{"other", "1"}, LeasedPutOp{"k", "v", 7}})),
+              (TxnResult{status, revision}));
+    EXPECT_EQ(bed.machine.compared_digest(), digest);
+  };
+  expect_refusal(S::kNoHistory);
+  RunStep(bed, history::Configure{});
+  expect_refusal(S::kLeaseNotFound);
+  RunStep(bed, history::Grant{7, 1'000});
+  for (const char* const key : {"a", "b", "c"})
+    EXPECT_EQ(RunOne(bed, TxnOf({LeasedPutOp{key, "v", 7}})).status, S::kOk);
+  expect_refusal(S::kLeaseFull);
+  EXPECT_EQ(RunOne(bed, TxnOf({LeasedPutOp{"a", "again", 7}})).status, S::kOk);
+}
+
+TEST(KvTxn, OnlyTheOperationsOfClusterVersion4NeedIt) {
+  for (const TxnOp& op : {TxnOp(VersionOp{}), TxnOp(BatchOp{}), TxnOp(LeasedPutOp{"k", "v", 7})}) {
+    EXPECT_TRUE(Summarize(TxnOf({op})).needs_version4);
+    EXPECT_TRUE(Summarize(TxnOf({}, {}, {op})).needs_version4);
+  }
+  EXPECT_FALSE(Summarize(TxnOf({PutOp{"k", "v"}, ClaimOp{}})).needs_version4);
+}
+
+TEST(OwnedTxn, KeepsItsStringsAcrossMovesAndCopies) {
+  std::string key = "k";
+  std::string value(300, 'v');
+  const Txn given = TxnOf({PutOp{key, "1"}, LeasedPutOp{key, value, 7},
+                           HistoryOpOf(history::Write{key, value}), PutOp{"", ""}},
+                          {{key, Condition::kValue, Relation::kEqual, {}, value}}, {GetOp{key}});
+  const std::string expected = EncodeTxn(given);
+  auto built = std::make_unique<OwnedTxn>();
+  built->AddCompare(given.compares.front());
+  for (const TxnOp& op : given.then) built->Add(op);
+  built->AddOtherwise(given.otherwise.front());
+  key[0] = value[0] = '?';
+
+  const char* const address = (*built)->compares.front().key.data();
+  const OwnedTxn copied(*built);
+  OwnedTxn assigned{GetOp{"other"}};
+  assigned = *built;
+  const OwnedTxn moved(std::move(*built));
+  built.reset();
+  EXPECT_EQ(EncodeTxn(*moved), expected);
+  EXPECT_EQ(EncodeTxn(*copied), expected);
+  EXPECT_EQ(EncodeTxn(*assigned), expected);
+  const auto is_in_place = [address](const OwnedTxn& txn) {
+    return txn->compares.front().key.data() == address;
+  };
+  EXPECT_TRUE(is_in_place(moved));
+  EXPECT_FALSE(is_in_place(copied));
+  EXPECT_FALSE(is_in_place(assigned));
+}
+
 // Logs and session windows hold these bytes.
 TEST(KvTxn, KeepsItsStoredLayout) {
   const Transactions batch = BatchOf(
@@ -178,6 +302,27 @@ TEST(KvTxn, KeepsItsStoredLayout) {
   Bed bed;
   EXPECT_EQ(absl::BytesToHexString(EncodeReply(bed.Do(batch))),
             "01010301010a01000000000002000000000d02ea07013100010100010600000000");
+}
+
+TEST(KvTxn, KeepsTheStoredLayoutOfClusterVersion4) {
+  const Transactions batch =
+      BatchOf({TxnOf({BatchOp{.starts_version = true, .max_reply_bytes = 300}}),
+               TxnOf({VersionOp{}}), TxnOf({LeasedPutOp{"a", "1", -2}})});
+  EXPECT_EQ(absl::BytesToHexString(EncodeCommand(batch)),
+            "09e8070e"
+            "041001ac02"
+            "010f"
+            "06110161013103");
+  Bed bed;
+  EXPECT_EQ(absl::BytesToHexString(EncodeReply(bed.Do(batch))),
+            "030003"
+            "0100010000"
+            "0100010002000101"
+            "0a0000");
+  std::string refusals;
+  for (const S status : {S::kLeaseNotFound, S::kLeaseFull})
+    AppendResult({status, Revision(2)}, refusals);
+  EXPECT_EQ(absl::BytesToHexString(refusals), "0b02000c0200");
 }
 
 }  // namespace

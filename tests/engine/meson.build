@@ -21,6 +21,7 @@ engine_tests = [
   'kv_session_test',
   'kv_state_machine_test',
   'kv_transfer_test',
+  'kv_translate_test',
   'kv_txn_test',
   'lost_state_step_test',
   'mode_switch_many_test',

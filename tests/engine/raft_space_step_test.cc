@@ -1,6 +1,7 @@
 // A failed sync, a full disk, and a map that is slow: rule 15 of docs/internals/raft.md.
 #include <gtest/gtest.h>
 
+#include "engine/kv/v1/command.h"
 #include "tests/engine/replica_fixture.h"
 
 namespace quorate::raft_space_step_test {

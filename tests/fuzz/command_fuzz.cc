@@ -2,9 +2,10 @@
 //
 // Promises: refused or understood; what is understood comes back as the same value after encoding.
 #include "engine/catalogue.h"
-#include "engine/kv/command.h"
 #include "engine/kv/envelope.h"
+#include "engine/kv/owned_txn.h"
 #include "engine/kv/txn.h"
+#include "engine/kv/v1/command.h"
 #include "engine/raft/codec.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -27,21 +28,22 @@ std::vector<std::string> Examples() {
             {{"a", "1"}, {"b", std::nullopt}}},
   };
   for (const Command& command : commands) examples.push_back(EncodeCommand(command));
-  std::string txn;
-  AppendCompare({.key = "a", .test = TxnCompare::Test::kVersion, .version = version}, txn);
-  for (const TxnOp& op : {TxnOp(GuardOp{{.key = "a"}}),
-                          TxnOp(PutOp{"a", "1", {Ttl::Kind::kRelative, 9}}), TxnOp(ExpireOp{"a"})})
-    AppendOperation(op, txn);
-  AppendElse(txn);
-  AppendOperation(RangeOp{"a", "z"}, txn);
-  Transactions transactions;
-  AppendClock({1'700'000'000'000, -5}, transactions.batch);
-  AppendTxn(txn, transactions.batch);
-  examples.push_back(EncodeCommand(transactions));
+  TxnBatchWriter batch({1'700'000'000'000, -5});
+  batch.Add(Txn{
+      .compares = {{.key = "a", .test = TxnCompare::Test::kVersion, .version = version}},
+      .then = {GuardOp{{.key = "a"}}, PutOp{"a", "1", {Ttl::Kind::kRelative, 9}}, ExpireOp{"a"}},
+      .otherwise = {RangeOp{"a", "z"}}});
+  examples.push_back(std::move(batch).Finish());
+  TxnBatchWriter of_version4({});
+  for (const TxnOp& op : {TxnOp(BatchOp{true, 300}), TxnOp(LeasedPutOp{"a", "1", 7}),
+                          TxnOp(VersionOp{}), HistoryOpOf(history::Write{"a", "1", 7})})
+    of_version4.Add(op);
+  examples.push_back(std::move(of_version4).Finish());
   KvReply with_results;
   AppendResult(
       {.results = {{.number = 1, .version = version, .value = "1", .rows = {{"a", version, "1"}}}}},
       with_results.results);
+  AppendResult({.status = ReplyStatus::kLeaseFull}, with_results.results);
   examples.push_back(EncodeReply(with_results));
   examples.push_back(EncodeQuery(Get{"key"}));
   examples.push_back(EncodeQuery(Range{"a", "z", 10}));
@@ -65,6 +67,15 @@ std::vector<std::string> Examples() {
 
 bool Try(std::string_view bytes) {
   bool understood = false;
+  if (TxnBatch batch; DecodeTxnBatch(TxnBatchOf(bytes).value_or(""), batch)) {
+    for (const Txn& txn : batch.txns) {
+      const std::string encoded = EncodeTxn(txn);
+      REQUIRE(encoded.size() == EncodedSize(txn));
+      Txn again;
+      REQUIRE(DecodeTxn(encoded, again));
+      REQUIRE(EncodeTxn(*OwnedTxn(again)) == encoded);
+    }
+  }
   if (const auto command = DecodeCommand(bytes); command.ok()) {
     understood = true;
     const auto again = DecodeCommand(EncodeCommand(*command));

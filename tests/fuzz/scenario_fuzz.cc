@@ -53,6 +53,7 @@ constexpr const char* kResolved = R"({"format":1,"resolved":1,"about":"Everythin
       {"at":"1s","client":0,"node":2,"do":"cas","key":"k","expected":null,"value":"w"},{"at":"1s","client":0,"node":2,"do":"cas_version","key":"k","expected":[0,3,0],"value":"w"},
       {"at":"1s","client":0,"node":3,"do":"batch","if":[{"key":"k","version":[0,1,0]},{"key":"l"}],"writes":[{"key":"k","value":null}]},
       {"at":"1s","client":0,"node":3,"do":"range","from":"a","to":"","limit":3,"stale":true},{"at":"1s","client":0,"node":3,"do":"increment","key":"n","by":-2},
+      {"at":"1s","client":1,"node":1,"do":"execute","txn":{"then":[{"op":"leased_put","key":{"hex":"ff00"},"value":"v","lease":7},{"op":"version"}]}},
       {"at":"1s","client":0,"node":3,"do":"transfer","to":2},{"at":"1ms","serving":true,"client":0,"node":3,"do":"get","key":"k"}],
     "heal":{"cores":[[1,2]],"outside":[{"node":3,"cut":["n1>n3"]}]}}})";
 

@@ -21,7 +21,24 @@ ROOMS = {
 
 # The protocol core. Its directories share message and record types, so they may include each other. The files directly
 # in engine/ (inputs, effects, options, ports, the catalogue) belong to it, except for the replica and the host.
-ENGINE_CORE = {'raft', 'eventual', 'mode', 'kv', 'history', 'peer', 'time'}
+ENGINE_CORE = {'raft', 'eventual', 'mode', 'rows', 'history', 'kv', 'peer', 'time'}
+# Except that each of these may include only those before it.
+DATA_LAYERS = ['rows', 'history', 'kv']
+# The parts of engine/replica/, with the stems of their files.
+REPLICA_PARTS = {
+    'group': ['catalogue_applier', 'context', 'group_set', 'write_tracker'],
+    'repair': ['digest_exchange', 'digest_tally'],
+    'era': ['era_output', 'era_slot', 'era_table', 'mode_tracker'],
+    'expiry': ['expiry_driver'],
+    'status': ['status'],
+    'switch': ['switch_driver'],
+    'membership': ['membership_driver'],
+    'notice': ['timekeeper', 'version_driver'],
+    'budget': ['log_budget'],
+    'heartbeat': ['heartbeater'],
+    'balance': ['leader_balancer'],
+}
+REPLICA_PART_OF = {stem: part for part, stems in REPLICA_PARTS.items() for stem in stems}
 # The parts of the engine, lowest layer first. A part may include itself and lower layers, but not its neighbours.
 ENGINE_LAYERS = [
     {'base'},
@@ -35,6 +52,20 @@ ENGINE_LAYERS = [
     {'service'},
 ]
 ENGINE_LAYER_OF = {part: layer for layer, parts in enumerate(ENGINE_LAYERS) for part in parts}
+
+# The parts of a simulated run, lowest layer first. Each is a directory of sim/, and may include those before it. The other
+# directories (scenarios, checkers, reports) are below all of them, except for cli/, which is above.
+SIM_LAYERS = ['shared', 'network', 'machine', 'client', 'faults', 'phases', 'world']
+# Files that are in another layer than their directory. A name without a suffix covers the header and the source.
+SIM_PARTS = {
+    'shared': ['world/abstract_state', 'world/choice', 'world/event_queue', 'world/holders', 'world/marks', 'world/members',
+               'world/recording', 'world/run.h', 'world/shared', 'world/trace', 'client/messages', 'faults/budget',
+               'faults/quiet', 'network/partition', 'phases/liveness'],
+    'network': ['world/landmarks'],
+    'machine': ['client/adapter', 'client/txn_procedure', 'client/watch_streams'],  # the node's end of a connection
+    'faults': ['client/bursts'],  # aimed at a node under a fault
+}
+SIM_PART_OF = {stem: part for part, stems in SIM_PARTS.items() for stem in stems}
 
 # The leaves that the simulator replaces: it never sees the real ones.
 # storage/segment_files.h is the port of its simulated files; it does not link the real ones.
@@ -51,6 +82,7 @@ SOCKETS = ['sys/socket.h', 'sys/un.h', 'netinet/*', 'arpa/*', 'netdb.h']
 POLLING = ['sys/epoll.h', 'sys/eventfd.h', 'sys/signalfd.h', 'sys/select.h', 'poll.h']
 JSON = ['nlohmann/*']
 ROCKSDB = ['rocksdb/*']
+OLD_COMMANDS = ['engine/kv/v1/*']
 
 # (which files, what they may not include, except these files, why)
 BANNED = [
@@ -58,6 +90,9 @@ BANNED = [
     ('engine/*', FILES + SOCKETS + POLLING + JSON, [], 'the engine does no I/O'),
     ('engine/*', ['cstdio', 'stdio.h', 'cstdlib', 'stdlib.h'], ['engine/base/check.cc'], 'the engine prints nothing'),
     ('engine/*', HASH_ORDER, [], 'hash order differs from run to run'),
+    ('engine/*.h', OLD_COMMANDS, OLD_COMMANDS, "release 0.1.0's commands are in no interface of the engine"),
+    ('node/*', OLD_COMMANDS, [], 'a data request is a transaction'),
+    ('tools/*', OLD_COMMANDS, [], 'a data request is a transaction'),
     ('sim/*', HASH_ORDER, [], 'hash order differs from run to run'),
     ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*'], 'a run depends on its seed only'),
     ('sim/*', REAL_LEAVES, [], 'the simulator replaces this leaf'),
@@ -97,8 +132,10 @@ def matches(name, patterns):
 
 
 def engine_part(path):
-    """The name in ENGINE_LAYERS of a path under engine/, or its directory if that is not listed."""
+    """The name in ENGINE_LAYERS of a path under engine/, or its directory or file if that is not listed."""
     first, *rest = path.split('/')[1:]
+    if first == 'replica':
+        return REPLICA_PART_OF.get(rest[0].split('.')[0], f'replica/{rest[0]}')
     if rest:
         return 'core' if first in ENGINE_CORE else first
     stem = first.split('.')[0]
@@ -110,9 +147,28 @@ def check_engine_order(path, target):
     own, other = engine_part(path), engine_part(target)
     for part in (own, other):
         if part not in ENGINE_LAYER_OF:
-            return f'engine/{part}/ has no layer: add it to ENGINE_LAYERS'
+            return f'engine/{part} has no layer: add it to ENGINE_LAYERS or REPLICA_PARTS'
     if own != other and ENGINE_LAYER_OF[other] >= ENGINE_LAYER_OF[own]:
         return f'{own} may not include {target}: {other} is not a lower layer of the engine'
+    own, other = path.split('/')[1], target.split('/')[1]
+    if own in DATA_LAYERS and other in DATA_LAYERS[DATA_LAYERS.index(own) + 1:]:
+        return f'{own} may not include {target}: {other} is not a lower layer of the engine'
+    return None
+
+
+def sim_layer(path):
+    """The number of the layer of a path under sim/."""
+    name = path.removeprefix('sim/')
+    part = SIM_PART_OF.get(name) or SIM_PART_OF.get(name.split('.')[0]) or name.split('/')[0]
+    if part in SIM_LAYERS:
+        return SIM_LAYERS.index(part)
+    return len(SIM_LAYERS) if part == 'cli' else -1
+
+
+def check_sim_order(path, target):
+    """What is wrong with one file of the simulator including another; None if nothing is."""
+    if sim_layer(target) > sim_layer(path):
+        return f'{path} may not include {target}: it is in a higher layer of the simulator'
     return None
 
 
@@ -129,6 +185,8 @@ def check_include(path, quote, target):
     for files, patterns, exceptions, why in BANNED:
         if matches(path, [files]) and matches(target, patterns) and not matches(path, exceptions):
             return f'{own}/ may not include {target}: {why}'
+    if own == room == 'sim':
+        return check_sim_order(path, target)
     return check_engine_order(path, target) if own == room == 'engine' else None
 
 

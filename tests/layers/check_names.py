@@ -12,8 +12,8 @@ import pathlib
 import re
 import sys
 
-ROOMS = ['engine', 'storage', 'net', 'node', 'tools', 'sim/cases', 'sim/check', 'sim/cli', 'sim/history', 'sim/scenario',
-         'sim/shrink', 'sim/world']
+ROOMS = ['engine', 'storage', 'net', 'node', 'tools', 'sim/cases', 'sim/check', 'sim/cli', 'sim/client', 'sim/faults',
+         'sim/history', 'sim/machine', 'sim/network', 'sim/phases', 'sim/report', 'sim/scenario', 'sim/shrink', 'sim/world']
 ANONYMOUS = re.compile(r'^namespace \{$(.*?)^\}  // namespace$', re.M | re.S)
 TYPE = re.compile(r'(?:struct|class|enum class|enum) (\w+)')
 # The word before the first (, =, {, [ or ; unless it is a member's. Aliases may be repeated, or the compiler says why not.

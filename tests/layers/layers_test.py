@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The layer test and the symbol test catch what they are there for."""
+import itertools
 import os
 import pathlib
 import shlex
@@ -45,13 +46,34 @@ class Layers(unittest.TestCase):
         self.accepts('storage/a.cc', '#include "engine/ports.h"\n')
 
     def test_a_part_of_the_engine_includes_only_lower_layers(self):
-        for path, target in [('base/a.h', 'options.h'), ('raft/a.cc', 'group/context.h'), ('input.h', 'era/era_table.h'),
-                             ('era/a.cc', 'request/forwarding.h'), ('request/a.cc', 'replica.h'), ('replica.cc', 'host.h'),
-                             ('request/a.cc', 'membership/membership_driver.h'), ('replica_part.cc', 'replica.h')]:
+        for path, target in [('base/a.h', 'options.h'), ('raft/a.cc', 'replica/context.h'), ('input.h', 'replica/era_table.h'),
+                             ('replica/era_table.cc', 'request/forwarding.h'), ('request/a.cc', 'replica.h'),
+                             ('replica.cc', 'host.h'), ('request/a.cc', 'replica/membership_driver.h'),
+                             ('replica_part.cc', 'replica.h'), ('replica/status.cc', 'replica.h'),
+                             ('replica/context.h', 'replica/era_table.h'), ('replica/status.cc', 'replica/era_table.h')]:
             self.refuses(f'engine/{path}', f'#include "engine/{target}"\n')
         for path, target in [('raft/a.cc', 'mode/mode.h'), ('kv/a.cc', 'ports.h'), ('request/a.cc', 'request/a.h'),
-                             ('request/a.cc', 'era/era_table.h'), ('replica.cc', 'replica.h'), ('host.h', 'replica.h')]:
+                             ('request/a.cc', 'replica/era_table.h'), ('replica.cc', 'replica.h'), ('host.h', 'replica.h'),
+                             ('replica/mode_tracker.h', 'replica/era_table.h'), ('replica.h', 'replica/heartbeater.h')]:
             self.accepts(f'engine/{path}', f'#include "engine/{target}"\n')
+
+    def test_rows_are_below_the_history_and_both_are_below_the_state_machine(self):
+        for lower, higher in [('rows', 'history'), ('rows', 'kv'), ('history', 'kv'), ('history', 'kv/v1')]:
+            self.accepts(f'engine/{higher}/a.cc', f'#include "engine/{lower}/a.h"\n')
+            self.refuses(f'engine/{lower}/a.cc', f'#include "engine/{higher}/a.h"\n')
+
+    def test_the_commands_of_the_first_release_stay_inside_the_engine(self):
+        include = '#include "engine/kv/v1/command.h"\n'
+        for path in ['node/a.cc', 'node/resp/a.h', 'tools/cli/a.cc', 'engine/kv/a.h', 'engine/service/a.h', 'engine/host.h']:
+            self.refuses(path, include)
+        for path in ['engine/kv/v1/a.h', 'engine/kv/a.cc', 'engine/service/a.cc', 'sim/history/a.h', 'tests/node/a.cc']:
+            self.accepts(path, include)
+
+    def test_a_part_of_the_simulator_includes_only_lower_layers(self):
+        order = ['check/a', 'world/shared', 'network/a', 'machine/a', 'client/a', 'faults/a', 'phases/a', 'world/a', 'cli/a']
+        for lower, higher in itertools.combinations(order, 2):
+            self.accepts(f'sim/{higher}.cc', f'#include "sim/{lower}.h"\n')
+            self.refuses(f'sim/{lower}.cc', f'#include "sim/{higher}.h"\n')
 
     def test_the_service_is_the_top_of_the_engine(self):
         for other in ['host.h', 'replica.h', 'input.h', 'request/a.h', 'kv/a.h', 'base/a.h']:
@@ -62,6 +84,7 @@ class Layers(unittest.TestCase):
     def test_a_new_directory_of_the_engine_needs_a_layer(self):
         self.refuses('engine/new/a.cc', '#include "engine/base/check.h"\n')
         self.refuses('engine/host.cc', '#include "engine/new/a.h"\n')
+        self.refuses('engine/replica/new.cc', '#include "engine/base/check.h"\n')
 
     def test_every_include_is_written_from_the_root(self):
         self.refuses('engine/a.cc', '#include "a.h"\n')

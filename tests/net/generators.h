@@ -17,9 +17,9 @@
 #include "engine/eventual/collect.h"
 #include "engine/inspection.h"
 #include "engine/kv/expire.h"
-#include "engine/kv/quota.h"
 #include "engine/mode/switch.h"
 #include "engine/raft/message.h"
+#include "engine/rows/quota.h"
 #include "net/frame.h"
 
 namespace quorate::testing {

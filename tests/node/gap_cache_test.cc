@@ -1,4 +1,4 @@
-#include "node/gap_cache.h"
+#include "storage/gap_cache.h"
 
 #include <gtest/gtest.h>
 

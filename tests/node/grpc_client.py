@@ -121,6 +121,6 @@ class GrpcCluster(Cluster):
         for node in self.processes:
             with self.client(node, name) as client:
                 client.retry('NS.HISTORY', name)
-                wait_until(lambda: b'cluster_version:3' in client('INFO'), f'node {node} is at cluster version 3')
+                wait_until(lambda: b'cluster_version:4' in client('INFO'), f'node {node} is at cluster version 4')
                 client.retry('DEL', 'absent')
         return name

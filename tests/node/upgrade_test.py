@@ -289,6 +289,38 @@ class UpgradeTest(unittest.TestCase):
         print(f'{sum(writer.acknowledged for writer in self.writers)} acknowledged writes and {len(self.grants())} locks checked')
 
 
+class RetryTest(unittest.TestCase):
+    def test_a_request_id_gets_its_first_reply_across_an_upgrade(self):
+        """Each stage adds writes, then retries all earlier ones at every node."""
+        cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
+        cluster.create(OLD)
+        first_replies = {}
+
+        def write_and_retry(stage):
+            for node in cluster.ids:
+                key = f'{stage}:{node}'
+                with cluster.client(node) as client:
+                    def put(value, *condition):
+                        words = ('KV.PUT', key, value, *condition, 'REQID', f'{key}:{value}:1')
+                        first_replies[words] = client.retry(*words)
+                        return first_replies[words]
+
+                    self.assertTrue(put('created', 'IFREV', 0))
+                    self.assertIsNone(put('refused', 'IFREV', 0))
+                    self.assertTrue(put('replaced', 'IFREV', put('plain')))
+            for node in cluster.ids:
+                with cluster.client(node) as client:
+                    self.assertEqual({words: client.retry(*words) for words in first_replies}, first_replies)
+                    self.assertEqual(set(client.rows().values()), {'replaced'})
+
+        write_and_retry(0)
+        for node in cluster.ids:
+            cluster.stop(node)
+            cluster.start(NEW, node)
+            wait_for_cluster_version(cluster, NEW_VERSION if node == cluster.ids[-1] else OLD_VERSION)
+            write_and_retry(node)
+
+
 class RollbackTest(unittest.TestCase):
     def test_rollback_after_the_last_node_is_upgraded(self):
         """docs/operate/upgrades.md, "Rolling back": only node 1 has max_cluster_version, and only while it runs the new program."""

@@ -13,7 +13,7 @@
 #include "engine/eventual/entry.h"
 #include "engine/eventual/merge.h"
 #include "engine/eventual/vector.h"
-#include "engine/kv/row.h"
+#include "engine/rows/row.h"
 #include "engine/time/cluster_clock.h"
 #include "tests/engine/fake_map.h"
 

@@ -9,8 +9,8 @@
 #include <rapidcheck/gtest.h>
 
 #include "engine/eventual/collect.h"
-#include "engine/kv/row.h"
 #include "engine/kv/state_machine.h"
+#include "engine/rows/row.h"
 #include "tests/engine/fake_map.h"
 
 namespace quorate::expiry_property_test {

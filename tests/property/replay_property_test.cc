@@ -22,6 +22,7 @@
 #include "engine/kv/envelope.h"
 #include "engine/kv/expire.h"
 #include "engine/kv/state_machine.h"
+#include "engine/kv/v1/command.h"
 #include "engine/mode/switch.h"
 #include "storage/map_store.h"
 #include "storage/mem_kv.h"

@@ -16,12 +16,6 @@ constexpr OriginId kOrigin{1};
 constexpr std::uint64_t kNowMs = 1'000;
 constexpr MonoTime kTimeout{5'000'000'000};
 
-std::string TxnOf(std::initializer_list<TxnOp> ops) {
-  std::string txn;
-  for (const TxnOp& op : ops) AppendOperation(op, txn);
-  return txn;
-}
-
 Result DoneAt(std::uint64_t index, std::uint64_t revision, const OpResult& op = {}) {
   Result result{.outcome = {}, .body = TxnResult{.revision = Revision(revision), .results = {op}}};
   result.outcome.kind = OutcomeKind::kDone;
@@ -62,10 +56,9 @@ class ConnectionChecks : public ::testing::Test {
     check_.OnCommitted(kDefaultNamespace, index_, entry);
   }
   void CommitTxns(std::initializer_list<std::string> txns, std::uint64_t now_ms = kNowMs) {
-    Transactions transactions;
-    AppendClock({now_ms, 0}, transactions.batch);
-    for (const std::string& txn : txns) AppendTxn(txn, transactions.batch);
-    Commit(transactions);
+    TxnBatchWriter batch({now_ms, 0});
+    for (const std::string& txn : txns) batch.Add(DecodedTxn(txn));
+    Commit(DecodeCommand(std::move(batch).Finish()).value());
   }
   void Take(const std::vector<Result>& results, MonoTime now = {}) {
     check_.OnResults(0, results, now);
@@ -77,9 +70,9 @@ class ConnectionChecks : public ::testing::Test {
   }
   std::string found() const { return verdicts_.first().value_or(Violation{}).id; }
 
-  const std::string put_a_ = TxnOf({PutOp{"k", "a"}});
-  const std::string put_b_ = TxnOf({PutOp{"k", "b"}});
-  const std::string get_ = TxnOf({GetOp{"k"}});
+  const std::string put_a_ = EncodedTxn({PutOp{"k", "a"}});
+  const std::string put_b_ = EncodedTxn({PutOp{"k", "b"}});
+  const std::string get_ = EncodedTxn({GetOp{"k"}});
   GroupId group_ = kDefaultNamespace;
   bool is_below_version3_ = false;
   bool reads_stale_ = false;
@@ -124,7 +117,7 @@ TEST_F(ConnectionChecks, AWriteMustHaveTheResultOfItsOwnTransaction) {
 
 TEST_F(ConnectionChecks, AnOptimisticWriteMustFollowFromTheStateBeforeItsEntry) {
   is_below_version3_ = true;
-  const std::string append = TxnOf({AppendOp{"k", "x"}});
+  const std::string append = EncodedTxn({AppendOp{"k", "x"}});
   Submit(append);
   Commit(Batch{{{"k", std::monostate()}}, {{"k", "x"}}});
   Take({DoneAt(1, 1, {.number = 1})});
@@ -209,7 +202,7 @@ TEST_F(ConnectionChecks, AFailedWatchRefusesTheNextTransactionOnly) {
 }
 
 TEST_F(ConnectionChecks, ARelativeTtlCountsFromATimeWithinTheRequest) {
-  const std::string put = TxnOf({PutOp{"k", "a", {Ttl::Kind::kRelative, 50}}});
+  const std::string put = EncodedTxn({PutOp{"k", "a", {Ttl::Kind::kRelative, 50}}});
   Submit(put);
   CommitTxns({put});
   Take({DoneAt(1, 1)});
@@ -245,7 +238,7 @@ TEST_F(ConnectionChecks, ASwitchFailsARequestOnlyAtItsTimeout) {
 }
 
 TEST_F(ConnectionChecks, OnlyAConditionalWriteIsRefusedForTheMode) {
-  Submit(TxnOf({IncrementOp{"k", 1}}));
+  Submit(EncodedTxn({IncrementOp{"k", 1}}));
   Submit(put_a_);
   Take({Refused(Refusal::kWrongMode)});
   EXPECT_EQ(found(), "");
@@ -304,7 +297,7 @@ class EventualConnectionChecks : public ConnectionChecks {
     ClientRequest request;
     request.id = RequestId(seq);
     request.group = kCarts;
-    request.payload = Payload(EncodeCommand(BatchOfOne(TxnOf({DeleteOp{"k"}}))));
+    request.payload = Payload(EncodeCommand(BatchOfOne(EncodedTxn({DeleteOp{"k"}}))));
     eras_.OnRequest(kNode, request);
     Append(seq, {.key = "k", .value = std::nullopt, .expiry_ms = 0, .replaced = replaced});
     Result result = Seeing(seq, {.status = status});

@@ -7,8 +7,8 @@
 
 #include "engine/base/check.h"
 #include "engine/eventual/entry.h"
-#include "engine/kv/command.h"
 #include "engine/kv/envelope.h"
+#include "engine/kv/v1/command.h"
 #include "engine/mode/switch.h"
 #include "sim/check/switch_marks.h"
 

@@ -2,6 +2,8 @@
 #include <gtest/gtest.h>
 
 #include "engine/kv/envelope.h"
+#include "engine/kv/txn.h"
+#include "engine/kv/v1/command.h"
 #include "sim/check/upgrade.h"
 #include "tests/sim/fresh_replica.h"
 
@@ -48,6 +50,19 @@ TEST_F(ClusterVersionCheck, ATransactionNeedsVersion3) {
   Write(append, kClusterVersion3);
   EXPECT_EQ(found(), "");
   Write(append, kClusterVersion2);
+  EXPECT_EQ(found(), "VER-1");
+}
+
+TEST_F(ClusterVersionCheck, ALeasedPutNeedsVersion4) {
+  TxnBatchWriter batch({});
+  batch.Add(LeasedPutOp{"k", "v", 7});
+  const std::string envelope =
+      EncodeEnvelope(SessionId(1), SessionSeq(1), std::move(batch).Finish(), 0, {}, SizeLimits{});
+  const AppendEntries append{
+      kDefaultNamespace, Index(1), {{Term(1), EntryKind::kSizedCommand, Payload(envelope)}}};
+  Write(append, kClusterVersion4);
+  EXPECT_EQ(found(), "");
+  Write(append, kClusterVersion3);
   EXPECT_EQ(found(), "VER-1");
 }
 

@@ -1,7 +1,7 @@
 // Transferred states against the reference model, row by row.
 #include <gtest/gtest.h>
 
-#include "engine/kv/row.h"
+#include "engine/rows/row.h"
 #include "sim/history/chunk.h"
 #include "tests/sim/history_testing.h"
 

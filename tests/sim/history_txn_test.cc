@@ -56,7 +56,7 @@ TEST(ReferenceTxn, ALongReplyIsRecordedWithoutItsResults) {
   ReferenceModel model({.max_range_bytes = 8, .session_window_bytes = 8}, Index());
   model.Apply(Index(1), EntryOf(EntryKind::kOpenSession));
   const Entry entry =
-      CommandEntry(1, 1, BatchOfOne(EncodedTxn(Then({PutOp{"k", "a long value"}, GetOp{"k"}}))));
+      CommandEntry(1, 1, BatchOfOne(EncodeTxn(Then({PutOp{"k", "a long value"}, GetOp{"k"}}))));
   EXPECT_FALSE(model.Apply(Index(2), entry).reply.results.empty());
   const EntryEffect& retry = model.Apply(Index(3), entry);
   EXPECT_EQ(retry.took_effect, Index(2));
@@ -67,10 +67,16 @@ TEST(TxnText, EveryFieldSurvivesAScript) {
   const TxnCompare compare{
       "k", TxnCompare::Test::kVersion, TxnCompare::Relation::kLess, {1, 2, 3}, "\"v"};
   const std::string txn =
-      EncodedTxn({.compares = {compare},
-                  .then = {GetOp{"k", false}, RangeOp{"a", "b", 2}, CountOp{}, GuardOp{compare, 3}},
-                  .otherwise = {PutOp{"k", "v", {Ttl::Kind::kRelative, -1}}, IncrementOp{"n", -7},
-                                ExpireOp{"k", {Ttl::Kind::kKeep}, true, false, true, false}}});
+      EncodeTxn({.compares = {compare},
+                 .then = {GetOp{"k", false}, RangeOp{"a", "b", 2}, CountOp{}, GuardOp{compare, 3}},
+                 .otherwise = {PutOp{"k", "v", {Ttl::Kind::kRelative, -1}}, IncrementOp{"n", -7},
+                               ExpireOp{"k", {Ttl::Kind::kKeep}, true, false, true, false}}});
+  EXPECT_EQ(ReadTxn("txn", ParseJson(WriteTxn(txn)).value()).value(), txn);
+}
+
+TEST(TxnText, BinaryStringsAndTheOperationsOfClusterVersion4SurviveAScript) {
+  const std::string txn =
+      EncodedTxn({LeasedPutOp{"\xff", "v", -7}, VersionOp{}, BatchOp{true, 300}});
   EXPECT_EQ(ReadTxn("txn", ParseJson(WriteTxn(txn)).value()).value(), txn);
 }
 
@@ -88,7 +94,7 @@ TEST(TxnText, AMistakeIsReportedWithItsPath) {
 // One client sends two transactions of unknown outcome, and another one puts and reads the key `k`.
 History WithTransactions(const Txn& txn, const KvReply& read) {
   HandHistory history;
-  for (int i = 0; i < 2; ++i) history.Info(history.Invoke(1, Command(BatchOfOne(EncodedTxn(txn)))));
+  for (int i = 0; i < 2; ++i) history.Info(history.Invoke(1, Command(BatchOfOne(EncodeTxn(txn)))));
   history.Ok(history.Invoke(2, Command(Put{"k", "a"})), Wrote("k", 2, 3), 2);
   history.Ok(history.Invoke(2, ReadOf("k")), read, 2);
   return history.history();
@@ -105,7 +111,7 @@ TEST(HistoryWithTransactions, TheyMakeRoomForRevisionsAndLeaveOtherKeysChecked) 
 
 TEST(HistoryWithTransactions, IsReadAsItWasWritten) {
   HandHistory history;
-  const Transactions batch = BatchOfOne(EncodedTxn(Then({GetOp{"\xff"}})));
+  const Transactions batch = BatchOfOne(EncodeTxn(Then({GetOp{"\xff"}})));
   const KvReply reply = ReplyToBatch({{.results = {{.status = OpStatus::kNotFound}}}});
   history.Ok(history.Invoke(1, Command(batch)), reply, 1);
   history.Ok(history.Invoke(1, Read{batch, true}), reply, 1);

@@ -5,9 +5,9 @@
 #include <string>
 
 #include "sim/check/checked_kv.h"
+#include "sim/machine/sim_files.h"
 #include "sim/scenario/scenario.h"
 #include "sim/world/run.h"
-#include "sim/world/sim_files.h"
 
 namespace quorate::sim::world_backends_test {
 namespace {

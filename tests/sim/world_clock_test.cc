@@ -1,7 +1,7 @@
 // The two clocks of a simulated machine.
 #include <gtest/gtest.h>
 
-#include "sim/world/sim_clock.h"
+#include "sim/machine/sim_clock.h"
 
 namespace quorate::sim::world_clock_test {
 namespace {

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
+#include "sim/faults/configured_faults.h"
 #include "sim/scenario/scenario.h"
 #include "sim/world/abstract_state.h"
-#include "sim/world/configured_faults.h"
 #include "sim/world/run.h"
 
 namespace quorate::sim::world_coverage_test {

@@ -5,8 +5,8 @@
 #include <set>
 #include <vector>
 
+#include "sim/machine/sim_disk.h"
 #include "sim/scenario/scenario.h"
-#include "sim/world/sim_disk.h"
 #include "storage/keys.h"
 #include "storage/recovery.h"
 

@@ -14,8 +14,8 @@
 #include <string>
 #include <vector>
 
+#include "sim/machine/sim_disk.h"
 #include "sim/scenario/scenario.h"
-#include "sim/world/sim_disk.h"
 #include "sim/world/world.h"
 
 namespace quorate::sim::world_faults_test {

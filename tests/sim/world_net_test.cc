@@ -5,7 +5,7 @@
 #include <set>
 #include <vector>
 
-#include "sim/world/sim_net.h"
+#include "sim/network/sim_net.h"
 
 namespace quorate::sim::world_net_test {
 namespace {

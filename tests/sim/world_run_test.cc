@@ -7,12 +7,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/meta.h"
+#include "engine/rows/meta.h"
+#include "sim/client/workload.h"
 #include "sim/history/formats.h"
+#include "sim/phases/liveness.h"
 #include "sim/scenario/scenario.h"
-#include "sim/world/liveness.h"
 #include "sim/world/run.h"
-#include "sim/world/workload.h"
 #include "sim/world/world.h"
 
 namespace quorate::sim::world_run_test {
@@ -314,6 +314,11 @@ TEST(Machine, WithoutItsMapItAppliesItsWholeLogOnceMore) {
   EXPECT_GT(world.shared().marks.CountOf("map.fell_back_and_replayed"), 0u);
 }
 
+ScriptedOperation NextOf(Workload& workload) {
+  return workload.Next(std::nullopt, /*serving=*/false, WallTime{},
+                       [](std::uint64_t /*bits*/) { return ChangeMembers{}; });
+}
+
 TEST(Workload, AClientWantsTheSameWhoeverElseIsThere) {
   const Scenario scenario = ScenarioOf(kWild);
   RunConfig many = Draw(scenario, 4);
@@ -322,8 +327,8 @@ TEST(Workload, AClientWantsTheSameWhoeverElseIsThere) {
   Workload with(many, 4, 1);
   Workload without(few, 4, 1);
   for (int i = 0; i < 200; ++i) {
-    const Wanted a = with.Next(/*serving=*/false, WallTime{});
-    const Wanted b = without.Next(/*serving=*/false, WallTime{});
+    const ScriptedOperation a = NextOf(with);
+    const ScriptedOperation b = NextOf(without);
     ASSERT_EQ(a.name_space, b.name_space);
     ASSERT_EQ(a.what.index(), b.what.index());
     if (const Command* command = std::get_if<Command>(&a.what)) {
@@ -341,10 +346,10 @@ TEST(Workload, KeysThatAreNotItsOwnTeachItNothing) {
   for (const char* key :
        {"", "k", "k0", "kx", "k10005", "k010001", "k99999999999999999999", "n10001"})
     reply.rows.push_back(ReplyRow{key, Version{}, "v"});
-  taught.Learn(Wanted{0, Read{}}, reply);
+  taught.Learn(0, Read{}, reply);
   for (int i = 0; i < 200; ++i) {
-    const Wanted a = taught.Next(false, WallTime{});
-    const Wanted b = other.Next(false, WallTime{});
+    const ScriptedOperation a = NextOf(taught);
+    const ScriptedOperation b = NextOf(other);
     ASSERT_EQ(a.what.index(), b.what.index());
     if (const Command* command = std::get_if<Command>(&a.what)) {
       ASSERT_EQ(*command, std::get<Command>(b.what));
@@ -356,10 +361,10 @@ TEST(Workload, ValuesAreUnique) {
   const Scenario scenario = ScenarioOf(kWild);
   const RunConfig config = Draw(scenario, 4);
   std::set<std::string> values;
-  for (std::uint64_t client = 0; client < 3; ++client) {
+  for (std::uint32_t client = 0; client < 3; ++client) {
     Workload workload(config, 4, client);
     for (int i = 0; i < 300; ++i) {
-      const Wanted wanted = workload.Next(/*serving=*/false, WallTime{});
+      const ScriptedOperation wanted = NextOf(workload);
       const Command* command = std::get_if<Command>(&wanted.what);
       if (command == nullptr) continue;
       if (const Put* put = std::get_if<Put>(command)) {

@@ -6,6 +6,7 @@
 #include "engine/catalogue.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/state_machine.h"
+#include "engine/kv/v1/command.h"
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
 #include "tests/storage/log_model.h"

@@ -1,0 +1,102 @@
+#include "engine/replica/leader_balancer.h"
+
+#include <vector>
+
+#include "engine/raft/retention.h"
+#include "engine/replica/membership_driver.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::int64_t kRoundsAfterLinkUp = 4;
+constexpr std::int64_t kRoundsAfterHandOver = 10;
+constexpr std::int64_t kRoundsAfterFailure = 30;
+constexpr std::size_t kMaxTransfersPerRound = 128;  // of one mode
+// A smaller difference is not worth the pause that a transfer causes.
+constexpr std::size_t kMinDifference = 3;
+
+// The next leader would not have these entries, and would have to send a snapshot.
+bool KeepsLogForLagging(const StepContext& step, const Raft& raft) {
+  const Index needed = NeededByFollowers(raft.leadership()->peers, raft.log(), step.options,
+                                         step.now.mono, kNoByteLimit);
+  return needed + Count(step.options.log_keep) < raft.applied();
+}
+
+}  // namespace
+
+void LeaderBalancer::OnLinkUp(const StepContext& step, NodeId peer) {
+  target_from_[peer] = step.now.mono + step.options.rebalance_every * kRoundsAfterLinkUp;
+}
+
+void LeaderBalancer::OnHandedOver(const StepContext& step, NodeId peer) {
+  target_from_[peer] = step.now.mono + step.options.rebalance_every * kRoundsAfterHandOver;
+}
+
+void LeaderBalancer::OnTimer(ReplicaContext& context) {
+  const StepContext& step = context.step;
+  const Duration interval = step.options.rebalance_every;
+  if (interval == Duration() || step.now.mono < next_round_at_) return;
+  next_round_at_ = step.now.mono + interval;
+  for (const auto& [id, raft] : context.groups.all()) {
+    const Leader* leader = raft.leadership();
+    if (leader != nullptr && step.now.mono < leader->failed_until)
+      target_from_[leader->failed_target] = step.now.mono + interval * kRoundsAfterFailure;
+  }
+  Balance(context, Mode::kStrong);
+  Balance(context, Mode::kEventual);
+}
+
+bool LeaderBalancer::MayLead(const StepContext& step, const Raft& raft,
+                             const Progress& peer) const {
+  const auto from = target_from_.find(peer.node);
+  if (from == target_from_.end() || step.now.mono < from->second) return false;
+  if (step.peers.SessionOf(peer.node) == LinkSession()) return false;
+  const bool replies =
+      raft.asleep() || step.now.mono - peer.last_contact < step.options.election_timeout_min;
+  const bool keeps_up = peer.state == ProgressState::kReplicate && peer.match != Index() &&
+                        peer.next > raft.log().last().index &&
+                        peer.in_flight_bytes <= step.options.max_append_bytes;
+  return replies && keeps_up && !peer.needs_state && !peer.lacks_space && !peer.paused_until &&
+         Contains(raft.configuration().incoming, peer.node);
+}
+
+void LeaderBalancer::Balance(ReplicaContext& context, Mode mode) {
+  absl::btree_map<NodeId, std::size_t> led_by;
+  std::vector<GroupId> movable;
+  std::size_t total = 0;
+  for (const auto& [id, raft] : context.groups.all()) {
+    if (id == kSystemGroup || raft.mode().mode != mode) continue;
+    ++total;
+    const Leader* leader = raft.leadership();
+    const bool is_moving = leader != nullptr && leader->transfer;
+    ++led_by[is_moving ? leader->transfer->target : raft.leader()];
+    if (leader != nullptr && !is_moving && !leader->view &&
+        !KeepsLogForLagging(context.step, raft) && !raft.is_pinned() && raft.MaySwitchMode() &&
+        raft.mode().phase == Phase::kSteady &&
+        MembershipDriver::HasWantedMembers(context.catalogue, raft))
+      movable.push_back(id);
+  }
+  std::size_t transfers = 0;
+  for (const GroupId id : movable) {
+    Raft& raft = context.groups.at(id);
+    const std::size_t own = led_by[context.self()];
+    const std::size_t voters = raft.configuration().incoming.size();
+    if (transfers == kMaxTransfersPerRound || own <= (total + voters - 1) / voters) return;
+    NodeId target;
+    std::size_t fewest = own;
+    for (const Progress& peer : raft.leadership()->peers) {
+      const std::size_t theirs = led_by[peer.node];
+      if (theirs >= fewest || !MayLead(context.step, raft, peer)) continue;
+      target = peer.node;
+      fewest = theirs;
+    }
+    if (own - fewest < kMinDifference || !raft.StartTransfer(context.step, target)) continue;
+    SOMETIMES(true, "transfer.for_balance");
+    context.groups.Touch(id);
+    --led_by[context.self()];
+    ++led_by[target];
+    ++transfers;
+  }
+}
+
+}  // namespace quorate

@@ -1,0 +1,29 @@
+// engine/replica/leader_balancer.h — spreads the leaderships of namespaces over the members.
+//
+// Model: every `Options::rebalance_every`, a node that leads more than its share of the namespaces of one mode transfers some
+//   to the members that lead the fewest. Only the leader decides, so no agreement is needed.
+//   A pinned leadership stays, and so does one with a mode switch or a membership change under way.
+//   A member is no target just after it has connected, after it has handed over a leadership (it may be shutting down),
+//   or after a transfer to it has failed.
+// Time: it has no timer. A node that leads anything wakes up for its heartbeats.
+#pragma once
+#include "absl/container/btree_map.h"
+#include "engine/replica/context.h"
+
+namespace quorate {
+
+class LeaderBalancer {
+ public:
+  void OnLinkUp(const StepContext& step, NodeId peer);
+  void OnHandedOver(const StepContext& step, NodeId peer);
+  void OnTimer(ReplicaContext& context);
+
+ private:
+  void Balance(ReplicaContext& context, Mode mode);
+  bool MayLead(const StepContext& step, const Raft& raft, const Progress& peer) const;
+
+  MonoTime next_round_at_{};
+  absl::btree_map<NodeId, MonoTime> target_from_;
+};
+
+}  // namespace quorate

@@ -1,0 +1,49 @@
+// engine/replica/membership_driver.h — brings each group's configuration to the members that the catalogue wants.
+//
+// Model: a group's leader makes one change per heartbeat. All progress is in the logs, so the next leader can continue.
+//   * A new member is a learner first. Once all new members have caught up, one entry promotes them and removes others.
+//   * A node joins the system group first and leaves it last, because that group lists the namespaces and members. So
+//     each namespace's log records that it has followed the catalogue, even if its members stay the same.
+//   * A leader with an old catalogue never undoes a later change (`Configuration::ordered_at`).
+// Eventual eras: a write may be on one replica only, so voters change one at a time. Each change waits until the
+//   remaining members hold what any member held once all knew of the previous change. A leaving member loses its vote
+//   first, which stops its writes. A member that was declared lost is waited for only while it is reachable.
+// Source: docs/operate/members.md.
+#pragma once
+#include <cstdint>
+#include <map>
+
+#include "engine/replica/era_table.h"
+
+namespace quorate {
+
+class MembershipDriver {
+ public:
+  // Whether the group has the members that the catalogue wants, or those of a later catalogue.
+  static bool HasWantedMembers(const Catalogue& catalogue, const Raft& raft);
+
+  // Returns whether the catalogue's members have changed since the last call.
+  bool OnCatalogueChanged(const Catalogue& catalogue);
+  // Proposes the next change in each group that this node leads. Once per heartbeat.
+  void Drive(ReplicaContext& context, const EraTable& eras);
+  void Forget(GroupId group) { handovers_.erase(group); }
+
+ private:
+  // What members must hold before the configuration of `epoch` is changed.
+  struct Handover {
+    std::uint64_t epoch = 0;
+    std::uint32_t era = 0;
+    NodeSet asked;       // the members that `upto` came from; one may be lost meanwhile
+    VersionVector upto;  // in an eventual era
+    Index commit;        // in a strong era
+  };
+
+  void DriveGroup(ReplicaContext& context, const EraTable& eras, Raft& raft);
+  void ChangeStrong(ReplicaContext& context, Raft& raft, ChangeConfiguration change);
+  bool ReplicasAreReady(const ReplicaContext& context, const EraTable& eras, const Raft& raft);
+
+  std::map<GroupId, Handover> handovers_;  // of groups that this node leads
+  Index members_at_;                       // the last `Catalogue::members_at` that was seen
+};
+
+}  // namespace quorate

@@ -1,0 +1,275 @@
+#include "engine/replica/mode_tracker.h"
+
+#include <algorithm>
+
+#include "engine/mode/switch.h"
+
+namespace quorate {
+namespace {
+
+// The logs of an ended era cost only disk space, and a flush covers all namespaces.
+constexpr Duration kEndedEraFlushDelay = Seconds(1);
+constexpr std::uint64_t kAllEras = ~std::uint64_t{0};
+
+}  // namespace
+
+// The disk can hold the current era, later ones and ended ones.
+void ModeTracker::Recover(const ReplicaView& view, const RecoveredGroup& group) {
+  // Members that were added after the applied index take no part in the era yet.
+  const Raft& raft = view.groups.at(group.group);
+  const Configuration members = raft.ConfigurationAt(raft.applied()).configuration;
+  // Without a usable state an era only keeps its logs, until a snapshot gives it a base.
+  const bool is_lost = raft.state_fault() == StateFault::kLost;
+  if (group.mode.mode == Mode::kEventual && !is_lost) {
+    Era& era = eras_.Add(view, {group.group, group.mode.era}, members, group.origins, true).era;
+    era.NoteRows(group.rows, group.applied.index);
+    era.OnMode(group.mode);
+  }
+  for (const RecoveredOrigin& origin : group.origins) {
+    const EraKey key(group.group, origin.era);
+    if (eras_.Find(key) != nullptr) continue;
+    if (origin.era > group.mode.era || (is_lost && origin.era == group.mode.era)) {
+      eras_.Add(view, key, members, group.origins, false);
+    } else if (ended_.empty() || ended_.back().key != key) {
+      ended_.push_back({key, group.applied.index});
+    }
+  }
+}
+
+void ModeTracker::OnGroupCreated(ReplicaContext& context, const RecoveredGroup& group) {
+  Recover(context.view(), group);
+  if (EraSlot* slot = eras_.Current(context.groups, group.group)) eras_.Start(context, *slot);
+}
+
+void ModeTracker::OnGroupDropped(ReplicaContext& context, GroupId group) {
+  EndEras(context, group, kAllEras, EraRefusal::kEnded);
+  std::erase_if(ended_, [&](const EndedEra& ended) { return ended.key.first == group; });
+}
+
+void ModeTracker::OnStop(ReplicaContext& context) {
+  while (!eras_.slots().empty())
+    EndEras(context, eras_.slots().begin()->second.group, kAllEras, EraRefusal::kStopped);
+}
+
+// Everything that the node sends from now on waits for a record of the applied index: a crash may roll back the state
+// store, but not what was sent. During the replay up to that index, each entry is applied in the mode at its own
+// position, and no client gets a reply.
+bool ModeTracker::OnModeChanged(ReplicaContext& context, const RaftEvents::ModeChanged& changed) {
+  StepContext& step = context.step;
+  const GroupId group = changed.group;
+  Raft* raft = context.groups.Find(group);
+  if (raft == nullptr) return false;
+  const ModeState& mode = raft->mode();
+  const Index at = raft->applied();
+  const bool acts = !raft->replays();
+  raft->ActSince(acts ? step.out.Record(ActInMode{group, at}) : PersistSeq());
+  if (mode.mode == Mode::kEventual && eras_.Current(context.groups, group) == nullptr) {
+    SOMETIMES(eras_.Find({group, mode.era}) != nullptr, "mode.replayed_to_an_era_with_entries");
+    BeginEra(context, group, {});
+  }
+  if (EraSlot* slot = eras_.Current(context.groups, group)) {
+    eras_.Run(context, *slot, [&](Era& era, EraContext&) {
+      era.NoteRows(changed.rows, at);
+      era.OnMode(mode);
+    });
+  }
+  EndEras(context, group, mode.era, EraRefusal::kSwitched);
+  SOMETIMES(mode.phase == Phase::kFenced && step.space == Space::kLow, "mode.fenced_without_space");
+  SOMETIMES(mode.mode == Mode::kStrong && mode.era > 0, "mode.became_strong");
+  SOMETIMES(mode.given_up != GivenUp::kNot, "mode.given_up");
+  SOMETIMES(mode.given_up == GivenUp::kDiffers, "mode.given_up_for_rows");
+  SOMETIMES(mode.phase == Phase::kDraining, "mode.cut");
+  SOMETIMES(!acts && mode.phase != Phase::kSteady, "mode.switch_replayed");
+  return acts && changed.era;
+}
+
+void ModeTracker::OnInstalled(ReplicaContext& context, const RaftEvents::Installed& installed) {
+  Raft& raft = context.groups.at(installed.group);
+  const bool had_era = eras_.Current(context.groups, installed.group) != nullptr;
+  raft.ActSince(Next(context.step.out.last_write()));
+  if (raft.mode().mode == Mode::kEventual) BeginEra(context, installed.group, installed.merged);
+  SOMETIMES(raft.mode().phase != Phase::kSteady, "mode.state_during_a_switch");
+  SOMETIMES(had_era, "mode.state_replaced_within_an_era");
+  SOMETIMES(!had_era, "mode.era_began_with_a_state");
+  EndEras(context, installed.group, raft.mode().era, EraRefusal::kSwitched);
+}
+
+void ModeTracker::BeginEra(ReplicaContext& context, GroupId group, const VersionVector& merged) {
+  const Raft& raft = context.groups.at(group);
+  const ModeState& mode = raft.mode();
+  const Index at = std::max(raft.applied(), raft.log().start().entry.index);
+  const Configuration configuration = raft.ConfigurationAt(at).configuration;
+  const EraKey key(group, mode.era);
+  EraSlot* slot = eras_.Find(key);
+  if (slot == nullptr) slot = &eras_.Add(context.view(), key, configuration, {}, false);
+  const bool was_based = slot->era.based();
+  eras_.ChangeMembers(context, *slot, configuration);
+  eras_.Run(context, *slot, [&](Era& era, EraContext& in) {
+    era.Begin(in, merged);
+    era.NoteRows(std::nullopt, at);
+    era.OnMode(mode);
+  });
+  if (!was_based) eras_.Start(context, *slot);
+}
+
+void ModeTracker::EndEras(ReplicaContext& context, GroupId group, std::uint64_t until,
+                          EraRefusal why) {
+  while (EraSlot* slot = eras_.Oldest(group)) {
+    const EraKey key = slot->key();
+    if (key.second >= until) return;
+    eras_.Run(context, *slot, [&](Era& era, EraContext& in) { era.Abandon(in, why); });
+    if (why == EraRefusal::kSwitched) {
+      SOMETIMES(key.second + 2 <= until, "mode.two_switches_at_once");
+      const Raft& raft = context.groups.at(group);
+      ended_.push_back({key, std::max(raft.log().start().entry.index, raft.applied())});
+      flush_at_ = std::min(flush_at_, context.step.now.mono + kEndedEraFlushDelay);
+    }
+    eras_.Erase(key);
+  }
+}
+
+// An entry that names another era changes nothing, so it never waits.
+void ModeTracker::OnEntryWaits(ReplicaContext& context, const RaftEvents::Waiting& waiting) {
+  Raft* raft = context.groups.Find(waiting.group);
+  if (raft == nullptr) return;                           // dropped in this step
+  if (raft->state_fault() != StateFault::kNone) return;  // a snapshot will replace this entry
+  EraSlot* slot = eras_.Current(context.groups, waiting.group);
+  // A replayed entry was applied here before, so the origin logs held what it needs. If they no longer do, they were
+  // deleted with their era, and the state store has since lost what it had merged from them.
+  const auto wait_for = [&](const VersionVector& needs, const auto& act) {
+    if (raft->replays() && !slot->era.have().Covers(needs)) return DiscardLostState(context, *raft);
+    eras_.Run(context, *slot, act);
+  };
+  // A node that was forced into a new cluster will never receive what it lacks.
+  const auto is_alone = [&] { return raft->configuration().Members().size() == 1; };
+  if (slot != nullptr && waiting.kind == EntryKind::kCollect) {
+    const std::optional<Collect> collect = DecodeCollect(waiting.payload.bytes());
+    if (collect && collect->era == slot->era.era()) {
+      return wait_for(collect->needs, [&](Era& era, EraContext& in) {
+        era.OnCollect(in, waiting.index, *collect);
+      });
+    }
+  }
+  if (slot != nullptr && waiting.kind == EntryKind::kRelease) {
+    const std::optional<Release> release = DecodeRelease(waiting.payload.bytes());
+    if (release && release->era == slot->era.era() && !is_alone()) {
+      return wait_for(release->upto, [&](Era& era, EraContext& in) {
+        era.OnRelease(in, waiting.index, *release);
+      });
+    }
+  }
+  if (slot != nullptr && waiting.kind == EntryKind::kSwitchStep) {
+    const std::optional<SwitchStep> step = DecodeSwitchStep(waiting.payload.bytes());
+    SOMETIMES(raft->commit() > waiting.index, "mode.step_followed_late");
+    if (step && Follow(*step, waiting.index, raft->mode()).era != raft->mode().era) {
+      return wait_for(step->upto, [&](Era& era, EraContext& in) {
+        era.OnComplete(in, waiting.index, step->upto,
+                       is_alone() ? std::nullopt : std::optional(step->rows));
+      });
+    }
+  }
+  raft->AllowApply(waiting.index);
+  context.groups.Touch(waiting.group);
+}
+
+void ModeTracker::DiscardLostState(ReplicaContext& context, Raft& raft) {
+  if (!raft.configuration().HasVoterBesides(context.self())) {
+    context.step.out.events.fatal = StopReason::kDataLoss;
+    return;
+  }
+  SOMETIMES(true, "state.loss_found_in_replay");
+  // To peers that lag, the era's empty logs would look like a disk that lost durable data.
+  EndEras(context, raft.group(), raft.mode().era + std::uint64_t{1}, EraRefusal::kNotReady);
+  raft.DiscardState(context.step, StateFault::kLost);
+}
+
+void ModeTracker::OnApplied(ReplicaContext& context, const Applied& applied) {
+  EraSlot* slot = eras_.Current(context.groups, applied.group);
+  if (slot == nullptr || applied.mode.era != slot->era.era()) return;
+  Raft& raft = context.groups.at(applied.group);
+  if (applied.generation != raft.log().start().generation) return;
+  const Configuration now = raft.ConfigurationAt(applied.upto.index).configuration;
+  // Later messages depend on the new members, so a restart must replay this far.
+  if (slot->members_epoch != now.epoch && !raft.replays())
+    raft.ActSince(context.step.out.Record(ActInMode{applied.group, applied.upto.index}));
+  eras_.ChangeMembers(context, *slot, now);
+  eras_.Run(context, *slot, [&](Era& era, EraContext& in) {
+    era.NoteRows(applied.rows, applied.upto.index);
+    era.OnLogApplied(in);
+  });
+}
+
+void ModeTracker::OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched) {
+  EraSlot* slot = eras_.Current(context.groups, switched.group);
+  if (slot == nullptr) return;
+  eras_.Run(context, *slot,
+            [&](Era& era, EraContext&) { era.NoteRows(switched.rows, switched.applied.index); });
+}
+
+void ModeTracker::OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed) {
+  std::erase_if(ended_, [&](const EndedEra& ended) {
+    const bool is_durable =
+        std::any_of(flushed.groups.begin(), flushed.groups.end(), [&](const FlushedGroup& one) {
+          return one.group == ended.key.first && one.applied >= ended.at &&
+                 one.generation == context.groups.at(one.group).log().start().generation;
+        });
+    if (is_durable) context.step.out.Record(DropEra{ended.key.first, ended.key.second});
+    return is_durable;
+  });
+  eras_.OnMapFlushed(context);
+}
+
+void ModeTracker::OnTimer(ReplicaContext& context) {
+  if (context.step.now.mono >= flush_at_) {
+    flush_at_ = kNever;
+    context.groups.RequestFlush();
+  }
+  eras_.OnTimer(context);
+}
+
+MonoTime ModeTracker::NextWakeup() const { return std::min(flush_at_, eras_.NextWakeup()); }
+
+// A snapshot of an eventual era covers entries that peers may later fetch from this node. So the node joins the era, and
+// the snapshot waits until the origin logs hold those entries.
+void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
+  Raft* raft = context.groups.Find(group);
+  if (raft == nullptr || !raft->incoming()) return;
+  const Incoming& incoming = *raft->incoming();
+  if (incoming.mode.mode != Mode::kEventual || incoming.phase > InstallPhase::kWaiting) return;
+  const EraKey key(group, incoming.mode.era);
+  EraSlot* slot = eras_.Find(key);
+  if (slot == nullptr) {
+    slot = &eras_.Add(context.view(), key, incoming.configuration, {}, false);
+    eras_.Start(context, *slot);
+  }
+  const VersionVector& merged = incoming.name.merged;
+  const Era::Goes goes = slot->era.GoesOnBehind(merged);
+  if (goes == Era::Goes::kNotYet) {
+    if (slot->era.wanted() == merged) return;
+    return eras_.Run(context, *slot, [&](Era& era, EraContext&) { era.Want(merged); });
+  }
+  if (incoming.phase != InstallPhase::kWaiting) return;
+  if (goes == Era::Goes::kTooOld) return raft->RefuseWaitingState(context.step);
+  if (raft->TakeWaitingState()) context.groups.RequestFlush();
+}
+
+const std::vector<GroupId>& ModeTracker::Finish(ReplicaContext& context) {
+  for (const GroupId group : context.groups.touched()) {
+    eras_.FollowLaterMembers(context, group);
+    HelpInstall(context, group);
+  }
+  finished_.clear();
+  // By index, because HelpInstall may touch more eras. One pass is enough: an era's final output does not change it.
+  for (std::size_t i = 0; i < eras_.touched().size(); ++i) {
+    const EraKey key = eras_.touched()[i];
+    EraSlot* slot = eras_.Find(key);
+    if (slot == nullptr) continue;
+    eras_.Finish(context, *slot);
+    HelpInstall(context, key.first);
+    finished_.push_back(key.first);
+  }
+  eras_.ClearTouched();
+  return finished_;
+}
+
+}  // namespace quorate

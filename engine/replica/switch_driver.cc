@@ -1,0 +1,208 @@
+#include "engine/replica/switch_driver.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/mode/switch.h"
+
+namespace quorate {
+namespace {
+
+// Without a fetch: the fence, the members' reports, and the next era.
+constexpr unsigned kRoundTrips = 3;
+
+struct SwitchPlan {
+  SwitchStep step;
+  std::vector<SwitchBlocker> blockers;
+
+  // Keeps only the first reason for each member.
+  void Block(GivenUp why, const NodeSet& members) {
+    for (const NodeId member : members) {
+      const bool known =
+          std::any_of(blockers.begin(), blockers.end(),
+                      [&](const SwitchBlocker& blocker) { return blocker.member == member; });
+      if (!known) blockers.push_back({why, member});
+    }
+  }
+};
+
+// The followers that have not replied within `timeout`, or lack the entry that requested the switch.
+NodeSet OutOfTouch(const Raft& raft, MonoTime now, Duration timeout) {
+  NodeSet missing;
+  if (raft.asleep()) return missing;
+  for (const Progress& peer : raft.leadership()->peers) {
+    if (now - peer.there_at() > timeout || peer.match < raft.mode().change)
+      Insert(missing, peer.node);
+  }
+  return missing;
+}
+
+// A member whose clock is slightly ahead may already have hidden keys as expired, so the next era starts that far ahead.
+// An unverified time could expire keys much too early.
+void AddSwitchTime(const ReplicaView& view, Now now, SwitchPlan& next) {
+  if (!view.clock.verified()) next.Block(GivenUp::kMemberAhead, {view.self()});
+  if (next.step.kind == StepKind::kComplete)
+    next.step.date_ms =
+        MillisOf(WallTime{view.clock.DateAt(now).ns + view.options.era.clock.bound.ns});
+}
+
+// The next step of a switch to strong, and the members that block it.
+SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, const Era& era) {
+  const Options& options = view.options;
+  const ModeState& mode = raft.mode();
+  SwitchPlan next;
+  next.step.change = mode.change;
+  if (mode.phase == Phase::kSteady || mode.phase == Phase::kPredrain) {
+    next.step.kind = StepKind::kFence;
+    next.Block(GivenUp::kDiffers, era.Damaged(raft.rows_of()));
+    next.Block(GivenUp::kMemberAway, era.Away());
+    next.Block(GivenUp::kMemberAway, OutOfTouch(raft, now.mono, options.heartbeat * 3));
+    next.Block(GivenUp::kMemberBehind, era.Behind(options.era.predrain_lag, mode.change));
+    next.Block(GivenUp::kMemberAhead, era.Ahead(view.clock.DateAt(now), options.era.clock));
+    AddSwitchTime(view, now, next);
+    return next;
+  }
+  next.step.kind = StepKind::kComplete;
+  next.Block(GivenUp::kNotFenced, era.NotFenced());
+  // The leader's own fence counts only once it is durable, like any other member's.
+  if (raft.acts_since() > view.durable) next.Block(GivenUp::kNotFenced, {view.self()});
+  if (!next.blockers.empty()) return next;
+  next.step.upto = mode.phase == Phase::kDraining ? mode.cut : era.Cut();
+  if (const NodeSet missing = era.NotAt(next.step.upto); missing.empty()) {
+    next.step.rows = era.Rows();
+    next.Block(GivenUp::kDiffers, era.Differing(raft.rows_of()));
+    AddSwitchTime(view, now, next);
+  } else if (mode.phase == Phase::kFenced && !era.AllAgree()) {
+    next.step.kind = StepKind::kCut;
+  } else {
+    next.Block(GivenUp::kNotDrained, missing);
+  }
+  return next;
+}
+
+Duration PhaseTimeout(const Options& options, Phase phase) {
+  return phase == Phase::kPredrain ? options.era.predrain_most : options.era.fenced_most;
+}
+
+}  // namespace
+
+// A thousand switches may be in progress, so a step does not check them all.
+void SwitchDriver::Drive(ReplicaContext& context, const EraTable& eras,
+                         const std::vector<GroupId>& moved) {
+  const MonoTime now = context.step.now.mono;
+  std::vector<GroupId> due;
+  for (const GroupId group : moved) {
+    if (switches_.contains(group)) due.push_back(group);
+  }
+  for (const GroupId group : context.groups.touched()) {
+    if (Track(context, group)) due.push_back(group);
+  }
+  if (now >= wakeup_) {
+    wakeup_ = kNever;
+    for (const auto& [group, current] : switches_) {
+      if (current.check_at <= now) {
+        due.push_back(group);
+      } else {
+        wakeup_ = std::min(wakeup_, current.check_at);
+      }
+    }
+  }
+  for (const GroupId group : due) {
+    const auto found = switches_.find(group);
+    if (found == switches_.end() || !found->second.leads) continue;
+    found->second.check_at = Advance(context, eras, group, found->second);
+    wakeup_ = std::min(wakeup_, found->second.check_at);
+  }
+}
+
+bool SwitchDriver::Track(const ReplicaContext& context, GroupId group) {
+  const Raft* raft = context.groups.Find(group);
+  if (raft == nullptr || raft->mode().phase == Phase::kSteady) {
+    switches_.erase(group);
+    return false;
+  }
+  Switch& current = switches_[group];
+  const bool fenced = raft->mode().phase != Phase::kPredrain;
+  if (current.change != raft->mode().change || current.fenced != fenced)
+    current = {.change = raft->mode().change,
+               .fenced = fenced,
+               .since = context.step.now.mono,
+               .leads = current.leads};
+  SOMETIMES(raft->leads() && !current.leads && fenced, "mode.next_leader_goes_on");
+  if (raft->leads() != current.leads) {
+    current.leads = raft->leads();
+    current.away_since = current.check_at = kNever;
+  }
+  return current.leads;
+}
+
+// A member that is unreachable for longer than a reconnect takes aborts the switch. A diverged member aborts it at once
+// after the fence; before the fence, there is time for a repair.
+MonoTime SwitchDriver::AbortAt(const Options& options, const Switch& current, Phase phase,
+                               const SwitchBlocker& blocker) {
+  const MonoTime until = current.since + PhaseTimeout(options, phase);
+  if (blocker.why == GivenUp::kDiffers)
+    return phase == Phase::kPredrain ? std::min(until, current.since + options.era.fenced_most)
+                                     : current.since;
+  if (blocker.why == GivenUp::kMemberAway && current.away_since != kNever)
+    return std::min(until, current.away_since + options.election_timeout_max);
+  return until;
+}
+
+MonoTime SwitchDriver::Advance(ReplicaContext& context, const EraTable& eras, GroupId group,
+                               Switch& current) {
+  const Options& options = context.step.options;
+  Raft& raft = context.groups.at(group);
+  const ModeState& mode = raft.mode();
+  const MonoTime now = context.step.now.mono;
+  const MonoTime until = current.since + PhaseTimeout(options, mode.phase);
+  const EraSlot* slot = eras.Current(context.groups, group);
+  if (slot == nullptr || !slot->era.ready()) return now < until ? until : kNever;
+
+  SwitchPlan next = PlanSwitchStep(context.view(), context.step.now, raft, slot->era);
+  bool due = next.blockers.empty();
+  if (!due) {
+    const SwitchBlocker blocker = next.blockers.front();
+    const bool away = blocker.why == GivenUp::kMemberAway;
+    SOMETIMES(blocker.why == GivenUp::kMemberAhead, "mode.member_ahead_of_time");
+    current.away_since = away ? std::min(current.away_since, now) : kNever;
+    due = now >= AbortAt(options, current, mode.phase, blocker);
+    next.step = {.kind = StepKind::kAbort,
+                 .change = mode.change,
+                 .upto = {},
+                 .why = blocker.why,
+                 .blocked_by = blocker.member};
+  }
+  if (due) raft.ProposeOwn(context.step, EntryKind::kSwitchStep, Payload(Encode(next.step)));
+  const bool predrain = mode.phase == Phase::kPredrain;
+  if (now < until) return predrain ? std::min(until, now + options.election_timeout_max) : until;
+  return now + options.election_timeout_max;
+}
+
+std::optional<SwitchOutlook> SwitchDriver::Outlook(const ReplicaView& view, const EraTable& eras,
+                                                   Now now, GroupId group) const {
+  const Raft* raft = view.groups.Find(group);
+  if (raft == nullptr || !raft->leads() || raft->replays() || group == kSystemGroup)
+    return std::nullopt;
+  // Until then, an earlier leader may have committed later steps.
+  if (raft->applied() < raft->leadership()->barrier) return std::nullopt;
+  SwitchOutlook outlook{.now = raft->mode()};
+  if (outlook.now.phase == Phase::kSteady && !raft->MaySwitchMode())
+    outlook.blockers.push_back({GivenUp::kMembersChange, NodeId()});
+  if (outlook.now.mode == Mode::kStrong) return outlook;  // a switch to eventual is a single entry
+  const EraSlot* slot = eras.Current(view.groups, group);
+  if (slot == nullptr || !slot->era.ready()) return std::nullopt;
+  const SwitchPlan next = PlanSwitchStep(view, now, *raft, slot->era);
+  outlook.blockers.insert(outlook.blockers.end(), next.blockers.begin(), next.blockers.end());
+  outlook.to_fetch = slot->era.ToFetch();
+  outlook.round_trips = kRoundTrips + (outlook.to_fetch > 0 ? 1 : 0);
+  if (const auto found = switches_.find(group); found != switches_.end()) {
+    const SwitchBlocker blocker =
+        outlook.blockers.empty() ? SwitchBlocker{} : outlook.blockers.front();
+    const MonoTime at = AbortAt(view.options, found->second, outlook.now.phase, blocker);
+    outlook.gives_up_in = std::max(at - now.mono, Duration());
+  }
+  return outlook;
+}
+
+}  // namespace quorate

@@ -1,0 +1,78 @@
+#include "engine/replica/timekeeper.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate {
+
+Timekeeper::Timekeeper(const Recovered& recovered, const Options& options)
+    : clock_(recovered.identity.node), floor_(recovered.time_floor_ms) {
+  // A switch to strong expires keys up to the clock bound ahead of cluster time.
+  const auto bound_ms = static_cast<std::uint64_t>(options.era.clock.bound.ns / 1'000'000);
+  recovered_floor_ms_ =
+      std::max(recovered.time_floor_ms, std::max(recovered.expired_before_ms, bound_ms) - bound_ms);
+}
+
+void Timekeeper::Start(MonoTime now) {
+  clock_.Start(now);
+  clock_.RaiseFloor(recovered_floor_ms_, now);
+}
+
+void Timekeeper::FollowCalendar(const Catalogue& catalogue, MonoTime now) {
+  clock_.SetCalendarOffset(Milliseconds(catalogue.calendar().offset_ms), now);
+  clock_.RaiseFloor(catalogue.calendar().floor_ms, now);
+}
+
+void Timekeeper::OnNotice(ReplicaContext& context, NodeId from, const ClockNotice& notice) {
+  if (clock_.verified() && !notice.agreed) SendNotices(context, from);
+  clock_.Observe(from, notice, context.step.now);
+}
+
+void Timekeeper::SendNotices(ReplicaContext& context, NodeId to) const {
+  StepContext& step = context.step;
+  const LinkSession session = step.peers.SessionOf(to);
+  if (session == LinkSession() || context.groups.at(kSystemGroup).replays()) return;
+  const auto send = [&](Message message) {
+    step.out.Emit(Send{.to = to,
+                       .session = session,
+                       .after = step.boot_write,
+                       .message = {kEveryGroup, std::move(message)}});
+  };
+  send(clock_.NoticeAt(step.now));
+  if (context.catalogue.version() < step.options.max_cluster_version)
+    send(VersionNotice{step.options.max_cluster_version});
+}
+
+bool Timekeeper::Update(ReplicaContext& context, const EraTable& eras) {
+  const StepContext& step = context.step;
+  const Raft& system = context.groups.at(kSystemGroup);
+  if (step.now.mono < clock_.NextWakeup() || system.replays()) return false;
+  if (!clock_.Update(system.configuration().Members(), step.now)) return false;
+  for (const PeerLink& link : step.peers.links()) SendNotices(context, link.node);
+  // A node that restarts alone continues the TTLs of eventual keys from its floor.
+  for (const auto& one : step.expiries.next()) {
+    if (eras.Current(context.groups, one.first) != nullptr) RefreshFloor(context);
+  }
+  if (reported_verified_) return false;
+  reported_verified_ = clock_.verified();
+  return true;
+}
+
+void Timekeeper::RefreshFloor(ReplicaContext& context) {
+  if (clock_.verified() && floor_.IsEnabled(context.catalogue.version()))
+    floor_.Refresh(context.step);
+}
+
+MonoTime Timekeeper::NextWakeup(const GroupSet& groups) const {
+  return groups.at(kSystemGroup).replays() ? kNever : clock_.NextWakeup();
+}
+
+SetCalendar Timekeeper::CalendarFromWallClock(const EraTable& eras, Now now) const {
+  std::uint64_t time_ms = MillisOf(clock_.DateAt(now));
+  for (const auto& [key, slot] : eras.slots())
+    time_ms = std::max(time_ms, MillisOf(slot.era.clock().last()));
+  return {.offset_ms = static_cast<std::int64_t>(time_ms - MillisOf(now.wall)),
+          .floor_ms = time_ms};
+}
+
+}  // namespace quorate

@@ -1,0 +1,35 @@
+#include "engine/replica/version_driver.h"
+
+#include <algorithm>
+
+namespace quorate {
+
+ClusterVersion VersionDriver::SupportedBy(const ReplicaView& view, NodeId node) const {
+  const ClusterVersion announced =
+      node == view.self() ? view.options.max_cluster_version : peers_.SupportedBy(node, view.peers);
+  return std::max(announced, view.catalogue.version());
+}
+
+// Members that are being added or removed count, too. So do those of an entry that is not applied yet.
+void VersionDriver::RaiseClusterVersion(ReplicaContext& context) const {
+  StepContext& step = context.step;
+  const Catalogue& catalogue = context.catalogue;
+  ClusterVersion version = step.options.max_cluster_version;
+  if (version <= catalogue.version()) return;
+  Raft& system = context.groups.at(kSystemGroup);
+  if (!system.leads() || system.applied() < system.log().last().index || step.space == Space::kLow)
+    return;
+  const auto limit_by = [&](NodeId node) {
+    version = std::min(version, SupportedBy(context.view(), node));
+  };
+  // A node that was forced into a new cluster still has the members of the old one in its catalogue.
+  if (system.configuration().ordered_at <= catalogue.members_at()) {
+    for (const auto& member : catalogue.members()) limit_by(member.first);
+  }
+  for (const NodeId node : system.configuration().Members()) limit_by(node);
+  if (version <= catalogue.version()) return;
+  SOMETIMES(system.log().last().index > Index(1), "version.raised_late");
+  system.ProposeOwn(step, EntryKind::kClusterVersion, Payload(EncodeClusterVersion(version)));
+}
+
+}  // namespace quorate

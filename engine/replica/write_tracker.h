@@ -1,0 +1,66 @@
+// engine/replica/write_tracker.h — the log writes that are not durable yet, and the groups that wait for each.
+//
+// Invariants: writes are added in the order of their numbers, and become durable in that order.
+#pragma once
+#include <algorithm>
+#include <deque>
+#include <optional>
+#include <utility>
+
+#include "absl/container/inlined_vector.h"
+#include "engine/base/match.h"
+#include "engine/base/time.h"
+#include "engine/effect.h"
+
+namespace quorate {
+
+class WriteTracker {
+ public:
+  using Groups = absl::InlinedVector<GroupId, 2>;
+
+  void Add(const Persist& persist, MonoTime now) {
+    Write write{.seq = persist.seq, .since = now, .groups = {}};
+    for (const LogRecord& record : persist.records) {
+      const GroupId group = GroupOf(record);
+      if (std::find(write.groups.begin(), write.groups.end(), group) == write.groups.end())
+        write.groups.push_back(group);
+    }
+    pending_.push_back(std::move(write));
+  }
+
+  void SetDurable(PersistSeq upto) { durable_ = upto; }
+  // Removes the oldest write if it is durable, and returns its groups.
+  std::optional<Groups> PopDurable() {
+    if (pending_.empty() || pending_.front().seq > durable_) return std::nullopt;
+    Groups groups = std::move(pending_.front().groups);
+    pending_.pop_front();
+    return groups;
+  }
+
+  const PersistSeq& durable() const { return durable_; }
+  // Whether the oldest write has been pending for longer than `limit`.
+  bool IsStalled(MonoTime now, Duration limit) const {
+    return !pending_.empty() && now - pending_.front().since > limit;
+  }
+
+ private:
+  struct Write {
+    PersistSeq seq;
+    MonoTime since;
+    Groups groups;
+  };
+
+  static GroupId GroupOf(const LogRecord& record) {
+    return std::visit(Match{
+                          [](const BootRecord&) { return kEveryGroup; },
+                          [](const SetTimeFloor&) { return kEveryGroup; },
+                          [](const auto& of_group) { return of_group.group; },
+                      },
+                      record);
+  }
+
+  PersistSeq durable_;
+  std::deque<Write> pending_;
+};
+
+}  // namespace quorate

@@ -1,0 +1,78 @@
+// engine/rows/history_state.h — the part of a namespace's meta row that describes its history.
+//
+// Model: reads and new watches need a revision at or above the *floor*. The changes below it are removed later, a few at
+//   a time. A *restart* gives up the whole history: when it is turned on for existing keys, after an eventual era, and
+//   when writes may have been lost. Keys that were written without a history report the revision `base`.
+// Stored: do not change the layout.
+#pragma once
+#include <algorithm>
+#include <cstdint>
+
+#include "engine/base/bytes.h"
+#include "engine/base/strong.h"
+
+namespace quorate::history {
+
+// By how much the revision jumps when later writes may have been lost, so that no revision is given out twice.
+inline constexpr std::int64_t kRecoveryJump = 1'000'000'000;
+// What a change counts towards `max_bytes` besides its key and the previous value.
+inline constexpr std::uint64_t kBytesPerChange = 64;
+
+inline std::int64_t Signed(Revision revision) {
+  return static_cast<std::int64_t>(revision.value());
+}
+
+struct State {
+  // The retention; 0: no limit. The changes of the current revision are always kept.
+  std::uint64_t max_revisions = 1'000'000;
+  std::uint64_t max_bytes = std::uint64_t{256} << 20;
+
+  std::int64_t base = 0;
+  std::int64_t floor = -1;
+  std::int64_t swept = 0;  // all changes below it are removed, and perhaps some of its own
+  std::uint64_t bytes = 0;
+  std::uint64_t leases = 0;
+  std::uint64_t lease_serial = 0;  // of the last grant or renewal
+  std::uint64_t digest = 0;        // sum over Table::kHistory, mod 2^64
+  friend bool operator==(const State&, const State&) = default;
+
+  // The changes from this revision on are all still stored.
+  std::int64_t intact_from() const { return std::max(base + 1, std::min(floor, swept + 1)); }
+
+  // Two steps: a watcher that has seen `revision` resumes at the next one, which has to be compacted already.
+  void RestartAfter(std::int64_t last, Revision& revision) {
+    base = last + 1;
+    floor = last + 2;
+    revision = Revision(static_cast<std::uint64_t>(floor));
+  }
+
+  // It allows a sixteenth more than the retention, so that not every write is followed by a `Trim`.
+  bool NeedsTrim(std::int64_t revision) const {
+    const auto exceeds = [](std::uint64_t amount, std::uint64_t limit) {
+      return limit != 0 && amount > limit && amount - limit > limit / 16;
+    };
+    const auto kept = static_cast<std::uint64_t>(revision + 1 - std::max<std::int64_t>(floor, 1));
+    return swept < floor || exceeds(kept, max_revisions) ||
+           (exceeds(bytes, max_bytes) && floor < revision);
+  }
+};
+
+inline void Encode(const State& state, Encoder& out) {
+  for (const std::int64_t revision : {state.base, state.floor, state.swept})
+    out.U64(static_cast<std::uint64_t>(revision));
+  for (const std::uint64_t number : {state.max_revisions, state.max_bytes, state.bytes,
+                                     state.leases, state.lease_serial, state.digest})
+    out.U64(number);
+}
+
+inline State DecodeState(Decoder& in) {
+  State state;
+  for (std::int64_t* const revision : {&state.base, &state.floor, &state.swept})
+    *revision = static_cast<std::int64_t>(in.U64());
+  for (std::uint64_t* const number : {&state.max_revisions, &state.max_bytes, &state.bytes,
+                                      &state.leases, &state.lease_serial, &state.digest})
+    *number = in.U64();
+  return state;
+}
+
+}  // namespace quorate::history

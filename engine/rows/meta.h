@@ -1,0 +1,83 @@
+// engine/rows/meta.h — the one row of a space that says as of when the others are.
+//
+// Model: written in the same batch as what it speaks of. A space without it is new-born, or unfinished.
+// Stored: do not change the layout. Errors: a status for bytes that `EncodeMeta` would not have written.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "engine/base/bytes.h"
+#include "engine/eventual/vector.h"
+#include "engine/mode/mode.h"
+#include "engine/raft/types.h"
+#include "engine/rows/history_state.h"
+#include "engine/rows/quota.h"
+
+namespace quorate {
+
+inline constexpr std::string_view kMetaKey = "state";  // in Table::kMeta
+
+struct KvMeta {
+  EntryId applied;
+  Revision revision;
+  std::uint64_t row_digest = 0;      // sum over Table::kRow, mod 2^64
+  std::uint64_t session_digest = 0;  // sum over Table::kSession and kSessionReply, mod 2^64
+  std::uint64_t row_count = 0;       // of Table::kRow
+  ModeState mode;
+  VersionVector merged;  // of an eventual era: what of it is in the rows
+  // Rows that were to be over by then are, to everybody, whatever any clock says. Never falls.
+  std::uint64_t expired_before = 0;
+  Size size;  // of the rows that have a value
+  QuotaState quota;
+  std::optional<history::State> history = {};
+  friend bool operator==(const KvMeta&, const KvMeta&) = default;
+};
+
+inline constexpr std::uint8_t kMetaFormat = 5;
+inline constexpr std::uint8_t kMetaFormatWithHistory = 6;
+
+inline std::string EncodeMeta(const KvMeta& meta) {
+  std::string out;
+  out.reserve(98);
+  Encoder encoder(out);
+  encoder.U8(meta.history ? kMetaFormatWithHistory : kMetaFormat);
+  encoder.U64(meta.applied.index.value());
+  encoder.U64(meta.applied.term.value());
+  encoder.U64(meta.revision.value());
+  encoder.U64(meta.row_digest);
+  encoder.U64(meta.session_digest);
+  encoder.U64(meta.row_count);
+  Encode(meta.mode, encoder);
+  Encode(meta.merged, encoder);
+  encoder.U64(meta.expired_before);
+  encoder.U64(meta.size.rows);
+  encoder.U64(meta.size.bytes);
+  Encode(meta.quota, encoder);
+  if (meta.history) Encode(*meta.history, encoder);
+  return out;
+}
+
+inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
+  Decoder decoder(bytes);
+  const std::uint8_t format = decoder.U8();
+  meta.applied.index = Index(decoder.U64());
+  meta.applied.term = Term(decoder.U64());
+  meta.revision = Revision(decoder.U64());
+  meta.row_digest = decoder.U64();
+  meta.session_digest = decoder.U64();
+  meta.row_count = decoder.U64();
+  meta.mode = DecodeModeState(decoder);
+  meta.merged = DecodeVector(decoder);
+  meta.expired_before = decoder.U64();
+  meta.size.rows = decoder.U64();
+  meta.size.bytes = decoder.U64();
+  meta.quota = DecodeQuotaState(decoder);
+  meta.history.reset();
+  if (format == kMetaFormatWithHistory) meta.history = history::DecodeState(decoder);
+  return decoder.done() && (format == kMetaFormat || format == kMetaFormatWithHistory);
+}
+
+}  // namespace quorate

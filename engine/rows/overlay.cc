@@ -1,0 +1,258 @@
+#include "engine/rows/overlay.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "engine/rows/scan.h"
+
+namespace quorate {
+
+absl::StatusOr<RowOverlay::Slot*> RowOverlay::Find(std::string_view key, ReadNeed need) {
+  const bool needs_value = need == ReadNeed::kValue || is_tracking_;  // for the undo record
+  bool is_new = false;
+  Slot* const slot = index_.FindOrAdd(key, [&] {
+    is_new = true;
+    slots_.emplace_back().first = key;
+    return &slots_.back().second;
+  });
+  if (!is_new && !(needs_value && slot->is_summary_)) return slot;
+  SOMETIMES(!is_new, "kv.value_read_after_summary");
+  absl::Status loaded =
+      needs_value ? Load(key, *slot) : Take(map_.GetOrSummary(space_, key), *slot);
+  if (!loaded.ok()) return loaded;
+  return slot;
+}
+
+absl::Status RowOverlay::Load(std::string_view key, Slot& slot) const {
+  return Take(AsRow(map_.Get(space_, Table::kRow, key)), slot);
+}
+
+absl::Status RowOverlay::Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) const {
+  if (!stored.ok()) return stored.status();
+  slot.kind_ = Slot::Kind::kNone;
+  slot.is_summary_ = stored->is_summary;
+  if (!stored->bytes) return absl::OkStatus();
+  if (stored->is_summary) {
+    RowSummary summary;
+    const bool is_summary = DecodeRowSummary(*stored->bytes, summary);
+    INVARIANT(is_summary);
+    Take(summary.row, slot);
+    slot.value_bytes_ = summary.value_bytes;
+    slot.digest_was_ = summary.digest;
+    return absl::OkStatus();
+  }
+  slot.stored_ = *std::move(stored->bytes);
+  RowView row;
+  if (!DecodeRow(slot.stored_, row)) return absl::DataLossError("a stored row is malformed");
+  Take(row, slot);
+  return absl::OkStatus();
+}
+
+absl::Status RowOverlay::ForEachStored(std::string_view from, std::string_view to,
+                                       MapLimit first_page, Visitor visit) const {
+  if (!to.empty() && to <= from) return absl::OkStatus();
+  const auto take = [&](const MapRow& stored) -> absl::StatusOr<ScanStep> {
+    RowView row;
+    if (!DecodeRow(stored.value, row)) return absl::DataLossError("a stored row is malformed");
+    const bool is_absent = row.tombstone() || IsOver(row.expiry_ms, date_ms_);
+    return visit(stored.key, is_absent ? nullptr : &row) ? ScanStep::kGoOn : ScanStep::kStop;
+  };
+  // Pages grow, for a long run of tombstones.
+  MapLimit page = first_page;
+  const auto scan_page = [&](const std::string& start) {
+    const MapLimit grown{std::min(4 * page.rows, kScanPage.rows),
+                         std::min(4 * page.bytes, kScanPage.bytes)};
+    return map_.Scan(space_, Table::kRow, start, to.empty() ? std::nullopt : std::optional(to),
+                     std::exchange(page, grown));
+  };
+  return ScanPages(from, scan_page, take);
+}
+
+absl::StatusOr<std::optional<std::string>> RowOverlay::FirstKey(std::string_view from,
+                                                                std::string_view to) const {
+  std::optional<std::string> first;
+  const auto visit = [&](std::string_view key, const RowView* row) {
+    const Slot* const slot = row == nullptr ? nullptr : index_.Find(key);
+    if (row != nullptr && (slot == nullptr || slot->present())) first = key;
+    return !first;
+  };
+  // The first row is usually present.
+  if (absl::Status scanned = ForEachStored(from, to, {.rows = 4, .bytes = 4096}, visit);
+      !scanned.ok())
+    return scanned;
+  for (auto slot = Ordered().lower_bound(from); slot != ordered_->end(); ++slot) {
+    if (first ? slot->first >= *first : !to.empty() && slot->first >= to) break;
+    if (slot->second->present()) return std::string(slot->first);
+  }
+  return first;
+}
+
+const absl::btree_map<std::string_view, const RowOverlay::Slot*>& RowOverlay::Ordered() const {
+  if (!ordered_) {
+    ordered_.emplace();
+    ForEachChanged(
+        [this](std::string_view key, const Slot& slot) { ordered_->emplace(key, &slot); });
+  }
+  return *ordered_;
+}
+
+std::optional<PendingRow> RowOverlay::FirstPending(std::string_view from) const {
+  const auto first = Ordered().lower_bound(from);
+  if (first == ordered_->end()) return std::nullopt;
+  if (first->second->kind_ == Slot::Kind::kNone) return PendingRow{first->first, std::nullopt};
+  return PendingRow{first->first, first->second->stored_};
+}
+
+absl::StatusOr<const RowOverlay::Slot*> RowOverlay::Peek(std::string_view key,
+                                                         Slot& scratch) const {
+  const Slot* const own = slots_.empty() ? nullptr : index_.Find(key);
+  if (own != nullptr && !own->is_summary_) return own;
+  if (absl::Status loaded = Load(key, scratch); !loaded.ok()) return loaded;
+  return &scratch;
+}
+
+std::vector<RowOverlay::Undo> RowOverlay::EndTracking() {
+  is_tracking_ = false;
+  for (const Undo& one : undo_) one.slot->has_undo_ = false;
+  return std::exchange(undo_, {});
+}
+
+void RowOverlay::ForgetUnchanged() {
+  slots_.remove_if([](const auto& slot) { return !slot.second.changed_; });
+  index_.Clear();
+  for (auto& kept : slots_) index_.FindOrAdd(kept.first, [&kept] { return &kept.second; });
+}
+
+// What `slot.stored_` holds.
+void RowOverlay::Take(const RowView& row, Slot& slot) const {
+  slot.kind_ = row.tombstone()                   ? Slot::Kind::kTombstone
+               : IsOver(row.expiry_ms, date_ms_) ? Slot::Kind::kOver
+                                                 : Slot::Kind::kRow;
+  slot.expiry_ms_ = row.expiry_ms;
+  slot.version_ = row.version;
+  slot.replaced_ = row.replaced;
+  slot.refreshed_ = row.refreshed;
+  slot.value_bytes_ = row.value.size();
+}
+
+// The map's own row leaves the digest only once, however often the batch writes it.
+void RowOverlay::BeforeChange(std::string_view key, Slot& slot) {
+  if (is_tracking_ && !std::exchange(slot.has_undo_, true))
+    undo_.push_back({key, &slot, slot.stored(), slot.present()});
+  growth_ -= slot.SizeUnder(key);
+  if (slot.changed_) return;
+  slot.changed_ = true;
+  if (ordered_) ordered_->emplace(key, &slot);
+  slot.was_stored_ = slot.kind_ != Slot::Kind::kNone;
+  SOMETIMES(slot.is_summary_, "kv.replaced_by_summary");
+  if (!std::exchange(slot.is_summary_, false) && slot.was_stored_)
+    slot.digest_was_ = DigestOfMapRow(Table::kRow, key, slot.stored_);
+  if (slot.kind_ == Slot::Kind::kTombstone) slot.tombstone_was_ = slot.version_;
+  slot.expiry_was_ = slot.expiry_ms_;
+}
+
+void RowOverlay::Put(std::string_view key, Slot& slot, const Version& version,
+                     std::string_view value, std::uint64_t expiry_ms) {
+  Store(key, slot, {.version = version, .expiry_ms = expiry_ms, .flags = 0, .value = value});
+}
+
+void RowOverlay::Store(std::string_view key, Slot& slot, const RowView& row) {
+  BeforeChange(key, slot);
+  slot.stored_ = EncodeRow(row);
+  Take(row, slot);
+  growth_ += slot.SizeUnder(key);
+}
+
+void RowOverlay::Delete(std::string_view key, Slot& slot) {
+  BeforeChange(key, slot);
+  slot.kind_ = Slot::Kind::kNone;
+  slot.version_ = Version{};
+  slot.replaced_ = Version{};
+  slot.refreshed_ = Version{};
+  std::string().swap(slot.stored_);
+  slot.value_bytes_ = 0;
+  slot.expiry_ms_ = 0;
+}
+
+void RowOverlay::AdvanceTo(std::uint64_t date_ms) {
+  REQUIRE(date_ms >= date_ms_);
+  date_ms_ = date_ms;
+  for (auto& [key, slot] : slots_) {
+    if (slot.kind_ == Slot::Kind::kRow && IsOver(slot.expiry_ms_, date_ms))
+      slot.kind_ = Slot::Kind::kOver;
+  }
+}
+
+// What the batch has changed is not in the map yet.
+absl::StatusOr<std::vector<std::string>> RowOverlay::OverWithin(std::uint64_t after_ms,
+                                                                std::uint64_t upto_ms,
+                                                                std::size_t most) const {
+  if (after_ms >= upto_ms) return std::vector<std::string>();
+  const bool ends = upto_ms < std::numeric_limits<std::uint64_t>::max();
+  return OverBetween(ExpiryKey(after_ms + 1, {}), ends ? ExpiryKey(upto_ms + 1, {}) : std::string(),
+                     most);
+}
+
+absl::StatusOr<std::vector<std::string>> RowOverlay::OverBetween(std::string_view from,
+                                                                 std::string_view to,
+                                                                 std::size_t most,
+                                                                 std::string_view first) const {
+  std::vector<std::string> found;  // as keys of Table::kExpiry
+  for (const auto& [key, slot] : slots_) {
+    if (!slot.changed_ || slot.expiry_ms_ == 0) continue;
+    std::string listed = ExpiryKey(slot.expiry_ms_, key);
+    if (listed >= from && (to.empty() || listed < to)) found.push_back(std::move(listed));
+  }
+  std::size_t stored = 0;
+  const auto take = [&](MapRow& row) -> absl::StatusOr<ScanStep> {
+    std::uint64_t expiry_ms = 0;
+    std::string_view key;
+    if (!DecodeExpiryKey(row.key, expiry_ms, key))
+      return absl::DataLossError("a stored expiry is none");
+    const Slot* const slot = index_.Find(key);
+    if (slot != nullptr && slot->changed_) return ScanStep::kGoOn;
+    found.push_back(std::move(row.key));
+    return ++stored < most ? ScanStep::kGoOn : ScanStep::kStop;
+  };
+  const ScanRange over{Table::kExpiry,
+                       std::max(from, first),
+                       to.empty() ? std::nullopt : std::optional(to),
+                       {.rows = std::min(most, kScanPage.rows), .bytes = kScanPage.bytes}};
+  if (absl::Status scanned = ScanRows(map_, space_, over, take); !scanned.ok()) return scanned;
+  std::sort(found.begin(), found.end());
+  if (found.size() > most) found.resize(most);
+  for (std::string& key : found) key.erase(0, sizeof(std::uint64_t));
+  return found;
+}
+
+void RowOverlay::Flush(std::vector<MapChange>& changes, KvMeta& meta) {
+  changes.reserve(changes.size() + slots_.size() + 2);
+  meta.size += growth_;
+  growth_ = {};
+  for (auto& [key, slot] : slots_) {
+    if (!slot.changed_) continue;
+    meta.row_digest -= slot.digest_was_;
+    if (slot.was_stored_) --meta.row_count;
+    if (slot.tombstone_was_ != Version{})
+      changes.push_back({Table::kTombstone, TombstoneKey(slot.tombstone_was_, key), std::nullopt});
+    if (slot.kind_ == Slot::Kind::kTombstone)
+      changes.push_back({Table::kTombstone, TombstoneKey(slot.version_, key), std::string()});
+    if (slot.expiry_was_ != 0)
+      changes.push_back({Table::kExpiry, ExpiryKey(slot.expiry_was_, key), std::nullopt});
+    if (slot.expiry_ms_ != 0)
+      changes.push_back({Table::kExpiry, ExpiryKey(slot.expiry_ms_, key), std::string()});
+    MapChange& change = changes.emplace_back();
+    change.table = Table::kRow;
+    change.key = key;
+    if (slot.kind_ == Slot::Kind::kNone) continue;
+    meta.row_digest += DigestOfMapRow(Table::kRow, key, slot.stored_);
+    ++meta.row_count;
+    change.value = std::move(slot.stored_);
+  }
+  slots_.clear();
+  index_.Clear();
+  ordered_.reset();
+}
+
+}  // namespace quorate

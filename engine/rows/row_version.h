@@ -1,0 +1,44 @@
+// engine/rows/row_version.h — the version of a row, which identifies one write of its key.
+//
+// Model: in a strong era `ord` is the log index of the write, and `origin` is 0 unless the entry writes a key again
+//   after a client was shown its version (`BatchOp` in kv/txn.h). In an eventual era they are the write's timestamp and
+//   origin. Stored: do not change the layout.
+#pragma once
+#include <compare>
+#include <cstdint>
+#include <limits>
+
+#include "engine/base/bytes.h"
+
+namespace quorate {
+
+// {} stands for an absent key.
+struct Version {
+  std::uint32_t era = 0;
+  std::uint64_t ord = 0;
+  std::uint16_t origin = 0;
+  friend constexpr auto operator<=>(const Version&, const Version&) = default;
+};
+
+// Whether a row with that expiry time (0: none) has expired at that cluster time.
+constexpr bool IsOver(std::uint64_t expiry_ms, std::uint64_t date_ms) {
+  return expiry_ms != 0 && expiry_ms <= date_ms;
+}
+
+void EncodeVersion(const Version& version, auto& encoder) {
+  encoder.Varint(version.era);
+  encoder.Varint(version.ord);
+  encoder.Varint(version.origin);
+}
+
+// Fails the decoder if a part does not fit its type.
+inline Version DecodeVersion(Decoder& decoder) {
+  const std::uint64_t era = decoder.Varint();
+  const std::uint64_t ord = decoder.Varint();
+  const std::uint64_t origin = decoder.Varint();
+  if (era > std::numeric_limits<std::uint32_t>::max()) decoder.Fail();
+  if (origin > std::numeric_limits<std::uint16_t>::max()) decoder.Fail();
+  return Version{static_cast<std::uint32_t>(era), ord, static_cast<std::uint16_t>(origin)};
+}
+
+}  // namespace quorate

@@ -1,0 +1,95 @@
+// sim/client/adapter.h — the protocol adapter of a simulated process: every client enters the engine through its service.
+//
+// Model: each connection (messages.h) is one of the service. Its requests wait here while that is full, and its results
+//   stay in the service while the client does not read. Connections are served in iterations of their own, like those of
+//   an event loop.
+// Violations: those of sim/check/connections.h, which is told here what is submitted and taken.
+// Units: virtual nanoseconds.
+#pragma once
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "engine/service/service.h"
+#include "sim/client/messages.h"
+#include "sim/client/watch_streams.h"
+#include "sim/network/wire.h"
+#include "sim/world/shared.h"
+
+namespace quorate::sim {
+
+class Adapter {
+ public:
+  Adapter(Shared& shared, Wire& wire, NodeId node, const Options& options);
+  void Attach(const Host& host, const MapStore& map);
+
+  // ---- the engine
+  service::Service& service() { return service_; }
+  // Any step may end a wait for replicas.
+  void OnStep() { has_stepped_ = true; }
+
+  // ---- connections
+  void Receive(ClientCall call);
+  // No effect if it has not arrived here.
+  void Reset(Socket& socket);
+  void ResetAll();
+  // The client sends nothing more, reads at once, and waits for replicas only briefly.
+  void WindDown(Socket& socket, Now now);
+  // Resets the pipelines that are finished, and returns whether all requests are. `since`: when the core had a leader.
+  // Violations: CONN-11 if a connection gets no result for `bound_ns`.
+  bool Drain(std::int64_t since, std::int64_t bound_ns);
+
+  // Whether an iteration has something to do now.
+  bool HasWork() const;
+  // When a slow client reads again.
+  std::optional<std::int64_t> NextRead() const;
+  // Returns the requests for the engine.
+  std::vector<ClientRequest> Iterate(Now now);
+
+ private:
+  // A request whose result was not taken.
+  struct Pending {
+    enum class Kind : std::uint8_t { kData, kManagement, kRefusedHere };
+    Kind kind = Kind::kData;
+    ConnectionRequest::Kind form = {};  // of kData
+  };
+  struct Link {
+    std::shared_ptr<Socket> socket;
+    service::ConnectionId id;
+    std::deque<ClientRequestItem> unsubmitted = {};
+    std::deque<Pending> pending = {};
+    bool may_have_result = false;
+    std::int64_t last_result_at = 0;
+
+    bool is_idle() const { return unsubmitted.empty() && pending.empty(); }
+    bool waits_for_replicas() const;
+  };
+
+  std::uint64_t ClusterTimeMs(Now now) const;
+  void Advance(Now now);
+  void Close(std::uint32_t socket);
+  static std::int64_t ReadsAt(const Link& link);
+  void RunRounds();
+  void TakeResults(Link& link, Now now);
+  void NoteResult(const Link& link, ConnectionRequest::Kind form, const service::Result& result);
+  void Submit(Link& link, ClientRequestItem item, Now now);
+  void SubmitData(Link& link, GroupId group, DataRequest data, Now now);
+  void RecordWrite(const Socket& socket, GroupId group, const ConnectionRequest& request);
+  void CheckProgress();
+
+  Shared& shared_;
+  Wire& wire_;
+  const NodeId node_;
+  const Duration request_timeout_;
+  const KvLimits limits_;
+  const Host* host_ = nullptr;
+  service::Service service_;
+  WatchStreams streams_{shared_, service_.watches(), node_};
+  std::map<std::uint32_t, Link> links_;  // by socket
+  bool has_stepped_ = false;             // since the last iteration
+};
+
+}  // namespace quorate::sim

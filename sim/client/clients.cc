@@ -1,0 +1,182 @@
+#include "sim/client/clients.h"
+
+#include <algorithm>
+#include <set>
+
+#include "sim/client/adapter.h"
+
+namespace quorate::sim {
+namespace {
+
+std::size_t ScheduledOperations(const RunConfig& config) {
+  std::size_t count = 0;
+  for (const ScheduleEntry& entry : config.schedule) {
+    if (std::holds_alternative<OperationAction>(entry.action)) ++count;
+  }
+  return count;
+}
+
+std::size_t BurstClients(const RunConfig& config) {
+  return HasBursts(config) ? static_cast<std::size_t>(config.workload.burst.clients) : 0;
+}
+
+}  // namespace
+
+std::size_t Clients::EndpointsOf(const RunConfig& config) {
+  const std::size_t count =
+      static_cast<std::size_t>(config.workload.clients) + 1 + ScheduledOperations(config);
+  if (config.script) return std::max(count, ClientsOf(config));
+  return count + BurstClients(config) +
+         static_cast<std::size_t>(config.workload.connections.clients);
+}
+
+Clients::Clients(Shared& shared, Wire& wire, const std::vector<std::unique_ptr<Machine>>& machines)
+    : shared_(shared), context_{shared, wire, machines, Directory(shared)} {
+  const std::size_t count = EndpointsOf(shared.config);
+  for (std::uint32_t number = 0; number < count; ++number) clients_.emplace_back(context_, number);
+  if (shared.config.script) {
+    TakeScript(*shared.config.script);
+  } else {
+    TakeWorkload();
+  }
+}
+
+void Clients::TakeScript(const Script& script) {
+  std::set<std::uint32_t> with_session;
+  for (const ScriptedOperation& step : script.operations) {
+    clients_[step.client].Follow(&step);
+    if (step.in_session) with_session.insert(step.client);
+  }
+  context_.are_sessions_kept =
+      with_session.size() <= shared_.config.cluster.options.kv.max_sessions;
+}
+
+void Clients::TakeWorkload() {
+  const RunConfig& config = shared_.config;
+  const WorkloadConfig& work = config.workload;
+  const std::size_t max_sessions = config.cluster.options.kv.max_sessions;
+  const std::size_t first_pipelined =
+      clients_.size() - static_cast<std::size_t>(work.connections.clients);
+  // Only the named clients may be more than the sessions that a namespace keeps.
+  std::size_t sessions = 0;
+  const auto has_session = [&](std::uint32_t number) {
+    const bool wants =
+        Choice(shared_.seed, "client.uses_sessions", ClientKey(number)).Chance(work.sessions_parts);
+    const bool has =
+        wants && (std::cmp_less(number, work.named_clients) || sessions < max_sessions);
+    sessions += has ? 1 : 0;
+    return has;
+  };
+  for (std::uint32_t number = 0; number < clients_.size(); ++number) {
+    Client& client = clients_[number];
+    if (number >= first_pipelined) {
+      client.DrawFrom(
+          {config, shared_.seed, number, static_cast<std::int64_t>(number - first_pipelined)},
+          false);
+    } else if (number >= first_pipelined - BurstClients(config)) {
+      client.DrawInBursts({config, shared_.seed, number}, has_session(number));
+    } else if (std::cmp_less(number, work.clients)) {
+      client.DrawFrom({config, shared_.seed, number}, has_session(number));
+    }
+  }
+  context_.are_sessions_kept = sessions <= max_sessions;
+  administrator().Administer();
+}
+
+void Clients::Start() {
+  for (Client& client : clients_) client.ScheduleTurn();
+}
+
+bool Clients::OnEvent(const Event& event) {
+  Client& client = clients_[event.node];
+  if (event.kind == EventKind::kClientTurn) return client.OnTurn(event);
+  if (event.kind == EventKind::kClientTimeout) return client.OnTimeout(event);
+  const std::optional<ClientAnswer> answer = context_.wire.TakeAnswer(event.slot);
+  const bool has_acted = answer && client.OnAnswer(*answer);
+  if (context_.directory.TakeDropped() && !shared_.config.script) administrator().ScheduleTurn();
+  return has_acted;
+}
+
+void Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node) {
+  const std::optional<std::size_t> name_space = context_.directory.Find(action.name_space);
+  if (!name_space || !GroupOf(*name_space)) return;
+  ScriptedOperation step;
+  step.node = node;
+  step.name_space = *name_space;
+  std::optional<Mode> mode;
+  switch (action.op) {
+    case ScheduledOp::kPut:
+      step.what = Command(Put{action.key, action.value});
+      break;
+    case ScheduledOp::kDelete:
+      step.what = Command(Delete{action.key});
+      break;
+    case ScheduledOp::kGet:
+      step.what = ScriptedRead{Get{action.key}};
+      break;
+    case ScheduledOp::kDropNamespace:
+      step.what = ScriptedDrop{};
+      break;
+    case ScheduledOp::kSwitchMode:
+      step.what = ScriptedSwitch{};
+      mode = action.mode;
+      break;
+  }
+  clients_[static_cast<std::size_t>(shared_.config.workload.clients) + 1 + nth].Issue(step, mode);
+}
+
+void Clients::Burst(NodeId node, std::size_t name_space) {
+  for (Client& client : clients_) client.Burst(node, name_space);
+}
+
+std::vector<std::size_t> Clients::PendingAt(NodeId node) const {
+  std::vector<std::size_t> pending(shared_.config.namespaces.size());
+  for (const Client& client : clients_) {
+    const std::optional<ClientOperation>& operation = client.operation();
+    if (operation && operation->call && client.node() == node) ++pending[operation->name_space];
+  }
+  return pending;
+}
+
+std::optional<GroupId> Clients::GroupOf(const std::string& name_space) const {
+  const std::optional<std::size_t> found = context_.directory.Find(name_space);
+  return found ? GroupOf(*found) : std::nullopt;
+}
+
+void Clients::Hold(const std::vector<NodeId>& nodes) {
+  if (std::exchange(context_.phase, ClientContext::Phase::kHolding) ==
+      ClientContext::Phase::kHolding)
+    return;
+  context_.directory.UseOnly(nodes);
+  draining_since_.reset();
+  for (Client& client : clients_) client.OnHold();
+}
+
+bool Clients::Drain(std::int64_t operation_ns) {
+  const std::int64_t since = *(draining_since_ = draining_since_.value_or(shared_.now()));
+  // A read may wait for later reads to time out, be retried for one timeout, and then time out itself.
+  const std::int64_t bound_ns =
+      5 * shared_.config.cluster.options.request_timeout.ns + 4 * operation_ns;
+  bool is_drained = true;
+  for (const NodeId node : context_.directory.nodes()) {
+    Machine& machine = *context_.machines[node.value() - 1];
+    if (!machine.serving()) continue;
+    is_drained &= machine.adapter().Drain(since, bound_ns);
+    machine.ScheduleService();
+  }
+  return is_drained;
+}
+
+void Clients::Serve(std::int64_t bound_ns) {
+  context_.phase = ClientContext::Phase::kServing;
+  context_.serve_bound_ns = bound_ns;
+  context_.serving_since = shared_.now();
+  for (Client& client : clients_) client.OnServe();
+}
+
+bool Clients::idle() const {
+  return std::ranges::none_of(clients_,
+                              [](const Client& client) { return client.operation().has_value(); });
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,79 @@
+#include "sim/client/operation.h"
+
+#include <array>
+
+#include "engine/base/prf.h"
+#include "sim/client/key_operations.h"
+#include "sim/history/reference_txn.h"
+
+namespace quorate::sim {
+
+DataRequest RequestFor(const Call& call, const KeyRequestOptions& options) {
+  using Kind = ConnectionRequest::Kind;
+  const Read* const read = std::get_if<Read>(&call);
+  DataRequest data{
+      {.kind = read == nullptr ? Kind::kWrite : Kind::kRead, .txn = TxnOf(call, !options.id)}};
+  data.id = options.id;
+  ConnectionRequest& request = data.request;
+  const std::uint64_t bits = Mix(DigestOf(request.txn).value ^ options.client);
+  const bool is_eventual = options.standing.mode == Mode::kEventual;
+  if (options.client % 4 == 2) request.required_mode = options.standing.mode;
+  if (read == nullptr) {
+    // The healed core is a quorum, and perhaps no more.
+    constexpr std::array kCopies = {kQuorumOfCopies, kOneCopy,  kOneCopy,
+                                    kOneCopy,        Copies(2), kAllCopies};
+    const Copies copies = kCopies[Below(bits, options.is_serving ? 4 : kCopies.size())];
+    request.count = (is_eventual ? copies : kOneCopy).value();
+    return data;
+  }
+  request.reads_stale = read->stale;
+  if (is_eventual && Below(bits, 4) == 0) request.level = ConnectionRequest::Level::kQuorum;
+  if (!is_eventual && read->stale && bits % 2 == 1 && request.required_mode != Mode::kEventual)
+    request.span_ns = Milliseconds(std::int64_t{1} << Below(Mix(bits), 12)).ns;
+  return data;
+}
+
+bool IsFinalRefusal(const ClientOperation& operation, Refusal refusal) {
+  return operation.data() != nullptr && operation.data()->id &&
+         (refusal == Refusal::kWrongEpoch || refusal == Refusal::kWrongMode);
+}
+
+bool IsRefusedByDesign(const ClientOperation& operation, const service::Result& result) {
+  if (result.failure == service::Failure::kNeedsVersion4 ||
+      result.failure == service::Failure::kContention)
+    return true;
+  const Outcome& outcome = result.outcome;
+  switch (outcome.refusal) {
+    case Refusal::kWrongMode:
+    case Refusal::kClockSkewed:
+    case Refusal::kTooFew:
+    case Refusal::kNoReplica:
+    case Refusal::kBehind:
+    case Refusal::kOverQuota:
+      return true;
+    case Refusal::kWrongEpoch:
+      return IsFinalRefusal(operation, outcome.refusal) ||
+             (outcome.standing && outcome.standing->epoch > operation.epoch);
+    case Refusal::kNone:
+    case Refusal::kNoLeader:
+    case Refusal::kTimeout:
+    case Refusal::kBusy:
+    case Refusal::kNoSpace:
+    case Refusal::kTooBig:
+    case Refusal::kNoSuchNamespace:
+    case Refusal::kMalformed:
+    case Refusal::kStopped:
+    case Refusal::kLoading:
+    case Refusal::kSwitching:
+      break;
+  }
+  return false;
+}
+
+bool IsOversized(const ClientOperation& operation, const KvLimits& limits) {
+  if (operation.data() == nullptr) return false;
+  const TxnShape shape = ShapeOf(DecodedTxn(operation.data()->request.txn));
+  return !shape.Fits(limits.txn_sizes()) || !shape.Fits(limits.sizes());
+}
+
+}  // namespace quorate::sim

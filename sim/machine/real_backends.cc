@@ -1,0 +1,191 @@
+#include "sim/machine/real_backends.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace quorate::sim {
+namespace {
+
+// A buffered row takes about 200 bytes.
+constexpr std::array<std::size_t, 4> kBufferCacheBytes = {0, 1024, 2048, 65536};
+constexpr std::array<std::size_t, 3> kBufferFlushBytes = {512, 2048, 16384};
+
+Choice BackendChoice(const Shared& shared, std::string_view site, NodeId node) {
+  return {shared.config.cluster.options.seed, site, NodeKey(node)};
+}
+
+}  // namespace
+
+// ---- the segment log -----------------------------------------------------------------------------------
+
+SegmentBackend::SegmentBackend(Shared& shared, NodeId node, MemKv& reference)
+    : CheckedKv(shared.verdicts, NodeName(node) + ": the segment log", reference),
+      shared_(shared),
+      segment_bytes_(static_cast<std::size_t>(shared.config.disk.segment_bytes)),
+      crashes_(BackendChoice(shared, "segment.crash", node)) {}
+
+absl::Status SegmentBackend::CreateFiles() {
+  files_ = SimFiles();
+  has_files_ = true;
+  was_killed_ = was_torn_ = was_rotating_ = false;
+  KvBatch rows;
+  for (const auto& [key, value] : reference().rows()) rows.emplace_back(KvPut{key, value});
+  const absl::StatusOr<std::unique_ptr<SegmentKv>> log =
+      SegmentKv::Open(files_.Open(), segment_bytes_);
+  absl::Status status = log.ok() ? (*log)->Write(std::move(rows)) : log.status();
+  if (status.ok()) status = (*log)->Sync();
+  files_.Complete(files_.counts().operations);
+  return status;
+}
+
+absl::Status SegmentBackend::Open() {
+  log_.reset();
+  if (!has_files_) {
+    if (absl::Status status = CreateFiles(); !status.ok()) return status;
+  }
+  absl::StatusOr<std::unique_ptr<SegmentKv>> log = SegmentKv::Open(files_.Open(), segment_bytes_);
+  if (!log.ok()) return log.status();
+  log_ = *std::move(log);
+  if (std::exchange(was_torn_, false)) Mark(shared_, "segment.recovered_from_torn_write");
+  if (std::exchange(was_rotating_, false)) Mark(shared_, "segment.recovered_from_rotation");
+  if (std::exchange(was_killed_, false)) {
+    Mark(shared_, "segment.recovered_from_page_cache");
+    // The checkers count what survived the kill as durable, so no crash interrupts this recovery.
+    files_.Complete(files_.counts().operations);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status SegmentBackend::Write(KvBatch batch) {
+  const absl::Status injected = reference().Write(batch);
+  if (!injected.ok()) files_.FailNext(injected);
+  const SimFiles::Counts before = files_.counts();
+  absl::Status status = log_->Write(std::move(batch));
+  CheckStatus(status, files_.has_failed());
+  if (!injected.ok()) return status;
+  const SimFiles::Counts& after = files_.counts();
+  // A write syncs only to start a segment, and reads only to move rows out of the oldest one.
+  unsynced_.push_back(
+      {reference().written(), before.operations, after.operations, after.syncs > before.syncs});
+  if (after.reads > before.reads) Mark(shared_, "segment.cleaned");
+  if (after.reuses > before.reuses) Mark(shared_, "segment.file_reused");
+  return status;
+}
+
+absl::Status SegmentBackend::SyncUpTo(std::uint64_t upto) {
+  absl::Status injected = reference().SyncUpTo(upto);
+  if (!injected.ok()) files_.FailNext(injected);
+  absl::Status status = log_->Sync();
+  CheckStatus(status, files_.has_failed());
+  if (!injected.ok()) return injected;  // even if the log had nothing left to sync
+  files_.Complete(files_.counts().operations);
+  unsynced_.clear();
+  return status;
+}
+
+std::uint64_t SegmentBackend::EndOfWrite(std::uint64_t number) const {
+  std::uint64_t end = files_.completed();
+  for (const UnsyncedWrite& write : unsynced_) {
+    if (write.number <= number) end = std::max(end, write.end);
+  }
+  return end;
+}
+
+void SegmentBackend::Crash(std::uint64_t keep) {
+  Choice choice(crashes_.Bits(), "segment.tear", 0);
+  const std::uint64_t kept = reference().durable() + keep;
+  // Closing issues the operations of an orderly shutdown, which the crash may interrupt too.
+  log_.reset();
+  const std::uint64_t first = EndOfWrite(kept);
+  const std::uint64_t last =
+      kept >= reference().written()
+          ? files_.counts().operations
+          : EndOfWrite(choice.Below(2) == 0 ? kept + 1 : reference().written());
+  const std::uint64_t crash_at = first + choice.Below(last - first + 1);
+  was_rotating_ = std::ranges::any_of(unsynced_, [crash_at](const UnsyncedWrite& write) {
+    return write.rotates && write.begin < crash_at && crash_at < write.end;
+  });
+  unsynced_.clear();
+  was_killed_ = choice.Below(4) == 0;
+  files_.Complete(first);
+  if (keep > 0 && !was_killed_) files_.WriteBack();
+  files_.Complete(crash_at);
+  was_torn_ = files_.Kill(choice);
+  if (!was_killed_ && files_.CutPower(choice)) was_torn_ = true;
+
+  // The checkers need to know now what survived. The next boot recovers from the untouched files.
+  SimFiles copy = files_;
+  const absl::StatusOr<std::unique_ptr<SegmentKv>> log =
+      SegmentKv::Open(copy.Open(), segment_bytes_);
+  CrashReferenceTo(log.ok() ? absl::StatusOr<const KvReader*>(log->get()) : log.status());
+}
+
+// ---- the write buffer ----------------------------------------------------------------------------------
+
+BufferBackend::BufferBackend(Shared& shared, NodeId node, MemKv& reference)
+    : CheckedKv(shared.verdicts, NodeName(node) + ": the write buffer", reference),
+      shared_(shared),
+      boots_(BackendChoice(shared, "buffer.boot", node)),
+      steps_(BackendChoice(shared, "buffer.step", node)),
+      crashes_(BackendChoice(shared, "buffer.crash", node)) {}
+
+void BufferBackend::Open() {
+  flush_.reset();
+  buffer_.reset();
+  disk_.Replace(reference().rows());
+  const std::size_t cache_bytes = kBufferCacheBytes[boots_.Below(kBufferCacheBytes.size())];
+  buffer_ = std::make_unique<BufferedKv>(disk_, cache_bytes);
+  gaps_ = std::make_unique<GapCache>(
+      *buffer_, [] { return MonoTime(); }, Duration());
+  flush_bytes_ = kBufferFlushBytes[boots_.Below(kBufferFlushBytes.size())];
+  flushed_upto_ = reference().written();
+}
+
+absl::Status BufferBackend::Write(KvBatch batch) {
+  if (absl::Status injected = reference().Write(batch); !injected.ok()) return injected;
+  absl::Status status = gaps_->Write(std::move(batch));
+  CheckStatus(status, disk_.failed());
+  if (!flush_) {
+    if (buffer_->unsynced_bytes() >= flush_bytes_) BeginFlush();
+    return status;
+  }
+  Mark(shared_, "buffer.written_during_flush");
+  if (steps_.Below(2) == 0 && !buffer_->WriteNextLayer(*flush_)) return FinishFlush();
+  return status;
+}
+
+void BufferBackend::BeginFlush() {
+  if (flush_) FinishFlush().IgnoreError();  // the buffer repeats the error in the next flush
+  flush_ = buffer_->BeginSync();
+  flushing_upto_ = reference().written();
+}
+
+absl::Status BufferBackend::FinishFlush() {
+  absl::Status status = buffer_->FinishSync(*std::exchange(flush_, std::nullopt));
+  CheckStatus(status, disk_.failed());
+  if (status.ok()) flushed_upto_ = flushing_upto_;
+  return status;
+}
+
+absl::Status BufferBackend::SyncUpTo(std::uint64_t upto) {
+  const absl::Status injected = reference().SyncUpTo(upto);
+  if (injected.ok() && upto <= flushed_upto_) return absl::OkStatus();
+  if (!flush_ || flushing_upto_ < upto) BeginFlush();
+  if (!injected.ok()) disk_.FailNextSync(injected);
+  return FinishFlush();
+}
+
+void BufferBackend::Crash(std::uint64_t keep) {
+  const std::uint64_t bits = crashes_.Bits();
+  if (keep >= reference().unsynced() && keep > 0) {
+    BeginFlush();
+    FinishFlush().IgnoreError();
+  }
+  const std::uint64_t layers = keep == 0 ? 0 : Below(bits, disk_.unsynced() + 1);
+  if (disk_.unsynced() > 0) Mark(shared_, "buffer.crashed_during_flush");
+  disk_.Crash(layers);
+  CrashReferenceTo(&disk_);
+}
+
+}  // namespace quorate::sim

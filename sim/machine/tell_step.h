@@ -1,0 +1,21 @@
+// sim/machine/tell_step.h — a node's step as lines of the trace.
+//
+// Model: the input, then one line for each group that it touched, then one for each effect. A group's line is its role
+//   followed by pairs of a name and a value without spaces. sim/report/timeline.h reads these lines.
+// Errors: none.
+#pragma once
+#include <string>
+
+#include "engine/replica.h"
+#include "sim/world/trace.h"
+
+namespace quorate::sim {
+
+// "Applied g0 upto=7"
+std::string TellInput(const Input& input);
+// "  g0 leader term 2 last 7@2 durable 7 commit 7 applied 6 vote n1"
+std::string TellGroup(const Replica& replica, const Raft& raft);
+// Also names each namespace that the effects create.
+void TraceEffects(Trace& trace, NodeId node, const Replica& replica, const Effects& effects);
+
+}  // namespace quorate::sim

@@ -1,0 +1,51 @@
+// sim/network/uplink.h — a process's outgoing links, when their bandwidth is limited.
+//
+// Model: the real send queue (net/send_queue.h) decides the order. Each link transmits one piece at a time, and hands a frame
+//   to the network when its last byte has left. From `time.horizon` on, transmitting takes no time.
+// Units: virtual nanoseconds.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "net/link_table.h"
+#include "net/send_queue.h"
+#include "sim/network/wire.h"
+#include "sim/world/shared.h"
+
+namespace quorate::sim {
+
+class Uplink {
+ public:
+  Uplink(Shared& shared, Wire& wire, NodeId self, const LinkTable& links);
+
+  void Send(Outgoing outgoing);
+  // Ends the transmissions that are due, and starts the next ones.
+  void Advance();
+  // nullopt: nothing is being transmitted.
+  std::optional<std::int64_t> NextDue() const;
+  void AllowFragments() { may_split_ = true; }
+
+ private:
+  struct Line {
+    SendQueue queue;
+    std::optional<SendQueue::Piece> piece = {};  // being transmitted
+    LinkSession session = {};                    // of that
+    std::vector<PeerMessage> split = {};         // until its last piece has left
+    std::int64_t busy_since = 0;
+    std::int64_t done_at = 0;
+  };
+
+  void Advance(NodeId to, Line& line);
+  void Deliver(NodeId to, Line& line);
+
+  Shared& shared_;
+  Wire& wire_;
+  NodeId self_;
+  const LinkTable& links_;
+  std::map<NodeId, Line> lines_;
+  bool may_split_ = false;
+};
+
+}  // namespace quorate::sim

@@ -1,0 +1,582 @@
+#include "sim/phases/phases.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "sim/machine/divergence.h"
+
+namespace quorate::sim {
+namespace {
+
+enum class PhaseStep : std::uint64_t { kHeal, kLook };
+
+bool SnapshotWaits(const Machine& machine) {
+  if (!machine.serving()) return false;
+  const GroupMap& groups = machine.replica()->groups();
+  return std::any_of(groups.begin(), groups.end(), [](const auto& one) {
+    const std::optional<Incoming>& incoming = one.second.incoming();
+    return incoming && incoming->phase == InstallPhase::kWaiting;
+  });
+}
+
+}  // namespace
+
+Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults)
+    : shared_(shared),
+      wire_(wire),
+      machines_(machines),
+      clients_(clients),
+      faults_(faults),
+      bounds_(shared.config.script ? BoundsOf(*shared.config.script) : BoundsOf(shared.config)),
+      calm_(shared.verdicts),
+      sound_bounds_(SoundBoundsOf(shared.config)),
+      standstill_(shared.verdicts, shared.nodes,
+                  {.span = sound_bounds_.span_ns, .most_terms = sound_bounds_.most_terms}),
+      switches_(shared.verdicts, SwitchLimitsOf(shared.config)),
+      meter_(shared),
+      boots_(shared.nodes),
+      troubles_(shared.nodes * shared.nodes),
+      core_choice_(shared.seed, "run.core", kWholeRun) {
+  poll_ns_ = std::max<std::int64_t>(shared.config.cluster.options.heartbeat.ns / 2, 1'000'000);
+}
+
+void Phases::Start() {
+  Event event;
+  event.kind = EventKind::kPhase;
+  event.a = static_cast<std::uint64_t>(PhaseStep::kHeal);
+  shared_.queue.Push(std::max<std::int64_t>(shared_.config.time.horizon_ns, 1), event);
+  calm_span_ = shared_.config.script ? CalmSpan(*shared_.config.script) : CalmSpan(shared_.config);
+  if (shared_.config.network.bandwidth != 0 || shared_.config.disk.capacity_bytes != 0)
+    calm_span_.reset();
+  wire_.net().SetPatience(sound_bounds_.latency_ns);
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    machine->disk().SetPatience(sound_bounds_.disk_ns);
+  }
+  PollAgain(LookEvery());
+}
+
+void Phases::PollAgain(std::int64_t after) {
+  Event event;
+  event.kind = EventKind::kPhase;
+  event.a = static_cast<std::uint64_t>(PhaseStep::kLook);
+  event.life = static_cast<std::uint32_t>(phase_);
+  shared_.queue.Push(shared_.now() + after, event);
+}
+
+void Phases::OnEvent(const Event& event) {
+  if (event.a == static_cast<std::uint64_t>(PhaseStep::kHeal)) {
+    EnterHealing();
+  } else if (event.life == static_cast<std::uint32_t>(phase_)) {
+    Look();
+    if (shared_.verdicts.found() && shared_.trace.textual()) TraceReplicas();
+  }
+}
+
+// A liveness failure has no last event that explains it, so the trace ends with the state of every node.
+void Phases::TraceReplicas() const {
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (!machine->serving()) continue;
+    const Replica& replica = *machine->replica();
+    for (const auto& [group, raft] : replica.groups()) {
+      const ModeState& mode = raft.mode();
+      std::string line = absl::StrCat("state of ", NodeName(machine->id()), ": ", raft.Render());
+      if (group != kSystemGroup) {
+        absl::StrAppend(&line, " ", NameOf(mode.mode), " era=", mode.era, " ", NameOf(mode.phase),
+                        raft.replays() ? " replays" : "", raft.needs_state() ? " needs-state" : "");
+      }
+      if (const Era* era = replica.era(group); era != nullptr)
+        absl::StrAppend(&line, " holds=", Render(era->have()), " shows=", Render(era->merged()));
+      shared_.trace.Say(line);
+    }
+  }
+}
+
+bool Phases::InCore(NodeId node) const {
+  return std::find(core_.begin(), core_.end(), node) != core_.end();
+}
+
+// ---- healing -------------------------------------------------------------------------------------------
+
+void Phases::EnterHealing() {
+  faults_.Freeze();
+  if (shared_.promise_broken) return Finish();
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (machine->space() != Space::kEnough) machine->SetSpace(Space::kEnough);
+  }
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (shared_.budget.Is(shared_.EndpointOf(machine->id()), Hurt::kDamaged) &&
+        machine->reads_whole())
+      StartAnew(*machine);
+  }
+  do {
+    ChooseCore();
+    if (core_.empty()) return;
+    // A node that lost its map counts towards no quorum, but the core has to repair it.
+    for (const std::unique_ptr<Machine>& machine : machines_) {
+      if (machine->rebuilds()) core_.push_back(machine->id());
+    }
+    std::sort(core_.begin(), core_.end());
+    for (const NodeId node : core_) HealNode(At(node));
+    // A store that turns out to be damaged only now: choose anew without it.
+  } while (
+      std::any_of(core_.begin(), core_.end(), [this](NodeId node) { return At(node).damaged(); }));
+  HealLinks();
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (!InCore(machine->id())) Place(*machine, ChoosePlace(*machine));
+  }
+  clients_.Hold(core_);
+  phase_ = Phase::kElect;
+  // What disks had begun before ends when it was to end: whoever leads now may have to give way to it, outside the
+  // core, too.
+  busy_until_ = shared_.now();
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (InCore(machine->id()) || machine->LeadsAny())
+      busy_until_ = std::max(busy_until_, machine->disk().busy_until());
+  }
+  deadline_ = busy_until_ + bounds_.leader_ns;
+  const auto [entries, chunks] = Backlog();
+  catch_up_ns_ = ConvergenceBound(bounds_, shared_.config, entries, chunks);
+  if (shared_.trace.textual()) {
+    std::string names;
+    for (const NodeId node : core_) names += " " + NodeName(node);
+    shared_.trace.Say("the core is healed:" + names);
+  }
+  PollAgain(poll_ns_);
+}
+
+// ---- what is due ---------------------------------------------------------------------------------------
+
+std::vector<GroupId> Phases::Groups() const {
+  std::vector<GroupId> groups;
+  for (const NodeId node : core_) {
+    if (!At(node).serving()) continue;
+    for (const auto& [group, raft] : At(node).replica()->groups()) {
+      // Nobody waits for a group whose namespace was dropped: it goes where that is applied.
+      if (shared_.catalogue.IsGone(group)) continue;
+      if (std::find(groups.begin(), groups.end(), group) == groups.end()) groups.push_back(group);
+    }
+  }
+  std::sort(groups.begin(), groups.end());
+  return groups;
+}
+
+const Machine* Phases::LeaderOf(GroupId group) const {
+  const Machine* leader = nullptr;
+  Term term;
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (!machine->Leads(group) || machine->paused()) continue;
+    const Term its = machine->replica()->group(group)->term();
+    if (leader != nullptr && its <= term) continue;
+    leader = machine.get();
+    term = its;
+  }
+  return leader;
+}
+
+// Only the catalogue tells a node that a namespace exists. A node that `change_members` has added to a namespace, and that is
+// not a member of the system group, never receives it. Requires: the node serves.
+bool Phases::CannotKnow(GroupId group, NodeId node) const {
+  return At(node).replica()->group(group) == nullptr &&
+         !shared_.members.MayBeMember(kSystemGroup, node);
+}
+
+// As its leader sees it; nobody leads: who is one for sure.
+std::vector<NodeId> Phases::CoreMembers(GroupId group) const {
+  const Machine* leader = LeaderOf(group);
+  std::vector<NodeId> members;
+  for (const NodeId node : core_) {
+    const bool is_member = leader == nullptr
+                               ? shared_.members.IsSureMember(group, node)
+                               : leader->replica()->group(group)->configuration().IsMember(node);
+    if (is_member && !CannotKnow(group, node)) members.push_back(node);
+  }
+  // Who is about to go serves nobody soon, unless who is to come cannot.
+  const auto stays = [this](NodeId node) { return shared_.catalogue.model().IsWanted(node); };
+  if (std::any_of(members.begin(), members.end(), stays))
+    std::erase_if(members, [&](NodeId node) { return !stays(node); });
+  return members;
+}
+
+std::vector<NodeId> Phases::ServingMembers(GroupId group) const {
+  std::vector<NodeId> members = CoreMembers(group);
+  // Nodes outside the core can still outvote a diverged replica, and then it must refuse requests.
+  const auto has_diverged = [&](NodeId node) {
+    const Raft* raft = At(node).replica()->group(group);
+    return shared_.invariants.eras().IsSpoiled(node, group) ||
+           (raft != nullptr && HasDiverged(*raft, At(node).disk().map));
+  };
+  if (!std::all_of(members.begin(), members.end(), has_diverged))
+    std::erase_if(members, has_diverged);
+  return members;
+}
+
+// Whether `node` and those that it sees are a quorum of some group, or of half a joint state of it.
+bool Phases::CouldLead(NodeId node, const std::vector<NodeId>& sees) const {
+  const auto in = [&](NodeId voter) {
+    return voter == node || std::find(sees.begin(), sees.end(), voter) != sees.end();
+  };
+  for (const GroupId group : shared_.members.groups()) {
+    for (const NodeSet& voters : shared_.members.VoterSets(group)) {
+      if (Contains(voters, node) && HasMajority(voters, in)) return true;
+    }
+  }
+  return false;
+}
+
+std::optional<std::string> Phases::MissingLeader() const {
+  for (const NodeId node : core_) {
+    if (!At(node).serving()) return NodeName(node) + " does not serve";
+  }
+  for (const GroupId group : Groups()) {
+    const std::string name = "group " + std::to_string(group.value());
+    // Who lags learns of a namespace that was born meanwhile when it converges.
+    const bool everywhere = std::all_of(core_.begin(), core_.end(), [&](NodeId node) {
+      return At(node).replica()->group(group) != nullptr ||
+             !shared_.members.IsSureMember(group, node) || CannotKnow(group, node);
+    });
+    if (!everywhere && phase_ == Phase::kElect) continue;
+    const Machine* leader = LeaderOf(group);
+    if (leader == nullptr) return name + " has no leader";
+    const Raft& raft = *leader->replica()->group(group);
+    if (raft.commit() < raft.leadership()->barrier) return name + ": the barrier is not committed";
+    for (const NodeId node : core_) {
+      const Raft* other = At(node).replica()->group(group);
+      if (!raft.configuration().IsMember(node) || CannotKnow(group, node)) continue;
+      if (other == nullptr) return name + " is not known at " + NodeName(node);
+      if (other->needs_state()) return name + ": " + NodeName(node) + " waits for another state";
+      if (other->term() != raft.term() || other->leader() != leader->id()) {
+        return name + ": " + NodeName(node) + " does not follow " + NodeName(leader->id());
+      }
+    }
+    if (std::optional<std::string> odd = OtherRows(group, raft.configuration().Members()))
+      return odd;
+  }
+  return std::nullopt;
+}
+
+// Every group has a leader, and a quorum of some has to get what it lacks before the barrier can be committed: that
+// takes as long as there is to send, and the leader may stand outside the core.
+bool Phases::LeadersCatchUp() const {
+  bool catch_up = false;
+  for (const GroupId group : Groups()) {
+    const Machine* leader = LeaderOf(group);
+    if (leader == nullptr) return false;
+    const Raft& raft = *leader->replica()->group(group);
+    catch_up = catch_up || raft.commit() < raft.leadership()->barrier;
+  }
+  return catch_up;
+}
+
+std::optional<std::string> Phases::MissingConvergence() const {
+  if (!clients_.idle()) return "operations are open";
+  if (std::optional<std::string> missing = MissingLeader()) return missing;
+  for (const GroupId group : Groups()) {
+    const std::string name = "group " + std::to_string(group.value());
+    const Raft& leader = *LeaderOf(group)->replica()->group(group);
+    if (leader.mode().phase != quorate::Phase::kSteady)
+      return name + " is about to switch its mode: " + NameOf(leader.mode().phase);
+    const Configuration& members = leader.configuration();
+    if (leader.configuration_index() > leader.commit() || (members.joint() && members.auto_leave))
+      return name + " is in the midst of a change of members: " + quorate::Render(members);
+    if (AreMembersDue(members))
+      return name + " does not come to the members that are wanted: " + quorate::Render(members);
+    for (const NodeId node : core_) {
+      if (!members.IsMember(node)) continue;  // it may have been left behind
+      if (CannotKnow(group, node)) continue;
+      const Raft& raft = *At(node).replica()->group(group);
+      const EntryId last = raft.log().last();
+      if (last != leader.log().last() || raft.commit() != last.index ||
+          raft.applied() != last.index) {
+        const char* const lag = last != leader.log().last()   ? "log"
+                                : raft.commit() != last.index ? "commit index"
+                                                              : "applied index";
+        return name + ": the " + lag + " of " + NodeName(node) + " lags: it holds " +
+               std::to_string(last.index.value()) + ", committed " +
+               std::to_string(raft.commit().value()) + ", applied " +
+               std::to_string(raft.applied().value()) + ", the leader holds " +
+               std::to_string(leader.log().last().index.value());
+      }
+      const StateMachine* machine = At(node).host()->machine(group);
+      if (machine != nullptr && machine->applied().index != last.index)
+        return name + ": work is left";
+      if (IsCompactionDue(raft)) return name + ": " + NodeName(node) + " keeps its whole log";
+    }
+  }
+  for (const GroupId group : Groups()) {
+    const Configuration& members = LeaderOf(group)->replica()->group(group)->configuration();
+    if (std::optional<std::string> missing = MissingInEra(group, members.Members())) return missing;
+    if (std::optional<std::string> missing = MissingRepair(group, members)) return missing;
+  }
+  for (const NodeId node : core_) {
+    if (!IsAtRest(At(node))) return NodeName(node) + " has work left";
+  }
+  return std::nullopt;
+}
+
+// Who has other rows of an eventual namespace than most members at the same place has to find that, and to get others. What
+// was copied from another one is no witness beside it, and what a spoiled one has passed on nobody can tell from what is right.
+std::optional<std::string> Phases::OtherRows(GroupId group, const NodeSet& members) const {
+  if (shared_.invariants.eras().IsPassedOn(group)) return std::nullopt;
+  const auto machine_of = [&](NodeId node) { return At(node).host()->machine(group); };
+  const auto are_at_one_place = [&](NodeId a, NodeId b) {
+    const StateMachine* one = machine_of(a);
+    const StateMachine* other = machine_of(b);
+    return one != nullptr && other != nullptr && one->merged() == other->merged() &&
+           one->applied() == other->applied() && one->mode() == other->mode();
+  };
+  for (const NodeId candidate : core_) {
+    if (At(candidate).replica()->era(group) == nullptr || !Contains(members, candidate)) continue;
+    NodeSet witnesses;
+    std::optional<NodeId> odd;
+    for (const NodeId node : core_) {
+      if (!Contains(members, node) || !are_at_one_place(node, candidate)) continue;
+      const Raft& raft = *At(node).replica()->group(group);
+      const NodeId rows_of = raft.rows_of();
+      if (machine_of(node)->row_digest() != machine_of(candidate)->row_digest()) {
+        // No other node can lead and send the only voter a snapshot.
+        if (raft.configuration().incoming != NodeSet{node}) odd = node;
+      } else {
+        Insert(witnesses, rows_of == NodeId() ? node : rows_of);
+      }
+    }
+    if (odd && 2 * witnesses.size() > members.size())
+      return "group " + std::to_string(group.value()) + ": " + NodeName(*odd) +
+             " has other rows than most";
+  }
+  return std::nullopt;
+}
+
+// A strong replica that the core can outvote has to be repaired.
+std::optional<std::string> Phases::MissingRepair(GroupId group,
+                                                 const Configuration& members) const {
+  if (!shared_.invariants.HasDiverged(group)) return std::nullopt;
+  std::vector<ReplicaOnDisk> replicas;
+  for (const NodeId node : core_) {
+    const Replica& replica = *At(node).replica();
+    const Raft* raft = replica.group(group);
+    if (raft != nullptr && members.IsMember(node) && raft->mode().mode == Mode::kStrong &&
+        replica.cluster_version() >= kClusterVersion2)
+      replicas.push_back({raft, &At(node).disk().map});
+  }
+  const std::optional<NodeId> diverged = FindUnrepaired(replicas, members);
+  if (!diverged) return std::nullopt;
+  return "group " + std::to_string(group.value()) + ": " + NodeName(*diverged) +
+         " has diverged from the majority and is not repaired";
+}
+
+// Everybody in the core holds and shows the same entries of an eventual namespace.
+std::optional<std::string> Phases::MissingInEra(GroupId group, const NodeSet& members) const {
+  const Era* first = nullptr;
+  for (const NodeId node : core_) {
+    const Era* era = At(node).replica()->era(group);
+    if (era == nullptr || !Contains(members, node)) continue;
+    const std::string name = "group " + std::to_string(group.value()) + ": " + NodeName(node);
+    if (first == nullptr) first = era;
+    if (era->merged() != first->have() || era->have() != first->have())
+      return name + " holds " + Render(era->have()) + " and shows " + Render(era->merged()) +
+             ", another one holds " + Render(first->have());
+    if (era->pending() > 0) return name + " has requests open";
+  }
+  return std::nullopt;
+}
+
+// How far the latest stamp of an eventual namespace lies ahead of the time that the core agrees on: entries wait for it.
+std::int64_t Phases::AheadOfTime() const {
+  std::int64_t latest = 0;
+  std::int64_t now = std::numeric_limits<std::int64_t>::max();
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (!machine->serving()) continue;
+    if (InCore(machine->id()))
+      now = std::min(now, machine->replica()->clock().DateAt(machine->now()).ns);
+    for (const GroupId group : Groups()) {
+      const Era* era = machine->replica()->era(group);
+      if (era != nullptr) latest = std::max(latest, DateOf(era->clock().last()).ns);
+    }
+  }
+  return latest > now ? latest - now : 0;
+}
+
+// Nothing waits to be written, done or taken over: what the stores hold now is what they are to hold.
+bool Phases::IsAtRest(const Machine& machine) const {
+  const auto& groups = machine.replica()->groups();
+  return !machine.host()->HasWork() && machine.host()->held().applies == 0 &&
+         std::none_of(groups.begin(), groups.end(), [&](const auto& one) {
+           const auto& [group, raft] = one;
+           // Nobody goes on sending a state to who was put out meanwhile.
+           const bool is_coming =
+               raft.incoming().has_value() && shared_.members.MayBeMember(group, machine.id());
+           // Nor is who was put out of the cluster told what became of a namespace.
+           return is_coming || (shared_.catalogue.IsGone(group) &&
+                                shared_.members.IsSureMember(kSystemGroup, machine.id()));
+         });
+}
+
+// Everybody is there who is to come, and who is to go, unless nobody waits for him.
+bool Phases::AreMembersDue(const Configuration& members) const {
+  const CatalogueModel& model = shared_.catalogue.model();
+  const CatalogueModel::Members& wanted = model.MembersAt(model.applied());
+  if (wanted.empty()) return false;
+  const bool all_there = std::all_of(wanted.begin(), wanted.end(),
+                                     [this](const auto& one) { return InCore(one.first); });
+  const NodeSet now = members.Members();
+  const bool nobody_missing = std::all_of(
+      now.begin(), now.end(), [&](NodeId node) { return InCore(node) || model.IsLost(node); });
+  return all_there && nobody_missing &&
+         !(members.learners.empty() && members.incoming.size() == wanted.size() &&
+           std::all_of(members.incoming.begin(), members.incoming.end(),
+                       [&](NodeId node) { return wanted.contains(node); }));
+}
+
+// Whether the log is longer than it may stay once everything is applied. A leader may be sending a state to
+// somebody outside the core, and keeps what lies behind that.
+bool Phases::IsCompactionDue(const Raft& raft) const {
+  const Options& options = shared_.config.cluster.options;
+  std::uint64_t most = options.snapshot_every;
+  if (raft.group() != kSystemGroup)
+    most += raft.leads() ? options.KeptForLagging() : options.log_keep;
+  if (const Leader* leader = raft.leadership()) {
+    const auto catches_up = [](const Progress& peer) { return peer.catch_up.has_value(); };
+    if (leader->view || std::any_of(leader->peers.begin(), leader->peers.end(), catches_up))
+      return false;
+  }
+  return raft.applied() > raft.log().start().entry.index + Count(most);
+}
+
+std::pair<std::uint64_t, std::uint64_t> Phases::Backlog() const {
+  std::uint64_t entries = 0;
+  std::uint64_t bytes = 0;
+  for (const std::unique_ptr<Machine>& machine : machines_) {
+    if (machine->running()) {
+      for (const auto& [group, raft] : machine->replica()->groups()) {
+        entries += raft.log().last().index.value();
+        const Era* era = machine->replica()->era(group);
+        if (era == nullptr) continue;
+        for (const OriginAt& at : era->have().origins()) entries += at.seq.value();
+      }
+    }
+    std::uint64_t own = 0;
+    for (const auto& [key, value] : machine->disk().map.rows()) own += key.size() + value.size();
+    bytes = std::max(bytes, own);
+  }
+  return {entries, bytes / shared_.config.cluster.options.snapshot_chunk_bytes + 4};
+}
+
+void Phases::EnterConverge(Phase phase) {
+  phase_ = phase;
+  clients_.Hold(core_);
+  const auto [entries, chunks] = Backlog();
+  deadline_ = shared_.now() + ConvergenceBound(bounds_, shared_.config, entries, chunks) +
+              std::max(shared_.config.workload.timeout_ns, bounds_.operation_ns) + AheadOfTime();
+  convergence_ns_ = deadline_ - shared_.now();
+  PollAgain(poll_ns_);
+}
+
+// A leader learns that a follower has space again from the reply to one heartbeat, and tells the followers with the next.
+// Until then, nodes rightly refuse writes.
+std::int64_t Phases::TimeToReportSpace() const {
+  const bool has_lacked_space =
+      std::any_of(machines_.begin(), machines_.end(),
+                  [](const auto& machine) { return machine->has_lacked_space(); });
+  return has_lacked_space ? 2 * (shared_.config.cluster.options.heartbeat.ns + bounds_.round_ns)
+                          : 0;
+}
+
+// Each of these steps gets as long as the convergence that follows them.
+bool Phases::AwaitsLeasesOrTrims() {
+  const std::int64_t grace_ns = 2 * shared_.config.cluster.options.election_timeout_max.ns;
+  bool awaits = false;
+  for (const GroupId group : Groups())
+    awaits |= shared_.leases.AwaitsLeader(group, shared_.now(), convergence_ns_ + grace_ns);
+  return awaits;
+}
+
+void Phases::Look() {
+  // A disk has forgotten something: nothing is due any more, now or ever.
+  if (shared_.promise_broken && phase_ != Phase::kChaos) return Finish();
+  const bool late = shared_.now() >= deadline_;
+  switch (phase_) {
+    case Phase::kChaos:
+      LookAtChaos();
+      return;
+    case Phase::kElect: {
+      const std::optional<std::string> missing = MissingLeader();
+      // A snapshot of an eventual era waits for the writes that it contains, and a write from the future waits for its time.
+      const bool waits = std::any_of(core_.begin(), core_.end(),
+                                     [this](NodeId node) { return SnapshotWaits(At(node)); });
+      if (waits && AheadOfTime() > shared_.config.cluster.options.era.clock.bound.ns)
+        deadline_ = std::max(deadline_, shared_.now() + bounds_.leader_ns);
+      shared_.edges.OnDue(Check::kLeaderInTime, missing, shared_.now(),
+                          deadline_ + (LeadersCatchUp() ? catch_up_ns_ : 0));
+      if (missing || shared_.now() < busy_until_) break;
+      space_known_at_ = shared_.now() + TimeToReportSpace();
+      return EnterConverge(Phase::kConverge);
+    }
+    case Phase::kConverge:
+    case Phase::kSettle: {
+      // The time for convergence begins when the last request of a connection has ended.
+      if (!clients_.Drain(bounds_.operation_ns)) return EnterConverge(phase_);
+      if (AwaitsLeasesOrTrims()) return EnterConverge(phase_);
+      const std::optional<std::string> missing = MissingConvergence();
+      shared_.edges.OnDue(Check::kConvergenceInTime, missing, shared_.now(), deadline_);
+      if (!missing && shared_.now() >= space_known_at_) {
+        if (phase_ == Phase::kSettle) return Finish();
+        phase_ = Phase::kServe;
+        deadline_ = shared_.now() + shared_.config.time.serve_ns;
+        serving_since_ = shared_.now();
+        terms_ = CoreTerms();
+        for (const GroupId group : Groups()) clients_.AskOnly(group, ServingMembers(group));
+        clients_.Serve(bounds_.operation_ns);
+        break;
+      }
+      break;
+    }
+    case Phase::kServe:
+      if (late) {
+        LookAtTerms();
+        return EnterConverge(Phase::kSettle);
+      }
+      break;
+    case Phase::kDone:
+      return;
+  }
+  PollAgain(poll_ns_);
+}
+
+absl::btree_map<GroupId, Term> Phases::CoreTerms() const {
+  absl::btree_map<GroupId, Term> terms;
+  for (const NodeId node : core_) {
+    if (!At(node).serving()) continue;
+    for (const auto& [group, raft] : At(node).replica()->groups()) {
+      if (shared_.members.MayBeMember(group, node))
+        terms[group] = std::max(terms[group], raft.term());
+    }
+  }
+  return terms;
+}
+
+void Phases::LookAtTerms() {
+  for (const auto& [group, after] : CoreTerms()) {
+    const auto before = terms_.find(group);
+    if (before == terms_.end()) continue;
+    shared_.edges.OnTermSpan({.group = group,
+                              .before = before->second,
+                              .after = after,
+                              .span = shared_.now() - serving_since_,
+                              .patience = shared_.config.cluster.options.election_timeout_max.ns});
+  }
+}
+
+void Phases::LookAtChaos() {
+  meter_.Measure(machines_);
+  LookAtCalm();
+  if (shared_.nodes <= StandstillWatch::kMostNodes) {
+    const Soundness sound = TakeSoundness();
+    LookForStandstill(sound);
+    LookAtSwitches(sound);
+  }
+  PollAgain(LookEvery());
+}
+
+}  // namespace quorate::sim

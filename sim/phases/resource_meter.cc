@@ -1,0 +1,89 @@
+#include "sim/phases/resource_meter.h"
+
+#include <memory>
+#include <vector>
+
+#include "storage/keys.h"
+
+namespace quorate::sim {
+namespace {
+
+ResourceCheck::Limits ResourceLimitsOf(const RunConfig& config) {
+  const Options& options = config.cluster.options;
+  return {.cache_bytes = options.log_cache_budget_bytes,
+          .log_bytes = static_cast<std::uint64_t>(config.checks.log_bytes),
+          .lag_ns = 2 * options.election_timeout_max.ns,
+          .catch_up_ns = config.checks.catch_up_ns};
+}
+
+// Of the cached entries up to `upto`.
+template <class Log, class Position>
+std::uint64_t CachedPayloadBytes(const Log& log, Position upto) {
+  std::uint64_t bytes = 0;
+  for (Position at = upto; log.IsCached(at); at = Position(at.value() - 1))
+    bytes += log.At(at).payload.size();
+  return bytes;
+}
+
+std::uint64_t StoredEntryBytes(const MemKv& log) {
+  std::uint64_t bytes = 0;
+  for (const auto& [key, value] : log.rows()) {
+    const std::optional<LogKey> parsed = ParseLogKey(key);
+    if (parsed && (parsed->tag == LogTag::kEntry || parsed->tag == LogTag::kOriginEntry))
+      bytes += key.size() + value.size();
+  }
+  return bytes;
+}
+
+}  // namespace
+
+ResourceMeter::ResourceMeter(Shared& shared)
+    : shared_(shared), check_(shared.verdicts, ResourceLimitsOf(shared.config)) {}
+
+void ResourceMeter::Measure(Machines& machines) {
+  std::vector<ResourceCheck::Sample> samples;
+  for (const std::unique_ptr<Machine>& machine : machines) samples.push_back(SampleOf(*machine));
+  if (shared_.config.checks.invariants) check_.OnSamples(shared_.now(), samples);
+  if (shared_.config.disk.capacity_bytes == 0) return;
+  for (const std::unique_ptr<Machine>& machine : machines) machine->SetSpace(SpaceOf(*machine));
+}
+
+ResourceCheck::Sample ResourceMeter::SampleOf(const Machine& machine) const {
+  const CheckConfig& checks = shared_.config.checks;
+  ResourceCheck::Sample sample{.node = machine.id(),
+                               .is_running = machine.serving() && !machine.paused()};
+  if (checks.log_bytes != 0) sample.log_bytes = StoredEntryBytes(machine.disk().log);
+  if (!machine.serving()) return sample;
+  const Replica& replica = *machine.replica();
+  for (const auto& [group, raft] : replica.groups()) {
+    sample.cache_bytes += CachedPayloadBytes(raft.log(), raft.log().durable());
+    const bool tracks_lag = checks.catch_up_ns != 0 && raft.configuration().IsMember(machine.id());
+    if (tracks_lag) sample.positions[{group, 0, OriginId()}] = raft.applied().value();
+    const Era* era = replica.era(group);
+    if (era == nullptr) continue;
+    for (const auto& [origin, log] : era->logs()) {
+      // Its own writes count as pending until they are merged.
+      const bool is_own = origin == era->own();
+      sample.cache_bytes += CachedPayloadBytes(log, is_own ? log.merged() : log.durable());
+      if (tracks_lag && origin != OriginId())
+        sample.positions[{group, era->era(), origin}] = log.merged().value();
+    }
+  }
+  return sample;
+}
+
+// The thresholds of node/disk_watch.h, for a reserve of a quarter of the disk.
+Space ResourceMeter::SpaceOf(const Machine& machine) const {
+  const std::int64_t reserve = shared_.config.disk.capacity_bytes / 4;
+  std::int64_t free = shared_.config.disk.capacity_bytes;
+  for (const MemKv* store : {&machine.disk().log, &machine.disk().map}) {
+    for (const auto& [key, value] : store->rows())
+      free -= static_cast<std::int64_t>(key.size() + value.size());
+  }
+  const Space before = machine.space();
+  if (free <= (before == Space::kLow ? reserve / 4 * 3 : reserve / 2)) return Space::kLow;
+  return free < (before == Space::kEnough ? reserve : reserve / 2 * 3) ? Space::kTight
+                                                                       : Space::kEnough;
+}
+
+}  // namespace quorate::sim
