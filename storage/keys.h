@@ -30,6 +30,8 @@ namespace quorate {
 inline constexpr std::uint8_t kStoreFormat = 2;
 // A log store takes this format with the first thing written to it that needs cluster version 2. Release 0.1.0 refuses it.
 inline constexpr std::uint8_t kVersion2LogFormat = 3;
+// And this one when it records cluster version 4. Release 0.2.0 refuses it; it would skip the entries that it cannot decode.
+inline constexpr std::uint8_t kVersion4LogFormat = 4;
 
 enum class LogTag : std::uint8_t {  // stored: do not renumber
   kIdentity = 0x01,

@@ -9,6 +9,7 @@
 #include "engine/base/match.h"
 #include "engine/catalogue.h"
 #include "engine/raft/codec.h"
+#include "engine/version.h"
 #include "storage/keys.h"
 #include "storage/rows.h"
 
@@ -150,8 +151,13 @@ void LogStore::StageIdentity(const Identity& identity) {
   stored_format_ = format_;
 }
 
+void LogStore::RaiseFormat(ClusterVersion version) {
+  if (version >= kClusterVersion2) format_ = std::max(format_, kVersion2LogFormat);
+  if (version >= kClusterVersion4) format_ = kVersion4LogFormat;
+}
+
 void LogStore::StageTimeFloor(const SetTimeFloor& record) {
-  format_ = kVersion2LogFormat;
+  RaiseFormat(kClusterVersion2);
   std::string content;
   Encoder(content).Varint(record.time_ms);
   PutSealed(StoreKey(LogTag::kTimeFloor), std::move(content));
@@ -180,7 +186,9 @@ void LogStore::StageAppend(const AppendEntries& record) {
   GroupState& state = StateOf(record.group);
   REQUIRE(record.first == Next(state.last));
   for (const Entry& entry : record.entries) {
-    if (VersionOf(entry.kind) > kClusterVersion1) format_ = kVersion2LogFormat;
+    RaiseFormat(VersionOf(entry.kind));
+    if (entry.kind == EntryKind::kClusterVersion)
+      RaiseFormat(DecodeClusterVersion(entry.payload.bytes()).value_or(kClusterVersion2));
     state.last = Next(state.last);
     state.chain = PutSealed(EntryKey(record.group, state.generation, state.last),
                             EncodeEntryRow(state.chain, entry));
@@ -316,7 +324,10 @@ void LogStore::StageDropGroup(const DropGroup& record) {
 }
 
 void LogStore::StageStart(GroupId group, const LogStart& start, std::uint32_t anchor) {
-  if (Catalogue::NeedsVersion2(start.catalogue.bytes())) format_ = kVersion2LogFormat;
+  if (Catalogue::NeedsVersion2(start.catalogue.bytes())) {
+    const absl::StatusOr<Catalogue> catalogue = Catalogue::Decode(start.catalogue.bytes());
+    RaiseFormat(catalogue.ok() ? catalogue->version() : kClusterVersion2);
+  }
   PutSealed(GroupKey(LogTag::kStart, group), EncodeStartRow(StartRow{start, anchor}));
 }
 

@@ -85,6 +85,8 @@ class LogStore {
 
   absl::Status StageRecord(const LogRecord& record);
   void StageBoot(const BootRecord& record);
+  // The content needs this cluster version.
+  void RaiseFormat(ClusterVersion version);
   void StageTimeFloor(const SetTimeFloor& record);
   void StageIdentity(const Identity& identity);
   void StageHardState(const SetHardState& record);
