@@ -116,6 +116,15 @@ Error FailureError(const NodeContext& node, const service::Result& result) {
 
 }  // namespace
 
+std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const Txn& txn) {
+  const TxnSummary summary = Summarize(txn);
+  if (!summary.Exceeds(node.settings.engine.kv.txn_sizes())) return std::nullopt;
+  const Raft* const raft = node.replica().group(group);
+  if (summary.writes && raft != nullptr && raft->mode().mode == Mode::kEventual)
+    return std::nullopt;
+  return ReplyStatusError(node, ReplyStatus::kTooBig);
+}
+
 Error HistoryError(history::Status status) {
   switch (status) {
     case history::Status::kOk:

@@ -17,6 +17,9 @@ std::optional<Error> ResultError(const NodeContext& node, const service::Result&
                                  std::string_view request_id = {});
 Error RefusalError(const NodeContext& node, GroupId group, Refusal refusal,
                    const std::optional<Standing>& standing = {});
+// For KV.GET, KV.PUT and the native Get, Put and Delete. The service would refuse the transaction too, but their released
+// error names the namespace only for an eventual write. nullopt: it is to be submitted.
+std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const Txn& txn);
 // Requires: it is not kOk.
 Error HistoryError(history::Status status);
 // nullopt if the command succeeded.

@@ -1,5 +1,6 @@
 // quorate.v1.KV: keys, transactions, watches and leases.
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "engine/kv/prefix.h"
@@ -80,6 +81,8 @@ void RunRead(Rpc& rpc, const Request& request, const TxnOp& op, const history::R
   if (const char* const error = ApplyOptions(request.options(), read))
     return rpc.Fail(GenericError(error));
   if (past.revision == 0) {
+    if (const auto error = KeySizeError(rpc.node(), scope->group, *read.txn))
+      return rpc.Fail(*error);
     std::optional<std::string> key;
     if (const auto* const get = std::get_if<GetOp>(&op)) key = get->key;
     return AskOrFail(rpc, *scope, std::move(read), [reply, key](service::Result& result) {
@@ -155,6 +158,10 @@ void RunWithOptions(Rpc& rpc, const Request& request, service::Execute execute,
   if (!scope) return;
   if (const char* const error = ApplyOptions(request.options(), execute))
     return rpc.Fail(GenericError(error));
+  if constexpr (!std::is_same_v<Request, v1::TxnRequest>) {
+    if (const auto error = KeySizeError(rpc.node(), scope->group, *execute.txn))
+      return rpc.Fail(*error);
+  }
   AskOrFail(rpc, *scope, std::move(execute), std::move(then));
 }
 

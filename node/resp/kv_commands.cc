@@ -143,6 +143,8 @@ void RunKvGet(Session& call, Words words) {
   if (at_least) read.at_least = ParseToken(*at_least);
   if (at_least && !read.at_least)
     return call.Error("ERR ATLEAST: invalid token; use one returned by KV.GET key META");
+  if (const auto error = KeySizeError(call.node(), call.connection().scope().group, *read.txn))
+    return call.Fail(*error);
   const auto format = read.shows_versions ? FormatRowWithMeta : FormatRowValue;
   call.Ask(std::move(read), format);
 }
@@ -172,6 +174,8 @@ void RunKvPut(Session& call, Words words) {
           "client:number]");
   }
   service::Execute write = api::PutWithVersion(PutOp{words[1], words[2]}, expected);
+  if (const auto error = KeySizeError(call.node(), call.connection().scope().group, *write.txn))
+    return call.Fail(*error);
   write.copies = copies;
   write.request_id = id;
   call.Submit(std::move(write),
