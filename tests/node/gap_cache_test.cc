@@ -40,7 +40,8 @@ std::string KeyOf(std::uint64_t number) { return "q:" + std::to_string(10000 + n
 
 TEST(GapCache, AQueueConsumerScansOnlyWhatWasDeletedSinceItsLastScan) {
   WatchedKv kv;
-  GapCache cache(kv, Duration());
+  GapCache cache(
+      kv, [] { return MonoTime(); }, Duration());
   for (std::uint64_t item = 0; item < 100; ++item) {
     ASSERT_TRUE(cache.Write({KvPut{KeyOf(item), "job"}}).ok());
     ASSERT_EQ(cache.Scan("q:", "q;", kTwoRows).value().rows.at(0).key, KeyOf(item));
@@ -53,7 +54,8 @@ TEST(GapCache, AQueueConsumerScansOnlyWhatWasDeletedSinceItsLastScan) {
 
 TEST(GapCache, DropsTheLeastRecentlyUsedGap) {
   WatchedKv kv;
-  GapCache cache(kv, Duration());
+  GapCache cache(
+      kv, [] { return MonoTime(); }, Duration());
   const auto reaches_the_store = [&](std::uint64_t number) {
     kv.last_from.clear();
     EXPECT_TRUE(cache.Scan(KeyOf(number), KeyOf(number) + "z", kTwoRows).ok());
@@ -68,7 +70,8 @@ TEST(GapCache, DropsTheLeastRecentlyUsedGap) {
 
 TEST(GapCache, ScansReturnWhatTheStoreHolds) {
   MemKv kv;
-  GapCache cache(kv, Duration());
+  GapCache cache(
+      kv, [] { return MonoTime(); }, Duration());
   std::mt19937 random(1);
   const auto any_key = [&] { return KeyOf(random() % 40); };
   for (int step = 0; step < 20'000; ++step) {
