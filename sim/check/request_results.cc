@@ -41,6 +41,13 @@ TxnResult WithoutEvicted(TxnResult result) {
   return result;
 }
 
+// The reply to an older command tells a version only through the rows that it has stored.
+void ForgetVersion(Index serial, TxnResult& result) {
+  for (OpResult& op : result.results) {
+    if (op.version.ord == serial.value()) op.version = {};
+  }
+}
+
 TxnClock StartOf(const service::Result& result) {
   return {result.started_ms, result.clock.offset_ms};
 }
@@ -281,6 +288,8 @@ std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const T
       c.txn, rows,
       {.clock = StartOf(c.result), .version = {model.StrongEraAt(serial), serial.value(), 0}});
   expected.result.revision = logged->reply.revision;
+  if (std::ranges::none_of(writes, [](const BatchWrite& write) { return write.value.has_value(); }))
+    ForgetVersion(serial, expected.result);
   if (told != expected.result &&
       (!logged->results_were_evicted || told != WithoutEvicted(expected.result)))
     return std::nullopt;
@@ -322,10 +331,7 @@ std::optional<SerialPoint> ResultCheck::MatchNoEffect(const Case& c, const TxnRe
   const LoggedCommand* const logged = ledger_.Find(c.submitted.group, serial);
   const bool is_evicted =
       logged != nullptr && logged->results_were_evicted && told == WithoutEvicted(expected.result);
-  // It has written nothing, so no row has its version.
-  for (OpResult& op : expected.result.results) {
-    if (op.version.ord == serial.value() + 1) op.version = {};
-  }
+  ForgetVersion(Next(serial), expected.result);
   if ((told != expected.result && !is_evicted) ||
       std::any_of(expected.writes.begin(), expected.writes.end(), changes))
     return std::nullopt;
