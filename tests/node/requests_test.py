@@ -6,8 +6,10 @@ usage: requests_test.py QUORATE_NODE
 import contextlib
 import itertools
 import pathlib
+import signal
 import sys
 import tempfile
+import threading
 import unittest
 
 import admin_api
@@ -96,7 +98,8 @@ class SharedEntriesTest(ClusterTest):
             with self.few_entries(mode) as client:
                 client('MSET', *(word for number in range(0, COUNT, 2) for word in (f'taken:{number}', number)))
                 replies = client.pipeline([(verb, f'taken:{number}') for number in range(COUNT) for verb in ('GET', 'DEL')])
-                self.assertEqual(replies, [reply for number in range(COUNT) for reply in ((None, 0) if number % 2 else (b'%d' % number, 1))])
+                pairs = [(None, 0) if number % 2 else (b'%d' % number, 1) for number in range(COUNT)]
+                self.assertEqual(replies, [reply for pair in pairs for reply in pair])
                 self.assertEqual(client('KEYS', 'taken:*'), [])
 
 
@@ -104,32 +107,41 @@ class NewNamespaceTest(ClusterTest):
     settings = {'etcd_namespace': 'etcd'}
 
     def setUp(self):
-        wait_for_cluster_version(self.cluster, 4)
-        self.creator = self.enterContext(self.cluster.client(1))
+        admin_api.wait_until_ready(self.cluster, *self.cluster.ids)
+        self.leader = [event['leader'] for event in self.cluster.events(1, 'namespace.leader') if event['namespace'] == '(catalogue)'][-1]
+        self.follower = self.leader % 3 + 1
 
-    def created(self, prefix):
-        """Each new namespace's name and ID, and a node that may not have heard of it."""
-        for number in range(6):
-            yield f'{prefix}{number}', self.creator.retry('NS.CREATE', f'{prefix}{number}', MODES[number // 3]), 2 + number % 2
+    def create_unnoticed(self, name, mode='strong'):
+        """Returns its ID. The follower is paused meanwhile, and until the caller's request has arrived."""
+        process = self.cluster.processes[self.follower]
+        process.send_signal(signal.SIGSTOP)
+        try:
+            with self.cluster.client(self.leader) as client:
+                return client.retry('NS.CREATE', name, mode)
+        finally:
+            resume = threading.Timer(0.05, process.send_signal, [signal.SIGCONT])
+            resume.start()
+            self.addCleanup(resume.join)
 
     def test_resp(self):
-        clients = {node: self.enterContext(self.cluster.client(node)) for node in (2, 3)}
-        for way in ('use', 'select', 'auth'):
-            for name, number, node in self.created(way):
-                enter = {'use': ('NS.USE', name), 'select': ('SELECT', number), 'auth': ('AUTH', f'default@{name}', 'any')}[way]
-                self.assertEqual(clients[node].pipeline([('ECHO', 'before'), enter, ('ECHO', 'after')]), [b'before', 'OK', b'after'])
-                self.assertIn(b' db=%d ' % number, clients[node]('CLIENT', 'INFO'))
+        client = self.enterContext(self.cluster.client(self.follower))
+        for name, mode in itertools.product(('use', 'select', 'auth'), MODES):
+            number = self.create_unnoticed(name + mode, mode)
+            enter = {'use': ('NS.USE', name + mode), 'select': ('SELECT', number), 'auth': ('AUTH', f'default@{name}{mode}', 'any')}[name]
+            self.assertEqual(client.pipeline([('ECHO', 'before'), enter, ('SET', 'k', name), ('GET', 'k')]),
+                             [b'before', 'OK', 'OK', name.encode()])
+            self.assertIn(b' db=%d ' % number, client('CLIENT', 'INFO'))
 
     def test_grpc(self):
-        apis = {node: self.enterContext(self.cluster.api(node)) for node in (2, 3)}
-        for api in apis.values():
-            api.namespaces.List()
-        for name, _, node in self.created('grpc'):
-            self.assertTrue(apis[node].kv.Put(namespace=name, key=b'k', value=b'v').written)
+        api = self.enterContext(self.cluster.api(self.follower))
+        api.namespaces.List()
+        for mode in MODES:
+            self.create_unnoticed(f'grpc{mode}', mode)
+            self.assertTrue(api.kv.Put(namespace=f'grpc{mode}', key=b'k', value=b'v').written)
 
     def test_http(self):
-        for name, _, node in self.created('http'):
-            self.assertEqual(admin_api.get(self.cluster, node, f'/api/namespaces/{name}').status, 200)
+        self.create_unnoticed('http')
+        self.assertEqual(admin_api.get(self.cluster, self.follower, '/api/namespaces/http').status, 200)
 
     def check_unknown(self):
         with self.cluster.client(1) as client, self.cluster.api(1) as api:
