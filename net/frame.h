@@ -28,7 +28,7 @@ inline constexpr std::uint8_t kFrameVersion = 1;  // layout of frames. Stored: d
 // A hello names the oldest peer protocol that its sender speaks, and a link starts in it. What both sides support beyond
 // that is negotiated over the link (engine/version.h). Protocol 2 is cluster version 1. Stored likewise.
 inline constexpr std::uint32_t kProtocolVersion = 2;
-inline constexpr std::uint32_t kNewestProtocolVersion = 3;
+inline constexpr std::uint32_t kNewestProtocolVersion = 4;
 
 enum class FrameKind : std::uint8_t {  // stored: do not renumber
   kHello = 1,

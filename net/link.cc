@@ -194,6 +194,7 @@ HelloFrame Link::Hello() const {
   return {.from = self_,
           .to = peer_,
           .cluster = cluster_,
+          .protocol = protocol_,
           .kind = up_ ? HelloKind::kAnswer : HelloKind::kAsk,
           .conn = conn_,
           .seen = peer_conn_,

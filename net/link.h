@@ -100,6 +100,9 @@ class Link {
   // The messages as a frame of the current session, or nullopt if `session` is over.
   std::optional<BatchFrame> Pack(LinkSession session, std::vector<PeerMessage> messages) const;
 
+  // For its hellos from now on.
+  void RequireProtocol(std::uint32_t protocol) { protocol_ = protocol; }
+
   NodeId peer() const { return peer_; }
   bool up() const { return up_; }
   LinkSession session() const { return up_ ? last_session_ : LinkSession{}; }
@@ -129,6 +132,7 @@ class Link {
   NodeId self_;
   NodeId peer_;
   std::uint64_t cluster_ = 0;
+  std::uint32_t protocol_ = kProtocolVersion;
   Duration hello_first_;
   Duration hello_max_;
   BootNumber after_;  // of this side's life, and of the peer's: the one before it

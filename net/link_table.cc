@@ -13,14 +13,23 @@ void LinkTable::AddPeer(MonoTime now, NodeId peer, LinkOutputs& out) {
   const auto removed = removed_.find(peer);
   if (removed == removed_.end()) {
     Link& link = links_.emplace(peer, Link(self_, boot_, peer, options_)).first->second;
+    link.RequireProtocol(protocol_);
     if (enabled_) link.Enable(now, out);
   } else {
     Link& link = links_.emplace(peer, std::move(removed->second)).first->second;
     removed_.erase(removed);
+    link.RequireProtocol(protocol_);
     link.Reset(now, out);
     if (enabled_) link.Enable(now, out);
   }
   FindNextTimer();
+}
+
+void LinkTable::OnClusterVersion(ClusterVersion version) {
+  constexpr std::uint32_t kProtocolOfVersion4 = 4;
+  if (version < kClusterVersion4 || protocol_ == kProtocolOfVersion4) return;
+  protocol_ = kProtocolOfVersion4;
+  for (auto& [peer, link] : links_) link.RequireProtocol(protocol_);
 }
 
 void LinkTable::RemovePeer(MonoTime now, NodeId peer, LinkOutputs& out) {

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "engine/ports.h"
+#include "engine/version.h"
 #include "net/link.h"
 
 namespace quorate {
@@ -31,6 +32,10 @@ class LinkTable {
   // Ends the session with `peer`, if any; its frames are rejected from now on. No effect if there is none.
   // Added again later, its attempts and sessions go on rising.
   void RemovePeer(MonoTime now, NodeId peer, LinkOutputs& out);
+
+  // From version 4 on, hellos name protocol 4, so that release 0.2.0 cannot link. It would skip the transactions that it
+  // cannot decode.
+  void OnClusterVersion(ClusterVersion version);
 
   void Enable(MonoTime now, LinkOutputs& out);
   // No effect if `peer` is unknown.
@@ -58,6 +63,7 @@ class LinkTable {
   BootNumber boot_;
   LinkOptions options_;
   bool enabled_ = false;
+  std::uint32_t protocol_ = kProtocolVersion;
   std::map<NodeId, Link> links_;
   std::map<NodeId, Link> removed_;  // kept for their numbers
   MonoTime next_timer_ = kNever;

@@ -212,7 +212,7 @@ void Node::Turn() {
   peers_.Flush();
   AnswerClients();
   if (std::exchange(has_sent_notice_, false)) peers_.Flush();
-  if (host_.replica().cluster_version() >= kClusterVersion3) peers_.AllowFragments();
+  peers_.OnClusterVersion(host_.replica().cluster_version());
   LogClusterChanges();
   monitor_.EndIteration(host_.replica(), ReadClocks().mono);
 }

@@ -57,8 +57,11 @@ class Peers final : public WirePort, private Waiter {
   // For connections from now on.
   void SetTls(std::shared_ptr<const TlsContext> tls) { settings_.tls = std::move(tls); }
 
-  // Every member understands fragments from now on.
-  void AllowFragments() { may_split_ = true; }
+  // From version 3 on, every member understands fragments.
+  void OnClusterVersion(ClusterVersion version) {
+    may_split_ |= version >= kClusterVersion3;
+    links_.OnClusterVersion(version);
+  }
 
   void Send(Outgoing frame) override;
   // What the links have to tell the host since the last call: LinkUp, LinkDown, FrameReceived.

@@ -350,8 +350,9 @@ void Machine::AfterTurn() {
     return;
   }
   NoteRebuilt();
-  if (shared_.config.network.bandwidth != 0 &&
-      process_->host.replica().cluster_version() >= kClusterVersion3)
+  const ClusterVersion version = process_->host.replica().cluster_version();
+  process_->links.OnClusterVersion(version);
+  if (shared_.config.network.bandwidth != 0 && version >= kClusterVersion3)
     process_->peers.uplink().AllowFragments();
   if (process_->host.HasWork() && !process_->work_scheduled) {
     process_->work_scheduled = true;

@@ -71,6 +71,24 @@ TEST(LinkTable, EveryPairComesUpOnceAllAreEnabled) {
   }
 }
 
+// Release 0.2.0 rejects a hello with a protocol above 3.
+TEST(LinkTable, HellosNameProtocol4FromClusterVersion4) {
+  Cluster cluster;
+  LinkTable& table = cluster.at(1);
+  LinkOutputs out;
+  table.RemovePeer(cluster.now, NodeId(3), out);
+  table.OnClusterVersion(kClusterVersion3);
+  EXPECT_EQ(table.link(NodeId(2))->Hello().protocol, 2u);
+  table.OnClusterVersion(kClusterVersion4);
+  cluster.Enable(1);
+  cluster.Enable(2);
+  EXPECT_TRUE(cluster.at(2).link(NodeId(1))->up());
+  for (const std::uint32_t peer : {2u, 3u, 4u}) {
+    table.AddPeer(cluster.now, NodeId(peer), out);
+    EXPECT_EQ(table.link(NodeId(peer))->Hello().protocol, 4u) << peer;
+  }
+}
+
 TEST(LinkTable, TimerIsTheEarliestOfItsLinks) {
   Cluster cluster;
   cluster.Enable(1);
