@@ -24,6 +24,13 @@ Result DoneAt(std::uint64_t index, std::uint64_t revision, const OpResult& op = 
   return result;
 }
 
+// A read that was in no log entry has no start time.
+Result ReadAt(std::uint64_t index, std::uint64_t revision, const OpResult& op) {
+  Result result = DoneAt(index, revision, op);
+  result.started_ms = 0;
+  return result;
+}
+
 Result Refused(Refusal refusal, service::Failure failure = service::Failure::kNone) {
   Result result{.outcome = {}, .failure = failure};
   result.outcome.kind = OutcomeKind::kNotApplied;
@@ -94,7 +101,7 @@ class ConnectionChecks : public ::testing::Test {
 TEST_F(ConnectionChecks, APipelineInOneEntryPasses) {
   for (const std::string& txn : {put_a_, put_b_, get_}) Submit(txn);
   CommitTxns({put_a_, put_b_});
-  Take({DoneAt(1, 1), DoneAt(1, 2), DoneAt(1, 2, RowOf("b", V(1)))});
+  Take({DoneAt(1, 1), DoneAt(1, 2), ReadAt(1, 2, RowOf("b", V(1)))});
   check_.OnStalled(0);
   check_.OnEnd();
   EXPECT_EQ(found(), "");
@@ -103,7 +110,16 @@ TEST_F(ConnectionChecks, APipelineInOneEntryPasses) {
 TEST_F(ConnectionChecks, AReadMustEqualTheStateAtItsIndex) {
   PutA();
   Submit(get_);
-  Take({DoneAt(1, 1, RowOf("b", V(1)))});
+  Take({ReadAt(1, 1, RowOf("b", V(1)))});
+  EXPECT_EQ(found(), "CONN-1");
+}
+
+TEST_F(ConnectionChecks, AReadInASequenceMustHaveItsResultInTheEntry) {
+  for (const std::string& txn : {put_a_, get_, put_b_, get_}) Submit(txn);
+  CommitTxns({put_a_, get_, put_b_, get_});
+  Take({DoneAt(1, 1), DoneAt(1, 1, RowOf("a", V(1))), DoneAt(1, 2)});
+  EXPECT_EQ(found(), "");
+  Take({DoneAt(1, 2, RowOf("a", V(1)))});
   EXPECT_EQ(found(), "CONN-1");
 }
 
@@ -131,7 +147,7 @@ TEST_F(ConnectionChecks, AnOptimisticWriteMustFollowFromTheStateBeforeItsEntry) 
 TEST_F(ConnectionChecks, AReadMustSeeWhatWasCommittedBeforeIt) {
   Commit(Put{"k", "a"});
   Submit(get_);
-  Take({DoneAt(0, 0, {.status = OpStatus::kNotFound})});
+  Take({ReadAt(0, 0, {.status = OpStatus::kNotFound})});
   EXPECT_EQ(found(), "CONN-2");
 }
 
@@ -164,16 +180,16 @@ TEST_F(ConnectionChecks, AReadDoesNotSeeALaterWrite) {
   Submit(get_);
   Submit(put_a_);
   CommitTxns({put_a_});
-  Take({DoneAt(1, 1, RowOf("a", V(1))), DoneAt(1, 1)});
+  Take({ReadAt(1, 1, RowOf("a", V(1))), DoneAt(1, 1)});
   EXPECT_EQ(found(), "CONN-4");
 }
 
 TEST_F(ConnectionChecks, AStaleReadMayMissAWriteButNeverGoesBack) {
   reads_stale_ = true;
   PutA();
-  const Result absent = DoneAt(0, 0, {.status = OpStatus::kNotFound});
+  const Result absent = ReadAt(0, 0, {.status = OpStatus::kNotFound});
   for (int i = 0; i < 3; ++i) Submit(get_);
-  Take({absent, DoneAt(1, 1, RowOf("a", V(1)))});
+  Take({absent, ReadAt(1, 1, RowOf("a", V(1)))});
   EXPECT_EQ(found(), "");
   Take({absent});
   EXPECT_EQ(found(), "CONN-4");
@@ -182,7 +198,7 @@ TEST_F(ConnectionChecks, AStaleReadMayMissAWriteButNeverGoesBack) {
 TEST_F(ConnectionChecks, ATransactionMustCompareItsWatchedKeys) {
   PutA();
   Submit(get_, Kind::kWatch);
-  Take({DoneAt(1, 1, {.number = 1, .version = V(1)})});
+  Take({ReadAt(1, 1, {.number = 1, .version = V(1)})});
   Submit(put_b_, Kind::kExecuteWatched);
   EXPECT_EQ(found(), "");
   CommitTxns({put_b_});
@@ -251,7 +267,7 @@ TEST_F(ConnectionChecks, BufferedResultsExceedTheLimitByAQueryAndTwoReadsAtMost)
   for (const std::size_t reads : {8u, 9u}) {
     EXPECT_EQ(found(), "");
     for (std::size_t i = 0; i < reads; ++i) Submit(get_);
-    Take(std::vector(reads, DoneAt(1, 1, RowOf("a", V(1)))));
+    Take(std::vector(reads, ReadAt(1, 1, RowOf("a", V(1)))));
   }
   EXPECT_EQ(found(), "CONN-10");
 }
@@ -292,6 +308,11 @@ class EventualConnectionChecks : public ConnectionChecks {
     result.outcome.token = Payload(Encode(token));
     return result;
   }
+  static Result ReadSeeing(std::uint64_t entries, const OpResult& op) {
+    Result result = Seeing(entries, op);
+    result.started_ms = 0;
+    return result;
+  }
   // The engine deletes k as entry `seq`, which replaces that version, and replies so.
   void DeleteInEngine(std::uint64_t seq, Version replaced, OpStatus status) {
     ClientRequest request;
@@ -308,16 +329,16 @@ class EventualConnectionChecks : public ConnectionChecks {
 
 TEST_F(EventualConnectionChecks, AConnectionReadsItsOwnWrites) {
   Submit(get_);
-  Take({Seeing(0, {.status = OpStatus::kNotFound})});
+  Take({ReadSeeing(0, {.status = OpStatus::kNotFound})});
   EXPECT_EQ(found(), "CONN-4");
 }
 
 TEST_F(EventualConnectionChecks, AReadShowsTheEntriesThatItsTokenNames) {
   Submit(get_);
   Submit(get_);
-  Take({Seeing(1, RowOf("a", kFirst))});
+  Take({ReadSeeing(1, RowOf("a", kFirst))});
   EXPECT_EQ(found(), "");
-  Take({Seeing(1, {.status = OpStatus::kNotFound})});
+  Take({ReadSeeing(1, {.status = OpStatus::kNotFound})});
   EXPECT_EQ(found(), "CONN-6");
 }
 
