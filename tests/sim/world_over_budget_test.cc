@@ -164,12 +164,15 @@ TEST(Scheduled, AFailingWriteOfTheLogOrTheMapStopsTheNodeOnce) {
 }
 
 TEST(Scheduled, ASpoiledRowDamagesTheNodeAndIsNeverServed) {
-  for (const char* store : {"log", "map"}) {
+  // The first row is one that no client overwrites, which would mend it.
+  for (const char* place : {R"("store":"log","nth":3)", R"("store":"map","nth":0)"}) {
     bool damaged = false;
-    BootsOf(std::string(R"({"at":"2s","do":"corrupt","node":1,"store":")") + store +
-                R"(","nth":3},{"at":"2500ms","do":"crash","node":1,"for":"100ms"})",
+    BootsOf(std::string(R"({"at":"1s","do":"put","node":1,"key":"a","value":"v"},)") +
+                R"({"at":"2s","do":"corrupt","node":1,)" + place +
+                R"(},{"at":"2100ms","do":"get","node":1,"key":"a"},)" +
+                R"({"at":"2500ms","do":"crash","node":1,"for":"100ms"})",
             &damaged);
-    EXPECT_TRUE(damaged) << store;
+    EXPECT_TRUE(damaged) << place;
   }
 }
 

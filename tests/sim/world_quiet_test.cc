@@ -58,6 +58,7 @@ TEST(Quiet, TheNextWindowBeginsLater) {
   EXPECT_GT(NextQuiet(none, 0), 1'000'000);
 }
 
+// Corrupt rows are rare, because a damaged node uses up the budget for the other disk errors.
 constexpr const char* kWild = R"({"format":1,"about":"All that chance can do, and quiet times.",
   "time":{"warm_up":"1s","horizon":"20s","quiet":{"every":"2s","for":"700ms"}},
   "cluster":{"nodes":5,"options":{"snapshot_every":20}},
@@ -65,7 +66,7 @@ constexpr const char* kWild = R"({"format":1,"about":"All that chance can do, an
   "network":{"loss":0.2,"duplicate":0.2,"reorder":0.2,"corrupt":0.1,"tail":0.1,"client_loss":0.2,
     "clog":{"mtbf":"5s","for":"2s"},"disconnect":{"mtbf":"5s","for":"2s"},"swizzle":{"mtbf":"4s","for":"3s"},
     "partition":{"mtbf":"1s","mttr":"3s","one_way":0.3,"flap":0.3,"flap_every":"100ms"}},
-  "disk":{"sync_error":0.02,"write_error":0.02,"map_error":0.02,"corrupt_row":0.02,
+  "disk":{"sync_error":0.02,"write_error":0.02,"map_error":0.04,"corrupt_row":0.001,
     "full":{"mtbf":"4s","for":"2s"},"stall":{"mtbf":"4s","for":"2s"},"slow":{"mtbf":"4s","for":"2s"}},
   "process":{"crash":{"mtbf":"3s"},"restart":{"after":"100ms"},"aimed_crash":1,"pause":{"mtbf":"4s","for":"2s"}}})";
 
