@@ -249,5 +249,27 @@ TEST_F(Recovery, TheLogTakesFormat3WithTheFirstThingOfClusterVersion2) {
   }
 }
 
+// Release 0.2.0 opens formats 2 and 3 only.
+TEST_F(Recovery, TheLogTakesFormat4WhenItRecordsClusterVersion4AndKeepsIt) {
+  for (const auto& [version, format] :
+       {std::pair(kClusterVersion3, 3), std::pair(kClusterVersion4, 4)}) {
+    Catalogue raised = Catalogue::Bootstrap(TestMembers());
+    raised.RaiseVersion(EncodeClusterVersion(version));
+    LogStart snapshot = StartAt(2, 5, 0);
+    snapshot.catalogue = Payload(raised.Encode());
+    const Entry raise{Term(0), EntryKind::kClusterVersion, Payload(EncodeClusterVersion(version))};
+    for (const LogRecord& record : {LogRecord(ResetLog{kSystemGroup, snapshot}),
+                                    LogRecord(AppendEntries{kSystemGroup, Index(1), {raise}})}) {
+      MemKv kv;
+      ASSERT_TRUE(Bootstrap(kv, TestIdentity(), TestMembers()).ok());
+      for (const LogRecord& next : {record, LogRecord(SetTimeFloor{77})}) {
+        LogStore store = LogStore::Open(kv, TestIdentity()).value();
+        ASSERT_TRUE(store.Append(PersistSeq{1}, {&next, 1}).ok());
+        EXPECT_EQ(kv.Get(StoreKey(LogTag::kIdentity)).value()->front(), format);
+      }
+    }
+  }
+}
+
 }  // namespace
 }  // namespace quorate::recovery_test
