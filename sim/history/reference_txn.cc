@@ -118,7 +118,7 @@ bool SumOverflows(std::int64_t a, std::int64_t b) {
 }
 
 bool Satisfies(std::strong_ordering order, TxnCompare::Relation relation) {
-  using enum TxnCompare::Relation;
+  using enum Relation;
   if (std::is_eq(order)) return relation == kEqual;
   return relation == kNotEqual || relation == (std::is_lt(order) ? kLess : kGreater);
 }
