@@ -4,106 +4,31 @@ manifest's command, environment, volumes and probes. Follows docs/operate/kubern
 
 usage: kubernetes_test.py QUORATE QUORATE_NODE
 """
-import http.client
-import json
-import os
 import pathlib
-import re
-import shlex
 import shutil
-import subprocess
 import sys
 import tempfile
 import unittest
 
-import common
+import kube_pods
 from common import wait_until
+from kube_pods import OBJECTS
 
-try:
-    import yaml
-except ImportError:  # `tools/dev` installs PyYAML for Debian's own Python
-    if sys.executable == '/usr/bin/python3':
-        raise
-    os.execv('/usr/bin/python3', ['/usr/bin/python3', *sys.argv])
-
-common.isolate('mount -t tmpfs none /run; ip netns add pod; ip link add pods type bridge; ip link add v0 type veth', '--net')
+kube_pods.isolate()
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
-PACKAGE = pathlib.Path(__file__).resolve().parents[2] / 'tools/package'
-OBJECTS = {(one['kind'], one['metadata']['name']): one for one in yaml.safe_load_all((PACKAGE / 'kubernetes.yaml').read_text())}
 SET = OBJECTS['StatefulSet', 'quorate']['spec']
 CONTAINER, = SET['template']['spec']['containers']
 PORTS = {port['name']: port['containerPort'] for port in CONTAINER['ports']}
 PODS = range(SET['replicas'])
 
 
-def shell(script):
-    subprocess.run(['sh', '-ec', script], check=True)
-
-
-def address(pod):
-    return f'10.9.0.{pod + 1}'
-
-
 def passes(pod, probe):
-    target = CONTAINER[probe]['httpGet']
-    connection = http.client.HTTPConnection(address(pod), PORTS[target['port']], timeout=10)
-    try:
-        connection.request('GET', target['path'])
-        return connection.getresponse().status == 200
-    except OSError:
-        return False
-    finally:
-        connection.close()
-
-
-def service_variables():
-    variables = {}
-    for (kind, name), service in OBJECTS.items():
-        if kind == 'Service':
-            prefix, port = name.upper().replace('-', '_'), service['spec']['ports'][0]['port']
-            variables.update({f'{prefix}_SERVICE_HOST': '10.9.0.200', f'{prefix}_SERVICE_PORT': str(port),
-                              f'{prefix}_PORT': f'tcp://10.9.0.200:{port}', f'{prefix}_PORT_{port}_TCP_ADDR': '10.9.0.200'})
-    return variables
+    return kube_pods.passes(pod, CONTAINER, probe, 10)
 
 
 class KubernetesTest(unittest.TestCase):
-    def create_network(self):
-        shell('mount -t tmpfs none /run; ip link set lo up; ip link add pods up type bridge; ip addr add 10.9.0.254/24 dev pods')
-        for pod in PODS:
-            shell(f'ip netns add pod{pod}; ip link add v{pod} master pods up type veth peer name eth0 netns pod{pod}; '
-                  f'ip -n pod{pod} addr add {address(pod)}/24 dev eth0; ip -n pod{pod} link set eth0 up; ip -n pod{pod} link set lo up')
-        (self.top / 'hosts').write_text(''.join(f'{address(pod)} quorate-{pod}.{SET["serviceName"]}\n' for pod in PODS))
-        shell(f'mount --bind {self.top}/hosts /etc/hosts')
-
-    def create_secret(self):
-        (self.top / 'secrets').mkdir()
-        hashed = subprocess.run([NODE, 'password'], input='secret\n', text=True, capture_output=True, check=True).stdout.strip()
-        (self.top / 'secrets/users.json').write_text(json.dumps({'admin': {'password': hashed, 'may': {'*': 'admin'}}}))
-        (self.top / 'secrets/peer.secret').write_text(os.urandom(32).hex())
-
-    def environment(self, pod):
-        image = dict(pair.split('=', 1) for pair in re.search(r'^ENV (.*)', (PACKAGE / 'Containerfile').read_text(), re.M)[1].split())
-        variables = {'PATH': f'{NODE.parent}:{os.environ["PATH"]}', **image, **service_variables()}
-        for source in CONTAINER['envFrom']:
-            variables.update(self.config_maps[source['configMapRef']['name']])
-        for variable in CONTAINER['env']:
-            key = variable['valueFrom'].get('configMapKeyRef')
-            if key is None:
-                self.assertEqual(variable['valueFrom'], {'fieldRef': {'fieldPath': 'metadata.name'}})
-                variables[variable['name']] = f'quorate-{pod}'
-            elif key['name'] in self.config_maps or not key['optional']:
-                variables[variable['name']] = self.config_maps[key['name']][key['key']]
-        return variables
-
     def start(self, pod):
-        volumes = {'data': self.top / f'data{pod}', 'secrets': self.top / 'secrets'}
-        volumes['data'].mkdir(exist_ok=True)
-        script = 'mount -t tmpfs none /var/lib; '
-        for mount in CONTAINER['volumeMounts']:
-            script += f'mkdir -p {mount["mountPath"]}; mount --bind {volumes[mount["name"]]} {mount["mountPath"]}; '
-        script += f'exec {shlex.join(CONTAINER["command"])}'
-        # `ip netns exec` also makes a mount namespace.
-        self.pods[pod] = subprocess.Popen(['ip', 'netns', 'exec', f'pod{pod}', 'sh', '-ec', script], env=self.environment(pod))
+        self.pods[pod] = self.hosts.start(pod, CONTAINER, self.config_maps)
         self.addCleanup(self.pods[pod].wait)
         self.addCleanup(self.pods[pod].kill)
 
@@ -116,10 +41,7 @@ class KubernetesTest(unittest.TestCase):
             wait_until(lambda: all(passes(pod, probe) for pod in pods), f'{probe} passes')
 
     def quorate(self, pod, *words):
-        """As `kubectl exec` runs it."""
-        done = subprocess.run(['ip', 'netns', 'exec', f'pod{pod}', QUORATE, *map(str, words), '--user', 'admin', '--at', '127.0.0.1:7001'],
-                              env={**self.environment(pod), 'QUORATE_PASSWORD': 'secret'}, text=True, capture_output=True, check=False,
-                              timeout=120)
+        done = self.hosts.quorate(pod, CONTAINER, self.config_maps, *words)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout.strip()
 
@@ -127,8 +49,8 @@ class KubernetesTest(unittest.TestCase):
         self.top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.pods = {}
         self.config_maps = {'quorate': dict(OBJECTS['ConfigMap', 'quorate']['data']), 'quorate-bootstrap': {'mode': 'init'}}
-        self.create_network()
-        self.create_secret()
+        kube_pods.create_network(self.top)
+        self.hosts = kube_pods.Hosts(self.top, QUORATE, NODE)
         self.start(0)
         wait_until(lambda: passes(0, 'livenessProbe'), 'the first pod is alive')
         self.assertFalse(passes(0, 'readinessProbe'))
