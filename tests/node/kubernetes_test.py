@@ -87,7 +87,7 @@ class KubernetesTest(unittest.TestCase):
         self.assertEqual(budget['selector']['matchLabels'], labels)
         self.assertGreater(SET['replicas'] - budget['maxUnavailable'], SET['replicas'] / 2)
         self.assertEqual((headless['clusterIP'], headless['publishNotReadyAddresses']), ('None', True))
-        self.assertEqual(SET['podManagementPolicy'], 'Parallel')
+        self.assertEqual((SET['podManagementPolicy'], SET['updateStrategy']), ('Parallel', {'type': 'OnDelete'}))
         for service in (headless, OBJECTS['Service', 'quorate-client']['spec']):
             self.assertEqual(service['selector'], labels)
             self.assertLessEqual({(port['name'], port['port']) for port in service['ports']}, set(PORTS.items()))

@@ -39,6 +39,7 @@ spec:
   ports:
     - {name: client, port: 7001}
 ---
+# Limits drains and kubernetes-update.sh together to one unavailable pod.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -55,9 +56,11 @@ metadata:
 spec:
   serviceName: quorate
   replicas: 3
-  # No pod is ready without a quorum, so they must start together. Updates still replace one at a time.
+  # No pod is ready without a quorum, so they must start together.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  # After changing the pod template, run kubernetes-update.sh. Do not use RollingUpdate: it ignores the disruption budget,
+  # and with Parallel it deletes a pod although one with a lower ordinal is unready, which loses the quorum.
+  updateStrategy: {type: OnDelete}
   minReadySeconds: 5
   selector:
     matchLabels: {app.kubernetes.io/name: quorate}
