@@ -104,6 +104,8 @@ void RunMulti(Session& call, Words /*words*/) {
 }
 
 void QueueCommand(Session& call, const CommandInfo& info, Words words) {
+  Multi& multi = call.state().multi;
+  multi.access = std::max(multi.access, info.access);
   if (info.compute != nullptr) return RunStep(call, PlanComputation(info, words), words);
   Queue(call, words, [&](TxnDraft& draft) {
     const std::size_t before = draft.operations();

@@ -142,6 +142,9 @@ PlannedStep PlanScript(Session& call, Words words, StoredScript stored, std::siz
     interpreter = std::make_shared<script::Interpreter>(ScriptLimitsOf(call.node().settings),
                                                         call.node().now.wall.ns);
   const std::optional<Error> write_error = WhyNoWrites(call, words[0], stored);
+  // Whether the script will write is not known until it runs.
+  if (Multi& multi = call.state().multi; multi.is_open)
+    multi.access = std::max(multi.access, write_error ? Access::kRead : Access::kWrite);
   Step step = [interpreter, stored = std::move(stored), owned = OwnedWords(words.subspan(3)),
                key_count, write_error](Computation& outer) {
     ScriptCommands commands(outer, write_error);

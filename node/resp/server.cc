@@ -193,8 +193,7 @@ void RespServer::OnUsersChanged() {
     ClientState& state = session->state();
     if (state.user == nullptr) continue;
     state.user = node_.users == nullptr ? nullptr : node_.users->Again(*state.user);
-    // The queued commands were permitted by the former file.
-    state.multi.has_failed |= state.multi.is_open;
+    session->CheckMultiGrant();
     session->CheckWatchGrant();
   }
 }

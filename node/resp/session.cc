@@ -111,6 +111,13 @@ bool Session::AwaitCatalogue() {
   return true;
 }
 
+void Session::CheckMultiGrant() {
+  Multi& multi = state_.multi;
+  if (!multi.is_open) return;
+  const std::string name_space = NameOfSpace(node(), connection_.scope().group);
+  if (WhyForbidden(node(), state_.user.get(), multi.access, name_space)) multi.has_failed = true;
+}
+
 bool Session::AllowLastLogin() {
   is_last_login_ = login_ != nullptr;
   return is_last_login_;

@@ -56,7 +56,8 @@ struct Multi {
     std::shared_ptr<PlannedStep> computation = {};  // instead
   };
   bool is_open = false;
-  bool has_failed = false;  // a command was refused, so EXEC will be
+  bool has_failed = false;        // a command was refused, so EXEC will be
+  Access access = Access::kOpen;  // the most that a queued command needs in the namespace
   TxnDraft draft = {};
   std::vector<Queued> commands = {};
   std::size_t bytes = 0;           // of their arguments
@@ -95,6 +96,8 @@ class Session final : public Call {
   }
   // Ends the watch if the user may no longer read its namespace.
   void CheckWatchGrant();
+  // Makes an open MULTI fail if the user may no longer run its queued commands.
+  void CheckMultiGrant();
   // The time to authenticate is over. true: a login is pending, and the session ends unless it succeeds.
   bool AllowLastLogin();
   // The connection is to be closed once `out` has been sent.

@@ -119,6 +119,53 @@ class AccessTest(unittest.TestCase):
         self.api('admin').kv.Put(key=b'later')
         self.assertEqual(next(response for response in watches['admin'] if response.events).events[0].kv.key, b'later')
 
+    def reload_users(self, users):
+        before = len(self.cluster.events(1, 'users.read'))
+        self.write_users(users)
+        self.cluster.processes[1].send_signal(signal.SIGHUP)
+        wait_until(lambda: len(self.cluster.events(1, 'users.read')) > before, 'the users are reloaded')
+
+    def test_a_reload_aborts_a_multi_only_if_its_commands_are_no_longer_allowed(self):
+        self.start()
+        wait_until(lambda: failure(self.api('writer').kv.Put, key=b'k')[0] == 'OK', 'a write succeeds')
+        get, put, script = ('GET', 'k'), ('SET', 'k', 1), ("return redis.call('GET', KEYS[1])", 1, 'k')
+        transactions = {'empty': [], 'ping': [('PING',)], 'get': [get], 'script_ro': [('EVAL_RO', *script)], 'set': [put, get],
+                        'rename': [('RENAME', 'k', 'k')], 'script': [('EVAL', *script)]}
+        writes = {'set', 'rename', 'script'}
+        for users, aborted in ((USERS, set()),
+                               ({'writer': {'default': 'admin'}, 'new': {}}, set()),
+                               ({'writer': {'*': 'write'}}, set()),
+                               ({'writer': {'default': 'read'}}, writes),
+                               ({'writer': {'other': 'admin'}}, writes | {'get', 'script_ro'}),
+                               ({'reader': {}}, set(transactions))):
+            with self.subTest(users):
+                self.reload_users(USERS)
+                clients = {name: self.enterContext(self.cluster.client(1)) for name in transactions}
+                for name, commands in transactions.items():
+                    replies = clients[name].pipeline([('AUTH', 'writer', 'writer-password'), ('MULTI',), *commands])
+                    self.assertEqual(replies, ['OK', 'OK'] + ['QUEUED'] * len(commands))
+                self.reload_users(users)
+                self.reload_users(USERS)  # an aborted transaction stays aborted
+                replies = {name: client('EXEC') for name, client in clients.items()}
+                errors = {name: reply.split()[0] for name, reply in replies.items() if not isinstance(reply, list)}
+                self.assertEqual(errors, dict.fromkeys(aborted, 'EXECABORT' if 'writer' in users else 'NOAUTH'))
+
+    def test_a_reload_keeps_the_streams_and_tokens_of_unchanged_users(self):
+        self.start()
+        admin = self.api('admin')
+        wait_until(lambda: failure(admin.namespaces.SetHistory, namespace='default')[0] == 'OK', 'the history is on')
+        token = Stub(self.api(), 'etcdserverpb.Auth').Authenticate(name='reader', password='reader-password').token
+        reader = self.api(metadata=[('token', token)])
+        watches = [reader.kv.Watch(), Stub(reader, 'etcdserverpb.Watch').Watch(create_request={'key': b'k'})]
+        for watch in watches:
+            next(watch)
+        for number, users in enumerate((USERS, {'admin': USERS['admin'], 'reader': {'*': 'read'}})):
+            self.reload_users(users)
+            admin.kv.Put(key=b'k', value=b'%d' % number)
+            self.assertEqual(reader.kv.Get(key=b'k').kv.value, b'%d' % number)
+            for watch in watches:
+                self.assertEqual(next(response for response in watch if response.events).events[0].kv.value, b'%d' % number)
+
     def issue(self, name, authority, common_name=None):
         """Writes NAME.key and NAME.crt. Without an authority it is one itself."""
         signed = ['-CA', f'{authority}.crt', '-CAkey', f'{authority}.key', '-addext', 'basicConstraints=CA:FALSE',
