@@ -226,6 +226,25 @@ class BackupTest(unittest.TestCase):
                 self.assertEqual(list(self.file.parent.iterdir()), [self.file])
         self.quorate('backup', self.file.parent, '--at', source.place(1), code=74)
 
+    def back_up_beside_leftovers(self, *wrapper, setup=':'):
+        source = self.cluster()
+        with source.client(1) as client:
+            client.retry('SET', 'a', 1)
+        script = setup + '; for end in "" -1; do echo left > "$1.partial-$$$end"; done; exec "$0" backup "$1" --at "$2"'
+        subprocess.run([*wrapper, 'sh', '-ec', script, QUORATE, self.file, source.place(1)], check=True)
+        self.assertEqual(self.quorate('backup', '--verify', self.file)['namespaces'][0]['keys'], 1)
+        self.assertEqual([path.read_text() for path in self.file.parent.iterdir() if path != self.file], ['left\n'] * 2)
+
+    def test_leftovers_with_the_same_process_id_are_ignored(self):
+        self.back_up_beside_leftovers()
+
+    def test_leftovers_are_ignored_without_unnamed_files(self):
+        """Without /proc, the file has its temporary name from the start."""
+        unshare, hide = ['unshare', '--mount', '--map-root-user'], 'mount -t tmpfs none /proc'
+        if common.SANITIZED or subprocess.run([*unshare, *hide.split()], check=False).returncode != 0:
+            self.skipTest('it needs a mount namespace, and a program without sanitizers')
+        self.back_up_beside_leftovers(*unshare, setup=hide)
+
     def test_a_view_is_a_point_in_time_and_ends_with_its_connection(self):
         cluster = self.cluster()
         with cluster.client(1) as client:

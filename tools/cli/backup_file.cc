@@ -53,9 +53,7 @@ std::uint64_t BackupSummary::keys() const {
 // ---- writing --------------------------------------------------------------------------------------------
 
 BackupWriter::BackupWriter(std::string path)
-    : path_(std::move(path)),
-      directory_(DirectoryOf(path_)),
-      partial_path_(absl::StrCat(path_, ".partial-", getpid())) {
+    : path_(std::move(path)), directory_(DirectoryOf(path_)) {
   std::error_code ignored;
   const std::filesystem::file_status there = std::filesystem::symlink_status(path_, ignored);
   if (std::filesystem::exists(there) && !std::filesystem::is_regular_file(there))
@@ -64,8 +62,21 @@ BackupWriter::BackupWriter(std::string path)
     file_ = Fd(open(directory_.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
   if (file_.is_open()) return;
   // Some file systems have no unnamed files.
-  file_ = Fd(open(partial_path_.c_str(), O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600));
-  if (!file_.is_open()) Fail();
+  CreatePartial([this](const char* name) {
+    file_ = Fd(open(name, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600));
+    return file_.is_open();
+  });
+}
+
+// Process IDs repeat, above all in containers. A file that has the name is left alone: it may
+// belong to a backup that is running in another container or on another machine.
+void BackupWriter::CreatePartial(const std::function<bool(const char*)>& create) {
+  const std::string first = absl::StrCat(path_, ".partial-", getpid());
+  partial_path_ = first;
+  for (std::uint64_t attempt = 1; !create(partial_path_.c_str()); ++attempt) {
+    if (errno != EEXIST) Fail();
+    partial_path_ = absl::StrCat(first, "-", attempt);
+  }
   has_partial_path_ = true;
 }
 
@@ -140,9 +151,9 @@ void BackupWriter::Commit() {
   if (!has_partial_path_) {
     // A link cannot replace a file, but a rename can.
     const std::string unnamed = absl::StrCat("/proc/self/fd/", file_.get());
-    if (linkat(AT_FDCWD, unnamed.c_str(), AT_FDCWD, partial_path_.c_str(), AT_SYMLINK_FOLLOW) != 0)
-      Fail();
-    has_partial_path_ = true;
+    CreatePartial([&unnamed](const char* name) {
+      return linkat(AT_FDCWD, unnamed.c_str(), AT_FDCWD, name, AT_SYMLINK_FOLLOW) == 0;
+    });
   }
   if (std::rename(partial_path_.c_str(), path_.c_str()) != 0) Fail();
   has_partial_path_ = false;

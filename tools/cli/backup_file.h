@@ -7,6 +7,7 @@
 #pragma once
 #include <cstdint>
 #include <cstdio>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -65,13 +66,15 @@ class BackupWriter {
   const BackupSummary& summary() const { return summary_; }
 
  private:
+  // Gives the file a temporary name that is not in use. If `create` fails, it sets errno.
+  void CreatePartial(const std::function<bool(const char*)>& create);
   void Write(std::string bytes);
   void WriteRecord(std::uint8_t type, std::string_view payload);
   [[noreturn]] void Fail() const;
 
   const std::string path_;
   const std::string directory_;
-  const std::string partial_path_;
+  std::string partial_path_;
   Fd file_;
   bool has_partial_path_ = false;  // otherwise it has no name, and vanishes with the process
   std::uint32_t checksum_ = 0;
