@@ -1,6 +1,9 @@
 #include <algorithm>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "node/api/management.h"
 
 namespace quorate::api {
@@ -20,7 +23,55 @@ MemberState StateOfMember(const Replica& replica, NodeId node) {
   return votes ? MemberState::kMember : MemberState::kJoining;
 }
 
+bool IsNameCharacter(unsigned char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; }
+
+// RFC 1123, but with underscores, which container runtimes use.
+bool IsHostName(std::string host) {
+  constexpr std::size_t kMaxNameBytes = 253;
+  constexpr std::size_t kMaxLabelBytes = 63;
+  if (host.ends_with('.')) host.pop_back();
+  const std::vector<std::string> labels = absl::StrSplit(host, '.');
+  const auto is_label = [](const std::string& label) {
+    return !label.empty() && label.size() <= kMaxLabelBytes &&
+           std::all_of(label.begin(), label.end(), IsNameCharacter);
+  };
+  const bool is_mistyped_ipv4 = host.find_first_not_of("0123456789.") == std::string::npos;
+  return host.size() <= kMaxNameBytes && !host.starts_with('-') && !is_mistyped_ipv4 &&
+         std::all_of(labels.begin(), labels.end(), is_label);
+}
+
+// nullptr: a member could connect to it.
+const char* WhyNotDiallable(Endpoint endpoint) {
+  if (endpoint.port == 0) return "the port must be from 1 to 65535";
+  // The zone of an IPv6 address names an interface, which this machine need not have.
+  const std::size_t zone = endpoint.host.find('%');
+  if (endpoint.host.find(':') < zone && zone < endpoint.host.size() - 1) endpoint.host.resize(zone);
+  const std::optional<Address> numeric = NumericAddress(endpoint);
+  if (!numeric)
+    return IsHostName(endpoint.host) ? nullptr : "the host is neither a name nor an IP address";
+  const std::string text = Render(*numeric);
+  if (text.starts_with("0.0.0.0:") || text.starts_with("[::]:"))
+    return "the host is a wildcard; give an address that the other members can reach";
+  return nullptr;
+}
+
 }  // namespace
+
+absl::StatusOr<std::string> ParsePeerAddress(std::string_view text) {
+  const auto invalid = [text](const std::string& why) {
+    const std::string shown(text.substr(0, Catalogue::kMaxPlaceBytes));
+    return absl::InvalidArgumentError(
+        absl::StrCat("\"", absl::CHexEscape(shown), "\" is not a valid HOST:PORT; ", why));
+  };
+  if (text.size() > Catalogue::kMaxPlaceBytes)
+    return invalid(absl::StrCat("it is longer than ", Catalogue::kMaxPlaceBytes, " bytes"));
+  if (!std::all_of(text.begin(), text.end(), absl::ascii_isgraph))
+    return invalid("it contains a space, a control character or a character that is not ASCII");
+  const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(text);
+  if (!endpoint.ok()) return endpoint.status();
+  if (const char* const why = WhyNotDiallable(*endpoint)) return invalid(why);
+  return Render(*endpoint);
+}
 
 Expected<Membership> ListMembers(const NodeContext& node) {
   const Replica& replica = node.replica();

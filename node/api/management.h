@@ -72,6 +72,10 @@ struct Membership {
 };
 Expected<Membership> ListMembers(const NodeContext& node);
 
+// A new member's peer address, in the form that the catalogue stores. Names are not looked up.
+// InvalidArgument: no member could ever connect to it.
+absl::StatusOr<std::string> ParsePeerAddress(std::string_view text);
+
 // Creates or drops a namespace, whose ID is the result, or changes the members. Creating succeeds if the namespace exists
 // in this mode, and fails with EXISTS if it exists in the other.
 Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command);

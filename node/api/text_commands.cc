@@ -266,11 +266,11 @@ void ChangeMembership(Call& call, const MemberArguments& arguments) {
   if ((arguments.remove && change.remove == NodeId()) || (arguments.add && change.add == NodeId()))
     return call.Fail(GenericError("invalid node ID: expected a number from 1 to 4294967295"));
   if (arguments.add) {
-    const absl::StatusOr<Endpoint> address = ParseEndpoint(arguments.address);
+    const absl::StatusOr<std::string> address = api::ParsePeerAddress(arguments.address);
     if (!address.ok())
       return call.Fail(GenericError(
           absl::StrCat("invalid peer address: ", std::string(address.status().message()))));
-    change.place = Render(*address);
+    change.place = *address;
   }
   if (arguments.lost && !arguments.remove)
     return call.Fail(GenericError("syntax error: only a member that is removed can be lost"));

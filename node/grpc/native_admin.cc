@@ -258,11 +258,11 @@ void HandleChangeMembers(Rpc& rpc, const v1::ChangeMembersRequest& request) {
   if (request.lost() && request.remove() == 0)
     return rpc.Fail(GenericError("only a member that is removed can be lost"));
   if (request.add() != 0) {
-    const absl::StatusOr<Endpoint> address = ParseEndpoint(request.peer_address());
+    const absl::StatusOr<std::string> address = api::ParsePeerAddress(request.peer_address());
     if (!address.ok())
       return rpc.Fail(
           GenericError(absl::StrCat("invalid peer_address: ", address.status().message())));
-    change.place = Render(*address);
+    change.place = *address;
   }
   RunOperation(rpc, api::ChangeCatalogue(change), [&rpc](GroupId) { ReplyWithMembers(rpc); });
 }

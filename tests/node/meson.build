@@ -119,6 +119,7 @@ grpc_tests = {
   'grpc_transport_test': [quorate_node],
   'grpc_watch_parts_test': [quorate_node],
   'history_test': [quorate, quorate_node],
+  'peer_address_test': [quorate, quorate_node],
   'requests_test': [quorate_node],
 }
 foreach name, programs : grpc_tests
