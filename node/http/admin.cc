@@ -126,6 +126,17 @@ Answer Readyz(const NodeContext& node, bool verbose) {
           "text/plain"};
 }
 
+// The checks name the namespaces, so they need a login. A probe that asks for them without
+// credentials still gets the status.
+bool WantsReadinessChecks(const NodeContext& node, MHD_Connection* connection) {
+  const auto has = [connection](MHD_ValueKind kind, const char* name) {
+    return MHD_lookup_connection_value_n(connection, kind, name, std::strlen(name), nullptr,
+                                         nullptr) == MHD_YES;
+  };
+  return has(MHD_GET_ARGUMENT_KIND, "verbose") &&
+         (node.users == nullptr || has(MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION));
+}
+
 MHD_Result QueueResponse(MHD_Connection* connection, const Answer& answer) {
   MHD_Response* const response = MHD_create_response_from_buffer(
       answer.text.size(), const_cast<char*>(answer.text.data()), MHD_RESPMEM_MUST_COPY);
@@ -298,11 +309,9 @@ class AdminCalls {
            ErrorJson("requests from web pages (with an Origin header) may only use GET or HEAD")});
     if (reads && asked.path == "/livez")
       return request.Respond(connection, {MHD_HTTP_OK, "ok\n", "text/plain"});
-    if (reads && asked.path == "/readyz") {
-      const bool verbose = MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND,
-                                                         "verbose", 7, nullptr, nullptr) == MHD_YES;
-      return request.Respond(connection, Readyz(self.node_, verbose));
-    }
+    const bool is_readyz = reads && asked.path == "/readyz";
+    if (is_readyz && !WantsReadinessChecks(self.node_, connection))
+      return request.Respond(connection, Readyz(self.node_, /*verbose=*/false));
     const Login::State login = LogIn(self.node_, request, connection);
     if (login == Login::State::kPending) {
       // The library calls again. The connection is not suspended, so it can still be closed to make room for another.
@@ -313,6 +322,7 @@ class AdminCalls {
       return request.Respond(
           connection, {MHD_HTTP_TOO_MANY_REQUESTS, ErrorJson(LoginThrottledError().message())});
     if (login == Login::State::kWrong) return AskForLogin(connection);
+    if (is_readyz) return request.Respond(connection, Readyz(self.node_, /*verbose=*/true));
     if (reads && asked.path == "/") {
       const StatusView view{Argument(connection, "filter"), Argument(connection, "refresh") == "1"};
       return request.Respond(connection,

@@ -125,11 +125,24 @@ class MonitoringTest(unittest.TestCase):
             self.assertEqual(seen[f'snapshot_transfers_active{{direction="{direction}"}}'], 0)
             self.assertTrue(cluster.events(node, 'snapshot.started'))
 
-    def test_the_status_page_needs_a_login_and_escapes_text(self):
+    def start_with_a_viewer(self, **settings):
         directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         hashed = subprocess.run([NODE, 'password'], input='secret\n', text=True, capture_output=True, check=True).stdout
         (directory / 'users').write_text(json.dumps({'viewer': {'password': hashed.strip(), 'may': {}}}))
-        cluster = self.start(1, cluster='<b>"prod"</b>', users_file=str(directory / 'users'))
+        return self.start(1, users_file=str(directory / 'users'), **settings)
+
+    def test_readiness_names_namespaces_only_after_a_login(self):
+        cluster = self.start_with_a_viewer()
+        wait_until_ready(cluster, 1)
+        for path, login in (('/readyz', None), ('/readyz', 'viewer:wrong'), ('/readyz?verbose', None), ('/readyz?verbose=1', None)):
+            self.assertEqual(get(cluster, 1, path, login)[:2], (200, 'ok\n'))
+        refused = get(cluster, 1, '/readyz?verbose', 'viewer:wrong')
+        self.assertEqual(refused.status, 401)
+        self.assertNotIn('default', refused.text)
+        self.assertIn('[+] namespace default\n', get(cluster, 1, '/readyz?verbose', 'viewer:secret').text)
+
+    def test_the_status_page_needs_a_login_and_escapes_text(self):
+        cluster = self.start_with_a_viewer(cluster='<b>"prod"</b>')
         for path in ('/', '/api/health'):
             self.assertEqual(get(cluster, 1, path).status, 401)
             self.assertEqual(get(cluster, 1, path, 'viewer:secret').status, 200)
