@@ -246,6 +246,13 @@ void WriteContents(const Host& host, Page& page) {
   each([&](const std::string& label, const StateMachine& machine) {
     page.Add(label, machine.size().bytes);
   });
+  page.Begin("namespace_tombstones", "gauge",
+             "Deleted keys that this node's replica still stores. Deletes in an eventual namespace "
+             "leave them until every member has caught up; if the number keeps growing, look for "
+             "an unreachable member.");
+  each([&](const std::string& label, const StateMachine& machine) {
+    page.Add(label, machine.stored().meta.row_count - machine.size().rows);
+  });
   page.Begin("namespace_lww_overwrites_total", "counter",
              "Conflicts between concurrent writes in an eventual namespace. In each, "
              "last-writer-wins discards one write.");

@@ -75,6 +75,30 @@ class MonitoringTest(unittest.TestCase):
                 clients.enter_context(cluster.client(1))('PING')
             self.assertAlmostEqual(metrics(cluster, 1)['open_fds'], len(os.listdir(f'/proc/{process}/fd')), delta=10)
 
+    def test_tombstones_are_counted_until_they_are_collected(self):
+        cluster = self.start(3)
+        with cluster.client(1) as client:
+            client.retry('NS.CREATE', 'carts', 'eventual')
+        wait_until_ready(cluster, *cluster.ids)
+        cluster.stop(3)  # it holds up the collection
+
+        def counts(node, namespace):
+            seen = metrics(cluster, node)
+            return tuple(seen.get(f'namespace_{name}{{namespace="{namespace}"}}') for name in ('rows', 'tombstones'))
+
+        for namespace in ('default', 'carts'):
+            with cluster.client(1, namespace) as client:
+                client.retry('MSET', *(word for key in range(10) for word in (key, 'value')))
+                client.retry('DEL', *range(7))
+                client.retry('SET', 0, 'again')
+        wait_until(lambda: counts(1, 'default') == (4, 0), 'strong deletes leave no tombstones')
+        wait_until(lambda: counts(1, 'carts') == counts(2, 'carts') == (4, 6), 'both replicas count the tombstones')
+        cluster.stop(2)
+        cluster.start(NODE, 2)
+        wait_until(lambda: counts(2, 'carts') == (4, 6), 'the count survives a restart')
+        cluster.start(NODE, 3)
+        wait_until(lambda: all(counts(node, 'carts') == (4, 0) for node in cluster.ids), 'the tombstones are collected')
+
     def test_a_paused_process_counts_as_a_stall(self):
         cluster = self.start(1)
         wait_until_ready(cluster, 1)
