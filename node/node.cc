@@ -64,12 +64,13 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   if (!poller.ok()) return poller.status();
   absl::StatusOr<std::vector<Fd>> peers = ListenOnAll(PeerListenOf(settings));
   if (!peers.ok()) return peers.status();
-  absl::StatusOr<Fd> clients = Listen(settings.client_listen);
+  absl::StatusOr<std::vector<Fd>> clients = ListenOnAll(settings.client_listen);
   if (!clients.ok()) return clients.status();
-  absl::StatusOr<Fd> operators = Listen(settings.admin_listen);
+  absl::StatusOr<std::vector<Fd>> operators = ListenOnAll(settings.admin_listen);
   if (!operators.ok()) return operators.status();
-  absl::StatusOr<Fd> grpc = Fd();
-  if (!settings.grpc_listen.empty()) grpc = Listen(ParseEndpoint(settings.grpc_listen).value());
+  absl::StatusOr<std::vector<Fd>> grpc = std::vector<Fd>();
+  if (!settings.grpc_listen.empty())
+    grpc = ListenOnAll(ParseEndpoint(settings.grpc_listen).value());
   if (!grpc.ok()) return grpc.status();
   absl::StatusOr<Trust> trust = LoadTrust(settings);
   if (!trust.ok()) return trust.status();

@@ -44,9 +44,9 @@ class Node {
  private:
   struct Ports {
     std::vector<Fd> peers;
-    Fd clients;
-    Fd admin;
-    Fd grpc;  // not open if there is none
+    std::vector<Fd> clients;
+    std::vector<Fd> admin;
+    std::vector<Fd> grpc;  // empty if there is none
   };
   Node(const Settings& settings, Journal& journal, Poller poller, Stores stores, Trust trust,
        Ports& ports);

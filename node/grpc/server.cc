@@ -169,32 +169,34 @@ class Server::Connection final : public Waiter,
   bool has_sent_all_ = false;
 };
 
-Server::Server(Poller& poller, ClientMemory& memory, NodeContext& node, Fd listener,
+Server::Server(Poller& poller, ClientMemory& memory, NodeContext& node, std::vector<Fd> listeners,
                std::string token_secret)
     : poller_(poller),
       memory_(memory),
       node_(node),
-      listener_(std::move(listener)),
+      listeners_(std::move(listeners)),
       scheduler_(std::make_unique<Scheduler>(node, std::move(token_secret))),
       gateway_(std::make_unique<Gateway>(*scheduler_)),
       buffer_(kBytesPerRead) {}
 
 Server::~Server() {
-  if (is_open_) poller_.Remove(listener_.get(), *this);
+  if (is_open_) {
+    for (const Fd& listener : listeners_) poller_.Remove(listener.get(), *this);
+  }
   while (!connections_.empty()) Close(*connections_.begin()->second);
 }
 
 void Server::Open() {
-  is_open_ = listener_.is_open();
-  if (is_open_) poller_.Add(listener_.get(), *this, {.to_read = true});
+  is_open_ = !listeners_.empty();
+  for (const Fd& listener : listeners_) poller_.Add(listener.get(), *this, {.to_read = true});
 }
 
 void Server::OnUsersChanged() { scheduler_->OnUsersChanged(); }
 
 void Server::Shut() {
   if (!std::exchange(is_open_, false)) return;
-  poller_.Remove(listener_.get(), *this);
-  listener_ = Fd();
+  for (const Fd& listener : listeners_) poller_.Remove(listener.get(), *this);
+  listeners_.clear();
   for (const auto& one : connections_) one.second->Shut();
 }
 
@@ -207,7 +209,11 @@ bool Server::HasDescriptors(std::size_t count) {
 }
 
 void Server::OnReady(Readiness /*ready*/) {
-  while (std::optional<Fd> fd = Accept(listener_)) {
+  for (const Fd& listener : listeners_) AcceptFrom(listener);
+}
+
+void Server::AcceptFrom(const Fd& listener) {
+  while (std::optional<Fd> fd = Accept(listener)) {
     if (!HasDescriptors(1)) continue;
     EndWhenSilent(*fd, kDeadPeerSeconds);
     ++last_id_;

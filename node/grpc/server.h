@@ -25,8 +25,8 @@ class Scheduler;
 
 class Server final : private Waiter {
  public:
-  // The references must outlive it. `listener` is not open on a node without this port. `token_secret`: see credentials.h.
-  Server(Poller& poller, ClientMemory& memory, NodeContext& node, Fd listener,
+  // The references must outlive it. `listeners` is empty on a node without this port. `token_secret`: see credentials.h.
+  Server(Poller& poller, ClientMemory& memory, NodeContext& node, std::vector<Fd> listeners,
          std::string token_secret);
   ~Server() override;
 
@@ -50,6 +50,7 @@ class Server final : private Waiter {
   class Connection;
 
   void OnReady(Readiness ready) override;  // a client connects
+  void AcceptFrom(const Fd& listener);
   // Whether max_clients allows so many more.
   bool HasDescriptors(std::size_t count);
   void Close(Connection& connection);
@@ -58,7 +59,7 @@ class Server final : private Waiter {
   Poller& poller_;
   ClientMemory& memory_;
   NodeContext& node_;
-  Fd listener_;
+  std::vector<Fd> listeners_;
   std::shared_ptr<const TlsContext> tls_;
   std::unique_ptr<Scheduler> scheduler_;
   std::unique_ptr<Gateway> gateway_;

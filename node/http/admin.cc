@@ -362,9 +362,9 @@ absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, ClientMemory&
                                                    NodeContext& node,
                                                    std::function<std::string()> metrics,
                                                    std::shared_ptr<const AdminTls> tls,
-                                                   Fd listener) {
+                                                   std::vector<Fd> listeners) {
   std::unique_ptr<Admin> admin(
-      new Admin(poller, memory, node, std::move(metrics), std::move(listener)));
+      new Admin(poller, memory, node, std::move(metrics), std::move(listeners)));
   std::vector<MHD_OptionItem> options = {
       {MHD_OPTION_CONNECTION_LIMIT, static_cast<intptr_t>(BudgetDescriptors().admin_connections),
        nullptr},
@@ -392,22 +392,23 @@ absl::StatusOr<std::unique_ptr<Admin>> Admin::Open(Poller& poller, ClientMemory&
     return absl::ResourceExhaustedError("cannot start the HTTP server of the admin API");
   admin->epoll_fd_ = MHD_get_daemon_info(admin->daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
   poller.Add(admin->epoll_fd_, *admin, {.to_read = true});
-  poller.Add(admin->listener_.get(), *admin, {.to_read = true});
+  for (const Fd& listener : admin->listeners_)
+    poller.Add(listener.get(), *admin, {.to_read = true});
   return admin;
 }
 
 Admin::Admin(Poller& poller, ClientMemory& memory, NodeContext& node,
-             std::function<std::string()> metrics, Fd listener)
+             std::function<std::string()> metrics, std::vector<Fd> listeners)
     : poller_(poller),
       memory_(memory),
       node_(node),
       metrics_(std::move(metrics)),
-      listener_(std::move(listener)) {}
+      listeners_(std::move(listeners)) {}
 
 Admin::~Admin() {
   if (daemon_ == nullptr) return;
   poller_.Remove(epoll_fd_, *this);
-  poller_.Remove(listener_.get(), *this);
+  for (const Fd& listener : listeners_) poller_.Remove(listener.get(), *this);
   for (const std::unique_ptr<Request>& request : requests_) {
     if (request->waits != nullptr) MHD_resume_connection(std::exchange(request->waits, nullptr));
   }
@@ -415,7 +416,9 @@ Admin::~Admin() {
 }
 
 void Admin::OnReady(Readiness /*ready*/) {
-  if (std::optional<Fd> connection = Accept(listener_)) Welcome(*std::move(connection));
+  for (const Fd& listener : listeners_) {
+    if (std::optional<Fd> connection = Accept(listener)) Welcome(*std::move(connection));
+  }
   MHD_run(daemon_);
 }
 

@@ -29,7 +29,7 @@ class Admin final : private Waiter {
                                                      NodeContext& node,
                                                      std::function<std::string()> metrics,
                                                      std::shared_ptr<const AdminTls> tls,
-                                                     Fd listener);
+                                                     std::vector<Fd> listeners);
   ~Admin() override;
 
   // For connections from now on. It cannot turn TLS on or off.
@@ -43,7 +43,7 @@ class Admin final : private Waiter {
 
  private:
   Admin(Poller& poller, ClientMemory& memory, NodeContext& node,
-        std::function<std::string()> metrics, Fd listener);
+        std::function<std::string()> metrics, std::vector<Fd> listeners);
   void OnReady(Readiness ready) override;
   void Welcome(Fd connection);
   void IsHeardOf(int connection);
@@ -53,7 +53,7 @@ class Admin final : private Waiter {
   NodeContext& node_;
   MonoTime run_at_;  // the library, if nothing but time asks for it
   const std::function<std::string()> metrics_;
-  Fd listener_;
+  std::vector<Fd> listeners_;
   MHD_Daemon* daemon_ = nullptr;
   int epoll_fd_ = -1;
   std::shared_ptr<const AdminTls> tls_;

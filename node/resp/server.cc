@@ -169,14 +169,14 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
 };
 
 RespServer::RespServer(Poller& poller, ClientMemory& memory, NodeContext& node, Counters& counters,
-                       Fd listener)
+                       std::vector<Fd> listeners)
     : poller_(poller),
       memory_(memory),
       node_(node),
       settings_(node.settings),
       now_(node.now),
       counters_(counters),
-      listener_(std::move(listener)),
+      listeners_(std::move(listeners)),
       sessions_{ScanCursors(node.settings.node, node.now.wall)},
       room_(kReadBytes) {}
 
@@ -185,7 +185,7 @@ RespServer::~RespServer() { Shut(); }
 void RespServer::Open() {
   is_open_ = true;
   sessions_.stats.started = now_.mono;
-  poller_.Add(listener_.get(), *this, {.to_read = true});
+  for (const Fd& listener : listeners_) poller_.Add(listener.get(), *this, {.to_read = true});
 }
 
 void RespServer::OnUsersChanged() {
@@ -200,7 +200,7 @@ void RespServer::OnUsersChanged() {
 
 void RespServer::Shut() {
   if (!std::exchange(is_open_, false)) return;
-  poller_.Remove(listener_.get(), *this);
+  for (const Fd& listener : listeners_) poller_.Remove(listener.get(), *this);
   for (const auto& [id, connection] : connections_) {
     connection->session().End();
     Touch(*connection);
@@ -213,7 +213,11 @@ RespServer::Connection* RespServer::Find(ClientId client) const {
 }
 
 void RespServer::OnReady(Readiness /*ready*/) {
-  while (std::optional<Fd> fd = Accept(listener_)) {
+  for (const Fd& listener : listeners_) AcceptFrom(listener);
+}
+
+void RespServer::AcceptFrom(const Fd& listener) {
+  while (std::optional<Fd> fd = Accept(listener)) {
     if (connections_.size() + node_.grpc_descriptors >= settings_.max_clients) {
       ++counters_.refused_clients;
       ++sessions_.stats.rejected_connections;

@@ -27,7 +27,7 @@ class RespServer final : private Waiter {
  public:
   // The references must outlive the server.
   RespServer(Poller& poller, ClientMemory& memory, NodeContext& node, Counters& counters,
-             Fd listener);
+             std::vector<Fd> listeners);
   ~RespServer() override;
 
   // Starts accepting connections.
@@ -58,6 +58,7 @@ class RespServer final : private Waiter {
   };
 
   void OnReady(Readiness ready) override;  // a client connects
+  void AcceptFrom(const Fd& listener);
   // nullptr: it is closed.
   Connection* Find(ClientId client) const;
   // Updates its share of the memory. May close any connection.
@@ -74,7 +75,7 @@ class RespServer final : private Waiter {
   const Settings& settings_;
   const Now& now_;
   Counters& counters_;
-  Fd listener_;
+  std::vector<Fd> listeners_;
   std::shared_ptr<const TlsContext> tls_;
   Sessions sessions_;
   absl::btree_map<ClientId, std::unique_ptr<Connection>> connections_;

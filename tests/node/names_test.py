@@ -95,6 +95,22 @@ class NamesTest(unittest.TestCase):
         for host in ('::1', '127.0.0.1'):
             socket.create_connection((host, PORT + 11)).close()
 
+    def test_the_client_admin_and_grpc_ports_listen_on_each_of_their_addresses(self):
+        cluster = self.cluster(Cluster, '127.0.0.1')
+        cluster.settings.update(client_listen=f'dual:{PORT + 1}', admin_listen=f'dual:{PORT + 21}', grpc_listen=f'dual:{PORT + 31}')
+        cluster.create(NODE)
+        http2_preface = b'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
+        for port, request, reply in ((PORT + 1, b'PING\r\n', rb'^\+PONG'),
+                                     (PORT + 21, b'GET /livez HTTP/1.0\r\n\r\n', rb'^HTTP/1.. 200'),
+                                     (PORT + 31, http2_preface, rb'(?s)^...\x04')):  # a SETTINGS frame
+            for host in ('::1', '127.0.0.1'):
+                with self.subTest(host=host, port=port), socket.create_connection((host, port), timeout=60) as connection:
+                    connection.sendall(request)
+                    self.assertRegex(connection.recv(4096), reply)
+        cluster.stop(1)
+        with socket.create_server(('127.0.0.1', PORT + 31)):
+            self.assertEqual(cluster.run(NODE, 'run', *cluster.arguments(1)).returncode, 69)
+
     def test_addresses_that_this_machine_lacks_are_skipped(self):
         cluster = self.cluster(Cluster, 'partly', 'partly')
         cluster.create(NODE)

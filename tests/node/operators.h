@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "node/clocks.h"
 #include "node/http/admin.h"
@@ -15,11 +16,11 @@ namespace quorate {
 class DoorForOperators {
  public:
   DoorForOperators() : poller_(Poller::Make({}).value()) {
-    Fd listener = Listen({"127.0.0.1", 0}).value();
-    at_ = {"127.0.0.1", PortOf(listener)};
+    std::vector<Fd> listeners = ListenOnAll({"127.0.0.1", 0}).value();
+    at_ = {"127.0.0.1", PortOf(listeners.front())};
     admin_ = Admin::Open(
                  poller_, memory_, node_.context(), [] { return std::string("metrics"); }, {},
-                 std::move(listener))
+                 std::move(listeners))
                  .value();
   }
 
