@@ -17,6 +17,7 @@ namespace {
 // Identities of pre-shared keys. On the wire: do not rename.
 constexpr const char* kLegacyIdentity = "quorate";
 constexpr const char* kTextIdentity = "quorate-text";
+constexpr const char* kAlternateIdentity = "quorate-alternate";
 
 std::string LastError() {
   const unsigned long code = ERR_get_error();
@@ -78,7 +79,7 @@ unsigned SecretOfClient(SSL* ssl, const char*, char* identity, unsigned identity
 unsigned SecretOfServer(SSL* ssl, const char* identity, unsigned char* psk, unsigned most) {
   const auto* const context =
       static_cast<const TlsContext*>(SSL_CTX_get_app_data(SSL_get_SSL_CTX(ssl)));
-  for (const PresharedKey& key : context->keys()) {
+  for (const PresharedKey& key : context->accepted_keys()) {
     if (std::strcmp(identity, key.identity) == 0) return CopyKey(key, psk, most);
   }
   return 0;
@@ -120,15 +121,27 @@ absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(std::string_v
   return WithSecret(SecretText{std::string(secret), std::string(secret)});
 }
 
-absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(const SecretText& secret) {
+absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::WithSecret(const SecretText& secret,
+                                                                   std::string_view alternate) {
   if (absl::Status checked = CheckSecret(secret.legacy); !checked.ok()) return checked;
+  REQUIRE(alternate.empty() || CheckSecret(alternate).ok());
   std::shared_ptr<TlsContext> context(new TlsContext());
   // The first works with any node that has the same file, and the second with a node after 0.1.0 whose file was saved
   // differently. The third is only offered: it works with a node of 0.1.0 whose file is plain.
   context->keys_ = {{kLegacyIdentity, DigestOfSecret(secret.legacy)},
                     {kTextIdentity, DigestOfSecret(secret.text)}};
+  context->accepted_keys_ = context->keys_;
   if (secret.text != secret.legacy)
     context->keys_.push_back({kLegacyIdentity, DigestOfSecret(secret.text)});
+  // An identity names one of the dialled side's secrets, and reveals nothing about it. The
+  // dialling side tries each of its own secrets as each of those.
+  context->accepted_keys_.push_back(
+      {kAlternateIdentity, DigestOfSecret(alternate.empty() ? secret.text : alternate)});
+  context->keys_.push_back({kAlternateIdentity, DigestOfSecret(secret.text)});
+  if (!alternate.empty()) {
+    context->keys_.push_back({kTextIdentity, DigestOfSecret(alternate)});
+    context->keys_.push_back({kAlternateIdentity, DigestOfSecret(alternate)});
+  }
   // The one whose hash goes with a key of this kind.
   REQUIRE(SSL_CTX_set_ciphersuites(context->context_, "TLS_AES_128_GCM_SHA256") == 1);
   SSL_CTX_set_psk_client_callback(context->context_, SecretOfClient);

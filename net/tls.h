@@ -40,7 +40,9 @@ class TlsContext {
   // Both sides know the secret.
   static absl::StatusOr<std::shared_ptr<TlsContext>> WithSecret(std::string_view secret);
   // Also connects with a node of release 0.1.0 that has the same file. Only the legacy form has to be long enough.
-  static absl::StatusOr<std::shared_ptr<TlsContext>> WithSecret(const SecretText& secret);
+  // Two sides connect if they share any secret. Requires: `alternate` is empty or passes `CheckSecret`.
+  static absl::StatusOr<std::shared_ptr<TlsContext>> WithSecret(const SecretText& secret,
+                                                                std::string_view alternate = {});
   // InvalidArgument: it is too short.
   static absl::Status CheckSecret(std::string_view secret);
   static absl::StatusOr<std::shared_ptr<TlsContext>> WithCertificate(const TlsFiles& files);
@@ -54,11 +56,14 @@ class TlsContext {
   ssl_ctx_st* get() const { return context_; }
   // A handshake can offer only one key, so the dialling side tries them in this order. Empty: certificates are used.
   const std::vector<PresharedKey>& keys() const { return keys_; }
+  // Of the dialled side: one for each identity.
+  const std::vector<PresharedKey>& accepted_keys() const { return accepted_keys_; }
 
  private:
   TlsContext();
   ssl_ctx_st* context_;
   std::vector<PresharedKey> keys_;
+  std::vector<PresharedKey> accepted_keys_;
 };
 
 class Tls {

@@ -116,7 +116,8 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
             HostPorts{log_, *stores_.map, peers_, service_, &monitor_}),
       context_{settings_, members_.places(), now_, service_, host_, users_ ? &*users_ : nullptr},
       clients_(poller_, client_memory_, context_, counters_, std::move(ports.clients)),
-      grpc_(poller_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret) {
+      grpc_(poller_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret,
+            trust_.alternate_token_secret) {
   context_.backups = &backups_;
   service_.Attach(host_);
   context_.catch_up = &monitor_.catch_up();

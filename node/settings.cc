@@ -68,6 +68,10 @@ const Field kFields[] = {
      "file with a secret of at least 16 bytes that all members share; peer connections are then "
      "authenticated with it and encrypted with TLS",
      [](Settings& s) { return Place(&s.peer_secret_file); }},
+    {"peer_alternate_secret_file",
+     "file with a second peer secret that this node also accepts and tries; set it while you "
+     "rotate `peer_secret_file`",
+     [](Settings& s) { return Place(&s.peer_alternate_secret_file); }},
     {"peer_certificate",
      "TLS certificate of this node for peer connections (PEM file); an alternative to "
      "`peer_secret_file`",
@@ -530,6 +534,8 @@ absl::Status Check(const Settings& settings) {
   if (!settings.peer_secret_file.empty() && !settings.peer_tls.certificate.empty())
     return WrongValue(
         "peer_secret_file: cannot be combined with peer_certificate; set only one of them");
+  if (settings.peer_secret_file.empty() && !settings.peer_alternate_secret_file.empty())
+    return WrongValue("peer_secret_file: required because peer_alternate_secret_file is set");
   if (!settings.peer_tls.certificate.empty() && settings.peer_tls.authority.empty())
     return WrongValue(
         "peer_authority: required because peer_certificate is set; without a CA, peers cannot be "

@@ -36,6 +36,7 @@ struct Settings {
   std::string peer_listen;       // "" = where the others reach this node
   std::string peer_secret_file;  // what the members prove themselves by: this,
   TlsFiles peer_tls;             // or certificates
+  std::string peer_alternate_secret_file;
   TlsFiles client_tls;
   std::string users_file;  // "" = nobody has to say who he is
   bool insecure_listen = false;

@@ -15,14 +15,34 @@ void NoteDefect(absl::Status defect, Trust& trust) {
   if (!defect.ok()) trust.defects.push_back(std::move(defect));
 }
 
-absl::Status LoadPeerSecret(const std::string& path, Trust& trust) {
+// Empty if `path` is.
+absl::StatusOr<std::string> ReadAlternateSecret(const std::string& path) {
+  if (path.empty()) return "";
+  const absl::StatusOr<std::string> bytes = ReadFile(path);
+  if (!bytes.ok()) return bytes.status();
+  std::string secret = SecretOfFile(*bytes).text;
+  if (absl::Status checked = TlsContext::CheckSecret(secret); !checked.ok())
+    return In(path, checked);
+  return secret;
+}
+
+std::string TokenSecretOf(const std::string& peer_secret) {
+  return KeyedDigest(peer_secret, "login tokens");
+}
+
+absl::Status LoadPeerSecrets(const Settings& settings, Trust& trust) {
+  const std::string& path = settings.peer_secret_file;
   const absl::StatusOr<std::string> bytes = ReadFile(path);
   if (!bytes.ok()) return bytes.status();
   const SecretText secret = SecretOfFile(*bytes);
-  absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithSecret(secret);
+  const absl::StatusOr<std::string> alternate =
+      ReadAlternateSecret(settings.peer_alternate_secret_file);
+  if (!alternate.ok()) return alternate.status();
+  absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithSecret(secret, *alternate);
   if (!context.ok()) return In(path, context.status());
   trust.peers = *std::move(context);
-  trust.token_secret = KeyedDigest(secret.text, "login tokens");
+  trust.token_secret = TokenSecretOf(secret.text);
+  if (!alternate->empty()) trust.alternate_token_secret = TokenSecretOf(*alternate);
   NoteDefect(In(path, TlsContext::CheckSecret(secret.text)), trust);
   return absl::OkStatus();
 }
@@ -53,8 +73,7 @@ absl::Status LoadClientTls(const TlsFiles& files, Trust& trust) {
 absl::StatusOr<Trust> LoadTrust(const Settings& settings) {
   Trust trust;
   absl::Status loaded;
-  if (!settings.peer_secret_file.empty())
-    loaded.Update(LoadPeerSecret(settings.peer_secret_file, trust));
+  if (!settings.peer_secret_file.empty()) loaded.Update(LoadPeerSecrets(settings, trust));
   if (!settings.peer_tls.certificate.empty()) loaded.Update(LoadPeerTls(settings.peer_tls, trust));
   if (!settings.client_tls.certificate.empty())
     loaded.Update(LoadClientTls(settings.client_tls, trust));

@@ -25,8 +25,9 @@ struct Trust {
   std::shared_ptr<const TlsContext> clients;
   std::shared_ptr<const AdminTls> admin;
   std::optional<Users> users;
-  std::string token_secret;           // derived from the peer secret; empty if there is none
-  std::vector<absl::Status> defects;  // as of `LoadTrust`
+  std::string token_secret;            // derived from the peer secret; empty if there is none
+  std::string alternate_token_secret;  // likewise, from the alternate peer secret
+  std::vector<absl::Status> defects;   // as of `LoadTrust`
 };
 
 absl::StatusOr<Trust> LoadTrust(const Settings& settings);

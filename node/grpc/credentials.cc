@@ -49,15 +49,16 @@ std::shared_ptr<Login> Credentials::CheckPassword(const Peer& peer,
   return BeginLogin(node_, text.substr(0, colon), text.substr(colon + 1), peer.address);
 }
 
-std::string Credentials::Signature(const User& user, std::string_view claims) const {
-  return KeyedDigest(KeyedDigest(secret_ + node_.settings.cluster, user.password), claims);
+std::string Credentials::Signature(const std::string& secret, const User& user,
+                                   std::string_view claims) const {
+  return KeyedDigest(KeyedDigest(secret + node_.settings.cluster, user.password), claims);
 }
 
 std::string Credentials::IssueToken(const User& user) const {
   std::string claims;
   Encoder(claims).U64(MillisOf(node_.now.wall) + kTokenLifetimeMs);
   claims += user.name;
-  return absl::WebSafeBase64Escape(Signature(user, claims) + claims);
+  return absl::WebSafeBase64Escape(Signature(secret_, user, claims) + claims);
 }
 
 std::shared_ptr<const User> Credentials::UserOfToken(std::string_view token) const {
@@ -69,7 +70,11 @@ std::shared_ptr<const User> Credentials::UserOfToken(std::string_view token) con
   Decoder claimed(claims);
   if (claimed.U64() < MillisOf(node_.now.wall)) return nullptr;
   std::shared_ptr<const User> user = node_.users->Find(claimed.Rest());
-  const bool is_signed = SecretsEqual(signature, Signature(user ? *user : User{}, claims));
+  const auto is_signed_with = [&](const std::string& secret) {
+    return SecretsEqual(signature, Signature(secret, user ? *user : User{}, claims));
+  };
+  const bool is_signed =
+      is_signed_with(secret_) || (!alternate_secret_.empty() && is_signed_with(alternate_secret_));
   return is_signed ? user : nullptr;
 }
 

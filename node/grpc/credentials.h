@@ -25,9 +25,9 @@ struct Peer {
 
 class Credentials {
  public:
-  // `secret` may be empty.
-  Credentials(const NodeContext& node, std::string secret)
-      : node_(node), secret_(std::move(secret)) {}
+  // `secret` may be empty. Unless `alternate_secret` is empty, tokens signed with it are accepted too.
+  Credentials(const NodeContext& node, std::string secret, std::string alternate_secret)
+      : node_(node), secret_(std::move(secret)), alternate_secret_(std::move(alternate_secret)) {}
 
   // `header`: "Basic …", "Bearer TOKEN", "TOKEN" or empty. nullptr: the client has presented nothing.
   // Requires: the node has users.
@@ -37,10 +37,11 @@ class Credentials {
  private:
   std::shared_ptr<Login> CheckPassword(const Peer& peer, std::string_view encoded) const;
   std::shared_ptr<const User> UserOfToken(std::string_view token) const;
-  std::string Signature(const User& user, std::string_view claims) const;
+  std::string Signature(const std::string& secret, const User& user, std::string_view claims) const;
 
   const NodeContext& node_;
   const std::string secret_;
+  const std::string alternate_secret_;
 };
 
 }  // namespace quorate::rpc

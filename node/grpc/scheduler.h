@@ -22,8 +22,9 @@ class Scheduler {
  public:
   using Timers = std::multimap<MonoTime, Rpc*>;
 
-  Scheduler(NodeContext& node, std::string token_secret)
-      : node_(node), credentials_(node, std::move(token_secret)) {}
+  Scheduler(NodeContext& node, std::string token_secret, std::string alternate_token_secret = {})
+      : node_(node),
+        credentials_(node, std::move(token_secret), std::move(alternate_token_secret)) {}
 
   // ---- for the server
   void OnResults(std::span<const service::ConnectionId> ready);

@@ -170,12 +170,13 @@ class Server::Connection final : public Waiter,
 };
 
 Server::Server(Poller& poller, ClientMemory& memory, NodeContext& node, std::vector<Fd> listeners,
-               std::string token_secret)
+               std::string token_secret, std::string alternate_token_secret)
     : poller_(poller),
       memory_(memory),
       node_(node),
       listeners_(std::move(listeners)),
-      scheduler_(std::make_unique<Scheduler>(node, std::move(token_secret))),
+      scheduler_(std::make_unique<Scheduler>(node, std::move(token_secret),
+                                             std::move(alternate_token_secret))),
       gateway_(std::make_unique<Gateway>(*scheduler_)),
       buffer_(kBytesPerRead) {}
 

@@ -27,7 +27,7 @@ class Server final : private Waiter {
  public:
   // The references must outlive it. `listeners` is empty on a node without this port. `token_secret`: see credentials.h.
   Server(Poller& poller, ClientMemory& memory, NodeContext& node, std::vector<Fd> listeners,
-         std::string token_secret);
+         std::string token_secret, std::string alternate_token_secret);
   ~Server() override;
 
   // Starts accepting connections.

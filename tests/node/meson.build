@@ -121,6 +121,7 @@ grpc_tests = {
   'history_test': [quorate, quorate_node],
   'peer_address_test': [quorate, quorate_node],
   'requests_test': [quorate_node],
+  'secret_rotation_test': [quorate_node],
 }
 foreach name, programs : grpc_tests
   test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), programs], kwargs: with_asan)

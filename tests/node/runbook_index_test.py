@@ -42,6 +42,7 @@ RUNBOOKS = {
     'tls-and-passwords.md': {
         'Checking certificates': 'certificates_test.py:the_configuration_check',
         'Renewing certificates': 'certificates_test.py:sighup runbooks_test.py:change_the_certificate_authority',
+        'Rotating the peer secret': 'secret_rotation_test.py:three_rolling_restarts',
         'Password hashes': 'passwords_test.py:both_kinds_of_hash passwords_test.py:a_reload',
         'Secret and password files': 'secret_upgrade_test.py',
     },
