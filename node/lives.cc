@@ -18,7 +18,9 @@ Lives ReadLives(const std::string& data) {
   return lives;
 }
 
-void NoteLife(const std::string& data, NodeId peer, const Life& life) {
+namespace {
+
+void UpdateLivesFile(const std::string& data, NodeId peer, const Life& life) {
   Lives lives = ReadLives(data);
   if (std::exchange(lives[peer], life) == life) return;
   std::string text;
@@ -27,6 +29,15 @@ void NoteLife(const std::string& data, NodeId peer, const Life& life) {
                     one.after.value(), "\n");
   }
   WriteOwnFile(data + "/lives", text, Synced::kNo);
+}
+
+}  // namespace
+
+void NoteLife(DiskWorker& worker, const std::string& data, NodeId peer, const Life& life) {
+  worker.Post(absl::StrCat("lives of ", peer.value()), [data, peer, life] {
+    UpdateLivesFile(data, peer, life);
+    return DiskWorker::Completion();
+  });
 }
 
 }  // namespace quorate

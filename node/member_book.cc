@@ -14,8 +14,8 @@ std::string FileOf(const Settings& settings) { return settings.data + "/members"
 
 }  // namespace
 
-MemberBook::MemberBook(const Settings& settings, Journal& journal)
-    : settings_(settings), journal_(journal), places_(settings.members) {
+MemberBook::MemberBook(const Settings& settings, Journal& journal, DiskWorker& worker)
+    : settings_(settings), journal_(journal), worker_(worker), places_(settings.members) {
   const absl::StatusOr<std::string> text = ReadOwnFile(FileOf(settings));
   if (!text.ok()) journal.Say("members.unreadable", {{"file", FileOf(settings)}});
   std::istringstream file(text.value_or(""));
@@ -88,8 +88,10 @@ void MemberBook::Write() const {
   const std::string path = FileOf(settings_);
   std::string text = absl::StrCat(ordered_at_.value(), "\n");
   for (const auto& [node, place] : known_) absl::StrAppend(&text, node.value(), " ", place, "\n");
-  if (WriteOwnFile(path, text, Synced::kYes)) return;
-  journal_.Say("members.not_written", {{"file", path}});
+  worker_.Post(path, [path, text, journal = &journal_]() -> DiskWorker::Completion {
+    if (WriteOwnFile(path, text, Synced::kYes)) return nullptr;
+    return [path, journal] { journal->Say("members.not_written", {{"file", path}}); };
+  });
 }
 
 }  // namespace quorate

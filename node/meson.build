@@ -31,6 +31,7 @@ node_batches = {
     'command_line.cc',
     'descriptors.cc',
     'dial_plan.cc',
+    'disk_worker.cc',
     'files.cc',
     'group_watch.cc',
     'journal.cc',

@@ -103,8 +103,8 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
       boot_from_(NumberedByDate(stores_.node->recovered, now_)),
       trust_(std::move(trust)),
       users_(trust_.users),
-      members_(settings_, journal_),
-      disk_(settings_.data, settings_.disk_reserve_mb << 20),
+      members_(settings_, journal_, file_worker_),
+      disk_(settings_.data, settings_.disk_reserve_mb << 20, poller_.wake_fd()),
       log_(std::move(stores_.node->log), poller_.wake_fd()),
       flusher_(*stores_.map, settings_.map_buffer_mb << 20, poller_.wake_fd()),
       peers_(poller_, journal_, now_,
@@ -119,6 +119,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
       grpc_(poller_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret,
             trust_.alternate_token_secret) {
   context_.backups = &backups_;
+  context_.disk_usage = &disk_.usage();
   service_.Attach(host_);
   context_.catch_up = &monitor_.catch_up();
   context_.alarms = [this] { return AlarmsOf(host_, now_, ReadGauges()); };
@@ -292,6 +293,7 @@ Gauges Node::ReadGauges() {
 
 void Node::TakeFromStores() {
   backups_.CloseIdle(now_.mono);
+  file_worker_.RunCompletions();
   if (flush_trigger_.NextTimer() <= now_.mono &&
       flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), host_))
     flusher_.Request();
@@ -311,7 +313,7 @@ void Node::TakeFromPeers() {
                 journal_.Say("peer.up", {{"peer", up.peer.value()}, {"boot", up.boot.value()}});
                 const Link* const link = peers_.links().link(up.peer);
                 if (link != nullptr && link->up())
-                  NoteLife(settings_.data, up.peer, link->peer_life());
+                  NoteLife(file_worker_, settings_.data, up.peer, link->peer_life());
                 Feed(up);
               },
               [this](const LinkDown& down) {

@@ -15,6 +15,7 @@
 #include "node/backup_views.h"
 #include "node/client_memory.h"
 #include "node/disk_watch.h"
+#include "node/disk_worker.h"
 #include "node/flush_trigger.h"
 #include "node/grpc/server.h"
 #include "node/http/admin.h"
@@ -82,6 +83,7 @@ class Node {
   Trust trust_;
   std::optional<Users> users_;
   Authenticator authenticator_{journal_, now_, poller_.wake_fd()};
+  DiskWorker file_worker_{poller_.wake_fd()};  // updates the small files of the data directory
   MemberBook members_;
   DiskWatch disk_;
   ThreadedLog log_;

@@ -20,6 +20,7 @@ namespace quorate {
 
 class Authenticator;
 class BackupViews;
+struct DiskUsage;
 struct Login;
 class CatchUp;
 
@@ -45,7 +46,8 @@ struct NodeContext {
   std::vector<Input> inputs = {};                     // for the engine; nothing waits for them
   std::optional<std::vector<NodeId>> partition = {};  // the members to disconnect from
 
-  BackupViews* backups = nullptr;  // nullptr: BACKUP.OPEN is refused
+  BackupViews* backups = nullptr;         // nullptr: BACKUP.OPEN is refused
+  const DiskUsage* disk_usage = nullptr;  // nullptr: it is not measured
   // Of the connections of each port. Together they count towards max_clients.
   std::size_t resp_descriptors = 0;
   std::size_t grpc_descriptors = 0;

@@ -9,20 +9,21 @@
 namespace quorate {
 namespace {
 
-void WriteResourceMetrics(const Settings& settings, Page& page) {
-  const ResourceUsage usage = ReadResourceUsage(settings.data);
+void WriteResourceMetrics(const NodeContext& node, Page& page) {
+  const ResourceUsage usage = ReadResourceUsage();
+  const DiskUsage disk = node.disk_usage != nullptr ? *node.disk_usage : DiskUsage();
   const auto gauge = [&page](const char* name, ResourceUsage::Figure value, const char* help) {
     page.Begin(name, "gauge", help);
     if (value) page.Add("", *value);
   };
-  gauge("disk_size_bytes", usage.disk_size, "Size of the file system of the data directory.");
-  gauge("disk_free_bytes", usage.disk_free,
+  gauge("disk_size_bytes", disk.file_system.size, "Size of the file system of the data directory.");
+  gauge("disk_free_bytes", disk.file_system.free,
         "Space on that file system that is available to the node.");
-  gauge("disk_reserve_bytes", settings.disk_reserve_mb << 20,
+  gauge("disk_reserve_bytes", node.settings.disk_reserve_mb << 20,
         "The disk_reserve_mb setting. With less free space, writes are rejected with NOSPACE.");
   page.Begin("disk_used_bytes", "gauge", "Disk space used by the log store and the state store.");
-  if (usage.log_store) page.Add(Label("store", "log"), *usage.log_store);
-  if (usage.state_store) page.Add(Label("store", "state"), *usage.state_store);
+  if (disk.stores.log) page.Add(Label("store", "log"), *disk.stores.log);
+  if (disk.stores.state) page.Add(Label("store", "state"), *disk.stores.state);
   gauge("memory_resident_bytes", usage.resident, "Resident memory (RSS) of the process.");
   gauge("memory_limit_bytes", usage.memory_limit,
         "Memory limit of the process's control group, or else the machine's memory.");
@@ -67,7 +68,7 @@ void WriteTransferMetrics(const TransferWatch& transfers, Page& page) {
 void WriteMonitorMetrics(const NodeContext& node, const Monitor& monitor, Page& page) {
   page.Begin("slow_requests_total", "counter", "Requests that took slow_request_ms or longer.");
   page.Add("", monitor.requests().slow_requests());
-  WriteResourceMetrics(node.settings, page);
+  WriteResourceMetrics(node, page);
   WriteLoopMetrics(monitor.loop(), page);
   WriteTransferMetrics(monitor.transfers(), page);
   page.Begin("ready", "gauge", "1 if /readyz returns 200.");

@@ -97,14 +97,20 @@ std::uint64_t ReadMachineMemory() {
   return BytesOfPages(static_cast<std::uint64_t>(sysconf(_SC_PHYS_PAGES)));
 }
 
-ResourceUsage ReadResourceUsage(const std::string& data_directory) {
+FileSystemSpace ReadFileSystemSpace(const std::string& data_directory) {
+  struct statvfs disk = {};
+  if (statvfs(data_directory.c_str(), &disk) != 0) return {};
+  return {.size = std::uint64_t{disk.f_blocks} * disk.f_frsize,
+          .free = std::uint64_t{disk.f_bavail} * disk.f_frsize};
+}
+
+StoreSizes ReadStoreSizes(const std::string& data_directory) {
+  return {.log = AllocatedBytesIn(data_directory + "/log"),
+          .state = AllocatedBytesIn(data_directory + "/map")};
+}
+
+ResourceUsage ReadResourceUsage() {
   ResourceUsage usage;
-  if (struct statvfs disk = {}; statvfs(data_directory.c_str(), &disk) == 0) {
-    usage.disk_size = std::uint64_t{disk.f_blocks} * disk.f_frsize;
-    usage.disk_free = std::uint64_t{disk.f_bavail} * disk.f_frsize;
-  }
-  usage.log_store = AllocatedBytesIn(data_directory + "/log");
-  usage.state_store = AllocatedBytesIn(data_directory + "/map");
   usage.resident = ReadResidentBytes();
   usage.memory_limit = ReadMemoryLimit();
   usage.open_descriptors = CountOpenDescriptors();

@@ -13,10 +13,6 @@ namespace quorate {
 struct ResourceUsage {
   using Figure = std::optional<std::uint64_t>;
 
-  Figure disk_size;  // of the file system that holds the data directory
-  Figure disk_free;
-  Figure log_store;
-  Figure state_store;
   Figure resident;
   Figure memory_limit;  // the lowest of the control groups' limits and the machine's memory
   Figure open_descriptors;
@@ -24,7 +20,24 @@ struct ResourceUsage {
   Duration cpu;
 };
 
-ResourceUsage ReadResourceUsage(const std::string& data_directory);
+ResourceUsage ReadResourceUsage();
+
+struct FileSystemSpace {
+  ResourceUsage::Figure size;
+  ResourceUsage::Figure free;
+};
+struct StoreSizes {
+  ResourceUsage::Figure log;
+  ResourceUsage::Figure state;
+};
+struct DiskUsage {
+  FileSystemSpace file_system;  // that holds the data directory
+  StoreSizes stores;
+};
+
+// These hang if the file system does, so the event loop must not call them.
+FileSystemSpace ReadFileSystemSpace(const std::string& data_directory);
+StoreSizes ReadStoreSizes(const std::string& data_directory);
 
 // These read no directory, so they are cheap.
 ResourceUsage::Figure ReadResidentBytes();

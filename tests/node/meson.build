@@ -36,6 +36,7 @@ endif
 # Tests of real nodes. They mostly wait, so they run in parallel, each in a network namespace of its own (isolated.sh):
 # a new test may use any ports. Add it to one of the two tables, with the programs that it takes as arguments.
 mock_clock = shared_module('mock_clock', 'mock_clock.cc', override_options: ['b_sanitize=none', 'unity=off'])
+hung_disk = shared_module('hung_disk', 'hung_disk.cc', override_options: ['b_sanitize=none', 'unity=off'])
 stalled_recv = shared_module('stalled_recv', 'stalled_recv.cc', override_options: ['b_sanitize=none', 'unity=off'])
 shell_tests = {
   'cli_test': [quorate],
@@ -55,6 +56,7 @@ python_tests = {
   'descriptors_test': [quorate_node],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
   'health_test': [quorate, quorate_node],
+  'hung_disk_test': [quorate_node, hung_disk],
   'monitoring_test': [quorate_node],
   'names_test': [quorate, quorate_node],
   'network_test': [quorate, quorate_node, quorate_sim],

@@ -60,12 +60,12 @@ class MonitoringTest(unittest.TestCase):
             for key in range(8):
                 client.retry('SET', key, os.urandom(1 << 20))
         process = cluster.processes[1].pid
+        wait_until(lambda: metrics(cluster, 1)['disk_used_bytes{store="log"}'] > 8 << 20, 'the log store is measured again')
         seen = metrics(cluster, 1)
         disk = os.statvfs(cluster.data(1))
         self.assertEqual(seen['disk_size_bytes'], disk.f_blocks * disk.f_frsize)
         self.assertTrue(0 < seen['disk_free_bytes'] < seen['disk_size_bytes'])
         self.assertEqual(seen['disk_reserve_bytes'], 16 << 20)
-        self.assertGreater(seen['disk_used_bytes{store="log"}'], 8 << 20)
         self.assertGreater(seen['disk_used_bytes{store="state"}'], 0)
         resident = int(re.search(r'VmRSS:\s+(\d+)', pathlib.Path(f'/proc/{process}/status').read_text())[1]) << 10
         self.assertTrue(resident / 2 < seen['memory_resident_bytes'] < min(resident * 2, seen['memory_limit_bytes']))

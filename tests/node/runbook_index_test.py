@@ -32,6 +32,7 @@ RUNBOOKS = {
         'docs_test.py:the_secure_cluster'),
     'storage.md': {
         'Full disk': 'disk_full_test.py',
+        'Hung disk': 'hung_disk_test.py',
         'Corruption': 'runbooks_test.py:replace_a_corrupt_member',
         'Lost state store': 'repair_test.py:a_deleted_store repair_test.py:an_old_copy',
         'Replica divergence': 'repair_test.py:a_divergence runbooks_test.py:choose_among_replicas',

@@ -1,0 +1,76 @@
+// Preloaded into a node. While the symbolic link named by HUNG_DISK exists, calls on every path
+// that contains its target hang. A call that hangs creates the link `$HUNG_DISK.CALL`.
+#include <dlfcn.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <cstring>
+#include <string>
+
+namespace {
+
+std::string TargetOf(const std::string& link) {
+  char target[4096];
+  const ssize_t size = readlink(link.c_str(), target, sizeof(target));
+  return size > 0 ? std::string(target, static_cast<std::size_t>(size)) : "";
+}
+
+void HangOn(const char* call, const char* path) {
+  constexpr useconds_t kPollUs = 20'000;
+  const char* const link = std::getenv("HUNG_DISK");
+  if (link == nullptr) return;
+  for (std::string part = TargetOf(link); !part.empty(); part = TargetOf(link)) {
+    if (std::strstr(path, part.c_str()) == nullptr) return;
+    [[maybe_unused]] const int made = symlink(path, (std::string(link) + "." + call).c_str());
+    usleep(kPollUs);
+  }
+}
+
+void HangOnDescriptor(const char* call, int fd) {
+  HangOn(call, TargetOf("/proc/self/fd/" + std::to_string(fd)).c_str());
+}
+
+template <class Result, class... Arguments>
+Result CallOriginal(const char* name, Arguments... arguments) {
+  return reinterpret_cast<Result (*)(Arguments...)>(dlsym(RTLD_NEXT, name))(arguments...);
+}
+
+}  // namespace
+
+// NOLINTBEGIN(readability-inconsistent-declaration-parameter-name,readability-identifier-naming)
+extern "C" {
+
+int fsync(int fd) {
+  HangOnDescriptor("sync", fd);
+  return static_cast<int>(syscall(SYS_fsync, fd));
+}
+
+int fdatasync(int fd) {
+  HangOnDescriptor("sync", fd);
+  return static_cast<int>(syscall(SYS_fdatasync, fd));
+}
+
+int open64(const char* path, int flags, unsigned mode) {
+  HangOn("open", path);
+  return CallOriginal<int>("open64", path, flags, mode);
+}
+
+void* fopen64_hook(const char* path, const char* mode) __asm__("fopen64");
+void* fopen64_hook(const char* path, const char* mode) {
+  HangOn("open", path);
+  return CallOriginal<void*>("fopen64", path, mode);
+}
+
+void* opendir(const char* path) {
+  HangOn("opendir", path);
+  return CallOriginal<void*>("opendir", path);
+}
+
+int statvfs64(const char* path, void* result) {
+  HangOn("statvfs", path);
+  return CallOriginal<int>("statvfs64", path, result);
+}
+
+}  // extern "C"
+// NOLINTEND(readability-inconsistent-declaration-parameter-name,readability-identifier-naming)
