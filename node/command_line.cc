@@ -15,6 +15,7 @@
 #include "node/node.h"
 #include "node/offline.h"
 #include "node/resp/table.h"
+#include "node/shutdown_timer.h"
 #include "node/trust.h"
 #include "node/users.h"
 
@@ -88,6 +89,17 @@ int Password() {
   return 0;
 }
 
+int RunNode(const Settings& settings, Journal& journal) {
+  ShutdownTimer shutdown;
+  absl::StatusOr<std::unique_ptr<Node>> node = Node::Start(settings, journal);
+  if (!node.ok()) return FailToRun(journal, node.status());
+  const int code = (*node)->Run(shutdown);
+  shutdown.Start(code);
+  node->reset();  // waits for the threads that use the disk
+  if (code == 0) journal.Say("node.ended");
+  return code;
+}
+
 int Main(std::vector<std::string_view> words) {
   std::string_view verb = "run";
   if (!words.empty() && !words[0].starts_with("--")) {
@@ -159,8 +171,7 @@ int Main(std::vector<std::string_view> words) {
   }
   if (const absl::Status limit = CheckDescriptorLimit(); !limit.ok())
     return FailToRun(journal, limit);
-  const absl::StatusOr<std::unique_ptr<Node>> node = Node::Start(*settings, journal);
-  return node.ok() ? (*node)->Run() : FailToRun(journal, node.status());
+  return RunNode(*settings, journal);
 }
 
 }  // namespace

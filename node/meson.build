@@ -48,6 +48,7 @@ node_batches = {
     'resolver.cc',
     'round_runner.cc',
     'settings.cc',
+    'shutdown_timer.cc',
     'stores.cc',
     'supervisor.cc',
     'trust.cc',

@@ -60,7 +60,7 @@ PeerSettings PeersOf(const MemberPlaces& members, const Settings& settings, cons
 
 absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Journal& journal) {
   // Before any thread: each would take the signals.
-  absl::StatusOr<Poller> poller = Poller::Make({SIGTERM, SIGINT, SIGHUP});
+  absl::StatusOr<Poller> poller = Poller::Make({SIGHUP});
   if (!poller.ok()) return poller.status();
   absl::StatusOr<std::vector<Fd>> peers = ListenOnAll(PeerListenOf(settings));
   if (!peers.ok()) return peers.status();
@@ -131,7 +131,8 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
   };
 }
 
-int Node::Run() {
+int Node::Run(ShutdownTimer& shutdown) {
+  shutdown.Attach(poller_);
   journal_.Say("node.started", {{"node", settings_.node.value()},
                                 {"boot", host_.replica().boot().value()},
                                 {"clients", Render(settings_.client_listen)},
@@ -147,19 +148,17 @@ int Node::Run() {
   clients_.Open();
   grpc_.Open();
   FollowMembers();
-  while (poller_.signal() == 0 && !host_.stopped() && !peers_.has_forgotten()) Turn();
+  while (shutdown.signal() == 0 && !host_.stopped() && !peers_.has_forgotten()) Turn();
   if (peers_.has_forgotten()) {
+    shutdown.Start(kDataLost);
     RefuseFromNowOn(settings_);
     journal_.Say("node.stopped", {{"why",
                                    "the data directory is an old copy: a peer has seen a later "
                                    "boot of this node; replace this member"}});
     return kDataLost;
   }
-  if (!host_.stopped()) HandOver();
-  if (!host_.stopped()) {
-    journal_.Say("node.ended");
-    return 0;
-  }
+  if (!host_.stopped()) HandOver(shutdown.signal());
+  if (!host_.stopped()) return 0;
   const StopReason reason = *host_.replica().stop_reason();
   absl::Status failure = log_.failure();
   failure.Update(flusher_.failure());
@@ -396,9 +395,9 @@ bool Node::KnowsAllLeaders() const {
 
 // A successor that is chosen now spares the others an election timeout. He may need this node's vote, which leaves later than
 // its lead ends.
-void Node::HandOver() {
+void Node::HandOver(int signal) {
   supervisor_.Ending();
-  journal_.Say("node.ends", {{"signal", poller_.signal()}});
+  journal_.Say("node.ends", {{"signal", signal}});
   clients_.Shut();
   grpc_.Shut();
   AnswerClients();

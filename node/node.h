@@ -28,6 +28,7 @@
 #include "node/resp/server.h"
 #include "node/round_runner.h"
 #include "node/settings.h"
+#include "node/shutdown_timer.h"
 #include "node/stores.h"
 #include "node/supervisor.h"
 #include "node/trust.h"
@@ -40,7 +41,7 @@ class Node {
   // Opens the stores and the ports; nothing is said to anybody before `Run`.
   static absl::StatusOr<std::unique_ptr<Node>> Start(const Settings& settings, Journal& journal);
   // Serves until a signal comes or the disk fails. Returns the process's exit code.
-  int Run();
+  int Run(ShutdownTimer& shutdown);
 
  private:
   struct Ports {
@@ -72,7 +73,7 @@ class Node {
   MonoTime NextTimer() const;
   bool LeadsAnything() const;
   bool KnowsAllLeaders() const;
-  void HandOver();
+  void HandOver(int signal);
 
   const Settings settings_;
   Journal& journal_;

@@ -5,8 +5,11 @@ usage: hung_disk_test.py QUORATE_NODE HUNG_DISK
 """
 import os
 import pathlib
+import signal
+import subprocess
 import sys
 import tempfile
+import time
 import unittest
 from unittest import mock
 
@@ -16,6 +19,7 @@ from local_cluster import Cluster
 
 NODE, HUNG_DISK = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PORT = 19100
+MAX_SHUTDOWN_S = 10
 
 
 class HungDiskTest(unittest.TestCase):
@@ -81,6 +85,34 @@ class HungDiskTest(unittest.TestCase):
         self.assert_answers(3)
         self.link.unlink()
         wait_until(lambda: members.exists() and f'4 {address}\n' in members.read_text(), 'the latest address is recorded')
+
+    def test_a_signal_ends_a_node_in_a_hung_sync_and_one_that_hangs_while_it_starts(self):
+        cluster = self.cluster
+        self.write()
+        cluster.stop(2)
+        self.assertNotIn('why', cluster.events(2, 'node.ended')[-1])
+        self.hang('node3')
+        with cluster.client(1) as client:
+            client('SET', 'other', 'value')  # it cannot commit, but node 3 syncs it
+        self.wait_until_hung('sync')
+        link = self.directory / 'hang2'
+        link.symlink_to('node2/')
+        with open(self.directory / 'node2.log', 'ab') as log:
+            cluster.processes[2] = subprocess.Popen([NODE, 'run', *cluster.arguments(2)], cwd=self.directory, stderr=log,
+                                                    env={**os.environ, 'HUNG_DISK': str(link)})
+        wait_until(lambda: list(self.directory.glob('hang2.*')), 'the start of node 2 hangs')
+        deadline = time.monotonic() + MAX_SHUTDOWN_S
+        cluster.processes[2].send_signal(signal.SIGINT)
+        cluster.processes[3].send_signal(signal.SIGTERM)
+        for node, code, event in ((2, 74, 'node.stopped'), (3, 0, 'node.ended')):
+            self.assertEqual(cluster.processes[node].wait(deadline - time.monotonic()), code)
+            self.assertEqual(cluster.events(node)[-1]['event'], event)
+            self.assertIn('cut short', cluster.events(node)[-1]['why'])
+        self.link.unlink()
+        cluster.kill(1)
+        cluster.start(NODE, 2, 3)
+        with cluster.client(3) as client:
+            self.assertEqual(client.retry('GET', 'key'), b'value')
 
     def test_a_failed_update_of_the_members_file_is_logged(self):
         (self.cluster.data(3) / 'members.new').mkdir()
