@@ -17,7 +17,10 @@ RUNBOOKS = {
         'Recovering from a wrong cluster time': 'clocks_and_settings_test.py:one_command_recovers',
         'A node that refuses eventual writes': 'runbooks_test.py:a_node_that_refuses_eventual_writes',
     },
-    'kubernetes.md': dict.fromkeys(['Founding a cluster', 'Updates', 'Replacing a lost volume'], 'kubernetes_test.py:founding'),
+    'kubernetes.md': {
+        **dict.fromkeys(['Founding a cluster', 'Replacing a lost volume'], 'kubernetes_test.py:founding'),
+        'Updates': 'kube_update_test.py',
+    },
     'members.md': {
         'Membership': 'runbooks_test.py:add_and_remove runbooks_test.py:replace_a runbooks_test.py:move runbooks_test.py:remove',
     },
