@@ -9,6 +9,7 @@ import sys
 import tempfile
 import unittest
 
+from common import LARGE_WRITE_TIMEOUTS
 from grpc_client import GrpcCluster, Stub, enum_name
 from grpc_main import main
 
@@ -38,7 +39,8 @@ class WatchPartsTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         directory = cls.enterClassContext(tempfile.TemporaryDirectory())
-        cls.cluster = cls.enterClassContext(GrpcCluster(directory, PORT, 2, etcd_namespace='history', max_value_bytes=4 * MIB))
+        cls.cluster = cls.enterClassContext(GrpcCluster(directory, PORT, 2, etcd_namespace='history', max_value_bytes=4 * MIB,
+                                                        **LARGE_WRITE_TIMEOUTS))
         cls.cluster.create(NODE)
         for name, (mode, history) in NAMESPACES.items():
             cls.cluster.add_namespace(name, mode, history)

@@ -7,7 +7,6 @@ import collections
 import concurrent.futures
 import contextlib
 import itertools
-import os
 import pathlib
 import sys
 import tempfile
@@ -15,7 +14,7 @@ import threading
 import time
 import unittest
 
-from common import request, wait_until
+from common import LARGE_WRITE_TIMEOUTS, request, wait_until
 from local_cluster import Cluster, Error
 
 NODE = pathlib.Path(sys.argv.pop(1)).resolve()
@@ -24,10 +23,6 @@ CLIENTS = 50
 MAX_KEYS = 10_000  # the guaranteed size of a transaction
 MAX_BYTES = 16 << 20
 TOO_MANY = 200_000
-# Other tests share the cores, and a node that is starved while it handles 16 MiB would otherwise lose its leadership.
-# On an idle machine, set DEFAULT_TIMEOUTS=1 to test the default settings.
-TIMEOUTS = {} if 'DEFAULT_TIMEOUTS' in os.environ else {
-    'election_timeout_min_ms': 1500, 'election_timeout_max_ms': 2000, 'request_timeout_ms': 20_000}
 
 
 def transaction(*commands):
@@ -68,7 +63,7 @@ class TransactionsTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(Cluster(cls.enterClassContext(tempfile.TemporaryDirectory()), PORT, **TIMEOUTS))
+        cls.cluster = cls.enterClassContext(Cluster(cls.enterClassContext(tempfile.TemporaryDirectory()), PORT, **LARGE_WRITE_TIMEOUTS))
         cls.cluster.create(NODE)
         with cls.cluster.client(1) as client:
             client.retry('SET', 'ready', 1)

@@ -122,7 +122,7 @@ with_sanitizers() {
   rm -rf "$findings"
   mkdir "$findings"
   export ASAN_OPTIONS="log_path=$findings/report" UBSAN_OPTIONS="log_path=$findings/report:print_stacktrace=1"
-  export TSAN_OPTIONS="log_path=$findings/report:ignore_noninstrumented_modules=1"
+  export TSAN_OPTIONS="log_path=$findings/report:ignore_noninstrumented_modules=1:atexit_sleep_ms=0"
   result=0
   "$@" || result=$?
   for report in "$findings"/*; do
