@@ -9,12 +9,26 @@
 namespace quorate {
 namespace {
 
-// Stored: do not renumber. Format 4 is written at cluster version 1, format 5 from version 2 on.
-enum class Tag : std::uint8_t { kCreate = 1, kDrop = 2, kMembers = 3, kCalendar = 4 };
+// Stored: do not renumber. Format 4 is written at cluster version 1, format 5 from version 2 on, and format 6 once the
+// cluster has an ID.
+enum class Tag : std::uint8_t {
+  kCreate = 1,
+  kDrop = 2,
+  kMembers = 3,
+  kCalendar = 4,
+  kBeginRestore = 5,
+  kEndRestore = 6
+};
 constexpr std::uint8_t kFormat = 4;
 constexpr std::uint8_t kVersionedFormat = 5;
+constexpr std::uint8_t kFormatWithClusterId = 6;
 constexpr std::size_t kMaxNameBytes = 64;
 constexpr std::string_view kDefaultName = "default";
+
+std::uint8_t FormatOf(const Catalogue& catalogue) {
+  if (catalogue.cluster_id() != ClusterId()) return kFormatWithClusterId;
+  return catalogue.version() == kClusterVersion1 ? kFormat : kVersionedFormat;
+}
 
 bool IsLetter(char c) { return c >= 'a' && c <= 'z'; }
 
@@ -27,7 +41,7 @@ bool IsName(std::string_view name) {
 
 bool IsStatus(std::uint8_t status) {
   return status >= static_cast<std::uint8_t>(CatalogueStatus::kCreated) &&
-         status <= static_cast<std::uint8_t>(CatalogueStatus::kCalendarSet);
+         status <= static_cast<std::uint8_t>(CatalogueStatus::kNoSuchRestore);
 }
 
 void EncodeCalendar(const SetCalendar& calendar, Encoder& out) {
@@ -70,6 +84,15 @@ std::string EncodeCatalogueCommand(const CatalogueCommand& command) {
                    encoder.U8(static_cast<std::uint8_t>(Tag::kCalendar));
                    EncodeCalendar(c, encoder);
                  },
+                 [&](const BeginRestore& c) {
+                   encoder.U8(static_cast<std::uint8_t>(Tag::kBeginRestore));
+                   encoder.Bytes(c.name);
+                   encoder.U64(c.restore.value());
+                 },
+                 [&](const EndRestore& c) {
+                   encoder.U8(static_cast<std::uint8_t>(Tag::kEndRestore));
+                   encoder.U64(c.restore.value());
+                 },
              },
              command);
   return out;
@@ -105,6 +128,16 @@ absl::StatusOr<CatalogueCommand> DecodeCatalogueCommand(std::string_view bytes) 
       const SetCalendar calendar = DecodeCalendar(decoder);
       if (!decoder.done()) return malformed;
       return calendar;
+    }
+    case Tag::kBeginRestore: {
+      const BeginRestore begin{std::string(decoder.Bytes()), RestoreId(decoder.U64())};
+      if (!decoder.done() || begin.restore == RestoreId()) return malformed;
+      return begin;
+    }
+    case Tag::kEndRestore: {
+      const EndRestore end{RestoreId(decoder.U64())};
+      if (!decoder.done()) return malformed;
+      return end;
     }
   }
   return malformed;
@@ -178,6 +211,8 @@ CatalogueReply Catalogue::Apply(Index index, std::string_view command,
                         [&](DropNamespace& c) { return Drop(c); },
                         [&](ChangeMembers& c) { return Change(index, std::move(c), members); },
                         [&](SetCalendar& c) { return Set(c); },
+                        [&](BeginRestore& c) { return Begin(index, c, members); },
+                        [&](EndRestore& c) { return End(c); },
                     },
                     *decoded);
 }
@@ -206,6 +241,7 @@ CatalogueReply Catalogue::Create(Index index, CreateNamespace command,
 
 CatalogueReply Catalogue::Drop(const DropNamespace& command) {
   if (command.number == kDefaultNamespace) return {CatalogueStatus::kNotSupported, command.number};
+  restores_.erase(command.number);
   const bool dropped = namespaces_.erase(command.number) > 0;
   return {dropped ? CatalogueStatus::kDropped : CatalogueStatus::kNotFound, command.number};
 }
@@ -217,8 +253,35 @@ CatalogueReply Catalogue::Set(const SetCalendar& command) {
   return {CatalogueStatus::kCalendarSet, GroupId(0)};
 }
 
+CatalogueReply Catalogue::Begin(Index index, const BeginRestore& command,
+                                const Configuration& members) {
+  if (FormatOf(*this) < kFormatWithClusterId) return {CatalogueStatus::kMalformed, GroupId(0)};
+  CatalogueReply reply = Create(index, {command.name, Mode::kStrong}, members);
+  if (reply.status == CatalogueStatus::kOtherMode) reply.status = CatalogueStatus::kExists;
+  if (reply.status != CatalogueStatus::kCreated && reply.status != CatalogueStatus::kExists)
+    return reply;
+  if (const auto held = restores_.find(reply.number); held != restores_.end()) {
+    reply.status = CatalogueStatus::kWasReserved;
+    const RestoreId former = held->second;
+    for (auto& one : restores_) {
+      if (one.second == former && former != command.restore) one.second = kAbandonedRestore;
+    }
+  }
+  restores_[reply.number] = command.restore;
+  return reply;
+}
+
+CatalogueReply Catalogue::End(const EndRestore& command) {
+  if (FormatOf(*this) < kFormatWithClusterId) return {CatalogueStatus::kMalformed, GroupId(0)};
+  const std::size_t before = restores_.size();
+  absl::erase_if(restores_, [&](const auto& one) { return one.second == command.restore; });
+  const bool has_ended = restores_.size() < before;
+  return {has_ended ? CatalogueStatus::kRestoreEnded : CatalogueStatus::kNoSuchRestore, GroupId(0)};
+}
+
 void Catalogue::RaiseVersion(std::string_view payload) {
   version_ = std::max(version_, DecodeClusterVersion(payload).value_or(version_));
+  if (cluster_id_ == ClusterId()) cluster_id_ = DecodeClusterId(payload);
 }
 
 bool Catalogue::NeedsVersion2(std::string_view bytes) { return Decoder(bytes).U8() > kFormat; }
@@ -247,12 +310,17 @@ CatalogueReply Catalogue::Change(Index index, ChangeMembers command, const Confi
     return refuse(CatalogueStatus::kNoSuchMember);
   if (adds) {
     const bool is_new = !next.contains(command.add);
-    if (is_new && HasOrigin(command.add)) return refuse(CatalogueStatus::kUsedNumber);
+    const bool cancels_removal =
+        is_new && version_ >= kClusterVersion4 && !IsLost(command.add) && HasOrigin(command.add) &&
+        (Contains(members.incoming, command.add) || Contains(members.learners, command.add));
+    if (is_new && HasOrigin(command.add) && !cancels_removal)
+      return refuse(CatalogueStatus::kUsedNumber);
     const OriginId last = origins_.empty() ? OriginId() : origins_.rbegin()->first;
     if (is_new && (next.size() == kMaxMembers || Next(last) == OriginId()))
       return refuse(CatalogueStatus::kLimit);
     next[command.add].place = std::move(command.place);
-    if (is_new) {
+    SOMETIMES(cancels_removal, "members.removal_cancelled");
+    if (is_new && !cancels_removal) {
       origins_.emplace_hint(origins_.end(), Next(last), OriginInfo{command.add, kFirstIncarnation});
     }
   }
@@ -282,9 +350,9 @@ const NamespaceInfo* Catalogue::Find(std::string_view name, GroupId* number) con
 std::string Catalogue::Encode() const {
   std::string out;
   Encoder encoder(out);
-  encoder.U8(version_ == kClusterVersion1 ? kFormat : kVersionedFormat);
+  encoder.U8(FormatOf(*this));
   if (version_ > kClusterVersion1) {
-    encoder.Bytes(EncodeClusterVersion(version_));
+    encoder.Bytes(EncodeClusterVersion(version_, cluster_id_));
     EncodeCalendar(calendar_, encoder);
   }
   encoder.U32(next_number_.value());
@@ -319,6 +387,12 @@ std::string Catalogue::Encode() const {
     encoder.U32(node.value());
     encoder.Bytes(nonces_.EncodeRow(node));
   }
+  if (FormatOf(*this) < kFormatWithClusterId) return out;
+  encoder.Varint(restores_.size());
+  for (const auto& [number, restore] : restores_) {
+    encoder.U32(number.value());
+    encoder.U64(restore.value());
+  }
   return out;
 }
 
@@ -342,18 +416,30 @@ bool Catalogue::DecodeMembers(Decoder& decoder, Catalogue& catalogue) {
   return decoder.ok();
 }
 
+bool Catalogue::DecodeRestores(Decoder& decoder, Catalogue& catalogue) {
+  auto& restores = catalogue.restores_;
+  const std::uint64_t count = decoder.CountOf(sizeof(GroupId::rep) + sizeof(RestoreId::rep));
+  for (std::uint64_t i = 0; i < count; ++i) {
+    const GroupId number(decoder.U32());
+    const RestoreId restore(decoder.U64());
+    const bool ascends = restores.empty() || number > restores.rbegin()->first;
+    if (!ascends || restore == RestoreId() || !catalogue.namespaces_.contains(number)) return false;
+    restores.emplace(number, restore);
+  }
+  return decoder.ok();
+}
+
 absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
   const absl::Status malformed = absl::InvalidArgumentError("these bytes are no catalogue");
   constexpr std::size_t kLeastBytes = 8;  // of a namespace
   Decoder decoder(bytes);
   Catalogue catalogue;
   const std::uint8_t format = decoder.U8();
-  if (format == kVersionedFormat) {
+  if (format >= kVersionedFormat) {
     catalogue.RaiseVersion(decoder.Bytes());
     catalogue.calendar_ = DecodeCalendar(decoder);
   }
-  if (format != (catalogue.version_ == kClusterVersion1 ? kFormat : kVersionedFormat))
-    return malformed;
+  if (format != FormatOf(catalogue)) return malformed;
   catalogue.next_number_ = GroupId(decoder.U32());
   const std::uint64_t count = decoder.CountOf(kLeastBytes);
   if (count > kMaxNamespaces) return malformed;
@@ -393,6 +479,7 @@ absl::StatusOr<Catalogue> Catalogue::Decode(std::string_view bytes) {
     if (node <= before || !catalogue.nonces_.DecodeRow(node, row, is_reply)) return malformed;
     before = node;
   }
+  if (format >= kFormatWithClusterId && !DecodeRestores(decoder, catalogue)) return malformed;
   if (!decoder.done()) return malformed;
   return catalogue;
 }

@@ -7,7 +7,9 @@
 //   is never given again. The members of a new cluster have theirs from the beginning, others from when they are asked in.
 // Members: the target membership. Each group's leader applies it to the group (replica/membership_driver.h). A number stands for one
 //   data directory: who was a member once, and is none any more, never is one again under it.
-// Also: the cluster version (version.h), and how cluster time relates to the calendar (cluster_clock.h).
+//   From cluster version 4 on, adding a node that is still leaving cancels its removal.
+// Restores: a namespace that a restore has begun to fill serves no other client until that restore ends.
+// Also: the cluster version and ID (version.h), and how cluster time relates to the calendar (cluster_clock.h).
 // Invariants: numbers ascend; names of living namespaces are unique; next_number > every number given.
 // Exactly once: a command comes with a nonce; a second copy of it is answered as the first was. Else a name that
 //   was dropped meanwhile would be created once more by a copy that comes late.
@@ -53,7 +55,22 @@ struct SetCalendar {
   std::uint64_t floor_ms = 0;  // at most 2^42
   friend bool operator==(const SetCalendar&, const SetCalendar&) = default;
 };
-using CatalogueCommand = std::variant<CreateNamespace, DropNamespace, ChangeMembers, SetCalendar>;
+using RestoreId = Strong<struct RestoreIdTag, std::uint64_t>;  // chosen by the client; not 0
+inline constexpr RestoreId kAbandonedRestore{~std::uint64_t{0}};
+// Reserves the namespace for this restore. One that does not exist is created strong. If another restore had it, that one
+// loses all its namespaces, which stay reserved for kAbandonedRestore. Needs cluster version 4.
+struct BeginRestore {
+  std::string name;
+  RestoreId restore;
+  friend bool operator==(const BeginRestore&, const BeginRestore&) = default;
+};
+// Releases all namespaces that are reserved for it. There must be one.
+struct EndRestore {
+  RestoreId restore;
+  friend bool operator==(const EndRestore&, const EndRestore&) = default;
+};
+using CatalogueCommand = std::variant<CreateNamespace, DropNamespace, ChangeMembers, SetCalendar,
+                                      BeginRestore, EndRestore>;
 
 std::string EncodeCatalogueCommand(const CatalogueCommand& command);
 absl::StatusOr<CatalogueCommand> DecodeCatalogueCommand(std::string_view bytes);
@@ -74,6 +91,9 @@ enum class CatalogueStatus : std::uint8_t {  // stored: do not renumber
   kNoSuchMember = 13,
   kLastMember = 14,
   kCalendarSet = 15,
+  kRestoreEnded = 16,
+  kWasReserved = 17,  // and is now for this restore
+  kNoSuchRestore = 18,
 };
 struct CatalogueReply {
   CatalogueStatus status;
@@ -130,6 +150,7 @@ class Catalogue {
   void RaiseVersion(std::string_view payload);
 
   ClusterVersion version() const { return version_; }
+  ClusterId cluster_id() const { return cluster_id_; }
   const SetCalendar& calendar() const { return calendar_; }
   const absl::btree_map<GroupId, NamespaceInfo>& namespaces() const { return namespaces_; }
   // Whether the namespace was born and has been dropped. One that this catalogue has not heard of yet is not
@@ -137,6 +158,8 @@ class Catalogue {
   bool IsGone(GroupId number) const {
     return number < next_number_ && !namespaces_.contains(number);
   }
+  // The namespaces that are reserved for a restore.
+  const absl::btree_map<GroupId, RestoreId>& restores() const { return restores_; }
   const absl::btree_map<OriginId, OriginInfo>& origins() const { return origins_; }
   // 0: it was given none, and writes in no eventual namespace.
   OriginId OriginOf(NodeId node, Incarnation incarnation) const;
@@ -161,8 +184,11 @@ class Catalogue {
   CatalogueReply Drop(const DropNamespace& command);
   CatalogueReply Change(Index index, ChangeMembers command, const Configuration& members);
   CatalogueReply Set(const SetCalendar& command);
+  CatalogueReply Begin(Index index, const BeginRestore& command, const Configuration& members);
+  CatalogueReply End(const EndRestore& command);
   bool HasOrigin(NodeId node) const;
   static bool DecodeMembers(Decoder& decoder, Catalogue& catalogue);
+  static bool DecodeRestores(Decoder& decoder, Catalogue& catalogue);
 
   absl::btree_map<GroupId, NamespaceInfo> namespaces_;
   absl::btree_map<OriginId, OriginInfo> origins_;
@@ -172,7 +198,9 @@ class Catalogue {
   GroupId next_number_{1};
   NonceTable nonces_;
   ClusterVersion version_ = kClusterVersion1;
+  ClusterId cluster_id_;
   SetCalendar calendar_;
+  absl::btree_map<GroupId, RestoreId> restores_;
 };
 
 }  // namespace quorate

@@ -53,6 +53,7 @@ std::string RecordText(const LogRecord& record) {
           },
           [](const DropGroup& r) { return absl::StrCat(Show(r.group), " drop-group"); },
           [](const SetTimeFloor& r) { return absl::StrCat("time floor ", r.time_ms); },
+          [](const MarkRemoved&) { return std::string("removed"); },
           [](const DropEra& r) { return absl::StrCat(Show(r.group), " drop era ", r.era); },
           [](const ActInMode& r) {
             return absl::StrCat(Show(r.group), " acts in the mode of ", r.index.value());
@@ -189,6 +190,10 @@ const char* NameOf(Refusal refusal) {
       return "switching";
     case Refusal::kOverQuota:
       return "over-quota";
+    case Refusal::kRemoved:
+      return "removed";
+    case Refusal::kQuorumAtRisk:
+      return "quorum-at-risk";
     case Refusal::kBehind:
       return "behind";
   }
@@ -214,6 +219,7 @@ const char* NameOf(const Input& input) {
                         [](const Persisted&) { return "Persisted"; },
                         [](const PersistFailed&) { return "PersistFailed"; },
                         [](const DiskSpace&) { return "DiskSpace"; },
+                        [](const StateBacklog&) { return "StateBacklog"; },
                         [](const LogRead&) { return "LogRead"; },
                         [](const OriginRead&) { return "OriginRead"; },
                         [](const Applied&) { return "Applied"; },

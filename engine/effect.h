@@ -102,6 +102,8 @@ enum class Refusal : std::uint8_t {
   kWrongEpoch,   // the namespace has switched its mode since
   kSwitching,    // it is about to: nothing is written meanwhile
   kOverQuota,  // of an eventual namespace: it may not grow so far (of a strong one the reply says so)
+  kRemoved,    // this node was removed from the cluster
+  kQuorumAtRisk,  // the membership change would leave no working majority
 };
 const char* NameOf(OutcomeKind kind);
 const char* NameOf(Refusal refusal);

@@ -36,6 +36,7 @@ Host::Host(const Recovered& recovered, const Options& options, HostPorts ports)
 
 void Host::Start(Now now) {
   if (ports_.watch != nullptr) ports_.watch->OnStart(now);
+  health_.OnStart(now.mono);
   CarryStep(replica_.Start(now));
   if (data_lost_) Feed(now, Answered{.id = {}, .group = {}, .at = {}, .answers = {}, .ok = false});
 }
@@ -44,17 +45,20 @@ void Host::Handle(Now now, const Input& input) {
   if (const auto* persisted = std::get_if<Persisted>(&input)) {
     durable_ = std::max(durable_, persisted->upto);
   }
+  if (const auto* backlog = std::get_if<StateBacklog>(&input)) is_backlogged_ = backlog->is_full;
   Feed(now, input);
   Release();
 }
 
 void Host::Feed(Now now, const Input& input) {
   if (ports_.watch != nullptr) ports_.watch->OnInput(now, input);
+  health_.OnInput(input, now.mono);
   CarryStep(replica_.Step(now, input));
 }
 
 void Host::CarryStep(const Effects& effects) {
   if (ports_.watch != nullptr) ports_.watch->OnStepped(replica_);
+  health_.OnStepped(replica_);
   Carry(effects);
 }
 
@@ -69,7 +73,9 @@ void Host::OnMapFlushed(Now now, PortRequest id, bool ok) {
 void Host::EndTurn() {
   for (PendingFrame& pending : frames_) ports_.wire.Send(std::move(pending.frame));
   frames_.clear();
-  if (!stopped()) ports_.log.Sync();
+  if (stopped()) return;
+  ports_.log.Sync();
+  health_.Update(replica_);
 }
 
 void Host::RunWork(Now now) {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "engine/health/health_monitor.h"
 #include "engine/kv/state_machine.h"
 #include "engine/ports.h"
 #include "engine/replica.h"
@@ -44,13 +45,16 @@ class Host {
   // Frames leave, the log is told to sync.
   void EndTurn();
 
-  // State-machine work that is released and waits to be done. The driver decides when.
-  bool HasWork() const { return !work_.empty(); }
+  // State-machine work that is released and waits to be done. The driver decides when. There is none while the
+  // state store's backlog is full.
+  bool HasWork() const { return !work_.empty() && !is_backlogged_; }
+  bool is_backlogged() const { return is_backlogged_; }
   // Does the first piece and feeds its answer to the engine. Requires: HasWork().
   void RunWork(Now now);
 
   MonoTime NextWakeup() const { return replica_.NextWakeup(); }
   const Replica& replica() const { return replica_; }
+  const HealthMonitor& health() const { return health_; }
   bool stopped() const { return replica_.stopped(); }
   PersistSeq durable() const { return durable_; }
   // nullptr if the group has none here.
@@ -122,7 +126,9 @@ class Host {
   Options options_;
   HostPorts ports_;
   Replica replica_;
+  HealthMonitor health_;
   PersistSeq durable_;
+  bool is_backlogged_ = false;
   std::deque<Send> held_sends_;
   std::deque<Reply> held_replies_;
   std::deque<HeldWork> held_work_;

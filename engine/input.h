@@ -43,7 +43,8 @@ struct Wakeup {
 
 // ---- from the disk ----------------------------------------------------------------------------------
 struct Persisted {
-  PersistSeq upto;  // every write numbered <= upto is on stable storage
+  PersistSeq upto;     // every write numbered <= upto is on stable storage
+  Duration took = {};  // by the disk, for the sync; 0: not measured
   friend bool operator==(const Persisted&, const Persisted&) = default;
 };
 // A write or a sync failed. Final: what came after the last `Persisted` may or may not be there.
@@ -59,6 +60,12 @@ struct DiskSpace {
   Space space = Space::kEnough;
   friend bool operator==(const DiskSpace&, const DiskSpace&) = default;
 };
+// Whether the state store's flushes are so far behind that it takes no writes. The host runs no work meanwhile.
+struct StateBacklog {
+  bool is_full = false;
+  friend bool operator==(const StateBacklog&, const StateBacklog&) = default;
+};
+
 struct LogRead {
   PortRequest id;
   GroupId group;
@@ -248,7 +255,7 @@ using Input =
     std::variant<LinkUp, LinkDown, FrameReceived, Wakeup, Persisted, PersistFailed, DiskSpace,
                  LogRead, OriginRead, Applied, Answered, Prepared, WasteFound, Merged,
                  SnapshotOpened, ChunkRead, ChunkInstalled, MapFlushed, GenerationSwitched,
-                 ClientRequests, TransferLeadership, ChangeConfiguration>;
+                 ClientRequests, TransferLeadership, ChangeConfiguration, StateBacklog>;
 
 const char* NameOf(const Input& input);
 

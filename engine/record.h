@@ -95,9 +95,14 @@ struct SetTimeFloor {
   std::uint64_t time_ms = 0;
   friend bool operator==(const SetTimeFloor&, const SetTimeFloor&) = default;
 };
-using LogRecord =
-    std::variant<BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix, ResetLog,
-                 AppendOrigin, DropOriginPrefix, DropGroup, ActInMode, DropEra, SetTimeFloor>;
+// A member has told this node that it was removed from the cluster. Needs cluster version 4.
+struct MarkRemoved {
+  friend bool operator==(const MarkRemoved&, const MarkRemoved&) = default;
+};
+
+using LogRecord = std::variant<BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix,
+                               ResetLog, AppendOrigin, DropOriginPrefix, DropGroup, ActInMode,
+                               DropEra, SetTimeFloor, MarkRemoved>;
 
 // A run of entries of one term: from `first` up to the next run.
 struct TermRun {
@@ -138,6 +143,7 @@ struct RecoveredGroup {
   Index acted = {};                      // of the last ActInMode; 0 = none
   Digest rows = {};                      // StateMachine::compared_digest, as of `applied`
   std::uint64_t next_expiry_ms = 0;      // the first of them; 0 = no row has one
+  bool is_restored = false;  // every member was restored from a copy: later entries are lost
   friend bool operator==(const RecoveredGroup&, const RecoveredGroup&) = default;
 };
 
@@ -175,6 +181,7 @@ struct Recovered {
   std::uint64_t time_floor_ms = 0;         // of the last SetTimeFloor; 0 = none
   std::uint64_t expired_before_ms = 0;     // the latest by which any namespace has expired keys
   std::vector<RecoveredSizes> sizes = {};  // of the logs that have entries
+  bool is_removed = false;                 // a MarkRemoved was written
   friend bool operator==(const Recovered&, const Recovered&) = default;
 };
 

@@ -16,7 +16,8 @@ Replica::Replica(const Recovered& recovered, const Options& options)
       options_(options),
       groups_(recovered, boot_),
       heartbeats_(identity_.node),
-      time_(recovered, options) {
+      time_(recovered, options),
+      removal_(recovered) {
   REQUIRE(Validate(options).ok());
   if (!system_.Recover(groups_.at(kSystemGroup))) {
     stopped_ = StopReason::kDataLoss;
@@ -72,6 +73,7 @@ MonoTime Replica::NextWakeup() const {
 }
 
 StepContext Replica::StepAt(Now now) {
+  const Raft& system = groups_.at(kSystemGroup);
   return {.now = now,
           .options = options_,
           .peers = peers_,
@@ -85,11 +87,20 @@ StepContext Replica::StepAt(Now now) {
           .clock = clock(),
           .expiries = expiry_.expiries(),
           .version = cluster_version(),
-          .snapshots_open = groups_.snapshots_open()};
+          .snapshots_open = groups_.snapshots_open(),
+          .disk = disk_.notice(),
+          .is_version_stale = system.is_restored() || system.applied() < system.commit()};
 }
 
 ReplicaContext Replica::ContextOf(StepContext& step) {
-  return {step, identity_, boot_, groups_, catalogue(), time_.floor(), writes_.durable()};
+  return {step,
+          identity_,
+          boot_,
+          groups_,
+          catalogue(),
+          time_.floor(),
+          writes_.durable(),
+          removal_.is_removed()};
 }
 
 ReplicaView Replica::view() const {
@@ -114,7 +125,8 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
       [&](const LinkDown& in) { OnLinkDown(context, in); },
       [&](const FrameReceived& in) { OnFrame(context, in); },
       [&](const Wakeup&) { OnWakeup(context); },
-      [&](const Persisted& in) { OnPersisted(context, in.upto); },
+      [&](const Persisted& in) { OnPersisted(context, in); },
+      [&](const StateBacklog& in) { disk_.OnBacklog(step, in); },
       // After a failed sync, it is unknown which writes are on the disk.
       [&](const PersistFailed&) { Halt(context, StopReason::kStorageFailed); },
       [&](const DiskSpace& in) {
@@ -218,6 +230,12 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
       modes_.eras().OnGossip(context, frame.from, message.group, *gossip);
     } else if (const auto* notice = std::get_if<ClockNotice>(&message.message)) {
       time_.OnNotice(context, frame.from, *notice);
+      Removal::NotifyIfRemoved(context, modes_.eras(), frame.from);
+    } else if (const auto* disk = std::get_if<DiskNotice>(&message.message)) {
+      peers_.SetDisk(frame.from, *disk);
+    } else if (const auto* removal = std::get_if<RemovalNotice>(&message.message)) {
+      if (removal_.OnNotice(context, modes_.eras(), *removal))
+        forwarding_.EndAll(context, Refusal::kRemoved);
     } else if (const auto* version = std::get_if<VersionNotice>(&message.message)) {
       versions_.OnNotice(frame.from, frame.session, *version);
     } else if (const auto* seen = std::get_if<InspectReply>(&message.message)) {
@@ -270,9 +288,11 @@ void Replica::OnWakeup(ReplicaContext& context) {
   balancer_.OnTimer(context);
 }
 
-void Replica::OnPersisted(ReplicaContext& context, PersistSeq upto) {
+void Replica::OnPersisted(ReplicaContext& context, const Persisted& persisted) {
+  const PersistSeq upto = persisted.upto;
   REQUIRE(upto <= out_.last_write());
   if (upto <= writes_.durable()) return;
+  disk_.OnSync(context.step, persisted.took, writes_.BytesUpTo(upto));
   writes_.SetDurable(upto);
   if (boot_write_ <= upto) context.step.boot_write = boot_write_ = PersistSeq();
   while (const std::optional<WriteTracker::Groups> written = writes_.PopDurable()) {
@@ -284,6 +304,15 @@ void Replica::OnPersisted(ReplicaContext& context, PersistSeq upto) {
       modes_.eras().OnPersisted(context, group, upto);
     }
   }
+}
+
+void Replica::UpdateDiskCondition(ReplicaContext& context) {
+  if (!disk_.Update(context.step)) return;
+  context.step.disk = disk_.notice();
+  // Quiesced groups wake up, to hand over.
+  if (disk_.notice().condition >= DiskCondition::kSlow) heartbeats_.WakeUp(context, groups_.Led());
+  if (cluster_version() < kClusterVersion4) return;
+  for (const PeerLink& link : peers_.links()) time_.SendNotices(context, link.node);
 }
 
 void Replica::OnApplied(ReplicaContext& context, const Applied& applied) {
@@ -367,6 +396,7 @@ void Replica::RemoveGroup(ReplicaContext& context, GroupId group) {
 
 // Groups send and apply what the input made possible. Their events may touch other groups, so this repeats.
 void Replica::Settle(ReplicaContext& context) {
+  if (!stopped_) UpdateDiskCondition(context);
   if (!stopped_) budget_.SweepIfDue(context, modes_.eras());
   do {
     SettleGroups(context);
@@ -456,7 +486,7 @@ void Replica::Halt(ReplicaContext& context, StopReason reason) {
     RefuseEventual(context, asked.request, Refusal::kStopped);
   out_.events.Clear();
   groups_.AbandonStep();
-  forwarding_.OnStop(context);
+  forwarding_.EndAll(context, Refusal::kStopped);
   modes_.OnStop(context);
   out_.Emit(Stop{reason});
 }
@@ -466,6 +496,8 @@ const Effects& Replica::EndStep(Now now) {
     writes_.Add(*persist, now.mono);
     budget_.OnWrite(*persist);
   }
+  if (!cluster_id_write_ && catalogue().cluster_id() != ClusterId())
+    cluster_id_write_ = out_.last_write();
   return out_.effects();
 }
 
@@ -512,6 +544,20 @@ SetCalendar Replica::CalendarFromWallClock(Now now) const {
 
 ClusterVersion Replica::VersionSupportedBy(NodeId node) const {
   return versions_.SupportedBy(view(), node);
+}
+
+ClusterId Replica::cluster_id() const {
+  return cluster_id_write_ && *cluster_id_write_ <= durable_write() ? catalogue().cluster_id()
+                                                                    : ClusterId();
+}
+
+bool Replica::MayLink() const {
+  return durable_write() > PersistSeq() && !groups_.at(kSystemGroup).replays() &&
+         cluster_id() == catalogue().cluster_id();
+}
+
+NodeSet Replica::UnavailableMembers(MonoTime now) const {
+  return quorate::UnavailableMembers(view(), now);
 }
 
 bool Replica::disk_stalled(MonoTime now) const {

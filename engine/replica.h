@@ -21,12 +21,14 @@
 #include "engine/replica/catalogue_applier.h"
 #include "engine/replica/context.h"
 #include "engine/replica/digest_exchange.h"
+#include "engine/replica/disk_monitor.h"
 #include "engine/replica/expiry_driver.h"
 #include "engine/replica/heartbeater.h"
 #include "engine/replica/leader_balancer.h"
 #include "engine/replica/log_budget.h"
 #include "engine/replica/membership_driver.h"
 #include "engine/replica/mode_tracker.h"
+#include "engine/replica/removal.h"
 #include "engine/replica/switch_driver.h"
 #include "engine/replica/timekeeper.h"
 #include "engine/replica/version_driver.h"
@@ -79,6 +81,12 @@ class Replica {
   // The command that makes this node's wall clock the calendar, and moves cluster time past every HLC timestamp here.
   SetCalendar CalendarFromWallClock(Now now) const;
   ClusterVersion cluster_version() const { return catalogue().version(); }
+  // 0 until it is durable, so that a node which has shown the ID to a peer never comes back without it.
+  ClusterId cluster_id() const;
+  // Whether links may come up: the boot is durable, and the catalogue is replayed far enough to know the cluster's ID.
+  bool MayLink() const;
+  // The wanted members that this node does not hear, or whose disk is stalled.
+  NodeSet UnavailableMembers(MonoTime now) const;
   // The highest version that the node has agreed to over its current link.
   ClusterVersion VersionSupportedBy(NodeId node) const;
   PersistSeq last_write() const { return out_.last_write(); }
@@ -96,6 +104,11 @@ class Replica {
   const Forwarding& forwarding() const { return forwarding_; }
   const DigestExchange& digests() const { return digests_; }
   bool disk_stalled(MonoTime now) const;
+  const DiskMonitor& disk() const { return disk_; }
+  Space space() const { return space_; }
+  const Removal& removal() const { return removal_; }
+  const PeerTable& peers() const { return peers_; }
+  const Options& options() const { return options_; }
 
   Digest StateDigest() const;
   std::string Render() const;
@@ -114,7 +127,8 @@ class Replica {
   void OnFrame(ReplicaContext& context, const FrameReceived& frame);
   void OnTransfer(ReplicaContext& context, const TransferLeadership& order);
   void OnWakeup(ReplicaContext& context);
-  void OnPersisted(ReplicaContext& context, PersistSeq upto);
+  void OnPersisted(ReplicaContext& context, const Persisted& persisted);
+  void UpdateDiskCondition(ReplicaContext& context);
   void OnApplied(ReplicaContext& context, const Applied& applied);
   void OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed);
   void OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched);
@@ -134,7 +148,8 @@ class Replica {
   Options options_;
   PeerTable peers_;
   Outbox out_;
-  PersistSeq boot_write_;  // nothing leaves before it; 0 once it is durable
+  PersistSeq boot_write_;                       // nothing leaves before it; 0 once it is durable
+  std::optional<PersistSeq> cluster_id_write_;  // nullopt: the catalogue has no ID yet
   PortRequest last_port_request_;
   Space space_ = Space::kEnough;
   std::optional<StopReason> stopped_;
@@ -153,6 +168,8 @@ class Replica {
   DigestExchange digests_;
   LogBudget budget_;
   LeaderBalancer balancer_;
+  DiskMonitor disk_;
+  Removal removal_;
 };
 
 }  // namespace quorate

@@ -25,9 +25,15 @@ inline constexpr ClusterVersion kClusterVersion3{3};  // release 0.2.0
 inline constexpr ClusterVersion kClusterVersion4{4};
 inline constexpr ClusterVersion kLatestClusterVersion = kClusterVersion4;
 
+// Tells apart clusters that have the same name. A cluster gets one with version 4; 0: none.
+using ClusterId = Strong<struct ClusterIdTag, std::uint64_t>;
+
 // The payload of an entry of kind kClusterVersion. Decoding refuses versions that this release does not support.
-std::string EncodeClusterVersion(ClusterVersion version);
+// Requires: `id` is 0 below version 4.
+std::string EncodeClusterVersion(ClusterVersion version, ClusterId id = {});
 std::optional<ClusterVersion> DecodeClusterVersion(std::string_view bytes);
+// 0 if the payload has none, or is malformed.
+ClusterId DecodeClusterId(std::string_view bytes);
 
 class PeerVersions {
  public:

@@ -39,6 +39,8 @@ enum class MessageTag : std::uint8_t {  // stored: do not renumber
   kTransferRequest = 19,
   kDigestReport = 60,
   kAdapterNotice = 61,
+  kDiskNotice = 62,
+  kRemovalNotice = 63,
 };
 // Release 0.1.0 closes the connection on an unknown tag, but ignores an inspection of a group that it does not have.
 // So a VersionNotice travels as one, with the version as its ID.
@@ -76,6 +78,8 @@ MessageTag TagOf(const Message& message) {
                         [](const TransferRequest&) { return MessageTag::kTransferRequest; },
                         [](const AdapterNotice&) { return MessageTag::kAdapterNotice; },
                         [](const DigestReport&) { return MessageTag::kDigestReport; },
+                        [](const DiskNotice&) { return MessageTag::kDiskNotice; },
+                        [](const RemovalNotice&) { return MessageTag::kRemovalNotice; },
                     },
                     message);
 }
@@ -244,6 +248,17 @@ void Put(Encoder& out, const OriginEntry& entry) {
 void Get(Decoder& in, OriginEntry& entry) {
   Get(in, entry.stamp);
   Get(in, entry.payload);
+}
+
+void Put(Encoder& out, const RemovalNotice::Held& held) {
+  Put(out, held.group);
+  out.U32(held.era);
+  Put(out, held.writes);
+}
+void Get(Decoder& in, RemovalNotice::Held& held) {
+  Get(in, held.group);
+  held.era = in.U32();
+  Get(in, held.writes);
 }
 
 template <class List>
@@ -427,6 +442,21 @@ void Get(Decoder& in, DigestReport& m) {
   Get(in, m.witness);
   Get(in, m.wants_reply);
 }
+
+void Put(Encoder& out, const DiskNotice& m) {
+  Put(out, m.condition);
+  out.Varint(static_cast<std::uint64_t>(m.sync_time.ns));
+}
+void Get(Decoder& in, DiskNotice& m) {
+  constexpr std::uint64_t kMaxNs = std::uint64_t{1} << 56;  // so that it can be multiplied
+  GetEnum(in, m.condition, DiskCondition::kStalled);
+  const std::uint64_t ns = in.Varint();
+  if (ns > kMaxNs) return in.Fail();
+  m.sync_time.ns = static_cast<std::int64_t>(ns);
+}
+
+void Put(Encoder& out, const RemovalNotice& m) { PutList(out, m.held); }
+void Get(Decoder& in, RemovalNotice& m) { GetList(in, m.held, 6); }
 
 void Put(Encoder& out, const InspectRequest& m) { Put(out, m.id); }
 void Put(Encoder& out, const AdapterNotice& m) { Put(out, m.bytes); }
@@ -622,6 +652,12 @@ bool GetTagged(Decoder& in, std::uint8_t tag, Message& message) {
     case MessageTag::kAdapterNotice:
       Get(in, message.emplace<AdapterNotice>());
       return true;
+    case MessageTag::kDiskNotice:
+      Get(in, message.emplace<DiskNotice>());
+      return true;
+    case MessageTag::kRemovalNotice:
+      Get(in, message.emplace<RemovalNotice>());
+      return true;
     case MessageTag::kDigestReport:
       Get(in, message.emplace<DigestReport>());
       return true;
@@ -637,6 +673,8 @@ bool ConcernsEveryGroup(const Message& message) {
          std::holds_alternative<HeartbeatReply>(message) ||
          std::holds_alternative<ClockNotice>(message) ||
          std::holds_alternative<AdapterNotice>(message) ||
+         std::holds_alternative<DiskNotice>(message) ||
+         std::holds_alternative<RemovalNotice>(message) ||
          std::holds_alternative<VersionNotice>(message);
 }
 
@@ -746,6 +784,8 @@ std::size_t ApproximateBytes(const PeerMessage& message) {
                                 [](const TransferRequest&) { return std::size_t{0}; },
                                 [](const AdapterNotice& m) { return m.bytes.size(); },
                                 [](const DigestReport&) { return std::size_t{0}; },
+                                [](const DiskNotice&) { return std::size_t{0}; },
+                                [](const RemovalNotice& m) { return m.held.size() * 10; },
                             },
                             message.message);
 }

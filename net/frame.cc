@@ -81,9 +81,11 @@ void PutHello(const HelloFrame& hello, std::string& out) {
   PutConn(encoder, hello.conn);
   encoder.Varint(hello.conn_after.value());
   encoder.U8(hello.seen.has_value() ? 1 : 0);
-  if (!hello.seen.has_value()) return;
-  PutConn(encoder, *hello.seen);
-  encoder.Varint(hello.seen_after.value());
+  if (hello.seen.has_value()) {
+    PutConn(encoder, *hello.seen);
+    encoder.Varint(hello.seen_after.value());
+  }
+  if (hello.protocol >= kProtocolWithClusterId) encoder.U64(hello.cluster_id.value());
 }
 
 absl::StatusOr<Frame> GetHello(std::string_view body) {
@@ -101,6 +103,7 @@ absl::StatusOr<Frame> GetHello(std::string_view body) {
     hello.seen = GetConn(in);
     hello.seen_after = BootNumber(in.Varint());
   }
+  if (hello.protocol >= kProtocolWithClusterId) hello.cluster_id = ClusterId(in.U64());
   if (!in.done() || has_seen > 1) return absl::InvalidArgumentError("malformed hello");
   switch (static_cast<HelloKind>(kind)) {
     case HelloKind::kAsk:

@@ -28,6 +28,8 @@ inline constexpr std::uint8_t kFrameVersion = 1;  // layout of frames. Stored: d
 // A hello names the oldest peer protocol that its sender speaks, and a link starts in it. What both sides support beyond
 // that is negotiated over the link (engine/version.h). Protocol 2 is cluster version 1. Stored likewise.
 inline constexpr std::uint32_t kProtocolVersion = 2;
+// Protocol 4 is cluster version 4. Its hellos carry the cluster's ID.
+inline constexpr std::uint32_t kProtocolWithClusterId = 4;
 inline constexpr std::uint32_t kNewestProtocolVersion = 4;
 
 enum class FrameKind : std::uint8_t {  // stored: do not renumber
@@ -61,6 +63,7 @@ struct HelloFrame {
   // The life before that attempt's, as the disk knows it that it was lived on; 0: it was the first.
   BootNumber conn_after = {};
   BootNumber seen_after = {};  // 0 without `seen`
+  ClusterId cluster_id = {};   // from protocol 4; 0: the sender does not know it yet
   friend bool operator==(const HelloFrame&, const HelloFrame&) = default;
 };
 

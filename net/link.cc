@@ -105,10 +105,24 @@ std::optional<RejectReason> Link::IsPast(const HelloFrame& hello) const {
   return std::nullopt;
 }
 
+void Link::SetCluster(ClusterVersion version, ClusterId id) {
+  if (version >= kClusterVersion4) protocol_ = kProtocolWithClusterId;
+  cluster_id_ = id;
+}
+
+std::optional<RejectReason> Link::WhyForeign(const HelloFrame& hello) const {
+  if (hello.cluster != cluster_) return RejectReason::kOtherCluster;
+  if (cluster_id_ == ClusterId() || hello.cluster_id == cluster_id_) return std::nullopt;
+  if (hello.cluster_id != ClusterId()) return RejectReason::kOtherCluster;
+  if (hello.protocol < kProtocolWithClusterId) return RejectReason::kOtherProtocol;
+  return peer_has_cluster_id_ ? std::optional(RejectReason::kOtherDisk) : std::nullopt;
+}
+
 // Why a hello changes nothing here, if so.
 std::optional<RejectReason> Link::Judge(const HelloFrame& hello) const {
   if (hello.cluster != cluster_) return RejectReason::kOtherCluster;
   if (hello.from != peer_ || hello.to != self_) return RejectReason::kOtherNode;
+  if (const std::optional<RejectReason> foreign = WhyForeign(hello)) return foreign;
   if (hello.protocol < kProtocolVersion || hello.protocol > kNewestProtocolVersion)
     return RejectReason::kOtherProtocol;
   if (const std::optional<RejectReason> past = IsPast(hello)) return past;
@@ -125,9 +139,14 @@ void Link::OnHello(MonoTime now, const HelloFrame& hello, LinkOutputs& out) {
     out.emplace_back(FrameRejected{peer_, *refused});
     // A peer whose disk went back in time learns so from what this side has seen (kOwnPast there).
     const std::optional<RejectReason> past = IsPast(hello);
-    if (past && past != RejectReason::kOlderAttempt) SayUnlessJustSaid(now, out);
+    const std::optional<RejectReason> foreign = WhyForeign(hello);
+    if (foreign ? foreign != RejectReason::kOtherCluster
+                : past && past != RejectReason::kOlderAttempt)
+      SayUnlessJustSaid(now, out);
     return;
   }
+  protocol_ = std::max(protocol_, hello.protocol >= kProtocolWithClusterId ? hello.protocol : 0);
+  peer_has_cluster_id_ |= hello.cluster_id != ClusterId();
   Accept(now, hello, out);
   const bool knows_mine = enabled_ && hello.seen == conn_;  // before that, nobody can: a forgery
   if (knows_mine && !up_) GoUp(out);
@@ -199,7 +218,8 @@ HelloFrame Link::Hello() const {
           .conn = conn_,
           .seen = peer_conn_,
           .conn_after = after_,
-          .seen_after = peer_after_};
+          .seen_after = peer_after_,
+          .cluster_id = cluster_id_};
 }
 
 void Link::SayUnlessJustSaid(MonoTime now, LinkOutputs& out) {

@@ -17,6 +17,9 @@
 //   date, a life whose disk has forgotten an earlier one that a peer knows is a stranger's: it is not accepted, and learns why.
 //   So it does not put the member out. A peer that has not met the member's latest life may take the stranger in. Then the
 //   member goes on without that link; but what was promised to the stranger may count, so that the member's next life is refused.
+// Other clusters: once a node knows its cluster's ID, it accepts only hellos that carry the same ID, or none from a peer
+//   that has never shown one. A hello of an older protocol has no place for an ID, so it is only answered: a member that
+//   lags then repeats it in the newer protocol.
 // Liveness: a side that is not up says hello again and again, doubling its pause up to a limit; one that is
 //   up answers. So both come up once enough frames get through. Silence ends no session: the driver calls
 //   Reset when it learns that the carrier broke.
@@ -101,7 +104,7 @@ class Link {
   std::optional<BatchFrame> Pack(LinkSession session, std::vector<PeerMessage> messages) const;
 
   // For its hellos from now on.
-  void RequireProtocol(std::uint32_t protocol) { protocol_ = protocol; }
+  void SetCluster(ClusterVersion version, ClusterId id);
 
   NodeId peer() const { return peer_; }
   bool up() const { return up_; }
@@ -111,6 +114,8 @@ class Link {
   const std::optional<ConnNumber>& peer_conn() const { return peer_conn_; }
   // Requires: up.
   Life peer_life() const { return {peer_conn_->incarnation, peer_conn_->boot, peer_after_}; }
+  // Why the sender may belong to another cluster. Such a hello changes nothing here.
+  std::optional<RejectReason> WhyForeign(const HelloFrame& hello) const;
   // It says nothing new: the life or attempt is over, or of another disk than the one that is known.
   std::optional<RejectReason> IsPast(const HelloFrame& hello) const;
   // What tells the peer how things stand.
@@ -132,6 +137,8 @@ class Link {
   NodeId self_;
   NodeId peer_;
   std::uint64_t cluster_ = 0;
+  ClusterId cluster_id_;
+  bool peer_has_cluster_id_ = false;
   std::uint32_t protocol_ = kProtocolVersion;
   Duration hello_first_;
   Duration hello_max_;

@@ -9,27 +9,39 @@ LinkTable::LinkTable(const Identity& self, BootNumber boot, const LinkOptions& o
     : self_(self), boot_(boot), options_(options) {}
 
 void LinkTable::AddPeer(MonoTime now, NodeId peer, LinkOutputs& out) {
+  Remove(guests_, peer);
   if (peer == self_.node || links_.contains(peer)) return;
   const auto removed = removed_.find(peer);
   if (removed == removed_.end()) {
     Link& link = links_.emplace(peer, Link(self_, boot_, peer, options_)).first->second;
-    link.RequireProtocol(protocol_);
+    link.SetCluster(version_, cluster_id_);
     if (enabled_) link.Enable(now, out);
   } else {
     Link& link = links_.emplace(peer, std::move(removed->second)).first->second;
     removed_.erase(removed);
-    link.RequireProtocol(protocol_);
+    link.SetCluster(version_, cluster_id_);
     link.Reset(now, out);
     if (enabled_) link.Enable(now, out);
   }
   FindNextTimer();
 }
 
-void LinkTable::OnClusterVersion(ClusterVersion version) {
-  constexpr std::uint32_t kProtocolOfVersion4 = 4;
-  if (version < kClusterVersion4 || protocol_ == kProtocolOfVersion4) return;
-  protocol_ = kProtocolOfVersion4;
-  for (auto& [peer, link] : links_) link.RequireProtocol(protocol_);
+bool LinkTable::AdmitsGuest(const HelloFrame& hello) const {
+  return hello.cluster == self_.cluster && hello.to == self_.node && hello.from != NodeId() &&
+         hello.from != self_.node &&
+         (cluster_id_ == ClusterId() || hello.cluster_id == cluster_id_);
+}
+
+void LinkTable::AddGuest(MonoTime now, NodeId peer, LinkOutputs& out) {
+  AddPeer(now, peer, out);
+  Insert(guests_, peer);
+}
+
+void LinkTable::SetCluster(ClusterVersion version, ClusterId id) {
+  if (version == version_ && id == cluster_id_) return;
+  version_ = version;
+  cluster_id_ = id;
+  for (auto& [peer, link] : links_) link.SetCluster(version, id);
 }
 
 void LinkTable::RemovePeer(MonoTime now, NodeId peer, LinkOutputs& out) {
@@ -43,6 +55,8 @@ void LinkTable::RemovePeer(MonoTime now, NodeId peer, LinkOutputs& out) {
   }
   removed_.emplace(peer, std::move(found->second));
   links_.erase(found);
+  Remove(guests_, peer);
+  Remove(witnesses_, peer);
   FindNextTimer();
 }
 
@@ -67,7 +81,15 @@ void LinkTable::OnFrame(MonoTime now, Frame frame, LinkOutputs& out) {
     out.emplace_back(FrameRejected{sender, RejectReason::kOtherNode});
   } else {
     const MonoTime timer = link->NextTimer();
+    const auto* const hello = std::get_if<HelloFrame>(&frame);
+    const ClusterId senders_id = hello == nullptr ? ClusterId() : hello->cluster_id;
     link->OnFrame(now, std::move(frame), out);
+    if (link->up()) {
+      Remove(witnesses_, sender);
+    } else if (out.size() > first &&
+               out[first] == LinkOutput(FrameRejected{sender, RejectReason::kOwnPast})) {
+      OnLaterBootClaimed(sender, senders_id);
+    }
     if (link->NextTimer() != timer) FindNextTimer();
   }
   CountRejects(std::span(out).subspan(first));
@@ -104,6 +126,17 @@ void LinkTable::CountRejects(std::span<const LinkOutput> fresh) {
     const auto* const rejected = std::get_if<FrameRejected>(&output);
     if (rejected != nullptr) ++rejected_[static_cast<std::size_t>(rejected->reason)];
   }
+}
+
+void LinkTable::OnLaterBootClaimed(NodeId peer, ClusterId peers_id) {
+  if (Contains(guests_, peer)) return;
+  if (cluster_id_ != ClusterId()) {
+    is_disk_outdated_ |= peers_id == cluster_id_;
+    return;
+  }
+  Insert(witnesses_, peer);
+  const std::size_t members = 1 + links_.size() - guests_.size();
+  is_disk_outdated_ |= 2 * (members - witnesses_.size()) <= members;
 }
 
 void LinkTable::FindNextTimer() {

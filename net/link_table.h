@@ -29,13 +29,18 @@ class LinkTable {
 
   // A link to `peer` from now on. No effect if there is one, or if `peer` is this node.
   void AddPeer(MonoTime now, NodeId peer, LinkOutputs& out);
+  // Whether a node that is not a known member may have a link. It may be a member that this node has not heard of yet, or
+  // one that has to be told of its removal.
+  bool AdmitsGuest(const HelloFrame& hello) const;
+  // As `AddPeer`, but the guest's claims about this node's disk do not count. `AddPeer` makes it a member.
+  void AddGuest(MonoTime now, NodeId peer, LinkOutputs& out);
   // Ends the session with `peer`, if any; its frames are rejected from now on. No effect if there is none.
   // Added again later, its attempts and sessions go on rising.
   void RemovePeer(MonoTime now, NodeId peer, LinkOutputs& out);
 
   // From version 4 on, hellos name protocol 4, so that release 0.2.0 cannot link. It would skip the transactions that it
-  // cannot decode.
-  void OnClusterVersion(ClusterVersion version);
+  // cannot decode. Requires: `id` is 0 below version 4.
+  void SetCluster(ClusterVersion version, ClusterId id);
 
   void Enable(MonoTime now, LinkOutputs& out);
   // No effect if `peer` is unknown.
@@ -49,6 +54,11 @@ class LinkTable {
   // What the host wants to send, as a frame; nullopt if its session is over or its receiver unknown.
   std::optional<BatchFrame> Pack(Outgoing outgoing) const;
 
+  // Whether this node's disk is an old copy, so that the node must stop: a member with this cluster's ID has seen a later
+  // boot of it. Without an ID, the sender of such a claim may belong to another cluster. It is then believed only if so many
+  // members make it that the rest are no majority.
+  bool is_disk_outdated() const { return is_disk_outdated_; }
+
   // nullptr: unknown.
   const Link* link(NodeId peer) const;
   const std::map<NodeId, Link>& links() const { return links_; }
@@ -57,13 +67,19 @@ class LinkTable {
  private:
   Link* Find(NodeId peer);
   void CountRejects(std::span<const LinkOutput> fresh);
+  void OnLaterBootClaimed(NodeId peer, ClusterId peers_id);
   void FindNextTimer();
 
   Identity self_;
   BootNumber boot_;
   LinkOptions options_;
   bool enabled_ = false;
-  std::uint32_t protocol_ = kProtocolVersion;
+  ClusterVersion version_ = kClusterVersion1;
+  ClusterId cluster_id_;
+  NodeSet guests_;
+  NodeSet
+      witnesses_;  // members that have claimed a later boot of this node, and have not linked since
+  bool is_disk_outdated_ = false;
   std::map<NodeId, Link> links_;
   std::map<NodeId, Link> removed_;  // kept for their numbers
   MonoTime next_timer_ = kNever;

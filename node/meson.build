@@ -58,7 +58,7 @@ node_batches = {
     'http/admin_tls.cc',
     'http/routes.cc',
     'http/status_page.cc',
-    'monitor/catch_up.cc',
+    'monitor/alarm_log.cc',
     'monitor/monitor.cc',
     'monitor/monitor_metrics.cc',
     'monitor/request_watch.cc',

@@ -7,36 +7,14 @@
 #include "node/metrics_page.h"
 #include "node/monitor/monitor.h"
 #include "node/monitor/monitor_metrics.h"
-#include "node/replica_health.h"
 
 namespace quorate {
 
-std::vector<Alarm> AlarmsOf(const Host& host, Now now, const Gauges& gauges) {
-  const auto any_replica_is = [&](ReplicaHealth health) {
-    const GroupMap& groups = host.replica().groups();
-    return std::any_of(groups.begin(), groups.end(), [&](const auto& one) {
-      return HealthOf(host.replica(), one.second) == health;
-    });
-  };
-  return {
-      {"disk_stalled", host.replica().disk_stalled(now.mono)},
-      {"disk_low", gauges.disk_is_low},
-      // Who is alone has nobody to ask.
-      {"clock_unverified", !gauges.peers.empty() && !host.replica().clock().verified()},
-      {"clock_skew", host.replica().clock().IsSkewed(now)},
-      {"insecure_listen", gauges.is_open_to_anybody},
-      {"state_lost", any_replica_is(ReplicaHealth::kLost)},
-      {"replica_diverged",
-       any_replica_is(ReplicaHealth::kDiverged) || any_replica_is(ReplicaHealth::kMismatch)},
-  };
-}
-
 namespace {
 
-void WriteAlarms(const Host& host, Now now, const Gauges& gauges, Page& page) {
+void WriteAlarms(const NodeContext& node, Page& page) {
   page.Begin("alarm", "gauge", "1 if the alarm is active and needs attention.");
-  for (const auto& [name, is_on] : AlarmsOf(host, now, gauges))
-    page.Add(Label("alarm", name), is_on ? 1 : 0);
+  for (const auto& [name, is_on] : node.alarms()) page.Add(Label("alarm", name), is_on ? 1 : 0);
 }
 
 void WritePeers(const Host& host, Now now, const Gauges& gauges, Page& page) {
@@ -320,7 +298,7 @@ std::string MetricsText(const NodeContext& node, const Monitor& monitor, const C
   const Host& host = node.host;
   const Now now = node.now;
   Page page;
-  WriteAlarms(host, now, gauges, page);
+  WriteAlarms(node, page);
   WritePeers(host, now, gauges, page);
   WriteNode(host, counters, monitor.groups(), gauges, page);
   WriteMonitorMetrics(node, monitor, page);

@@ -41,13 +41,8 @@ struct Gauges {
   std::uint64_t lost_frames = 0;
   std::uint64_t log_syncs = 0;
   Duration log_sync_time;
-  bool disk_is_low = false;
-  bool is_open_to_anybody = false;
   absl::btree_map<NodeId, PeerGauges> peers;
 };
-
-// Every alarm, active or not.
-std::vector<Alarm> AlarmsOf(const Host& host, Now now, const Gauges& gauges);
 
 class Monitor;
 std::string MetricsText(const NodeContext& node, const Monitor& monitor, const Counters& counters,

@@ -43,6 +43,11 @@ Recovered NumberedByDate(Recovered recovered, Now now) {
   return recovered;
 }
 
+bool HasRestoredGroup(const Replica& replica) {
+  return std::ranges::any_of(replica.groups(),
+                             [](const auto& one) { return one.second.is_restored(); });
+}
+
 PeerSettings PeersOf(const MemberPlaces& members, const Settings& settings, const Trust& trust,
                      const Recovered& recovered, BootNumber boot) {
   PeerSettings peers;
@@ -121,8 +126,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
   context_.backups = &backups_;
   context_.disk_usage = &disk_.usage();
   service_.Attach(host_);
-  context_.catch_up = &monitor_.catch_up();
-  context_.alarms = [this] { return AlarmsOf(host_, now_, ReadGauges()); };
+  is_restored_ = HasRestoredGroup(host_.replica());
   clients_.SetTls(trust_.clients);
   grpc_.SetTls(trust_.clients);
   context_.authenticator = &authenticator_;
@@ -148,8 +152,8 @@ int Node::Run(ShutdownTimer& shutdown) {
   clients_.Open();
   grpc_.Open();
   FollowMembers();
-  while (shutdown.signal() == 0 && !host_.stopped() && !peers_.has_forgotten()) Turn();
-  if (peers_.has_forgotten()) {
+  while (shutdown.signal() == 0 && !host_.stopped() && !peers_.links().is_disk_outdated()) Turn();
+  if (peers_.links().is_disk_outdated()) {
     shutdown.Start(kDataLost);
     RefuseFromNowOn(settings_);
     journal_.Say("node.stopped", {{"why",
@@ -171,8 +175,7 @@ int Node::Run(ShutdownTimer& shutdown) {
 }
 
 MonoTime Node::NextTimer() const {
-  if ((host_.HasWork() && !flusher_.IsBehind()) || service_.HasWork() || context_.partition ||
-      !context_.inputs.empty())
+  if (host_.HasWork() || service_.HasWork() || context_.partition || !context_.inputs.empty())
     return MonoTime{};
   return std::min({host_.NextWakeup(), service_.NextWakeup(), clients_.NextTimer(),
                    supervisor_.NextTimer(), disk_.NextTimer(), flush_trigger_.NextTimer(),
@@ -214,8 +217,10 @@ void Node::Turn() {
   peers_.Flush();
   AnswerClients();
   if (std::exchange(has_sent_notice_, false)) peers_.Flush();
-  peers_.OnClusterVersion(host_.replica().cluster_version());
+  UpdateLinks();
   LogClusterChanges();
+  UnmarkIfRecovered();
+  alarm_log_.Look(context_);
   monitor_.EndIteration(host_.replica(), ReadClocks().mono);
 }
 
@@ -234,6 +239,16 @@ void Node::LogClusterChanges() {
   journal_.Say(
       is_skewed ? "clock.skewed" : "clock.in_sync",
       {{"wall_minus_cluster_ms", std::to_string(replica.clock().OwnError(now_).ns / 1'000'000)}});
+}
+
+void Node::UnmarkIfRecovered() {
+  if (!is_restored_ || HasRestoredGroup(host_.replica())) return;
+  is_restored_ = false;
+  journal_.Say("node.restored", {});
+  file_worker_.Post("restored", [data = settings_.data] {
+    UnmarkRestored(data);
+    return DiskWorker::Completion();
+  });
 }
 
 void Node::FollowMembers() {
@@ -282,11 +297,11 @@ Gauges Node::ReadGauges() {
                 .lost_frames = peers_.lost_frames(),
                 .log_syncs = syncs.syncs,
                 .log_sync_time = syncs.time,
-                .disk_is_low = disk_.is_low(),
-                .is_open_to_anybody = settings_.is_open_to_anybody,
                 .peers = {}};
-  for (const auto& [peer, link] : peers_.links().links())
-    gauges.peers[peer] = {link.up(), peers_.RoundTripTo(peer)};
+  for (const auto& [peer, link] : peers_.links().links()) {
+    if (members_.places().contains(peer))
+      gauges.peers[peer] = {link.up(), peers_.RoundTripTo(peer)};
+  }
   return gauges;
 }
 
@@ -299,7 +314,12 @@ void Node::TakeFromStores() {
   for (const Input& input : log_.Poll()) Feed(input);
   for (const MapStore::FinishedFlush& flush : flusher_.Poll())
     host_.OnMapFlushed(now_, flush.id, flush.ok);
-  if (is_known_ || host_.durable() < PersistSeq(1)) return;
+}
+
+void Node::UpdateLinks() {
+  const Replica& replica = host_.replica();
+  peers_.SetCluster(replica.cluster_version(), replica.cluster_id());
+  if (is_known_ || !replica.MayLink()) return;
   is_known_ = true;
   supervisor_.Ready(now_.mono);
   peers_.Enable();
@@ -340,7 +360,7 @@ std::size_t Node::SendNotice(NodeId to, std::string bytes) {
   const PeerMessage notice{kEveryGroup, AdapterNotice{Payload(std::move(bytes))}};
   std::size_t sent = 0;
   for (const auto& [peer, link] : peers_.links().links()) {
-    if (!link.up() || (to != NodeId() && to != peer)) continue;
+    if (!link.up() || (to == NodeId() ? !members_.places().contains(peer) : to != peer)) continue;
     peers_.Send({peer, link.session(), {notice}});
     ++sent;
   }
@@ -374,10 +394,16 @@ void Node::AnswerClients() {
 
 void Node::Work() {
   const MonoTime until = now_.mono + kWorkAtOnce;
-  while (host_.HasWork() && now_.mono < until && !flusher_.IsBehind()) {
+  ReportBacklog();
+  while (host_.HasWork() && now_.mono < until) {
     host_.RunWork(now_);
     now_ = ReadClocks();
+    ReportBacklog();
   }
+}
+
+void Node::ReportBacklog() {
+  if (flusher_.IsBehind() != host_.is_backlogged()) Feed(StateBacklog{!host_.is_backlogged()});
 }
 
 bool Node::LeadsAnything() const {

@@ -22,6 +22,7 @@
 #include "node/journal.h"
 #include "node/map_flusher.h"
 #include "node/member_book.h"
+#include "node/monitor/alarm_log.h"
 #include "node/monitor/monitor.h"
 #include "node/peers.h"
 #include "node/poller.h"
@@ -62,6 +63,7 @@ class Node {
   void Reload();
   void ReadUsersAgain();
   void TakeFromStores();
+  void UpdateLinks();
   void TakeFromPeers();
   void OnFrame(FrameReceived frame);
   // Returns how many peers it was sent to.
@@ -69,7 +71,9 @@ class Node {
   void TakeFromClients();
   void AnswerClients();
   void LogClusterChanges();
+  void UnmarkIfRecovered();
   void Work();
+  void ReportBacklog();
   MonoTime NextTimer() const;
   bool LeadsAnything() const;
   bool KnowsAllLeaders() const;
@@ -103,9 +107,11 @@ class Node {
   std::unique_ptr<Admin> admin_;
   rpc::Server grpc_;
   Supervisor supervisor_;
+  AlarmLog alarm_log_{journal_};
   ClusterVersion logged_version_ = kClusterVersion1;
   bool logged_skew_ = false;
   bool has_sent_notice_ = false;  // in this iteration
+  bool is_restored_ = false;      // the data directory is marked so
   bool is_known_ = false;         // the boot record is durable, and peers may hear of this node
 };
 

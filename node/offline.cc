@@ -90,6 +90,7 @@ absl::Status BeginAlone(const std::string& from, const Settings& settings) {
                                .min_file_bytes = std::numeric_limits<std::size_t>::max()});
   if (!map.ok()) return In(settings.data, map.status());
   if (absl::Status copied = CopyVersion1Limits(from, settings.data); !copied.ok()) return copied;
+  if (absl::Status marked = MarkRestored(settings.data); !marked.ok()) return marked;
   if (absl::Status synced = SyncDirectoryAndParents(settings.data); !synced.ok()) return synced;
   return In(
       absl::StrCat("copying ", from, " to ", settings.data),

@@ -173,11 +173,9 @@ void Peers::SetMembers(const absl::btree_map<NodeId, Endpoint>& members) {
       Drop(*peers_.at(id).carrier, "the peer was removed from the cluster");
     links_.RemovePeer(now_.mono, id, fresh_);
     peers_.erase(id);
-    gone_.insert(id);
   }
   for (const auto& [id, at] : members) {
     if (id == settings_.self.node) continue;
-    gone_.erase(id);
     const auto known = peers_.find(id);
     if (known == peers_.end()) {
       Add(id, at);
@@ -185,6 +183,7 @@ void Peers::SetMembers(const absl::btree_map<NodeId, Endpoint>& members) {
     } else if (Render(known->second.at) != Render(at)) {
       known->second.at = at;
       known->second.number = NumericAddress(at);
+      links_.AddPeer(now_.mono, id, fresh_);  // it may have been a guest
     }
   }
   SortOutputs();
@@ -358,20 +357,33 @@ bool Peers::OnFrame(Carrier& carrier, Frame frame) {
   return true;
 }
 
-bool Peers::MayBeNew(const HelloFrame& hello) const {
-  return hello.cluster == settings_.self.cluster && hello.to == settings_.self.node &&
-         hello.from != NodeId() && hello.from != settings_.self.node &&
-         !peers_.contains(hello.from) && !gone_.contains(hello.from) && peers_.size() < kMostPeers;
-}
-
 bool Peers::Bind(Carrier& carrier, const Frame& frame) {
   const HelloFrame* hello = std::get_if<HelloFrame>(&frame);
-  if (hello != nullptr && MayBeNew(*hello)) {
+  if (hello != nullptr && !peers_.contains(hello->from) && peers_.size() < kMostPeers &&
+      links_.AdmitsGuest(*hello)) {
     journal_.Say("peer.unknown_yet", {{"peer", hello->from.value()}});
     peers_[hello->from] = Peer{.at = {}, .pause = kFirstPause};
-    links_.AddPeer(now_.mono, hello->from, fresh_);
+    links_.AddGuest(now_.mono, hello->from, fresh_);
   }
   const auto peer = hello == nullptr ? peers_.end() : peers_.find(hello->from);
+  std::optional<RejectReason> foreign;
+  if (peer != peers_.end()) {
+    foreign = links_.link(hello->from)->WhyForeign(*hello);
+  } else if (hello != nullptr && hello->to == settings_.self.node && !links_.AdmitsGuest(*hello)) {
+    foreign = RejectReason::kOtherCluster;
+  }
+  if (foreign && hello->cluster == settings_.self.cluster) {
+    // A member that does not know the cluster's ID yet learns from the reply which protocol to use.
+    if (foreign != RejectReason::kOtherCluster) {
+      carrier.out().append(EncodeFrame(links_.link(hello->from)->Hello()));
+      carrier.Flush();
+    }
+    Drop(carrier, foreign == RejectReason::kOtherCluster
+                      ? "handshake rejected: the node has this cluster's name but not its ID, so "
+                        "it may belong to another cluster"
+                      : "handshake rejected: the node has not shown this cluster's ID");
+    return false;
+  }
   // A copy of an old disk, or one that was begun anew, must not take the place of the member itself. It is told who is.
   if (peer != peers_.end() && peer->second.carrier != nullptr &&
       hello->cluster == settings_.self.cluster && hello->to == settings_.self.node) {
@@ -481,7 +493,6 @@ void Peers::SortOutputs() {
     } else if (const FrameRejected* rejected = std::get_if<FrameRejected>(&output)) {
       journal_.Say("peer.frame_rejected",
                    {{"peer", rejected->peer.value()}, {"why", NameOf(rejected->reason)}});
-      if (rejected->reason == RejectReason::kOwnPast) has_forgotten_ = true;
     } else {
       outputs_.push_back(std::move(output));
     }

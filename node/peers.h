@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
 #include "net/frame.h"
 #include "net/link_table.h"
 #include "node/dial_plan.h"
@@ -58,9 +57,9 @@ class Peers final : public WirePort, private Waiter {
   void SetTls(std::shared_ptr<const TlsContext> tls) { settings_.tls = std::move(tls); }
 
   // From version 3 on, every member understands fragments.
-  void OnClusterVersion(ClusterVersion version) {
+  void SetCluster(ClusterVersion version, ClusterId id) {
     may_split_ |= version >= kClusterVersion3;
-    links_.OnClusterVersion(version);
+    links_.SetCluster(version, id);
   }
 
   void Send(Outgoing frame) override;
@@ -70,8 +69,6 @@ class Peers final : public WirePort, private Waiter {
   void Flush();
 
   const LinkTable& links() const { return links_; }
-  // A member has spoken with a later life of this node: this disk was put back, and has forgotten promises.
-  bool has_forgotten() const { return has_forgotten_; }
   // As the kernel measures it on the connection; 0: there is none.
   Duration RoundTripTo(NodeId peer) const;
   std::uint64_t lost_frames() const { return lost_frames_; }  // for lack of room
@@ -99,8 +96,6 @@ class Peers final : public WirePort, private Waiter {
   // Schedules the next address at once, or the next round after a pause. true: it logged that the peer is unreachable.
   bool DialNext(NodeId id, Peer& peer);
   void DialLater(Peer& peer);
-  // A member of which this node has not heard yet: it will.
-  bool MayBeNew(const HelloFrame& hello) const;
   void OnConnected(Carrier& carrier);
   void OnBytes(Carrier& carrier, std::string_view bytes);
   bool OnFrame(Carrier& carrier, Frame frame);
@@ -118,7 +113,6 @@ class Peers final : public WirePort, private Waiter {
   std::vector<Fd> listeners_;
   LinkTable links_;
   absl::btree_map<NodeId, Peer> peers_;
-  absl::btree_set<NodeId> gone_;  // were members
   std::list<std::unique_ptr<Carrier>> carriers_;
   std::vector<std::unique_ptr<Carrier>> dropped_;  // one of them may be at work still
   LinkOutputs fresh_;
@@ -129,7 +123,6 @@ class Peers final : public WirePort, private Waiter {
   std::uint64_t strangers_untold_ = 0;
   Resolver resolver_;
   std::size_t lookups_ = 0;
-  bool has_forgotten_ = false;
   bool enabled_ = false;
   bool may_split_ = false;
 };

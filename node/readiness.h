@@ -12,8 +12,7 @@ struct ReadinessCheck {
   const char* problem = nullptr;  // nullptr: none
 };
 
-// Why this node's replica of the group is not ready; nullptr: it is. The catalogue and eventual namespaces stay ready
-// without a leader, because they still serve.
+// Why this node's replica of the group is not ready; nullptr: it is (engine/health/health_monitor.h).
 const char* WhyNotReady(const NodeContext& node, GroupId group);
 // For how long the replica has lacked something that it knows of.
 Duration LagOfReplica(const NodeContext& node, GroupId group);

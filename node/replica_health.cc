@@ -2,29 +2,6 @@
 
 namespace quorate {
 
-const char* NameOf(ReplicaHealth health) {
-  switch (health) {
-    case ReplicaHealth::kOk:
-      return "ok";
-    case ReplicaHealth::kLost:
-      return "lost";
-    case ReplicaHealth::kDiverged:
-      return "diverged";
-    case ReplicaHealth::kMismatch:
-      return "mismatch";
-  }
-  UNREACHABLE("replica health");
-}
-
-ReplicaHealth HealthOf(const Replica& replica, const Raft& raft) {
-  if (raft.state_fault() == StateFault::kLost) return ReplicaHealth::kLost;
-  const Era* const era = replica.era(raft.group());
-  if (raft.state_fault() == StateFault::kDiverged || (era != nullptr && era->spoiled()))
-    return ReplicaHealth::kDiverged;
-  return replica.digests().Disagreeing(raft).empty() ? ReplicaHealth::kOk
-                                                     : ReplicaHealth::kMismatch;
-}
-
 std::string NameOfGroup(const Replica& replica, GroupId group) {
   if (group == kSystemGroup) return "(catalogue)";
   const auto& known = replica.catalogue().namespaces();

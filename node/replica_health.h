@@ -1,23 +1,14 @@
-// node/replica_health.h — whether this node's replica of a namespace can be trusted, for metrics, status and the log.
+// node/replica_health.h — logs whether this node's replica of a namespace can be trusted.
 #pragma once
 #include <cstdint>
 #include <map>
 #include <string>
 #include <string_view>
 
-#include "engine/replica.h"
+#include "engine/health/health_monitor.h"
 #include "node/journal.h"
 
 namespace quorate {
-
-enum class ReplicaHealth : std::uint8_t {
-  kOk,
-  kLost,      // the state store lacks the namespace; a snapshot is awaited
-  kDiverged,  // a majority has a different state; a snapshot is awaited
-  kMismatch,  // another member has a different state, and this replica is not outvoted
-};
-const char* NameOf(ReplicaHealth health);
-ReplicaHealth HealthOf(const Replica& replica, const Raft& raft);
 
 // The namespace's name; its ID if the catalogue does not have it.
 std::string NameOfGroup(const Replica& replica, GroupId group);

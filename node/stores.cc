@@ -17,6 +17,7 @@ namespace quorate {
 namespace {
 
 constexpr const char* kRefused = "/REFUSED";
+constexpr const char* kRestored = "/RESTORED";
 // A flush has a batch for each pinned view since the last one. Small ones share a file.
 constexpr std::size_t kMinSstBytes = std::size_t{1} << 20;
 
@@ -131,8 +132,21 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
   absl::StatusOr<RecoveredNode> node =
       RecoverNode(*std::move(store), *stores.map, settings.engine.kv);
   if (!node.ok()) return In(data, node.status());
+  if (std::error_code error; std::filesystem::exists(data + kRestored, error)) {
+    for (RecoveredGroup& group : node->recovered.groups) group.is_restored = true;
+  }
   stores.node.emplace(*std::move(node));
   return stores;
+}
+
+absl::Status MarkRestored(const std::string& data) {
+  if (std::ofstream(data + kRestored)) return absl::OkStatus();
+  return absl::FailedPreconditionError(data + kRestored + ": cannot create the file");
+}
+
+void UnmarkRestored(const std::string& data) {
+  if (std::error_code error; std::filesystem::remove(data + kRestored, error))
+    SyncDirectoryAndParents(data).IgnoreError();
 }
 
 void RefuseFromNowOn(const Settings& settings) {

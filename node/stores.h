@@ -31,6 +31,9 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings);
 // This data has forgotten promises: it is not to be opened again.
 void RefuseFromNowOn(const Settings& settings);
 absl::Status CheckNotRefused(const std::string& data);
+// The file DATA/RESTORED: the whole cluster was restored from copies (`RecoveredGroup::is_restored`).
+absl::Status MarkRestored(const std::string& data);
+void UnmarkRestored(const std::string& data);
 
 // The map of a data folder, whose files are only read: what is written to it stays in memory.
 struct UntouchedMap {

@@ -1,16 +1,11 @@
 #include "storage/alone.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "engine/history/request.h"
-#include "engine/kv/envelope.h"
-#include "engine/kv/txn.h"
-#include "engine/rows/meta.h"
 #include "storage/log_store.h"
 #include "storage/map_store.h"
 #include "storage/mem_kv.h"
@@ -37,48 +32,6 @@ void LeaveOneVoter(const RecoveredGroup& group, NodeId node, Index ordered_at,
       group.group,
       Next(group.last),
       {{.term = term, .kind = EntryKind::kConfiguration, .payload = Payload(std::move(bytes))}}});
-}
-
-bool ConfiguresHistory(const Entry& entry) {
-  Envelope envelope;
-  if (!IsCommand(entry.kind) || !DecodeEnvelope(entry, envelope)) return false;
-  const std::optional<std::string_view> bytes = TxnBatchOf(envelope.command);
-  TxnBatch batch;
-  if (!bytes || !DecodeTxnBatch(*bytes, batch)) return false;
-  return std::ranges::any_of(batch.txns, [](const Txn& txn) {
-    const history::Steps* const steps = HistoryRequestOf(txn);
-    return steps != nullptr && steps->size() == 1 &&
-           std::holds_alternative<history::Configure>(steps->front());
-  });
-}
-
-// Other namespaces must not get the entry that restarts a history: their cluster may be below version 3.
-absl::StatusOr<bool> MayHaveHistory(const RecoveredGroup& group, const LogStore& log,
-                                    const MapStore& map) {
-  constexpr std::size_t kBytesAtOnce = std::size_t{4} << 20;
-  if (group.group == kSystemGroup) return false;
-  const absl::StatusOr<std::optional<std::string>> stored =
-      map.Get({group.group, group.start.generation}, Table::kMeta, kMetaKey);
-  if (!stored.ok()) return stored.status();
-  if (KvMeta meta; DecodeMeta(stored->value_or(""), meta) && meta.history) return true;
-  for (Index next = Next(group.applied.index); next <= group.last;) {
-    const absl::StatusOr<EntryList> entries =
-        log.ReadEntries(group.group, next, group.last, kBytesAtOnce);
-    if (!entries.ok()) return entries.status();
-    for (const Entry& entry : *entries) {
-      if (ConfiguresHistory(entry)) return true;
-      next = Next(next);
-    }
-  }
-  return false;
-}
-
-// Follows the entry of `LeaveOneVoter`, in its term.
-void RestartHistory(const RecoveredGroup& group, std::vector<LogRecord>& records) {
-  records.emplace_back(AppendEntries{
-      group.group,
-      Next(Next(group.last)),
-      {{.term = Next(group.hard.term), .kind = EntryKind::kRestartHistory, .payload = {}}}});
 }
 
 // Who waits for a state that is to stand for entries would wait for ever.
@@ -123,12 +76,8 @@ absl::Status GoOnAlone(NodeStores from, const Identity& was, NodeStores to, cons
   std::vector<LogRecord> records;
   // Whatever members the catalogue had been asked for, this is the later order.
   const Index ordered_at = Next(found->groups.back().last);
-  for (const RecoveredGroup& group : found->groups) {
+  for (const RecoveredGroup& group : found->groups)
     LeaveOneVoter(group, is.node, ordered_at, records);
-    const absl::StatusOr<bool> has_history = MayHaveHistory(group, *log, *map);
-    if (!has_history.ok()) return has_history.status();
-    if (*has_history) RestartHistory(group, records);
-  }
   // The log last: without it there is no node.
   if (absl::Status copied = map->CopyTo(to.map, is); !copied.ok()) return copied;
   if (absl::Status whole = VerifyCopy(to.map, is, *found); !whole.ok())

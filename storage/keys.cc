@@ -76,6 +76,7 @@ std::optional<LogKey> ParseLogKey(std::string_view key) {
     case LogTag::kBoot:
     case LogTag::kGroups:
     case LogTag::kTimeFloor:
+    case LogTag::kRemoved:
       known = true;
       break;
     case LogTag::kHardState:

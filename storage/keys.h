@@ -8,6 +8,7 @@
 //           02              last boot                       10 group generation table key   row
 //           03              list of groups
 //           04              time floor (format 3)
+//           05              removed from the cluster (format 4)
 //           10 group        hard state
 //           11 group        start
 //           12 group        tail
@@ -38,6 +39,7 @@ enum class LogTag : std::uint8_t {  // stored: do not renumber
   kBoot = 0x02,
   kGroups = 0x03,
   kTimeFloor = 0x04,
+  kRemoved = 0x05,
   kHardState = 0x10,
   kStart = 0x11,
   kTail = 0x12,

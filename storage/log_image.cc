@@ -32,6 +32,8 @@ std::string PlaceOf(const LogKey& key) {
       return "list of groups";
     case LogTag::kTimeFloor:
       return "time floor";
+    case LogTag::kRemoved:
+      return "removal mark";
     case LogTag::kHardState:
       return absl::StrCat(NameOfGroup(key.group), ", hard state");
     case LogTag::kStart:
@@ -118,6 +120,9 @@ absl::Status ImageReader::OnRow(const KvRow& row) {
       return OnGroups(*content);
     case LogTag::kTimeFloor:
       return OnTimeFloor(*content);
+    case LogTag::kRemoved:
+      image_.recovered.is_removed = true;
+      return content->empty() ? absl::OkStatus() : Loss("removal mark", "malformed");
     case LogTag::kHardState:
       return OnHardState(*key, *content);
     case LogTag::kStart:

@@ -126,6 +126,7 @@ absl::Status LogStore::StageRecord(const LogRecord& record) {
       Match{
           [this](const BootRecord& r) { return StageBoot(r), absl::OkStatus(); },
           [this](const SetTimeFloor& r) { return StageTimeFloor(r), absl::OkStatus(); },
+          [this](const MarkRemoved&) { return StageRemoved(), absl::OkStatus(); },
           [this](const SetHardState& r) { return StageHardState(r), absl::OkStatus(); },
           [this](const TruncateSuffix& r) { return StageTruncate(r); },
           [this](const AppendEntries& r) { return StageAppend(r), absl::OkStatus(); },
@@ -161,6 +162,11 @@ void LogStore::StageTimeFloor(const SetTimeFloor& record) {
   std::string content;
   Encoder(content).Varint(record.time_ms);
   PutSealed(StoreKey(LogTag::kTimeFloor), std::move(content));
+}
+
+void LogStore::StageRemoved() {
+  RaiseFormat(kClusterVersion4);
+  PutSealed(StoreKey(LogTag::kRemoved), {});
 }
 
 void LogStore::StageHardState(const SetHardState& record) {

@@ -88,6 +88,7 @@ class LogStore {
   // The content needs this cluster version.
   void RaiseFormat(ClusterVersion version);
   void StageTimeFloor(const SetTimeFloor& record);
+  void StageRemoved();
   void StageIdentity(const Identity& identity);
   void StageHardState(const SetHardState& record);
   absl::Status StageTruncate(const TruncateSuffix& record);

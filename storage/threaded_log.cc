@@ -82,22 +82,26 @@ void ThreadedLog::CarryOut(std::vector<Order> orders) {
                order);
   }
   if (!sync || failed_) return;
-  absl::Status synced = store_.Commit();
-  if (synced.ok()) synced = SyncStore();
-  if (!synced.ok()) return FailAt(Next(synced_), std::move(synced));
+  const absl::StatusOr<Duration> took = SyncStore();
+  if (!took.ok()) return FailAt(Next(synced_), took.status());
   if (store_.last_staged() == synced_) return;
   synced_ = store_.last_staged();
-  Answer(Persisted{synced_});
+  Answer(Persisted{synced_, *took});
 }
 
-absl::Status ThreadedLog::SyncStore() {
-  const auto begun = std::chrono::steady_clock::now();
+absl::StatusOr<Duration> ThreadedLog::SyncStore() {
+  const auto since = [](std::chrono::steady_clock::time_point begun) {
+    return Duration{std::chrono::nanoseconds(std::chrono::steady_clock::now() - begun).count()};
+  };
+  const auto write_begun = std::chrono::steady_clock::now();
+  if (absl::Status committed = store_.Commit(); !committed.ok()) return committed;
+  const auto sync_begun = std::chrono::steady_clock::now();
   absl::Status synced = store_.Sync();
-  const auto took = std::chrono::steady_clock::now() - begun;
   const std::lock_guard<std::mutex> lock(mutex_);
   ++figures_.syncs;
-  figures_.time.ns += std::chrono::duration_cast<std::chrono::nanoseconds>(took).count();
-  return synced;
+  figures_.time = figures_.time + since(sync_begun);
+  if (!synced.ok()) return synced;
+  return since(write_begun);
 }
 
 ThreadedLog::SyncFigures ThreadedLog::sync_figures() {

@@ -61,7 +61,8 @@ class ThreadedLog final : public LogPort {
   void CarryOutRead(const ReadLog& request);
   void CarryOutRead(const ReadOrigin& request);
   bool CommitBeforeRead();
-  absl::Status SyncStore();
+  // Returns how long the disk took.
+  absl::StatusOr<Duration> SyncStore();
   void Answer(Input input);
   void FailAt(PersistSeq seq, absl::Status why);
 

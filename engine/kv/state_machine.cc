@@ -175,7 +175,9 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
         break;
       case EntryKind::kRestartHistory:
         if (round.meta.history) {
-          const std::int64_t last = history::Signed(round.meta.revision) + history::kRecoveryJump;
+          const std::int64_t last =
+              history::LastRevisionIssued(history::Signed(round.meta.revision),
+                                          history::DecodeRestartTime(entry.payload.bytes()));
           round.meta.history->RestartAfter(last, round.meta.revision);
         }
         break;

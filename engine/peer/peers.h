@@ -9,14 +9,16 @@
 #include "absl/container/inlined_vector.h"
 #include "engine/base/strong.h"
 #include "engine/base/time.h"
+#include "engine/peer/disk_notice.h"
 
 namespace quorate {
 
 struct PeerLink {
   NodeId node;
   BootNumber boot;
-  LinkSession session;  // 0 = down
-  MonoTime heard{};     // when anything came over it last, the link itself included
+  LinkSession session;   // 0 = down
+  MonoTime heard{};      // when anything came over it last, the link itself included
+  DiskNotice disk = {};  // the last one over this link
   friend bool operator==(const PeerLink&, const PeerLink&) = default;
 };
 
@@ -55,6 +57,18 @@ class PeerTable {
     for (PeerLink& link : links_) {
       if (link.node == node) link.heard = now;
     }
+  }
+  void SetDisk(NodeId node, const DiskNotice& notice) {
+    for (PeerLink& link : links_) {
+      if (link.node == node) link.disk = notice;
+    }
+  }
+  // kHealthy until the peer reports otherwise.
+  DiskCondition DiskOf(NodeId node) const {
+    for (const PeerLink& link : links_) {
+      if (link.node == node) return link.disk.condition;
+    }
+    return DiskCondition::kHealthy;
   }
   bool HeardSince(NodeId node, MonoTime time) const {
     return std::any_of(links_.begin(), links_.end(), [&](const PeerLink& link) {

@@ -1,5 +1,6 @@
 // Elections, leadership checks and transfer. Source: Raft dissertation 3.4, 3.10, 6.2, 9.6.
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "engine/base/prf.h"
@@ -10,6 +11,11 @@ namespace {
 
 constexpr std::int64_t kPatienceBetweenOffers = 4;  // election timeouts
 constexpr int kMaxDeferredCampaigns = 3;
+
+bool CouldTakeOver(const StepContext& context, const Progress& peer) {
+  return !peer.needs_state && context.peers.SessionOf(peer.node) != LinkSession() &&
+         context.peers.DiskOf(peer.node) != DiskCondition::kStalled;
+}
 
 }  // namespace
 
@@ -184,7 +190,10 @@ bool Raft::StartTransfer(StepContext& context, NodeId target) {
   WakeUp(context);
   if (target == NodeId()) target = BestTarget(context, *leader);
   if (target == self_ || !Contains(configuration().incoming, target)) return false;
-  if (const Progress* peer = progress(target); peer != nullptr && peer->needs_state) return false;
+  // A transfer that fails pauses the writes for an election timeout.
+  const Progress* peer = progress(target);
+  if (peer == nullptr || !CouldTakeOver(context, *peer) || !IsInContact(context, *peer))
+    return false;
   leader->transfer = {.target = target,
                       .give_up_at = context.now.mono + context.options.election_timeout_max};
   return true;
@@ -203,10 +212,12 @@ NodeId Raft::BestTarget(const StepContext& context, const Leader& leader) const 
     if (!Contains(configuration().incoming, peer.node)) continue;
     // It has answered in this leadership, is there, and has space itself as far as known.
     if (peer.match == Index() || !IsInContact(context, peer) || peer.paused_until) continue;
-    if (peer.needs_state) continue;  // it would hand over, too
-    if (context.peers.SessionOf(peer.node) == LinkSession()) continue;
+    if (!CouldTakeOver(context, peer)) continue;
     if (peer.node == leader.failed_target && context.now.mono < leader.failed_until) continue;
-    const auto rank = [](const Progress& one) { return std::pair(!one.lacks_space, one.match); };
+    const auto rank = [&](const Progress& one) {
+      return std::tuple(!one.lacks_space, -static_cast<int>(context.peers.DiskOf(one.node)),
+                        one.match);
+    };
     if (best == nullptr || rank(*best) < rank(peer)) best = &peer;
   }
   return best == nullptr ? NodeId() : best->node;
@@ -217,11 +228,18 @@ NodeId Raft::BestTarget(const StepContext& context, const Leader& leader) const 
 void Raft::OfferLeadership(StepContext& context) {
   Leader* leader = std::get_if<Leader>(&role_);
   if (leader == nullptr || leader->transfer) return;
-  if (context.space == Space::kEnough && !needs_state_) return;
+  const bool is_slow = context.disk.condition >= DiskCondition::kSlow;
+  if (context.space == Space::kEnough && !needs_state_ && !is_slow) return;
   if (context.now.mono < leader->offer_at && !needs_state_) return;
   const Progress* best = progress(BestTarget(context, *leader));
   if (best != nullptr && best->lacks_space && !needs_state_) return;
+  // Every write waits for the leader's disk, so a better one has to lead.
+  const bool only_for_speed = context.space == Space::kEnough && !needs_state_;
+  if (only_for_speed && best != nullptr &&
+      context.peers.DiskOf(best->node) >= context.disk.condition)
+    return;
   if (!StartTransfer(context, NodeId())) return;  // nobody there: at the next beat again
+  SOMETIMES(only_for_speed, "transfer.for_disk");
   leader->offer_at = context.now.mono + PauseBetweenOffers(context);
 }
 

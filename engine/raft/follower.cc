@@ -157,11 +157,16 @@ void Raft::OnHeartbeat(StepContext& context, NodeId from, const HeartbeatItem& i
                                                            .lacks_space = lacks_space}});
 }
 
+void Raft::SetCommit(Index to) {
+  commit_ = to;
+  is_restored_ = is_restored_ && log_.TermAt(to) != hard_.term;
+}
+
 // Never falls, whatever an old message says.
 void Raft::AdvanceCommit(StepContext& context, Index to) {
   if (to <= commit_) return;
   INVARIANT(to <= log_.last().index);
-  commit_ = to;
+  SetCommit(to);
   if (leads()) DriveConfiguration(context);
 }
 

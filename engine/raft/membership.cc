@@ -61,6 +61,26 @@ bool Raft::InContactWithQuorum(const StepContext& context, const Configuration& 
   });
 }
 
+// Whether a majority of `voters` is known to acknowledge entries. A new leader assumes contact with every peer, so only a
+// peer that has acknowledged an entry to it counts. If the present voters lack a majority of working disks too, contact
+// is enough, because the change may be the remedy.
+bool Raft::CanRelyOn(const StepContext& context, const NodeSet& voters) const {
+  const auto replies = [&](NodeId voter) {
+    const Progress* peer = progress(voter);
+    return voter == self_ ||
+           (peer != nullptr && peer->match != Index() && IsInContact(context, *peer) &&
+            context.peers.SessionOf(voter) != LinkSession());
+  };
+  const auto works = [&](NodeId voter) {
+    if (voter == self_) return context.space == Space::kEnough;
+    const Progress* peer = progress(voter);
+    return replies(voter) && !peer->lacks_space && peer->state != ProgressState::kSnapshot &&
+           context.peers.DiskOf(voter) != DiskCondition::kStalled;
+  };
+  const Configuration next = ConfigurationOf(voters);
+  return IsQuorum(next, works) || (IsQuorum(next, replies) && !IsQuorum(configuration(), works));
+}
+
 // Of the system group at a node that was asked in and has no catalogue yet: not even the beginning is there, so that no entry
 // follows on it. It takes a state.
 bool Raft::IsUnborn() const {
@@ -154,7 +174,8 @@ absl::Status Raft::ProposeConfiguration(StepContext& context, const ChangeConfig
     return absl::FailedPreconditionError("every remaining voter is waiting for a snapshot");
   }
   // It is in force once it is appended, and nothing could take it back (etcd's strict reconfiguration check).
-  if (!InContactWithQuorum(context, *next)) {
+  if (!InContactWithQuorum(context, *next) ||
+      (next->incoming != configuration().incoming && !CanRelyOn(context, next->incoming))) {
     context.out.RefuseProposal(DropReason::kOutOfContact);
     return absl::FailedPreconditionError("too few of those who are to vote are in contact");
   }

@@ -187,6 +187,10 @@ std::string Fields(const Message& message) {
           [](const VersionNotice& m) { return absl::StrCat(" supports=", m.supported.value()); },
           [](const TransferRequest& m) { return absl::StrCat(" to=", m.target.value()); },
           [](const AdapterNotice& m) { return absl::StrCat(" bytes=", m.bytes.size()); },
+          [](const DiskNotice& m) {
+            return absl::StrCat(" ", NameOf(m.condition), " sync_ns=", m.sync_time.ns);
+          },
+          [](const RemovalNotice& m) { return absl::StrCat(" namespaces=", m.held.size()); },
           [](const DigestReport& m) {
             return absl::StrCat(" at=", m.index.value(), " digest=", absl::Hex(m.digest.value),
                                 " witness=", m.witness.value(), m.wants_reply ? " asks" : "");
@@ -196,6 +200,20 @@ std::string Fields(const Message& message) {
 }
 
 }  // namespace
+
+const char* NameOf(DiskCondition condition) {
+  switch (condition) {
+    case DiskCondition::kHealthy:
+      return "healthy";
+    case DiskCondition::kRecovered:
+      return "recovered";
+    case DiskCondition::kSlow:
+      return "slow";
+    case DiskCondition::kStalled:
+      return "stalled";
+  }
+  UNREACHABLE("disk condition");
+}
 
 const char* NameOf(const Message& message) {
   return std::visit(Match{
@@ -221,6 +239,8 @@ const char* NameOf(const Message& message) {
                         [](const TransferRequest&) { return "TransferRequest"; },
                         [](const AdapterNotice&) { return "AdapterNotice"; },
                         [](const DigestReport&) { return "DigestReport"; },
+                        [](const DiskNotice&) { return "DiskNotice"; },
+                        [](const RemovalNotice&) { return "RemovalNotice"; },
                     },
                     message);
 }

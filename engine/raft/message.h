@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "engine/eventual/message.h"
+#include "engine/peer/disk_notice.h"
 #include "engine/raft/types.h"
 
 namespace quorate {
@@ -233,15 +234,27 @@ struct AdapterNotice {
   friend bool operator==(const AdapterNotice&, const AdapterNotice&) = default;
 };
 
-using Message =
-    std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, CommitNotice, Heartbeat,
-                 HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow, ReadIndexRequest,
-                 ReadIndexReply, Forward, ForwardReply, EraGossip, ClockNotice, InspectRequest,
-                 InspectReply, TransferRequest, VersionNotice, DigestReport, AdapterNotice>;
+// The receiver was removed from the cluster, and the removal can no longer be cancelled. Needs cluster version 4.
+struct RemovalNotice {
+  // How many of the receiver's writes to an eventual namespace the sender holds.
+  struct Held {
+    GroupId group;
+    std::uint32_t era = 0;
+    OriginSeq writes;
+    friend bool operator==(const Held&, const Held&) = default;
+  };
+  std::vector<Held> held;
+  friend bool operator==(const RemovalNotice&, const RemovalNotice&) = default;
+};
+
+using Message = std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, CommitNotice,
+                             Heartbeat, HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow,
+                             ReadIndexRequest, ReadIndexReply, Forward, ForwardReply, EraGossip,
+                             ClockNotice, InspectRequest, InspectReply, TransferRequest,
+                             VersionNotice, DigestReport, AdapterNotice, DiskNotice, RemovalNotice>;
 
 struct PeerMessage {
-  GroupId
-      group;  // kEveryGroup for Heartbeat, HeartbeatReply and the notices of clocks, versions and adapters
+  GroupId group;  // kEveryGroup for Heartbeat, HeartbeatReply and the notices between nodes
   Message message;
   friend bool operator==(const PeerMessage&, const PeerMessage&) = default;
 };

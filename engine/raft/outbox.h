@@ -174,6 +174,8 @@ struct StepContext {
   const Expiries& expiries;
   ClusterVersion version = kClusterVersion1;
   std::size_t snapshots_open = 0;  // groups of which this node is sending a snapshot
+  DiskNotice disk = {};            // this node's
+  bool is_version_stale = false;   // `version` may be lower than the cluster's
 };
 
 }  // namespace quorate

@@ -6,6 +6,7 @@
 #include "engine/base/match.h"
 #include "engine/base/prf.h"
 #include "engine/raft/retention.h"
+#include "engine/rows/history_state.h"
 
 namespace quorate {
 namespace {
@@ -56,6 +57,7 @@ Raft::Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered)
       state_fault_(needs_state_ ? StateFault::kLost : StateFault::kNone),
       rows_of_(recovered.start.rows_of) {
   REQUIRE(commit_ <= log_.last().index);
+  is_restored_ = recovered.is_restored;
 }
 
 void Raft::Start(StepContext& context) {
@@ -112,6 +114,8 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const TransferRequest&) { return hard_.term; },
           [&](const AdapterNotice&) { return hard_.term; },
           [&](const DigestReport&) { return hard_.term; },
+          [&](const DiskNotice&) { return hard_.term; },
+          [&](const RemovalNotice&) { return hard_.term; },
           [](const auto& any) { return any.term; },
       },
       message);
@@ -157,6 +161,8 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const InspectReply&) { context.out.Drop(DropReason::kMalformed); },
           [&](const AdapterNotice&) { context.out.Drop(DropReason::kMalformed); },
           [&](const DigestReport&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const DiskNotice&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const RemovalNotice&) { context.out.Drop(DropReason::kMalformed); },
           [&](const TransferRequest& m) {
             if (m.target == self_ && from == leader_) {
               pinned_term_ = Next(hard_.term);
@@ -223,7 +229,8 @@ void Raft::OnTimer(StepContext& context) {
   // A disk that does not answer can make no vote durable, and a leader without a disk is none.
   if (context.disk_stalled) context.out.Drop(DropReason::kDiskStalled);
   if (!Promotable()) context.out.Drop(DropReason::kNotPromotable);
-  if (context.disk_stalled || !Promotable() || DefersCampaign()) {
+  if (context.disk_stalled || !Promotable() || DefersCampaign() ||
+      (is_restored_ && group_ != kSystemGroup && context.is_version_stale)) {
     SetLeader(context, NodeId());
     return ResetElectionTimer(context);
   }
@@ -289,6 +296,16 @@ void Raft::BecomeCandidate(StepContext& context, VoteKind kind) {
   AskForVotes(context, kind, hard_.term);
 }
 
+// The first leader after a restore restarts the history before anything is read or written.
+Entry Raft::Barrier(const StepContext& context) const {
+  if (!is_restored_ || group_ == kSystemGroup ||
+      context.version < VersionOf(EntryKind::kRestartHistory))
+    return {hard_.term, EntryKind::kBarrier, {}};
+  if (context.version < kClusterVersion4) return {hard_.term, EntryKind::kRestartHistory, {}};
+  return {hard_.term, EntryKind::kRestartHistory,
+          Payload(history::EncodeRestartTime(context.now.wall.ns / 1000))};
+}
+
 void Raft::BecomeLeader(StepContext& context) {
   REQUIRE(role() == Role::kCandidate);
   INVARIANT(hard_.vote == self_ && hard_write_ == PersistSeq());
@@ -303,7 +320,7 @@ void Raft::BecomeLeader(StepContext& context) {
   SyncPeers(context);
   // The barrier goes out at once, in the hope that the logs agree: a mismatch turns a peer to probing.
   for (Progress& peer : std::get<Leader>(role_).peers) peer.state = ProgressState::kReplicate;
-  AppendOwn(context, Entry{.term = hard_.term, .kind = EntryKind::kBarrier, .payload = {}});
+  AppendOwn(context, Barrier(context));
   context.out.events.heartbeat_wanted.push_back(group_);
 }
 

@@ -181,10 +181,11 @@ class Raft {
   // Asks at which index reads that are waiting now may be answered; told through the outbox.
   // false: does not lead, or too many are waiting.
   bool AskReadIndex(StepContext& context, ReadAsker asker);
-  // Without space a leader hands over.
+  // A leader hands over if it lacks space, needs a snapshot, or has a slow or stalled disk.
   void OfferLeadership(StepContext& context);
   // `target` 0: of the voters that were heard from lately the one with most of the log, but not at once the one
-  // that did not take over the last time. false: does not lead, another transfer is under way, or nobody can.
+  // that did not take over the last time. false: does not lead, another transfer is under way, or the target
+  // could not take over.
   bool StartTransfer(StepContext& context, NodeId target);
   // The same for an operator: the leadership that results is pinned, also if `target` is this node and leads already.
   bool StartPinnedTransfer(StepContext& context, NodeId target);
@@ -201,6 +202,8 @@ class Raft {
   // What the state machine holds is not what its log says: nothing more is applied to it, and it is replaced by the state of
   // whoever leads. A leader hands over first. Forgotten by a restart: then it is found again.
   void NeedState() { needs_state_ = true; }
+  // See `RecoveredGroup::is_restored`. It ends when a leader has restarted the history.
+  bool is_restored() const { return is_restored_; }
   bool needs_state() const { return needs_state_; }
   // `NeedState`, and clients are refused until the snapshot is in use. Requires: `fault` is not kNone.
   void DiscardState(StepContext& context, StateFault fault);
@@ -312,6 +315,8 @@ class Raft {
   void OnCommitNotice(StepContext& context, NodeId from, const CommitNotice& notice);
   // false: one of them is no entry.
   bool AppendFromLeader(StepContext& context, Index first, std::span<const Entry> entries);
+  void SetCommit(Index to);
+  Entry Barrier(const StepContext& context) const;
   void AdvanceCommit(StepContext& context, Index to);
 
   // ---- replication.cc: the leader -------------------------------------------------------------------------
@@ -349,6 +354,7 @@ class Raft {
   bool VotedUntilNow() const;
   void NoteShorterLog();
   bool InContactWithQuorum(const StepContext& context, const Configuration& of) const;
+  bool CanRelyOn(const StepContext& context, const NodeSet& voters) const;
   bool LacksAnEra(const Progress& peer) const;
 
   // ---- snapshot.cc ----------------------------------------------------------------------------------------
@@ -421,6 +427,7 @@ class Raft {
   std::uint64_t generations_made_ = 0;  // in this boot
   bool needs_state_ = false;
   StateFault state_fault_ = StateFault::kNone;
+  bool is_restored_ = false;
   int deferred_campaigns_ = 0;  // since a leader was last heard
   NodeId rows_of_;
   PortRequest apply_read_;           // entries to be applied are being read; 0 = none

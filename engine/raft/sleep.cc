@@ -13,6 +13,7 @@ bool Raft::IsIdle(const StepContext& context) const {
   if (mode_.mode != Mode::kEventual || mode_.phase != Phase::kSteady) return false;
   const Index last = log_.last().index;
   if (applied_.index != last || needs_state_ || context.space != Space::kEnough) return false;
+  if (context.disk.condition >= DiskCondition::kSlow) return false;
   if (leader->transfer || leader->view || !leader->waiting_reads.empty() ||
       leader->round.counter != ReadCounter())
     return false;

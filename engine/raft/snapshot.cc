@@ -429,7 +429,7 @@ void Raft::InstallState(StepContext& context) {
   std::erase_if(configurations_, [&](const auto& one) {
     return one.index <= entry.index || one.index > log_.last().index;
   });
-  commit_ = std::max(commit_, entry.index);
+  SetCommit(std::max(commit_, entry.index));
   apply_read_ = PortRequest();
   const bool replayed = replays();
   waits_ = allowed_ = Index();

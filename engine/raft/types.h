@@ -35,7 +35,7 @@ enum class EntryKind : std::uint8_t {  // stored: do not renumber
   kRelease = 10,                       // of an eventual namespace: an encoded Release
   kSizedCommand = 11,                  // the size limits of the accepting node, then as kCommand
   kClusterVersion = 12,                // of the system group: raises the cluster version
-  kRestartHistory = 13,                // empty; later entries may have been lost (history/state.h)
+  kRestartHistory = 13,                // later entries may have been lost (rows/history_state.h)
 };
 constexpr bool IsCommand(EntryKind kind) {
   return kind == EntryKind::kCommand || kind == EntryKind::kSizedCommand;

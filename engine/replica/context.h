@@ -32,6 +32,7 @@ struct ReplicaContext {
   const Catalogue& catalogue;
   TimeFloor& time_floor;
   const PersistSeq& durable;
+  const bool& is_removed;  // this node, from the cluster
 
   NodeId self() const { return identity.node; }
   ReplicaView view() const {

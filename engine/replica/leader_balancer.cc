@@ -51,6 +51,7 @@ bool LeaderBalancer::MayLead(const StepContext& step, const Raft& raft,
   const auto from = target_from_.find(peer.node);
   if (from == target_from_.end() || step.now.mono < from->second) return false;
   if (step.peers.SessionOf(peer.node) == LinkSession()) return false;
+  if (step.peers.DiskOf(peer.node) != DiskCondition::kHealthy) return false;
   const bool replies =
       raft.asleep() || step.now.mono - peer.last_contact < step.options.election_timeout_min;
   const bool keeps_up = peer.state == ProgressState::kReplicate && peer.match != Index() &&

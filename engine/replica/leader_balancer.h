@@ -4,7 +4,7 @@
 //   to the members that lead the fewest. Only the leader decides, so no agreement is needed.
 //   A pinned leadership stays, and so does one with a mode switch or a membership change under way.
 //   A member is no target just after it has connected, after it has handed over a leadership (it may be shutting down),
-//   or after a transfer to it has failed.
+//   after a transfer to it has failed, or while its disk is slow, stalled or only just recovered (disk_monitor.h).
 // Time: it has no timer. A node that leads anything wakes up for its heartbeats.
 #pragma once
 #include "absl/container/btree_map.h"

@@ -22,11 +22,13 @@ NodeId BestSuccessor(const ReplicaContext& context, const Raft& raft) {
   const Leader& leader = *raft.leadership();
   const Progress* best = nullptr;
   for (const Progress& peer : leader.peers) {
-    const bool may = context.catalogue.members().contains(peer.node) &&
-                     Contains(raft.configuration().incoming, peer.node) && !peer.paused_until &&
-                     !peer.needs_state &&
-                     context.step.peers.SessionOf(peer.node) != LinkSession() &&
-                     (peer.node != leader.failed_target || leader.peers.size() == 1);
+    const bool may =
+        context.catalogue.members().contains(peer.node) &&
+        Contains(raft.configuration().incoming, peer.node) && !peer.paused_until &&
+        !peer.needs_state && context.step.peers.DiskOf(peer.node) != DiskCondition::kStalled &&
+        context.step.now.mono - peer.there_at() < context.step.options.election_timeout_max &&
+        context.step.peers.SessionOf(peer.node) != LinkSession() &&
+        (peer.node != leader.failed_target || leader.peers.size() == 1);
     if (may && (best == nullptr || best->match < peer.match)) best = &peer;
   }
   return best == nullptr ? NodeId() : best->node;
@@ -42,16 +44,20 @@ bool NamespacesHaveWantedMembers(const ReplicaContext& context) {
   });
 }
 
+bool IsSilentOrStalled(const ReplicaContext& context, const Raft& raft, NodeId node) {
+  if (node == context.self()) return false;
+  const Progress* peer = raft.progress(node);
+  return peer == nullptr || context.step.peers.DiskOf(node) == DiskCondition::kStalled ||
+         context.step.now.mono - peer->there_at() > context.step.options.election_timeout_max;
+}
+
 bool IsPermanentlyLost(const ReplicaContext& context, const Raft& raft, NodeId node) {
   const Catalogue& catalogue = context.catalogue;
   // A node that the catalogue has never listed has no origin, so it has no writes to hand over, and it cannot be declared lost.
   const bool may_have_written =
       std::any_of(catalogue.origins().begin(), catalogue.origins().end(),
                   [node](const auto& origin) { return origin.second.node == node; });
-  if ((may_have_written && !catalogue.IsLost(node)) || node == context.self()) return false;
-  const Progress* peer = raft.progress(node);
-  return peer == nullptr ||
-         context.step.now.mono - peer->there_at() > context.step.options.election_timeout_max;
+  return (!may_have_written || catalogue.IsLost(node)) && IsSilentOrStalled(context, raft, node);
 }
 
 // Requires: the handover is complete.
@@ -60,7 +66,12 @@ void ChangeEventual(ReplicaContext& context, Raft& raft, ChangeConfiguration cha
   const MemberMap& wanted = context.catalogue.members();
   const auto is_wanted = [&](NodeId node) { return wanted.contains(node); };
   const auto joins = std::find_if(now.learners.begin(), now.learners.end(), is_wanted);
-  const auto leaves = std::find_if_not(now.incoming.begin(), now.incoming.end(), is_wanted);
+  // A failed voter leaves first, because the majority may need the others until then.
+  auto leaves = std::find_if(now.incoming.begin(), now.incoming.end(), [&](NodeId node) {
+    return !is_wanted(node) && IsSilentOrStalled(context, raft, node);
+  });
+  if (leaves == now.incoming.end())
+    leaves = std::find_if_not(now.incoming.begin(), now.incoming.end(), is_wanted);
   if (joins != now.learners.end()) {
     // It can hold the era's writes while the snapshot is still in flight. As a voter without the log it could block the commit
     // that a restarted leader waits for before it sends a snapshot (Raft::LacksAnEra).
@@ -127,6 +138,8 @@ void MembershipDriver::DriveGroup(ReplicaContext& context, const EraTable& eras,
     if (now.IsMember(node)) continue;
     // Otherwise a node that is removed again at once might never learn of the namespace.
     if (raft.group() != kSystemGroup && !known.IsMember(node)) return;
+    // An entry that is not applied yet may remove it, and it would be told so although it is a learner.
+    if (raft.group() == kSystemGroup && raft.applied() != raft.log().last().index) return;
     change.changes.push_back({ChangeKind::kAddLearner, node});
   }
   if (!change.changes.empty()) {

@@ -50,4 +50,27 @@ std::size_t CountReachableVoters(const ReplicaView& view, const Raft& raft, Mono
   }));
 }
 
+NodeSet WantedMembers(const ReplicaView& view) {
+  const Configuration& system = view.groups.at(kSystemGroup).configuration();
+  // After a forced new cluster, the catalogue's members are outdated until the next change.
+  if (view.catalogue.members().empty() || system.ordered_at > view.catalogue.members_at())
+    return system.Members();
+  NodeSet wanted;
+  for (const auto& member : view.catalogue.members()) wanted.push_back(member.first);
+  return wanted;
+}
+
+NodeSet UnavailableMembers(const ReplicaView& view, MonoTime now) {
+  // Followers hear each other only through their clock notices.
+  const MonoTime since = now - ClusterClock::kNoticeEvery - view.options.election_timeout_max;
+  NodeSet unavailable;
+  for (const NodeId member : WantedMembers(view)) {
+    const bool works = view.peers.SessionOf(member) != LinkSession() &&
+                       view.peers.HeardSince(member, since) &&
+                       view.peers.DiskOf(member) != DiskCondition::kStalled;
+    if (!works && member != view.self()) unavailable.push_back(member);
+  }
+  return unavailable;
+}
+
 }  // namespace quorate

@@ -1,6 +1,6 @@
 // engine/replica/status.h — read-only reports on replication, for clients and operators.
 //
-// Model: no protocol decision depends on them. `era` is the group's current era, if it has one.
+// Model: no decision about a log depends on them. `era` is the group's current era, if it has one.
 #pragma once
 #include <cstddef>
 
@@ -16,5 +16,10 @@ EraFigures MeasureEra(const ReplicaView& view, Now now, const Raft& raft, const 
 std::size_t CountHolders(const Raft& raft, const Era* era, const Payload& token, Index commit);
 // The voters that were heard recently, including this node if it votes.
 std::size_t CountReachableVoters(const ReplicaView& view, const Raft& raft, MonoTime now);
+
+// The members that are wanted: those of the catalogue, or before any change those of the system group.
+NodeSet WantedMembers(const ReplicaView& view);
+// Those of them that this node does not hear, or whose disk is stalled.
+NodeSet UnavailableMembers(const ReplicaView& view, MonoTime now);
 
 }  // namespace quorate

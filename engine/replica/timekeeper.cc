@@ -41,6 +41,7 @@ void Timekeeper::SendNotices(ReplicaContext& context, NodeId to) const {
   send(clock_.NoticeAt(step.now));
   if (context.catalogue.version() < step.options.max_cluster_version)
     send(VersionNotice{step.options.max_cluster_version});
+  if (context.catalogue.version() >= kClusterVersion4) send(step.disk);
 }
 
 bool Timekeeper::Update(ReplicaContext& context, const EraTable& eras) {

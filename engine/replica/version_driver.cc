@@ -1,8 +1,20 @@
 #include "engine/replica/version_driver.h"
+#include "engine/base/prf.h"
 
 #include <algorithm>
 
 namespace quorate {
+namespace {
+
+// Two clusters can have the same settings, but not the same readings of both clocks.
+ClusterId NewClusterId(const StepContext& step) {
+  const std::uint64_t bits =
+      Prf(step.options.seed, NameKey("cluster.id"), static_cast<std::uint64_t>(step.now.wall.ns),
+          static_cast<std::uint64_t>(step.now.mono.ns));
+  return ClusterId(bits | 1U);
+}
+
+}  // namespace
 
 ClusterVersion VersionDriver::SupportedBy(const ReplicaView& view, NodeId node) const {
   const ClusterVersion announced =
@@ -29,7 +41,8 @@ void VersionDriver::RaiseClusterVersion(ReplicaContext& context) const {
   for (const NodeId node : system.configuration().Members()) limit_by(node);
   if (version <= catalogue.version()) return;
   SOMETIMES(system.log().last().index > Index(1), "version.raised_late");
-  system.ProposeOwn(step, EntryKind::kClusterVersion, Payload(EncodeClusterVersion(version)));
+  const ClusterId id = version >= kClusterVersion4 ? NewClusterId(step) : ClusterId();
+  system.ProposeOwn(step, EntryKind::kClusterVersion, Payload(EncodeClusterVersion(version, id)));
 }
 
 }  // namespace quorate

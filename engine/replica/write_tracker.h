@@ -20,7 +20,12 @@ class WriteTracker {
 
   void Add(const Persist& persist, MonoTime now) {
     Write write{.seq = persist.seq, .since = now, .groups = {}};
+    const auto count = [&write](const auto& entries) {
+      for (const auto& entry : entries) write.bytes += entry.payload.size();
+    };
     for (const LogRecord& record : persist.records) {
+      if (const auto* append = std::get_if<AppendEntries>(&record)) count(append->entries);
+      if (const auto* append = std::get_if<AppendOrigin>(&record)) count(append->entries);
       const GroupId group = GroupOf(record);
       if (std::find(write.groups.begin(), write.groups.end(), group) == write.groups.end())
         write.groups.push_back(group);
@@ -28,6 +33,13 @@ class WriteTracker {
     pending_.push_back(std::move(write));
   }
 
+  // The payload of the pending writes up to this one.
+  std::uint64_t BytesUpTo(PersistSeq upto) const {
+    std::uint64_t bytes = 0;
+    for (auto write = pending_.begin(); write != pending_.end() && write->seq <= upto; ++write)
+      bytes += write->bytes;
+    return bytes;
+  }
   void SetDurable(PersistSeq upto) { durable_ = upto; }
   // Removes the oldest write if it is durable, and returns its groups.
   std::optional<Groups> PopDurable() {
@@ -48,12 +60,14 @@ class WriteTracker {
     PersistSeq seq;
     MonoTime since;
     Groups groups;
+    std::uint64_t bytes = 0;
   };
 
   static GroupId GroupOf(const LogRecord& record) {
     return std::visit(Match{
                           [](const BootRecord&) { return kEveryGroup; },
                           [](const SetTimeFloor&) { return kEveryGroup; },
+                          [](const MarkRemoved&) { return kEveryGroup; },
                           [](const auto& of_group) { return of_group.group; },
                       },
                       record);

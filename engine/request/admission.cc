@@ -6,6 +6,7 @@
 #include "engine/kv/v1/command_view.h"
 #include "engine/mode/switch.h"
 #include "engine/raft/quorum.h"
+#include "engine/replica/status.h"
 #include "engine/rows/quota.h"
 
 namespace quorate::admission {
@@ -35,6 +36,24 @@ std::size_t MaxPayloadBytes(const ClientRequest& request, const KvLimits& limits
          kEnvelopeSlackBytes;
 }
 
+// Whether the request removes a member that the working majority needs. The leaders check again before each step, so this
+// only spares the operator a change that would stay pending.
+bool PutsQuorumAtRisk(const ReplicaContext& context, const ClientRequest& request) {
+  const absl::StatusOr<CatalogueCommand> command = DecodeCatalogueCommand(request.payload.bytes());
+  const auto* const change = command.ok() ? std::get_if<ChangeMembers>(&*command) : nullptr;
+  if (change == nullptr) return false;
+  NodeSet members = WantedMembers(context.view());
+  const NodeSet unavailable = UnavailableMembers(context.view(), context.step.now.mono);
+  const auto works = [&](NodeId member) { return !Contains(unavailable, member); };
+  // Without a majority now, the change may be the remedy. Removing a failed member never hurts.
+  if (!Contains(members, change->remove) || !works(change->remove) ||
+      !IsQuorum(context.groups.at(kSystemGroup).configuration(), works))
+    return false;
+  Remove(members, change->remove);
+  if (change->add != NodeId()) Insert(members, change->add);  // it must catch up first
+  return !members.empty() && !IsQuorum(ConfigurationOf(members), works);
+}
+
 Duration ClockOffset(const StepContext& step) {
   return {step.clock.DateAt(step.now).ns - step.now.mono.ns};
 }
@@ -44,6 +63,7 @@ Duration ClockOffset(const StepContext& step) {
 std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTable& table,
                                   const ClientRequest& request) {
   const Options& options = context.step.options;
+  if (context.is_removed) return Refusal::kRemoved;
   // A read of the system group has no query. It is done once this node's catalogue is up to date.
   const bool awaits_catalogue = request.kind == RequestKind::kRead &&
                                 request.group == kSystemGroup && request.payload.empty();
@@ -56,6 +76,10 @@ std::optional<Refusal> WhyRefused(const ReplicaContext& context, const RequestTa
     return Refusal::kMalformed;
   if (request.kind == RequestKind::kSetQuota && !DecodeSetQuota(request.payload.bytes()))
     return Refusal::kMalformed;
+  if (request.kind == RequestKind::kCatalogue && PutsQuorumAtRisk(context, request)) {
+    SOMETIMES(true, "members.refused_for_quorum");
+    return Refusal::kQuorumAtRisk;
+  }
   if (table.of_clients() >= options.max_requests) return Refusal::kBusy;
   if (context.groups.contains(request.group)) return std::nullopt;
   if (context.catalogue.IsGone(request.group)) return Refusal::kNoSuchNamespace;

@@ -482,10 +482,10 @@ void Forwarding::OnCatalogueChanged(ReplicaContext& context) {
   numbers_.ForgetDropped(context.catalogue);
 }
 
-void Forwarding::OnStop(ReplicaContext& context) {
+void Forwarding::EndAll(ReplicaContext& context, Refusal refusal) {
   for (const RequestId id : table_.Ids()) {
     PendingRequest& pending = table_.at(id);
-    Finish(context, pending, Interrupted(pending, Refusal::kStopped));
+    Finish(context, pending, Interrupted(pending, refusal));
   }
 }
 

@@ -50,8 +50,8 @@ class Forwarding {
   void OnClockChanged(ReplicaContext& context);
   // Ends the requests of dropped namespaces.
   void OnCatalogueChanged(ReplicaContext& context);
-  // Ends all requests.
-  void OnStop(ReplicaContext& context);
+  // The node has stopped, or was removed.
+  void EndAll(ReplicaContext& context, Refusal refusal);
 
   MonoTime NextWakeup() const { return table_.NextWakeup(); }
   // The pending requests of clients. The node's own session openings, at most one per group, do not count.

@@ -7,19 +7,37 @@
 #pragma once
 #include <algorithm>
 #include <cstdint>
+#include <string>
+#include <string_view>
 
 #include "engine/base/bytes.h"
 #include "engine/base/strong.h"
 
 namespace quorate::history {
 
-// By how much the revision jumps when later writes may have been lost, so that no revision is given out twice.
+// By how much the revision jumps when later writes may have been lost, and the time is of no use.
 inline constexpr std::int64_t kRecoveryJump = 1'000'000'000;
 // What a change counts towards `max_bytes` besides its key and the previous value.
 inline constexpr std::uint64_t kBytesPerChange = 64;
 
 inline std::int64_t Signed(Revision revision) {
   return static_cast<std::int64_t>(revision.value());
+}
+
+// A bound on the revisions that were issued after `last` was copied. The same copy may be restored again, so the bound
+// has to rise: it is the time in microseconds since 1970, which no namespace's revision outruns.
+inline std::int64_t LastRevisionIssued(std::int64_t last, std::int64_t unix_us) {
+  return unix_us > last ? unix_us : last + kRecoveryJump;
+}
+
+// The payload of EntryKind::kRestartHistory from cluster version 4 on. An empty one stands for the time 0.
+inline std::string EncodeRestartTime(std::int64_t unix_us) {
+  std::string out;
+  Encoder(out).U64(static_cast<std::uint64_t>(unix_us));
+  return out;
+}
+inline std::int64_t DecodeRestartTime(std::string_view payload) {
+  return payload.empty() ? 0 : static_cast<std::int64_t>(Decoder(payload).U64());
 }
 
 struct State {

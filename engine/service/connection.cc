@@ -68,6 +68,20 @@ bool UsesWatches(const Request& request) {
   return std::holds_alternative<Watch>(request) || std::holds_alternative<Unwatch>(request);
 }
 
+bool UsesKeys(const Request& request) {
+  return std::holds_alternative<Execute>(request) ||
+         std::holds_alternative<RunProcedure>(request) || std::holds_alternative<Watch>(request);
+}
+
+std::optional<GroupId> NamespaceChangedBy(const Request& request) {
+  if (const auto* const mode = std::get_if<SwitchNamespace>(&request)) return mode->group;
+  if (const auto* const quota = std::get_if<LimitNamespace>(&request)) return quota->group;
+  const auto* const change = std::get_if<ChangeCatalogue>(&request);
+  const auto* const drop =
+      change == nullptr ? nullptr : std::get_if<DropNamespace>(&change->command);
+  return drop == nullptr ? std::nullopt : std::optional(drop->number);
+}
+
 // Requires: it is not an Execute.
 Footprint FootprintOf(const Request& request) {
   if (const auto* const watch = std::get_if<Watch>(&request)) {
@@ -98,6 +112,20 @@ bool Connection::IsAheadOfReplica(const Context& context, GroupId group) const {
   if (read_at == read_at_.end()) return false;
   const StateMachine* const machine = context.host.machine(group);
   return machine == nullptr || machine->applied().index < read_at->second;
+}
+
+// Management requests are refused only to a restore that another one has replaced.
+bool Connection::IsLockedOut(const Catalogue& catalogue, const Slot& slot) const {
+  if (catalogue.restores().empty() && restore_ == RestoreId()) return false;
+  const std::optional<GroupId> managed = NamespaceChangedBy(slot.request);
+  if (!UsesKeys(slot.request) && (!managed || restore_ == RestoreId())) return false;
+  const auto reserved = catalogue.restores().find(managed.value_or(slot.scope.group));
+  return restore_ != (reserved == catalogue.restores().end() ? RestoreId() : reserved->second);
+}
+
+Result Connection::LockedOut() const {
+  return NotApplied(Refusal::kLoading,
+                    restore_ == RestoreId() ? Failure::kRestoring : Failure::kRestoreEnded);
 }
 
 void Connection::Submit(Request&& request) {
@@ -149,7 +177,8 @@ void Connection::Start(const Context& context, SharedParts& parts) {
 
 bool Connection::StartsSequence(const Context& context, Sequences& sequences) {
   Slot& first = SlotOf(next_);
-  has_dependent_requests_ &= first.may_be_in_sequence;
+  has_dependent_requests_ &=
+      first.may_be_in_sequence && !IsLockedOut(context.replica().catalogue(), first);
   if (!has_dependent_requests_) return false;
   if (finished_ < next_ || (FreeResultBytes() == 0 && next_ != first_)) return true;
   Sequence sequence(context, first.scope, FreeResultBytes(), typical_read_bytes_);
@@ -181,8 +210,22 @@ void Connection::Rewind(std::uint64_t number, ResultSink::Restart restart) {
 }
 
 bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot) {
+  if (!slot.is_checked && UsesWatches(slot.request) && watches_.is_reading()) return false;
+  // The restore may just have ended at another node, so the first such request waits a little.
+  if (IsLockedOut(context.replica().catalogue(), slot)) {
+    awaits_restore_until_ =
+        std::min(awaits_restore_until_, context.now.mono + context.options.election_timeout_min);
+    if (context.now.mono < awaits_restore_until_) {
+      claimed_until_ = awaits_restore_until_;
+      return false;
+    }
+    if (UsesWatches(slot.request)) watches_ = {};
+    if (std::holds_alternative<Watch>(slot.request)) watches_.Fail();
+    context.Finish({id_, next_}, LockedOut());
+    return true;
+  }
+  if (context.replica().catalogue().restores().empty()) awaits_restore_until_ = kNever;
   if (!slot.is_checked) {
-    if (UsesWatches(slot.request) && watches_.is_reading()) return false;
     slot.is_checked = true;
     if (std::optional<Result> result = ResultWithoutEngine(context, slot)) {
       context.Finish({id_, next_}, *std::move(result));
@@ -364,9 +407,11 @@ void Connection::FinishRead(const Slot& slot, const Result& result) {
   watches_.Complete(std::get<TxnResult>(result.body));
 }
 
-void Connection::Finish(std::uint64_t number, Result&& result) {
+void Connection::Finish(const Catalogue& catalogue, std::uint64_t number, Result&& result) {
   Slot& slot = SlotOf(number);
   REQUIRE(!slot.result);
+  // This node may have learned of the restore only while the read waited for the replica.
+  if (!slot.footprint.writes && IsLockedOut(catalogue, slot)) result = LockedOut();
   if (slot.holds_locks) locks_.Remove(slot.footprint);
   request_bytes_ -= slot.request_bytes;
   returned_values_ -= slot.values_returned;

@@ -49,6 +49,8 @@ class Connection {
 
   // ---- for the service
   void SetScope(const Scope& scope) { scope_ = scope; }
+  // It may use the namespaces that are reserved for this restore, and no others. 0: it is an ordinary client again.
+  void JoinRestore(RestoreId restore) { restore_ = restore; }
   // Waits for replicas last at most this long from now on.
   void LimitWaits(Duration limit) { wait_limit_ = limit; }
   void Submit(Request&& request);
@@ -59,9 +61,9 @@ class Connection {
   }
   // Starts all requests that may start.
   void Start(const Context& context, SharedParts& parts);
-  // After `Start`: its next write waits for a claim until then, or until the namespace changes.
+  // After `Start`: its next request waits for a claim or a restore until then, or until the namespace changes.
   MonoTime claimed_until() const { return claimed_until_; }
-  void Finish(std::uint64_t number, Result&& result);
+  void Finish(const Catalogue& catalogue, std::uint64_t number, Result&& result);
   void DeferRead();
   void Rewind(std::uint64_t number, ResultSink::Restart restart);
   // If the request is a read of a history: it leaves its batch and finishes later. Returns its namespace.
@@ -91,6 +93,8 @@ class Connection {
   Payload TokenOf(GroupId group) const;
   // Whether a stale read could show an older state than an earlier read has.
   bool IsAheadOfReplica(const Context& context, GroupId group) const;
+  bool IsLockedOut(const Catalogue& catalogue, const Slot& slot) const;
+  Result LockedOut() const;
   static void Analyze(Slot& slot);
   // nullopt: it goes to the engine.
   std::optional<Result> ResultWithoutEngine(const Context& context, Slot& slot);
@@ -111,6 +115,8 @@ class Connection {
   const Limits& limits_;
   Scope scope_;
   std::optional<Duration> wait_limit_;
+  RestoreId restore_;
+  MonoTime awaits_restore_until_ = kNever;
   std::deque<Slot> slots_;
   std::uint64_t first_ = 0;         // the number of slots_.front()
   std::uint64_t next_ = 0;          // of the first request that has not started

@@ -126,7 +126,9 @@ void HistoryKeeper::SetWakeup(GroupId group, Kept& kept, MonoTime at) {
 void HistoryKeeper::Look(const Context& context, GroupId group) {
   const StateMachine* const machine = context.host.machine(group);
   const Raft* const raft = context.replica().group(group);
-  const bool has_history = machine != nullptr && raft != nullptr && machine->history() != nullptr;
+  // The leases of a backup start to age when its restore ends.
+  const bool has_history = machine != nullptr && raft != nullptr && machine->history() != nullptr &&
+                           !context.replica().catalogue().restores().contains(group);
   if (const auto found = kept_.find(group); found != kept_.end()) {
     SetWakeup(group, found->second, kNever);
     // No lease can be renewed in an eventual era, so none ages.

@@ -121,6 +121,8 @@ enum class Failure : std::uint8_t {
   kPartlyApplied,    // unknown: a large delete failed midway
   kNeedsUpgrade,     // not applied: it needs cluster version 3
   kNeedsVersion4,    // not applied
+  kRestoring,        // not applied: the namespace is reserved for a restore
+  kRestoreEnded,     // not applied: the connection's restore does not hold the namespace
 };
 
 struct Replicas {

@@ -125,6 +125,7 @@ void Service::Advance(Now now) {
   evaluated_bytes_ = 0;
   while (const std::optional<Sender> sender = engine_.TakeDue(now.mono)) OnWakeup(context, *sender);
   StartQueuedWrites(context);
+  FollowRestores();
   if (claimed_until_ <= now.mono) RetryClaimed();
   parts_.waits.Poll(context);
   long_reads_.Advance(context);
@@ -137,6 +138,13 @@ void Service::RetryClaimed() {
   for (const ConnectionId id : std::exchange(claimed_, {})) {
     if (Tracked* const tracked = Find(id)) MarkStartable(id, *tracked);
   }
+}
+
+void Service::FollowRestores() {
+  const auto& restores = host_->replica().catalogue().restores();
+  if (restores == restores_) return;
+  for (const auto& one : std::exchange(restores_, restores)) OnStateChanged(one.first);
+  for (const auto& one : restores) OnStateChanged(one.first);
 }
 
 void Service::StartQueuedWrites(const Context& context) {
@@ -199,7 +207,7 @@ void Service::Finish(Ticket ticket, Result&& result) {
       return MarkStartable(ticket.connection, *tracked);
     }
   }
-  tracked->connection.Finish(ticket.number, std::move(result));
+  tracked->connection.Finish(host_->replica().catalogue(), ticket.number, std::move(result));
   MarkStartable(ticket.connection, *tracked);
   if (!std::exchange(tracked->is_ready, true)) ready_.push_back(ticket.connection);
 }

@@ -54,6 +54,7 @@ class Service final : public ClientsPort, private ResultSink {
   // Sets the scope without that check.
   void SetScope(ConnectionId id, const Scope& scope) { At(id).connection.SetScope(scope); }
   void SetStaleReads(ConnectionId id, bool reads_stale);
+  void JoinRestore(ConnectionId id, RestoreId restore) { At(id).connection.JoinRestore(restore); }
   // For a client that may be gone: the connection's waits, present and future, last at most `limit`.
   void LimitWaits(ConnectionId id, Duration limit, MonoTime now);
   // Requires for bounded memory: the connection is not full.
@@ -110,6 +111,7 @@ class Service final : public ClientsPort, private ResultSink {
   void StartQueuedWrites(const Context& context);
   void OnWakeup(const Context& context, const Sender& sender);
   void RetryClaimed();
+  void FollowRestores();
   void Finish(Ticket ticket, Result&& result) override;
   void Defer(Ticket ticket) override;
   void Rewind(Ticket ticket, Restart restart) override;
@@ -131,6 +133,7 @@ class Service final : public ClientsPort, private ResultSink {
   std::vector<ConnectionId> ready_;
   absl::btree_set<ConnectionId> claimed_;  // their next write waits for a claim
   MonoTime claimed_until_ = kNever;
+  absl::btree_map<GroupId, RestoreId> restores_;      // as of the last `Advance`
   std::vector<std::pair<Sender, Outcome>> outcomes_;  // since the last `Advance`
   std::size_t evaluated_bytes_ = 0;                   // likewise
 };

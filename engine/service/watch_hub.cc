@@ -146,6 +146,8 @@ const StateMachine* WatchHub::MachineOf(const Context& context, GroupId group, W
   const Raft* const raft = context.replica().group(group);
   if (context.replica().catalogue().IsGone(group)) {
     EndAll(group, WatchEnd::kNoNamespace, round);
+  } else if (context.replica().catalogue().restores().contains(group)) {
+    EndAll(group, WatchEnd::kRestoring, round);
   } else if (context.host.stopped() ||
              (raft != nullptr && raft->state_fault() != StateFault::kNone)) {
     EndAll(group, WatchEnd::kUnavailable, round);

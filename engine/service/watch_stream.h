@@ -57,6 +57,7 @@ enum class WatchEnd : std::uint8_t {
   // Of the whole stream:
   kNoNamespace,
   kNoLeader,
+  kRestoring,
   kUnavailable,  // this node's replica is being repaired, or cannot be read
 };
 

@@ -7,6 +7,13 @@
 
 namespace quorate {
 
+std::vector<Alarm> NodeContext::alarms() const {
+  const auto of_engine = host.health().Alarms(replica(), now);
+  std::vector<Alarm> all(of_engine.begin(), of_engine.end());
+  all.push_back({"insecure_listen", settings.is_open_to_anybody});
+  return all;
+}
+
 std::optional<Error> WhyForbidden(const NodeContext& node, const User* user, Access access,
                                   std::string_view name_space) {
   if (node.users == nullptr || access == Access::kStranger) return std::nullopt;

@@ -22,12 +22,6 @@ class Authenticator;
 class BackupViews;
 struct DiskUsage;
 struct Login;
-class CatchUp;
-
-struct Alarm {
-  const char* name = "";
-  bool is_active = false;
-};
 
 // The node as its protocol adapters see it.
 struct NodeContext {
@@ -38,9 +32,6 @@ struct NodeContext {
   const Host& host;
   const Users* users = nullptr;            // nullptr: no authentication
   Authenticator* authenticator = nullptr;  // nullptr: there is no event loop, and a login blocks
-  // nullptr: the node is not monitored, and its replicas count as caught up.
-  const CatchUp* catch_up = nullptr;
-  std::function<std::vector<Alarm>()> alarms = [] { return std::vector<Alarm>(); };
 
   // For the event loop, which takes them.
   std::vector<Input> inputs = {};                     // for the engine; nothing waits for them
@@ -53,6 +44,8 @@ struct NodeContext {
   std::size_t grpc_descriptors = 0;
 
   const Replica& replica() const { return host.replica(); }
+  // Every alarm, active or not.
+  std::vector<Alarm> alarms() const;
 };
 
 using Formatter = std::function<void(const service::Result&, ValueWriter&)>;

@@ -79,8 +79,9 @@ Expected<Membership> ListMembers(const NodeContext& node) {
   if (system == nullptr || !system->configuration().IsValid())
     return Error(ErrorCode::kLoading,
                  "this node has not been added to the cluster yet; run CLUSTER.ADD on a member");
-  if (StateOfMember(replica, replica.self()) == MemberState::kLeaving &&
-      system->leader() == NodeId())
+  if (replica.removal().is_removed() ||
+      (StateOfMember(replica, replica.self()) == MemberState::kLeaving &&
+       system->leader() == NodeId()))
     return Error(ErrorCode::kLeft,
                  "this node was removed from the cluster and has no leader; check "
                  "CLUSTER.MEMBERS on a member, then stop this node");
@@ -140,6 +141,10 @@ std::optional<Error> TransferLeader(NodeContext& node, GroupId group, NodeId tar
                               ": the namespace has no leader; retry after the election"));
   }
   if (target == NodeId() && !raft->leads()) target = node.replica().self();
+  if (Contains(node.replica().UnavailableMembers(node.now.mono), target)) {
+    return GenericError(absl::StrCat("node ", target.value(),
+                                     " is unreachable or its disk is stalled; choose another"));
+  }
   node.inputs.emplace_back(TransferLeadership{group, target});
   return std::nullopt;
 }

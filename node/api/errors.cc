@@ -20,6 +20,15 @@ std::string NoLeaderText(const NodeContext& node, GroupId group) {
                       " leaderless_ms=", std::max<std::int64_t>(leaderless.ns / 1'000'000, 0));
 }
 
+Error QuorumAtRiskError(const NodeContext& node) {
+  std::string nodes;
+  for (const NodeId member : node.replica().UnavailableMembers(node.now.mono))
+    absl::StrAppend(&nodes, nodes.empty() ? "" : ", ", "node ", member.value());
+  return GenericError(absl::StrCat(
+      "not applied: the remaining members would have no working majority; unreachable or stalled: ",
+      nodes, "; restore or remove these first"));
+}
+
 // Only a switch to strong refuses writes.
 std::string SwitchText(const std::optional<Standing>& standing) {
   return standing ? absl::StrCat(" from=eventual to=strong epoch=", standing->epoch)
@@ -70,6 +79,10 @@ std::optional<Error> ReplyStatusError(const NodeContext& node, ReplyStatus statu
   UNREACHABLE("a status is in the list");
 }
 
+Error RestoreEndedError() {
+  return GenericError("not applied: this restore has ended, or another one has taken over");
+}
+
 Error FailureError(const NodeContext& node, const service::Result& result) {
   const std::string in = "ns=" + NameOfSpace(node, result.group);
   switch (result.failure) {
@@ -108,6 +121,10 @@ Error FailureError(const NodeContext& node, const service::Result& result) {
       return Error(ErrorCode::kTryAgain,
                    "UPGRADE: not applied: this command needs cluster version 4; finish "
                    "upgrading all members");
+    case service::Failure::kRestoring:
+      return RestoringError();
+    case service::Failure::kRestoreEnded:
+      return RestoreEndedError();
     case service::Failure::kNone:
       break;
   }
@@ -123,6 +140,28 @@ std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const 
   if (summary.writes && raft != nullptr && raft->mode().mode == Mode::kEventual)
     return std::nullopt;
   return ReplyStatusError(node, ReplyStatus::kTooBig);
+}
+
+Error VersionError(const Replica& replica, ClusterVersion needed, const char* feature) {
+  const Raft* const system = replica.group(kSystemGroup);
+  const auto is_upgraded = [&](NodeId member) {
+    return replica.VersionSupportedBy(member) >= needed;
+  };
+  if (system == nullptr || system->replays() ||
+      std::ranges::all_of(system->configuration().Members(), is_upgraded))
+    return Error(ErrorCode::kTryAgain,
+                 absl::StrCat("not applied: the cluster has not reached version ", needed.value(),
+                              " yet; retry shortly"));
+  return GenericError(
+      absl::StrCat(feature, " requires cluster version ", needed.value(),
+                   ", and the cluster is at version ", replica.cluster_version().value(),
+                   "; upgrade and start every member, and check max_cluster_version"));
+}
+
+Error RestoringError() {
+  return Error(ErrorCode::kLoading,
+               "not applied: the namespace is being restored from a backup; if `quorate restore` "
+               "was interrupted, run it again");
 }
 
 Error HistoryError(history::Status status) {
@@ -162,7 +201,11 @@ std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueComma
     case CatalogueStatus::kDropped:
     case CatalogueStatus::kMembersChanged:
     case CatalogueStatus::kCalendarSet:
+    case CatalogueStatus::kRestoreEnded:
+    case CatalogueStatus::kWasReserved:
       return std::nullopt;
+    case CatalogueStatus::kNoSuchRestore:
+      return RestoreEndedError();
     case CatalogueStatus::kNotFound:
       return NoNamespaceError();
     case CatalogueStatus::kBadName:
@@ -353,6 +396,11 @@ Error RefusalError(const NodeContext& node, GroupId group, Refusal refusal,
           absl::StrCat(in,
                        ": not applied: the write would exceed the namespace's quota; delete "
                        "keys or raise it with NS.QUOTA"));
+    case Refusal::kRemoved:
+      return Error(ErrorCode::kLeft,
+                   absl::StrCat(in, ": this node was removed from the cluster; use a member"));
+    case Refusal::kQuorumAtRisk:
+      return QuorumAtRiskError(node);
     case Refusal::kNone:
       break;
   }

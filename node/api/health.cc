@@ -3,7 +3,6 @@
 
 #include "node/api/text_commands.h"
 #include "node/group_watch.h"
-#include "node/monitor/catch_up.h"
 #include "node/readiness.h"
 #include "node/replica_health.h"
 
@@ -62,8 +61,10 @@ void WriteMemberHealth(const NodeContext& node, NodeId member, const Endpoint& a
   WriteField("peer_address", Render(address), out);
   WriteField("client_address",
              client == node.settings.client_addresses.end() ? "" : Render(client->second), out);
-  WriteField("connected", member == node.replica().self() || node.replica().IsLinkedWith(member),
-             out);
+  const Replica& replica = node.replica();
+  const bool responds =
+      replica.IsLinkedWith(member) && !Contains(replica.UnavailableMembers(node.now.mono), member);
+  WriteField("connected", member == replica.self() || responds, out);
 }
 
 }  // namespace

@@ -1,25 +1,8 @@
-#include <algorithm>
-
 #include "absl/strings/str_cat.h"
 #include "node/api/management.h"
 
 namespace quorate::api {
 namespace {
-
-Error HistoryVersionError(const Replica& replica) {
-  const Raft* const system = replica.group(kSystemGroup);
-  const auto is_upgraded = [&replica](NodeId member) {
-    return replica.VersionSupportedBy(member) >= kClusterVersion3;
-  };
-  if (system == nullptr || system->replays() ||
-      std::ranges::all_of(system->configuration().Members(), is_upgraded))
-    return Error(ErrorCode::kTryAgain,
-                 "not applied: the cluster has not reached version 3 yet; retry shortly");
-  return GenericError(
-      absl::StrCat("a history requires cluster version 3, and the cluster is at version ",
-                   replica.cluster_version().value(),
-                   "; upgrade and start every member, and check max_cluster_version"));
-}
 
 Error HistoryModeError(const NodeContext& node, GroupId group) {
   return Error(ErrorCode::kWrongMode,
@@ -60,7 +43,7 @@ Operation<const StateMachine*> ReadReplica(GroupId group) {
 Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
                                                     std::span<const history::Step> request) {
   if (node.replica().cluster_version() < kClusterVersion3)
-    return HistoryVersionError(node.replica());
+    return VersionError(node.replica(), kClusterVersion3, "a history");
   return Operation<service::Result>{service::Execute{.txn = {HistoryOpOf(request)},
                                                      .scope = service::Scope{group, Mode::kStrong}},
                                     FinishHistoryWrite};

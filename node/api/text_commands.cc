@@ -63,7 +63,8 @@ void WriteFigures(const EraFigures& figures, ValueWriter& out) {
 void WriteInspection(const NodeContext& node, GroupId group, const Inspection& seen,
                      ValueWriter& out) {
   const SwitchOutlook& outlook = seen.outlook;
-  out.Map(seen.figures ? 12 : 11);
+  const bool is_restoring = node.replica().catalogue().restores().contains(group);
+  out.Map(11U + (seen.figures ? 1U : 0U) + (is_restoring ? 1U : 0U));
   WriteField("name", NameOfSpace(node, group), out);
   WriteField("id", group.value(), out);
   WriteField("mode", NameOf(outlook.now.mode), out);
@@ -76,6 +77,7 @@ void WriteInspection(const NodeContext& node, GroupId group, const Inspection& s
   WriteField("gives_up_in_ms", outlook.gives_up_in ? outlook.gives_up_in->ns / 1'000'000 : -1, out);
   WriteField("pause_round_trips", outlook.round_trips, out);
   WriteField("pause_entries_to_fetch", outlook.to_fetch, out);
+  if (is_restoring) WriteField("restoring", 1, out);
   if (!seen.figures) return;
   out.Bulk("replicas");
   WriteFigures(*seen.figures, out);

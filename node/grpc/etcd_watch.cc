@@ -53,6 +53,7 @@ void SendEvents(Rpc& rpc, const WatchMessage& message, pb::WatchResponse& respon
 
 Status StatusOfEnd(const Rpc& rpc, WatchEnd why) {
   if (why == WatchEnd::kNoLeader) return NoLeader();
+  if (why == WatchEnd::kRestoring) return ToStatus(RestoringError());
   if (why != WatchEnd::kUnavailable) return NoHistory(rpc);
   return ToStatus({ErrorCode::kLoading, "this node cannot read its replica; try another node"});
 }

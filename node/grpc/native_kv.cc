@@ -350,6 +350,7 @@ void SendWatchMessage(Rpc& rpc, const service::WatchMessage& message) {
   if (message.kind == kEnded || message.kind == kRefused) {
     if (message.why == service::WatchEnd::kNoNamespace)
       return rpc.Fail({ErrorCode::kNoNamespace, "the namespace was dropped"});
+    if (message.why == service::WatchEnd::kRestoring) return rpc.Fail(RestoringError());
     if (message.why == service::WatchEnd::kNoLeader)
       return rpc.Fail(
           {ErrorCode::kClusterDown, "this node has no leader; resume the watch on another node"});

@@ -10,7 +10,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "node/group_watch.h"
-#include "node/monitor/catch_up.h"
 #include "node/readiness.h"
 #include "node/replica_health.h"
 

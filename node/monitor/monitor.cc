@@ -17,7 +17,6 @@ void Monitor::OnStart(Now now) { now_ = now.mono; }
 
 void Monitor::OnInput(Now now, const Input& input) {
   now_ = now.mono;
-  catch_up_.OnInput(input, now_);
   if (const auto* const frame = std::get_if<FrameReceived>(&input)) {
     transfers_.OnReceived(*frame);
   } else if (const auto* const batch = std::get_if<ClientRequests>(&input)) {
@@ -50,7 +49,6 @@ void Monitor::OnStepped(const Replica& replica) {
 
 void Monitor::Look(const Replica& replica, const Raft& raft) {
   health_log_.Look(replica, raft);
-  catch_up_.Touch(raft.group());
   transfers_.Look(replica, raft, now_);
   if (!groups_.Look(replica, raft, now_)) return;
   journal_.Say("namespace.leader", {{"namespace", NameOfGroup(replica, raft.group())},
@@ -60,13 +58,10 @@ void Monitor::Look(const Replica& replica, const Raft& raft) {
 
 void Monitor::EndIteration(const Replica& replica, MonoTime now) {
   requests_.EndIteration(replica, now);
-  // Time alone can put a replica behind.
   if (now >= sweep_at_) {
     sweep_at_ = now + Seconds(1);
-    catch_up_.TouchAll(replica);
     groups_.ForgetDropped(replica);
   }
-  catch_up_.Update(replica, now);
   loop_.End(now);
 }
 

@@ -1,10 +1,9 @@
-// node/monitor/monitor.h — watches every step of the engine, for metrics, log events and readiness. It changes nothing.
+// node/monitor/monitor.h — watches every step of the engine, for metrics and log events. It changes nothing.
 //
 // Threads: one.
 #pragma once
 #include "engine/ports.h"
 #include "node/group_watch.h"
-#include "node/monitor/catch_up.h"
 #include "node/monitor/loop_watch.h"
 #include "node/monitor/request_watch.h"
 #include "node/monitor/transfer_watch.h"
@@ -27,7 +26,6 @@ class Monitor final : public StepWatch {
   void EndIteration(const Replica& replica, MonoTime now);
 
   const GroupWatch& groups() const { return groups_; }
-  const CatchUp& catch_up() const { return catch_up_; }
   const TransferWatch& transfers() const { return transfers_; }
   const RequestWatch& requests() const { return requests_; }
   const LoopWatch& loop() const { return loop_; }
@@ -41,7 +39,6 @@ class Monitor final : public StepWatch {
   MonoTime sweep_at_;
   GroupWatch groups_;
   HealthLog health_log_;
-  CatchUp catch_up_;
   TransferWatch transfers_;
   RequestWatch requests_;
   LoopWatch loop_;

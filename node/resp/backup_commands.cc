@@ -1,4 +1,4 @@
-// BACKUP.*: what `quorate backup` and `quorate restore` send. Each applies to the connection's namespace.
+// What `quorate backup` and `quorate restore` send. BACKUP.* applies to the connection's namespace.
 #include <memory>
 #include <string>
 #include <utility>
@@ -93,6 +93,47 @@ void RunBackupRead(Session& call, Words /*words*/) {
   call.reply().Null();
 }
 
+void RunNamespaceRestore(Session& call, Words words) {
+  const std::int64_t number = ParseInteger(words[3]).value_or(0);
+  const bool begins = Is(words[2], "BEGIN");
+  const bool ends = Is(words[2], "END");
+  if (number <= 0 || (!begins && !ends && !Is(words[2], "RESUME")))
+    return call.Error("ERR syntax error: NS.RESTORE name BEGIN|RESUME|END id");
+  const RestoreId restore(static_cast<std::uint64_t>(number));
+  if (!begins && !ends) {
+    call.node().service.JoinRestore(call.id(), restore);
+    return call.Submit(service::AwaitCatalogue{},
+                       [&call](const service::Result& result, ValueWriter& out) {
+                         const std::optional<Error> error = ResultError(call.node(), result);
+                         if (error) return call.WriteError(*error, out);
+                         out.Simple("OK");
+                       });
+  }
+  const Replica& replica = call.node().replica();
+  if (replica.cluster_version() < kClusterVersion4)
+    return call.Fail(VersionError(replica, kClusterVersion4, "NS.RESTORE"));
+  if (ends) {
+    return text::Run(call, api::ChangeCatalogue(EndRestore{restore}),
+                     [&call](GroupId, ValueWriter& out) {
+                       call.node().service.JoinRestore(call.id(), RestoreId());
+                       out.Simple("OK");
+                     });
+  }
+  call.node().service.JoinRestore(call.id(), restore);
+  api::Operation<GroupId> begin =
+      api::ChangeCatalogue(BeginRestore{std::string(words[1]), restore});
+  call.Submit(std::move(begin.request), [&call, finish = std::move(begin.finish)](
+                                            const service::Result& result, ValueWriter& out) {
+    Expected<GroupId> group = finish(call.node(), result);
+    if (!group.ok()) return call.WriteError(group.error(), out);
+    const CatalogueStatus status = std::get<CatalogueReply>(result.body).status;
+    out.Map(3);
+    text::WriteField("id", group->value(), out);
+    text::WriteField("created", status == CatalogueStatus::kCreated, out);
+    text::WriteField("was_reserved", status == CatalogueStatus::kWasReserved, out);
+  });
+}
+
 // The cluster that was backed up may have given out later revisions, which must not be used again.
 void RunBackupHistory(Session& call, Words words) {
   const std::int64_t revision = ParseInteger(words[1]).value_or(-1);
@@ -100,7 +141,9 @@ void RunBackupHistory(Session& call, Words words) {
   const std::int64_t max_bytes = ParseInteger(words[3]).value_or(-1);
   if (revision < 0 || revision > kMaxRestoredRevision || max_revisions < 0 || max_bytes < 0)
     return call.Error("ERR syntax error: BACKUP.HISTORY revision revisions bytes");
-  const history::Configure restored{max_revisions, max_bytes, revision + history::kRecoveryJump};
+  const history::Configure restored{
+      max_revisions, max_bytes,
+      history::LastRevisionIssued(revision, call.node().now.wall.ns / 1000)};
   const GroupId group = call.connection().scope().group;
   text::RunHistoryWrite(call, api::SetHistory(call.node(), group, restored));
 }
@@ -112,9 +155,11 @@ void RunBackupImport(Session& call, Words words) {
   const StateMachine* const machine = call.node().host.machine(group);
   if (machine == nullptr) return call.Fail(RefusalError(call.node(), group, Refusal::kNoReplica));
   std::vector<history::Steps> requests;
-  requests.reserve(page->leases.size() + 1);
-  for (const BackupLease& lease : page->leases)
+  requests.reserve(2 * page->leases.size() + 1);
+  for (const BackupLease& lease : page->leases) {
     requests.push_back({history::Grant{lease.id, lease.ttl_ms}});
+    requests.push_back({history::Renew{lease.id}});  // it may have been imported before
+  }
   std::vector<history::Step> steps = {history::If{.then_steps = page->rows.size()}};
   for (const BackupRow& row : page->rows) {
     const RowRevisions& own = row.revisions;

@@ -86,6 +86,7 @@ void RunReset(Session& call, Words /*words*/) {
   DiscardTransaction(call, [](const service::Result&, ValueWriter& out) { out.Simple("RESET"); });
   call.state() = {};
   call.node().service.Select(call.id(), {});
+  call.node().service.JoinRestore(call.id(), RestoreId());
 }
 
 void RunHello(Session& call, Words words) {

@@ -48,6 +48,7 @@ void RunClusterReplace(Session& call, Words words);
 // ---- backup_commands.cc
 void RunBackupOpen(Session& call, Words words);
 void RunBackupRead(Session& call, Words words);
+void RunNamespaceRestore(Session& call, Words words);
 void RunBackupHistory(Session& call, Words words);
 void RunBackupImport(Session& call, Words words);
 OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft);

@@ -221,6 +221,12 @@ constexpr CommandInfo kCommands[] = {
      "Returns the size and quota of a namespace, or sets its quota in keys (rows) and bytes; 0 "
      "means unlimited.",
      RunShared<text::ShowOrSetQuota>},
+    {"ns.restore", 4, kAdmin, kNoKeys, "name BEGIN|RESUME|END id",
+     "Used by `quorate restore`. BEGIN reserves the namespace for the restore with that ID, and "
+     "creates it if necessary; the connection can then use only such namespaces. RESUME does that "
+     "for a new connection. END "
+     "releases all its namespaces.",
+     RunNamespaceRestore},
     {"ns.use", -2, kOpen, kNoKeys, "name [strong | eventual]",
      "Selects the namespace of the connection by name. With a mode, commands are rejected while "
      "the namespace is in the other mode.",

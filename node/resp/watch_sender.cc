@@ -40,6 +40,7 @@ const char* WatchKindName(service::WatchMessage::Kind kind) {
 std::string WatchEndText(const NodeContext& node, GroupId group, service::WatchEnd why) {
   if (why == service::WatchEnd::kNoNamespace)
     return RefusalError(node, group, Refusal::kNoSuchNamespace).message();
+  if (why == service::WatchEnd::kRestoring) return RestoringError().message();
   const bool lacks_leader = why == service::WatchEnd::kNoLeader;
   return absl::StrCat(lacks_leader ? "CLUSTERDOWN NOQUORUM" : "LOADING",
                       " ns=", NameOfSpace(node, group), ": the watch has ended: ",

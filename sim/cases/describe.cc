@@ -109,6 +109,10 @@ std::string Text(const Input& input) {
             if (in.space == Space::kTight) return std::string("space is tight");
             return std::string(in.space == Space::kLow ? "space is low" : "there is space");
           },
+          [](const StateBacklog& in) {
+            return std::string(in.is_full ? "the state store takes no writes"
+                                          : "the state store takes writes again");
+          },
           [](const LogRead& in) {
             return absl::StrCat(quorate::Show(in.group), " entries ", in.first.value(), "+",
                                 in.entries.size(), " were read", Failed(in.ok));

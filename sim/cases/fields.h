@@ -39,8 +39,11 @@ void Fields(auto&, Is<Wakeup> auto& x) {
   static_assert(std::is_empty_v<std::remove_reference_t<decltype(x)>>);
 }
 void Fields(auto& io, Is<Persisted> auto& x) {
-  auto& [upto] = x;
+  auto& [upto, took] = x;
   io(upto);
+  if (!io.HasMore(took != Duration())) return;
+  io(took);
+  io.Require(took != Duration());
 }
 void Fields(auto& io, Is<PersistFailed> auto& x) {
   auto& [seq] = x;
@@ -49,6 +52,10 @@ void Fields(auto& io, Is<PersistFailed> auto& x) {
 void Fields(auto& io, Is<DiskSpace> auto& x) {
   auto& [space] = x;
   io(space);
+}
+void Fields(auto& io, Is<StateBacklog> auto& x) {
+  auto& [is_full] = x;
+  io(is_full);
 }
 void Fields(auto& io, Is<LogRead> auto& x) {
   auto& [id, group, first, entries, ok] = x;
@@ -167,7 +174,8 @@ void Fields(auto& io, Is<RecoveredOrigin> auto& x) {
 }
 void Fields(auto& io, Is<RecoveredGroup> auto& x) {
   auto& [group, hard, start, last, terms, configurations, applied, origins, mode, acted, rows,
-         next_expiry_ms] = x;
+         next_expiry_ms, is_restored] = x;
+  REQUIRE(!is_restored);  // no scenario restores the data directories
   io(group, hard, start, last, terms, configurations, applied, origins, mode, acted, rows,
      next_expiry_ms);
 }
@@ -180,13 +188,16 @@ void Fields(auto& io, Is<RecoveredSizes> auto& x) {
   io(group, era, origin, bytes);
 }
 void Fields(auto& io, Is<Recovered> auto& x) {
-  auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes] = x;
+  auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes, is_removed] = x;
   io(identity, last_boot, groups);
-  if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0 || !sizes.empty()))
+  const bool has_sizes = !sizes.empty() || is_removed;
+  if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0 || has_sizes))
     io(time_floor_ms, expired_before_ms);
-  if (!io.HasMore(!sizes.empty())) return;
+  if (!io.HasMore(has_sizes)) return;
   io(sizes);
-  io.Require(!sizes.empty());
+  if (!io.HasMore(is_removed)) return io.Require(!sizes.empty());
+  io(is_removed);
+  io.Require(is_removed);
 }
 
 // Records.
@@ -229,6 +240,9 @@ void Fields(auto& io, Is<ActInMode> auto& x) {
 void Fields(auto& io, Is<DropEra> auto& x) {
   auto& [group, era] = x;
   io(group, era);
+}
+void Fields(auto&, Is<MarkRemoved> auto& x) {
+  static_assert(std::is_empty_v<std::remove_reference_t<decltype(x)>>);
 }
 void Fields(auto& io, Is<SetTimeFloor> auto& x) {
   auto& [time_ms] = x;
@@ -378,6 +392,8 @@ template <>
 inline constexpr std::uint8_t kTag<Merged> = 21;
 template <>
 inline constexpr std::uint8_t kTag<WasteFound> = 22;
+template <>
+inline constexpr std::uint8_t kTag<StateBacklog> = 23;
 // Records. Stored: do not renumber
 template <>
 inline constexpr std::uint8_t kTag<BootRecord> = 1;
@@ -403,6 +419,8 @@ template <>
 inline constexpr std::uint8_t kTag<DropEra> = 11;
 template <>
 inline constexpr std::uint8_t kTag<SetTimeFloor> = 12;
+template <>
+inline constexpr std::uint8_t kTag<MarkRemoved> = 13;
 // Effects. Stored: do not renumber
 template <>
 inline constexpr std::uint8_t kTag<Persist> = 1;

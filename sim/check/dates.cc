@@ -1,5 +1,7 @@
 #include "sim/check/dates.h"
 
+#include <utility>
+
 #include "absl/strings/str_cat.h"
 #include "engine/kv/expire.h"
 #include "engine/mode/switch.h"
@@ -29,11 +31,24 @@ void Dates::CheckAhead(GroupId group, const char* what, std::uint64_t date_ms, D
                    });
 }
 
+void Dates::CheckVerified(GroupId group, const char* what, std::uint64_t date_ms) {
+  const std::int64_t latest_ms =
+      !agreed_
+          ? 0
+          : (now_ns_ + agreed_->most + bound_.ns + now_ns_ / 1'000'000 * drift_ppm_) / 1'000'000;
+  verdicts_.Expect(Check::kExpiresByClusterTime, std::cmp_less_equal(date_ms, latest_ms), [&] {
+    return absl::StrCat("g", group.value(), ": ", what, " uses the time ", date_ms,
+                        ", but no verified cluster time is later than ", latest_ms);
+  });
+}
+
 // The one that ends an eventual era allows for members whose dates are ahead of its own.
 void Dates::OnAppended(GroupId group, const Entry& entry) {
   if (entry.kind == EntryKind::kExpire) {
-    if (const auto expire = DecodeExpire(entry.payload.bytes()))
+    if (const auto expire = DecodeExpire(entry.payload.bytes())) {
       CheckAhead(group, "an expiry entry", expire->upto_ms, bound_);
+      CheckVerified(group, "an expiry entry", expire->upto_ms);
+    }
   } else if (entry.kind == EntryKind::kSwitchStep) {
     if (const auto step = DecodeSwitchStep(entry.payload.bytes()))
       CheckAhead(group, "a step of a switch", step->date_ms, bound_ * 2);
@@ -43,6 +58,7 @@ void Dates::OnAppended(GroupId group, const Entry& entry) {
 void Dates::OnRead(EraId era, std::uint64_t date_ms) {
   if (date_ms == 0) return;
   CheckAhead(era.group, "a read", date_ms, bound_);
+  CheckVerified(era.group, "a read", date_ms);
   Read& read = reads_[era];
   read.latest_ms = std::max(read.latest_ms, date_ms);
   CheckEnd(era, read);

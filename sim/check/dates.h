@@ -5,6 +5,7 @@
 //   each clock was ever ahead of true time.
 // Reported ids: EXP-1 a date ahead of all clocks by more than the bound · EXP-3 a strong era that begins by an earlier date than
 //   a read of the eventual one before went by; not judged where the nodes' dates were ever further apart than the bound.
+//   EXP-7 keys expire by a time that is ahead of every verified cluster time.
 // Units: dates in milliseconds since 1970, true time in virtual nanoseconds.
 // Threads: one. Errors: violations go to `Verdicts`.
 #pragma once
@@ -45,6 +46,7 @@ class Dates {
   };
   static void Widen(std::optional<Range>& range, std::int64_t ahead);
   void CheckAhead(GroupId group, const char* what, std::uint64_t date_ms, Duration allowed);
+  void CheckVerified(GroupId group, const char* what, std::uint64_t date_ms);
   void CheckEnd(EraId era, const Read& read);
 
   Verdicts& verdicts_;

@@ -146,6 +146,8 @@ const char* IdOf(Check check) {
       return "EXP-5";
     case Check::kStaysExpiredHere:
       return "EXP-6";
+    case Check::kExpiresByClusterTime:
+      return "EXP-7";
     case Check::kVersionComesFirst:
       return "VER-1";
     case Check::kVersionIsSupported:
@@ -178,10 +180,14 @@ const char* IdOf(Check check) {
       return "WATCH-2";
     case Check::kWatchLevel:
       return "WATCH-3";
+    case Check::kLeaderlessWatchEnds:
+      return "WATCH-4";
     case Check::kLeaseNotEarly:
       return "LEASE-1";
     case Check::kLeaseExpires:
       return "LEASE-2";
+    case Check::kLeaseAges:
+      return "LEASE-3";
     case Check::kRetention:
       return "HIST-1";
     case Check::kLeaderInTime:
@@ -198,6 +204,20 @@ const char* IdOf(Check check) {
       return "LIVE-6";
     case Check::kSwitchEnds:
       return "LIVE-7";
+    case Check::kMajorityServes:
+      return "LIVE-8";
+    case Check::kSlowLeaderYields:
+      return "LIVE-9";
+    case Check::kStallIsRemembered:
+      return "LIVE-10";
+    case Check::kAlarmIsRaised:
+      return "ALARM-1";
+    case Check::kAlarmHasCause:
+      return "ALARM-2";
+    case Check::kNewVotersAreHeard:
+      return "MEMBER-1";
+    case Check::kRemovedNodeRefuses:
+      return "MEMBER-2";
     case Check::kDigestOfContent:
       return "SCAN-1";
     case Check::kLogMakesState:

@@ -84,6 +84,7 @@ enum class Check : std::uint8_t {
   kTimeKeepsPace,           // EXP-4
   kExpiresInTime,           // EXP-5
   kStaysExpiredHere,        // EXP-6
+  kExpiresByClusterTime,    // EXP-7
   kVersionComesFirst,       // VER-1
   kVersionIsSupported,      // VER-2
   kResultOfModel,           // CONN-1
@@ -100,8 +101,10 @@ enum class Check : std::uint8_t {
   kWatchEvents,             // WATCH-1
   kWatchPosition,           // WATCH-2
   kWatchLevel,              // WATCH-3
+  kLeaderlessWatchEnds,     // WATCH-4
   kLeaseNotEarly,           // LEASE-1
   kLeaseExpires,            // LEASE-2
+  kLeaseAges,               // LEASE-3
   kRetention,               // HIST-1
   kLeaderInTime,            // LIVE-1
   kAnswerInTime,            // LIVE-2
@@ -110,6 +113,13 @@ enum class Check : std::uint8_t {
   kWakeups,                 // LIVE-5
   kRunEnds,                 // LIVE-6
   kSwitchEnds,              // LIVE-7
+  kMajorityServes,          // LIVE-8
+  kSlowLeaderYields,        // LIVE-9
+  kStallIsRemembered,       // LIVE-10
+  kAlarmIsRaised,           // ALARM-1
+  kAlarmHasCause,           // ALARM-2
+  kNewVotersAreHeard,       // MEMBER-1
+  kRemovedNodeRefuses,      // MEMBER-2
   kDigestOfContent,         // SCAN-1
   kLogMakesState,           // SCAN-2
   kNothingLeft,             // SCAN-3

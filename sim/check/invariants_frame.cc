@@ -62,9 +62,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
     }
     return;
   }
-  if (std::holds_alternative<ClockNotice>(message.message) ||
-      std::holds_alternative<VersionNotice>(message.message))
-    return;
+  if (message.group == kEveryGroup) return;  // a notice between nodes
   if (const auto* gossip = std::get_if<EraGossip>(&message.message)) {
     if (!SeatOf(node, SlotOf(message.group)).dropped) eras_.OnLeft(id, message.group, *gossip);
     return;
@@ -87,6 +85,8 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
                  [](const TransferRequest&) {},
                  [](const DigestReport&) {},
                  [](const AdapterNotice&) {},
+                 [](const DiskNotice&) {},
+                 [](const RemovalNotice&) {},
                  [&](const auto& m) { CheckTermDurable(id, node, slot, m.term); },
              },
              message.message);
@@ -118,6 +118,8 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
           [](const TransferRequest&) {},
           [](const DigestReport&) {},
           [](const AdapterNotice&) {},
+          [](const DiskNotice&) {},
+          [](const RemovalNotice&) {},
           [&](const SnapshotChunk& m) {
             CheckLeads(id, slot, m.term);
             Expect(Check::kInstall, HoldsCommitted(slot, m.name.entry), [&] {

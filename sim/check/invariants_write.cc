@@ -35,6 +35,7 @@ void Invariants::CheckWrite(StepOf& step, const Persist& persist) {
     std::visit(
         Match{
             [](const BootRecord&) {},
+            [](const MarkRemoved&) {},
             [](const SetTimeFloor&) {},  // expiry_ looks at what it is for
             [&](const SetHardState& r) {
               const std::uint32_t slot = SlotOf(r.group);

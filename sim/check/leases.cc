@@ -27,16 +27,39 @@ void LeaseCheck::OnCommitted(GroupId group, std::int64_t now_ns) {
   const ReferenceModel* const model = serial_.model(group);
   if (model == nullptr) return;
   for (const LeaseEvent& event : model->history().lease_events()) {
-    std::int64_t& renewed_at = renewed_at_[{group, event.lease}];
+    Timing& timing = timings_[{group, event.lease}];
     if (!event.age_ms) {
-      renewed_at = now_ns;
+      timing = {now_ns};
       continue;
     }
+    const std::int64_t renewed_at = timing.renewed_at;
     const std::uint64_t age_ms = *event.age_ms;
+    timing.logged_age_ns = std::max(timing.logged_age_ns, NanosOf(age_ms));
     verdicts_.Expect(Check::kLeaseNotEarly, NanosOf(age_ms) <= WithDrift(now_ns - renewed_at), [&] {
       return absl::StrCat("g", group.value(), ": lease ", event.lease, " is logged as ", age_ms,
                           " ms old, but was renewed ", (now_ns - renewed_at) / kOneMillion,
                           " ms ago");
+    });
+  }
+}
+
+void LeaseCheck::OnLook(GroupId group, bool serves, std::int64_t now_ns, const AgeBounds& bounds) {
+  const ReferenceModel* const model = serial_.model(group);
+  if (model == nullptr) return;
+  for (const auto& one : model->history().now().leases) {
+    Timing& timing = timings_[{group, one.first}];
+    if (!serves || !model->history().now().is_on()) {
+      timing.counts_from.reset();
+      continue;
+    }
+    timing.counts_from = timing.counts_from.value_or(now_ns - timing.logged_age_ns);
+    const std::int64_t age_ns = now_ns - *timing.counts_from;
+    const std::int64_t due_ns =
+        std::min(NanosOf(one.second.ttl_ms), timing.logged_age_ns + bounds.checkpoint_ns);
+    verdicts_.Expect(Check::kLeaseAges, age_ns <= WithDrift(due_ns) + bounds.delay_ns, [&] {
+      return absl::StrCat("g", group.value(), ": lease ", one.first, " of ", one.second.ttl_ms,
+                          " ms is at least ", age_ns / kOneMillion, " ms old, but is logged as ",
+                          timing.logged_age_ns / kOneMillion, " ms old");
     });
   }
 }

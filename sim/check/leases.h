@@ -2,12 +2,14 @@
 //
 // Model: a lease's age counts from the moment at which the first node applies its last grant or renewal.
 // Reported ids: LEASE-1 a logged age, and so an expiry, that is ahead of true time by more than the drift of the monotonic
-//   clocks · LEASE-2 a lease that does not expire in a healed cluster · HIST-1 a history that stays above its retention there.
+//   clocks · LEASE-2 a lease that does not expire in a healed cluster · LEASE-3 a lease that ages more slowly than time passes
+//   without faults · HIST-1 a history that stays above its retention there.
 // Units: virtual nanoseconds.
 #pragma once
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <tuple>
 #include <utility>
 
@@ -18,17 +20,30 @@ namespace quorate::sim {
 
 class LeaseCheck {
  public:
+  struct AgeBounds {
+    std::int64_t checkpoint_ns = 0;
+    std::int64_t delay_ns = 0;  // of one step of the leader, with an election
+  };
+
   LeaseCheck(Verdicts& verdicts, const SerialChecker& serial)
       : verdicts_(verdicts), serial_(serial) {}
 
   void OnBoot(std::int64_t mono_drift_ppm);
   // After `serial` was told of the group's next entry.
   void OnCommitted(GroupId group, std::int64_t now_ns);
+  // At each look while faults go on. `serves`: there was no fault since the last one, and no replica is catching up.
+  void OnLook(GroupId group, bool serves, std::int64_t now_ns, const AgeBounds& bounds);
   // Returns whether the group's leader still has to expire a lease or trim the history. Each such step is due within
   // `bound_ns` of the last one, plus the leases' time to live. Requires: the cluster is healed, and no client renews.
   bool AwaitsLeader(GroupId group, std::int64_t now_ns, std::int64_t bound_ns);
 
  private:
+  struct Timing {
+    std::int64_t renewed_at = 0;
+    std::int64_t logged_age_ns = 0;
+    // Since the last fault: when that span began, less the age that was logged by then.
+    std::optional<std::int64_t> counts_from = {};
+  };
   struct Awaited {
     std::tuple<std::uint32_t, std::size_t, std::size_t> left = {};  // era, leases, changes
     std::int64_t due_ns = 0;
@@ -39,7 +54,7 @@ class LeaseCheck {
   Verdicts& verdicts_;
   const SerialChecker& serial_;
   std::int64_t drift_ppm_ = 0;
-  std::map<std::pair<GroupId, std::int64_t>, std::int64_t> renewed_at_;
+  std::map<std::pair<GroupId, std::int64_t>, Timing> timings_;
   std::map<GroupId, Awaited> awaited_;
 };
 

@@ -39,6 +39,7 @@ std::vector<std::string> LeftOver(
       case LogTag::kBoot:
       case LogTag::kGroups:
       case LogTag::kTimeFloor:
+      case LogTag::kRemoved:
         continue;
       case LogTag::kHardState:
       case LogTag::kStart:

@@ -193,6 +193,9 @@ const char* MeaningOf(Check check) {
              "more than the clock bound before it arrived";
     case Check::kStaysExpiredHere:
       return "a node never returns a key that it has shown as expired, not even after a restart";
+    case Check::kExpiresByClusterTime:
+      return "no key expires by a time that is ahead of every verified cluster time by more than "
+             "the clock bound plus drift";
     case Check::kVersionComesFirst:
       return "nothing that needs a cluster version is written or forwarded before that version is "
              "committed";
@@ -241,11 +244,18 @@ const char* MeaningOf(Check check) {
     case Check::kWatchLevel:
       return "once a stream is drained, its watches have every change that the node has applied, a "
              "resetting watch's rows equal the node's, and every command is answered";
+    case Check::kLeaderlessWatchEnds:
+      return "a node that has no leader ends the streams that require one, within two election "
+             "timeouts and the shortest one";
     case Check::kLeaseNotEarly:
       return "no lease expires, or is logged as older than it is, before that time has passed "
              "since its last committed renewal, apart from the drift of monotonic clocks";
     case Check::kLeaseExpires:
       return "in a healed cluster every lease that is not renewed expires";
+    case Check::kLeaseAges:
+      return "while there is no fault, a lease that is not renewed has its age logged at every "
+             "checkpoint, and expires when the rest of its time to live has passed; a restart "
+             "loses only the time since the last checkpoint";
     case Check::kRetention:
       return "in a healed cluster compacted changes are removed, and a history shrinks to its "
              "retention";
@@ -267,6 +277,28 @@ const char* MeaningOf(Check check) {
     case Check::kSwitchEnds:
       return "with enough healthy nodes, a requested switch reaches its fence or is aborted with "
              "a reason in time, and a node's write pause ends in time";
+    case Check::kMajorityServes:
+      return "while a majority of voters is connected and has working disks, reads and writes "
+             "through each of those nodes succeed in time, in every strong namespace and in "
+             "the catalogue";
+    case Check::kSlowLeaderYields:
+      return "a leader whose log syncs are far slower than those of all its followers hands "
+             "over in time";
+    case Check::kStallIsRemembered:
+      return "leadership does not return, unless an operator or a fault requires it, to a node "
+             "whose log has just hung";
+    case Check::kAlarmIsRaised:
+      return "a node raises an alarm in time if its log or state store hangs, or if it has no "
+             "leader";
+    case Check::kAlarmHasCause:
+      return "no node of a cluster that has long been free of faults raises an alarm about a "
+             "stall or a missing leader";
+    case Check::kNewVotersAreHeard:
+      return "a leader changes the voters only if it has lately heard from a majority of the "
+             "new ones";
+    case Check::kRemovedNodeRefuses:
+      return "a removed node that reaches a member refuses requests in time, and no other node"
+             " claims to be removed";
     case Check::kDigestOfContent:
       return "a state's digest and size equal those recomputed from its rows";
     case Check::kLogMakesState:

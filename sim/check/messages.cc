@@ -34,6 +34,8 @@ std::optional<Term> TermTold(const PeerMessage& message, GroupId group) {
                         [](const TransferRequest&) { return std::optional<Term>(); },
                         [](const AdapterNotice&) { return std::optional<Term>(); },
                         [](const DigestReport&) { return std::optional<Term>(); },
+                        [](const DiskNotice&) { return std::optional<Term>(); },
+                        [](const RemovalNotice&) { return std::optional<Term>(); },
                         [&](const auto& any) {
                           return message.group == group ? std::optional<Term>(any.term)
                                                         : std::nullopt;

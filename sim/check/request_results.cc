@@ -332,6 +332,13 @@ std::optional<SerialPoint> ResultCheck::MatchNoEffect(const Case& c, const TxnRe
   const bool is_evicted =
       logged != nullptr && logged->results_were_evicted && told == WithoutEvicted(expected.result);
   ForgetVersion(Next(serial), expected.result);
+  // The refusal of an older batch leaves out a value above max_range_bytes, and so does not tell its length.
+  if (logged != nullptr && std::holds_alternative<Batch>(logged->command) &&
+      logged->reply.status == ReplyStatus::kConditionFailed) {
+    for (OpResult& op : expected.result.results) {
+      if (!op.value && std::cmp_greater(op.number, limits_.max_range_bytes)) op.number = 0;
+    }
+  }
   if ((told != expected.result && !is_evicted) ||
       std::any_of(expected.writes.begin(), expected.writes.end(), changes))
     return std::nullopt;

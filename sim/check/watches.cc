@@ -261,6 +261,15 @@ void WatchCheck::OnSynced(const Context& context, Watch& watch,
 
 // ---- drained streams -----------------------------------------------------------------------------------
 
+void WatchCheck::OnDrainedWithoutLeader(const Context& context, Duration lasts,
+                                        const Options& options) {
+  const Duration bound = options.election_timeout_max * 2 + options.election_timeout_min;
+  context.verdicts.Expect(Check::kLeaderlessWatchEnds, lasts <= bound, [&] {
+    return absl::StrCat(context.who, ": the stream is still open after ", lasts.ns,
+                        " ns without a leader");
+  });
+}
+
 void WatchCheck::OnDrained(const Context& context, const WatchedState& state) const {
   bool has_future_watch = false;
   for (const auto& one : watches_) {

@@ -4,7 +4,8 @@
 //   real client it remembers where each watch resumes. With a history, messages are compared with the reference model.
 //   A feed has no reference: the rows that its messages add up to are compared with those of the node.
 // Reported ids: WATCH-1 changes or rows that are not the model's · WATCH-2 a start, progress, refusal or end that is not
-//   true · WATCH-3 a drained stream that is behind its node, or has unanswered commands.
+//   true · WATCH-3 a drained stream that is behind its node, or has unanswered commands · WATCH-4 a stream that outlasts
+//   the leader that it requires.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -15,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/options.h"
 #include "engine/service/watch_stream.h"
 #include "sim/check/violation.h"
 #include "sim/history/reference_history.h"
@@ -45,6 +47,9 @@ class WatchCheck {
   void OnMessage(const Context& context, const service::WatchMessage& message);
   // The client has taken every message, and the service has nothing left to do.
   void OnDrained(const Context& context, const WatchedState& state) const;
+  // Likewise, but its stream requires a leader, and the node has had none for so long.
+  static void OnDrainedWithoutLeader(const Context& context, Duration lasts,
+                                     const Options& options);
   // Returns the commands that resume its watches on a new stream. They count as submitted.
   std::vector<service::AddWatch> Reconnect();
 

@@ -29,6 +29,7 @@ constexpr auto kFaultAliases = std::to_array<CounterAlias>({
     {"scheduled.disk_slow", "disk.slow"},
     {"scheduled.disk_stall", "disk.stall"},
     {"scheduled.drop_namespace", ""},
+    {"scheduled.foreign_hello", "network.foreign_hello"},
     {"scheduled.get", ""},
     {"scheduled.heal", ""},
     {"scheduled.image", "process.image"},

@@ -120,10 +120,10 @@ ChangeMembers Directory::DrawMembers(std::uint64_t bits) const {
   if (form == 2 && change.add != NodeId()) {
     change.remove = NodeId();
     change.lost = false;
+  } else if (form == 3 && there.size() > 2) {  // whether or not the others are up
+    change.add = NodeId();
   } else if (fresh.empty() && few) {  // no member can be spared, so this changes nothing
     change = {.add = change.remove, .place = {}, .remove = {}, .lost = false};
-  } else if (form == 3 && !few) {
-    change.add = NodeId();
   }
   return change;
 }

@@ -50,6 +50,8 @@ bool IsRefusedByDesign(const ClientOperation& operation, const service::Result& 
     case Refusal::kNoReplica:
     case Refusal::kBehind:
     case Refusal::kOverQuota:
+    case Refusal::kRemoved:
+    case Refusal::kQuorumAtRisk:
       return true;
     case Refusal::kWrongEpoch:
       return IsFinalRefusal(operation, outcome.refusal) ||

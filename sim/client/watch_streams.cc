@@ -58,7 +58,8 @@ WatchStreams::Stream& WatchStreams::Open(Reader& reader, GroupId group) {
   const auto [found, is_new] = streams_.try_emplace({reader.client, group});
   Stream& stream = found->second;
   if (!is_new) return stream;
-  stream = {&reader, group, hub_.Open(group, reader.client % 2 == 0)};
+  const bool needs_leader = reader.client % 2 == 0;
+  stream = {&reader, group, hub_.Open(group, needs_leader), needs_leader};
   const auto max_watches = static_cast<std::size_t>(shared_.config.cluster.service.max_watches);
   WatchCheck& watches = reader.watches.try_emplace(group, max_watches).first->second;
   for (service::AddWatch& spec : watches.Reconnect()) {
@@ -122,7 +123,10 @@ void WatchStreams::Iterate(MonoTime now) {
     at = has_ended ? streams_.erase(at) : std::next(at);
   }
   if (hub_.HasWork()) return;
-  for (auto& one : streams_) CheckDrained(one.second, now);
+  for (auto& one : streams_) {
+    CheckHasLeader(one.second, now);
+    CheckDrained(one.second, now);
+  }
 }
 
 WatchCheck::Context WatchStreams::ContextOf(const Stream& stream) const {
@@ -152,6 +156,20 @@ bool WatchStreams::TakeMessages(Stream& stream) {
     return true;
   }
   return false;
+}
+
+void WatchStreams::CheckHasLeader(Stream& stream, MonoTime now) {
+  const Raft* const raft = host_->replica().group(stream.group);
+  if (!stream.needs_leader || raft == nullptr || raft->mode().mode != Mode::kStrong ||
+      raft->leader() != NodeId()) {
+    stream.leaderless_since.reset();
+    return;
+  }
+  const MonoTime since = std::max(stream.leaderless_since.value_or(now), raft->leader_changed_at());
+  stream.leaderless_since = since;
+  if (!stream.may_have_message)
+    WatchCheck::OnDrainedWithoutLeader(ContextOf(stream), now - since,
+                                       shared_.config.cluster.options);
 }
 
 void WatchStreams::CheckDrained(Stream& stream, MonoTime now) {

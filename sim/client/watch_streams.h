@@ -44,6 +44,8 @@ class WatchStreams {
     Reader* reader = nullptr;
     GroupId group;
     service::StreamId id;
+    bool needs_leader = false;
+    std::optional<MonoTime> leaderless_since = {};
     bool may_have_message = false;
     std::optional<Digest> drained_at = {};  // the node's state, if nothing has happened since
   };
@@ -52,6 +54,7 @@ class WatchStreams {
   WatchCheck::Context ContextOf(const Stream& stream) const;
   // Returns whether the stream has ended.
   bool TakeMessages(Stream& stream);
+  void CheckHasLeader(Stream& stream, MonoTime now);
   void CheckDrained(Stream& stream, MonoTime now);
 
   Shared& shared_;

@@ -52,6 +52,7 @@ void AddNetwork(const NetworkConfig& config, Names& names) {
   names.Add(config.swizzle_mtbf_ns > 0, "network.swizzle");
   names.Add(Comes(config.clog) || config.swizzle_mtbf_ns > 0, "network.held");
   names.Add(Comes(config.disconnect), "network.disconnect");
+  names.Add(!config.foreign_hello_mtbf_ns.AlwaysZero(), "network.foreign_hello");
   const bool partitions = config.partition.mtbf_ns > 0;
   if (partitions) AddPartitions(config.partition, names);
   names.Add(partitions || Comes(config.disconnect), "network.cut");
@@ -136,6 +137,7 @@ std::vector<std::string> ConfiguredFaults(const RunConfig& config) {
   NetworkConfig network = config.network;
   if (config.cluster.nodes < 2) {
     network.clog = network.disconnect = Episode{};
+    network.foreign_hello_mtbf_ns = {};
     network.swizzle_mtbf_ns = network.partition.mtbf_ns = 0;
   }
   AddNetwork(network, names);

@@ -14,10 +14,10 @@ namespace {
 constexpr std::int64_t kShortest = 1'000;  // that a fault lasts
 const char* SiteOf(std::uint8_t kind) {
   static constexpr const char* kNames[] = {
-      "process.crash",   "process.pause",      "network.partition", "network.clog",
-      "network.swizzle", "network.disconnect", "disk.full",         "disk.stall",
-      "disk.slow",       "clock.step",         "clock.freeze",      "process.aimed_crash",
-      "process.image"};
+      "process.crash",   "process.pause",        "network.partition", "network.clog",
+      "network.swizzle", "network.disconnect",   "disk.full",         "disk.stall",
+      "disk.slow",       "clock.step",           "clock.freeze",      "process.aimed_crash",
+      "process.image",   "network.foreign_hello"};
   return kNames[kind];
 }
 
@@ -45,6 +45,7 @@ Faults::Faults(Shared& shared, Wire& wire, Machines& machines, Clients& clients)
         config.clocks.freeze.for_ns);
     if (config.process.old_image_parts.At(entity) > 0)
       Add(Kind::kImage, node, {}, config.process.image_mtbf_ns.At(entity), FixedDist(0));
+    Add(Kind::kForeignHello, node, {}, network.foreign_hello_mtbf_ns.At(entity), FixedDist(0));
     for (std::uint32_t other = 1; other <= shared.nodes; ++other) {
       const NodeId peer(other);
       if (peer == node) continue;
@@ -200,11 +201,11 @@ void Faults::Record(const Process& process) {
       action = DiskFullAction{process.node};
       break;
     case Kind::kDiskStall:
-      action = DiskStallAction{process.node};
+      action = DiskStallAction{process.node, process.store};
       break;
     case Kind::kDiskSlow:
-      action =
-          DiskSlowAction{process.node, shared_.config.disk.slow_factor.At(NodeKey(process.node))};
+      action = DiskSlowAction{
+          process.node, shared_.config.disk.slow_factor.At(NodeKey(process.node)), process.store};
       break;
     case Kind::kClockStep:
       action = ClockStepAction{process.node, process.step_ns};
@@ -214,6 +215,9 @@ void Faults::Record(const Process& process) {
       break;
     case Kind::kImage:
       action = ImageAction{process.node};
+      break;
+    case Kind::kForeignHello:
+      action = ForeignHelloAction{process.node};
       break;
   }
   const std::int64_t length = process.active ? process.ends_at - now : 0;
@@ -260,6 +264,8 @@ bool Faults::StrikeOf(Process& process, std::size_t which) {
     case Kind::kImage:
       At(process.node).TakeImage();
       return true;
+    case Kind::kForeignHello:
+      return At(process.node).ReceiveForeignHello();
     case Kind::kPause: {
       Machine& machine = At(process.node);
       if (!machine.running() || machine.paused() ||
@@ -286,12 +292,14 @@ bool Faults::StrikeOf(Process& process, std::size_t which) {
       At(process.node).FillDisk(who);
       break;
     case Kind::kDiskStall:
-      At(process.node).StallDisk(until);
+      DrawStore(process);
+      At(process.node).StallDisk(until, process.store);
       break;
     case Kind::kDiskSlow:
+      DrawStore(process);
       At(process.node)
           .disk()
-          .Slow(until, shared_.config.disk.slow_factor.At(NodeKey(process.node)));
+          .Slow(until, shared_.config.disk.slow_factor.At(NodeKey(process.node)), process.store);
       break;
     case Kind::kClockFreeze: {
       Machine& machine = At(process.node);
@@ -352,6 +360,7 @@ bool Faults::End(std::size_t which, std::uint64_t step) {
     case Kind::kDiskSlow:
     case Kind::kClockStep:
     case Kind::kImage:
+    case Kind::kForeignHello:
       break;
   }
   if (shared_.trace.textual()) {
@@ -365,6 +374,12 @@ bool Faults::End(std::size_t which, std::uint64_t step) {
 }
 
 // ---- the kinds that need thought -----------------------------------------------------------------------
+
+void Faults::DrawStore(Process& process) const {
+  process.store.reset();
+  if (process.detail.Chance(shared_.config.disk.one_store_parts.At(NodeKey(process.node))))
+    process.store = process.detail.Below(2) == 0 ? StorePart::kLog : StorePart::kMap;
+}
 
 void Faults::CrashOne(Machine& machine, Process& process) {
   const std::uint64_t entity = NodeKey(machine.id());

@@ -56,6 +56,7 @@ class Faults {
     kClockFreeze,
     kAimedCrash,  // when a node does something delicate
     kImage,
+    kForeignHello,
   };
   struct Process {
     Kind kind = Kind::kCrash;
@@ -73,7 +74,8 @@ class Faults {
     std::int64_t flap_ns = 0;
     std::int64_t lasts_ns = 0;
     std::vector<SwizzleStep> swizzle;
-    std::int64_t step_ns = 0;  // of the clock
+    std::int64_t step_ns = 0;        // of the clock
+    std::optional<StorePart> store;  // of a disk; nullopt: both
   };
   struct Scheduled {
     bool done = false;
@@ -94,6 +96,7 @@ class Faults {
   // How long something that begins now may last.
   std::int64_t Cap(std::int64_t length) const;
 
+  void DrawStore(Process& process) const;
   bool StrikeCrash(Process& process);
   bool StrikePartition(Process& process, std::size_t which);
   bool StrikeSwizzle(Process& process, std::size_t which);

@@ -74,6 +74,7 @@ bool Faults::Lasts(const Action& action) {
                           [](const MapErrorAction&) { return false; },
                           [](const CorruptAction&) { return false; },
                           [](const ImageAction&) { return false; },
+                          [](const ForeignHelloAction&) { return false; },
                           [](const OldImageAction&) { return false; },
                           [](const LyingSyncAction&) { return false; },
                           [](const OperationAction&) { return false; }},
@@ -257,13 +258,13 @@ void Faults::Carry(std::size_t entry) {
             },
             [&](const DiskSlowAction& action) {
               return with(action.node, [&](Machine& machine) {
-                machine.disk().Slow(until, action.factor);
+                machine.disk().Slow(until, action.factor, action.store);
                 return true;
               });
             },
             [&](const DiskStallAction& action) {
               return with(action.node, [&](Machine& machine) {
-                machine.StallDisk(until);
+                machine.StallDisk(until, action.store);
                 return true;
               });
             },
@@ -312,6 +313,10 @@ void Faults::Carry(std::size_t entry) {
                 machine.disk().Lie(until);
                 return true;
               });
+            },
+            [&](const ForeignHelloAction& action) {
+              return with(action.node,
+                          [](Machine& machine) { return machine.ReceiveForeignHello(); });
             },
             [&](const TransferAction& action) {
               const std::optional<NodeId> leader = Resolve(LeaderOf{action.name_space});

@@ -17,6 +17,8 @@ std::string Render(const std::string& bytes) {
       Match{[](const CreateNamespace& c) { return absl::StrCat("create '", c.name, "'"); },
             [](const DropNamespace& c) { return absl::StrCat("drop ", c.number.value()); },
             [](const SetCalendar& c) { return absl::StrCat("set calendar ", c.offset_ms); },
+            [](const BeginRestore& c) { return absl::StrCat("begin restore of '", c.name, "'"); },
+            [](const EndRestore&) { return std::string("end restore"); },
             [](const ChangeMembers& c) {
               return absl::StrCat("add member ", c.add.value(), ", remove ", c.remove.value());
             }},

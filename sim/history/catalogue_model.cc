@@ -22,7 +22,10 @@ bool MayBeNamed(const std::string& name) {
 }  // namespace
 
 CatalogueModel::CatalogueModel(std::size_t nonce_window, const NodeSet& members)
-    : window_(std::max<std::uint64_t>(nonce_window, 1)), configured_(members), ever_(members) {
+    : window_(std::max<std::uint64_t>(nonce_window, 1)),
+      configured_(members),
+      staying_(members),
+      ever_(members) {
   namespaces_.push_back({.number = kDefaultNamespace, .name = "default", .born = Index(0)});
 }
 
@@ -31,8 +34,11 @@ const CatalogueEffect& CatalogueModel::Apply(Index index, const Entry& entry) {
   CatalogueEffect effect;
   switch (entry.kind) {
     case EntryKind::kConfiguration:
-      if (const auto now = DecodeConfiguration(entry.payload.bytes()); now.ok())
+      if (const auto now = DecodeConfiguration(entry.payload.bytes()); now.ok()) {
         configured_ = now->Members();
+        staying_ = now->incoming;
+        for (const NodeId learner : now->learners) Insert(staying_, learner);
+      }
       break;
     case EntryKind::kBarrier:
     case EntryKind::kOpenSession:
@@ -103,16 +109,18 @@ CatalogueEffect CatalogueModel::Decide(Index index, std::string_view payload) {
 CatalogueReply CatalogueModel::Execute(Index index, std::string_view command) {
   const absl::StatusOr<CatalogueCommand> decoded = DecodeCatalogueCommand(command);
   if (!decoded.ok()) return {CatalogueStatus::kMalformed, GroupId(0)};
-  return std::visit(Match{[&](const CreateNamespace& create) { return Create(index, create); },
-                          [&](const DropNamespace& drop) { return Drop(index, drop); },
-                          [&](const ChangeMembers& change) { return Change(index, change); },
-                          [&](const SetCalendar&) {
-                            return CatalogueReply{version_ >= kClusterVersion2
-                                                      ? CatalogueStatus::kCalendarSet
-                                                      : CatalogueStatus::kMalformed,
-                                                  GroupId(0)};
-                          }},
-                    *decoded);
+  return std::visit(
+      Match{[&](const CreateNamespace& create) { return Create(index, create); },
+            [&](const DropNamespace& drop) { return Drop(index, drop); },
+            [&](const ChangeMembers& change) { return Change(index, change); },
+            [&](const SetCalendar&) {
+              return CatalogueReply{version_ >= kClusterVersion2 ? CatalogueStatus::kCalendarSet
+                                                                 : CatalogueStatus::kMalformed,
+                                    GroupId(0)};
+            },
+            [](const BeginRestore&) -> CatalogueReply { UNREACHABLE("no scenario restores"); },
+            [](const EndRestore&) -> CatalogueReply { UNREACHABLE("no scenario restores"); }},
+      *decoded);
 }
 
 CatalogueReply CatalogueModel::Create(Index index, const CreateNamespace& create) {
@@ -157,7 +165,10 @@ CatalogueReply CatalogueModel::Change(Index index, const ChangeMembers& change) 
   }
   if (!nobody_comes) {
     const bool there = wanted.contains(change.add);
-    if (!there && Contains(ever_, change.add)) return reply(CatalogueStatus::kUsedNumber);
+    const bool may_return = version_ >= kClusterVersion4 && Contains(staying_, change.add) &&
+                            !Contains(lost_, change.add);
+    if (!there && Contains(ever_, change.add) && !may_return)
+      return reply(CatalogueStatus::kUsedNumber);
     if (!there && wanted.size() >= Catalogue::kMaxMembers) return reply(CatalogueStatus::kLimit);
     wanted[change.add] = change.place;
     Insert(ever_, change.add);

@@ -100,6 +100,7 @@ class CatalogueModel {
   std::map<NodeId, Asker> askers_;
   std::map<Index, Members> members_{{Index(), {}}};
   NodeSet configured_;  // by the last configuration
+  NodeSet staying_;     // those of them that it does not remove
   NodeSet ever_;        // were members, or were to be
   NodeSet lost_;
   ClusterVersion version_ = kClusterVersion1;

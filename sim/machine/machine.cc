@@ -8,6 +8,7 @@
 #include "engine/rows/row.h"
 #include "sim/machine/boot_options.h"
 #include "sim/machine/divergence.h"
+#include "sim/machine/foreign_hello.h"
 #include "sim/machine/machine_process.h"
 #include "sim/phases/liveness.h"
 #include "storage/keys.h"
@@ -144,6 +145,7 @@ void Machine::Boot() {
       watch.OnLogRead(id_, PortRequest(), !disk_.log.corrupt_keys().empty(), /*ok=*/true);
       watch.OnBoot(id_, node->recovered, boot);
       watch.OnOptions(id_, options);
+      shared_.membership.OnBoot(id_, node->recovered);
       watch.dates().OnDrift(clock_.drift_ppm());
       watch.expiry().OnBoot(id_, clock_.drift_ppm());
       watch.upgrade().OnBoot(id_, boot, options.max_cluster_version);
@@ -443,9 +445,21 @@ void Machine::ResumeForAll() {
   TellSpace();
 }
 
-void Machine::StallDisk(std::int64_t until) {
-  disk_.stalled_until = std::max(disk_.stalled_until, until);
+void Machine::StallDisk(std::int64_t until, std::optional<StorePart> store) {
+  disk_.Stall(until, store);
   if (LeadsAny()) Mark(shared_, "disk.stalled_on_leader");
+}
+
+bool Machine::ReceiveForeignHello() {
+  if (!serving() || paused_ || !process_->linked) return false;
+  const std::optional<HelloFrame> hello = ForeignHello(*replica(), shared_.nodes, foreign_hellos_);
+  if (!hello) return false;
+  ++foreign_hellos_;
+  Turn([&] {
+    process_->links.OnFrame(now().mono, *hello, process_->outputs);
+    Carry(process_->outputs);
+  });
+  return true;
 }
 
 void Machine::FillDisk(FaultId who) {
@@ -620,13 +634,7 @@ void Machine::OnSyncDone(const Event& event) {
   } else {
     shared_.Watch([&](Invariants& watch) { watch.OnDiskFailed(id_); });
   }
-  Turn([this, &told] {
-    Step(*told);
-    if (process_->linked || process_->host.durable() < PersistSeq(1)) return;
-    process_->linked = true;
-    process_->links.Enable(now().mono, process_->outputs);
-    Carry(process_->outputs);
-  });
+  Turn([this, &told] { Step(*told); });
 }
 
 void Machine::OnFlushDone(const Event& event) {
@@ -649,6 +657,16 @@ bool Machine::OnWork() {
     process_->work_scheduled = true;
     Push(EventKind::kWork, disk_.EndOfStall());
     return false;
+  }
+  const bool is_backlogged = disk_.IsBacklogged();
+  if (is_backlogged) {
+    process_->work_scheduled = true;
+    Push(EventKind::kWork, disk_.EndOfStall(StorePart::kMap));
+  }
+  if (is_backlogged != process_->backlogged_since.has_value()) {
+    process_->backlogged_since = is_backlogged ? std::optional(shared_.now()) : std::nullopt;
+    Turn([this, is_backlogged] { Step(StateBacklog{is_backlogged}); });
+    return true;
   }
   if (!process_->host.HasWork()) return false;
   Turn([this] { RunWork(); });
@@ -683,6 +701,15 @@ bool Machine::OnLinkTimer(const Event& event) {
 }
 
 bool Machine::serving() const { return process_ != nullptr && !process_->host.stopped(); }
+std::optional<std::int64_t> Machine::syncing_since() const {
+  if (process_ == nullptr || !process_->log.syncing()) return std::nullopt;
+  return process_->log.sync_begun_ns();
+}
+
+std::optional<std::int64_t> Machine::backlogged_since() const {
+  return process_ == nullptr ? std::nullopt : process_->backlogged_since;
+}
+
 Adapter& Machine::adapter() { return process_->adapter; }
 const Host* Machine::host() const { return process_ == nullptr ? nullptr : &process_->host; }
 const Replica* Machine::replica() const {

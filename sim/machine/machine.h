@@ -85,7 +85,9 @@ class Machine {
   void FreezeClock(FaultId who);
   void ThawClock(FaultId who);
   void ThawClockForAll();
-  void StallDisk(std::int64_t until);
+  void StallDisk(std::int64_t until, std::optional<StorePart> store = {});
+  // False: the node does not listen, or has no defence yet (foreign_hello.h).
+  bool ReceiveForeignHello();
   // An input that nobody sent over the network.
   void Order(const Input& input);
   // The connection to `peer` broke here.
@@ -128,11 +130,16 @@ class Machine {
   bool LeadsAny() const;
   bool KnowsLeader(GroupId group) const;
   Now now() const { return clock_.At(shared_.now()); }
+  // Since when the process has waited for its current log sync, and for its state store to take writes again.
+  std::optional<std::int64_t> syncing_since() const;
+  std::optional<std::int64_t> backlogged_since() const;
   std::uint64_t boots() const { return boots_; }
   // What it was asked of a group and has not answered, and how often it answered with what a quorum stands for. Reads
   // that may be stale are neither. Who was sent away for want of a leader waits as long as none is known.
   struct Demand {
     std::optional<std::int64_t> writes_since;  // since when the oldest is open
+    std::optional<std::int64_t>
+        data_writes_since;  // the same, of writes to keys or to the catalogue
     std::optional<std::int64_t> reads_since;
     std::optional<std::int64_t> sent_away_since;  // since when the first of these was open
     std::uint64_t writes_done = 0;                // by this process
@@ -152,6 +159,7 @@ class Machine {
   void IntoHost(const Call& call, const After& after);
   void EndTurn();
   void AfterTurn();
+  void UpdateLinks();
   void Step(const Input& input);
   ExpiryCheck::Reading ReadClock() const;
   void AfterStart();
@@ -209,6 +217,7 @@ class Machine {
   std::unique_ptr<Process> process_;
   std::uint32_t life_ = 0;
   std::uint64_t boots_ = 0;
+  std::uint64_t foreign_hellos_ = 0;
   bool crash_in_turn_ = false;
   std::optional<std::int64_t> restart_after_;
   bool stays_down_ = false;  // whatever restart is under way

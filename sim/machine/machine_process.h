@@ -86,7 +86,7 @@ class Machine::ClientDoor final : public ClientsPort {
   const std::map<GroupId, Demand>& demands() {
     for (auto& [group, demand] : demands_) {
       if (machine_.KnowsLeader(group)) demand.sent_away_since.reset();
-      demand.writes_since = demand.reads_since = demand.sent_away_since;
+      demand.writes_since = demand.data_writes_since = demand.reads_since = demand.sent_away_since;
     }
     for (const Asked& asked : asked_) {
       if (!asked.open || asked.kind == RequestKind::kStaleRead) continue;
@@ -94,6 +94,9 @@ class Machine::ClientDoor final : public ClientsPort {
       std::optional<std::int64_t>& since =
           asked.kind == RequestKind::kRead ? demand.reads_since : demand.writes_since;
       since = std::min(since.value_or(asked.since), asked.since);
+      if (asked.kind == RequestKind::kWrite || asked.kind == RequestKind::kCatalogue)
+        demand.data_writes_since =
+            std::min(demand.data_writes_since.value_or(asked.since), asked.since);
     }
     return demands_;
   }
@@ -152,6 +155,7 @@ struct Machine::Process {
   LinkOutputs outputs;  // of the links, being carried out
   bool linked = false;  // the boot record is durable: links may be made
   Space told_space = Space::kEnough;
+  std::optional<std::int64_t> backlogged_since;
   bool turn_open = false;
   bool work_scheduled = false;
   std::int64_t wakeup_at = kNoTime;
@@ -183,6 +187,7 @@ template <class Work>
 void Machine::Turn(const Work& work) {
   try {
     work();
+    UpdateLinks();
     if (gather_ns_ == 0 || crash_in_turn_) {
       EndTurn();
     } else if (process_->turn_open) {

@@ -25,6 +25,7 @@ void Machine::ClientDoor::Answer(RequestId request, const Outcome& outcome) {
   shared_.Watch([&](Invariants& watch) {
     watch.OnReplyLeft(machine_.id_, request, outcome);
     watch.expiry().OnReply(machine_.id_, request, outcome, shared_.now());
+    shared_.membership.OnOutcome(machine_.id_, asked.since, outcome);
   });
   if (outcome.kind == OutcomeKind::kDone && asked.kind != RequestKind::kStaleRead) {
     Demand& demand = demands_[asked.group];
@@ -135,6 +136,7 @@ void Machine::AfterStep(const Input* input) {
     if (replica.stopped()) return;
     watch.expiry().OnClock(id_, ReadClock(), *input);
     watch.expiry().OnEffects(id_, replica, effects);
+    shared_.membership.OnStep(replica, *input, shared_.now());
     watch.upgrade().OnStep(replica, *input, effects, shared_.catalogue.model().version());
   });
   process_->adapter.OnStep();
@@ -338,6 +340,19 @@ void Machine::Carry(LinkOutputs& outputs) {
   outputs.clear();
 }
 
+void Machine::UpdateLinks() {
+  const Replica& replica = process_->host.replica();
+  LinkTable& links = process_->links;
+  links.SetCluster(replica.cluster_version(), replica.cluster_id());
+  // A real node stops here. After a disk has forgotten something, the run goes on to show the harm.
+  if (links.is_disk_outdated() && !shared_.promise_broken)
+    shared_.edges.OnStopped(id_, /*failed=*/false, StopReason::kDataLoss);
+  if (process_->linked || !replica.MayLink()) return;
+  process_->linked = true;
+  links.Enable(now().mono, process_->outputs);
+  Carry(process_->outputs);
+}
+
 void Machine::EndTurn() {
   process_->turn_open = false;
   process_->host.EndTurn();
@@ -351,7 +366,6 @@ void Machine::AfterTurn() {
   }
   NoteRebuilt();
   const ClusterVersion version = process_->host.replica().cluster_version();
-  process_->links.OnClusterVersion(version);
   if (shared_.config.network.bandwidth != 0 && version >= kClusterVersion3)
     process_->peers.uplink().AllowFragments();
   if (process_->host.HasWork() && !process_->work_scheduled) {

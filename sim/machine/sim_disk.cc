@@ -99,32 +99,62 @@ void SimDisk::ReplaceLog(KvImage image) {
   if (segments_) segments_->DiscardFiles();
 }
 
-std::int64_t SimDisk::EndOf(std::int64_t ns) {
+std::int64_t SimDisk::EndOf(std::int64_t ns, std::optional<StorePart> store) {
   const std::int64_t now = shared_.now();
-  ns *= SlowFactor();
-  const std::int64_t end = std::max(now + ns, stalled_until);
+  ns *= SlowFactor(store);
+  const std::int64_t end = std::max(now + ns, StalledUntil(store));
   busy_until_ = std::max(busy_until_, end);
   if (end - now > patience_ns_) troubled_until_ = std::max(troubled_until_, end);
   return end;
 }
 
-void SimDisk::Slow(std::int64_t until, std::int64_t factor) {
+void SimDisk::Slow(std::int64_t until, std::int64_t factor, std::optional<StorePart> store) {
   std::erase_if(slow_, [this](const Slowness& one) { return one.until <= shared_.now(); });
-  slow_.push_back({until, factor});
+  slow_.push_back({until, factor, store});
 }
 
-std::int64_t SimDisk::SlowFactor() const {
+std::int64_t SimDisk::SlowFactor(std::optional<StorePart> store) const {
   std::int64_t factor = 1;
   for (const Slowness& one : slow_) {
-    if (shared_.now() < one.until) factor = std::max(factor, one.factor);
+    if (shared_.now() < one.until && (!one.store || one.store == store))
+      factor = std::max(factor, one.factor);
   }
   return factor;
+}
+
+void SimDisk::Stall(std::int64_t until, std::optional<StorePart> store) {
+  if (store == StorePart::kMap && map_stalled_until_ <= shared_.now())
+    map_written_at_stall_ = map.written();
+  std::int64_t& end = !store                     ? stalled_until
+                      : store == StorePart::kLog ? log_stalled_until_
+                                                 : map_stalled_until_;
+  end = std::max(end, until);
+}
+
+std::int64_t SimDisk::StalledUntil(std::optional<StorePart> store) const {
+  if (!store) return stalled_until;
+  return std::max(stalled_until,
+                  store == StorePart::kLog ? log_stalled_until_ : map_stalled_until_);
+}
+
+bool SimDisk::IsBacklogged() const {
+  constexpr std::uint64_t kBatchesInMemory = 4;
+  return map_stalled_until_ > shared_.now() &&
+         map.written() >= map_written_at_stall_ + kBatchesInMemory;
+}
+
+void SimDisk::OnSynced(std::int64_t took_ns) {
+  const std::int64_t heartbeat_ns = shared_.config.cluster.options.heartbeat.ns;
+  const Speed speed = took_ns <= heartbeat_ns / 16  ? Speed::kFast
+                      : took_ns >= heartbeat_ns / 2 ? Speed::kSlow
+                                                    : Speed::kMedium;
+  sync_streak_ = {speed, sync_streak_.speed == speed ? sync_streak_.syncs + 1 : 1, shared_.now()};
 }
 
 void SimDisk::Heal(std::int64_t bound_ns) {
   for (Dist* dist : {&sync_, &read_, &work_, &flush_}) *dist = Bounded(*dist, bound_ns);
   fates_.Bound(bound_ns);
-  stalled_until = 0;
+  stalled_until = log_stalled_until_ = map_stalled_until_ = 0;
   slow_.clear();
   full = fail_next_sync = fail_next_write = fail_next_map_write = false;
   lies_until = 0;
@@ -295,6 +325,7 @@ void SimLog::Sync() {
 void SimLog::StartSync() {
   wanted_ = false;
   syncing_ = unsynced_.back();
+  sync_begun_ns_ = shared_.now();
   Event event;
   event.kind = EventKind::kSyncDone;
   event.node = static_cast<std::uint16_t>(node_.value());
@@ -305,13 +336,13 @@ void SimLog::StartSync() {
 
 std::optional<Input> SimLog::OnSyncDone(std::uint64_t number) {
   if (number != sync_number_) return std::nullopt;
-  if (disk_.stalled_until > shared_.now()) {
+  if (disk_.StalledUntil(StorePart::kLog) > shared_.now()) {
     Event event;
     event.kind = EventKind::kSyncDone;
     event.node = static_cast<std::uint16_t>(node_.value());
     event.life = life_;
     event.a = number;
-    shared_.queue.Push(disk_.EndOfStall(), event);
+    shared_.queue.Push(disk_.EndOfStall(StorePart::kLog), event);
     return std::nullopt;
   }
   if (failed_at_) return PersistFailed{*failed_at_};
@@ -335,8 +366,10 @@ std::optional<Input> SimLog::OnSyncDone(std::uint64_t number) {
     if (lies) lied_.push_back(unsynced_.front());
     unsynced_.pop_front();
   }
+  const Duration took{shared_.now() - sync_begun_ns_};
+  disk_.OnSynced(took.ns);
   if (wanted_ && !unsynced_.empty()) StartSync();
-  return Persisted{durable_.seq};
+  return Persisted{durable_.seq, took};
 }
 
 void SimLog::Read(const ReadLog& request) {
@@ -534,13 +567,13 @@ void SimMap::StartFlush(PortRequest id) {
 }
 
 std::optional<bool> SimMap::OnFlushDone(PortRequest id) {
-  if (disk_.stalled_until > shared_.now()) {
+  if (disk_.StalledUntil(StorePart::kMap) > shared_.now()) {
     Event event;
     event.kind = EventKind::kFlushDone;
     event.node = static_cast<std::uint16_t>(node_.value());
     event.life = life_;
     event.a = id.value();
-    shared_.queue.Push(disk_.EndOfStall(), event);
+    shared_.queue.Push(disk_.EndOfStall(StorePart::kMap), event);
     return std::nullopt;
   }
   for (auto flush = flushes_.begin(); flush != flushes_.end(); ++flush) {

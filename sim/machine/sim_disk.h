@@ -85,7 +85,7 @@ class SimDisk {
   // The rows of both stores, also in a run with real backends.
   MemKv log;
   MemKv map;
-  std::int64_t stalled_until = 0;
+  std::int64_t stalled_until = 0;  // the whole disk
   bool full = false;
   bool fail_next_sync = false;
   bool fail_next_write = false;
@@ -97,21 +97,43 @@ class SimDisk {
   // Something in the stores is not what was written, or would not be after a crash.
   bool HoldsCorruption() const { return log.HoldsCorruption() || map.HoldsCorruption(); }
 
+  // Of these functions, `store` nullopt means the whole disk.
   // Everything takes `factor` times as long until then. Of several the slowest counts, each until its own end.
-  void Slow(std::int64_t until, std::int64_t factor);
-  std::int64_t SlowFactor() const;  // now; 1: none
+  void Slow(std::int64_t until, std::int64_t factor, std::optional<StorePart> store = {});
+  std::int64_t SlowFactor(std::optional<StorePart> store = {}) const;  // now; 1: none
+  void Stall(std::int64_t until, std::optional<StorePart> store);
+  std::int64_t StalledUntil(std::optional<StorePart> store) const;
+  // Whether the state store has taken as many writes during a stall of its flushes as fit into memory.
+  bool IsBacklogged() const;
+
+  // The latest syncs of the log that all had the same speed, relative to the heartbeat interval.
+  enum class Speed : std::uint8_t { kFast, kMedium, kSlow };
+  struct SyncStreak {
+    Speed speed = Speed::kMedium;
+    std::uint64_t syncs = 0;
+    std::int64_t last_ns = 0;  // when the last one ended
+  };
+  void OnSynced(std::int64_t took_ns);
+  const SyncStreak& sync_streak() const { return sync_streak_; }
+
   void Lie(std::int64_t until) { lies_until = std::max(lies_until, until); }
 
   // How long something that takes `ns` on a good day takes now, or when it ends if nothing finishes before.
-  std::int64_t EndOf(std::int64_t ns);
+  std::int64_t EndOf(std::int64_t ns, std::optional<StorePart> store = {});
   // When something ends that was to end during a stall.
-  std::int64_t EndOfStall() { return EndOf(0); }
+  std::int64_t EndOfStall(std::optional<StorePart> store = {}) { return EndOf(0, store); }
   // When the last operation that was begun so far ends.
   std::int64_t busy_until() const { return busy_until_; }
-  std::int64_t SyncEnd() { return EndOf(fates_.Time(NodeSite::kSync, sync_time_, sync_)); }
-  std::int64_t ReadEnd() { return EndOf(fates_.Time(NodeSite::kRead, read_time_, read_)); }
+  std::int64_t SyncEnd() {
+    return EndOf(fates_.Time(NodeSite::kSync, sync_time_, sync_), StorePart::kLog);
+  }
+  std::int64_t ReadEnd() {
+    return EndOf(fates_.Time(NodeSite::kRead, read_time_, read_), StorePart::kLog);
+  }
   std::int64_t WorkEnd() { return EndOf(fates_.Time(NodeSite::kWork, work_time_, work_)); }
-  std::int64_t FlushEnd() { return EndOf(fates_.Time(NodeSite::kFlush, flush_time_, flush_)); }
+  std::int64_t FlushEnd() {
+    return EndOf(fates_.Time(NodeSite::kFlush, flush_time_, flush_), StorePart::kMap);
+  }
   // From now on what takes longer counts as trouble; until when it lasts.
   void SetPatience(std::int64_t patience_ns) { patience_ns_ = patience_ns; }
   std::int64_t troubled_until() const { return troubled_until_; }
@@ -151,12 +173,17 @@ class SimDisk {
   struct Slowness {
     std::int64_t until;
     std::int64_t factor;
+    std::optional<StorePart> store;
   };
 
   Shared& shared_;
   NodeId node_;
   NodeFates fates_;
   std::vector<Slowness> slow_;
+  std::int64_t log_stalled_until_ = 0;
+  std::int64_t map_stalled_until_ = 0;
+  std::uint64_t map_written_at_stall_ = 0;
+  SyncStreak sync_streak_;
   std::int64_t busy_until_ = 0;
   std::int64_t patience_ns_ = std::numeric_limits<std::int64_t>::max();
   std::int64_t troubled_until_ = -1;
@@ -195,6 +222,7 @@ class SimLog final : public LogPort {
   PersistSeq reported() const { return durable_.seq; }
   bool failed() const { return failed_at_.has_value(); }
   bool syncing() const { return syncing_.has_value(); }
+  std::int64_t sync_begun_ns() const { return sync_begun_ns_; }  // of the last one
 
  private:
   struct Mark {
@@ -224,6 +252,7 @@ class SimLog final : public LogPort {
   bool wanted_ = false;
   std::optional<Mark> syncing_;
   std::uint64_t sync_number_ = 0;
+  std::int64_t sync_begun_ns_ = 0;
   std::optional<PersistSeq> failed_at_;
 };
 

@@ -48,6 +48,8 @@ std::string TellInput(const Input& input) {
   }
   if (const auto* disk = std::get_if<DiskSpace>(&input))
     text += disk->space == Space::kEnough ? " enough" : " short";
+  if (const auto* backlog = std::get_if<StateBacklog>(&input))
+    text += backlog->is_full ? " full" : " cleared";
   return text;
 }
 

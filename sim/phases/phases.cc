@@ -575,6 +575,7 @@ void Phases::LookAtChaos() {
     const Soundness sound = TakeSoundness();
     LookForStandstill(sound);
     LookAtSwitches(sound);
+    availability_.OnLook(sound);
   }
   PollAgain(LookEvery());
 }

@@ -39,6 +39,7 @@
 #include "sim/client/clients.h"
 #include "sim/faults/faults.h"
 #include "sim/machine/machine.h"
+#include "sim/phases/availability.h"
 #include "sim/phases/liveness.h"
 #include "sim/phases/resource_meter.h"
 #include "sim/world/shared.h"
@@ -76,12 +77,7 @@ class Phases {
   void TraceReplicas() const;
   void LookAtChaos();
   void LookAtCalm();
-  // Who was sound since the last look, and with whom; by node.
-  struct Soundness {
-    std::vector<bool> nodes;
-    std::vector<std::uint32_t> with;  // as bits
-    bool IsWhole() const;
-  };
+  // Since the last look.
   Soundness TakeSoundness();
   void LookForStandstill(const Soundness& sound);
   void LookAtSwitches(const Soundness& sound);
@@ -145,6 +141,7 @@ class Phases {
   StandstillWatch standstill_;
   SwitchWatch switches_;
   ResourceMeter meter_;
+  AvailabilityMonitor availability_{shared_, machines_, shared_.config};
   std::vector<std::uint64_t> boots_;     // at the last look, by node
   std::vector<std::uint64_t> troubles_;  // of the links, by pair
   std::optional<std::int64_t> calm_span_;

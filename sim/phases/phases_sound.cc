@@ -86,7 +86,7 @@ void Phases::LookAtCalm() {
   calm_.OnLook(look);
 }
 
-Phases::Soundness Phases::TakeSoundness() {
+Soundness Phases::TakeSoundness() {
   Soundness sound{std::vector<bool>(shared_.nodes), std::vector<std::uint32_t>(shared_.nodes)};
   for (Endpoint at = 0; at < shared_.nodes; ++at) {
     sound.nodes[at] = WasSound(NodeId(at + 1u));
@@ -97,14 +97,6 @@ Phases::Soundness Phases::TakeSoundness() {
     }
   }
   return sound;
-}
-
-bool Phases::Soundness::IsWhole() const {
-  const std::uint32_t everybody = (std::uint32_t{1} << nodes.size()) - 1;
-  for (std::size_t at = 0; at < nodes.size(); ++at) {
-    if (!nodes[at] || (with[at] | std::uint32_t{1} << at) != everybody) return false;
-  }
-  return true;
 }
 
 // The node is sound with this leader, and that one with a quorum.
@@ -165,7 +157,7 @@ void Phases::LookForStandstill(const Soundness& sound) {
     node.term = raft->term();
     node.last = raft->log().last();
     node.applied = raft->applied();
-    node.hung = machine->disk().stalled_until > shared_.now();
+    node.hung = machine->disk().StalledUntil(StorePart::kLog) > shared_.now();
     const Leader* leader = machine->paused() ? nullptr : raft->leadership();
     node.leads = leader != nullptr;
     if (leader == nullptr) continue;

@@ -188,7 +188,8 @@ void AddNote(std::string_view note, std::vector<Fact>& facts) {
 bool IsRoutineMessage(std::string_view message) {
   TakeWord(message);
   const std::string_view name = TakeWord(message);
-  return name.starts_with("Heartbeat") || name == "ClockNotice" || name == "VersionNotice";
+  return name.starts_with("Heartbeat") || name == "ClockNotice" || name == "VersionNotice" ||
+         name == "DiskNotice";
 }
 
 std::vector<Fact> FactsOf(const TraceStep& step) {

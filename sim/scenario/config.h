@@ -117,6 +117,7 @@ struct NetworkConfig {
       0;  // whole cluster: links clog one by one, unclog in another order; 0 = never
   Dist swizzle_for_ns;
   Episode disconnect;  // per pair of nodes: the connection breaks and can be made again after
+  PerEntity foreign_hello_mtbf_ns;  // per node
   PartitionConfig partition;
   DistPerEntity client_latency_ns;  // per directed link between a client and a node
   PerEntity client_loss_parts;      // of requests and of answers
@@ -147,6 +148,8 @@ struct DiskConfig {
   Episode stall;                // nothing finishes
   Episode slow;                 // everything takes `slow_factor` times as long
   PerEntity slow_factor;
+  PerEntity
+      one_store_parts;  // per stall or slowdown: it affects only the log, or only the state store's flushes
   // Above 0: nodes run the real segment log and write buffer. Applies to resolved scenarios too.
   std::int64_t segment_bytes = 0;
   std::int64_t capacity_bytes = 0;  // 0 = no limit. Likewise.
@@ -380,13 +383,16 @@ struct ClockStepAction {
   std::int64_t by_ns = 0;
   friend bool operator==(const ClockStepAction&, const ClockStepAction&) = default;
 };
+enum class StorePart : std::uint8_t { kLog, kMap };
 struct DiskStallAction {
   NodeRef node;
+  std::optional<StorePart> store = {};  // nullopt: the whole disk
   friend bool operator==(const DiskStallAction&, const DiskStallAction&) = default;
 };
 struct DiskSlowAction {
   NodeRef node;
-  std::int64_t factor = 20;  // everything takes so many times as long
+  std::int64_t factor = 20;             // everything takes so many times as long
+  std::optional<StorePart> store = {};  // nullopt: the whole disk
   friend bool operator==(const DiskSlowAction&, const DiskSlowAction&) = default;
 };
 struct ClockFreezeAction {  // the wall clock stands still
@@ -409,7 +415,6 @@ struct MapErrorAction {  // the next write of the map fails
   NodeRef node;
   friend bool operator==(const MapErrorAction&, const MapErrorAction&) = default;
 };
-enum class StorePart : std::uint8_t { kLog, kMap };
 // A row reads as corrupt until it is written again: an entry of the log, or a row of the map.
 struct CorruptAction {
   NodeRef node;
@@ -430,6 +435,10 @@ struct OldImageAction {
 struct LyingSyncAction {  // syncs of the log say that all is durable, and nothing is
   NodeRef node;
   friend bool operator==(const LyingSyncAction&, const LyingSyncAction&) = default;
+};
+struct ForeignHelloAction {  // from a node of another cluster with the same name
+  NodeRef node;
+  friend bool operator==(const ForeignHelloAction&, const ForeignHelloAction&) = default;
 };
 struct TransferAction {
   std::string name_space;
@@ -458,12 +467,13 @@ struct OperationAction {
   std::optional<Mode> mode{};  // kSwitchMode: to which; nullopt = to the other one
   friend bool operator==(const OperationAction&, const OperationAction&) = default;
 };
-using Action = std::variant<PartitionAction, IsolateAction, CutAction, ClogAction, SwizzleAction,
-                            DisconnectAction, HealAction, CrashAction, WipeAction, RestartAction,
-                            PauseAction, ClockStepAction, ClockFreezeAction, DiskStallAction,
-                            DiskSlowAction, DiskFullAction, SyncErrorAction, WriteErrorAction,
-                            MapErrorAction, CorruptAction, ImageAction, OldImageAction,
-                            LyingSyncAction, TransferAction, ChangeMembersAction, OperationAction>;
+using Action =
+    std::variant<PartitionAction, IsolateAction, CutAction, ClogAction, SwizzleAction,
+                 DisconnectAction, HealAction, CrashAction, WipeAction, RestartAction, PauseAction,
+                 ClockStepAction, ClockFreezeAction, DiskStallAction, DiskSlowAction,
+                 DiskFullAction, SyncErrorAction, WriteErrorAction, MapErrorAction, CorruptAction,
+                 ImageAction, OldImageAction, LyingSyncAction, TransferAction, ChangeMembersAction,
+                 OperationAction, ForeignHelloAction>;
 // The word of the scenario: "partition", "clock_step", "put", ….
 const char* NameOf(const Action& action);
 

@@ -106,6 +106,10 @@ void AddNetworkFields(std::vector<Field>& fields) {
   Add(fields, "network.swizzle.for", PerEvent{Into(Net, &NetworkConfig::swizzle_for_ns)},
       Span(R"(["200ms","2s"])"), "How long one swizzle takes.");
   AddOff(fields, "network.swizzle");
+  AddMtbf(fields, "network.foreign_hello.mtbf",
+          PerNodeOrLink{Into(Net, &NetworkConfig::foreign_hello_mtbf_ns)},
+          "Mean time between hellos that a node receives from another cluster with the same name.");
+  AddOff(fields, "network.foreign_hello");
   AddEpisode(
       fields, "network.disconnect", [](RunConfig& c) -> Episode& { return c.network.disconnect; },
       R"(["1ms","500ms"])", "The connection between two nodes breaks");
@@ -173,6 +177,9 @@ void AddDiskFields(std::vector<Field>& fields) {
       R"(["500ms","5s"])", "A disk is slow");
   Add(fields, "disk.slow.factor", PerNodeOrLink{Into(Disk, &DiskConfig::slow_factor)},
       Number("20", 2, 10'000), "Factor by which a slow disk's operations take longer.");
+  Add(fields, "disk.one_store", PerNodeOrLink{Into(Disk, &DiskConfig::one_store_parts)},
+      Chance("0"),
+      "Share of stalls and slowdowns that affect only the log, or only the state store's flushes.");
 }
 
 void AddProcessFields(std::vector<Field>& fields) {

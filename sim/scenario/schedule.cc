@@ -114,14 +114,23 @@ const std::vector<ActionSpec>& ScheduleActions() {
       {"clock_freeze", true, {kNode}, OnNode<ClockFreezeAction>, "Freezes a wall clock."},
       {"disk_slow",
        true,
-       {kNode, {"factor", KeyKind::kCount, false}},
+       {kNode, {"factor", KeyKind::kCount, false}, {"store", KeyKind::kStore, false}},
        [](const Parts& p, Action& out) {
          DiskSlowAction slow{p.node};
          if (p.count) slow.factor = *p.count;
+         slow.store = p.store;
          out = slow;
        },
-       "Slows a disk by `factor` (default 20)."},
-      {"disk_stall", true, {kNode}, OnNode<DiskStallAction>, "Stalls a disk."},
+       "Slows a disk by `factor` (default 20); with `store`, only the log or only the state "
+       "store's flushes."},
+      {"disk_stall",
+       true,
+       {kNode, {"store", KeyKind::kStore, false}},
+       [](const Parts& p, Action& out) {
+         out = DiskStallAction{p.node, p.store};
+       },
+       "Stalls a disk; with `store`, only the log or only the state store's flushes. The state "
+       "store then takes a few more writes, and no others until the stall ends."},
       {"disk_full", true, {kNode}, OnNode<DiskFullAction>, "Fills a disk."},
       {"sync_error", false, {kNode}, OnNode<SyncErrorAction>, "The next sync fails."},
       {"write_error", false, {kNode}, OnNode<WriteErrorAction>, "The next log append fails."},
@@ -130,7 +139,7 @@ const std::vector<ActionSpec>& ScheduleActions() {
        false,
        {kNode, {"store", KeyKind::kStore, true}, {"nth", KeyKind::kCount, false}},
        [](const Parts& p, Action& out) {
-         out = CorruptAction{p.node, p.store, p.count.value_or(0)};
+         out = CorruptAction{p.node, p.store.value_or(StorePart::kLog), p.count.value_or(0)};
        },
        "Corrupts a log entry or state store row until it is rewritten: the first one, or the `nth` "
        "(from 0)."},
@@ -173,6 +182,11 @@ const std::vector<ActionSpec>& ScheduleActions() {
        "Asks a namespace's leader, or `node`, to make nodes voters, learners or non-members; with "
        "no lists, to leave the joint configuration. Refused if the active configuration has a "
        "different `epoch`, which defaults to the one that the node knows."},
+      {"foreign_hello",
+       false,
+       {kNode},
+       OnNode<ForeignHelloAction>,
+       "A node of another cluster with the same name dials this node, under the ID of a member."},
       {"put",
        false,
        {kNode, kNamespace, kKey, {"value", KeyKind::kText, true}},
@@ -291,6 +305,7 @@ const char* NameOf(const Action& action) {
                           [](const ClockFreezeAction&) { return "clock_freeze"; },
                           [](const DiskSlowAction&) { return "disk_slow"; },
                           [](const DiskStallAction&) { return "disk_stall"; },
+                          [](const ForeignHelloAction&) { return "foreign_hello"; },
                           [](const DiskFullAction&) { return "disk_full"; },
                           [](const SyncErrorAction&) { return "sync_error"; },
                           [](const WriteErrorAction&) { return "write_error"; },

@@ -60,7 +60,7 @@ struct Parts {
   std::vector<SwizzleStep> swizzle;
   std::optional<Kept> kept;
   Loss loss = Loss::kNothing;
-  StorePart store = StorePart::kLog;
+  std::optional<StorePart> store;
   std::vector<NodeId> voters;
   std::vector<NodeId> learners;
   std::vector<NodeId> removed;

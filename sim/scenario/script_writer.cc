@@ -415,6 +415,9 @@ std::string WriteEntry(const ScheduleEntry& entry) {
   }
   out.Add("do", QuoteJson(NameOf(entry.action)));
   const auto node = [&out](const auto& action) { out.Add("node", Node(action.node)); };
+  const auto store = [&](std::optional<StorePart> part) {
+    out.AddIf(part.has_value(), "store", part == StorePart::kLog ? "\"log\"" : "\"map\"");
+  };
   std::visit(Match{[&](const PartitionAction& action) {
                      std::vector<std::string> groups;
                      for (const std::vector<NodeId>& group : action.groups) {
@@ -470,10 +473,15 @@ std::string WriteEntry(const ScheduleEntry& entry) {
                      out.Add("by", DurationText(action.by_ns));
                    },
                    [&](const ClockFreezeAction& action) { node(action); },
-                   [&](const DiskStallAction& action) { node(action); },
+                   [&](const DiskStallAction& action) {
+                     node(action);
+                     store(action.store);
+                   },
+                   [&](const ForeignHelloAction& action) { node(action); },
                    [&](const DiskSlowAction& action) {
                      node(action);
                      out.Add("factor", std::to_string(action.factor));
+                     store(action.store);
                    },
                    [&](const DiskFullAction& action) { node(action); },
                    [&](const SyncErrorAction& action) { node(action); },
@@ -481,7 +489,7 @@ std::string WriteEntry(const ScheduleEntry& entry) {
                    [&](const MapErrorAction& action) { node(action); },
                    [&](const CorruptAction& action) {
                      node(action);
-                     out.Add("store", action.store == StorePart::kLog ? "\"log\"" : "\"map\"");
+                     store(action.store);
                      out.AddIf(action.nth > 0, "nth", std::to_string(action.nth));
                    },
                    [&](const ImageAction& action) { node(action); },

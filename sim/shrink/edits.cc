@@ -118,6 +118,7 @@ class NodeRemoval {
                             [&](ClockStepAction& it) { return on(it); },
                             [&](ClockFreezeAction& it) { return on(it); },
                             [&](DiskStallAction& it) { return on(it); },
+                            [&](ForeignHelloAction& it) { return on(it); },
                             [&](DiskSlowAction& it) { return on(it); },
                             [&](DiskFullAction& it) { return on(it); },
                             [&](SyncErrorAction& it) { return on(it); },

@@ -125,11 +125,12 @@ void WeakenClock(const RunConfig& config, std::size_t fault, const ClockStepActi
 void WeakenDisk(const RunConfig& config, std::size_t fault, std::vector<RunConfig>& out) {
   const Action& action = config.schedule[fault].action;
   if (const DiskStallAction* stall = std::get_if<DiskStallAction>(&action))
-    out.push_back(WithAction(config, fault, DiskSlowAction{stall->node}));
+    out.push_back(
+        WithAction(config, fault, DiskSlowAction{.node = stall->node, .store = stall->store}));
   if (const DiskSlowAction* slow = std::get_if<DiskSlowAction>(&action)) {
     for (const std::int64_t factor : {std::int64_t{2}, slow->factor / 4, slow->factor / 2}) {
       if (factor >= 2 && factor < slow->factor)
-        out.push_back(WithAction(config, fault, DiskSlowAction{slow->node, factor}));
+        out.push_back(WithAction(config, fault, DiskSlowAction{slow->node, factor, slow->store}));
     }
   }
 }

@@ -16,6 +16,7 @@
 #include "sim/check/excuse.h"
 #include "sim/check/invariants.h"
 #include "sim/check/leases.h"
+#include "sim/check/membership.h"
 #include "sim/faults/budget.h"
 #include "sim/history/catalogue_check.h"
 #include "sim/history/history.h"
@@ -102,6 +103,8 @@ struct Shared {
   LeaseCheck leases;
   CommittedStream committed;
   CatalogueCheck catalogue;
+  MembershipCheck membership{verdicts, catalogue,
+                             2 * config.cluster.options.election_timeout_max.ns};
   MarkCounter unheard;  // of what checkers make the engine's code do
   FaultBudget budget;
   DamageLog damage;

@@ -86,6 +86,7 @@ class FakeLog final : public LogPort {
     const Image image = Fold();
     out.last_boot = image.boot;
     out.time_floor_ms = image.time_floor_ms;
+    out.is_removed = image.is_removed;
     for (const auto& [id, group] : image.groups) {
       RecoveredGroup recovered;
       recovered.group = id;
@@ -150,6 +151,7 @@ class FakeLog final : public LogPort {
   struct Image {
     BootNumber boot;
     std::uint64_t time_floor_ms = 0;
+    bool is_removed = false;
     std::map<GroupId, Group> groups;
   };
   Image Fold() const {
@@ -159,6 +161,7 @@ class FakeLog final : public LogPort {
         std::visit(Match{
                        [&](const BootRecord& r) { image.boot = r.boot; },
                        [&](const SetTimeFloor& r) { image.time_floor_ms = r.time_ms; },
+                       [&](const MarkRemoved&) { image.is_removed = true; },
                        [&](const SetHardState& r) { image.groups[r.group].hard = r.state; },
                        [&](const TruncateSuffix& r) {
                          auto& entries = image.groups[r.group].entries;

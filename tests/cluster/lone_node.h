@@ -14,13 +14,15 @@ namespace quorate {
 
 class LoneNode {
  public:
+  enum class Disk : std::uint8_t { kOwn, kRestored };
+
   // The stores must outlive it. With `clients`, answers go there, and `Ask` has none.
   LoneNode(Kv& log, Kv& map, const Identity& identity, const Options& options,
-           ClientsPort* clients = nullptr)
+           ClientsPort* clients = nullptr, Disk disk = Disk::kOwn)
       : map_(MapStore::Open(map, identity).value()),
         found_(RecoverNode(log, map_, identity, options.kv).value()),
         log_(std::move(found_.log)),
-        host_(found_.recovered, options,
+        host_(MarkedAs(disk, found_.recovered), options,
               HostPorts{log_, map_, wire_, clients != nullptr ? *clients : clients_}) {
     host_.Start(now_);
     Turn();
@@ -52,6 +54,11 @@ class LoneNode {
   const Now& now() const { return now_; }
 
  private:
+  static Recovered MarkedAs(Disk disk, Recovered recovered) {
+    for (RecoveredGroup& group : recovered.groups) group.is_restored = disk == Disk::kRestored;
+    return recovered;
+  }
+
   class Log final : public LogPort {
    public:
     explicit Log(LogStore store) : store_(std::move(store)) {}

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "absl/strings/escaping.h"
 #include "tests/engine/kv_testing.h"
 
 namespace quorate::catalogue_test {
@@ -158,6 +159,40 @@ TEST(Catalogue, AnEntryWithoutANonceIsMalformed) {
   EXPECT_EQ(log.catalogue.digest(), before);
 }
 
+TEST(Catalogue, ARestoreReservesNamespacesUntilItEndsOrAnotherTakesThem) {
+  using Restores = absl::btree_map<GroupId, RestoreId>;
+  constexpr RestoreId kFirst{7};
+  constexpr RestoreId kSecond{8};
+  Log log;
+  EXPECT_EQ(log.Do(BeginRestore{"a", kFirst}).status, S::kMalformed) << "below version 4";
+  log.catalogue.RaiseVersion(EncodeClusterVersion(kClusterVersion4, ClusterId(9)));
+  log.Do(CreateNamespace{"carts", Mode::kEventual});
+  EXPECT_EQ(log.Do(BeginRestore{"carts", kFirst}), Reply(S::kExists, 1));
+  EXPECT_EQ(log.Do(BeginRestore{"a", kFirst}), Reply(S::kCreated, 2));
+  EXPECT_EQ(log.Do(BeginRestore{"b", kFirst}), Reply(S::kCreated, 3));
+  EXPECT_EQ(log.Do(BeginRestore{"Bad", kFirst}).status, S::kBadName);
+  EXPECT_EQ(log.Do(BeginRestore{"c", RestoreId()}).status, S::kMalformed);
+  log.Do(DropNamespace{GroupId(3)});
+  EXPECT_EQ(log.Do(BeginRestore{"a", kSecond}), Reply(S::kWasReserved, 2));
+  EXPECT_EQ(log.Do(EndRestore{kFirst}).status, S::kNoSuchRestore);
+  EXPECT_EQ(log.catalogue.restores(),
+            (Restores{{GroupId(1), kAbandonedRestore}, {GroupId(2), kSecond}}));
+  EXPECT_EQ(log.Do(EndRestore{kSecond}).status, S::kRestoreEnded);
+  EXPECT_EQ(log.catalogue.restores(), (Restores{{GroupId(1), kAbandonedRestore}}));
+}
+
+TEST(CatalogueCodec, Format6HasTheClusterIdAndTheRestores) {
+  const std::string stored = absl::HexStringToBytes(
+      "060c04000000090706050403020100000000000000000000000000000000020000000200000000076465"
+      "6661756c7401000a0000030102030000000001000000016101010a000003010203000000000301010000"
+      "00010000000202000000010000000303000000010000000000000001010000000700000000000000");
+  Log log;
+  log.catalogue.RaiseVersion(EncodeClusterVersion(kClusterVersion4, ClusterId(0x0102030405060709)));
+  log.Do(BeginRestore{"a", RestoreId(7)});
+  EXPECT_EQ(absl::BytesToHexString(log.catalogue.Encode()), absl::BytesToHexString(stored));
+  EXPECT_EQ(Catalogue::Decode(stored).value(), log.catalogue);
+}
+
 TEST(CatalogueCodec, WhatWasEncodedDecodes) {
   for (const CatalogueCommand& command :
        {CatalogueCommand(CreateNamespace{"a", Mode::kEventual}),
@@ -168,7 +203,7 @@ TEST(CatalogueCodec, WhatWasEncodedDecodes) {
     const CatalogueReply reply{static_cast<S>(status), GroupId(status * 3u)};
     EXPECT_EQ(*DecodeCatalogueReply(EncodeCatalogueReply(reply)), reply);
   }
-  EXPECT_FALSE(DecodeCatalogueReply(std::string("\x10\0\0\0\0", 5)).ok());
+  EXPECT_FALSE(DecodeCatalogueReply(std::string("\x13\0\0\0\0", 5)).ok());
   EXPECT_FALSE(DecodeCatalogueReply(std::string(5, '\0')).ok());
   EXPECT_FALSE(DecodeCatalogueReply("\x01").ok());
 }

@@ -52,6 +52,16 @@ TEST_F(History, ARestartEntrySkipsRevisionsOnlyWithAHistory) {
   EXPECT_GT(Do(Write{"a", "2"}).revision, last + kRecoveryJump);
 }
 
+TEST_F(History, ARestartEntrySkipsToItsTimeUnlessThatIsBehind) {
+  constexpr std::int64_t kTime = 1'800'000'000'000'000;
+  const Entry restart{Term(1), EntryKind::kRestartHistory, Payload(EncodeRestartTime(kTime))};
+  Do(Configure{});
+  bed_.ApplyAll({restart});
+  EXPECT_EQ(Signed(bed_.machine.revision()), kTime + 2);
+  bed_.ApplyAll({restart});
+  EXPECT_EQ(Signed(bed_.machine.revision()), kTime + 2 + kRecoveryJump + 2);
+}
+
 TEST_F(History, AnImportKeepsRevisionsAndLeasesAndIsNoChange) {
   const std::int64_t revision = Do(Configure{.skip_past = 100}).revision;
   Do(Grant{7, 1'000});

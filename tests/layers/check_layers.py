@@ -26,13 +26,13 @@ ENGINE_CORE = {'raft', 'eventual', 'mode', 'rows', 'history', 'kv', 'peer', 'tim
 DATA_LAYERS = ['rows', 'history', 'kv']
 # The parts of engine/replica/, with the stems of their files.
 REPLICA_PARTS = {
-    'group': ['catalogue_applier', 'context', 'group_set', 'write_tracker'],
+    'group': ['catalogue_applier', 'context', 'disk_monitor', 'group_set', 'write_tracker'],
     'repair': ['digest_exchange', 'digest_tally'],
     'era': ['era_output', 'era_slot', 'era_table', 'mode_tracker'],
     'expiry': ['expiry_driver'],
     'status': ['status'],
     'switch': ['switch_driver'],
-    'membership': ['membership_driver'],
+    'membership': ['membership_driver', 'removal'],
     'notice': ['timekeeper', 'version_driver'],
     'budget': ['log_budget'],
     'heartbeat': ['heartbeater'],
@@ -48,6 +48,7 @@ ENGINE_LAYERS = [
     {'request', 'switch', 'membership', 'notice', 'budget'},
     {'heartbeat', 'balance'},
     {'replica'},
+    {'health'},
     {'host'},
     {'service'},
 ]

@@ -232,7 +232,7 @@ inline constexpr std::size_t NumberOfMessageKinds() { return std::variant_size_v
 
 // Requires: kind < NumberOfMessageKinds(). The kinds have the order of `Message`.
 inline Message MessageOfKind(std::size_t kind) {
-  static_assert(NumberOfMessageKinds() == 22, "draw the new kind of message too");
+  static_assert(NumberOfMessageKinds() == 24, "draw the new kind of message too");
   switch (kind) {
     case 0:
       return VoteRequest{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kTransferVote),
@@ -286,6 +286,16 @@ inline Message MessageOfKind(std::size_t kind) {
       return DigestReport{Any<Index>(), Digest{AnyU64()}, Any<NodeId>(), AnyFlag()};
     case 21:
       return AdapterNotice{Payload(*rc::gen::arbitrary<std::string>())};
+    case 22:
+      return DiskNotice{AnyEnum(DiskCondition::kHealthy, DiskCondition::kStalled),
+                        Duration{static_cast<std::int64_t>(AnyU64() >> 8)}};
+    case 23: {
+      RemovalNotice notice;
+      for (std::size_t left = AnySize(3); left > 0; --left)
+        notice.held.push_back(
+            {Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginSeq>()});
+      return notice;
+    }
     default:
       UNREACHABLE("kind of message");
   }
@@ -298,6 +308,8 @@ inline PeerMessage PeerMessageOfKind(std::size_t kind) {
                               std::holds_alternative<HeartbeatReply>(message) ||
                               std::holds_alternative<ClockNotice>(message) ||
                               std::holds_alternative<AdapterNotice>(message) ||
+                              std::holds_alternative<DiskNotice>(message) ||
+                              std::holds_alternative<RemovalNotice>(message) ||
                               std::holds_alternative<VersionNotice>(message);
   GroupId group = kEveryGroup;
   while (!of_every_group && group == kEveryGroup) {
@@ -327,6 +339,7 @@ inline rc::Gen<Frame> Frames() {
         hello.seen = AnyConn();
         hello.seen_after = Any<BootNumber>();
       }
+      if (hello.protocol >= kProtocolWithClusterId) hello.cluster_id = Any<ClusterId>();
       return hello;
     }
     BatchFrame batch{Any<NodeId>(), Any<NodeId>(), AnyConn(), AnyConn(), {}};

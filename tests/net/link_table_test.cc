@@ -71,15 +71,61 @@ TEST(LinkTable, EveryPairComesUpOnceAllAreEnabled) {
   }
 }
 
+// From a node that has seen a later boot of node 1.
+HelloFrame HelloWithLaterBoot(std::uint32_t from, ClusterId id) {
+  const ConnNumber later{Incarnation(1), BootNumber(9), 1};
+  return {.from = NodeId(from),
+          .to = NodeId(1),
+          .cluster = kCluster,
+          .protocol = kProtocolWithClusterId,
+          .conn = later,
+          .seen = later,
+          .conn_after = BootNumber(8),
+          .seen_after = BootNumber(8),
+          .cluster_id = id};
+}
+
+TEST(LinkTable, OnlyAMemberWithTheClustersIdShowsThatTheDiskIsOutdated) {
+  constexpr ClusterId kOwn{5};
+  constexpr ClusterId kOther{7};
+  Cluster cluster;
+  LinkTable& table = cluster.at(1);
+  table.SetCluster(kClusterVersion4, kOwn);
+  cluster.Enable(1);
+  EXPECT_FALSE(table.AdmitsGuest(HelloWithLaterBoot(4, kOther)));
+  EXPECT_FALSE(table.AdmitsGuest(HelloWithLaterBoot(4, ClusterId())));
+  EXPECT_TRUE(table.AdmitsGuest(HelloWithLaterBoot(4, kOwn)));
+  LinkOutputs out;
+  table.AddGuest(cluster.now, NodeId(4), out);
+  for (const HelloFrame& hello : {HelloWithLaterBoot(2, kOther), HelloWithLaterBoot(2, ClusterId()),
+                                  HelloWithLaterBoot(4, kOwn)}) {
+    table.OnFrame(cluster.now, hello, out);
+    EXPECT_FALSE(table.is_disk_outdated());
+  }
+  table.OnFrame(cluster.now, HelloWithLaterBoot(2, kOwn), out);
+  EXPECT_TRUE(table.is_disk_outdated());
+}
+
+TEST(LinkTable, WithoutAnIdTheDiskIsOutdatedOnlyIfNoMajorityAcceptsIt) {
+  Cluster cluster;
+  LinkTable& table = cluster.at(1);
+  cluster.Enable(1);
+  LinkOutputs out;
+  table.OnFrame(cluster.now, HelloWithLaterBoot(2, ClusterId(7)), out);
+  EXPECT_FALSE(table.is_disk_outdated());
+  table.OnFrame(cluster.now, HelloWithLaterBoot(3, ClusterId(7)), out);
+  EXPECT_TRUE(table.is_disk_outdated());
+}
+
 // Release 0.2.0 rejects a hello with a protocol above 3.
 TEST(LinkTable, HellosNameProtocol4FromClusterVersion4) {
   Cluster cluster;
   LinkTable& table = cluster.at(1);
   LinkOutputs out;
   table.RemovePeer(cluster.now, NodeId(3), out);
-  table.OnClusterVersion(kClusterVersion3);
+  table.SetCluster(kClusterVersion3, ClusterId());
   EXPECT_EQ(table.link(NodeId(2))->Hello().protocol, 2u);
-  table.OnClusterVersion(kClusterVersion4);
+  table.SetCluster(kClusterVersion4, ClusterId());
   cluster.Enable(1);
   cluster.Enable(2);
   EXPECT_TRUE(cluster.at(2).link(NodeId(1))->up());

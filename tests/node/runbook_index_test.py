@@ -23,11 +23,15 @@ RUNBOOKS = {
     },
     'members.md': {
         'Membership': 'runbooks_test.py:add_and_remove runbooks_test.py:replace_a runbooks_test.py:move runbooks_test.py:remove',
+        'Refused and pending changes': 'availability_test.py:a_removal availability_test.py:a_pending',
+        'Removed nodes': 'availability_test.py:a_removed_node',
+        'Cluster identity': 'availability_test.py:a_node_of_another_cluster',
     },
     'operations.md': {
         'Installation': 'package_test.sh deployment_test.py',
         'Containers': 'package_test.sh',
         'Users': 'clients_test.sh passwords_test.py:a_reload',
+        'Health check': 'health_test.py',
         'Monitoring': 'health_test.py promtool_test.py status_page_test.py',
     },
     'secure-cluster.md': dict.fromkeys(
@@ -35,12 +39,14 @@ RUNBOOKS = {
         'docs_test.py:the_secure_cluster'),
     'storage.md': {
         'Full disk': 'disk_full_test.py',
+        'Slow and stalled disks': 'gray_disk_test.py',
         'Hung disk': 'hung_disk_test.py',
         'Corruption': 'runbooks_test.py:replace_a_corrupt_member',
         'Lost state store': 'repair_test.py:a_deleted_store repair_test.py:an_old_copy',
         'Replica divergence': 'repair_test.py:a_divergence runbooks_test.py:choose_among_replicas',
         'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
-        'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups',
+        'An interrupted restore': 'restore_test.py:a_killed_restore',
+        'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories',
         'Disaster recovery': 'runbooks_test.py:copy_a_directory',
     },
     'tls-and-passwords.md': {

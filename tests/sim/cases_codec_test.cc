@@ -47,7 +47,10 @@ RC_GTEST_PROP(CaseCodec, RecoveredStateComesBackAsItWas, ()) {
 }
 
 RC_GTEST_PROP(CaseCodec, EveryTruncationIsRefused, ()) {
-  const std::string input = EncodeInput(InputOfKind(AnySize(kInputKinds - 1)));
+  Input drawn = InputOfKind(AnySize(kInputKinds - 1));
+  if (auto* const persisted = std::get_if<Persisted>(&drawn))
+    persisted->took = {};  // it is optional
+  const std::string input = EncodeInput(drawn);
   for (std::size_t size = 0; size < input.size(); ++size)
     RC_ASSERT(!DecodeInput(std::string_view(input).substr(0, size)).ok());
   // The layout of release 0.1.0 ends before the times, so exactly that prefix decodes.
@@ -109,6 +112,7 @@ TEST(CaseCodec, EncodingsAreTheStoredOnes) {
       {Persisted{PersistSeq(300)}, "05ac02"},
       {PersistFailed{PersistSeq(1)}, "0601"},
       {DiskSpace{Space::kLow}, "0701"},
+      {StateBacklog{true}, "1701"},
       {LogRead{PortRequest(1), GroupId(2), Index(3), {entry}, true},
        "08010203"
        "010502026162"

@@ -40,12 +40,20 @@ class DateChecks : public ::testing::Test {
 };
 
 TEST_F(DateChecks, NoDateIsAheadOfEveryClock) {
-  Clocks(100, 50, 0);
+  Clocks(100, 50, 50);
   dates.OnAppended(kCarts, ExpireEntry(At(650)));
   dates.OnRead(kEra, At(650));
   EXPECT_EQ(found(), "");
   dates.OnAppended(kCarts, ExpireEntry(At(651)));
   EXPECT_EQ(found(), "EXP-1");
+}
+
+TEST_F(DateChecks, NoKeyExpiresByAWallClockThatIsAheadOfClusterTime) {
+  Clocks(100, 60'000, 0);
+  dates.OnAppended(kCarts, ExpireEntry(At(600)));
+  EXPECT_EQ(found(), "");
+  dates.OnAppended(kCarts, ExpireEntry(At(601)));
+  EXPECT_EQ(found(), "EXP-7");
 }
 
 TEST_F(DateChecks, AReadGoesByNoDateAheadOfEveryClock) {

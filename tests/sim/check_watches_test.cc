@@ -202,6 +202,31 @@ TEST_F(HistoryChecks, ALeaseMustExpireInAHealedCluster) {
   EXPECT_EQ(found(), "LEASE-2");
 }
 
+TEST_F(HistoryChecks, ALeaseAgesFromItsLoggedAgeAfterAFault) {
+  const auto look = [&](bool serves, std::int64_t now_ms) {
+    leases_.OnLook(kDefaultNamespace, serves, now_ms * kMs, {1'000 * kMs, 100 * kMs});
+  };
+  Commit(history::Grant{7, 9'000});
+  look(true, 0);
+  look(true, 1'100);
+  Commit(history::Age{7, 1, 1'000}, 1'100 * kMs);
+  look(false, 5'000);
+  look(true, 6'000);
+  look(true, 7'100);
+  EXPECT_EQ(found(), "");
+  look(true, 7'101);
+  EXPECT_EQ(found(), "LEASE-3");
+}
+
+TEST_F(HistoryChecks, AStreamMustNotOutlastItsLeader) {
+  const Options options;
+  const Duration bound = options.election_timeout_max * 2 + options.election_timeout_min;
+  WatchCheck::OnDrainedWithoutLeader({verdicts_}, bound, options);
+  EXPECT_EQ(found(), "");
+  WatchCheck::OnDrainedWithoutLeader({verdicts_}, bound + Milliseconds(1), options);
+  EXPECT_EQ(found(), "WATCH-4");
+}
+
 TEST_F(HistoryChecks, TrimmingMustMakeProgressUntilTheRetentionIsMet) {
   Commit(history::Configure{.max_revisions = 1});
   EXPECT_TRUE(AwaitsLeader(0));

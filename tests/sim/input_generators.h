@@ -101,7 +101,7 @@ inline constexpr std::size_t kInputKinds = std::variant_size_v<Input>;
 
 // Requires: kind < kInputKinds. The kinds have the order of `Input`.
 inline Input InputOfKind(std::size_t kind) {
-  static_assert(kInputKinds == 22, "draw the new kind of input too");
+  static_assert(kInputKinds == 23, "draw the new kind of input too");
   switch (kind) {
     case 0:
       return LinkUp{Any<NodeId>(), Any<BootNumber>(), Any<LinkSession>()};
@@ -112,7 +112,7 @@ inline Input InputOfKind(std::size_t kind) {
     case 3:
       return Wakeup{};
     case 4:
-      return Persisted{Any<PersistSeq>()};
+      return Persisted{Any<PersistSeq>(), Microseconds(AnyFlag() ? 250 : 0)};
     case 5:
       return PersistFailed{Any<PersistSeq>()};
     case 6:
@@ -159,6 +159,8 @@ inline Input InputOfKind(std::size_t kind) {
       return TransferLeadership{Any<GroupId>(), Any<NodeId>()};
     case 21:
       return AnyChange();
+    case 22:
+      return StateBacklog{AnyFlag()};
     default:
       UNREACHABLE("kind of input");
   }
@@ -212,7 +214,7 @@ inline Recovered AnyRecovered() {
 inline constexpr std::size_t kRecordKinds = std::variant_size_v<LogRecord>;
 
 inline LogRecord RecordOfKind(std::size_t kind) {
-  static_assert(kRecordKinds == 12, "draw the new kind of record too");
+  static_assert(kRecordKinds == 13, "draw the new kind of record too");
   switch (kind) {
     case 0:
       return BootRecord{Any<BootNumber>()};
@@ -243,6 +245,8 @@ inline LogRecord RecordOfKind(std::size_t kind) {
       return DropEra{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64())};
     case 11:
       return SetTimeFloor{AnyU64()};
+    case 12:
+      return MarkRemoved{};
     default:
       UNREACHABLE("kind of record");
   }

@@ -45,7 +45,7 @@ TEST(ForcedCluster, RestartsTheHistoryAboveEveryLostRevision) {
     Identity is = was;
     ++is.cluster;
     ASSERT_TRUE(GoOnAlone({log, map}, was, {new_log, new_map}, is).ok());
-    LoneNode node(new_log, new_map, is, config.cluster.options);
+    LoneNode node(new_log, new_map, is, config.cluster.options, nullptr, LoneNode::Disk::kRestored);
     node.Run(Seconds(2));
     const StateMachine& machine = *node.host().machine(kDefaultNamespace);
     ASSERT_NE(machine.history(), nullptr);

@@ -88,9 +88,10 @@ BackupHistory HistoryIn(const RespReply& reply) {
 std::vector<std::string> ListNamespaces(RetryingClient& client) {
   // NS.LIST is answered from the node's own catalogue. This command changes nothing, because `default` always exists, but
   // its reply waits until that catalogue is current. A cluster whose disks are full cannot log it, and is still backed up.
+  // A user without a grant on `default` gets the list as it is.
   const RespReply barrier = client.Try({"NS.CREATE", "default", "strong"});
   if (barrier.is_error() && !IsError(barrier, "ERR it is there already") &&
-      !IsError(barrier, "NOSPACE"))
+      !IsError(barrier, "NOSPACE") && !IsError(barrier, "NOPERM"))
     throw Failure(kRefused, barrier.text);
   std::vector<std::string> names;
   const RespReply list = client.Ask({"NS.LIST"});

@@ -22,7 +22,10 @@ struct Diagnosis {
   std::optional<std::int64_t> to_stop;
   std::vector<std::string> reasons_not_to_stop;
 
-  bool passes() const { return without_quorum.empty() && reasons_not_to_stop.empty(); }
+  // A stalled member does not keep a node from being stopped, unless the quorum would need it.
+  bool passes() const {
+    return without_quorum.empty() && (to_stop ? reasons_not_to_stop : Stalls(survey)).empty();
+  }
 };
 
 Diagnosis Diagnose(const Asking& asking, std::optional<std::int64_t> to_stop) {
@@ -78,7 +81,8 @@ std::string OverallHealth(const Diagnosis& diagnosis) {
 void PrintDiagnosisAsJson(const Diagnosis& diagnosis) {
   nlohmann::ordered_json json = {{"health", OverallHealth(diagnosis)},
                                  {"quorum", diagnosis.without_quorum.empty()},
-                                 {"without_quorum", diagnosis.without_quorum}};
+                                 {"without_quorum", diagnosis.without_quorum},
+                                 {"stalls", Stalls(diagnosis.survey)}};
   for (const auto& [node, member] : diagnosis.survey) {
     json["members"].push_back({{"node", node},
                                {"address", member.address},
@@ -106,6 +110,8 @@ void PrintDiagnosis(const Diagnosis& diagnosis) {
                    diagnosis.without_quorum.empty() ? "every namespace has a quorum"
                                                     : Printable(Abridged(diagnosis.without_quorum)),
                    "\n");
+  for (const std::string& stall : Stalls(diagnosis.survey))
+    absl::StrAppend(&text, "  ", stall, "\n");
   if (diagnosis.to_stop) {
     absl::StrAppend(&text, "node ", *diagnosis.to_stop,
                     diagnosis.passes() ? " is safe to stop\n" : " is not safe to stop:\n");

@@ -51,7 +51,8 @@ std::string WhyUnreliable(const Survey& survey, std::int64_t node, std::int64_t 
   if (member == survey.end() || !member->second.report) return "did not reply";
   const NodeReport& report = *member->second.report;
   for (const std::string& alarm : report.alarms) {
-    if (alarm == "disk_low" || alarm == "disk_stalled") return "has the alarm " + alarm;
+    if (alarm == "disk_low" || alarm == "disk_stalled" || alarm == "state_store_stalled")
+      return "has the alarm " + alarm;
   }
   const auto replica = report.replicas.find(group);
   if (replica == report.replicas.end()) return "has no replica yet";
@@ -59,6 +60,12 @@ std::string WhyUnreliable(const Survey& survey, std::int64_t node, std::int64_t 
   if (best.snapshot_receivers.contains(node)) return "is not ready (needs a snapshot)";
   if (!replica->second.has_quorum) return "reaches no quorum";
   return replica->second.lag_ms > kMaxLagToRelyOnMs ? "lags by more than a second" : "";
+}
+
+bool HasAlarm(const Survey& survey, std::int64_t node, std::string_view alarm) {
+  const auto member = survey.find(node);
+  return member != survey.end() && member->second.report &&
+         std::ranges::count(member->second.report->alarms, alarm) > 0;
 }
 
 bool IsMajority(const NodeIds& nodes, const NodeIds& voters) {
@@ -108,9 +115,27 @@ std::vector<std::string> GroupsWithoutQuorum(const Survey& survey) {
   if (views.empty()) return {"(catalogue)"};
   std::vector<std::string> names;
   for (const auto& [group, view] : views) {
-    if (!view.replica->has_quorum) names.push_back(view.replica->name);
+    // A voter that has not replied here may still be reachable for the others.
+    NodeIds with_space = view.replica->voters;
+    std::erase_if(with_space,
+                  [&](std::int64_t node) { return HasAlarm(survey, node, "disk_low"); });
+    const bool is_full =
+        !view.replica->voters.empty() && !IsMajority(with_space, view.replica->voters);
+    if (!view.replica->has_quorum || is_full) names.push_back(view.replica->name);
   }
   return names;
+}
+
+std::vector<std::string> Stalls(const Survey& survey) {
+  std::vector<std::string> stalls;
+  for (const auto& member : survey) {
+    for (const char* const alarm : {"disk_stalled", "state_store_stalled", "no_leader",
+                                    "replica_stalled", "restore_incomplete"}) {
+      if (HasAlarm(survey, member.first, alarm))
+        stalls.push_back(absl::StrCat("node ", member.first, " has the alarm ", alarm));
+    }
+  }
+  return stalls;
 }
 
 std::vector<std::string> ReasonsNotToStop(const Survey& survey, std::int64_t node) {

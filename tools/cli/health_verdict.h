@@ -12,6 +12,9 @@ namespace quorate::cli {
 // the others are connected to it.
 std::vector<std::string> GroupsWithoutQuorum(const Survey& survey);
 
+// The members that run but make no progress, each with its alarm.
+std::vector<std::string> Stalls(const Survey& survey);
+
 // Why the node should keep running; empty: it is safe to stop. Only members that have reported count towards the quorum
 // that remains.
 std::vector<std::string> ReasonsNotToStop(const Survey& survey, std::int64_t node);

@@ -52,7 +52,8 @@ constexpr Topic kTopics[] = {
      "verify\nverify --phases 2 --seconds 4"},
     {"status", "", "show the members and the leader of each namespace", "",
      "status\nstatus --at 10.0.0.5:7001"},
-    {"health", "[--safe-to-stop NODE] [--wait 3]", "ask all members; exit code 1 without a quorum",
+    {"health", "[--safe-to-stop NODE] [--wait 3]",
+     "ask all members; exit code 1 without a quorum or if one is stalled",
      "  --safe-to-stop NODE  exit code 0 only if every namespace keeps a quorum of caught-up\n"
      "                       replicas without that node\n"
      "  --wait SECONDS       retry for this long before reporting a failure\n"

@@ -52,11 +52,14 @@ absl::StatusOr<RespReply> RetryingClient::Send(const Command& command) {
   if (!connection_) {
     absl::StatusOr<Connection> opened = Connection::Open(asking_.nodes, kConnectMs, asking_.as);
     if (!opened.ok()) return opened.status();
-    if (!asking_.space.empty()) {
-      const absl::StatusOr<RespReply> used = opened->Ask({"NS.USE", asking_.space});
-      if (!used.ok()) return used.status();
+    const Command use = {"NS.USE", asking_.space};
+    for (const Command& first :
+         {Command(greeting_.begin(), greeting_.end()), asking_.space.empty() ? Command() : use}) {
+      if (first.empty()) continue;
+      const absl::StatusOr<RespReply> reply = opened->Ask(first);
+      if (!reply.ok()) return reply.status();
       // The node may not have heard of the namespace yet.
-      if (used->is_error()) return absl::UnavailableError(used->text);
+      if (reply->is_error()) return absl::UnavailableError(reply->text);
     }
     connection_ = *std::move(opened);
   }

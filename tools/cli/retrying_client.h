@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "tools/cli/asking.h"
@@ -31,6 +32,8 @@ class RetryingClient {
   RespReply AskOnce(const Command& command);
   // false: the namespace does not exist.
   bool Use(const std::string& name_space);
+  // Sent first on each later connection.
+  void SetGreeting(std::vector<std::string> command) { greeting_ = std::move(command); }
   // For cleaning up after Ctrl-C.
   void IgnoreInterrupt() { hears_interrupt_ = false; }
 
@@ -39,6 +42,7 @@ class RetryingClient {
 
   Asking asking_;  // `space` is the selected namespace
   std::optional<Connection> connection_;
+  std::vector<std::string> greeting_;
   bool hears_interrupt_ = true;
 };
 

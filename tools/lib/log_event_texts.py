@@ -45,7 +45,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'node.ends': (
             'A graceful shutdown has begun; `signal` is the number of the signal. The node transfers its leaderships and finishes '
             'pending requests, for at most 8 seconds.', ''),
-        'node.ended': ('The graceful shutdown is complete. The exit code is 0.', ''),
+        'node.ended': ('The shutdown is complete. The exit code is 0. With `why`, the disk hung and the node did not wait for it.', ''),
         'node.stopped': (
             'A fatal error stopped the node: corrupt data or an old copy of the data directory (exit code 65), or a failed disk '
             'operation (74).',
@@ -71,7 +71,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'Find out what connects to the peer port, such as a port scanner or a misconfigured node.'),
         'peer.unknown_yet': (
             'A node of this cluster has connected that this node does not know as a member yet. This is normal while a member is '
-            'being added.', ''),
+            'being added, and when a removed node returns.', ''),
         'peer.frame_rejected': (
             'A frame was dropped because it does not belong to the current link. [The reasons](#rejected-frames) are listed below.',
             'Depends on the reason.'),
@@ -90,6 +90,11 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'cluster.version': (
             'This node now uses this [cluster version](../operate/upgrades.md#cluster-version). A version above 1 is also logged after '
             'each start.', ''),
+        'node.restored': (
+            'Every history has restarted after [a restore of all data directories](../operate/storage.md#copies-of-a-data-directory), '
+            'and the file `DATA/RESTORED` is removed.', ''),
+        'alarm.raised': ('The node has raised this alarm.', 'See [alarms](../operate/operations.md#alarms).'),
+        'alarm.cleared': ('The cause of this alarm has ended.', ''),
         'clock.skewed': (
             'The node\'s wall clock is more than a second from cluster time. `wall_minus_cluster_ms` is the difference, as a string.',
             'Check NTP on this node. If every node logs it, see [clocks](../operate/clocks.md#recovering-from-a-wrong-cluster-time).'),
@@ -99,6 +104,10 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'namespace.leader': (
             'This node has learned of a different leader of the namespace, or of the first one since it started.',
             'If leaders change often, look for slow disks, an unreliable network or `loop.stalled`.'),
+        'namespace.writes_left_behind': (
+            'This node was removed from the cluster, and the members lack so many entries of its writes to this eventual '
+            'namespace. An entry holds one write or a batch of them.',
+            'Keep the data directory if you need them; see [removed nodes](../operate/members.md#removed-nodes).'),
         'namespace.state_lost': (
             'The state store is missing or older than the log. The node answers `LOADING` for the namespace until it has a snapshot.',
             'Wait for `namespace.repaired`. See [lost state store](../operate/storage.md#lost-state-store).'),
@@ -165,10 +174,10 @@ The values of `why` in `peer.frame_rejected`:
 | Reason | Meaning | What to do |
 |---|---|---|
 | `older-attempt`, `other-session` | The frame belongs to an earlier connection. | Nothing; this is normal after a reconnect. |
-| `other-cluster`, `other-node` | The frame names another cluster, sender or receiver. | Compare the settings of both nodes. |
-| `other-protocol` | The peer speaks an unknown peer protocol. | See [upgrades](../operate/upgrades.md). |
+| `other-cluster`, `other-node` | The frame names another cluster, cluster ID, sender or receiver. | Compare the settings of both nodes. |
+| `other-protocol` | The peer speaks an unknown peer protocol, or one without the cluster's ID. | See [upgrades](../operate/upgrades.md). |
 | `older-incarnation` | The peer runs on a data directory that was replaced. | Stop that process. |
 | `older-boot` | The frame is from a past boot, or the peer runs on an old copy. | If it repeats, stop the copy and replace the member. |
 | `other-disk` | One node's data directory is not the one that the other has seen under its ID. | Replace the wiped or copied member. |
-| `own-past` | The peer has seen a later boot of this node, so this node runs on an old copy. It stops. | Replace this member. |
+| `own-past` | The peer has seen a later boot of this node, so this node runs on an old copy, or the peer belongs to another cluster. See [cluster identity](../operate/members.md#cluster-identity). | If the node stops, replace this member. |
 '''

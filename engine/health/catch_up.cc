@@ -1,6 +1,7 @@
-#include "node/monitor/catch_up.h"
+#include "engine/health/catch_up.h"
 
 #include <algorithm>
+#include <utility>
 #include <variant>
 
 #include "engine/raft/quorum.h"
@@ -57,6 +58,8 @@ void CatchUp::OnInput(const Input& input, MonoTime now) {
     OnFrame(*frame, now);
   } else if (const auto* const merged = std::get_if<Merged>(&input)) {
     Touched(merged->group);
+  } else if (const auto* const chunk = std::get_if<ChunkInstalled>(&input)) {
+    if (chunk->ok) snapshot_progress_at_ = now;
   } else if (const auto* const up = std::get_if<LinkUp>(&input)) {
     contacts_[up->peer] = {now, now};
     DoubtGroupsLedBy(up->peer, now);
@@ -134,6 +137,7 @@ void CatchUp::Update(const Replica& replica, MonoTime now) {
     group.is_new = group.is_touched = false;
     FollowLeader(*raft, now, group);
     Examine(replica, *raft, now, group);
+    NoteProgress(replica, *raft, now, group);
   }
   touched_.clear();
   if (FreshnessOf(kSystemGroup) != Freshness::kCaughtUp) {
@@ -180,9 +184,34 @@ void CatchUp::Examine(const Replica& replica, const Raft& raft, MonoTime now, Gr
     }
     return has_ended;
   };
+  if (group.round && group.round->configuration != raft.configuration_index()) group.round.reset();
   if (group.round && !advance(*group.round)) return;
   group.round = NextRound(raft, era, group, now);
   if (advance(*group.round)) group.round.reset();
+}
+
+void CatchUp::NoteProgress(const Replica& replica, const Raft& raft, MonoTime now, Group& group) {
+  // A leader that has lost its quorum steps down within an election timeout, so one that lasts longer works.
+  const bool is_led = raft.leader() != NodeId() &&
+                      (raft.log().TermAt(raft.commit()) == raft.term() ||
+                       now - raft.leader_changed_at() > replica.options().election_timeout_max * 2);
+  group.unled_since = is_led ? kNever : std::min(group.unled_since, now);
+
+  // Checking and flushing a large snapshot takes long. A disk that hangs meanwhile has an alarm of its own.
+  const std::optional<Incoming>& incoming = raft.incoming();
+  if (incoming &&
+      (incoming->installing != PortRequest() || incoming->phase > InstallPhase::kWaiting))
+    snapshot_progress_at_ = now;
+  std::uint64_t progress = raft.applied().value();
+  if (const Era* const era = replica.era(raft.group())) {
+    const VersionVector merged = era->merged();
+    for (const OriginAt& at : merged.origins()) progress += at.seq.value();
+  }
+  const bool lacks = group.round || (raft.leads() && raft.applied() < raft.log().last().index);
+  const bool has_gained = std::exchange(group.progress, progress) != progress;
+  group.stalled_since = !lacks || !is_led ? kNever
+                        : has_gained      ? now
+                                          : std::min(group.stalled_since, now);
 }
 
 // A member that stays silent is loading, or in another era: it is not waited for, as long as a majority has reported.
@@ -206,6 +235,7 @@ CatchUp::Round CatchUp::NextRound(const Raft& raft, const Era* era, const Group&
               .is_informed = knows_commit && now >= group.trusted_from,
               .commit = std::max(
                   {raft.commit(), group.commit, leader == nullptr ? Index() : leader->barrier}),
+              .configuration = raft.configuration_index(),
               .era = raft.mode().era,
               .writes = {}};
   if (era == nullptr) return round;
@@ -214,7 +244,7 @@ CatchUp::Round CatchUp::NextRound(const Raft& raft, const Era* era, const Group&
   const bool has_caught_up = group.freshness == Freshness::kCaughtUp;
   int reports = 0;
   for (const auto& [peer, vector] : group.vectors) {
-    if (vector.era != round.era) continue;
+    if (vector.era != round.era || !raft.configuration().IsMember(peer)) continue;
     if (has_caught_up && reports > 0) {
       round.writes.Meet(vector.have);
     } else {
@@ -237,6 +267,18 @@ Duration CatchUp::LagOf(GroupId group, MonoTime now) const {
   const auto found = groups_.find(group);
   if (found == groups_.end() || !found->second.round) return {};
   return now - found->second.round->started_at;
+}
+
+Duration CatchUp::StalledFor(GroupId group, MonoTime now) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end() || found->second.stalled_since == kNever) return {};
+  return now - std::max(found->second.stalled_since, snapshot_progress_at_);
+}
+
+Duration CatchUp::LeaderlessFor(GroupId group, MonoTime now) const {
+  const auto found = groups_.find(group);
+  if (found == groups_.end() || found->second.unled_since == kNever) return {};
+  return now - found->second.unled_since;
 }
 
 }  // namespace quorate

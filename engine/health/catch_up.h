@@ -1,4 +1,4 @@
-// node/monitor/catch_up.h — whether each of this node's replicas has caught up with the cluster.
+// engine/health/catch_up.h — whether each of this node's replicas has caught up with the cluster.
 //
 // Model: a replica does not record how far the others are, so this is read from their messages: the leader's commit index, and
 //   in an eventual namespace the version vectors of the connected members. Under load the target moves, so progress is measured
@@ -41,12 +41,18 @@ class CatchUp {
   Freshness FreshnessOf(GroupId group) const;
   // For how long the replica has lacked something that it knows of.
   Duration LagOf(GroupId group, MonoTime now) const;
+  // For how long it has lacked something without gaining anything. Waiting for a snapshot does not count while the node
+  // receives any.
+  Duration StalledFor(GroupId group, MonoTime now) const;
+  // For how long it has had no leader that is known to work.
+  Duration LeaderlessFor(GroupId group, MonoTime now) const;
 
  private:
   struct Round {
     MonoTime started_at;
     bool is_informed = false;  // the target was complete and current
     Index commit;
+    Index configuration;  // only its members count
     std::uint32_t era = 0;
     VersionVector writes;
   };
@@ -66,6 +72,9 @@ class CatchUp {
     MonoTime trusted_from = {};  // messages that arrive earlier may be old
     std::map<NodeId, PeerVector> vectors;
     std::optional<Round> round;
+    std::uint64_t progress = 0;  // changes whenever the replica gains anything
+    MonoTime stalled_since = kNever;
+    MonoTime unled_since = kNever;
   };
   struct Contact {
     MonoTime linked_at;
@@ -79,11 +88,13 @@ class CatchUp {
   static void Doubt(Group& group);
   static void FollowLeader(const Raft& raft, MonoTime now, Group& group);
   void Examine(const Replica& replica, const Raft& raft, MonoTime now, Group& group) const;
+  void NoteProgress(const Replica& replica, const Raft& raft, MonoTime now, Group& group);
   bool HasAllVectors(const Raft& raft, const Group& group, MonoTime now) const;
   Round NextRound(const Raft& raft, const Era* era, const Group& group, MonoTime now) const;
 
   std::map<GroupId, Group> groups_;
   std::vector<GroupId> touched_;
+  MonoTime snapshot_progress_at_;       // of any group
   std::map<NodeId, Contact> contacts_;  // of the connected peers
   // The catalogue's index when it caught up: a namespace that is created later starts with nothing to fetch.
   std::optional<Index> catalogue_caught_up_at_;

@@ -1,0 +1,64 @@
+// engine/health/health_monitor.h — whether a node is ready for clients, and which alarms it raises.
+//
+// Model: it watches every step of a replica and changes nothing. The host owns it, so the simulator checks the same
+//   alarms that an operator sees.
+// Time: it has no timer. A node steps at least once a second, so an alarm is late by at most that.
+// Source: docs/operate/operations.md.
+#pragma once
+#include <array>
+#include <cstddef>
+#include <cstdint>
+
+#include "engine/health/catch_up.h"
+#include "engine/replica.h"
+
+namespace quorate {
+
+// Whether the state of this node's replica can be trusted.
+enum class ReplicaHealth : std::uint8_t {
+  kOk,
+  kLost,      // the state store lacks the namespace; a snapshot is awaited
+  kDiverged,  // a majority has a different state; a snapshot is awaited
+  kMismatch,  // another member has a different state, and this replica is not outvoted
+};
+const char* NameOf(ReplicaHealth health);
+ReplicaHealth HealthOf(const Replica& replica, const Raft& raft);
+
+struct Alarm {
+  const char* name = "";  // an interface: metrics and `quorate health` show it
+  bool is_active = false;
+};
+
+class HealthMonitor {
+ public:
+  // After this long without a leader, or without progress, a replica raises an alarm.
+  static Duration AlarmAfter(const Options& options) { return options.election_timeout_max * 8; }
+
+  void OnStart(MonoTime now) { now_ = now; }
+  // Before and after each step.
+  void OnInput(const Input& input, MonoTime now);
+  void OnStepped(const Replica& replica);
+  // At the end of each event-loop iteration.
+  void Update(const Replica& replica);
+
+  // Why the node as a whole is not ready; nullptr: no reason.
+  static const char* WhyNodeNotReady(const Replica& replica, MonoTime now);
+  // Why this node's replica of the group is not ready; nullptr: it is. The catalogue and eventual namespaces stay ready
+  // without a leader, because they still serve.
+  const char* WhyNotReady(const Replica& replica, GroupId group, MonoTime now) const;
+  // Whether the replica has lacked something for `AlarmAfter` without gaining anything, although it has a leader.
+  bool IsStalled(const Replica& replica, const Raft& raft, MonoTime now) const;
+  // Every alarm that the engine knows, active or not.
+  static constexpr std::size_t kAlarms = 13;
+  std::array<Alarm, kAlarms> Alarms(const Replica& replica, Now now) const;
+
+  const CatchUp& catch_up() const { return catch_up_; }
+
+ private:
+  CatchUp catch_up_;
+  MonoTime now_;  // of the last step
+  MonoTime sweep_at_;
+  bool has_link_changed_ = true;  // in the last step
+};
+
+}  // namespace quorate

@@ -1,0 +1,155 @@
+// Bad disks, wrong membership changes and alarms, on a cluster of real hosts.
+#include <gtest/gtest.h>
+
+#include <set>
+#include <string>
+
+#include "tests/cluster/cluster.h"
+
+namespace quorate::availability_test {
+namespace {
+
+constexpr NodeId kA{1};
+constexpr NodeId kB{2};
+constexpr NodeId kC{3};
+
+using Names = std::set<std::string>;
+
+class Availability : public testing::Test {
+ protected:
+  Availability() {
+    cluster_.Run(Seconds(3));
+    Transfer(kA);
+  }
+
+  void Transfer(NodeId target) {
+    cluster_.Feed(target, TransferLeadership{kDefaultNamespace, target});
+    cluster_.Run(Seconds(1));
+  }
+  Outcome OutcomeOf(RequestId id) {
+    cluster_.Run(Seconds(3));
+    return cluster_.AnswerTo(id)->outcome;
+  }
+  Outcome Change(NodeId at, const ChangeMembers& change) {
+    return OutcomeOf(
+        cluster_.Ask(at, RequestKind::kCatalogue, kSystemGroup, EncodeCatalogueCommand(change)));
+  }
+  bool TakesWrites(NodeId node) {
+    return OutcomeOf(cluster_.AskPut(node, "k", "v")).kind == OutcomeKind::kDone;
+  }
+  Names AlarmsOf(NodeId node) {
+    const Host& host = *cluster_.host(node);
+    Names names;
+    for (const Alarm& alarm : host.health().Alarms(host.replica(), cluster_.NowAt(node))) {
+      if (alarm.is_active) names.insert(alarm.name);
+    }
+    return names;
+  }
+  DiskCondition DiskOf(NodeId node) { return cluster_.host(kB)->replica().peers().DiskOf(node); }
+  void StallStateStore(NodeId node) {
+    cluster_.Feed(node, StateBacklog{true});
+    cluster_.Run(Seconds(1));
+    cluster_.Feed(node, StateBacklog{false});
+    cluster_.Run(Seconds(1));
+  }
+
+  Cluster cluster_{3};
+};
+
+TEST_F(Availability, AHealthyClusterHasOneIdAndNoAlarm) {
+  cluster_.Run(Seconds(10));
+  const ClusterId id = cluster_.host(kA)->replica().cluster_id();
+  EXPECT_NE(id, ClusterId());
+  cluster_.Restart(kC);
+  cluster_.Run(Seconds(1));
+  for (const NodeId node : {kA, kB, kC}) {
+    EXPECT_EQ(AlarmsOf(node), Names{});
+    EXPECT_EQ(cluster_.host(node)->replica().cluster_id(), id);
+  }
+}
+
+TEST_F(Availability, ALeaderWhoseStateStoreStallsHandsOverAndGetsNoTransfer) {
+  cluster_.Feed(kA, StateBacklog{true});
+  EXPECT_TRUE(TakesWrites(kB));
+  EXPECT_NE(cluster_.LeaderOf(), kA);
+  EXPECT_TRUE(AlarmsOf(kA).contains("state_store_stalled"));
+  const Term term = cluster_.raft(kB).term();
+  Transfer(kA);
+  EXPECT_EQ(cluster_.raft(kB).term(), term);
+  cluster_.Feed(kA, StateBacklog{false});
+  EXPECT_TRUE(TakesWrites(kA));
+  EXPECT_EQ(AlarmsOf(kA), Names{});
+}
+
+TEST_F(Availability, EachRelapseOfADiskIsRememberedTwiceAsLong) {
+  const Duration memory = DiskMonitor::Memory(cluster_.options());
+  StallStateStore(kA);
+  EXPECT_EQ(DiskOf(kA), DiskCondition::kRecovered);
+  cluster_.Run(memory + Seconds(1));
+  EXPECT_EQ(DiskOf(kA), DiskCondition::kHealthy);
+  StallStateStore(kA);
+  StallStateStore(kA);
+  cluster_.Run(memory * 3);
+  EXPECT_EQ(DiskOf(kA), DiskCondition::kRecovered);
+  EXPECT_EQ(AlarmsOf(kA), Names{"disk_flapping"});
+  cluster_.Run(memory + Seconds(1));
+  EXPECT_EQ(DiskOf(kA), DiskCondition::kHealthy);
+  EXPECT_EQ(AlarmsOf(kA), Names{});
+}
+
+TEST_F(Availability, ARemovalThatNeedsADeadMemberIsRefused) {
+  cluster_.Crash(kC);
+  EXPECT_EQ(Change(kB, {NodeId(), "", kA}).refusal, Refusal::kQuorumAtRisk);
+  EXPECT_TRUE(TakesWrites(kB));
+  EXPECT_EQ(Change(kB, {NodeId(), "", kC, true}).kind, OutcomeKind::kDone);
+  EXPECT_EQ(cluster_.raft(kB).configuration().Members(), (NodeSet{kA, kB}));
+}
+
+TEST_F(Availability, ARemovalWaitsForAMemberThatHasJustFailedAndCanBeCancelled) {
+  cluster_.Isolate(kC);
+  ASSERT_EQ(Change(kB, {NodeId(), "", kA}).kind, OutcomeKind::kDone);
+  EXPECT_TRUE(TakesWrites(kB));
+  EXPECT_EQ(DecodeCatalogueReply(Change(kB, {kA, "", NodeId()}).result.bytes()).value().status,
+            CatalogueStatus::kMembersChanged);
+  cluster_.Heal();
+  cluster_.Run(Seconds(3));
+  EXPECT_EQ(cluster_.raft(kB).configuration().incoming, (NodeSet{kA, kB, kC}));
+}
+
+TEST_F(Availability, OfTwoRemovedVotersTheDeadOneLeavesFirst) {
+  const CreateNamespace carts{"carts", Mode::kEventual};
+  OutcomeOf(cluster_.Ask(kB, RequestKind::kCatalogue, kSystemGroup, EncodeCatalogueCommand(carts)));
+  cluster_.Crash(kC);
+  cluster_.Ask(kB, RequestKind::kCatalogue, kSystemGroup,
+               EncodeCatalogueCommand(ChangeMembers{NodeId(), "", kC, true}));
+  cluster_.Run(Milliseconds(10));
+  ASSERT_EQ(Change(kB, {NodeId(), "", kA}).kind, OutcomeKind::kDone);
+  for (const GroupId group : {kDefaultNamespace, GroupId(1), kSystemGroup})
+    EXPECT_EQ(cluster_.raft(kB, group).configuration().Members(), NodeSet{kB});
+}
+
+TEST_F(Availability, ARemovedNodeIsToldAndRemembersIt) {
+  cluster_.Crash(kC);
+  Change(kA, {NodeId(), "", kC, true});
+  cluster_.Boot(kC);
+  cluster_.Run(Seconds(2));
+  cluster_.Isolate(kC);
+  cluster_.Restart(kC);
+  EXPECT_EQ(OutcomeOf(cluster_.AskPut(kC, "k", "v")).refusal, Refusal::kRemoved);
+  EXPECT_TRUE(AlarmsOf(kC).contains("removed"));
+}
+
+TEST_F(Availability, ANodeWithoutALeaderRaisesAnAlarmUntilItHasOne) {
+  cluster_.Isolate(kC);
+  cluster_.Run(Seconds(1));
+  EXPECT_EQ(AlarmsOf(kC), Names{});
+  cluster_.Run(HealthMonitor::AlarmAfter(cluster_.options()));
+  EXPECT_EQ(AlarmsOf(kC), Names{"no_leader"});
+  EXPECT_EQ(AlarmsOf(kA), Names{});
+  cluster_.Heal();
+  cluster_.Run(Seconds(1));
+  EXPECT_EQ(AlarmsOf(kC), Names{});
+}
+
+}  // namespace
+}  // namespace quorate::availability_test
