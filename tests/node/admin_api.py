@@ -26,6 +26,15 @@ def metrics(cluster, node):
     return {name.removeprefix('quorate_'): float(value) for name, value in samples}
 
 
+def alarms(cluster, node):
+    """The names of the active ones."""
+    return {name.split('"')[1] for name, value in metrics(cluster, node).items() if name.startswith('alarm{') and value == 1}
+
+
+def wait_until_version(cluster, version, *nodes):
+    wait_until(lambda: all(metrics(cluster, node)['cluster_version'] == version for node in nodes), f'nodes {nodes} use version {version}')
+
+
 def is_ready(cluster, node):
     return get(cluster, node, '/readyz').status == 200
 

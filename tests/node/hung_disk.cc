@@ -1,5 +1,6 @@
 // Preloaded into a node. While the symbolic link named by HUNG_DISK exists, calls on every path
 // that contains its target hang. A call that hangs creates the link `$HUNG_DISK.CALL`.
+// Likewise, the link named by SLOW_DISK makes syncs take 100 ms longer.
 #include <dlfcn.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -28,7 +29,12 @@ void HangOn(const char* call, const char* path) {
 }
 
 void HangOnDescriptor(const char* call, int fd) {
-  HangOn(call, TargetOf("/proc/self/fd/" + std::to_string(fd)).c_str());
+  constexpr useconds_t kDelayUs = 100'000;
+  const std::string path = TargetOf("/proc/self/fd/" + std::to_string(fd));
+  HangOn(call, path.c_str());
+  const char* const link = std::getenv("SLOW_DISK");
+  const std::string part = link == nullptr ? "" : TargetOf(link);
+  if (!part.empty() && path.find(part) != std::string::npos) usleep(kDelayUs);
 }
 
 template <class Result, class... Arguments>

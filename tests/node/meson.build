@@ -47,6 +47,7 @@ shell_tests = {
 }
 python_tests = {
   'abuse_test': [quorate],
+  'availability_test': [quorate, quorate_node],
   'backup_test': [quorate, quorate_node],
   'certificates_test': [quorate, quorate_node],
   'clocks_and_settings_test': [quorate_node, mock_clock],
@@ -55,6 +56,7 @@ python_tests = {
   'deployment_test': [quorate, quorate_node],
   'descriptors_test': [quorate_node],
   'disk_full_test': [quorate, quorate_node, quorate_sim],
+  'gray_disk_test': [quorate, quorate_node, hung_disk],
   'health_test': [quorate, quorate_node],
   'hung_disk_test': [quorate_node, hung_disk],
   'monitoring_test': [quorate_node],
@@ -123,6 +125,7 @@ grpc_tests = {
   'history_test': [quorate, quorate_node],
   'peer_address_test': [quorate, quorate_node],
   'requests_test': [quorate_node],
+  'restore_test': [quorate, quorate_node],
   'secret_rotation_test': [quorate_node],
 }
 foreach name, programs : grpc_tests
