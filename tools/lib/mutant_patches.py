@@ -15,7 +15,7 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATCHES = ROOT / 'tests' / 'mutants'
-MAY_TOUCH = ('engine/', 'storage/')
+MAY_TOUCH = ('engine/', 'storage/', 'net/')
 MAX_LINES = 10
 # Rows of the catalogue of known bugs that speak of the consensus core, its storage and its sessions, of eventual
 # namespaces and of switching between the modes: letter, how many.
