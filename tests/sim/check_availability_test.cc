@@ -21,7 +21,7 @@ constexpr const char* kLong = R"(["2s","4s"])";
 RunConfig ConfigOf(const char* election_timeout, const char* faults, const char* workload) {
   const std::string text = absl::StrCat(
       R"({"format":1,"about":"Faults at 7 s.","time":{"horizon":"16s"},"disk":{"sync":"1ms"},
-          "cluster":{"nodes":3,"options":{"heartbeat":"50ms","request_timeout":"10s","election_timeout":)",
+          "cluster":{"nodes":3,"options":{"heartbeat":"50ms","request_timeout":"15s","election_timeout":)",
       election_timeout, R"(}},"workload":{"rate":"10/s","timeout":"20s",)", workload,
       R"(},"schedule":[{"at":"5s","do":"transfer","to":1},)", faults, "]}");
   return Draw(ParseScenario(text, "faults.json").value(), 1);
