@@ -360,7 +360,7 @@ void Replica::ApplyCatalogue(ReplicaContext& context, const RaftEvents::Catalogu
 void Replica::FollowCatalogue(ReplicaContext& context, Index applied) {
   system_.NoteApplied(groups_.at(kSystemGroup), applied);
   time_.FollowCalendar(catalogue(), context.step.now.mono);
-  if (membership_.OnCatalogueChanged(catalogue())) {
+  if (membership_.OnCatalogueChanged(catalogue(), context.step.now.mono)) {
     modes_.eras().UpdateWriters(catalogue());
     heartbeats_.WakeUp(context, groups_.Led());
   }

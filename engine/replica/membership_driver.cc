@@ -100,8 +100,9 @@ bool MembershipDriver::HasWantedMembers(const Catalogue& catalogue, const Raft& 
                      [&](NodeId node) { return wanted.contains(node); });
 }
 
-bool MembershipDriver::OnCatalogueChanged(const Catalogue& catalogue) {
+bool MembershipDriver::OnCatalogueChanged(const Catalogue& catalogue, MonoTime now) {
   if (std::exchange(members_at_, catalogue.members_at()) == catalogue.members_at()) return false;
+  seen_at_ = now;
   handovers_.clear();  // a member that they wait for may have been declared lost
   return true;
 }
@@ -142,13 +143,21 @@ void MembershipDriver::DriveGroup(ReplicaContext& context, const EraTable& eras,
     if (raft.group() == kSystemGroup && raft.applied() != raft.log().last().index) return;
     change.changes.push_back({ChangeKind::kAddLearner, node});
   }
-  if (!change.changes.empty()) {
-    ProposeMembers(context.step, raft, change);
-  } else if (raft.mode().mode != Mode::kEventual) {
+  if (!change.changes.empty()) return ProposeMembers(context.step, raft, change);
+  if (!HasHeardWantedMajority(context)) return;
+  if (raft.mode().mode != Mode::kEventual) {
     ChangeStrong(context, raft, std::move(change));
   } else if (ReplicasAreReady(context, eras, raft)) {
     ChangeEventual(context, raft, std::move(change));
   }
+}
+
+bool MembershipDriver::HasHeardWantedMajority(const ReplicaContext& context) const {
+  const MemberMap& wanted = context.catalogue.members();
+  const auto heard = std::count_if(wanted.begin(), wanted.end(), [&](const auto& member) {
+    return member.first == context.self() || context.step.peers.HeardSince(member.first, seen_at_);
+  });
+  return 2 * static_cast<std::size_t>(heard) > wanted.size();
 }
 
 void MembershipDriver::ChangeStrong(ReplicaContext& context, Raft& raft,

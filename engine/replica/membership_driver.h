@@ -4,10 +4,12 @@
 //   * A new member is a learner first. Once all new members have caught up, one entry promotes them and removes others.
 //   * A node joins the system group first and leaves it last, because that group lists the namespaces and members. So
 //     each namespace's log records that it has followed the catalogue, even if its members stay the same.
+//   * Voters change only once a majority of the wanted members has been heard after the request. One that failed just
+//     before it still counts as in contact, and the change could not be taken back.
 //   * A leader with an old catalogue never undoes a later change (`Configuration::ordered_at`).
 // Eventual eras: a write may be on one replica only, so voters change one at a time. Each change waits until the
 //   remaining members hold what any member held once all knew of the previous change. A leaving member loses its vote
-//   first, which stops its writes. A member that was declared lost is waited for only while it is reachable.
+//   first, which stops its writes. A member that was declared lost is waited for only while it is reachable and its disk works.
 // Source: docs/operate/members.md.
 #pragma once
 #include <cstdint>
@@ -23,7 +25,7 @@ class MembershipDriver {
   static bool HasWantedMembers(const Catalogue& catalogue, const Raft& raft);
 
   // Returns whether the catalogue's members have changed since the last call.
-  bool OnCatalogueChanged(const Catalogue& catalogue);
+  bool OnCatalogueChanged(const Catalogue& catalogue, MonoTime now);
   // Proposes the next change in each group that this node leads. Once per heartbeat.
   void Drive(ReplicaContext& context, const EraTable& eras);
   void Forget(GroupId group) { handovers_.erase(group); }
@@ -39,11 +41,13 @@ class MembershipDriver {
   };
 
   void DriveGroup(ReplicaContext& context, const EraTable& eras, Raft& raft);
+  bool HasHeardWantedMajority(const ReplicaContext& context) const;
   void ChangeStrong(ReplicaContext& context, Raft& raft, ChangeConfiguration change);
   bool ReplicasAreReady(const ReplicaContext& context, const EraTable& eras, const Raft& raft);
 
   std::map<GroupId, Handover> handovers_;  // of groups that this node leads
   Index members_at_;                       // the last `Catalogue::members_at` that was seen
+  MonoTime seen_at_;
 };
 
 }  // namespace quorate

@@ -275,14 +275,18 @@ void AvailabilityMonitor::LookAtAlarms(const Machine& machine) {
 void AvailabilityMonitor::LookAtRemoved(const Machine& machine, const Soundness& sound) {
   const NodeId node = machine.id();
   const CatalogueModel& model = shared_.catalogue.model();
-  if (!model.WasWanted(node) || model.IsWanted(node)) return;
+  if (!model.WasWanted(node) || model.IsWanted(node)) {
+    removed_by_.erase(node);
+    return;
+  }
+  const Index removed_by = removed_by_.try_emplace(node, model.applied()).first->second;
   const Endpoint at = shared_.EndpointOf(node);
   for (const auto& member : machines_) {
     const Endpoint to = shared_.EndpointOf(member->id());
     const Raft* const system = RaftOf(*member, kSystemGroup);
     const bool reaches = to != at && sound.nodes[at] && sound.nodes[to] && sound.IsLinked(at, to) &&
                          member->replica()->cluster_version() >= kClusterVersion4 &&
-                         system->applied() == model.applied() &&
+                         system->applied() >= removed_by &&
                          !system->ConfigurationAt(system->applied()).configuration.IsMember(node);
     if (TrueFor(reaches_member_since_[{node, member->id()}], reaches) >
         2 * options_.election_timeout_max.ns + kNoticeIntervalNs)

@@ -70,6 +70,8 @@ class AvailabilityMonitor {
   std::map<std::pair<GroupId, NodeId>, std::optional<std::int64_t>> leads_slowly_since_;
   std::map<NodeId, Hang> hangs_;
   std::map<GroupId, const Machine*> leaders_;  // at the last look that found one
+  std::map<NodeId, Index>
+      removed_by_;  // an index of the catalogue at which the node was no longer wanted
   // By removed node and member.
   std::map<std::pair<NodeId, NodeId>, std::optional<std::int64_t>> reaches_member_since_;
   std::optional<std::int64_t> whole_since_;

@@ -106,6 +106,8 @@ TEST_F(Availability, ARemovalThatNeedsADeadMemberIsRefused) {
 }
 
 TEST_F(Availability, ARemovalWaitsForAMemberThatHasJustFailedAndCanBeCancelled) {
+  cluster_.Feed(kB, TransferLeadership{kSystemGroup, kB});
+  Transfer(kB);
   cluster_.Isolate(kC);
   ASSERT_EQ(Change(kB, {NodeId(), "", kA}).kind, OutcomeKind::kDone);
   EXPECT_TRUE(TakesWrites(kB));
