@@ -31,8 +31,8 @@ bool HoldsAtSomeTime(const KvReply& reply, const MergedRows& merged, const IsRig
 }
 
 // A page may end early at a deleted or expired key. It must then be right for the range up to that key.
-ModelTxn RunWithShortPages(Txn txn, const TxnResult& told, const ModelRows& rows,
-                           const TxnRules& rules) {
+ModelTxn RunWithShortPages(Txn txn, const TxnResult& told, const ModelRows& rows, TxnRules rules) {
+  if (!ShapeOf(txn).Fits(rules.sizes)) return RunReferenceTxn(txn, rows, rules);
   const std::span<TxnOp> ops =
       told.status == ReplyStatus::kOk ? std::span<TxnOp>(txn.then) : txn.otherwise;
   std::vector<std::size_t> shortened;
@@ -43,6 +43,7 @@ ModelTxn RunWithShortPages(Txn txn, const TxnResult& told, const ModelRows& rows
         (!range->to.empty() && *next >= range->to))
       continue;
     range->to = *next;
+    rules.sizes.max_batch_bytes += next->size();  // the client did not send that key
     shortened.push_back(i);
   }
   ModelTxn expected = RunReferenceTxn(txn, rows, rules);
