@@ -167,7 +167,10 @@ configure() {
   [ $# -ne 0 ] || set -- -Doptimization=1 -Ddebug=false
   case $* in
     *b_lto=true*) linker=bfd ;; # lld cannot read GCC's intermediate code
-    *) linker=lld ;;
+    *-Doptimization=[01]*) linker=lld ;;
+    # At -O2 GCC can emit an empty function part. lld 14 then drops the unwind entry of the next function, and an
+    # exception that passes through it ends the program.
+    *) linker=bfd ;;
   esac
   if ! CXX="ccache $compiler" CXX_LD=$linker meson setup -Dtests=disabled "$@" "$folder" "$root" >"$folder/setup.log" 2>&1; then
     cat "$folder/setup.log" >&2
