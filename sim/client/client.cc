@@ -148,8 +148,9 @@ bool Client::OnTurn(const Event& event) {
   std::vector<ClientRequestItem> pipeline;
   bool has_acted = !script_.empty();
   // The steps of a pipeline have the same time.
-  for (const ScriptedOperation* first = has_acted ? script_.front() : nullptr; !script_.empty();) {
+  for (const ScriptedOperation* first = nullptr; !script_.empty();) {
     const ScriptedOperation* const step = script_.front();
+    if (first == nullptr) first = step;
     if (step != first && (!IsOfConnection(*first) || !IsOfConnection(*step) ||
                           step->at_ns != first->at_ns || step->serving != first->serving))
       break;

@@ -109,6 +109,7 @@ TEST_F(Availability, ARemovalWaitsForAMemberThatHasJustFailedAndCanBeCancelled) 
   cluster_.Feed(kB, TransferLeadership{kSystemGroup, kB});
   Transfer(kB);
   cluster_.Isolate(kC);
+  cluster_.Run(Milliseconds(10));
   ASSERT_EQ(Change(kB, {NodeId(), "", kA}).kind, OutcomeKind::kDone);
   EXPECT_TRUE(TakesWrites(kB));
   EXPECT_EQ(DecodeCatalogueReply(Change(kB, {kA, "", NodeId()}).result.bytes()).value().status,

@@ -171,6 +171,7 @@ TEST(KvTxn, ABatchOpStartsTheNextVersionForTheLaterTransactionsOfItsEntry) {
                       TxnOf({BatchOp{}, VersionOp{}, PutOp{"b", "1"}}), TxnOf({next, VersionOp{}}),
                       TxnOf({PutOp{"c", "1"}, VersionOp{}})})));
   std::vector<Version> told;
+  told.reserve(results.size());
   for (const TxnResult& result : results) told.push_back(result.results.at(1).version);
   EXPECT_EQ(told, (std::vector<Version>{{0, 1, 0}, {0, 1, 1}, {0, 1, 1}, {0, 1, 2}}));
   bed.Do(BatchOf({TxnOf({PutOp{"d", "1"}})}));

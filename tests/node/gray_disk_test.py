@@ -72,7 +72,8 @@ class GrayDiskTest(unittest.TestCase):
         self.hang.symlink_to('node1/log')
         self.write_until(lambda: 'disk_stalled' in alarms(self.cluster, 1), 'node 1 raises the alarm')
         self.client.retry('CLUSTER.REMOVE', 1, 'LOST')
-        wait_until(lambda: [member['node'] for member in health(QUORATE, self.cluster, at=(2, 3))[1]['members']] == [2, 3], 'node 1 is removed')
+        wait_until(lambda: [member['node'] for member in health(QUORATE, self.cluster, at=(2, 3))[1]['members']] == [2, 3],
+                   'node 1 is removed')
 
     def test_a_disk_that_flaps_gets_no_leaderships_back(self):
         for number in range(12):
