@@ -17,8 +17,7 @@ SANITIZED = 'SANITIZED_NODES' in os.environ
 # Other tests share the cores, and a node that is starved or sanitized while it handles 16 MiB would otherwise lose its
 # leadership. On an idle machine, set DEFAULT_TIMEOUTS=1 to test the default settings.
 LARGE_WRITE_TIMEOUTS = {} if 'DEFAULT_TIMEOUTS' in os.environ else {
-    'election_timeout_min_ms': 4500 if SANITIZED else 1500, 'election_timeout_max_ms': 6000 if SANITIZED else 2000,
-    'request_timeout_ms': 60_000 if SANITIZED else 20_000}
+    'election_timeout_min_ms': 4500, 'election_timeout_max_ms': 6000, 'request_timeout_ms': 60_000}
 
 
 def isolate(probe, *kinds):
