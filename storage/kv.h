@@ -66,6 +66,13 @@ using Summarizer =
 using TakeRow =
     absl::FunctionRef<void(std::string_view key, std::optional<std::string_view> value)>;
 
+// One step of a scrub, which reads a store's files back and verifies their checksums.
+struct ScrubStep {
+  std::size_t bytes = 0;   // that it read or rewrote
+  bool ends_pass = false;  // the next step starts over
+  absl::Status damage;     // found by this step, with the file and offset
+};
+
 class KvReader {
  public:
   virtual ~KvReader() = default;
@@ -99,6 +106,8 @@ class Kv : public KvReader {
       take(keys[i], *value);
     }
   }
+  // Continues the scrub for about `max_bytes`. Rows that damage has destroyed stay unreadable until they are overwritten.
+  virtual ScrubStep Scrub(std::size_t /*max_bytes*/) { return {.ends_pass = true, .damage = {}}; }
   // What it keeps in memory until the next `Sync`, if it does.
   virtual std::size_t unsynced_bytes() const { return 0; }
   // Rows with from <= key < to as they are now, whatever is written later. Must not outlive the store.
