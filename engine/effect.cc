@@ -54,6 +54,12 @@ std::string RecordText(const LogRecord& record) {
           [](const DropGroup& r) { return absl::StrCat(Show(r.group), " drop-group"); },
           [](const SetTimeFloor& r) { return absl::StrCat("time floor ", r.time_ms); },
           [](const MarkRemoved&) { return std::string("removed"); },
+          [](const RepairEntries& r) {
+            return absl::StrCat(Show(r.group), " repair ", r.first.value(), "+", r.entries.size());
+          },
+          [](const RepairOrigin& r) {
+            return absl::StrCat(Show(r.group), " era=", r.era, " origin=", r.origin.value(), " repair ", r.before.seq.value() + 1, "+", r.entries.size());
+          },
           [](const DropEra& r) { return absl::StrCat(Show(r.group), " drop era ", r.era); },
           [](const ActInMode& r) {
             return absl::StrCat(Show(r.group), " acts in the mode of ", r.index.value());
@@ -220,6 +226,8 @@ const char* NameOf(const Input& input) {
                         [](const PersistFailed&) { return "PersistFailed"; },
                         [](const DiskSpace&) { return "DiskSpace"; },
                         [](const StateBacklog&) { return "StateBacklog"; },
+[](const LogDamaged&) { return "LogDamaged"; },
+[](const StateDamaged&) { return "StateDamaged"; },
                         [](const LogRead&) { return "LogRead"; },
                         [](const OriginRead&) { return "OriginRead"; },
                         [](const Applied&) { return "Applied"; },

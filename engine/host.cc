@@ -20,7 +20,11 @@ Host::Host(const Recovered& recovered, const Options& options, HostPorts ports)
   for (const RecoveredGroup& group : recovered.groups) {
     if (group.group == kSystemGroup) continue;
     absl::StatusOr<StateMachine> machine = StateMachine::Open(
-        ports_.map, {group.group, group.start.generation}, options_.kv, group.start.mode);
+        map_, {group.group, group.start.generation}, options_.kv, group.start.mode);
+    if (absl::IsDataLoss(machine.status()) && IsStateLost(group)) {
+      discarded_.insert({group.group, group.start.generation});
+      continue;
+    }
     const bool as_found =
         machine.ok() && machine->applied() == group.applied && machine->mode() == group.mode &&
         std::all_of(group.origins.begin(), group.origins.end(), [&](const RecoveredOrigin& one) {
@@ -42,6 +46,8 @@ void Host::Start(Now now) {
 }
 
 void Host::Handle(Now now, const Input& input) {
+  if (const auto* damaged = std::get_if<StateDamaged>(&input))
+    return map_.Report({damaged->group, damaged->generation});
   if (const auto* persisted = std::get_if<Persisted>(&input)) {
     durable_ = std::max(durable_, persisted->upto);
   }
@@ -80,10 +86,46 @@ void Host::EndTurn() {
 
 void Host::RunWork(Now now) {
   REQUIRE(HasWork());
-  const Work work = std::move(work_.front());
-  work_.pop_front();
-  last_answer_ = std::visit([&](const auto& piece) { return Do(piece); }, work);
-  if (last_answer_) Handle(now, *last_answer_);
+  last_answer_.reset();
+  if (!map_.has_damage()) {
+    const Work work = std::move(work_.front());
+    work_.pop_front();
+    last_answer_ = std::visit([&](const auto& piece) { return Do(piece); }, work);
+  }
+  if (const std::optional<StateDamaged> damaged = DiscardDamagedState()) {
+    // It takes the place of the failed answer. Only a switch is still waited for.
+    if (const auto* switched = last_answer_ ? std::get_if<GenerationSwitched>(&*last_answer_) : nullptr)
+      work_.emplace_front(*switched);
+    last_answer_ = *damaged;
+  }
+  if (!last_answer_) return;
+  Feed(now, *last_answer_);
+  Release();
+}
+
+// During a switch two states are in use. Both are discarded, because the new one would have to continue the work of the old.
+std::optional<StateDamaged> Host::DiscardDamagedState() {
+  while (const std::optional<MapSpace> space = map_.Take()) {
+    const GroupId group = space->group;
+    const StateMachine* const former = machine(group);
+    const Raft* const raft = replica_.group(group);
+    const MapSpace chosen{group, raft == nullptr ? Generation() : raft->log().start().generation};
+    const bool is_in_use = *space == chosen || (former != nullptr && *space == former->space());
+    if (!is_in_use || stopped() || !discarded_.insert(*space).second) continue;
+    if (raft != nullptr) discarded_.insert(chosen);
+    if (former != nullptr) discarded_.insert(former->space());
+    if (const auto opening = opening_.find(group); opening != opening_.end())
+      opening->second = {opening->second.generation, {}, {}};
+    ports_.clients.OnStateChanged(group);
+    return StateDamaged{group, space->generation};
+  }
+  return std::nullopt;
+}
+
+StateMachine* Host::Usable(GroupId group) {
+  const auto found = machines_.find(group);
+  if (found == machines_.end() || discarded_.contains(found->second.space())) return nullptr;
+  return &found->second;
 }
 
 const StateMachine* Host::machine(GroupId group) const {
@@ -123,11 +165,12 @@ void Host::Carry(const Effects& effects) {
             [&](const FlushMap& e) {
               PendingFlush flush{.id = e.id, .groups = {}};
               for (const auto& [group, machine] : machines_) {
+                if (discarded_.contains(machine.space())) continue;
                 flush.groups.push_back(
                     {group, machine.space().generation, machine.applied().index});
               }
               flush_ = std::move(flush);
-              ports_.map.StartFlush(e.id);
+              map_.StartFlush(e.id);
             },
             [&](const SwitchGeneration& e) {
               // Nobody is shown the rows of one era as those of another.
@@ -264,15 +307,13 @@ void Host::AddToFrame(const Send& send) {
 // ---- the work of state machines ----------------------------------------------------------------------------
 
 std::optional<Input> Host::Do(const Apply& apply) {
-  const auto found = machines_.find(apply.group);
+  StateMachine* const found = Usable(apply.group);
   Applied applied{.group = apply.group, .generation = apply.generation, .upto = {}, .results = {}};
-  if (found == machines_.end() || found->second.space().generation != apply.generation) {
+  if (found == nullptr || found->space().generation != apply.generation) {
     return std::nullopt;  // of a state that was replaced meanwhile
   }
-  StateMachine& machine = found->second;
-  applied.ok =
-      machine.Apply(apply.first, apply.entries, applied.results, ports_.clients.FeedOf(apply.group))
-          .ok();
+  StateMachine& machine = *found;
+  applied.ok = map_.Check(machine.space(), machine.Apply(apply.first, apply.entries, applied.results, ports_.clients.FeedOf(apply.group)));
   ports_.clients.OnStateChanged(apply.group);
   applied.upto = machine.applied();
   applied.mode = machine.mode();
@@ -283,9 +324,9 @@ std::optional<Input> Host::Do(const Apply& apply) {
 }
 
 std::optional<Input> Host::Do(const RunQuery& query) {
-  const auto found = machines_.find(query.group);
-  if (found == machines_.end()) return std::nullopt;  // it is gone, and whoever asked was told
-  const StateMachine& machine = found->second;
+  const StateMachine* const found = Usable(query.group);
+  if (found == nullptr) return std::nullopt;  // it is gone, and whoever asked was told
+  const StateMachine& machine = *found;
   INVARIANT(machine.applied().index >= query.after_applied);
   Answered answered{.id = query.id,
                     .group = query.group,
@@ -298,7 +339,7 @@ std::optional<Input> Host::Do(const RunQuery& query) {
       continue;
     }
     absl::StatusOr<Payload> reply = machine.Answer(item.query.bytes(), query.date_ms);
-    if (!reply.ok()) {
+    if (!map_.Check(machine.space(), reply.status())) {
       answered.ok = false;
       break;
     }
@@ -311,16 +352,16 @@ std::optional<Input> Host::Do(const RunQuery& query) {
 std::optional<Input> Host::Do(const OpenSnapshot& open) {
   SnapshotOpened opened{
       .id = open.id, .group = open.group, .entry = {}, .generation = {}, .ok = false};
-  const auto found = machines_.find(open.group);
-  if (found == machines_.end()) return opened;
-  absl::StatusOr<std::unique_ptr<MapReader>> reader = ports_.map.Pin(found->second.space());
+  const StateMachine* const found = Usable(open.group);
+  if (found == nullptr) return opened;
+  absl::StatusOr<std::unique_ptr<MapReader>> reader = map_.Pin(found->space());
   if (!reader.ok()) return opened;
-  opened.entry = found->second.applied();
-  opened.generation = found->second.space().generation;
+  opened.entry = found->applied();
+  opened.generation = found->space().generation;
   opened.ok = opened.entry.index > Index();  // an empty state is no snapshot
-  opened.mode = found->second.mode();
-  opened.merged = found->second.merged();
-  View view{.reader = *std::move(reader), .starts = {std::string()}};
+  opened.mode = found->mode();
+  opened.merged = found->merged();
+  View view{.space = found->space(), .reader = *std::move(reader), .starts = {std::string()}};
   views_.insert_or_assign(open.group, std::move(view));
   return opened;
 }
@@ -336,7 +377,7 @@ std::optional<Input> Host::Do(const ReadChunk& read) {
   for (int done = 0; done < kChunksReadAtOnce; ++done) {
     absl::StatusOr<StateMachine::Chunk> chunk =
         StateMachine::ReadChunk(*view.reader, view.starts[at], options_.snapshot_chunk_bytes);
-    answer.ok = chunk.ok();
+    answer.ok = map_.Check(view.space, chunk.status());
     if (!chunk.ok()) return answer;
     if (!chunk->last && at + 1 == view.starts.size()) view.starts.push_back(chunk->next);
     answer.number = at;
@@ -359,9 +400,9 @@ std::optional<Input> Host::Do(const InstallChunk& install) {
   const MapSpace space{install.group, install.generation};
   ChunkInstalled installed{.id = install.id, .group = install.group, .number = install.number};
   installed.ok = false;
-  if (install.number == 0 && !ports_.map.Drop(space).ok()) return installed;
+  if (install.number == 0 && !map_.Drop(space).ok()) return installed;
   const absl::StatusOr<std::optional<StateCheck>> check = StateMachine::WriteChunk(
-      ports_.map, space, install.entry, install.rows.bytes(), install.last);
+      map_, space, install.entry, install.rows.bytes(), install.last);
   if (!check.ok()) return installed;
   if (*check) return Do(CheckState{installed, space, **check});
   installed.ok = true;
@@ -371,14 +412,14 @@ std::optional<Input> Host::Do(const InstallChunk& install) {
 std::optional<Input> Host::Do(const CheckState& state) {
   CheckState rest = state;
   const absl::StatusOr<bool> finished =
-      rest.check.GoOn(ports_.map, kChunksCheckedAtOnce * options_.snapshot_chunk_bytes);
+      rest.check.GoOn(map_, kChunksCheckedAtOnce * options_.snapshot_chunk_bytes);
   if (!finished.ok()) return rest.answer;
   if (!*finished) {
     work_.push_back(std::move(rest));  // others have their turn before it goes on
     return std::nullopt;
   }
   // Opening it looks at what digests do not tell: replies without a session, or outside its window.
-  rest.answer.ok = StateMachine::Open(ports_.map, rest.space, options_.kv).ok();
+  rest.answer.ok = StateMachine::Open(map_, rest.space, options_.kv).ok();
   return rest.answer;
 }
 
@@ -386,42 +427,53 @@ std::optional<Input> Host::Do(const SwitchGeneration& to) {
   GenerationSwitched switched{
       .group = to.group, .generation = to.generation, .applied = {}, .ok = false};
   absl::StatusOr<StateMachine> machine =
-      StateMachine::Open(ports_.map, {to.group, to.generation}, options_.kv, to.mode);
-  if (!machine.ok()) return switched;
-  const auto before = machines_.find(to.group);
-  if (before != machines_.end() && before->second.space().generation != to.generation) {
-    StateMachine& former = before->second;
-    const auto opening = opening_.find(to.group);
-    if (opening != opening_.end() && former.mode().era != machine->mode().era)
+      StateMachine::Open(map_, {to.group, to.generation}, options_.kv, to.mode);
+  const MapSpace space{to.group, to.generation};
+  switched.ok = map_.Check(space, machine.status());
+  const auto opening = opening_.find(to.group);
+  const StateMachine* const former = Usable(to.group);
+  if (switched.ok && former != nullptr && former->space() != space && opening != opening_.end()) {
+    if (former->mode().era == machine->mode().era) {
+      opening->second.owed.Join(former->merged());
+      switched.ok = map_.Check(space, machine->Succeed(*former));
+    } else {
       opening->second.owed = {};  // all of an era that is over is part of the next one
-    if (opening != opening_.end() && former.mode().era == machine->mode().era) {
-      opening->second.owed.Join(former.merged());
-      if (!machine->Succeed(former).ok()) return switched;
     }
-    if (!ports_.map.Drop(former.space()).ok()) return switched;
   }
+  switched.ok = DropFormerStates(space) && switched.ok;
+  if (!switched.ok) return switched;
   switched.applied = machine->applied();
   switched.mode = machine->mode();
   switched.rows = machine->compared_digest();
   switched.next_expiry_ms = machine->next_expiry_ms();
-  switched.ok = true;
   machines_.insert_or_assign(to.group, *std::move(machine));
   ports_.clients.OnStateChanged(to.group);
   OpenedFully(to.group);
   return switched;
 }
 
+bool Host::DropFormerStates(const MapSpace& current) {
+  if (const StateMachine* const former = machine(current.group)) {
+    if (former->space() != current) discarded_.insert(former->space());
+    machines_.erase(current.group);
+  }
+  bool ok = true;
+  for (auto at = discarded_.lower_bound({current.group, Generation()}); at != discarded_.end() && *at < current; at = discarded_.erase(at))
+    ok = map_.Drop(*at).ok() && ok;
+  return ok;
+}
+
 std::optional<Input> Host::Do(const Prepare& prepare) {
-  const auto found = machines_.find(prepare.group);
-  if (found == machines_.end()) return std::nullopt;
+  StateMachine* const found = Usable(prepare.group);
+  if (found == nullptr) return std::nullopt;
   Prepared prepared{.group = prepare.group,
                     .era = prepare.version.era,
                     .stamp = Stamp(prepare.version.ord),
                     .writes = {},
                     .reply = {}};
   absl::StatusOr<StateMachine::PreparedWrites> writes =
-      found->second.Prepare(prepare.version, prepare.command.bytes());
-  prepared.ok = writes.ok();
+      found->Prepare(prepare.version, prepare.command.bytes());
+  prepared.ok = map_.Check(found->space(), writes.status());
   if (!writes.ok()) return prepared;
   prepared.writes = std::move(writes->writes);
   prepared.reply = std::move(writes->reply);
@@ -430,20 +482,20 @@ std::optional<Input> Host::Do(const Prepare& prepare) {
 }
 
 std::optional<Input> Host::Do(const FindWaste& find) {
-  const auto found = machines_.find(find.group);
-  if (found == machines_.end() || found->second.mode().era != find.era) return std::nullopt;
+  StateMachine* const found = Usable(find.group);
+  if (found == nullptr || found->mode().era != find.era) return std::nullopt;
   const absl::StatusOr<WasteEnd> waste =
-      found->second.FindWaste(find.upto, static_cast<std::size_t>(find.most));
+      found->FindWaste(find.upto, static_cast<std::size_t>(find.most));
   WasteFound answer{.group = find.group, .era = find.era, .upto = find.upto, .end = {}};
-  answer.ok = waste.ok();
+  answer.ok = map_.Check(found->space(), waste.status());
   if (!waste.ok()) return answer;
   answer.end = *waste;
   return answer;
 }
 
 std::optional<Input> Host::Do(const MergeEntries& merge) {
-  const auto found = machines_.find(merge.group);
-  if (found == machines_.end() || found->second.space().generation != merge.generation)
+  StateMachine* const found = Usable(merge.group);
+  if (found == nullptr || found->space().generation != merge.generation)
     return std::nullopt;  // of a state that was replaced meanwhile
   std::span<const OriginEntry> entries = merge.entries;
   // What was stamped before these came in is not to find them.
@@ -467,11 +519,11 @@ std::optional<Input> Host::Do(const MergeEntries& merge) {
                 .upto = {},
                 .generation = merge.generation};
   history::Feed* const feed = ports_.clients.FeedOf(merge.group);
-  merged.ok = found->second.Merge(merge.era, merge.origin, merge.first, entries, feed).ok();
+  merged.ok = map_.Check(found->space(), found->Merge(merge.era, merge.origin, merge.first, entries, feed));
   ports_.clients.OnStateChanged(merge.group);
-  merged.upto = found->second.merged().Of(merge.origin);
-  merged.rows = found->second.row_digest();
-  merged.next_expiry_ms = found->second.next_expiry_ms();
+  merged.upto = found->merged().Of(merge.origin);
+  merged.rows = found->row_digest();
+  merged.next_expiry_ms = found->next_expiry_ms();
   OpenedFully(merge.group);
   return merged;
 }
@@ -483,7 +535,8 @@ std::optional<Input> Host::Do(const DropGeneration& drop) {
     views_.erase(drop.group);
     ports_.clients.OnStateChanged(drop.group);
   }
-  if (ports_.map.Drop({drop.group, drop.generation}).ok()) return std::nullopt;
+  discarded_.erase({drop.group, drop.generation});
+  if (map_.Drop({drop.group, drop.generation}).ok()) return std::nullopt;
   return Answered{
       .id = {}, .group = drop.group, .at = {}, .answers = {}, .ok = false};  // the map failed
 }

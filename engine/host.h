@@ -6,6 +6,7 @@
 //   piece at a time by `RunWork`, whose answers go back into the engine as inputs.
 // Invariants: nothing leaves before the write it rests on is durable; order is kept within (receiver,
 //   group), but for heartbeats, which are of every group; a state machine never applies an entry that is not durable here.
+// Damage: a state in which any reader finds damage is *discarded*: the engine is told, and no more work is done on it.
 // Threads: one.
 #pragma once
 #include <deque>
@@ -16,9 +17,11 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "engine/health/health_monitor.h"
 #include "engine/kv/state_machine.h"
 #include "engine/ports.h"
+#include "engine/repair/damage_trap.h"
 #include "engine/replica.h"
 
 namespace quorate {
@@ -47,7 +50,7 @@ class Host {
 
   // State-machine work that is released and waits to be done. The driver decides when. There is none while the
   // state store's backlog is full.
-  bool HasWork() const { return !work_.empty() && !is_backlogged_; }
+  bool HasWork() const { return (!work_.empty() || map_.has_damage()) && !is_backlogged_; }
   bool is_backlogged() const { return is_backlogged_; }
   // Does the first piece and feeds its answer to the engine. Requires: HasWork().
   void RunWork(Now now);
@@ -59,6 +62,8 @@ class Host {
   PersistSeq durable() const { return durable_; }
   // nullptr if the group has none here.
   const StateMachine* machine(GroupId group) const;
+  // For other readers of the state store, so that the host learns of the damage that they meet.
+  MapPort& map() { return map_; }
 
   // What the last Handle, RunWork, OnMapFlushed or Start made the engine ask for (for checkers, traces).
   const Effects& last_effects() const { return replica_.last_effects(); }
@@ -80,13 +85,14 @@ class Host {
   };
   using Work =
       std::variant<Apply, RunQuery, OpenSnapshot, ReadChunk, CloseSnapshot, InstallChunk,
-                   SwitchGeneration, DropGeneration, Prepare, MergeEntries, FindWaste, CheckState>;
+                   SwitchGeneration, DropGeneration, Prepare, MergeEntries, FindWaste, CheckState, GenerationSwitched>;
   struct HeldWork {  // waits for its write, and for the group's work before it
     GroupId group;
     PersistSeq after;
     Work work;
   };
   struct View {  // the pinned state of one group, and where its chunks begin
+    MapSpace space;
     std::unique_ptr<MapReader> reader;
     std::vector<std::string> starts;
   };
@@ -109,6 +115,10 @@ class Host {
   void QueueNow(GroupId group, Work work);
   void OpenedFully(GroupId group);
   void Stopped();
+  // nullptr: the group has none, or a discarded one.
+  StateMachine* Usable(GroupId group);
+  std::optional<StateDamaged> DiscardDamagedState();
+  bool DropFormerStates(const MapSpace& current);
 
   std::optional<Input> Do(const Apply& apply);
   std::optional<Input> Do(const RunQuery& query);
@@ -118,6 +128,7 @@ class Host {
   std::optional<Input> Do(const InstallChunk& install);
   std::optional<Input> Do(const CheckState& state);
   std::optional<Input> Do(const SwitchGeneration& to);
+  static std::optional<Input> Do(const GenerationSwitched& deferred) { return deferred; }
   std::optional<Input> Do(const DropGeneration& drop);
   std::optional<Input> Do(const Prepare& prepare);
   std::optional<Input> Do(const MergeEntries& merge);
@@ -125,6 +136,7 @@ class Host {
 
   Options options_;
   HostPorts ports_;
+  DamageTrap map_{ports_.map};
   Replica replica_;
   HealthMonitor health_;
   PersistSeq durable_;
@@ -145,6 +157,7 @@ class Host {
   };
   absl::btree_map<GroupId, Opening> opening_;
   absl::btree_map<GroupId, View> views_;
+  absl::btree_set<MapSpace> discarded_;  // their rows stay until a snapshot has replaced them
   std::optional<PendingFlush> flush_;
   std::optional<Input> last_answer_;
   bool data_lost_ = false;  // a state machine could not be opened at boot

@@ -66,12 +66,23 @@ struct StateBacklog {
   friend bool operator==(const StateBacklog&, const StateBacklog&) = default;
 };
 
+// The scrub has found damage in the log's files. Some entries may be unreadable.
+struct LogDamaged {
+  friend bool operator==(const LogDamaged&, const LogDamaged&) = default;
+};
+// Part of this state is unreadable. The host passes it on only for a state that is in use, and does no more work on that.
+struct StateDamaged {
+  GroupId group;
+  Generation generation;
+  friend bool operator==(const StateDamaged&, const StateDamaged&) = default;
+};
+
 struct LogRead {
   PortRequest id;
   GroupId group;
   Index first;
   EntryList entries;  // as many as the limit allowed, at least one
-  bool ok = true;     // false: the store could not read what it holds
+  bool ok = true;     // false: the entry at `first` is unreadable
   friend bool operator==(const LogRead&, const LogRead&) = default;
 };
 
@@ -255,7 +266,7 @@ using Input =
     std::variant<LinkUp, LinkDown, FrameReceived, Wakeup, Persisted, PersistFailed, DiskSpace,
                  LogRead, OriginRead, Applied, Answered, Prepared, WasteFound, Merged,
                  SnapshotOpened, ChunkRead, ChunkInstalled, MapFlushed, GenerationSwitched,
-                 ClientRequests, TransferLeadership, ChangeConfiguration, StateBacklog>;
+                 ClientRequests, TransferLeadership, ChangeConfiguration, StateBacklog, LogDamaged, StateDamaged>;
 
 const char* NameOf(const Input& input);
 

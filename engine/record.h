@@ -2,7 +2,7 @@
 //
 // Model: the log store is the truth: one stream of records, numbered by `PersistSeq` in batches, durable in
 //   order. After a crash a *prefix* of the batches is there, at least all that were reported durable.
-// Errors: a store that is damaged is not recovered in part: see `storage/`.
+// Errors: damage may leave entries unreadable (engine/repair/log_repair.h). All else is recovered exactly, or not at all.
 #pragma once
 #include <algorithm>
 #include <string>
@@ -99,10 +99,26 @@ struct SetTimeFloor {
 struct MarkRemoved {
   friend bool operator==(const MarkRemoved&, const MarkRemoved&) = default;
 };
+// Writes entries that the log has once more, over their damaged copies. Needs cluster version 4.
+struct RepairEntries {
+  GroupId group;
+  Index first;
+  std::vector<Entry> entries;
+  friend bool operator==(const RepairEntries&, const RepairEntries&) = default;
+};
+// The same for the entries of an origin's log that follow `before`.
+struct RepairOrigin {
+  GroupId group;
+  std::uint32_t era = 0;
+  OriginId origin;
+  OriginPlace before;
+  std::vector<OriginEntry> entries;
+  friend bool operator==(const RepairOrigin&, const RepairOrigin&) = default;
+};
 
 using LogRecord = std::variant<BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix,
                                ResetLog, AppendOrigin, DropOriginPrefix, DropGroup, ActInMode,
-                               DropEra, SetTimeFloor, MarkRemoved>;
+                               DropEra, SetTimeFloor, MarkRemoved, RepairEntries, RepairOrigin>;
 
 // A run of entries of one term: from `first` up to the next run.
 struct TermRun {
@@ -182,6 +198,7 @@ struct Recovered {
   std::uint64_t expired_before_ms = 0;     // the latest by which any namespace has expired keys
   std::vector<RecoveredSizes> sizes = {};  // of the logs that have entries
   bool is_removed = false;                 // a MarkRemoved was written
+  bool has_unreadable_entries = false;
   friend bool operator==(const Recovered&, const Recovered&) = default;
 };
 

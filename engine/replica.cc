@@ -17,7 +17,8 @@ Replica::Replica(const Recovered& recovered, const Options& options)
       groups_(recovered, boot_),
       heartbeats_(identity_.node),
       time_(recovered, options),
-      removal_(recovered) {
+      removal_(recovered),
+ has_booted_with_damage_(recovered.has_unreadable_entries) {
   REQUIRE(Validate(options).ok());
   if (!system_.Recover(groups_.at(kSystemGroup))) {
     stopped_ = StopReason::kDataLoss;
@@ -49,6 +50,7 @@ const Effects& Replica::Start(Now now) {
     groups_.Touch(id);
   }
   modes_.eras().StartAll(context);
+  if (has_booted_with_damage_) log_repair_.VerifyAll({context, modes_.eras()});
   Settle(context);
   return EndStep(now);
 }
@@ -69,7 +71,7 @@ MonoTime Replica::NextWakeup() const {
   if (stopped_) return kNever;
   return std::min({heartbeats_.NextWakeup(options_), groups_.NextWakeup(), modes_.NextWakeup(),
                    switches_.NextWakeup(), expiry_.NextWakeup(), forwarding_.NextWakeup(),
-                   digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup()});
+                   digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(), log_repair_.NextWakeup()});
 }
 
 StepContext Replica::StepAt(Now now) {
@@ -136,12 +138,11 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         for (const GroupId group : groups_.Led())
           InGroup(group, [&](Raft& raft) { raft.OfferLeadership(step); });
       },
-      [&](const LogRead& in) { InGroup(in.group, [&](Raft& raft) { raft.OnLogRead(step, in); }); },
-      [&](const OriginRead& in) {
-        // An era reads only entries that its logs hold, and only this node compacts them.
-        if (!in.ok && eras.Find({in.group, in.era}) != nullptr)
-          return Halt(context, StopReason::kDataLoss);
-        eras.OnOriginRead(context, in);
+      [&](const LogRead& in) { OnLogRead(context, in); },
+      [&](const OriginRead& in) { OnOriginRead(context, in); },
+      [&](const LogDamaged&) { log_repair_.VerifyAll({context, eras}); },
+      [&](const StateDamaged& in) {
+        InGroup(in.group, [&](Raft& raft) { OnStateDamaged(context, raft); });
       },
       [&](const Prepared& in) {
         if (!in.ok) return Halt(context, StopReason::kStorageFailed);
@@ -254,6 +255,10 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
       groups_.Touch(message.group);
       if (const auto* report = std::get_if<DigestReport>(&message.message)) {
         digests_.OnReport(step, *raft, frame.from, *report);
+      } else if (const auto* request = std::get_if<RepairRequest>(&message.message)) {
+        repair_server_.OnRequest({context, modes_.eras()}, frame.from, message.group, *request);
+      } else if (const auto* repair = std::get_if<RepairReply>(&message.message)) {
+        log_repair_.OnReply({context, modes_.eras()}, frame.from, message.group, *repair);
       } else {
         raft->OnMessage(step, frame.from, message.message);
       }
@@ -345,6 +350,45 @@ void Replica::OnMapReplaced(ReplicaContext& context, const GenerationSwitched& s
   modes_.OnMapReplaced(context, switched);
 }
 
+// ---- reads, and damage -----------------------------------------------------------------------------------------
+
+void Replica::OnLogRead(ReplicaContext& context, const LogRead& read) {
+  const Logs logs(context, modes_.eras());
+  BatchRead batch{read.id, {read.group}, std::nullopt};
+  if (read.ok && !read.entries.empty()) batch.batch = LogBatch{read.entries, {}, {}};
+  if (log_repair_.OnRead(logs, batch)) return;
+  // An entry that was compacted or truncated meanwhile is not missed.
+  if (!read.ok && logs.BoundsOf(batch.log).value_or(LogBounds()).Contains(read.first.value()))
+    OnUnreadable(context, batch.log);
+  if (stopped_ || repair_server_.OnRead(logs, batch)) return;
+  InGroup(read.group, [&](Raft& raft) { raft.OnLogRead(context.step, read); });
+}
+
+void Replica::OnOriginRead(ReplicaContext& context, const OriginRead& read) {
+  const Logs logs(context, modes_.eras());
+  BatchRead batch{read.id, {read.group, read.era, read.origin}, std::nullopt};
+  if (read.ok && !read.entries.empty()) batch.batch = LogBatch{{}, read.before, read.entries};
+  if (log_repair_.OnRead(logs, batch)) return;
+  if (!read.ok && logs.BoundsOf(batch.log)) OnUnreadable(context, batch.log);
+  if (stopped_ || repair_server_.OnRead(logs, batch) || !read.ok) return;
+  modes_.eras().OnOriginRead(context, read);
+}
+
+void Replica::OnUnreadable(ReplicaContext& context, const LogId& log) {
+  if (!LogRepair::IsPossible({context, modes_.eras()}, log))
+    return Halt(context, StopReason::kDataLoss);
+  log_repair_.OnUnreadable(log);
+}
+
+void Replica::OnStateDamaged(ReplicaContext& context, Raft& raft) {
+  if (!raft.configuration().HasVoterBesides(self())) return Halt(context, StopReason::kDataLoss);
+  SOMETIMES(true, "repair.state_discarded");
+  SOMETIMES(raft.leads(), "repair.leader_state_discarded");
+  raft.DiscardState(context.step, StateFault::kLost);
+  modes_.OnStateDamaged(context, raft.group());
+  digests_.Forget(raft.group());
+}
+
 // ---- the catalogue ---------------------------------------------------------------------------------------------
 
 void Replica::ApplyCatalogue(ReplicaContext& context, const RaftEvents::CatalogueEntries& entries) {
@@ -398,6 +442,8 @@ void Replica::RemoveGroup(ReplicaContext& context, GroupId group) {
 void Replica::Settle(ReplicaContext& context) {
   if (!stopped_) UpdateDiskCondition(context);
   if (!stopped_) budget_.SweepIfDue(context, modes_.eras());
+  const Logs logs(context, modes_.eras());
+  if (!stopped_ && log_repair_.is_active()) log_repair_.EndPasses(logs);
   do {
     SettleGroups(context);
     if (stopped_) return;
@@ -418,6 +464,8 @@ void Replica::Settle(ReplicaContext& context) {
   if (out_.has_records()) time_.RefreshFloor(context);  // it costs no sync of its own
   if (cluster_version() >= kClusterVersion2) digests_.Enable();
   digests_.Finish(context.step);
+  log_repair_.Finish(logs);
+  repair_server_.Finish(logs);
   groups_.EndStep();
 }
 

@@ -5,7 +5,8 @@
 //   until none is left. It can be copied, hashed and printed.
 // Invariants: those of each part; writes are numbered without gaps; every queue is within its limit.
 // Time: `NextWakeup` says when a `Wakeup` is due at the latest; an earlier one does no harm.
-// Errors: a peer's bad message is a counted drop; a failure of the node's disk stops the replica (`stopped`).
+// Errors: a peer's bad message is a counted drop; a failed write, or damage that no peer can repair, stops the replica
+//   (`stopped`).
 // Threads: none.
 #pragma once
 #include <optional>
@@ -18,6 +19,8 @@
 #include "engine/mode/switch.h"
 #include "engine/options.h"
 #include "engine/record.h"
+#include "engine/repair/log_repair.h"
+#include "engine/repair/repair_server.h"
 #include "engine/replica/catalogue_applier.h"
 #include "engine/replica/context.h"
 #include "engine/replica/digest_exchange.h"
@@ -107,6 +110,7 @@ class Replica {
   const DiskMonitor& disk() const { return disk_; }
   Space space() const { return space_; }
   const Removal& removal() const { return removal_; }
+  const LogRepair& log_repair() const { return log_repair_; }
   const PeerTable& peers() const { return peers_; }
   const Options& options() const { return options_; }
 
@@ -129,6 +133,10 @@ class Replica {
   void OnWakeup(ReplicaContext& context);
   void OnPersisted(ReplicaContext& context, const Persisted& persisted);
   void UpdateDiskCondition(ReplicaContext& context);
+  void OnLogRead(ReplicaContext& context, const LogRead& read);
+  void OnOriginRead(ReplicaContext& context, const OriginRead& read);
+  void OnUnreadable(ReplicaContext& context, const LogId& log);
+  void OnStateDamaged(ReplicaContext& context, Raft& raft);
   void OnApplied(ReplicaContext& context, const Applied& applied);
   void OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed);
   void OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched);
@@ -170,6 +178,9 @@ class Replica {
   LeaderBalancer balancer_;
   DiskMonitor disk_;
   Removal removal_;
+  LogRepair log_repair_;
+  RepairServer repair_server_;
+  bool has_booted_with_damage_ = false;
 };
 
 }  // namespace quorate

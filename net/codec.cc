@@ -41,6 +41,8 @@ enum class MessageTag : std::uint8_t {  // stored: do not renumber
   kAdapterNotice = 61,
   kDiskNotice = 62,
   kRemovalNotice = 63,
+  kRepairRequest = 64,
+  kRepairReply = 65,
 };
 // Release 0.1.0 closes the connection on an unknown tag, but ignores an inspection of a group that it does not have.
 // So a VersionNotice travels as one, with the version as its ID.
@@ -80,6 +82,8 @@ MessageTag TagOf(const Message& message) {
                         [](const DigestReport&) { return MessageTag::kDigestReport; },
                         [](const DiskNotice&) { return MessageTag::kDiskNotice; },
                         [](const RemovalNotice&) { return MessageTag::kRemovalNotice; },
+[](const RepairRequest&) { return MessageTag::kRepairRequest; },
+[](const RepairReply&) { return MessageTag::kRepairReply; },
                     },
                     message);
 }
@@ -493,6 +497,38 @@ void Get(Decoder& in, ForwardReply& m) {
 
 // ---- what replicas of an eventual era say -----------------------------------------------------------
 
+void Put(Encoder& out, const LogPosition& at) {
+  out.U32(at.era);
+  Put(out, at.origin);
+  out.Varint(at.number);
+  Put(out, at.term);
+}
+void Get(Decoder& in, LogPosition& at) {
+  at.era = in.U32();
+  Get(in, at.origin);
+  at.number = in.Varint();
+  Get(in, at.term);
+}
+void Put(Encoder& out, const RepairRequest& m) { Put(out, m.wanted); }
+void Put(Encoder& out, const RepairReply& m) {
+  Put(out, m.wanted);
+  Put(out, m.verdict);
+  Put(out, m.sender_term);
+  out.Varint(m.in_state);
+  PutList(out, m.batch.entries);
+  Put(out, m.batch.before);
+  PutList(out, m.batch.origin_entries);
+}
+void Get(Decoder& in, RepairReply& m) {
+  Get(in, m.wanted);
+  GetEnum(in, m.verdict, RepairVerdict::kAbsent);
+  Get(in, m.sender_term);
+  m.in_state = in.Varint();
+  GetList(in, m.batch.entries, kLeastEntryBytes);
+  Get(in, m.batch.before);
+  GetList(in, m.batch.origin_entries, 2);
+}
+
 void Put(Encoder& out, const EraEntries& m) {
   Put(out, m.origin);
   Put(out, m.before);
@@ -658,6 +694,12 @@ bool GetTagged(Decoder& in, std::uint8_t tag, Message& message) {
     case MessageTag::kRemovalNotice:
       Get(in, message.emplace<RemovalNotice>());
       return true;
+    case MessageTag::kRepairRequest:
+      Get(in, message.emplace<RepairRequest>().wanted);
+      return true;
+    case MessageTag::kRepairReply:
+      Get(in, message.emplace<RepairReply>());
+      return true;
     case MessageTag::kDigestReport:
       Get(in, message.emplace<DigestReport>());
       return true;
@@ -786,6 +828,8 @@ std::size_t ApproximateBytes(const PeerMessage& message) {
                                 [](const DigestReport&) { return std::size_t{0}; },
                                 [](const DiskNotice&) { return std::size_t{0}; },
                                 [](const RemovalNotice& m) { return m.held.size() * 10; },
+[](const RepairRequest&) { return std::size_t{0}; },
+[](const RepairReply& m) { return PayloadBytes(m.batch.entries) + PayloadBytes(m.batch.origin_entries) + 48; },
                             },
                             message.message);
 }

@@ -83,6 +83,7 @@ std::optional<LogKey> ParseLogKey(std::string_view key) {
     case LogTag::kStart:
     case LogTag::kTail:
     case LogTag::kOrigins:
+    case LogTag::kOutline:
       known = true;
       parsed.group = ReadGroup(in);
       break;

@@ -13,6 +13,7 @@
 //           11 group        start
 //           12 group        tail
 //           13 group        origins, and the mode acted in
+//           14 group        outline: terms and configurations of the entries (format 4)
 //           20 group generation index   entry
 //           21 group era origin number   entry of an origin's log
 //
@@ -44,6 +45,7 @@ enum class LogTag : std::uint8_t {  // stored: do not renumber
   kStart = 0x11,
   kTail = 0x12,
   kOrigins = 0x13,
+  kOutline = 0x14,
   kEntry = 0x20,
   kOriginEntry = 0x21,
 };
@@ -53,7 +55,7 @@ enum class MapTag : std::uint8_t {  // stored: do not renumber
 };
 
 std::string StoreKey(LogTag tag);  // kIdentity, kBoot, kGroups
-// kHardState, kStart, kTail, kOrigins; the others: what every entry's key of the group begins with.
+// kHardState, kStart, kTail, kOrigins, kOutline; the others: what every entry's key of the group begins with.
 std::string GroupKey(LogTag tag, GroupId group);
 std::string EntryKey(GroupId group, Generation generation, Index index);
 // What the keys of all entries of an era begin with.

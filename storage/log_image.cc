@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/base/bytes.h"
 #include "engine/raft/codec.h"
+#include "storage/entry_survey.h"
 #include "storage/keys.h"
 #include "storage/rows.h"
 
@@ -42,6 +43,8 @@ std::string PlaceOf(const LogKey& key) {
       return absl::StrCat(NameOfGroup(key.group), ", tail of the log");
     case LogTag::kOrigins:
       return absl::StrCat(NameOfGroup(key.group), ", origins");
+    case LogTag::kOutline:
+      return absl::StrCat(NameOfGroup(key.group), ", outline");
     case LogTag::kEntry:
       return absl::StrCat(NameOfGroup(key.group), ", generation ", key.generation.value(),
                           ", entry ", key.index.value());
@@ -78,6 +81,7 @@ class ImageReader {
   absl::Status OnStart(const LogKey& key, std::string_view content);
   absl::Status OnTail(const LogKey& key, std::string_view content);
   absl::Status OnOrigins(const LogKey& key, std::string_view content);
+  absl::Status OnOutline(const LogKey& key, std::string_view content);
   absl::Status OnEntry(const LogKey& key, std::string_view content, std::uint32_t crc);
   absl::Status OnOriginEntry(const LogKey& key, std::string_view content);
   // The origins' logs before this one are whole.
@@ -100,6 +104,7 @@ class ImageReader {
   std::size_t current_group_ = 0;   // the same for origins' entries,
   std::size_t current_origin_ = 0;  // and of its origins which one,
   std::optional<OriginPlace> at_;   // and how far; nullopt: not begun
+  std::optional<EntrySurvey> survey_;  // takes the entries once every group has its outline
 };
 
 absl::Status ImageReader::OnRow(const KvRow& row) {
@@ -109,6 +114,7 @@ absl::Status ImageReader::OnRow(const KvRow& row) {
                 "not a valid key for this store");
   }
   if (!has_identity_ && key->tag != LogTag::kIdentity) return Loss("identity", "missing");
+  if (survey_ && key->tag >= LogTag::kEntry) return survey_->OnRow(*key, row), absl::OkStatus();
   const std::optional<std::string_view> content = Unseal(row.key, row.value, seed_);
   if (!content.has_value()) return Loss(PlaceOf(*key), "checksum mismatch");
   switch (key->tag) {
@@ -131,6 +137,8 @@ absl::Status ImageReader::OnRow(const KvRow& row) {
       return OnTail(*key, *content);
     case LogTag::kOrigins:
       return OnOrigins(*key, *content);
+    case LogTag::kOutline:
+      return OnOutline(*key, *content);
     case LogTag::kEntry:
       return OnEntry(*key, *content, SealOf(row.value));
     case LogTag::kOriginEntry:
@@ -240,6 +248,22 @@ absl::Status ImageReader::OnOrigins(const LogKey& key, std::string_view content)
   return absl::OkStatus();
 }
 
+absl::Status ImageReader::OnOutline(const LogKey& key, std::string_view content) {
+  const std::size_t at = image_.outlines.size();
+  if (absl::Status due = IsDue(key, at); !due.ok()) return due;
+  if (image_.origins.size() != image_.recovered.groups.size()) return CheckHeads();
+  RecoveredGroup& group = image_.recovered.groups[at];
+  std::optional<LogOutline> outline = LogOutline::Decode(content, group.start.entry, tails_[at].last);
+  if (!outline) return Loss(PlaceOf(key), "malformed");
+  group.last = tails_[at].last;
+  group.terms = outline->terms;
+  group.configurations = outline->configurations;
+  image_.chains[at].tail = tails_[at].chain;
+  image_.outlines.push_back(*std::move(outline));
+  if (at + 1 == image_.recovered.groups.size()) survey_.emplace(image_, seed_);
+  return absl::OkStatus();
+}
+
 absl::Status ImageReader::CheckHeads() const {
   if (!has_identity_) {
     return Loss(
@@ -257,6 +281,7 @@ absl::Status ImageReader::CheckHeads() const {
   if (image_.chains.size() < groups) return missing(LogTag::kStart, image_.chains.size());
   if (tails_.size() < groups) return missing(LogTag::kTail, tails_.size());
   if (image_.origins.size() < groups) return missing(LogTag::kOrigins, image_.origins.size());
+  if (!image_.outlines.empty() && !survey_) return missing(LogTag::kOutline, image_.outlines.size());
   return absl::OkStatus();
 }
 
@@ -398,6 +423,7 @@ absl::Status ImageReader::Finish() {
   while (current_ < image_.recovered.groups.size()) {
     if (absl::Status finished = FinishGroup(); !finished.ok()) return finished;
   }
+  if (survey_) return survey_->Finish();
   // Beyond every group and era.
   return FinishOriginsBefore(GroupId(std::numeric_limits<GroupId::rep>::max()),
                              std::numeric_limits<std::uint32_t>::max(),

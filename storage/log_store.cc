@@ -16,7 +16,6 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kReadRows = 1024;                   // of one scan
 constexpr std::size_t kCopyBytes = std::size_t{1} << 20;  // of one batch
 
 std::string EncodeBoot(BootNumber boot) {
@@ -35,6 +34,12 @@ std::string EncodeHard(const HardState& state) {
 absl::Status EntryLoss(GroupId group, Index index, std::string_view what) {
   return absl::DataLossError(absl::StrCat("log store: group ", group.value(), ", entry ",
                                           index.value(), ": ", std::string(what)));
+}
+
+absl::Status OriginLoss(const ReadOrigin& log, OriginSeq seq, std::string_view what) {
+  return absl::DataLossError(absl::StrCat("log store: group ", log.group.value(), ", era ", log.era,
+                                          ", origin ", log.origin.value(), ", entry ", seq.value(),
+                                          ": ", std::string(what)));
 }
 
 std::string NameOf(const Identity& identity) {
@@ -61,8 +66,11 @@ absl::StatusOr<LogStore> LogStore::Open(Kv& kv, const Identity& expected) {
     const GroupChain& chain = image->chains[i];
     store.groups_[group.group] = GroupState{
         group.start.generation, group.start.entry.index, chain.anchor, group.last, chain.tail,
-        image->origins[i]};
+        image->origins[i], {group.terms, group.configurations}};
+    if (image->outlines.empty()) store.changed_outlines_.insert(group.group);
   }
+  store.damage_ = image->damage;
+  for (std::string& key : image->leftover_keys) store.staged_.push_back(KvDelete{std::move(key)});
   store.recovered_ = std::move(image->recovered);
   store.sizes_ = std::move(image->sizes);
   return store;
@@ -130,6 +138,8 @@ absl::Status LogStore::StageRecord(const LogRecord& record) {
           [this](const SetHardState& r) { return StageHardState(r), absl::OkStatus(); },
           [this](const TruncateSuffix& r) { return StageTruncate(r); },
           [this](const AppendEntries& r) { return StageAppend(r), absl::OkStatus(); },
+          [this](const RepairEntries& r) { return StageRepair(r), absl::OkStatus(); },
+          [this](const RepairOrigin& r) { return StageRepair(r), absl::OkStatus(); },
           [this](const DropPrefix& r) { return StageDropPrefix(r); },
           [this](const ResetLog& r) { return StageReset(r), absl::OkStatus(); },
           [this](const AppendOrigin& r) { return StageAppendOrigin(r), absl::OkStatus(); },
@@ -184,6 +194,8 @@ absl::Status LogStore::StageTruncate(const TruncateSuffix& record) {
                                   EntryKey(record.group, state.generation, Next(state.last))});
   state.last = last;
   state.chain = *chain;
+  state.outline.Keep(state.start, last);
+  changed_outlines_.insert(record.group);
   MarkMoved(record.group);
   return absl::OkStatus();
 }
@@ -198,8 +210,33 @@ void LogStore::StageAppend(const AppendEntries& record) {
     state.last = Next(state.last);
     state.chain = PutSealed(EntryKey(record.group, state.generation, state.last),
                             EncodeEntryRow(state.chain, entry));
+    if (state.outline.Append(state.last, entry)) changed_outlines_.insert(record.group);
   }
   MarkMoved(record.group);
+}
+
+void LogStore::StageRepair(const RepairEntries& record) {
+  const GroupState& state = StateOf(record.group);
+  REQUIRE(has_outlines() && record.first > state.start);
+  Index at = record.first;
+  for (const Entry& entry : record.entries) {
+    REQUIRE(at <= state.last && entry.term == state.outline.TermAt(at));
+    PutSealed(EntryKey(record.group, state.generation, at), EncodeEntryRow(0, entry));
+    at = Next(at);
+  }
+}
+
+void LogStore::StageRepair(const RepairOrigin& record) {
+  const OriginRow& row = OriginOf(record.group, record.era, record.origin);
+  OriginPlace at = record.before;
+  REQUIRE(has_outlines() && at.seq >= row.dropped.seq);
+  for (const OriginEntry& entry : record.entries) {
+    at.seq = Next(at.seq);
+    at.chain = ChainOf(at.chain, at.seq, entry);
+    REQUIRE(at.seq <= row.last.seq);
+    PutSealed(OriginEntryKey(record.group, record.era, record.origin, at.seq),
+              EncodeOriginEntry({at.chain, entry}));
+  }
 }
 
 absl::Status LogStore::StageDropPrefix(const DropPrefix& record) {
@@ -213,24 +250,31 @@ absl::Status LogStore::StageDropPrefix(const DropPrefix& record) {
                                   EntryKey(record.group, state.generation, Next(start))});
   state.start = start;
   state.anchor = *anchor;
+  state.outline.Keep(start, state.last);
+  changed_outlines_.insert(record.group);
   StageStart(record.group, record.start, state.anchor);
   return absl::OkStatus();
 }
 
-// Entries stand under the generation: what stays is written anew.
+// Entries stand under the generation: what stays is written anew. An unreadable entry stays so.
 absl::Status LogStore::StageOtherGeneration(const DropPrefix& record) {
-  const GroupState& state = StateOf(record.group);
-  AppendEntries kept{record.group, Next(record.start.entry.index), {}};
-  for (Index at = kept.first; at <= state.last; at = Next(at)) {
-    absl::StatusOr<std::string> row = SealedAt(record.group, state, at);
-    if (!row.ok()) return row.status();
-    row->resize(row->size() - kSealBytes);
-    std::optional<EntryRow> entry = DecodeEntryRow(*row);
-    if (!entry.has_value()) return EntryLoss(record.group, at, "malformed");
-    kept.entries.push_back(std::move(entry->entry));
+  const GroupState before = StateOf(record.group);
+  std::vector<std::optional<Entry>> kept;
+  for (Index at = Next(record.start.entry.index); at <= before.last; at = Next(at)) {
+    absl::StatusOr<EntryRow> row = EntryAt(record.group, before, at);
+    if (!row.ok() && !has_outlines()) return row.status();
+    kept.push_back(row.ok() ? std::optional(std::move(row->entry)) : std::nullopt);
   }
   StageReset({record.group, record.start});
-  if (!kept.entries.empty()) StageAppend(kept);
+  GroupState& state = StateOf(record.group);
+  for (const std::optional<Entry>& entry : kept) {
+    state.last = Next(state.last);
+    if (!entry) continue;
+    state.chain = PutSealed(EntryKey(record.group, state.generation, state.last),
+                            EncodeEntryRow(state.chain, *entry));
+  }
+  state.outline = before.outline;
+  state.outline.Keep(state.start, state.last);
   return absl::OkStatus();
 }
 
@@ -252,6 +296,7 @@ void LogStore::StageReset(const ResetLog& record) {
   at->second = GroupState{start.generation, start.entry.index,
                           anchor,           start.entry.index,
                           anchor,           std::move(at->second.origins)};
+  changed_outlines_.insert(group);
   StageStart(group, start, anchor);
   MarkMoved(group);
 }
@@ -319,6 +364,8 @@ void LogStore::StageDropGroup(const DropGroup& record) {
   if (groups_.erase(record.group) == 0) return;
   std::erase(moved_, record.group);
   std::erase(moved_origins_, record.group);
+  changed_outlines_.erase(record.group);
+  if (has_outlines()) staged_.push_back(KvDelete{GroupKey(LogTag::kOutline, record.group)});
   StageGroups();
   for (const LogTag tag : {LogTag::kHardState, LogTag::kStart, LogTag::kTail, LogTag::kOrigins}) {
     staged_.push_back(KvDelete{GroupKey(tag, record.group)});
@@ -354,6 +401,10 @@ void LogStore::StageTails() {
   for (const GroupId group : moved_origins_)
     PutSealed(GroupKey(LogTag::kOrigins, group), EncodeOrigins(StateOf(group).origins));
   moved_origins_.clear();
+  if (!has_outlines()) return;  // the write that raises the format stores them all
+  for (const GroupId group : changed_outlines_)
+    PutSealed(GroupKey(LogTag::kOutline, group), StateOf(group).outline.Encode());
+  changed_outlines_.clear();
 }
 
 std::uint32_t LogStore::PutSealed(std::string key, std::string content) {
@@ -377,6 +428,7 @@ absl::StatusOr<std::uint32_t> LogStore::ChainAt(GroupId group, const GroupState&
                                                 Index index) const {
   if (index == state.last) return state.chain;
   if (index == state.start) return state.anchor;
+  if (has_outlines()) return 0;  // the chain is not verified, and the entry may be unreadable
   const absl::StatusOr<std::string> row = SealedAt(group, state, index);
   if (!row.ok()) return row.status();
   return SealOf(*row);
@@ -397,6 +449,18 @@ absl::StatusOr<std::string> LogStore::SealedAt(GroupId group, const GroupState& 
   return **std::move(value);
 }
 
+absl::StatusOr<EntryRow> LogStore::EntryAt(GroupId group, const GroupState& state,
+                                           Index index) const {
+  absl::StatusOr<std::string> sealed = SealedAt(group, state, index);
+  if (!sealed.ok()) return sealed.status();
+  std::optional<EntryRow> row =
+      DecodeEntryRow(std::string_view(*sealed).substr(0, sealed->size() - kSealBytes));
+  if (!row.has_value()) return EntryLoss(group, index, "malformed");
+  if (row->entry.term != state.outline.TermAt(index))
+    return EntryLoss(group, index, "stale: it has the wrong term");
+  return *std::move(row);
+}
+
 absl::StatusOr<EntryList> LogStore::ReadEntries(GroupId group, Index first, Index last,
                                                 std::size_t max_bytes) const {
   const auto at = groups_.find(group);
@@ -405,32 +469,15 @@ absl::StatusOr<EntryList> LogStore::ReadEntries(GroupId group, Index first, Inde
                                               " does not hold entries ", first.value(), " to ",
                                               last.value()));
   }
-  const Generation generation = at->second.generation;
-  const std::string end = EntryKey(group, generation, Next(last));
   EntryList entries;
   std::size_t cost = 0;
-  std::optional<std::uint32_t> chain;
-  for (Index due = first; due <= last;) {
-    const absl::StatusOr<KvPage> page =
-        kv_->Scan(EntryKey(group, generation, due), end, KvLimit{kReadRows, max_bytes});
-    if (!page.ok()) return page.status();
-    if (page->rows.empty()) return EntryLoss(group, due, "missing: the log has a gap");
-    for (const KvRow& row : page->rows) {
-      if (row.key != EntryKey(group, generation, due))
-        return EntryLoss(group, due, "missing: the log has a gap");
-      const std::optional<std::string_view> content = Unseal(row.key, row.value, seed_);
-      if (!content.has_value()) return EntryLoss(group, due, "checksum mismatch");
-      std::optional<EntryRow> entry = DecodeEntryRow(*content);
-      if (!entry.has_value()) return EntryLoss(group, due, "malformed");
-      if (chain.has_value() && entry->chain_before != *chain) {
-        return EntryLoss(group, due, "does not follow the entry before it");
-      }
-      cost += CostOf(entry->entry);
-      if (!entries.empty() && cost > max_bytes) return entries;
-      chain = SealOf(row.value);
-      entries.push_back(std::move(entry->entry));
-      due = Next(due);
-    }
+  for (Index due = first; due <= last; due = Next(due)) {
+    absl::StatusOr<EntryRow> row = EntryAt(group, at->second, due);
+    if (!row.ok() && entries.empty()) return row.status();
+    if (!row.ok()) break;
+    cost += CostOf(row->entry);
+    if (!entries.empty() && cost > max_bytes) break;
+    entries.push_back(std::move(row->entry));
   }
   return entries;
 }
@@ -447,13 +494,20 @@ OriginRead LogStore::Read(const ReadOrigin& request) const {
           .ok = ok};
 }
 
+absl::StatusOr<OriginEntryRow> LogStore::OriginEntryAt(const ReadOrigin& log, OriginSeq seq) const {
+  const std::string key = OriginEntryKey(log.group, log.era, log.origin, seq);
+  const absl::StatusOr<std::optional<std::string>> value = kv_->Get(key);
+  if (!value.ok()) return value.status();
+  if (!value->has_value()) return OriginLoss(log, seq, "missing: the log has a gap");
+  const std::optional<std::string_view> content = Unseal(key, **value, seed_);
+  if (!content.has_value()) return OriginLoss(log, seq, "checksum mismatch");
+  std::optional<OriginEntryRow> row = DecodeOriginEntry(*content);
+  if (!row.has_value()) return OriginLoss(log, seq, "malformed");
+  return *std::move(row);
+}
+
 absl::StatusOr<LogStore::OriginRun> LogStore::ReadOriginEntries(const ReadOrigin& request) const {
   const auto [id, group, era, origin, first, last, max_bytes] = request;
-  const auto loss = [&](OriginSeq seq, std::string_view what) {
-    return absl::DataLossError(absl::StrCat("log store: group ", request.group.value(), ", era ",
-                                            request.era, ", origin ", request.origin.value(),
-                                            ", entry ", seq.value(), ": ", std::string(what)));
-  };
   const auto state = groups_.find(group);
   const OriginRow* known = nullptr;
   if (state != groups_.end()) {
@@ -463,39 +517,25 @@ absl::StatusOr<LogStore::OriginRun> LogStore::ReadOriginEntries(const ReadOrigin
   }
   if (known == nullptr || first <= known->dropped.seq || first > last || last > known->last.seq)
     return absl::OutOfRangeError("log store: this origin's log does not hold these entries");
-  OriginRun run;
+  OriginRun run{known->dropped, {}};
   // The entry before tells the place where the first one follows on.
-  const bool at_start = first == Next(known->dropped.seq);
-  if (at_start) run.before = known->dropped;
-  OriginSeq due(at_start ? first.value() : first.value() - 1);
-  OriginPlace at = run.before;
+  if (const OriginSeq before(first.value() - 1); before > known->dropped.seq) {
+    const absl::StatusOr<OriginEntryRow> row = OriginEntryAt(request, before);
+    if (!row.ok()) return row.status();
+    run.before = {before, row->entry.stamp, row->chain};
+  }
+  Digest chain = run.before.chain;
   std::size_t cost = 0;
-  const std::string end = OriginEntryKey(group, era, origin, Next(last));
-  while (due <= last) {
-    const absl::StatusOr<KvPage> page =
-        kv_->Scan(OriginEntryKey(group, era, origin, due), end, KvLimit{kReadRows, max_bytes});
-    if (!page.ok()) return page.status();
-    if (page->rows.empty()) return loss(due, "missing: the log has a gap");
-    for (const KvRow& row : page->rows) {
-      if (row.key != OriginEntryKey(group, era, origin, due))
-        return loss(due, "missing: the log has a gap");
-      const std::optional<std::string_view> content = Unseal(row.key, row.value, seed_);
-      if (!content.has_value()) return loss(due, "checksum mismatch");
-      std::optional<OriginEntryRow> entry = DecodeOriginEntry(*content);
-      if (!entry.has_value()) return loss(due, "malformed");
-      if (due < first) {
-        at = run.before = {due, entry->entry.stamp, entry->chain};
-        due = Next(due);
-        continue;
-      }
-      if (ChainOf(at.chain, due, entry->entry) != entry->chain)
-        return loss(due, "does not follow the entry before it");
-      cost += entry->entry.payload.size() + sizeof(Stamp);
-      if (!run.entries.empty() && cost > max_bytes) return run;
-      at = {due, entry->entry.stamp, entry->chain};
-      run.entries.push_back(std::move(entry->entry));
-      due = Next(due);
-    }
+  for (OriginSeq due = first; due <= last; due = Next(due)) {
+    absl::StatusOr<OriginEntryRow> row = OriginEntryAt(request, due);
+    if (row.ok() && ChainOf(chain, due, row->entry) != row->chain)
+      row = OriginLoss(request, due, "does not follow the entry before it");
+    if (!row.ok() && run.entries.empty()) return row.status();
+    if (!row.ok()) break;
+    cost += row->entry.payload.size() + sizeof(Stamp);
+    if (!run.entries.empty() && cost > max_bytes) break;
+    chain = row->chain;
+    run.entries.push_back(std::move(row->entry));
   }
   return run;
 }

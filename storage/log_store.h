@@ -6,14 +6,17 @@
 //   the store's identity, the key and the content; an entry's content includes the CRC of the entry before it,
 //   so that a missing, misplaced, swapped or stale entry breaks the chain.
 // Invariants: the rows of a group are those of one generation, without a hole, from its start to its tail.
-// Errors: DataLoss, with what and where, for anything that is not exactly what was written; it is never
-//   repaired or cut off here. FailedPrecondition for a whole store that belongs to somebody else.
+//   From format 4 on, the group's outline (log_outline.h) does that job, and single entries may be unreadable until
+//   they are rewritten.
+// Errors: DataLoss, with what and where, for anything else that is not exactly what was written; it is never
+//   cut off here. FailedPrecondition for a whole store that belongs to somebody else.
 //   After a failed write nothing is written any more.
 // Threads: none; one owner.
 #pragma once
 #include <span>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/status/statusor.h"
 #include "engine/effect.h"
 #include "engine/record.h"
@@ -36,6 +39,9 @@ class LogStore {
   // As found by `Open`; `applied` of every group is its start (the map knows better: storage/recovery.h).
   const Recovered& recovered() const { return recovered_; }
 
+  // OK, or the first entry that `Open` found unreadable.
+  const absl::Status& damage() const { return damage_; }
+
   // Of the entries found by `Open`. Once.
   std::vector<RecoveredSizes> TakeSizes() { return std::move(sizes_); }
 
@@ -50,7 +56,7 @@ class LogStore {
   PersistSeq last_staged() const { return last_seq_; }
 
   // Entries first.. <= last, as many as `max_bytes` of their cost allows, at least one. Sees what was
-  // committed, durable or not. OutOfRange if the log does not hold [first, last].
+  // committed, durable or not, and stops before an unreadable entry. OutOfRange if the log does not hold [first, last].
   absl::StatusOr<EntryList> ReadEntries(GroupId group, Index first, Index last,
                                         std::size_t max_bytes) const;
 
@@ -79,6 +85,7 @@ class LogStore {
     Index last;
     std::uint32_t chain = 0;  // check value of the last entry; = anchor when there is none
     OriginsRow origins;
+    LogOutline outline = {};
   };
 
   LogStore(Kv& kv, std::uint32_t seed) : kv_(&kv), seed_(seed) {}
@@ -93,6 +100,8 @@ class LogStore {
   void StageHardState(const SetHardState& record);
   absl::Status StageTruncate(const TruncateSuffix& record);
   void StageAppend(const AppendEntries& record);
+  void StageRepair(const RepairEntries& record);
+  void StageRepair(const RepairOrigin& record);
   absl::Status StageDropPrefix(const DropPrefix& record);
   absl::Status StageOtherGeneration(const DropPrefix& record);
   void StageReset(const ResetLog& record);
@@ -109,7 +118,10 @@ class LogStore {
   std::uint32_t PutSealed(std::string key, std::string content);
   GroupState& StateOf(GroupId group);
   void MarkMoved(GroupId group);
+  bool has_outlines() const { return format_ >= kVersion4LogFormat; }
   absl::StatusOr<std::string> SealedAt(GroupId group, const GroupState& state, Index index) const;
+  absl::StatusOr<EntryRow> EntryAt(GroupId group, const GroupState& state, Index index) const;
+  absl::StatusOr<OriginEntryRow> OriginEntryAt(const ReadOrigin& log, OriginSeq seq) const;
   absl::StatusOr<std::uint32_t> ChainAt(GroupId group, const GroupState& state, Index index) const;
   absl::Status Fail(absl::Status status);
 
@@ -124,6 +136,8 @@ class LogStore {
   absl::btree_map<GroupId, GroupState> groups_;
   std::vector<GroupId> moved_;  // groups whose tail the staged batch changes
   std::vector<GroupId> moved_origins_;
+  absl::btree_set<GroupId> changed_outlines_;
+  absl::Status damage_;
   KvBatch staged_;
   absl::Status failed_;
 };

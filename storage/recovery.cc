@@ -60,6 +60,11 @@ absl::Status ReadState(MapStore& map, RecoveredGroup& group, const KvLimits& lim
   const MapSpace space{group.group, group.start.generation};
   const absl::StatusOr<StateMachine> machine =
       StateMachine::Open(map, space, limits, group.start.mode);
+  if (absl::IsDataLoss(machine.status()) && may_rebuild) {
+    group.applied = {};
+    group.mode = group.start.mode;
+    return absl::OkStatus();
+  }
   if (!machine.ok()) return machine.status();
   const EntryId applied = machine->applied();
   const Index start = group.start.entry.index;
@@ -112,6 +117,8 @@ absl::Status BootstrapNewcomer(Kv& log, const Identity& identity) {
 absl::StatusOr<Recovered> ReadNode(const LogStore& log, MapStore& map, const KvLimits& limits,
                                    LostState lost) {
   Recovered recovered = log.recovered();
+  if (!log.damage().ok() && !MayRebuild(recovered.groups.back(), recovered.identity.node, lost))
+    return log.damage();
   for (RecoveredGroup& group : recovered.groups) {
     if (group.group == kSystemGroup) continue;  // its state machine is in the log's start
     const bool may_rebuild = MayRebuild(group, recovered.identity.node, lost);
@@ -135,12 +142,15 @@ absl::StatusOr<RecoveredNode> RecoverNode(LogStore store, MapStore& map, const K
   if (!spaces.ok()) return spaces.status();
   // Only now that everything was found in order: a recovery that refuses changes nothing.
   for (const MapSpace& space : *spaces) {
-    const bool is_live = std::any_of(
-        recovered->groups.begin(), recovered->groups.end(), [&space](const RecoveredGroup& group) {
-          return group.group != kSystemGroup &&
-                 space == MapSpace{group.group, group.start.generation};
+    const auto group = std::find_if(
+        recovered->groups.begin(), recovered->groups.end(), [&space](const RecoveredGroup& one) {
+          return one.group != kSystemGroup && space == MapSpace{one.group, one.start.generation};
         });
-    if (is_live) continue;
+    // A damaged state stays until a snapshot replaces it, unless the logs can rebuild it.
+    if (group != recovered->groups.end() &&
+        (IsStateLost(*group) || group->applied != EntryId() ||
+         StateMachine::Open(map, space, limits, group->start.mode).ok()))
+      continue;
     if (absl::Status status = map.Drop(space); !status.ok()) return status;
   }
   recovered->sizes = store.TakeSizes();

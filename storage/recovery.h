@@ -2,7 +2,8 @@
 //
 // Model: the log store says what was promised, the map what of it is applied. A map may be behind the log (it is
 //   replayed), never ahead of it. One that is behind the log's start is lost (`IsStateLost`): the node starts
-//   only if another voter can send it a snapshot. Spaces of other generations are left
+//   only if another voter can send it a snapshot. So is one that is too damaged to open, and the same holds for
+//   unreadable log entries. Spaces of other generations are left
 //   over from a transfer or a switch: they go.
 // Invariants: a pure function of the two images; doing it again, or after a crash in its middle, gives the same
 //   (CHECKERS S18).

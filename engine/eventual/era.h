@@ -198,6 +198,8 @@ class Era {
   void Start(EraContext& context);
   // The map is in this era from now on, or another one has taken its place; so much of the era is in it.
   void Begin(EraContext& context, const VersionVector& merged);
+  // The map is unreadable, and answers nothing that is in flight. The era keeps its logs until `Begin`.
+  void DiscardBase(EraContext& context);
   // ---- inputs
   void OnWrite(EraContext& context, EraWrite write);
   // `writes`: as they are to stand in the entry; `reply`: what the client is told.
@@ -252,6 +254,10 @@ class Era {
   void SetLogSizes(OriginId origin, LogSizes sizes) { logs_.at(origin).SetSizes(std::move(sizes)); }
   void TrimCaches(std::uint64_t bytes);
   void TrimLogs(EraContext& context, LogLimit limit);
+  // Compacts as far as a peer has, if the map holds that much.
+  void TrimLogTo(EraContext& context, OriginId origin, const OriginPlace& place);
+  // Repeats a read of the origin's log that has failed.
+  void RetryRead(OriginId origin) { reading_.erase(origin); }
   // Once at the end of each step.
   void Finish(EraContext& context);
   // Nothing will come of it any more, here: whoever waits is told the truth. kSwitched: what was written is where the next

@@ -91,6 +91,14 @@ void Era::TrimLogs(EraContext& context, LogLimit limit) {
   context.out.release = ToRelease(context, unneeded, 1);
 }
 
+void Era::TrimLogTo(EraContext& context, OriginId origin, const OriginPlace& place) {
+  const OriginLog& log = logs_.at(origin);
+  OriginPlace& trimmed = spread_[origin].trimmed;
+  if (place.seq <= log.dropped().seq || place.seq > log.merged()) return;
+  if (trimmed.seq < place.seq) trimmed = place;
+  context.out.flush = true;
+}
+
 void Era::OnFlushStarted() {
   for (auto& [origin, spread] : spread_) {
     const bool merged = logs_.at(origin).merged() >= spread.goes().seq;

@@ -207,6 +207,26 @@ void Era::ResolveHeld(EraContext& context) {
   });
 }
 
+// Writes that are in the log already are answered as usual.
+void Era::DiscardBase(EraContext& context) {
+  for (const EraWrite& write : early_) Refuse(context, write.request, EraRefusal::kNotReady);
+  early_.clear();
+  date_at_ = kNever;
+  for (; preparing_ > 0; --preparing_, pending_.pop_back()) {
+    const Own& own = pending_.back();
+    if (own.answered) continue;
+    deadlines_.erase({own.deadline, own.stamp});
+    Refuse(context, own.request, EraRefusal::kNotReady);
+  }
+  RefuseReads(context, EraRefusal::kNotReady);
+  based_ = ready_ = false;
+  rows_.reset();
+  waiting_for_merge_.reset();
+  for (auto& [origin, log] : logs_) log.OnMapReplaced(OriginSeq());
+  merging_.clear();
+  for (auto& [origin, spread] : spread_) spread.flushed = OriginPlace();
+}
+
 // An entry that is not appended yet never will be.
 void Era::Abandon(EraContext& context, EraRefusal refusal) {
   for (const EraWrite& write : early_) Refuse(context, write.request, refusal);

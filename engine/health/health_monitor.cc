@@ -121,6 +121,7 @@ std::array<Alarm, HealthMonitor::kAlarms> HealthMonitor::Alarms(const Replica& r
       {"replica_stalled", any_replica(is_stalled)},
       {"removed", replica.removal().is_removed()},
       {"restore_incomplete", !replica.catalogue().restores().empty()},
+      {"log_damaged", replica.log_repair().is_active()},
   }};
 }
 

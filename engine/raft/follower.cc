@@ -96,16 +96,7 @@ bool Raft::AppendFromLeader(StepContext& context, Index first, std::span<const E
     if (!configuration.ok() || !configuration->IsValid()) return false;
     arriving.push_back({first + Count(i), *std::move(configuration)});
   }
-  if (first <= log_.last().index) {
-    context.out.Record(TruncateSuffix{group_, first});
-    log_.TruncateFrom(first);
-    maybe_switch_ = std::min(maybe_switch_, log_.last().index);
-    maybe_end_ = std::min(maybe_end_, log_.last().index);
-    SOMETIMES(true, "log.suffix_overwritten");
-    // The configuration is derived again from what is left (openraft #1809).
-    while (!configurations_.empty() && configurations_.back().index >= first)
-      configurations_.pop_back();
-  }
+  if (first <= log_.last().index) TruncateFrom(context, first);
   const PersistSeq seq =
       context.out.Record(AppendEntries{group_, first, {entries.begin(), entries.end()}});
   log_.Append(entries, seq);
@@ -116,6 +107,24 @@ bool Raft::AppendFromLeader(StepContext& context, Index first, std::span<const E
   // Active on append.
   for (PlacedConfiguration& placed : arriving) configurations_.push_back(std::move(placed));
   return true;
+}
+
+void Raft::TruncateFrom(StepContext& context, Index first) {
+    context.out.Record(TruncateSuffix{group_, first});
+    log_.TruncateFrom(first);
+    maybe_switch_ = std::min(maybe_switch_, log_.last().index);
+    maybe_end_ = std::min(maybe_end_, log_.last().index);
+    SOMETIMES(true, "log.suffix_overwritten");
+    // The configuration is derived again from what is left (openraft #1809).
+    while (!configurations_.empty() && configurations_.back().index >= first)
+      configurations_.pop_back();
+}
+
+// It never leads this term again, so the truncated indexes are not reused with it.
+void Raft::DiscardUncommitted(StepContext& context, Index from) {
+  REQUIRE(leads() && from > commit_);
+  BecomeFollower(context, hard_.term, NodeId());
+  TruncateFrom(context, from);
 }
 
 // Says nothing unless this very entry is here: the prefix below it is then the leader's.

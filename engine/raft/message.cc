@@ -7,6 +7,25 @@
 namespace quorate {
 namespace {
 
+std::string PositionText(const LogPosition& at) {
+  if (at.origin == OriginId()) return absl::StrCat(" entry=", at.number, "/", at.term.value());
+  return absl::StrCat(" era=", at.era, " origin=", at.origin.value(), " entry=", at.number);
+}
+
+const char* VerdictText(RepairVerdict verdict) {
+  switch (verdict) {
+    case RepairVerdict::kEntries:
+      return "entries";
+    case RepairVerdict::kInState:
+      return "in-state";
+    case RepairVerdict::kDamaged:
+      return "damaged";
+    case RepairVerdict::kAbsent:
+      return "absent";
+  }
+  UNREACHABLE("repair verdict");
+}
+
 std::string Show(const SnapshotName& name) {
   return absl::StrCat(Show(name.entry), "@g", name.generation.value(), "b", name.boot.value());
 }
@@ -191,6 +210,10 @@ std::string Fields(const Message& message) {
             return absl::StrCat(" ", NameOf(m.condition), " sync_ns=", m.sync_time.ns);
           },
           [](const RemovalNotice& m) { return absl::StrCat(" namespaces=", m.held.size()); },
+          [](const RepairRequest& m) { return PositionText(m.wanted); },
+          [](const RepairReply& m) {
+            return absl::StrCat(PositionText(m.wanted), " ", VerdictText(m.verdict), " +", m.batch.size());
+          },
           [](const DigestReport& m) {
             return absl::StrCat(" at=", m.index.value(), " digest=", absl::Hex(m.digest.value),
                                 " witness=", m.witness.value(), m.wants_reply ? " asks" : "");
@@ -241,6 +264,8 @@ const char* NameOf(const Message& message) {
                         [](const DigestReport&) { return "DigestReport"; },
                         [](const DiskNotice&) { return "DiskNotice"; },
                         [](const RemovalNotice&) { return "RemovalNotice"; },
+[](const RepairRequest&) { return "RepairRequest"; },
+[](const RepairReply&) { return "RepairReply"; },
                     },
                     message);
 }

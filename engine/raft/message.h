@@ -12,6 +12,7 @@
 #include "engine/eventual/message.h"
 #include "engine/peer/disk_notice.h"
 #include "engine/raft/types.h"
+#include "engine/repair/message.h"
 
 namespace quorate {
 
@@ -251,7 +252,7 @@ using Message = std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply,
                              Heartbeat, HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow,
                              ReadIndexRequest, ReadIndexReply, Forward, ForwardReply, EraGossip,
                              ClockNotice, InspectRequest, InspectReply, TransferRequest,
-                             VersionNotice, DigestReport, AdapterNotice, DiskNotice, RemovalNotice>;
+                             VersionNotice, DigestReport, AdapterNotice, DiskNotice, RemovalNotice, RepairRequest, RepairReply>;
 
 struct PeerMessage {
   GroupId group;  // kEveryGroup for Heartbeat, HeartbeatReply and the notices between nodes

@@ -4,7 +4,7 @@
 //   window of messages in flight), or sent a snapshot. One that said that its disk is full is paused beside
 //   that: nothing but heartbeats goes there for a while, and no answer of it ends the pause.
 // Invariants: match < next; nothing in flight unless replicating; the window is within its limits, one
-//   message beyond excepted; match never falls within a leadership.
+//   message beyond excepted; match falls within a leadership only if the peer has restarted with less than it had.
 // Units: indexes are log positions; the window is limited in messages and in bytes.
 // Source: Raft dissertation 10.2.1; states as in etcd-io/raft.
 #pragma once
@@ -39,6 +39,7 @@ struct Progress {
   NodeId node;
   ProgressState state = ProgressState::kProbe;
   Index match;
+  BootNumber match_boot;  // of the peer, when it last confirmed `match`
   Index next{1};
   std::deque<InFlight> in_flight;
   std::size_t in_flight_bytes = 0;

@@ -116,6 +116,8 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const DigestReport&) { return hard_.term; },
           [&](const DiskNotice&) { return hard_.term; },
           [&](const RemovalNotice&) { return hard_.term; },
+          [&](const RepairRequest&) { return hard_.term; },
+          [&](const RepairReply&) { return hard_.term; },
           [](const auto& any) { return any.term; },
       },
       message);
@@ -163,6 +165,8 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const DigestReport&) { context.out.Drop(DropReason::kMalformed); },
           [&](const DiskNotice&) { context.out.Drop(DropReason::kMalformed); },
           [&](const RemovalNotice&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const RepairRequest&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const RepairReply&) { context.out.Drop(DropReason::kMalformed); },
           [&](const TransferRequest& m) {
             if (m.target == self_ && from == leader_) {
               pinned_term_ = Next(hard_.term);

@@ -129,6 +129,7 @@ struct Incoming {
   ModeState mode = {};
   NodeId rows_of = {};
   ChunkBuffer early = {};
+  bool is_discarded = false;  // kSwitching: damage was found meanwhile, and another one is needed
   friend bool operator==(const Incoming&, const Incoming&) = default;
 };
 
@@ -145,7 +146,7 @@ DropReason ReasonOf(ProposeResult refusal);
 // Why a replica's state must not be used until a snapshot has replaced it.
 enum class StateFault : std::uint8_t {
   kNone,
-  kLost,      // the state store was lost or is an old copy, and the logs cannot rebuild it
+  kLost,      // the state store is damaged, lost or an old copy, and the logs cannot rebuild it
   kDiverged,  // a majority has a different state at the same index
 };
 
@@ -208,6 +209,10 @@ class Raft {
   // `NeedState`, and clients are refused until the snapshot is in use. Requires: `fault` is not kNone.
   void DiscardState(StepContext& context, StateFault fault);
   StateFault state_fault() const { return state_fault_; }
+  // Repeats the reads of the log that have failed (engine/repair/log_repair.h).
+  void RetryReads();
+  // Steps down, and truncates the log. Requires: it leads, and the entry at `from` can never be committed.
+  void DiscardUncommitted(StepContext& context, Index from);
   // Whose witness this node is for its rows: a copy proves nothing about what it was copied from. 0: its own.
   NodeId rows_of() const { return rows_of_; }
   // Most members have them, too: that holds after a restart as well.
@@ -315,6 +320,7 @@ class Raft {
   void OnCommitNotice(StepContext& context, NodeId from, const CommitNotice& notice);
   // false: one of them is no entry.
   bool AppendFromLeader(StepContext& context, Index first, std::span<const Entry> entries);
+  void TruncateFrom(StepContext& context, Index first);
   void SetCommit(Index to);
   Entry Barrier(const StepContext& context) const;
   void AdvanceCommit(StepContext& context, Index to);

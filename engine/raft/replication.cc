@@ -174,6 +174,7 @@ void Raft::OnAccepted(StepContext& context, Leader& leader, Progress& peer, Inde
     peer.state = ProgressState::kProbe;
   }
   const bool news = match > peer.match;
+  if (match >= peer.match) peer.match_boot = context.peers.BootOf(peer.node);
   peer.match = std::max(peer.match, match);  // an old answer takes nothing back
   peer.next = std::max(peer.next, Next(peer.match));
   if (ends_snapshot) BeginCatchUp(peer, log_, context.options, context.now.mono);
@@ -201,6 +202,11 @@ void Raft::OnAccepted(StepContext& context, Leader& leader, Progress& peer, Inde
 
 void Raft::OnMismatch(StepContext& context, Leader& leader, Progress& peer,
                       const AppendReply& reply) {
+  // Within one boot a refusal of what was acknowledged is a late message. After a restart, the disk has lost those entries.
+  if (reply.prev <= peer.match && peer.match_boot != context.peers.BootOf(peer.node) &&
+      peer.state != ProgressState::kSnapshot) {
+    peer.match = peer.commit_sent = Index();
+  }
   // Whoever has not even the beginning is sent a state, however long the log is.
   if (reply.prev == Index() && peer.match == Index() && peer.state != ProgressState::kSnapshot)
     return BecomeSnapshotting(context, leader, peer);
@@ -333,13 +339,9 @@ void Raft::SendAppend(StepContext& context, Progress& peer, EntryList entries) {
 }
 
 void Raft::OnLogRead(StepContext& context, const LogRead& read) {
-  // An own entry that cannot be read is not "the end of the log", whoever asked for it and whether or not somebody still
-  // waits for it; one that was compacted or truncated meanwhile is simply gone.
   const bool held = read.first > log_.start().entry.index && read.first <= log_.last().index;
-  if (held && !read.ok) {
-    context.out.events.fatal = StopReason::kDataLoss;
-    return;
-  }
+  // An unreadable entry is not the end of the log. The read stays pending until `RetryReads`.
+  if (held && !read.ok) return;
   const bool known = read.id == apply_read_ || (leads() && [&] {
                        for (const Progress& peer : std::get<Leader>(role_).peers) {
                          if (peer.log_read == read.id) return true;
@@ -370,6 +372,12 @@ void Raft::OnLogRead(StepContext& context, const LogRead& read) {
     if (!current || peer.state != ProgressState::kReplicate || peer.next != read.first) continue;
     SendAppend(context, peer, read.entries);
   }
+}
+
+void Raft::RetryReads() {
+  apply_read_ = PortRequest();
+  if (!leads()) return;
+  for (Progress& peer : std::get<Leader>(role_).peers) peer.log_read = PortRequest();
 }
 
 // Asks anew from the oldest message without an answer, and never below what the log still holds: after an

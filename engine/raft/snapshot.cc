@@ -129,9 +129,10 @@ void Raft::OnChunkRead(StepContext& context, const ChunkRead& read) {
       peer.chunk_read = PortRequest();  // of a view that was closed; another is being opened
       break;
     }
-    if (!read.ok) {
-      context.out.events.fatal = StopReason::kDataLoss;
-      return;
+    if (!read.ok) {  // the store has invalidated the view
+      context.out.Emit(CloseSnapshot{group_});
+      leader->view.reset();
+      return Pause(context, peer);
     }
     // What there is: a peer may have asked for more.
     if (read.number != peer.chunks.next()) peer.chunks.RestartAt(read.number);
@@ -239,6 +240,7 @@ void Raft::DiscardState(StepContext& context, StateFault fault) {
   REQUIRE(fault != StateFault::kNone);
   needs_state_ = true;
   state_fault_ = fault;
+  if (incoming_ && incoming_->phase == InstallPhase::kSwitching) incoming_->is_discarded = true;
   context.out.events.touched.push_back(group_);
   context.out.events.leader_changed.push_back(group_);  // pending requests are routed again
 }
@@ -451,7 +453,12 @@ void Raft::InstallState(StepContext& context) {
 }
 
 void Raft::OnGenerationSwitched(StepContext& context, const GenerationSwitched& switched) {
-  if (!switched.ok) {
+  if (incoming_ && incoming_->generation == switched.generation && incoming_->is_discarded) {
+    applied_ = std::exchange(incoming_, std::nullopt)->name.entry;
+    applying_ = applied_.index;
+    return;
+  }
+  if (!switched.ok && (incoming_ || state_fault_ != StateFault::kLost)) {
     context.out.events.fatal = StopReason::kDataLoss;
     return;
   }

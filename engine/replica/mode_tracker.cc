@@ -183,6 +183,14 @@ void ModeTracker::DiscardLostState(ReplicaContext& context, Raft& raft) {
   raft.DiscardState(context.step, StateFault::kLost);
 }
 
+void ModeTracker::OnStateDamaged(ReplicaContext& context, GroupId group) {
+  EraSlot* slot = eras_.Current(context.groups, group);
+  if (slot == nullptr) return;
+  SOMETIMES(true, "repair.eventual_state_discarded");
+  slot->planned.reset();
+  eras_.Run(context, *slot, [](Era& era, EraContext& in) { era.DiscardBase(in); });
+}
+
 void ModeTracker::OnApplied(ReplicaContext& context, const Applied& applied) {
   EraSlot* slot = eras_.Current(context.groups, applied.group);
   if (slot == nullptr || applied.mode.era != slot->era.era()) return;

@@ -31,6 +31,7 @@ class ModeTracker {
   void OnInstalled(ReplicaContext& context, const RaftEvents::Installed& installed);
   // Allows the entry to be applied: at once, or when the era holds the writes that it covers.
   void OnEntryWaits(ReplicaContext& context, const RaftEvents::Waiting& waiting);
+  void OnStateDamaged(ReplicaContext& context, GroupId group);
   void OnApplied(ReplicaContext& context, const Applied& applied);
   void OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched);
   void OnMapFlushed(ReplicaContext& context, const MapFlushed& flushed);

@@ -113,6 +113,10 @@ std::string Text(const Input& input) {
             return std::string(in.is_full ? "the state store takes no writes"
                                           : "the state store takes writes again");
           },
+          [](const LogDamaged&) { return std::string("the log's files are damaged"); },
+          [](const StateDamaged& in) {
+            return absl::StrCat(quorate::Show(in.group), " state of generation ", in.generation.value(), " is damaged");
+          },
           [](const LogRead& in) {
             return absl::StrCat(quorate::Show(in.group), " entries ", in.first.value(), "+",
                                 in.entries.size(), " were read", Failed(in.ok));

@@ -53,6 +53,13 @@ void Fields(auto& io, Is<DiskSpace> auto& x) {
   auto& [space] = x;
   io(space);
 }
+void Fields(auto&, Is<LogDamaged> auto& x) {
+  static_assert(std::is_empty_v<std::remove_reference_t<decltype(x)>>);
+}
+void Fields(auto& io, Is<StateDamaged> auto& x) {
+  auto& [group, generation] = x;
+  io(group, generation);
+}
 void Fields(auto& io, Is<StateBacklog> auto& x) {
   auto& [is_full] = x;
   io(is_full);
@@ -188,16 +195,18 @@ void Fields(auto& io, Is<RecoveredSizes> auto& x) {
   io(group, era, origin, bytes);
 }
 void Fields(auto& io, Is<Recovered> auto& x) {
-  auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes, is_removed] = x;
+  auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes, is_removed, has_unreadable_entries] = x;
   io(identity, last_boot, groups);
-  const bool has_sizes = !sizes.empty() || is_removed;
+  const bool has_sizes = !sizes.empty() || is_removed || has_unreadable_entries;
   if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0 || has_sizes))
     io(time_floor_ms, expired_before_ms);
   if (!io.HasMore(has_sizes)) return;
   io(sizes);
-  if (!io.HasMore(is_removed)) return io.Require(!sizes.empty());
+  if (!io.HasMore(is_removed || has_unreadable_entries)) return io.Require(!sizes.empty());
   io(is_removed);
-  io.Require(is_removed);
+  if (!io.HasMore(has_unreadable_entries)) return io.Require(is_removed);
+  io(has_unreadable_entries);
+  io.Require(has_unreadable_entries);
 }
 
 // Records.
@@ -228,6 +237,14 @@ void Fields(auto& io, Is<ResetLog> auto& x) {
 void Fields(auto& io, Is<AppendOrigin> auto& x) {
   auto& [group, era, origin, first, entries] = x;
   io(group, era, origin, first, entries);
+}
+void Fields(auto& io, Is<RepairEntries> auto& x) {
+  auto& [group, first, entries] = x;
+  io(group, first, entries);
+}
+void Fields(auto& io, Is<RepairOrigin> auto& x) {
+  auto& [group, era, origin, before, entries] = x;
+  io(group, era, origin, before, entries);
 }
 void Fields(auto& io, Is<DropOriginPrefix> auto& x) {
   auto& [group, era, origin, upto, skips] = x;
@@ -394,6 +411,10 @@ template <>
 inline constexpr std::uint8_t kTag<WasteFound> = 22;
 template <>
 inline constexpr std::uint8_t kTag<StateBacklog> = 23;
+template <>
+inline constexpr std::uint8_t kTag<LogDamaged> = 24;
+template <>
+inline constexpr std::uint8_t kTag<StateDamaged> = 25;
 // Records. Stored: do not renumber
 template <>
 inline constexpr std::uint8_t kTag<BootRecord> = 1;
@@ -421,6 +442,10 @@ template <>
 inline constexpr std::uint8_t kTag<SetTimeFloor> = 12;
 template <>
 inline constexpr std::uint8_t kTag<MarkRemoved> = 13;
+template <>
+inline constexpr std::uint8_t kTag<RepairEntries> = 14;
+template <>
+inline constexpr std::uint8_t kTag<RepairOrigin> = 15;
 // Effects. Stored: do not renumber
 template <>
 inline constexpr std::uint8_t kTag<Persist> = 1;

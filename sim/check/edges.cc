@@ -47,6 +47,12 @@ void EdgeChecks::OnStopped(NodeId node, bool failed, StopReason reason) {
   });
 }
 
+void EdgeChecks::OnGaveUpRepair(NodeId node, bool has_lost_every_copy) {
+  verdicts_.Expect(Check::kStopsOnlyWithoutCopy, has_lost_every_copy, [&] {
+    return absl::StrCat(Name(node), " stops for damage, although everything has an intact copy");
+  });
+}
+
 // ---- clients ---------------------------------------------------------------------------------------
 
 void EdgeChecks::OnProcess(NodeId node) { At(node).asked.clear(); }

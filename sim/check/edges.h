@@ -47,6 +47,8 @@ class EdgeChecks {
   // Power failed in the middle of a recovery, and it was done again.
   void OnRecoveredTwice(NodeId node, const Recovered& first, const Recovered& second);
   // The node put an end to itself. `failed`: something did fail there.
+  // It stops for damage that it was to repair.
+  void OnGaveUpRepair(NodeId node, bool has_lost_every_copy);
   void OnStopped(NodeId node, bool failed, StopReason reason);
 
   // ---- clients -----------------------------------------------------------------------------------------

@@ -243,6 +243,7 @@ class Eras {
 
   void OnAppend(NodeId node, PersistSeq seq, const AppendOrigin& append);
   void OnDropPrefix(NodeId node, PersistSeq seq, const DropOriginPrefix& prefix);
+  void OnRepair(NodeId id, const RepairOrigin& repair);
   void OnSkip(NodeId node, PersistSeq seq, const DropOriginPrefix& prefix);
   // Held by a majority of voters: all that any node has ever dropped of the era.
   bool IsKept(EraId era) const;

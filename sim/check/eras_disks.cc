@@ -63,6 +63,8 @@ void Eras::OnWrite(NodeId id, PersistSeq seq, const LogRecord& record) {
     if (group.members.empty()) group.members.push_back(reset->start.configuration);
   } else if (const auto* append = std::get_if<AppendOrigin>(&record)) {
     OnAppend(id, seq, *append);
+  } else if (const auto* repair = std::get_if<RepairOrigin>(&record)) {
+    OnRepair(id, *repair);
   } else if (const auto* prefix = std::get_if<DropOriginPrefix>(&record)) {
     OnDropPrefix(id, seq, *prefix);
   } else if (const auto* drop = std::get_if<DropGroup>(&record)) {
@@ -79,6 +81,23 @@ void Eras::OnWrite(NodeId id, PersistSeq seq, const LogRecord& record) {
       return Where(id, era) + "drops the logs of an era that has not ended";
     });
     nodes_[id].pending.push_back({seq, era, {}, {}});
+  }
+}
+
+void Eras::OnRepair(NodeId id, const RepairOrigin& repair) {
+  const EraId era{repair.group, repair.era};
+  Group& group = groups_[era];
+  if (group.dropped) return;
+  const std::vector<Made>& log = group.logs[repair.origin];
+  std::uint64_t at = repair.before.seq.value();
+  for (const OriginEntry& entry : repair.entries) {
+    const bool is_same = at < log.size() && log[at].stamp == entry.stamp &&
+                         log[at].payload == entry.payload.digest();
+    ++at;
+    verdicts_.Expect(Check::kRepairRestoresEntry, is_same, [&] {
+      return absl::StrCat(Where(id, era), "repairs ", Show({repair.origin, OriginSeq(at)}),
+                          " with a different entry");
+    });
   }
 }
 

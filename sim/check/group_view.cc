@@ -21,6 +21,7 @@ void ViewOf(const Raft& raft, GroupView& view) {
   view.eventual = raft.mode().mode == Mode::kEventual && !raft.replays();
   view.era = raft.mode().era;
   view.installing = view.receiving && raft.incoming()->phase == InstallPhase::kSwitching;
+  view.has_lost_state = raft.state_fault() == StateFault::kLost;
   view.wakeup = raft.next_wakeup();
   view.handing_over = false;
   view.peers.clear();
@@ -53,7 +54,7 @@ void ViewOf(const Raft& raft, GroupView& view) {
 }
 
 NodeView ViewOf(const Replica& replica) {
-  return {.stopped = replica.stopped(), .requests_under_way = replica.requests_under_way()};
+  return {.stopped = replica.stopped(), .requests_under_way = replica.requests_under_way(), .is_repairing_log = replica.log_repair().is_active()};
 }
 
 }  // namespace quorate::sim

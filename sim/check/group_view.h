@@ -48,6 +48,7 @@ struct GroupView {
   bool receiving = false;   // a state is coming in, or has come in: that one, too
   bool eventual = false;    // it acts in an eventual era of its namespace
   std::uint32_t era = 0;    // as far as applied
+  bool has_lost_state = false;
 
   MonoTime wakeup = kNever;  // when it wants to be called at the latest; kNever: nothing is known
 
@@ -65,6 +66,7 @@ struct GroupView {
 struct NodeView {
   bool stopped = false;
   std::size_t requests_under_way = 0;
+  bool is_repairing_log = false;
 };
 
 // Fills `view` in place, so that its memory serves again.

@@ -218,6 +218,12 @@ const char* IdOf(Check check) {
       return "MEMBER-1";
     case Check::kRemovedNodeRefuses:
       return "MEMBER-2";
+    case Check::kRepairInTime:
+      return "REPAIR-1";
+    case Check::kStopsOnlyWithoutCopy:
+      return "REPAIR-2";
+    case Check::kRepairRestoresEntry:
+      return "REPAIR-3";
     case Check::kDigestOfContent:
       return "SCAN-1";
     case Check::kLogMakesState:

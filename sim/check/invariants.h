@@ -270,6 +270,7 @@ class Invariants {
   void CheckMade(StepOf& step, std::uint32_t slot, EntryId at, const Entry& entry);
   void CheckTaken(const StepOf& step, std::uint32_t slot, EntryId at, const Entry& entry);
   void CheckNewConfiguration(StepOf& step, std::uint32_t slot, EntryId at, const Entry& entry);
+  void CheckRepair(StepOf& step, const RepairEntries& repair);
   void CheckTruncate(StepOf& step, PersistSeq seq, const TruncateSuffix& truncate);
   void CheckDropPrefix(StepOf& step, PersistSeq seq, const DropPrefix& drop);
   void CheckReset(StepOf& step, PersistSeq seq, const ResetLog& reset);

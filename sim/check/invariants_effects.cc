@@ -172,12 +172,17 @@ void Invariants::CheckOwnLife(StepOf& step, const FrameReceived& frame) {
          });
 }
 
-// What was spoiled at rest and read is refused, and whoever needed it stops.
+// What was spoiled at rest and read is refused. The node then repairs its log, discards that state, or stops.
 void Invariants::CheckDamage(StepOf& step, const NodeView& whole) {
   Node& node = step.node;
+  const auto has_lost_state = [&](std::optional<GroupId> group) {
+    return std::ranges::any_of(step.views, [&](const GroupView& view) {
+      return view.has_lost_state && group.value_or(view.group) == view.group;
+    });
+  };
   if (step.input == nullptr) {
     if (std::exchange(node.damage_read, false)) {
-      Expect(Check::kCorruptionStops, whole.stopped, [&] {
+      Expect(Check::kCorruptionStops, whole.stopped || has_lost_state(std::nullopt), [&] {
         return absl::StrCat("n", step.id.value(), " starts on a state store that it cannot read");
       });
     }
@@ -202,10 +207,15 @@ void Invariants::CheckDamage(StepOf& step, const NodeView& whole) {
   if (const auto* read = std::get_if<LogRead>(step.input)) {
     // What was compacted or truncated while it was being read is not missed: nobody needs it any more.
     const bool held = node.disk.written(SlotOf(read->group)).At(read->first) != nullptr;
-    judge(node.damaged_reads.erase(read->id) > 0, read->ok, /*must_stop=*/held);
+    judge(node.damaged_reads.erase(read->id) > 0, read->ok, /*must_stop=*/held && !whole.is_repairing_log);
   } else if (const auto* run = std::get_if<OriginRead>(step.input)) {
+    const Seat& seat = SeatOf(node, SlotOf(run->group));
     judge(node.damaged_reads.erase(run->id) > 0, run->ok,
-          /*must_stop=*/!SeatOf(node, SlotOf(run->group)).dropped);
+          /*must_stop=*/!seat.dropped && run->era >= seat.era && !whole.is_repairing_log &&
+              !eras_.HasLostMap(step.id));
+  } else if (const auto* damaged = std::get_if<StateDamaged>(step.input)) {
+    by_work(/*ok=*/false, /*must_stop=*/!has_lost_state(damaged->group) &&
+                              ViewOf(step.views, damaged->group) != nullptr);
   } else if (const auto* prepared = std::get_if<Prepared>(step.input)) {
     by_work(prepared->ok, /*must_stop=*/true);
   } else if (const auto* waste = std::get_if<WasteFound>(step.input)) {
@@ -217,7 +227,7 @@ void Invariants::CheckDamage(StepOf& step, const NodeView& whole) {
   } else if (const auto* answered = std::get_if<Answered>(step.input)) {
     by_work(answered->ok, /*must_stop=*/true);
   } else if (const auto* switched = std::get_if<GenerationSwitched>(step.input)) {
-    by_work(switched->ok, /*must_stop=*/true);
+    by_work(switched->ok, /*must_stop=*/!has_lost_state(switched->group) && ViewOf(step.views, switched->group) != nullptr);
   } else if (const auto* opened = std::get_if<SnapshotOpened>(step.input)) {
     by_work(opened->ok, /*must_stop=*/false);
   } else if (const auto* chunk = std::get_if<ChunkRead>(step.input)) {

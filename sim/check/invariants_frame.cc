@@ -87,6 +87,8 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
                  [](const AdapterNotice&) {},
                  [](const DiskNotice&) {},
                  [](const RemovalNotice&) {},
+                 [](const RepairRequest&) {},
+                 [](const RepairReply&) {},
                  [&](const auto& m) { CheckTermDurable(id, node, slot, m.term); },
              },
              message.message);
@@ -120,6 +122,8 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
           [](const AdapterNotice&) {},
           [](const DiskNotice&) {},
           [](const RemovalNotice&) {},
+          [](const RepairRequest&) {},
+          [](const RepairReply&) {},
           [&](const SnapshotChunk& m) {
             CheckLeads(id, slot, m.term);
             Expect(Check::kInstall, HoldsCommitted(slot, m.name.entry), [&] {

@@ -35,6 +35,7 @@ bool CountsInAnyTerm(const FrameReceived& frame) {
     if (vote != nullptr && vote->kind == VoteKind::kPreVote) return true;
     return std::holds_alternative<Forward>(message.message) ||
            std::holds_alternative<ForwardReply>(message.message) ||
+           std::holds_alternative<RepairReply>(message.message) ||
            std::holds_alternative<ReadIndexRequest>(message.message) ||
            std::holds_alternative<ReadIndexReply>(message.message);
   });

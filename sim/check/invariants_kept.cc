@@ -67,7 +67,7 @@ void Invariants::CheckKept(const StepOf& step, const GroupView& view) {
     return absl::StrCat(Where(step.id, view.group), "keeps the snapshot at ", pin->entry.value(),
                         " pinned and has applied ", view.applied.index.value());
   });
-  if (view.receiving || (pin && !open)) return;
+  if (view.receiving || view.has_lost_state || (pin && !open)) return;
   Index bound = open ? std::min(view.applied.index, pin->entry) : view.applied.index;
   for (const PeerView& peer : view.peers) {
     if (peer.catches_up) bound = std::min(bound, peer.match);

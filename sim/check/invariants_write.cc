@@ -58,6 +58,8 @@ void Invariants::CheckWrite(StepOf& step, const Persist& persist) {
             [&](const DropPrefix& r) { CheckDropPrefix(step, seq, r); },
             [&](const ResetLog& r) { CheckReset(step, seq, r); },
             [](const AppendOrigin&) {},  // eras_ looks at it
+            [&](const RepairEntries& r) { CheckRepair(step, r); },
+            [](const RepairOrigin&) {},
             [](const DropOriginPrefix&) {},
             [](const ActInMode&) {},
             [](const DropEra&) {},
@@ -199,6 +201,19 @@ void Invariants::CheckNewConfiguration(StepOf& step, std::uint32_t slot, EntryId
     }
   }
   ghost.configurations.insert_or_assign(at, *next);
+}
+
+void Invariants::CheckRepair(StepOf& step, const RepairEntries& repair) {
+  const std::uint32_t slot = SlotOf(repair.group);
+  const GroupImage& image = step.node.disk.written(slot);
+  Index at = repair.first;
+  for (const Entry& entry : repair.entries) {
+    const std::optional<std::uint64_t> before = image.PrefixAt(quorate::Before(at));
+    Expect(Check::kRepairRestoresEntry, before && image.PrefixAt(at) == PrefixAfter(*before, entry), [&] {
+      return absl::StrCat(Where(step.id, slot), "repairs entry ", at.value(), " with a different one");
+    });
+    at = Next(at);
+  }
 }
 
 void Invariants::CheckTruncate(StepOf& step, PersistSeq seq, const TruncateSuffix& truncate) {

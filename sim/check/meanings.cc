@@ -99,7 +99,7 @@ const char* MeaningOf(Check check) {
       return "after a failed sync the node acknowledges nothing until it restarts";
     case Check::kCorruptionStops:
       return "corruption is detected when it is read: no store returns a corrupt row as valid, no "
-             "reply based on one reports success, and a node stops when its store cannot be read";
+             "reply based on one reports success, and a node that cannot read its store repairs it or stops";
     case Check::kRecoveredTwice:
       return "recovering twice gives the same result";
     case Check::kExactlyOnce:
@@ -299,6 +299,12 @@ const char* MeaningOf(Check check) {
     case Check::kRemovedNodeRefuses:
       return "a removed node that reaches a member refuses requests in time, and no other node"
              " claims to be removed";
+    case Check::kRepairInTime:
+      return "while everything has an intact copy, a connected cluster repairs all damage in time";
+    case Check::kStopsOnlyWithoutCopy:
+      return "a node gives up a repair only if no intact copy is left";
+    case Check::kRepairRestoresEntry:
+      return "a repair writes exactly the entry that the log had in that place";
     case Check::kDigestOfContent:
       return "a state's digest and size equal those recomputed from its rows";
     case Check::kLogMakesState:

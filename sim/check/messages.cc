@@ -36,6 +36,8 @@ std::optional<Term> TermTold(const PeerMessage& message, GroupId group) {
                         [](const DigestReport&) { return std::optional<Term>(); },
                         [](const DiskNotice&) { return std::optional<Term>(); },
                         [](const RemovalNotice&) { return std::optional<Term>(); },
+                        [](const RepairRequest&) { return std::optional<Term>(); },
+                        [](const RepairReply&) { return std::optional<Term>(); },
                         [&](const auto& any) {
                           return message.group == group ? std::optional<Term>(any.term)
                                                         : std::nullopt;

@@ -23,6 +23,7 @@ constexpr auto kFaultAliases = std::to_array<CounterAlias>({
     {"scheduled.corrupt", ""},
     {"scheduled.crash", "process.crash"},
     {"scheduled.cut", "network.partition"},
+    {"scheduled.damage", "disk.damage"},
     {"scheduled.delete", ""},
     {"scheduled.disconnect", "network.disconnect"},
     {"scheduled.disk_full", "disk.full"},

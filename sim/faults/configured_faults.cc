@@ -80,6 +80,7 @@ void AddDisk(const DiskConfig& config, Names& names) {
   names.Add(On(config.map_error_parts), "disk.map_error");
   names.Add(On(config.corrupt_row_parts), "disk.corrupt_row");
   names.Add(On(config.lying_sync_parts), "disk.lying_sync");
+  names.Add(Comes(config.damage), "disk.damage");
   names.Add(Comes(config.full), "disk.full");
   names.Add(Comes(config.stall), "disk.stall");
   names.Add(Comes(config.slow), "disk.slow");

@@ -17,7 +17,7 @@ const char* SiteOf(std::uint8_t kind) {
       "process.crash",   "process.pause",        "network.partition", "network.clog",
       "network.swizzle", "network.disconnect",   "disk.full",         "disk.stall",
       "disk.slow",       "clock.step",           "clock.freeze",      "process.aimed_crash",
-      "process.image",   "network.foreign_hello"};
+      "process.image",   "network.foreign_hello", "disk.damage"};
   return kNames[kind];
 }
 
@@ -39,6 +39,7 @@ Faults::Faults(Shared& shared, Wire& wire, Machines& machines, Clients& clients)
     Add(Kind::kDiskFull, node, {}, config.disk.full.mtbf_ns.At(entity), config.disk.full.for_ns);
     Add(Kind::kDiskStall, node, {}, config.disk.stall.mtbf_ns.At(entity), config.disk.stall.for_ns);
     Add(Kind::kDiskSlow, node, {}, config.disk.slow.mtbf_ns.At(entity), config.disk.slow.for_ns);
+    Add(Kind::kDamage, node, {}, config.disk.damage.mtbf_ns.At(entity), config.disk.damage.for_ns);
     const std::int64_t steps = config.clocks.step_rate.At(entity);
     Add(Kind::kClockStep, node, {}, steps > 0 ? 1'000'000'000'000'000 / steps : 0, FixedDist(0));
     Add(Kind::kClockFreeze, node, {}, config.clocks.freeze.mtbf_ns.At(entity),
@@ -219,6 +220,9 @@ void Faults::Record(const Process& process) {
     case Kind::kForeignHello:
       action = ForeignHelloAction{process.node};
       break;
+    case Kind::kDamage:
+      action = DamageAction{process.node, process.store.value_or(StorePart::kLog), process.salt};
+      break;
   }
   const std::int64_t length = process.active ? process.ends_at - now : 0;
   shared_.recording->Add(now, *std::move(action), length);
@@ -266,6 +270,9 @@ bool Faults::StrikeOf(Process& process, std::size_t which) {
       return true;
     case Kind::kForeignHello:
       return At(process.node).ReceiveForeignHello();
+    case Kind::kDamage:
+      if (!StrikeDamage(process)) return false;
+      break;
     case Kind::kPause: {
       Machine& machine = At(process.node);
       if (!machine.running() || machine.paused() ||
@@ -349,6 +356,9 @@ bool Faults::End(std::size_t which, std::uint64_t step) {
     case Kind::kDiskFull:
       At(process.node).EmptyDisk(who);
       break;
+    case Kind::kDamage:
+      At(process.node).StartScrub();
+      break;
     case Kind::kClockFreeze:
       At(process.node).ThawClock(who);
       break;
@@ -379,6 +389,26 @@ void Faults::DrawStore(Process& process) const {
   process.store.reset();
   if (process.detail.Chance(shared_.config.disk.one_store_parts.At(NodeKey(process.node))))
     process.store = process.detail.Below(2) == 0 ? StorePart::kLog : StorePart::kMap;
+}
+
+// Logs are damaged without any budget. Of each namespace, a majority keeps an intact state.
+bool Faults::StrikeDamage(Process& process) {
+  constexpr std::uint64_t kSalts = 1'000'000;
+  Machine& machine = At(process.node);
+  process.store = process.detail.Below(3) == 0 ? StorePart::kMap : StorePart::kLog;
+  const std::uint64_t salt = process.detail.Below(kSalts);
+  process.salt = static_cast<std::int64_t>(salt);
+  if (process.store == StorePart::kMap) {
+    const std::optional<GroupId> group = machine.disk_damage().StateAt(salt);
+    if (!group) return false;
+    for (const NodeSet& voters : shared_.members.VoterSets(*group)) {
+      if (!HasMajority(voters, [&](NodeId voter) {
+            return voter != process.node && At(voter).HasIntactState(*group);
+          }))
+        return false;
+    }
+  }
+  return machine.Damage(*process.store, salt);
 }
 
 void Faults::CrashOne(Machine& machine, Process& process) {

@@ -57,6 +57,7 @@ class Faults {
     kAimedCrash,  // when a node does something delicate
     kImage,
     kForeignHello,
+    kDamage,
   };
   struct Process {
     Kind kind = Kind::kCrash;
@@ -76,6 +77,7 @@ class Faults {
     std::vector<SwizzleStep> swizzle;
     std::int64_t step_ns = 0;        // of the clock
     std::optional<StorePart> store;  // of a disk; nullopt: both
+    std::int64_t salt = 0;           // of damage
   };
   struct Scheduled {
     bool done = false;
@@ -97,6 +99,7 @@ class Faults {
   std::int64_t Cap(std::int64_t length) const;
 
   void DrawStore(Process& process) const;
+  bool StrikeDamage(Process& process);
   bool StrikeCrash(Process& process);
   bool StrikePartition(Process& process, std::size_t which);
   bool StrikeSwizzle(Process& process, std::size_t which);

@@ -73,6 +73,7 @@ bool Faults::Lasts(const Action& action) {
                           [](const WriteErrorAction&) { return false; },
                           [](const MapErrorAction&) { return false; },
                           [](const CorruptAction&) { return false; },
+[](const DamageAction&) { return false; },
                           [](const ImageAction&) { return false; },
                           [](const ForeignHelloAction&) { return false; },
                           [](const OldImageAction&) { return false; },
@@ -294,6 +295,11 @@ void Faults::Carry(std::size_t entry) {
                 return machine.CorruptStore(action.store, action.nth);
               });
             },
+            [&](const DamageAction& action) {
+              return with(action.node, [&](Machine& machine) {
+                return machine.Damage(action.store, static_cast<std::uint64_t>(action.salt));
+              });
+            },
             [&](const ImageAction& action) {
               return with(action.node, [](Machine& machine) {
                 machine.TakeImage();
@@ -401,6 +407,7 @@ void Faults::EndScheduled(std::size_t entry) {
   if (!scheduled.node) return;
   const Action& action = shared_.config.schedule[entry].action;
   const FaultId who = SlotOfSchedule(entry);
+  if (std::holds_alternative<DamageAction>(action)) At(*scheduled.node).StartScrub();
   if (std::holds_alternative<PauseAction>(action)) At(*scheduled.node).Resume(who);
   if (std::holds_alternative<DiskFullAction>(action)) At(*scheduled.node).EmptyDisk(who);
   if (std::holds_alternative<ClockFreezeAction>(action)) At(*scheduled.node).ThawClock(who);

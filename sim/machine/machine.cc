@@ -10,11 +10,14 @@
 #include "sim/machine/divergence.h"
 #include "sim/machine/foreign_hello.h"
 #include "sim/machine/machine_process.h"
+#include "sim/machine/real_backends.h"
 #include "sim/phases/liveness.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {
 namespace {
+
+constexpr std::int64_t kScrubStepNs = 1'000'000;
 
 bool RestoresOldMaps(const RunConfig& config) {
   return std::any_of(config.schedule.begin(), config.schedule.end(),
@@ -22,6 +25,14 @@ bool RestoresOldMaps(const RunConfig& config) {
                        const auto* crash = std::get_if<CrashAction>(&entry.action);
                        return crash != nullptr && crash->lose == Loss::kOldMap;
                      });
+}
+
+// As far as this node may know. No peer could repair it.
+bool IsOnlyVoter(const Shared& shared, NodeId node) {
+  return std::ranges::any_of(shared.members.groups(), [&](GroupId group) {
+    const std::vector<NodeSet> sets = shared.members.VoterSets(group);
+    return std::ranges::find(sets, NodeSet{node}) != sets.end();
+  });
 }
 
 }  // namespace
@@ -81,6 +92,8 @@ void Machine::Refuse(const absl::Status& why) {
   damage_ = std::string(why.message());
   Say("refuses its store: " + damage_);
   if (lost_ == Loss::kLog || lost_ == Loss::kAll) Mark(shared_, "start.refused_without_log");
+  const SegmentBackend* const segments = disk_.segments();
+  if (segments != nullptr && segments->has_lost_metadata()) MarkDamagedForGood();
   const bool spoiled = deceived_ || shared_.budget.Is(shared_.EndpointOf(id_), Hurt::kDamaged);
   shared_.edges.OnStoreOpened(id_, spoiled, why);
   damaged_ = true;
@@ -91,12 +104,13 @@ std::optional<RecoveredNode> Machine::Recover(MapStore& map) {
   const KvLimits& limits = shared_.config.cluster.options.kv;
   absl::StatusOr<RecoveredNode> node = RecoverNode(disk_.log_backend(), map, identity_, limits);
   if (!node.ok()) {
+    if (disk_damage_.has_struck() && IsOnlyVoter(shared_, id_)) MarkDamagedForGood();
     Refuse(node.status());
     return std::nullopt;
   }
   for (const RecoveredGroup& group : node->recovered.groups) {
     if (!IsStateLost(group)) continue;
-    shared_.edges.OnStoreOpened(id_, deceived_ || lost_ == Loss::kMap,
+    shared_.edges.OnStoreOpened(id_, deceived_ || lost_ == Loss::kMap || disk_damage_.IsInState(group.group),
                                 absl::DataLossError("the state store is older than the log"));
   }
   return *std::move(node);
@@ -142,7 +156,7 @@ void Machine::Boot() {
       shared_.injected.Add("process.old_release");
     shared_.Watch([&](Invariants& watch) {
       // Recovery has read every row of the log.
-      watch.OnLogRead(id_, PortRequest(), !disk_.log.corrupt_keys().empty(), /*ok=*/true);
+      watch.OnLogRead(id_, PortRequest(), !disk_.log.corrupt_keys().empty(), !node->recovered.has_unreadable_entries);
       watch.OnBoot(id_, node->recovered, boot);
       watch.OnOptions(id_, options);
       shared_.membership.OnBoot(id_, node->recovered);
@@ -168,6 +182,7 @@ void Machine::Boot() {
     Carry(process_->outputs);
   });
   TellSpace();
+  ScheduleScrub();
   if (boots_ > 1) MaybeCrashSoon(/*eighths=*/4);
 }
 
@@ -324,7 +339,62 @@ bool Machine::CorruptStore(StorePart store, std::int64_t nth) {
   shared_.budget.Set(shared_.EndpointOf(id_), Hurt::kDamaged);
   shared_.injected.Add("disk.corrupt_row");
   shared_.damage.push_back({id_, "disk.corrupt_row", shared_.verdicts.event(), shared_.now()});
+  shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
   return true;
+}
+
+bool Machine::Damage(StorePart store, std::uint64_t salt) {
+  if (damaged_ || !disk_damage_.Strike(store, salt)) return false;
+  shared_.has_repairable_damage = true;
+  shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
+  shared_.injected.Add(store == StorePart::kLog ? "disk.damage.log" : "disk.damage.state");
+  shared_.trace.FoldAll(id_.value(), salt);
+  if (process_ != nullptr && replica()->log_repair().is_active())
+    Mark(shared_, "damage.during_repair");
+  return true;
+}
+
+void Machine::MarkDamagedForGood() {
+  shared_.budget.Set(shared_.EndpointOf(id_), Hurt::kDamaged);
+  shared_.damage.push_back({id_, "disk.damage", shared_.verdicts.event(), shared_.now()});
+}
+
+void Machine::StartScrub() {
+  disk_damage_.StartScrub();
+  ScheduleScrub();
+}
+
+void Machine::ScheduleScrub() {
+  if (!serving() || !disk_damage_.is_scrubbing() || std::exchange(process_->scrub_scheduled, true))
+    return;
+  Push(EventKind::kScrub, disk_.EndOf(kScrubStepNs, StorePart::kLog));
+}
+
+bool Machine::OnScrub() {
+  process_->scrub_scheduled = false;
+  if (!serving() || process_->log.failed()) return false;
+  const DiskDamage::Findings found = disk_damage_.ScrubStep();
+  Turn([&] {
+    if (found.in_log) Step(LogDamaged{});
+    for (const MapSpace& space : found.in_states)
+      process_->host.Handle(now(), StateDamaged{space.group, space.generation});
+  });
+  ScheduleScrub();
+  return true;
+}
+
+bool Machine::NeedsRepair() const {
+  if (disk_damage_.remains()) return true;
+  if (process_ == nullptr) return false;
+  const auto needs_state = [](const auto& one) { return one.second.needs_state() || one.second.state_fault() == StateFault::kLost; };
+  return replica()->log_repair().is_active() ||
+         (disk_damage_.has_struck() && std::ranges::any_of(replica()->groups(), needs_state));
+}
+
+bool Machine::HasIntactState(GroupId group) const {
+  if (damaged_ || lost_ != Loss::kNothing || disk_damage_.IsInState(group)) return false;
+  const Raft* const raft = process_ == nullptr ? nullptr : replica()->group(group);
+  return raft == nullptr || raft->state_fault() == StateFault::kNone;
 }
 
 void Machine::Crash(std::optional<std::int64_t> restart_after) {
@@ -407,9 +477,16 @@ void Machine::OnStoppedByItself() {
   if (reason == StopReason::kStorageFailed) Mark(shared_, "storage.failed_and_stopped");
   shared_.Watch([&](Invariants& watch) { watch.OnStopped(id_); });
   const std::size_t node = shared_.EndpointOf(id_);
-  shared_.edges.OnStopped(
-      id_, shared_.budget.Is(node, Hurt::kFailed) || shared_.budget.Is(node, Hurt::kDamaged),
-      reason);
+  const bool may_be_damage = reason == StopReason::kDataLoss && disk_damage_.has_struck();
+  if (may_be_damage && IsOnlyVoter(shared_, id_)) MarkDamagedForGood();
+  if (may_be_damage && !shared_.budget.Is(node, Hurt::kDamaged) &&
+      !shared_.budget.Is(node, Hurt::kFailed)) {
+    shared_.edges.OnGaveUpRepair(id_, shared_.find_lost_data().has_value());
+  } else {
+    shared_.edges.OnStopped(
+        id_, shared_.budget.Is(node, Hurt::kFailed) || shared_.budget.Is(node, Hurt::kDamaged),
+        reason);
+  }
   const bool of_damage = reason == StopReason::kDataLoss || !whole();
   if (shared_.budget.Is(node, Hurt::kDamaged) && of_damage) {
     damaged_ = true;
@@ -568,6 +645,8 @@ bool Machine::OnEvent(const Event& event) {
       return true;
     case EventKind::kWork:
       return OnWork();
+    case EventKind::kScrub:
+      return OnScrub();
     case EventKind::kEndTurn:
       Turn([] {});
       return true;
@@ -618,7 +697,10 @@ bool Machine::OnService(const Event& event) {
   if (event.a != process_->service_plans || !serving()) return false;
   process_->service_at = kNoTime;
   std::vector<ClientRequest> requests = process_->adapter.Iterate(now());
-  if (requests.empty()) {
+  // A read by the service may have met damage, which is work for the host.
+  if (requests.empty() && process_->host.HasWork() && !process_->work_scheduled) {
+    AfterTurn();
+  } else if (requests.empty()) {
     ScheduleService();
   } else {
     Turn([this, &requests] { StepRequests(std::move(requests)); });

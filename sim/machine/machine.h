@@ -22,6 +22,7 @@
 
 #include "engine/host.h"
 #include "net/link_table.h"
+#include "sim/machine/disk_damage.h"
 #include "sim/machine/sim_clock.h"
 #include "sim/machine/sim_disk.h"
 #include "sim/network/wire.h"
@@ -68,6 +69,10 @@ class Machine {
   bool has_image() const { return image_.has_value(); }
   // A row of one of the stores reads as corrupt from now on. False: there is none.
   bool CorruptStore(StorePart store, std::int64_t nth);
+  // Damage that the node has to repair (disk_damage.h). False: it has hit nothing.
+  bool Damage(StorePart store, std::uint64_t salt);
+  // One pass, now or after the next boot.
+  void StartScrub();
   // A crash that was to come does not.
   void CallOffCrash();
   // What lasts is held by whoever ordered it, until it lets go; of several that overlap, until the last one does.
@@ -122,6 +127,10 @@ class Machine {
   }
   // Its only damage is a lost map, which it can rebuild from a healthy quorum.
   bool rebuilds() const { return !damaged_ && lost_ == Loss::kMap && !disk_.HoldsCorruption(); }
+  const DiskDamage& disk_damage() const { return disk_damage_; }
+  // Its disk is damaged, or its process is still repairing what was.
+  bool NeedsRepair() const;
+  bool HasIntactState(GroupId group) const;
   // The digest that `machine` would have without injected divergence.
   Digest DigestWithoutStrayRows(const StateMachine& machine) const;
   const Host* host() const;
@@ -188,6 +197,9 @@ class Machine {
   bool OnWork();
   bool OnWakeup(const Event& event);
   bool OnLinkTimer(const Event& event);
+  bool OnScrub();
+  void ScheduleScrub();
+  void MarkDamagedForGood();
   void TellSpace();
   void ScheduleWakeups();
   void FinishCrash();
@@ -213,6 +225,7 @@ class Machine {
   Identity identity_;
   SimClock clock_;
   SimDisk disk_;
+  DiskDamage disk_damage_{disk_};
   Breaker breaker_;
   std::unique_ptr<Process> process_;
   std::uint32_t life_ = 0;

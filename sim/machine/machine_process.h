@@ -158,6 +158,7 @@ struct Machine::Process {
   std::optional<std::int64_t> backlogged_since;
   bool turn_open = false;
   bool work_scheduled = false;
+  bool scrub_scheduled = false;
   std::int64_t wakeup_at = kNoTime;
   std::int64_t link_timer_at = kNoTime;
   std::int64_t service_at = kNoTime;

@@ -37,6 +37,10 @@ class SegmentBackend final : public CheckedKv {
   // writes. Requires: open.
   void Crash(std::uint64_t keep);
 
+  bool Damage(std::uint64_t) { return false; }
+  bool has_damaged_files() const { return false; }
+  bool has_lost_metadata() const { return false; }
+
  private:
   struct UnsyncedWrite {
     std::uint64_t number = 0;  // in the reference store

@@ -254,6 +254,7 @@ void SimDisk::Spoiled(const NodeFates::Strike& strike, std::size_t rows) {
   fates_.Note(NodeSite::kCorrupt, strike.nth, static_cast<std::int64_t>(*strike.bits));
   shared_.budget.Set(shared_.EndpointOf(node_), Hurt::kDamaged);
   Inject(shared_, node_, "disk.corrupt_row", rows);
+  shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(node_); });
   shared_.damage.push_back(
       Damage{node_, "disk.corrupt_row", shared_.verdicts.event(), shared_.now()});
 }

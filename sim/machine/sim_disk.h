@@ -73,6 +73,8 @@ class SimDisk {
   // What the stores of a process read and write: the real backends, or else `log` and `map`.
   Kv& log_backend();
   Kv& map_backend();
+  // nullptr in a run without real backends.
+  SegmentBackend* segments() const { return segments_.get(); }
   // Make the first `upto` batches durable.
   absl::Status SyncLog(std::uint64_t upto);
   absl::Status SyncMap(std::uint64_t upto);

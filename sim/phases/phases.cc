@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "sim/machine/divergence.h"
+#include "sim/phases/copies.h"
 
 namespace quorate::sim {
 namespace {
@@ -40,6 +41,7 @@ Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients,
       troubles_(shared.nodes * shared.nodes),
       core_choice_(shared.seed, "run.core", kWholeRun) {
   poll_ns_ = std::max<std::int64_t>(shared.config.cluster.options.heartbeat.ns / 2, 1'000'000);
+  shared.find_lost_data = [this] { return FindLostData(shared_, machines_); };
 }
 
 void Phases::Start() {
@@ -127,7 +129,12 @@ void Phases::EnterHealing() {
     if (!InCore(machine->id())) Place(*machine, ChoosePlace(*machine));
   }
   clients_.Hold(core_);
-  phase_ = Phase::kElect;
+  EnterElect();
+}
+
+void Phases::EnterElect() {
+  const bool repairs = shared_.has_repairable_damage && phase_ == Phase::kChaos;
+  phase_ = repairs ? Phase::kRepair : Phase::kElect;
   // What disks had begun before ends when it was to end: whoever leads now may have to give way to it, outside the
   // core, too.
   busy_until_ = shared_.now();
@@ -138,12 +145,38 @@ void Phases::EnterHealing() {
   deadline_ = busy_until_ + bounds_.leader_ns;
   const auto [entries, chunks] = Backlog();
   catch_up_ns_ = ConvergenceBound(bounds_, shared_.config, entries, chunks);
+  // One namespace may need a verdict on a hole, a transfer, an election and a snapshot, several times over.
+  constexpr std::int64_t kRepairRounds = 4;
+  if (repairs) deadline_ += kRepairRounds * (bounds_.leader_ns + catch_up_ns_) + AheadOfTime();
   if (shared_.trace.textual()) {
     std::string names;
     for (const NodeId node : core_) names += " " + NodeName(node);
     shared_.trace.Say("the core is healed:" + names);
   }
   PollAgain(poll_ns_);
+}
+
+bool Phases::LookAtRepair() {
+  const bool scrubs = shared_.now() >= scrub_at_;
+  if (scrubs) scrub_at_ = shared_.now() + 4 * shared_.config.cluster.options.election_timeout_max.ns;
+  std::optional<std::string> missing;
+  for (const NodeId node : core_) {
+    Machine& machine = At(node);
+    if (machine.damaged()) {
+      lost_data_ = NodeName(node) + " has no peer that could repair it";
+      return true;
+    }
+    // A node that was removed from a namespace gets no snapshot of it.
+    const std::vector<GroupId> groups = Groups();
+    const auto is_member = [&](GroupId group) { return shared_.members.IsSureMember(group, node); };
+    if (!machine.NeedsRepair() || !std::ranges::all_of(groups, is_member)) continue;
+    missing = NodeName(node) + " has not repaired its damage";
+    if (scrubs) machine.StartScrub();
+  }
+  if (missing && scrubs) lost_data_ = FindLostData(shared_, machines_);
+  if (lost_data_) return true;
+  shared_.edges.OnDue(Check::kRepairInTime, missing, shared_.now(), deadline_);
+  return !missing;
 }
 
 // ---- what is due ---------------------------------------------------------------------------------------
@@ -499,6 +532,11 @@ void Phases::Look() {
   switch (phase_) {
     case Phase::kChaos:
       LookAtChaos();
+      return;
+    case Phase::kRepair:
+      if (!LookAtRepair()) break;
+      if (!lost_data_) return EnterElect();
+      phase_ = Phase::kDone;
       return;
     case Phase::kElect: {
       const std::optional<std::string> missing = MissingLeader();

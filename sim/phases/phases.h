@@ -25,7 +25,8 @@
 //   done though somebody asks and all was well for long enough, or a quorum stands still that is well · LIVE-7 a switch does not end · I-19 it goes in circles · SCAN-1 a state's digest is not that of its content ·
 //   SCAN-2 a state is not what the committed log makes · SCAN-3 a store holds what nothing points to. (LIVE-2: clients.h.)
 // Excused: only if a quorum is damaged for good; the certificate is in `sim/check/excuse.h`, and EXCUSE-1 if it
-//   does not hold.
+//   does not hold. Or if damage has left no intact copy of something (copies.h). After such damage the core is every
+//   node that can run, since any of them may hold the last copy, and its first duty is to repair itself (REPAIR-1).
 // Units: virtual nanoseconds. Errors: none.
 #pragma once
 #include <cstdint>
@@ -56,12 +57,16 @@ class Phases {
   bool done() const { return phase_ == Phase::kDone; }
   // What is missing, if the run cannot be judged.
   const std::optional<Excuse>& excuse() const { return excuse_; }
+  const std::optional<std::string>& lost_data() const { return lost_data_; }
   const std::vector<NodeId>& core() const { return core_; }
 
  private:
-  enum class Phase : std::uint8_t { kChaos, kElect, kConverge, kServe, kSettle, kDone };
+  enum class Phase : std::uint8_t { kChaos, kRepair, kElect, kConverge, kServe, kSettle, kDone };
 
   void EnterHealing();
+  void EnterElect();
+  // Returns whether the phase is over.
+  bool LookAtRepair();
   void ChooseCore();
   // A quorum of some group is damaged for good: says so, and has it verified.
   void GiveUp(const std::vector<NodeId>& able);
@@ -136,6 +141,8 @@ class Phases {
   absl::btree_map<GroupId, Term> terms_;  // as the serve phase began
   std::int64_t poll_ns_ = 0;
   std::optional<Excuse> excuse_;
+  std::optional<std::string> lost_data_;
+  std::int64_t scrub_at_ = 0;
   CalmWatch calm_;
   SoundBounds sound_bounds_;
   StandstillWatch standstill_;

@@ -45,6 +45,10 @@ void Phases::ChooseCore() {
         [&](NodeId node) { return std::find(nodes.begin(), nodes.end(), node) != nodes.end(); });
   };
   if (!suffice(able)) return GiveUp(able);
+  if (shared_.has_repairable_damage) {
+    core_ = std::move(able);
+    return;
+  }
   if (shared_.config.script) {
     core_ = ScriptedCore(able);
     return;
@@ -82,7 +86,7 @@ std::vector<NodeId> Phases::ScriptedCore(const std::vector<NodeId>& able) {
 void Phases::GiveUp(const std::vector<NodeId>& able) {
   Excuse excuse;
   ExcuseFacts facts{.nodes = machines_.size(),
-                    .damage_is_configured = DamageIsConfigured(shared_.config),
+                    .damage_is_configured = DamageIsConfigured(shared_.config) || shared_.has_repairable_damage,
                     .event = shared_.verdicts.event(),
                     .now_ns = shared_.now(),
                     .voters = {}};

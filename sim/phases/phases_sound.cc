@@ -15,7 +15,7 @@ bool Phases::WasSound(NodeId node) {
   const bool same_life = boots == machine.boots();
   boots = machine.boots();
   return same_life && machine.serving() && !machine.paused() && !machine.disk().full &&
-         machine.space() == Space::kEnough &&
+         machine.space() == Space::kEnough && !machine.NeedsRepair() &&
          machine.disk().troubled_until() < shared_.now() - LookEvery();
 }
 
@@ -51,7 +51,7 @@ void Phases::LookAtCalm() {
     if (since) oldest = std::min(oldest.value_or(*since), *since);
   };
   for (const std::unique_ptr<Machine>& machine : machines_) {
-    look.all_serve = look.all_serve && machine->serving() && !machine->paused();
+    look.all_serve = look.all_serve && machine->serving() && !machine->paused() && !machine->NeedsRepair();
     if (!machine->serving()) continue;
     look.work_waits = look.work_waits || machine->host()->HasWork();
     for (const auto& [group, raft] : machine->replica()->groups()) {

@@ -60,7 +60,7 @@ FaultSpan::Kind KindOfFault(std::string_view name) {
   static constexpr std::pair<std::string_view, Kind> kWords[] = {
       {"down", Kind::kDown},          {"pause", Kind::kPaused},    {"clock", Kind::kClock},
       {"disk", Kind::kDisk},          {"sync", Kind::kDisk},       {"_error", Kind::kDisk},
-      {"corrupt", Kind::kDisk},       {"network", Kind::kNetwork}, {"partition", Kind::kNetwork},
+      {"corrupt", Kind::kDisk}, {"damage", Kind::kDisk},       {"network", Kind::kNetwork}, {"partition", Kind::kNetwork},
       {"isolate", Kind::kNetwork},    {"cut", Kind::kNetwork},     {"clog", Kind::kNetwork},
       {"disconnect", Kind::kNetwork}, {"swizzle", Kind::kNetwork}, {"outside", Kind::kNetwork}};
   for (const auto& [word, kind] : kWords) {

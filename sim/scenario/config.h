@@ -147,6 +147,7 @@ struct DiskConfig {
   Episode full;                 // no space left
   Episode stall;                // nothing finishes
   Episode slow;                 // everything takes `slow_factor` times as long
+  Episode damage;               // lasts until a scrub begins
   PerEntity slow_factor;
   PerEntity
       one_store_parts;  // per stall or slowdown: it affects only the log, or only the state store's flushes
@@ -423,6 +424,13 @@ struct CorruptAction {
       0;  // from the front, counting all groups in the order of keys; behind the last: the last
   friend bool operator==(const CorruptAction&, const CorruptAction&) = default;
 };
+// Damage that the node has to repair (sim/machine/disk_damage.h); `for`: until its scrub begins.
+struct DamageAction {
+  NodeRef node;
+  StorePart store = StorePart::kLog;
+  std::int64_t salt = 0;
+  friend bool operator==(const DamageAction&, const DamageAction&) = default;
+};
 struct ImageAction {  // what is durable on the disk is copied away
   NodeRef node;
   friend bool operator==(const ImageAction&, const ImageAction&) = default;
@@ -473,7 +481,7 @@ using Action =
                  ClockStepAction, ClockFreezeAction, DiskStallAction, DiskSlowAction,
                  DiskFullAction, SyncErrorAction, WriteErrorAction, MapErrorAction, CorruptAction,
                  ImageAction, OldImageAction, LyingSyncAction, TransferAction, ChangeMembersAction,
-                 OperationAction, ForeignHelloAction>;
+                 OperationAction, ForeignHelloAction, DamageAction>;
 // The word of the scenario: "partition", "clock_step", "put", ….
 const char* NameOf(const Action& action);
 

@@ -175,6 +175,10 @@ void AddDiskFields(std::vector<Field>& fields) {
   AddEpisode(
       fields, "disk.slow", [](RunConfig& c) -> Episode& { return c.disk.slow; },
       R"(["500ms","5s"])", "A disk is slow");
+  AddEpisode(
+      fields, "disk.damage", [](RunConfig& c) -> Episode& { return c.disk.damage; },
+      R"({"dist":"log","min":"10ms","max":"3s"})",
+      "A disk has damage that its node must repair, and that no scrub has looked for yet");
   Add(fields, "disk.slow.factor", PerNodeOrLink{Into(Disk, &DiskConfig::slow_factor)},
       Number("20", 2, 10'000), "Factor by which a slow disk's operations take longer.");
   Add(fields, "disk.one_store", PerNodeOrLink{Into(Disk, &DiskConfig::one_store_parts)},

@@ -143,6 +143,14 @@ const std::vector<ActionSpec>& ScheduleActions() {
        },
        "Corrupts a log entry or state store row until it is rewritten: the first one, or the `nth` "
        "(from 0)."},
+      {"damage",
+       true,
+       {kNode, {"store", KeyKind::kStore, true}, {"salt", KeyKind::kCount, false}},
+       [](const Parts& p, Action& out) {
+         out = DamageAction{p.node, p.store.value_or(StorePart::kLog), p.count.value_or(0)};
+       },
+       "Damages the log or the state store in a place that `salt` chooses. The node has to repair "
+       "it, and scrubs its disk after `for`."},
       {"image", false, {kNode}, OnNode<ImageAction>, "Takes an image of a disk's durable data."},
       {"old_image",
        true,
@@ -311,6 +319,7 @@ const char* NameOf(const Action& action) {
                           [](const WriteErrorAction&) { return "write_error"; },
                           [](const MapErrorAction&) { return "map_error"; },
                           [](const CorruptAction&) { return "corrupt"; },
+[](const DamageAction&) { return "damage"; },
                           [](const ImageAction&) { return "image"; },
                           [](const OldImageAction&) { return "old_image"; },
                           [](const LyingSyncAction&) { return "lying_sync"; },

@@ -57,6 +57,7 @@ void Coverage::OnEvent(const Event& event) {
   switch (event.kind) {
     case EventKind::kFrame:
     case EventKind::kWakeup:
+    case EventKind::kScrub:
     case EventKind::kLinkTimer:
     case EventKind::kSyncDone:
     case EventKind::kLogRead:

@@ -38,6 +38,7 @@ enum class EventKind : std::uint8_t {
   kAdministrator,  // orders a change of members
   kPhase,          // the run goes into another phase, or looks whether it can
   kService,        // node serves its connections; a = which of its plans this is
+  kScrub,          // node does a step of its scrub
 };
 const char* NameOf(EventKind kind);
 

@@ -92,6 +92,9 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
     result.verdict = Verdict::kExcused;
     result.certificate = world.phases().excuse();
     result.excuse = Render(*result.certificate);
+  } else if (world.phases().lost_data()) {
+    result.verdict = Verdict::kExcused;
+    result.excuse = *world.phases().lost_data();
   } else if (seen.unknown) {
     result.verdict = Verdict::kUnknown;
     result.excuse = "the search for an order ran out of its budget";

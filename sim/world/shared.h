@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <vector>
+#include <functional>
 
 #include "sim/check/connections.h"
 #include "sim/check/edges.h"
@@ -121,6 +122,9 @@ struct Shared {
   bool promise_broken = false;
   bool is_in_service =
       false;  // a state store is read for watches, leases or long reads, and not by a host
+  bool has_repairable_damage = false;  // has struck in this run
+  // Describes something of which the running nodes have no intact copy (sim/phases/copies.h).
+  std::function<std::optional<std::string>()> find_lost_data;
   Recording* recording = nullptr;  // where what is decided is written down; nullptr: nowhere
 };
 

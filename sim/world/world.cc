@@ -12,6 +12,8 @@ const char* NameOf(EventKind kind) {
       return "frame";
     case EventKind::kWakeup:
       return "wakeup";
+    case EventKind::kScrub:
+      return "scrub";
     case EventKind::kLinkTimer:
       return "link timer";
     case EventKind::kSyncDone:
@@ -138,6 +140,7 @@ bool World::Hand(const Event& event) {
   switch (event.kind) {
     case EventKind::kFrame:
     case EventKind::kWakeup:
+    case EventKind::kScrub:
     case EventKind::kLinkTimer:
     case EventKind::kSyncDone:
     case EventKind::kLogRead:

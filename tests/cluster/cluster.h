@@ -256,6 +256,7 @@ class Cluster {
     return found == answers_.end() ? nullptr : &found->second;
   }
   Host* host(NodeId id) { return nodes_.at(id).host.get(); }
+  FakeLog& log(NodeId id) { return nodes_.at(id).log; }
   FakeMap& map(NodeId id) { return nodes_.at(id).map; }
   const Raft& raft(NodeId id, GroupId group = kDefaultNamespace) const {
     return *nodes_.at(id).host->replica().group(group);

@@ -6,6 +6,8 @@
 #include <map>
 #include <span>
 #include <vector>
+#include <set>
+#include <tuple>
 
 #include "engine/base/match.h"
 #include "engine/catalogue.h"
@@ -18,6 +20,14 @@ class FakeLog final : public LogPort {
   void Append(PersistSeq seq, std::span<const LogRecord> records) override {
     REQUIRE(seq.value() == boot_base_ + batches_.size() - first_of_boot_ + 1);
     batches_.emplace_back(records.begin(), records.end());
+    for (const LogRecord& record : records) {
+      if (const auto* repair = std::get_if<RepairEntries>(&record))
+        Mend(repair->group, {}, repair->first.value(), repair->entries.size());
+      if (const auto* append = std::get_if<AppendEntries>(&record))
+        Mend(append->group, {}, append->first.value(), append->entries.size());
+      if (const auto* repair = std::get_if<RepairOrigin>(&record))
+        Mend(repair->group, repair->origin, repair->before.seq.value() + 1, repair->entries.size());
+    }
   }
   void Sync() override {}
   void Read(const ReadLog& request) override { reads_.push_back(request); }
@@ -41,6 +51,19 @@ class FakeLog final : public LogPort {
     origin_reads_.clear();
   }
 
+  // Makes an entry unreadable until it is written again. Origin 0: of the Raft log.
+  void Damage(GroupId group, std::uint64_t number, OriginId origin = {}) {
+    damaged_.emplace(group, origin, number);
+  }
+  bool is_damaged() const { return !damaged_.empty(); }
+  // The last batches that held an entry are gone, although they were durable. Requires: after a crash.
+  void LoseLastAppend() {
+    const auto appends = [](const LogRecord& one) { return std::holds_alternative<AppendEntries>(one); };
+    while (std::ranges::none_of(batches_.back(), appends)) batches_.pop_back();
+    batches_.pop_back();
+    durable_ = first_of_boot_ = batches_.size();
+  }
+
   std::vector<ReadLog> TakeReads() { return std::exchange(reads_, {}); }
   LogRead AnswerRead(const ReadLog& request) const {
     LogRead read{.id = request.id,
@@ -55,7 +78,7 @@ class FakeLog final : public LogPort {
     std::size_t bytes = 0;
     for (Index at = request.first; at <= request.last; at = Next(at)) {
       const auto entry = group->second.entries.find(at);
-      if (entry == group->second.entries.end()) break;
+      if (entry == group->second.entries.end() || damaged_.contains({request.group, {}, at.value()})) break;
       bytes += CostOf(entry->second);
       if (!read.entries.empty() && bytes > request.max_bytes) break;
       read.entries.push_back(entry->second);
@@ -75,8 +98,10 @@ class FakeLog final : public LogPort {
                     .origin = request.origin,
                     .before = PlaceOf(log, request.first.value() - 1),
                     .entries = {}};
-    for (std::uint64_t at = request.first.value(); at <= request.last.value(); ++at)
+    for (std::uint64_t at = request.first.value();
+         at <= request.last.value() && !damaged_.contains({request.group, request.origin, at}); ++at)
       read.entries.push_back(log.entries.at(at - 1 - log.before.seq.value()));
+    read.ok = !read.entries.empty();
     return read;
   }
 
@@ -87,6 +112,7 @@ class FakeLog final : public LogPort {
     out.last_boot = image.boot;
     out.time_floor_ms = image.time_floor_ms;
     out.is_removed = image.is_removed;
+    out.has_unreadable_entries = is_damaged();
     for (const auto& [id, group] : image.groups) {
       RecoveredGroup recovered;
       recovered.group = id;
@@ -154,6 +180,10 @@ class FakeLog final : public LogPort {
     bool is_removed = false;
     std::map<GroupId, Group> groups;
   };
+  void Mend(GroupId group, OriginId origin, std::uint64_t first, std::size_t count) {
+    damaged_.erase(damaged_.lower_bound({group, origin, first}),
+                   damaged_.lower_bound({group, origin, first + count}));
+  }
   Image Fold() const {
     Image image;
     for (const std::vector<LogRecord>& batch : batches_) {
@@ -194,6 +224,8 @@ class FakeLog final : public LogPort {
                          if (r.skips) log = {r.upto, {}};
                          log.skipped = r.skips;
                        },
+                       [](const RepairEntries&) {},
+[](const RepairOrigin&) {},
                        [&](const DropGroup& r) { image.groups.erase(r.group); },
                        [&](const ActInMode& r) { image.groups[r.group].acted = r.index; },
                        [&](const DropEra& r) {
@@ -211,6 +243,7 @@ class FakeLog final : public LogPort {
   std::size_t durable_ = 0;
   std::size_t first_of_boot_ = 0;
   static constexpr std::size_t boot_base_ = 0;
+  std::set<std::tuple<GroupId, OriginId, std::uint64_t>> damaged_;
   std::vector<ReadLog> reads_;
   std::vector<ReadOrigin> origin_reads_;
 };

@@ -25,11 +25,13 @@ class FakeMap : public MapPort {
   bool remember = true;               // false: no way back, but fast
   bool fail_reads = false;
   bool fail_writes = false;
+  std::optional<MapSpace> damaged;  // its rows are unreadable
 
   absl::StatusOr<std::optional<std::string>> Get(const MapSpace& space, Table table,
                                                  std::string_view key) const override {
     ++gets;
     if (fail_reads) return absl::UnavailableError("told to fail");
+    if (damaged == space) return absl::DataLossError("bad block");
     return GetFrom(spaces_, space, table, key);
   }
   absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,

@@ -41,6 +41,7 @@ engine_tests = [
   'raft_snapshot_step_test',
   'raft_space_step_test',
   'raft_transfer_step_test',
+  'repair_test',
   'history_test',
 ]
 

@@ -65,6 +65,8 @@ std::vector<PeerMessage> SomeMessages() {
       {group, ReadIndexReply{Term(9), 41, true, Index(300)}},
       {group, InspectRequest{RequestId(7)}},
       {group, TransferRequest{NodeId(2)}},
+      {group, RepairRequest{{0, OriginId(), 3, Term(4)}}},
+      {group, RepairReply{{1, OriginId(2), 3, Term()}, RepairVerdict::kInState, Term(4), 7}},
       {group, DigestReport{Index(5), Digest{6}, NodeId(3), true}},
       {group, InspectReply{RequestId(7), Payload(Encode(inspection))}},
       {group, forward},

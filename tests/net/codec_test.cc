@@ -184,6 +184,7 @@ TEST(Codec, EncodingsAreTheStoredOnes) {
       {InspectRequest{RequestId(6)}, "1106"},
       {InspectReply{RequestId(6), {}}, "120600"},
       {TransferRequest{NodeId(3)}, "1303"},
+      {RepairRequest{{1, OriginId(2), 3, Term(4)}}, "4001000000020304"},
       {DigestReport{Index(5), Digest{6}, NodeId(3), true}, "3c0506000000000000000301"},
       {InspectReply{RequestId(6), Payload(Encode(inspection))},
        "120643"

@@ -183,6 +183,9 @@ inline ForwardReply AnyForwardReply() {
   return reply;
 }
 
+inline LogPosition AnyLogPosition() {
+  return {static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(), AnyU64(), Any<Term>()};
+}
 inline OriginEntry AnyOriginEntry() { return {Any<Stamp>(), AnyPayload()}; }
 inline OriginPlace AnyOriginPlace() { return {Any<OriginSeq>(), Any<Stamp>(), Digest{AnyU64()}}; }
 inline EraGossip AnyGossip() {
@@ -295,6 +298,15 @@ inline Message MessageOfKind(std::size_t kind) {
         notice.held.push_back(
             {Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginSeq>()});
       return notice;
+    }
+    case 24:
+      return RepairRequest{AnyLogPosition()};
+    case 25: {
+      RepairReply reply{AnyLogPosition(), AnyEnum(RepairVerdict::kEntries, RepairVerdict::kAbsent), Any<Term>(), AnyU64()};
+      reply.batch.before = AnyOriginPlace();
+      for (std::size_t left = AnySize(3); left > 0; --left) reply.batch.entries.push_back(AnyEntry());
+      for (std::size_t left = AnySize(3); left > 0; --left) reply.batch.origin_entries.push_back(AnyOriginEntry());
+      return reply;
     }
     default:
       UNREACHABLE("kind of message");

@@ -113,6 +113,8 @@ TEST(CaseCodec, EncodingsAreTheStoredOnes) {
       {PersistFailed{PersistSeq(1)}, "0601"},
       {DiskSpace{Space::kLow}, "0701"},
       {StateBacklog{true}, "1701"},
+      {LogDamaged{}, "18"},
+      {StateDamaged{GroupId(2), Generation(3)}, "190203"},
       {LogRead{PortRequest(1), GroupId(2), Index(3), {entry}, true},
        "08010203"
        "010502026162"

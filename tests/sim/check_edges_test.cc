@@ -69,6 +69,19 @@ TEST_F(Edges, ANodeThatStopsForNothingIsRefused) {
   EXPECT_EQ(Found(), "BOOT-2");
 }
 
+TEST_F(Edges, ANodeGivesUpARepairOnlyWithoutACopy) {
+  edges_.OnGaveUpRepair(node_, /*has_lost_every_copy=*/true);
+  EXPECT_EQ(Found(), "nothing");
+  edges_.OnGaveUpRepair(node_, /*has_lost_every_copy=*/false);
+  EXPECT_EQ(Found(), "REPAIR-2");
+}
+TEST_F(Edges, DamageIsRepairedInTime) {
+  edges_.OnDue(Check::kRepairInTime, "n1 has not repaired its damage", 5, 10);
+  EXPECT_EQ(Found(), "nothing");
+  edges_.OnDue(Check::kRepairInTime, "n1 has not repaired its damage", 11, 10);
+  EXPECT_EQ(Found(), "REPAIR-1");
+}
+
 // ---- clients -----------------------------------------------------------------------------------------------
 
 TEST_F(Edges, EveryRequestMayBeAnsweredOnceInAnyOrder) {

@@ -161,6 +161,10 @@ inline Input InputOfKind(std::size_t kind) {
       return AnyChange();
     case 22:
       return StateBacklog{AnyFlag()};
+    case 23:
+      return LogDamaged{};
+    case 24:
+      return StateDamaged{Any<GroupId>(), Any<Generation>()};
     default:
       UNREACHABLE("kind of input");
   }
@@ -247,6 +251,10 @@ inline LogRecord RecordOfKind(std::size_t kind) {
       return SetTimeFloor{AnyU64()};
     case 12:
       return MarkRemoved{};
+    case 13:
+      return RepairEntries{Any<GroupId>(), Any<Index>(), Some<std::vector<Entry>>(4, AnyEntry)};
+    case 14:
+      return RepairOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(), AnyOriginPlace(), AnyOriginEntries()};
     default:
       UNREACHABLE("kind of record");
   }

@@ -30,6 +30,7 @@ FAULTS = {
     'nodes of other clusters': 'network.foreign_hello',
     'failing disks': 'disk.sync_error,disk.write_error,disk.map_error',
     'corrupt rows': 'disk.corrupt_row',
+    'damaged disks': 'disk.damage',
     'slow, stalled and full disks': 'disk.slow,disk.stall,disk.one_store,disk.full,disk.capacity',
     'clocks': 'clocks',
     'leadership transfers': 'workload.ops.transfer',

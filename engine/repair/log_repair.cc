@@ -1,0 +1,246 @@
+#include "engine/repair/log_repair.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/raft/quorum.h"
+
+namespace quorate {
+namespace {
+
+// Replies are not simultaneous, so in a single round a copy could move from a later replier to an earlier one.
+constexpr int kHopelessRounds = 3;
+
+// An entry is cheaper than a snapshot, so a member that has not replied gets this long.
+Duration WaitForEntries(const Options& options) { return options.election_timeout_max; }
+
+// The other nodes need this node's replies to reach the same conclusion.
+Duration WaitBeforeStop(const Options& options) { return options.election_timeout_max * 8; }
+
+NodeSet OtherMembers(const Raft& raft) {
+  NodeSet members = raft.configuration().Members();
+  if (raft.leader() != NodeId()) Insert(members, raft.leader());
+  Remove(members, raft.self());
+  return members;
+}
+
+}  // namespace
+
+bool LogRepair::IsPossible(const Logs& logs, const LogId& log) {
+  const Raft& raft = logs.raft(log);
+  return log.group != kSystemGroup && raft.configuration().HasVoterBesides(raft.self()) &&
+         (logs.step().version >= kClusterVersion4 || logs.step().is_version_stale);
+}
+
+void LogRepair::VerifyAll(const Logs& logs) {
+  for (const LogId& log : logs.All()) {
+    const auto [pass, is_new] = passes_.try_emplace(log);
+    pass->second.repeats = !is_new;
+  }
+}
+
+void LogRepair::OnUnreadable(const LogId& log) {
+  const auto [found, is_new] = passes_.try_emplace(log);
+  Pass& pass = found->second;
+  pass.has_waiting_reader = true;
+  // At a hole the reader retries anyway. Otherwise its entry may lie behind the pass.
+  if (!is_new && !pass.hole) pass.repeats = true;
+}
+
+// ---- reading ---------------------------------------------------------------------------------------------------
+
+void LogRepair::EndPasses(const Logs& logs) {
+  const MonoTime now = logs.step().now.mono;
+  for (auto at = passes_.begin(); at != passes_.end();) {
+    auto& [log, pass] = *at;
+    const std::optional<LogBounds> bounds = logs.BoundsOf(log);
+    bool is_over = !bounds;
+    if (bounds && pass.read_at <= now) {
+      pass.end = std::min(pass.end.value_or(bounds->last), bounds->last);
+      if (pass.next <= bounds->start) ContinueAt(pass, bounds->start + 1);
+      if (pass.next > *pass.end) {
+        WakeReader(logs, log, pass);
+        is_over = !pass.repeats;
+        pass = {};
+        pass.read_at = now + logs.step().options.resend;
+      }
+    }
+    at = is_over ? passes_.erase(at) : std::next(at);
+  }
+}
+
+void LogRepair::Finish(const Logs& logs) {
+  if (reading_ != PortRequest()) return;
+  // The logs take turns.
+  auto at = passes_.upper_bound(last_read_);
+  for (std::size_t left = passes_.size(); left > 0; --left, ++at) {
+    if (at == passes_.end()) at = passes_.begin();
+    const auto& [log, pass] = *at;
+    if (pass.read_at > logs.step().now.mono) continue;
+    const std::optional<LogBounds> bounds = logs.BoundsOf(log);
+    if (!bounds || !bounds->Contains(pass.next)) continue;
+    last_read_ = log;
+    read_from_ = pass.next;
+    reading_ = logs.Read(log, pass.next);
+    return;
+  }
+}
+
+MonoTime LogRepair::NextWakeup() const {
+  MonoTime at = kNever;
+  if (reading_ != PortRequest()) return at;
+  for (const auto& [log, pass] : passes_) at = std::min(at, pass.read_at);
+  return at;
+}
+
+bool LogRepair::OnRead(const Logs& logs, const BatchRead& read) {
+  if (read.id != reading_) return false;
+  reading_ = PortRequest();
+  const auto found = passes_.find(read.log);
+  const std::optional<LogBounds> bounds = logs.BoundsOf(read.log);
+  if (found == passes_.end() || found->second.next != read_from_ || !bounds) return true;
+  Pass& pass = found->second;
+  if (read.batch) {
+    ContinueAt(pass, pass.next + read.batch->size());
+  } else if (bounds->Contains(pass.next)) {
+    OnHole(logs, read.log, pass);
+  }
+  return true;
+}
+
+void LogRepair::ContinueAt(Pass& pass, std::uint64_t number) {
+  pass.next = number;
+  pass.read_at = MonoTime();
+  pass.hole.reset();
+}
+
+void LogRepair::WakeReader(const Logs& logs, const LogId& log, Pass& pass) {
+  if (std::exchange(pass.has_waiting_reader, false)) logs.RetryReads(log);
+}
+
+// ---- holes -----------------------------------------------------------------------------------------------------
+
+// Each round reads the entry again, because a leader may have replaced it.
+void LogRepair::OnHole(const Logs& logs, const LogId& log, Pass& pass) {
+  StepContext& step = logs.step();
+  const MonoTime now = step.now.mono;
+  const LogPosition position = logs.PositionOf(log, pass.next);
+  if (!pass.hole || pass.hole->position != position) pass.hole = Hole{position, now};
+  Hole& hole = *pass.hole;
+  if (!IsPossible(logs, log) || now >= hole.stop_at) {
+    step.out.events.fatal = StopReason::kDataLoss;
+    return;
+  }
+  hole.pause = std::clamp(hole.pause * 2, step.options.resend,
+                          std::max(step.options.resend, step.options.election_timeout_max));
+  pass.read_at = now + hole.pause;
+  WakeReader(logs, log, pass);
+  if (step.version < kClusterVersion4) return;  // the catalogue is being replayed
+  if (Rewrite(logs, log, pass, logs.Cached(log, pass.next))) {
+    SOMETIMES(true, "repair.entry_from_memory");
+    return;
+  }
+  Raft& raft = logs.raft(log);
+  for (const NodeId member : OtherMembers(raft)) raft.Send(step, member, RepairRequest{position});
+  Decide(logs, log, pass);
+}
+
+void LogRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const RepairReply& reply) {
+  const LogId log{group, reply.wanted.era, reply.wanted.origin};
+  const auto found = passes_.find(log);
+  const std::optional<LogBounds> bounds = logs.BoundsOf(log);
+  if (found == passes_.end() || !bounds || !bounds->Contains(reply.wanted.number) ||
+      logs.PositionOf(log, reply.wanted.number) != reply.wanted)
+    return logs.step().out.Drop(DropReason::kStaleReply);
+  Pass& pass = found->second;
+  if (!pass.hole || pass.hole->position != reply.wanted)
+    return logs.step().out.Drop(DropReason::kStaleReply);
+  if (reply.verdict != RepairVerdict::kEntries) {
+    pass.hole->replies.insert_or_assign(from, reply);
+    return Decide(logs, log, pass);
+  }
+  if (!Rewrite(logs, log, pass, reply.batch)) return logs.step().out.Drop(DropReason::kMalformed);
+  SOMETIMES(log.is_raft(), "repair.entry_fetched");
+  SOMETIMES(!log.is_raft(), "repair.origin_entry_fetched");
+}
+
+bool LogRepair::Rewrite(const Logs& logs, const LogId& log, Pass& pass, LogBatch batch) {
+  const std::uint64_t count = logs.Rewrite(log, pass.next, std::move(batch));
+  if (count == 0) return false;
+  rewritten_entries_ += count;
+  ContinueAt(pass, pass.next + count);
+  WakeReader(logs, log, pass);
+  return true;
+}
+
+// Acts on the replies that brought no entry.
+void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
+  Hole& hole = *pass.hole;
+  const Raft& raft = logs.raft(log);
+  const std::uint64_t number = hole.position.number;
+  if (log.is_raft() && IsUncommitted(raft, hole)) {
+    SOMETIMES(true, "repair.uncommitted_entry_discarded");
+    logs.Discard(log, number);
+    return ContinueAt(pass, number);
+  }
+  const NodeSet members = OtherMembers(raft);
+  const bool have_all_replied = std::all_of(
+      members.begin(), members.end(), [&](NodeId member) { return hole.replies.contains(member); });
+  if (!have_all_replied &&
+      logs.step().now.mono - hole.found_at < WaitForEntries(logs.step().options))
+    return;
+
+  std::uint64_t in_peer_state = 0;
+  OriginPlace peer_start;
+  bool is_lacked = false;
+  for (const auto& [member, reply] : hole.replies) {
+    is_lacked = is_lacked || reply.verdict == RepairVerdict::kAbsent;
+    if (reply.verdict != RepairVerdict::kInState) continue;
+    in_peer_state = std::max(in_peer_state, reply.in_state);
+    if (reply.batch.before.seq > peer_start.seq) peer_start = reply.batch.before;
+  }
+  const std::uint64_t in_own_state = logs.BoundsOf(log)->in_state;
+  // An origin's entries spread in order, so none of this node's later writes would reach a member that lacks this one.
+  const bool blocks_writes = logs.IsOwnOrigin(log) && is_lacked && in_peer_state < number;
+  if (in_own_state >= number && !blocks_writes) {
+    SOMETIMES(true, "repair.compacted_past_hole");
+    logs.Compact(log, peer_start);
+    pass.repeats = true;
+    ContinueAt(pass, in_own_state + 1);
+  } else if (in_peer_state >= number) {
+    SOMETIMES(true, "repair.snapshot_for_hole");
+    logs.RequestSnapshot(log);
+    pass.repeats = true;
+    ContinueAt(pass, in_peer_state + 1);
+  } else if (have_all_replied) {
+    CountHopelessRound(logs, log, hole);
+  }
+}
+
+// A voter that replies in this leader's term accepts nothing from earlier leaders any more. If a majority of them lacks
+// the entry, no earlier leader has committed it or ever will.
+bool LogRepair::IsUncommitted(const Raft& raft, const Hole& hole) {
+  const Index index(hole.position.number);
+  if (!raft.leads() || index <= raft.commit()) return false;
+  const auto lacks = [&](NodeId voter) {
+    const auto reply = hole.replies.find(voter);
+    return reply != hole.replies.end() && reply->second.verdict == RepairVerdict::kAbsent &&
+           reply->second.sender_term == raft.term();
+  };
+  if (IsQuorum(raft.configuration(), lacks)) return true;
+  // Of two voters, the other one is part of every majority.
+  const NodeSet others = OtherMembers(raft);
+  return raft.configuration_index() < index && std::all_of(others.begin(), others.end(), lacks);
+}
+
+void LogRepair::CountHopelessRound(const Logs& logs, const LogId& log, Hole& hole) {
+  const Raft& raft = logs.raft(log);
+  hole.replies.clear();
+  // The leader decides what becomes of an entry that may not be committed.
+  if (log.is_raft() && !raft.leads() && Index(hole.position.number) > raft.commit()) return;
+  if (++hole.hopeless_rounds != kHopelessRounds) return;
+  SOMETIMES(true, "repair.no_copy_left");
+  hole.stop_at = logs.step().now.mono + WaitBeforeStop(logs.step().options);
+}
+
+}  // namespace quorate

@@ -1,0 +1,75 @@
+#include "engine/repair/repair_server.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+namespace quorate {
+namespace {
+
+bool HoldsEntry(const Logs& logs, const LogId& log, const LogPosition& wanted) {
+  const std::optional<LogBounds> bounds = logs.BoundsOf(log);
+  return bounds && bounds->Contains(wanted.number) && logs.PositionOf(log, wanted.number) == wanted;
+}
+
+// Why this node cannot send the entry.
+RepairReply RefusalOf(const Logs& logs, const LogId& log, const LogPosition& wanted) {
+  const Raft& raft = logs.raft(log);
+  RepairReply reply{wanted, RepairVerdict::kAbsent, raft.term()};
+  std::optional<LogBounds> bounds = logs.BoundsOf(log);
+  if (bounds) reply.batch.before = logs.StartOf(log);
+  if (!bounds && log.era < raft.mode().era) {
+    constexpr std::uint64_t kWholeEra = std::numeric_limits<std::uint64_t>::max() - 1;
+    bounds = {kWholeEra, kWholeEra, raft.state_fault() == StateFault::kNone ? kWholeEra : 0};
+  }
+  if (!bounds || (wanted.number > bounds->start && !HoldsEntry(logs, log, wanted))) return reply;
+  reply.in_state = bounds->in_state;
+  reply.verdict =
+      wanted.number <= bounds->in_state ? RepairVerdict::kInState : RepairVerdict::kDamaged;
+  return reply;
+}
+
+}  // namespace
+
+void RepairServer::OnRequest(const Logs& logs, NodeId from, GroupId group,
+                             const RepairRequest& request) {
+  const Queued queued{from, {group, request.wanted.era, request.wanted.origin}, request.wanted};
+  if (!HoldsEntry(logs, queued.log, queued.wanted)) return Reply(logs, queued, {});
+  const auto is_same_log = [&](const Queued& other) {
+    return other.from == from && other.log == queued.log;
+  };
+  if (std::none_of(queue_.begin(), queue_.end(), is_same_log)) queue_.push_back(queued);
+}
+
+bool RepairServer::OnRead(const Logs& logs, const BatchRead& read) {
+  if (read.id != reading_) return false;
+  reading_ = PortRequest();
+  Reply(logs, queue_.front(), read.batch.value_or(LogBatch()));
+  queue_.pop_front();
+  return true;
+}
+
+void RepairServer::Finish(const Logs& logs) {
+  while (reading_ == PortRequest() && !queue_.empty()) {
+    const Queued& next = queue_.front();
+    if (HoldsEntry(logs, next.log, next.wanted)) {
+      reading_ = logs.Read(next.log, next.wanted.number);
+    } else {
+      Reply(logs, next, {});
+      queue_.pop_front();
+    }
+  }
+}
+
+void RepairServer::Reply(const Logs& logs, const Queued& request, LogBatch batch) {
+  if (!logs.BoundsOf({request.log.group})) return;  // the namespace was dropped
+  Raft& raft = logs.raft(request.log);
+  if (batch.size() == 0 || !logs.BoundsOf(request.log))
+    return raft.Send(logs.step(), request.from, RefusalOf(logs, request.log, request.wanted));
+  const PersistSeq after = logs.WriteOf(request.log, request.wanted.number + batch.size() - 1);
+  raft.Send(logs.step(), request.from,
+            RepairReply{request.wanted, RepairVerdict::kEntries, raft.term(), 0, std::move(batch)},
+            after);
+}
+
+}  // namespace quorate

@@ -1,0 +1,52 @@
+// sim/machine/disk_damage.h — damage that a node has to repair by itself, and the scrub that finds it.
+//
+// Model: in the state store a *bad block* makes some neighbouring rows of one namespace unreadable. In the log, a run
+//   with segment files damages their bytes (sim_files.h). One without makes neighbouring entries unreadable, since only
+//   the files keep a second copy of the other rows.
+// Determinism: `salt` decides what is hit.
+#pragma once
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sim/machine/sim_disk.h"
+
+namespace quorate::sim {
+
+class DiskDamage {
+ public:
+  struct Findings {
+    bool in_log = false;
+    std::vector<MapSpace> in_states;
+  };
+
+  explicit DiskDamage(SimDisk& disk) : disk_(disk) {}
+
+  // The namespace whose state `Strike` would hit; nullopt: none.
+  std::optional<GroupId> StateAt(std::uint64_t salt) const;
+  // false: there is nothing to damage, or the log is older than format 4.
+  bool Strike(StorePart store, std::uint64_t salt);
+  bool has_struck() const { return has_struck_; }
+
+  void StartScrub() { is_scrubbing_ = true; }
+  bool is_scrubbing() const { return is_scrubbing_; }
+  // Requires: a process runs.
+  Findings ScrubStep();
+
+  // Whether some file or row is still damaged.
+  bool remains() const;
+  bool IsInState(GroupId group) const;
+  // Whether the process would read this row of the log as it was written.
+  bool IsReadable(const std::string& log_key, std::uint32_t seed) const;
+
+ private:
+  bool StrikeLog(std::uint64_t salt);
+
+  SimDisk& disk_;
+  bool has_struck_ = false;
+  bool is_scrubbing_ = false;
+  bool pass_has_found_damage_ = false;
+};
+
+}  // namespace quorate::sim
