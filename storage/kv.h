@@ -108,6 +108,10 @@ class Kv : public KvReader {
   }
   // Continues the scrub for about `max_bytes`. Rows that damage has destroyed stay unreadable until they are overwritten.
   virtual ScrubStep Scrub(std::size_t /*max_bytes*/) { return {.ends_pass = true, .damage = {}}; }
+  // The damage that opening found and survived, with the file and offset. It stays set after the repair.
+  virtual absl::Status damage() const { return absl::OkStatus(); }
+  // Makes the store's second copy durable, if it has one. `Sync` updates that copy without syncing it.
+  virtual absl::Status SyncMirror() { return absl::OkStatus(); }
   // What it keeps in memory until the next `Sync`, if it does.
   virtual std::size_t unsynced_bytes() const { return 0; }
   // Rows with from <= key < to as they are now, whatever is written later. Must not outlive the store.

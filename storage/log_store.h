@@ -43,6 +43,9 @@ class LogStore {
   // Requires: seq follows the one before (1 at first); records that fit the log as record.h says.
   absl::Status Append(PersistSeq seq, std::span<const LogRecord> records);
   absl::Status Sync();
+  // As in `Kv`.
+  absl::Status SyncMirror() { return kv_->SyncMirror(); }
+  ScrubStep Scrub(std::size_t max_bytes) { return kv_->Scrub(max_bytes); }
 
   // `Append` in two halves, so that several writes become one batch.
   absl::Status Stage(PersistSeq seq, std::span<const LogRecord> records);

@@ -10,12 +10,16 @@
 #include <charconv>
 #include <cstring>
 #include <filesystem>
+#include <memory>
 #include <utility>
 
 #include "absl/container/btree_map.h"
+#include "absl/container/btree_set.h"
 #include "absl/strings/str_cat.h"
 #include "engine/base/check.h"
+#include "storage/mirrored_kv.h"
 #include "storage/segment_kv.h"
+#include "storage/segment_survey.h"
 
 namespace quorate {
 namespace {
@@ -23,7 +27,10 @@ namespace {
 constexpr std::string_view kPrefix = "segment-";
 // Written at once. The kernel caches a file in pieces as large as its writes, and each later sync goes over a whole one.
 constexpr std::size_t kZeros = 16 << 10;
-constexpr std::size_t kMaxOpenSegments = 8;
+constexpr std::size_t kMaxOpenSegments = 6;
+constexpr std::size_t kMaxOpenMirrorSegments = 2;
+constexpr const char* kMirrorDirectory = "/mirror";
+constexpr std::size_t kDirectIoAlignment = 4096;
 
 absl::Status Failed(const std::string& path, std::string_view doing) {
   const int error = errno;
@@ -32,6 +39,19 @@ absl::Status Failed(const std::string& path, std::string_view doing) {
     return absl::FailedPreconditionError(text);
   return error == ENOSPC || error == EDQUOT ? absl::ResourceExhaustedError(text)
                                             : absl::InternalError(text);
+}
+
+// A missing file is damage, but a lack of descriptors or permissions is not.
+absl::Status OpenFailed(const std::string& path) {
+  if (errno == ENOENT) return absl::DataLossError(path + ": the file is missing");
+  return Failed(path, "open");
+}
+
+// File systems report a failed checksum or a corrupt extent as EBADMSG or EUCLEAN.
+absl::Status ReadFailed(const std::string& path) {
+  const bool is_damage = errno == EIO || errno == EBADMSG || errno == EUCLEAN || errno == ENODATA;
+  const absl::Status status = Failed(path, "read");
+  return is_damage ? absl::DataLossError(status.message()) : status;
 }
 
 class Descriptor {
@@ -51,10 +71,22 @@ class Descriptor {
   int fd_;
 };
 
+absl::Status SyncSegmentDirectory(const std::string& path) {
+  const Descriptor directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (directory.get() < 0 || fsync(directory.get()) != 0) return Failed(path, "sync");
+  return absl::OkStatus();
+}
+
 class Folder final : public SegmentFiles {
  public:
   Folder(std::string path, Descriptor lock, int flags)
       : path_(std::move(path)), lock_(std::move(lock)), flags_(flags) {}
+  // The mirror of the log in `parent`, whose lock covers it. Its directory is created with a file.
+  Folder(const std::string& parent, int flags)
+      : path_(parent + kMirrorDirectory),
+        parent_(parent),
+        flags_(flags),
+        max_open_files_(kMaxOpenMirrorSegments) {}
 
   absl::StatusOr<std::vector<File>> List() override;
   absl::Status Create(const File& file, bool filled) override;
@@ -62,11 +94,14 @@ class Folder final : public SegmentFiles {
   absl::Status Write(std::uint32_t id, std::uint64_t at, std::string_view bytes) override;
   absl::StatusOr<std::string> Read(std::uint32_t id, std::uint64_t at, std::size_t size) override;
   absl::Status Sync(std::uint32_t id) override;
+  absl::StatusOr<std::string> ReadUncached(std::uint32_t id, std::uint64_t at,
+                                           std::size_t size) override;
+  absl::StatusOr<std::uint64_t> Size(std::uint32_t id) override;
 
  private:
   std::string PathOf(std::uint32_t id) const { return absl::StrCat(path_, "/segment-", id); }
   absl::Status Make(const File& file, bool filled);
-  absl::Status SyncFolder() const;
+  absl::Status SyncFolder() const { return SyncSegmentDirectory(path_); }
   // -1, with errno set, if the file cannot be opened.
   int DescriptorOf(std::uint32_t id, int extra_flags = 0);
 
@@ -77,8 +112,10 @@ class Folder final : public SegmentFiles {
   };
 
   const std::string path_;
+  const std::string parent_;  // empty unless this is a mirror
   const Descriptor lock_;
   const int flags_;  // that files which are there are opened with
+  const std::size_t max_open_files_ = kMaxOpenSegments;
   absl::btree_map<std::uint32_t, OpenFile> open_;
   std::uint64_t uses_ = 0;
 };
@@ -88,7 +125,7 @@ int Folder::DescriptorOf(std::uint32_t id, int extra_flags) {
     found->second.last_use = ++uses_;
     return found->second.descriptor.get();
   }
-  if (open_.size() >= kMaxOpenSegments) {
+  if (open_.size() >= max_open_files_) {
     const auto oldest =
         std::min_element(open_.begin(), open_.end(), [](const auto& a, const auto& b) {
           return std::pair(a.second.is_dirty, a.second.last_use) <
@@ -101,16 +138,11 @@ int Folder::DescriptorOf(std::uint32_t id, int extra_flags) {
   return fd;
 }
 
-absl::Status Folder::SyncFolder() const {
-  const Descriptor folder(open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (folder.get() < 0 || fsync(folder.get()) != 0) return Failed(path_, "sync");
-  return absl::OkStatus();
-}
-
 absl::StatusOr<std::vector<SegmentFiles::File>> Folder::List() {
   absl::btree_map<std::uint32_t, std::uint64_t> found;
   std::error_code error;
   std::filesystem::directory_iterator at(path_, error);
+  if (!parent_.empty() && error == std::errc::no_such_file_or_directory) return std::vector<File>();
   for (; !error && at != std::filesystem::directory_iterator(); at.increment(error)) {
     const std::string name = at->path().filename().string();
     if (!name.starts_with(kPrefix)) continue;
@@ -143,6 +175,10 @@ absl::Status Folder::Create(const File& file, bool filled) {
 absl::Status Folder::Make(const File& file, bool filled) {
   const std::string path = PathOf(file.id);
   open_.erase(file.id);
+  if (!parent_.empty()) {
+    if (mkdir(path_.c_str(), 0777) != 0 && errno != EEXIST) return Failed(path_, "create");
+    if (absl::Status status = SyncSegmentDirectory(parent_); !status.ok()) return status;
+  }
   const int fd = DescriptorOf(file.id, O_CREAT | O_TRUNC);
   if (fd < 0) return Failed(path, "create");
   errno = posix_fallocate(fd, 0, static_cast<off_t>(file.size));
@@ -160,13 +196,13 @@ absl::Status Folder::Make(const File& file, bool filled) {
 
 absl::Status Folder::Remove(std::uint32_t id) {
   open_.erase(id);
-  if (unlink(PathOf(id).c_str()) != 0) return Failed(PathOf(id), "remove");
+  if (unlink(PathOf(id).c_str()) != 0 && errno != ENOENT) return Failed(PathOf(id), "remove");
   return absl::OkStatus();
 }
 
 absl::Status Folder::Write(std::uint32_t id, std::uint64_t at, std::string_view bytes) {
   const int fd = DescriptorOf(id);
-  if (fd < 0) return Failed(PathOf(id), "open");
+  if (fd < 0) return OpenFailed(PathOf(id));
   open_.at(id).is_dirty = true;
   while (!bytes.empty()) {
     const ssize_t size = pwrite(fd, bytes.data(), bytes.size(), static_cast<off_t>(at));
@@ -180,16 +216,47 @@ absl::Status Folder::Write(std::uint32_t id, std::uint64_t at, std::string_view 
 
 absl::StatusOr<std::string> Folder::Read(std::uint32_t id, std::uint64_t at, std::size_t size) {
   const int fd = DescriptorOf(id);
-  if (fd < 0) return Failed(PathOf(id), "open");
+  if (fd < 0) return OpenFailed(PathOf(id));
   std::string bytes(size, '\0');
   for (std::size_t done = 0; done < size;) {
     const ssize_t read = pread(fd, bytes.data() + done, size - done, static_cast<off_t>(at + done));
     if (read < 0 && errno == EINTR) continue;
-    if (read < 0) return Failed(PathOf(id), "read");
+    if (read < 0) return ReadFailed(PathOf(id));
     if (read == 0) return absl::DataLossError(absl::StrCat(PathOf(id), ": the file was truncated"));
     done += static_cast<std::size_t>(read);
   }
   return bytes;
+}
+
+// Direct I/O leaves the page cache as it is, so it does not slow down later writes and reads.
+absl::StatusOr<std::string> Folder::ReadUncached(std::uint32_t id, std::uint64_t at,
+                                                 std::size_t size) {
+  const std::string path = PathOf(id);
+  const Descriptor file(open(path.c_str(), O_RDONLY | O_DIRECT | O_CLOEXEC));
+  if (file.get() < 0) return Read(id, at, size);
+  const auto skipped = static_cast<std::size_t>(at % kDirectIoAlignment);
+  const std::size_t length =
+      (skipped + size + kDirectIoAlignment - 1) / kDirectIoAlignment * kDirectIoAlignment;
+  std::string buffer(length + kDirectIoAlignment, '\0');
+  void* aligned = buffer.data();
+  std::size_t space = buffer.size();
+  std::align(kDirectIoAlignment, length, aligned, space);
+  const ssize_t read = pread(file.get(), aligned, length, static_cast<off_t>(at - skipped));
+  if (read < 0 && errno != EINVAL && errno != EINTR) return ReadFailed(path);
+  if (read < static_cast<ssize_t>(skipped + size)) return Read(id, at, size);
+  return buffer.substr(buffer.size() - space + skipped, size);
+}
+
+absl::StatusOr<std::uint64_t> Folder::Size(std::uint32_t id) {
+  const std::string path = PathOf(id);
+  struct stat named = {};
+  if (stat(path.c_str(), &named) != 0) return OpenFailed(path);
+  if (const auto found = open_.find(id); found != open_.end()) {
+    struct stat opened = {};
+    if (fstat(found->second.descriptor.get(), &opened) != 0) return Failed(path, "stat");
+    if (opened.st_ino != named.st_ino) return absl::DataLossError(path + ": the file was replaced");
+  }
+  return static_cast<std::uint64_t>(named.st_size);
 }
 
 absl::Status Folder::Sync(std::uint32_t id) {
@@ -204,13 +271,14 @@ class Draft final : public SegmentFiles {
  public:
   explicit Draft(std::unique_ptr<SegmentFiles> files) : files_(std::move(files)) {}
 
-  absl::StatusOr<std::vector<File>> List() override { return files_->List(); }
+  absl::StatusOr<std::vector<File>> List() override;
   absl::Status Create(const File& file, bool /*filled*/) override {
     written_[file.id].assign(static_cast<std::size_t>(file.size), '\0');
     return absl::OkStatus();
   }
   absl::Status Remove(std::uint32_t id) override {
     written_.erase(id);
+    removed_.insert(id);
     return absl::OkStatus();
   }
   absl::Status Write(std::uint32_t id, std::uint64_t at, std::string_view bytes) override;
@@ -224,18 +292,27 @@ class Draft final : public SegmentFiles {
  private:
   const std::unique_ptr<SegmentFiles> files_;
   absl::btree_map<std::uint32_t, std::string> written_;
+  absl::btree_set<std::uint32_t> removed_;
 };
+
+absl::StatusOr<std::vector<SegmentFiles::File>> Draft::List() {
+  absl::StatusOr<std::vector<File>> files = files_->List();
+  if (!files.ok()) return files;
+  std::erase_if(*files, [this](const File& file) {
+    return removed_.contains(file.id) || written_.contains(file.id);
+  });
+  for (const auto& [id, bytes] : written_) files->push_back({id, bytes.size()});
+  std::ranges::sort(*files, {}, &File::id);
+  return files;
+}
 
 absl::Status Draft::Write(std::uint32_t id, std::uint64_t at, std::string_view bytes) {
   if (!written_.contains(id)) {
-    const absl::StatusOr<std::vector<File>> files = files_->List();
-    if (!files.ok()) return files.status();
-    for (const File& file : *files) {
-      if (file.id != id) continue;
-      absl::StatusOr<std::string> whole = files_->Read(id, 0, static_cast<std::size_t>(file.size));
-      if (!whole.ok()) return whole.status();
-      written_[id] = *std::move(whole);
-    }
+    const absl::StatusOr<std::uint64_t> size = files_->Size(id);
+    if (!size.ok()) return size.status();
+    absl::StatusOr<FileImage> image = ReadFileImage(*files_, id, *size);
+    if (!image.ok()) return image.status();
+    written_[id] = std::move(image->bytes);
   }
   written_.at(id).replace(static_cast<std::size_t>(at), bytes.size(), bytes);
   return absl::OkStatus();
@@ -247,9 +324,7 @@ bool HoldsFormer(const std::string& folder) {
   return std::filesystem::exists(folder + "/CURRENT", error);
 }
 
-}  // namespace
-
-absl::StatusOr<bool> HoldsSegments(const std::string& folder) {
+absl::StatusOr<bool> HasSegmentFile(const std::string& folder) {
   std::error_code error;
   std::filesystem::directory_iterator at(folder, error);
   for (; !error && at != std::filesystem::directory_iterator(); at.increment(error)) {
@@ -257,6 +332,21 @@ absl::StatusOr<bool> HoldsSegments(const std::string& folder) {
   }
   if (error && error != std::errc::no_such_file_or_directory)
     return absl::FailedPreconditionError(absl::StrCat(folder, ": ", error.message()));
+  return false;
+}
+
+std::unique_ptr<SegmentFiles> OpenMirrorFiles(const std::string& folder, FolderAccess access) {
+  if (access == FolderAccess::kWrite) return std::make_unique<Folder>(folder, O_RDWR);
+  return std::make_unique<Draft>(std::make_unique<Folder>(folder, O_RDONLY));
+}
+
+}  // namespace
+
+absl::StatusOr<bool> HoldsSegments(const std::string& folder) {
+  for (const std::string& directory : {folder, folder + kMirrorDirectory}) {
+    absl::StatusOr<bool> found = HasSegmentFile(directory);
+    if (!found.ok() || *found) return found;
+  }
   return HoldsFormer(folder);
 }
 
@@ -286,7 +376,8 @@ absl::StatusOr<std::unique_ptr<SegmentFiles>> OpenSegmentFiles(const std::string
 absl::StatusOr<std::unique_ptr<Kv>> OpenSegmentKv(const std::string& folder, FolderAccess access) {
   absl::StatusOr<std::unique_ptr<SegmentFiles>> files = OpenSegmentFiles(folder, access);
   if (!files.ok()) return files.status();
-  absl::StatusOr<std::unique_ptr<SegmentKv>> kv = SegmentKv::Open(*std::move(files));
+  absl::StatusOr<std::unique_ptr<MirroredKv>> kv =
+      MirroredKv::Open(*std::move(files), OpenMirrorFiles(folder, access), {.name = folder});
   if (!kv.ok())
     return absl::Status(kv.status().code(),
                         absl::StrCat(folder, ": ", std::string(kv.status().message())));

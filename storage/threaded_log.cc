@@ -7,6 +7,13 @@
 #include "engine/base/match.h"
 
 namespace quorate {
+namespace {
+
+constexpr std::chrono::milliseconds kMirrorSyncDelay{1000};
+// Until then, the mirror's sync waits for a moment when no write is queued.
+constexpr std::chrono::milliseconds kMaxMirrorSyncDelay{1250};
+
+}  // namespace
 
 ThreadedLog::ThreadedLog(LogStore store, int wake_fd)
     : store_(std::move(store)), wake_fd_(wake_fd) {
@@ -45,6 +52,21 @@ void ThreadedLog::Enqueue(Order order) {
   if (wake) orders_came_.notify_one();
 }
 
+void ThreadedLog::RequestScrub(std::size_t max_bytes) {
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (std::exchange(is_scrubbing_, true)) return;
+    scrub_request_ = max_bytes;
+  }
+  orders_came_.notify_one();
+}
+
+std::optional<ScrubStep> ThreadedLog::TakeScrubStep() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (scrub_step_) is_scrubbing_ = false;
+  return std::exchange(scrub_step_, std::nullopt);
+}
+
 std::vector<Input> ThreadedLog::Poll() {
   const std::lock_guard<std::mutex> lock(mutex_);
   return std::exchange(answers_, {});
@@ -58,13 +80,47 @@ bool ThreadedLog::Wait(std::chrono::nanoseconds timeout) {
 void ThreadedLog::Run() {
   std::unique_lock<std::mutex> lock(mutex_);
   for (;;) {
-    orders_came_.wait(lock, [this] { return ending_ || !orders_.empty(); });
-    if (orders_.empty()) return;
+    WaitForWork(lock);
+    if (ending_ && orders_.empty()) return;
+    const bool syncs_mirror = IsMirrorSyncDue();
+    const std::optional<std::size_t> scrub_bytes = std::exchange(scrub_request_, std::nullopt);
     std::vector<Order> orders = std::exchange(orders_, {});
     lock.unlock();
     CarryOut(std::move(orders));
+    if (syncs_mirror) {
+      mirror_dirty_since_.reset();
+      store_.SyncMirror().IgnoreError();  // the store repeats the error for the next write
+    }
+    if (scrub_bytes) RunScrubStep(*scrub_bytes);
     lock.lock();
   }
+}
+
+void ThreadedLog::WaitForWork(std::unique_lock<std::mutex>& lock) {
+  const auto has_work = [this] {
+    return ending_ || !orders_.empty() || scrub_request_.has_value();
+  };
+  if (mirror_dirty_since_) {
+    orders_came_.wait_until(lock, *mirror_dirty_since_ + kMirrorSyncDelay, has_work);
+  } else {
+    orders_came_.wait(lock, has_work);
+  }
+}
+
+// Requires: `mutex_` is held.
+bool ThreadedLog::IsMirrorSyncDue() const {
+  if (!mirror_dirty_since_) return false;
+  return std::chrono::steady_clock::now() - *mirror_dirty_since_ >=
+         (orders_.empty() ? kMirrorSyncDelay : kMaxMirrorSyncDelay);
+}
+
+void ThreadedLog::RunScrubStep(std::size_t max_bytes) {
+  ScrubStep step = failed_ ? ScrubStep() : store_.Scrub(max_bytes);
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    scrub_step_ = std::move(step);
+  }
+  WakeLoop();
 }
 
 // Writes are staged until something needs them in the store; one sync at the end serves every turn.
@@ -97,6 +153,7 @@ absl::StatusOr<Duration> ThreadedLog::SyncStore() {
   if (absl::Status committed = store_.Commit(); !committed.ok()) return committed;
   const auto sync_begun = std::chrono::steady_clock::now();
   absl::Status synced = store_.Sync();
+  if (!mirror_dirty_since_) mirror_dirty_since_ = sync_begun;
   const std::lock_guard<std::mutex> lock(mutex_);
   ++figures_.syncs;
   figures_.time = figures_.time + since(sync_begun);
@@ -159,6 +216,10 @@ void ThreadedLog::Answer(Input input) {
     answers_.push_back(std::move(input));
   }
   answers_came_.notify_one();
+  WakeLoop();
+}
+
+void ThreadedLog::WakeLoop() const {
   if (wake_fd_ < 0) return;
   // Fails only when the eventfd's counter is full, and then it is readable already.
   const std::uint64_t one = 1;

@@ -3,6 +3,7 @@
 // Model: calls queue up; the disk thread takes what is queued, writes the batches of all turns it finds as one
 //   batch, syncs once, and hands answers back through a queue that the driver empties. A read is done in its
 //   place in the queue, so that it sees what was appended before it and nothing later.
+//   Between batches it also runs scrub steps, and syncs the store's mirror about a second after a write.
 // Invariants: `Persisted{upto}` only after a sync that covers `upto`; after a failure there is exactly one
 //   `PersistFailed` and never a `Persisted` again.
 // Errors: as inputs for the engine.
@@ -12,6 +13,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <vector>
 
@@ -35,6 +37,11 @@ class ThreadedLog final : public LogPort {
   void Read(const ReadLog& request) override;
   void Read(const ReadOrigin& request) override;
 
+  // Runs one scrub step between writes, and wakes the loop when it is done. Does nothing while an earlier step is
+  // in flight or has not been taken.
+  void RequestScrub(std::size_t max_bytes);
+  std::optional<ScrubStep> TakeScrubStep();
+
   // Answers that have come in, in order: Persisted, PersistFailed, LogRead, OriginRead.
   std::vector<Input> Poll();
   struct SyncFigures {
@@ -57,6 +64,10 @@ class ThreadedLog final : public LogPort {
 
   void Enqueue(Order order);
   void Run();
+  void WaitForWork(std::unique_lock<std::mutex>& lock);
+  bool IsMirrorSyncDue() const;
+  void RunScrubStep(std::size_t max_bytes);
+  void WakeLoop() const;
   void CarryOut(std::vector<Order> orders);
   void CarryOutRead(const ReadLog& request);
   void CarryOutRead(const ReadOrigin& request);
@@ -69,6 +80,8 @@ class ThreadedLog final : public LogPort {
   LogStore store_;       // the disk thread's
   bool failed_ = false;  // the disk thread's
   PersistSeq synced_;    // the disk thread's
+  // The disk thread's: since when the mirror has been dirty.
+  std::optional<std::chrono::steady_clock::time_point> mirror_dirty_since_;
   const int wake_fd_;
 
   std::mutex mutex_;  // over what follows
@@ -78,6 +91,9 @@ class ThreadedLog final : public LogPort {
   std::vector<Input> answers_;
   SyncFigures figures_;
   absl::Status failure_;
+  std::optional<std::size_t> scrub_request_;
+  std::optional<ScrubStep> scrub_step_;
+  bool is_scrubbing_ = false;  // from the request until its step is taken
   bool ending_ = false;
 
   bool written_ = false;  // the driver's: something was appended since the last sync was asked for

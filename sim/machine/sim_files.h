@@ -5,6 +5,7 @@
 //   interrupt any operation in flight. A completed write is in the page cache, and reaches the
 //   disk with the next sync of its file. A process kill keeps the page cache. A power failure
 //   writes, loses or garbles each dirty sector independently, and may undo a removal.
+//   Injected damage changes the disk, the page cache and the process's view at once.
 // Invariants: a crash never changes a synced byte unless a later write changed it.
 // Units: operations are counted from 0 over the life of the object. Errors: only injected ones.
 #pragma once
@@ -12,6 +13,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -30,8 +32,24 @@ class SimFiles {
   struct Counts {
     std::uint64_t operations = 0;  // creations, removals, writes and syncs
     std::uint64_t syncs = 0;
-    std::uint64_t reads = 0;
+    std::uint64_t reads = 0;   // except uncached ones
     std::uint64_t reuses = 0;  // writes that changed the start of a file that had been written
+  };
+
+  enum class DamageKind : std::uint8_t {
+    kFlipBit,
+    kZeroSector,
+    kMisdirect,         // a copy of another sector, possibly of another file, overwrites a sector
+    kLoseFile,          // an open handle may keep using the unlinked file
+    kTruncate,          // a later write extends the file with zeros
+    kUnreadableSector,  // reads fail until a write to the sector, whose other bytes are lost
+  };
+  static constexpr std::uint64_t kDamageKinds = 6;
+  struct Damage {
+    DamageKind kind = DamageKind::kFlipBit;
+    std::uint32_t file = 0;
+    std::size_t at = 0;  // the affected bytes, which may happen to keep their values
+    std::size_t size = 0;
   };
 
   // The handle must not outlive this object, and must not be used after a crash.
@@ -55,6 +73,12 @@ class SimFiles {
   // Discards the page cache. Returns whether a write was torn. Requires: no operation in flight.
   bool CutPower(Choice& choice);
 
+  // Damages one file, mostly where it has been written. A handle may be open. A write in flight may
+  // still overwrite the damage on the disk. nullopt: there is no file with any bytes.
+  std::optional<Damage> Inject(DamageKind kind, Choice& choice);
+  // The same, with a random kind.
+  std::optional<Damage> Inject(Choice& choice);
+
  private:
   class Handle;
   enum class Kind : std::uint8_t { kCreate, kRemove, kWrite, kSync, kFailedSync };
@@ -75,11 +99,19 @@ class SimFiles {
   absl::Status Issue(Operation operation);
   void Execute(const Operation& operation);
   void ResetView();
+  std::optional<std::uint32_t> PickFile(Choice& choice) const;
+  std::size_t PickOffset(std::uint32_t id, Choice& choice) const;
+  std::string PickSector(std::size_t victim_at, Choice& choice) const;
+  void Overwrite(std::uint32_t id, std::size_t at, std::string_view bytes);
+  void Truncate(std::uint32_t id, std::size_t size);
 
   absl::btree_map<std::uint32_t, std::string> view_;  // as the process sees the files
   std::deque<Operation> in_flight_;
   absl::btree_map<std::uint32_t, File> files_;    // after the completed operations
   absl::btree_map<std::uint32_t, File> removed_;  // since the directory was last synced
+  absl::btree_set<std::uint32_t> lost_;           // still in `view_` if the handle has them open
+  absl::btree_set<std::uint32_t> truncated_;      // accesses may lie beyond their end
+  absl::btree_set<std::pair<std::uint32_t, std::size_t>> unreadable_;  // file, offset of a sector
   Counts counts_;
   absl::Status failure_;
   bool has_failed_ = false;
