@@ -68,6 +68,8 @@ sim_tests = [
   'check_watches_test',
   'world_history_test',
   'lin_scale_test',
+  'mirrored_kv_random_test',
+  'mirrored_kv_test',
   'report_test',
 ]
 
