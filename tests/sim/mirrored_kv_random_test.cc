@@ -258,15 +258,16 @@ class RandomRun {
     const bool is_excused = IsExcused();
     const std::uint64_t operations = disk_.operations();
     absl::StatusOr<std::unique_ptr<MirroredKv>> kv = disk_.Open();
+    const absl::Status opened = kv.status();
     auto state = states_.rend();
-    if (kv.ok()) {
+    if (opened.ok()) {
       kv_ = *std::move(kv);
       state = std::find_if(states_.rbegin(), states_.rend(),
                            [this](const KvImage& rows) { return Matches(*kv_, rows); });
     }
     if (state == states_.rend()) {
-      EXPECT_TRUE(kv.ok() || absl::IsDataLoss(kv.status())) << kv.status();
-      EXPECT_TRUE(is_excused) << "wrong rows, or refused: " << kv.status();
+      EXPECT_TRUE(opened.ok() || absl::IsDataLoss(opened)) << opened;
+      EXPECT_TRUE(is_excused) << "wrong rows, or refused: " << opened;
       ++totals_.excused;
       return false;
     }
