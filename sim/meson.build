@@ -164,6 +164,7 @@ sim_sources = [
   'machine/boot_options.cc',
   'machine/disk_damage.cc',
   'machine/divergence.cc',
+  'machine/log_files.cc',
   'machine/machine.cc',
   'machine/machine_turn.cc',
   'machine/node_fates.cc',

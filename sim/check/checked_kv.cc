@@ -19,14 +19,6 @@ std::string ErrorSuffix(const absl::Status& status) {
   return status.ok() ? "" : absl::StrCat(": ", std::string(status.message()));
 }
 
-bool HoldsRows(const MemKv& store, const std::vector<KvRow>& rows) {
-  return std::equal(rows.begin(), rows.end(), store.rows().begin(), store.rows().end(),
-                    [&store](const KvRow& row, const auto& stored) {
-                      return row.key == stored.first &&
-                             (row.value == stored.second || store.corrupt_keys().contains(row.key));
-                    });
-}
-
 }  // namespace
 
 class CheckedKv::View final : public KvReader {
@@ -91,7 +83,7 @@ absl::StatusOr<std::optional<std::string>> CheckedKv::GetBoth(const Readers& rea
   const std::optional<std::string> expected = *readers.reference.Get(key);
   if (value.ok() && value->has_value() && readers.corrupt_keys.contains(std::string(key)))
     *value = expected;
-  verdicts_.Expect(Check::kBackendResult, value.ok() && *value == expected, [&] {
+  verdicts_.Expect(Check::kBackendResult, !IsCompared(key) || (value.ok() && *value == expected), [&] {
     return absl::StrCat(name_, " does not return the last write of key ", HexKey(key),
                         ErrorSuffix(value.status()));
   });
@@ -110,7 +102,7 @@ absl::StatusOr<KvPage> CheckedKv::ScanBoth(const Readers& readers, std::string_v
     }
   }
   const bool same = page.ok() && page->rows == expected.rows && page->more == expected.more;
-  verdicts_.Expect(Check::kBackendResult, same, [&] {
+  verdicts_.Expect(Check::kBackendResult, same || is_protected_ != nullptr, [&] {
     return absl::StrCat(name_, " does not return the written rows in a scan from key ",
                         HexKey(from), ErrorSuffix(page.status()));
   });
@@ -125,17 +117,36 @@ void CheckedKv::CheckStatus(const absl::Status& status, bool disk_failed) const 
   });
 }
 
-void CheckedKv::CrashReferenceTo(const absl::StatusOr<const KvReader*>& recovered) {
+bool CheckedKv::MatchesReference(std::span<const KvRow> rows) const {
+  auto row = rows.begin();
+  const auto skip_uncompared = [&] {
+    while (row != rows.end() && !IsCompared(row->key)) ++row;
+  };
+  for (const auto& [key, value] : reference_.rows()) {
+    if (!IsCompared(key)) continue;
+    skip_uncompared();
+    if (row == rows.end() || row->key != key ||
+        (row->value != value && !reference_.corrupt_keys().contains(key)))
+      return false;
+    ++row;
+  }
+  skip_uncompared();
+  return row == rows.end();
+}
+
+bool CheckedKv::CrashReferenceTo(const absl::StatusOr<const KvReader*>& recovered, Losses losses) {
   const absl::StatusOr<KvPage> page = recovered.ok()
                                           ? (*recovered)->Scan("", std::nullopt, kWholeStore)
                                           : absl::StatusOr<KvPage>(recovered.status());
-  const auto matches = [&] { return page.ok() && HoldsRows(reference_, page->rows); };
+  const auto matches = [&] { return page.ok() && MatchesReference(page->rows); };
   while (reference_.unsynced() > 0 && !matches()) reference_.UndoLastWrite();
-  verdicts_.Expect(Check::kBackendRecovery, matches(), [&] {
+  const bool has_matched = matches();
+  verdicts_.Expect(Check::kBackendRecovery, has_matched || losses == Losses::kExcused, [&] {
     return absl::StrCat(name_, " does not recover the rows of its last sync or of a later write",
                         ErrorSuffix(page.status()));
   });
   reference_.Crash(reference_.unsynced());
+  return has_matched;
 }
 
 }  // namespace quorate::sim

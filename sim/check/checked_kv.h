@@ -3,6 +3,7 @@
 // Model: a subclass sends every write to the reference store and to the backend. Reads go to the
 //   backend and are compared with the reference store. A row that the simulator has corrupted reads
 //   as it does in the reference store, so the layers above see the corruption.
+//   Once the backend's own files were damaged, only the rows that it keeps twice are compared.
 // Reported ids: STORE-1, STORE-2.
 #pragma once
 #include <memory>
@@ -37,11 +38,17 @@ class CheckedKv : public Kv {
   virtual const Kv& backend() const = 0;
   MemKv& reference() const { return reference_; }
 
+  using KeyPredicate = bool (*)(std::string_view key);
+  // From now on, other rows may be unreadable, missing or stale.
+  void CompareOnly(KeyPredicate is_protected) { is_protected_ = is_protected; }
+
   // Checks that a write or sync of the backend fails exactly when its disk has failed.
   void CheckStatus(const absl::Status& status, bool disk_failed) const;
   // Checks that `recovered` holds the rows of the last sync or of a later write, and crashes the
   // reference store at that write.
-  void CrashReferenceTo(const absl::StatusOr<const KvReader*>& recovered);
+  // With `Losses::kExcused` a mismatch is no violation. Returns whether the rows match.
+  enum class Losses : std::uint8_t { kForbidden, kExcused };
+  bool CrashReferenceTo(const absl::StatusOr<const KvReader*>& recovered, Losses losses = Losses::kForbidden);
 
  private:
   class View;
@@ -56,10 +63,14 @@ class CheckedKv : public Kv {
   absl::StatusOr<KvPage> ScanBoth(const Readers& readers, std::string_view from,
                                   std::optional<std::string_view> to, KvLimit limit) const;
 
+  bool IsCompared(std::string_view key) const { return is_protected_ == nullptr || is_protected_(key); }
+  bool MatchesReference(std::span<const KvRow> rows) const;
+
   Verdicts& verdicts_;
   const std::string name_;
   MemKv& reference_;
   Summarizer summarizer_;
+  KeyPredicate is_protected_ = nullptr;
 };
 
 }  // namespace quorate::sim

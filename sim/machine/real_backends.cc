@@ -23,51 +23,57 @@ SegmentBackend::SegmentBackend(Shared& shared, NodeId node, MemKv& reference)
     : CheckedKv(shared.verdicts, NodeName(node) + ": the segment log", reference),
       shared_(shared),
       segment_bytes_(static_cast<std::size_t>(shared.config.disk.segment_bytes)),
-      crashes_(BackendChoice(shared, "segment.crash", node)) {}
+      crashes_(BackendChoice(shared, "segment.crash", node)),
+      mirror_syncs_(BackendChoice(shared, "segment.mirror_sync", node)) {}
 
 absl::Status SegmentBackend::CreateFiles() {
-  files_ = SimFiles();
+  files_ = LogFiles();
+  is_main_damaged_ = is_mirror_damaged_ = false;
   has_files_ = true;
   was_killed_ = was_torn_ = was_rotating_ = false;
   KvBatch rows;
   for (const auto& [key, value] : reference().rows()) rows.emplace_back(KvPut{key, value});
-  const absl::StatusOr<std::unique_ptr<SegmentKv>> log =
-      SegmentKv::Open(files_.Open(), segment_bytes_);
+  const absl::StatusOr<std::unique_ptr<MirroredKv>> log = files_.Open(segment_bytes_);
   absl::Status status = log.ok() ? (*log)->Write(std::move(rows)) : log.status();
   if (status.ok()) status = (*log)->Sync();
-  files_.Complete(files_.counts().operations);
+  files_.Complete(files_.issued());
   return status;
 }
 
 absl::Status SegmentBackend::Open() {
   log_.reset();
+  if (has_lost_metadata_) return absl::DataLossError("both copies of the metadata are damaged");
   if (!has_files_) {
     if (absl::Status status = CreateFiles(); !status.ok()) return status;
   }
-  absl::StatusOr<std::unique_ptr<SegmentKv>> log = SegmentKv::Open(files_.Open(), segment_bytes_);
+  absl::StatusOr<std::unique_ptr<MirroredKv>> log = files_.Open(segment_bytes_);
   if (!log.ok()) return log.status();
   log_ = *std::move(log);
+  is_opening_ = true;
+  has_new_damage_ = is_scrubbing_ = false;
+  if (!log_->damage().ok()) Mark(shared_, "segment.opened_with_damage");
   if (std::exchange(was_torn_, false)) Mark(shared_, "segment.recovered_from_torn_write");
   if (std::exchange(was_rotating_, false)) Mark(shared_, "segment.recovered_from_rotation");
   if (std::exchange(was_killed_, false)) {
     Mark(shared_, "segment.recovered_from_page_cache");
     // The checkers count what survived the kill as durable, so no crash interrupts this recovery.
-    files_.Complete(files_.counts().operations);
+    files_.Complete(files_.issued());
   }
   return absl::OkStatus();
 }
 
 absl::Status SegmentBackend::Write(KvBatch batch) {
   const absl::Status injected = reference().Write(batch);
-  if (!injected.ok()) files_.FailNext(injected);
-  const SimFiles::Counts before = files_.counts();
+  if (!injected.ok()) files_.main().FailNext(injected);
+  const SimFiles::Counts before = files_.main().counts();
+  const std::uint64_t begin = files_.issued();
   absl::Status status = log_->Write(std::move(batch));
-  CheckStatus(status, files_.has_failed());
+  CheckStatus(status, files_.main().has_failed());
   if (!injected.ok()) return status;
-  const SimFiles::Counts& after = files_.counts();
+  const SimFiles::Counts& after = files_.main().counts();
   // A write syncs only to start a segment, and reads only to move rows out of the oldest one.
   unsynced_.push_back(
-      {reference().written(), before.operations, after.operations, after.syncs > before.syncs});
+      {reference().written(), begin, files_.issued(), after.syncs > before.syncs});
   if (after.reads > before.reads) Mark(shared_, "segment.cleaned");
   if (after.reuses > before.reuses) Mark(shared_, "segment.file_reused");
   return status;
@@ -75,13 +81,42 @@ absl::Status SegmentBackend::Write(KvBatch batch) {
 
 absl::Status SegmentBackend::SyncUpTo(std::uint64_t upto) {
   absl::Status injected = reference().SyncUpTo(upto);
-  if (!injected.ok()) files_.FailNext(injected);
+  if (!injected.ok()) files_.main().FailNext(injected);
   absl::Status status = log_->Sync();
-  CheckStatus(status, files_.has_failed());
+  CheckStatus(status, files_.main().has_failed());
   if (!injected.ok()) return injected;  // even if the log had nothing left to sync
-  files_.Complete(files_.counts().operations);
+  // A node syncs the mirror once a second, which is after a few writes of a simulation.
+  is_mirror_synced_ = mirror_syncs_.Below(4) == 0;
+  if (status.ok() && is_mirror_synced_) status = log_->SyncMirror();
+  files_.Complete(files_.issued());
   unsynced_.clear();
+  if (std::exchange(is_opening_, false) && !has_new_damage_ && !is_scrubbing_)
+    is_main_damaged_ = is_mirror_damaged_ = false;
   return status;
+}
+
+ScrubStep SegmentBackend::Scrub(std::size_t max_bytes) {
+  if (!std::exchange(is_scrubbing_, true)) has_new_damage_ = false;
+  const std::uint64_t before = files_.issued();
+  quorate::ScrubStep step = log_->Scrub(max_bytes);
+  if (files_.issued() > before) is_mirror_synced_ = false;
+  if (!step.ends_pass) return step;
+  is_scrubbing_ = false;
+  if (!has_damaged_files() || has_new_damage_) return step;
+  files_.Complete(files_.issued());
+  is_main_damaged_ = is_mirror_damaged_ = false;
+  return step;
+}
+
+bool SegmentBackend::Damage(std::uint64_t salt) {
+  if (log_ == nullptr) return false;
+  Choice choice(salt, "segment.damage", 0);
+  const bool hits_mirror = choice.Below(8) == 0;
+  if (!(hits_mirror ? files_.mirror() : files_.main()).Inject(choice)) return false;
+  (hits_mirror ? is_mirror_damaged_ : is_main_damaged_) = true;
+  has_new_damage_ = true;
+  CompareOnly(IsLogMetadataKey);
+  return true;
 }
 
 std::uint64_t SegmentBackend::EndOfWrite(std::uint64_t number) const {
@@ -97,10 +132,11 @@ void SegmentBackend::Crash(std::uint64_t keep) {
   const std::uint64_t kept = reference().durable() + keep;
   // Closing issues the operations of an orderly shutdown, which the crash may interrupt too.
   log_.reset();
+  const std::uint64_t synced = files_.completed();
   const std::uint64_t first = EndOfWrite(kept);
   const std::uint64_t last =
       kept >= reference().written()
-          ? files_.counts().operations
+          ? files_.issued()
           : EndOfWrite(choice.Below(2) == 0 ? kept + 1 : reference().written());
   const std::uint64_t crash_at = first + choice.Below(last - first + 1);
   was_rotating_ = std::ranges::any_of(unsynced_, [crash_at](const UnsyncedWrite& write) {
@@ -111,14 +147,17 @@ void SegmentBackend::Crash(std::uint64_t keep) {
   files_.Complete(first);
   if (keep > 0 && !was_killed_) files_.WriteBack();
   files_.Complete(crash_at);
+  const bool is_mirror_behind = is_opening_ || (!was_killed_ && !is_mirror_synced_) ||
+  (crash_at > synced && (!was_killed_ || files_.has_mirror_operation_in_flight()));
   was_torn_ = files_.Kill(choice);
   if (!was_killed_ && files_.CutPower(choice)) was_torn_ = true;
 
   // The checkers need to know now what survived. The next boot recovers from the untouched files.
-  SimFiles copy = files_;
-  const absl::StatusOr<std::unique_ptr<SegmentKv>> log =
-      SegmentKv::Open(copy.Open(), segment_bytes_);
-  CrashReferenceTo(log.ok() ? absl::StatusOr<const KvReader*>(log->get()) : log.status());
+  LogFiles copy = files_;
+  const absl::StatusOr<std::unique_ptr<MirroredKv>> log =
+      copy.Open(segment_bytes_);
+  const bool may_lose_metadata = is_main_damaged_ && (is_mirror_damaged_ || is_mirror_behind);
+  has_lost_metadata_ = !CrashReferenceTo(log.ok() ? absl::StatusOr<const KvReader*>(log->get()) : log.status(), may_lose_metadata ? Losses::kExcused : Losses::kForbidden);
 }
 
 // ---- the write buffer ----------------------------------------------------------------------------------

@@ -11,15 +11,14 @@
 #include <optional>
 
 #include "sim/check/checked_kv.h"
-#include "sim/machine/sim_files.h"
+#include "sim/machine/log_files.h"
 #include "sim/world/shared.h"
 #include "storage/buffered_kv.h"
 #include "storage/gap_cache.h"
-#include "storage/segment_kv.h"
 
 namespace quorate::sim {
 
-// `SegmentKv` over simulated files.
+// `MirroredKv` over simulated files.
 class SegmentBackend final : public CheckedKv {
  public:
   SegmentBackend(Shared& shared, NodeId node, MemKv& reference);
@@ -37,9 +36,14 @@ class SegmentBackend final : public CheckedKv {
   // writes. Requires: open.
   void Crash(std::uint64_t keep);
 
-  bool Damage(std::uint64_t) { return false; }
-  bool has_damaged_files() const { return false; }
-  bool has_lost_metadata() const { return false; }
+  quorate::ScrubStep Scrub(std::size_t max_bytes) override;
+
+  // Damages the files of the log or of its mirror. false: no process has them open.
+  bool Damage(std::uint64_t salt);
+  // Until the next start or scrub has rewritten them.
+  bool has_damaged_files() const { return is_main_damaged_ || is_mirror_damaged_; }
+  // A crash has left the log damaged where its mirror is damaged or behind. It does not open again.
+  bool has_lost_metadata() const { return has_lost_metadata_; }
 
  private:
   struct UnsyncedWrite {
@@ -56,10 +60,18 @@ class SegmentBackend final : public CheckedKv {
   Shared& shared_;
   const std::size_t segment_bytes_;
   Choice crashes_;
-  SimFiles files_;
-  std::unique_ptr<SegmentKv> log_;  // over `files_`
+  Choice mirror_syncs_;
+  LogFiles files_;
+  std::unique_ptr<MirroredKv> log_;  // over `files_`
   std::deque<UnsyncedWrite> unsynced_;
   bool has_files_ = false;
+  bool is_main_damaged_ = false;
+  bool is_mirror_damaged_ = false;
+  bool has_new_damage_ = false;  // since the last `Open`, or the start of the scrub's pass
+  bool is_scrubbing_ = false;
+  bool is_opening_ = false;  // until the first sync, which brings the mirror up to date
+  bool is_mirror_synced_ = true;
+  bool has_lost_metadata_ = false;
   // What crashes did since the last `Open`.
   bool was_killed_ = false;
   bool was_torn_ = false;
