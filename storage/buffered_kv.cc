@@ -26,9 +26,9 @@ BufferedKv::~BufferedKv() { Sync().IgnoreError(); }
 
 template <class T>
 absl::StatusOr<T> BufferedKv::Noted(absl::StatusOr<T> read) const {
-  if (read.ok()) return read;
+  if (read.ok() || absl::IsAborted(read.status())) return read;
   const std::lock_guard<std::mutex> lock(mutex_);
-  read_failure_.Update(read.status());
+  read_failure_ = read.status();
   return read;
 }
 

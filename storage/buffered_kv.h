@@ -5,7 +5,7 @@
 //   layers, and others that were used recently, with one hash lookup.
 // Invariants: the newest layer that has a key is right, else the disk. A layer that has ended never changes. The disk gets
 //   layers whole and in order, so after a crash it is as it was after some write at or after the last finished `Sync`.
-// Errors: the disk's. After one, every later `Write` and `Sync` fails with it.
+// Errors: the disk's. After a failed sync, every later `Write` and `Sync` fails with it; a failed read changes nothing.
 // Threads: one owner; beside it one `Sync` at a time, and the readers of pinned views.
 #pragma once
 #include <cstddef>
@@ -39,7 +39,7 @@ class BufferedKv final : public Kv {
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
                                                 std::optional<std::string_view> to) const override;
   std::size_t unsynced_bytes() const override;
-  // The first error of a read from the disk, pinned views included, for the report of why a node stopped.
+  // The latest error of a read from the disk, pinned views included, for the report of why a node stopped.
   absl::Status read_failure() const;
 
   // `Sync` in steps, so that the simulator can interleave them with the owner's calls without a

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/rows/row.h"
 #include "storage/keys.h"
+#include "storage/readable_scan.h"
 #include "storage/rows.h"
 
 namespace quorate {
@@ -65,6 +66,31 @@ absl::StatusOr<MapPage> ScanRows(const KvReader& kv, std::uint32_t seed, const s
   return rows;
 }
 
+KvPut IdentityPut(const Identity& identity) {
+  const std::string key = MapIdentityKey();
+  return {key, Seal(key, EncodeIdentity(identity), kIdentitySeed)};
+}
+
+// A put alone would leave the key in its lost range.
+KvBatch IdentityReplacement(const Identity& identity) {
+  return {KvDeleteRange{MapIdentityKey(), MapIdentityKey() + '\0'}, IdentityPut(identity)};
+}
+
+// The first row of the store. If damage is in the way, the identity row, which should be the first.
+absl::StatusOr<std::optional<KvRow>> ReadFirstRow(const Kv& kv) {
+  absl::StatusOr<KvPage> first = kv.Scan("", std::nullopt, KvLimit{1, 1});
+  if (first.ok()) {
+    if (first->rows.empty()) return std::nullopt;
+    return std::move(first->rows.front());
+  }
+  if (!absl::IsDataLoss(first.status())) return first.status();
+  const absl::StatusOr<std::optional<std::string>> found = kv.Get(MapIdentityKey());
+  if (!found.ok()) return found.status();
+  const std::optional<std::string>& value = *found;
+  if (!value) return first.status();
+  return KvRow{MapIdentityKey(), *value};
+}
+
 class PinnedSpace final : public MapReader {
  public:
   PinnedSpace(std::unique_ptr<KvReader> kv, std::uint32_t seed, MapSpace space)
@@ -86,10 +112,12 @@ class PinnedSpace final : public MapReader {
 
 }  // namespace
 
-MapStore::MapStore(Kv& kv, std::uint32_t seed) : kv_(&kv), seed_(seed) {
-  kv.SetSummarizer([seed](std::string_view key, std::string_view value, std::string& summary) {
-    return SummarizeSealed(key, value, seed, summary);
-  });
+MapStore::MapStore(Kv& kv, const Identity& identity)
+    : kv_(&kv), identity_(identity), seed_(SeedOf(identity)) {
+  kv.SetSummarizer(
+      [seed = seed_](std::string_view key, std::string_view value, std::string& summary) {
+        return SummarizeSealed(key, value, seed, summary);
+      });
 }
 
 std::string_view MapStore::KeyOf(const MapSpace& space, Table table, std::string_view key) const {
@@ -104,16 +132,18 @@ std::string_view MapStore::KeyOf(const MapSpace& space, Table table, std::string
 }
 
 absl::StatusOr<MapStore> MapStore::Open(Kv& kv, const Identity& identity) {
-  const absl::StatusOr<KvPage> first = kv.Scan("", std::nullopt, KvLimit{1, 1});
-  if (!first.ok()) return first.status();
-  const std::string key = MapIdentityKey();
-  if (first->rows.empty()) {
+  const absl::StatusOr<std::optional<KvRow>> read = ReadFirstRow(kv);
+  if (!read.ok() && !absl::IsDataLoss(read.status())) return read.status();
+  const std::optional<KvRow> first = read.value_or(std::nullopt);
+  if (!first) {
+    // An unreadable identity can be assumed: the rows of another node would fail their checksums.
     const absl::Status status =
-        kv.Write({KvPut{key, Seal(key, EncodeIdentity(identity), kIdentitySeed)}});
+        kv.Write(read.ok() ? KvBatch{IdentityPut(identity)} : IdentityReplacement(identity));
     if (!status.ok()) return status;
-    return MapStore(kv, SeedOf(identity));
+    return MapStore(kv, identity);
   }
-  const KvRow& row = first->rows.front();
+  const KvRow& row = *first;
+  const std::string key = MapIdentityKey();
   if (row.key != key) return absl::DataLossError("map store: identity: missing");
   const std::optional<std::string_view> content = Unseal(key, row.value, kIdentitySeed);
   const std::optional<IdentityRow> found =
@@ -129,7 +159,7 @@ absl::StatusOr<MapStore> MapStore::Open(Kv& kv, const Identity& identity) {
         "map store: belongs to node ", found->identity.node.value(), ", incarnation ",
         found->identity.incarnation.value(), ", of cluster ", found->identity.cluster));
   }
-  return MapStore(kv, SeedOf(identity));
+  return MapStore(kv, identity);
 }
 
 absl::StatusOr<std::optional<std::string>> MapStore::Get(const MapSpace& space, Table table,
@@ -169,6 +199,7 @@ absl::StatusOr<MapPage> MapStore::Scan(const MapSpace& space, Table table, std::
 }
 
 absl::Status MapStore::Write(const MapSpace& space, std::span<const MapChange> changes) {
+  if (used_spaces_) used_spaces_->insert(space);
   KvBatch batch;
   batch.reserve(changes.size());
   for (const MapChange& change : changes) {
@@ -186,6 +217,7 @@ absl::Status MapStore::Write(const MapSpace& space, std::span<const MapChange> c
 }
 
 absl::Status MapStore::Drop(const MapSpace& space) {
+  if (used_spaces_) used_spaces_->erase(space);
   const std::string prefix = SpacePrefix(space);
   return kv_->Write({KvDeleteRange{prefix, AfterPrefix(prefix)}});
 }
@@ -193,15 +225,52 @@ absl::Status MapStore::Drop(const MapSpace& space) {
 absl::StatusOr<std::vector<MapSpace>> MapStore::Spaces() const {
   std::vector<MapSpace> spaces;
   // One row of each space is read: the next search starts behind all rows of the last one found.
-  for (std::string from = MapIdentityKey() + '\0';;) {
-    const absl::StatusOr<KvPage> page = kv_->Scan(from, std::nullopt, KvLimit{1, 1});
-    if (!page.ok()) return page.status();
-    if (page->rows.empty()) return spaces;
-    const std::optional<MapSpace> space = ParseMapSpace(page->rows.front().key);
-    if (!space.has_value()) return RowLoss(page->rows.front().key);
+  for (ReadableScan scan(*kv_, MapIdentityKey() + '\0');;) {
+    const absl::StatusOr<std::vector<KvRow>> rows = scan.Next(KvLimit{1, 1});
+    if (!rows.ok()) return rows.status();
+    if (rows->empty()) return spaces;
+    const std::optional<MapSpace> space = ParseMapSpace(rows->front().key);
+    if (!space.has_value()) return RowLoss(rows->front().key);
     spaces.push_back(*space);
-    from = AfterPrefix(SpacePrefix(*space));
+    scan.SkipTo(AfterPrefix(SpacePrefix(*space)));
   }
+}
+
+void MapStore::TrackUsedSpaces(std::span<const MapSpace> live) {
+  used_spaces_.emplace(live.begin(), live.end());
+}
+
+absl::StatusOr<MapStore::Loss> MapStore::ConfineLoss(const LostRanges& lost) {
+  if (!used_spaces_) return absl::FailedPreconditionError("map store: spaces are not tracked");
+  // A view bypasses the caches, but sees the range deletes that have not reached the disk.
+  const absl::StatusOr<std::unique_ptr<KvReader>> view = kv_->Pin("", std::nullopt);
+  if (!view.ok()) return view.status();
+  const auto still_lost = [&](const std::string& from, const std::string& to) {
+    std::optional<KvDeleteRange> part;
+    for (const LostRange* range = lost.FirstIn(from, to); range != nullptr;
+         range = lost.FirstIn(range->to, to)) {
+      part = KvDeleteRange{std::max(from, range->from), std::min(to, range->to)};
+      if (absl::IsDataLoss((*view)->Scan(part->from, part->to, KvLimit{1, 1}).status())) break;
+      part.reset();
+    }
+    return part;
+  };
+  Loss loss;
+  std::optional<KvDeleteRange> unused;
+  std::string gap_from = MapIdentityKey();
+  for (const MapSpace& space : *used_spaces_) {
+    const std::string prefix = SpacePrefix(space);
+    if (!unused) unused = still_lost(gap_from, prefix);
+    gap_from = AfterPrefix(prefix);
+    if (still_lost(prefix, gap_from)) loss.damaged.push_back(space);
+  }
+  if (!unused) unused = still_lost(gap_from, "\xff");
+  if (!unused) return loss;
+  loss.has_cleared = true;
+  KvBatch batch{*unused};
+  if (unused->from == MapIdentityKey()) batch.emplace_back(IdentityPut(identity_));
+  if (absl::Status written = kv_->Write(std::move(batch)); !written.ok()) return written;
+  return loss;
 }
 
 absl::StatusOr<std::unique_ptr<MapReader>> MapStore::Pin(const MapSpace& space) const {
@@ -232,8 +301,7 @@ absl::Status MapStore::CopyTo(Kv& kv, const Identity& identity) const {
     if (absl::Status written = kv.Write(std::move(batch)); !written.ok()) return written;
     more = page->more;
   }
-  const std::string key = MapIdentityKey();
-  absl::Status written = kv.Write({KvPut{key, Seal(key, EncodeIdentity(identity), kIdentitySeed)}});
+  absl::Status written = kv.Write({IdentityPut(identity)});
   return written.ok() ? kv.Sync() : written;
 }
 

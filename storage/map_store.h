@@ -7,17 +7,20 @@
 // Errors: DataLoss for a row that is not what was written.
 // Threads: one owner; what `FinishFlush` calls below may run beside readers if the leaf allows it.
 #pragma once
+#include <set>
 #include <utility>
 
 #include "engine/ports.h"
 #include "engine/record.h"
 #include "storage/kv.h"
+#include "storage/lost_ranges.h"
 
 namespace quorate {
 
 class MapStore final : public MapPort {
  public:
   // An empty store becomes `identity`'s; somebody else's is FailedPrecondition. `kv` must outlive the result.
+  // An identity row that `kv` cannot read because of damage is written again.
   static absl::StatusOr<MapStore> Open(Kv& kv, const Identity& identity);
 
   absl::StatusOr<std::optional<std::string>> Get(const MapSpace& space, Table table,
@@ -30,6 +33,7 @@ class MapStore final : public MapPort {
                                std::optional<std::string_view> to, MapLimit limit) const override;
   absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) override;
   absl::Status Drop(const MapSpace& space) override;
+  // Steps over damage, so it omits a space that has no readable row.
   absl::StatusOr<std::vector<MapSpace>> Spaces() const override;
   absl::StatusOr<std::unique_ptr<MapReader>> Pin(const MapSpace& space) const override;
   // Only notes the wish.
@@ -45,6 +49,16 @@ class MapStore final : public MapPort {
   // Everything written so far is durable when this returns OK.
   absl::Status Flush() { return kv_->Sync(); }
 
+  // Starts to track which spaces are in use: the `live` ones, and each that is written later, until it is dropped.
+  void TrackUsedSpaces(std::span<const MapSpace> live);
+  struct Loss {
+    std::vector<MapSpace> damaged;  // the spaces in use that overlap a lost range
+    bool has_cleared = false;       // call again, and flush
+  };
+  // Deletes a part of `lost` that no space uses, so that a later space does not inherit it, and rewrites a lost identity row.
+  // One part per call, because a range delete walks the row cache. Requires: `TrackUsedSpaces` was called.
+  absl::StatusOr<Loss> ConfineLoss(const LostRanges& lost);
+
   // Writes all rows to an empty `kv`, as `identity`'s. A copy that was not finished is refused by `Open`.
   absl::Status CopyTo(Kv& kv, const Identity& identity) const;
 
@@ -56,13 +70,15 @@ class MapStore final : public MapPort {
   std::vector<FinishedFlush> FinishFlush();
 
  private:
-  MapStore(Kv& kv, std::uint32_t seed);
+  MapStore(Kv& kv, const Identity& identity);
 
   // Valid until the next call.
   std::string_view KeyOf(const MapSpace& space, Table table, std::string_view key) const;
 
   Kv* kv_;
+  Identity identity_;
   std::uint32_t seed_;
+  std::optional<std::set<MapSpace>> used_spaces_;
   std::vector<PortRequest> pending_;
   // The last result of `KeyOf`, which most calls only append to.
   mutable std::string key_;

@@ -7,6 +7,8 @@
 #include <string>
 #include <utility>
 
+#include "storage/rocks_status.h"
+
 namespace quorate {
 namespace {
 
@@ -71,9 +73,15 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
   rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
-    FileHandle handle;
-    const rocksdb::IOStatus status = Open(handle);
-    return status.ok() ? handle->Read(offset, size, options, result, scratch, debug) : status;
+    const auto read = [&] {
+      FileHandle handle;
+      const rocksdb::IOStatus opened = Open(handle);
+      return opened.ok() ? handle->Read(offset, size, options, result, scratch, debug) : opened;
+    };
+    rocksdb::IOStatus status = read();
+    if (IsMediaError(status)) status = read();
+    if (!IsMediaError(status) && !status.IsPathNotFound()) return status;
+    return rocksdb::IOStatus::Corruption(status.ToString());
   }
   rocksdb::IOStatus Prefetch(std::uint64_t offset, std::size_t size,
                              const rocksdb::IOOptions& options,

@@ -11,9 +11,7 @@
 #include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_reader.h>
 #include <rocksdb/sst_file_writer.h>
-#include <rocksdb/statistics.h>
 #include <rocksdb/table.h>
-#include <rocksdb/version.h>
 #include <rocksdb/write_batch.h>
 
 #include <algorithm>
@@ -22,12 +20,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "engine/base/check.h"
 #include "engine/base/match.h"
 #include "storage/compaction_shape.h"
 #include "storage/rocks_files.h"
 #include "storage/rocks_parallel_reads.h"
+#include "storage/rocks_reads.h"
 #include "storage/rocks_reclaimer.h"
+#include "storage/rocks_scrubber.h"
 
 namespace quorate {
 namespace {
@@ -53,128 +52,6 @@ absl::StatusOr<rocksdb::CompressionType> CompressionOf(std::string_view name) {
   return absl::InvalidArgumentError(
       absl::StrCat("\"", std::string(name), "\": not supported; choose one of ", names));
 }
-
-rocksdb::Slice SliceOf(std::string_view bytes) { return {bytes.data(), bytes.size()}; }
-
-absl::Status StatusOf(const rocksdb::Status& status, std::string_view doing) {
-  if (status.ok()) return absl::OkStatus();
-  const std::string text = absl::StrCat("rocksdb: ", std::string(doing), ": ", status.ToString());
-  if (status.IsCorruption()) return absl::DataLossError(text);
-  if (status.IsNoSpace()) return absl::ResourceExhaustedError(text);
-  return absl::InternalError(text);
-}
-
-absl::StatusOr<std::optional<std::string>> GetFrom(rocksdb::DB& db,
-                                                   const rocksdb::Snapshot* snapshot,
-                                                   std::string_view key) {
-  rocksdb::ReadOptions options;
-  options.snapshot = snapshot;
-  std::string value;
-  const rocksdb::Status status = db.Get(options, SliceOf(key), &value);
-  if (status.IsNotFound()) return std::optional<std::string>();
-  if (!status.ok()) return StatusOf(status, "get");
-  return std::optional<std::string>(std::move(value));
-}
-
-// Some RocksDB releases forget a read error when an iterator moves to the next file of a level, or past a range deletion, and
-// skip the rest of that level (facebook/rocksdb#11782, #11786). From 7.7 to 8.0 this affects only iterators, which `ScanFrom`
-// guards. From 8.1 until the fix compactions lose rows too, which cannot be guarded from outside.
-constexpr int kRocksVersion = ROCKSDB_MAJOR * 10000 + ROCKSDB_MINOR * 100 + ROCKSDB_PATCH;
-constexpr bool kIteratorsLoseErrors = kRocksVersion >= 70700 && kRocksVersion < 80100;
-static_assert(kRocksVersion < 80100 || kRocksVersion >= 80503 || kRocksVersion == 80303 ||
-                  kRocksVersion == 80404,
-              "this RocksDB release can lose rows in a compaction; use 7.8, or 8.5.3 or later");
-
-// Detects failed reads without the iterator's status: each data block that misses the block cache is read and then added to
-// the cache by the same thread, unless reading, its checksum or decompression has failed.
-class FailedBlockReads final : public rocksdb::Statistics {
- public:
-  FailedBlockReads() { set_stats_level(rocksdb::StatsLevel::kExceptHistogramOrTimers); }
-  static std::uint64_t& OfThisThread() {
-    thread_local std::uint64_t count = 0;
-    return count;
-  }
-
-  void recordTick(std::uint32_t ticker, std::uint64_t count) override {
-    if (ticker == rocksdb::BLOCK_CACHE_DATA_MISS) OfThisThread() += count;
-    if (ticker == rocksdb::BLOCK_CACHE_DATA_ADD) OfThisThread() -= count;
-  }
-
-  const char* Name() const override { return "FailedBlockReads"; }
-  std::uint64_t getTickerCount(std::uint32_t /*ticker*/) const override { return 0; }
-  std::uint64_t getAndResetTickerCount(std::uint32_t /*ticker*/) override { return 0; }
-  void setTickerCount(std::uint32_t /*ticker*/, std::uint64_t /*count*/) override {}
-  void histogramData(std::uint32_t /*type*/, rocksdb::HistogramData* /*data*/) const override {}
-  void recordInHistogram(std::uint32_t /*type*/, std::uint64_t /*value*/) override {}
-};
-
-// An iterator that ignores range deletions avoids the faulty code, so it reports the error, with the name of the file.
-absl::Status FindReadError(rocksdb::DB& db, std::string_view from) {
-  rocksdb::ReadOptions options;
-  options.ignore_range_deletions = true;
-  options.fill_cache = false;
-  const std::unique_ptr<rocksdb::Iterator> at(db.NewIterator(options));
-  for (at->Seek(SliceOf(from)); at->Valid();) at->Next();
-  if (!at->status().ok()) return StatusOf(at->status(), "scan");
-  return absl::InternalError(
-      absl::StrCat("rocksdb: scan: reads in ", db.GetName(), " fail intermittently"));
-}
-
-absl::StatusOr<KvPage> UnguardedScan(rocksdb::DB& db, const rocksdb::Snapshot* snapshot,
-                                     std::string_view from, std::optional<std::string_view> to,
-                                     KvLimit limit) {
-  REQUIRE(limit.rows >= 1);
-  KvPage page;
-  if (to.has_value() && *to <= from) return page;
-  rocksdb::ReadOptions options;
-  options.snapshot = snapshot;
-  const rocksdb::Slice end = to.has_value() ? SliceOf(*to) : rocksdb::Slice();
-  if (to.has_value()) options.iterate_upper_bound = &end;
-  const std::unique_ptr<rocksdb::Iterator> at(db.NewIterator(options));
-  std::size_t bytes = 0;
-  for (at->Seek(SliceOf(from)); at->Valid(); at->Next()) {
-    if (page.rows.size() == limit.rows || (!page.rows.empty() && bytes >= limit.bytes)) {
-      page.more = true;
-      break;
-    }
-    bytes += at->key().size() + at->value().size();
-    page.rows.push_back(KvRow{at->key().ToString(), at->value().ToString()});
-  }
-  if (!at->status().ok()) return StatusOf(at->status(), "scan");
-  return page;
-}
-
-absl::StatusOr<KvPage> ScanFrom(rocksdb::DB& db, const rocksdb::Snapshot* snapshot,
-                                std::string_view from, std::optional<std::string_view> to,
-                                KvLimit limit) {
-  // The second attempt spares the search if the error was transient.
-  for (int attempt = 0; attempt < 2; ++attempt) {
-    FailedBlockReads::OfThisThread() = 0;
-    absl::StatusOr<KvPage> page = UnguardedScan(db, snapshot, from, to, limit);
-    if (!page.ok() || FailedBlockReads::OfThisThread() == 0) return page;
-  }
-  return FindReadError(db, from);
-}
-
-class PinnedRocks final : public KvReader {
- public:
-  explicit PinnedRocks(rocksdb::DB& db) : db_(db), snapshot_(db.GetSnapshot()) {}
-  ~PinnedRocks() override { db_.ReleaseSnapshot(snapshot_); }
-  PinnedRocks(const PinnedRocks&) = delete;
-  PinnedRocks& operator=(const PinnedRocks&) = delete;
-
-  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
-    return GetFrom(db_, snapshot_, key);
-  }
-  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
-                              KvLimit limit) const override {
-    return ScanFrom(db_, snapshot_, from, to, limit);
-  }
-
- private:
-  rocksdb::DB& db_;
-  const rocksdb::Snapshot* snapshot_;
-};
 
 std::string_view KeyOf(const KvChange& change) {
   return std::visit(Match{[](const KvPut& put) { return std::string_view(put.key); },
@@ -237,6 +114,19 @@ class KeptFiles final : public rocksdb::FileSystemWrapper, public rocksdb::Event
   std::atomic<bool> manifest_failed_ = false;
 };
 
+// Reports the damage that compactions find.
+class BackgroundDamage final : public rocksdb::EventListener {
+ public:
+  explicit BackgroundDamage(DamageListener on_damage) : on_damage_(std::move(on_damage)) {}
+
+  void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) override {
+    if (error->IsCorruption()) on_damage_(StatusOf(*error, "compaction"));
+  }
+
+ private:
+  const DamageListener on_damage_;
+};
+
 // RocksDB takes its files from an `Env`, and the clock with them.
 class EnvWithFiles final : public rocksdb::EnvWrapper {
  public:
@@ -252,23 +142,26 @@ class Silence final : public rocksdb::Logger {
   void Logv(const char* /*format*/, va_list /*values*/) override {}
 };
 
-class RocksKv final : public Kv {
+class RocksKv final : public RocksDatabase {
  public:
   RocksKv(std::unique_ptr<rocksdb::Env> env, std::unique_ptr<rocksdb::DB> db, std::string path,
           const RocksOptions& options)
       : env_(std::move(env)),
         db_(std::move(db)),
         reclaimer_(options.reclaims_space ? std::make_unique<Reclaimer>(*db_) : nullptr),
+        on_damage_(options.on_damage),
+        reader_(*db_, nullptr, on_damage_),
         reads_(*db_),
+        scrubber_(*db_, options.env == nullptr ? *rocksdb::Env::Default() : *options.env),
         min_file_bytes_(options.min_file_bytes),
         next_file_(std::move(path) + "/next.sst") {}
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
-    return GetFrom(*db_, nullptr, key);
+    return reader_.Get(key);
   }
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override {
-    return ScanFrom(*db_, nullptr, from, to, limit);
+    return reader_.Scan(from, to, limit);
   }
   void GetMany(std::span<const std::string_view> keys, std::size_t max_bytes,
                TakeRow take) const override {
@@ -277,10 +170,15 @@ class RocksKv final : public Kv {
   // The range is not looked at: a snapshot costs the same for any.
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(
       std::string_view /*from*/, std::optional<std::string_view> /*to*/) const override {
-    return std::unique_ptr<KvReader>(new PinnedRocks(*db_));
+    return std::unique_ptr<KvReader>(new RocksReader(*db_, db_->GetSnapshot(), on_damage_));
   }
-  absl::Status Write(KvBatch batch) override;
+  absl::Status Apply(const KvBatch& batch) override;
   absl::Status Sync() override;
+  ScrubStep Scrub(std::size_t max_bytes) override {
+    ScrubStep step = scrubber_.Step(max_bytes);
+    if (absl::IsDataLoss(step.damage)) on_damage_(step.damage);
+    return step;
+  }
 
  private:
   absl::Status Failed() const {
@@ -299,7 +197,10 @@ class RocksKv final : public Kv {
   const std::unique_ptr<rocksdb::Env> env_;
   const std::unique_ptr<rocksdb::DB> db_;
   const std::unique_ptr<Reclaimer> reclaimer_;  // may be nullptr
+  const DamageListener on_damage_;
+  const RocksReader reader_;
   mutable ParallelReads reads_;
+  RocksScrubber scrubber_;
   CompactionShape shape_;  // of the thread that syncs
   const std::size_t min_file_bytes_;
   const std::string next_file_;
@@ -340,7 +241,7 @@ absl::Status RocksKv::TakeAsFile(const KvBatch& batch) {
   return StatusOf(status, "ingest file");
 }
 
-absl::Status RocksKv::Write(KvBatch batch) {
+absl::Status RocksKv::Apply(const KvBatch& batch) {
   if (absl::Status failed = Failed(); !failed.ok()) return failed;
   if (reclaimer_ != nullptr) reclaimer_->BeforeWrite(batch);
   if (batch.size() >= kFileRows && BytesOf(batch) >= min_file_bytes_ && IsSorted(batch))
@@ -425,6 +326,11 @@ absl::Status CheckCompression(std::string_view name) { return CompressionOf(name
 
 absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
                                                 const RocksOptions& wanted) {
+  return OpenRocksDatabase(path, wanted);
+}
+
+absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::string& path,
+                                                                 const RocksOptions& wanted) {
   const absl::StatusOr<rocksdb::CompressionType> compression = CompressionOf(wanted.compression);
   if (!compression.ok()) return compression.status();
   rocksdb::Env* const env = wanted.env == nullptr ? rocksdb::Env::Default() : wanted.env;
@@ -433,7 +339,7 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   auto env_with_files = std::make_unique<EnvWithFiles>(env, files);
   rocksdb::Options options;
   options.env = env_with_files.get();
-  options.listeners.push_back(files);
+  options.listeners = {files, std::make_shared<BackgroundDamage>(wanted.on_damage)};
   options.create_if_missing = !wanted.read_only;
   if (wanted.read_only) options.info_log = std::make_shared<Silence>();  // else it is a file there
   options.paranoid_checks = true;
@@ -441,7 +347,7 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
   options.max_open_files = -1;
   options.max_file_opening_threads = 4;
   options.max_manifest_file_size = std::uint64_t{32} << 20;  // by default it grows to 1 GiB
-  if (kIteratorsLoseErrors) options.statistics = std::make_shared<FailedBlockReads>();
+  options.statistics = NewReadErrorDetector();
   options.max_bgerror_resume_count = 0;  // a failed sync is never tried again
   options.avoid_unnecessary_blocking_io = true;
   options.delete_obsolete_files_period_micros = 0;  // else a cancelled compaction leaves its output
@@ -467,13 +373,17 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
                                      ? rocksdb::DB::OpenForReadOnly(options, path, &opened)
                                      : rocksdb::DB::Open(options, path, &opened);
   // One of its files names another that is gone: starting again will not help.
-  if (status.IsPathNotFound() && env->FileExists(path + "/CURRENT").ok())
+  const bool lacks_file = status.IsPathNotFound() && env->FileExists(path + "/CURRENT").ok();
+  // Without writes, the files' content is the only cause of these errors.
+  const bool is_unreadable = wanted.read_only && (IsMediaError(status) || status.IsNotSupported() ||
+                                                  status.IsInvalidArgument());
+  if (lacks_file || is_unreadable)
     return absl::DataLossError(absl::StrCat("rocksdb: open ", path, ": ", status.ToString()));
   if (const std::optional<std::string> corrupt = FindCorruptFile(options, path, status))
     return absl::DataLossError("rocksdb: open " + *corrupt);
   if (!status.ok()) return StatusOf(status, absl::StrCat("open ", path));
   const bool is_at_zero = !wanted.read_only && opened->GetLatestSequenceNumber() == 0;
-  std::unique_ptr<Kv> kv(
+  std::unique_ptr<RocksDatabase> kv(
       new RocksKv(std::move(env_with_files), std::unique_ptr<rocksdb::DB>(opened), path, wanted));
   if (absl::Status left = is_at_zero ? LeaveSequenceZero(*kv) : absl::OkStatus(); !left.ok())
     return left;

@@ -64,15 +64,43 @@ class LayerMerge {
 
  private:
   absl::Status FillPage() {
-    if (at_ < page_.rows.size() || !has_more_) return absl::OkStatus();
-    absl::StatusOr<KvPage> page = disk_.Scan(next_page_, to_, page_limit_);
-    if (!page.ok()) return page.status();
-    page_ = *std::move(page);
-    at_ = 0;
-    has_more_ = page_.more;
-    page_limit_ = kNextPage;
-    if (has_more_) next_page_ = page_.rows.back().key + '\0';
+    while (at_ == page_.rows.size() && has_more_) {
+      OptionalBytes end = to_;
+      absl::StatusOr<KvPage> page = disk_.Scan(next_page_, end, page_limit_);
+      // Damage on the disk does not matter in a range that a layer has dropped.
+      if (absl::IsDataLoss(page.status()) && NarrowToUndropped(end))
+        page = end && *end <= next_page_ ? KvPage() : disk_.Scan(next_page_, end, page_limit_);
+      if (!page.ok()) return page.status();
+      page_ = *std::move(page);
+      at_ = 0;
+      has_more_ = page_.more || end != to_;
+      page_limit_ = kNextPage;
+      if (page_.more) {
+        next_page_ = page_.rows.back().key + '\0';
+      } else if (has_more_ && end) {
+        next_page_ = *end;
+      }
+    }
     return absl::OkStatus();
+  }
+
+  // Moves `next_page_` past dropped ranges, and `end` back to the next one. false: neither has moved.
+  bool NarrowToUndropped(OptionalBytes& end) {
+    std::vector<const KvDeleteRange*> dropped;
+    for (const auto& layer : layers_) {
+      for (const KvDeleteRange& range : layer->dropped()) {
+        if (range.to > next_page_ && (!end || range.from < *end)) dropped.push_back(&range);
+      }
+    }
+    std::ranges::sort(dropped, {}, &KvDeleteRange::from);
+    for (const KvDeleteRange* const range : dropped) {
+      if (range->from > next_page_) {
+        end = range->from;
+        break;
+      }
+      next_page_ = std::max(next_page_, range->to);
+    }
+    return !dropped.empty();
   }
 
   // Whether one of the `newer` newest layers has dropped what older ones have.

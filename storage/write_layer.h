@@ -45,6 +45,7 @@ class WriteLayer {
   bool empty() const { return chunks_.empty() && dropped_.empty(); }
   // Of memory.
   std::size_t bytes() const { return bytes_; }
+  const std::vector<KvDeleteRange>& dropped() const { return dropped_; }
   const std::vector<RowChunkPtr>& chunks() const { return chunks_; }
 
   // Walks over the rows with from <= key < to. Valid until the layer changes.
