@@ -22,6 +22,11 @@ absl::Status Unreadable(absl::string_view why) {
                                           "; take the backup from another node"));
 }
 
+absl::Status BackupReadError(const absl::Status& error) {
+  if (!absl::IsAborted(error)) return Unreadable(error.message());
+  return absl::AbortedError(absl::StrCat("ERR ", error.message(), "; start the backup again"));
+}
+
 }  // namespace
 
 absl::Status BackupViews::Open(service::ConnectionId connection, const StateMachine& machine,
@@ -73,7 +78,7 @@ absl::StatusOr<std::string> BackupViews::ReadLeases(View& view, std::string_view
   constexpr std::string_view kLeasesEnd = "m";
   const absl::StatusOr<MapPage> stored =
       view.reader->Scan(Table::kHistory, from, kLeasesEnd, kBackupPage);
-  if (!stored.ok()) return Unreadable(stored.status().message());
+  if (!stored.ok()) return BackupReadError(stored.status());
   std::vector<BackupLease> leases;
   for (const MapRow& one : stored->rows) {
     history::Lease lease;
@@ -92,7 +97,7 @@ absl::StatusOr<std::string> BackupViews::ReadLeases(View& view, std::string_view
 absl::StatusOr<std::string> BackupViews::ReadPage(View& view, std::string_view from) {
   const absl::StatusOr<MapPage> stored =
       view.reader->Scan(Table::kRow, from, std::nullopt, kBackupPage);
-  if (!stored.ok()) return Unreadable(stored.status().message());
+  if (!stored.ok()) return BackupReadError(stored.status());
   std::vector<BackupRow> rows;
   for (const MapRow& one : stored->rows) {
     RowView row;

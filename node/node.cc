@@ -81,8 +81,11 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   if (!trust.ok()) return trust.status();
   absl::StatusOr<Stores> stores = OpenStores(settings);
   if (!stores.ok()) return stores.status();
-  const absl::StatusOr<SizeLimits> pinned =
-      PinVersion1Limits(settings.data, settings.engine.kv.sizes());
+  absl::StatusOr<SizeLimits> pinned = PinVersion1Limits(settings.data, settings.engine.kv.sizes());
+  if (absl::IsDataLoss(pinned.status()) && IsPastVersion1(*stores->log_kv)) {
+    journal.Say("limits.replaced", {{"file", settings.data + "/limits"}});
+    pinned = ReplaceVersion1Limits(settings.data, settings.engine.kv.sizes());
+  }
   if (!pinned.ok()) return pinned.status();
   Settings effective = settings;
   effective.max_clients = FitMaxClients(settings.max_clients, journal);
@@ -124,6 +127,8 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
       grpc_(poller_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret,
             trust_.alternate_token_secret) {
   context_.backups = &backups_;
+  context_.scrubber = &scrubber_;
+  if (!stores_.log_damage.ok()) scrubber_.NoteLogDamage(stores_.log_damage);
   context_.disk_usage = &disk_.usage();
   service_.Attach(host_);
   is_restored_ = HasRestoredGroup(host_.replica());
@@ -148,6 +153,7 @@ int Node::Run(ShutdownTimer& shutdown) {
   for (const absl::Status& defect : trust_.defects)
     journal_.Say("tls.invalid", {{"why", std::string(defect.message())}});
   host_.Start(now_);
+  LookAtStateStore();
   host_.EndTurn();
   clients_.Open();
   grpc_.Open();
@@ -162,6 +168,7 @@ int Node::Run(ShutdownTimer& shutdown) {
     return kDataLost;
   }
   if (!host_.stopped()) HandOver(shutdown.signal());
+  state_damage_.LogEvents();
   if (!host_.stopped()) return 0;
   const StopReason reason = *host_.replica().stop_reason();
   absl::Status failure = log_.failure();
@@ -180,7 +187,7 @@ MonoTime Node::NextTimer() const {
   return std::min({host_.NextWakeup(), service_.NextWakeup(), clients_.NextTimer(),
                    supervisor_.NextTimer(), disk_.NextTimer(), flush_trigger_.NextTimer(),
                    peers_.NextTimer(), admin_->NextTimer(now_.mono), authenticator_.NextTimer(),
-                   grpc_.NextTimer(), clients_.caches().NextTimer()});
+                   grpc_.NextTimer(), clients_.caches().NextTimer(), scrubber_.NextTimer()});
 }
 
 void Node::Turn() {
@@ -287,7 +294,8 @@ void Node::ReadUsersAgain() {
 
 std::string Node::Metrics() {
   return MetricsText(context_, monitor_, counters_, ReadGauges()) +
-         CertificateMetrics(trust_, now_.wall) + authenticator_.Metrics() + grpc_.Metrics();
+         CertificateMetrics(trust_, now_.wall) + authenticator_.Metrics() + grpc_.Metrics() +
+         scrubber_.Metrics(state_damage_.damage_count());
 }
 
 Gauges Node::ReadGauges() {
@@ -308,12 +316,20 @@ Gauges Node::ReadGauges() {
 void Node::TakeFromStores() {
   backups_.CloseIdle(now_.mono);
   file_worker_.RunCompletions();
-  if (flush_trigger_.NextTimer() <= now_.mono &&
-      flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), host_))
-    flusher_.Request();
+  if (flush_trigger_.NextTimer() <= now_.mono) {
+    if (flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), host_)) flusher_.Request();
+    LookAtStateStore();
+  }
+  if (scrubber_.Turn()) Feed(LogDamaged{});
   for (const Input& input : log_.Poll()) Feed(input);
   for (const MapStore::FinishedFlush& flush : flusher_.Poll())
     host_.OnMapFlushed(now_, flush.id, flush.ok);
+}
+
+void Node::LookAtStateStore() {
+  const StateDamageWatch::Findings findings = state_damage_.Look(host_.replica());
+  if (findings.needs_flush) flusher_.Request();
+  for (const MapSpace& space : findings.damaged) Feed(StateDamaged{space.group, space.generation});
 }
 
 void Node::UpdateLinks() {

@@ -28,8 +28,10 @@
 #include "node/poller.h"
 #include "node/resp/server.h"
 #include "node/round_runner.h"
+#include "node/scrubber.h"
 #include "node/settings.h"
 #include "node/shutdown_timer.h"
+#include "node/state_damage_watch.h"
 #include "node/stores.h"
 #include "node/supervisor.h"
 #include "node/trust.h"
@@ -43,6 +45,8 @@ class Node {
   static absl::StatusOr<std::unique_ptr<Node>> Start(const Settings& settings, Journal& journal);
   // Serves until a signal comes or the disk fails. Returns the process's exit code.
   int Run(ShutdownTimer& shutdown);
+  // Cancels a rebuild of the state store, which the stores' threads would wait for.
+  ~Node() { stores_.map_disk->StopRebuilding(); }
 
  private:
   struct Ports {
@@ -63,6 +67,7 @@ class Node {
   void Reload();
   void ReadUsersAgain();
   void TakeFromStores();
+  void LookAtStateStore();
   void UpdateLinks();
   void TakeFromPeers();
   void OnFrame(FrameReceived frame);
@@ -94,12 +99,14 @@ class Node {
   ThreadedLog log_;
   MapFlusher flusher_;
   FlushTrigger flush_trigger_;
-  BackupViews backups_{*stores_.map};
+  StateDamageWatch state_damage_{settings_.data, stores_, journal_, file_worker_};
+  Scrubber scrubber_{settings_, journal_, now_, {log_, *stores_.map_disk}, poller_.wake_fd()};
   Peers peers_;
   Counters counters_;
   Monitor monitor_{settings_, journal_};
   service::Service service_;
   Host host_;
+  BackupViews backups_{host_.map()};
   RoundRunner round_runner_{poller_.wake_fd()};
   NodeContext context_;
   ClientMemory client_memory_{journal_, settings_.client_memory_mb};

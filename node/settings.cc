@@ -128,6 +128,12 @@ const Field kFields[] = {
      "minimum free disk space in MiB; below it, the node rejects writes with NOSPACE and still "
      "serves reads, deletes and NS.DROP",
      [](Settings& s) { return Place(&s.disk_reserve_mb); }},
+    {"scrub_rate_mb",
+     "MiB per second that the background scrub reads from the log, and from the state store, to "
+     "find damage; 0 disables it",
+     [](Settings& s) { return Place(&s.scrub_rate_mb); }},
+    {"scrub_pause_ms", "pause between two passes of the background scrub",
+     [](Settings& s) { return Place(&s.scrub_pause); }},
     {"script_timeout_ms", "processor time that one Lua script may use",
      [](Settings& s) { return Place(&s.script_timeout); }},
     {"script_memory_mb", "memory in MiB that one Lua script may use",
@@ -516,6 +522,8 @@ absl::Status Check(const Settings& settings) {
     return WrongValue(absl::StrCat("log_budget_mb: expected a number from 1 to ", kMostBufferMb));
   if (settings.log_cache_mb < 1 || settings.log_cache_mb > kMostBufferMb)
     return WrongValue(absl::StrCat("log_cache_mb: expected a number from 1 to ", kMostBufferMb));
+  if (settings.scrub_rate_mb > kMostBufferMb)
+    return WrongValue(absl::StrCat("scrub_rate_mb: expected a number from 0 to ", kMostBufferMb));
   if (settings.script_timeout < Milliseconds(1) || settings.script_timeout > Seconds(60))
     return WrongValue("script_timeout_ms: expected a number from 1 to 60000");
   if (settings.script_memory_mb < 1 || settings.script_memory_mb > 1024)

@@ -45,6 +45,8 @@ struct Settings {
   std::uint64_t max_clients = 10'000;
   std::uint64_t client_memory_mb = 512;
   std::uint64_t disk_reserve_mb = 256;
+  std::uint64_t scrub_rate_mb = 4;  // per second and store; 0: no background scrub
+  Duration scrub_pause = Seconds(3600);
   std::uint64_t cache_mb = 256;
   std::uint64_t map_buffer_mb = 64;
   std::uint64_t log_budget_mb = Options().log_budget_bytes >> 20;

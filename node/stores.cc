@@ -1,8 +1,10 @@
 #include "node/stores.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "node/clocks.h"
@@ -10,7 +12,7 @@
 #include "node/files.h"
 #include "storage/buffered_kv.h"
 #include "storage/mem_kv.h"
-#include "storage/rocks_kv.h"
+#include "storage/rocks_directory.h"
 #include "storage/segment_kv.h"
 
 namespace quorate {
@@ -50,15 +52,62 @@ absl::Status CheckMapFits(const Settings& settings, const LogStore& log) {
             ReadNode(log, *map, settings.engine.kv, LostState::kRebuildFromPeers).status());
 }
 
+bool HasOtherVotersEverywhere(const Recovered& log) {
+  return std::ranges::all_of(log.groups, [&log](const RecoveredGroup& group) {
+    const Configuration& members = group.configurations.empty()
+                                       ? group.start.configuration
+                                       : group.configurations.back().configuration;
+    return group.group == kSystemGroup || members.HasVoterBesides(log.identity.node);
+  });
+}
+
+absl::Status OpenMap(const Settings& settings, Stores& stores) {
+  const std::string& data = settings.data;
+  // Most of it for single rows, some for the blocks that ranges are read from.
+  const std::size_t cache = settings.cache_mb << 20;
+  absl::StatusOr<std::unique_ptr<RocksStore>> map =
+      RocksStore::Open(data + "/map", {.cache_bytes = cache / 8,
+                                       .compression = settings.map_compression,
+                                       .max_open_files = BudgetDescriptors().state_files,
+                                       .min_file_bytes = kMinSstBytes,
+                                       .reclaims_space = true});
+  if (!map.ok()) return In(data, map.status());
+  // The first start creates the state store, and log compaction relies on it.
+  if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;
+  stores.map_disk = *std::move(map);
+  stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 8);
+  stores.map_gaps = std::make_unique<GapCache>(*stores.map_kv, [] { return ReadClocks().mono; });
+  absl::StatusOr<MapStore> opened = MapStore::Open(*stores.map_gaps, IdentityOf(settings));
+  if (!opened.ok()) return In(data + "/map", opened.status());
+  stores.map = std::make_unique<MapStore>(*std::move(opened));
+  return absl::OkStatus();
+}
+
+// A namespace that the log's replay creates must not begin in a lost range.
+absl::Status ClearUnusedLoss(const Recovered& recovered, Stores& stores) {
+  std::vector<MapSpace> live;
+  for (const RecoveredGroup& group : recovered.groups) {
+    if (group.group != kSystemGroup) live.push_back({group.group, group.start.generation});
+  }
+  stores.map->TrackUsedSpaces(live);
+  const std::shared_ptr<const LostRanges> lost = stores.map_disk->lost_ranges();
+  for (bool has_more = !lost->empty(); has_more;) {
+    const absl::StatusOr<MapStore::Loss> loss = stores.map->ConfineLoss(*lost);
+    if (!loss.ok()) return loss.status();
+    has_more = loss->has_cleared;
+  }
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<UntouchedMap> OpenUntouchedMap(const std::string& data) {
-  const std::string folder = data + "/map";
+  const std::string folder = RocksDirectory(data + "/map").current();
   UntouchedMap map;
   std::error_code error;
   if (std::filesystem::exists(folder + "/CURRENT", error)) {
-    absl::StatusOr<std::unique_ptr<Kv>> files =
-        OpenRocksKv(folder, {.read_only = true, .max_open_files = BudgetDescriptors().state_files});
+    absl::StatusOr<std::unique_ptr<RocksStore>> files = RocksStore::Open(
+        folder, {.read_only = true, .max_open_files = BudgetDescriptors().state_files});
     if (!files.ok()) return In(data, files.status());
     map.files = *std::move(files);
   } else {
@@ -111,27 +160,19 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings) {
               store.status());
   }
   if (!store.ok()) return In(data, store.status());
-  if (absl::Status fits = CheckMapFits(settings, *store); !fits.ok()) return fits;
-  // Most of it for single rows, some for the blocks that ranges are read from.
-  const std::size_t cache = settings.cache_mb << 20;
-  absl::StatusOr<std::unique_ptr<Kv>> map =
-      OpenRocksKv(data + "/map", {.cache_bytes = cache / 8,
-                                  .compression = settings.map_compression,
-                                  .max_open_files = BudgetDescriptors().state_files,
-                                  .min_file_bytes = kMinSstBytes,
-                                  .reclaims_space = true});
-  if (!map.ok()) return In(data, map.status());
-  // The first start creates the state store, and log compaction relies on it.
-  if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;
-  stores.map_disk = *std::move(map);
-  stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 8);
-  stores.map_gaps = std::make_unique<GapCache>(*stores.map_kv, [] { return ReadClocks().mono; });
-  absl::StatusOr<MapStore> opened = MapStore::Open(*stores.map_gaps, identity);
-  if (!opened.ok()) return In(data + "/map", opened.status());
-  stores.map = std::make_unique<MapStore>(*std::move(opened));
+  stores.log_damage = stores.log_kv->damage();
+  absl::Status opened = CheckMapFits(settings, *store);
+  if (absl::IsDataLoss(opened) && HasOtherVotersEverywhere(store->recovered())) {
+    stores.map_damage = opened;
+    opened = RocksDirectory(data + "/map").SetAside();
+  }
+  if (opened.ok()) opened = OpenMap(settings, stores);
+  if (!opened.ok()) return opened;
   absl::StatusOr<RecoveredNode> node =
       RecoverNode(*std::move(store), *stores.map, settings.engine.kv);
   if (!node.ok()) return In(data, node.status());
+  if (absl::Status cleared = ClearUnusedLoss(node->recovered, stores); !cleared.ok())
+    return In(data, cleared);
   if (std::error_code error; std::filesystem::exists(data + kRestored, error)) {
     for (RecoveredGroup& group : node->recovered.groups) group.is_restored = true;
   }

@@ -12,21 +12,26 @@
 #include "storage/buffered_kv.h"
 #include "storage/gap_cache.h"
 #include "storage/recovery.h"
+#include "storage/rocks_store.h"
 
 namespace quorate {
 
 struct Stores {
   std::unique_ptr<Kv> log_kv;
-  std::unique_ptr<Kv> map_disk;
+  std::unique_ptr<RocksStore> map_disk;
   std::unique_ptr<BufferedKv> map_kv;  // over `map_disk`
   std::unique_ptr<GapCache> map_gaps;  // over `map_kv`
   std::unique_ptr<MapStore> map;
   std::optional<RecoveredNode> node;
+  absl::Status log_damage;  // that opening the log has skipped
+  absl::Status map_damage;  // for which the state store was set aside
 };
 
 absl::Status InitStores(const Settings& settings);
 // For a cluster that is there: it begins once a member asks it in.
 absl::Status InitNewcomer(const Settings& settings);
+// A state store that cannot be opened, or does not fit the log, is set aside and replaced with an empty one if every
+// namespace has another voter. Otherwise it is refused and stays as it is.
 absl::StatusOr<Stores> OpenStores(const Settings& settings);
 // This data has forgotten promises: it is not to be opened again.
 void RefuseFromNowOn(const Settings& settings);

@@ -20,6 +20,7 @@ namespace quorate {
 
 class Authenticator;
 class BackupViews;
+class Scrubber;
 struct DiskUsage;
 struct Login;
 
@@ -38,6 +39,7 @@ struct NodeContext {
   std::optional<std::vector<NodeId>> partition = {};  // the members to disconnect from
 
   BackupViews* backups = nullptr;         // nullptr: BACKUP.OPEN is refused
+  Scrubber* scrubber = nullptr;           // nullptr: CLUSTER.SCRUB is refused
   const DiskUsage* disk_usage = nullptr;  // nullptr: it is not measured
   // Of the connections of each port. Together they count towards max_clients.
   std::size_t resp_descriptors = 0;

@@ -66,6 +66,8 @@ void DescribeCluster(Call& call, Arguments arguments);
 void ListMembers(Call& call, Arguments arguments);
 // health.cc: this node's part of the cluster's health; `quorate health` combines those of all members.
 void DescribeHealth(Call& call, Arguments arguments);
+// scrub.cc: START or STATUS, of this node only; `quorate scrub` sends it to each node.
+void Scrub(Call& call, Arguments arguments);
 
 struct MemberArguments {
   std::optional<std::string_view> remove = {};

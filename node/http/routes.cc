@@ -23,6 +23,12 @@ Route ClusterView(TextCommand describe) {
           [describe](Call& call, Parameters) { describe(call, {}); }};
 }
 
+Route ScrubRoute(std::string_view subcommand) {
+  return {Access::kAdmin, std::string(kWholeCluster), [subcommand](Call& call, Parameters) {
+            text::Scrub(call, {&subcommand, 1});
+          }};
+}
+
 std::optional<Route> MemberRoute(std::string_view method, const std::string& member) {
   if (member.empty() || (method != "PUT" && method != "DELETE")) return std::nullopt;
   return Route{Access::kAdmin, std::string(kWholeCluster),
@@ -89,6 +95,8 @@ std::optional<Route> FindRoute(std::string_view method, std::string_view path) {
   if (method == "GET" && path == "health") return ClusterView(text::DescribeHealth);
   if (method == "GET" && path == "members") return ClusterView(text::ListMembers);
   if (method == "GET" && path == "namespaces") return ClusterView(text::ListNamespaces);
+  if (method == "GET" && path == "scrub") return ScrubRoute("STATUS");
+  if (method == "POST" && path == "scrub") return ScrubRoute("START");
   if (ConsumePrefix(path, "members/")) return MemberRoute(method, std::string(path));
   if (!ConsumePrefix(path, "namespaces/")) return std::nullopt;
   const std::size_t slash = path.find('/');

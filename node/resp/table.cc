@@ -85,6 +85,11 @@ constexpr CommandInfo kCommands[] = {
      "Recovers from a wrong cluster time: declares the members' wall clocks correct. Keys keep "
      "their remaining TTL. Returns the correction in milliseconds. Requires cluster version 2.",
      RunClusterResetClock},
+    {"cluster.scrub", 2, kAdmin, kNoKeys, "START | STATUS",
+     "START begins to verify the checksums of all of this node's files, at full speed. Both forms "
+     "return whether that is still running, and the bytes and errors of the log and the state "
+     "store. `quorate scrub` waits for the result.",
+     RunShared<text::Scrub>},
     {"cluster.status", 1, kRead, kNoKeys, "",
      "Returns the members and the leader, term, commit index, applied index and replica state of "
      "each namespace, as seen by this node.",

@@ -60,6 +60,12 @@ constexpr Topic kTopics[] = {
      "Members that --at does not name are looked for at their client_addresses setting, or else\n"
      "at the host of their peer address and the client port of the first node that replied.",
      "health\nhealth --at db1:7001,db2:7001,db3:7001 --safe-to-stop 2 --wait 600"},
+    {"scrub", "", "verify the checksums of each node's files now",
+     "Each node of --at reads its log and its state store at full speed, and begins to repair "
+     "what\n"
+     "is damaged. Exit code 1 if a node found damage, otherwise 69 if one did not reply. Needs\n"
+     "the admin grant.",
+     "scrub\nscrub --at db1:7001,db2:7001,db3:7001"},
     {"get", "KEY", "print a value; exit code 1 if the key does not exist", "",
      "get hello\nget apples --ns carts"},
     {"put", "KEY VALUE", "set the value of a key",

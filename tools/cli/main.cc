@@ -36,6 +36,7 @@ int Run(const std::string& verb, Args args, Form form) {
   if (verb == "bench") return RunBenchmark(std::move(args), form);
   if (verb == "status") return RunStatus(std::move(args), form);
   if (verb == "health") return RunHealth(std::move(args), form);
+  if (verb == "scrub") return RunScrub(std::move(args), form);
   if (verb == "watch") return RunWatchVerb(std::move(args), form);
   if (verb == "get" || verb == "put" || verb == "del" || verb == "range")
     return RunData(verb, std::move(args), form);

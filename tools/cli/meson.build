@@ -33,6 +33,7 @@ cli_lib = static_library(
   'health_survey.cc',
   'health_verb.cc',
   'health_verdict.cc',
+  'scrub_verb.cc',
   'watch_verb.cc',
   include_directories: root_inc,
   dependencies: [engine_dep, net_dep, tcp_dep, json_dep, reply_json_dep, loop_dep, checker_dep, threads_dep],

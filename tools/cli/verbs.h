@@ -16,6 +16,7 @@ int RunRestore(Args args, Form form);
 int RunBenchmark(Args args, Form form);
 int RunStatus(Args args, Form form);
 int RunHealth(Args args, Form form);
+int RunScrub(Args args, Form form);
 int RunWatchVerb(Args args, Form form);
 int RunData(const std::string& verb, Args args, Form form);  // get, put, del, range
 

@@ -154,6 +154,27 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
         'users.none': ('SIGHUP had no effect: the node was started with neither a users file nor certificates.',
                        'To add either, change the settings and restart.'),
     },
+    'Damaged files': {
+        'storage.damaged': (
+            'A file is corrupt, truncated, missing or unreadable. `store` is `log` or `state`; `why` names the file, and the offset '
+            'if there is one. The node repairs itself from its peers.',
+            'Check the disk. See [corruption](../operate/storage.md#corruption).'),
+        'storage.rebuilt': (
+            'The readable rows of the damaged state store were copied into a new one. `lost_ranges` key ranges remain unreadable '
+            'until their namespaces have received a snapshot.', ''),
+        'storage.rebuild_deferred': (
+            'The damaged state store cannot be copied now. Each flush tries again. The node stops if a compaction meets the damage.',
+            'Correct what `why` names, usually by freeing disk space.'),
+        'storage.set_aside': (
+            'The state store could not be opened or did not fit the log, so the node started with an empty one. `directory` keeps '
+            'the old files until every namespace is repaired.', 'Check the disk.'),
+        'scrub.failed': (
+            'The scrub could not check a file for a reason other than damage, so this pass does not count as full. It is logged at '
+            'most once a second.', 'Correct what `why` names.'),
+        'limits.replaced': (
+            'The file with the size limits for commands of cluster version 1 was corrupt, and was rewritten from the settings.',
+            'Check the disk.'),
+    },
     'Resources': {
         'disk.low': ('Free disk space is below `disk_reserve_mb`. The node refuses writes with `NOSPACE`.',
                      'Free some space. See [full disk](../operate/storage.md#full-disk).'),

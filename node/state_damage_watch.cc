@@ -1,0 +1,72 @@
+#include "node/state_damage_watch.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "engine/health/health_monitor.h"
+
+namespace quorate {
+
+StateDamageWatch::StateDamageWatch(const std::string& data, Stores& stores, Journal& journal,
+                                   DiskWorker& worker)
+    : directory_(data + "/map"),
+      stores_(stores),
+      journal_(journal),
+      worker_(worker),
+      has_damaged_copy_(directory_.HasDamaged()) {
+  if (stores.map_damage.ok()) return;
+  ++damage_count_;
+  journal_.Say("storage.damaged",
+               {{"store", "state"}, {"why", std::string(stores.map_damage.message())}});
+  journal_.Say("storage.set_aside", {{"directory", directory_.damaged()}});
+}
+
+StateDamageWatch::Findings StateDamageWatch::Look(const Replica& replica) {
+  RemoveDamagedCopyIfRepaired(replica);
+  Findings findings;
+  findings.needs_flush = LogEvents();
+  const std::shared_ptr<const LostRanges> lost = stores_.map_disk->lost_ranges();
+  if (lost->empty()) return findings;
+  // It fails only after a failed flush, which stops the node.
+  absl::StatusOr<MapStore::Loss> loss = stores_.map->ConfineLoss(*lost);
+  if (!loss.ok()) return findings;
+  findings.needs_flush = findings.needs_flush || loss->has_cleared;
+  findings.damaged = std::move(loss->damaged);
+  return findings;
+}
+
+bool StateDamageWatch::LogEvents() {
+  const std::uint64_t before = damage_count_;
+  for (const StoreEvent& event : stores_.map_disk->TakeEvents()) {
+    switch (event.kind) {
+      case StoreEvent::Kind::kDamageFound:
+        ++damage_count_;
+        journal_.Say("storage.damaged", {{"store", "state"}, {"why", event.why}});
+        break;
+      case StoreEvent::Kind::kRebuildDeferred:
+        journal_.Say("storage.rebuild_deferred", {{"why", event.why}});
+        break;
+      case StoreEvent::Kind::kRebuilt:
+        journal_.Say("storage.rebuilt",
+                     {{"lost_ranges", stores_.map_disk->lost_ranges()->ranges().size()}});
+        break;
+    }
+  }
+  return damage_count_ != before;
+}
+
+void StateDamageWatch::RemoveDamagedCopyIfRepaired(const Replica& replica) {
+  const auto lacks_state = [&replica](const auto& group) {
+    const ReplicaHealth health = HealthOf(replica, group.second);
+    return health != ReplicaHealth::kOk && health != ReplicaHealth::kMismatch;
+  };
+  if (!has_damaged_copy_ || std::ranges::any_of(replica.groups(), lacks_state)) return;
+  has_damaged_copy_ = false;
+  worker_.Post("damaged state store", [directory = directory_] {
+    directory.RemoveDamaged().IgnoreError();  // the next boot tries again
+    return DiskWorker::Completion();
+  });
+}
+
+}  // namespace quorate

@@ -1,0 +1,45 @@
+// node/state_damage_watch.h — turns damage in the state store into log events, flushes and inputs for the engine.
+//
+// Model: the store is rebuilt by the flush that follows the damage (storage/rocks_store.h). Each space in use that overlaps a
+//   lost range is then reported at every look, until it is dropped: a space that was being received may have become live.
+// Threads: the event loop's.
+#pragma once
+#include <cstdint>
+#include <vector>
+
+#include "engine/replica.h"
+#include "node/disk_worker.h"
+#include "node/journal.h"
+#include "node/stores.h"
+#include "storage/rocks_directory.h"
+
+namespace quorate {
+
+class StateDamageWatch {
+ public:
+  // All but `data` must outlive the watch.
+  StateDamageWatch(const std::string& data, Stores& stores, Journal& journal, DiskWorker& worker);
+
+  struct Findings {
+    bool needs_flush = false;
+    std::vector<MapSpace> damaged;
+  };
+  // Call it a few times a second.
+  Findings Look(const Replica& replica);
+  // Logs what the store has reported. true: it has found damage.
+  bool LogEvents();
+
+  std::uint64_t damage_count() const { return damage_count_; }
+
+ private:
+  void RemoveDamagedCopyIfRepaired(const Replica& replica);
+
+  const RocksDirectory directory_;
+  Stores& stores_;
+  Journal& journal_;
+  DiskWorker& worker_;
+  bool has_damaged_copy_;
+  std::uint64_t damage_count_ = 0;
+};
+
+}  // namespace quorate
