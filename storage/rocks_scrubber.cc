@@ -70,7 +70,7 @@ rocksdb::Status ReadManifestBlock(const rocksdb::FSRandomAccessFile& file, std::
                                   std::string& bytes) {
   const auto block = std::make_unique<AlignedBlock>();
   rocksdb::Slice read;
-  const rocksdb::IOStatus status =
+  rocksdb::IOStatus status =
       file.Read(offset, kManifestBlockBytes, {}, &read, block->bytes.data(), nullptr);
   bytes = read.ToString();
   return status;
@@ -85,7 +85,7 @@ rocksdb::Status CheckCurrentFile(rocksdb::FileSystem& files, const std::string& 
   if (!status.ok()) return status;
   if (name.starts_with("MANIFEST-") && name.ends_with('\n')) {
     name.pop_back();
-    const rocksdb::IOStatus found = files.FileExists(directory + "/" + name, {}, nullptr);
+    rocksdb::IOStatus found = files.FileExists(directory + "/" + name, {}, nullptr);
     if (!found.IsNotFound()) return found;
   }
   return rocksdb::Status::Corruption("it names no existing MANIFEST at offset 0");

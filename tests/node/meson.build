@@ -69,6 +69,7 @@ python_tests = {
   'repair_test': [quorate, quorate_node],
   'rolling_test': [quorate],
   'scripts_cluster_test': [quorate_node],
+  'scrub_test': [quorate, quorate_node],
   'service_test': [quorate, quorate_node],
   'stalled_node_test': [quorate_node, stalled_recv],
   'transactions_test': [quorate_node],
