@@ -57,6 +57,7 @@ absl::StatusOr<std::string> DescribeNamespace(MapStore& map, const RecoveredGrou
 absl::StatusOr<std::string> CheckData(const std::string& folder) {
   const absl::StatusOr<OpenFolder> open = Open(folder);
   if (!open.ok()) return open.status();
+  if (absl::Status damage = open->log->damage(); !damage.ok()) return damage;
   const absl::StatusOr<LogStore> log = LogStore::Open(*open->log, open->identity);
   if (!log.ok()) return In(folder + "/log", log.status());
   absl::StatusOr<MapStore> map = MapStore::Open(*open->map.kv, open->identity);

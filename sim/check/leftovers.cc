@@ -45,6 +45,7 @@ std::vector<std::string> LeftOver(
       case LogTag::kStart:
       case LogTag::kTail:
       case LogTag::kOrigins:
+      case LogTag::kOutline:
       case LogTag::kEntry:
       case LogTag::kOriginEntry:
         break;
