@@ -58,7 +58,8 @@ std::string RecordText(const LogRecord& record) {
             return absl::StrCat(Show(r.group), " repair ", r.first.value(), "+", r.entries.size());
           },
           [](const RepairOrigin& r) {
-            return absl::StrCat(Show(r.group), " era=", r.era, " origin=", r.origin.value(), " repair ", r.before.seq.value() + 1, "+", r.entries.size());
+            return absl::StrCat(Show(r.group), " era=", r.era, " origin=", r.origin.value(),
+                                " repair ", r.before.seq.value() + 1, "+", r.entries.size());
           },
           [](const DropEra& r) { return absl::StrCat(Show(r.group), " drop era ", r.era); },
           [](const ActInMode& r) {
@@ -226,8 +227,8 @@ const char* NameOf(const Input& input) {
                         [](const PersistFailed&) { return "PersistFailed"; },
                         [](const DiskSpace&) { return "DiskSpace"; },
                         [](const StateBacklog&) { return "StateBacklog"; },
-[](const LogDamaged&) { return "LogDamaged"; },
-[](const StateDamaged&) { return "StateDamaged"; },
+                        [](const LogDamaged&) { return "LogDamaged"; },
+                        [](const StateDamaged&) { return "StateDamaged"; },
                         [](const LogRead&) { return "LogRead"; },
                         [](const OriginRead&) { return "OriginRead"; },
                         [](const Applied&) { return "Applied"; },

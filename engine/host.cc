@@ -94,7 +94,8 @@ void Host::RunWork(Now now) {
   }
   if (const std::optional<StateDamaged> damaged = DiscardDamagedState()) {
     // It takes the place of the failed answer. Only a switch is still waited for.
-    if (const auto* switched = last_answer_ ? std::get_if<GenerationSwitched>(&*last_answer_) : nullptr)
+    if (const auto* switched =
+            last_answer_ ? std::get_if<GenerationSwitched>(&*last_answer_) : nullptr)
       work_.emplace_front(*switched);
     last_answer_ = *damaged;
   }
@@ -313,7 +314,9 @@ std::optional<Input> Host::Do(const Apply& apply) {
     return std::nullopt;  // of a state that was replaced meanwhile
   }
   StateMachine& machine = *found;
-  applied.ok = map_.Check(machine.space(), machine.Apply(apply.first, apply.entries, applied.results, ports_.clients.FeedOf(apply.group)));
+  applied.ok =
+      map_.Check(machine.space(), machine.Apply(apply.first, apply.entries, applied.results,
+                                                ports_.clients.FeedOf(apply.group)));
   ports_.clients.OnStateChanged(apply.group);
   applied.upto = machine.applied();
   applied.mode = machine.mode();
@@ -401,8 +404,8 @@ std::optional<Input> Host::Do(const InstallChunk& install) {
   ChunkInstalled installed{.id = install.id, .group = install.group, .number = install.number};
   installed.ok = false;
   if (install.number == 0 && !map_.Drop(space).ok()) return installed;
-  const absl::StatusOr<std::optional<StateCheck>> check = StateMachine::WriteChunk(
-      map_, space, install.entry, install.rows.bytes(), install.last);
+  const absl::StatusOr<std::optional<StateCheck>> check =
+      StateMachine::WriteChunk(map_, space, install.entry, install.rows.bytes(), install.last);
   if (!check.ok()) return installed;
   if (*check) return Do(CheckState{installed, space, **check});
   installed.ok = true;
@@ -458,7 +461,8 @@ bool Host::DropFormerStates(const MapSpace& current) {
     machines_.erase(current.group);
   }
   bool ok = true;
-  for (auto at = discarded_.lower_bound({current.group, Generation()}); at != discarded_.end() && *at < current; at = discarded_.erase(at))
+  for (auto at = discarded_.lower_bound({current.group, Generation()});
+       at != discarded_.end() && *at < current; at = discarded_.erase(at))
     ok = map_.Drop(*at).ok() && ok;
   return ok;
 }
@@ -519,7 +523,8 @@ std::optional<Input> Host::Do(const MergeEntries& merge) {
                 .upto = {},
                 .generation = merge.generation};
   history::Feed* const feed = ports_.clients.FeedOf(merge.group);
-  merged.ok = map_.Check(found->space(), found->Merge(merge.era, merge.origin, merge.first, entries, feed));
+  merged.ok =
+      map_.Check(found->space(), found->Merge(merge.era, merge.origin, merge.first, entries, feed));
   ports_.clients.OnStateChanged(merge.group);
   merged.upto = found->merged().Of(merge.origin);
   merged.rows = found->row_digest();

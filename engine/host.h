@@ -83,9 +83,9 @@ class Host {
     MapSpace space;
     StateCheck check;
   };
-  using Work =
-      std::variant<Apply, RunQuery, OpenSnapshot, ReadChunk, CloseSnapshot, InstallChunk,
-                   SwitchGeneration, DropGeneration, Prepare, MergeEntries, FindWaste, CheckState, GenerationSwitched>;
+  using Work = std::variant<Apply, RunQuery, OpenSnapshot, ReadChunk, CloseSnapshot, InstallChunk,
+                            SwitchGeneration, DropGeneration, Prepare, MergeEntries, FindWaste,
+                            CheckState, GenerationSwitched>;
   struct HeldWork {  // waits for its write, and for the group's work before it
     GroupId group;
     PersistSeq after;

@@ -262,11 +262,11 @@ struct ChangeConfiguration {
   friend bool operator==(const ChangeConfiguration&, const ChangeConfiguration&) = default;
 };
 
-using Input =
-    std::variant<LinkUp, LinkDown, FrameReceived, Wakeup, Persisted, PersistFailed, DiskSpace,
-                 LogRead, OriginRead, Applied, Answered, Prepared, WasteFound, Merged,
-                 SnapshotOpened, ChunkRead, ChunkInstalled, MapFlushed, GenerationSwitched,
-                 ClientRequests, TransferLeadership, ChangeConfiguration, StateBacklog, LogDamaged, StateDamaged>;
+using Input = std::variant<LinkUp, LinkDown, FrameReceived, Wakeup, Persisted, PersistFailed,
+                           DiskSpace, LogRead, OriginRead, Applied, Answered, Prepared, WasteFound,
+                           Merged, SnapshotOpened, ChunkRead, ChunkInstalled, MapFlushed,
+                           GenerationSwitched, ClientRequests, TransferLeadership,
+                           ChangeConfiguration, StateBacklog, LogDamaged, StateDamaged>;
 
 const char* NameOf(const Input& input);
 

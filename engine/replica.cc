@@ -18,7 +18,7 @@ Replica::Replica(const Recovered& recovered, const Options& options)
       heartbeats_(identity_.node),
       time_(recovered, options),
       removal_(recovered),
- has_booted_with_damage_(recovered.has_unreadable_entries) {
+      has_booted_with_damage_(recovered.has_unreadable_entries) {
   REQUIRE(Validate(options).ok());
   if (!system_.Recover(groups_.at(kSystemGroup))) {
     stopped_ = StopReason::kDataLoss;
@@ -71,7 +71,8 @@ MonoTime Replica::NextWakeup() const {
   if (stopped_) return kNever;
   return std::min({heartbeats_.NextWakeup(options_), groups_.NextWakeup(), modes_.NextWakeup(),
                    switches_.NextWakeup(), expiry_.NextWakeup(), forwarding_.NextWakeup(),
-                   digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(), log_repair_.NextWakeup()});
+                   digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(),
+                   log_repair_.NextWakeup()});
 }
 
 StepContext Replica::StepAt(Now now) {
@@ -140,7 +141,9 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
       },
       [&](const LogRead& in) { OnLogRead(context, in); },
       [&](const OriginRead& in) { OnOriginRead(context, in); },
-      [&](const LogDamaged&) { log_repair_.VerifyAll({context, eras}); },
+      [&](const LogDamaged&) {
+        log_repair_.VerifyAll({context, eras});
+      },
       [&](const StateDamaged& in) {
         InGroup(in.group, [&](Raft& raft) { OnStateDamaged(context, raft); });
       },

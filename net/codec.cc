@@ -82,8 +82,8 @@ MessageTag TagOf(const Message& message) {
                         [](const DigestReport&) { return MessageTag::kDigestReport; },
                         [](const DiskNotice&) { return MessageTag::kDiskNotice; },
                         [](const RemovalNotice&) { return MessageTag::kRemovalNotice; },
-[](const RepairRequest&) { return MessageTag::kRepairRequest; },
-[](const RepairReply&) { return MessageTag::kRepairReply; },
+                        [](const RepairRequest&) { return MessageTag::kRepairRequest; },
+                        [](const RepairReply&) { return MessageTag::kRepairReply; },
                     },
                     message);
 }
@@ -828,8 +828,11 @@ std::size_t ApproximateBytes(const PeerMessage& message) {
                                 [](const DigestReport&) { return std::size_t{0}; },
                                 [](const DiskNotice&) { return std::size_t{0}; },
                                 [](const RemovalNotice& m) { return m.held.size() * 10; },
-[](const RepairRequest&) { return std::size_t{0}; },
-[](const RepairReply& m) { return PayloadBytes(m.batch.entries) + PayloadBytes(m.batch.origin_entries) + 48; },
+                                [](const RepairRequest&) { return std::size_t{0}; },
+                                [](const RepairReply& m) {
+                                  return PayloadBytes(m.batch.entries) +
+                                         PayloadBytes(m.batch.origin_entries) + 48;
+                                },
                             },
                             message.message);
 }

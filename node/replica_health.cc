@@ -33,7 +33,7 @@ void HealthLog::Look(const Replica& replica, const Raft& raft) {
       return journal_.Say("namespace.state_lost",
                           {{"namespace", name},
                            {"why",
-                            "the state store is missing or older than the log; requests are "
+                            "the state is missing, damaged or older than the log; requests are "
                             "refused until the leader has sent a snapshot"}});
     case ReplicaHealth::kDiverged:
       return journal_.Say("namespace.diverged",

@@ -53,7 +53,9 @@ MapCheck CheckMap(const Settings& settings, const LogStore& log) {
   if (!files.ok()) return {files.status()};
   absl::StatusOr<MapStore> map = MapStore::Open(*files->kv, IdentityOf(settings));
   if (!map.ok()) return {In(settings.data + "/map", map.status())};
-  return {absl::OkStatus(), In(settings.data, ReadNode(log, *map, settings.engine.kv, LostState::kRebuildFromPeers).status())};
+  return {absl::OkStatus(),
+          In(settings.data,
+             ReadNode(log, *map, settings.engine.kv, LostState::kRebuildFromPeers).status())};
 }
 
 bool HasOtherVotersEverywhere(const Recovered& log) {

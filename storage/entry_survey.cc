@@ -18,8 +18,8 @@ EntrySurvey::EntrySurvey(LogImage& image, std::uint32_t seed) : image_(image), s
     const RecoveredGroup& group = image.recovered.groups[i];
     const auto add = [&](std::uint32_t era, OriginId origin, auto start, auto last) {
       if (start == last) return;
-      logs_[{group.group, era, origin}] = {
-          i, start.value(), std::vector(last.value() - start.value(), kUnreadable)};
+      logs_[{group.group, era, origin}] = {i, start.value(),
+                                           std::vector(last.value() - start.value(), kUnreadable)};
     };
     add(0, OriginId(), group.start.entry.index, group.last);
     for (const RecoveredOrigin& origin : group.origins)
@@ -62,7 +62,7 @@ absl::Status EntrySurvey::Finish() {
     if (first != log.sizes.end()) {
       const std::string name =
           group == kSystemGroup ? "system group" : absl::StrCat("group ", group.value());
-      const absl::Status damage = absl::DataLossError(absl::StrCat(
+      absl::Status damage = absl::DataLossError(absl::StrCat(
           "log store: ", name,
           origin == OriginId() ? "" : absl::StrCat(", era ", era, ", origin ", origin.value()),
           ", entry ", log.start + 1 + static_cast<std::uint64_t>(first - log.sizes.begin()),

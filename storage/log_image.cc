@@ -100,10 +100,10 @@ class ImageReader {
   LogImage image_;
   std::vector<Tail> tails_;
   std::size_t hard_states_ = 0;
-  std::size_t current_ = 0;         // group whose entries are being read
-  std::size_t current_group_ = 0;   // the same for origins' entries,
-  std::size_t current_origin_ = 0;  // and of its origins which one,
-  std::optional<OriginPlace> at_;   // and how far; nullopt: not begun
+  std::size_t current_ = 0;            // group whose entries are being read
+  std::size_t current_group_ = 0;      // the same for origins' entries,
+  std::size_t current_origin_ = 0;     // and of its origins which one,
+  std::optional<OriginPlace> at_;      // and how far; nullopt: not begun
   std::optional<EntrySurvey> survey_;  // takes the entries once every group has its outline
 };
 
@@ -253,7 +253,8 @@ absl::Status ImageReader::OnOutline(const LogKey& key, std::string_view content)
   if (absl::Status due = IsDue(key, at); !due.ok()) return due;
   if (image_.origins.size() != image_.recovered.groups.size()) return CheckHeads();
   RecoveredGroup& group = image_.recovered.groups[at];
-  std::optional<LogOutline> outline = LogOutline::Decode(content, group.start.entry, tails_[at].last);
+  std::optional<LogOutline> outline =
+      LogOutline::Decode(content, group.start.entry, tails_[at].last);
   if (!outline) return Loss(PlaceOf(key), "malformed");
   group.last = tails_[at].last;
   group.terms = outline->terms;
@@ -281,7 +282,8 @@ absl::Status ImageReader::CheckHeads() const {
   if (image_.chains.size() < groups) return missing(LogTag::kStart, image_.chains.size());
   if (tails_.size() < groups) return missing(LogTag::kTail, tails_.size());
   if (image_.origins.size() < groups) return missing(LogTag::kOrigins, image_.origins.size());
-  if (!image_.outlines.empty() && !survey_) return missing(LogTag::kOutline, image_.outlines.size());
+  if (!image_.outlines.empty() && !survey_)
+    return missing(LogTag::kOutline, image_.outlines.size());
   return absl::OkStatus();
 }
 

@@ -21,9 +21,9 @@ struct GroupChain {
 };
 struct LogImage {
   std::uint8_t format = 0;
-  Recovered recovered;              // `applied` = start of each group
-  std::vector<GroupChain> chains;   // of recovered.groups, in its order
-  std::vector<OriginsRow> origins;  // likewise
+  Recovered recovered;               // `applied` = start of each group
+  std::vector<GroupChain> chains;    // of recovered.groups, in its order
+  std::vector<OriginsRow> origins;   // likewise
   std::vector<LogOutline> outlines;  // likewise; empty if the store has none
   std::vector<RecoveredSizes> sizes;
   absl::Status damage;  // names the first unreadable entry

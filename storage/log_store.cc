@@ -64,9 +64,13 @@ absl::StatusOr<LogStore> LogStore::Open(Kv& kv, const Identity& expected) {
   for (std::size_t i = 0; i < found.groups.size(); ++i) {
     const RecoveredGroup& group = found.groups[i];
     const GroupChain& chain = image->chains[i];
-    store.groups_[group.group] = GroupState{
-        group.start.generation, group.start.entry.index, chain.anchor, group.last, chain.tail,
-        image->origins[i], {group.terms, group.configurations}};
+    store.groups_[group.group] = GroupState{group.start.generation,
+                                            group.start.entry.index,
+                                            chain.anchor,
+                                            group.last,
+                                            chain.tail,
+                                            image->origins[i],
+                                            {group.terms, group.configurations}};
     if (image->outlines.empty()) store.changed_outlines_.insert(group.group);
   }
   store.damage_ = image->damage;

@@ -151,7 +151,10 @@ absl::StatusOr<RecoveredNode> RecoverNode(LogStore store, MapStore& map, const K
         (IsStateLost(*group) || group->applied != EntryId() ||
          StateMachine::Open(map, space, limits, group->start.mode).ok()))
       continue;
-    if (absl::Status status = map.Drop(space); !status.ok()) return status;
+    absl::Status status = map.Drop(space);
+    if (status.ok() && group != recovered->groups.end())
+      status = ReadState(map, *group, limits, /*may_rebuild=*/true, recovered->expired_before_ms);
+    if (!status.ok()) return status;
   }
   recovered->sizes = store.TakeSizes();
   return RecoveredNode{std::move(store), *std::move(recovered)};

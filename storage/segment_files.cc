@@ -250,12 +250,18 @@ absl::StatusOr<std::string> Folder::ReadUncached(std::uint32_t id, std::uint64_t
 absl::StatusOr<std::uint64_t> Folder::Size(std::uint32_t id) {
   const std::string path = PathOf(id);
   struct stat named = {};
-  if (stat(path.c_str(), &named) != 0) return OpenFailed(path);
-  if (const auto found = open_.find(id); found != open_.end()) {
-    struct stat opened = {};
-    if (fstat(found->second.descriptor.get(), &opened) != 0) return Failed(path, "stat");
-    if (opened.st_ino != named.st_ino) return absl::DataLossError(path + ": the file was replaced");
+  struct stat opened = {};
+  const auto found = open_.find(id);
+  const bool is_open = found != open_.end();
+  if (is_open && fstat(found->second.descriptor.get(), &opened) != 0) return Failed(path, "stat");
+  if (stat(path.c_str(), &named) != 0) {
+    absl::Status missing = OpenFailed(path);
+    const std::string& log = parent_.empty() ? path_ : parent_;
+    const bool is_deleted = (is_open && opened.st_nlink == 0) || access(log.c_str(), F_OK) == 0;
+    return is_deleted ? missing : absl::UnavailableError(log + ": the directory was moved");
   }
+  if (is_open && opened.st_ino != named.st_ino)
+    return absl::DataLossError(path + ": the file was replaced");
   return static_cast<std::uint64_t>(named.st_size);
 }
 

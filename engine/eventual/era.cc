@@ -290,7 +290,8 @@ void Era::Finish(EraContext& context) {
     ServePulls(context, peer);
     Notify(context, peer);
     // Who waits for a state that is to stand for what it lacks needs what lies behind it, too.
-    if (!(Speaks() || Lacks()) || !std::exchange(peer.ask, false)) continue;
+    const bool may_ask = Speaks() || Lacks() || !have_.Covers(wanted_);
+    if (!may_ask || !std::exchange(peer.ask, false)) continue;
     peer.asked = true;
     context.out.tells.push_back(
         {.to = peer.node, .after = PersistSeq(), .message = EraPull{have_}});

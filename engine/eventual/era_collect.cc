@@ -95,6 +95,7 @@ void Era::TrimLogTo(EraContext& context, OriginId origin, const OriginPlace& pla
   const OriginLog& log = logs_.at(origin);
   OriginPlace& trimmed = spread_[origin].trimmed;
   if (place.seq <= log.dropped().seq || place.seq > log.merged()) return;
+  if (log.PlaceAt(place.seq).value_or(place) != place) return;
   if (trimmed.seq < place.seq) trimmed = place;
   context.out.flush = true;
 }

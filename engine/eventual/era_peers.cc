@@ -67,12 +67,20 @@ void Era::OnEntries(EraContext& context, Peer& peer, const EraEntries& message) 
       return;
     if (message.entries.empty()) return;
   }
+  if (message.entries.empty() && message.origin == own_ && message.before.seq > OriginSeq()) {
+    context.out.forked.push_back(own_);  // the reply to a fork, below
+    return;
+  }
   switch (log.Look(message.before, message.entries)) {
     case OriginLog::Fit::kMalformed:
       ++context.out.malformed;
       return;
     case OriginLog::Fit::kForked:
       context.out.forked.push_back(message.origin);
+      // The origin cannot see it if its branch is the longer one. A message without entries tells it.
+      context.out.tells.push_back({.to = peer.node,
+                                   .after = log.WriteOf(log.last().seq),
+                                   .message = EraEntries{message.origin, log.last(), {}}});
       return;
     case OriginLog::Fit::kGap:
       peer.tell = peer.gap = true;

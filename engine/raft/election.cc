@@ -177,6 +177,17 @@ void Raft::OnLeaderTimer(StepContext& context) {
     DriveConfiguration(context);  // it waited for the transfer
     if (!leads()) return;
   }
+  // The only usable state may be on a node that this leader's log no longer reaches. Another node's log may.
+  const auto lacks_only_entries = [](const Progress& peer) {
+    return peer.state == ProgressState::kSnapshot && !peer.needs_state;
+  };
+  if (state_fault_ == StateFault::kLost &&
+      now - leader_changed_at_ >= PauseBetweenOffers(context) && !leader.transfer &&
+      BestTarget(context, leader) == NodeId() &&
+      std::any_of(leader.peers.begin(), leader.peers.end(), lacks_only_entries)) {
+    deferred_campaigns_ = 0;
+    return BecomeFollower(context, hard_.term, NodeId());
+  }
   OfferLeadership(context);
   for (Progress& peer : leader.peers) {
     if (peer.paused_until && now >= *peer.paused_until) peer.paused_until.reset();

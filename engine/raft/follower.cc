@@ -110,14 +110,14 @@ bool Raft::AppendFromLeader(StepContext& context, Index first, std::span<const E
 }
 
 void Raft::TruncateFrom(StepContext& context, Index first) {
-    context.out.Record(TruncateSuffix{group_, first});
-    log_.TruncateFrom(first);
-    maybe_switch_ = std::min(maybe_switch_, log_.last().index);
-    maybe_end_ = std::min(maybe_end_, log_.last().index);
-    SOMETIMES(true, "log.suffix_overwritten");
-    // The configuration is derived again from what is left (openraft #1809).
-    while (!configurations_.empty() && configurations_.back().index >= first)
-      configurations_.pop_back();
+  context.out.Record(TruncateSuffix{group_, first});
+  log_.TruncateFrom(first);
+  maybe_switch_ = std::min(maybe_switch_, log_.last().index);
+  maybe_end_ = std::min(maybe_end_, log_.last().index);
+  SOMETIMES(true, "log.suffix_overwritten");
+  // The configuration is derived again from what is left (openraft #1809).
+  while (!configurations_.empty() && configurations_.back().index >= first)
+    configurations_.pop_back();
 }
 
 // It never leads this term again, so the truncated indexes are not reused with it.

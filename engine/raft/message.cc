@@ -212,7 +212,8 @@ std::string Fields(const Message& message) {
           [](const RemovalNotice& m) { return absl::StrCat(" namespaces=", m.held.size()); },
           [](const RepairRequest& m) { return PositionText(m.wanted); },
           [](const RepairReply& m) {
-            return absl::StrCat(PositionText(m.wanted), " ", VerdictText(m.verdict), " +", m.batch.size());
+            return absl::StrCat(PositionText(m.wanted), " ", VerdictText(m.verdict), " +",
+                                m.batch.size());
           },
           [](const DigestReport& m) {
             return absl::StrCat(" at=", m.index.value(), " digest=", absl::Hex(m.digest.value),
@@ -264,8 +265,8 @@ const char* NameOf(const Message& message) {
                         [](const DigestReport&) { return "DigestReport"; },
                         [](const DiskNotice&) { return "DiskNotice"; },
                         [](const RemovalNotice&) { return "RemovalNotice"; },
-[](const RepairRequest&) { return "RepairRequest"; },
-[](const RepairReply&) { return "RepairReply"; },
+                        [](const RepairRequest&) { return "RepairRequest"; },
+                        [](const RepairReply&) { return "RepairReply"; },
                     },
                     message);
 }

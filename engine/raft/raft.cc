@@ -58,6 +58,7 @@ Raft::Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered)
       rows_of_(recovered.start.rows_of) {
   REQUIRE(commit_ <= log_.last().index);
   is_restored_ = recovered.is_restored;
+  is_mode_stale_ = needs_state_;
 }
 
 void Raft::Start(StepContext& context) {

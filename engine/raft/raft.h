@@ -259,7 +259,7 @@ class Raft {
   bool replays() const { return applied_.index < acted_ || state_fault_ != StateFault::kNone; }
   // nullopt: it may have told its clients of a later one.
   std::optional<Standing> standing() const {
-    if (applied_.index < acted_ || state_fault_ == StateFault::kLost) return std::nullopt;
+    if (applied_.index < acted_ || is_mode_stale_) return std::nullopt;
     return StandingOf(mode_);
   }
   // What the node says of the namespace rests on that write: it says that the log had come to this mode. 0 = none has to.
@@ -433,6 +433,7 @@ class Raft {
   std::uint64_t generations_made_ = 0;  // in this boot
   bool needs_state_ = false;
   StateFault state_fault_ = StateFault::kNone;
+  bool is_mode_stale_ = false;  // `mode_` is from a state that was found lost at boot
   bool is_restored_ = false;
   int deferred_campaigns_ = 0;  // since a leader was last heard
   NodeId rows_of_;

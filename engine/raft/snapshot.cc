@@ -474,6 +474,7 @@ void Raft::OnGenerationSwitched(StepContext& context, const GenerationSwitched& 
   // Only now: until the switch, the host answers queries from the old state.
   SOMETIMES(state_fault_ == StateFault::kLost, "state.rebuilt_after_loss");
   state_fault_ = StateFault::kNone;
+  is_mode_stale_ = false;
   const Incoming done = *std::exchange(incoming_, std::nullopt);
   ReplyHolds(context, done.from, done.name);
 }

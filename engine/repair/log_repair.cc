@@ -17,8 +17,21 @@ Duration WaitForEntries(const Options& options) { return options.election_timeou
 // The other nodes need this node's replies to reach the same conclusion.
 Duration WaitBeforeStop(const Options& options) { return options.election_timeout_max * 8; }
 
+// The configurations that may be in force. The last one need not be committed.
+std::vector<Configuration> PossibleConfigurations(const Raft& raft) {
+  const Index commit = std::max(raft.commit(), raft.log().start().entry.index);
+  std::vector<Configuration> all = {raft.ConfigurationAt(commit).configuration};
+  for (const PlacedConfiguration& placed : raft.configurations()) {
+    if (placed.index > commit) all.push_back(placed.configuration);
+  }
+  return all;
+}
+
 NodeSet OtherMembers(const Raft& raft) {
-  NodeSet members = raft.configuration().Members();
+  NodeSet members;
+  for (const Configuration& configuration : PossibleConfigurations(raft)) {
+    for (const NodeId member : configuration.Members()) Insert(members, member);
+  }
   if (raft.leader() != NodeId()) Insert(members, raft.leader());
   Remove(members, raft.self());
   return members;
@@ -28,23 +41,27 @@ NodeSet OtherMembers(const Raft& raft) {
 
 bool LogRepair::IsPossible(const Logs& logs, const LogId& log) {
   const Raft& raft = logs.raft(log);
+  const Raft& system = logs.raft({kSystemGroup});
+  // An entry that is not applied yet may raise the version.
+  const bool may_have_version = logs.step().version >= kClusterVersion4 ||
+                                logs.step().is_version_stale ||
+                                system.applied() < system.log().last().index;
   return log.group != kSystemGroup && raft.configuration().HasVoterBesides(raft.self()) &&
-         (logs.step().version >= kClusterVersion4 || logs.step().is_version_stale);
+         may_have_version;
 }
 
 void LogRepair::VerifyAll(const Logs& logs) {
   for (const LogId& log : logs.All()) {
-    const auto [pass, is_new] = passes_.try_emplace(log);
-    pass->second.repeats = !is_new;
+    Pass& pass = passes_[log];
+    pass.repeats = pass.next != 0;
   }
 }
 
 void LogRepair::OnUnreadable(const LogId& log) {
-  const auto [found, is_new] = passes_.try_emplace(log);
-  Pass& pass = found->second;
+  Pass& pass = passes_[log];
   pass.has_waiting_reader = true;
   // At a hole the reader retries anyway. Otherwise its entry may lie behind the pass.
-  if (!is_new && !pass.hole) pass.repeats = true;
+  if (pass.next != 0 && !pass.hole) pass.repeats = true;
 }
 
 // ---- reading ---------------------------------------------------------------------------------------------------
@@ -55,7 +72,8 @@ void LogRepair::EndPasses(const Logs& logs) {
     auto& [log, pass] = *at;
     const std::optional<LogBounds> bounds = logs.BoundsOf(log);
     bool is_over = !bounds;
-    if (bounds && pass.read_at <= now) {
+    const bool is_reading = reading_ != PortRequest() && last_read_ == log;
+    if (bounds && !is_reading && pass.read_at <= now) {
       pass.end = std::min(pass.end.value_or(bounds->last), bounds->last);
       if (pass.next <= bounds->start) ContinueAt(pass, bounds->start + 1);
       if (pass.next > *pass.end) {
@@ -190,16 +208,17 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
       logs.step().now.mono - hole.found_at < WaitForEntries(logs.step().options))
     return;
 
+  const std::uint64_t in_own_state = logs.BoundsOf(log)->in_state;
   std::uint64_t in_peer_state = 0;
-  OriginPlace peer_start;
+  OriginPlace peer_start;  // the latest one that this node can compact to
   bool is_lacked = false;
   for (const auto& [member, reply] : hole.replies) {
     is_lacked = is_lacked || reply.verdict == RepairVerdict::kAbsent;
     if (reply.verdict != RepairVerdict::kInState) continue;
     in_peer_state = std::max(in_peer_state, reply.in_state);
-    if (reply.batch.before.seq > peer_start.seq) peer_start = reply.batch.before;
+    const OriginPlace& start = reply.batch.before;
+    if (start.seq > peer_start.seq && start.seq.value() <= in_own_state) peer_start = start;
   }
-  const std::uint64_t in_own_state = logs.BoundsOf(log)->in_state;
   // An origin's entries spread in order, so none of this node's later writes would reach a member that lacks this one.
   const bool blocks_writes = logs.IsOwnOrigin(log) && is_lacked && in_peer_state < number;
   if (in_own_state >= number && !blocks_writes) {
@@ -212,6 +231,9 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
     logs.RequestSnapshot(log);
     pass.repeats = true;
     ContinueAt(pass, in_peer_state + 1);
+  } else if (!log.is_raft() && pass.repeats) {
+    // Reading an origin's entry needs the one before it, which this pass may have stepped over.
+    ContinueAt(pass, logs.BoundsOf(log)->last + 1);
   } else if (have_all_replied) {
     CountHopelessRound(logs, log, hole);
   }
@@ -229,8 +251,11 @@ bool LogRepair::IsUncommitted(const Raft& raft, const Hole& hole) {
   };
   if (IsQuorum(raft.configuration(), lacks)) return true;
   // Of two voters, the other one is part of every majority.
-  const NodeSet others = OtherMembers(raft);
-  return raft.configuration_index() < index && std::all_of(others.begin(), others.end(), lacks);
+  const auto needs_another = [&](const Configuration& one) {
+    return one.HasVoterBesides(raft.self());
+  };
+  return std::ranges::all_of(OtherMembers(raft), lacks) &&
+         std::ranges::all_of(PossibleConfigurations(raft), needs_another);
 }
 
 void LogRepair::CountHopelessRound(const Logs& logs, const LogId& log, Hole& hole) {

@@ -125,7 +125,7 @@ void Logs::Compact(const LogId& log, const OriginPlace& peer_start) const {
   // The origin logs must continue a snapshot that is on its way.
   if (group.incoming() || group.needs_state()) return;
   eras_.Run(context_, *SlotOf(log), [&](Era& era, EraContext& in) {
-    era.TrimLogs(in, {.bytes = 0});
+    era.TrimLogs(in, {.bytes = 0, .lagging_bytes = 0});
     era.TrimLogTo(in, log.origin, peer_start);
   });
 }

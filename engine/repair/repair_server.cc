@@ -13,7 +13,7 @@ bool HoldsEntry(const Logs& logs, const LogId& log, const LogPosition& wanted) {
 }
 
 // Why this node cannot send the entry.
-RepairReply RefusalOf(const Logs& logs, const LogId& log, const LogPosition& wanted) {
+RepairReply ReplyWithoutEntry(const Logs& logs, const LogId& log, const LogPosition& wanted) {
   const Raft& raft = logs.raft(log);
   RepairReply reply{wanted, RepairVerdict::kAbsent, raft.term()};
   std::optional<LogBounds> bounds = logs.BoundsOf(log);
@@ -65,7 +65,8 @@ void RepairServer::Reply(const Logs& logs, const Queued& request, LogBatch batch
   if (!logs.BoundsOf({request.log.group})) return;  // the namespace was dropped
   Raft& raft = logs.raft(request.log);
   if (batch.size() == 0 || !logs.BoundsOf(request.log))
-    return raft.Send(logs.step(), request.from, RefusalOf(logs, request.log, request.wanted));
+    return raft.Send(logs.step(), request.from,
+                     ReplyWithoutEntry(logs, request.log, request.wanted));
   const PersistSeq after = logs.WriteOf(request.log, request.wanted.number + batch.size() - 1);
   raft.Send(logs.step(), request.from,
             RepairReply{request.wanted, RepairVerdict::kEntries, raft.term(), 0, std::move(batch)},

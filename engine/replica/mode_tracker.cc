@@ -32,6 +32,7 @@ void ModeTracker::Recover(const ReplicaView& view, const RecoveredGroup& group) 
       eras_.Add(view, key, members, group.origins, false);
     } else if (ended_.empty() || ended_.back().key != key) {
       ended_.push_back({key, group.applied.index});
+      flush_at_ = MonoTime();
     }
   }
 }

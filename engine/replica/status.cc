@@ -22,8 +22,10 @@ EraFigures MeasureEra(const ReplicaView& view, Now now, const Raft& raft, const 
 std::size_t CountHolders(const Raft& raft, const Era* era, const Payload& token, Index commit) {
   Token seen;
   // The state that an era begins with contains all writes of earlier eras.
-  if (era != nullptr && Decode(token.bytes(), seen))
+  if (raft.mode().mode == Mode::kEventual && Decode(token.bytes(), seen)) {
+    if (era == nullptr) return 0;  // the state was discarded
     return era->HoldersOf(seen.era == era->era() ? seen.seen : VersionVector());
+  }
   // The voters may have changed since the write was committed.
   const Index decided = std::max(commit, raft.log().start().entry.index);
   const std::size_t majority =

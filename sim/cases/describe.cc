@@ -115,7 +115,8 @@ std::string Text(const Input& input) {
           },
           [](const LogDamaged&) { return std::string("the log's files are damaged"); },
           [](const StateDamaged& in) {
-            return absl::StrCat(quorate::Show(in.group), " state of generation ", in.generation.value(), " is damaged");
+            return absl::StrCat(quorate::Show(in.group), " state of generation ",
+                                in.generation.value(), " is damaged");
           },
           [](const LogRead& in) {
             return absl::StrCat(quorate::Show(in.group), " entries ", in.first.value(), "+",

@@ -195,7 +195,8 @@ void Fields(auto& io, Is<RecoveredSizes> auto& x) {
   io(group, era, origin, bytes);
 }
 void Fields(auto& io, Is<Recovered> auto& x) {
-  auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes, is_removed, has_unreadable_entries] = x;
+  auto& [identity, last_boot, groups, time_floor_ms, expired_before_ms, sizes, is_removed,
+         has_unreadable_entries] = x;
   io(identity, last_boot, groups);
   const bool has_sizes = !sizes.empty() || is_removed || has_unreadable_entries;
   if (io.HasMore(time_floor_ms != 0 || expired_before_ms != 0 || has_sizes))

@@ -83,10 +83,11 @@ absl::StatusOr<std::optional<std::string>> CheckedKv::GetBoth(const Readers& rea
   const std::optional<std::string> expected = *readers.reference.Get(key);
   if (value.ok() && value->has_value() && readers.corrupt_keys.contains(std::string(key)))
     *value = expected;
-  verdicts_.Expect(Check::kBackendResult, !IsCompared(key) || (value.ok() && *value == expected), [&] {
-    return absl::StrCat(name_, " does not return the last write of key ", HexKey(key),
-                        ErrorSuffix(value.status()));
-  });
+  verdicts_.Expect(Check::kBackendResult, !IsCompared(key) || (value.ok() && *value == expected),
+                   [&] {
+                     return absl::StrCat(name_, " does not return the last write of key ",
+                                         HexKey(key), ErrorSuffix(value.status()));
+                   });
   return value;
 }
 

@@ -48,7 +48,8 @@ class CheckedKv : public Kv {
   // reference store at that write.
   // With `Losses::kExcused` a mismatch is no violation. Returns whether the rows match.
   enum class Losses : std::uint8_t { kForbidden, kExcused };
-  bool CrashReferenceTo(const absl::StatusOr<const KvReader*>& recovered, Losses losses = Losses::kForbidden);
+  bool CrashReferenceTo(const absl::StatusOr<const KvReader*>& recovered,
+                        Losses losses = Losses::kForbidden);
 
  private:
   class View;
@@ -63,7 +64,9 @@ class CheckedKv : public Kv {
   absl::StatusOr<KvPage> ScanBoth(const Readers& readers, std::string_view from,
                                   std::optional<std::string_view> to, KvLimit limit) const;
 
-  bool IsCompared(std::string_view key) const { return is_protected_ == nullptr || is_protected_(key); }
+  bool IsCompared(std::string_view key) const {
+    return is_protected_ == nullptr || is_protected_(key);
+  }
   bool MatchesReference(std::span<const KvRow> rows) const;
 
   Verdicts& verdicts_;

@@ -37,7 +37,10 @@ void EdgeChecks::OnAccepted(NodeId node, bool log_lost) {
 
 void EdgeChecks::OnRecoveredTwice(NodeId node, const Recovered& first, const Recovered& second) {
   verdicts_.Expect(Check::kRecoveredTwice, first == second, [&] {
-    return absl::StrCat(Name(node), " recovers a different state the second time");
+    return absl::StrCat(Name(node), " recovers a different state the second time, in its ",
+                        first.groups != second.groups ? "groups"
+                        : first.sizes != second.sizes ? "entries"
+                                                      : "other metadata");
   });
 }
 

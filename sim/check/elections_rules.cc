@@ -189,13 +189,14 @@ void Elections::CheckFollows(const StepOf& step, const GroupView& view, const Se
   });
 }
 
-// Within its term a leader leaves by its own timer (no quorum, no disk), when it is voted out, or to discard a
+// Within its term a leader leaves by its own timer (no quorum, no disk, no state), when it is voted out, or to discard a
 // damaged entry.
 void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Seat& seat) {
   if (seat.role != Role::kLeader || view.term != seat.term) return;
-  const bool repairs = step.frame != nullptr && std::ranges::any_of(step.frame->messages, [](const PeerMessage& one) {
-    return std::holds_alternative<RepairReply>(one.message);
-  });
+  const bool repairs = step.frame != nullptr &&
+                       std::ranges::any_of(step.frame->messages, [](const PeerMessage& one) {
+                         return std::holds_alternative<RepairReply>(one.message);
+                       });
   const bool may = view.role == Role::kLeader || step.wakes || !Votes(view, step.id) || repairs;
   Expect(Check::kRoles, step, view, may,
          [&] { return absl::StrCat("steps down without a reason"); });
@@ -207,7 +208,8 @@ void Elections::CheckLeaving(const StepOf& step, const GroupView& view, const Se
              step.node.now - one.followed < OptionsOf(step.node).election_timeout_max;
     });
   });
-  Expect(Check::kRoles, step, view, !followed || IsStalled(step.node, Duration()),
+  Expect(Check::kRoles, step, view,
+         !followed || IsStalled(step.node, Duration()) || view.has_lost_state,
          [&] { return absl::StrCat("steps down although a quorum follows it"); });
 }
 

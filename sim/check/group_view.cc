@@ -54,7 +54,9 @@ void ViewOf(const Raft& raft, GroupView& view) {
 }
 
 NodeView ViewOf(const Replica& replica) {
-  return {.stopped = replica.stopped(), .requests_under_way = replica.requests_under_way(), .is_repairing_log = replica.log_repair().is_active()};
+  return {.stopped = replica.stopped(),
+          .requests_under_way = replica.requests_under_way(),
+          .is_repairing_log = replica.log_repair().is_active()};
 }
 
 }  // namespace quorate::sim

@@ -120,9 +120,9 @@ enum class Check : std::uint8_t {
   kAlarmHasCause,           // ALARM-2
   kNewVotersAreHeard,       // MEMBER-1
   kRemovedNodeRefuses,      // MEMBER-2
-  kRepairInTime,  // REPAIR-1
-  kStopsOnlyWithoutCopy,  // REPAIR-2
-  kRepairRestoresEntry,  // REPAIR-3
+  kRepairInTime,            // REPAIR-1
+  kStopsOnlyWithoutCopy,    // REPAIR-2
+  kRepairRestoresEntry,     // REPAIR-3
   kDigestOfContent,         // SCAN-1
   kLogMakesState,           // SCAN-2
   kNothingLeft,             // SCAN-3

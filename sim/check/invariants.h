@@ -235,7 +235,8 @@ class Invariants {
     std::optional<Arrival> arrival;      // of the frame that came last
     std::set<PortRequest> damaged_reads;
     bool damage_read = false;  // by the state-machine work that is being done
-    PortRequest flush;         // of the map, under way; 0: none
+    bool is_repairing_log = false;
+    PortRequest flush;  // of the map, under way; 0: none
     bool ever_booted = false;
     bool up = false;
     bool disk_failed = false;

@@ -180,6 +180,9 @@ void Invariants::CheckDamage(StepOf& step, const NodeView& whole) {
       return view.has_lost_state && group.value_or(view.group) == view.group;
     });
   };
+  // The step that finds a hole can also fill it and end the repair.
+  const bool was_repairing = std::exchange(node.is_repairing_log, whole.is_repairing_log);
+  const bool repairs_log = was_repairing || whole.is_repairing_log;
   if (step.input == nullptr) {
     if (std::exchange(node.damage_read, false)) {
       Expect(Check::kCorruptionStops, whole.stopped || has_lost_state(std::nullopt), [&] {
@@ -207,11 +210,12 @@ void Invariants::CheckDamage(StepOf& step, const NodeView& whole) {
   if (const auto* read = std::get_if<LogRead>(step.input)) {
     // What was compacted or truncated while it was being read is not missed: nobody needs it any more.
     const bool held = node.disk.written(SlotOf(read->group)).At(read->first) != nullptr;
-    judge(node.damaged_reads.erase(read->id) > 0, read->ok, /*must_stop=*/held && !whole.is_repairing_log);
+    judge(node.damaged_reads.erase(read->id) > 0, read->ok,
+          /*must_stop=*/held && !repairs_log);
   } else if (const auto* run = std::get_if<OriginRead>(step.input)) {
     const Seat& seat = SeatOf(node, SlotOf(run->group));
     judge(node.damaged_reads.erase(run->id) > 0, run->ok,
-          /*must_stop=*/!seat.dropped && run->era >= seat.era && !whole.is_repairing_log &&
+          /*must_stop=*/!seat.dropped && run->era >= seat.era && !repairs_log &&
               !eras_.HasLostMap(step.id));
   } else if (const auto* damaged = std::get_if<StateDamaged>(step.input)) {
     by_work(/*ok=*/false, /*must_stop=*/!has_lost_state(damaged->group) &&
@@ -227,7 +231,8 @@ void Invariants::CheckDamage(StepOf& step, const NodeView& whole) {
   } else if (const auto* answered = std::get_if<Answered>(step.input)) {
     by_work(answered->ok, /*must_stop=*/true);
   } else if (const auto* switched = std::get_if<GenerationSwitched>(step.input)) {
-    by_work(switched->ok, /*must_stop=*/!has_lost_state(switched->group) && ViewOf(step.views, switched->group) != nullptr);
+    by_work(switched->ok, /*must_stop=*/!has_lost_state(switched->group) &&
+                              ViewOf(step.views, switched->group) != nullptr);
   } else if (const auto* opened = std::get_if<SnapshotOpened>(step.input)) {
     by_work(opened->ok, /*must_stop=*/false);
   } else if (const auto* chunk = std::get_if<ChunkRead>(step.input)) {

@@ -209,9 +209,11 @@ void Invariants::CheckRepair(StepOf& step, const RepairEntries& repair) {
   Index at = repair.first;
   for (const Entry& entry : repair.entries) {
     const std::optional<std::uint64_t> before = image.PrefixAt(quorate::Before(at));
-    Expect(Check::kRepairRestoresEntry, before && image.PrefixAt(at) == PrefixAfter(*before, entry), [&] {
-      return absl::StrCat(Where(step.id, slot), "repairs entry ", at.value(), " with a different one");
-    });
+    Expect(Check::kRepairRestoresEntry, before && image.PrefixAt(at) == PrefixAfter(*before, entry),
+           [&] {
+             return absl::StrCat(Where(step.id, slot), "repairs entry ", at.value(),
+                                 " with a different one");
+           });
     at = Next(at);
   }
 }

@@ -99,7 +99,8 @@ const char* MeaningOf(Check check) {
       return "after a failed sync the node acknowledges nothing until it restarts";
     case Check::kCorruptionStops:
       return "corruption is detected when it is read: no store returns a corrupt row as valid, no "
-             "reply based on one reports success, and a node that cannot read its store repairs it or stops";
+             "reply based on one reports success, and a node that cannot read its store repairs it "
+             "or stops";
     case Check::kRecoveredTwice:
       return "recovering twice gives the same result";
     case Check::kExactlyOnce:

@@ -13,11 +13,14 @@ namespace {
 
 constexpr std::int64_t kShortest = 1'000;  // that a fault lasts
 const char* SiteOf(std::uint8_t kind) {
-  static constexpr const char* kNames[] = {
-      "process.crash",   "process.pause",        "network.partition", "network.clog",
-      "network.swizzle", "network.disconnect",   "disk.full",         "disk.stall",
-      "disk.slow",       "clock.step",           "clock.freeze",      "process.aimed_crash",
-      "process.image",   "network.foreign_hello", "disk.damage"};
+  static constexpr const char* kNames[] = {"process.crash",     "process.pause",
+                                           "network.partition", "network.clog",
+                                           "network.swizzle",   "network.disconnect",
+                                           "disk.full",         "disk.stall",
+                                           "disk.slow",         "clock.step",
+                                           "clock.freeze",      "process.aimed_crash",
+                                           "process.image",     "network.foreign_hello",
+                                           "disk.damage"};
   return kNames[kind];
 }
 

@@ -73,7 +73,7 @@ bool Faults::Lasts(const Action& action) {
                           [](const WriteErrorAction&) { return false; },
                           [](const MapErrorAction&) { return false; },
                           [](const CorruptAction&) { return false; },
-[](const DamageAction&) { return false; },
+                          [](const DamageAction&) { return false; },
                           [](const ImageAction&) { return false; },
                           [](const ForeignHelloAction&) { return false; },
                           [](const OldImageAction&) { return false; },

@@ -15,7 +15,8 @@ constexpr std::uint64_t kMaxRowsInBlock = 8;
 constexpr std::size_t kScrubStepBytes = 2048;
 
 // One of the rows from `first` on, and those after it that share its block.
-std::vector<std::string> BlockOf(const KvImage& rows, const std::string& first, std::uint64_t salt) {
+std::vector<std::string> BlockOf(const KvImage& rows, const std::string& first,
+                                 std::uint64_t salt) {
   auto at = rows.lower_bound(first);
   const auto count = static_cast<std::uint64_t>(std::distance(at, rows.end()));
   if (count == 0) return {};
@@ -41,7 +42,9 @@ bool CorruptAll(MemKv& store, const std::vector<std::string>& keys, std::uint64_
   return any;
 }
 
-bool HasOutlines(const KvImage& log) { return log.contains(GroupKey(LogTag::kOutline, kSystemGroup)); }
+bool HasOutlines(const KvImage& log) {
+  return log.contains(GroupKey(LogTag::kOutline, kSystemGroup));
+}
 
 }  // namespace
 
@@ -74,7 +77,8 @@ DiskDamage::Findings DiskDamage::ScrubStep() {
   pass_has_found_damage_ = pass_has_found_damage_ || !step.damage.ok();
   if (!step.ends_pass) return {.in_log = !step.damage.ok(), .in_states = {}};
   is_scrubbing_ = false;
-  Findings found{std::exchange(pass_has_found_damage_, false) || !disk_.log.corrupt_keys().empty(), {}};
+  Findings found{std::exchange(pass_has_found_damage_, false) || !disk_.log.corrupt_keys().empty(),
+                 {}};
   for (const std::string& key : disk_.map.corrupt_keys()) {
     if (const std::optional<MapSpace> space = ParseMapSpace(key)) found.in_states.push_back(*space);
   }

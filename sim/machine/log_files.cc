@@ -58,9 +58,9 @@ LogFiles::LogFiles() {
 }
 
 absl::StatusOr<std::unique_ptr<MirroredKv>> LogFiles::Open(std::size_t segment_bytes) {
-  return MirroredKv::Open(std::make_unique<Handle>(*this, Set::kMain),
-                          std::make_unique<Handle>(*this, Set::kMirror),
-                          {.segment_bytes = segment_bytes, .mirror_segment_bytes = kMirrorSegmentBytes});
+  return MirroredKv::Open(
+      std::make_unique<Handle>(*this, Set::kMain), std::make_unique<Handle>(*this, Set::kMirror),
+      {.segment_bytes = segment_bytes, .mirror_segment_bytes = kMirrorSegmentBytes});
 }
 
 void LogFiles::Complete(std::uint64_t count) {

@@ -110,8 +110,9 @@ std::optional<RecoveredNode> Machine::Recover(MapStore& map) {
   }
   for (const RecoveredGroup& group : node->recovered.groups) {
     if (!IsStateLost(group)) continue;
-    shared_.edges.OnStoreOpened(id_, deceived_ || lost_ == Loss::kMap || disk_damage_.IsInState(group.group),
-                                absl::DataLossError("the state store is older than the log"));
+    shared_.edges.OnStoreOpened(
+        id_, deceived_ || lost_ == Loss::kMap || disk_damage_.IsInState(group.group),
+        absl::DataLossError("the state store is older than the log"));
   }
   return *std::move(node);
 }
@@ -156,7 +157,8 @@ void Machine::Boot() {
       shared_.injected.Add("process.old_release");
     shared_.Watch([&](Invariants& watch) {
       // Recovery has read every row of the log.
-      watch.OnLogRead(id_, PortRequest(), !disk_.log.corrupt_keys().empty(), !node->recovered.has_unreadable_entries);
+      watch.OnLogRead(id_, PortRequest(), !disk_.log.corrupt_keys().empty(),
+                      !node->recovered.has_unreadable_entries);
       watch.OnBoot(id_, node->recovered, boot);
       watch.OnOptions(id_, options);
       shared_.membership.OnBoot(id_, node->recovered);
@@ -386,7 +388,9 @@ bool Machine::OnScrub() {
 bool Machine::NeedsRepair() const {
   if (disk_damage_.remains()) return true;
   if (process_ == nullptr) return false;
-  const auto needs_state = [](const auto& one) { return one.second.needs_state() || one.second.state_fault() == StateFault::kLost; };
+  const auto needs_state = [](const auto& one) {
+    return one.second.needs_state() || one.second.state_fault() == StateFault::kLost;
+  };
   return replica()->log_repair().is_active() ||
          (disk_damage_.has_struck() && std::ranges::any_of(replica()->groups(), needs_state));
 }

@@ -72,8 +72,7 @@ absl::Status SegmentBackend::Write(KvBatch batch) {
   if (!injected.ok()) return status;
   const SimFiles::Counts& after = files_.main().counts();
   // A write syncs only to start a segment, and reads only to move rows out of the oldest one.
-  unsynced_.push_back(
-      {reference().written(), begin, files_.issued(), after.syncs > before.syncs});
+  unsynced_.push_back({reference().written(), begin, files_.issued(), after.syncs > before.syncs});
   if (after.reads > before.reads) Mark(shared_, "segment.cleaned");
   if (after.reuses > before.reuses) Mark(shared_, "segment.file_reused");
   return status;
@@ -147,17 +146,19 @@ void SegmentBackend::Crash(std::uint64_t keep) {
   files_.Complete(first);
   if (keep > 0 && !was_killed_) files_.WriteBack();
   files_.Complete(crash_at);
-  const bool is_mirror_behind = is_opening_ || (!was_killed_ && !is_mirror_synced_) ||
-  (crash_at > synced && (!was_killed_ || files_.has_mirror_operation_in_flight()));
+  const bool is_mirror_behind =
+      is_opening_ || (!was_killed_ && !is_mirror_synced_) ||
+      (crash_at > synced && (!was_killed_ || files_.has_mirror_operation_in_flight()));
   was_torn_ = files_.Kill(choice);
   if (!was_killed_ && files_.CutPower(choice)) was_torn_ = true;
 
   // The checkers need to know now what survived. The next boot recovers from the untouched files.
   LogFiles copy = files_;
-  const absl::StatusOr<std::unique_ptr<MirroredKv>> log =
-      copy.Open(segment_bytes_);
+  const absl::StatusOr<std::unique_ptr<MirroredKv>> log = copy.Open(segment_bytes_);
   const bool may_lose_metadata = is_main_damaged_ && (is_mirror_damaged_ || is_mirror_behind);
-  has_lost_metadata_ = !CrashReferenceTo(log.ok() ? absl::StatusOr<const KvReader*>(log->get()) : log.status(), may_lose_metadata ? Losses::kExcused : Losses::kForbidden);
+  has_lost_metadata_ =
+      !CrashReferenceTo(log.ok() ? absl::StatusOr<const KvReader*>(log->get()) : log.status(),
+                        may_lose_metadata ? Losses::kExcused : Losses::kForbidden);
 }
 
 // ---- the write buffer ----------------------------------------------------------------------------------

@@ -31,8 +31,9 @@ struct Copy {
   bool HasInState(const EntryName& entry) const {
     if (state == nullptr) return false;
     if (entry.origin == OriginId()) return state->applied().index.value() >= entry.number;
-    return state->mode().era > entry.era || (state->mode().era == entry.era &&
-                                             state->merged().Of(entry.origin).value() >= entry.number);
+    return state->mode().era > entry.era ||
+           (state->mode().era == entry.era &&
+            state->merged().Of(entry.origin).value() >= entry.number);
   }
   bool HasCompacted(const EntryName& entry) const {
     if (entry.origin == OriginId()) return start.value() >= entry.number;
@@ -57,6 +58,9 @@ Copy CopyOf(Shared& shared, const Machine& machine, GroupId group) {
   if (machine.HasIntactState(group)) copy.state = machine.host()->machine(group);
   copy.start = raft.log().start().entry.index;
   const std::uint32_t seed = SeedOf(machine.replica()->identity());
+  // An unreadable entry has no row at all once the log has moved to another generation.
+  for (Index at = Next(copy.start); at <= raft.log().last().index; at = Next(at))
+    copy.entries[{0, {}, at.value(), raft.log().TermAt(at).value_or(Term())}] = false;
   for (const auto& [key, value] : machine.disk().log.rows()) {
     const std::optional<LogKey> row = ParseLogKey(key);
     if (!row || row->tag < LogTag::kOrigins || row->group != group) continue;
@@ -83,8 +87,9 @@ bool IsLost(const Shared& shared, GroupId group, const std::vector<Copy>& copies
     return any([&](const Copy& one) { return one.node == node && one.Lacks(entry); });
   };
   const std::vector<NodeSet> voter_sets = shared.members.VoterSets(group);
-  if (entry.origin == OriginId() &&
-      std::ranges::all_of(voter_sets, [&](const NodeSet& voters) { return HasMajority(voters, lacks); }))
+  if (entry.origin == OriginId() && std::ranges::all_of(voter_sets, [&](const NodeSet& voters) {
+        return HasMajority(voters, lacks);
+      }))
     return false;
   if (!any([&](const Copy& one) { return one.is_voter && one.HasInState(entry); })) return true;
   if (entry.origin == OriginId() || any([&](const Copy& one) { return one.HasCompacted(entry); }))

@@ -158,7 +158,8 @@ void Phases::EnterElect() {
 
 bool Phases::LookAtRepair() {
   const bool scrubs = shared_.now() >= scrub_at_;
-  if (scrubs) scrub_at_ = shared_.now() + 4 * shared_.config.cluster.options.election_timeout_max.ns;
+  if (scrubs)
+    scrub_at_ = shared_.now() + 4 * shared_.config.cluster.options.election_timeout_max.ns;
   std::optional<std::string> missing;
   for (const NodeId node : core_) {
     Machine& machine = At(node);

@@ -85,11 +85,12 @@ std::vector<NodeId> Phases::ScriptedCore(const std::vector<NodeId>& able) {
 
 void Phases::GiveUp(const std::vector<NodeId>& able) {
   Excuse excuse;
-  ExcuseFacts facts{.nodes = machines_.size(),
-                    .damage_is_configured = DamageIsConfigured(shared_.config) || shared_.has_repairable_damage,
-                    .event = shared_.verdicts.event(),
-                    .now_ns = shared_.now(),
-                    .voters = {}};
+  ExcuseFacts facts{
+      .nodes = machines_.size(),
+      .damage_is_configured = DamageIsConfigured(shared_.config) || shared_.has_repairable_damage,
+      .event = shared_.verdicts.event(),
+      .now_ns = shared_.now(),
+      .voters = {}};
   for (const GroupId group : shared_.members.groups()) {
     for (const NodeSet& voters : shared_.members.VoterSets(group)) {
       facts.voters.emplace_back(group, std::vector<NodeId>(voters.begin(), voters.end()));

@@ -51,7 +51,8 @@ void Phases::LookAtCalm() {
     if (since) oldest = std::min(oldest.value_or(*since), *since);
   };
   for (const std::unique_ptr<Machine>& machine : machines_) {
-    look.all_serve = look.all_serve && machine->serving() && !machine->paused() && !machine->NeedsRepair();
+    look.all_serve =
+        look.all_serve && machine->serving() && !machine->paused() && !machine->NeedsRepair();
     if (!machine->serving()) continue;
     look.work_waits = look.work_waits || machine->host()->HasWork();
     for (const auto& [group, raft] : machine->replica()->groups()) {

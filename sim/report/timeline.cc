@@ -58,11 +58,12 @@ std::vector<std::uint32_t> NodesIn(std::string_view text) {
 FaultSpan::Kind KindOfFault(std::string_view name) {
   using Kind = FaultSpan::Kind;
   static constexpr std::pair<std::string_view, Kind> kWords[] = {
-      {"down", Kind::kDown},          {"pause", Kind::kPaused},    {"clock", Kind::kClock},
-      {"disk", Kind::kDisk},          {"sync", Kind::kDisk},       {"_error", Kind::kDisk},
-      {"corrupt", Kind::kDisk}, {"damage", Kind::kDisk},       {"network", Kind::kNetwork}, {"partition", Kind::kNetwork},
-      {"isolate", Kind::kNetwork},    {"cut", Kind::kNetwork},     {"clog", Kind::kNetwork},
-      {"disconnect", Kind::kNetwork}, {"swizzle", Kind::kNetwork}, {"outside", Kind::kNetwork}};
+      {"down", Kind::kDown},         {"pause", Kind::kPaused},       {"clock", Kind::kClock},
+      {"disk", Kind::kDisk},         {"sync", Kind::kDisk},          {"_error", Kind::kDisk},
+      {"corrupt", Kind::kDisk},      {"damage", Kind::kDisk},        {"network", Kind::kNetwork},
+      {"partition", Kind::kNetwork}, {"isolate", Kind::kNetwork},    {"cut", Kind::kNetwork},
+      {"clog", Kind::kNetwork},      {"disconnect", Kind::kNetwork}, {"swizzle", Kind::kNetwork},
+      {"outside", Kind::kNetwork}};
   for (const auto& [word, kind] : kWords) {
     if (name.find(word) != std::string_view::npos) return kind;
   }

@@ -319,7 +319,7 @@ const char* NameOf(const Action& action) {
                           [](const WriteErrorAction&) { return "write_error"; },
                           [](const MapErrorAction&) { return "map_error"; },
                           [](const CorruptAction&) { return "corrupt"; },
-[](const DamageAction&) { return "damage"; },
+                          [](const DamageAction&) { return "damage"; },
                           [](const ImageAction&) { return "image"; },
                           [](const OldImageAction&) { return "old_image"; },
                           [](const LyingSyncAction&) { return "lying_sync"; },

@@ -492,11 +492,11 @@ std::string WriteEntry(const ScheduleEntry& entry) {
                      store(action.store);
                      out.AddIf(action.nth > 0, "nth", std::to_string(action.nth));
                    },
-[&](const DamageAction& action) {
-node(action);
-store(action.store);
-out.AddIf(action.salt > 0, "salt", std::to_string(action.salt));
-},
+                   [&](const DamageAction& action) {
+                     node(action);
+                     store(action.store);
+                     out.AddIf(action.salt > 0, "salt", std::to_string(action.salt));
+                   },
                    [&](const ImageAction& action) { node(action); },
                    [&](const OldImageAction& action) { node(action); },
                    [&](const LyingSyncAction& action) { node(action); },

@@ -125,7 +125,7 @@ class NodeRemoval {
                             [&](WriteErrorAction& it) { return on(it); },
                             [&](MapErrorAction& it) { return on(it); },
                             [&](CorruptAction& it) { return on(it); },
-[&](DamageAction& it) { return on(it); },
+                            [&](DamageAction& it) { return on(it); },
                             [&](ImageAction& it) { return on(it); },
                             [&](OldImageAction& it) { return on(it); },
                             [&](LyingSyncAction& it) { return on(it); },

@@ -6,11 +6,11 @@
 // Threads: one a run. Errors: none.
 #pragma once
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <vector>
-#include <functional>
 
 #include "sim/check/connections.h"
 #include "sim/check/edges.h"

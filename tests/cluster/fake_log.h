@@ -4,10 +4,10 @@
 //   test says (a prefix: a middle is never lost). `Recover` folds them, by code of its own.
 #pragma once
 #include <map>
-#include <span>
-#include <vector>
 #include <set>
+#include <span>
 #include <tuple>
+#include <vector>
 
 #include "engine/base/match.h"
 #include "engine/catalogue.h"
@@ -58,7 +58,9 @@ class FakeLog final : public LogPort {
   bool is_damaged() const { return !damaged_.empty(); }
   // The last batches that held an entry are gone, although they were durable. Requires: after a crash.
   void LoseLastAppend() {
-    const auto appends = [](const LogRecord& one) { return std::holds_alternative<AppendEntries>(one); };
+    const auto appends = [](const LogRecord& one) {
+      return std::holds_alternative<AppendEntries>(one);
+    };
     while (std::ranges::none_of(batches_.back(), appends)) batches_.pop_back();
     batches_.pop_back();
     durable_ = first_of_boot_ = batches_.size();
@@ -78,7 +80,9 @@ class FakeLog final : public LogPort {
     std::size_t bytes = 0;
     for (Index at = request.first; at <= request.last; at = Next(at)) {
       const auto entry = group->second.entries.find(at);
-      if (entry == group->second.entries.end() || damaged_.contains({request.group, {}, at.value()})) break;
+      if (entry == group->second.entries.end() ||
+          damaged_.contains({request.group, {}, at.value()}))
+        break;
       bytes += CostOf(entry->second);
       if (!read.entries.empty() && bytes > request.max_bytes) break;
       read.entries.push_back(entry->second);
@@ -99,7 +103,8 @@ class FakeLog final : public LogPort {
                     .before = PlaceOf(log, request.first.value() - 1),
                     .entries = {}};
     for (std::uint64_t at = request.first.value();
-         at <= request.last.value() && !damaged_.contains({request.group, request.origin, at}); ++at)
+         at <= request.last.value() && !damaged_.contains({request.group, request.origin, at});
+         ++at)
       read.entries.push_back(log.entries.at(at - 1 - log.before.seq.value()));
     read.ok = !read.entries.empty();
     return read;
@@ -225,7 +230,7 @@ class FakeLog final : public LogPort {
                          log.skipped = r.skips;
                        },
                        [](const RepairEntries&) {},
-[](const RepairOrigin&) {},
+                       [](const RepairOrigin&) {},
                        [&](const DropGroup& r) { image.groups.erase(r.group); },
                        [&](const ActInMode& r) { image.groups[r.group].acted = r.index; },
                        [&](const DropEra& r) {

@@ -22,7 +22,8 @@ class Repair : public testing::Test {
   }
 
   Outcome OutcomeOf(RequestId id) {
-    for (int i = 0; i < 300 && cluster_.AnswerTo(id) == nullptr; ++i) cluster_.Run(Milliseconds(10));
+    for (int i = 0; i < 300 && cluster_.AnswerTo(id) == nullptr; ++i)
+      cluster_.Run(Milliseconds(10));
     return cluster_.AnswerTo(id)->outcome;
   }
   // Returns the index of its entry.
@@ -152,6 +153,39 @@ TEST_F(Repair, AnEntryOfAnOriginIsFetched) {
     EXPECT_FALSE(cluster_.log(node).is_damaged());
     for (const char* key : {"a", "b", "c"}) EXPECT_TRUE(Has(node, key, kEventual));
   }
+}
+
+TEST_F(Repair, AnIntactEntryAfterAHoleIsNotTakenForLost) {
+  CreateEventual();
+  Write(kC, "spread", kEventual);
+  cluster_.Run(Seconds(1));
+  cluster_.Isolate(kC);
+  Write(kC, "alone", kEventual);
+  cluster_.log(kC).Damage(kEventual, 1, ReplicaOf(kC).era(kEventual)->own());
+  cluster_.Restart(kC);
+  cluster_.Run(Seconds(5));
+  cluster_.Heal();
+  cluster_.Run(Seconds(20));
+  EXPECT_FALSE(cluster_.host(kC)->stopped());
+  EXPECT_TRUE(Has(kA, "alone", kEventual));
+}
+
+TEST_F(Repair, ANodeWhoseOriginLogHasForkedStopsEvenIfItsBranchIsLonger) {
+  CreateEventual();
+  const FakeLog old_log = cluster_.log(kC);
+  Write(kC, "forgotten", kEventual);
+  cluster_.Run(Seconds(1));
+  cluster_.Crash(kC);
+  cluster_.log(kC) = old_log;
+  cluster_.log(kC).Crash(0);
+  cluster_.Isolate(kC);
+  cluster_.Boot(kC);
+  cluster_.Run(Seconds(2));
+  for (const char* key : {"a", "b", "c"}) Write(kC, key, kEventual);
+  cluster_.Heal();
+  cluster_.Run(Seconds(3));
+  EXPECT_EQ(ReplicaOf(kC).stop_reason(), StopReason::kDataLoss);
+  for (const NodeId node : {kA, kB}) EXPECT_TRUE(Has(node, "forgotten", kEventual));
 }
 
 TEST_F(Repair, AFollowerThatHasLostAnAcknowledgedEntryCatchesUpUnderTheSameLeader) {

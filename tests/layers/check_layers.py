@@ -27,7 +27,7 @@ DATA_LAYERS = ['rows', 'history', 'kv']
 # The parts of engine/replica/, with the stems of their files.
 REPLICA_PARTS = {
     'group': ['catalogue_applier', 'context', 'disk_monitor', 'group_set', 'write_tracker'],
-    'repair': ['digest_exchange', 'digest_tally'],
+    'digest': ['digest_exchange', 'digest_tally'],
     'era': ['era_output', 'era_slot', 'era_table', 'mode_tracker'],
     'expiry': ['expiry_driver'],
     'status': ['status'],
@@ -43,9 +43,9 @@ REPLICA_PART_OF = {stem: part for part, stems in REPLICA_PARTS.items() for stem 
 ENGINE_LAYERS = [
     {'base'},
     {'core'},
-    {'group', 'repair'},
+    {'group', 'digest'},
     {'era', 'expiry', 'status'},
-    {'request', 'switch', 'membership', 'notice', 'budget'},
+    {'request', 'switch', 'membership', 'notice', 'budget', 'repair'},
     {'heartbeat', 'balance'},
     {'replica'},
     {'health'},
@@ -138,7 +138,7 @@ def engine_part(path):
     if first == 'replica':
         return REPLICA_PART_OF.get(rest[0].split('.')[0], f'replica/{rest[0]}')
     if rest:
-        return 'core' if first in ENGINE_CORE else first
+        return 'core' if first in ENGINE_CORE or rest == ['message.h'] else first
     stem = first.split('.')[0]
     return stem if stem in {'replica', 'host'} else 'core'
 

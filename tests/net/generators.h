@@ -235,7 +235,7 @@ inline constexpr std::size_t NumberOfMessageKinds() { return std::variant_size_v
 
 // Requires: kind < NumberOfMessageKinds(). The kinds have the order of `Message`.
 inline Message MessageOfKind(std::size_t kind) {
-  static_assert(NumberOfMessageKinds() == 24, "draw the new kind of message too");
+  static_assert(NumberOfMessageKinds() == 26, "draw the new kind of message too");
   switch (kind) {
     case 0:
       return VoteRequest{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kTransferVote),
@@ -302,10 +302,13 @@ inline Message MessageOfKind(std::size_t kind) {
     case 24:
       return RepairRequest{AnyLogPosition()};
     case 25: {
-      RepairReply reply{AnyLogPosition(), AnyEnum(RepairVerdict::kEntries, RepairVerdict::kAbsent), Any<Term>(), AnyU64()};
+      RepairReply reply{AnyLogPosition(), AnyEnum(RepairVerdict::kEntries, RepairVerdict::kAbsent),
+                        Any<Term>(), AnyU64()};
       reply.batch.before = AnyOriginPlace();
-      for (std::size_t left = AnySize(3); left > 0; --left) reply.batch.entries.push_back(AnyEntry());
-      for (std::size_t left = AnySize(3); left > 0; --left) reply.batch.origin_entries.push_back(AnyOriginEntry());
+      for (std::size_t left = AnySize(3); left > 0; --left)
+        reply.batch.entries.push_back(AnyEntry());
+      for (std::size_t left = AnySize(3); left > 0; --left)
+        reply.batch.origin_entries.push_back(AnyOriginEntry());
       return reply;
     }
     default:

@@ -16,7 +16,7 @@ PORT = 16030
 
 class DamageTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT, size=1))
+        self.cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT, size=1, scrub_rate_mb=0))
         self.cluster.create(NODE)
         with self.cluster.client(1) as client:
             for first in range(0, 2000, 100):

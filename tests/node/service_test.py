@@ -127,7 +127,7 @@ class ServiceTest(unittest.TestCase):
         node.terminate()
         node.wait()
         copy = self.folder / 'copy'
-        for name, size, named in [('log/segment-1', 1 << 20, 'truncated'), ('map/MANIFEST-*', 70, 'map'),
+        for name, size, named in [('log/segment-1', 4096, 'log'), ('map/MANIFEST-*', 70, 'map'),
                                   ('map/MANIFEST-*', None, 'MANIFEST'), ('map/CURRENT', None, 'CURRENT')]:
             with self.subTest(name=name, size=size):
                 shutil.rmtree(copy, ignore_errors=True)

@@ -83,6 +83,14 @@ class EraChecks : public ::testing::Test {
   Eras eras{verdicts};
 };
 
+TEST_F(EraChecks, ARepairWritesTheEntryThatWasMade) {
+  Make();
+  eras.OnWrite(kA, PersistSeq(3), RepairOrigin{kCarts, 0, kOne, {}, {PutEntry(70, "k", "v")}});
+  EXPECT_EQ(found(), "");
+  eras.OnWrite(kA, PersistSeq(4), RepairOrigin{kCarts, 0, kOne, {}, {PutEntry(70, "k", "w")}});
+  EXPECT_EQ(found(), "REPAIR-3");
+}
+
 TEST_F(EraChecks, WhatIsRightPasses) {
   AskPut(kA, 1);
   Make();

@@ -101,7 +101,7 @@ inline constexpr std::size_t kInputKinds = std::variant_size_v<Input>;
 
 // Requires: kind < kInputKinds. The kinds have the order of `Input`.
 inline Input InputOfKind(std::size_t kind) {
-  static_assert(kInputKinds == 23, "draw the new kind of input too");
+  static_assert(kInputKinds == 25, "draw the new kind of input too");
   switch (kind) {
     case 0:
       return LinkUp{Any<NodeId>(), Any<BootNumber>(), Any<LinkSession>()};
@@ -218,7 +218,7 @@ inline Recovered AnyRecovered() {
 inline constexpr std::size_t kRecordKinds = std::variant_size_v<LogRecord>;
 
 inline LogRecord RecordOfKind(std::size_t kind) {
-  static_assert(kRecordKinds == 13, "draw the new kind of record too");
+  static_assert(kRecordKinds == 15, "draw the new kind of record too");
   switch (kind) {
     case 0:
       return BootRecord{Any<BootNumber>()};
@@ -254,7 +254,8 @@ inline LogRecord RecordOfKind(std::size_t kind) {
     case 13:
       return RepairEntries{Any<GroupId>(), Any<Index>(), Some<std::vector<Entry>>(4, AnyEntry)};
     case 14:
-      return RepairOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(), AnyOriginPlace(), AnyOriginEntries()};
+      return RepairOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(),
+                          AnyOriginPlace(), AnyOriginEntries()};
     default:
       UNREACHABLE("kind of record");
   }

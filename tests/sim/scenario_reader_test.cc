@@ -383,7 +383,8 @@ const Mistake kMistakes[] = {
     {"UnknownAction", With(R"("schedule":[{"at":"1s","do":"explode"}])"),
      "schedule[0].do: must be one of partition, isolate, cut, clog, swizzle, disconnect, heal, "
      "crash, wipe, restart, pause, clock_step, clock_freeze, disk_slow, "
-     "disk_stall, disk_full, sync_error, write_error, map_error, corrupt, image, old_image, "
+     "disk_stall, disk_full, sync_error, write_error, map_error, corrupt, damage, image, "
+     "old_image, "
      "lying_sync, transfer, change_members, foreign_hello, "
      "put, get, delete, drop_namespace, switch_mode"},
     {"DropsWithoutANamespaceToDrop", With(R"("workload":{"ops":{"put":1,"drop_namespace":1}})"),

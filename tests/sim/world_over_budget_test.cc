@@ -147,13 +147,12 @@ TEST(OverBudget, NoRunFailsAndEachTakesTheSameWayWithoutASeed) {
 // ---- ordered by a schedule -------------------------------------------------------------------------------
 
 // How often node 1 was started.
-std::uint64_t BootsOf(const std::string& schedule, bool* damaged = nullptr) {
+std::uint64_t BootsOf(const std::string& schedule) {
   const Scenario scenario = ScenarioOf(Text("\"schedule\":[" + schedule + "]"));
   const RunConfig config = Draw(scenario, 1);
   World world(config, 1, RunSettings{});
   world.Run();
   EXPECT_FALSE(world.shared().verdicts.found()) << world.shared().verdicts.first()->what;
-  if (damaged != nullptr) *damaged = world.shared().budget.Is(0, Hurt::kDamaged);
   return world.machines()[0]->boots();
 }
 
@@ -163,16 +162,18 @@ TEST(Scheduled, AFailingWriteOfTheLogOrTheMapStopsTheNodeOnce) {
   EXPECT_EQ(BootsOf(R"({"at":"2s","do":"map_error","node":1})"), 2u);
 }
 
-TEST(Scheduled, ASpoiledRowDamagesTheNodeAndIsNeverServed) {
+TEST(Scheduled, ACorruptRowIsRepairedAndNeverServed) {
   // The first row is one that no client overwrites, which would mend it.
-  for (const char* place : {R"("store":"log","nth":3)", R"("store":"map","nth":0)"}) {
-    bool damaged = false;
-    BootsOf(std::string(R"({"at":"1s","do":"put","node":1,"key":"a","value":"v"},)") +
-                R"({"at":"2s","do":"corrupt","node":1,)" + place +
-                R"(},{"at":"2100ms","do":"get","node":1,"key":"a"},)" +
-                R"({"at":"2500ms","do":"crash","node":1,"for":"100ms"})",
-            &damaged);
-    EXPECT_TRUE(damaged) << place;
+  for (const auto& [place, repair] :
+       {std::pair(R"("store":"log","nth":3)", "repair.entry_fetched"),
+        std::pair(R"("store":"map","nth":0)", "repair.state_discarded")}) {
+    const RunResult result =
+        RunOf(std::string(R"("schedule":[{"at":"1s","do":"put","node":1,"key":"a","value":"v"},)") +
+              R"({"at":"2s","do":"corrupt","node":1,)" + place +
+              R"(},{"at":"2100ms","do":"get","node":1,"key":"a"},)" +
+              R"({"at":"2500ms","do":"crash","node":1,"for":"100ms"}])");
+    EXPECT_EQ(FoundBy(result), "nothing") << place;
+    EXPECT_GT(CountOf(result.marks, repair), 0u) << place;
   }
 }
 

@@ -283,7 +283,8 @@ TEST(LogDamage, ReadingAnEntryThatWentBadLaterIsFound) {
   ASSERT_TRUE(store.ReadEntries(kG, Index{2}, Index{4}, 1000).ok());
   ASSERT_TRUE(kv.CorruptRow(EntryKey(kG, Generation{1}, Index{3}), 5));
   EXPECT_TRUE(store.ReadEntries(kG, Index{2}, Index{2}, 1000).ok());
-  EXPECT_EQ(store.ReadEntries(kG, Index{2}, Index{4}, 1000).status().code(),
+  EXPECT_EQ(store.ReadEntries(kG, Index{2}, Index{4}, 1000)->size(), 1u);
+  EXPECT_EQ(store.ReadEntries(kG, Index{3}, Index{4}, 1000).status().code(),
             absl::StatusCode::kDataLoss);
   ASSERT_TRUE(kv.Write({KvDelete{EntryKey(kG, Generation{1}, Index{3})}}).ok());
   EXPECT_EQ(store.ReadEntries(kG, Index{3}, Index{4}, 1000).status().code(),

@@ -97,8 +97,9 @@ TEST_F(Outline, ASnapshotKeepsTheEntriesAfterAHole) {
 
 TEST_F(Outline, TheCatalogueAndTheOutlinesMustBeWhole) {
   const KvImage whole = kv_.rows();
-  for (const std::string& key : {EntryKey(kSystemGroup, kFirst, Index(1)), GroupKey(LogTag::kOutline, kG),
-                                 GroupKey(LogTag::kOutline, kSystemGroup)}) {
+  for (const std::string& key :
+       {EntryKey(kSystemGroup, kFirst, Index(1)), GroupKey(LogTag::kOutline, kG),
+        GroupKey(LogTag::kOutline, kSystemGroup)}) {
     kv_.Replace(whole);
     Erase(key);
     EXPECT_EQ(LogStore::Open(kv_, TestIdentity()).status().code(), absl::StatusCode::kDataLoss);
@@ -110,7 +111,8 @@ TEST_F(Outline, OnlyANodeWithPeersStartsWithUnreadableEntries) {
   MemKv rows;
   MapStore map = MapStore::Open(rows, TestIdentity()).value();
   EXPECT_TRUE(ReadNode(Open(), map, {}, LostState::kRebuildFromPeers).ok());
-  EXPECT_EQ(ReadNode(Open(), map, {}, LostState::kRefuse).status().code(), absl::StatusCode::kDataLoss);
+  EXPECT_EQ(ReadNode(Open(), map, {}, LostState::kRefuse).status().code(),
+            absl::StatusCode::kDataLoss);
 }
 
 }  // namespace

@@ -147,7 +147,11 @@ TEST_F(Recovery, RowsWithoutAnAppliedEntryAreLoss) {
   for (const MapRow& row : meta.rows)
     changes.push_back(MapChange{Table::kMeta, row.key, std::nullopt});
   ASSERT_TRUE(map.Write(space, changes).ok());
-  EXPECT_EQ(Recover().status().code(), absl::StatusCode::kDataLoss);
+  EXPECT_EQ(ReadNode(LogStore::Open(log_, TestIdentity()).value(), map, KvLimits{}).status().code(),
+            absl::StatusCode::kDataLoss);
+  // A node starts with an empty state, because its log is complete.
+  EXPECT_EQ(AppliedOf(Recover()), EntryId{});
+  EXPECT_TRUE(map.Spaces()->empty());
 }
 
 TEST_F(Recovery, SpacesOfOtherGenerationsAndGroupsGo) {

@@ -109,7 +109,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'namespace. An entry holds one write or a batch of them.',
             'Keep the data directory if you need them; see [removed nodes](../operate/members.md#removed-nodes).'),
         'namespace.state_lost': (
-            'The state store is missing or older than the log. The node answers `LOADING` for the namespace until it has a snapshot.',
+            'The state is missing, damaged or older than the log. The node answers `LOADING` for the namespace until it has a snapshot.',
             'Wait for `namespace.repaired`. See [lost state store](../operate/storage.md#lost-state-store).'),
         'namespace.diverged': (
             'A majority of the replicas has a different state. The node answers `LOADING` for the namespace until it has a snapshot.',
@@ -166,7 +166,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'The damaged state store cannot be copied now. Each flush tries again. The node stops if a compaction meets the damage.',
             'Correct what `why` names, usually by freeing disk space.'),
         'storage.set_aside': (
-            'The state store could not be opened or did not fit the log, so the node started with an empty one. `directory` keeps '
+            'The state store could not be opened, so the node started with an empty one. `directory` keeps '
             'the old files until every namespace is repaired.', 'Check the disk.'),
         'scrub.failed': (
             'The scrub could not check a file for a reason other than damage, so this pass does not count as full. It is logged at '

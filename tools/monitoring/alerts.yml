@@ -63,6 +63,12 @@ groups:
         annotations:
           summary: "Replicas of {{ $labels.namespace }} have diverged"
           description: See Replica divergence in storage.md, and check the hardware.
+      - alert: QuorateStorageDamage
+        expr: increase(quorate_storage_damage_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found damage in its {{ $labels.store }} store"
+          description: The node repairs it from its peers. Check the disk.
       - alert: QuorateDiskAlmostFull
         expr: (quorate_disk_free_bytes - quorate_disk_reserve_bytes) / quorate_disk_size_bytes < 0.1
         for: 5m
