@@ -35,7 +35,8 @@ usage: quorate-node [run] [SETTINGS]      run the node
        quorate-node password              read a password from standard input and print its hash for users_file
        quorate-node check DIR             verify the checksums of all data of a stopped node
        quorate-node alone DIR SETTINGS    force a new cluster from the data in DIR after a majority is permanently
-                                          lost; SETTINGS must give a new cluster name and an empty data directory
+                                          lost; SETTINGS must give a new cluster name and an empty data directory;
+                                          --salvage copies what is intact of damaged data, and lists what is lost
        quorate-node options [--markdown]  list the settings
        quorate-node commands              print the command reference as Markdown
        quorate-node --version
@@ -142,6 +143,7 @@ int Main(std::vector<std::string_view> words) {
     return 0;
   }
   std::string from;
+  const bool salvage = verb == "alone" && std::erase(words, "--salvage") > 0;
   if (verb == "alone") {
     if (words.empty() || words[0].starts_with("--"))
       return Misused("alone", "expected the old data directory as the first argument");
@@ -163,10 +165,14 @@ int Main(std::vector<std::string_view> words) {
     const absl::Status files = CheckTrust(*settings);
     return files.ok() ? 0 : Fail(files);
   }
-  if (verb == "init" || verb == "join" || verb == "alone") {
-    const absl::Status begun = verb == "init"   ? InitStores(*settings)
-                               : verb == "join" ? InitNewcomer(*settings)
-                                                : BeginAlone(from, *settings);
+  if (verb == "alone") {
+    const absl::StatusOr<std::string> report = BeginAlone(from, *settings, salvage);
+    if (!report.ok()) return Fail(report.status());
+    std::fputs(report->c_str(), stdout);
+    return 0;
+  }
+  if (verb == "init" || verb == "join") {
+    const absl::Status begun = verb == "init" ? InitStores(*settings) : InitNewcomer(*settings);
     return begun.ok() ? 0 : Fail(begun);
   }
   if (const absl::Status limit = CheckDescriptorLimit(); !limit.ok())

@@ -12,6 +12,7 @@
 #include "storage/log_image.h"
 #include "storage/recovery.h"
 #include "storage/rocks_kv.h"
+#include "storage/salvage.h"
 #include "storage/segment_kv.h"
 #include "storage/verify.h"
 
@@ -52,6 +53,22 @@ absl::StatusOr<std::string> DescribeNamespace(MapStore& map, const RecoveredGrou
                       ", applied to ", group.applied.index.value(), "\n");
 }
 
+absl::Status CopyAlone(const std::string& from, NodeStores old, const Identity& identity,
+                       const Settings& settings) {
+  absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(settings.data + "/log");
+  if (!log.ok()) return log.status();
+  // The copy arrives in small batches. The memtable collects them into large files.
+  absl::StatusOr<std::unique_ptr<Kv>> map = OpenRocksKv(
+      settings.data + "/map", {.compression = settings.map_compression,
+                               .min_file_bytes = std::numeric_limits<std::size_t>::max()});
+  if (!map.ok()) return In(settings.data, map.status());
+  if (absl::Status copied = CopyVersion1Limits(from, settings.data); !copied.ok()) return copied;
+  if (absl::Status marked = MarkRestored(settings.data); !marked.ok()) return marked;
+  if (absl::Status synced = SyncDirectoryAndParents(settings.data); !synced.ok()) return synced;
+  return In(absl::StrCat("copying ", from, " to ", settings.data),
+            GoOnAlone(old, identity, {**log, **map}, IdentityOf(settings)));
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> CheckData(const std::string& folder) {
@@ -80,22 +97,25 @@ absl::StatusOr<std::string> CheckData(const std::string& folder) {
   return text + "everything is as it was written\n";
 }
 
-absl::Status BeginAlone(const std::string& from, const Settings& settings) {
+absl::StatusOr<std::string> BeginAlone(const std::string& from, const Settings& settings,
+                                       bool salvage) {
   const absl::StatusOr<OpenFolder> old = Open(from);
   if (!old.ok()) return old.status();
-  absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(settings.data + "/log");
-  if (!log.ok()) return log.status();
-  // The copy arrives in small batches. The memtable collects them into large files.
-  absl::StatusOr<std::unique_ptr<Kv>> map = OpenRocksKv(
-      settings.data + "/map", {.compression = settings.map_compression,
-                               .min_file_bytes = std::numeric_limits<std::size_t>::max()});
-  if (!map.ok()) return In(settings.data, map.status());
-  if (absl::Status copied = CopyVersion1Limits(from, settings.data); !copied.ok()) return copied;
-  if (absl::Status marked = MarkRestored(settings.data); !marked.ok()) return marked;
-  if (absl::Status synced = SyncDirectoryAndParents(settings.data); !synced.ok()) return synced;
-  return In(
-      absl::StrCat("copying ", from, " to ", settings.data),
-      GoOnAlone({*old->log, *old->map.kv}, old->identity, {**log, **map}, IdentityOf(settings)));
+  const NodeStores stores{*old->log, *old->map.kv};
+  if (!salvage) {
+    if (absl::Status copied = CopyAlone(from, stores, old->identity, settings); !copied.ok())
+      return copied;
+    return std::string();
+  }
+  const absl::StatusOr<SalvagedStores> salvaged = SalvagedStores::Open(stores, old->identity);
+  if (!salvaged.ok()) return In(from, salvaged.status());
+  if (absl::Status copied = CopyAlone(from, salvaged->stores(), old->identity, settings);
+      !copied.ok())
+    return copied;
+  std::string report;
+  for (const std::string& loss : salvaged->losses())
+    absl::StrAppend(&report, "lost in ", loss, "\n");
+  return report.empty() ? "nothing was lost\n" : report;
 }
 
 }  // namespace quorate

@@ -14,6 +14,8 @@ absl::StatusOr<std::string> CheckData(const std::string& folder);
 
 // What is left of a cluster whose majority is gone for good becomes a cluster of its own, by another name (storage/alone.h).
 // `settings` are those of the new one, whose data folder must be empty; the old folder stays as it is.
-absl::Status BeginAlone(const std::string& from, const Settings& settings);
+// With `salvage` it gives up what is damaged (storage/salvage.h). Returns a list of that, for people.
+absl::StatusOr<std::string> BeginAlone(const std::string& from, const Settings& settings,
+                                       bool salvage);
 
 }  // namespace quorate

@@ -68,6 +68,7 @@ python_tests = {
   'refusals_test': [quorate, quorate_node],
   'repair_test': [quorate, quorate_node],
   'rolling_test': [quorate],
+  'salvage_test': [quorate_node],
   'scripts_cluster_test': [quorate_node],
   'scrub_test': [quorate, quorate_node],
   'service_test': [quorate, quorate_node],
