@@ -8,6 +8,9 @@ cd "$work"
 "$quorate" verify --phases 3 --seconds 5 --port 17501 >out || { cat out quorate-verify/*.log; exit 1; }
 grep ' [1-9][0-9][0-9]* transactions, .* [1-9][0-9][0-9]* multi-key commands, .* [1-9][0-9]* lock grants' out || { cat out; exit 1; }
 
+"$quorate" verify --damage --phases 1 --seconds 8 --port 17501 >out || { cat out quorate-verify/*.log; exit 1; }
+grep ' [1-9][0-9]* files were damaged, none lost' out || { cat out; exit 1; }
+
 "$quorate" verify --port 17501 >out 2>&1 &
 verify=$!
 until [ -s quorate-verify/node3.log ]; do sleep 0.1; done

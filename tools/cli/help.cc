@@ -48,6 +48,7 @@ constexpr Topic kTopics[] = {
      "  --seconds N  duration of each phase after its mode switch\n"
      "  --clients N  number of concurrent clients (default 8)\n"
      "  --seed N     random seed of the faults\n"
+     "  --damage     damage one random file at a time instead, and wait for its repair\n"
      "  --dir, --nodes, --port, --program   as for `dev up`; ports start at 7501",
      "verify\nverify --phases 2 --seconds 4"},
     {"status", "", "show the members and the leader of each namespace", "",

@@ -3,62 +3,11 @@
 #include <future>
 #include <nlohmann/json.hpp>
 
-#include "absl/strings/str_cat.h"
-#include "tools/cli/asking.h"
-#include "tools/cli/processes.h"
+#include "tools/cli/scrub.h"
 #include "tools/cli/verbs.h"
 
 namespace quorate::cli {
 namespace {
-
-constexpr int kScrubPollMs = 100;
-
-struct StoreScrub {
-  std::string store;
-  std::int64_t bytes = 0;
-  std::int64_t errors = 0;
-  std::string first_error;
-};
-
-struct NodeScrub {
-  std::string address;
-  std::int64_t node = 0;
-  std::vector<StoreScrub> stores;
-  std::string error;  // why there is no result
-  int exit_code = kDone;
-};
-
-const RespReply& ScrubField(const RespReply& map, const char* name) {
-  const RespReply* const value = map.Find(name);
-  if (value == nullptr)
-    throw Failure(kRefused, absl::StrCat("a reply to CLUSTER.SCRUB has no field ", name));
-  return *value;
-}
-
-NodeScrub ScrubNode(const Endpoint& at, const Credentials& as) {
-  NodeScrub result;
-  result.address = Render(at);
-  try {
-    Connection connection = Need(Connection::Open({at}, kConnectMs, as));
-    RespReply reply = Ask(connection, {"CLUSTER.SCRUB", "START"});
-    while (ScrubField(reply, "running").integer != 0) {
-      Sleep(kScrubPollMs);
-      reply = Ask(connection, {"CLUSTER.SCRUB", "STATUS"});
-    }
-    result.node = ScrubField(reply, "node").integer;
-    for (const char* const store : {"log", "state"}) {
-      const RespReply& report = ScrubField(reply, store);
-      result.stores.push_back({store, ScrubField(report, "bytes").integer,
-                               ScrubField(report, "errors").integer,
-                               ScrubField(report, "first_error").text});
-      if (result.stores.back().errors > 0) result.exit_code = kRefused;
-    }
-  } catch (const Failure& failure) {
-    result.error = failure.what();
-    result.exit_code = failure.code();
-  }
-  return result;
-}
 
 void PrintScrubsAsJson(const std::vector<NodeScrub>& results) {
   nlohmann::ordered_json json = nlohmann::ordered_json::array();

@@ -38,6 +38,7 @@ struct PhaseReport {
   int kills = 0;
   int pauses = 0;
   int cuts = 0;
+  int damaged_files = 0;
   std::int64_t own_writes = 0;
   std::int64_t converged_ms = 0;
   std::uint64_t shared_operations = 0;   // 0: there is no order to look for
@@ -54,6 +55,7 @@ void PrintPhase(const PhaseReport& report, Form form) {
                           {"kills", report.kills},
                           {"pauses", report.pauses},
                           {"cuts", report.cuts},
+                          {"damaged_files", report.damaged_files},
                           {"own_writes", report.own_writes},
                           {"converged_ms", report.converged_ms},
                           {"shared_operations", report.shared_operations},
@@ -67,6 +69,7 @@ void PrintPhase(const PhaseReport& report, Form form) {
       "%-8s  %4.1f s to switch; %d kills, %d pauses, %d partitions; %lld writes to per-client keys",
       report.mode, static_cast<double>(report.switched_ms) / 1'000, report.kills, report.pauses,
       report.cuts, static_cast<long long>(report.own_writes));
+  if (report.damaged_files > 0) std::printf(" while %d files were damaged", report.damaged_files);
   if (report.broken.empty()) {
     std::printf(", none lost, converged after %lld ms",
                 static_cast<long long>(report.converged_ms));
@@ -121,7 +124,8 @@ class Verification {
   absl::Status Phase(std::int64_t phase) {
     PhaseReport report{.mode = phase % 2 == 1 ? "strong" : "eventual"};
     orders_.writes = true;
-    Faults faults(cluster_, settings_.seed * 1'000 + static_cast<std::uint64_t>(phase));
+    Faults faults(cluster_, settings_.seed * 1'000 + static_cast<std::uint64_t>(phase),
+                  settings_.damages_files);
     Sleep(std::min(kLeadInMs,
                    settings_.seconds * 250));  // the switch is to meet writes, and often a fault
     const Clock::time_point start = Clock::now();
@@ -140,6 +144,7 @@ class Verification {
     report.kills = faults.kills();
     report.pauses = faults.pauses();
     report.cuts = faults.cuts();
+    report.damaged_files = faults.damaged_files();
     if (absl::Status compared = CompareLedgers(report); !compared.ok()) return compared;
     if (phase % 2 == 1) {
       report.shared_operations =

@@ -6,6 +6,7 @@
 
 #include "engine/base/prf.h"
 #include "tools/cli/processes.h"
+#include "tools/cli/verify_damage.h"
 
 namespace quorate::cli {
 namespace {
@@ -14,8 +15,8 @@ constexpr int kUpMs = 20'000;
 
 }  // namespace
 
-Faults::Faults(DevCluster& cluster, std::uint64_t seed)
-    : cluster_(cluster), seed_(seed), thread_([this] { Run(); }) {}
+Faults::Faults(DevCluster& cluster, std::uint64_t seed, bool damages_files)
+    : cluster_(cluster), seed_(seed), damages_files_(damages_files), thread_([this] { Run(); }) {}
 
 Faults::~Faults() {
   ends_ = true;
@@ -41,6 +42,12 @@ void Faults::Run() {
     if (ends_) return;
     const std::uint64_t choice = Mix(seed_, ++choices_);
     DevNode& node = cluster_.nodes()[choice % cluster_.nodes().size()];
+    if (damages_files_) {
+      ++kills_;
+      ++damaged_files_;
+      failed_ = DamageAndAwaitRepair(cluster_, node, choice);
+      continue;
+    }
     switch (choice / 16 % 4) {
       case 0:
       case 1:

@@ -17,6 +17,7 @@ int RunVerify(Args args, Form form) {
   settings.seconds = args.Number("--seconds", settings.seconds);
   settings.clients = args.Number("--clients", settings.clients);
   settings.seed = static_cast<std::uint64_t>(args.Number("--seed", 1));
+  settings.damages_files = args.Has("--damage");
   const Wanted wanted = TakeWanted(args, "quorate-verify");
   args.End();
   if (settings.phases < 1 || settings.seconds < 1 || settings.clients < 1)
