@@ -332,10 +332,33 @@ CatalogueReply Catalogue::Change(Index index, ChangeMembers command, const Confi
 }
 
 OriginId Catalogue::OriginOf(NodeId node, Incarnation incarnation) const {
-  for (const auto& [origin, info] : origins_) {
-    if (info == OriginInfo{node, incarnation}) return origin;
+  for (auto at = origins_.rbegin(); at != origins_.rend(); ++at) {
+    if (at->second == OriginInfo{node, incarnation}) return at->first;
   }
   return OriginId();
+}
+
+bool Catalogue::IsRetired(OriginId origin) const {
+  const auto found = origins_.find(origin);
+  return found != origins_.end() &&
+         OriginOf(found->second.node, found->second.incarnation) != origin;
+}
+
+std::string EncodeRetiredOrigin(OriginId origin) {
+  std::string out;
+  Encoder(out).U32(origin.value());
+  return out;
+}
+
+void Catalogue::RetireOrigin(std::string_view payload) {
+  Decoder decoder(payload);
+  const std::uint32_t number = decoder.U32();
+  if (!decoder.done() || number > std::numeric_limits<OriginId::rep>::max()) return;
+  const auto found = origins_.find(OriginId(static_cast<OriginId::rep>(number)));
+  if (found == origins_.end() || IsRetired(found->first)) return;
+  const OriginId next = Next(origins_.rbegin()->first);
+  const OriginInfo info = found->second;
+  if (next != OriginId()) origins_.emplace(next, info);
 }
 
 const NamespaceInfo* Catalogue::Find(std::string_view name, GroupId* number) const {

@@ -5,6 +5,7 @@
 //   namespace 0, `default`, strong.
 // Origins: whose writes are whose in eventual eras. An origin stands for one life of one node's data directory, and
 //   is never given again. The members of a new cluster have theirs from the beginning, others from when they are asked in.
+//   A node whose disk has lost entries of its origin gets a new one, and the former is *retired*.
 // Members: the target membership. Each group's leader applies it to the group (replica/membership_driver.h). A number stands for one
 //   data directory: who was a member once, and is none any more, never is one again under it.
 //   From cluster version 4 on, adding a node that is still leaving cancels its removal.
@@ -74,6 +75,9 @@ using CatalogueCommand = std::variant<CreateNamespace, DropNamespace, ChangeMemb
 
 std::string EncodeCatalogueCommand(const CatalogueCommand& command);
 absl::StatusOr<CatalogueCommand> DecodeCatalogueCommand(std::string_view bytes);
+
+// The payload of an entry of kind kRetireOrigin.
+std::string EncodeRetiredOrigin(OriginId origin);
 
 enum class CatalogueStatus : std::uint8_t {  // stored: do not renumber
   kCreated = 1,
@@ -149,6 +153,9 @@ class Catalogue {
   // Applies the payload of an entry of kind kClusterVersion.
   void RaiseVersion(std::string_view payload);
 
+  // Applies the payload of an entry of kind kRetireOrigin. No effect unless it names a node's current origin.
+  void RetireOrigin(std::string_view payload);
+
   ClusterVersion version() const { return version_; }
   ClusterId cluster_id() const { return cluster_id_; }
   const SetCalendar& calendar() const { return calendar_; }
@@ -163,6 +170,7 @@ class Catalogue {
   const absl::btree_map<OriginId, OriginInfo>& origins() const { return origins_; }
   // 0: it was given none, and writes in no eventual namespace.
   OriginId OriginOf(NodeId node, Incarnation incarnation) const;
+  bool IsRetired(OriginId origin) const;
   // Who is to be one. Empty: nobody has changed them by this log, and each group has those that its own log says.
   const MemberMap& members() const { return members_; }
   // The entry that changed them last; 0 = none.

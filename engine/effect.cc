@@ -57,6 +57,10 @@ std::string RecordText(const LogRecord& record) {
           [](const RepairEntries& r) {
             return absl::StrCat(Show(r.group), " repair ", r.first.value(), "+", r.entries.size());
           },
+          [](const AdoptOrigin& r) {
+            return absl::StrCat("adopt g", r.group.value(), " era=", r.era, " ", r.origin.value(),
+                                ":", r.place.seq.value());
+          },
           [](const RepairOrigin& r) {
             return absl::StrCat(Show(r.group), " era=", r.era, " origin=", r.origin.value(),
                                 " repair ", r.before.seq.value() + 1, "+", r.entries.size());

@@ -61,6 +61,7 @@ bool IsAllowedOnFullDisk(GroupId group, const Entry& entry) {
     case EntryKind::kCollect:
     case EntryKind::kExpire:
     case EntryKind::kRestartHistory:
+    case EntryKind::kRetireOrigin:
     case EntryKind::kOpenSession:  // a delete needs one
       return true;
     case EntryKind::kSwitchMode:

@@ -28,7 +28,8 @@ Host::Host(const Recovered& recovered, const Options& options, HostPorts ports)
     const bool as_found =
         machine.ok() && machine->applied() == group.applied && machine->mode() == group.mode &&
         std::all_of(group.origins.begin(), group.origins.end(), [&](const RecoveredOrigin& one) {
-          return one.era != group.mode.era || machine->merged().Of(one.origin) == one.merged;
+          return one.era != group.mode.era || (one.is_adopted && one.skipped) ||
+                 machine->merged().Of(one.origin) == one.merged;
         });
     if (!as_found) {
       data_lost_ = true;
@@ -241,9 +242,14 @@ void Host::OpenedFully(GroupId group) {
   const auto opening = opening_.find(group);
   if (opening == opening_.end()) return;
   const StateMachine& machine = machines_.at(group);
-  if (machine.space().generation != opening->second.generation ||
-      !machine.merged().Covers(opening->second.owed))
-    return;
+  if (machine.space().generation != opening->second.generation) return;
+  // The former state may have shown a branch of a forked log that is longer than the adopted one.
+  const Era* const era = replica_.era(group);
+  for (const OriginAt& at : opening->second.owed.origins()) {
+    const bool is_adopted = era != nullptr && era->IsAdopted(at.origin);
+    const OriginSeq owed = is_adopted ? std::min(at.seq, era->have().Of(at.origin)) : at.seq;
+    if (machine.merged().Of(at.origin) < owed) return;
+  }
   std::vector<Work>& first = opening->second.waits;
   work_.insert(work_.begin(), std::make_move_iterator(first.begin()),
                std::make_move_iterator(first.end()));

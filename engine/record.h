@@ -115,10 +115,20 @@ struct RepairOrigin {
   std::vector<OriginEntry> entries;
   friend bool operator==(const RepairOrigin&, const RepairOrigin&) = default;
 };
+// The origin's log was of another branch. It is now empty and ends at `place`, and a snapshot is to stand for all its entries.
+// Needs cluster version 4.
+struct AdoptOrigin {
+  GroupId group;
+  std::uint32_t era = 0;
+  OriginId origin;
+  OriginPlace place;
+  friend bool operator==(const AdoptOrigin&, const AdoptOrigin&) = default;
+};
 
-using LogRecord = std::variant<BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix,
-                               ResetLog, AppendOrigin, DropOriginPrefix, DropGroup, ActInMode,
-                               DropEra, SetTimeFloor, MarkRemoved, RepairEntries, RepairOrigin>;
+using LogRecord =
+    std::variant<BootRecord, SetHardState, TruncateSuffix, AppendEntries, DropPrefix, ResetLog,
+                 AppendOrigin, DropOriginPrefix, DropGroup, ActInMode, DropEra, SetTimeFloor,
+                 MarkRemoved, RepairEntries, RepairOrigin, AdoptOrigin>;
 
 // A run of entries of one term: from `first` up to the next run.
 struct TermRun {
@@ -140,7 +150,8 @@ struct RecoveredOrigin {
   OriginSeq
       merged;  // what the map holds. Invariant: dropped <= merged <= last, or it has skipped some
   std::uint32_t era = 0;
-  bool skipped = false;  // a state is to stand for some of the entries that are gone
+  bool skipped = false;     // a state is to stand for some of the entries that are gone
+  bool is_adopted = false;  // by an AdoptOrigin
   friend bool operator==(const RecoveredOrigin&, const RecoveredOrigin&) = default;
 };
 

@@ -72,7 +72,7 @@ MonoTime Replica::NextWakeup() const {
   return std::min({heartbeats_.NextWakeup(options_), groups_.NextWakeup(), modes_.NextWakeup(),
                    switches_.NextWakeup(), expiry_.NextWakeup(), forwarding_.NextWakeup(),
                    digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(),
-                   log_repair_.NextWakeup()});
+                   log_repair_.NextWakeup(), fork_repair_.NextWakeup()});
 }
 
 StepContext Replica::StepAt(Now now) {
@@ -261,7 +261,11 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
       } else if (const auto* request = std::get_if<RepairRequest>(&message.message)) {
         repair_server_.OnRequest({context, modes_.eras()}, frame.from, message.group, *request);
       } else if (const auto* repair = std::get_if<RepairReply>(&message.message)) {
-        log_repair_.OnReply({context, modes_.eras()}, frame.from, message.group, *repair);
+        const Logs logs(context, modes_.eras());
+        if (!fork_repair_.OnReply(logs, frame.from, message.group, *repair))
+          log_repair_.OnReply(logs, frame.from, message.group, *repair);
+      } else if (const auto* origin = std::get_if<OriginRequest>(&message.message)) {
+        ForkRepair::OnOriginRequest(context, frame.from, *origin);
       } else {
         raft->OnMessage(step, frame.from, message.message);
       }
@@ -291,6 +295,7 @@ void Replica::OnWakeup(ReplicaContext& context) {
   heartbeats_.WakeSilent(context);
   groups_.OnTimer(context.step);
   modes_.OnTimer(context);
+  fork_repair_.OnTimer({context, modes_.eras()});
   digests_.OnTimer(context.step, groups_.all());
   forwarding_.OnTimer(context);
   balancer_.OnTimer(context);
@@ -373,7 +378,9 @@ void Replica::OnOriginRead(ReplicaContext& context, const OriginRead& read) {
   if (read.ok && !read.entries.empty()) batch.batch = LogBatch{{}, read.before, read.entries};
   if (log_repair_.OnRead(logs, batch)) return;
   if (!read.ok && logs.BoundsOf(batch.log)) OnUnreadable(context, batch.log);
-  if (stopped_ || repair_server_.OnRead(logs, batch) || !read.ok) return;
+  if (stopped_ || repair_server_.OnRead(logs, batch) || fork_repair_.OnRead(logs, batch) ||
+      !read.ok)
+    return;
   modes_.eras().OnOriginRead(context, read);
 }
 
@@ -407,10 +414,8 @@ void Replica::ApplyCatalogue(ReplicaContext& context, const RaftEvents::Catalogu
 void Replica::FollowCatalogue(ReplicaContext& context, Index applied) {
   system_.NoteApplied(groups_.at(kSystemGroup), applied);
   time_.FollowCalendar(catalogue(), context.step.now.mono);
-  if (membership_.OnCatalogueChanged(catalogue(), context.step.now.mono)) {
-    modes_.eras().UpdateWriters(catalogue());
+  if (membership_.OnCatalogueChanged(catalogue(), context.step.now.mono))
     heartbeats_.WakeUp(context, groups_.Led());
-  }
   // During the replay, a missing group may be one that a later entry drops. Created again, it would have forgotten its
   // votes and entries. A new member also waits until its catalogue has an origin for its writes.
   if (!system_.replays() && catalogue().OriginOf(self(), identity_.incarnation) != OriginId()) {
@@ -484,6 +489,7 @@ void Replica::SettleGroups(ReplicaContext& context) {
 
 void Replica::DispatchEvents(ReplicaContext& context) {
   RaftEvents& events = out_.events;
+  if (std::exchange(events.has_found_fork, false)) fork_repair_.OnFork(context.step.now.mono);
   if (events.catalogue_installed) {
     const bool ok = system_.Install(*std::exchange(events.catalogue_installed, std::nullopt));
     INVARIANT(ok);  // it was validated before the snapshot was accepted

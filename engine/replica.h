@@ -19,6 +19,7 @@
 #include "engine/mode/switch.h"
 #include "engine/options.h"
 #include "engine/record.h"
+#include "engine/repair/fork_repair.h"
 #include "engine/repair/log_repair.h"
 #include "engine/repair/repair_server.h"
 #include "engine/replica/catalogue_applier.h"
@@ -111,6 +112,7 @@ class Replica {
   Space space() const { return space_; }
   const Removal& removal() const { return removal_; }
   const LogRepair& log_repair() const { return log_repair_; }
+  const ForkRepair& fork_repair() const { return fork_repair_; }
   const PeerTable& peers() const { return peers_; }
   const Options& options() const { return options_; }
 
@@ -179,6 +181,7 @@ class Replica {
   DiskMonitor disk_;
   Removal removal_;
   LogRepair log_repair_;
+  ForkRepair fork_repair_;
   RepairServer repair_server_;
   bool has_booted_with_damage_ = false;
 };

@@ -43,6 +43,7 @@ enum class MessageTag : std::uint8_t {  // stored: do not renumber
   kRemovalNotice = 63,
   kRepairRequest = 64,
   kRepairReply = 65,
+  kOriginRequest = 66,
 };
 // Release 0.1.0 closes the connection on an unknown tag, but ignores an inspection of a group that it does not have.
 // So a VersionNotice travels as one, with the version as its ID.
@@ -53,7 +54,8 @@ enum class EraTag : std::uint8_t {
   kHave = 2,
   kPull = 3,
   kAsk = 4,
-  kHaveWithFloor = 5
+  kHaveWithFloor = 5,
+  kHaveWithTips = 6,
 };
 
 MessageTag TagOf(const Message& message) {
@@ -84,6 +86,7 @@ MessageTag TagOf(const Message& message) {
                         [](const RemovalNotice&) { return MessageTag::kRemovalNotice; },
                         [](const RepairRequest&) { return MessageTag::kRepairRequest; },
                         [](const RepairReply&) { return MessageTag::kRepairReply; },
+                        [](const OriginRequest&) { return MessageTag::kOriginRequest; },
                     },
                     message);
 }
@@ -143,7 +146,7 @@ void Get(Decoder& in, VoteKind& kind) { GetEnum(in, kind, VoteKind::kTransferVot
 void Get(Decoder& in, AppendVerdict& verdict) { GetEnum(in, verdict, AppendVerdict::kNoSpace); }
 void Get(Decoder& in, SnapshotVerdict& verdict) { GetEnum(in, verdict, SnapshotVerdict::kNeeds); }
 void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVerdict::kNoSpace); }
-void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kRestartHistory); }
+void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kRetireOrigin); }
 
 // 0 = no reason. A reason's place in the list is on the wire: new ones go to its end.
 void PutReason(Encoder& out, DropReason reason) {
@@ -510,6 +513,7 @@ void Get(Decoder& in, LogPosition& at) {
   Get(in, at.term);
 }
 void Put(Encoder& out, const RepairRequest& m) { Put(out, m.wanted); }
+void Put(Encoder& out, const OriginRequest& m) { Put(out, m.retired); }
 void Put(Encoder& out, const RepairReply& m) {
   Put(out, m.wanted);
   Put(out, m.verdict);
@@ -541,6 +545,10 @@ void Get(Decoder& in, EraEntries& m) {
   GetList(in, m.entries, 2);
   Get(in, m.oldest);
 }
+EraTag TagOf(const EraHave& m) {
+  if (m.adoptions != 0 || !m.tips.empty()) return EraTag::kHaveWithTips;
+  return m.refresh_floor ? EraTag::kHaveWithFloor : EraTag::kHave;
+}
 void Put(Encoder& out, const EraHave& m) {
   Encode(m.have, out);
   Put(out, m.gap);
@@ -552,7 +560,32 @@ void Put(Encoder& out, const EraHave& m) {
   Put(out, m.rows_of);
   Put(out, m.applied);
   out.Varint(m.members);
+  if (TagOf(m) == EraTag::kHaveWithTips) {
+    out.Varint(m.adoptions);
+    out.Varint(m.tips.size());
+    for (const OriginTip& tip : m.tips) {
+      Put(out, tip.origin);
+      Put(out, tip.last);
+      Put(out, tip.is_adopted);
+    }
+    Put(out, m.refresh_floor.has_value());
+  }
   if (m.refresh_floor) Encode(*m.refresh_floor, out);
+}
+void GetTips(Decoder& in, EraHave& m) {
+  constexpr std::size_t kLeastTipBytes = 4;
+  m.adoptions = in.Varint();
+  m.tips.resize(in.CountOf(kLeastTipBytes));
+  for (OriginTip& tip : m.tips) {
+    Get(in, tip.origin);
+    Get(in, tip.last);
+    Get(in, tip.is_adopted);
+    if (tip.last.seq == OriginSeq()) in.Fail();
+  }
+  bool has_floor = false;
+  Get(in, has_floor);
+  if (has_floor) m.refresh_floor = DecodeVector(in);
+  if (TagOf(m) != EraTag::kHaveWithTips) in.Fail();
 }
 void Get(Decoder& in, EraHave& m) {
   m.have = DecodeVector(in);
@@ -579,9 +612,7 @@ void Put(Encoder& out, const EraGossip& m) {
   };
   std::visit(Match{
                  [&](const EraEntries& e) { tagged(EraTag::kEntries, e); },
-                 [&](const EraHave& h) {
-                   tagged(h.refresh_floor ? EraTag::kHaveWithFloor : EraTag::kHave, h);
-                 },
+                 [&](const EraHave& h) { tagged(TagOf(h), h); },
                  [&](const EraPull& p) { tagged(EraTag::kPull, p); },
                  [&](const EraAsk& a) { tagged(EraTag::kAsk, a); },
              },
@@ -600,6 +631,9 @@ void Get(Decoder& in, EraGossip& m) {
       Get(in, m.message.emplace<EraHave>());
       std::get<EraHave>(m.message).refresh_floor = DecodeVector(in);
       return;
+    case EraTag::kHaveWithTips:
+      Get(in, m.message.emplace<EraHave>());
+      return GetTips(in, std::get<EraHave>(m.message));
     case EraTag::kPull:
       return Get(in, m.message.emplace<EraPull>());
     case EraTag::kAsk:
@@ -696,6 +730,9 @@ bool GetTagged(Decoder& in, std::uint8_t tag, Message& message) {
       return true;
     case MessageTag::kRepairRequest:
       Get(in, message.emplace<RepairRequest>().wanted);
+      return true;
+    case MessageTag::kOriginRequest:
+      Get(in, message.emplace<OriginRequest>().retired);
       return true;
     case MessageTag::kRepairReply:
       Get(in, message.emplace<RepairReply>());
@@ -829,6 +866,7 @@ std::size_t ApproximateBytes(const PeerMessage& message) {
                                 [](const DiskNotice&) { return std::size_t{0}; },
                                 [](const RemovalNotice& m) { return m.held.size() * 10; },
                                 [](const RepairRequest&) { return std::size_t{0}; },
+                                [](const OriginRequest&) { return std::size_t{0}; },
                                 [](const RepairReply& m) {
                                   return PayloadBytes(m.batch.entries) +
                                          PayloadBytes(m.batch.origin_entries) + 48;

@@ -242,7 +242,8 @@ absl::Status ImageReader::OnOrigins(const LogKey& key, std::string_view content)
                              .last = one.last,
                              .merged = {},
                              .era = one.era,
-                             .skipped = one.skipped});
+                             .skipped = one.skipped,
+                             .is_adopted = one.is_adopted});
   }
   image_.origins.push_back(*std::move(row));
   return absl::OkStatus();

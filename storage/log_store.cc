@@ -147,6 +147,7 @@ absl::Status LogStore::StageRecord(const LogRecord& record) {
           [this](const DropPrefix& r) { return StageDropPrefix(r); },
           [this](const ResetLog& r) { return StageReset(r), absl::OkStatus(); },
           [this](const AppendOrigin& r) { return StageAppendOrigin(r), absl::OkStatus(); },
+          [this](const AdoptOrigin& r) { return StageAdoptOrigin(r), absl::OkStatus(); },
           [this](const DropOriginPrefix& r) { return StageDropOriginPrefix(r), absl::OkStatus(); },
           [this](const DropGroup& r) { return StageDropGroup(r), absl::OkStatus(); },
           [this](const ActInMode& r) { return StageActInMode(r), absl::OkStatus(); },
@@ -341,6 +342,17 @@ void LogStore::StageDropOriginPrefix(const DropOriginPrefix& record) {
   row.dropped = record.upto;
   row.skipped = record.skips;
   if (row.last.seq < record.upto.seq) row.last = record.upto;
+  MarkOriginsMoved(record.group);
+}
+
+void LogStore::StageAdoptOrigin(const AdoptOrigin& record) {
+  OriginRow& row = OriginOf(record.group, record.era, record.origin);
+  const auto key = [&](OriginSeq seq) {
+    return OriginEntryKey(record.group, record.era, record.origin, seq);
+  };
+  staged_.push_back(KvDeleteRange{key(Next(row.dropped.seq)), key(Next(row.last.seq))});
+  row.dropped = row.last = record.place;
+  row.skipped = row.is_adopted = true;
   MarkOriginsMoved(record.group);
 }
 

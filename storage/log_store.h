@@ -111,6 +111,7 @@ class LogStore {
   OriginRow& OriginOf(GroupId group, std::uint32_t era, OriginId origin);
   void StageAppendOrigin(const AppendOrigin& record);
   void StageDropOriginPrefix(const DropOriginPrefix& record);
+  void StageAdoptOrigin(const AdoptOrigin& record);
   void StageActInMode(const ActInMode& record);
   void StageDropEra(const DropEra& record);
   void MarkOriginsMoved(GroupId group);

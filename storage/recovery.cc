@@ -39,8 +39,10 @@ absl::Status FindMerged(const StateMachine& machine, RecoveredGroup& group, bool
   VersionVector known;
   for (RecoveredOrigin& origin : group.origins) {
     const bool now = origin.era == group.mode.era;
-    if (now) origin.merged = held.Of(origin.origin);
-    if (now) known.Raise(origin.origin, origin.last.seq);
+    // The state may be of a branch that the log has given up.
+    const bool is_replaced = origin.is_adopted && origin.skipped;
+    if (now && !is_replaced) origin.merged = held.Of(origin.origin);
+    if (now) known.Raise(origin.origin, is_replaced ? held.Of(origin.origin) : origin.last.seq);
     if (!may_rebuild && HasGap(group, origin))
       return LossInGroup(group,
                          absl::StrCat("the log of origin ", origin.origin.value(),

@@ -153,7 +153,7 @@ std::string EncodeOrigins(const OriginsRow& all) {
     out.Varint(row.origin.value());
     EncodePlace(row.dropped, out);
     EncodePlace(row.last, out);
-    out.U8(row.skipped ? 1 : 0);
+    out.U8(static_cast<std::uint8_t>((row.skipped ? 1 : 0) | (row.is_adopted ? 2 : 0)));
   }
   return content;
 }
@@ -176,11 +176,12 @@ std::optional<OriginsRow> DecodeOrigins(std::string_view content) {
     row.origin = OriginId(static_cast<OriginId::rep>(origin));
     row.dropped = DecodePlace(in);
     row.last = DecodePlace(in);
-    const std::uint8_t skipped = in.U8();
-    row.skipped = skipped == 1;
+    const std::uint8_t flags = in.U8();
+    row.skipped = (flags & 1) != 0;
+    row.is_adopted = (flags & 2) != 0;
     const bool ascends = rows.empty() || std::pair(rows.back().era, rows.back().origin) <
                                              std::pair(row.era, row.origin);
-    if (!ascends || row.dropped.seq > row.last.seq || skipped > 1) in.Fail();
+    if (!ascends || row.dropped.seq > row.last.seq || flags > 3) in.Fail();
     rows.push_back(row);
   }
   if (!in.done()) return std::nullopt;

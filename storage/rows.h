@@ -63,7 +63,8 @@ struct OriginRow {
   OriginId origin;
   OriginPlace dropped;
   OriginPlace last;
-  bool skipped = false;  // a state is to stand for some of what was dropped
+  bool skipped = false;     // a state is to stand for some of what was dropped
+  bool is_adopted = false;  // from format 4 on
 };
 struct OriginsRow {
   Index acted;                     // of the last ActInMode; 0 = none

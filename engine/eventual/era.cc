@@ -12,11 +12,13 @@ Era::Era(NodeId self, OriginId own, std::uint32_t era, const std::vector<Recover
     if (origin.era != era) continue;
     logs_.emplace(origin.origin, OriginLog(origin.dropped, origin.last, origin.merged));
     merging_[origin.origin] = origin.merged;
+    if (origin.is_adopted) adopted_.insert(origin.origin);
     have_.Raise(origin.origin, origin.last.seq);
     last = std::max(last, origin.last.stamp);
+    // As after `Adopt`. Otherwise the node would be silent, and a leader with the other branch would never yield.
+    if (!origin.is_adopted || !origin.skipped) at_boot_.Raise(origin.origin, origin.last.seq);
   }
   logs_.try_emplace(own_);
-  at_boot_ = have_;
   clock_ = HybridClock(last, promised);
   deleted_ = last;  // maybe: what the entries hold is not known yet
   if (era_ > 0) deleted_ = std::max(deleted_, Stamp(1));  // nor what former eras have left behind
@@ -277,6 +279,7 @@ void Era::OnTimer(EraContext& context) {
 void Era::Finish(EraContext& context) {
   if (!ready_) ready_ = based_ && merged().Covers(at_boot_);
   FollowMembers(context);
+  FollowOwnOrigin(context);
   if (!early_.empty()) TakeEarly(context);
   MergeDue(context);
   ResolveHeld(context);

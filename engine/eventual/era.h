@@ -28,10 +28,11 @@
 //   configuration and the next share a member. Who goes by an older one counts nothing that others say who go by a later one, and
 //   nobody goes on to the next before all hold what any of them held in this one. Only voters write: who is to go writes no more,
 //   and is there until the others have what it has written.
-// Invariants: `have` never falls; nothing leaves before the write it rests on is durable (`after`), no dot before
+// Forks: the era finds them (forks.h), and engine/repair/fork_repair.h resolves them.
+// Invariants: `have` falls only by `Adopt`; nothing leaves before the write it rests on is durable (`after`), no dot before
 //   it is synced; before the map holds what the logs held at boot, no vector leaves and no write is taken.
 // Time: monotonic for timers; the date (cluster_clock.h) for stamps only.
-// Errors: what a peer sends is never asserted on; a fork of an origin's log is damage, and told.
+// Errors: what a peer sends is never asserted on.
 // Source: our own, over per-origin logs and version vectors; docs/internals/eventual.md.
 #pragma once
 #include <cstdint>
@@ -49,6 +50,7 @@
 #include "engine/eventual/collect.h"
 #include "engine/eventual/entry.h"
 #include "engine/eventual/figures.h"
+#include "engine/eventual/forks.h"
 #include "engine/eventual/message.h"
 #include "engine/eventual/options.h"
 #include "engine/eventual/origin_log.h"
@@ -153,6 +155,7 @@ struct EraOut {
     bool skips = false;  // what was not here, too
   };
   std::vector<Drop> drops;
+  std::vector<Drop> adoptions;      // part of this step's write
   bool flush = false;               // the map is to be made durable: entries are to be dropped
   std::optional<Collect> collect;   // for the namespace's log, if this node leads it; no end yet
   std::optional<Release> release;   // the same, if nothing stands in that log that was not applied
@@ -160,7 +163,7 @@ struct EraOut {
   std::uint64_t refused_ahead = 0;  // entries stamped too far ahead of the date
   std::uint64_t refused_space = 0;  // messages whose entries found no space
   std::uint64_t malformed = 0;      // messages that make no sense
-  std::vector<OriginId> forked;     // damage: here, or at who sent it
+  std::vector<OriginId> forked;     // a peer has another branch, or more of the own log
   bool needs_state =
       false;  // the map is to be replaced: it lacks something, or most members have other rows
   bool confirmed = false;  // most have the same
@@ -186,6 +189,9 @@ struct EraContext {
   std::uint64_t read_time_ms = 0;    // reads hide keys that expired by then; 0 = none
   EraOut& out;
   bool takes_deletes = false;  // also without `has_space`
+  // The catalogue's origin for this node. nullopt: the catalogue is being replayed. 0: the one that the era has.
+  std::optional<OriginId> own = OriginId();
+  bool sends_tips = false;
 };
 
 class Era {
@@ -258,6 +264,23 @@ class Era {
   void TrimLogTo(EraContext& context, OriginId origin, const OriginPlace& place);
   // Repeats a read of the origin's log that has failed.
   void RetryRead(OriginId origin) { reading_.erase(origin); }
+  // ---- for the repair of a fork
+  Forks& forks() { return forks_; }
+  const Forks& forks() const { return forks_; }
+  // Whether a peer holds entries of this node's origin that this node does not. Its writes then wait for a new origin.
+  bool has_lost_own_entries() const { return has_lost_own_entries_; }
+  bool IsAdopted(OriginId origin) const { return adopted_.contains(origin); }
+  // Whether the peer's state may replace this node's: it is of each branch that this node has adopted.
+  bool AcceptsStateOf(NodeId peer) const;
+  // While they are held, clients' writes wait.
+  void HoldWrites() { holds_writes_ = true; }
+  void ReleaseWrites() { holds_writes_ = false; }
+  bool MayRepublish(const EraContext& context) const;
+  // Appends to the own log. Requires: MayRepublish; the entries are well-formed, and later than that log's last.
+  void Republish(EraContext& context, std::span<const OriginEntry> entries);
+  // Replaces the origin's log by an empty one that ends at `place`, and asks for a state. false: not now.
+  bool Adopt(EraContext& context, OriginId origin, const OriginPlace& place);
+
   // Once at the end of each step.
   void Finish(EraContext& context);
   // Nothing will come of it any more, here: whoever waits is told the truth. kSwitched: what was written is where the next
@@ -352,6 +375,10 @@ class Era {
     Stamp early;  // of the entry that was not taken last, since its time had not come
     std::uint64_t asked_round = 0;  // its latest question
     VersionVector told;
+    bool has_reported = false;  // on the current link
+    std::uint64_t adoptions = 0;
+    MonoTime tips_at{};
+    std::vector<OriginId> same_branch;  // by its last tips
     MonoTime notice_at{};
     Duration notice_after{};
     friend bool operator==(const Peer&, const Peer&) = default;
@@ -433,6 +460,12 @@ class Era {
   bool Speaks() const { return ready_ || !based_; }
   void OnEntries(EraContext& context, Peer& peer, const EraEntries& message);
   void OnHave(EraContext& context, Peer& peer, const EraHave& message);
+  void OnFork(EraContext& context, Peer& peer, OriginId origin);
+  void OnOwnEntriesLost(EraContext& context);
+  void OnTips(EraContext& context, Peer& peer, const EraHave& message);
+  static void ForgetReports(Peer& peer);
+  bool MayWrite(const EraContext& context) const;
+  void FollowOwnOrigin(const EraContext& context);
   void OnPull(Peer& peer, const EraPull& message);
   static void OnAsk(Peer& peer, const EraAsk& message);
   bool Skip(EraContext& context, Peer& peer, OriginId origin, const OriginPlace& to);
@@ -562,6 +595,12 @@ class Era {
   VersionVector wanted_;
   bool told_closed_ = false;
   bool told_still_ = false;
+
+  Forks forks_;
+  absl::btree_set<OriginId> adopted_;
+  std::uint64_t adoptions_ = 0;  // in this boot
+  bool has_lost_own_entries_ = false;
+  bool holds_writes_ = false;
 };
 
 }  // namespace quorate

@@ -115,7 +115,7 @@ void Era::OnMapFlushed(EraContext& context) {
     OriginLog& log = logs_.at(origin);
     const std::uint64_t least =
         spread.trimmed.seq > log.dropped().seq ? 1 : context.options.drop_every;
-    if (upto.seq.value() < log.dropped().seq.value() + least) continue;
+    if (upto.seq.value() < log.dropped().seq.value() + least || forks_.Has(origin)) continue;
     SOMETIMES(true, "era.entries_dropped");
     context.out.drops.push_back({origin, upto});
     log.DropTo(upto);
@@ -126,7 +126,7 @@ void Era::OnMapFlushed(EraContext& context) {
 // lie far ahead: nobody asked for this entry, and it would keep the node from writing until then.
 void Era::Promise(EraContext& context) {
   if (fence_ != Index() || spoiled_ || preparing_ > 0 || !Contains(context.voters, self_)) return;
-  if (!context.has_space || !context.verified) return;
+  if (!context.has_space || !context.verified || !MayWrite(context)) return;
   const std::optional<Stamp> stamp = clock_.Issue(context.date, context.options.clock);
   if (!stamp) return;
   const OriginEntry promise{*stamp, {}};
@@ -159,7 +159,7 @@ bool Era::IsWriter(const EraContext& context, OriginId origin) {
 
 // Then what some member holds of them is all that there is.
 bool Era::AreOthersComplete(const EraContext& context) const {
-  if (goes_by_ != context.members_epoch) return false;
+  if (goes_by_ != context.members_epoch || !forks_.empty()) return false;
   const VersionVector own = durable();
   return std::all_of(peers_.begin(), peers_.end(), [&](const Peer& peer) {
     const auto same = [&](const VersionVector& a, const VersionVector& b) {
@@ -243,7 +243,7 @@ std::optional<Release> Era::ToRelease(const EraContext& context, const VersionVe
   bool worth = false;
   for (const OriginAt& at : held.origins()) {
     const OriginSeq upto = std::min(at.seq, wanted.Of(at.origin));
-    if (upto == OriginSeq()) continue;
+    if (upto == OriginSeq() || forks_.Has(at.origin)) continue;
     release.upto.Raise(at.origin, upto);
     worth = worth || goes(at.origin, upto);
   }

@@ -31,13 +31,14 @@ void Era::OnMessage(EraContext& context, NodeId from, const EraMessage& message)
 // Nobody has to keep what this log lacks: the namespace's log has released it.
 bool Era::Skip(EraContext& context, Peer& peer, OriginId origin, const OriginPlace& to) {
   if (origin == own_) {  // as in OnHave
-    context.out.forked.push_back(own_);
+    OnOwnEntriesLost(context);
     return false;
   }
   if (to.stamp <= logs_[origin].last().stamp) {
-    ++context.out.malformed;
+    OnFork(context, peer, origin);
     return false;
   }
+  if (forks_.Has(origin)) return false;  // the log may hold the only copy of its branch
   if (!context.may_skip || (context.only_wanted && to.seq > wanted_.Of(origin))) return false;
   if (!context.has_space) {  // nor could it take the state that stands for them
     ++context.out.refused_space;
@@ -67,17 +68,15 @@ void Era::OnEntries(EraContext& context, Peer& peer, const EraEntries& message) 
       return;
     if (message.entries.empty()) return;
   }
-  if (message.entries.empty() && message.origin == own_ && message.before.seq > OriginSeq()) {
-    context.out.forked.push_back(own_);  // the reply to a fork, below
-    return;
-  }
+  if (message.entries.empty() && message.before.seq > OriginSeq())
+    return OnFork(context, peer, message.origin);  // the reply to a fork, below
   switch (log.Look(message.before, message.entries)) {
     case OriginLog::Fit::kMalformed:
       ++context.out.malformed;
       return;
     case OriginLog::Fit::kForked:
-      context.out.forked.push_back(message.origin);
-      // The origin cannot see it if its branch is the longer one. A message without entries tells it.
+      OnFork(context, peer, message.origin);
+      // The sender cannot see it if its branch is the longer one. A message without entries tells it.
       context.out.tells.push_back({.to = peer.node,
                                    .after = log.WriteOf(log.last().seq),
                                    .message = EraEntries{message.origin, log.last(), {}}});
@@ -89,10 +88,7 @@ void Era::OnEntries(EraContext& context, Peer& peer, const EraEntries& message) 
       peer.tell = true;
       break;
     case OriginLog::Fit::kNext: {
-      if (message.origin == own_) {  // nobody else makes entries of this origin
-        context.out.forked.push_back(own_);
-        return;
-      }
+      if (message.origin == own_) return OnOwnEntriesLost(context);
       // Whoever sends entries holds them, but not always those before them: its log may have gone on behind a gap.
       if (peer.have.Of(message.origin) >= message.before.seq) {
         peer.have.Raise(message.origin,
@@ -166,8 +162,14 @@ void Era::Append(EraContext& context, OriginId origin, std::span<const OriginEnt
 }
 
 void Era::OnHave(EraContext& context, Peer& peer, const EraHave& message) {
+  if (message.adoptions < peer.adoptions) return;
+  const bool has_adopted = std::exchange(peer.adoptions, message.adoptions) < message.adoptions;
+  const bool may_hold_less = !std::exchange(peer.has_reported, true) || has_adopted;
+  if (may_hold_less && context.sends_tips && !message.have.Covers(peer.have)) ForgetReports(peer);
+  if (has_adopted) forks_.RemovePeer(peer.node);
+  if (!message.tips.empty()) OnTips(context, peer, message);
   // Nobody holds what this node has not made, unless its disk has lost it.
-  if (message.have.Of(own_) > have_.Of(own_)) return context.out.forked.push_back(own_);
+  if (message.have.Of(own_) > have_.Of(own_)) return OnOwnEntriesLost(context);
   const OriginSeq before = peer.have.Of(own_);
   peer.silent = peer.probing && message.gap;
   peer.have.Join(message.have);
@@ -196,7 +198,7 @@ void Era::OnHave(EraContext& context, Peer& peer, const EraHave& message) {
     peer.closed.Join(message.have);
     NoteClosed(peer);
   }
-  if (message.still) CompareRows(context, message);
+  if (message.still && forks_.empty()) CompareRows(context, message);
   const OriginSeq after = peer.have.Of(own_);
   if (after > before) {
     peer.probing = peer.has_waited_for_link = false;
@@ -216,6 +218,92 @@ void Era::OnHave(EraContext& context, Peer& peer, const EraHave& message) {
   CheckRound(context);
 }
 
+// The peer's disk is an old copy, or it has given up a branch. This node then knows as little of it as after a restart.
+void Era::ForgetReports(Peer& peer) {
+  SOMETIMES(true, "era.peer_holds_less");
+  peer.have = peer.closed = peer.still_at = {};
+  peer.latest = {};
+  peer.fence = peer.applied = Index();
+  peer.still = false;
+  peer.members = 0;
+  peer.sent = OriginSeq();
+  peer.probing = true;
+}
+
+void Era::OnTips(EraContext& context, Peer& peer, const EraHave& message) {
+  peer.same_branch.clear();
+  for (const OriginTip& tip : message.tips) {
+    const auto log = logs_.find(tip.origin);
+    if (log == logs_.end()) continue;
+    const Forks::Relation relation = Forks::Compare(log->second, tip.last);
+    if (relation == Forks::Relation::kForked) OnFork(context, peer, tip.origin);
+    if (relation == Forks::Relation::kSame) {
+      forks_.Remove(peer.node, tip.origin);
+      // A peer that has adopted the branch reports it only once its state is of that branch.
+      if (message.have.Of(tip.origin) >= tip.last.seq) peer.same_branch.push_back(tip.origin);
+    }
+    forks_.SetTip(peer.node, tip);
+  }
+}
+
+void Era::OnFork(EraContext& context, Peer& peer, OriginId origin) {
+  context.out.forked.push_back(origin);
+  if (origin == own_) has_lost_own_entries_ = true;
+  if (!forks_.Add(peer.node, origin, context.now)) return;
+  peer.tips_at = {};
+  peer.tell = true;
+}
+
+void Era::OnOwnEntriesLost(EraContext& context) {
+  context.out.forked.push_back(own_);
+  has_lost_own_entries_ = true;
+}
+
+bool Era::AcceptsStateOf(NodeId node) const {
+  const auto peer = std::ranges::find(peers_, node, &Peer::node);
+  return std::ranges::all_of(adopted_, [&](OriginId origin) {
+    if (!logs_.at(origin).lacks()) return true;
+    return peer != peers_.end() && std::ranges::count(peer->same_branch, origin) > 0;
+  });
+}
+
+bool Era::Adopt(EraContext& context, OriginId origin, const OriginPlace& place) {
+  REQUIRE(origin != own_ && place.seq > OriginSeq());
+  OriginLog& log = logs_.at(origin);
+  // The next state has to show what this one does, which then includes the republished writes.
+  const bool is_merging = merging_[origin] != log.merged() ||
+                          (!logs_.at(own_).lacks() && logs_.at(own_).merged() != have_.Of(own_));
+  if (is_merging || log.durable() != log.last().seq || !context.may_skip || !based_) return false;
+  log = OriginLog(place, place, OriginSeq());
+  const auto replace = [&](VersionVector& vector, OriginSeq seq) {
+    VersionVector replaced;
+    for (const OriginAt& at : vector.origins()) {
+      if (at.origin != origin) replaced.Raise(at.origin, at.seq);
+    }
+    replaced.Raise(origin, seq);
+    vector = std::move(replaced);
+  };
+  replace(have_, place.seq);
+  replace(at_boot_, OriginSeq());
+  replace(released_, OriginSeq());
+  merging_[origin] = OriginSeq();
+  reading_.erase(origin);
+  spread_.erase(origin);
+  clock_.Witness(place.stamp);
+  adopted_.insert(origin);
+  forks_.RemoveOrigin(origin);
+  ++adoptions_;
+  for (Peer& peer : peers_) {
+    peer.pulls.erase(origin);
+    std::erase(peer.same_branch, origin);
+    peer.tips_at = {};
+    peer.tell = true;
+  }
+  context.out.adoptions.push_back({origin, place});
+  context.out.needs_state = true;
+  return true;
+}
+
 void Era::OnPull(Peer& peer, const EraPull& message) {
   // Own entries are pushed. Of these one message is out to whoever is being probed. Who says nothing of what it holds, or
   // something else than it asks by, waits for a state or lacks what came between: it has to ask. A question that comes late asks
@@ -228,6 +316,7 @@ void Era::OnPull(Peer& peer, const EraPull& message) {
     // Until a state stands for what it lacks, it acknowledges none of these: it has to ask.
     const bool pushed = origin == own_ && !asks_only && peer.have.Of(own_) >= log.dropped().seq;
     if (pushed || log.last().seq <= message.have.Of(origin)) continue;
+    if (IsAdopted(origin) && log.lacks()) continue;  // the peer would skip entries that others keep
     peer.pulls[origin] = message.have.Of(origin);
   }
 }
@@ -244,7 +333,10 @@ void Era::OnLinkUp(EraContext& context, NodeId node) {
   peer->tell = true;
   peer->sent = peer->have.Of(own_);
   peer->probing = peer->silent = true;  // until it says what it holds
-  peer->asked = false;
+  peer->asked = peer->has_reported = false;
+  peer->adoptions = 0;
+  peer->tips_at = {};
+  peer->same_branch.clear();
   peer->asked_round = 0;  // questions of another life of it are numbered anew
   peer->resend_after = context.options.resend;
   peer->resend_at = kNever;
@@ -384,6 +476,14 @@ void Era::Notify(EraContext& context, Peer& peer) {
   have.rows_of = context.rows_of;
   have.members = goes_by_;
   have.refresh_floor = RefreshFloor();
+  have.adoptions = adoptions_;
+  if (context.sends_tips && context.now >= peer.tips_at) {
+    peer.tips_at = context.now + context.options.notice * (kNoticesBetween / 2);
+    for (const auto& [origin, log] : logs_) {
+      const std::optional<OriginPlace> last = log.PlaceAt(log.durable());
+      if (last && last->seq > OriginSeq()) have.tips.push_back({origin, *last, IsAdopted(origin)});
+    }
+  }
   const bool news = have.have != peer.told;
   peer.told = have.have;
   peer.tell = peer.gap = false;

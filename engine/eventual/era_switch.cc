@@ -76,9 +76,12 @@ bool Era::Outruns(const EraContext& context) {
   return outruns;
 }
 
-bool Era::IsClosed() const { return fence_ != Index() && preparing_ == 0 && durable() == have_; }
+bool Era::IsClosed() const {
+  return fence_ != Index() && preparing_ == 0 && durable() == have_ && forks_.empty() &&
+         !has_lost_own_entries_;
+}
 
-bool Era::IsSettled() const { return ready_ && rows_ && merged() == have_; }
+bool Era::IsSettled() const { return ready_ && rows_ && merged() == have_ && forks_.empty(); }
 
 bool Era::IsStill() const { return IsClosed() && IsSettled() && (!draining_ || have_ == cut_); }
 

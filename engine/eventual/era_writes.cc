@@ -73,6 +73,40 @@ std::optional<VersionVector> Era::RefreshFloor() const {
   return least;
 }
 
+bool Era::MayWrite(const EraContext& context) const {
+  return !holds_writes_ && !has_lost_own_entries_ &&
+         (context.own == own_ || context.own == OriginId());
+}
+
+// Writes in flight are numbered in the former origin's log, so they end first.
+void Era::FollowOwnOrigin(const EraContext& context) {
+  const OriginId own = context.own.value_or(OriginId());
+  if (own == OriginId() || own == own_ || !pending_.empty()) return;
+  own_ = own;
+  logs_.try_emplace(own_);
+  has_lost_own_entries_ = false;
+  for (Peer& peer : peers_) {
+    // A peer that holds more of it is noticed in its next report.
+    if (peer.have.Of(own_) > have_.Of(own_)) ForgetReports(peer);
+    peer.sent = peer.have.Of(own_);
+    peer.resend_at = kNever;
+    peer.tell = true;
+  }
+}
+
+bool Era::MayRepublish(const EraContext& context) const {
+  return context.own == own_ && !has_lost_own_entries_ && preparing_ == 0 && based_ &&
+         fence_ == Index() && context.has_space && !context.only_wanted &&
+         Contains(context.voters, self_) &&
+         logs_.at(own_).unmerged_bytes() < context.options.max_unmerged_bytes;
+}
+
+void Era::Republish(EraContext& context, std::span<const OriginEntry> entries) {
+  REQUIRE(MayRepublish(context));
+  Append(context, own_, entries);
+  deleted_ = std::max(deleted_, entries.back().stamp);  // maybe
+}
+
 void Era::TakeEarly(EraContext& context) {
   date_at_ = kNever;
   const bool votes = Contains(context.voters, self_);
@@ -84,8 +118,8 @@ void Era::TakeEarly(EraContext& context) {
   // Whoever has just begun to need the date waits a little until it is not its own clock alone that says it.
   const Duration unsure = context.verified ? Duration() : sure_by_ - context.now;
   std::erase_if(early_, [&](const EraWrite& write) {
-    const bool shows =
-        Shows(write.seen) && (!write.refresh_floor || MayRefresh(context, *write.refresh_floor));
+    const bool shows = MayWrite(context) && Shows(write.seen) &&
+                       (!write.refresh_floor || MayRefresh(context, *write.refresh_floor));
     const Duration ahead =
         std::max(Duration{clock_.IssuesFrom(context.options.clock).ns - context.date.ns}, unsure);
     if (shows && ahead <= Duration()) {
@@ -175,7 +209,7 @@ void Era::ResolveHeld(EraContext& context) {
     absl::InlinedVector<OriginSeq, 8> by_voters;
     if (Contains(context.voters, self_)) by_voters = held;
     for (const Peer& peer : peers_) {
-      held.push_back(peer.have.Of(own_));
+      held.push_back(forks_.Has(peer.node, own_) ? OriginSeq() : peer.have.Of(own_));
       // Who goes by a later configuration may be of no majority that counts any more.
       const bool counts = peer.members <= context.members_epoch;
       if (Contains(context.voters, peer.node))

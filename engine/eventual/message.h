@@ -24,6 +24,13 @@ struct EraEntries {
   bool oldest = false;
   friend bool operator==(const EraEntries&, const EraEntries&) = default;
 };
+// Where the sender's log of an origin ends. Needs cluster version 4.
+struct OriginTip {
+  OriginId origin;
+  OriginPlace last;
+  bool is_adopted = false;  // the sender has given up another branch for this one
+  friend bool operator==(const OriginTip&, const OriginTip&) = default;
+};
 // "I hold this durably." Also the acknowledgement of entries, and the answer to an `EraAsk`.
 struct EraHave {
   VersionVector have;
@@ -44,6 +51,9 @@ struct EraHave {
   std::uint64_t members = 0;
   // The sender's refreshes that `have` does not cover were or will be made with at least this merged; nullopt: with `have`.
   std::optional<VersionVector> refresh_floor = {};
+  // How often the sender has adopted a branch in this boot. Each time, `have` may fall.
+  std::uint64_t adoptions = 0;
+  std::vector<OriginTip> tips = {};  // in about one message a second
   friend bool operator==(const EraHave&, const EraHave&) = default;
 };
 // "Send me what you hold beyond this, of origins that are not yours." Answered by entries, once. `have` is not all durable:

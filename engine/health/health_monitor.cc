@@ -122,6 +122,7 @@ std::array<Alarm, HealthMonitor::kAlarms> HealthMonitor::Alarms(const Replica& r
       {"removed", replica.removal().is_removed()},
       {"restore_incomplete", !replica.catalogue().restores().empty()},
       {"log_damaged", replica.log_repair().is_active()},
+      {"origin_forked", replica.fork_repair().is_alarm_on()},
   }};
 }
 

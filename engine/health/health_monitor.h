@@ -49,7 +49,7 @@ class HealthMonitor {
   // Whether the replica has lacked something for `AlarmAfter` without gaining anything, although it has a leader.
   bool IsStalled(const Replica& replica, const Raft& raft, MonoTime now) const;
   // Every alarm that the engine knows, active or not.
-  static constexpr std::size_t kAlarms = 14;
+  static constexpr std::size_t kAlarms = 15;
   std::array<Alarm, kAlarms> Alarms(const Replica& replica, Now now) const;
 
   const CatchUp& catch_up() const { return catch_up_; }

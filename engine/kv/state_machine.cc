@@ -149,6 +149,7 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
       case EntryKind::kBarrier:
       case EntryKind::kConfiguration:
       case EntryKind::kClusterVersion:
+      case EntryKind::kRetireOrigin:
       case EntryKind::kRelease:  // of logs
         break;
       case EntryKind::kOpenSession:

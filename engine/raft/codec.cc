@@ -31,6 +31,7 @@ bool IsKind(std::uint8_t kind) {
     case EntryKind::kSizedCommand:
     case EntryKind::kClusterVersion:
     case EntryKind::kRestartHistory:
+    case EntryKind::kRetireOrigin:
       return true;
   }
   return false;

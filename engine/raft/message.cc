@@ -211,6 +211,7 @@ std::string Fields(const Message& message) {
           },
           [](const RemovalNotice& m) { return absl::StrCat(" namespaces=", m.held.size()); },
           [](const RepairRequest& m) { return PositionText(m.wanted); },
+          [](const OriginRequest& m) { return absl::StrCat(" origin=", m.retired.value()); },
           [](const RepairReply& m) {
             return absl::StrCat(PositionText(m.wanted), " ", VerdictText(m.verdict), " +",
                                 m.batch.size());
@@ -267,6 +268,7 @@ const char* NameOf(const Message& message) {
                         [](const RemovalNotice&) { return "RemovalNotice"; },
                         [](const RepairRequest&) { return "RepairRequest"; },
                         [](const RepairReply&) { return "RepairReply"; },
+                        [](const OriginRequest&) { return "OriginRequest"; },
                     },
                     message);
 }

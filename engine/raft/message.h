@@ -253,7 +253,7 @@ using Message =
                  HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow, ReadIndexRequest,
                  ReadIndexReply, Forward, ForwardReply, EraGossip, ClockNotice, InspectRequest,
                  InspectReply, TransferRequest, VersionNotice, DigestReport, AdapterNotice,
-                 DiskNotice, RemovalNotice, RepairRequest, RepairReply>;
+                 DiskNotice, RemovalNotice, RepairRequest, RepairReply, OriginRequest>;
 
 struct PeerMessage {
   GroupId group;  // kEveryGroup for Heartbeat, HeartbeatReply and the notices between nodes

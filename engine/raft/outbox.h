@@ -93,6 +93,7 @@ struct RaftEvents {
   std::vector<Inspected> inspected;
   std::optional<Payload> catalogue_installed;
   std::optional<StopReason> fatal;
+  bool has_found_fork = false;
 
   void Clear();
 };

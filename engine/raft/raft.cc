@@ -36,6 +36,7 @@ void RaftEvents::Clear() {
   inspected.clear();
   catalogue_installed.reset();
   fatal.reset();
+  has_found_fork = false;
 }
 
 Raft::Raft(NodeId self, BootNumber boot, const RecoveredGroup& recovered)
@@ -119,6 +120,7 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const RemovalNotice&) { return hard_.term; },
           [&](const RepairRequest&) { return hard_.term; },
           [&](const RepairReply&) { return hard_.term; },
+          [&](const OriginRequest&) { return hard_.term; },
           [](const auto& any) { return any.term; },
       },
       message);
@@ -168,6 +170,7 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const RemovalNotice&) { context.out.Drop(DropReason::kMalformed); },
           [&](const RepairRequest&) { context.out.Drop(DropReason::kMalformed); },
           [&](const RepairReply&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const OriginRequest&) { context.out.Drop(DropReason::kMalformed); },
           [&](const TransferRequest& m) {
             if (m.target == self_ && from == leader_) {
               pinned_term_ = Next(hard_.term);

@@ -42,6 +42,8 @@ const char* NameOf(EntryKind kind) {
       return "sized-command";
     case EntryKind::kClusterVersion:
       return "cluster-version";
+    case EntryKind::kRetireOrigin:
+      return "retire-origin";
     case EntryKind::kRestartHistory:
       return "restart-history";
   }

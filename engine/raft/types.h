@@ -36,12 +36,14 @@ enum class EntryKind : std::uint8_t {  // stored: do not renumber
   kSizedCommand = 11,                  // the size limits of the accepting node, then as kCommand
   kClusterVersion = 12,                // of the system group: raises the cluster version
   kRestartHistory = 13,                // later entries may have been lost (rows/history_state.h)
+  kRetireOrigin = 14,                  // of the system group: gives a node a new origin
 };
 constexpr bool IsCommand(EntryKind kind) {
   return kind == EntryKind::kCommand || kind == EntryKind::kSizedCommand;
 }
 // The cluster version that a node must support to read an entry of this kind.
 constexpr ClusterVersion VersionOf(EntryKind kind) {
+  if (kind == EntryKind::kRetireOrigin) return kClusterVersion4;
   if (kind == EntryKind::kRestartHistory) return kClusterVersion3;
   return kind <= EntryKind::kRelease ? kClusterVersion1 : kClusterVersion2;
 }

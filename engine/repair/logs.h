@@ -41,6 +41,8 @@ class Logs {
  public:
   Logs(ReplicaContext& context, EraTable& eras) : context_(context), eras_(eras) {}
 
+  ReplicaContext& context() const { return context_; }
+  EraTable& eras() const { return eras_; }
   StepContext& step() const { return context_.step; }
   Raft& raft(const LogId& log) const { return context_.groups.at(log.group); }
   // Those of all namespaces. The store keeps two copies of the catalogue's log, so it is never fetched.

@@ -52,4 +52,10 @@ struct RepairReply {
   friend bool operator==(const RepairReply&, const RepairReply&) = default;
 };
 
+// To the leader of the system group: the sender needs a new origin in place of this one (fork_repair.h).
+struct OriginRequest {
+  OriginId retired;
+  friend bool operator==(const OriginRequest&, const OriginRequest&) = default;
+};
+
 }  // namespace quorate

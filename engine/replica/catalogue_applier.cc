@@ -39,6 +39,9 @@ CatalogueApplier::Result CatalogueApplier::ApplyEntries(const Raft& system,
     } else if (entry.kind == EntryKind::kClusterVersion) {
       catalogue_.RaiseVersion(entry.payload.bytes());
       changed = true;
+    } else if (entry.kind == EntryKind::kRetireOrigin) {
+      catalogue_.RetireOrigin(entry.payload.bytes());
+      changed = true;
     } else if (entry.kind == EntryKind::kOpenSession) {
       applied.results.push_back({at, at, Payload()});
     }

@@ -45,6 +45,8 @@ void EmitEraWrites(StepContext& step, const Raft& raft, const EraSlot& slot, Era
   const auto [group, era] = slot.key();
   for (const EraOut::Drop& drop : out.drops)
     step.out.Record(DropOriginPrefix{group, era, drop.origin, drop.upto, drop.skips});
+  for (const EraOut::Drop& adoption : out.adoptions)
+    step.out.Record(AdoptOrigin{group, era, adoption.origin, adoption.upto});
   for (EraOut::Append& append : out.appends) {
     step.out.Record(
         AppendOrigin{group, era, append.origin, append.first, std::move(append.entries)});
@@ -148,8 +150,10 @@ void CountEraDrops(StepContext& step, const EraSlot& slot, const EraOut& out) {
   for (std::uint64_t i = 0; i < out.malformed; ++i) step.out.Drop(DropReason::kMalformed);
   for (const OriginId forked : out.forked) {
     step.out.Drop(DropReason::kForked);
-    // A peer holds a write of this node that this node does not know: its disk has lost durable data.
-    if (forked == slot.era.own()) step.out.events.fatal = StopReason::kDataLoss;
+    step.out.events.has_found_fork = true;
+    // The disk has lost durable data, and older releases cannot give the node a new origin.
+    if (forked == slot.era.own() && step.version < kClusterVersion4 && !step.is_version_stale)
+      step.out.events.fatal = StopReason::kDataLoss;
   }
 }
 

@@ -11,7 +11,7 @@ std::vector<OriginId> WritersOf(const Catalogue& catalogue, const NodeSet& voter
   std::vector<OriginId> writers;
   NodeSet known;
   for (const auto& [origin, info] : catalogue.origins()) {
-    if (!Contains(voters, info.node)) continue;
+    if (!Contains(voters, info.node) || catalogue.IsRetired(origin)) continue;
     writers.push_back(origin);
     Insert(known, info.node);
   }
@@ -77,7 +77,8 @@ void EraTable::StartAll(ReplicaContext& context) {
   for (auto& [key, slot] : slots_) Start(context, slot);
 }
 
-EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slot, EraOut& out) {
+EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slot,
+                               EraOut& out) const {
   const StepContext& step = context.step;
   const Raft& raft = context.groups.at(slot.group);
   // Until the log is replayed, the node does not know whether the era is fenced.
@@ -98,7 +99,9 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .next_expiry_ms = step.expiries.NextOf(slot.group),
           .read_time_ms = step.clock.ReadTimeAt(step.now.mono),
           .out = out,
-          .takes_deletes = takes_entries};
+          .takes_deletes = takes_entries,
+          .own = own_,
+          .sends_tips = step.version >= kClusterVersion4};
 }
 
 void EraTable::Touch(EraKey key) {
@@ -149,8 +152,18 @@ void EraTable::SetPeers(ReplicaContext& context, EraSlot& slot, const NodeSet& m
   });
 }
 
-void EraTable::UpdateWriters(const Catalogue& catalogue) {
-  for (auto& [key, slot] : slots_) slot.writers = WritersOf(catalogue, slot.voters);
+// While the catalogue is replayed, it may name an origin that this node has retired since.
+void EraTable::FollowOrigins(const ReplicaContext& context) {
+  const Catalogue& catalogue = context.catalogue;
+  const bool is_known = !context.groups.at(kSystemGroup).replays();
+  if (known_origins_ == catalogue.origins().size() && own_.has_value() == is_known) return;
+  known_origins_ = catalogue.origins().size();
+  own_.reset();
+  if (is_known) own_ = catalogue.OriginOf(context.self(), context.identity.incarnation);
+  for (auto& [key, slot] : slots_) {
+    slot.writers = WritersOf(catalogue, slot.voters);
+    Touch(key);
+  }
 }
 
 // ---- inputs ----------------------------------------------------------------------------------------------------

@@ -50,8 +50,8 @@ class EraTable {
   // Adds the members of configurations that are not applied yet. Without them, a new or lagging node might know none
   // of the current members.
   void FollowLaterMembers(ReplicaContext& context, GroupId group);
-  // The catalogue may know more origins now.
-  void UpdateWriters(const Catalogue& catalogue);
+  // Passes on the origins that the catalogue has added. In each step.
+  void FollowOrigins(const ReplicaContext& context);
 
   void OnGossip(ReplicaContext& context, NodeId from, GroupId group, const EraGossip& gossip);
   void OnLinkUp(ReplicaContext& context, NodeId peer);
@@ -67,13 +67,15 @@ class EraTable {
   MonoTime NextWakeup() const { return wakeup_; }
 
  private:
-  static EraContext ContextOf(const ReplicaContext& context, const EraSlot& slot, EraOut& out);
+  EraContext ContextOf(const ReplicaContext& context, const EraSlot& slot, EraOut& out) const;
   void Touch(EraKey key);
   void SetPeers(ReplicaContext& context, EraSlot& slot, const NodeSet& members);
 
   std::map<EraKey, EraSlot> slots_;
   std::vector<EraKey> touched_;
-  MonoTime wakeup_ = kNever;  // no era's timer is due before
+  std::size_t known_origins_ = 0;
+  std::optional<OriginId> own_;  // EraContext::own
+  MonoTime wakeup_ = kNever;     // no era's timer is due before
 };
 
 }  // namespace quorate

@@ -251,6 +251,7 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
     slot = &eras_.Add(context.view(), key, incoming.configuration, {}, false);
     eras_.Start(context, *slot);
   }
+  if (!slot->era.AcceptsStateOf(incoming.from)) return;
   const VersionVector& merged = incoming.name.merged;
   const Era::Goes goes = slot->era.GoesOnBehind(merged);
   if (goes == Era::Goes::kNotYet) {
@@ -263,6 +264,7 @@ void ModeTracker::HelpInstall(ReplicaContext& context, GroupId group) {
 }
 
 const std::vector<GroupId>& ModeTracker::Finish(ReplicaContext& context) {
+  eras_.FollowOrigins(context);
   for (const GroupId group : context.groups.touched()) {
     eras_.FollowLaterMembers(context, group);
     HelpInstall(context, group);

@@ -44,13 +44,15 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
   return std::nullopt;
 }
 
-// Removes from `seen` the writes that only a lost disk held. While some member may still have them, the client waits.
+// Removes from `seen` the writes that only a lost disk held, or that were republished by a new origin. While some member may still have them, the client waits.
 void ForgetLostWrites(const Catalogue& catalogue, const Era& era, const EraContext& context,
                       VersionVector& seen) {
   const auto is_lost = [&](const OriginAt& at) {
     const auto origin = catalogue.origins().find(at.origin);
-    return origin != catalogue.origins().end() && !era.have().Holds(at) &&
-           catalogue.IsLost(origin->second.node) && !Contains(context.members, origin->second.node);
+    if (origin == catalogue.origins().end() || era.have().Holds(at)) return false;
+    const NodeId node = origin->second.node;
+    return catalogue.IsRetired(at.origin) ||
+           (catalogue.IsLost(node) && !Contains(context.members, node));
   };
   const auto& origins = seen.origins();
   if (std::none_of(origins.begin(), origins.end(), is_lost) || !era.AreOthersComplete(context))

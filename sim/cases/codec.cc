@@ -133,6 +133,10 @@ class Writer {
   // Whether optional fields follow at the very end of the encoding.
   static bool HasMore(bool are_set) { return are_set; }
   static void Require(bool /*holds*/) {}
+  // In one byte, which without `second` is that of a bool.
+  void Flags(bool first, bool second) {
+    out_.U8(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0)));
+  }
 
  private:
   template <class T>
@@ -201,6 +205,12 @@ class Reader {
   bool HasMore(bool /*are_set*/) const { return in_.left() > 0; }
   void Require(bool holds) {
     if (!holds) in_.Fail();
+  }
+  void Flags(bool& first, bool& second) {
+    const std::uint8_t flags = in_.U8();
+    first = (flags & 1) != 0;
+    second = (flags & 2) != 0;
+    Require(flags < 4);
   }
   bool done() const { return in_.done(); }
 

@@ -176,8 +176,9 @@ void Fields(auto& io, Is<PlacedConfiguration> auto& x) {
   io(index, configuration);
 }
 void Fields(auto& io, Is<RecoveredOrigin> auto& x) {
-  auto& [origin, dropped, last, merged, era, skipped] = x;
-  io(origin, dropped, last, merged, era, skipped);
+  auto& [origin, dropped, last, merged, era, skipped, is_adopted] = x;
+  io(origin, dropped, last, merged, era);
+  io.Flags(skipped, is_adopted);
 }
 void Fields(auto& io, Is<RecoveredGroup> auto& x) {
   auto& [group, hard, start, last, terms, configurations, applied, origins, mode, acted, rows,
@@ -246,6 +247,10 @@ void Fields(auto& io, Is<RepairEntries> auto& x) {
 void Fields(auto& io, Is<RepairOrigin> auto& x) {
   auto& [group, era, origin, before, entries] = x;
   io(group, era, origin, before, entries);
+}
+void Fields(auto& io, Is<AdoptOrigin> auto& x) {
+  auto& [group, era, origin, place] = x;
+  io(group, era, origin, place);
 }
 void Fields(auto& io, Is<DropOriginPrefix> auto& x) {
   auto& [group, era, origin, upto, skips] = x;
@@ -447,6 +452,8 @@ template <>
 inline constexpr std::uint8_t kTag<RepairEntries> = 14;
 template <>
 inline constexpr std::uint8_t kTag<RepairOrigin> = 15;
+template <>
+inline constexpr std::uint8_t kTag<AdoptOrigin> = 16;
 // Effects. Stored: do not renumber
 template <>
 inline constexpr std::uint8_t kTag<Persist> = 1;

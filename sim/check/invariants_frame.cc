@@ -89,6 +89,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
                  [](const RemovalNotice&) {},
                  [](const RepairRequest&) {},
                  [](const RepairReply&) {},
+                 [](const OriginRequest&) {},
                  [&](const auto& m) { CheckTermDurable(id, node, slot, m.term); },
              },
              message.message);
@@ -124,6 +125,7 @@ void Invariants::CheckMessage(NodeId id, NodeId to, Node& node, const PeerMessag
           [](const RemovalNotice&) {},
           [](const RepairRequest&) {},
           [](const RepairReply&) {},
+          [](const OriginRequest&) {},
           [&](const SnapshotChunk& m) {
             CheckLeads(id, slot, m.term);
             Expect(Check::kInstall, HoldsCommitted(slot, m.name.entry), [&] {

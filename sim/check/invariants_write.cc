@@ -60,6 +60,7 @@ void Invariants::CheckWrite(StepOf& step, const Persist& persist) {
             [](const AppendOrigin&) {},  // eras_ looks at it
             [&](const RepairEntries& r) { CheckRepair(step, r); },
             [](const RepairOrigin&) {},
+            [](const AdoptOrigin&) {},
             [](const DropOriginPrefix&) {},
             [](const ActInMode&) {},
             [](const DropEra&) {},

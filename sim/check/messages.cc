@@ -38,6 +38,7 @@ std::optional<Term> TermTold(const PeerMessage& message, GroupId group) {
                         [](const RemovalNotice&) { return std::optional<Term>(); },
                         [](const RepairRequest&) { return std::optional<Term>(); },
                         [](const RepairReply&) { return std::optional<Term>(); },
+                        [](const OriginRequest&) { return std::optional<Term>(); },
                         [&](const auto& any) {
                           return message.group == group ? std::optional<Term>(any.term)
                                                         : std::nullopt;

@@ -43,6 +43,7 @@ void UpgradeCheck::OnStep(const Replica& replica, const Input& input, const Effe
       ExpectRaised(replica, kClusterVersion3, "disk space flag");
     if (send != nullptr && (std::holds_alternative<DiskNotice>(send->message.message) ||
                             std::holds_alternative<RepairRequest>(send->message.message) ||
+                            std::holds_alternative<OriginRequest>(send->message.message) ||
                             std::holds_alternative<RemovalNotice>(send->message.message)))
       ExpectRaised(replica, kClusterVersion4, NameOf(send->message.message));
     const auto* forward = send == nullptr ? nullptr : std::get_if<Forward>(&send->message.message);

@@ -50,6 +50,7 @@ const CatalogueEffect& CatalogueModel::Apply(Index index, const Entry& entry) {
     case EntryKind::kRelease:
     case EntryKind::kSizedCommand:
     case EntryKind::kRestartHistory:
+    case EntryKind::kRetireOrigin:
       break;
     case EntryKind::kClusterVersion:
       version_ = std::max(version_, DecodeClusterVersion(entry.payload.bytes()).value_or(version_));

@@ -58,6 +58,7 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
     case EntryKind::kBarrier:
     case EntryKind::kConfiguration:
     case EntryKind::kClusterVersion:
+    case EntryKind::kRetireOrigin:
     case EntryKind::kRelease:
       break;
     case EntryKind::kCollect: {

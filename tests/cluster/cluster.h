@@ -185,7 +185,8 @@ class Cluster {
       recovered.expired_before_ms =
           std::max(recovered.expired_before_ms, machine->expired_before());
       for (RecoveredOrigin& origin : group.origins) {
-        if (origin.era == group.mode.era) origin.merged = machine->merged().Of(origin.origin);
+        if (origin.era == group.mode.era && !(origin.is_adopted && origin.skipped))
+          origin.merged = machine->merged().Of(origin.origin);
       }
     }
     node.ports = std::make_unique<Ports>(*this, id);
@@ -195,6 +196,19 @@ class Cluster {
     AfterStep(id);
     Sync(id);  // the boot record
     for (auto& [other, peer] : nodes_) Link(id, other);
+  }
+  struct Disk {
+    FakeLog log;
+    FakeMap map;
+  };
+  Disk CopyDisk(NodeId id) const { return {nodes_.at(id).log, nodes_.at(id).flushed}; }
+  // The node crashes, and stays down.
+  void RestoreDisk(NodeId id, const Disk& disk) {
+    Crash(id);
+    Node& node = nodes_.at(id);
+    node.log = disk.log;
+    node.log.Crash(0);
+    node.map = node.flushed = disk.map;
   }
   void Restart(NodeId id, std::size_t kept_batches = 0) {
     Crash(id, kept_batches);

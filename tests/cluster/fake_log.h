@@ -96,6 +96,8 @@ class FakeLog final : public LogPort {
     const Image image = Fold();
     const OriginEntries& log =
         image.groups.at(request.group).origins.at({request.era, request.origin});
+    if (request.first <= log.before.seq || request.last.value() > log.size())
+      return {request.id, request.group, request.era, request.origin, {}, {}, false};
     OriginRead read{.id = request.id,
                     .group = request.group,
                     .era = request.era,
@@ -140,7 +142,8 @@ class FakeLog final : public LogPort {
                                      .last = PlaceOf(log, log.size()),
                                      .merged = {},
                                      .era = of.first,
-                                     .skipped = log.skipped});
+                                     .skipped = log.skipped,
+                                     .is_adopted = log.is_adopted});
       recovered.acted = group.acted;
       out.groups.push_back(std::move(recovered));
     }
@@ -160,6 +163,7 @@ class FakeLog final : public LogPort {
     OriginPlace before;  // the first one
     std::vector<OriginEntry> entries;
     bool skipped = false;
+    bool is_adopted = false;
     std::uint64_t size() const { return before.seq.value() + entries.size(); }
   };
   struct Group {
@@ -193,52 +197,56 @@ class FakeLog final : public LogPort {
     Image image;
     for (const std::vector<LogRecord>& batch : batches_) {
       for (const LogRecord& record : batch) {
-        std::visit(Match{
-                       [&](const BootRecord& r) { image.boot = r.boot; },
-                       [&](const SetTimeFloor& r) { image.time_floor_ms = r.time_ms; },
-                       [&](const MarkRemoved&) { image.is_removed = true; },
-                       [&](const SetHardState& r) { image.groups[r.group].hard = r.state; },
-                       [&](const TruncateSuffix& r) {
-                         auto& entries = image.groups[r.group].entries;
-                         entries.erase(entries.lower_bound(r.from), entries.end());
-                       },
-                       [&](const AppendEntries& r) {
-                         Index at = r.first;
-                         for (const Entry& entry : r.entries) {
-                           image.groups[r.group].entries[at] = entry;
-                           at = Next(at);
-                         }
-                       },
-                       [&](const DropPrefix& r) {
-                         Group& group = image.groups[r.group];
-                         group.start = r.start;
-                         group.entries.erase(group.entries.begin(),
-                                             group.entries.upper_bound(r.start.entry.index));
-                       },
-                       [&](const ResetLog& r) {
-                         image.groups[r.group].start = r.start;
-                         image.groups[r.group].entries.clear();
-                       },
-                       [&](const AppendOrigin& r) {
-                         OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
-                         REQUIRE(r.first.value() == log.size() + 1);
-                         log.entries.insert(log.entries.end(), r.entries.begin(), r.entries.end());
-                       },
-                       [&](const DropOriginPrefix& r) {  // what it has, this log keeps
-                         OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
-                         if (r.skips) log = {r.upto, {}};
-                         log.skipped = r.skips;
-                       },
-                       [](const RepairEntries&) {},
-                       [](const RepairOrigin&) {},
-                       [&](const DropGroup& r) { image.groups.erase(r.group); },
-                       [&](const ActInMode& r) { image.groups[r.group].acted = r.index; },
-                       [&](const DropEra& r) {
-                         std::erase_if(image.groups[r.group].origins,
-                                       [&](const auto& one) { return one.first.first == r.era; });
-                       },
-                   },
-                   record);
+        std::visit(
+            Match{
+                [&](const BootRecord& r) { image.boot = r.boot; },
+                [&](const SetTimeFloor& r) { image.time_floor_ms = r.time_ms; },
+                [&](const MarkRemoved&) { image.is_removed = true; },
+                [&](const SetHardState& r) { image.groups[r.group].hard = r.state; },
+                [&](const TruncateSuffix& r) {
+                  auto& entries = image.groups[r.group].entries;
+                  entries.erase(entries.lower_bound(r.from), entries.end());
+                },
+                [&](const AppendEntries& r) {
+                  Index at = r.first;
+                  for (const Entry& entry : r.entries) {
+                    image.groups[r.group].entries[at] = entry;
+                    at = Next(at);
+                  }
+                },
+                [&](const DropPrefix& r) {
+                  Group& group = image.groups[r.group];
+                  group.start = r.start;
+                  group.entries.erase(group.entries.begin(),
+                                      group.entries.upper_bound(r.start.entry.index));
+                },
+                [&](const ResetLog& r) {
+                  image.groups[r.group].start = r.start;
+                  image.groups[r.group].entries.clear();
+                },
+                [&](const AppendOrigin& r) {
+                  OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
+                  REQUIRE(r.first.value() == log.size() + 1);
+                  log.entries.insert(log.entries.end(), r.entries.begin(), r.entries.end());
+                },
+                [&](const DropOriginPrefix& r) {  // what it has, this log keeps
+                  OriginEntries& log = image.groups[r.group].origins[{r.era, r.origin}];
+                  if (r.skips) log = {r.upto, {}, true, log.is_adopted};
+                  log.skipped = r.skips;
+                },
+                [&](const AdoptOrigin& r) {
+                  image.groups[r.group].origins[{r.era, r.origin}] = {r.place, {}, true, true};
+                },
+                [](const RepairEntries&) {},
+                [](const RepairOrigin&) {},
+                [&](const DropGroup& r) { image.groups.erase(r.group); },
+                [&](const ActInMode& r) { image.groups[r.group].acted = r.index; },
+                [&](const DropEra& r) {
+                  std::erase_if(image.groups[r.group].origins,
+                                [&](const auto& one) { return one.first.first == r.era; });
+                },
+            },
+            record);
       }
     }
     return image;

@@ -170,24 +170,6 @@ TEST_F(Repair, AnIntactEntryAfterAHoleIsNotTakenForLost) {
   EXPECT_TRUE(Has(kA, "alone", kEventual));
 }
 
-TEST_F(Repair, ANodeWhoseOriginLogHasForkedStopsEvenIfItsBranchIsLonger) {
-  CreateEventual();
-  const FakeLog old_log = cluster_.log(kC);
-  Write(kC, "forgotten", kEventual);
-  cluster_.Run(Seconds(1));
-  cluster_.Crash(kC);
-  cluster_.log(kC) = old_log;
-  cluster_.log(kC).Crash(0);
-  cluster_.Isolate(kC);
-  cluster_.Boot(kC);
-  cluster_.Run(Seconds(2));
-  for (const char* key : {"a", "b", "c"}) Write(kC, key, kEventual);
-  cluster_.Heal();
-  cluster_.Run(Seconds(3));
-  EXPECT_EQ(ReplicaOf(kC).stop_reason(), StopReason::kDataLoss);
-  for (const NodeId node : {kA, kB}) EXPECT_TRUE(Has(node, "forgotten", kEventual));
-}
-
 TEST_F(Repair, AFollowerThatHasLostAnAcknowledgedEntryCatchesUpUnderTheSameLeader) {
   Write(kA, "k");
   cluster_.Run(Seconds(1));

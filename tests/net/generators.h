@@ -99,7 +99,7 @@ inline SwitchStep AnySwitchStep() {
 }
 
 inline Entry AnyEntry() {
-  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kRestartHistory);
+  const EntryKind kind = AnyEnum(EntryKind::kBarrier, EntryKind::kRetireOrigin);
   if (kind == EntryKind::kClusterVersion)
     return {Any<Term>(), kind, Payload(EncodeClusterVersion(kClusterVersion2))};
   if (kind == EntryKind::kExpire) return {Any<Term>(), kind, Payload(Encode(Expire{AnyU64()}))};
@@ -202,6 +202,11 @@ inline EraGossip AnyGossip() {
       gossip.message = EraHave{AnyVector(),      AnyFlag(),    AnyU64(),  Any<Index>(),  AnyFlag(),
                                Digest{AnyU64()}, Any<Index>(), AnyFlag(), Any<NodeId>(), AnyU64()};
       if (AnyFlag()) std::get<EraHave>(gossip.message).refresh_floor = AnyVector();
+      if (AnyFlag()) std::get<EraHave>(gossip.message).adoptions = AnyU64();
+      for (std::size_t left = AnySize(2); left > 0; --left) {
+        const OriginPlace last{OriginSeq(1 + AnySize(1000)), Any<Stamp>(), Digest{AnyU64()}};
+        std::get<EraHave>(gossip.message).tips.push_back({Any<OriginId>(), last, AnyFlag()});
+      }
       break;
     case 2:
       gossip.message = EraPull{AnyVector()};
@@ -235,7 +240,7 @@ inline constexpr std::size_t NumberOfMessageKinds() { return std::variant_size_v
 
 // Requires: kind < NumberOfMessageKinds(). The kinds have the order of `Message`.
 inline Message MessageOfKind(std::size_t kind) {
-  static_assert(NumberOfMessageKinds() == 26, "draw the new kind of message too");
+  static_assert(NumberOfMessageKinds() == 27, "draw the new kind of message too");
   switch (kind) {
     case 0:
       return VoteRequest{Any<Term>(), AnyEnum(VoteKind::kPreVote, VoteKind::kTransferVote),
@@ -311,6 +316,8 @@ inline Message MessageOfKind(std::size_t kind) {
         reply.batch.origin_entries.push_back(AnyOriginEntry());
       return reply;
     }
+    case 26:
+      return OriginRequest{Any<OriginId>()};
     default:
       UNREACHABLE("kind of message");
   }

@@ -200,6 +200,7 @@ inline RecoveredGroup AnyRecoveredGroup() {
                                                    AnyOriginPlace(),
                                                    Any<OriginSeq>(),
                                                    static_cast<std::uint32_t>(AnyU64()),
+                                                   AnyFlag(),
                                                    AnyFlag()};
                                              }),
           AnyModeState(),
@@ -218,7 +219,7 @@ inline Recovered AnyRecovered() {
 inline constexpr std::size_t kRecordKinds = std::variant_size_v<LogRecord>;
 
 inline LogRecord RecordOfKind(std::size_t kind) {
-  static_assert(kRecordKinds == 15, "draw the new kind of record too");
+  static_assert(kRecordKinds == 16, "draw the new kind of record too");
   switch (kind) {
     case 0:
       return BootRecord{Any<BootNumber>()};
@@ -256,6 +257,9 @@ inline LogRecord RecordOfKind(std::size_t kind) {
     case 14:
       return RepairOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(),
                           AnyOriginPlace(), AnyOriginEntries()};
+    case 15:
+      return AdoptOrigin{Any<GroupId>(), static_cast<std::uint32_t>(AnyU64()), Any<OriginId>(),
+                         AnyOriginPlace()};
     default:
       UNREACHABLE("kind of record");
   }

@@ -1,0 +1,249 @@
+#include "engine/repair/fork_repair.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace quorate {
+namespace {
+
+constexpr Duration kForkAlarmLasts = Seconds(10);
+
+// Several times the pause between two tips.
+Duration ForkLasts(const EraOptions& options) { return options.notice * 64; }
+
+bool IsMaker(const ReplicaContext& context, OriginId origin) {
+  const auto found = context.catalogue.origins().find(origin);
+  return found != context.catalogue.origins().end() && found->second.node == context.self();
+}
+
+// A refresh names the version of its value. If that value is republished too, its version changes, so the refresh becomes a put.
+Payload RepublishedWrites(const OriginEntry& entry, const Version& last_common) {
+  EventualWrites writes;
+  if (!DecodeWrites(entry.payload.bytes(), writes)) return {};
+  for (EventualWrite& write : writes) {
+    if (!write.is_refresh || write.value_version.origin != last_common.origin ||
+        write.value_version <= last_common)
+      continue;
+    write.is_refresh = false;
+    write.replaced = std::exchange(write.value_version, Version());
+  }
+  return Payload(EncodeWrites(writes));
+}
+
+}  // namespace
+
+void ForkRepair::OnFork(MonoTime now) {
+  found_at_ = now;
+  if (wakeup_ == kNever) wakeup_ = now;
+}
+
+void ForkRepair::OnTimer(const Logs& logs) {
+  const StepContext& step = logs.step();
+  const MonoTime now = step.now.mono;
+  if (now < wakeup_) return;
+  const bool can_repair = step.version >= kClusterVersion4;
+  bool is_pending = job_.has_value();
+  std::optional<OriginId> retired;
+  for (const auto& [key, unused] : logs.eras().slots()) {
+    EraSlot& slot = *logs.eras().Find(key);
+    if (slot.era.has_lost_own_entries()) retired = slot.era.own();
+    if (slot.era.forks().empty()) continue;
+    is_pending = true;
+    logs.eras().Run(logs.context(), slot, [&](Era& era, EraContext& in) {
+      // A peer that is cut off cannot show the fork again, and the log must not be compacted meanwhile.
+      for (const auto& one : era.forks().table()) {
+        const auto [peer, origin] = one.first;
+        if (step.peers.SessionOf(peer) == LinkSession() && Contains(in.members, peer))
+          era.forks().Add(peer, origin, now);
+      }
+      era.forks().RemoveFoundBefore(now - ForkLasts(in.options));
+    });
+    if (!job_ && can_repair) StartJob(logs, slot);
+  }
+  if (EraSlot* const slot = SlotOfJob(logs)) {
+    if (job_->unusable == slot->era.own()) retired = job_->unusable;
+    Continue(logs, *slot);
+  }
+  if (retired && can_repair) RequestOrigin(logs, *retired);
+  const bool is_over = !is_pending && !retired && now - found_at_ >= kForkAlarmLasts;
+  wakeup_ = is_over ? kNever : now + step.options.resend;
+}
+
+// ---- a new origin ----------------------------------------------------------------------------------------------
+
+void ForkRepair::RequestOrigin(const Logs& logs, OriginId retired) {
+  ReplicaContext& context = logs.context();
+  Raft& system = context.groups.at(kSystemGroup);
+  if (system.leads()) return OnOriginRequest(context, context.self(), {retired});
+  if (system.leader() != NodeId())
+    system.Send(context.step, system.leader(), OriginRequest{retired});
+}
+
+void ForkRepair::OnOriginRequest(ReplicaContext& context, NodeId from,
+                                 const OriginRequest& request) {
+  const Catalogue& catalogue = context.catalogue;
+  const auto origin = catalogue.origins().find(request.retired);
+  if (catalogue.version() < kClusterVersion4 || origin == catalogue.origins().end() ||
+      origin->second.node != from || catalogue.IsRetired(request.retired))
+    return context.step.out.Drop(DropReason::kStaleReply);
+  context.groups.at(kSystemGroup)
+      .ProposeOwn(context.step, EntryKind::kRetireOrigin,
+                  Payload(EncodeRetiredOrigin(request.retired)));
+}
+
+// ---- giving up a branch ----------------------------------------------------------------------------------------
+
+// The peers may have compacted the older branch, so the node that has made the newer one yields first. All others follow it.
+bool ForkRepair::Yields(const Logs& logs, const Era& era, NodeId peer, const OriginTip& tip) {
+  if (era.IsAdopted(tip.origin)) return tip.is_adopted && peer < logs.context().self();
+  return tip.is_adopted || IsMaker(logs.context(), tip.origin);
+}
+
+void ForkRepair::StartJob(const Logs& logs, EraSlot& slot) {
+  for (const auto& [key, fork] : slot.era.forks().table()) {
+    const auto [peer, origin] = key;
+    if (!fork.peers_tip || fork.is_beyond_repair ||
+        !Yields(logs, slot.era, peer, *fork.peers_tip) ||
+        logs.step().peers.SessionOf(peer) == LinkSession())
+      continue;
+    job_ = Job{.log = {slot.group, slot.era.era(), origin},
+               .peer = peer,
+               .peers_last = fork.peers_tip->last,
+               .is_own_branch = IsMaker(logs.context(), origin) && !slot.era.IsAdopted(origin),
+               .next = slot.era.logs().at(origin).dropped().seq.value() + 1};
+    return slot.era.HoldWrites();
+  }
+}
+
+void ForkRepair::EndJob(const Logs& logs) {
+  if (EraSlot* const slot = logs.eras().Find({job_->log.group, job_->log.era}))
+    logs.eras().Run(logs.context(), *slot, [](Era& era, EraContext&) { era.ReleaseWrites(); });
+  job_.reset();
+  reading_ = PortRequest();
+}
+
+EraSlot* ForkRepair::SlotOfJob(const Logs& logs) {
+  if (!job_) return nullptr;
+  EraSlot* const slot = logs.eras().Find({job_->log.group, job_->log.era});
+  if (slot != nullptr && slot->era.forks().Has(job_->peer, job_->log.origin) &&
+      logs.step().peers.SessionOf(job_->peer) != LinkSession() &&
+      logs.BoundsOf(job_->log)->start < job_->next)
+    return slot;
+  EndJob(logs);
+  return nullptr;
+}
+
+void ForkRepair::Continue(const Logs& logs, EraSlot& slot) {
+  Job& job = *job_;
+  if (reading_ != PortRequest()) return;
+  if (logs.BoundsOf(job.log)->Contains(job.next)) {
+    if (job.last_common || job.peers) {
+      reading_ = logs.Read(job.log, job.next);
+    } else {
+      logs.raft(job.log).Send(logs.step(), job.peer,
+                              RepairRequest{logs.PositionOf(job.log, job.next)});
+    }
+    return;
+  }
+  if (!job.last_common) {  // this log has nothing that differs
+    slot.era.forks().Remove(job.peer, job.log.origin);
+    return EndJob(logs);
+  }
+  bool has_adopted = false;
+  logs.eras().Run(logs.context(), slot, [&](Era& era, EraContext& in) {
+    has_adopted = era.own() != job.log.origin && era.Adopt(in, job.log.origin, job.peers_last);
+  });
+  SOMETIMES(has_adopted, "fork.branch_adopted");
+  if (has_adopted) EndJob(logs);
+}
+
+bool ForkRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const RepairReply& reply) {
+  if (!job_ || job_->peer != from ||
+      job_->log != LogId{group, reply.wanted.era, reply.wanted.origin})
+    return false;
+  EraSlot* const slot = SlotOfJob(logs);
+  if (slot == nullptr || job_->last_common || job_->peers || reply.wanted.number != job_->next)
+    return false;
+  const bool is_compacted = reply.batch.before.seq.value() >= job_->next;
+  if (reply.verdict == RepairVerdict::kAbsent) {  // the peer's log is a prefix of this one
+    slot->era.forks().Remove(from, job_->log.origin);
+    EndJob(logs);
+  } else if (reply.verdict == RepairVerdict::kEntries || is_compacted) {
+    job_->peers = reply;
+    Continue(logs, *slot);
+  }
+  return true;
+}
+
+bool ForkRepair::OnRead(const Logs& logs, const BatchRead& read) {
+  if (read.id != reading_) return false;
+  reading_ = PortRequest();
+  EraSlot* const slot = SlotOfJob(logs);
+  if (slot == nullptr || !read.batch) return true;  // the timer reads it again
+  if (!job_->last_common) {
+    Compare(logs, *slot, *read.batch);
+  } else if (!Republish(logs, *slot, *read.batch)) {
+    return true;
+  }
+  if (job_) Continue(logs, *slot);
+  return true;
+}
+
+// Where the peer has compacted its log, an entry differs if it is later than all that were compacted. If the logs turn out to
+// differ before an entry that both can show, the writes of this branch cannot be told from common ones, or are only in the state.
+void ForkRepair::Compare(const Logs& logs, EraSlot& slot, const LogBatch& own) {
+  Job& job = *job_;
+  const LogBatch peers = std::exchange(job.peers, std::nullopt)->batch;
+  OriginPlace at = own.before;
+  for (const OriginEntry& entry : own.origin_entries) {
+    const bool is_compacted = at.seq < peers.before.seq;
+    if (at.seq == peers.before.seq && at != peers.before) break;
+    const std::uint64_t place = is_compacted ? 0 : at.seq.value() - peers.before.seq.value();
+    if (!is_compacted && place >= peers.origin_entries.size()) break;
+    if (is_compacted ? entry.stamp > peers.before.stamp : entry != peers.origin_entries[place]) {
+      job.last_common = at.stamp;
+      break;
+    }
+    at = {Next(at.seq), entry.stamp, ChainOf(at.chain, Next(at.seq), entry)};
+  }
+  job.next = at.seq.value() + 1;
+  if (at.seq != peers.before.seq || at == peers.before) return;
+  SOMETIMES(true, "fork.beyond_repair");
+  slot.era.forks().SetBeyondRepair(job.peer, job.log.origin);
+  EndJob(logs);
+}
+
+// Entries keep their timestamps, so that they lose to later writes of other nodes. But the maker wrote its branch after the
+// peer's, whatever its clock showed, and tombstones may have been collected up to the end of that.
+bool ForkRepair::Republish(const Logs& logs, EraSlot& slot, const LogBatch& own) {
+  Job& job = *job_;
+  Stamp last = job.last_republished.value_or(job.is_own_branch ? job.peers_last.stamp : Stamp());
+  const Version last_common = VersionOf(job.log.era, job.log.origin, *job.last_common);
+  std::vector<OriginEntry> entries;
+  for (const OriginEntry& entry : own.origin_entries) {
+    if (entry.payload.empty()) continue;
+    last = std::max(entry.stamp, Next(last));
+    entries.push_back({last, RepublishedWrites(entry, last_common)});
+  }
+  bool is_done = entries.empty();
+  if (!is_done) {
+    logs.eras().Run(logs.context(), slot, [&](Era& era, EraContext& in) {
+      // A member that cannot write leaves it to the maker of the branch.
+      is_done = !job.is_own_branch && !Contains(in.voters, logs.context().self());
+      if (is_done) return;
+      if (era.own() == job.log.origin ||
+          era.logs().at(era.own()).last().stamp >= entries.front().stamp)
+        job.unusable = era.own();
+      is_done = job.unusable != era.own() && era.MayRepublish(in);
+      if (is_done) era.Republish(in, entries);
+    });
+  }
+  if (!is_done) return false;
+  job.last_republished = last;
+  job.next += own.size();
+  republished_entries_ += entries.size();
+  return true;
+}
+
+}  // namespace quorate

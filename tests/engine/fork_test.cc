@@ -1,0 +1,240 @@
+// A node returns with an old copy of its disk, on a cluster of real hosts.
+#include <gtest/gtest.h>
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+#include "engine/base/prf.h"
+#include "engine/kv/reply.h"
+#include "tests/cluster/cluster.h"
+
+namespace quorate::fork_test {
+namespace {
+
+constexpr NodeId kA{1};
+constexpr NodeId kB{2};
+constexpr NodeId kC{3};
+constexpr GroupId kEventual{1};
+
+class ForkedCluster {
+ public:
+  explicit ForkedCluster(const Options& options = Cluster::TestOptions()) : nodes(3, options) {
+    nodes.Run(Seconds(3));
+    OutcomeOf(nodes.Ask(kA, RequestKind::kCatalogue, kSystemGroup,
+                        EncodeCatalogueCommand(CreateNamespace{"e", Mode::kEventual})));
+    nodes.Run(Seconds(2));
+  }
+
+  Outcome OutcomeOf(RequestId id) {
+    nodes.Settle();
+    while (nodes.AnswerTo(id) == nullptr) nodes.Run(Milliseconds(10));
+    return nodes.AnswerTo(id)->outcome;
+  }
+  Outcome Submit(NodeId node, const Command& command) {
+    return OutcomeOf(nodes.Ask(node, RequestKind::kWrite, kEventual, EncodeCommand(command)));
+  }
+  // These note what every node has to show in the end.
+  void Write(NodeId node, const std::string& key, const std::string& value = "v") {
+    ASSERT_EQ(Submit(node, Put{key, value}).kind, OutcomeKind::kDone) << key;
+    expected_[key] = value;
+  }
+  void WriteMany(NodeId node, const std::string& prefix, int count) {
+    for (int i = 0; i < count; ++i) Write(node, prefix + std::to_string(i));
+  }
+  void Erase(NodeId node, const std::string& key) {
+    ASSERT_EQ(Submit(node, Delete{key}).kind, OutcomeKind::kDone) << key;
+    expected_[key] = std::nullopt;
+  }
+  std::optional<std::string> Read(NodeId node, const std::string& key) {
+    const auto reply =
+        DecodeReply(nodes.host(node)->machine(kEventual)->Answer(EncodeQuery(Get{key}))->bytes());
+    return reply->rows.empty() ? std::nullopt : reply->rows.front().value;
+  }
+  void BootAlone(NodeId node, const Cluster::Disk& disk) {
+    nodes.RestoreDisk(node, disk);
+    nodes.Run(Seconds(1));
+    nodes.Isolate(node);
+    nodes.Boot(node);
+    nodes.Run(Seconds(2));
+  }
+  const Replica& ReplicaOf(NodeId node) { return nodes.host(node)->replica(); }
+  bool HasAlarm(NodeId node) { return ReplicaOf(node).fork_repair().is_alarm_on(); }
+
+  void ExpectHealed() {
+    nodes.Run(Seconds(25));
+    for (const NodeId node : {kA, kB, kC}) {
+      ASSERT_FALSE(ReplicaOf(node).stopped());
+      Write(node, "later" + std::to_string(node.value()));
+    }
+    nodes.Run(Seconds(2));
+    for (const NodeId node : {kA, kB, kC}) {
+      SCOPED_TRACE(node.value());
+      EXPECT_FALSE(HasAlarm(node));
+      EXPECT_EQ(Render(ReplicaOf(node).era(kEventual)->merged()),
+                Render(ReplicaOf(kA).era(kEventual)->have()));
+      EXPECT_EQ(nodes.host(node)->machine(kEventual)->row_digest(),
+                nodes.host(kA)->machine(kEventual)->row_digest());
+      for (const auto& [key, value] : expected_) ASSERT_EQ(Read(node, key), value) << key;
+    }
+  }
+
+  Cluster nodes;
+
+ private:
+  std::map<std::string, std::optional<std::string>> expected_;
+};
+
+Options Compacting() {
+  Options options = Cluster::TestOptions();
+  options.era.drop_every = 2;
+  options.era.collect_every = Milliseconds(200);
+  options.era.cache_entries = 0;
+  options.max_append_entries = 3;
+  return options;
+}
+
+TEST(Fork, BothBranchesSpreadWhicheverIsLonger) {
+  for (const Options& options : {Cluster::TestOptions(), Compacting()}) {
+    for (const int after_restore : {0, 3, 8, 20}) {
+      SCOPED_TRACE(after_restore);
+      ForkedCluster cluster(options);
+      cluster.WriteMany(kC, "common", 2);
+      const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
+      cluster.WriteMany(kC, "forgotten", 8);
+      cluster.nodes.Run(Seconds(2));
+      cluster.BootAlone(kC, copy);
+      cluster.WriteMany(kC, "alone", after_restore);
+      cluster.nodes.Heal();
+      cluster.nodes.Run(Seconds(3));
+      EXPECT_TRUE(cluster.HasAlarm(kC));
+      EXPECT_EQ(cluster.HasAlarm(kA) || cluster.HasAlarm(kB), after_restore > 0);
+      cluster.ExpectHealed();
+      EXPECT_EQ(cluster.ReplicaOf(kC).era(kEventual)->own(), OriginId(4));
+    }
+  }
+}
+
+TEST(Fork, RepublishedWritesLoseToLaterOnesAndBringNoDeletedKeyBack) {
+  ForkedCluster cluster(Compacting());
+  cluster.Write(kC, "deleted");
+  const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
+  cluster.WriteMany(kC, "forgotten", 2);
+  cluster.Erase(kA, "deleted");
+  cluster.nodes.Run(Seconds(3));
+  ASSERT_NE(cluster.ReplicaOf(kA).era(kEventual)->horizon(), Stamp());
+  cluster.BootAlone(kC, copy);
+  cluster.Write(kC, "overwritten", "old");
+  cluster.Write(kC, "forgotten0", "new");
+  cluster.Erase(kC, "forgotten1");
+  cluster.nodes.Run(Seconds(1));
+  cluster.Write(kB, "overwritten", "new");
+  cluster.nodes.Heal();
+  cluster.ExpectHealed();
+}
+
+TEST(Fork, AWriteWithAClockThatIsBehindStillWins) {
+  ForkedCluster cluster;
+  const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
+  cluster.nodes.Run(Seconds(20));
+  cluster.Write(kC, "k", "forgotten");
+  cluster.nodes.SetWallError(kC, Seconds(-15));
+  cluster.BootAlone(kC, copy);
+  cluster.Write(kC, "k", "alone");
+  cluster.nodes.Heal();
+  cluster.ExpectHealed();
+}
+
+TEST(Fork, APeerThatHasReceivedTheNewBranchGivesItUpToo) {
+  for (const int after_restore : {2, 4, 9}) {
+    SCOPED_TRACE(after_restore);
+    ForkedCluster cluster;
+    cluster.Write(kC, "common");
+    cluster.nodes.Run(Seconds(1));
+    const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
+    cluster.nodes.Crash(kB);
+    cluster.WriteMany(kC, "forgotten", 4);
+    cluster.nodes.Crash(kA);
+    cluster.nodes.RestoreDisk(kC, copy);
+    for (const NodeId node : {kB, kC}) cluster.nodes.Boot(node);
+    cluster.nodes.Run(Seconds(2));
+    cluster.WriteMany(kC, "new", after_restore);
+    cluster.nodes.Boot(kA);
+    cluster.ExpectHealed();
+  }
+}
+
+TEST(Fork, ATokenOfTheBranchThatWasGivenUpIsStillServed) {
+  ForkedCluster cluster;
+  const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
+  cluster.Write(kC, "forgotten");
+  cluster.BootAlone(kC, copy);
+  cluster.WriteMany(kC, "alone", 3);
+  ClientRequest read{.id = {},
+                     .group = kEventual,
+                     .kind = RequestKind::kRead,
+                     .session = {},
+                     .seq = {},
+                     .payload = Payload(EncodeQuery(Get{"k"})),
+                     .timeout = {}};
+  read.token = cluster.Submit(kC, Put{"k", "mine"}).token;
+  cluster.nodes.Heal();
+  cluster.ExpectHealed();
+  for (const NodeId node : {kA, kC}) {
+    const Outcome outcome = cluster.OutcomeOf(cluster.nodes.Ask(node, read));
+    EXPECT_NE(outcome.result.bytes().find("mine"), std::string::npos);
+  }
+}
+
+TEST(Fork, BelowClusterVersion4TheNodeStops) {
+  Options options = Cluster::TestOptions();
+  options.max_cluster_version = kClusterVersion3;
+  ForkedCluster cluster(options);
+  const Cluster::Disk copy = cluster.nodes.CopyDisk(kC);
+  cluster.Write(kC, "forgotten");
+  cluster.BootAlone(kC, copy);
+  cluster.WriteMany(kC, "alone", 3);
+  cluster.nodes.Heal();
+  cluster.nodes.Run(Seconds(3));
+  EXPECT_EQ(cluster.ReplicaOf(kC).stop_reason(), StopReason::kDataLoss);
+  for (const NodeId node : {kA, kB}) EXPECT_EQ(cluster.Read(node, "forgotten"), "v");
+}
+
+// Both peers hold every committed entry when the disk is restored, so Raft itself loses nothing.
+TEST(Fork, TheRepairSurvivesCrashesAndLostMessagesAtAnyMoment) {
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    SCOPED_TRACE(seed);
+    std::uint64_t draws = 0;
+    const auto below = [&](std::uint64_t bound) { return Prf(seed, 0, ++draws, 0) % bound; };
+    const auto any_node = [&] { return NodeId(static_cast<std::uint32_t>(1 + below(3))); };
+    ForkedCluster cluster(below(2) == 0 ? Compacting() : Cluster::TestOptions());
+    Cluster& nodes = cluster.nodes;
+    for (const std::string round : {"first", "second"}) {
+      const NodeId restored = any_node();
+      cluster.WriteMany(restored, round + "common", static_cast<int>(below(4)));
+      const Cluster::Disk copy = nodes.CopyDisk(restored);
+      cluster.WriteMany(restored, round + "forgotten", static_cast<int>(1 + below(6)));
+      cluster.Erase(any_node(), round + "common0");
+      nodes.Run(Seconds(2));
+      cluster.BootAlone(restored, copy);
+      cluster.WriteMany(restored, round + "alone", static_cast<int>(below(10)));
+      nodes.Heal();
+      for (int step = 0; step < 1500; ++step) {
+        const std::uint64_t what = below(300);
+        if (what == 0) nodes.Restart(below(2) == 0 ? restored : any_node(), below(3));
+        if (what < 10) nodes.Drop(below(4));
+        if (what < 5) nodes.Duplicate(below(4));
+        if (what % 10 == 0) nodes.Pass(Milliseconds(20));
+        for (int i = 0; i < 2; ++i) nodes.Deliver(below(3)) || nodes.Deliver(0);
+        nodes.Sync(any_node());
+        nodes.Work(any_node());
+      }
+      cluster.ExpectHealed();
+      if (HasFailure()) return;
+    }
+  }
+}
+
+}  // namespace
+}  // namespace quorate::fork_test
