@@ -16,18 +16,22 @@ constexpr std::size_t kCheapToResendBytes = 16 << 10;
 
 bool Raft::QuorumLacksSpace(const StepContext& context) const {
   const Leader* leader = leadership();
-  if (leader == nullptr) return quorum_lacks_space_;
+  // Old reports do not count. A node that hears no new ones would refuse writes long after the disks were emptied.
+  if (leader == nullptr)
+    return quorum_lacks_space_ &&
+           (asleep_ || context.now.mono - leader_contact_ < context.options.election_timeout_min);
   const auto is_linked = [&](NodeId node) {
     return context.peers.SessionOf(node) != LinkSession();
   };
   const auto is_full = [&](const Progress& peer) {
-    return peer.lacks_space && is_linked(peer.node);
+    return peer.lacks_space && is_linked(peer.node) &&
+           context.now.mono - peer.there_at() < context.options.election_timeout_min;
   };
   const bool has_space = context.space == Space::kEnough;
   if (has_space && std::none_of(leader->peers.begin(), leader->peers.end(), is_full)) return false;
   return !IsQuorum(configuration(), [&](NodeId voter) {
     const Progress* peer = progress(voter);
-    return peer == nullptr ? has_space : is_linked(voter) && !peer->lacks_space;
+    return peer == nullptr ? has_space : is_linked(voter) && !is_full(*peer);
   });
 }
 
