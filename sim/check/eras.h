@@ -115,6 +115,8 @@ class Eras {
   void OnLeft(NodeId node, GroupId group, const EraGossip& gossip);
   // Of an eventual namespace.
   void OnRequest(NodeId node, const ClientRequest& request);
+  // The node's namespace is not eventual, but may be by the time of the reply.
+  void OnWriteBeforeEra(NodeId node, const ClientRequest& request);
   // Its state is read by that date: rows that are over are left out.
   void OnQuery(NodeId node, RequestId request, std::uint64_t date_ms);
   void OnReply(NodeId node, RequestId request, const Outcome& outcome);
@@ -231,6 +233,7 @@ class Eras {
     std::map<EraId, VersionVector> promised;  // said to be durable
     std::deque<Written> pending;
     std::map<RequestId, Asked> asked;
+    std::map<RequestId, std::pair<GroupId, Payload>> early_writes;
     std::set<GroupId> spoiled;
     bool lost_map = false;
     std::set<GroupId> stalled;     // it has found out itself
@@ -250,6 +253,7 @@ class Eras {
   void Make(std::uint32_t era, Group& group, OriginAt dot, const OriginEntry& entry);
   const EraId* Latest(GroupId group) const;
   void GiveUp(Group& group, OriginId origin, OriginSeq from);
+  void MarkRetimed(NodeId node, GroupId number, const Payload& command, const Outcome& outcome);
   void OnRefused(NodeId node, const Asked& asked);
   static std::optional<Asking> PutBy(NodeId node, const ClientRequest& request);
   void CheckWrite(Group& group, NodeId node, const Asked& asked, const KvReply& reply,

@@ -19,10 +19,34 @@ std::optional<Eras::Asking> Eras::PutBy(NodeId node, const ClientRequest& reques
 
 void Eras::OnRequest(NodeId node, const ClientRequest& request) {
   const EraId* latest = Latest(request.group);
-  if (latest == nullptr) return;
+  if (latest == nullptr) return OnWriteBeforeEra(node, request);
+  nodes_[node].early_writes.erase(request.id);  // of an earlier boot
   Group& group = groups_.at(*latest);
   if (const auto put = PutBy(node, request)) ++group.puts[*put].asked;
   nodes_[node].asked.insert_or_assign(request.id, Asked{request, *latest, group.acked_by_majority});
+}
+
+void Eras::OnWriteBeforeEra(NodeId node, const ClientRequest& request) {
+  nodes_[node].early_writes.insert_or_assign(request.id, std::pair(request.group, request.payload));
+}
+
+void Eras::MarkRetimed(NodeId node, GroupId number, const Payload& command,
+                       const Outcome& outcome) {
+  Token seen;
+  if (outcome.token.empty() || !Decode(outcome.token.bytes(), seen)) return;
+  const auto group = groups_.find({number, seen.era});
+  TxnBatch batch;
+  if (group == groups_.end() || !TxnBatchOf(command.bytes()) ||
+      !DecodeTxnBatch(command.bytes().substr(1), batch))
+    return;
+  const std::optional<OriginAt> dot = AckedBy(group->second, node, seen.seen);
+  for (const Txn& txn : batch.txns) {
+    for (const std::string& key : ShapeOf(txn).refreshed) {
+      const auto writes = group->second.writes.find(key);
+      if (writes == group->second.writes.end()) continue;
+      for (Write& write : writes->second) write.is_retimed |= write.dot == dot;
+    }
+  }
 }
 
 void Eras::OnRefused(NodeId node, const Asked& asked) {
@@ -56,6 +80,8 @@ void Eras::OnQuery(NodeId id, RequestId request, std::uint64_t date_ms) {
 
 void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   Node& node = nodes_[id];
+  if (const auto early = node.early_writes.extract(request))
+    MarkRetimed(id, early.mapped().first, early.mapped().second, outcome);
   const auto found = node.asked.find(request);
   if (found == node.asked.end()) return;
   Asked asked = std::move(found->second);

@@ -38,8 +38,11 @@ void Invariants::NoteInput(StepOf& step) {
           request.kind == RequestKind::kSwitchMode || request.kind == RequestKind::kSetQuota ||
           (request.kind == RequestKind::kWrite && request.session != SessionId());
       // It may wait until a switch has ended, so the checks of the log track it too.
-      if (!of_the_log && SeatOf(step.node, SlotOf(request.group)).eventual)
+      if (!of_the_log && SeatOf(step.node, SlotOf(request.group)).eventual) {
         eras_.OnRequest(step.id, request);
+      } else if (!of_the_log && request.kind == RequestKind::kWrite) {
+        eras_.OnWriteBeforeEra(step.id, request);
+      }
       const GroupGhost& ghost = ghosts_[SlotOf(request.group)];
       if (request.kind == RequestKind::kStaleRead) {
         // A clock may run slowly by a tenth.
