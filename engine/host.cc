@@ -175,13 +175,10 @@ void Host::Carry(const Effects& effects) {
               map_.StartFlush(e.id);
             },
             [&](const SwitchGeneration& e) {
-              // Nobody is shown the rows of one era as those of another.
-              const StateMachine* former = machine(e.group);
-              if (former == nullptr || e.mode.mode == Mode::kEventual ||
-                  e.mode.era != former->mode().era) {
-                const Opening opening{e.generation, {}, {}};
-                opening_.try_emplace(e.group, opening).first->second.generation = e.generation;
-              }
+              // Reads wait for the new state. The former may be of another era, or older than
+              // what this node has shown before a restart.
+              const Opening opening{e.generation, {}, {}};
+              opening_.try_emplace(e.group, opening).first->second.generation = e.generation;
               Queue(e.group, e.after, e);
             },
             [&](const DropGeneration& e) {
