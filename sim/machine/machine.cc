@@ -348,7 +348,11 @@ bool Machine::CorruptStore(StorePart store, std::int64_t nth) {
 bool Machine::Damage(StorePart store, std::uint64_t salt) {
   if (damaged_ || !disk_damage_.Strike(store, salt)) return false;
   shared_.has_repairable_damage = true;
-  shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
+  shared_.Watch([&](Invariants& watch) {
+    watch.eras().OnMapLost(id_);
+    // A log is compacted past a hole, however short it is.
+    if (store == StorePart::kLog) watch.eras().OnLogsLarge();
+  });
   shared_.injected.Add(store == StorePart::kLog ? "disk.damage.log" : "disk.damage.state");
   shared_.trace.FoldAll(id_.value(), salt);
   if (process_ != nullptr && replica()->log_repair().is_active())

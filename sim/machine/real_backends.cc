@@ -141,13 +141,17 @@ void SegmentBackend::Crash(std::uint64_t keep) {
   was_rotating_ = std::ranges::any_of(unsynced_, [crash_at](const UnsyncedWrite& write) {
     return write.rotates && write.begin < crash_at && crash_at < write.end;
   });
+  // A rotation syncs the full segment, and the mirror learns of that only with the next sync.
+  const bool has_rotated = std::ranges::any_of(unsynced_, [crash_at](const UnsyncedWrite& write) {
+    return write.rotates && write.begin < crash_at;
+  });
   unsynced_.clear();
   was_killed_ = choice.Below(4) == 0;
   files_.Complete(first);
   if (keep > 0 && !was_killed_) files_.WriteBack();
   files_.Complete(crash_at);
   const bool is_mirror_behind =
-      is_opening_ || (!was_killed_ && !is_mirror_synced_) ||
+      is_opening_ || has_rotated || (!was_killed_ && !is_mirror_synced_) ||
       (crash_at > synced && (!was_killed_ || files_.has_mirror_operation_in_flight()));
   was_torn_ = files_.Kill(choice);
   if (!was_killed_ && files_.CutPower(choice)) was_torn_ = true;
