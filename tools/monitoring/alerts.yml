@@ -69,6 +69,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has found damage in its {{ $labels.store }} store"
           description: The node repairs it from its peers. Check the disk.
+      - alert: QuorateOriginForked
+        expr: max_over_time(quorate_alarm{alarm="origin_forked"}[1h]) == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} or one of its peers runs on an old copy of its disk"
+          description: See Copies of a data directory in storage.md.
       - alert: QuorateDiskAlmostFull
         expr: (quorate_disk_free_bytes - quorate_disk_reserve_bytes) / quorate_disk_size_bytes < 0.1
         for: 5m

@@ -274,3 +274,16 @@ tests:
             exp_annotations:
               summary: The peer_certificate of bad expires within 14 days
               description: Renew it and send SIGHUP.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="origin_forked"}', values: 0 0 1 0x40}
+      - {series: 'quorate_alarm{job="quorate",instance="good",alarm="origin_forked"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: QuorateOriginForked, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateOriginForked
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, alarm: origin_forked, severity: warning}
+            exp_annotations:
+              summary: bad or one of its peers runs on an old copy of its disk
+              description: See Copies of a data directory in storage.md.
