@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Real nodes whose state store is deleted, replaced by an old copy, or has diverged, repair it from the other members.
+So does a node that returns from a disk snapshot and forks its origin log.
 
 usage: repair_test.py QUORATE QUORATE_NODE
 """
@@ -8,6 +9,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
 import unittest
@@ -15,6 +17,7 @@ import urllib.request
 
 import common
 from common import ask, wait_until
+from local_cluster import Cluster
 
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PORT = int(os.environ.get('PORT', '17961'))
@@ -113,6 +116,60 @@ class RepairTest(unittest.TestCase):
         self.start(1)
         self.wait_for_value(1, 'new')
         self.wait_for_event(1, 'namespace.repaired')
+
+    def test_a_disk_snapshot_loses_no_eventual_write(self):
+        cluster = self.enterContext(Cluster(self.folder, PORT))
+        expected = {}
+
+        def write(node, prefix, count):
+            with cluster.client(node, 'e') as client:
+                for number in range(count):
+                    self.assertEqual(client.retry('SET', f'{prefix}{number}', prefix), 'OK')
+                    expected[f'{prefix}{number}'] = prefix
+
+        def wait_for_all_writes():
+            for node in NODES:
+                with cluster.client(node, 'e') as client:
+                    wait_until(lambda: client.rows() == expected, f'node {node} has all {len(expected)} keys')
+
+        cluster.create(NODE)
+        for node in NODES:
+            with cluster.client(node) as client:
+                wait_until(lambda: b'cluster_version:4' in client.retry('INFO'), f'node {node} is at cluster version 4')
+        with cluster.client(1) as client:
+            client.retry('NS.CREATE', 'e', 'eventual')
+        write(3, 'first', 1)
+        cluster.stop(3)  # flushes its stores, so that the copy knows the namespace
+        cluster.start(NODE, 3)
+        write(3, 'common', 2)
+        wait_for_all_writes()
+
+        # The copy is of the running boot, because the peers refuse one of an earlier boot.
+        process = cluster.processes[3]
+        process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+        shutil.copytree(cluster.data(3), self.folder / 'copy')
+        process.send_signal(signal.SIGCONT)
+        write(3, 'forgotten', 20)
+        wait_for_all_writes()
+
+        cluster.kill()
+        shutil.rmtree(cluster.data(3))
+        shutil.move(self.folder / 'copy', cluster.data(3))
+        cluster.start(NODE, 3)
+        write(3, 'alone', 30)  # more than it has forgotten, so that no vector shows the loss
+        cluster.start(NODE, 1, 2)
+        wait_until(lambda: alarm(3, 'origin_forked'), 'node 3 raises the alarm')
+        wait_for_all_writes()
+        for node in NODES:
+            write(node, f'later{node}-', 3)
+        wait_for_all_writes()
+        wait_until(lambda: all(alarm(node, 'origin_forked') is False for node in NODES), 'the alarm clears')
+
+        cluster.stop(3)
+        cluster.start(NODE, 3)
+        write(3, 'restarted', 3)
+        wait_for_all_writes()
 
     def diverge(self, limits):
         """At cluster version 1 each node applies writes under its own size limit. The cluster is then upgraded."""

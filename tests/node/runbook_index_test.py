@@ -50,7 +50,8 @@ RUNBOOKS = {
         'Replica divergence': 'repair_test.py:a_divergence runbooks_test.py:choose_among_replicas',
         'Backup and restore': 'runbooks_test.py:backup_and_restore backup_test.py',
         'An interrupted restore': 'restore_test.py:a_killed_restore',
-        'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories',
+        'Copies of a data directory': 'runbooks_test.py:copy_a_directory service_test.py:backups restore_test.py:restored_directories '
+                                      'repair_test.py:a_disk_snapshot',
         'Disaster recovery': 'runbooks_test.py:copy_a_directory',
     },
     'tls-and-passwords.md': {
