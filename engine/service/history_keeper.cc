@@ -39,8 +39,20 @@ void LeaseTimers::Forget(std::int64_t lease) {
   timers_.erase(timer);
 }
 
+void LeaseTimers::Tick(const Context& context, const Raft& raft) {
+  const Duration elapsed = context.now.mono - ticked_at_;
+  const bool was_paused =
+      elapsed > context.options.election_timeout_min + context.options.election_timeout_max;
+  const bool has_leader = raft.leader() != NodeId();
+  const bool is_outage = !timers_.empty() && (was_paused || !has_leader || !had_leader_);
+  SOMETIMES(is_outage, "lease.clock_stopped");
+  if (is_outage) outage_ = outage_ + elapsed;
+  ticked_at_ = context.now.mono;
+  had_leader_ = has_leader;
+}
+
 bool LeaseTimers::Follow(const Context& context, const StateMachine& machine) {
-  const MonoTime now = context.now.mono;
+  const MonoTime now = context.now.mono - outage_;
   if (std::exchange(term_, machine.applied().term) != term_)
     grace_until_ = now + admission::RecoveryTime(context.options);
   const history::State& state = *machine.history();
@@ -76,13 +88,14 @@ void LeaseTimers::ForgetRevoked(const history::StagedTable& table, std::uint64_t
 
 history::Steps LeaseTimers::TakeDue(const Context& context, const StateMachine& machine,
                                     std::size_t max_count) {
-  const MonoTime now = context.now.mono;
+  const MonoTime now = context.now.mono - outage_;
   const history::StagedTable table(machine.stored().map, machine.space());
   const KvLimits& kv = context.options.kv;
   history::Steps steps;
   Size revoked;
-  for (std::size_t i = 0; i < kLeasesAtOnce && NextDue() <= now && steps.size() < max_count &&
-                          revoked.rows < kv.max_range_rows && revoked.bytes < kv.max_txn_bytes;
+  for (std::size_t i = 0;
+       i < kLeasesAtOnce && NextDue() <= context.now.mono && steps.size() < max_count &&
+       revoked.rows < kv.max_range_rows && revoked.bytes < kv.max_txn_bytes;
        ++i) {
     const std::int64_t id = due_.begin()->second;
     Timer& timer = timers_.at(id);
@@ -136,11 +149,15 @@ void HistoryKeeper::Look(const Context& context, GroupId group) {
   }
   if (!has_history) return;
   Kept& kept = kept_.try_emplace(group, Kept{machine->mode().era}).first->second;
+  kept.leases.Tick(context, *raft);
   if (!kept.leases.Follow(context, *machine)) changed_.insert(group);
+  const MonoTime tick = kept.leases.NextTick(context.options);
+  SetWakeup(group, kept, tick);
   if (!raft->leads() || context.host.stopped() || kept.is_in_flight) return;
-  if (context.now.mono < kept.paused_until) return SetWakeup(group, kept, kept.paused_until);
+  if (context.now.mono < kept.paused_until)
+    return SetWakeup(group, kept, std::min(tick, kept.paused_until));
   Send(context, *machine, kept);
-  if (!kept.is_in_flight) SetWakeup(group, kept, kept.leases.NextDue());
+  if (!kept.is_in_flight) SetWakeup(group, kept, std::min(tick, kept.leases.NextDue()));
 }
 
 void HistoryKeeper::Send(const Context& context, const StateMachine& machine, Kept& kept) {

@@ -3,7 +3,8 @@
 // Model: every node times each lease on its monotonic clock, from the moment at which it sees the last grant or renewal
 //   in its applied state. That is after the client sent it, so no lease ends early, whatever the wall clocks do. The leader
 //   logs an `Age` when the time is up. A new leader continues with its own timers, after a short grace period in which
-//   clients can renew. A restart loses the timers, so the leader also logs the age of long leases now and then.
+//   clients can renew. Time in which the node knows no leader, or does not run, does not count, because no renewal can
+//   commit then. A restart loses the timers, so the leader also logs the age of long leases now and then.
 // Limits: one batch in flight for each namespace; one timer for each lease.
 #pragma once
 #include <cstdint>
@@ -19,12 +20,17 @@ namespace quorate::service {
 
 class LeaseTimers {
  public:
+  // Moves the timers' clock. Requires: it is called again by `NextTick`.
+  void Tick(const Context& context, const Raft& raft);
   // Starts the timers of new grants and renewals, some at a time. Returns whether it has seen all.
   bool Follow(const Context& context, const StateMachine& machine);
   // The `Age` steps that are due. They are due again after a pause.
   history::Steps TakeDue(const Context& context, const StateMachine& machine,
                          std::size_t max_count);
-  MonoTime NextDue() const { return due_.empty() ? kNever : due_.begin()->first; }
+  MonoTime NextDue() const { return due_.empty() ? kNever : due_.begin()->first + outage_; }
+  MonoTime NextTick(const Options& options) const {
+    return timers_.empty() ? kNever : ticked_at_ + options.election_timeout_min;
+  }
 
  private:
   struct Timer {
@@ -45,6 +51,10 @@ class LeaseTimers {
   std::int64_t last_checked_ = 0;
   Term term_;
   MonoTime grace_until_;
+  // The times above are on a clock that is this far behind the monotonic one.
+  Duration outage_ = {};
+  MonoTime ticked_at_;
+  bool had_leader_ = false;
 };
 
 class HistoryKeeper {

@@ -188,6 +188,8 @@ const char* IdOf(Check check) {
       return "LEASE-2";
     case Check::kLeaseAges:
       return "LEASE-3";
+    case Check::kLeaseSkipsOutage:
+      return "LEASE-4";
     case Check::kRetention:
       return "HIST-1";
     case Check::kLeaderInTime:

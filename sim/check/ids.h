@@ -105,6 +105,7 @@ enum class Check : std::uint8_t {
   kLeaseNotEarly,           // LEASE-1
   kLeaseExpires,            // LEASE-2
   kLeaseAges,               // LEASE-3
+  kLeaseSkipsOutage,        // LEASE-4
   kRetention,               // HIST-1
   kLeaderInTime,            // LIVE-1
   kAnswerInTime,            // LIVE-2

@@ -26,6 +26,7 @@ std::int64_t LeaseCheck::WithDrift(std::int64_t span_ns) const {
 void LeaseCheck::OnCommitted(GroupId group, std::int64_t now_ns) {
   const ReferenceModel* const model = serial_.model(group);
   if (model == nullptr) return;
+  outages_.erase(group);
   for (const LeaseEvent& event : model->history().lease_events()) {
     Timing& timing = timings_[{group, event.lease}];
     if (!event.age_ms) {
@@ -40,6 +41,27 @@ void LeaseCheck::OnCommitted(GroupId group, std::int64_t now_ns) {
                           " ms old, but was renewed ", (now_ns - renewed_at) / kOneMillion,
                           " ms ago");
     });
+    if (timing.outage_ns == 0) continue;
+    const std::int64_t served_ns = now_ns - renewed_at - timing.outage_ns;
+    verdicts_.Expect(Check::kLeaseSkipsOutage, NanosOf(age_ms) <= WithDrift(served_ns), [&] {
+      return absl::StrCat("g", group.value(), ": lease ", event.lease, " is logged as ", age_ms,
+                          " ms old, but could be renewed for at most ", served_ns / kOneMillion,
+                          " ms");
+    });
+  }
+}
+
+void LeaseCheck::OnLeaderSeen(GroupId group, bool has_leader, std::int64_t now_ns,
+                              std::int64_t notice_ns) {
+  if (has_leader) {
+    outages_.erase(group);
+    return;
+  }
+  Outage& outage = outages_.try_emplace(group, Outage{now_ns, now_ns}).first->second;
+  const std::int64_t from =
+      std::max(std::exchange(outage.seen_at, now_ns), outage.since + notice_ns);
+  for (auto& [lease, timing] : timings_) {
+    if (lease.first == group) timing.outage_ns += std::max<std::int64_t>(now_ns - from, 0);
   }
 }
 

@@ -257,6 +257,9 @@ const char* MeaningOf(Check check) {
       return "while there is no fault, a lease that is not renewed has its age logged at every "
              "checkpoint, and expires when the rest of its time to live has passed; a restart "
              "loses only the time since the last checkpoint";
+    case Check::kLeaseSkipsOutage:
+      return "time in which a namespace has no leader does not count towards the age of a lease, "
+             "apart from the time that the nodes need to notice it";
     case Check::kRetention:
       return "in a healed cluster compacted changes are removed, and a history shrinks to its "
              "retention";

@@ -67,6 +67,9 @@ const Machine* AvailabilityMonitor::LeaderOf(GroupId group) const {
 void AvailabilityMonitor::LookAtGroup(GroupId group, const Soundness& sound) {
   LookAtSlowLeader(group, sound);
   LookAtNewLeader(group);
+  // A quiesced group notices the silence of its leader only by the nodes' slower heartbeat.
+  shared_.leases.OnLeaderSeen(group, LeaderOf(group) != nullptr, shared_.now(),
+                              4 * options_.election_timeout_max.ns + ClusterClock::kNoticeEvery.ns);
   // A request with a shorter timeout may fail again and again without any fault.
   if (options_.request_timeout < options_.election_timeout_max * 2) return;
   is_catching_up_ = UpdatePositions(group, sound);

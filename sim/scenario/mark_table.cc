@@ -133,6 +133,7 @@ const std::vector<KnownMark>& KnownMarks() {
       {"leader.changed", "a group's leader changed"},
       {"leader.resigned_for_disk", "a leader stepped down because its disk stalled"},
       {"lease.checkpoint", "the age of a lease was logged before it expired"},
+      {"lease.clock_stopped", "a node stopped counting the age of leases while it knew no leader"},
       {"lease.expired_with_keys", "a lease expired, and its keys were deleted"},
       {"lease.grace_after_election", "a new leader postponed the expiry of a lease"},
       {"lease.renewed_just_in_time", "the logged age of a lease was obsolete because of a renewal"},

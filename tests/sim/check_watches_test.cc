@@ -218,6 +218,16 @@ TEST_F(HistoryChecks, ALeaseAgesFromItsLoggedAgeAfterAFault) {
   EXPECT_EQ(found(), "LEASE-3");
 }
 
+TEST_F(HistoryChecks, TimeWithoutALeaderMustNotAgeALease) {
+  Commit(history::Grant{7, 9'000});
+  leases_.OnLeaderSeen(kDefaultNamespace, false, 1'000 * kMs, 500 * kMs);
+  leases_.OnLeaderSeen(kDefaultNamespace, false, 6'000 * kMs, 500 * kMs);
+  Commit(history::Age{7, 1, 2'500}, 7'000 * kMs);
+  EXPECT_EQ(found(), "");
+  Commit(history::Age{7, 1, 4'000}, 8'000 * kMs);
+  EXPECT_EQ(found(), "LEASE-4");
+}
+
 TEST_F(HistoryChecks, AStreamMustNotOutlastItsLeader) {
   const Options options;
   const Duration bound = options.election_timeout_max * 2 + options.election_timeout_min;
