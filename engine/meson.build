@@ -4,7 +4,9 @@ engine_batches = {
   'kv': [
     'history/changes.cc',
     'history/evaluator.cc',
+    'history/key_counts.cc',
     'history/leases.cc',
+    'history/paged_read.cc',
     'history/range_rows.cc',
     'history/recorder.cc',
     'history/request.cc',

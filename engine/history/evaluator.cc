@@ -6,6 +6,7 @@
 
 #include "engine/base/match.h"
 #include "engine/history/leases.h"
+#include "engine/history/paged_read.h"
 #include "engine/history/range_rows.h"
 #include "engine/history/retention.h"
 #include "engine/history/view.h"
@@ -13,8 +14,10 @@
 namespace quorate::history {
 namespace {
 
-constexpr std::size_t kPagesAtOnce = 4;  // of max_range_rows, or max_range_bytes
-static_assert(QueryBudget(1) <= kPagesAtOnce);
+// What a query reads before it pauses, in max_range_rows or max_range_bytes. To count only, it reads a fraction of that,
+// because key_counts.h is faster.
+constexpr std::size_t kPagesAtOnce = 2;
+constexpr std::size_t kCountedPartOfPage = 16;
 
 bool HasRelation(std::strong_ordering order, Relation relation) {
   switch (relation) {
@@ -68,10 +71,10 @@ class KeySteps {
         writer_(writer) {}
 
   Result Run(std::span<const Step> steps) {
-    may_pause_ = writer_ == nullptr && std::holds_alternative<Read>(steps.front());
     is_lone_ = steps.size() == 1;
     Choose(steps);
     if (is_too_big()) return {};
+    may_pause_ = writer_ == nullptr;
     if (const Status status = Check(); status != Status::kOk) return {status};
     // The history lacks this request's own writes, so the past is read first.
     for (std::size_t i = 0; i < chosen_.size(); ++i) {
@@ -87,8 +90,9 @@ class KeySteps {
 
   bool has_changed() const { return has_changed_; }
   std::size_t read_bytes() const { return read_bytes_; }
-  // A page of keys counts as a page of bytes, however short their values are. So a read that pauses ends its query.
+  // A page of keys counts as a page of bytes, however short their values are. A read that pauses ends its query.
   std::size_t query_cost() const {
+    if (has_paused_) return QueryBudget(context_.max_range_bytes);
     const std::size_t pages = visited_ / std::max<std::size_t>(context_.max_range_rows, 1);
     return std::max(read_bytes_, pages * context_.max_range_bytes);
   }
@@ -199,24 +203,32 @@ class KeySteps {
       ForEachPresent(read.keys, at, add);
       return FinishRows(read, result);
     }
+    MapLimit counted{.rows = 0, .bytes = 0};  // after the last row that it needs
     view_.ForEach(read.keys, at, [&](std::string_view key, const RowView* row) {
-      if (visited_ > 0 && (visited_ >= kPagesAtOnce * context_.max_range_rows ||
-                           read_bytes_ >= kPagesAtOnce * context_.max_range_bytes)) {
+      if (IsTimeToPause(counted)) {
         Read rest = read;
         rest.keys.key = key;
         rest.revision = read.revision > 0 ? read.revision : revision_;
-        rest.is_continued = true;
-        FieldEncoder encoder{Encoder(result.rest)};
-        WriteSteps(Steps{rest}, encoder);
+        result.rest = EncodeRest(rest);
+        has_paused_ = true;
         return false;
       }
+      const std::size_t bytes = row == nullptr ? 0 : row->value.size();
       ++visited_;
-      if (row == nullptr) return true;
-      read_bytes_ += row->value.size();
-      add(key, *row);
+      read_bytes_ += bytes;
+      if (!WantsMoreRows(read, result.rows)) counted = {counted.rows + 1, counted.bytes + bytes};
+      if (row != nullptr) add(key, *row);
       return true;
     });
     if (result.rest.empty() && !read.is_continued) FinishRows(read, result);
+  }
+
+  bool IsTimeToPause(MapLimit counted) const {
+    const std::size_t rows = context_.max_range_rows;
+    const std::size_t bytes = context_.max_range_bytes;
+    return visited_ > 0 &&
+           (visited_ >= kPagesAtOnce * rows || read_bytes_ >= kPagesAtOnce * bytes ||
+            kCountedPartOfPage * counted.rows > rows || kCountedPartOfPage * counted.bytes > bytes);
   }
 
   // nullptr: the state store has failed.
@@ -276,6 +288,7 @@ class KeySteps {
   absl::InlinedVector<const Step*, 4> chosen_;  // as `result_.steps`
   Result result_;
   bool may_pause_ = false;
+  bool has_paused_ = false;
   bool is_lone_ = false;
   bool has_changed_ = false;
   std::size_t visited_ = 0;

@@ -3,7 +3,7 @@
 // Model: an `If` first decides all of its compares, then checks the steps of the chosen branches, and then runs them.
 // Limits: a request is kTooBig if its compares, reads and erases together visit more than max_batch_operations present
 //   keys or kTxnReadFactor times max_batch_bytes of their values, or if it returns more bytes of keys and values than
-//   `reply_space`. A query that is one `Read` has no such limits: it pauses instead.
+//   `reply_space`. In a query only compares count, and a long `Read` pauses instead.
 // Errors: a status from the state store.
 #pragma once
 #include <cstddef>

@@ -87,12 +87,15 @@ Status Leases::Run(const Revoke& revoke, StepResult& result) {
 
 Status Leases::Run(const Age& age, StepResult& result) {
   std::optional<Lease> lease = table_.FindLease(age.lease);
-  SOMETIMES(lease && lease->serial != age.serial, "lease.renewed_just_in_time");
-  if (!lease || lease->serial != age.serial) return Status::kOk;
+  const bool is_obsolete = lease && age.serial != 0 && lease->serial != age.serial;
+  SOMETIMES(is_obsolete, "lease.renewed_just_in_time");
+  if (!lease || is_obsolete) return Status::kOk;
   SOMETIMES(age.elapsed_ms >= lease->ttl_ms && lease->keys > 0, "lease.expired_with_keys");
   if (age.elapsed_ms >= lease->ttl_ms) return Run(Revoke{age.lease}, result);
   SOMETIMES(true, "lease.checkpoint");
   lease->elapsed_ms = std::max(lease->elapsed_ms, age.elapsed_ms);
+  const std::uint64_t now_ms = context_.clock.now_ms;
+  if (age.serial == 0) lease->renewed_ms = now_ms - std::min(now_ms, lease->elapsed_ms);
   table_.Set(LeaseKey(age.lease), Encode(*lease), state_);
   return Status::kOk;
 }

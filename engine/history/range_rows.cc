@@ -16,10 +16,6 @@ bool IsWithin(std::int64_t revision, std::int64_t min, std::int64_t max) {
   return (min == 0 || revision >= min) && (max == 0 || revision <= max);
 }
 
-bool IsInKeyOrder(const Read& read) {
-  return read.sort_by == Attribute::kKey && read.order != Order::kDescending;
-}
-
 std::strong_ordering OrderBy(Attribute attribute, const KeyValue& a, const KeyValue& b) {
   switch (attribute) {
     case Attribute::kKey:
@@ -48,6 +44,10 @@ void SortRows(const Read& read, std::vector<KeyValue>& rows) {
 }
 
 }  // namespace
+
+bool IsInKeyOrder(const Read& read) {
+  return read.sort_by == Attribute::kKey && read.order != Order::kDescending;
+}
 
 bool WantsMoreRows(const Read& read, const std::vector<KeyValue>& rows) {
   if (read.count_only) return false;

@@ -8,6 +8,7 @@
 
 namespace quorate::history {
 
+bool IsInKeyOrder(const Read& read);
 // Whether a further key could change the rows of the result.
 bool WantsMoreRows(const Read& read, const std::vector<KeyValue>& rows);
 // Requires: WantsMoreRows.

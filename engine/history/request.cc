@@ -151,7 +151,7 @@ const char* NameOf(Status status) {
 std::string Encode(const Result& result) {
   std::string out;
   FieldEncoder encoder{Encoder(out)};
-  encoder.Write(!result.steps.empty() && !result.steps.front().rest.empty());
+  encoder.Write(std::ranges::any_of(result.steps, [](auto& step) { return !step.rest.empty(); }));
   encoder.Write(result.status);
   for (const StepResult& step : result.steps) {
     ResultFields(step, encoder);

@@ -22,6 +22,8 @@ namespace quorate::history {
 // A value may be this much longer than max_value_bytes: Kubernetes adds its own fields to objects of 1 MiB.
 inline constexpr std::size_t kExtraValueBytes = std::size_t{512} << 10;
 inline constexpr std::uint64_t kMaxLeases = 250'000;  // of one namespace
+// From cluster version 4 on, the ranges of a request that writes may hold this many times max_txn_operations keys.
+inline constexpr std::size_t kRangeKeysFactor = 16;
 inline constexpr std::string_view kNoUpperBound{"\0", 1};
 
 // `key` alone if `end` is empty. Otherwise the keys from `key` up to `end`, which is excluded or kNoUpperBound.
@@ -227,7 +229,8 @@ struct Revoke {
 };
 
 // This much time has passed since the grant or renewal with that serial number. If that is the whole time to live, the
-// lease is revoked. It does nothing after a later renewal, so any node may send it, however late it arrives.
+// lease is revoked. It does nothing after a later renewal, so any node may send it, however late it arrives. From cluster
+// version 4 on, the serial number 0 sets the age of a lease that was imported.
 struct Age {
   static constexpr const char* kName = "age";
   std::int64_t lease = 0;
@@ -319,7 +322,7 @@ struct StepResult {
   std::uint64_t ttl_ms = 0;
   std::vector<KeyValue> rows = {};
   std::vector<std::int64_t> leases = {};
-  // A query that is one long `Read` pauses. This encoded `Read` continues it at the same revision (range_rows.h).
+  // A long `Read` in a query pauses. This encoded `Read` continues it at the same revision (paged_read.h).
   std::string rest = {};
   friend bool operator==(const StepResult&, const StepResult&) = default;
 };
@@ -333,7 +336,7 @@ struct Result {
 
 std::string Encode(const Result& result);
 bool Decode(std::string_view bytes, Result& result);
-// Whether the encoded result has a `rest`. Takes constant time.
+// Whether a step of the encoded result has a `rest`. Takes constant time.
 bool IsPaused(std::string_view bytes);
 std::string Render(const Result& result);
 

@@ -93,6 +93,8 @@ void SummarizeStep(const history::Step& step, TxnSummary& summary) {
     touches({import->key}, false);
   } else {
     summary.is_namespace_wide |= !std::holds_alternative<history::If>(step);
+    const auto* const age = std::get_if<history::Age>(&step);
+    summary.needs_version4 |= age != nullptr && age->serial == 0;
   }
 }
 

@@ -393,7 +393,7 @@ void Connection::DeferRead() {
 
 std::optional<GroupId> Connection::HandOverHistoryRead(std::uint64_t number) {
   const Slot& slot = SlotOf(number);
-  if (!slot.summary.is_history) return std::nullopt;
+  if (!slot.summary.is_history || std::get<Execute>(slot.request).returns_page) return std::nullopt;
   reads_.pop_front();
   --reads_in_flight_;
   return slot.scope.group;

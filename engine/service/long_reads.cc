@@ -1,34 +1,19 @@
 #include "engine/service/long_reads.h"
 
+#include <algorithm>
 #include <utility>
-
-#include "engine/history/range_rows.h"
 
 namespace quorate::service {
 namespace {
 
 constexpr int kLongReadPagesAtOnce = 2;
+constexpr std::size_t kMaxKeyCountBytes = std::size_t{16} << 20;
 
-std::size_t BytesOfRows(const std::vector<history::KeyValue>& rows) {
-  std::size_t bytes = 0;
-  for (const history::KeyValue& row : rows) bytes += row.bytes();
-  return bytes;
-}
-
-std::optional<history::StepResult> PageIn(const TxnResult& txn) {
-  history::Result page;
-  if (txn.results.size() != 1 || !txn.results[0].value || !Decode(*txn.results[0].value, page) ||
-      page.steps.size() != 1)
-    return std::nullopt;
-  return std::move(page.steps.front());
-}
-
-std::optional<history::StepResult> Evaluate(const StateMachine* machine,
-                                            const history::Read& read) {
-  if (machine == nullptr) return std::nullopt;
-  const absl::StatusOr<TxnResult> result =
-      machine->Answer(Txn{.compares = {}, .then = {HistoryOpOf(read)}, .otherwise = {}});
-  return result.ok() ? PageIn(*result) : std::nullopt;
+history::Result HistoryResultIn(const TxnResult& txn) {
+  history::Result result;
+  if (txn.results.size() != 1 || !txn.results[0].value || !Decode(*txn.results[0].value, result))
+    return {};
+  return result;
 }
 
 }  // namespace
@@ -40,68 +25,109 @@ bool LongReads::IsFirstPage(const Result& result) {
   return value && history::IsPaused(*value);
 }
 
+void LongReads::LongRead::TakePausedStep() {
+  pages.reset();
+  count = {};
+  while (step < so_far.steps.size() && so_far.steps[step].rest.empty()) ++step;
+  if (step == so_far.steps.size()) return;
+  pages.emplace(std::exchange(so_far.steps[step], {}));
+  other_bytes -= pages->bytes();
+}
+
 void LongReads::Add(Ticket ticket, GroupId group, Result first_page) {
   SOMETIMES(true, "history.long_read");
-  auto& txn = std::get<TxnResult>(first_page.body);
-  history::StepResult page = PageIn(txn).value_or(history::StepResult{});
+  LongRead& read = reads_.emplace_back(LongRead{ticket, group, std::move(first_page)});
+  auto& txn = std::get<TxnResult>(read.result.body);
+  read.so_far = HistoryResultIn(txn);
   txn.results.front().value.reset();
-  const std::size_t bytes = BytesOfRows(page.rows);
-  bytes_ += bytes;
-  reads_.push_back({ticket, group, std::move(first_page), std::move(page), bytes});
+  for (const history::StepResult& step : read.so_far.steps) {
+    for (const history::KeyValue& row : step.rows) read.other_bytes += row.bytes();
+  }
+  read.TakePausedStep();
+  bytes_ += read.bytes();
 }
 
 void LongReads::Close(ConnectionId connection) {
   std::erase_if(reads_, [&](const LongRead& read) {
-    if (read.ticket.connection == connection) bytes_ -= read.bytes;
+    if (read.ticket.connection == connection) bytes_ -= read.bytes();
     return read.ticket.connection == connection;
   });
 }
 
 void LongReads::Advance(const Context& context) {
+  if (reads_.empty()) return;
   const std::size_t limit = context.limits.max_long_read_bytes;
   for (; bytes_ > limit && reads_.size() > 1; reads_.pop_back()) {
-    bytes_ -= reads_.back().bytes;
+    bytes_ -= reads_.back().bytes();
     context.Finish(reads_.back().ticket, NotApplied(Refusal::kBusy));
   }
   for (int i = 0; i < kLongReadPagesAtOnce && !reads_.empty(); ++i) {
     LongRead read = std::move(reads_.front());
     reads_.pop_front();
-    bytes_ -= read.bytes;
-    std::optional<Result> result = ReadPage(context, read);
-    if (read.bytes > limit) result = NotApplied(Refusal::kTooBig);
-    if (result) {
+    bytes_ -= read.bytes();
+    if (std::optional<Result> result = Continue(context, read)) {
       context.Finish(read.ticket, *std::move(result));
       continue;
     }
-    // When memory is short, the large read finishes first.
-    bytes_ += read.bytes;
-    reads_.insert(read.bytes > limit / 8 ? reads_.begin() : reads_.end(), std::move(read));
+    // When memory is short, one read finishes before the next goes on.
+    bytes_ += read.bytes();
+    const bool stays_first = read.bytes() > limit / 8 || bytes_ > limit / 2;
+    reads_.insert(stays_first ? reads_.begin() : reads_.end(), std::move(read));
   }
+  LimitCounts(context);
 }
 
-std::optional<Result> LongReads::ReadPage(const Context& context, LongRead& read) {
-  history::StepResult& so_far = read.so_far;
-  const std::string rest = std::exchange(so_far.rest, {});
-  history::Steps steps;
-  const bool is_request = Decode(rest, steps) && steps.size() == 1;
-  INVARIANT(is_request);
-  auto& step = std::get<history::Read>(steps.front());
-  step.count_only = !WantsMoreRows(step, so_far.rows);
-  std::optional<history::StepResult> page = Evaluate(context.host.machine(read.group), step);
-  if (!page) return NotApplied(Refusal::kBehind);
-  so_far.number += page->number;
-  so_far.rest = std::move(page->rest);
-  read.bytes += BytesOfRows(page->rows);
-  for (history::KeyValue& row : page->rows) {
-    if (WantsMoreRows(step, so_far.rows)) AddRow(step, std::move(row), so_far.rows);
-  }
-  if (step.limit > 0) read.bytes = BytesOfRows(so_far.rows);
-  if (!so_far.rest.empty()) return std::nullopt;
-  FinishRows(step, so_far);
-  history::Result whole;
-  whole.steps.push_back(std::move(so_far));
-  std::get<TxnResult>(read.result.body).results.front().value = Encode(whole);
+std::optional<Result> LongReads::Continue(const Context& context, LongRead& read) {
+  const StateMachine* const machine = context.host.machine(read.group);
+  const KvLimits& kv = context.options.kv;
+  if (machine == nullptr || !read.pages ||
+      !ReadPage(*machine, {kv.max_range_rows, kv.max_range_bytes}, *read.pages, read.count))
+    return NotApplied(Refusal::kBehind);
+  const std::size_t limit = context.limits.max_long_read_bytes;
+  if (read.bytes() > (read.so_far.steps.size() == 1 ? limit : limit / 2))
+    return NotApplied(Refusal::kTooBig);
+  if (!read.pages->is_complete()) return std::nullopt;
+  read.other_bytes += read.pages->bytes();
+  read.so_far.steps[read.step] = std::move(*read.pages).Finish();
+  read.TakePausedStep();
+  if (read.pages) return std::nullopt;
+  std::get<TxnResult>(read.result.body).results.front().value = Encode(read.so_far);
   return std::move(read.result);
+}
+
+bool LongReads::ReadPage(const StateMachine& machine, MapLimit page, history::PagedRead& pages,
+                         history::KeyCounts::Progress& count) {
+  const history::Read next = pages.Next();
+  if (!next.count_only || next.keys.end.empty()) {
+    const absl::StatusOr<TxnResult> answer =
+        machine.Answer(Txn{.compares = {}, .then = {HistoryOpOf(next)}, .otherwise = {}});
+    history::Result result = answer.ok() ? HistoryResultIn(*answer) : history::Result{};
+    if (result.steps.size() == 1) pages.Add(std::move(result.steps.front()));
+    return result.steps.size() == 1;
+  }
+  const history::State* const history = machine.history();
+  if (history == nullptr || next.revision + 1 < history->intact_from() ||
+      next.revision > history::Signed(machine.revision()))
+    return false;
+  history::KeyCounts& counts =
+      counts_.try_emplace(machine.space().group, kMaxKeyCountBytes).first->second;
+  const absl::StatusOr<std::optional<std::int64_t>> keys =
+      counts.Count(machine.stored(), next.keys, next.revision, page, count);
+  if (const std::optional<std::int64_t> known = keys.value_or(std::nullopt)) pages.AddCount(*known);
+  return keys.ok();
+}
+
+// Only the namespaces that are being read may exceed the limit together.
+void LongReads::LimitCounts(const Context& context) {
+  std::size_t bytes = 0;
+  for (auto counts = counts_.begin(); counts != counts_.end();) {
+    const GroupId group = counts->first;
+    bytes += counts->second.bytes();
+    const bool stays =
+        context.host.machine(group) != nullptr &&
+        (bytes <= 2 * kMaxKeyCountBytes || std::ranges::count(reads_, group, &LongRead::group) > 0);
+    counts = stays ? std::next(counts) : counts_.erase(counts);
+  }
 }
 
 }  // namespace quorate::service

@@ -2,12 +2,14 @@
 //
 // Model: the first page is an ordinary read, and fixes the revision. The others read this node's state at that revision,
 //   a few in each iteration. The client gets one result. If the revision is trimmed meanwhile, the read is refused as kBehind.
-// Limits: `Limits::max_long_read_bytes`. The read that exceeds it is refused.
+// Limits: `Limits::max_long_read_bytes`. The read that exceeds it is refused; a transaction may use half of it.
 #pragma once
 #include <cstddef>
 #include <deque>
+#include <map>
 
-#include "engine/history/request.h"
+#include "engine/history/key_counts.h"
+#include "engine/history/paged_read.h"
 #include "engine/service/context.h"
 
 namespace quorate::service {
@@ -27,15 +29,27 @@ class LongReads {
     Ticket ticket;
     GroupId group;
     Result result;
-    history::StepResult so_far;
-    std::size_t bytes = 0;
+    history::Result so_far = {};
+    std::size_t step = 0;  // of `so_far`, which `pages` completes
+    std::optional<history::PagedRead> pages = {};
+    history::KeyCounts::Progress count = {};
+    std::size_t other_bytes = 0;  // of the other steps
+
+    std::size_t bytes() const { return other_bytes + (pages ? pages->bytes() : 0); }
+    // Moves on to the next step that has paused, if there is one.
+    void TakePausedStep();
   };
 
   // nullopt: it is not complete yet.
-  static std::optional<Result> ReadPage(const Context& context, LongRead& read);
+  std::optional<Result> Continue(const Context& context, LongRead& read);
+  // false: the revision is not readable any more.
+  bool ReadPage(const StateMachine& machine, MapLimit page, history::PagedRead& pages,
+                history::KeyCounts::Progress& count);
+  void LimitCounts(const Context& context);
 
   std::deque<LongRead> reads_;
   std::size_t bytes_ = 0;
+  std::map<GroupId, history::KeyCounts> counts_;
 };
 
 }  // namespace quorate::service

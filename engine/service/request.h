@@ -61,6 +61,8 @@ struct Execute {
   // Compares the versions of the connection's watched keys first, and stops watching them.
   bool uses_watches = false;
   std::optional<Scope> scope = {};  // instead of the connection's
+  // A read of a history that pauses is not completed: the client continues it (history/paged_read.h).
+  bool returns_page = false;
 };
 
 class Procedure;
@@ -159,7 +161,7 @@ struct Limits {
                                    << 20;  // of these requests, and as many of their results
   std::size_t max_returned_values = 32;    // by its writes in flight
   // Of the node:
-  std::size_t max_evaluated_bytes = std::size_t{32}
+  std::size_t max_evaluated_bytes = std::size_t{8}
                                     << 20;  // of reads between two calls of `Advance`
   std::size_t max_batch_txns = 256;
   // Of large batches of writes in flight, and of the values that they are expected to return.

@@ -82,8 +82,7 @@ class KeyStepsRun {
         done_.bytes_returned += row.key.size() + row.value.size();
       done_.result.steps.push_back(std::move(result));
     }
-    const bool has_no_limits = rules_.is_query && std::holds_alternative<history::Read>(steps[0]);
-    if (IsTooBig() && !has_no_limits) return {.is_too_big = true};
+    if (IsTooBig() && !rules_.is_query) return {.is_too_big = true};
     return std::move(done_);
   }
 

@@ -106,6 +106,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"group.woken_by_difference",
        "two nodes disagreed about their quiesced groups, and woke them"},
       {"group.woken_by_silence", "quiesced groups woke because a peer fell silent"},
+      {"history.count_of_the_past", "a cached count of keys was moved back to an earlier revision"},
+      {"history.counts_followed", "the cached counts of keys were moved to a later revision"},
       {"history.key_expired",
        "a key's TTL ended in a namespace with a history, which recorded the delete"},
       {"history.long_read", "a read of a history took several event-loop iterations"},
