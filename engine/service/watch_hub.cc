@@ -9,6 +9,7 @@ namespace quorate::service {
 namespace {
 
 constexpr std::size_t kWatchPagesAtOnce = 16;
+constexpr std::size_t kSweptPagesAtOnce = 3;
 constexpr std::size_t kMaxPendingCommands = 256;
 // A client that reconnects to the same node within this time can resume from the feed.
 constexpr Duration kFeedLingers = Seconds(60);
@@ -174,7 +175,10 @@ void WatchHub::Follow(const Context& context, GroupId group, WatchRound& round) 
   if (found == namespaces_.end() || machine == nullptr) return;
   Watched& watched = found->second;
   if (!watched.watches.Follow(*machine, round)) return EndAll(group, WatchEnd::kUnavailable, round);
-  if (watched.watches.is_behind()) changed_.insert(group);
+  round.pages_left = kSweptPagesAtOnce;
+  round.bytes_left = std::max(round.bytes_left, limits_.max_evaluated_bytes / 2 + 1);
+  if (!watched.watches.Sweep(*machine, round)) return EndAll(group, WatchEnd::kUnavailable, round);
+  if (watched.watches.is_behind() || watched.watches.is_sweeping()) changed_.insert(group);
   runnable_.insert(watched.waiting.begin(), watched.waiting.end());
   watched.waiting.clear();
 }
@@ -201,6 +205,7 @@ void WatchHub::Run(const Context& context, WatchStream& stream, WatchRound& roun
     if (!watches.CatchUp(stream, *machine, round))
       return End(stream, WatchEnd::kUnavailable, round);
   }
+  if (watches.is_sweeping()) changed_.insert(stream.group);
   if (!stream.has_space()) return;
   const auto is_level = [&](const auto& one) { return watches.IsLevel(one.second); };
   if (stream.wants_progress && !watches.is_behind() &&

@@ -99,9 +99,11 @@ class WatchStream;
 struct Watcher {
   WatchStream* stream = nullptr;
   AddWatch spec;  // with its ID
-  // The first position that it has not delivered. While it is synced, at least that of its namespace's shared cursor.
+  // The first position that it has not delivered. While it shares a cursor, at least that cursor's.
   std::int64_t next = 0;
-  bool is_synced = false;
+  enum class Place : std::uint8_t { kLagging, kQueued, kSwept, kSynced };  // watched_namespace.h
+  Place place = Place::kLagging;
+  bool is_busy = false;                       // much of its last page concerned it
   std::string source = {};                    // that `next` is a position of
   bool was_quiet = true;                      // since the last periodic progress
   std::optional<std::string> list_from = {};  // the rows from here on are not listed yet
@@ -134,6 +136,7 @@ class WatchStream {
   // nullptr: there is none.
   const WatchMessage* Peek() const { return messages_.empty() ? nullptr : &messages_.front(); }
   bool has_space() const { return bytes_ < max_bytes_; }
+  bool is_half_full() const { return 2 * bytes_ >= max_bytes_; }
   bool has_messages() const { return !messages_.empty(); }
   std::size_t message_bytes() const { return bytes_; }
 
@@ -146,7 +149,8 @@ class WatchStream {
   const GroupId group;
   const bool needs_leader;
   std::map<std::int64_t, Watcher> watchers;
-  std::deque<std::int64_t> lagging;  // the watchers that are not synced; they take turns
+  std::deque<std::int64_t>
+      lagging;  // the watchers that have a cursor of their own; they take turns
   std::deque<Pending> commands;
   std::size_t spec_bytes = 0;  // of watchers and commands
   std::int64_t next_id = 0;

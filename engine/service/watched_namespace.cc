@@ -17,6 +17,14 @@ bool Concerns(const Watcher& watcher, const history::Change& change) {
          !(change.is_delete ? watcher.spec.skips_deletes : watcher.spec.skips_puts);
 }
 
+// In a sweep it would hold the others back, or fall out again.
+bool IsBusy(const std::vector<history::SharedChange>& changes, MapLimit page) {
+  constexpr std::size_t kPartOfPage = 32;
+  std::size_t bytes = 0;
+  for (const history::SharedChange& change : changes) bytes += change->bytes();
+  return changes.size() > 1 + page.rows / kPartOfPage || bytes > page.bytes / kPartOfPage;
+}
+
 void Emit(WatchStream& stream, WatchMessage message, WatchRound& round) {
   round.bytes_left -= std::min(round.bytes_left, message.bytes());
   round.touched.insert(stream.id);
@@ -32,7 +40,7 @@ WatchMessage WatchedNamespace::Message(WatchMessage::Kind kind, const Watcher* w
   message.watch = watcher->spec.id;
   if (watcher->spec.resets && !watcher->list_from && watcher->source == source_)
     message.resume_token =
-        ResumeToken(source_, std::max(watcher->next, watcher->is_synced ? next_ : 0));
+        ResumeToken(source_, std::max(watcher->next, watcher->place == Place::kSynced ? next_ : 0));
   return message;
 }
 
@@ -62,6 +70,12 @@ void WatchedNamespace::FollowSource(const StateMachine& machine, WatchRound& rou
   oldest_ = has_history_ ? history->intact_from() : feed_.oldest();
   head_ = has_history_ ? history::Signed(machine.revision()) : feed_.head();
   std::string source = SourceOf(machine);
+  if (source != source_ || sweep_next_ < oldest_) {
+    for (Watcher* const watcher : swept_.All()) Demote(*watcher, round);
+  }
+  if (source != source_) {
+    for (Watcher* const watcher : queued_.All()) Demote(*watcher, round);
+  }
   if (source != source_ || next_ < oldest_) {
     for (Watcher* const watcher : synced_.All()) Demote(*watcher, round);
     next_ = head_ + 1;
@@ -78,43 +92,77 @@ absl::StatusOr<history::ChangePage> WatchedNamespace::Read(
 
 bool WatchedNamespace::Follow(const StateMachine& machine, WatchRound& round) {
   FollowSource(machine, round);
-  const auto interest = [this](std::string_view key) {
-    history::Interest wanted = history::Interest::kNone;
-    synced_.ForEachMatch(key,
-                         [&](const Watcher& one) { wanted = std::max(wanted, InterestOf(one)); });
-    return wanted;
-  };
   for (; is_behind() && !round.is_spent(); --round.pages_left) {
-    const auto page = Read(machine, {next_, head_, round.page, interest});
-    if (!page.ok()) return false;
-    Dispatch(*page, round);
+    if (!Dispatch(machine, synced_, next_, head_, round).ok()) return false;
   }
   return true;
 }
 
-void WatchedNamespace::Dispatch(const history::ChangePage& page, WatchRound& round) {
+bool WatchedNamespace::Sweep(const StateMachine& machine, WatchRound& round) {
+  if (swept_.empty()) {
+    sweep_next_ = next_;
+    for (Watcher* const watcher : queued_.All()) {
+      if (watcher->next < oldest_) {
+        Demote(*watcher, round);
+        continue;
+      }
+      sweep_next_ = std::min(sweep_next_, watcher->next);
+      MoveTo(*watcher, Place::kSwept);
+    }
+  }
+  // Once a stream is half full, its client gets the chance to read.
+  for (bool pauses = false; !pauses && !swept_.empty() && sweep_next_ < next_ && !round.is_spent();
+       --round.pages_left) {
+    SOMETIMES(true, "watch.swept");
+    const auto concerned = Dispatch(machine, swept_, sweep_next_, next_ - 1, round);
+    if (!concerned.ok()) return false;
+    for (Watcher* const watcher : *concerned) {
+      pauses |= watcher->stream->is_half_full();
+      if (watcher->is_busy && watcher->place == Place::kSwept) Demote(*watcher, round);
+    }
+  }
+  if (sweep_next_ < next_) return true;
+  for (Watcher* const watcher : swept_.All()) MoveTo(*watcher, Place::kSynced);
+  return true;
+}
+
+absl::StatusOr<std::vector<Watcher*>> WatchedNamespace::Dispatch(const StateMachine& machine,
+                                                                 const WatchIndex& watchers,
+                                                                 std::int64_t& cursor,
+                                                                 std::int64_t last,
+                                                                 WatchRound& round) {
+  const auto interest = [&watchers](std::string_view key) {
+    history::Interest wanted = history::Interest::kNone;
+    watchers.ForEachMatch(key,
+                          [&](const Watcher& one) { wanted = std::max(wanted, InterestOf(one)); });
+    return wanted;
+  };
+  const auto page = Read(machine, {cursor, last, round.page, interest});
+  if (!page.ok()) return page.status();
   std::vector<Watcher*> concerned;
-  for (const history::SharedChange& change : page.changes) {
-    synced_.ForEachMatch(change->row.key, [&](Watcher& watcher) {
+  for (const history::SharedChange& change : page->changes) {
+    watchers.ForEachMatch(change->row.key, [&](Watcher& watcher) {
       if (!Concerns(watcher, *change)) return;
       if (watcher.gathered.empty()) concerned.push_back(&watcher);
       watcher.gathered.push_back(change);
     });
   }
-  const std::int64_t first = std::exchange(next_, page.next);
+  const std::int64_t first = std::exchange(cursor, page->next);
   for (Watcher* const watcher : concerned) {
     if (watcher->stream->has_space() && round.bytes_left > 0) {
-      Deliver(*watcher, page.next, round);
+      Deliver(*watcher, page->next, round);
       continue;
     }
     const std::int64_t undelivered = std::max(watcher->next, first);
     Demote(*watcher, round);
     watcher->next = undelivered;
   }
+  return concerned;
 }
 
 void WatchedNamespace::Deliver(Watcher& watcher, std::int64_t next, WatchRound& round) {
   watcher.next = next;
+  watcher.is_busy = IsBusy(watcher.gathered, round.page);
   if (watcher.gathered.empty()) return;
   WatchMessage message = Message(MessageKind::kChanges, &watcher);
   if (has_history_) message.revision = next - 1;
@@ -123,11 +171,24 @@ void WatchedNamespace::Deliver(Watcher& watcher, std::int64_t next, WatchRound& 
   Emit(*watcher.stream, std::move(message), round);
 }
 
+WatchIndex* WatchedNamespace::IndexOf(Place place) {
+  if (place == Place::kLagging) return nullptr;
+  if (place == Place::kQueued) return &queued_;
+  return place == Place::kSwept ? &swept_ : &synced_;
+}
+
+// The caller keeps the stream's list of lagging watchers.
+void WatchedNamespace::MoveTo(Watcher& watcher, Place place) {
+  if (watcher.place == Place::kSynced) watcher.next = std::max(watcher.next, next_);
+  if (watcher.place == Place::kSwept) watcher.next = std::max(watcher.next, sweep_next_);
+  if (WatchIndex* const index = IndexOf(watcher.place)) index->Remove(watcher);
+  if (WatchIndex* const index = IndexOf(place)) index->Add(watcher);
+  watcher.place = place;
+}
+
 void WatchedNamespace::Demote(Watcher& watcher, WatchRound& round) {
   SOMETIMES(!watcher.stream->has_space(), "watch.slow_client");
-  synced_.Remove(watcher);
-  watcher.is_synced = false;
-  watcher.next = std::max(watcher.next, next_);
+  MoveTo(watcher, Place::kLagging);
   watcher.gathered.clear();
   watcher.stream->lagging.push_back(watcher.spec.id);
   round.touched.insert(watcher.stream->id);
@@ -157,8 +218,8 @@ void WatchedNamespace::Start(Watcher& watcher, const StateMachine& machine, Watc
 void WatchedNamespace::Remove(Watcher& watcher) {
   WatchStream& stream = *watcher.stream;
   const std::int64_t id = watcher.spec.id;
-  if (watcher.is_synced) synced_.Remove(watcher);
-  if (!watcher.is_synced) std::erase(stream.lagging, id);
+  if (watcher.place == Place::kLagging) std::erase(stream.lagging, id);
+  MoveTo(watcher, Place::kLagging);
   stream.spec_bytes -= SpecBytes(watcher.spec);
   stream.watchers.erase(id);
 }
@@ -178,11 +239,16 @@ bool WatchedNamespace::CatchUp(WatchStream& stream, const StateMachine& machine,
     }
     Reset(watcher, round);
   }
+  const bool is_far_behind = next_ - watcher.next > static_cast<std::int64_t>(round.page.rows / 16);
+  if (is_far_behind && !watcher.is_busy && !watcher.list_from) {
+    stream.lagging.pop_front();
+    MoveTo(watcher, swept_.empty() || watcher.next < sweep_next_ ? Place::kQueued : Place::kSwept);
+    return true;
+  }
   if (!Step(watcher, machine, round)) return false;
   stream.lagging.pop_front();
-  watcher.is_synced = watcher.next >= next_ && !watcher.list_from;
-  if (watcher.is_synced) {
-    synced_.Add(watcher);
+  if (watcher.next >= next_ && !watcher.list_from) {
+    MoveTo(watcher, Place::kSynced);
   } else {
     stream.lagging.push_back(watcher.spec.id);
   }

@@ -2,6 +2,8 @@
 //
 // Model: watches that are up to date are *synced*: they share one cursor, so each change is read once. One whose stream is
 //   full keeps its own cursor, and catches up by itself later. Watches read this node's applied state, on any replica.
+//   Watches that are far behind and see few changes catch up together, in a *sweep*: a second shared cursor, which runs
+//   from the oldest of them to the first cursor. Those that it has passed already are queued for the next sweep.
 // Invariants: a watch's cursor passes a position only together with the message that holds its changes.
 #pragma once
 #include <cstddef>
@@ -26,6 +28,8 @@ struct WatchRound {
 };
 
 class WatchedNamespace {
+  using Place = Watcher::Place;
+
  public:
   // `owner` names this node's boot and this object, so that no other one accepts its feed's resume tokens.
   WatchedNamespace(GroupId group, std::string owner) : group_(group), owner_(std::move(owner)) {}
@@ -36,6 +40,9 @@ class WatchedNamespace {
   // Whether the state is the one that `Follow` has seen.
   bool IsFollowing(const StateMachine& machine) const;
   bool is_behind() const { return next_ <= head_; }
+  // Moves the sweep's cursor. Requires: after `Follow`. false as above.
+  bool Sweep(const StateMachine& machine, WatchRound& round);
+  bool is_sweeping() const { return !swept_.empty() || !queued_.empty(); }
 
   // The watcher is new in its stream.
   void Start(Watcher& watcher, const StateMachine& machine, WatchRound& round);
@@ -44,7 +51,9 @@ class WatchedNamespace {
   void Remove(Watcher& watcher);
 
   // Whether it has delivered exactly what the shared cursor has passed.
-  bool IsLevel(const Watcher& watcher) const { return watcher.is_synced && watcher.next <= next_; }
+  bool IsLevel(const Watcher& watcher) const {
+    return watcher.place == Place::kSynced && watcher.next <= next_;
+  }
   // As of the shared cursor. `watcher` may be nullptr.
   WatchMessage Message(WatchMessage::Kind kind, const Watcher* watcher) const;
 
@@ -53,9 +62,14 @@ class WatchedNamespace {
   void FollowSource(const StateMachine& machine, WatchRound& round);
   absl::StatusOr<history::ChangePage> Read(const StateMachine& machine,
                                            const history::ChangeQuery& query) const;
-  void Dispatch(const history::ChangePage& page, WatchRound& round);
+  // Delivers the next page at `cursor` to `watchers`, and returns those whom it has concerned.
+  absl::StatusOr<std::vector<Watcher*>> Dispatch(const StateMachine& machine,
+                                                 const WatchIndex& watchers, std::int64_t& cursor,
+                                                 std::int64_t last, WatchRound& round);
   void Deliver(Watcher& watcher, std::int64_t next, WatchRound& round);
   void Demote(Watcher& watcher, WatchRound& round);
+  void MoveTo(Watcher& watcher, Place place);
+  WatchIndex* IndexOf(Place place);
   bool Step(Watcher& watcher, const StateMachine& machine, WatchRound& round);
   bool ListRows(Watcher& watcher, const StateMachine& machine, WatchRound& round);
   void Reset(Watcher& watcher, WatchRound& round);
@@ -64,6 +78,8 @@ class WatchedNamespace {
   const std::string owner_;
   history::Feed feed_;
   WatchIndex synced_;
+  WatchIndex swept_;
+  WatchIndex queued_;
   // Of the source. Positions of different sources have nothing to do with each other.
   std::string source_;
   bool has_history_ = false;
@@ -71,6 +87,7 @@ class WatchedNamespace {
   std::int64_t oldest_ = 0;
   std::int64_t head_ = 0;
   std::int64_t next_ = 1;  // the shared cursor
+  std::int64_t sweep_next_ = 1;
 };
 
 }  // namespace quorate::service

@@ -330,6 +330,7 @@ const std::vector<KnownMark>& KnownMarks() {
       {"watch.reset", "a watch started over with the current rows"},
       {"watch.resumed", "a client resumed a watch on a new stream, by revision or token"},
       {"watch.slow_client", "a watch fell behind because its client did not read"},
+      {"watch.swept", "watches that were far behind caught up with a shared cursor"},
   };
   return *marks;
 }
