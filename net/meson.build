@@ -1,6 +1,7 @@
 # Frames, codec and peer links: pure, without sockets. Knows the engine and nothing else.
 net_lib = static_library(
   'quorate_net',
+  'backup_records.cc',
   'codec.cc',
   'frame.cc',
   'link.cc',

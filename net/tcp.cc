@@ -211,6 +211,13 @@ std::string PeerOf(const Fd& connection) {
   return NumericText(address, size);
 }
 
+std::string LocalAddressOf(const Fd& connection) {
+  sockaddr_storage address = {};
+  socklen_t size = sizeof(address);
+  if (getsockname(connection.get(), reinterpret_cast<sockaddr*>(&address), &size) != 0) return "";
+  return NumericText(address, size);
+}
+
 void HangUp(int connection) { shutdown(connection, SHUT_RDWR); }
 
 int RoundTripUs(const Fd& connection) {

@@ -62,6 +62,8 @@ std::optional<Fd> Accept(const Fd& listener);
 // Where it comes from, "" if it is gone already.
 std::string PeerOf(const Fd& connection);
 
+// The address of this machine that it has reached, in the same form.
+std::string LocalAddressOf(const Fd& connection);
 // The connection is over, for whoever has its descriptor, too: reading says so.
 void HangUp(int connection);
 

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "engine/input.h"
-#include "node/disk_worker.h"
+#include "node/background_worker.h"
 #include "node/monitor/resources.h"
 
 namespace quorate {
@@ -60,7 +60,8 @@ class DiskWatch {
   MonoTime measure_stores_at_{};
   Space space_ = Space::kEnough;
   DiskUsage usage_;
-  DiskWorker worker_;  // its own, so that a slow sync of a small file does not hide a full disk
+  BackgroundWorker
+      worker_;  // its own, so that a slow sync of a small file does not hide a full disk
 };
 
 }  // namespace quorate

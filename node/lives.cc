@@ -33,10 +33,10 @@ void UpdateLivesFile(const std::string& data, NodeId peer, const Life& life) {
 
 }  // namespace
 
-void NoteLife(DiskWorker& worker, const std::string& data, NodeId peer, const Life& life) {
+void NoteLife(BackgroundWorker& worker, const std::string& data, NodeId peer, const Life& life) {
   worker.Post(absl::StrCat("lives of ", peer.value()), [data, peer, life] {
     UpdateLivesFile(data, peer, life);
-    return DiskWorker::Completion();
+    return BackgroundWorker::Completion();
   });
 }
 

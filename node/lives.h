@@ -7,12 +7,12 @@
 #include <string>
 
 #include "net/link.h"
-#include "node/disk_worker.h"
+#include "node/background_worker.h"
 
 namespace quorate {
 
 Lives ReadLives(const std::string& data);
 // The file is updated later, by `worker`.
-void NoteLife(DiskWorker& worker, const std::string& data, NodeId peer, const Life& life);
+void NoteLife(BackgroundWorker& worker, const std::string& data, NodeId peer, const Life& life);
 
 }  // namespace quorate

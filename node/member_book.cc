@@ -14,7 +14,7 @@ std::string FileOf(const Settings& settings) { return settings.data + "/members"
 
 }  // namespace
 
-MemberBook::MemberBook(const Settings& settings, Journal& journal, DiskWorker& worker)
+MemberBook::MemberBook(const Settings& settings, Journal& journal, BackgroundWorker& worker)
     : settings_(settings), journal_(journal), worker_(worker), places_(settings.members) {
   const absl::StatusOr<std::string> text = ReadOwnFile(FileOf(settings));
   if (!text.ok()) journal.Say("members.unreadable", {{"file", FileOf(settings)}});
@@ -88,7 +88,7 @@ void MemberBook::Write() const {
   const std::string path = FileOf(settings_);
   std::string text = absl::StrCat(ordered_at_.value(), "\n");
   for (const auto& [node, place] : known_) absl::StrAppend(&text, node.value(), " ", place, "\n");
-  worker_.Post(path, [path, text, journal = &journal_]() -> DiskWorker::Completion {
+  worker_.Post(path, [path, text, journal = &journal_]() -> BackgroundWorker::Completion {
     if (WriteOwnFile(path, text, Synced::kYes)) return nullptr;
     return [path, journal] { journal->Say("members.not_written", {{"file", path}}); };
   });

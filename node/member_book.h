@@ -10,7 +10,7 @@
 #include <string>
 
 #include "engine/replica.h"
-#include "node/disk_worker.h"
+#include "node/background_worker.h"
 #include "node/journal.h"
 #include "node/settings.h"
 
@@ -21,7 +21,7 @@ using MemberPlaces = absl::btree_map<NodeId, Endpoint>;
 class MemberBook {
  public:
   // The references must outlive it. `worker` writes the file.
-  MemberBook(const Settings& settings, Journal& journal, DiskWorker& worker);
+  MemberBook(const Settings& settings, Journal& journal, BackgroundWorker& worker);
 
   // This node's own among them, if it is a member.
   const MemberPlaces& places() const { return places_; }
@@ -37,7 +37,7 @@ class MemberBook {
 
   const Settings& settings_;
   Journal& journal_;
-  DiskWorker& worker_;
+  BackgroundWorker& worker_;
   Known known_;
   MemberPlaces places_;
   std::uint64_t epoch_ = 0;  // of the system group's configuration,

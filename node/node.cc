@@ -127,6 +127,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
       grpc_(poller_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret,
             trust_.alternate_token_secret) {
   context_.backups = &backups_;
+  context_.metrics = [this] { return Metrics(); };
   context_.scrubber = &scrubber_;
   if (!stores_.log_damage.ok()) scrubber_.NoteLogDamage(stores_.log_damage);
   context_.disk_usage = &disk_.usage();
@@ -254,7 +255,7 @@ void Node::UnmarkIfRecovered() {
   journal_.Say("node.restored", {});
   file_worker_.Post("restored", [data = settings_.data] {
     UnmarkRestored(data);
-    return DiskWorker::Completion();
+    return BackgroundWorker::Completion();
   });
 }
 

@@ -12,10 +12,10 @@
 #include "absl/status/statusor.h"
 #include "engine/host.h"
 #include "node/authenticator.h"
+#include "node/background_worker.h"
 #include "node/backup_views.h"
 #include "node/client_memory.h"
 #include "node/disk_watch.h"
-#include "node/disk_worker.h"
 #include "node/flush_trigger.h"
 #include "node/grpc/server.h"
 #include "node/http/admin.h"
@@ -93,7 +93,8 @@ class Node {
   Trust trust_;
   std::optional<Users> users_;
   Authenticator authenticator_{journal_, now_, poller_.wake_fd()};
-  DiskWorker file_worker_{poller_.wake_fd()};  // updates the small files of the data directory
+  BackgroundWorker file_worker_{
+      poller_.wake_fd()};  // updates the small files of the data directory
   MemberBook members_;
   DiskWatch disk_;
   ThreadedLog log_;

@@ -54,7 +54,7 @@ bool Scrubber::TakeLogStep() {
 
 void Scrubber::StartStateStep() {
   state_pacer_.BeginStep();
-  worker_.Post("scrub", [this, state = &stores_.state]() -> DiskWorker::Completion {
+  worker_.Post("scrub", [this, state = &stores_.state]() -> BackgroundWorker::Completion {
     return [this, step = state->Scrub(kScrubStepBytes)] {
       state_pacer_.EndStep(step, now_);
       LogIfFailed("state", step);

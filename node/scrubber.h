@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 
-#include "node/disk_worker.h"
+#include "node/background_worker.h"
 #include "node/journal.h"
 #include "node/monitor/log_throttle.h"
 #include "node/scrub_pacer.h"
@@ -51,7 +51,7 @@ class Scrubber {
   bool is_log_pass_damaged_ = false;
   std::uint64_t log_damage_count_ = 0;
   LogThrottle failure_throttle_;
-  DiskWorker worker_;
+  BackgroundWorker worker_;
 };
 
 }  // namespace quorate

@@ -9,7 +9,7 @@
 namespace quorate {
 
 StateDamageWatch::StateDamageWatch(const std::string& data, Stores& stores, Journal& journal,
-                                   DiskWorker& worker)
+                                   BackgroundWorker& worker)
     : directory_(data + "/map"),
       stores_(stores),
       journal_(journal),
@@ -65,7 +65,7 @@ void StateDamageWatch::RemoveDamagedCopyIfRepaired(const Replica& replica) {
   has_damaged_copy_ = false;
   worker_.Post("damaged state store", [directory = directory_] {
     directory.RemoveDamaged().IgnoreError();  // the next boot tries again
-    return DiskWorker::Completion();
+    return BackgroundWorker::Completion();
   });
 }
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "engine/replica.h"
-#include "node/disk_worker.h"
+#include "node/background_worker.h"
 #include "node/journal.h"
 #include "node/stores.h"
 #include "storage/rocks_directory.h"
@@ -18,7 +18,8 @@ namespace quorate {
 class StateDamageWatch {
  public:
   // All but `data` must outlive the watch.
-  StateDamageWatch(const std::string& data, Stores& stores, Journal& journal, DiskWorker& worker);
+  StateDamageWatch(const std::string& data, Stores& stores, Journal& journal,
+                   BackgroundWorker& worker);
 
   struct Findings {
     bool needs_flush = false;
@@ -37,7 +38,7 @@ class StateDamageWatch {
   const RocksDirectory directory_;
   Stores& stores_;
   Journal& journal_;
-  DiskWorker& worker_;
+  BackgroundWorker& worker_;
   bool has_damaged_copy_;
   std::uint64_t damage_count_ = 0;
 };

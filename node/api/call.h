@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -38,9 +39,10 @@ struct NodeContext {
   std::vector<Input> inputs = {};                     // for the engine; nothing waits for them
   std::optional<std::vector<NodeId>> partition = {};  // the members to disconnect from
 
-  BackupViews* backups = nullptr;         // nullptr: BACKUP.OPEN is refused
-  Scrubber* scrubber = nullptr;           // nullptr: CLUSTER.SCRUB is refused
-  const DiskUsage* disk_usage = nullptr;  // nullptr: it is not measured
+  BackupViews* backups = nullptr;                  // nullptr: BACKUP.OPEN is refused
+  Scrubber* scrubber = nullptr;                    // nullptr: CLUSTER.SCRUB is refused
+  const DiskUsage* disk_usage = nullptr;           // nullptr: it is not measured
+  std::function<std::string()> metrics = nullptr;  // the page of /metrics
   // Of the connections of each port. Together they count towards max_clients.
   std::size_t resp_descriptors = 0;
   std::size_t grpc_descriptors = 0;

@@ -1,5 +1,6 @@
 #include "node/grpc/credentials.h"
 
+#include <limits>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -31,13 +32,15 @@ std::shared_ptr<Login> Credentials::Check(Peer& peer, std::string_view header) c
   }
   if (const Login* const last = peer.last_login.get();
       last != nullptr && SecretsEqual(header, peer.last_credentials) &&
+      MillisOf(node_.now.wall) <= peer.last_login_expiry_ms &&
       (last->state == Login::State::kPending ||
        (last->state == Login::State::kAccepted && node_.users->Again(*last->user) != nullptr)))
     return peer.last_login;
   peer.last_credentials = header;
+  peer.last_login_expiry_ms = std::numeric_limits<std::uint64_t>::max();
   if (ConsumeScheme(header, "Basic ")) return peer.last_login = CheckPassword(peer, header);
   ConsumeScheme(header, "Bearer ");
-  return peer.last_login = LoginAs(UserOfToken(header));
+  return peer.last_login = LoginAs(UserOfToken(header, peer.last_login_expiry_ms));
 }
 
 std::shared_ptr<Login> Credentials::CheckPassword(const Peer& peer,
@@ -61,14 +64,16 @@ std::string Credentials::IssueToken(const User& user) const {
   return absl::WebSafeBase64Escape(Signature(secret_, user, claims) + claims);
 }
 
-std::shared_ptr<const User> Credentials::UserOfToken(std::string_view token) const {
+std::shared_ptr<const User> Credentials::UserOfToken(std::string_view token,
+                                                     std::uint64_t& expiry_ms) const {
   std::string bytes;
   if (!absl::WebSafeBase64Unescape({token.data(), token.size()}, &bytes)) return nullptr;
   Decoder in(bytes);
   const std::string_view signature = in.Raw(kSignatureBytes);
   const std::string_view claims = in.Rest();
   Decoder claimed(claims);
-  if (claimed.U64() < MillisOf(node_.now.wall)) return nullptr;
+  expiry_ms = claimed.U64();
+  if (expiry_ms < MillisOf(node_.now.wall)) return nullptr;
   std::shared_ptr<const User> user = node_.users->Find(claimed.Rest());
   const auto is_signed_with = [&](const std::string& secret) {
     return SecretsEqual(signature, Signature(secret, user ? *user : User{}, claims));

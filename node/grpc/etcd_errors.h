@@ -6,8 +6,9 @@
 
 namespace quorate::rpc::etcd {
 
-// The first release in which progress requests are reliable. Kubernetes uses them only from this version on.
-inline constexpr const char* kServerVersion = "3.5.13";
+// Kubernetes uses progress requests only from 3.5.13 on, where they became reliable, and kubeadm refuses an external etcd
+// below 3.5.24. The releases in between changed nothing in the API that Quorate serves.
+inline constexpr const char* kServerVersion = "3.5.24";
 inline constexpr const char* kClusterVersion = "3.5.0";
 
 inline Status ServerError(Code code, const char* text) {
@@ -17,6 +18,11 @@ inline Status ServerError(Code code, const char* text) {
 inline Status TooLarge() { return ServerError(Code::kInvalidArgument, "request is too large"); }
 inline Status NoKey() { return ServerError(Code::kInvalidArgument, "key is not provided"); }
 inline Status NoLeader() { return ServerError(Code::kUnavailable, "no leader"); }
+inline Status TimedOut(ErrorOutcome outcome) {
+  Status status = ServerError(Code::kUnavailable, "request timed out");
+  status.outcome = outcome;
+  return status;
+}
 inline Status NoSpace() {
   return ServerError(Code::kResourceExhausted, "mvcc: database space exceeded");
 }

@@ -2,30 +2,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/history/range_rows.h"
 #include "node/grpc/etcd_checks.h"
+#include "node/grpc/etcd_range.h"
 
 namespace quorate::rpc {
 namespace etcd {
 namespace {
-
-history::Read StepOf(const pb::RangeRequest& request) {
-  constexpr history::Attribute kTargets[] = {
-      history::Attribute::kKey, history::Attribute::kWrites, history::Attribute::kCreated,
-      history::Attribute::kModified, history::Attribute::kValue};
-  constexpr history::Order kOrders[] = {history::Order::kNone, history::Order::kAscending,
-                                        history::Order::kDescending};
-  return {.keys = {request.key(), request.range_end()},
-          .revision = request.revision(),
-          .limit = request.limit(),
-          .sort_by = kTargets[request.sort_target()],
-          .order = kOrders[request.sort_order()],
-          .keys_only = request.keys_only(),
-          .count_only = request.count_only(),
-          .min_modified = request.min_mod_revision(),
-          .max_modified = request.max_mod_revision(),
-          .min_created = request.min_create_revision(),
-          .max_created = request.max_create_revision()};
-}
 
 history::Write StepOf(const pb::PutRequest& request) {
   return {request.key(),     request.value(),        request.lease(),
@@ -54,11 +37,7 @@ history::Compare StepOf(const pb::Compare& compare) {
           compare.value()};
 }
 
-void FillResponse(history::StepResult& step, pb::RangeResponse& out) {
-  for (history::KeyValue& row : step.rows) FillRow(std::move(row), *out.add_kvs());
-  out.set_more(step.flag);
-  out.set_count(step.number);
-}
+void FillResponse(history::StepResult& step, pb::RangeResponse& out) { FillRange(step, out); }
 
 void FillResponse(history::StepResult& step, pb::PutResponse& out) {
   if (!step.rows.empty()) FillRow(std::move(step.rows[0]), *out.mutable_prev_kv());
@@ -108,7 +87,7 @@ class FlatTxn {
     is_serializable &= op.request_range().serializable();
     if (op.has_request_txn()) return Add(op.request_txn());
     outline.push_back({op.request_case()});
-    if (op.has_request_range()) steps.emplace_back(StepOf(op.request_range()));
+    if (op.has_request_range()) steps.emplace_back(ReadOf(op.request_range()));
     if (op.has_request_put()) steps.emplace_back(StepOf(op.request_put()));
     if (op.has_request_delete_range()) steps.emplace_back(StepOf(op.request_delete_range()));
   }
@@ -164,8 +143,11 @@ void AskLoneStep(Rpc& rpc, const history::Step& step, bool is_serializable = fal
 }
 
 void ServeRange(Rpc& rpc, const pb::RangeRequest& request) {
-  if (IsValid(rpc, request))
-    AskLoneStep<pb::RangeResponse>(rpc, StepOf(request), request.serializable());
+  if (!IsValid(rpc, request)) return;
+  const history::Read read = ReadOf(request);
+  if (!read.keys.end.empty() && !read.count_only && IsInKeyOrder(read))
+    return StreamRange(rpc, request);
+  AskLoneStep<pb::RangeResponse>(rpc, read, request.serializable());
 }
 
 void ServePut(Rpc& rpc, const pb::PutRequest& request) {

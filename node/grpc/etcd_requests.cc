@@ -8,20 +8,40 @@
 namespace quorate::rpc::etcd {
 namespace {
 
-Status StatusOfFailure(const Rpc& rpc, const service::Result& result) {
+// etcd has no such limits, so no client expects a particular text.
+Status OverLimit(const Rpc& rpc) {
+  const KvLimits& kv = rpc.node().settings.engine.kv;
+  const bool has_large_ranges = rpc.node().replica().cluster_version() >= kClusterVersion4;
+  Status status = TooLarge();
+  absl::StrAppend(&status.message, ": the ranges of a request may hold ",
+                  kv.max_txn_operations * (has_large_ranges ? history::kRangeKeysFactor : 1),
+                  " keys if it writes, ", kv.max_txn_operations,
+                  " in the compares of one that only reads, and ",
+                  kTxnReadFactor * kv.max_txn_bytes >> 20, " MiB of values; a write may return ",
+                  kTxnReplyFactor * kv.max_txn_bytes >> 20, " MiB; use smaller ranges");
+  return status;
+}
+
+Status ResponseTooLarge() {
+  const std::size_t limit_mb = service::Limits().max_long_read_bytes >> 20;
+  Status status = TooLarge();
+  absl::StrAppend(&status.message, ": a sorted range may return ", limit_mb,
+                  " MiB and a transaction ", limit_mb / 2,
+                  " MiB; use a limit, or a range in key order");
+  return status;
+}
+
+Status StatusOfFailure(const Rpc& rpc, const service::Result& result, bool writes) {
   const Outcome& outcome = result.outcome;
-  if (outcome.kind == OutcomeKind::kUnknown || outcome.refusal == Refusal::kTimeout) {
-    Status status = ServerError(Code::kUnavailable, "request timed out");
-    if (outcome.kind == OutcomeKind::kUnknown) status.outcome = ErrorOutcome::kUnknown;
-    return status;
-  }
+  if (outcome.kind == OutcomeKind::kUnknown) return TimedOut(ErrorOutcome::kUnknown);
+  if (outcome.refusal == Refusal::kTimeout) return TimedOut(ErrorOutcome::kNotApplied);
   if (const auto* const txn = std::get_if<TxnResult>(&result.body))
-    return txn->status == ReplyStatus::kOverQuota ? NoSpace() : TooLarge();
+    return txn->status == ReplyStatus::kOverQuota ? NoSpace() : OverLimit(rpc);
   const Refusal refusal = outcome.refusal;
   if (refusal == Refusal::kNoLeader) return NoLeader();
   if (refusal == Refusal::kBusy) return TooManyRequests();
   if (refusal == Refusal::kNoSpace) return NoSpace();
-  if (refusal == Refusal::kTooBig) return TooLarge();
+  if (refusal == Refusal::kTooBig) return writes ? TooLarge() : ResponseTooLarge();
   if (refusal == Refusal::kWrongMode || refusal == Refusal::kWrongEpoch ||
       refusal == Refusal::kMalformed)
     return NoHistory(rpc);
@@ -80,15 +100,29 @@ Status StatusOf(const Rpc& rpc, history::Status status) {
 }
 
 void Ask(Rpc& rpc, std::span<const history::Step> steps, bool is_serializable,
-         std::function<void(history::Result&, const service::Result&)> then) {
+         std::function<void(history::Result&, const service::Result&)> then, bool returns_page) {
   const std::optional<GroupId> group = FindBoundGroup(rpc);
   if (!group) return;
-  rpc.Ask({*group, Mode::kStrong, is_serializable}, service::Execute{{HistoryOpOf(steps)}},
-          [&rpc, then = std::move(then)](service::Result& result) {
+  rpc.Ask({*group, Mode::kStrong, is_serializable},
+          service::Execute{.txn = {HistoryOpOf(steps)}, .returns_page = returns_page},
+          [&rpc, writes = history::Writes(steps), then = std::move(then)](service::Result& result) {
             if (std::optional<history::Result> decided = TakeHistoryResult(result))
               return then(*decided, result);
-            rpc.Finish(StatusOfFailure(rpc, result));
+            rpc.Finish(StatusOfFailure(rpc, result, writes));
           });
+}
+
+// This node has the revision, so the read need not be linearizable. The service completes a count by itself.
+void ReadNextPage(Rpc& rpc, history::PagedRead& pages, std::function<void()> then) {
+  const history::Step step = pages.Next();
+  const auto add = [&rpc, &pages, then = std::move(then)](history::Result& page,
+                                                          const service::Result& whole) {
+    if (page.steps.size() != 1)
+      return rpc.Fail(RefusalError(rpc.node(), whole.group, Refusal::kBehind));
+    pages.Add(std::move(page.steps.front()));
+    then();
+  };
+  Ask(rpc, {&step, 1}, true, add, !std::get<history::Read>(step).count_only);
 }
 
 void FillHeader(const Rpc& rpc, std::int64_t revision, pb::ResponseHeader& out) {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <span>
 
+#include "engine/history/paged_read.h"
 #include "node/grpc/etcd_errors.h"
 #include "node/grpc/requests.h"
 
@@ -20,7 +21,10 @@ Status StatusOf(const Rpc& rpc, history::Status status);
 
 // `then` gets every result that the history has decided, also a failed one. Any other outcome fails the call.
 void Ask(Rpc& rpc, std::span<const history::Step> steps, bool is_serializable,
-         std::function<void(history::Result&, const service::Result&)> then);
+         std::function<void(history::Result&, const service::Result&)> then,
+         bool returns_page = false);
+// Reads the next page into `pages`, which must outlive the call's callbacks. A failure fails the call.
+void ReadNextPage(Rpc& rpc, history::PagedRead& pages, std::function<void()> then);
 
 void FillHeader(const Rpc& rpc, std::int64_t revision, pb::ResponseHeader& out);
 // With the revision of this node's replica.

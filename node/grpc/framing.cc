@@ -80,12 +80,16 @@ ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
   return {.used = kPrefixBytes + size};
 }
 
+void AppendMessagePrefix(std::size_t bytes, std::string& out) {
+  out.push_back('\0');
+  Encoder(out).BigU32(static_cast<std::uint32_t>(bytes));
+}
+
 void AppendMessage(const google::protobuf::Message& message, std::string& out) {
   const std::size_t size = message.ByteSizeLong();
   const std::size_t at = out.size() + kPrefixBytes;
   if (out.empty()) out.reserve(at + size);
-  out.push_back('\0');
-  Encoder(out).BigU32(static_cast<std::uint32_t>(size));
+  AppendMessagePrefix(size, out);
   out.resize(at + size);
   message.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(out.data() + at));
 }

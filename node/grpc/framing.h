@@ -21,6 +21,7 @@ struct ParsedMessage {
 // Parses the first message of `bytes`. An oversized one is refused as soon as its prefix is there.
 ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
                            google::protobuf::Message& message);
+void AppendMessagePrefix(std::size_t bytes, std::string& out);
 void AppendMessage(const google::protobuf::Message& message, std::string& out);
 
 // The value of grpc-timeout, at most a year.

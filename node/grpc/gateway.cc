@@ -9,6 +9,7 @@
 #include <limits>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "net/tcp.h"
 #include "node/grpc/gateway_call.h"
 
@@ -56,7 +57,7 @@ class Gateway::Relay final : public Protocol {
       const ssize_t got = recv(socket_.get(), buffer, sizeof(buffer), 0);
       is_closed_ = got == 0 || (got < 0 && errno != EAGAIN && errno != EINTR);
       if (got > 0) out.append(buffer, static_cast<std::size_t>(got));
-      if (got <= 0 && !has_forwarded) return false;
+      if (got <= 0 && !has_forwarded && (is_closed_ || !WriteChunk(out))) return false;
     }
     return !is_closed_;
   }
@@ -77,12 +78,12 @@ class Gateway::Relay final : public Protocol {
   // ---- what the library calls. A relay may be gone before the library has noticed.
 
   static MHD_Result Handle(void* gateway, MHD_Connection* connection, const char* path,
-                           const char* verb, const char* /*version*/, const char* upload,
+                           const char* verb, const char* version, const char* upload,
                            std::size_t* upload_size, void** kept) {
     Relay* const self = Of(gateway, connection);
     if (self == nullptr) return MHD_NO;
     if (std::exchange(*kept, gateway) == nullptr) {
-      self->Begin(connection);
+      self->Begin(connection, version);
     } else if (*upload_size > 0) {
       self->call_->AddToBody({upload, std::exchange(*upload_size, 0)});
     } else {
@@ -120,8 +121,10 @@ class Gateway::Relay final : public Protocol {
     const auto [gateway, connection] = *static_cast<Reader*>(reader);
     Relay* const self = Of(gateway, connection);
     if (self == nullptr || self->call_ == nullptr) return MHD_CONTENT_READER_END_WITH_ERROR;
-    const std::string_view output = self->call_->output().substr(0, size);
+    std::string_view output = self->call_->output().substr(0, size);
     if (output.empty() && self->call_->is_finished()) return MHD_CONTENT_READER_END_OF_STREAM;
+    self->writes_chunks_ = self->has_chunks_ && self->call_->is_chunked();
+    if (self->writes_chunks_) output = output.substr(0, 0);
     if (output.empty()) self->Suspend();
     std::memcpy(buffer, output.data(), output.size());
     self->call_->Consume(output.size());
@@ -129,15 +132,33 @@ class Gateway::Relay final : public Protocol {
     return static_cast<ssize_t>(output.size());
   }
 
-  void Begin(MHD_Connection* connection) {
+  // One response, or all that there is of a large one. Requires: what the library has written was taken.
+  bool WriteChunk(std::string& out) {
+    if (!writes_chunks_ || call_ == nullptr) return false;
+    const std::string_view output = call_->output();
+    if (output.empty()) {
+      writes_chunks_ = !call_->is_finished();
+      if (call_->is_finished()) Resume();  // the library ends the body
+      return !writes_chunks_;
+    }
+    const std::size_t size = std::min(output.find('\n'), output.size() - 1) + 1;
+    absl::StrAppend(&out, absl::Hex(size), "\r\n");
+    out.append(output.substr(0, size)).append("\r\n");
+    call_->Consume(size);
+    return true;
+  }
+
+  void Begin(MHD_Connection* connection, std::string_view version) {
+    has_chunks_ = version != MHD_HTTP_VERSION_1_0;
+    writes_chunks_ = false;
     connection_ = connection;
     is_routed_ = false;
     call_ = std::make_unique<GatewayCall>(gateway_.scheduler_, peer_, [this] {
-      if (call_->http_status() && (call_->is_finished() || !call_->output().empty())) Resume();
+      const bool has_news = call_->is_finished() || !call_->output().empty();
+      if (call_->http_status() && has_news && !writes_chunks_) Resume();
       owner_.Touch();
     });
     Metadata& metadata = call_->mutable_metadata();
-    metadata.authority = HttpHeader(connection, MHD_HTTP_HEADER_HOST);
     metadata.credentials = HttpHeader(connection, MHD_HTTP_HEADER_AUTHORIZATION);
     metadata.requires_leader = HttpHeader(connection, "Grpc-Metadata-hasleader") == "true";
   }
@@ -148,7 +169,7 @@ class Gateway::Relay final : public Protocol {
         new Reader{&gateway_, connection_},
         [](void* reader) { delete static_cast<Reader*>(reader); });
     REQUIRE(response != nullptr);
-    MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, "application/json");
+    MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, call_->content_type());
     if (is_shut_) MHD_add_response_header(response, MHD_HTTP_HEADER_CONNECTION, "close");
     const MHD_Result queued = MHD_queue_response(connection_, status, response);
     MHD_destroy_response(response);
@@ -181,6 +202,8 @@ class Gateway::Relay final : public Protocol {
   MHD_Connection* connection_ = nullptr;
   std::unique_ptr<GatewayCall> call_;
   bool is_routed_ = false;
+  bool has_chunks_ = false;     // by the HTTP version
+  bool writes_chunks_ = false;  // the library has sent the headers, and is suspended
   bool is_suspended_ = false;
   bool is_shut_ = false;
   bool is_closed_ = false;

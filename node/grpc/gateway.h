@@ -2,6 +2,7 @@
 //
 // Model: libmicrohttpd parses HTTP, but only from sockets of its own, and this port's connections are already decrypted
 //   and partly read. So each one is relayed through a socket pair. The library has no thread: it runs within the relay.
+//   It would cut a stream of responses anywhere, and some clients parse each chunk by itself. So the relay writes the chunks.
 #pragma once
 #include <map>
 #include <memory>

@@ -1,11 +1,10 @@
 #include "node/grpc/gateway_call.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "node/api/errors.h"
 #include "node/grpc/etcd_errors.h"
 #include "node/readiness.h"
 
@@ -13,7 +12,11 @@ namespace quorate::rpc {
 namespace {
 
 constexpr std::size_t kMaxUnsentJsonBytes = std::size_t{64} << 10;
-constexpr std::string_view kJsonSpace = " \t\r\n";
+// The library takes about 0.1 ms for each kilobyte, so a larger message is parsed on another thread.
+constexpr std::size_t kMaxJsonBytesInLoop = std::size_t{32} << 10;
+constexpr const char* kPlainText = "text/plain";
+constexpr std::string_view kGatewayPages[] = {"/health", "/livez", "/metrics", "/readyz",
+                                              "/version"};
 
 constexpr std::pair<std::string_view, std::string_view> kGatewayRoutes[] = {
     {"kv/range", "KV/Range"},
@@ -32,6 +35,10 @@ constexpr std::pair<std::string_view, std::string_view> kGatewayRoutes[] = {
     {"kv/lease/leases", "Lease/LeaseLeases"},
     {"cluster/member/list", "Cluster/MemberList"},
     {"maintenance/alarm", "Maintenance/Alarm"},
+    {"maintenance/defragment", "Maintenance/Defragment"},
+    {"maintenance/hashkv", "Maintenance/HashKV"},
+    {"maintenance/snapshot", "Maintenance/Snapshot"},
+    {"maintenance/transfer-leadership", "Maintenance/MoveLeader"},
     {"maintenance/status", "Maintenance/Status"},
     {"auth/authenticate", "Auth/Authenticate"}};
 
@@ -43,7 +50,11 @@ std::string MethodPathOf(std::string_view path) {
         return std::string("/etcdserverpb.").append(method);
     }
   }
-  return "";
+  // For the error, which names the replacement.
+  if (path.find("/cluster/") != path.npos) return "/etcdserverpb.Cluster/";
+  if (path.find("/auth/") != path.npos) return "/etcdserverpb.Auth/";
+  if (path.find("/lock/") != path.npos) return "/v3lockpb.";
+  return path.find("/election/") != path.npos ? "/v3electionpb." : "";
 }
 
 unsigned HttpStatusOf(Code code) {
@@ -77,26 +88,22 @@ std::string QuotedForJson(std::string_view text) {
 
 }  // namespace
 
-std::optional<std::size_t> JsonObjectLength(std::string_view text) {
-  constexpr int kMaxDepth = 100;
-  int depth = 0;
-  bool is_in_string = false;
-  const std::size_t first = text.find_first_not_of(kJsonSpace);
-  if (first == text.npos || text[first] != '{') return std::nullopt;
-  for (std::size_t i = first; i < text.size() && depth <= kMaxDepth; ++i) {
-    const char c = text[i];
-    if (is_in_string) {
-      i += c == '\\' ? 1 : 0;
-      is_in_string = c != '"';
-    } else if (c == '{' || c == '[') {
-      ++depth;
-    } else if ((c == '}' || c == ']') && --depth == 0) {
-      return i + 1;
-    } else {
-      is_in_string = c == '"';
-    }
-  }
-  return std::nullopt;
+struct GatewayCall::Parse {
+  std::string json;
+  std::unique_ptr<Message> message;
+  std::string error = {};
+  // These belong to the event loop.
+  bool is_done = false;
+  GatewayCall* call = nullptr;
+};
+
+GatewayCall::~GatewayCall() {
+  if (parse_ != nullptr) parse_->call = nullptr;
+}
+
+bool GatewayCall::Serves(std::string_view path) {
+  return path.starts_with("/v3") ||
+         std::ranges::count(kGatewayPages, path.substr(0, path.find('?'))) > 0;
 }
 
 void GatewayCall::AddToBody(std::string_view bytes) {
@@ -116,6 +123,11 @@ void GatewayCall::Route(std::string_view verb, std::string_view path, bool is_fr
     return IsReady(node()) ? Respond(200, R"({"health":"true"})")
                            : Respond(503, R"({"health":"false"})");
   }
+  if (verb == "GET" && path == "/livez") return Respond(200, "ok\n", kPlainText);
+  if (verb == "GET" && path == "/readyz")
+    return IsReady(node()) ? Respond(200, "ok\n", kPlainText)
+                           : Respond(503, "not ready\n", kPlainText);
+  if (verb == "GET" && path == "/metrics" && node().metrics) return ServeMetrics();
   if (is_from_web_page)
     return Fail(
         {ErrorCode::kNoPerm, "requests from web pages (with an Origin header) are not allowed"});
@@ -130,39 +142,83 @@ void GatewayCall::Route(std::string_view verb, std::string_view path, bool is_fr
   Start();
 }
 
-void GatewayCall::Respond(unsigned http_status, std::string text) {
+// As on the admin port, any user may read them.
+void GatewayCall::ServeMetrics() {
+  const auto serve = [this](const Login& login) {
+    if (login.state == Login::State::kThrottled) return Fail(LoginThrottledError());
+    if (login.state != Login::State::kAccepted)
+      return Fail(
+          {ErrorCode::kNoAuth, "send a user name and password, a token or a client certificate"});
+    Respond(200, node().metrics(), "text/plain; version=0.0.4");
+  };
+  if (std::shared_ptr<Login> login = BeginLogin()) return Await(std::move(login), serve);
+  serve({.state = node().users == nullptr ? Login::State::kAccepted : Login::State::kWrong});
+}
+
+void GatewayCall::Respond(unsigned http_status, std::string text, const char* content_type) {
   http_status_ = http_status;
+  content_type_ = content_type;
   out_ = std::move(text);
   Finish({});
 }
 
 Rpc::Input GatewayCall::Receive(Message& request, std::size_t& bytes) {
+  if (parse_ != nullptr) {
+    if (!parse_->is_done) return Input::kIncomplete;
+    const std::shared_ptr<Parse> parse = std::exchange(parse_, nullptr);
+    bytes = parse->json.size();
+    request.GetReflection()->Swap(&request, parse->message.get());
+    if (!parse->error.empty()) Fail(GenericError(parse->error));
+    return Input::kMessage;
+  }
   const std::string_view rest = std::string_view(body_).substr(taken_);
   if (rest.find_first_not_of(kJsonSpace) == rest.npos) return Input::kEnd;
   bytes = JsonObjectLength(rest).value_or(0);
   taken_ += bytes;
-  google::protobuf::util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
   if (bytes > 2 * max_message_bytes()) {
     Finish(etcd::TooLarge());
-  } else if (bytes == 0 ||
-             !google::protobuf::util::JsonStringToMessage({rest.data(), bytes}, &request, options)
-                  .ok()) {
-    Fail(GenericError(absl::StrCat("the body is not a valid ", request.GetTypeName(),
-                                   " in JSON; keys and values must be in base64")));
+  } else if (bytes > kMaxJsonBytesInLoop) {
+    ParseInBackground(rest.substr(0, bytes), request);
+    return Input::kIncomplete;
+  } else if (const std::string error = ParseJson(bytes == 0 ? "?" : rest.substr(0, bytes), request);
+             !error.empty()) {
+    Fail(GenericError(error));
   }
   return Input::kMessage;
 }
 
+// A job that waits keeps nothing of a call that has been cancelled.
+void GatewayCall::ParseInBackground(std::string_view json, const Message& type) {
+  parse_ = std::make_shared<Parse>(Parse{
+      .json = std::string(json), .message = std::unique_ptr<Message>(type.New()), .call = this});
+  scheduler().RunInBackground([weak = std::weak_ptr(parse_)]() -> BackgroundWorker::Completion {
+    const std::shared_ptr<Parse> parse = weak.lock();
+    if (parse == nullptr) return nullptr;
+    parse->error = ParseJson(parse->json, *parse->message);
+    return [parse] {
+      parse->is_done = true;
+      if (parse->call != nullptr) parse->call->Wake();
+    };
+  });
+}
+
+std::size_t GatewayCall::weight() const {
+  return held_bytes() + (parse_ == nullptr ? 1 : 3) * body_.size() + out_.size();
+}
+
 void GatewayCall::Send(const Message& response) {
-  google::protobuf::util::JsonPrintOptions options;
-  options.preserve_proto_field_names = true;
-  std::string json;
-  if (!google::protobuf::util::MessageToJsonString(response, &json, options).ok())
+  const std::string json = ToJson(response);
+  if (json.empty())
     return Fail(Code::kInternal, GenericError("the response cannot be written as JSON"));
   http_status_ = 200;
   is_chunked_ = method()->streams_responses;
   absl::StrAppend(&out_, is_chunked_ ? R"({"result":)" : "", json, is_chunked_ ? "}\n" : "");
+}
+
+void GatewayCall::SendPart(const Message& part) {
+  http_status_ = 200;
+  is_chunked_ = true;
+  parts_.Append(ToJson(part), out_);
 }
 
 void GatewayCall::SendStatus(const Status& status) {
@@ -170,6 +226,8 @@ void GatewayCall::SendStatus(const Status& status) {
   http_status_ = http_status_.value_or(http_status);
   const std::string text = QuotedForJson(status.message);
   const int code = static_cast<int>(status.code);
+  // After a failure the object of the parts stays open, so that no client takes it for complete.
+  if (status.ok()) parts_.End(out_);
   if (!status.ok() && is_chunked_) {
     absl::StrAppend(&out_, R"({"error":{"grpc_code":)", code, R"(,"http_code":)", http_status,
                     R"(,"message":)", text, "}}\n");

@@ -1,4 +1,4 @@
-// node/grpc/http2.h — gRPC on one HTTP/2 connection. libnghttp2 parses and writes the frames.
+// node/grpc/http2.h — gRPC and the JSON gateway on one HTTP/2 connection. libnghttp2 parses and writes the frames.
 //
 // Model: each stream is a call. Its flow-control window opens only while the call reads, so a call that waits holds back
 //   its own client and no other stream.

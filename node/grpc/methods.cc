@@ -4,6 +4,7 @@
 
 #include <map>
 #include <set>
+#include <utility>
 
 namespace quorate::rpc {
 namespace {
@@ -16,8 +17,9 @@ MethodTable BuildMethodTable() {
   google::protobuf::SetLogHandler(nullptr);
 #endif
   MethodTable table;
-  for (const auto list : {NativeKvMethods, NativeAdminMethods, EtcdKvMethods, EtcdWatchMethods,
-                          EtcdLeaseMethods, EtcdClusterMethods, StandardMethods}) {
+  for (const auto list :
+       {NativeKvMethods, NativeAdminMethods, EtcdKvMethods, EtcdWatchMethods, EtcdLeaseMethods,
+        EtcdClusterMethods, EtcdMaintenanceMethods, StandardMethods}) {
     for (Method& method : list()) {
       const auto* const described =
           google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(method.name);
@@ -44,6 +46,23 @@ const MethodTable& AllMethods() {
 const Method* FindMethod(std::string_view path) {
   const auto found = AllMethods().find(path);
   return found == AllMethods().end() ? nullptr : &found->second;
+}
+
+std::string WhyUnimplemented(std::string_view path) {
+  constexpr std::pair<std::string_view, std::string_view> kReplacements[] = {
+      {"/etcdserverpb.Cluster/", "; change the members with `quorate members`"},
+      {"/etcdserverpb.Auth/", "; users and their grants are in the file of the setting users_file"},
+      {"/etcdserverpb.Maintenance/Hash",
+       "; use HashKV, or `quorate health`, which compares the replicas"},
+      {"/etcdserverpb.Maintenance/Downgrade", "; restore a backup with `quorate restore` instead"},
+      {"/v3lockpb.", "; use your client library's locks, which need only leases and transactions"},
+      {"/v3electionpb.",
+       "; use your client library's elections, which need only leases and transactions"}};
+  std::string why = "Quorate does not implement this method";
+  for (const auto& [prefix, replacement] : kReplacements) {
+    if (path.starts_with(prefix)) why.append(replacement);
+  }
+  return why;
 }
 
 std::vector<std::string> ServiceNames(const Settings& settings) {

@@ -47,10 +47,13 @@ std::vector<Method> EtcdKvMethods();
 std::vector<Method> EtcdWatchMethods();
 std::vector<Method> EtcdLeaseMethods();
 std::vector<Method> EtcdClusterMethods();
+std::vector<Method> EtcdMaintenanceMethods();
 std::vector<Method> StandardMethods();
 
 // `path` is "/package.Service/Method". nullptr: there is none.
 const Method* FindMethod(std::string_view path);
+// For a path without a method: the message, which names what to use instead.
+std::string WhyUnimplemented(std::string_view path);
 // Their full names, without etcd's unless the node serves them.
 std::vector<std::string> ServiceNames(const Settings& settings);
 

@@ -22,6 +22,8 @@ class Protocol {
   virtual bool Produce(std::string& out, std::size_t max_bytes) = 0;
   // Accepts no further calls, and ends streams.
   virtual void Shut() = 0;
+  // The connection is about to be closed. What is produced next tells the client so, if the protocol can.
+  virtual void Abort() {}
 
   virtual bool wants_input() const = 0;
   // Nothing more will be produced.

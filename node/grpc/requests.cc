@@ -5,6 +5,17 @@
 #include "node/api/management.h"
 
 namespace quorate::rpc {
+namespace {
+
+bool IsWildcard(std::string_view host) { return host == "0.0.0.0" || host == "::"; }
+
+// Without a lookup, which could block.
+bool IsLocalOnly(const Endpoint& at) {
+  const std::optional<Address> address = NumericAddress(at);
+  return address ? address->is_loopback : at.host == "localhost";
+}
+
+}  // namespace
 
 std::optional<GroupId> GroupOf(const Rpc& rpc) {
   Expected<GroupId> group = api::FindNamespace(rpc.node(), rpc.name_space());
@@ -68,15 +79,20 @@ std::string GrpcAddressOf(const Rpc& rpc, NodeId member) {
   if (const auto given = settings.grpc_addresses.find(member);
       given != settings.grpc_addresses.end())
     return Render(given->second);
-  const absl::StatusOr<Endpoint> dialled = ParseEndpoint(rpc.metadata().authority);
-  if (member == settings.node) return dialled.ok() ? Render(*dialled) : settings.grpc_listen;
   const auto other = node.members.find(member);
   const auto own = node.members.find(settings.node);
   const absl::StatusOr<Endpoint> listener = ParseEndpoint(settings.grpc_listen);
-  if (other == node.members.end() || own == node.members.end() || !listener.ok() ||
-      other->second.host == own->second.host)
-    return "";
-  return Render(Endpoint{other->second.host, listener->port});
+  if (!listener.ok()) return "";
+  if (member != settings.node) {
+    const bool is_elsewhere = other != node.members.end() && own != node.members.end() &&
+                              other->second.host != own->second.host;
+    return is_elsewhere ? Render(Endpoint{other->second.host, listener->port}) : "";
+  }
+  if (!IsWildcard(listener->host)) return Render(*listener);
+  // A certificate is more likely to name the peer host than the address that the client has reached.
+  const bool has_host =
+      own != node.members.end() && !IsWildcard(own->second.host) && !IsLocalOnly(own->second);
+  return has_host ? Render(Endpoint{own->second.host, listener->port}) : rpc.peer().local_address;
 }
 
 }  // namespace quorate::rpc

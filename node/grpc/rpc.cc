@@ -5,7 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "node/api/errors.h"
+#include "node/clocks.h"
 #include "node/grpc/etcd_errors.h"
+#include "node/grpc/requests.h"
 
 namespace quorate::rpc {
 namespace {
@@ -13,6 +15,30 @@ namespace {
 constexpr std::size_t kMaxAskedAtOnce = 128;
 constexpr std::size_t kMaxAnonymousBytes = std::size_t{64} << 10;
 constexpr std::size_t kMessageOverheadBytes = std::size_t{1} << 20;
+constexpr std::size_t kMaxUnbudgetedBytes = std::size_t{64} << 10;
+// The client's own timer has to fire first: etcd's Go client repeats even a write that fails before it.
+constexpr Duration kDeadlineMargin = Milliseconds(50);
+
+std::size_t BytesOfResult(const service::Result& result) {
+  const auto* const txn = std::get_if<TxnResult>(&result.body);
+  if (txn == nullptr) return 0;
+  std::size_t bytes = 0;
+  for (const OpResult& op : txn->results) {
+    bytes += op.value ? op.value->size() : 0;
+    for (const ReplyRow& row : op.rows)
+      bytes += row.key.size() + (row.value ? row.value->size() : 0);
+  }
+  return bytes;
+}
+
+// A transfer of leadership leaves a node without a leader for a moment only.
+bool LacksLeader(const Rpc& rpc) {
+  const NodeContext& node = rpc.node();
+  const std::optional<GroupId> group = GroupOf(rpc);
+  const Raft* const raft = group ? node.replica().group(*group) : nullptr;
+  return raft != nullptr && raft->leader() == NodeId() &&
+         node.now.mono - raft->leader_changed_at() > node.settings.engine.election_timeout_min;
+}
 
 }  // namespace
 
@@ -30,6 +56,8 @@ void Rpc::Release() {
   watch_.reset();
   timer_.reset();
   login_.reset();
+  on_writable_ = nullptr;
+  if (reservation_ && reservation_->is_waiting()) reservation_.reset();
   asked_bytes_ = 0;
 }
 
@@ -39,7 +67,7 @@ void Rpc::Start() {
   const Settings& settings = node().settings;
   method_ = FindMethod(metadata_.path);
   if (method_ == nullptr)
-    return Fail(Code::kUnimplemented, GenericError("Quorate does not implement this method"));
+    return Fail(Code::kUnimplemented, GenericError(WhyUnimplemented(metadata_.path)));
   if (method_->is_etcd && settings.etcd_namespace.empty()) {
     return Fail(
         Code::kUnimplemented,
@@ -47,13 +75,16 @@ void Rpc::Start() {
   }
   name_space_ = method_->is_etcd ? settings.etcd_namespace : kWholeCluster;
   users_edition_ = scheduler_.users_edition();
-  if (metadata_.timeout) deadline_ = node().now.mono + *metadata_.timeout;
+  if (metadata_.timeout) deadline_ = ReadClocks().mono + *metadata_.timeout + kDeadlineMargin;
   SetTimer();
-  std::shared_ptr<Login> login =
-      node().users == nullptr ? nullptr : credentials().Check(peer_, metadata_.credentials);
+  std::shared_ptr<Login> login = BeginLogin();
   if (login != nullptr) return Await(std::move(login), [this](auto& done) { OnLoggedIn(done); });
   OnLoggedIn({.state = Login::State::kAccepted});
   Wake();
+}
+
+std::shared_ptr<Login> Rpc::BeginLogin() {
+  return node().users == nullptr ? nullptr : credentials().Check(peer_, metadata_.credentials);
 }
 
 // A call that cannot be allowed is refused before its request is read.
@@ -97,7 +128,8 @@ void Rpc::CheckUserAgain() {
 }
 
 bool Rpc::Admit(const Message& request) {
-  if (method_->namespace_field == nullptr) return true;
+  if (method_->is_etcd && metadata_.requires_leader && LacksLeader(*this)) Finish(etcd::NoLeader());
+  if (method_->namespace_field == nullptr) return !is_finished_;
   name_space_ = request.GetReflection()->GetString(request, method_->namespace_field);
   if (name_space_.empty() && method_->name.starts_with("quorate.v1.KV.")) name_space_ = "default";
   return Require(method_->access);
@@ -112,9 +144,8 @@ std::size_t Rpc::max_message_bytes() const {
 
 std::size_t Rpc::held_bytes() const {
   const service::Service& service = node().service;
-  return sizeof(Rpc) + metadata_.path.size() + metadata_.authority.size() +
-         metadata_.credentials.size() + asked_bytes_ +
-         (watch_ ? service.watches().HeldBytes(*watch_) : 0);
+  return sizeof(Rpc) + metadata_.path.size() + metadata_.credentials.size() + asked_bytes_ +
+         (is_postponed_ ? request_bytes_ : 0) + (watch_ ? service.watches().HeldBytes(*watch_) : 0);
 }
 
 // ---- running -------------------------------------------------------------------------------------------
@@ -133,9 +164,15 @@ void Rpc::Run() {
   }
   TakeResults();
   FireTimers();
+  if (is_postponed_ && !is_finished_ && reservation_ && !reservation_->is_waiting()) {
+    is_postponed_ = false;
+    HandleRequest();
+  }
+  if (on_writable_ && has_space()) std::exchange(on_writable_, nullptr)();
   TakeRequests();
   TakeWatchMessages();
-  if (has_input_ended_ && asked_.empty() && !watch_ && !on_alarm_ && !login_) Finish({});
+  const bool has_callback = !asked_.empty() || watch_ || on_alarm_ || login_ || on_writable_;
+  if (has_input_ended_ && !has_callback && !is_postponed_) Finish({});
   OnRun();
 }
 
@@ -170,7 +207,22 @@ void Rpc::TakeRequests() {
 void Rpc::HandleRequest() {
   may_receive_ = true;
   method_->handle(*this, *request_);
-  if (may_receive_) request_.reset();
+  may_repeat_ = may_receive_ && access_ == Access::kRead && !method_->streams_responses &&
+                asked_.size() == 1 && !reservation_;
+  if (may_receive_ && !may_repeat_) request_.reset();
+}
+
+bool Rpc::TryHold(std::size_t bytes) {
+  if (!reservation_) reservation_.emplace(scheduler_.budget(), peer_.reserved_bytes);
+  return reservation_->TryHold(bytes);
+}
+
+bool Rpc::Postpone(const service::Result& result) {
+  const std::size_t bytes = BytesOfResult(result);
+  is_postponed_ = bytes > kMaxUnbudgetedBytes && !TryHold(bytes);
+  if (is_postponed_ && reservation_)
+    reservation_->Await(bytes, node().now.mono, [this] { Wake(); });
+  return is_postponed_;
 }
 
 // A result is small unless it is the call's only one, so it is taken whether or not there is space.
@@ -181,6 +233,7 @@ void Rpc::TakeResults() {
     const Asked asked = std::move(asked_.front());
     asked_.pop_front();
     asked_bytes_ -= asked.bytes;
+    if (std::exchange(may_repeat_, false) && Postpone(*result)) return;
     asked.then(*result);
   }
 }
@@ -220,6 +273,11 @@ void Rpc::Finish(Status status) {
   const bool awaits_catalogue = request_ != nullptr && !may_receive_;
   if (has_written_ || (asked_.size() > (awaits_catalogue ? 1 : 0) && access_ >= Access::kWrite))
     status.outcome = ErrorOutcome::kUnknown;
+  // etcd's Go client sends a write again after either code.
+  if (status.outcome == ErrorOutcome::kUnknown && method_ != nullptr && method_->is_etcd &&
+      (status.code == Code::kDeadlineExceeded ||
+       (status.code == Code::kUnauthenticated && !method_->streams_responses)))
+    status = etcd::TimedOut(ErrorOutcome::kUnknown);
   Release();
   scheduler_.Count(status.code);
   SendStatus(status);
@@ -252,6 +310,12 @@ void Rpc::After(Duration delay, std::function<void()> then) {
   alarm_at_ = node().now.mono + delay;
   on_alarm_ = std::move(then);
   SetTimer();
+}
+
+void Rpc::WhenWritable(std::function<void()> then) {
+  if (is_finished_) return;
+  on_writable_ = std::move(then);
+  if (has_space()) Wake();
 }
 
 void Rpc::Await(std::shared_ptr<Login> login, std::function<void(const Login&)> then) {

@@ -5,6 +5,7 @@
 //   callback. Callbacks are dropped when the call finishes or is cancelled. A call with a stream of responses finishes
 //   when the client has sent everything and no callback is left.
 // Limits: it takes no request message, result or watch message while the transport has no space for responses.
+//   A read with a large result that does not fit the budget (response_budget.h) drops it, waits, and is handled again.
 // Threads: one.
 #pragma once
 #include <any>
@@ -23,7 +24,6 @@ namespace quorate::rpc {
 
 struct Metadata {
   std::string path = {};
-  std::string authority = {};
   std::string credentials = {};
   bool requires_leader = false;
   std::optional<Duration> timeout = {};
@@ -51,6 +51,14 @@ class Rpc {
 
   // Finishes a call that has a single response.
   void Reply(const Message& response);
+  // For a single response that is too large to hold: it is what its parts are when merged. `Finish` ends it.
+  // gRPC has to announce the sum of the parts' encoded sizes first.
+  virtual bool needs_size_of_parts() const = 0;
+  virtual void AnnounceParts(std::size_t bytes) = 0;
+  // Parts are in the order of their fields, and only a repeated field may continue in the next one.
+  virtual void SendPart(const Message& part) = 0;
+  // Whether the call may hold so many bytes of its response in total.
+  bool TryHold(std::size_t bytes);
   void Finish(Status status);
   void Fail(const Error& error) { Finish(ToStatus(error)); }
   void Fail(Code code, const Error& error) { Finish(ToStatus(code, error)); }
@@ -65,6 +73,8 @@ class Rpc {
   bool AwaitCatalogue();
   // These replace an earlier callback of their kind.
   void After(Duration delay, std::function<void()> then);
+  // Once the transport has space.
+  void WhenWritable(std::function<void()> then);
   void Await(std::shared_ptr<Login> login, std::function<void(const Login&)> then);
   // How many changes of a message fit into one response; at least 1.
   using PartSize = std::function<std::size_t(const service::WatchMessage&)>;
@@ -91,6 +101,9 @@ class Rpc {
 
  protected:
   const Method* method() const { return method_; }
+  Scheduler& scheduler() const { return scheduler_; }
+  // nullptr: the client has presented nothing, or the node has no users.
+  std::shared_ptr<Login> BeginLogin();
   std::size_t max_message_bytes() const;
   // Outside the transport's buffers.
   std::size_t held_bytes() const;
@@ -117,6 +130,7 @@ class Rpc {
   bool Admit(const Message& request);
   void HandleRequest();
   void TakeResults();
+  bool Postpone(const service::Result& result);
   void TakeWatchMessages();
   void SetTimer();
   void Release();
@@ -134,6 +148,8 @@ class Rpc {
   bool has_input_ended_ = false;
   bool has_awaited_catalogue_ = false;
   bool has_written_ = false;
+  bool may_repeat_ = false;    // `request_` is a read that has had no result yet
+  bool is_postponed_ = false;  // it is to be handled again
   bool is_finished_ = false;
   std::optional<std::size_t> woken_at_;
 
@@ -150,7 +166,9 @@ class Rpc {
   MonoTime deadline_ = kNever;
   MonoTime alarm_at_ = kNever;
   std::function<void()> on_alarm_;
+  std::function<void()> on_writable_;
   std::optional<Scheduler::Timers::iterator> timer_;
+  std::optional<ResponseBudget::Reservation> reservation_;
   std::any state_;
 };
 

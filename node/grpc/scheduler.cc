@@ -1,5 +1,6 @@
 #include "node/grpc/scheduler.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "node/grpc/rpc.h"
@@ -32,6 +33,8 @@ void Scheduler::OnUsersChanged() {
 }
 
 void Scheduler::Poll() {
+  budget_.Grant(node_.now.mono);
+  if (worker_ != nullptr && worker_->has_completions()) worker_->RunCompletions();
   for (auto due = timers_.begin(); due != timers_.end() && due->first <= node_.now.mono; ++due)
     due->second->Wake();
   for (Rpc* const rpc : awaiting_login_) {
@@ -49,7 +52,12 @@ void Scheduler::RunWoken() {
 
 MonoTime Scheduler::NextTimer() const {
   if (!woken_.empty()) return {};
-  return timers_.empty() ? kNever : timers_.begin()->first;
+  return std::min(budget_.NextTimer(), timers_.empty() ? kNever : timers_.begin()->first);
+}
+
+void Scheduler::RunInBackground(BackgroundWorker::Job job) {
+  if (worker_ == nullptr) worker_ = std::make_unique<BackgroundWorker>(wake_fd_);
+  worker_->Post(std::to_string(++jobs_), std::move(job));
 }
 
 std::size_t Scheduler::Wake(Rpc& rpc) {

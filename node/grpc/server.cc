@@ -16,6 +16,7 @@ namespace {
 constexpr std::size_t kBytesPerRead = std::size_t{128} << 10;
 constexpr std::size_t kBytesPerWrite = std::size_t{256} << 10;
 constexpr int kWritesAtOnce = 16;
+constexpr std::size_t kBytesOfGoaway = 1024;  // with the frames before it
 
 constexpr int kDeadPeerSeconds = 300;
 constexpr Duration kTimeToLogIn = Seconds(10);
@@ -32,7 +33,7 @@ class Server::Connection final : public Waiter,
         server_(server),
         id_(id),
         stream_(std::move(fd), TlsOf(server)),
-        peer_{PeerOf(stream_.fd())} {
+        peer_{PeerOf(stream_.fd()), LocalAddressOf(stream_.fd())} {
     peer_.is_tls = server.tls_ != nullptr;
     server_.poller_.Add(stream_.fd().get(), *this, wants_);
     SetDeadline(kTimeToLogIn);
@@ -95,6 +96,15 @@ class Server::Connection final : public Waiter,
     Touch();
   }
 
+  // Sends a GOAWAY if the socket takes it at once.
+  void Abort() {
+    if (protocol_ == nullptr || is_closed()) return;
+    protocol_->Abort();
+    if (!stream_.is_blocked())
+      protocol_->Produce(stream_.out(), stream_.out().size() + kBytesOfGoaway);
+    stream_.Flush();
+  }
+
   // Returns whether it may stay.
   bool OnDeadline() {
     ClearDeadline();
@@ -115,6 +125,7 @@ class Server::Connection final : public Waiter,
   }
   void Evict() override {
     ++server_.evicted_;
+    Abort();
     server_.Close(*this);
   }
 
@@ -175,7 +186,7 @@ Server::Server(Poller& poller, ClientMemory& memory, NodeContext& node, std::vec
       memory_(memory),
       node_(node),
       listeners_(std::move(listeners)),
-      scheduler_(std::make_unique<Scheduler>(node, std::move(token_secret),
+      scheduler_(std::make_unique<Scheduler>(node, poller.wake_fd(), std::move(token_secret),
                                              std::move(alternate_token_secret))),
       gateway_(std::make_unique<Gateway>(*scheduler_)),
       buffer_(kBytesPerRead) {}
@@ -232,7 +243,9 @@ void Server::Close(Connection& connection) {
 void Server::CloseOverdue() {
   while (!deadlines_.empty() && deadlines_.begin()->first <= node_.now.mono) {
     Connection& connection = *connections_.at(deadlines_.begin()->second);
-    if (!connection.OnDeadline()) Close(connection);
+    if (connection.OnDeadline()) continue;
+    connection.Abort();
+    Close(connection);
   }
 }
 

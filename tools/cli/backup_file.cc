@@ -3,52 +3,24 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "engine/options.h"
 #include "tools/cli/failure.h"
 
 namespace quorate::cli {
 namespace {
-
-// Stored: do not renumber.
-constexpr std::string_view kBackupMagic = "QUORATEB";
-constexpr std::uint32_t kBackupFormat = 2;  // format 1 has no histories
-constexpr std::uint8_t kNamespaceRecord = 1;
-constexpr std::uint8_t kRowsRecord = 2;
-constexpr std::uint8_t kEndRecord = 3;
-constexpr std::size_t kMaxRecordBytes = 2 * kMostValueBytes;
 
 std::string DirectoryOf(const std::string& path) {
   const std::filesystem::path parent = std::filesystem::path(path).parent_path();
   return parent.empty() ? "." : parent.string();
 }
 
-std::string EncodeTotals(const BackupSummary& summary) {
-  std::string totals;
-  Encoder out(totals);
-  out.U64(summary.namespaces.size());
-  out.U64(summary.keys());
-  return totals;
-}
-
 }  // namespace
-
-void BackupNamespace::Count(const BackupPage& page) {
-  keys += page.rows.size();
-  leases += page.leases.size();
-  for (const BackupRow& row : page.rows) bytes += row.key.size() + row.value.size();
-}
-
-std::uint64_t BackupSummary::keys() const {
-  std::uint64_t sum = 0;
-  for (const BackupNamespace& space : namespaces) sum += space.keys;
-  return sum;
-}
 
 // ---- writing --------------------------------------------------------------------------------------------
 
@@ -89,10 +61,7 @@ void BackupWriter::Fail() const {
                 absl::StrCat(path_, ": cannot write the backup: ", std::strerror(errno)));
 }
 
-// Appends the checksum.
-void BackupWriter::Write(std::string bytes) {
-  checksum_ = Crc32c(bytes, checksum_);
-  Encoder(bytes).U32(checksum_);
+void BackupWriter::Write(std::string_view bytes) {
   for (std::string_view rest = bytes; !rest.empty();) {
     const ssize_t written = write(file_.get(), rest.data(), rest.size());
     if (written < 0 && errno == EINTR) continue;
@@ -101,52 +70,20 @@ void BackupWriter::Write(std::string bytes) {
   }
 }
 
-void BackupWriter::WriteRecord(std::uint8_t type, std::string_view payload) {
-  std::string record;
-  Encoder out(record);
-  out.U8(type);
-  out.U32(static_cast<std::uint32_t>(payload.size()));
-  out.Raw(payload);
-  Write(std::move(record));
-}
-
 void BackupWriter::Start(std::uint64_t started_ms) {
-  summary_.started_ms = started_ms;
-  std::string header(kBackupMagic);
-  Encoder out(header);
-  out.U32(kBackupFormat);
-  out.U64(started_ms);
-  Write(std::move(header));
+  Write(encoder_.Header(kBackupFormat, started_ms));
 }
 
-void BackupWriter::AddNamespace(const BackupNamespace& space) {
-  summary_.namespaces.push_back(space);
-  std::string payload;
-  Encoder out(payload);
-  out.Bytes(space.name);
-  out.U64(space.id);
-  out.Bytes(space.mode);
-  out.U64(space.quota_keys);
-  out.U64(space.quota_bytes);
-  if (space.history) {
-    out.U64(space.history->revision);
-    out.U64(space.history->max_revisions);
-    out.U64(space.history->max_bytes);
-  }
-  WriteRecord(kNamespaceRecord, payload);
-}
+void BackupWriter::AddNamespace(const BackupNamespace& space) { Write(encoder_.Namespace(space)); }
 
 void BackupWriter::AddPage(std::string_view page) {
-  BackupNamespace& space = summary_.namespaces.back();
-  const std::optional<BackupPage> decoded = DecodeBackupPage(space.layout(), page);
-  if (!decoded || page.size() > kMaxRecordBytes)
-    throw Failure(kRefused, "the node has sent a malformed page");
-  space.Count(*decoded);
-  if (!decoded->rows.empty() || !decoded->leases.empty()) WriteRecord(kRowsRecord, page);
+  const std::optional<std::string> record = encoder_.Page(page);
+  if (!record) throw Failure(kRefused, "the node has sent a malformed page");
+  Write(*record);
 }
 
 void BackupWriter::Commit() {
-  WriteRecord(kEndRecord, EncodeTotals(summary_));
+  Write(encoder_.End());
   if (fsync(file_.get()) != 0) Fail();
   if (!has_partial_path_) {
     // A link cannot replace a file, but a rename can.
@@ -198,9 +135,9 @@ void BackupReader::Rewind() {
   type_ = 0;
   if (Read(kBackupMagic.size()) != kBackupMagic) Fail("not a file of `quorate backup`");
   format_ = Decoder(Read(4)).U32();
-  if (format_ < 1 || format_ > kBackupFormat) {
+  if (format_ < 1 || format_ > kPaddedBackupFormat) {
     Fail(absl::StrCat("backup format ", format_,
-                      " is not supported; this release reads formats 1 to ", kBackupFormat));
+                      " is not supported; this release reads formats 1 to ", kPaddedBackupFormat));
   }
   summary_ = {Decoder(Read(8)).U64(), {}};
   ReadChecksum();
@@ -233,7 +170,9 @@ std::optional<BackupNamespace> BackupReader::NextNamespace() {
   while (NextPage()) {
   }
   if (type_ == kEndRecord) {
-    if (payload_ != EncodeTotals(summary_)) Fail("the backup is damaged: its totals do not match");
+    std::string totals = EncodeTotals(summary_);
+    if (format_ == kPaddedBackupFormat) totals.resize(std::max(totals.size(), payload_.size()));
+    if (payload_ != totals) Fail("the backup is damaged: its totals do not match");
     if (std::fgetc(file_.get()) != EOF)
       Fail(absl::StrCat("the backup is damaged: data follows its end at byte ", offset_));
     return std::nullopt;

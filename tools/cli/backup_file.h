@@ -1,8 +1,7 @@
 // tools/cli/backup_file.h — writes and reads the file of `quorate backup`.
 //
-// Model: a header, then for each namespace a record that describes it and its pages of rows, then an end record. Each
-//   checksum covers the whole file up to that point, so a missing, repeated or moved record is detected too.
-// Limits: one record in memory. Stored: do not change the layout (docs/reference/formats.md).
+// Model: see net/backup_records.h.
+// Limits: one record in memory.
 // Errors: Failure is thrown: 74 if the file cannot be written, 1 if it cannot be read or is damaged.
 #pragma once
 #include <cstdint>
@@ -14,39 +13,10 @@
 #include <string_view>
 #include <vector>
 
-#include "net/backup_rows.h"
+#include "net/backup_records.h"
 #include "net/tcp.h"
 
 namespace quorate::cli {
-
-struct BackupHistory {
-  std::uint64_t revision = 0;
-  std::uint64_t max_revisions = 0;
-  std::uint64_t max_bytes = 0;
-};
-
-struct BackupNamespace {
-  std::string name;
-  std::uint64_t id = 0;
-  std::string mode;
-  std::uint64_t quota_keys = 0;
-  std::uint64_t quota_bytes = 0;
-  std::optional<BackupHistory> history = {};
-  // Counted from its pages:
-  std::uint64_t keys = 0;
-  std::uint64_t bytes = 0;  // of keys and values
-  std::uint64_t leases = 0;
-
-  BackupLayout layout() const { return history ? BackupLayout::kHistory : BackupLayout::kPlain; }
-  void Count(const BackupPage& page);
-};
-
-struct BackupSummary {
-  std::uint64_t started_ms = 0;  // Unix time
-  std::vector<BackupNamespace> namespaces;
-
-  std::uint64_t keys() const;
-};
 
 // Nothing appears at the path, and a file that is there stays as it is, until `Commit`.
 class BackupWriter {
@@ -63,13 +33,12 @@ class BackupWriter {
   // Makes the file durable under its name.
   void Commit();
 
-  const BackupSummary& summary() const { return summary_; }
+  const BackupSummary& summary() const { return encoder_.summary(); }
 
  private:
   // Gives the file a temporary name that is not in use. If `create` fails, it sets errno.
   void CreatePartial(const std::function<bool(const char*)>& create);
-  void Write(std::string bytes);
-  void WriteRecord(std::uint8_t type, std::string_view payload);
+  void Write(std::string_view bytes);
   [[noreturn]] void Fail() const;
 
   const std::string path_;
@@ -77,8 +46,7 @@ class BackupWriter {
   std::string partial_path_;
   Fd file_;
   bool has_partial_path_ = false;  // otherwise it has no name, and vanishes with the process
-  std::uint32_t checksum_ = 0;
-  BackupSummary summary_;
+  BackupEncoder encoder_;
 };
 
 class BackupReader {

@@ -1,4 +1,4 @@
-#include "node/disk_worker.h"
+#include "node/background_worker.h"
 
 #include <sys/eventfd.h>
 
@@ -6,7 +6,7 @@
 
 namespace quorate {
 
-DiskWorker::~DiskWorker() {
+BackgroundWorker::~BackgroundWorker() {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     is_stopping_ = true;
@@ -15,7 +15,7 @@ DiskWorker::~DiskWorker() {
   thread_.join();
 }
 
-void DiskWorker::Post(std::string key, Job job) {
+void BackgroundWorker::Post(std::string key, Job job) {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     const auto waiting = std::find_if(jobs_.begin(), jobs_.end(),
@@ -29,7 +29,7 @@ void DiskWorker::Post(std::string key, Job job) {
   posted_.notify_one();
 }
 
-void DiskWorker::RunCompletions() {
+void BackgroundWorker::RunCompletions() {
   if (!has_completions_) return;
   std::vector<Completion> ready;
   {
@@ -40,7 +40,7 @@ void DiskWorker::RunCompletions() {
   for (const Completion& completion : ready) completion();
 }
 
-void DiskWorker::Work() {
+void BackgroundWorker::Work() {
   std::unique_lock<std::mutex> lock(mutex_);
   for (;;) {
     posted_.wait(lock, [this] { return is_stopping_ || !jobs_.empty(); });

@@ -1,4 +1,4 @@
-// node/disk_worker.h — runs calls on the data directory on another thread, because they can hang.
+// node/background_worker.h — runs jobs on another thread: calls that can hang on a disk, and long computations.
 //
 // Model: jobs run one at a time. Each returns a completion, which the event loop runs later.
 // Limits: one waiting job for each key; a newer job replaces it.
@@ -17,17 +17,17 @@
 
 namespace quorate {
 
-class DiskWorker {
+class BackgroundWorker {
  public:
   using Completion = std::function<void()>;  // may be empty
   using Job = std::function<Completion()>;
 
   // `wake_fd`: the event loop's eventfd, which is written to when a completion is ready.
-  explicit DiskWorker(int wake_fd) : wake_fd_(wake_fd) {}
+  explicit BackgroundWorker(int wake_fd) : wake_fd_(wake_fd) {}
   // Finishes the waiting jobs, and drops their completions.
-  ~DiskWorker();
-  DiskWorker(const DiskWorker&) = delete;
-  DiskWorker& operator=(const DiskWorker&) = delete;
+  ~BackgroundWorker();
+  BackgroundWorker(const BackgroundWorker&) = delete;
+  BackgroundWorker& operator=(const BackgroundWorker&) = delete;
 
   void Post(std::string key, Job job);
   bool has_completions() const { return has_completions_; }
