@@ -199,6 +199,12 @@ void Tls::OfferKey(std::size_t index) {
 
 void Tls::AcceptHttp() { SSL_set_app_data(ssl_, const_cast<char*>(kHttpProtocols.data())); }
 
+void Tls::OfferHttp2() {
+  const auto* const protocols = reinterpret_cast<const unsigned char*>(kHttpProtocols.data());
+  SSL_set_alpn_protos(ssl_, protocols, 1U + protocols[0]);
+  SSL_set_min_proto_version(ssl_, TLS1_2_VERSION);
+}
+
 std::string Tls::PeerCommonName() const {
   const X509* const certificate = SSL_get0_peer_certificate(ssl_);
   if (certificate == nullptr || SSL_get_verify_result(ssl_) != X509_V_OK) return "";

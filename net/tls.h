@@ -79,6 +79,8 @@ class Tls {
 
   // Before the handshake of the dialled side: agrees on HTTP/2 or HTTP/1.1 by ALPN.
   void AcceptHttp();
+  // Before the handshake of the dialling side: requests HTTP/2 by ALPN, and accepts TLS 1.2, which is all that etcd 3.4 has.
+  void OfferHttp2();
   // Of the other side's verified certificate; empty if there is none.
   std::string PeerCommonName() const;
 

@@ -1,4 +1,4 @@
-// What `quorate backup` and `quorate restore` send. BACKUP.* applies to the connection's namespace.
+// What `quorate backup`, `restore` and `import` send. BACKUP.* applies to the connection's namespace.
 #include <memory>
 #include <string>
 #include <utility>
@@ -174,6 +174,20 @@ void RunBackupImport(Session& call, Words words) {
   if (!page->rows.empty()) requests.push_back(std::move(steps));
   if (requests.empty()) return call.Ok();
   WriteAllToHistory(call, group, requests);
+}
+
+void RunBackupAge(Session& call, Words words) {
+  const Replica& replica = call.node().replica();
+  if (replica.cluster_version() < kClusterVersion4)
+    return call.Fail(VersionError(replica, kClusterVersion4, "BACKUP.AGE"));
+  const std::optional<BackupPage> page = DecodeBackupPage(BackupLayout::kHistory, words[1]);
+  if (!page || !page->rows.empty()) return call.Error(kMalformedPage);
+  std::vector<history::Steps> requests;
+  requests.reserve(page->leases.size());
+  for (const BackupLease& lease : page->leases)
+    requests.push_back({history::Age{.lease = lease.id, .elapsed_ms = lease.ttl_ms}});
+  if (requests.empty()) return call.Ok();
+  WriteAllToHistory(call, call.connection().scope().group, requests);
 }
 
 OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft) {

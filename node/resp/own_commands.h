@@ -50,6 +50,7 @@ void RunBackupOpen(Session& call, Words words);
 void RunBackupRead(Session& call, Words words);
 void RunNamespaceRestore(Session& call, Words words);
 void RunBackupHistory(Session& call, Words words);
+void RunBackupAge(Session& call, Words words);
 void RunBackupImport(Session& call, Words words);
 OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft);
 

@@ -35,6 +35,10 @@ constexpr CommandInfo kCommands[] = {
      "Authenticates the connection. A user name of the form user@namespace also selects that "
      "namespace.",
      RunAuth},
+    {"backup.age", 2, kAdmin, kNoKeys, "page",
+     "Takes a page of leases with their ages in place of their TTLs, and ages them by that much. "
+     "Used by `quorate import`.",
+     RunBackupAge},
     {"backup.history", 4, kAdmin, kNoKeys, "revision revisions bytes",
      "Turns the history on with this retention, and restarts it far above `revision`. Used by "
      "`quorate restore`.",

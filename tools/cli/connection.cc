@@ -99,14 +99,16 @@ bool IsError(const absl::StatusOr<RespReply>& reply, std::string_view code) {
 
 }  // namespace
 
-absl::StatusOr<Stream> Connect(const Endpoint& at, const TlsPtr& tls, int most_ms) {
+absl::StatusOr<Stream> Connect(const Endpoint& at, const TlsPtr& tls, int most_ms, bool is_http2) {
   absl::StatusOr<std::vector<Address>> addresses = LookUp(at);
   if (!addresses.ok()) return addresses.status();
   AddressRace race(*std::move(addresses));
   absl::Status handshake;
   while (std::optional<Fd> fd = race.Next(most_ms)) {
     if (tls == nullptr) return Stream(*std::move(fd));
-    Stream stream(*std::move(fd), std::make_unique<Tls>(tls, TlsSide::kDials, at.host));
+    auto session = std::make_unique<Tls>(tls, TlsSide::kDials, at.host);
+    if (is_http2) session->OfferHttp2();
+    Stream stream(*std::move(fd), std::move(session));
     const absl::Status greeted = Greet(at, stream, most_ms);
     if (greeted.ok()) return stream;
     handshake.Update(greeted);

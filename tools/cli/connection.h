@@ -28,7 +28,8 @@ struct Credentials {
 };
 
 // Tries every address of the name. With TLS the node has proved that it is the one that was asked for.
-absl::StatusOr<Stream> Connect(const Endpoint& at, const TlsPtr& tls, int most_ms = kConnectMs);
+absl::StatusOr<Stream> Connect(const Endpoint& at, const TlsPtr& tls, int most_ms = kConnectMs,
+                               bool is_http2 = false);
 
 class Connection {
  public:

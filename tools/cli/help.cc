@@ -125,6 +125,16 @@ constexpr Topic kTopics[] = {
      "or Ctrl-C, what was restored is removed again. Needs the admin grant.\n"
      "  --ns NAME  restore only this namespace",
      "restore monday.backup --at 10.0.0.5:7001"},
+    {"import", "etcd --from HOST:PORT", "copy a running etcd into a namespace",
+     "Copies keys with their revisions, and leases with their remaining times, and verifies the\n"
+     "copy. The namespace must be absent or empty, and serves only once the import is complete.\n"
+     "After an error or Ctrl-C, what was copied is removed again. Needs the admin grant.\n"
+     "  --from HOST:PORT  etcd's client address; several with commas; https:// turns on TLS\n"
+     "  --ns NAME         the namespace to fill\n"
+     "  --follow          apply changes until the cut-over: Enter or SIGUSR1, then a quiet second\n"
+     "  --from-cacert FILE, --from-cert FILE, --from-key FILE  TLS files for etcd\n"
+     "  --from-user NAME, --from-password-file FILE  etcd's login; or set ETCDCTL_PASSWORD",
+     "import etcd --from 10.0.0.9:2379 --ns etcd --at 10.0.0.5:7001 --follow"},
     {"bench", "[set|get|incr|…]", "measure throughput and latency",
      "Further workloads: ycsb-a (50% GET, 50% SET), ycsb-b (95% GET), append, getex, set-xx,\n"
      "multi (INCR and EXPIRE in one transaction), and script (a rate limiter in Lua).\n"

@@ -1,0 +1,201 @@
+#include "tools/cli/etcd_source.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "tools/cli/failure.h"
+#include "tools/cli/interrupt.h"
+#include "tools/cli/show.h"
+
+namespace quorate::cli {
+namespace {
+
+namespace pb = ::etcdserverpb;
+
+constexpr std::chrono::seconds kSourceRetriesFor{30};
+constexpr std::chrono::milliseconds kSourceRetryPause{200};
+constexpr int kResponseWaits = 100;
+constexpr int kResponseWaitMs = 200;
+constexpr std::int64_t kSourcePageBytes = 4 << 20;
+constexpr std::int64_t kMaxSourcePageKeys = 10'000;
+constexpr std::size_t kLeaseCallsAtOnce = 64;
+const std::string kLowestKey(1, '\0');  // as an end, it means none
+
+void CheckSource(const absl::Status& status) {
+  if (status.ok()) return;
+  const bool is_unreachable = absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
+  std::string text = "etcd: " + Printable(std::string(status.message()));
+  if (status.message() == "etcdserver: user name is empty") text += "; use --from-user";
+  throw Failure(is_unreachable ? kNoAnswer : kRefused, text);
+}
+
+void ThrowIfInterrupted() {
+  if (WasInterrupted()) throw Failure(kInterrupted, "interrupted");
+}
+
+}  // namespace
+
+EtcdSource::EtcdSource(std::vector<Endpoint> endpoints, Credentials as)
+    : endpoints_(std::move(endpoints)), as_(std::move(as)) {
+  absl::Status status = Reconnect();
+  for (std::size_t i = 1; i < endpoints_.size() && !status.ok(); ++i) status = Reconnect();
+  if (absl::IsUnavailable(status) && as_.tls == nullptr)
+    status = absl::UnavailableError(
+        absl::StrCat(status.message(), "; if it requires TLS, use --from-cacert"));
+  CheckSource(status);
+}
+
+absl::Status EtcdSource::Reconnect() {
+  watch_.reset();
+  absl::StatusOr<std::unique_ptr<GrpcClient>> client =
+      GrpcClient::Open(endpoints_[next_endpoint_++ % endpoints_.size()], as_.tls);
+  client_ = client.ok() ? *std::move(client) : nullptr;
+  if (client_ == nullptr) return client.status();
+  pb::AuthenticateRequest login;
+  login.set_name(as_.user);
+  login.set_password(as_.password);
+  pb::AuthenticateResponse accepted;
+  pb::StatusResponse unused;
+  absl::Status status =
+      as_.user.empty()
+          ? Await(client_->Start("/etcdserverpb.Maintenance/Status", pb::StatusRequest()), unused)
+          : Await(client_->Start("/etcdserverpb.Auth/Authenticate", login), accepted);
+  client_->SetToken(accepted.token());
+  if (!status.ok()) client_.reset();
+  return status;
+}
+
+absl::Status EtcdSource::Await(GrpcClient::CallId call, GrpcClient::Message& response) {
+  absl::Status status = client_->Read(call, response, kResponseWaitMs);
+  for (int i = 1; i < kResponseWaits && absl::IsDeadlineExceeded(status); ++i) {
+    ThrowIfInterrupted();
+    status = client_->Read(call, response, kResponseWaitMs);
+  }
+  client_->Close(call);
+  return status;
+}
+
+absl::Status EtcdSource::WithRetries(const std::function<absl::Status()>& attempt) {
+  const auto until = std::chrono::steady_clock::now() + kSourceRetriesFor;
+  for (;;) {
+    ThrowIfInterrupted();
+    absl::Status status = client_ == nullptr ? Reconnect() : absl::OkStatus();
+    if (status.ok()) status = attempt();
+    // A token expires.
+    const bool is_temporary = absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+                              absl::IsUnauthenticated(status);
+    if (!is_temporary || std::chrono::steady_clock::now() >= until) return status;
+    client_.reset();
+    std::this_thread::sleep_for(kSourceRetryPause);
+  }
+}
+
+absl::Status EtcdSource::Call(const char* method, const GrpcClient::Message& request,
+                              GrpcClient::Message& response) {
+  return WithRetries([&] {
+    return Await(client_->Start(absl::StrCat("/etcdserverpb.", method), request), response);
+  });
+}
+
+EtcdSource::Size EtcdSource::ReadSize() {
+  pb::RangeRequest request;
+  request.set_key(kLowestKey);
+  request.set_range_end(kLowestKey);
+  request.set_count_only(true);
+  pb::RangeResponse response;
+  CheckSource(Call("KV/Range", request, response));
+  return {response.header().revision(), response.count()};
+}
+
+std::int64_t EtcdSource::ReadRevision() {
+  pb::RangeRequest request;
+  request.set_key(kLowestKey);
+  request.set_count_only(true);
+  pb::RangeResponse response;
+  CheckSource(Call("KV/Range", request, response));
+  return response.header().revision();
+}
+
+std::optional<pb::RangeResponse> EtcdSource::ReadPage(std::string& from, std::int64_t revision) {
+  pb::RangeRequest request;
+  request.set_key(from.empty() ? kLowestKey : from);
+  request.set_range_end(kLowestKey);
+  request.set_revision(revision);
+  pb::RangeResponse page;
+  for (;; page_keys_ = std::max<std::int64_t>(page_keys_ / 8, 1)) {
+    request.set_limit(page_keys_);
+    const absl::Status status = Call("KV/Range", request, page);
+    if (absl::IsOutOfRange(status)) return std::nullopt;
+    if (absl::IsResourceExhausted(status) && page_keys_ > 1) continue;
+    CheckSource(status);
+    break;
+  }
+  if (page.kvs().empty()) return page;
+  from = page.kvs().rbegin()->key() + '\0';
+  const std::int64_t fitting =
+      kSourcePageBytes * page.kvs_size() / static_cast<std::int64_t>(page.ByteSizeLong());
+  page_keys_ = std::clamp<std::int64_t>(fitting, 1, std::min(2 * page_keys_, kMaxSourcePageKeys));
+  return page;
+}
+
+std::vector<std::int64_t> EtcdSource::ListLeases() {
+  pb::LeaseLeasesResponse response;
+  CheckSource(Call("Lease/LeaseLeases", pb::LeaseLeasesRequest(), response));
+  std::vector<std::int64_t> ids;
+  for (const pb::LeaseStatus& lease : response.leases()) ids.push_back(lease.id());
+  return ids;
+}
+
+std::vector<SourceLease> EtcdSource::ReadLeases(std::span<const std::int64_t> ids) {
+  std::vector<SourceLease> leases;
+  const auto read_some = [&] {
+    std::vector<GrpcClient::CallId> calls;
+    for (std::size_t i = leases.size(); i < ids.size() && calls.size() < kLeaseCallsAtOnce; ++i) {
+      pb::LeaseTimeToLiveRequest request;
+      request.set_id(ids[i]);
+      calls.push_back(client_->Start("/etcdserverpb.Lease/LeaseTimeToLive", request));
+    }
+    for (const GrpcClient::CallId call : calls) {
+      pb::LeaseTimeToLiveResponse response;
+      if (absl::Status status = Await(call, response); !status.ok()) return status;
+      const bool is_gone = response.ttl() < 0;
+      leases.push_back(
+          {ids[leases.size()], is_gone ? 0 : response.grantedttl(), is_gone ? 0 : response.ttl()});
+    }
+    return absl::OkStatus();
+  };
+  while (leases.size() < ids.size()) CheckSource(WithRetries(read_some));
+  return leases;
+}
+
+pb::WatchResponse EtcdSource::ReadChanges(int wait_ms) {
+  pb::WatchResponse response;
+  CheckSource(WithRetries([&] {
+    if (!watch_) {
+      pb::WatchRequest request;
+      pb::WatchCreateRequest& create = *request.mutable_create_request();
+      create.set_key(kLowestKey);
+      create.set_range_end(kLowestKey);
+      create.set_start_revision(watched_ + 1);
+      create.set_fragment(true);
+      watch_ = client_->Start("/etcdserverpb.Watch/Watch", request, /*is_stream=*/true);
+    }
+    const absl::Status status = client_->Read(*watch_, response, wait_ms);
+    return absl::IsDeadlineExceeded(status) ? absl::OkStatus() : status;
+  }));
+  if (response.compact_revision() != 0)
+    throw Failure(
+        kRefused,
+        "etcd has compacted changes that were not copied yet; compact less often, or write less");
+  if (response.canceled())
+    throw Failure(kRefused, "etcd has ended the watch: " + Printable(response.cancel_reason()));
+  if (response.events().empty()) return response;
+  is_within_revision_ = response.fragment();
+  watched_ = response.events().rbegin()->kv().mod_revision() - (is_within_revision_ ? 1 : 0);
+  return response;
+}
+
+}  // namespace quorate::cli

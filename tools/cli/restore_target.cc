@@ -1,0 +1,194 @@
+#include "tools/cli/restore_target.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <random>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorate::cli {
+namespace {
+
+// A cluster gives out namespace IDs in order. An unused one is skipped by creating a namespace and dropping it.
+constexpr std::uint64_t kMaxSkippedIds = 1000;
+
+constexpr const char* kRunAgain = "; run it again if `quorate health` reports restore_incomplete";
+
+std::string NewRestoreId() {
+  std::random_device device;
+  return std::to_string(std::uniform_int_distribution<std::int64_t>(1)(device));
+}
+
+}  // namespace
+
+RestoreTarget::RestoreTarget(const Asking& asking, const char* command)
+    : client_(asking), command_(command), id_(NewRestoreId()) {}
+
+bool RestoreTarget::Exists(const std::string& name) {
+  if (!existing_) existing_ = ListNamespaces(client_);
+  return std::ranges::count(*existing_, name) > 0;
+}
+
+void RestoreTarget::RequireUnused(const std::string& name) {
+  if (Exists(name) && !IsReserved(name)) RequireEmpty(name);
+}
+
+void RestoreTarget::Complete() {
+  is_loaded_ = true;
+  Release();
+}
+
+Failure RestoreTarget::Abandon(const Failure& failure, const char* undone) {
+  std::string outcome = undone;
+  try {
+    if (!is_loaded_) Undo();
+  } catch (const Failure& second) {
+    outcome = absl::StrCat("it could not be undone (", second.what(), ")", kRunAgain);
+  }
+  if (is_loaded_) outcome = absl::StrCat("all keys were written", kRunAgain);
+  return {failure.code(), absl::StrCat(failure.what(), "; ", outcome)};
+}
+
+bool RestoreTarget::IsReserved(const std::string& name) {
+  return client_.Ask({"NS.INFO", name}).Find("restoring") != nullptr;
+}
+
+void RestoreTarget::Reserve(const std::string& name) {
+  Change change{.before = {.name = name, .mode = "strong"}};
+  if (can_reserve_) {
+    const RespReply reply = client_.Try({"NS.RESTORE", name, "BEGIN", id_});
+    can_reserve_ = !reply.is_error();
+    if (can_reserve_) {
+      reserved_ = name;
+      client_.SetGreeting({"NS.RESTORE", name, "RESUME", id_});
+      change.was_created = NumberOf(reply, "created") != 0;
+      change.was_interrupted = NumberOf(reply, "was_reserved") != 0;
+    } else if (IsError(reply, "ERR unknown command") || IsError(reply, "ERR NS.RESTORE requires")) {
+      std::fputs(
+          "warning: below cluster version 4, clients can see a restore that is incomplete; keep "
+          "them away until it ends\n",
+          stderr);
+    } else {
+      throw Failure(kRefused, reply.text);
+    }
+  }
+  if (!can_reserve_ && !Exists(name)) {
+    client_.Ask({"NS.CREATE", name, "strong"});
+    change.was_created = true;
+  }
+  BackupNamespace& before = changes_.emplace_back(std::move(change)).before;
+  const RespReply info = client_.Ask({"NS.INFO", name});
+  const RespReply quota = client_.Ask({"NS.QUOTA", name});
+  before = {name, NumberOf(info, "id"), FieldOf(info, "mode").text, NumberOf(quota, "most_rows"),
+            NumberOf(quota, "most_bytes")};
+}
+
+void RestoreTarget::Release() {
+  if (!reserved_.empty()) client_.Ask({"NS.RESTORE", reserved_, "END", id_});
+}
+
+void RestoreTarget::Select(const std::string& name) {
+  if (!client_.Use(name))
+    throw Failure(kRefused, absl::StrCat("namespace ", name, " was dropped during the ", command_));
+}
+
+// Also selects it.
+void RestoreTarget::RequireEmpty(const std::string& name) {
+  Select(name);
+  const RespReply size = client_.Ask({"DBSIZE"});
+  if (size.integer == 0) return;
+  throw Failure(kRefused,
+                absl::StrCat("namespace ", name, " already holds ", size.integer, " keys; ",
+                             command_, " to a new cluster, or empty the namespace"));
+}
+
+std::uint64_t RestoreTarget::Prepare(const std::string& name, std::uint64_t wanted_id) {
+  for (;;) {
+    Reserve(name);
+    const std::uint64_t id = changes_.back().before.id;
+    if (!changes_.back().was_created || id >= wanted_id || wanted_id - id > kMaxSkippedIds)
+      return id;
+    Drop(name);
+    changes_.pop_back();
+  }
+}
+
+std::optional<BackupHistory> RestoreTarget::Clear(const std::string& name) {
+  Change& change =
+      *std::ranges::find_if(changes_, [&](const Change& one) { return one.before.name == name; });
+  Configure({.name = name, .mode = "strong"});
+  if (change.was_interrupted) DeleteAllKeys(name);
+  RequireEmpty(name);  // in eventual mode, the node may not have had every key
+  const RespReply history = client_.Try({"NS.HISTORY", name});
+  if (!history.is_error() && NumberOf(history, "enabled") != 0)
+    change.before.history = HistoryIn(history);
+  change.may_have_rows = true;
+  return change.before.history;
+}
+
+void RestoreTarget::Configure(const BackupNamespace& space) {
+  client_.Ask({"NS.QUOTA", space.name, std::to_string(space.quota_keys),
+               std::to_string(space.quota_bytes)});
+  client_.Ask({"NS.MODE", space.name, space.mode},
+              [](const RespReply& reply) { return reply.text == "OK"; });
+}
+
+void RestoreTarget::RestartHistory(const BackupHistory& history) {
+  client_.Ask({"BACKUP.HISTORY", std::to_string(history.revision),
+               std::to_string(history.max_revisions), std::to_string(history.max_bytes)});
+}
+
+void RestoreTarget::Load(BackupLayout layout, std::span<const BackupRow> rows) {
+  const RespReply reply =
+      client_.Try({layout == BackupLayout::kHistory ? "BACKUP.IMPORT" : "BACKUP.LOAD",
+                   EncodeBackupPage(layout, {}, rows)});
+  if (!reply.is_error()) return;
+  if (!IsError(reply, "TOOBIG")) throw Failure(kRefused, reply.text);
+  if (rows.size() == 1) {
+    throw Failure(kRefused,
+                  absl::StrCat("a value of ", rows[0].value.size(),
+                               " bytes is too large for this cluster; raise max_value_bytes"));
+  }
+  // Below cluster version 3 a transaction has fewer keys than a page.
+  Load(layout, rows.first(rows.size() / 2));
+  Load(layout, rows.subspan(rows.size() / 2));
+}
+
+void RestoreTarget::Drop(const std::string& name) {
+  Select("default");
+  const RespReply reply = client_.Try({"NS.DROP", name});
+  if (reply.is_error() && !IsError(reply, "NONAMESPACE")) throw Failure(kRefused, reply.text);
+}
+
+void RestoreTarget::DeleteAllKeys(const std::string& name) {
+  Select(name);
+  for (std::string from;;) {
+    const RespReply page = client_.Ask({"KV.RANGE", from, "", "LIMIT", "128", "KEYSONLY"});
+    RetryingClient::Command command = {"DEL"};
+    for (const RespReply& key : page.parts.at(0).parts) command.push_back(key.text);
+    if (command.size() > 1) client_.Ask(command);
+    if (page.parts.at(1).kind == RespReply::Kind::kNull) return;
+    from = page.parts.at(1).text;
+  }
+}
+
+// The cluster refuses all of this if another restore has taken over.
+void RestoreTarget::Undo() {
+  client_.IgnoreInterrupt();
+  if (!changes_.empty()) std::fputs(absl::StrCat("undoing the ", command_, "\n").c_str(), stderr);
+  bool holds_any = false;
+  for (; !changes_.empty(); changes_.pop_back()) {
+    const Change& change = changes_.back();
+    if (change.was_created) {
+      Drop(change.before.name);
+      continue;
+    }
+    if (change.may_have_rows || change.was_interrupted) DeleteAllKeys(change.before.name);
+    if (change.before.history) RestartHistory(*change.before.history);
+    Configure(change.before);
+    holds_any = true;
+  }
+  if (holds_any) Release();
+}
+
+}  // namespace quorate::cli
