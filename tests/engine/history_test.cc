@@ -3,7 +3,10 @@
 
 #include <algorithm>
 
+#include "engine/base/prf.h"
 #include "engine/history/changes.h"
+#include "engine/history/key_counts.h"
+#include "engine/history/paged_read.h"
 #include "engine/history/request.h"
 #include "engine/service/watch_index.h"
 #include "tests/engine/kv_testing.h"
@@ -120,6 +123,80 @@ TEST_F(History, MalformedRequestsChangeNothing) {
   for (const Steps& steps : malformed)
     EXPECT_EQ(Send(HistoryOpOf(steps)).status, Status::kMalformed);
   EXPECT_EQ(Signed(bed_.machine.revision()), revision);
+}
+
+TEST_F(History, AnAgeWithoutASerialAppliesToTheLeaseAsItIs) {
+  Do(Configure{});
+  Do(Grant{7, 5'000});
+  Do(Write{"a", "1", 7});
+  Do(Age{.lease = 7, .elapsed_ms = 4'000});
+  const StoredState stored = bed_.machine.stored();
+  EXPECT_EQ(StagedTable(stored.map, stored.space).FindLease(7).value_or(Lease{}).elapsed_ms,
+            4'000U);
+  EXPECT_EQ(Do(Age{.lease = 7, .elapsed_ms = 5'000}).number, 1);
+  EXPECT_EQ(StatusOf(InspectLease{7}), Status::kLeaseNotFound);
+}
+
+// Writes go on between the calls of each count, and the cache is small enough to merge its buckets.
+TEST_F(History, CachedCountsEqualAScanAtAnyRevision) {
+  std::uint64_t draws = 0;
+  const auto below = [&](std::uint64_t bound) { return Prf(1, 0, ++draws, 0) % bound; };
+  const auto any_key = [&] {
+    const std::uint64_t number = below(300);
+    return number < 6 ? std::string(number / 2, '\0') : std::to_string(number);
+  };
+  const auto change = [&] {
+    const std::string key = any_key();
+    const std::string end = key + "5";
+    if (below(4) != 0) return Do(Write{key, std::string(below(3) * 20, 'v')}).revision;
+    return Do(Erase{{key, below(4) == 0 ? std::string_view(end) : ""}}).revision;
+  };
+  Do(Configure{});
+  KeyCounts counts(6'000);
+  for (int round = 0; round < 600; ++round) {
+    std::int64_t revision = 0;
+    for (std::uint64_t i = below(round % 100 == 0 ? 900 : 8) + 1; i > 0; --i) revision = change();
+    revision =
+        std::max<std::int64_t>(revision - static_cast<std::int64_t>(below(3) * below(30)), 1);
+    const std::string key = any_key();
+    const std::string end = below(4) == 0 ? std::string(kNoUpperBound) : any_key();
+    const KeyRange keys{key, end};
+    if (end.empty() || keys.is_empty()) continue;
+    KeyCounts::Progress progress;
+    std::optional<std::int64_t> count;
+    for (int calls = 0; !count; ++calls) {
+      ASSERT_LT(calls, 2'000);
+      count =
+          counts.Count(bed_.machine.stored(), keys, revision, {.rows = 5, .bytes = 900}, progress)
+              .value();
+      if (below(4) == 0) change();
+    }
+    const Txn scan{.compares = {}, .then = {HistoryOpOf(Read{keys, revision})}, .otherwise = {}};
+    Result scanned;
+    ASSERT_TRUE(Decode(bed_.machine.Answer(scan)->results.at(0).value.value_or(""), scanned));
+    ASSERT_EQ(count, std::ssize(scanned.steps.at(0).rows)) << round;
+    ASSERT_LT(counts.bytes(), 7'000U);
+  }
+}
+
+TEST(PagedRead, RowsThatAreTakenEarlyCountTowardsTheLimit) {
+  const auto page = [](std::initializer_list<const char*> keys, const char* next) {
+    StepResult result{.number = std::ssize(keys)};
+    for (const char* const key : keys) result.rows.push_back({key});
+    if (next != nullptr) result.rest = EncodeRest({.keys = {next, "z"}, .revision = 9, .limit = 3});
+    return result;
+  };
+  PagedRead read(page({"a"}, "b"));
+  EXPECT_EQ(read.TakeRows().size(), 1U);
+  EXPECT_EQ(std::tuple(read.Next().keys.key, read.Next().limit), std::tuple("b", 2));
+  read.Add(page({"b", "c", "d"}, "e"));
+  EXPECT_EQ(read.TakeRows().size(), 1U);
+  EXPECT_TRUE(read.Next().count_only);
+  read.AddCount(6);
+  ASSERT_TRUE(read.is_complete());
+  const StepResult last = std::move(read).Finish();
+  ASSERT_EQ(last.rows.size(), 1U);
+  EXPECT_EQ(std::tuple(last.rows[0].key, last.flag, last.number), std::tuple("c", true, 10));
 }
 
 TEST(WatchIndex, FindsExactlyTheWatchesWhoseRangeHasTheKey) {
