@@ -132,7 +132,7 @@ class Gateway::Relay final : public Protocol {
     return static_cast<ssize_t>(output.size());
   }
 
-  // One response, or all that there is of a large one. Requires: what the library has written was taken.
+  // One response of a stream, or the parts so far of a single response. Requires: what the library has written was taken.
   bool WriteChunk(std::string& out) {
     if (!writes_chunks_ || call_ == nullptr) return false;
     const std::string_view output = call_->output();

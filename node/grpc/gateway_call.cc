@@ -177,11 +177,15 @@ Rpc::Input GatewayCall::Receive(Message& request, std::size_t& bytes) {
   taken_ += bytes;
   if (bytes > 2 * max_message_bytes()) {
     Finish(etcd::TooLarge());
+  } else if (bytes == 0) {
+    Fail(GenericError(absl::StrCat("the body is not a valid ", request.GetTypeName(),
+                                   " in JSON: expected a complete object with at most ",
+                                   kMaxJsonDepth, " levels and ", kMaxJsonObjects,
+                                   " objects and arrays")));
   } else if (bytes > kMaxJsonBytesInLoop) {
     ParseInBackground(rest.substr(0, bytes), request);
     return Input::kIncomplete;
-  } else if (const std::string error = ParseJson(bytes == 0 ? "?" : rest.substr(0, bytes), request);
-             !error.empty()) {
+  } else if (const std::string error = ParseJson(rest.substr(0, bytes), request); !error.empty()) {
     Fail(GenericError(error));
   }
   return Input::kMessage;

@@ -53,15 +53,13 @@ const protobuf::FieldDescriptor* FindUnknownEnum(const protobuf::Struct& object,
 }  // namespace
 
 std::optional<std::size_t> JsonObjectLength(std::string_view text) {
-  constexpr int kMaxDepth = 100;
-  constexpr int kMaxObjects = 1 << 15;
   int depth = 0;
   int objects = 0;
   bool is_in_string = false;
   const std::size_t first = text.find_first_not_of(kJsonSpace);
   if (first == text.npos || text[first] != '{') return std::nullopt;
-  for (std::size_t i = first; i < text.size() && depth <= kMaxDepth && objects <= kMaxObjects;
-       ++i) {
+  for (std::size_t i = first;
+       i < text.size() && depth <= kMaxJsonDepth && objects <= kMaxJsonObjects; ++i) {
     const char c = text[i];
     if (is_in_string) {
       i += c == '\\' ? 1 : 0;

@@ -12,6 +12,8 @@
 namespace quorate::rpc {
 
 inline constexpr std::string_view kJsonSpace = " \t\r\n";
+inline constexpr int kMaxJsonDepth = 100;
+inline constexpr int kMaxJsonObjects = 1 << 15;  // with arrays
 
 // The length of the first JSON object in `text`, with the white space before it. nullopt: there is none, it is incomplete,
 // or it has too many levels or objects.

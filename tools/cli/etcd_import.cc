@@ -67,10 +67,9 @@ class StoredRows {
 
 void EtcdImport::Copy() {
   const EtcdSource::Size size = source_.ReadSize();
+  target_.RequireReservation();
   target_.RequireUnused(name_);
   target_.Prepare(name_, 0);
-  if (!target_.can_reserve())
-    throw Failure(kRefused, "an import needs cluster version 4; upgrade every member");
   settings_ = target_.former_settings();
   settings_.mode = "strong";
   const history::State defaults;

@@ -64,6 +64,9 @@ void RestoreTarget::Reserve(const std::string& name) {
       change.was_created = NumberOf(reply, "created") != 0;
       change.was_interrupted = NumberOf(reply, "was_reserved") != 0;
     } else if (IsError(reply, "ERR unknown command") || IsError(reply, "ERR NS.RESTORE requires")) {
+      if (needs_reservation_)
+        throw Failure(kRefused, absl::StrCat("the ", command_,
+                                             " needs cluster version 4; upgrade every member"));
       std::fputs(
           "warning: below cluster version 4, clients can see a restore that is incomplete; keep "
           "them away until it ends\n",
@@ -144,6 +147,11 @@ void RestoreTarget::Load(BackupLayout layout, std::span<const BackupRow> rows) {
                    EncodeBackupPage(layout, {}, rows)});
   if (!reply.is_error()) return;
   if (!IsError(reply, "TOOBIG")) throw Failure(kRefused, reply.text);
+  if (rows.size() == 1 && rows[0].key.size() > KvLimits().max_key_bytes) {
+    throw Failure(kRefused,
+                  absl::StrCat("the key ", Printable(rows[0].key.substr(0, 64)), "... has ",
+                               rows[0].key.size(), " bytes, which is too long for this cluster"));
+  }
   if (rows.size() == 1) {
     throw Failure(kRefused,
                   absl::StrCat("a value of ", rows[0].value.size(),

@@ -21,6 +21,8 @@ class RestoreTarget {
   // `command`: for messages.
   RestoreTarget(const Asking& asking, const char* command);
 
+  // `Prepare` then fails below cluster version 4, instead of warning.
+  void RequireReservation() { needs_reservation_ = true; }
   // Requires that the namespace is absent, empty, or left by an interrupted restore.
   void RequireUnused(const std::string& name);
   // Reserves it, and creates it if necessary. Returns its ID, which is `wanted_id` if possible.
@@ -65,6 +67,7 @@ class RestoreTarget {
   RetryingClient client_;
   const char* const command_;
   const std::string id_;
+  bool needs_reservation_ = false;
   bool can_reserve_ = true;
   bool is_loaded_ = false;
   std::string reserved_;                              // any namespace that `Reserve` was called for
