@@ -331,7 +331,8 @@ std::optional<Input> Host::Do(const Apply& apply) {
 
 std::optional<Input> Host::Do(const RunQuery& query) {
   const StateMachine* const found = Usable(query.group);
-  if (found == nullptr) return std::nullopt;  // it is gone, and whoever asked was told
+  if (found == nullptr)
+    return std::nullopt;  // the group was dropped, and its requests were refused
   const StateMachine& machine = *found;
   INVARIANT(machine.applied().index >= query.after_applied);
   Answered answered{.id = query.id,

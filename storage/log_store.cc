@@ -261,7 +261,7 @@ absl::Status LogStore::StageDropPrefix(const DropPrefix& record) {
   return absl::OkStatus();
 }
 
-// Entries stand under the generation: what stays is written anew. An unreadable entry stays so.
+// Keys of entries include the generation, so the kept entries are rewritten. An unreadable entry stays unreadable.
 absl::Status LogStore::StageOtherGeneration(const DropPrefix& record) {
   const GroupState before = StateOf(record.group);
   std::vector<std::optional<Entry>> kept;

@@ -9,7 +9,7 @@
 //   From format 4 on, the group's outline (log_outline.h) does that job, and single entries may be unreadable until
 //   they are rewritten.
 // Errors: DataLoss, with what and where, for anything else that is not exactly what was written; it is never
-//   cut off here. FailedPrecondition for a whole store that belongs to somebody else.
+//   cut off here. FailedPrecondition for an intact store of another node or cluster.
 //   After a failed write nothing is written any more.
 // Threads: none; one owner.
 #pragma once

@@ -175,7 +175,7 @@ void Invariants::CheckOwnLife(StepOf& step, const FrameReceived& frame) {
          });
 }
 
-// What was spoiled at rest and read is refused. The node then repairs its log, discards that state, or stops.
+// A read of damaged data fails. The node then repairs its log, discards that state, or stops.
 void Invariants::CheckDamage(StepOf& step, const NodeView& whole) {
   Node& node = step.node;
   const auto has_lost_state = [&](std::optional<GroupId> group) {
