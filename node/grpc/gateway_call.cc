@@ -53,6 +53,8 @@ std::string MethodPathOf(std::string_view path) {
   // For the error, which names the replacement.
   if (path.find("/cluster/") != path.npos) return "/etcdserverpb.Cluster/";
   if (path.find("/auth/") != path.npos) return "/etcdserverpb.Auth/";
+  if (path.ends_with("/maintenance/hash")) return "/etcdserverpb.Maintenance/Hash";
+  if (path.ends_with("/maintenance/downgrade")) return "/etcdserverpb.Maintenance/Downgrade";
   if (path.find("/lock/") != path.npos) return "/v3lockpb.";
   return path.find("/election/") != path.npos ? "/v3electionpb." : "";
 }

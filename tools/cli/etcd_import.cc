@@ -1,6 +1,7 @@
 #include "tools/cli/etcd_import.h"
 
 #include <algorithm>
+#include <set>
 
 #include "absl/strings/str_cat.h"
 #include "engine/rows/history_state.h"
@@ -118,12 +119,34 @@ void EtcdImport::Store(std::vector<BackupRow>& rows) {
 void EtcdImport::GrantLeases(std::span<const SourceLease> leases) {
   std::vector<BackupLease> page;
   for (const SourceLease& lease : leases) {
-    if (leases_.insert(lease.id).second)
-      page.push_back({lease.id, MillisOfSeconds(std::max<std::int64_t>(lease.granted_seconds, 1))});
+    const std::uint64_t ttl_ms = MillisOfSeconds(std::max<std::int64_t>(lease.granted_seconds, 1));
+    if (leases_.emplace(lease.id, ttl_ms).second) page.push_back({lease.id, ttl_ms});
     if (page.empty() || (page.size() < kMaxBackupPageRows && &lease != &leases.back())) continue;
     target_.client().Ask({"BACKUP.IMPORT", EncodeBackupPage(BackupLayout::kHistory, page, {})});
     page.clear();
   }
+}
+
+// For the IDs that etcd has revoked and granted with another TTL. Revoking a lease deletes its keys, so they are stored again.
+void EtcdImport::GrantAgain(std::span<const SourceLease> leases) {
+  std::vector<BackupLease> ended;
+  for (const SourceLease& lease : leases) {
+    if (lease.granted_seconds == 0 ||
+        leases_.at(lease.id) == MillisOfSeconds(lease.granted_seconds))
+      continue;
+    ended.push_back({lease.id, RestoreTarget::kEndsLease});
+    leases_.erase(lease.id);
+  }
+  if (ended.empty()) return;
+  std::vector<std::string> pages;
+  StoredRows stored(target_.client());
+  while (const BackupRow* const row = stored.Next()) {
+    if (row->revisions.lease != 0 && !leases_.contains(row->revisions.lease))
+      pages.push_back(EncodeBackupPage(BackupLayout::kHistory, {}, {row, 1}));
+  }
+  target_.AgeLeases(ended);
+  GrantLeases(leases);
+  for (const std::string& page : pages) target_.client().Ask({"BACKUP.IMPORT", page});
 }
 
 // Empties `keys`.
@@ -199,10 +222,12 @@ bool EtcdImport::Compare() {
 }
 
 BackupNamespace EtcdImport::Complete() {
-  std::set<std::int64_t> ids = leases_;
+  std::set<std::int64_t> ids;
+  for (const auto& known : leases_) ids.insert(known.first);
   for (const std::int64_t id : source_.ListLeases()) ids.insert(id);
   const std::vector<SourceLease> leases = source_.ReadLeases(std::vector(ids.begin(), ids.end()));
   GrantLeases(leases);
+  GrantAgain(leases);
   BackupNamespace imported = settings_;
   std::vector<BackupLease> ages;
   for (const SourceLease& lease : leases) {
@@ -211,11 +236,9 @@ BackupNamespace EtcdImport::Complete() {
         std::max<std::int64_t>(lease.granted_seconds - lease.remaining_seconds - 1, 0);
     const bool is_gone = lease.granted_seconds == 0;
     imported.leases += is_gone ? 0 : 1;
-    ages.push_back({lease.id, is_gone ? kMaxBackupExpiryMs : MillisOfSeconds(age)});
-    if (ages.size() < kMaxBackupPageRows && &lease != &leases.back()) continue;
-    target_.client().Ask({"BACKUP.AGE", EncodeBackupPage(BackupLayout::kHistory, ages, {})});
-    ages.clear();
+    ages.push_back({lease.id, is_gone ? RestoreTarget::kEndsLease : MillisOfSeconds(age)});
   }
+  target_.AgeLeases(ages);
   // No watcher of etcd can resume, because imported rows have no events.
   history_.revision = static_cast<std::uint64_t>(source_.watched_revision());
   target_.RestartHistory(history_);

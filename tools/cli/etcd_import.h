@@ -5,7 +5,7 @@
 // Limits: a page, and the IDs of the leases, in memory. Errors: Failure is thrown.
 #pragma once
 #include <cstdint>
-#include <set>
+#include <map>
 #include <span>
 #include <string>
 #include <utility>
@@ -37,6 +37,7 @@ class EtcdImport {
   void Store(std::vector<BackupRow>& rows);
   void Delete(RetryingClient::Command& keys);
   void GrantLeases(std::span<const SourceLease> leases);
+  void GrantAgain(std::span<const SourceLease> leases);
   // false: etcd has compacted the revision meanwhile.
   bool Compare();
 
@@ -45,7 +46,7 @@ class EtcdImport {
   const std::string name_;
   BackupNamespace settings_;
   BackupHistory history_;
-  std::set<std::int64_t> leases_;  // that the target has
+  std::map<std::int64_t, std::uint64_t> leases_;  // that the target has, with their TTLs
 };
 
 }  // namespace quorate::cli

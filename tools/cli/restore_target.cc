@@ -125,6 +125,10 @@ std::optional<BackupHistory> RestoreTarget::Clear(const std::string& name) {
   const RespReply history = client_.Try({"NS.HISTORY", name});
   if (!history.is_error() && NumberOf(history, "enabled") != 0)
     change.before.history = HistoryIn(history);
+  if (change.before.history) {
+    if (change.was_interrupted) RevokeLeasesExcept({});
+    change.leases = ListLeases();
+  }
   change.may_have_rows = true;
   return change.before.history;
 }
@@ -180,6 +184,38 @@ void RestoreTarget::DeleteAllKeys(const std::string& name) {
   }
 }
 
+// Of the selected namespace, in ascending order. Requires: it has no keys.
+std::vector<std::int64_t> RestoreTarget::ListLeases() {
+  std::vector<std::int64_t> ids;
+  if (!can_reserve_) return ids;
+  const bool has_history = NumberOf(client_.Ask({"BACKUP.OPEN"}), "history") != 0;
+  for (RespReply reply;
+       (reply = client_.AskOnce({"BACKUP.READ"})).kind != RespReply::Kind::kNull;) {
+    if (reply.is_error()) throw Failure(kRefused, reply.text);
+    const BackupLayout layout = has_history ? BackupLayout::kHistory : BackupLayout::kPlain;
+    const BackupPage page = DecodeBackupPage(layout, reply.text).value_or(BackupPage());
+    for (const BackupLease& lease : page.leases) ids.push_back(lease.id);
+  }
+  std::ranges::sort(ids);
+  return ids;
+}
+
+void RestoreTarget::RevokeLeasesExcept(const std::vector<std::int64_t>& kept) {
+  std::vector<BackupLease> ended;
+  for (const std::int64_t id : ListLeases()) {
+    if (!std::ranges::binary_search(kept, id)) ended.push_back({id, kEndsLease});
+  }
+  AgeLeases(ended);
+}
+
+void RestoreTarget::AgeLeases(std::span<const BackupLease> ages) {
+  while (!ages.empty()) {
+    const std::span<const BackupLease> page = ages.first(std::min(ages.size(), kMaxBackupPageRows));
+    client_.Ask({"BACKUP.AGE", EncodeBackupPage(BackupLayout::kHistory, page, {})});
+    ages = ages.subspan(page.size());
+  }
+}
+
 // The cluster refuses all of this if another restore has taken over.
 void RestoreTarget::Undo() {
   client_.IgnoreInterrupt();
@@ -191,7 +227,11 @@ void RestoreTarget::Undo() {
       Drop(change.before.name);
       continue;
     }
-    if (change.may_have_rows || change.was_interrupted) DeleteAllKeys(change.before.name);
+    if (change.may_have_rows || change.was_interrupted) {
+      DeleteAllKeys(change.before.name);
+      Configure({.name = change.before.name, .mode = "strong"});
+      RevokeLeasesExcept(change.leases);
+    }
     if (change.before.history) RestartHistory(*change.before.history);
     Configure(change.before);
     holds_any = true;

@@ -3,7 +3,7 @@
 // Model: no namespace that holds keys is touched, unless an interrupted restore has left them. The namespaces are reserved
 //   until all are complete (engine/catalogue.h). Rows are loaded in strong mode and without a quota, so that each is on a
 //   majority when the command returns. After a failure everything is undone, except that a namespace that existed keeps a
-//   history, and its leases until they expire.
+//   history. Below cluster version 4 it keeps the leases too, until they expire.
 // Errors: Failure is thrown.
 #pragma once
 #include <cstdint>
@@ -35,6 +35,9 @@ class RestoreTarget {
   // These two apply to the selected namespace. Afterwards its revision is higher than before, and far above `history.revision`.
   void RestartHistory(const BackupHistory& history);
   void Load(BackupLayout layout, std::span<const BackupRow> rows);
+  // `ttl_ms` of each is its age; kEndsLease revokes it. Requires: can_reserve.
+  static constexpr std::uint64_t kEndsLease = kMaxBackupExpiryMs;
+  void AgeLeases(std::span<const BackupLease> ages);
   // Ends the reservations.
   void Complete();
   // Undoes what it can. Returns the failure together with its outcome, which is `undone` if all went well.
@@ -52,6 +55,7 @@ class RestoreTarget {
     bool was_created = false;
     bool was_interrupted = false;  // an earlier restore had reserved it
     bool may_have_rows = false;
+    std::vector<std::int64_t> leases = {};  // that it had before, in ascending order
   };
 
   bool Exists(const std::string& name);
@@ -62,6 +66,8 @@ class RestoreTarget {
   void Release();
   void Drop(const std::string& name);
   void DeleteAllKeys(const std::string& name);
+  std::vector<std::int64_t> ListLeases();
+  void RevokeLeasesExcept(const std::vector<std::int64_t>& kept);
   void Undo();
 
   RetryingClient client_;
