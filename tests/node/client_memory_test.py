@@ -65,7 +65,7 @@ class SharedBudgetTest(unittest.TestCase):
         self.assertEqual(self.evicted(), [])
         small.append(self.hold_with_resp(8))
         self.assertEqual(self.evicted(), [address(large.socket)])
-        self.assertEqual(large.ending(0), 'closed')
+        self.assertEqual([large.ending(0) for _ in range(2)], ['goaway', 'closed'])
         self.assertEqual([client('EXEC') for client in small], [['OK'] * 8] * 3)
         self.assertEqual(self.counters(), (0, 1))
 

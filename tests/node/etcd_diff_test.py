@@ -14,7 +14,9 @@ import queue
 import random
 import sys
 import threading
+import time
 import unittest
+import zlib
 
 import grpc
 from google.protobuf import json_format, text_format
@@ -56,6 +58,8 @@ def comparable(value):
     value = {name: comparable(item) for name, item in value.items() if name not in ('cluster_id', 'member_id', 'raft_term')}
     if 'grantedTTL' in value and 0 <= int(value['grantedTTL']) - int(value.get('TTL', 0)) < 600:
         value['TTL'] = value['grantedTTL']
+    if len(value.get('value', '')) > 1000:  # keeps a difference readable
+        value['value'] = (len(value['value']), zlib.crc32(value['value'].encode()))
     for name in value.keys() & {'keys', 'leases'}:
         value[name].sort(key=str)
     return value
@@ -76,9 +80,9 @@ def selects(watch, event):
 class Endpoint:
     def __init__(self, address):
         self.address = address
-        self.channel = grpc.insecure_channel(address, options=[('grpc.enable_http_proxy', 0)])
+        self.channel = grpc.insecure_channel(address, options=[('grpc.enable_http_proxy', 0), ('grpc.max_receive_message_length', -1)])
 
-    def call(self, request, gateway=False):
+    def call(self, request, gateway=False, timeout=TIMEOUT):
         """The reply or the error, in the form of the gateway's JSON."""
         method, path = METHODS[type(request)]
         if gateway:
@@ -88,9 +92,9 @@ class Endpoint:
         how = (f'/etcdserverpb.{method}', type(request).SerializeToString, reply_type.FromString)
         try:
             if isinstance(request, pb.LeaseKeepAliveRequest):
-                reply, = self.channel.stream_stream(*how)(iter([request]), timeout=TIMEOUT)
+                reply, = self.channel.stream_stream(*how)(iter([request]), timeout=timeout)
             else:
-                reply = self.channel.unary_unary(*how)(request, timeout=TIMEOUT)
+                reply = self.channel.unary_unary(*how)(request, timeout=timeout)
         except grpc.RpcError as error:
             return {'code': error.code().value[0], 'message': error.details()}
         return comparable(as_json(reply))
@@ -187,7 +191,9 @@ class DiffTest(unittest.TestCase):
         self.assertEqual(node.call(pb.RangeRequest(key=b'a', count_only=True))['header']['revision'], str(self.requests.revision))
 
     def note(self, what, request):
-        self.trace.append(f'at revision {self.requests.revision}, {what}: {text_format.MessageToString(request, as_one_line=True)[:1500]}')
+        size = request.ByteSize()
+        text = f'{size} bytes' if size > 100_000 else text_format.MessageToString(request, as_one_line=True)[:1500]
+        self.trace.append(f'at revision {self.requests.revision}, {what}: {text}')
 
     def call(self, request):
         gateway = self.rng.random() < 0.2
@@ -351,6 +357,101 @@ class DiffTest(unittest.TestCase):
             replies = [endpoint.call(pb.LeaseGrantRequest(TTL=ttl)) for endpoint in (self.reference, self.nodes[0])]
             self.assertNotIn(None, [reply.pop('ID', None) for reply in replies])
             self.assertEqual(*replies)
+
+    def run_calls(self, requests):
+        self.rng.seed(FIRST_SEED)
+        try:
+            for request in requests:
+                self.call(request)
+        except AssertionError as error:
+            last_calls = '\n'.join(self.trace[-4:])
+            raise AssertionError(f'etcd is "-", Quorate is "+"\n{str(error)[:5000]}\nlast calls:\n{last_calls}') from None
+
+    def some_read(self, keys, limits):
+        """Of a random part of the sorted `keys`, at the current revision or at any that is not compacted."""
+        rng, requests = self.rng, self.requests
+        first, end = sorted(rng.sample(keys, 2)) if requests.chance(0.6) else (keys[0], b'\0')
+        request = pb.RangeRequest(key=first, range_end=end, limit=rng.choice(limits), keys_only=requests.chance(0.2),
+                                  count_only=requests.chance(0.3), serializable=requests.chance(0.1))
+        for name, probability in (('revision', 0.5), ('min_mod_revision', 0.1), ('max_create_revision', 0.1)):
+            if requests.chance(probability):
+                setattr(request, name, rng.randint(max(requests.compacted, 1), requests.revision))
+        if requests.chance(0.1):
+            request.sort_order = request.DESCEND
+        return request
+
+    def test_large_values(self):
+        """A range has several pages."""
+        rng, keys = self.rng, [b'%02d' % number for number in range(16)]
+
+        def put(key):
+            return pb.PutRequest(key=key, value=rng.randbytes(rng.choice([10, 300_000, 700_000, 1 << 20])), prev_kv=True)
+
+        def requests():
+            yield from map(put, keys)
+            for _ in range(1 + SEQUENCES // 8):
+                yield from (self.some_read(keys, [0, 0, 1, 7, 15]) for _ in range(3))
+                yield put(rng.choice(keys))
+                yield pb.TxnRequest(success=[pb.RequestOp(request_range=self.some_read(keys, [0, 1, 7])) for _ in range(2)])
+                yield pb.DeleteRangeRequest(key=rng.choice(keys), prev_kv=True)
+            yield pb.DeleteRangeRequest(**EVERYTHING, prev_kv=True)
+
+        self.run_calls(requests())
+
+    def test_many_keys(self):
+        """Each node caches counts, and has to follow the writes between them."""
+        rng, keys = self.rng, [b'%04d' % number for number in range(6000)]
+
+        def puts(chosen):
+            return [pb.RequestOp(request_put=pb.PutRequest(key=key, value=b'v')) for key in chosen]
+
+        def reads(count):
+            return [pb.RequestOp(request_range=self.some_read(keys, [1, 3])) for _ in range(count)]
+
+        def write():
+            first = rng.randrange(len(keys) - 400)
+            delete = pb.DeleteRangeRequest(key=keys[first], range_end=keys[first + rng.choice([1, 30, 400])])
+            return rng.choice([delete, pb.TxnRequest(success=puts(rng.sample(keys, 100))), pb.PutRequest(key=keys[first]),
+                               pb.TxnRequest(success=puts(keys[first:first + 100]) + reads(2)),
+                               pb.TxnRequest(success=[*reads(1), pb.RequestOp(request_delete_range=delete), *reads(1)])])
+
+        def requests():
+            initial = rng.sample(keys, 5000)
+            yield from (pb.TxnRequest(success=puts(initial[first:first + 125])) for first in range(0, len(initial), 125))
+            for number in range(3 * SEQUENCES):
+                yield from (write() for _ in range(rng.randrange(3)))
+                yield from (self.some_read(keys, [1, 1, 20]) for _ in range(4))
+                yield pb.TxnRequest(success=reads(3))
+                if number % 16 == 15:
+                    yield pb.CompactionRequest(revision=rng.randint(self.requests.compacted + 1, self.requests.revision))
+            yield pb.RangeRequest(**EVERYTHING)
+            yield pb.DeleteRangeRequest(**EVERYTHING)
+            yield from (self.some_read(keys, [1]) for _ in range(10))
+
+        self.run_calls(requests())
+
+    def test_deadlines(self):
+        """Which calls time out differs. On both, a client with the retry rule of etcd's Go client applies no write twice."""
+        def put(endpoint, key, timeout):
+            deadline = time.monotonic() + timeout
+            while True:
+                reply = endpoint.call(pb.PutRequest(key=key), timeout=timeout)
+                # The library's own timer has this text.
+                is_from_server = reply.get('code') == grpc.StatusCode.DEADLINE_EXCEEDED.value[0] and reply['message'] != 'Deadline Exceeded'
+                if not is_from_server or time.monotonic() >= deadline:
+                    return reply
+
+        for endpoint in (self.reference, *self.nodes):
+            with self.subTest(endpoint.address):
+                start = endpoint.address.encode()
+                timeouts = [TIMEOUT, *(0.0002 * 1.1**step for step in range(50)), TIMEOUT]
+                keys = [start + b'/%d' % number for number in range(len(timeouts))]
+                replies = {key: put(endpoint, key, timeout) for key, timeout in zip(keys, timeouts)}
+                listed = endpoint.call(pb.RangeRequest(key=start + b'/', range_end=start + b'0'))
+                rows = json_format.ParseDict(listed, pb.RangeResponse()).kvs
+                self.assertEqual({row.version for row in rows}, {1})
+                acknowledged = {(key, int(reply['header']['revision'])) for key, reply in replies.items() if 'header' in reply}
+                self.assertLessEqual(acknowledged, {(row.key, row.mod_revision) for row in rows})
 
 
 if __name__ == '__main__':

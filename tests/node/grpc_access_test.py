@@ -34,10 +34,11 @@ METHODS = {
                  'grpc.reflection.v1.ServerReflection': 'ServerReflectionInfo'},
     'reader': {'quorate.v1.KV': 'Get Range Watch', 'quorate.v1.Namespaces': 'Inspect', 'etcdserverpb.KV': 'Range',
                'etcdserverpb.Watch': 'Watch', 'etcdserverpb.Lease': 'LeaseTimeToLive LeaseLeases',
-               'etcdserverpb.Maintenance': 'Alarm Status'},
+               'etcdserverpb.Maintenance': 'Alarm Status HashKV'},
     'writer': {'quorate.v1.KV': 'Put Delete Txn Compact GrantLease RenewLease RevokeLease',
                'etcdserverpb.KV': 'Put DeleteRange Txn Compact', 'etcdserverpb.Lease': 'LeaseGrant LeaseRevoke LeaseKeepAlive'},
-    'owner': {'quorate.v1.Namespaces': 'Create Drop CheckSwitch StartSwitch FollowSwitch AbortSwitch SetQuota SetHistory'},
+    'owner': {'quorate.v1.Namespaces': 'Create Drop CheckSwitch StartSwitch FollowSwitch AbortSwitch SetQuota SetHistory',
+              'etcdserverpb.Maintenance': 'Snapshot Defragment MoveLeader'},
 }
 REQUESTS = {
     'quorate.v1.KV.Txn': {'failure': [{'put': {'key': b'k'}}]},

@@ -149,7 +149,7 @@ class AbuseTest(unittest.TestCase):
         for stream in range(1, 1000, 2):
             if not connection.send(call(stream, PUT, start, ends=False)):
                 break
-        self.assertEqual(connection.ending(0), 'closed')
+        self.assertEqual([connection.ending(0) for _ in range(2)], ['goaway', 'closed'])
         self.assertEqual(self.evictions(), 1)
 
     def test_floods_of_streams_resets_and_pings(self):
@@ -165,13 +165,30 @@ class AbuseTest(unittest.TestCase):
             connection.send(flood * 100_000)
             self.assertIn(connection.ending(0), ('goaway', 'closed'))
 
-    def test_responses_that_are_never_read_are_evicted(self):
+    def test_responses_wait_for_a_client_that_does_not_read(self):
         self.api.kv.Put(key=b'large', value=b'v' * (1 << 20))
         self.allowed_mb += CLIENT_MEMORY_MB  # one iteration's reads, and their copies
-        connection = self.connect(window=0)
-        connection.send(b''.join(call(stream, GET, message(field(2, b'large'))) for stream in range(1, 2000, 2)))
-        self.assertEqual(connection.ending(0), 'closed')
-        self.assertEqual(self.evictions(), 1)
+        connection, streams = self.connect(window=0), range(1, 400, 2)
+        connection.send(b''.join(call(stream, GET, message(field(2, b'large'))) for stream in streams))
+        self.assertTrue(any(one.type == h2.HEADERS for one in connection.frames()))
+        self.assertEqual(len(self.api.kv.Get(key=b'large').kv.value), 1 << 20)  # another client is not blocked
+        window = struct.pack('>I', 1 << 30)
+        connection.send(frame(h2.SETTINGS, 0, 0, b'\0\4' + window) + frame(h2.WINDOW_UPDATE, 0, 0, window))
+        trailers = (one.payload for one in connection.frames() if one.type == h2.HEADERS and one.flags & h2.END_STREAM)
+        self.assertEqual([status_of(next(trailers)) for _ in streams], [(0, None)] * len(streams))
+        self.assertEqual(self.evictions(), 0)
+
+    def test_many_clients_that_never_read_are_evicted(self):
+        self.api.kv.Put(key=b'large', value=b'v' * (1 << 20))
+        self.allowed_mb += CLIENT_MEMORY_MB  # one iteration's reads, and their copies
+        connections = {}
+        for _ in range(2 * CLIENT_MEMORY_MB):
+            connection = self.connect(window=0)
+            connections['{}:{}'.format(*connection.socket.getsockname())] = connection
+            connection.send(b''.join(call(stream, GET, message(field(2, b'large'))) for stream in (1, 3, 5)))
+        wait_until(lambda: self.evictions() >= CLIENT_MEMORY_MB, 'half of the clients are evicted')
+        connection = connections[self.cluster.events(1, 'client.evicted')[0]['address']]
+        self.assertEqual([connection.ending(0) for _ in range(2)], ['goaway', 'closed'])
 
     def test_a_watcher_that_does_not_read_falls_behind(self):
         self.allowed_mb += 256  # the node's own caches of what is written

@@ -1,4 +1,4 @@
-"""The namespace with a history that tests/fixtures/history.tar.xz and backup-format-2.bin hold."""
+"""The namespace with a history that tests/fixtures/history.tar.xz, backup-format-2.bin and backup-format-3.bin hold."""
 NAMESPACE = 'etcd'
 RETENTION = {'max_revisions': 5000, 'max_bytes': 9_000_000}
 LEASES = {7: 86400, -2: 3600}  # ID: time to live in seconds

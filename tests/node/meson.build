@@ -120,6 +120,7 @@ endif
 grpc_python = find_program('/usr/bin/python3', 'python3')
 grpc_tests = {
   'client_memory_test': [quorate_node],
+  'etcd_size_test': [quorate_node],
   'grpc_access_test': [quorate_node],
   'grpc_native_test': [quorate_node],
   'grpc_transport_test': [quorate_node],
@@ -137,6 +138,7 @@ test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_
 
 # etcd's clients, and a comparison with etcd itself.
 if find_program('etcd', required: false).found() and find_program('etcdctl', required: false).found()
+  test('etcd_api_test', isolated, args: [grpc_python.full_path(), files('etcd_api_test.py'), quorate, quorate_node], kwargs: with_asan)
   test('etcd_diff_test', isolated, args: [grpc_python.full_path(), files('etcd_diff_test.py'), quorate_node, '8'], kwargs: with_asan)
   test(
     'etcd_clients_test',
@@ -175,6 +177,15 @@ test(
   suite: 'operations',
   is_parallel: false,
   timeout: 400,
+)
+test(
+  'large_etcd_test',
+  isolated,
+  args: [grpc_python.full_path(), files('etcd_size_test.py'), quorate_node],
+  env: {'LARGE_DATA': '1'},
+  suite: 'operations',
+  is_parallel: false,
+  timeout: 900,
 )
 test(
   'large_backup_test',
