@@ -14,16 +14,12 @@ import unittest
 import kube_apiserver
 from common import wait_until
 from etcd_cluster import encoded, post
-from kube_apiserver import ADDRESS, TOKEN
+from kube_apiserver import config_map
 
 SERVER = sys.argv.pop(1)
 OBJECTS = int(sys.argv.pop(1)) if sys.argv[1:] and sys.argv[1].isdigit() else 5000
 PAGE = 100
 LEADER_KILLS = 10
-
-
-def config_map(name, value):
-    return {'apiVersion': 'v1', 'kind': 'ConfigMap', 'metadata': {'name': name}, 'data': {'value': value}}
 
 
 class ApiServerTestCase(kube_apiserver.TestCase):
@@ -36,8 +32,8 @@ class ApiServerTestCase(kube_apiserver.TestCase):
 
     def kubectl(self, *words, items=None):
         done = subprocess.run(
-            ['kubectl', '--kubeconfig=kubeconfig', f'--server=https://{ADDRESS}', '--certificate-authority=certificates/apiserver.crt',
-             f'--token={TOKEN}', '--cache-dir=cache', f'--namespace={self.namespace}', *words, *(['--filename=-'] if items else [])],
+            ['kubectl', '--kubeconfig=kubeconfig', '--cache-dir=cache', f'--namespace={self.namespace}', *words,
+             *(['--filename=-'] if items else [])],
             input=json.dumps({'apiVersion': 'v1', 'kind': 'List', 'items': items}), cwd=self.directory, text=True, capture_output=True,
             check=False)
         self.assertEqual(done.returncode, 0, done.stderr[-2000:])

@@ -5,7 +5,6 @@ real nodes and simulated kubelets. Runs the commands of docs/operate/kubernetes.
 usage: kube_update_test.py QUORATE QUORATE_NODE      kube-apiserver, kube-controller-manager and kubectl must be on PATH
 """
 import concurrent.futures
-import json
 import os
 import pathlib
 import re
@@ -49,21 +48,11 @@ class UpdateTest(kube_apiserver.TestCase):
         super().setUpClass()
         cls.shipped = (ROOT / MANIFEST).read_text()
         cls.released = subprocess.check_output(['git', 'show', f'{RELEASE_COMMIT}:{MANIFEST}'], cwd=ROOT, text=True)
-        cls.write_kubeconfig(cls.directory / 'kubeconfig', 'default')
         with open(cls.directory / 'controllers.log', 'wb') as log:
             controllers = cls.enterClassContext(subprocess.Popen(
                 ['kube-controller-manager', '--kubeconfig=kubeconfig', '--leader-elect=false', '--secure-port=0',
                  '--controllers=statefulset,disruption,serviceaccount'], cwd=cls.directory, stderr=log))
         cls.addClassCleanup(controllers.kill)
-
-    @classmethod
-    def write_kubeconfig(cls, path, namespace):
-        cluster = {'server': f'https://{kube_apiserver.ADDRESS}',
-                   'certificate-authority': str(cls.directory / 'certificates/apiserver.crt')}
-        path.write_text(json.dumps({
-            'apiVersion': 'v1', 'kind': 'Config', 'current-context': 'test', 'clusters': [{'name': 'test', 'cluster': cluster}],
-            'users': [{'name': 'test', 'user': {'token': kube_apiserver.TOKEN}}],
-            'contexts': [{'name': 'test', 'context': {'cluster': 'test', 'user': 'test', 'namespace': namespace}}]}))
 
     def setUp(self):
         self.namespace = self.id().split('.')[-1].replace('_', '-')[:60].rstrip('-')
@@ -72,7 +61,7 @@ class UpdateTest(kube_apiserver.TestCase):
         self.directory_of_user = top / 'secrets'  # the page's commands expect the Secret's files and the manifest here
         (self.directory_of_user / 'tools/package').mkdir(parents=True)
         (self.directory_of_user / 'tools/package' / SCRIPT.name).symlink_to(SCRIPT)
-        self.write_kubeconfig(top / 'kubeconfig', self.namespace)
+        self.server.write_kubeconfig(top / 'kubeconfig', self.namespace)
         self.environment = {**os.environ, 'KUBECONFIG': str(top / 'kubeconfig'), 'KUBECACHEDIR': str(self.directory / 'cache')}
         self.shell(f'kubectl create namespace {self.namespace}')
         common.wait_until(lambda: self.status_of('GET', f'/api/v1/namespaces/{self.namespace}/serviceaccounts/default') == 200,

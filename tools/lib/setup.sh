@@ -133,18 +133,21 @@ need_django() {
   }
 }
 
-# need_kubernetes — puts kube-apiserver, kube-controller-manager and kubectl on PATH. Debian lacks the first two, so they
-# come from conda-forge.
+# need_kubernetes — puts kube-apiserver, kube-controller-manager, kube-scheduler, kubeadm and kubectl on PATH. Debian has only
+# the last, so they come from conda-forge.
 need_kubernetes() {
   PATH=$root/build-tools/kubernetes/bin:$PATH
-  ! { is_installed command kube-apiserver && is_installed command kube-controller-manager && is_installed command kubectl; } ||
-    return 0
+  kubernetes_missing=
+  for kubernetes_program in kube-apiserver kube-controller-manager kube-scheduler kubeadm kubectl; do
+    is_installed command "$kubernetes_program" || kubernetes_missing="$kubernetes_missing $kubernetes_program"
+  done
+  [ -n "$kubernetes_missing" ] || return 0
   if is_installed command micromamba; then
-    echo 'tools/dev: installing kube-apiserver, kube-controller-manager and kubectl into build-tools/kubernetes' >&2
+    echo "tools/dev: installing$kubernetes_missing into build-tools/kubernetes" >&2
     ! micromamba create -y -q -p "$root/build-tools/kubernetes" -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 >&2 ||
       return 0
   fi
-  echo 'tools/dev: put kube-apiserver, kube-controller-manager and kubectl 1.34 on PATH, or install micromamba so that' \
+  echo "tools/dev: put version 1.34 of$kubernetes_missing on PATH, or install micromamba so that" \
     'they can be fetched from conda-forge; then run the command again' >&2
   exit 69
 }

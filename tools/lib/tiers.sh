@@ -10,7 +10,7 @@ package      the -O2 build with -Werror; the Debian package installed, upgraded 
 operations   the runbooks, alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load, a large backup
 libraries    lock, rate-limit, cache and session libraries for Redis, the Redis exporter, and one lock through 30 leader faults
 etcd         500 random sequences of calls give the same results as on etcd
-kubernetes   kube-apiserver on three nodes through leader kills; updates of the StatefulSet (needs micromamba or kube-apiserver)
+kubernetes   kube-apiserver through leader kills; a move from etcd and 50,000 objects; StatefulSet updates (needs micromamba or Kubernetes)
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
 upgrade      a rolling upgrade from each release, built from git, under load
 sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan; longer static analysis
@@ -208,6 +208,8 @@ part_kubernetes() {
   step 'build: programs' build_default node/quorate-node tools/cli/quorate
   step 'kube-apiserver' tests/node/isolated.sh tests/node/kube_apiserver_test.py build/node/quorate-node
   step 'StatefulSet updates' tests/node/isolated.sh tests/node/kube_update_test.py build/tools/cli/quorate build/node/quorate-node
+  step 'a move from etcd, and 50,000 objects' \
+    tests/node/isolated.sh tests/node/kube_move_test.py build/tools/cli/quorate build/node/quorate-node
 }
 
 part_patroni() {
