@@ -53,8 +53,11 @@ void LeaseTimers::Tick(const Context& context, const Raft& raft) {
 
 bool LeaseTimers::Follow(const Context& context, const StateMachine& machine) {
   const MonoTime now = context.now.mono - outage_;
-  if (std::exchange(term_, machine.applied().term) != term_)
+  if (std::exchange(term_, machine.applied().term) != term_) {
     grace_until_ = now + admission::RecoveryTime(context.options);
+    // Former leaders may have logged a greater age than this node has counted.
+    seen_serial_ = 0;
+  }
   const history::State& state = *machine.history();
   const history::StagedTable table(machine.stored().map, machine.space());
   ForgetRevoked(table, state.leases);
@@ -68,6 +71,10 @@ bool LeaseTimers::Follow(const Context& context, const StateMachine& machine) {
     const std::optional<history::Lease> lease = table.FindLease(id);
     if (!lease) break;
     seen_serial_ = lease->serial;
+    const auto known = timers_.find(id);
+    if (known != timers_.end() && known->second.serial == lease->serial &&
+        known->second.elapsed_ms + InMillis(now - known->second.since) >= lease->elapsed_ms)
+      continue;
     Forget(id);
     Timer& timer = timers_[id] = {lease->serial, now, lease->elapsed_ms};
     Schedule(id, timer, PlusMillis(now, NextLoggedAge(context, *lease) - lease->elapsed_ms));
