@@ -159,8 +159,10 @@ void EdgeChecks::OnTermSpan(const TermSpan& terms) {
 
 void EdgeChecks::OnContentDigest(const std::string& who, const absl::StatusOr<Digest>& computed,
                                  Digest kept) {
-  verdicts_.Expect(Check::kDigestOfContent, computed.ok() && *computed == kept,
-                   [&] { return who + ": the stored digest does not match the content"; });
+  verdicts_.Expect(Check::kDigestOfContent, computed.ok() && *computed == kept, [&] {
+    if (!computed.ok()) return absl::StrCat(who, ": cannot be read: ", computed.status().message());
+    return who + ": the stored digest does not match the content";
+  });
 }
 
 void EdgeChecks::OnSize(const std::string& who, const Counted& read, const Counted& kept) {

@@ -326,9 +326,11 @@ std::string Render(const service::AddWatch& spec) {
 std::string Render(const service::WatchMessage& message) {
   constexpr std::array kKinds = {"created", "refused", "changes", "progress",
                                  "reset",   "rows",    "synced",  "ended"};
-  constexpr std::array kReasons = {"cancelled",    "compacted",    "no_history",
-                                   "empty_range",  "duplicate_id", "too_many",
-                                   "no_namespace", "no_leader",    "unavailable"};
+  constexpr std::array kReasons = {"cancelled",    "compacted",  "no_history",   "empty_range",
+                                   "duplicate_id", "too_many",   "no_namespace", "no_leader",
+                                   "restoring",    "unavailable"};
+  static_assert(kKinds.size() == static_cast<std::size_t>(WatchKind::kEnded) + 1);
+  static_assert(kReasons.size() == static_cast<std::size_t>(service::WatchEnd::kUnavailable) + 1);
   std::string text =
       absl::StrCat(kKinds.at(static_cast<std::size_t>(message.kind)), " watch=", message.watch,
                    " revision=", message.revision, " era=", message.standing.era);

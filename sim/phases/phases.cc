@@ -170,7 +170,12 @@ bool Phases::LookAtRepair() {
     // A node that was removed from a namespace gets no snapshot of it.
     const std::vector<GroupId> groups = Groups();
     const auto is_member = [&](GroupId group) { return shared_.members.IsSureMember(group, node); };
-    if (!machine.NeedsRepair() || !std::ranges::all_of(groups, is_member)) continue;
+    const auto has_bad_block = [&](GroupId group) {
+      return is_member(group) && machine.disk_damage().IsInState(group);
+    };
+    if (std::ranges::all_of(groups, is_member) ? !machine.NeedsRepair()
+                                               : std::ranges::none_of(groups, has_bad_block))
+      continue;
     missing = NodeName(node) + " has not repaired its damage";
     if (scrubs) machine.StartScrub();
   }
