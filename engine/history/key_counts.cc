@@ -12,8 +12,7 @@ constexpr std::size_t kBucketsPerCall = 32;
 constexpr std::size_t kBytesPerBucket = 64;  // besides its key
 constexpr std::size_t kChangesPerRow = 4;    // a change row has no value, so it is cheaper to read
 
-// By how much it has changed the number of keys.
-std::int64_t GrowthOf(const ChangeRow& change) {
+std::int64_t KeysAddedBy(const ChangeRow& change) {
   if (change.is_delete) return -1;
   const bool was_absent =
       change.previous_value_bytes == 0 &&
@@ -71,7 +70,7 @@ absl::StatusOr<std::optional<std::int64_t>> KeyCounts::Count(const StoredState& 
   }
   const auto undo = [&](const ChangeRow& change) {
     SOMETIMES(true, "history.count_of_the_past");
-    if (keys.Contains(change.key)) progress.sum = progress.sum.value_or(0) - GrowthOf(change);
+    if (keys.Contains(change.key)) progress.sum = progress.sum.value_or(0) - KeysAddedBy(change);
   };
   const bool is_done = progress.sum && VisitChanges(call.table, progress.undo_from,
                                                     progress.undo_to, max_changes, undo);
@@ -97,7 +96,8 @@ bool KeyCounts::FollowTo(Call& call, std::int64_t revision) {
   const auto count = [this](const ChangeRow& change) {
     SOMETIMES(true, "history.counts_followed");
     revision_ = change.revision - 1;
-    if (std::optional<std::int64_t>& keys = BucketOf(change.key)->second) *keys += GrowthOf(change);
+    if (std::optional<std::int64_t>& keys = BucketOf(change.key)->second)
+      *keys += KeysAddedBy(change);
   };
   if (!VisitChanges(call.table, follow_from_, ChangeKey(revision + 1, 0),
                     kChangesPerRow * call.work.rows, count))

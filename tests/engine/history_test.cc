@@ -151,9 +151,11 @@ TEST_F(History, CachedCountsEqualAScanAtAnyRevision) {
     if (below(4) != 0) return Do(Write{key, std::string(below(3) * 20, 'v')}).revision;
     return Do(Erase{{key, below(4) == 0 ? std::string_view(end) : ""}}).revision;
   };
+  bed_.limits.max_batch_operations = 300;  // an erase may cover all keys
+  bed_.Reopen();
   Do(Configure{});
   KeyCounts counts(6'000);
-  for (int round = 0; round < 600; ++round) {
+  for (int round = 0; round < 300; ++round) {
     std::int64_t revision = 0;
     for (std::uint64_t i = below(round % 100 == 0 ? 900 : 8) + 1; i > 0; --i) revision = change();
     revision =

@@ -192,8 +192,8 @@ class BackupTest(unittest.TestCase):
             self.file.write_bytes(damaged)
             self.assertIn(str(self.file), self.quorate('restore', self.file, '--at', target.place(1), code=1)['error'])
         self.quorate('backup', '--verify', self.file, code=1)
-        self.file.write_bytes(good[:8] + b'\3' + good[9:])
-        self.assertIn('format 3 is not supported', self.quorate('backup', '--verify', self.file, code=1)['error'])
+        self.file.write_bytes(good[:8] + b'\4' + good[9:])
+        self.assertIn('format 4 is not supported', self.quorate('backup', '--verify', self.file, code=1)['error'])
         self.assert_new(target)
 
     def test_a_failed_restore_is_undone(self):

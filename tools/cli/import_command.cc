@@ -1,5 +1,4 @@
 // quorate import etcd: moves the data of a running etcd to a namespace.
-#include <poll.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -12,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "net/tcp.h"
 #include "tools/cli/etcd_import.h"
 #include "tools/cli/interrupt.h"
 #include "tools/cli/verbs.h"
@@ -62,11 +62,10 @@ SourceOptions TakeSourceOptions(Args& args) {
 }
 
 // The end of the input is no request: the command may run without a terminal.
-bool HasInputLine(bool& is_input_open) {
-  pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
-  if (!is_input_open || poll(&input, 1, 0) <= 0) return false;
+bool HasInputLine(Fd& input) {
+  if (!input.is_open() || !WaitFor(input, Direction::kRead, 0)) return false;
   char byte = 0;
-  is_input_open = read(STDIN_FILENO, &byte, 1) == 1;
+  if (read(input.get(), &byte, 1) != 1) input = Fd();
   return byte == '\n';
 }
 
@@ -75,13 +74,13 @@ void FollowUntilCutOver(EtcdSource& source, EtcdImport& import) {
   Report(
       absl::StrCat("following etcd; stop its writers, then press Enter or send SIGUSR1 to process ",
                    getpid(), " to cut over"));
-  bool is_input_open = true;
+  Fd input(dup(STDIN_FILENO));
   bool is_requested = false;
   steady_clock::time_point changed_at = steady_clock::now();
   steady_clock::time_point reported_at = changed_at;
   for (;;) {
     if (import.ApplyChanges(kFollowWaitMs)) changed_at = steady_clock::now();
-    is_requested = is_requested || is_cut_over_signalled || HasInputLine(is_input_open);
+    is_requested = is_requested || is_cut_over_signalled || HasInputLine(input);
     const steady_clock::time_point now = steady_clock::now();
     if (is_requested && now - changed_at >= kQuietTime &&
         source.ReadRevision() == source.watched_revision())
