@@ -209,6 +209,9 @@ void ModeTracker::OnApplied(ReplicaContext& context, const Applied& applied) {
 }
 
 void ModeTracker::OnMapReplaced(ReplicaContext& context, const GenerationSwitched& switched) {
+  // A flush of the former state did not release the ended eras, and nothing repairs their logs.
+  if (std::ranges::any_of(ended_, [&](const auto& one) { return one.key.first == switched.group; }))
+    flush_at_ = std::min(flush_at_, context.step.now.mono + kEndedEraFlushDelay);
   EraSlot* slot = eras_.Current(context.groups, switched.group);
   if (slot == nullptr) return;
   eras_.Run(context, *slot,
