@@ -52,8 +52,9 @@ absl::Status EtcdSource::Reconnect() {
   watch_.reset();
   absl::StatusOr<std::unique_ptr<GrpcClient>> client =
       GrpcClient::Open(endpoints_[next_endpoint_++ % endpoints_.size()], as_.tls);
-  client_ = client.ok() ? *std::move(client) : nullptr;
-  if (client_ == nullptr) return client.status();
+  client_.reset();
+  if (!client.ok()) return client.status();
+  client_ = *std::move(client);
   pb::AuthenticateRequest login;
   login.set_name(as_.user);
   login.set_password(as_.password);
