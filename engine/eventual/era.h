@@ -316,6 +316,9 @@ class Era {
   // ---- state
   std::uint32_t era() const { return era_; }
   OriginId own() const { return own_; }
+  // The time by which reads hid expired keys in the last step; 0: none. It stands still while the era is fenced.
+  std::uint64_t read_date_ms() const { return read_date_ms_; }
+  bool is_fenced() const { return fence_ != Index(); }
   bool based() const { return based_; }
   bool ready() const { return ready_; }
   // The map is not what it should be, and waits to be replaced.

@@ -122,6 +122,35 @@ void Feed::Append(std::vector<Change> changes) {
   }
 }
 
+void Feed::SkipExpiries(std::uint64_t date_ms) {
+  next_expiry_ = date_ms == 0 ? "" : ExpiryKey(date_ms + 1, {});
+}
+
+absl::StatusOr<bool> Feed::AppendExpiries(const StoredState& stored, std::uint64_t date_ms,
+                                          MapLimit limit) {
+  std::string end = ExpiryKey(date_ms + 1, {});
+  if (end <= next_expiry_) return false;
+  const absl::StatusOr<MapPage> page =
+      stored.map.Scan(stored.space, Table::kExpiry, next_expiry_, end, limit);
+  if (!page.ok()) return page.status();
+  std::vector<Change> changes;
+  for (const MapRow& row : page->rows) {
+    std::uint64_t expiry_ms = 0;
+    std::string_view key;
+    if (!DecodeExpiryKey(row.key, expiry_ms, key))
+      return absl::DataLossError("a stored expiry time is malformed");
+    changes.push_back({.is_delete = true, .row = {.key = std::string(key)}});
+  }
+  SOMETIMES(!changes.empty(), "watch.expiry_by_the_date");
+  next_expiry_ = page->more ? page->rows.back().key + '\0' : std::move(end);
+  Append(std::move(changes));
+  return !page->rows.empty();
+}
+
+bool Feed::HasExpired(std::string_view key, std::uint64_t expiry_ms) const {
+  return expiry_ms != 0 && !next_expiry_.empty() && ExpiryKey(expiry_ms, key) < next_expiry_;
+}
+
 void Feed::ShrinkTo(std::size_t max_bytes) {
   while (bytes_ > max_bytes) {
     const std::int64_t position = oldest();

@@ -3,12 +3,14 @@
 // Model: changes are ordered by *position*. In a history that is the revision. A namespace without one, or in an eventual
 //   era, has a `Feed` on each node where it is watched, whose positions mean nothing on other nodes. The changes of one
 //   write share a position, and a page never splits them.
+//   An eventual era removes expired rows much later than it hides them, so there the feed reports expiries by the date.
 #pragma once
 #include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -59,6 +61,13 @@ absl::StatusOr<RowPage> ReadRows(const StoredState& stored, const KeyRange& keys
 class Feed {
  public:
   void Append(std::vector<Change> changes);
+  // Keys that have expired by then count as reported. 0: keys are reported when they are removed.
+  void SkipExpiries(std::uint64_t date_ms);
+  // Appends deletes for the next keys that have expired by `date_ms`. Returns whether there were any.
+  absl::StatusOr<bool> AppendExpiries(const StoredState& stored, std::uint64_t date_ms,
+                                      MapLimit limit);
+  // Whether watches take a row with this expiry time for absent.
+  bool HasExpired(std::string_view key, std::uint64_t expiry_ms) const;
   // Drops the oldest positions.
   void ShrinkTo(std::size_t max_bytes);
   // Requires: oldest() <= from <= to <= head().
@@ -70,6 +79,7 @@ class Feed {
 
  private:
   std::deque<SharedChange> changes_;
+  std::string next_expiry_;  // a key of Table::kExpiry; those before it have been reported
   std::int64_t head_ = 0;
   std::size_t bytes_ = 0;
 };

@@ -98,17 +98,23 @@ void Recorder::SetAttachment(std::int64_t lease, std::string_view key,
   table_.Set(LeaseKey(lease), Encode(*found), state);
 }
 
-// An expired key is reported when it is removed.
+// An expired key is reported when it is removed, unless the feed has done so before.
 void Recorder::RecordFeed(const std::vector<RowOverlay::Undo>& changed) {
   std::vector<Change> changes;
   for (const RowOverlay::Undo& one : changed) {
-    const bool is_delete = !one.slot->present();
-    if (is_delete && (one.stored.empty() || RowIn(one.stored).tombstone())) continue;
-    changes.push_back({.is_delete = is_delete,
-                       .row = {.key = std::string(one.key),
-                               .value = std::string(one.slot->value().value_or("")),
-                               .version = one.slot->version(),
-                               .expiry_ms = one.slot->expiry_ms()}});
+    const RowOverlay::Slot& slot = *one.slot;
+    Change change{.row = {.key = std::string(one.key)}};
+    change.is_delete = !slot.present() || feed_->HasExpired(one.key, slot.expiry_ms());
+    if (change.is_delete) {
+      if (one.stored.empty()) continue;
+      const RowView before = RowIn(one.stored);
+      if (before.tombstone() || feed_->HasExpired(one.key, before.expiry_ms)) continue;
+    } else {
+      change.row.value = slot.value().value_or("");
+      change.row.version = slot.version();
+      change.row.expiry_ms = slot.expiry_ms();
+    }
+    changes.push_back(std::move(change));
   }
   feed_->Append(std::move(changes));
 }

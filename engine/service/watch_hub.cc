@@ -13,6 +13,16 @@ constexpr std::size_t kSweptPagesAtOnce = 3;
 constexpr std::size_t kMaxPendingCommands = 256;
 // A client that reconnects to the same node within this time can resume from the feed.
 constexpr Duration kFeedLingers = Seconds(60);
+// It bounds how late an expiry is reported.
+constexpr Duration kMaxTickInterval = Milliseconds(250);
+
+// The time by which a read of an eventual era would hide expired keys now.
+std::uint64_t ExpiryDateOf(const Context& context, GroupId group) {
+  const Era* const era = context.replica().era(group);
+  if (era == nullptr) return 0;
+  return era->is_fenced() ? era->read_date_ms()
+                          : context.replica().clock().ReadTimeAt(context.now.mono);
+}
 
 bool HasLostLeader(const Context& context, GroupId group) {
   const Raft* const raft = context.replica().group(group);
@@ -119,8 +129,7 @@ void WatchHub::Advance(const Context& context) {
   const KvLimits& kv = context.options.kv;
   const WatchRound fresh{.page = {kv.max_range_rows, kv.max_range_bytes},
                          .pages_left = kWatchPagesAtOnce,
-                         .bytes_left = limits_.max_evaluated_bytes,
-                         .date_ms = context.clock.now_ms};
+                         .bytes_left = limits_.max_evaluated_bytes};
   // The shared cursor of each namespace, and the lagging watches together, have a budget of their own: neither starves.
   WatchRound round = fresh;
   for (const GroupId group : std::exchange(changed_, {})) {
@@ -174,11 +183,14 @@ void WatchHub::Follow(const Context& context, GroupId group, WatchRound& round) 
   const StateMachine* const machine = MachineOf(context, group, round);
   if (found == namespaces_.end() || machine == nullptr) return;
   Watched& watched = found->second;
-  if (!watched.watches.Follow(*machine, round)) return EndAll(group, WatchEnd::kUnavailable, round);
+  if (!watched.watches.Follow(*machine, ExpiryDateOf(context, group), round))
+    return EndAll(group, WatchEnd::kUnavailable, round);
   round.pages_left = kSweptPagesAtOnce;
   round.bytes_left = std::max(round.bytes_left, limits_.max_evaluated_bytes / 2 + 1);
   if (!watched.watches.Sweep(*machine, round)) return EndAll(group, WatchEnd::kUnavailable, round);
-  if (watched.watches.is_behind() || watched.watches.is_sweeping()) changed_.insert(group);
+  if (watched.watches.is_behind() || watched.watches.has_expiries() ||
+      watched.watches.is_sweeping())
+    changed_.insert(group);
   runnable_.insert(watched.waiting.begin(), watched.waiting.end());
   watched.waiting.clear();
 }
@@ -270,7 +282,7 @@ void WatchHub::EndAll(GroupId group, WatchEnd why, WatchRound& round) {
 
 void WatchHub::Tick(const Context& context, WatchRound& round) {
   const MonoTime now = context.now.mono;
-  tick_at_ = now + context.options.election_timeout_min;
+  tick_at_ = now + std::min(context.options.election_timeout_min, kMaxTickInterval);
   const bool reports_progress = now >= progress_at_;
   if (reports_progress) progress_at_ = now + limits_.watch_progress_every;
   for (auto& [group, watched] : namespaces_) {

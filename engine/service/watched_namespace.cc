@@ -90,8 +90,21 @@ absl::StatusOr<history::ChangePage> WatchedNamespace::Read(
   return feed_.Read(query);
 }
 
-bool WatchedNamespace::Follow(const StateMachine& machine, WatchRound& round) {
+bool WatchedNamespace::Follow(const StateMachine& machine, std::uint64_t date_ms,
+                              WatchRound& round) {
+  const bool is_eventual = machine.mode().mode == Mode::kEventual;
+  const bool is_new = source_ != SourceOf(machine);
+  date_ms_ = is_eventual ? std::max({date_ms, machine.expired_before(), is_new ? 0 : date_ms_}) : 0;
+  if (is_new) feed_.SkipExpiries(date_ms_);
   FollowSource(machine, round);
+  // One page at a time, so that expiries do not push undelivered changes out of the feed.
+  has_expiries_ = date_ms_ != 0;
+  if (has_expiries_ && head_ - next_ < static_cast<std::int64_t>(round.page.rows)) {
+    const absl::StatusOr<bool> found = feed_.AppendExpiries(machine.stored(), date_ms_, round.page);
+    if (!found.ok()) return false;
+    has_expiries_ = *found;
+    FollowSource(machine, round);
+  }
   for (; is_behind() && !round.is_spent(); --round.pages_left) {
     if (!Dispatch(machine, synced_, next_, head_, round).ok()) return false;
   }
@@ -288,9 +301,7 @@ bool WatchedNamespace::Step(Watcher& watcher, const StateMachine& machine, Watch
 bool WatchedNamespace::ListRows(Watcher& watcher, const StateMachine& machine, WatchRound& round) {
   round.pages_left -= std::min<std::size_t>(round.pages_left, 1);
   const std::string from = watcher.list_from.value_or("");
-  // In a strong era only the log decides that a key has expired.
-  const std::uint64_t date_ms = standing_.mode == Mode::kEventual ? round.date_ms : 0;
-  auto page = history::ReadRows(machine.stored(), {from, watcher.spec.end}, date_ms, round.page);
+  auto page = history::ReadRows(machine.stored(), {from, watcher.spec.end}, date_ms_, round.page);
   if (!page.ok()) return false;
   WatchMessage rows = Message(MessageKind::kRows, &watcher);
   rows.changes = std::move(page->rows);

@@ -21,7 +21,6 @@ struct WatchRound {
   MapLimit page;
   std::size_t pages_left = 0;
   std::size_t bytes_left = 0;
-  std::uint64_t date_ms = 0;
   absl::btree_set<StreamId> touched = {};
 
   bool is_spent() const { return pages_left == 0 || bytes_left == 0; }
@@ -36,10 +35,13 @@ class WatchedNamespace {
 
   history::Feed& feed() { return feed_; }
   // Moves the shared cursor. `Start` and `CatchUp` require `IsFollowing`. false: the state store cannot be read.
-  bool Follow(const StateMachine& machine, WatchRound& round);
+  // `date_ms`: by which reads hide expired keys in an eventual era.
+  bool Follow(const StateMachine& machine, std::uint64_t date_ms, WatchRound& round);
   // Whether the state is the one that `Follow` has seen.
   bool IsFollowing(const StateMachine& machine) const;
   bool is_behind() const { return next_ <= head_; }
+  // Whether `Follow` may have left expired keys unreported.
+  bool has_expiries() const { return has_expiries_; }
   // Moves the sweep's cursor. Requires: after `Follow`. false as above.
   bool Sweep(const StateMachine& machine, WatchRound& round);
   bool is_sweeping() const { return !swept_.empty() || !queued_.empty(); }
@@ -83,7 +85,10 @@ class WatchedNamespace {
   // Of the source. Positions of different sources have nothing to do with each other.
   std::string source_;
   bool has_history_ = false;
+  bool has_expiries_ = false;
   Standing standing_;
+  std::uint64_t date_ms_ =
+      0;  // 0 in a strong era, where only the log decides that a key has expired
   std::int64_t oldest_ = 0;
   std::int64_t head_ = 0;
   std::int64_t next_ = 1;  // the shared cursor

@@ -294,14 +294,15 @@ void WatchCheck::OnDrained(const Context& context, const WatchedState& state) co
                 [] { return std::string("a progress request is never answered"); });
 }
 
-// An expired row may be missing, but none may outlast its removal.
+// An expired row may be missing, but none may outlast its removal, or stay long after reads have hidden it.
 void WatchCheck::CheckView(const Context& context, const Watch& watch, const WatchedState& state) {
   if (!watch.view || !HasFullView(watch.spec)) return;
   std::optional<std::string> differs;
   for (const auto& [key, row] : *watch.view) {
     const auto stored = state.rows.find(key);
     if (stored == state.rows.end() ||
-        stored->second != ModelRow{row.value, row.version, row.expiry_ms})
+        stored->second != ModelRow{row.value, row.version, row.expiry_ms} ||
+        (row.expiry_ms != 0 && row.expiry_ms <= state.overdue_ms))
       differs = key;
   }
   for (const auto& [key, row] : state.rows) {

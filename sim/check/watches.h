@@ -30,6 +30,8 @@ struct WatchedState {
   bool is_current = false;    // it has applied all that is committed
   ModelRows rows = {};        // also those that have expired and are not removed yet
   std::uint64_t date_ms = 0;  // no later time was used to leave out expired rows
+  std::uint64_t overdue_ms =
+      0;  // reads have hidden the rows that expired by then for half a second
 };
 
 class WatchCheck {

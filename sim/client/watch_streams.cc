@@ -125,6 +125,7 @@ void WatchStreams::Iterate(MonoTime now) {
   if (hub_.HasWork()) return;
   for (auto& one : streams_) {
     CheckHasLeader(one.second, now);
+    NoteReadTime(one.second, now);
     CheckDrained(one.second, now);
   }
 }
@@ -172,6 +173,19 @@ void WatchStreams::CheckHasLeader(Stream& stream, MonoTime now) {
                                        shared_.config.cluster.options);
 }
 
+void WatchStreams::NoteReadTime(Stream& stream, MonoTime now) const {
+  constexpr Duration kExpiryReportedWithin = Milliseconds(500);
+  const Era* const era = host_->replica().era(stream.group);
+  if (era == nullptr || era->is_fenced()) {
+    stream.read_time_ms = stream.overdue_ms = 0;
+  } else if (now >= stream.read_time_at + kExpiryReportedWithin) {
+    stream.overdue_ms =
+        std::exchange(stream.read_time_ms, host_->replica().clock().ReadTimeAt(now));
+    stream.read_time_at = now;
+    stream.drained_at.reset();
+  }
+}
+
 void WatchStreams::CheckDrained(Stream& stream, MonoTime now) {
   const Raft* const raft = host_->replica().group(stream.group);
   const StateMachine* const machine = host_->machine(stream.group);
@@ -194,7 +208,8 @@ void WatchStreams::CheckDrained(Stream& stream, MonoTime now) {
       .revision = machine->history() == nullptr ? 0 : history::Signed(machine->revision()),
       .is_current = is_current,
       .rows = *std::move(rows),
-      .date_ms = std::max(machine->stored().meta.expired_before, is_eventual ? date_ms_ : 0)};
+      .date_ms = std::max(machine->stored().meta.expired_before, is_eventual ? date_ms_ : 0),
+      .overdue_ms = is_eventual ? stream.overdue_ms : 0};
   stream.reader->watches.at(stream.group).OnDrained(ContextOf(stream), state);
 }
 

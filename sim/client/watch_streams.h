@@ -48,6 +48,10 @@ class WatchStreams {
     std::optional<MonoTime> leaderless_since = {};
     bool may_have_message = false;
     std::optional<Digest> drained_at = {};  // the node's state, if nothing has happened since
+    // The time by which reads hide expired keys: as last sampled, and as sampled before that.
+    MonoTime read_time_at = {};
+    std::uint64_t read_time_ms = 0;
+    std::uint64_t overdue_ms = 0;
   };
 
   Stream& Open(Reader& reader, GroupId group);
@@ -55,6 +59,7 @@ class WatchStreams {
   // Returns whether the stream has ended.
   bool TakeMessages(Stream& stream);
   void CheckHasLeader(Stream& stream, MonoTime now);
+  void NoteReadTime(Stream& stream, MonoTime now) const;
   void CheckDrained(Stream& stream, MonoTime now);
 
   Shared& shared_;

@@ -93,6 +93,19 @@ class WatchTest(unittest.TestCase):
             self.assertEqual([event[1] for event in rows['events']], [b'a\xffmissed', b'a\xffold', b'a\xff\xff'])
             self.assertEqual((reset['token'], bool(synced['token'])), (b'', True))
 
+    def test_an_eventual_expiry_is_reported_once_while_a_member_is_down(self):
+        self.start(3)
+        self.client.retry('NS.CREATE', 'cache', 'eventual')
+        writer = self.enterContext(self.cluster.client(1, 'cache'))
+        watcher = self.watch('k', namespace='cache')
+        writer.retry('SET', 'verified', 1, 'PX', 1)
+        self.cluster.kill(3)  # so the expired row is never removed
+        self.assertEqual(writer('SET', 'k', 1, 'PX', 700), 'OK')
+        self.assertEqual([next_message(watcher)['events'][0][:2] for _ in range(2)], [(b'put', b'k'), (b'delete', b'k')])
+        self.assertIsNone(writer('GET', 'k'))
+        writer.pipeline([('DEL', 'k'), ('SET', 'k2', 2)])
+        self.assertEqual(next_message(watcher)['events'][0][:2], (b'put', b'k2'))
+
     def test_bad_arguments_a_dropped_namespace_and_shutdown(self):
         self.start()
         for words, error in ((['a', 'ROW'], 'ERR syntax'), (['a', 'RESUME'], 'ERR syntax'), (['a', 'RESUME', 'xy'], 'ERR invalid token'),
