@@ -393,9 +393,8 @@ void Node::TakeFromClients() {
   for (const Input& input : std::exchange(context_.inputs, {})) Feed(input);
   now_ = ReadClocks();  // TTLs, and how old an answer may be, count from here
   std::vector<ClientRequest> requests = service_.TakeRequests(now_);
-  const RoundRunner::Rounds rounds = round_runner_.Serve(service_.TakeRounds());
-  if (!rounds.empty()) {
-    for (const auto& round : rounds) service_.OnRoundRun(*round);
+  if (const auto round = round_runner_.Serve(service_.TakeRound(now_))) {
+    service_.OnRoundRun(*round, now_.mono);
     for (ClientRequest& request : service_.TakeRequests(now_))
       requests.push_back(std::move(request));
   }

@@ -15,37 +15,40 @@ RoundRunner::~RoundRunner() {
   thread_.join();
 }
 
-RoundRunner::Rounds RoundRunner::Serve(Rounds added) {
-  unreturned_ += added.size();
-  if (unreturned_ == 0) return {};
+std::shared_ptr<service::Round> RoundRunner::Serve(std::shared_ptr<service::Round> added) {
+  if (added == nullptr && round_ == nullptr) return nullptr;
   std::unique_lock lock(mutex_);
-  const bool lends = std::exchange(wants_loan_, false) || (queued_.empty() && !added.empty());
-  for (std::shared_ptr<service::Round>& round : added) queued_.push_back(std::move(round));
+  const bool lends = std::exchange(wants_loan_, false) || added != nullptr;
+  if (added != nullptr) {
+    REQUIRE(round_ == nullptr);
+    round_ = std::move(added);
+    unfinished_ = round_.get();
+  }
   if (lends) {
     is_lent_ = true;
     lent_until_ = Clock::now() + kLoan;
     for_thread_.notify_one();
-    for_loop_.wait_until(lock, lent_until_, [this] { return queued_.empty(); });
+    for_loop_.wait_until(lock, lent_until_, [this] { return unfinished_ == nullptr; });
     is_lent_ = false;
   }
-  unreturned_ -= finished_.size();
-  return std::exchange(finished_, {});
+  if (unfinished_ == nullptr) return std::exchange(round_, nullptr);
+  round_->BeforeHostSteps();
+  return nullptr;
 }
 
 void RoundRunner::Work() {
   std::unique_lock lock(mutex_);
   while (true) {
-    for_thread_.wait(lock, [this] { return is_stopping_ || !queued_.empty(); });
+    for_thread_.wait(lock, [this] { return is_stopping_ || unfinished_ != nullptr; });
     if (is_stopping_) return;
-    service::Round& round = *queued_.front();
+    service::Round& round = *unfinished_;
     lock.unlock();
     round_started_ = Clock::now();
     round.Run(*this);
     lock.lock();
-    finished_.push_back(std::move(queued_.front()));
-    queued_.pop_front();
+    unfinished_ = nullptr;
     if (!is_lent_) WakeLoop();
-    if (queued_.empty()) for_loop_.notify_one();
+    for_loop_.notify_one();
   }
 }
 

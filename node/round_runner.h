@@ -7,11 +7,9 @@
 #pragma once
 #include <chrono>
 #include <condition_variable>
-#include <deque>
 #include <memory>
 #include <mutex>
 #include <thread>
-#include <vector>
 
 #include "engine/service/procedure.h"
 
@@ -19,8 +17,6 @@ namespace quorate {
 
 class RoundRunner final : private service::RoundEnvironment {
  public:
-  using Rounds = std::vector<std::shared_ptr<service::Round>>;
-
   // `wake_fd`: an eventfd of the event loop.
   explicit RoundRunner(int wake_fd) : wake_fd_(wake_fd) {}
   // Waits for the procedure that is running.
@@ -28,28 +24,29 @@ class RoundRunner final : private service::RoundEnvironment {
   RoundRunner(const RoundRunner&) = delete;
   RoundRunner& operator=(const RoundRunner&) = delete;
 
-  // Queues the new rounds, lends the engine if it is needed, and returns the rounds that have run.
-  Rounds Serve(Rounds added);
+  // Starts `added`, if there is one, and lends the engine if it is needed. Returns the round once it has run.
+  // Requires: a round is added only after the one before was returned.
+  std::shared_ptr<service::Round> Serve(std::shared_ptr<service::Round> added);
 
  private:
   using Clock = std::chrono::steady_clock;
   static constexpr auto kLoan = std::chrono::milliseconds(1);
-  static constexpr auto kSlowRound = std::chrono::milliseconds(10);
 
   void Work();
   void WakeLoop() const;
   bool LockHost() override;
   void UnlockHost() override { mutex_.unlock(); }
-  bool IsSlow() override { return Clock::now() - round_started_ > kSlowRound; }
+  Duration Elapsed() override {
+    return {std::chrono::nanoseconds(Clock::now() - round_started_).count()};
+  }
 
   const int wake_fd_;
-  std::size_t unreturned_ = 0;       // only for the event loop
-  Clock::time_point round_started_;  // only for the thread
+  std::shared_ptr<service::Round> round_;  // only for the event loop
+  Clock::time_point round_started_;        // only for the thread
   std::mutex mutex_;
   std::condition_variable for_thread_;
   std::condition_variable for_loop_;
-  std::deque<std::shared_ptr<service::Round>> queued_;  // the first one may be running
-  Rounds finished_;
+  service::Round* unfinished_ = nullptr;
   Clock::time_point lent_until_;
   bool is_lent_ = false;
   bool wants_loan_ = false;

@@ -97,6 +97,7 @@ sim_sources = [
   'check/membership.cc',
   'check/messages.cc',
   'check/over_budget.cc',
+  'check/procedures.cc',
   'check/request_results.cc',
   'check/resources.cc',
   'check/rounds.cc',

@@ -280,12 +280,13 @@ bool Connection::TryStartProcedure(const Context& context, SharedParts& parts, S
   returned_values_ += slot.values_returned = 1;
   queuing_in_ = slot.scope;
   const GroupId group = slot.scope.group;
-  parts.procedures.Add(slot.scope, {.ticket = {id_, next_},
-                                    .procedure = std::get<RunProcedure>(slot.request).procedure,
-                                    .compares = std::move(slot.compares),
-                                    .token = TokenOf(group),
-                                    .since = context.now.mono,
-                                    .acknowledged = context.acknowledged.Of(group)});
+  parts.procedures.Add(slot.scope,
+                       {.ticket = {id_, next_},
+                        .procedure = std::get<RunProcedure>(slot.request).procedure,
+                        .compares = std::move(slot.compares),
+                        .since = context.now.mono,
+                        .acknowledged = context.acknowledged.Of(group)},
+                       TokenOf(group));
   return true;
 }
 

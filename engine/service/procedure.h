@@ -1,7 +1,7 @@
 // engine/service/procedure.h — code of a protocol adapter, such as a script, that runs as one atomic request.
 //
 // Model: a procedure reads and writes a `Workspace`. Only its effects are replicated: a transaction that compares what
-//   it has read, and then writes. If a compare fails, it runs again (procedures.h).
+//   it has read, and then writes. If a compare fails, it runs again (procedure_queue.h).
 //   A *round* is a list of procedures that run one after the other in one workspace, and commit together.
 // Threads: the driver may run a round on any thread. It touches the node's state only through `RoundEnvironment`.
 #pragma once
@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "engine/service/key_locks.h"
@@ -34,18 +35,32 @@ class Round {
   struct Member {
     std::shared_ptr<Procedure> procedure;
     OwnedTxn compares;  // the procedure runs only if they hold
+    bool may_be_preempted = true;
     bool has_run = false;
+    Footprint used = {};
   };
 
+  // No further procedure starts after this time.
+  static constexpr Duration kSharedTime = Milliseconds(10);
+  // After this time one that is running is preempted, if it may be.
+  static constexpr Duration kTimeSlice = Milliseconds(25);
+
   // `max_bytes`: no further procedure starts once rows and replies have reached this size.
-  Round(std::uint64_t id, std::vector<Member> members, Workspace workspace, std::size_t max_bytes)
+  Round(std::uint64_t id, std::vector<Member> members, Workspace workspace, std::size_t max_bytes,
+        bool needs_pin)
       : id_(id),
         members_(std::move(members)),
         workspace_(std::move(workspace)),
-        max_bytes_(max_bytes) {}
+        max_bytes_(max_bytes),
+        needs_pin_(needs_pin) {}
 
   // Runs the first members, at least one, and forgets the others.
   void Run(RoundEnvironment& environment);
+  // The driver calls this before it steps the host, unless the round has run by then. The host must not be locked.
+  void BeforeHostSteps() {
+    if (std::exchange(needs_pin_, false)) workspace_.view().Pin();
+  }
+  void Unpin() { workspace_.view().Unpin(); }
 
   std::uint64_t id() const { return id_; }
   const std::vector<Member>& members() const { return members_; }
@@ -56,6 +71,7 @@ class Round {
   std::vector<Member> members_;
   Workspace workspace_;
   const std::size_t max_bytes_;
+  bool needs_pin_;
 };
 
 }  // namespace quorate::service

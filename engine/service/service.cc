@@ -118,6 +118,14 @@ std::vector<ClientRequest> Service::TakeRequests(Now now) {
   return engine_.TakeRequests();
 }
 
+std::shared_ptr<Round> Service::TakeRound(Now now) {
+  if (parts_.procedures.empty()) return nullptr;
+  const Context context = ContextAt(now);
+  std::shared_ptr<Round> round = parts_.procedures.TakeRound(context, parts_.reads, parts_.writes);
+  parts_.reads.Flush(context);
+  return round;
+}
+
 void Service::Advance(Now now) {
   const Context context = ContextAt(now);
   for (const auto& [sender, outcome] : outcomes_) OnOutcome(context, sender, outcome);
@@ -196,7 +204,7 @@ void Service::OnWakeup(const Context& context, const Sender& sender) {
 }
 
 void Service::Finish(Ticket ticket, Result&& result) {
-  if (ticket.connection == Procedures::kConnection)
+  if (ticket.connection == kProcedureConnection)
     return parts_.procedures.OnResult(ticket.number, std::move(result));
   Tracked* const tracked = Find(ticket.connection);
   if (tracked == nullptr) return;
@@ -213,7 +221,7 @@ void Service::Finish(Ticket ticket, Result&& result) {
 }
 
 void Service::Defer(Ticket ticket) {
-  if (ticket.connection == Procedures::kConnection)
+  if (ticket.connection == kProcedureConnection)
     return parts_.procedures.OnResult(ticket.number, std::nullopt);
   Tracked* const tracked = Find(ticket.connection);
   if (tracked == nullptr) return;

@@ -4,7 +4,7 @@
 //   order, batching, tokens, watches, retries across a mode switch and backpressure. It is pure, like the rest of the engine,
 //   so the simulator runs it too. In each event-loop iteration the driver
 //     1. lets adapters `Submit`, and feeds `TakeRequests` to the host;
-//        If there are rounds of procedures, it runs them (`TakeRounds`, `OnRoundRun`), now or later;
+//        In between it starts to run the round of `TakeRound`, if there is one, and later calls `OnRoundRun`;
 //     2. runs the host, which answers through `ClientsPort`;
 //     3. calls `Advance`, and lets adapters take the results of the connections that `TakeReady` names.
 //   A client that reads slowly is an adapter that does not take results: its connection fills, and its reads are deferred.
@@ -69,8 +69,8 @@ class Service final : public ClientsPort, private ResultSink {
 
   // ---- for the driver
   std::vector<ClientRequest> TakeRequests(Now now);
-  std::vector<std::shared_ptr<Round>> TakeRounds() { return parts_.procedures.TakeRounds(); }
-  void OnRoundRun(const Round& round) { parts_.procedures.OnRoundRun(round); }
+  std::shared_ptr<Round> TakeRound(Now now);
+  void OnRoundRun(const Round& round, MonoTime now) { parts_.procedures.OnRoundRun(round, now); }
   void Advance(Now now);
   // Whether `TakeRequests`, `Advance` or `TakeReady` has something to do now.
   bool HasWork() const {

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/host.h"
-
 namespace quorate::service {
 namespace {
 
@@ -20,34 +18,16 @@ bool IsBelowBound(std::string_view key, std::string_view bound) {
   return bound.empty() || key < bound;
 }
 
-// A get or a range. A range ends its page after many absent rows, but only in an eventual era, so a strong one is
-// not read while it has many tombstones left.
-absl::StatusOr<OpResult> ReadMachine(const StateMachine& machine, const TxnOp& op,
-                                     const TxnContext& context) {
-  const bool is_eventual = machine.mode().mode == Mode::kEventual;
-  const auto* const range = std::get_if<RangeOp>(&op);
-  const std::uint64_t tombstones = machine.stored().meta.row_count - machine.size().rows;
-  if (range != nullptr && !is_eventual && tombstones > context.sizes.max_batch_operations)
-    return absl::ResourceExhaustedError("too many tombstones");
-  absl::StatusOr<TxnResult> result = machine.Answer(
-      Txn{.compares = {}, .then = {op}, .otherwise = {}}, is_eventual ? context.clock.now_ms : 0);
-  if (!result.ok()) return result.status();
-  if (result->status == ReplyStatus::kTooBig)
-    return absl::ResourceExhaustedError("the key is too long");
-  return std::move(result->results.front());
-}
-
 }  // namespace
 
 Workspace::Workspace(const Host& host, GroupId group, const TxnClock& clock, const KvLimits& limits)
-    : host_(&host),
-      group_(group),
-      context_(ContextOf(clock, kWritten, limits.txn_sizes(), limits)) {}
+    : view_(host, group), context_(ContextOf(clock, kWritten, limits.txn_sizes(), limits)) {}
 
 // ---- running -------------------------------------------------------------------------------------------
 
 TxnResult Workspace::Execute(const Txn& txn) {
   TxnEffect effect;
+  CheckTime();
   if (has_failed() || Summarize(txn).Exceeds(context_.sizes) ||
       !Evaluate(txn, context_, *this, effect).ok())
     return {.status = ReplyStatus::kTooBig};
@@ -55,8 +35,26 @@ TxnResult Workspace::Execute(const Txn& txn) {
     if (write.given) write.computed = std::string(*write.given);
     SetWritten(key, Content{std::move(write.computed), write.expiry_ms});
   }
-  is_too_big_ |= written_bytes_ > context_.sizes.max_batch_bytes;
+  const auto is_count = [](const TxnOp& op) { return std::holds_alternative<CountOp>(op); };
+  used_.covers_all_keys |= std::ranges::any_of(txn.then, is_count);
+  has_counted_ |= std::ranges::any_of(txn.then, is_count);
+  // A commit compares the count by visiting every row.
+  const bool is_count_too_big = has_counted_ && written_bytes_ > 0 &&
+                                view_.meta().row_count > context_.sizes.max_batch_operations;
+  if (written_bytes_ > context_.sizes.max_batch_bytes || is_count_too_big) Fail(Fault::kTooBig);
   return std::move(effect.result);
+}
+
+std::optional<Duration> Workspace::TimeLeft() const {
+  return deadline_ ? std::optional(*deadline_ - environment_->Elapsed()) : std::nullopt;
+}
+
+void Workspace::CheckTime() {
+  if (TimeLeft().value_or(Duration()) < Duration()) Preempt();
+}
+
+std::uint64_t Workspace::StoredKeys() const {
+  return view_.meta().size.rows + static_cast<std::uint64_t>(added_keys_);
 }
 
 // Every operation looks its key up before it writes it.
@@ -68,12 +66,21 @@ void Workspace::SetWritten(std::string_view key, std::optional<Content> written)
   const auto row = rows_.find(key);
   REQUIRE(row != rows_.end());
   written_bytes_ = written_bytes_ + bytes_of(written) - bytes_of(row->second.written);
+  added_keys_ -= row->second.content().value ? 1 : 0;
   undo_.try_emplace(row->first, std::exchange(row->second.written, std::move(written)));
+  added_keys_ += row->second.content().value ? 1 : 0;
 }
 
 void Workspace::Rollback() {
   for (auto& [key, written] : std::exchange(undo_, {})) SetWritten(key, std::move(written));
   undo_.clear();
+}
+
+Footprint Workspace::Checkpoint() {
+  used_.writes = !undo_.empty();
+  undo_.clear();
+  ++procedure_;
+  return std::exchange(used_, {});
 }
 
 absl::StatusOr<TxnRow> Workspace::Find(std::string_view key) {
@@ -84,7 +91,9 @@ absl::StatusOr<TxnRow> Workspace::Find(std::string_view key) {
     if (!got) return absl::UnavailableError("the workspace has failed");
     row = &AddRow(key, {std::move(got->value), got->expiry_ms}, got->version);
   }
-  row->is_used = true;
+  used_.covers_all_keys |= used_.keys.size() == KeyClaims::kMaxKeys;
+  if (std::exchange(row->used_by, procedure_) != procedure_ && !used_.covers_all_keys)
+    used_.keys.push_back(Crc32c(key));
   const Content& content = row->content();
   if (!content.value) return TxnRow{};
   return TxnRow{*content.value, row->written ? kWritten : row->version, content.expiry_ms};
@@ -98,6 +107,7 @@ absl::StatusOr<std::optional<std::string_view>> Workspace::FirstKey(std::string_
 }
 
 std::optional<std::string_view> Workspace::KeyFrom(std::string_view from, std::string_view to) {
+  used_.covers_all_keys = true;
   for (std::string next(from); IsBelowBound(next, to);) {
     std::optional<std::string> end = CoverFrom(next, to);
     if (!end) break;
@@ -139,29 +149,22 @@ Workspace::Row& Workspace::AddRow(std::string_view key, Content stored, const Ve
 
 std::optional<OpResult> Workspace::ReadReplica(const TxnOp& op) {
   const SizeLimits& sizes = context_.sizes;
-  is_too_big_ |= rows_.size() + ranges_.size() >= sizes.max_batch_operations ||
-                 copied_bytes_ > MaxCopiedBytes(sizes);
-  if (has_failed()) return std::nullopt;
-  has_read_replica_ = true;
-  is_unreadable_ = !environment_->LockHost();
-  if (is_unreadable_) return std::nullopt;
-  const StateMachine* const machine = host_->machine(group_);
-  absl::StatusOr<OpResult> result = absl::UnavailableError("no replica");
-  if (machine != nullptr) result = ReadMachine(*machine, op, context_);
-  environment_->UnlockHost();
-  is_too_big_ = result.status().code() == absl::StatusCode::kResourceExhausted;
-  is_unreadable_ = !result.ok() && !is_too_big_;
-  if (!result.ok()) return std::nullopt;
-  return *std::move(result);
+  if (rows_.size() + ranges_.size() >= sizes.max_batch_operations ||
+      copied_bytes_ > MaxCopiedBytes(sizes))
+    Fail(Fault::kTooBig);
+  CheckTime();
+  absl::StatusOr<OpResult> result;
+  if (!has_failed()) WithHost([&] { result = view_.Read(op, context_); });
+  if (result.ok()) return *std::move(result);
+  if (absl::IsResourceExhausted(result.status())) Fail(Fault::kTooBig);
+  Fail(absl::IsAborted(result.status()) ? Fault::kOutdated : Fault::kUnreadable);
+  return std::nullopt;
 }
 
 // ---- the commit ----------------------------------------------------------------------------------------
 
-void Workspace::Preload(const Txn& gets, std::vector<OpResult> rows) {
-  REQUIRE(gets.then.size() == rows.size());
-  for (std::size_t i = 0; i < rows.size(); ++i)
-    AddRow(std::get<GetOp>(gets.then[i]).key, {std::move(rows[i].value), rows[i].expiry_ms},
-           rows[i].version);
+bool Workspace::is_wide() const {
+  return has_counted_ || !ranges_.empty() || rows_.size() > KeyClaims::kMaxKeys;
 }
 
 bool Workspace::has_writes() const {
@@ -180,7 +183,7 @@ OwnedTxn Workspace::Compares() const {
   using Test = TxnCompare::Test;
   OwnedTxn compares;
   for (const auto& [key, row] : rows_) {
-    if (row.is_used) {
+    if (row.used_by != 0) {
       compares.AddCompare({.key = key,
                            .test = Test::kUnchanged,
                            .version = row.version,
@@ -196,6 +199,8 @@ OwnedTxn Workspace::Compares() const {
       keys += row->second.stored.value ? 1 : 0;
     compares.AddCompare({.key = from, .test = Test::kKeyCount, .value = to, .number = keys});
   }
+  if (has_counted_)
+    compares.AddCompare({.key = {}, .test = Test::kKeyCount, .number = view_.meta().size.rows});
   return compares;
 }
 
@@ -209,19 +214,9 @@ void Workspace::AddWrites(OwnedTxn& txn) const {
   }
 }
 
-OwnedTxn Workspace::Gets() const {
-  const SizeLimits& sizes = context_.sizes;
-  OwnedTxn gets;
-  if (!ranges_.empty() || rows_.size() > sizes.max_batch_operations / 4 ||
-      copied_bytes_ > sizes.max_batch_bytes / 4)
-    return gets;
-  for (const auto& one : rows_) gets.Add(GetOp{one.first});
-  return gets;
-}
-
 std::string Workspace::KeyChecksums() const {
   std::string checksums;
-  if (!ranges_.empty() || rows_.size() > KeyClaims::kMaxKeys) return checksums;
+  if (is_wide()) return checksums;
   for (const auto& one : rows_) Encoder(checksums).U32(Crc32c(one.first));
   return checksums;
 }

@@ -1,9 +1,9 @@
 // engine/service/workspace.h — a private copy of the rows that procedures use, and their writes.
 //
-// Model: a row is copied from this node's replica when it is first needed. The replica may be behind, and may change
-//   between two copies, so what a procedure sees counts only if `Compares` hold at some point in the log.
-// Limits: those of one transaction. Beyond them, or if the replica cannot be read, the workspace has failed, and every
-//   further transaction is kTooBig.
+// Model: a row is copied from a view of this node's replica when it is first needed. The replica may be behind, so writes
+//   count only if `Compares` hold at some point in the log.
+// Limits: those of one transaction. Beyond them, if the replica cannot be read, or if a procedure is preempted, the
+//   workspace has failed, and every further transaction is kTooBig.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -15,12 +15,11 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "absl/functional/function_ref.h"
 #include "engine/kv/owned_txn.h"
 #include "engine/kv/txn_evaluator.h"
-
-namespace quorate {
-class Host;
-}  // namespace quorate
+#include "engine/service/key_locks.h"
+#include "engine/service/replica_view.h"
 
 namespace quorate::service {
 
@@ -30,8 +29,8 @@ class RoundEnvironment {
   // The host may be read between these two calls. false: the node is stopping.
   virtual bool LockHost() = 0;
   virtual void UnlockHost() = 0;
-  // Whether the round has run so long that it should commit what it has.
-  virtual bool IsSlow() = 0;
+  // Since the round began to run.
+  virtual Duration Elapsed() = 0;
 };
 
 // For rounds that run on the host's own thread.
@@ -39,11 +38,13 @@ class InlineEnvironment : public RoundEnvironment {
  public:
   bool LockHost() override { return true; }
   void UnlockHost() override {}
-  bool IsSlow() override { return false; }
+  Duration Elapsed() override { return {}; }
 };
 
 class Workspace final : private TxnSource {
  public:
+  enum class Fault : std::uint8_t { kNone, kTooBig, kUnreadable, kOutdated, kPreempted };
+
   // The version of a row that an earlier transaction has written here.
   static constexpr Version kWritten{.era = std::numeric_limits<std::uint32_t>::max()};
 
@@ -51,35 +52,46 @@ class Workspace final : private TxnSource {
   Workspace(Workspace&&) = default;
 
   // ---- for procedures
-  // Requires: it has no count, lease or history request.
+  // Requires: it has no lease or history request.
   TxnResult Execute(const Txn& txn);
   // The first present key with from <= key < to (`to` empty: no upper bound). Valid as long as the workspace.
   std::optional<std::string_view> KeyFrom(std::string_view from, std::string_view to);
-  GroupId group() const { return group_; }
+  // Calls `act` while the event loop waits, unless the node is stopping.
+  void WithHost(absl::FunctionRef<void()> act) {
+    if (!environment_->LockHost()) return Fail(Fault::kUnreadable);
+    act();
+    environment_->UnlockHost();
+  }
+  GroupId group() const { return view_.group(); }
   // Time does not pass in a workspace.
   const TxnClock& clock() const { return context_.clock; }
   const SizeLimits& sizes() const { return context_.sizes; }
-  bool has_failed() const { return is_too_big_ || is_unreadable_; }
+  bool has_failed() const { return fault_ != Fault::kNone; }
+  // While others wait, a procedure gets only this much longer. nullopt: it may take its time.
+  std::optional<Duration> TimeLeft() const;
+  // It has used that time up, and will run again later.
+  void Preempt() { Fail(Fault::kPreempted); }
 
   // ---- for the round
   void Attach(RoundEnvironment& environment) { environment_ = &environment; }
+  void SetDeadline(std::optional<Duration> elapsed) { deadline_ = elapsed; }
   // Undoes the writes since the last checkpoint.
   void Rollback();
-  void Checkpoint() { undo_.clear(); }
+  // Returns the keys that were used since the last one.
+  Footprint Checkpoint();
   std::size_t held_bytes() const { return copied_bytes_ + written_bytes_; }
 
   // ---- for the commit
-  // Takes these rows instead of the replica's. `gets` is from `Gets`, and `rows` its results.
-  void Preload(const Txn& gets, std::vector<OpResult> rows);
-  bool is_too_big() const { return is_too_big_; }
-  bool has_read_replica() const { return has_read_replica_; }
+  ReplicaView& view() { return view_; }
+  const ReplicaView& view() const { return view_; }
+  Fault fault() const { return fault_; }
+  // Whether it has read a range or many keys.
+  bool is_wide() const;
   bool has_writes() const;
   bool sets_expiry() const;
   // They hold if the rows that were read are unchanged.
   OwnedTxn Compares() const;
   void AddWrites(OwnedTxn& txn) const;
-  // Of all rows; empty if there are many, or a range was read.
-  OwnedTxn Gets() const;
   // As `ClaimOp::keys`.
   std::string KeyChecksums() const;
 
@@ -91,7 +103,7 @@ class Workspace final : private TxnSource {
   struct Row {
     Content stored = {};
     Version version = {};
-    bool is_used = false;  // otherwise only its presence may have been seen
+    std::size_t used_by = 0;  // the last procedure, from 1; 0: only its presence may have been seen
     std::optional<Content> written = {};
 
     const Content& content() const { return written ? *written : stored; }
@@ -100,8 +112,10 @@ class Workspace final : private TxnSource {
   absl::StatusOr<TxnRow> Find(std::string_view key) override;
   absl::StatusOr<std::optional<std::string_view>> FirstKey(std::string_view from,
                                                            std::string_view to) override;
-  std::uint64_t StoredKeys() const override { UNREACHABLE("a procedure counts by listing"); }
+  std::uint64_t StoredKeys() const override;
 
+  void Fail(Fault fault) { fault_ = has_failed() ? fault_ : fault; }
+  void CheckTime();
   std::optional<OpResult> ReadReplica(const TxnOp& op);
   // No effect if the key is known.
   Row& AddRow(std::string_view key, Content stored, const Version& version);
@@ -109,8 +123,7 @@ class Workspace final : private TxnSource {
   std::optional<std::string> CoverFrom(std::string_view from, std::string_view to);
   void SetWritten(std::string_view key, std::optional<Content> written);
 
-  const Host* host_;
-  GroupId group_;
+  ReplicaView view_;
   TxnContext context_;
   RoundEnvironment* environment_ = nullptr;
   std::list<std::string> keys_;
@@ -120,9 +133,12 @@ class Workspace final : private TxnSource {
   absl::btree_map<std::string_view, std::optional<Content>> undo_;
   std::size_t copied_bytes_ = 0;
   std::size_t written_bytes_ = 0;
-  bool has_read_replica_ = false;
-  bool is_too_big_ = false;
-  bool is_unreadable_ = false;
+  std::int64_t added_keys_ = 0;
+  bool has_counted_ = false;
+  std::size_t procedure_ = 1;
+  Footprint used_;  // by it
+  std::optional<Duration> deadline_;
+  Fault fault_ = Fault::kNone;
 };
 
 }  // namespace quorate::service

@@ -56,19 +56,24 @@ PlannedStep PlanComputation(const CommandInfo& info, Words words) {
 }
 
 CommandProcedure::CommandProcedure(std::vector<PlannedStep> steps, Form form, RespVersion version,
-                                   std::size_t request_bytes)
-    : steps_(std::move(steps)), form_(form), version_(version), request_bytes_(request_bytes) {
+                                   std::size_t request_bytes, ProcedureCursors cursors)
+    : steps_(std::move(steps)),
+      form_(form),
+      version_(version),
+      request_bytes_(request_bytes),
+      cursors_(std::move(cursors)) {
   for (const PlannedStep& one : steps_) footprint_.Join(one.footprint);
 }
 
 service::Procedure::Verdict CommandProcedure::Run(service::Workspace& workspace) {
   reply_.clear();
-  Computation computation(workspace, reply_, version_);
+  Computation computation(workspace, cursors_, reply_, version_);
   if (form_ == Form::kArrayOfReplies) computation.reply().Array(steps_.size());
   for (const PlannedStep& one : steps_) {
     if (!computation.is_aborted()) one.step(computation);
     if (reply_.size() > computation.max_reply_bytes()) computation.AbortAsTooBig();
   }
+  cursors_.Share(workspace);
   if (!computation.is_aborted()) return Verdict::kKeepWrites;
   std::string().swap(reply_);
   computation.reply().Error(computation.error());

@@ -14,6 +14,7 @@
 #include "engine/service/procedure.h"
 #include "net/resp.h"
 #include "node/resp/data_commands.h"
+#include "node/resp/procedure_cursors.h"
 
 namespace quorate {
 
@@ -21,10 +22,12 @@ struct CommandInfo;
 
 class Computation {
  public:
-  Computation(service::Workspace& rows, std::string& out, RespVersion version)
-      : rows_(rows), out_(out), writer_(out, version) {}
+  Computation(service::Workspace& rows, ProcedureCursors& cursors, std::string& out,
+              RespVersion version)
+      : rows_(rows), cursors_(cursors), out_(out), writer_(out, version) {}
 
   service::Workspace& rows() const { return rows_; }
+  ProcedureCursors& cursors() const { return cursors_; }
   RespWriter& reply() { return writer_; }
   std::string& reply_bytes() const { return out_; }
   std::size_t max_reply_bytes() const { return kTxnReplyFactor * rows_.sizes().max_batch_bytes; }
@@ -46,6 +49,7 @@ class Computation {
   TxnResult Execute(const Txn& txn);
 
   service::Workspace& rows_;
+  ProcedureCursors& cursors_;
   std::string& out_;
   RespWriter writer_;
   std::string error_;
@@ -77,7 +81,7 @@ class CommandProcedure final : public service::Procedure {
   enum class Form : std::uint8_t { kOneReply, kArrayOfReplies };
 
   CommandProcedure(std::vector<PlannedStep> steps, Form form, RespVersion version,
-                   std::size_t request_bytes);
+                   std::size_t request_bytes, ProcedureCursors cursors);
 
   Verdict Run(service::Workspace& workspace) override;
   service::Footprint footprint() const override { return footprint_; }
@@ -92,6 +96,7 @@ class CommandProcedure final : public service::Procedure {
   const RespVersion version_;
   const std::size_t request_bytes_;
   service::Footprint footprint_;
+  ProcedureCursors cursors_;
   std::string reply_;
 };
 

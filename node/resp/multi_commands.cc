@@ -51,6 +51,10 @@ void Queue(Session& call, Words words, const auto& make) {
   call.Error(absl::StrCat("TOOBIG transaction too large: ", LimitsText(call.node())));
 }
 
+ProcedureCursors CursorsOf(Session& call) {
+  return {call.sessions().cursors, call.sessions().caches.cursors};
+}
+
 Duration ThreadTime() {
   timespec time{};
   clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
@@ -124,7 +128,7 @@ void RunStep(Session& call, PlannedStep step, Words words) {
   steps.push_back(std::move(step));
   call.Compute(std::make_shared<CommandProcedure>(
       std::move(steps), CommandProcedure::Form::kOneReply, call.state().version,
-      BytesOfArguments(words) + words.size() * sizeof(std::string)));
+      BytesOfArguments(words) + words.size() * sizeof(std::string), CursorsOf(call)));
 }
 
 void RunExec(Session& call, Words /*words*/) {
@@ -137,9 +141,10 @@ void RunExec(Session& call, Words /*words*/) {
   Multi multi = std::exchange(call.state().multi, {});
   if (std::any_of(multi.commands.begin(), multi.commands.end(),
                   [](const Multi::Queued& one) { return one.computation != nullptr; })) {
-    return call.Compute(std::make_shared<CommandProcedure>(
-        StepsOf(multi, call.node().settings.script_timeout),
-        CommandProcedure::Form::kArrayOfReplies, call.state().version, multi.bytes));
+    return call.Compute(
+        std::make_shared<CommandProcedure>(StepsOf(multi, call.node().settings.script_timeout),
+                                           CommandProcedure::Form::kArrayOfReplies,
+                                           call.state().version, multi.bytes, CursorsOf(call)));
   }
   call.Ask(service::Execute{.txn = std::move(multi.draft.txn), .uses_watches = true},
            [commands = std::move(multi.commands)](const service::Result& result, ValueWriter& out) {

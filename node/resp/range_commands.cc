@@ -45,6 +45,9 @@ struct ScanWords {
   }
 };
 
+constexpr const char* kUnknownCursor =
+    "ERR invalid cursor: it has expired or belongs to another namespace; restart the scan with "
+    "cursor 0";
 constexpr const char* kLongPattern = "ERR pattern too long: the limit is 4096 bytes";
 
 ScanWords ParseScan(Words words) {
@@ -138,23 +141,25 @@ void SampleKey(Session& call, std::string from, std::optional<std::string> best,
       });
 }
 
-// In a procedure. With an error the list is empty.
-std::vector<std::string_view> MatchingKeys(Computation& call, const ScanWords& scan,
-                                           std::size_t max_count = SIZE_MAX) {
+// In a procedure: looks at `max_count` keys from `from` on. With an error the page is empty.
+ScanPage ComputePage(Computation& call, const ScanWords& scan, std::string_view from = {},
+                     std::uint64_t max_count = UINT64_MAX) {
   constexpr std::uint64_t kMaxComparisons = 100 * kMostComparisons;
   const KeySpan range = scan.Candidates();
-  std::vector<std::string_view> keys;
+  ScanPage page;
   std::uint64_t comparisons = 0;
-  for (auto key = call.rows().KeyFrom(range.from, range.to); key && keys.size() < max_count;
-       key = call.rows().KeyFrom(std::string(*key) + '\0', range.to)) {
+  auto key = call.rows().KeyFrom(std::max<std::string_view>(range.from, from), range.to);
+  for (; key && max_count > 0; --max_count) {
     comparisons += scan.pattern.size() * key->size();
     if (comparisons > kMaxComparisons) {
       call.Abort("TOOBIG not applied: the pattern is too long for so many keys");
       return {};
     }
-    if (scan.wants_strings && MatchesGlob(scan.pattern, *key)) keys.push_back(*key);
+    if (scan.wants_strings && MatchesGlob(scan.pattern, *key)) page.keys.push_back(*key);
+    key = call.rows().KeyFrom(std::string(*key) + '\0', range.to);
   }
-  return keys;
+  if (key) page.next = *key;
+  return page;
 }
 
 }  // namespace
@@ -171,24 +176,28 @@ void RunRandomKey(Session& call, Words /*words*/) {
 
 void ComputeKeys(Computation& call, Words words) {
   if (words[1].size() > kMostPattern) return call.reply().Error(kLongPattern);
-  WriteKeys(MatchingKeys(call, {std::string(words[1])}), call.reply());
+  WriteKeys(ComputePage(call, {std::string(words[1])}).keys, call.reply());
 }
 
-// COUNT is only a hint, so the first page has all keys.
 void ComputeScan(Computation& call, Words words) {
   const ScanWords scan = ParseScan(words);
   if (scan.error != nullptr) return call.reply().Error(scan.error);
+  const auto from = static_cast<std::uint64_t>(ParseInteger(words[1]).value_or(0));
+  const std::optional<std::string> position =
+      from == 0 ? "" : call.cursors().PositionOf(call.rows(), from);
+  if (!position) return call.reply().Error(kUnknownCursor);
+  const ScanPage page = ComputePage(call, scan, *position, scan.count);
   call.reply().Array(2);
-  call.reply().Bulk("0");
-  WriteKeys(MatchingKeys(call, scan), call.reply());
+  call.reply().Bulk(std::to_string(page.next ? call.cursors().Issue(from, *page.next) : 0));
+  WriteKeys(page.keys, call.reply());
 }
 
 void ComputeDbsize(Computation& call, Words /*words*/) {
-  call.reply().Integer(std::ssize(MatchingKeys(call, {})));
+  call.reply().Integer(call.Run(CountOp{}).number);
 }
 
 void ComputeRandomKey(Computation& call, Words /*words*/) {
-  const std::vector<std::string_view> keys = MatchingKeys(call, {}, kRowsOfSample);
+  const std::vector<std::string_view> keys = ComputePage(call, {}, {}, kRowsOfSample).keys;
   if (keys.empty()) return call.reply().Null();
   call.reply().Bulk(keys[Mix(call.rows().clock().now_ms) % keys.size()]);
 }
@@ -211,19 +220,17 @@ void RunScan(Session& call, Words words) {
     const std::optional<SharedCache::Value> entry = call.AwaitValue(
         sessions.caches.cursors, ScanCursors::KeyOf(call.connection().scope().group, from));
     if (!entry) return;
-    if (*entry == nullptr)
-      return call.Error(
-          "ERR invalid cursor: it has expired or belongs to another namespace; restart the scan "
-          "with cursor 0");
+    if (*entry == nullptr) return call.Error(kUnknownCursor);
     range.from = std::max<std::string_view>(range.from, ScanCursors::PositionIn(**entry));
   }
   call.Ask(ReadOfPage(range, limit), [&sessions, scan, from](const service::Result& result,
                                                              ValueWriter& out) {
     const ScanPage page = PageOf(scan, api::OnlyResult(result));
     out.Array(2);
-    out.Bulk(std::to_string(
-        page.next ? sessions.cursors.Keep(sessions.caches.cursors, result.group, from, *page.next)
-                  : 0));
+    out.Bulk(std::to_string(page.next
+                                ? ScanCursors::Keep(sessions.caches.cursors, result.group, from,
+                                                    sessions.cursors.NextNumber(), *page.next)
+                                : 0));
     WriteKeys(page.keys, out);
   });
 }

@@ -3,8 +3,9 @@
 // Model: a cursor is a number, but a scan continues from a key, so the key is kept under that number in a cache that all
 //   nodes share. A scan has two entries: its last cursor, and the one before, in case the reply was lost.
 //   Numbers stay below 2^53, for clients whose numbers are floating-point.
-// Threads: one.
+// Threads: one, but for `NextNumber`.
 #pragma once
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -33,18 +34,20 @@ class ScanCursors {
     return entry.substr(sizeof(std::uint64_t));
   }
 
-  // Returns the cursor for the position `next`. `from`: the cursor that the client had sent.
-  std::uint64_t Keep(SharedCache& cache, GroupId group, std::uint64_t from, std::string_view next) {
+  std::uint64_t NextNumber() { return ++last_; }
+  // Lets `cursor` stand for the position `next`, and returns it. `from`: the cursor that the client had sent.
+  static std::uint64_t Keep(SharedCache& cache, GroupId group, std::uint64_t from,
+                            std::uint64_t cursor, std::string_view next) {
     const SharedCache::Value before = cache.Find(KeyOf(group, from));
     std::string entry;
     Encoder(entry).U64(from);
-    cache.Share(KeyOf(group, ++last_), std::make_shared<const std::string>(entry.append(next)),
+    cache.Share(KeyOf(group, cursor), std::make_shared<const std::string>(entry.append(next)),
                 before ? KeyOf(group, Decoder(*before).U64()) : "");
-    return last_;
+    return cursor;
   }
 
  private:
-  std::uint64_t last_;
+  std::atomic<std::uint64_t> last_;
 };
 
 }  // namespace quorate

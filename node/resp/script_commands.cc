@@ -30,7 +30,7 @@ class ScriptCommands final : public script::CommandRunner {
       : outer_(outer), write_error_(write_error) {}
 
   bool Run(Words words, std::string& reply) override {
-    Computation call(outer_.rows(), reply, RespVersion::k2);
+    Computation call(outer_.rows(), outer_.cursors(), reply, RespVersion::k2);
     const CommandInfo* const info = FindCommand(words[0]);
     if (const std::string error = WhyRefused(info, words); !error.empty()) {
       call.reply().Error(error);

@@ -49,7 +49,8 @@ bool SuitsEveryMode(const SubmittedRequest& submitted, const TxnShape& shape) {
     return false;
   if (request.kind == RequestForm::kWrite)
     return request.count == 1 || request.count == kQuorumOfCopies.value();
-  return request.level != ConnectionRequest::Level::kLinearizable && request.span_ns == 0;
+  return request.level != ConnectionRequest::Level::kLinearizable &&
+         (request.span_ns == 0 || request.is_procedure());
 }
 
 }  // namespace
@@ -61,7 +62,8 @@ ConnectionCheck::ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial
       eras_(eras),
       cluster_(std::move(cluster)),
       ledger_(verdicts, serial, eras),
-      results_(verdicts, serial, eras, ledger_, cluster_.kv) {}
+      results_(verdicts, serial, eras, ledger_, cluster_.kv),
+      procedures_(verdicts, cluster_.request_timeout, cluster_.election_timeout) {}
 
 void ConnectionCheck::OnSubmitted(std::uint32_t client, SubmittedRequest submitted) {
   std::deque<SubmittedRequest>& pending = connections_[client].pending;
@@ -80,6 +82,7 @@ void ConnectionCheck::OnSubmitted(std::uint32_t client, SubmittedRequest submitt
     is_retry = first->second.is_repeated = !is_new;
   }
   if (ShapeOf(txn).writes && !is_retry) ledger_.OnSubmitted(submitted.group, txn);
+  submitted.number = procedures_.OnSubmitted(submitted);
   pending.push_back(std::move(submitted));
 }
 
@@ -116,6 +119,10 @@ void ConnectionCheck::OnResult(Connection& connection, const service::Result& re
     submitted.is_below_version4 = first.is_below_version4;
     submitted.has_other_attempts = first.is_repeated;
   }
+  // A procedure may share the timeout of the request before it.
+  if (std::exchange(connection.was_last_done, result.is_done()))
+    procedures_.CheckNotStarved(submitted, result, now);
+  procedures_.OnResult(submitted, result, now);
   const RequestForm kind = submitted.request.kind;
   if (kind == RequestForm::kWait) return CheckWait(connection, submitted, result);
   if (kind == RequestForm::kUnwatch) {

@@ -3,7 +3,7 @@
 // Model: it is told what an adapter submits and takes, in order, and looks at nothing inside the service. Each result is
 //   given its serial point (request_results.h) and compared with the connection's earlier ones.
 // Reported ids: CONN-4 order · CONN-5 watches · CONN-8 waits for replicas · CONN-9 an error that the service has to hide ·
-//   CONN-10 buffer limits · CONN-11 a request that is never answered; and those of the two checkers that it owns.
+//   CONN-10 buffer limits · CONN-11 a request that is never answered; and those of the three checkers that it owns.
 // Cost: O(kRemembered) a result.
 #pragma once
 #include <cstddef>
@@ -17,6 +17,7 @@
 #include <string>
 #include <tuple>
 
+#include "sim/check/procedures.h"
 #include "sim/check/request_results.h"
 
 namespace quorate::sim {
@@ -32,6 +33,8 @@ class ConnectionCheck {
     service::Limits limits = {};
     // Whether the node's disk may hold the group's committed entry at that index.
     std::function<bool(NodeId, GroupId, Index)> holds = {};
+    Duration request_timeout = {};
+    Duration election_timeout = {};  // the longest
   };
   ConnectionCheck(Verdicts& verdicts, const SerialChecker& serial, const Eras& eras,
                   Cluster cluster);
@@ -64,6 +67,7 @@ class ConnectionCheck {
     std::deque<Finished> finished;
     std::map<std::string, Version> watched;
     bool has_failed_watch = false;
+    bool was_last_done = true;
   };
 
   void OnResult(Connection& connection, const service::Result& result, MonoTime now);
@@ -84,6 +88,7 @@ class ConnectionCheck {
   const Cluster cluster_;
   WriteLedger ledger_;
   ResultCheck results_;
+  ProcedureCheck procedures_;
   std::map<std::uint32_t, Connection> connections_;
   // The first attempt of each write with a request ID.
   struct FirstAttempt {

@@ -174,6 +174,10 @@ const char* IdOf(Check check) {
       return "CONN-10";
     case Check::kConnectionAnswered:
       return "CONN-11";
+    case Check::kProcedureServed:
+      return "CONN-12";
+    case Check::kProcedureTime:
+      return "CONN-13";
     case Check::kWatchEvents:
       return "WATCH-1";
     case Check::kWatchPosition:

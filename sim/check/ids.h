@@ -98,6 +98,8 @@ enum class Check : std::uint8_t {
   kNoNeedlessError,         // CONN-9
   kBufferedBytes,           // CONN-10
   kConnectionAnswered,      // CONN-11
+  kProcedureServed,         // CONN-12
+  kProcedureTime,           // CONN-13
   kWatchEvents,             // WATCH-1
   kWatchPosition,           // WATCH-2
   kWatchLevel,              // WATCH-3

@@ -232,6 +232,12 @@ const char* MeaningOf(Check check) {
     case Check::kBufferedBytes:
       return "the requests and results that a node buffers for a connection stay within its "
              "limits, however slowly the client reads";
+    case Check::kProcedureServed:
+      return "a quick procedure does not time out while its node completes other requests, unless "
+             "it writes keys that others write too";
+    case Check::kProcedureTime:
+      return "a procedure's time lies within its call and is that of its run; it reads nothing "
+             "that was written later, and no slow procedure holds back its commit";
     case Check::kConnectionAnswered:
       return "every request of an open connection gets exactly one result";
     case Check::kWatchEvents:
@@ -244,7 +250,8 @@ const char* MeaningOf(Check check) {
              "reason";
     case Check::kWatchLevel:
       return "once a stream is drained, its watches have every change that the node has applied, a "
-             "resetting watch's rows equal the node's, and every command is answered";
+             "resetting watch's rows equal the node's and lack those that have expired, and every "
+             "command is answered";
     case Check::kLeaderlessWatchEnds:
       return "a node that has no leader ends the streams that require one, within two election "
              "timeouts and the shortest one";

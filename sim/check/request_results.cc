@@ -90,7 +90,8 @@ std::optional<SerialPoint> ResultCheck::Locate(const SubmittedRequest& submitted
   const bool is_eventual =
       !result.outcome.token.empty() && eras_.IsKnown({submitted.group, token.era});
   const Mode mode = is_eventual ? Mode::kEventual : Mode::kStrong;
-  const bool needs_strong = request.level == RequestLevel::kLinearizable || request.span_ns > 0;
+  const bool needs_strong = request.level == RequestLevel::kLinearizable ||
+                            (request.span_ns > 0 && !request.is_procedure());
   Expect(Check::kResultOfModel,
          request.required_mode.value_or(mode) == mode && !(needs_strong && is_eventual), c,
          "it ran in a mode that it had excluded");

@@ -45,6 +45,8 @@ struct SubmittedRequest {
   std::optional<service::WriteId> id = {};
   bool is_below_version4 = false;
   bool has_other_attempts = false;
+  bool is_clock_verified = false;  // at its node, when it was submitted
+  std::uint64_t number = 0;        // from ProcedureCheck
 
   // Whether it may be answered from any state of a strong namespace.
   bool may_be_stale() const;

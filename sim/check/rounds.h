@@ -33,6 +33,11 @@ struct RoundRun {
   TxnClock clock;
   KvLimits limits;
   std::vector<Member> members = {};
+  // When it began: the node's cluster time, and what the cluster had committed.
+  std::uint64_t started_ms = 0;
+  Index committed = {};
+  std::optional<std::uint32_t> era = {};  // of the node's state, if that was strong
+  Duration took = {};
 };
 
 struct RoundEffect {

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "sim/client/txn_procedure.h"
-
 namespace quorate::sim {
 namespace {
 
@@ -24,7 +22,7 @@ service::Consistency ConsistencyOf(ConnectionRequest::Level level) {
   UNREACHABLE("closed list");
 }
 
-service::Request ServiceRequestOf(SubmittedRequest& submitted) {
+service::Request ServiceRequestOf(SubmittedRequest& submitted, SimulatedThread& thread) {
   const ConnectionRequest& request = submitted.request;
   const Txn txn = DecodedTxn(request.txn);
   const Duration span{request.span_ns};
@@ -53,7 +51,7 @@ service::Request ServiceRequestOf(SubmittedRequest& submitted) {
                               .shows_versions = true};
     case ConnectionRequest::Kind::kProcedure:
     case ConnectionRequest::Kind::kProcedureWatched: {
-      const auto procedure = std::make_shared<TxnProcedure>(request);
+      const auto procedure = std::make_shared<TxnProcedure>(request, thread);
       submitted.last_run = [procedure] {
         return std::pair(procedure->last_run().get(), procedure->place());
       };
@@ -183,6 +181,7 @@ std::int64_t Adapter::ReadsAt(const Link& link) {
 bool Adapter::HasWork() const {
   if (const std::optional<std::int64_t> at = streams_.NextRead(); at && *at <= shared_.now())
     return true;
+  if (running_ && running_->due <= shared_.now()) return true;
   return service_.HasWork() || std::any_of(links_.begin(), links_.end(), [this](const auto& one) {
            const Link& link = one.second;
            return (!link.unsubmitted.empty() && !service_.connection(link.id).is_full()) ||
@@ -194,6 +193,8 @@ bool Adapter::HasWork() const {
 std::optional<std::int64_t> Adapter::NextRead() const {
   std::optional<std::int64_t> next = streams_.NextRead();
   if (next && *next <= shared_.now()) next.reset();
+  if (running_ && running_->due > shared_.now())
+    next = std::min(next.value_or(running_->due), running_->due);
   for (const auto& [socket, link] : links_) {
     if (!link.may_have_result) continue;
     const std::int64_t at = ReadsAt(link);
@@ -206,7 +207,7 @@ std::optional<std::int64_t> Adapter::NextRead() const {
 
 std::vector<ClientRequest> Adapter::Iterate(Now now) {
   has_stepped_ = false;
-  RunRounds();
+  ContinueRound(now);
   Advance(now);
   streams_.Iterate(now.mono);
   for (auto next = links_.begin(); next != links_.end();) {
@@ -218,22 +219,43 @@ std::vector<ClientRequest> Adapter::Iterate(Now now) {
     if (link.socket->is_abandoned && link.is_idle()) Close(link.socket->id);
   }
   std::vector<ClientRequest> requests = service_.TakeRequests(now);
+  StartRound(now);
   CheckProgress();
   return requests;
 }
 
-// They were started in an earlier iteration, so the replica may have changed since.
-void Adapter::RunRounds() {
-  for (const std::shared_ptr<service::Round>& round : service_.TakeRounds()) {
-    service::InlineEnvironment environment;
-    round->Run(environment);
-    const auto run = std::make_shared<RoundRun>(
-        RoundRun{node_.value(), round->id(), round->workspace().clock(), limits_});
-    for (const service::Round::Member& member : round->members())
-      static_cast<TxnProcedure&>(*member.procedure).NoteRun(run, member);
-    shared_.WatchConnections([&](ConnectionCheck& check) { check.OnRoundRun(run); });
-    service_.OnRoundRun(*round);
+void Adapter::StartRound(Now now) {
+  std::shared_ptr<service::Round> round = service_.TakeRound(now);
+  if (round == nullptr) return;
+  round->BeforeHostSteps();
+  const GroupId group = round->workspace().group();
+  const auto run = std::make_shared<RoundRun>(
+      RoundRun{node_.value(), round->id(), round->workspace().clock(), limits_});
+  run->started_ms = ClusterTimeMs(now);
+  run->committed = shared_.serial.committed(group);
+  if (const ModeState& mode = host_->machine(group)->mode(); mode.mode == Mode::kStrong)
+    run->era = mode.era;
+  const Duration time = static_cast<TxnProcedure&>(*round->members().front().procedure).time();
+  const std::int64_t reads_at = shared_.now() + std::min(time, service::Round::kTimeSlice).ns;
+  running_ = {std::move(round), run, shared_.now(), reads_at};
+}
+
+// A round reads in a later iteration, so the replica may have changed since it began.
+void Adapter::ContinueRound(Now now) {
+  if (!running_ || running_->due > shared_.now()) return;
+  RunningRound& running = *running_;
+  if (!std::exchange(running.has_run, true)) {
+    thread_.elapsed = {};
+    running.round->Run(thread_);
+    running.run->took = thread_.elapsed;
+    running.due = running.started_at + thread_.elapsed.ns;
+    for (const service::Round::Member& member : running.round->members())
+      static_cast<TxnProcedure&>(*member.procedure).NoteRun(running.run, member);
+    shared_.WatchConnections([&](ConnectionCheck& check) { check.OnRoundRun(running.run); });
   }
+  if (running.due > shared_.now()) return;
+  service_.OnRoundRun(*running.round, now.mono);
+  running_.reset();
 }
 
 void Adapter::TakeResults(Link& link, Now now) {
@@ -306,7 +328,8 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
                              .earliest_ms = ClusterTimeMs(now),
                              .latest_ms = ClusterTimeMs(now),
                              .id = data.id,
-                             .is_below_version4 = version < kClusterVersion4};
+                             .is_below_version4 = version < kClusterVersion4,
+                             .is_clock_verified = host_->replica().clock().verified()};
   if (!data.recorded) {
     if (shared_.trace.textual())
       shared_.trace.Say(ClientName(socket.reader->client) + " submits to " + Render(submitted));
@@ -314,7 +337,7 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
   } else if (submitted.is_below_version4) {
     shared_.serial.OnUntraceable(shared_.recorder.at(*data.recorded));
   }
-  service_.Submit(link.id, ServiceRequestOf(submitted));
+  service_.Submit(link.id, ServiceRequestOf(submitted, thread_));
   link.pending.push_back({Pending::Kind::kData, submitted.request.kind});
   shared_.WatchConnections(
       [&](ConnectionCheck& check) { check.OnSubmitted(socket.id, std::move(submitted)); });

@@ -15,6 +15,7 @@
 
 #include "engine/service/service.h"
 #include "sim/client/messages.h"
+#include "sim/client/txn_procedure.h"
 #include "sim/client/watch_streams.h"
 #include "sim/network/wire.h"
 #include "sim/world/shared.h"
@@ -44,7 +45,7 @@ class Adapter {
 
   // Whether an iteration has something to do now.
   bool HasWork() const;
-  // When a slow client reads again.
+  // When a slow client reads again, or a round of procedures goes on.
   std::optional<std::int64_t> NextRead() const;
   // Returns the requests for the engine.
   std::vector<ClientRequest> Iterate(Now now);
@@ -68,11 +69,20 @@ class Adapter {
     bool waits_for_replicas() const;
   };
 
+  struct RunningRound {
+    std::shared_ptr<service::Round> round;
+    std::shared_ptr<RoundRun> run;
+    std::int64_t started_at = 0;
+    std::int64_t due = 0;
+    bool has_run = false;
+  };
+
   std::uint64_t ClusterTimeMs(Now now) const;
   void Advance(Now now);
   void Close(std::uint32_t socket);
   static std::int64_t ReadsAt(const Link& link);
-  void RunRounds();
+  void StartRound(Now now);
+  void ContinueRound(Now now);
   void TakeResults(Link& link, Now now);
   void NoteResult(const Link& link, ConnectionRequest::Kind form, const service::Result& result);
   void Submit(Link& link, ClientRequestItem item, Now now);
@@ -88,6 +98,8 @@ class Adapter {
   const Host* host_ = nullptr;
   service::Service service_;
   WatchStreams streams_{shared_, service_.watches(), node_};
+  SimulatedThread thread_;
+  std::optional<RunningRound> running_;
   std::map<std::uint32_t, Link> links_;  // by socket
   bool has_stepped_ = false;             // since the last iteration
 };

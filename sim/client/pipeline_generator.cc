@@ -84,6 +84,9 @@ std::vector<ScriptedOperation> PipelineGenerator::Turn(
     ConnectionRequest request =
         is_history ? ConnectionRequest{.txn = history_.Request(op, history_of(name_space_))}
                    : NextRequest(op);
+    if (request.is_procedure() && own_.slow_procedure_parts > 0 &&
+        detail_.Chance(own_.slow_procedure_parts))
+      request.span_ns = detail_.From(own_.procedure_time_ns);
     request.reads_stale = reads_stale_;
     request.required_mode = is_history ? Mode::kStrong : required_mode_;
     add(std::move(request));

@@ -3,6 +3,7 @@
 // Model: it runs the transaction whole, or its operations one by one. Then it declares only its first key, and each value
 //   that it gets decides whether it skips the next operation.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -15,16 +16,29 @@
 
 namespace quorate::sim {
 
+// A round runs at one instant, and adds up how long it would have taken.
+class SimulatedThread final : public service::InlineEnvironment {
+ public:
+  Duration Elapsed() override { return elapsed; }
+
+  Duration elapsed = {};
+};
+
 class TxnProcedure final : public service::Procedure {
  public:
-  explicit TxnProcedure(const ConnectionRequest& request)
-      : txn_(request.txn),
+  TxnProcedure(const ConnectionRequest& request, SimulatedThread& thread)
+      : thread_(thread),
+        time_{request.span_ns},
+        txn_(request.txn),
         keeps_writes_(request.count == 0),
         is_stepwise_(request.is_stepwise),
         shape_(ShapeOf(DecodedTxn(txn_))) {}
 
   Verdict Run(service::Workspace& workspace) override {
     steps_.clear();
+    const Duration left = workspace.TimeLeft().value_or(time_);
+    thread_.elapsed = thread_.elapsed + std::min(time_, left);
+    if (left < time_) workspace.Preempt();
     const Txn txn = DecodedTxn(txn_);
     if (!is_stepwise_) steps_.push_back({txn_, workspace.Execute(txn)});
     for (std::size_t i = 0; is_stepwise_ && i < txn.then.size(); ++i) {
@@ -57,9 +71,12 @@ class TxnProcedure final : public service::Procedure {
     last_run_ = run;
   }
   const std::shared_ptr<RoundRun>& last_run() const { return last_run_; }
+  Duration time() const { return time_; }
   std::size_t place() const { return place_; }
 
  private:
+  SimulatedThread& thread_;
+  const Duration time_;
   const std::string txn_;
   const bool keeps_writes_;
   const bool is_stepwise_;

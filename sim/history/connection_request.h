@@ -19,10 +19,10 @@ struct ConnectionRequest {
     kExecuteWatched,  // as EXEC: it uses the connection's watches
     kWatch,           // the keys that `txn` names
     kUnwatch,
-    kWait,       // for `count` replicas, at most `span_ns` unless that is 0
-    kRead,       // with options, as KV.GET; `span_ns` is the maximum lag
-    kWrite,      // with options, as KV.PUT; `count` is the copies
-    kProcedure,  // runs `txn` as a script would; it discards its writes unless `count` is 0
+    kWait,   // for `count` replicas, at most `span_ns` unless that is 0
+    kRead,   // with options, as KV.GET; `span_ns` is the maximum lag
+    kWrite,  // with options, as KV.PUT; `count` is the copies
+    kProcedure,  // runs `txn` as a script would; it takes `span_ns`, and discards its writes unless `count` is 0
     kProcedureWatched,
   };
   enum class Level : std::uint8_t { kDefault, kLinearizable, kQuorum, kLocal };

@@ -241,6 +241,8 @@ struct ConnectionsConfig {
   Dist gap_ns;  // between two pipelines of a client
   Dist pipeline;
   Dist lease_ttl_ns;
+  std::int64_t slow_procedure_parts = 0;
+  Dist procedure_time_ns;
   // Before a pipeline:
   std::int64_t close_parts = 0;
   std::int64_t slow_parts = 0;

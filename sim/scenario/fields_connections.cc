@@ -141,6 +141,12 @@ void AddConnectionFields(std::vector<Field>& fields) {
       PerEvent{Into(ConnectionsOf, &ConnectionsConfig::lease_ttl_ns)},
       {Unit::kDuration, R"(["50ms","1500ms"])", Milliseconds(1).ns, kHour},
       "Time to live of a lease.");
+  Add(fields, "workload.connections.slow_procedures",
+      PerRun{Into(ConnectionsOf, &ConnectionsConfig::slow_procedure_parts)}, Chance("0"),
+      "Probability that a procedure takes time to run.");
+  Add(fields, "workload.connections.procedure_time",
+      PerEvent{Into(ConnectionsOf, &ConnectionsConfig::procedure_time_ns)},
+      {Unit::kDuration, R"(["1ms","200ms"])", 1, Seconds(10).ns}, "How long it then takes.");
   AddConnectionOps(fields);
 }
 

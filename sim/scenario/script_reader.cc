@@ -130,7 +130,7 @@ absl::Status ReadRequest(const std::string& path, const Json& json, ConnectionRe
   if (out.kind == kWrite && out.count == 0)
     return Complaint(Under(path, "count"), "is missing: the copies");
   if (out.kind != kRead && (out.at_least || out.level != ConnectionRequest::Level::kDefault ||
-                            (out.span_ns != 0 && out.kind != kWait)))
+                            (out.span_ns != 0 && out.kind != kWait && !out.is_procedure())))
     return Complaint(path, "has an option that only a read can have");
   return absl::OkStatus();
 }

@@ -6,7 +6,8 @@ namespace quorate::sim {
 namespace {
 
 bool IsAboutProgress(std::string_view id) {
-  return id.starts_with("LIVE") || id == "I-19" || id == "RES-3" || id == "CONN-11";
+  return id.starts_with("LIVE") || id == "I-19" || id == "RES-3" || id == "CONN-11" ||
+         id == "CONN-12";
 }
 
 // The words of a finding, without numbers, node names, or the operation that it quotes. The system group stays distinct.

@@ -93,6 +93,49 @@ class ScriptsTest(unittest.TestCase):
             self.assertIsNone(other('GET', 'spun'))
         self.stop_all()
 
+    def test_a_quick_script_overtakes_slow_ones_and_has_the_time_of_its_run(self):
+        self.connect(1).retry('NS.CREATE', 'other', 'strong')
+        slow = [self.enterContext(self.cluster.client(2, name)) for name in ('default', 'other', 'default', 'other')]
+        quick = self.connect(2)
+        for client in slow:
+            client.retry('EVAL', 'return 1', 0)
+        for client in slow:
+            client.socket.sendall(2 * request('EVAL', SPIN, 0) + request('INCR', 'pipelines'))
+        for number in range(2):
+            before = quick('TIME')
+            self.assertEqual(quick('INCRBYFLOAT', 'turns', 1), b'%d' % (number + 1))
+            during = quick('EVAL', "return redis.call('TIME')", 0)
+            self.assertLessEqual([*map(int, before)], [*map(int, during)])
+        self.assertIsNone(quick('GET', 'pipelines'))
+        for client in slow:
+            self.assertEqual(['time limit' in client.read() for _ in range(2)], [True, True])
+
+    def test_a_script_that_only_reads_sees_one_state_beside_steady_writes(self):
+        reader, stop = self.connect(2), threading.Event()
+        reader.retry('MSET', *(word for number in range(3000) for word in (f'm:{number}', 0)))
+
+        def add_pairs(node, client):
+            number = 0
+            while not stop.is_set():
+                number += 1
+                client('MSET', f'a:{node}:{number}', 0, f'z:{node}:{number}', 0)
+            return number
+
+        count = "return {#redis.call('KEYS', 'a:*'), #redis.call('KEYS', 'm:*'), #redis.call('KEYS', 'z:*')}"
+        with concurrent.futures.ThreadPoolExecutor(3) as pool:
+            writers = [pool.submit(add_pairs, node, self.connect(node)) for node in self.cluster.ids]
+            try:
+                wait_until(lambda: reader('EXISTS', 'a:1:9', 'a:2:9', 'a:3:9') == 3, 'the writers run')
+                for _ in range(5):
+                    first, middle, last = reader('EVAL', count, 0)
+                    self.assertEqual((middle, last), (3000, first))
+                    size, = reader.pipeline([('MULTI',), ('DBSIZE',), ('EXEC',)])[-1]
+                    self.assertGreaterEqual(size, 3000 + 2 * first)
+            finally:
+                stop.set()
+        self.assertTrue(all(writer.result() for writer in writers))
+        self.stop_all()
+
     def test_libraries_and_errors(self):
         client = self.connect(3)
         document = {'list': [1, 2.5, 'three'], 'text': 'é"\n' * 1000}

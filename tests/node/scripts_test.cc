@@ -223,6 +223,41 @@ TEST(Keyspace, AnEventualNamespaceRefreshesExpiryTimes) {
   EXPECT_EQ(client.Send("PERSIST k\nGET k\n"), ":0\r\n$-1\r\n");
 }
 
+TEST(Keyspace, AScriptScansInPagesAndItsCursorsOutliveIt) {
+  TestClient client;
+  for (int i = 10; i < 35; ++i) client.Say({"SET", "job:" + std::to_string(i), "v"});
+  client.Send("SET other v\n");
+  EXPECT_EQ(Eval(client,
+                 "local cursor, sizes = '0', {} repeat local page = redis.call('SCAN', cursor, "
+                 "'MATCH', 'job:*') cursor = page[1] sizes[#sizes + 1] = #page[2] until cursor == "
+                 "'0' return sizes"),
+            "*3\r\n:10\r\n:10\r\n:5\r\n");
+  // The calls of a pipeline share a round, and pass the cursor on in a key.
+  std::string pipeline;
+  const std::string script =
+      "local page = redis.call('SCAN', redis.call('GET', 'cursor') or 0, 'MATCH', 'job:*', "
+      "'COUNT', 7) redis.call('SET', 'cursor', page[1]) return redis.call('DEL', unpack(page[2]))";
+  for (int i = 0; i < 3; ++i) WriteRequest({"EVAL", script, "0"}, pipeline);
+  EXPECT_EQ(client.Send(pipeline), ":7\r\n:7\r\n:7\r\n");
+  std::string cursor = client.Say({"GET", "cursor"});
+  cursor = cursor.substr(cursor.find('\n') + 1);
+  cursor.resize(cursor.size() - 2);
+  EXPECT_TRUE(client.Say({"SCAN", cursor, "MATCH", "job:*"})
+                  .starts_with("*2\r\n$1\r\n0\r\n*4\r\n$6\r\njob:31\r\n"));
+  EXPECT_TRUE(Eval(client, "return redis.call('SCAN', 7)").starts_with("-ERR invalid cursor"));
+}
+
+TEST(Keyspace, ATransactionCountsMoreKeysThanItMayVisit) {
+  Settings settings;
+  settings.engine.kv.max_txn_operations = 20;
+  TestClient client(settings);
+  EXPECT_TRUE(client.Send("MULTI\nSET a 1\nSET b 1\nDBSIZE\nDEL a\nDBSIZE\nEXEC\n")
+                  .ends_with(":2\r\n:1\r\n:1\r\n"));
+  for (int i = 0; i < 30; ++i) client.Say({"SET", std::to_string(i), "v"});
+  EXPECT_TRUE(client.Send("MULTI\nDBSIZE\nEXEC\n").ends_with("*1\r\n:31\r\n"));
+  EXPECT_TRUE(Eval(client, "redis.call('SET', 'n', redis.call('DBSIZE'))").starts_with("-TOOBIG"));
+}
+
 TEST(Keyspace, OtherDataTypesAreRefusedWithTheReason) {
   EXPECT_EQ(
       TestClient().Send("HSET h f v\n"),

@@ -31,11 +31,11 @@ class TestNode {
   void Turn() {
     if (!service_.HasWork()) node_.Run(Milliseconds(10));
     std::vector<ClientRequest> requests = service_.TakeRequests(node_.now());
-    if (!requests.empty()) node_.Handle(ClientRequests{std::move(requests)});
-    for (const auto& round : service_.TakeRounds()) {
+    if (const auto round = service_.TakeRound(node_.now())) {
       round->Run(environment_);
-      service_.OnRoundRun(*round);
+      service_.OnRoundRun(*round, node_.now().mono);
     }
+    if (!requests.empty()) node_.Handle(ClientRequests{std::move(requests)});
     service_.Advance(node_.now());
     service_.TakeReady();
   }
