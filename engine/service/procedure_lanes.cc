@@ -1,23 +1,22 @@
 #include "engine/service/procedure_lanes.h"
 
 #include <algorithm>
+#include <bit>
 
 namespace quorate::service {
 namespace {
 
-bool HaveCommonKey(const Footprint& a, const Footprint& b) {
-  constexpr std::size_t kMaxComparisons = 4096;
-  if (a.covers_all_keys || b.covers_all_keys || a.keys.size() * b.keys.size() > kMaxComparisons)
-    return false;
-  return std::ranges::find_first_of(a.keys, b.keys) != a.keys.end();
-}
-
-// The procedures of a round fail together. After a second conflict, only those on the same keys take that risk.
+// The procedures of a round fail together. After a turn of conflicts, each further one halves those that share that risk.
 bool MayShareRound(const PendingProcedure& first, const PendingProcedure& other) {
   if (other.runs_alone || other.pace == Pace::kSlow || first.is_reader != other.is_reader)
     return false;
-  return first.is_reader || std::max(first.conflicts, other.conflicts) < 2 ||
-         HaveCommonKey(first.footprint, other.footprint);
+  const std::uint32_t conflicts = std::max(first.conflicts, other.conflicts);
+  if (first.is_reader || conflicts < kAttemptsPerTurn) return true;
+  const Footprint& a = first.footprint;
+  const Footprint& b = other.footprint;
+  if (a.covers_all_keys || b.covers_all_keys || a.keys.empty() || b.keys.empty()) return false;
+  const auto equal_bits = static_cast<std::uint32_t>(std::countr_zero(a.keys[0] ^ b.keys[0]));
+  return equal_bits > std::min(conflicts - kAttemptsPerTurn, 31U);
 }
 
 }  // namespace
@@ -74,9 +73,15 @@ void ProcedureLanes::Erase(ConnectionId connection) {
   if (const auto place = places_.extract(connection)) lanes_.erase(place.mapped());
 }
 
-const PendingProcedure* ProcedureLanes::FirstSlow() const {
-  const auto lane = lanes_.lower_bound({Pace::kSlow, 0});
-  return lane == lanes_.end() ? nullptr : &lane->second.front();
+const PendingProcedure* ProcedureLanes::First(Pace pace) const {
+  const auto lane = lanes_.lower_bound({pace, 0});
+  return lane == lanes_.end() || lane->first.first != pace ? nullptr : &lane->second.front();
+}
+
+bool ProcedureLanes::Contains(Ticket ticket) const {
+  const auto place = places_.find(ticket.connection);
+  return place != places_.end() &&
+         std::ranges::count(lanes_.at(place->second), ticket, &PendingProcedure::ticket) > 0;
 }
 
 }  // namespace quorate::service

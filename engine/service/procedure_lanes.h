@@ -19,6 +19,9 @@
 
 namespace quorate::service {
 
+// A claim takes effect only once the writes in flight have ended, so one attempt under it may not be enough.
+inline constexpr std::uint32_t kAttemptsPerTurn = 3;
+
 enum class Pace : std::uint8_t { kQuick, kSlow };
 
 struct PendingProcedure {
@@ -37,9 +40,6 @@ struct PendingProcedure {
   bool needs_pin = false;
   bool needs_clock = false;
   bool runs_alone = false;
-
-  // Its last commit has claimed its keys for one more attempt.
-  bool holds_claim() const { return conflicts % 2 == 1; }
 };
 
 class ProcedureLanes {
@@ -57,8 +57,9 @@ class ProcedureLanes {
   void PopWhile(absl::FunctionRef<bool(const PendingProcedure&)> removes);
   void Erase(ConnectionId connection);
 
-  // nullptr: there is none.
-  const PendingProcedure* FirstSlow() const;
+  // Of the first lane with that pace. nullptr: there is none.
+  const PendingProcedure* First(Pace pace) const;
+  bool Contains(Ticket ticket) const;
   std::size_t size() const { return lanes_.size(); }
 
  private:

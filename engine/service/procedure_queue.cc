@@ -24,6 +24,10 @@ bool LacksProcedures(const Context& context) {
 
 Duration PollInterval(const Context& context) { return context.options.heartbeat / 4; }
 
+std::uint64_t HoldMs(Duration hold) {
+  return static_cast<std::uint64_t>(hold.ns / Milliseconds(1).ns) + 1;
+}
+
 // Its next run gets a state of its own, and so a full timeout.
 void MarkAsReader(const Context& context, PendingProcedure& pending) {
   if (!std::exchange(pending.is_reader, true) && pending.conflicts == 0 && !pending.needs_pin)
@@ -99,13 +103,13 @@ std::shared_ptr<Round> ProcedureQueue::StartRound(const Context& context, const 
     return until.has_value();
   };
   ProcedureLanes::Members selected =
-      lanes_.Select(pace, context.limits.max_batch_txns,
+      lanes_.Select(pace, std::min(max_members_, context.limits.max_batch_txns),
                     [&](PendingProcedure& one) { return !must_wait(WaitsUntil(context, one)); });
   if (selected.empty() || must_wait(WaitsForReplicaUntil(context, *selected.front())))
     return nullptr;
   id_ = ++outlets.last_id;
   const auto lacks_barrier = [this](const PendingProcedure* one) {
-    return one->is_reader && one->arrival > barrier_.last_arrival;
+    return (one->is_reader || one->pace == Pace::kSlow) && one->arrival > barrier_.last_arrival;
   };
   if (must_catch_up_ || std::ranges::any_of(selected, lacks_barrier)) {
     // A read waits for the replica, or returns the error that explains why it is behind.
@@ -114,6 +118,7 @@ std::shared_ptr<Round> ProcedureQueue::StartRound(const Context& context, const 
     return nullptr;
   }
   members_ = std::move(selected);
+  if (pace == Pace::kQuick) max_members_ = SIZE_MAX;
   std::vector<Round::Member> members;
   members.reserve(members_.size());
   for (const PendingProcedure* const one : members_)
@@ -165,7 +170,8 @@ void ProcedureQueue::ConcludeRun(const Context& context, const Outlets& outlets)
   if (IsVoid(context)) return EndAttempt();
   const Workspace& workspace = round_->workspace();
   if (workspace.has_writes()) return SendCommit(context, outlets);
-  if (std::exchange(has_claim_, false)) {
+  if (claim_ && !KeepsClaim(context)) {
+    claim_.reset();
     OwnedTxn release;
     release.Add(ClaimOp{.node = context.replica().self().value(), .round = ++outlets.last_id});
     SendWrite(context, outlets, outlets.last_id, std::move(release));
@@ -183,11 +189,13 @@ void ProcedureQueue::ConcludeRun(const Context& context, const Outlets& outlets)
 bool ProcedureQueue::IsVoid(const Context& context) {
   const Workspace& workspace = round_->workspace();
   PendingProcedure& last = *members_.back();
+  if (workspace.has_failed() && members_.size() > 1) max_members_ = members_.size() - 1;
   switch (workspace.fault()) {
     case Workspace::Fault::kNone:
       break;
     case Workspace::Fault::kTooBig:
-      Refuse(context, NotApplied(Refusal::kTooBig));
+      last.runs_alone = true;
+      if (members_.size() == 1) Finish(context, NotApplied(Refusal::kTooBig));
       return true;
     case Workspace::Fault::kUnreadable:
       must_catch_up_ = true;
@@ -215,7 +223,8 @@ bool ProcedureQueue::IsVoid(const Context& context) {
     const bool is_wide_reader =
         has_writes && !one.footprint.writes && one.footprint.covers_all_keys;
     if (is_wide_reader) MarkAsReader(context, one);
-    is_void |= is_wide_reader || WaitsUntil(context, one).has_value();
+    if (!is_wide_reader && !WaitsUntil(context, one)) continue;
+    if (!std::exchange(is_void, true) && i > 0) max_members_ = i;
   }
   return is_void;
 }
@@ -234,6 +243,11 @@ bool ProcedureQueue::IsPastBarrier() const {
          token.era == meta.mode.era && meta.merged.Covers(token.seen);
 }
 
+bool ProcedureQueue::KeepsClaim(const Context& context) const {
+  return claim_ && context.now.mono < claim_->until && lanes_.Contains(claim_->claimant) &&
+         std::ranges::count(members_, claim_->claimant, &PendingProcedure::ticket) == 0;
+}
+
 void ProcedureQueue::SendWrite(const Context& context, const Outlets& outlets, std::uint64_t id,
                                OwnedTxn txn) {
   const std::size_t bytes = EncodedSize(*txn);
@@ -248,14 +262,28 @@ void ProcedureQueue::SendWrite(const Context& context, const Outlets& outlets, s
 
 void ProcedureQueue::SendCommit(const Context& context, const Outlets& outlets) {
   const Workspace& workspace = round_->workspace();
-  ClaimOp claim{.node = context.replica().self().value(), .round = id_};
   OwnedTxn txn = workspace.Compares();
   workspace.AddWrites(txn);
+  const MonoTime now = context.now.mono;
+  const auto writes = [](const PendingProcedure* one) { return one->footprint.writes; };
+  Claim& next = claim_on_conflict_ = {(*std::ranges::find_if(members_, writes))->ticket,
+                                      workspace.KeyChecksums(),
+                                      now + (context.options.heartbeat + (now - started_at_)) * 2};
+  // A node has one claim, which each commit replaces.
+  ClaimOp claim{.node = context.replica().self().value(), .round = id_};
+  if (!KeepsClaim(context)) claim_.reset();
+  if (claim_) {
+    SOMETIMES(true, "procedure.claim_kept");
+    claim.hold_ms = HoldMs(claim_->until - now);
+    claim.keys = claim_->keys;
+    next = {claim_->claimant,
+            next.keys.empty() || claim.keys.empty() ? "" : next.keys + claim_->keys,
+            std::max(next.until, claim_->until)};
+    if (next.keys.size() > KeyClaims::kMaxKeys * sizeof(std::uint32_t)) next.keys.clear();
+  }
   txn.Add(claim);
-  const std::string keys = workspace.KeyChecksums();
-  const Duration hold = (context.options.heartbeat + (context.now.mono - started_at_)) * 2;
-  claim.hold_ms = static_cast<std::uint64_t>(hold.ns / Milliseconds(1).ns) + 1;
-  claim.keys = keys;
+  claim.hold_ms = HoldMs(next.until - now);
+  claim.keys = next.keys;
   txn.AddOtherwise(claim);
   purpose_ = Purpose::kCommit;
   phase_ = Phase::kSent;
@@ -302,15 +330,23 @@ void ProcedureQueue::ConcludeRead(const Context& context, const Result& result) 
 
 void ProcedureQueue::ConcludeCommit(const Context& context, const Result& result) {
   const ReplyStatus status = StatusOfTxn(result);
-  has_claim_ = status == ReplyStatus::kConditionFailed;
   if (result.is_done()) last_commit_ = result.outcome.serial;
   if (status == ReplyStatus::kOk) return Finish(context, result);
-  if (!has_claim_) return Refuse(context, result);
+  if (status != ReplyStatus::kConditionFailed) return Refuse(context, result);
   SOMETIMES(true, "procedure.commit_conflicted");
-  for (PendingProcedure* const one : members_) {
-    one->claim_wait = {};
-    if (++one->conflicts >= 2 && !one->footprint.writes) MarkAsReader(context, *one);
-    if (!one->holds_claim()) lanes_.MoveToBack(one->ticket.connection);
+  claim_ = claim_on_conflict_;
+  for (std::size_t i = 0; i < members_.size(); ++i) {
+    PendingProcedure& one = *members_[i];
+    const ConnectionId connection = one.ticket.connection;
+    one.claim_wait = {};
+    ++one.conflicts;
+    // Taking readers out of a pipeline cuts it into many rounds, so that is put off.
+    const bool is_pipelined =
+        (i > 0 && members_[i - 1]->ticket.connection == connection) ||
+        (i + 1 < members_.size() && members_[i + 1]->ticket.connection == connection);
+    if (!one.footprint.writes && (!is_pipelined || one.conflicts >= kAttemptsPerTurn))
+      MarkAsReader(context, one);
+    if (one.conflicts % kAttemptsPerTurn == 0) lanes_.MoveToBack(connection);
   }
 }
 

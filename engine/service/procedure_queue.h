@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "engine/service/procedure_lanes.h"
@@ -64,6 +65,12 @@ class ProcedureQueue {
     Outcome outcome = {};
   };
 
+  struct Claim {  // that this node has logged
+    Ticket claimant;
+    std::string keys;
+    MonoTime until;
+  };
+
   void RefuseLate(const Context& context);
   // nullopt: it need not wait.
   std::optional<MonoTime> WaitsUntil(const Context& context, PendingProcedure& pending) const;
@@ -73,6 +80,8 @@ class ProcedureQueue {
   // Whether the run counts for nothing. Notes what its procedures need next time.
   bool IsVoid(const Context& context);
   bool IsPastBarrier() const;
+  // Whether the claim is still needed for a procedure that is not in this round.
+  bool KeepsClaim(const Context& context) const;
   void SendWrite(const Context& context, const Outlets& outlets, std::uint64_t id, OwnedTxn txn);
   void SendCommit(const Context& context, const Outlets& outlets);
   void SendRead(const Context& context, const Outlets& outlets, Purpose purpose);
@@ -97,7 +106,8 @@ class ProcedureQueue {
   MonoTime behind_since_ = kNever;
   bool is_caught_up_ = false;
   bool must_catch_up_ = false;
-  bool has_claim_ = false;
+  std::size_t max_members_ = SIZE_MAX;  // those before the one that made the last run void
+  std::optional<Claim> claim_;
   // Of the attempt in flight:
   std::shared_ptr<Round> round_;
   ProcedureLanes::Members members_;
@@ -105,6 +115,7 @@ class ProcedureQueue {
   MonoTime started_at_;
   bool was_clock_verified_ = false;
   bool was_past_barrier_ = false;
+  Claim claim_on_conflict_;
   Purpose purpose_ = Purpose::kCatchUp;
   std::uint64_t read_after_ = 0;  // the last arrival before the read
   std::optional<Result> result_;

@@ -30,16 +30,23 @@ std::shared_ptr<Round> Procedures::TakeRound(const Context& context, Reads& read
     is_running_ = round != nullptr;
     return is_running_;
   };
+  const auto starts_quick = [&](MonoTime waiting_since) {
+    for (auto queue = queues_.begin(); queue != queues_.end(); ++queue) {
+      const PendingProcedure* const first = queue->lanes().First(Pace::kQuick);
+      if (first == nullptr || first->since >= waiting_since || !starts(*queue, Pace::kQuick))
+        continue;
+      queues_.splice(queues_.end(), queues_, queue);
+      return true;
+    }
+    return false;
+  };
+  if (starts_quick(slow_ended_at_)) return round;
   for (ProcedureQueue* const queue : QueuesWithSlowTurn(context)) {
     if (!starts(*queue, Pace::kSlow)) continue;
     slow_since_ = context.now.mono;
     return round;
   }
-  for (auto queue = queues_.begin(); queue != queues_.end(); ++queue) {
-    if (!starts(*queue, Pace::kQuick)) continue;
-    queues_.splice(queues_.end(), queues_, queue);
-    break;
-  }
+  starts_quick(kNever);
   return round;
 }
 
@@ -47,13 +54,14 @@ std::shared_ptr<Round> Procedures::TakeRound(const Context& context, Reads& read
 std::vector<ProcedureQueue*> Procedures::QueuesWithSlowTurn(const Context& context) {
   std::vector<ProcedureQueue*> queues;
   for (ProcedureQueue& queue : queues_) {
-    if (queue.lanes().FirstSlow() != nullptr) queues.push_back(&queue);
+    if (queue.lanes().First(Pace::kSlow) != nullptr) queues.push_back(&queue);
   }
-  std::ranges::stable_sort(queues, {}, [](auto* one) { return one->lanes().FirstSlow()->since; });
+  std::ranges::stable_sort(queues, {},
+                           [](auto* one) { return one->lanes().First(Pace::kSlow)->since; });
   MonoTime turn_at = slow_turn_at_;
   std::erase_if(queues, [&](const ProcedureQueue* queue) {
     const MonoTime at = std::exchange(turn_at, slow_turn_at_ + context.options.heartbeat);
-    const bool waits = context.now.mono < at && !queue->lanes().FirstSlow()->holds_claim();
+    const bool waits = context.now.mono < at && queue->lanes().First(Pace::kSlow)->conflicts != 1;
     if (waits) retry_at_ = std::min(retry_at_, at);
     return waits;
   });
@@ -72,7 +80,9 @@ void Procedures::OnRoundRun(const Round& round, MonoTime now) {
   REQUIRE(queue != nullptr);
   queue->OnRoundRun();
   is_running_ = false;
-  if (slow_since_ != kNever) slow_turn_at_ = now + (now - std::exchange(slow_since_, kNever)) / 4;
+  if (slow_since_ == kNever) return;
+  slow_ended_at_ = now;
+  slow_turn_at_ = now + (now - std::exchange(slow_since_, kNever)) / 4;
 }
 
 void Procedures::OnResult(std::uint64_t id, std::optional<Result> result) {

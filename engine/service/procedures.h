@@ -2,7 +2,7 @@
 //
 // Model: one round runs at a time, and is created when it can start, so its clock and its state are current. The queues
 //   take turns. Procedures that were preempted run alone, oldest first; after each, the others have the thread for a
-//   quarter of the time that it took. A quick procedure therefore waits for about one slow one, however many there are.
+//   quarter of the time that it took. Quick procedures that waited for it have their turn before the next one.
 #pragma once
 #include <cstdint>
 #include <list>
@@ -44,6 +44,7 @@ class Procedures {
   bool is_running_ = false;
   MonoTime retry_at_ = kNever;
   MonoTime slow_since_ = kNever;  // of the round that is running
+  MonoTime slow_ended_at_;
   MonoTime slow_turn_at_;
 };
 

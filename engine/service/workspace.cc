@@ -8,6 +8,8 @@ namespace {
 
 constexpr std::size_t kBytesPerCopiedRow = 128;
 constexpr std::uint64_t kRowsPerCopiedPage = 64;
+// Without writes, the rows need not fit into the compares of one transaction.
+constexpr std::size_t kReaderRowsFactor = 4;
 
 std::size_t MaxCopiedBytes(const SizeLimits& sizes) {
   return kTxnReadFactor * sizes.max_batch_bytes + kBytesPerCopiedRow * sizes.max_batch_operations;
@@ -38,10 +40,12 @@ TxnResult Workspace::Execute(const Txn& txn) {
   const auto is_count = [](const TxnOp& op) { return std::holds_alternative<CountOp>(op); };
   used_.covers_all_keys |= std::ranges::any_of(txn.then, is_count);
   has_counted_ |= std::ranges::any_of(txn.then, is_count);
-  // A commit compares the count by visiting every row.
-  const bool is_count_too_big = has_counted_ && written_bytes_ > 0 &&
-                                view_.meta().row_count > context_.sizes.max_batch_operations;
-  if (written_bytes_ > context_.sizes.max_batch_bytes || is_count_too_big) Fail(Fault::kTooBig);
+  // A commit compares a count by visiting every row.
+  const std::size_t compared = std::max<std::size_t>(rows_.size() + ranges_.size(),
+                                                     has_counted_ ? view_.meta().row_count : 0);
+  if (written_bytes_ > context_.sizes.max_batch_bytes ||
+      (written_bytes_ > 0 && compared > context_.sizes.max_batch_operations))
+    Fail(Fault::kTooBig);
   return std::move(effect.result);
 }
 
@@ -149,7 +153,7 @@ Workspace::Row& Workspace::AddRow(std::string_view key, Content stored, const Ve
 
 std::optional<OpResult> Workspace::ReadReplica(const TxnOp& op) {
   const SizeLimits& sizes = context_.sizes;
-  if (rows_.size() + ranges_.size() >= sizes.max_batch_operations ||
+  if (rows_.size() + ranges_.size() >= kReaderRowsFactor * sizes.max_batch_operations ||
       copied_bytes_ > MaxCopiedBytes(sizes))
     Fail(Fault::kTooBig);
   CheckTime();
@@ -164,7 +168,8 @@ std::optional<OpResult> Workspace::ReadReplica(const TxnOp& op) {
 // ---- the commit ----------------------------------------------------------------------------------------
 
 bool Workspace::is_wide() const {
-  return has_counted_ || !ranges_.empty() || rows_.size() > KeyClaims::kMaxKeys;
+  return has_counted_ || !ranges_.empty() ||
+         rows_.size() > std::min(KeyClaims::kMaxKeys, context_.sizes.max_batch_operations - 1);
 }
 
 bool Workspace::has_writes() const {

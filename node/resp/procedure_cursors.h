@@ -1,7 +1,7 @@
 // node/resp/procedure_cursors.h — the SCAN cursors of one script or MULTI.
 //
 // Model: a script may page through many cursors, so they stay private while it runs. The last two of each scan are then
-//   shared like those of a plain SCAN (scan_cursors.h). The cursor that it began with stays valid, as it may run again.
+//   shared like those of a plain SCAN (scan_cursors.h). They replace no earlier cursor, because the run may not count.
 // Threads: the script thread.
 #pragma once
 #include <cstddef>
@@ -9,7 +9,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "absl/container/btree_map.h"
 #include "engine/service/workspace.h"
@@ -32,20 +31,17 @@ class ProcedureCursors {
   }
   // Returns the cursor for the position `next`. `from`: the cursor that the scan was given.
   std::uint64_t Issue(std::uint64_t from, std::string_view next) {
-    Issued issued{from, from, std::string(next)};
-    if (const auto last = issued_.find(from); last != issued_.end()) {
-      issued.first = last->second.first;
+    if (const auto last = issued_.find(from); last != issued_.end())
       issued_.erase(std::uint64_t{last->second.from});
-    }
     if (issued_.size() == kMaxCursors) issued_.erase(issued_.begin());
-    return issued_.try_emplace(numbers_.NextNumber(), std::move(issued)).first->first;
+    return issued_.try_emplace(numbers_.NextNumber(), Issued{from, std::string(next)}).first->first;
   }
   // At the end of a run, because the next script of the round may find a cursor in a key.
   void Share(service::Workspace& rows) {
     if (issued_.empty()) return;
     rows.WithHost([&] {
       for (const auto& [cursor, issued] : issued_)
-        ScanCursors::Keep(cache_, rows.group(), issued.first, cursor, issued.position);
+        ScanCursors::Keep(cache_, rows.group(), 0, cursor, issued.position);
     });
     issued_.clear();
   }
@@ -55,7 +51,6 @@ class ProcedureCursors {
 
   struct Issued {
     std::uint64_t from = 0;
-    std::uint64_t first = 0;  // with which the run began this scan
     std::string position;
   };
 

@@ -233,6 +233,7 @@ const std::vector<KnownMark>& KnownMarks() {
       {"prevote.refused_for_leader", "a node refused a pre-vote because it hears from a leader"},
       {"procedure.answered_from_read", "a procedure that only reads was answered without compares"},
       {"procedure.caught_up_by_read", "procedures waited for their replica with a read"},
+      {"procedure.claim_kept", "a commit renewed the claim of a procedure that was still waiting"},
       {"procedure.commit_conflicted", "the commit of a round failed its compares"},
       {"procedure.preempted", "a procedure used up its time slice, and ran again later"},
       {"procedure.read_pinned_state", "a procedure read a pinned state"},
