@@ -70,6 +70,7 @@ foreach module : [
   'absl_btree',
   'absl_flat_hash_set',
   'absl_function_ref',
+  'absl_hash',
   'absl_inlined_vector',
   'absl_span',
   'absl_status',
@@ -88,10 +89,8 @@ gnutls_dep = dependency('gnutls', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
 nghttp2_dep = dependency('libnghttp2', include_type: 'system')
 protobuf_dep = dependency('protobuf', include_type: 'system')
-lua_deps = []
-foreach module : ['lua5.1', 'lua5.1-cjson', 'lua5.1-bitop']
-  lua_deps += dependency(module, include_type: 'system')
-endforeach
+lua_dep = dependency('lua5.1', include_type: 'system')
+lua_headers_dep = lua_dep.partial_dependency(compile_args: true, includes: true)  # node/script links the library
 # About a tenth less processor time a write than with the allocator of glibc. Sanitizers bring their own.
 malloc_dep = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false) : []
 

@@ -104,7 +104,7 @@ node_batches = {
     'resp/watch_sender.cc',
   ],
 }
-node_needs = [engine_dep, rocks_dep, net_dep, tcp_dep, json_dep, gnutls_dep, microhttpd_dep, reply_json_dep, loop_dep, crypto_dep, systemd_dep, lua_deps]
+node_needs = [engine_dep, rocks_dep, net_dep, tcp_dep, json_dep, gnutls_dep, microhttpd_dep, reply_json_dep, loop_dep, crypto_dep, systemd_dep, lua_headers_dep]
 node_objects = []
 foreach name, sources : node_batches
   node_objects += static_library(
@@ -151,18 +151,7 @@ grpc_lib = static_library(
   include_directories: root_inc,
   dependencies: [engine_dep, net_dep, tcp_dep, microhttpd_dep, nghttp2_dep, proto_dep],
 )
-script_lib = static_library(
-  'quorate_script',
-  'script/budget.cc',
-  'script/interpreter.cc',
-  'script/libraries.cc',
-  'script/patterns.cc',
-  'script/redis_library.cc',
-  'script/replies.cc',
-  'script/sandbox.cc',
-  include_directories: root_inc,
-  dependencies: [engine_dep, net_dep, crypto_dep, lua_deps],
-)
+subdir('script')
 node_dep = declare_dependency(
   link_with: [node_lib, grpc_lib, script_lib],
   include_directories: root_inc,

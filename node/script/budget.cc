@@ -1,19 +1,22 @@
 #include "node/script/budget.h"
 
-#include <cstdlib>
+#include <algorithm>
 #include <ctime>
 #include <string_view>
 
 #include "engine/base/check.h"
+#include "node/script/string_table.h"
+#include "node/script/watchdog.h"
 
 namespace quorate::script {
 namespace {
 
 constexpr int kInstructionsPerCheck = 1000;
-// One instruction can take milliseconds on a large string or table.
-constexpr std::size_t kLargeBlockBytes = std::size_t{256} << 10;
-constexpr int kInstructionsPerCheckIfLarge = 8;
+// cjson computes sizes in an int: up to one buffer plus six times a string.
+constexpr std::size_t kMaxBlockBytes = std::size_t{256} << 20;
 constexpr std::size_t kSourceChunkBytes = 1024;
+
+thread_local Budget* current_budget = nullptr;
 
 std::int64_t ReadClockNs(clockid_t clock) {
   timespec time{};
@@ -36,12 +39,10 @@ Budget::Budget(const Limits& limits) : limits_(limits) {
   lua_ = lua_newstate(Allocate,
                       this);  // NOLINT(cppcoreguidelines-prefer-member-initializer): it reads lua_
   REQUIRE(lua_ != nullptr);
+  REQUIRE(HasExpectedLayout(lua_));
 }
 
-Budget::~Budget() {
-  max_used_ = SIZE_MAX;
-  lua_close(lua_);
-}
+Budget& Budget::Current() { return *current_budget; }
 
 Budget& Budget::Of(lua_State* lua) {
   void* budget = nullptr;
@@ -51,21 +52,21 @@ Budget& Budget::Of(lua_State* lua) {
 
 void* Budget::Allocate(void* budget, void* block, std::size_t old_size, std::size_t new_size) {
   auto& self = *static_cast<Budget*>(budget);
-  if (new_size > old_size && new_size - old_size > self.free_bytes()) {
+  if (new_size > old_size &&
+      (new_size - old_size > self.free_bytes() || new_size > kMaxBlockBytes)) {
     self.NoteExceeded(Limit::kMemory);
     return nullptr;
   }
-  void* moved = nullptr;
-  if (new_size == 0) {
-    std::free(block);
-  } else {
-    moved = std::realloc(block, new_size);
-    if (moved == nullptr) return nullptr;
-  }
-  self.used_ = self.used_ - old_size + new_size;
-  // Setting the hook restarts its count, so it must not be set again and again.
-  if (new_size >= kLargeBlockBytes && lua_gethookcount(self.lua_) > kInstructionsPerCheckIfLarge)
-    self.CheckEvery(kInstructionsPerCheckIfLarge);
+  void* const moved = self.heap_.Reallocate(block, new_size);
+  if (moved != nullptr || new_size == 0) self.used_ = self.used_ - old_size + new_size;
+  return moved;
+}
+
+// cjson reserves six times the size of a string to encode it, so its buffer does not count as the script's memory.
+void* Budget::ReallocateJsonBuffer(void* block, std::size_t size) {
+  const bool fits = size <= std::min(2 * limits_.bytes, kMaxBlockBytes);
+  void* const moved = fits ? heap_.Reallocate(block, size) : nullptr;
+  if (moved == nullptr && size != 0) Exceed(Limit::kMemory);
   return moved;
 }
 
@@ -75,11 +76,22 @@ void Budget::CheckEvery(int instructions) {
       instructions);
 }
 
-void Budget::Begin() {
+int Budget::Prepare(lua_CFunction function, void* data) {
+  current_budget = this;
+  return lua_cpcall(lua_, function, data);
+}
+
+int Budget::Run(lua_CFunction function, void* data) {
   max_used_ = used_ + limits_.bytes;
   cpu_deadline_ns_ = ReadClockNs(CLOCK_THREAD_CPUTIME_ID) + limits_.time.ns;
   next_look_ns_ = ReadClockNs(CLOCK_MONOTONIC) + limits_.time.ns;
   CheckEvery(kInstructionsPerCheck);
+  int status = LUA_ERRRUN;
+  // Lua allows a signal handler to set the hook.
+  RunWithWatchdog(
+      limits_.time, [&] { status = Prepare(function, data); },
+      [this] { NoteExceeded(Limit::kTime); });
+  return status;
 }
 
 void Budget::Check() {

@@ -2,14 +2,17 @@
 //
 // Model: the allocator counts memory, and a hook checks the time between instructions. Library functions that can run
 //   long call `Check` themselves. Once a limit is exceeded, every check raises an error, so `pcall` cannot hide it.
+//   The watchdog ends whatever reaches no check in time, so code that Lua calls must follow the rules of watchdog.h.
 // Errors: Lua raises errors with longjmp. No frame that it may unwind may own an object with a destructor.
 // Threads: one at a time.
 #pragma once
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <lua.hpp>
 
 #include "engine/base/time.h"
+#include "node/script/heap.h"
 
 namespace quorate::script {
 
@@ -23,18 +26,22 @@ enum class Limit : std::uint8_t { kNone, kTime, kMemory, kNesting };
 class Budget {
  public:
   explicit Budget(const Limits& limits);
-  ~Budget();
   Budget(const Budget&) = delete;
   Budget& operator=(const Budget&) = delete;
 
   static Budget& Of(lua_State* lua);
+  // The budget whose `Prepare` or `Run` this thread is in.
+  static Budget& Current();
   lua_State* lua() const { return lua_; }
 
-  // Starts the time and memory of one script.
-  void Begin();
+  // Calls `function` as lua_cpcall does, without limits.
+  int Prepare(lua_CFunction function, void* data);
+  // The same with the time and memory of one script. Once a limit is exceeded, the Lua state must not be used again.
+  int Run(lua_CFunction function, void* data);
   // These raise a Lua error.
   void Check();
   void Exceed(Limit limit);
+  void* ReallocateJsonBuffer(void* block, std::size_t size);
   // Only notes it.
   void NoteExceeded(Limit limit);
 
@@ -50,11 +57,12 @@ class Budget {
   void CheckEvery(int instructions);
 
   const Limits limits_;
+  Heap heap_;  // frees the state; lua_close could not, after the watchdog has interrupted it
   std::size_t used_ = 0;
   std::size_t max_used_ = SIZE_MAX;
   std::int64_t cpu_deadline_ns_ = 0;
-  std::int64_t next_look_ns_ = 0;  // on the monotonic clock, which is cheaper to read
-  Limit exceeded_ = Limit::kNone;
+  std::int64_t next_look_ns_ = 0;               // on the monotonic clock, which is cheaper to read
+  std::atomic<Limit> exceeded_ = Limit::kNone;  // also set by a signal handler
   bool is_retired_ = false;
   lua_State* lua_ = nullptr;
 };

@@ -8,6 +8,7 @@
 #include "node/script/libraries.h"
 #include "node/script/replies.h"
 #include "node/script/sandbox.h"
+#include "node/script/watchdog.h"
 
 namespace quorate::script {
 namespace {
@@ -116,6 +117,7 @@ int Interpreter::RunProtected(lua_State* lua) {
   if (status == 0) {
     PopReply(lua, {out, invocation.version, self.calls_.version, invocation.max_reply_bytes});
   } else {
+    const Uninterruptible section;
     RespWriter(out, invocation.version).Error(lua_tostring(lua, -1));
   }
   return 0;
@@ -124,7 +126,7 @@ int Interpreter::RunProtected(lua_State* lua) {
 Limit Interpreter::Run(const Invocation& invocation, std::string& out) {
   if (budget_ == nullptr) {
     budget_ = std::make_unique<Budget>(limits_);
-    const int status = lua_cpcall(budget_->lua(), OpenLibraries, this);
+    const int status = budget_->Prepare(OpenLibraries, this);
     REQUIRE(status == 0);
   }
   calls_.commands = &invocation.commands;
@@ -132,9 +134,7 @@ Limit Interpreter::Run(const Invocation& invocation, std::string& out) {
   random_ = Mix(++seed_);
   const std::size_t size_before = out.size();
   Running running{*this, invocation, out};
-  budget_->Begin();
-  if (lua_cpcall(budget_->lua(), RunProtected, &running) != 0)
-    budget_->NoteExceeded(Limit::kMemory);
+  if (budget_->Run(RunProtected, &running) != 0) budget_->NoteExceeded(Limit::kMemory);
   const Limit exceeded = budget_->exceeded();
   if (exceeded != Limit::kNone) out.resize(size_before);
   if (budget_->is_retired() || budget_->used_bytes() > kMaxKeptBytes) budget_.reset();
@@ -163,14 +163,12 @@ std::string Interpreter::ErrorOf(Limit limit) const {
 
 std::string CompileError(std::string_view source, const Limits& limits) {
   Budget budget({kTimeToCheckSyntax, limits.bytes});
-  budget.Begin();
   const auto compile = [](lua_State* lua) {
     return LoadScript(lua, *static_cast<std::string_view*>(lua_touserdata(lua, 1))) == 0
                ? 0
                : lua_error(lua);
   };
-  if (lua_cpcall(budget.lua(), compile, &source) == 0 || budget.exceeded() != Limit::kNone)
-    return "";
+  if (budget.Run(compile, &source) == 0 || budget.exceeded() != Limit::kNone) return "";
   return absl::StrCat(kCompileErrorPrefix, lua_tostring(budget.lua(), -1));
 }
 

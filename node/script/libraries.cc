@@ -18,8 +18,7 @@ namespace quorate::script {
 namespace {
 
 constexpr double kMaxShiftedItems = 1 << 23;
-constexpr int kMaxJsonDepth = 1000;  // cjson's own limit
-constexpr std::size_t kLargeJsonBytes = std::size_t{1} << 20;
+constexpr std::size_t kMaxKeptJsonBufferBytes = std::size_t{1} << 20;
 
 // ---- wrapping ------------------------------------------------------------------------------------------
 
@@ -191,53 +190,11 @@ int ToHex(lua_State* lua) {
 
 // ---- cjson ---------------------------------------------------------------------------------------------
 
-// An upper bound of the JSON text of the value on top of the stack. A table counts each time that it appears.
-std::size_t MeasureJson(lua_State* lua, int depth) {
-  constexpr std::size_t kBytesPerValue = 16;
-  constexpr std::size_t kBytesPerEscape = 6;
-  Budget& budget = Budget::Of(lua);
-  std::size_t bytes = kBytesPerValue;
-  if (lua_type(lua, -1) == LUA_TSTRING) {
-    std::size_t size = 0;
-    const char* const text = lua_tolstring(lua, -1, &size);
-    for (const char c : std::string_view(text, size))
-      bytes += (c >= 0 && c < ' ') || c == '"' || c == '\\' || c == '/' || c == '\x7f'
-                   ? kBytesPerEscape
-                   : 1;
-  } else if (lua_istable(lua, -1)) {
-    if (depth > kMaxJsonDepth || lua_checkstack(lua, 4) == 0)
-      luaL_error(lua, "Cannot serialise, excessive nesting (%d)", depth);
-    budget.Check();
-    for (lua_pushnil(lua); lua_next(lua, -2) != 0;) {
-      bytes += MeasureJson(lua, depth + 1);
-      lua_pop(lua, 1);
-      if (lua_type(lua, -1) == LUA_TSTRING) bytes += MeasureJson(lua, depth + 1);
-      if (bytes > budget.free_bytes()) break;
-    }
-  }
-  if (bytes > budget.free_bytes()) budget.Exceed(Limit::kMemory);
-  return bytes;
-}
-
-// cjson builds the text outside of Lua's memory, in a buffer that it keeps.
-int EncodeJson(lua_State* lua) {
-  if (lua_gettop(lua) == 1 && MeasureJson(lua, 1) > kLargeJsonBytes) Budget::Of(lua).Retire();
-  return CallOriginal(lua);
-}
-
-// cjson leaks its buffer if Lua runs out of memory while it decodes, so this estimate must not be too low.
+// Lua does not collect garbage when an allocation fails, and a text can grow forty-fold when it is decoded.
 int DecodeJson(lua_State* lua) {
-  constexpr std::size_t kBytesPerValue = 192;
-  constexpr std::size_t kBytesOfStack = std::size_t{256} << 10;
-  std::size_t size = 0;
-  const char* const text = lua_tolstring(lua, 1, &size);
-  const auto values = static_cast<std::size_t>(std::count_if(
-      text, text + size, [](char c) { return c == ',' || c == ':' || c == '[' || c == '{'; }));
-  Budget& budget = Budget::Of(lua);
-  // Lua's table of strings may double.
-  if (size + kBytesPerValue * values + budget.used_bytes() / 2 + kBytesOfStack >
-      budget.free_bytes())
-    budget.Exceed(Limit::kMemory);
+  constexpr std::size_t kMaxGrowth = 48;
+  if (lua_type(lua, 1) == LUA_TSTRING && lua_objlen(lua, 1) > Budget::Of(lua).free_bytes() / kMaxGrowth)
+    lua_gc(lua, LUA_GCCOLLECT, 0);
   return CallOriginal(lua);
 }
 
@@ -250,7 +207,6 @@ void PushJson(lua_State* lua) {
   PushLibrary(lua, luaopen_cjson);
   KeepOnly(lua, {"encode", "decode", "null", "encode_number_precision", "encode_invalid_numbers",
                  "decode_invalid_numbers"});
-  Wrap(lua, "encode", EncodeJson);
   Wrap(lua, "decode", DecodeJson);
   for (const char* const name :
        {"encode_number_precision", "encode_invalid_numbers", "decode_invalid_numbers"})
@@ -283,6 +239,19 @@ void PushMath(lua_State* lua, std::uint64_t* random) {
 }
 
 }  // namespace
+
+// cjson calls these in place of malloc, realloc and free (meson.build). Its buffers would leak when Lua raises an error.
+extern "C" void* QuorateJsonMalloc(std::size_t size) {
+  return Budget::Current().ReallocateJsonBuffer(nullptr, size);
+}
+
+// Only the encoder's buffer grows, and cjson keeps it for the next call.
+extern "C" void* QuorateJsonRealloc(void* block, std::size_t size) {
+  if (size > kMaxKeptJsonBufferBytes) Budget::Current().Retire();
+  return Budget::Current().ReallocateJsonBuffer(block, size);
+}
+
+extern "C" void QuorateJsonFree(void* block) { Budget::Current().ReallocateJsonBuffer(block, 0); }
 
 void PushLibraries(lua_State* lua, std::uint64_t* random) {
   PushLibrary(lua, luaopen_base);

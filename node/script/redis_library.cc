@@ -4,11 +4,13 @@
 
 #include <array>
 #include <cstdio>
+#include <cstring>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "node/script/budget.h"
 #include "node/script/replies.h"
+#include "node/script/watchdog.h"
 
 namespace quorate::script {
 namespace {
@@ -35,10 +37,17 @@ const char* CollectWords(lua_State* lua, std::vector<std::string_view>& words) {
     std::size_t size = 0;
     const char* const word = lua_tolstring(lua, i, &size);
     if (word == nullptr) return "ERR Lua redis lib command arguments must be strings or integers";
+    const Uninterruptible section;
     words.emplace_back(word, size);
   }
   return words.empty() ? "ERR Please specify at least one argument for this redis lib call"
                        : nullptr;
+}
+
+bool RunCollectedCommand(CallState& state) {
+  const Uninterruptible section;
+  state.reply.clear();
+  return state.commands->Run(state.words, state.reply);
 }
 
 // Pushes the reply, and returns whether it is an error.
@@ -48,8 +57,7 @@ bool PushCommandReply(lua_State* lua) {
     PushStatusTable(lua, "err", error);
     return true;
   }
-  state.reply.clear();
-  if (!state.commands->Run(state.words, state.reply)) Budget::Of(lua).Exceed(Limit::kMemory);
+  if (!RunCollectedCommand(state)) Budget::Of(lua).Exceed(Limit::kMemory);
   Budget::Of(lua).Check();
   std::string_view reply = state.reply;
   PushReply(lua, reply, state.version);
@@ -77,11 +85,11 @@ int StatusReply(lua_State* lua) {
 // The first of several words is the error's code.
 int ErrorReply(lua_State* lua) {
   if (!HasOneString(lua)) return 1;
-  std::string_view text = lua_tostring(lua, 1);
-  if (text.starts_with('-')) text.remove_prefix(1);
-  std::string& error = CallStateOf(lua).reply;
-  error.assign(text.find(' ') == std::string_view::npos ? "ERR " : "").append(text);
-  while (error.ends_with('\r') || error.ends_with('\n')) error.pop_back();
+  const char* text = lua_tostring(lua, 1);
+  if (*text == '-') ++text;
+  std::string_view error =
+      lua_pushfstring(lua, "%s%s", std::strchr(text, ' ') == nullptr ? "ERR " : "", text);
+  while (error.ends_with('\r') || error.ends_with('\n')) error.remove_suffix(1);
   PushStatusTable(lua, "err", error);
   return 1;
 }
@@ -91,7 +99,10 @@ int RedisSha1Hex(lua_State* lua) {
   std::size_t size = 0;
   const char* const bytes = lua_tolstring(lua, 1, &size);
   std::string& digest = CallStateOf(lua).reply;
-  digest = Sha1Hex({bytes, size});
+  {
+    const Uninterruptible section;
+    digest = Sha1Hex({bytes, size});
+  }
   lua_pushstring(lua, digest.c_str());
   return 1;
 }

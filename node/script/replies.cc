@@ -4,8 +4,10 @@
 #include <charconv>
 #include <cstdint>
 #include <cstdio>
+#include <initializer_list>
 
 #include "node/script/budget.h"
+#include "node/script/watchdog.h"
 
 namespace quorate::script {
 namespace {
@@ -27,6 +29,17 @@ bool PushField(lua_State* lua, const char* name, int type) {
   return false;
 }
 
+// Appending to the reply may allocate. Lives for one expression.
+class UninterruptibleWriter {
+ public:
+  explicit UninterruptibleWriter(const ReplyTarget& target) : writer_(target.out, target.client_version) {}
+  RespWriter* operator->() { return &writer_; }
+
+ private:
+  Uninterruptible section_;
+  RespWriter writer_;
+};
+
 class LuaReplyWriter {
  public:
   LuaReplyWriter(lua_State* lua, const ReplyTarget& target) : lua_(lua), target_(target) {}
@@ -37,7 +50,7 @@ class LuaReplyWriter {
     const int below = lua_gettop(lua_) - 1;
     switch (lua_type(lua_, -1)) {
       case LUA_TSTRING:
-        writer().Bulk(TextOnTop(lua_));
+        writer()->Bulk(TextOnTop(lua_));
         break;
       case LUA_TNUMBER:
         WriteNumber(lua_tonumber(lua_, -1));
@@ -49,46 +62,51 @@ class LuaReplyWriter {
         WriteTable(depth);
         break;
       default:
-        writer().Null();
+        writer()->Null();
     }
     lua_settop(lua_, below);
     if (target_.out.size() > target_.max_bytes) Budget::Of(lua_).Exceed(Limit::kMemory);
   }
 
  private:
-  RespWriter writer() const { return {target_.out, target_.client_version}; }
+  UninterruptibleWriter writer() const { return UninterruptibleWriter(target_); }
+
+  void Append(std::initializer_list<std::string_view> parts) {
+    const Uninterruptible section;
+    for (const std::string_view part : parts) target_.out += part;
+  }
 
   void WriteNumber(double number) {
     constexpr double kLimit = 0x1p63;
-    writer().Integer(number > -kLimit && number < kLimit ? static_cast<std::int64_t>(number)
+    writer()->Integer(number > -kLimit && number < kLimit ? static_cast<std::int64_t>(number)
                                                          : INT64_MIN);
   }
 
   void WriteBoolean(bool is_true) {
-    if (target_.script_version == RespVersion::k2 && !is_true) return writer().Null();
+    if (target_.script_version == RespVersion::k2 && !is_true) return writer()->Null();
     if (target_.script_version == RespVersion::k2 || target_.client_version == RespVersion::k2)
-      return writer().Integer(is_true ? 1 : 0);
-    target_.out += is_true ? "#t\r\n" : "#f\r\n";
+      return writer()->Integer(is_true ? 1 : 0);
+    Append({is_true ? "#t\r\n" : "#f\r\n"});
   }
 
   void WriteDouble(double number) {
     std::array<char, 32> text{};
     std::snprintf(text.data(), text.size(), "%.17g", number);
-    if (target_.client_version == RespVersion::k2) return writer().Bulk(text.data());
-    target_.out.append(",").append(text.data()).append("\r\n");
+    if (target_.client_version == RespVersion::k2) return writer()->Bulk(text.data());
+    Append({",", text.data(), "\r\n"});
   }
 
   void WriteTable(int depth) {
     Budget::Of(lua_).Check();
-    if (PushField(lua_, "err", LUA_TSTRING)) return writer().Error(lua_tostring(lua_, -1));
-    if (PushField(lua_, "ok", LUA_TSTRING)) return writer().Simple(lua_tostring(lua_, -1));
+    if (PushField(lua_, "err", LUA_TSTRING)) return writer()->Error(lua_tostring(lua_, -1));
+    if (PushField(lua_, "ok", LUA_TSTRING)) return writer()->Simple(lua_tostring(lua_, -1));
     if (PushField(lua_, "double", LUA_TNUMBER)) return WriteDouble(lua_tonumber(lua_, -1));
     if (PushField(lua_, "map", LUA_TTABLE)) return WritePairs(depth, true);
     if (PushField(lua_, "set", LUA_TTABLE)) return WritePairs(depth, false);
     int count = 0;
     for (; lua_rawgeti(lua_, -1, count + 1), !lua_isnil(lua_, -1); lua_pop(lua_, 1)) ++count;
     lua_pop(lua_, 1);
-    writer().Array(static_cast<std::size_t>(count));
+    writer()->Array(static_cast<std::size_t>(count));
     for (int i = 1; i <= count; ++i) {
       lua_rawgeti(lua_, -1, i);
       Pop(depth + 1);
@@ -99,9 +117,9 @@ class LuaReplyWriter {
     std::size_t count = 0;
     for (lua_pushnil(lua_); lua_next(lua_, -2) != 0; lua_pop(lua_, 1)) ++count;
     if (with_values) {
-      writer().Map(count);
+      writer()->Map(count);
     } else {
-      writer().Set(count);
+      writer()->Set(count);
     }
     for (lua_pushnil(lua_); lua_next(lua_, -2) != 0;) {
       lua_pushvalue(lua_, -2);

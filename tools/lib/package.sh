@@ -15,6 +15,12 @@ make_package() {
   install -s "$packaged_simulator" "$stage/usr/bin/quorate-sim"
   install -D -m 644 "$from/node.json" "$stage/etc/quorate/node.json"
   install -m 755 "$from/postinst" "$from/prerm" "$from/postrm" "$stage/DEBIAN/"
+  # Lua and its modules are linked statically (node/script/meson.build).
+  built_using=''
+  for linked in liblua5.1-0-dev lua-cjson-dev lua-bitop-dev; do
+    install -D -m 644 "/usr/share/doc/$linked/copyright" "$stage/usr/share/doc/quorate/licenses/${linked%-dev}"
+    built_using="${built_using:+$built_using, }$(dpkg-query -W -f '${source:Package} (= ${source:Version})' "$linked")"
+  done
   echo /etc/quorate/node.json >"$stage/DEBIAN/conffiles"
   version=$(sed -n "s/^  version: '\(.*\)',/\1/p" "$root/meson.build")
   # The libraries that the programs were linked with, in the versions that they need.
@@ -34,6 +40,7 @@ Maintainer: Quorate <quorate@example.invalid>
 Section: database
 Priority: optional
 Depends: $depends, systemd | systemd-standalone-sysusers
+Built-Using: $built_using
 Recommends: ca-certificates
 Description: replicated key-value store with switchable consistency
  Each namespace is either strongly consistent (Raft) or eventually consistent,
