@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "engine/base/prf.h"
+#include "node/script/binary.h"
 #include "node/script/budget.h"
 #include "node/script/patterns.h"
 
@@ -193,7 +194,8 @@ int ToHex(lua_State* lua) {
 // Lua does not collect garbage when an allocation fails, and a text can grow forty-fold when it is decoded.
 int DecodeJson(lua_State* lua) {
   constexpr std::size_t kMaxGrowth = 48;
-  if (lua_type(lua, 1) == LUA_TSTRING && lua_objlen(lua, 1) > Budget::Of(lua).free_bytes() / kMaxGrowth)
+  if (lua_type(lua, 1) == LUA_TSTRING &&
+      lua_objlen(lua, 1) > Budget::Of(lua).free_bytes() / kMaxGrowth)
     lua_gc(lua, LUA_GCCOLLECT, 0);
   return CallOriginal(lua);
 }
@@ -205,11 +207,12 @@ int ConfigureJson(lua_State* lua) {
 
 void PushJson(lua_State* lua) {
   PushLibrary(lua, luaopen_cjson);
-  KeepOnly(lua, {"encode", "decode", "null", "encode_number_precision", "encode_invalid_numbers",
-                 "decode_invalid_numbers"});
+  lua_pushnil(lua);
+  lua_setfield(lua, -2, "new");  // its functions would not be wrapped
   Wrap(lua, "decode", DecodeJson);
   for (const char* const name :
-       {"encode_number_precision", "encode_invalid_numbers", "decode_invalid_numbers"})
+       {"decode_invalid_numbers", "decode_max_depth", "encode_invalid_numbers",
+        "encode_keep_buffer", "encode_max_depth", "encode_number_precision", "encode_sparse_array"})
     Wrap(lua, name, ConfigureJson);
 }
 
@@ -255,9 +258,9 @@ extern "C" void QuorateJsonFree(void* block) { Budget::Current().ReallocateJsonB
 
 void PushLibraries(lua_State* lua, std::uint64_t* random) {
   PushLibrary(lua, luaopen_base);
-  KeepOnly(lua, {"_VERSION", "assert", "collectgarbage", "error", "getmetatable", "ipairs", "next",
-                 "pairs", "rawequal", "rawget", "rawset", "select", "setmetatable", "tonumber",
-                 "tostring", "type", "unpack"});
+  KeepOnly(lua, {"_VERSION", "assert", "collectgarbage", "error", "gcinfo", "getmetatable",
+                 "ipairs", "next", "pairs", "rawequal", "rawget", "rawset", "select",
+                 "setmetatable", "tonumber", "tostring", "type", "unpack"});
   Wrap(lua, "collectgarbage", CollectGarbage);
   Wrap(lua, "unpack", Unpack);
   const luaL_Reg calls[] = {
@@ -267,7 +270,7 @@ void PushLibraries(lua_State* lua, std::uint64_t* random) {
   PushStrings(lua);
   lua_setfield(lua, -2, "string");
   PushLibrary(lua, luaopen_table);
-  KeepOnly(lua, {"concat", "getn", "insert", "maxn", "remove", "sort"});
+  KeepOnly(lua, {"concat", "foreach", "foreachi", "getn", "insert", "maxn", "remove", "sort"});
   Wrap(lua, "insert", Shift<3>);
   Wrap(lua, "remove", Shift<2>);
   Wrap(lua, "sort", Sort);
@@ -279,6 +282,10 @@ void PushLibraries(lua_State* lua, std::uint64_t* random) {
   lua_setfield(lua, -2, "bit");
   PushJson(lua);
   lua_setfield(lua, -2, "cjson");
+  PushMessagePackLibrary(lua);
+  lua_setfield(lua, -2, "cmsgpack");
+  PushStructLibrary(lua);
+  lua_setfield(lua, -2, "struct");
 }
 
 }  // namespace quorate::script

@@ -1,7 +1,7 @@
 // node/script/libraries.h — the standard functions and libraries that a script may use.
 //
-// Model: Lua's own, cjson and bit, from a list of allowed names. Those that could exceed the budget unnoticed, or change
-//   something that the next script sees, are wrapped or replaced.
+// Model: Lua's own, cjson and bit, from a list of allowed names, and those of binary.h. Functions that could exceed the
+//   budget unnoticed, or change something that the next script sees, are wrapped or replaced.
 #pragma once
 #include <cstdint>
 #include <lua.hpp>

@@ -19,6 +19,8 @@ endforeach
 
 script_lib = static_library(
   'quorate_script',
+  'binary_msgpack.cc',
+  'binary_struct.cc',
   'budget.cc',
   'heap.cc',
   'interpreter.cc',

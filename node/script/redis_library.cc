@@ -117,15 +117,24 @@ int SetRespVersion(lua_State* lua) {
 
 int Ignore(lua_State* /*lua*/) { return 0; }
 
-int ReturnTrue(lua_State* lua) {
-  lua_pushboolean(lua, 1);
+int CheckReplicationFlags(lua_State* lua) {
+  if (lua_gettop(lua) != 1) return RaiseError(lua, "ERR redis.set_repl() requires one argument.");
+  const lua_Integer flags = lua_tointeger(lua, 1);
+  if (flags >= 0 && flags <= 3) return 0;
+  return RaiseError(
+      lua, "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+}
+
+template <bool kValue>
+int ReturnBoolean(lua_State* lua) {
+  lua_pushboolean(lua, kValue ? 1 : 0);
   return 1;
 }
 
 }  // namespace
 
 void PushRedisLibrary(lua_State* lua, CallState* state) {
-  // A script may run more than once, so it has no log. Its effects are always replicated.
+  // A script may run more than once, so it has no log or debugger. Its effects are always replicated.
   const luaL_Reg functions[] = {{"call", RedisCall},
                                 {"pcall", RedisProtectedCall},
                                 {"status_reply", StatusReply},
@@ -133,8 +142,10 @@ void PushRedisLibrary(lua_State* lua, CallState* state) {
                                 {"sha1hex", RedisSha1Hex},
                                 {"setresp", SetRespVersion},
                                 {"log", Ignore},
-                                {"set_repl", Ignore},
-                                {"replicate_commands", ReturnTrue}};
+                                {"debug", Ignore},
+                                {"breakpoint", ReturnBoolean<false>},
+                                {"set_repl", CheckReplicationFlags},
+                                {"replicate_commands", ReturnBoolean<true>}};
   const std::pair<const char*, int> constants[] = {
       {"LOG_DEBUG", 0},  {"LOG_VERBOSE", 1},
       {"LOG_NOTICE", 2}, {"LOG_WARNING", 3},

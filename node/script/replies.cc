@@ -1,5 +1,6 @@
 #include "node/script/replies.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstdint>
@@ -32,7 +33,8 @@ bool PushField(lua_State* lua, const char* name, int type) {
 // Appending to the reply may allocate. Lives for one expression.
 class UninterruptibleWriter {
  public:
-  explicit UninterruptibleWriter(const ReplyTarget& target) : writer_(target.out, target.client_version) {}
+  explicit UninterruptibleWriter(const ReplyTarget& target)
+      : writer_(target.out, target.client_version) {}
   RespWriter* operator->() { return &writer_; }
 
  private:
@@ -79,7 +81,7 @@ class LuaReplyWriter {
   void WriteNumber(double number) {
     constexpr double kLimit = 0x1p63;
     writer()->Integer(number > -kLimit && number < kLimit ? static_cast<std::int64_t>(number)
-                                                         : INT64_MIN);
+                                                          : INT64_MIN);
   }
 
   void WriteBoolean(bool is_true) {
@@ -96,11 +98,42 @@ class LuaReplyWriter {
     Append({",", text.data(), "\r\n"});
   }
 
+  void WriteBigNumber() {
+    const std::string_view digits = TextOnTop(lua_);
+    const Uninterruptible section;
+    std::string line(digits);
+    std::replace_if(
+        line.begin(), line.end(), [](char c) { return c == '\r' || c == '\n'; }, ' ');
+    if (target_.client_version == RespVersion::k2) return writer()->Bulk(line);
+    Append({"(", line, "\r\n"});
+  }
+
+  // False if the table is no verbatim string; the stack is then unchanged.
+  bool WriteVerbatim() {
+    const int table = lua_gettop(lua_);
+    if (PushField(lua_, "verbatim_string", LUA_TTABLE) && PushField(lua_, "format", LUA_TSTRING)) {
+      const char* const format = lua_tostring(lua_, -1);
+      lua_insert(lua_, -2);
+      if (PushField(lua_, "string", LUA_TSTRING)) {
+        const std::string_view text = TextOnTop(lua_);
+        std::array<char, 32> header{};
+        std::snprintf(header.data(), header.size(), "=%zu\r\n%-3.3s:", text.size() + 4, format);
+        target_.client_version == RespVersion::k2 ? writer()->Bulk(text)
+                                                  : Append({header.data(), text, "\r\n"});
+        return true;
+      }
+    }
+    lua_settop(lua_, table);
+    return false;
+  }
+
   void WriteTable(int depth) {
     Budget::Of(lua_).Check();
     if (PushField(lua_, "err", LUA_TSTRING)) return writer()->Error(lua_tostring(lua_, -1));
     if (PushField(lua_, "ok", LUA_TSTRING)) return writer()->Simple(lua_tostring(lua_, -1));
     if (PushField(lua_, "double", LUA_TNUMBER)) return WriteDouble(lua_tonumber(lua_, -1));
+    if (PushField(lua_, "big_number", LUA_TSTRING)) return WriteBigNumber();
+    if (WriteVerbatim()) return;
     if (PushField(lua_, "map", LUA_TTABLE)) return WritePairs(depth, true);
     if (PushField(lua_, "set", LUA_TTABLE)) return WritePairs(depth, false);
     int count = 0;

@@ -1,10 +1,10 @@
-node_tests = ['admin_test', 'commands_test', 'gap_cache_test', 'info_test', 'journal_test', 'map_flusher_test', 'request_path_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'users_test']
+node_tests = ['admin_test', 'commands_test', 'gap_cache_test', 'info_test', 'journal_test', 'map_flusher_test', 'request_path_test', 'script_limits_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'users_test']
 
 sources = []
 foreach name : node_tests
   sources += name + '.cc'
 endforeach
-needs = [node_dep, storage_dep, json_dep, test_main_dep]
+needs = [node_dep, storage_dep, json_dep, lua_headers_dep, test_main_dep]
 program = executable(
   'node_tests',
   link_whole: [node_libs, static_library('node_tests', sources, dependencies: needs, override_options: test_options)],
@@ -12,7 +12,7 @@ program = executable(
 )
 
 foreach name : node_tests
-  test(name, program, args: name, suite: name in ['commands_test', 'scripts_test'] ? ['unit', 'asan'] : 'unit', timeout: 60)
+  test(name, program, args: name, suite: name in ['commands_test', 'script_limits_test', 'scripts_test'] ? ['unit', 'asan'] : 'unit', timeout: 60)
 endforeach
 
 redis_server = find_program('redis-server', required: false)

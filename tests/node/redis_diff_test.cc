@@ -232,6 +232,88 @@ RC_GTEST_PROP(Patterns, MatchAsInRedis, ()) {
   RC_ASSERT(node.Say(line) == redis.Say(line));
 }
 
+RC_GTEST_PROP(MessagePack, UnpacksAndPacksAsInRedis, ()) {
+  // Mostly tags and small counts, so that much of the input is valid.
+  const auto byte =
+      rc::gen::weightedOneOf<int>({{3, rc::gen::inRange(0, 4)},
+                                   {2, rc::gen::element(0x81, 0x90, 0x93, 0xa1, 0x7f, 0x80, 0xff)},
+                                   {2, rc::gen::resize(100, rc::gen::inRange(0xc0, 0xe1))}});
+  const Line line = {"EVAL",
+                     "local function again(ok, ...) if not ok then return ... end "
+                     "return cmsgpack.pack(0, ...) end "
+                     "return {again(pcall(cmsgpack.unpack, ARGV[1])), "
+                     "again(pcall(cmsgpack.unpack_one, ARGV[1], 1)), "
+                     "again(pcall(cmsgpack.unpack_limit, ARGV[1], 2))}",
+                     "0", *rc::gen::container<std::string>(rc::gen::cast<char>(byte))};
+  static TestClient node;
+  RC_ASSERT(node.Say(line) == FreshRedis().Say(line));
+}
+
+RC_GTEST_PROP(Struct, PacksAndUnpacksAsInRedis, ()) {
+  const auto some_of = [](std::vector<std::string> parts, std::size_t count) {
+    return *rc::gen::container<Line>(count, rc::gen::elementOf(std::move(parts)));
+  };
+  const Line format =
+      some_of({"<", ">", "!",  "!2", "!3",  " ", "b", "B", "h", "H",  "l",  "L", "T",
+               "i", "I", "i3", "I7", "i33", "f", "d", "x", "c", "c2", "c0", "s", "?"},
+              *rc::gen::inRange<std::size_t>(0, 7));
+  Line line = {"EVAL",
+               "local format = table.remove(ARGV, 1) "
+               "local ok, packed = pcall(struct.pack, format, unpack(ARGV)) "
+               "return {packed, cmsgpack.pack(pcall(struct.unpack, format, packed)), "
+               "cmsgpack.pack(pcall(struct.unpack, format, packed .. 'more', 2)), "
+               "{pcall(struct.size, format)}}",
+               "0", absl::StrJoin(format, "")};
+  for (const std::string& value :
+       some_of({"0", "1", "2", "-1", "-129", "0.1", "70000", "-5e9", "1e19"}, 5))
+    line.push_back(value);
+  static TestClient node;
+  RC_ASSERT(node.Say(line) == FreshRedis().Say(line));
+}
+
+TEST(Scripts, HaveTheLibrariesAndReplyTypesOfRedis) {
+  Redis& redis = FreshRedis();
+  TestClient node;
+  for (const char* const version : {"3", "2"}) {
+    redis.Say({"HELLO", version});
+    node.Say({"HELLO", version});
+    for (
+        const char* const script :
+        {"return {big_number = '123456789012345678901234567890'}",
+         "return {{big_number = '1\\r\\n2'}, {big_number = ''}, {big_number = 1, 2}}",
+         "return {verbatim_string = {format = 'txt', string = 'a\\r\\n\\0b'}}",
+         "local function text(f) return {verbatim_string = {format = f, string = ''}} end "
+         "return {text('md'), text(''), text('longer'), text('a\\0b'), text(1), 5}",
+         "return {{verbatim_string = {format = 'txt'}, 1}, {verbatim_string = 'a', map = {b = 2}}}",
+         "local t = {} for i = 1, 40 do t[('k'):rep(3 * i) .. i] = i end return cjson.encode(t)",
+         "local t = cjson.decode('[' .. ('{\"a\":[1]},'):rep(80000) .. '2]') return {#t, t[80001]}",
+         "return cjson.encode({[1] = 1, [99] = 2})",
+         "local t = {} t[1] = t return {pcall(cjson.encode, t)}",
+         "cjson.encode_sparse_array(true) local text = cjson.encode({[99] = 2}) "
+         "cjson.encode_sparse_array(false) return text",
+         "cjson.decode_max_depth(1) local _, why = pcall(cjson.decode, '[[1]]') "
+         "cjson.decode_max_depth(1000) return why",
+         "local t = {} for i = 0, 64 do for d = -1, 1 do t[#t + 1] = 2^i + d t[#t + 1] = d - 2^i "
+         "end end "
+         "return cmsgpack.pack(t, 0.5, 0.1, 1 / 0, 1e300, nil, true, type)",
+         "local t = {} for _, n in ipairs({15, 16, 31, 32, 255, 256, 65535, 65536}) do "
+         "local array, map = {}, {} for i = 1, n do array[i], map[-i] = i, i end "
+         "local packed = cmsgpack.pack(('x'):rep(n), array, map) "
+         "t[#t + 1] = redis.sha1hex(packed .. cmsgpack.pack(cmsgpack.unpack(packed))) end return t",
+         "local t = {y = 5} t.x = t return cmsgpack.pack(t, {}, {1, nil, 3}, {[1.5] = 1, 2})",
+         "return cmsgpack.pack()",
+         "return (pcall(cmsgpack.unpack, ('\\145'):rep(1e5) .. '1'))",
+         "local t = {} table.foreachi({4, 5}, function(i, v) t[i] = v end) "
+         "table.foreach({a = 1}, function(k) t[3] = k end) return {t, type(gcinfo())}",
+         "return {redis.breakpoint(), redis.debug('x')}",
+         "redis.set_repl(4)",
+         "return redis.error_reply('')"}) {
+      const Line line = {"EVAL", script, "0"};
+      EXPECT_EQ(node.Say(line), redis.Say(line)) << script << " in RESP" << version;
+    }
+  }
+}
+
 TEST(Scripts, ConvertValuesAndReportErrorsAsRedisDoes) {
   Redis& redis = FreshRedis();
   TestClient node;
