@@ -149,11 +149,14 @@ PlannedStep PlanScript(Session& call, Words words, StoredScript stored, std::siz
                key_count, write_error](Computation& outer) {
     ScriptCommands commands(outer, write_error);
     const std::vector<std::string_view> views = owned.views();
+    const Duration limit = interpreter->time_limit();
+    const Duration time = std::clamp(outer.rows().TimeLeft().value_or(limit), Duration{1}, limit);
     const script::Limit exceeded =
         interpreter->Run({*stored.source, stored.sha1, Words(views).first(key_count),
                           Words(views).subspan(key_count), commands, outer.reply().version(),
-                          outer.max_reply_bytes()},
+                          outer.max_reply_bytes(), time},
                          outer.reply_bytes());
+    if (exceeded == script::Limit::kTime && time < limit) outer.rows().Preempt();
     if (exceeded != script::Limit::kNone) outer.Abort(interpreter->ErrorOf(exceeded));
   };
   return {std::move(step), service::Footprint::Of(words.subspan(3, key_count), !write_error)};

@@ -81,16 +81,15 @@ int Budget::Prepare(lua_CFunction function, void* data) {
   return lua_cpcall(lua_, function, data);
 }
 
-int Budget::Run(lua_CFunction function, void* data) {
+int Budget::Run(lua_CFunction function, void* data, Duration time) {
   max_used_ = used_ + limits_.bytes;
-  cpu_deadline_ns_ = ReadClockNs(CLOCK_THREAD_CPUTIME_ID) + limits_.time.ns;
-  next_look_ns_ = ReadClockNs(CLOCK_MONOTONIC) + limits_.time.ns;
+  cpu_deadline_ns_ = ReadClockNs(CLOCK_THREAD_CPUTIME_ID) + time.ns;
+  next_look_ns_ = ReadClockNs(CLOCK_MONOTONIC) + time.ns;
   CheckEvery(kInstructionsPerCheck);
   int status = LUA_ERRRUN;
   // Lua allows a signal handler to set the hook.
   RunWithWatchdog(
-      limits_.time, [&] { status = Prepare(function, data); },
-      [this] { NoteExceeded(Limit::kTime); });
+      time, [&] { status = Prepare(function, data); }, [this] { NoteExceeded(Limit::kTime); });
   return status;
 }
 

@@ -36,8 +36,8 @@ class Budget {
 
   // Calls `function` as lua_cpcall does, without limits.
   int Prepare(lua_CFunction function, void* data);
-  // The same with the time and memory of one script. Once a limit is exceeded, the Lua state must not be used again.
-  int Run(lua_CFunction function, void* data);
+  // The same within `time` and the memory of one script. Once a limit is exceeded, the Lua state must not be used again.
+  int Run(lua_CFunction function, void* data, Duration time);
   // These raise a Lua error.
   void Check();
   void Exceed(Limit limit);

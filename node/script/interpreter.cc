@@ -134,7 +134,8 @@ Limit Interpreter::Run(const Invocation& invocation, std::string& out) {
   random_ = Mix(++seed_);
   const std::size_t size_before = out.size();
   Running running{*this, invocation, out};
-  if (budget_->Run(RunProtected, &running) != 0) budget_->NoteExceeded(Limit::kMemory);
+  if (budget_->Run(RunProtected, &running, invocation.max_time) != 0)
+    budget_->NoteExceeded(Limit::kMemory);
   const Limit exceeded = budget_->exceeded();
   if (exceeded != Limit::kNone) out.resize(size_before);
   if (budget_->is_retired() || budget_->used_bytes() > kMaxKeptBytes) budget_.reset();
@@ -168,7 +169,8 @@ std::string CompileError(std::string_view source, const Limits& limits) {
                ? 0
                : lua_error(lua);
   };
-  if (budget.Run(compile, &source) == 0 || budget.exceeded() != Limit::kNone) return "";
+  if (budget.Run(compile, &source, kTimeToCheckSyntax) == 0 || budget.exceeded() != Limit::kNone)
+    return "";
   return absl::StrCat(kCompileErrorPrefix, lua_tostring(budget.lua(), -1));
 }
 

@@ -24,6 +24,7 @@ struct Invocation {
   CommandRunner& commands;
   RespVersion version;  // of the client
   std::size_t max_reply_bytes;
+  Duration max_time;  // positive, and at most `time_limit`
 };
 
 class Interpreter {
@@ -32,6 +33,7 @@ class Interpreter {
 
   // Appends the reply to `out`, unless the script exceeds a limit. Returns that limit.
   Limit Run(const Invocation& invocation, std::string& out);
+  Duration time_limit() const { return limits_.time; }
   // The error reply for a script that has exceeded the limit.
   std::string ErrorOf(Limit limit) const;
 

@@ -34,7 +34,8 @@ std::string Eval(script::Interpreter& interpreter, const std::string& source,
                                           {&argument, 1},
                                           commands,
                                           RespVersion::k2,
-                                          kDefaultBytes},
+                                          kDefaultBytes,
+                                          interpreter.time_limit()},
                                          reply);
   return exceeded == Limit::kNone ? reply : interpreter.ErrorOf(exceeded);
 }
