@@ -20,6 +20,7 @@ void Procedures::Close(ConnectionId connection) {
 std::shared_ptr<Round> Procedures::TakeRound(const Context& context, Reads& reads, Writes& writes) {
   if (is_running_) return nullptr;
   may_start_ = false;
+  started_at_ = context.now.mono;
   retry_at_ = kNever;
   std::size_t lanes = 0;
   for (const ProcedureQueue& queue : queues_) lanes += queue.lanes().size();
@@ -42,9 +43,7 @@ std::shared_ptr<Round> Procedures::TakeRound(const Context& context, Reads& read
   };
   if (starts_quick(slow_ended_at_)) return round;
   for (ProcedureQueue* const queue : QueuesWithSlowTurn(context)) {
-    if (!starts(*queue, Pace::kSlow)) continue;
-    slow_since_ = context.now.mono;
-    return round;
+    if (starts(*queue, Pace::kSlow)) return round;
   }
   starts_quick(kNever);
   return round;
@@ -80,9 +79,9 @@ void Procedures::OnRoundRun(const Round& round, MonoTime now) {
   REQUIRE(queue != nullptr);
   queue->OnRoundRun();
   is_running_ = false;
-  if (slow_since_ == kNever) return;
+  if (now - started_at_ < Round::kTimeSlice) return;
   slow_ended_at_ = now;
-  slow_turn_at_ = now + (now - std::exchange(slow_since_, kNever)) / 4;
+  slow_turn_at_ = std::max(slow_turn_at_, now + (now - started_at_) / 4);
 }
 
 void Procedures::OnResult(std::uint64_t id, std::optional<Result> result) {

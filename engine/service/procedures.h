@@ -43,8 +43,8 @@ class Procedures {
   bool may_start_ = false;
   bool is_running_ = false;
   MonoTime retry_at_ = kNever;
-  MonoTime slow_since_ = kNever;  // of the round that is running
-  MonoTime slow_ended_at_;
+  MonoTime started_at_;     // of the last round
+  MonoTime slow_ended_at_;  // the last round that took a time slice or more
   MonoTime slow_turn_at_;
 };
 
