@@ -51,7 +51,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' contention failover grpc peers pipeline scale scripts seeds soak' # minutes each: only when named
+  of_clusters=' contention failover grpc peers pipeline scale scripts scrub seeds soak' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;
