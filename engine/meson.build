@@ -56,6 +56,7 @@ engine_batches = {
     'eventual/vector.cc',
     'health/catch_up.cc',
     'health/health_monitor.cc',
+    'health/route.cc',
     'mode/mode.cc',
     'mode/switch.cc',
     'peer/sleepers.cc',

@@ -42,6 +42,7 @@ engine_tests = [
   'raft_space_step_test',
   'raft_transfer_step_test',
   'repair_test',
+  'route_test',
   'fork_test',
   'history_test',
 ]

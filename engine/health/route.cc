@@ -1,0 +1,55 @@
+#include "engine/health/route.h"
+
+#include "engine/raft/quorum.h"
+
+namespace quorate {
+namespace {
+
+// Whether the node has heard its leader since then; a leader, a majority.
+bool HasContactSince(const Replica& replica, const Raft& raft, MonoTime since) {
+  const auto is_heard = [&](NodeId node) {
+    return node == replica.self() ||
+           (replica.IsLinkedWith(node) && replica.peers().HeardSince(node, since));
+  };
+  return raft.leads() ? IsQuorum(raft.configuration(), is_heard) : is_heard(raft.leader());
+}
+
+// After the shortest election timeout, the others may have elected another leader.
+NodeId LiveLeader(const Replica& replica, const Raft& raft, MonoTime now) {
+  if (raft.leader() == NodeId()) return NodeId();
+  const MonoTime since = now - replica.options().election_timeout_min;
+  return HasContactSince(replica, raft, since) ? raft.leader() : NodeId();
+}
+
+bool ExpectsLeader(const Replica& replica, const Raft& raft, MonoTime now) {
+  if (2 * replica.VotersInReach(raft, now) <= raft.configuration().incoming.size()) return false;
+  const Duration timeout = replica.options().election_timeout_max;
+  if (raft.leader() == NodeId()) return now - raft.leader_changed_at() < timeout;
+  // Raft has yet to notice the loss. A node that may not campaign never does.
+  return raft.leads() || replica.peers().HeardSince(raft.leader(), now - timeout * 2);
+}
+
+// Unlike readiness, this tolerates a replica that is merely behind: its clients only wait longer.
+bool IsUsable(const Replica& replica, const HealthMonitor& health, const Raft& raft, MonoTime now) {
+  return health.catch_up().FreshnessOf(raft.group()) != Freshness::kNeedsSnapshot &&
+         !raft.replays() && !health.IsStalled(replica, raft, now);
+}
+
+}  // namespace
+
+Route RouteOf(const Replica& replica, const HealthMonitor& health, GroupId group, MonoTime now) {
+  const Raft* const raft = replica.group(group);
+  if (replica.removal().is_removed() || raft == nullptr || !raft->configuration().IsValid())
+    return {};
+  const bool is_usable = IsUsable(replica, health, *raft, now);
+  const NodeId leader = LiveLeader(replica, *raft, now);
+  if (leader == replica.self()) return {is_usable ? leader : NodeId(), !is_usable, is_usable};
+  // A stalled disk is a reason to move only if there is a node to move to.
+  if (leader != NodeId())
+    return {leader, false, is_usable && HealthMonitor::WhyNodeNotReady(replica, now) == nullptr};
+  if (ExpectsLeader(replica, *raft, now)) return {NodeId(), true, is_usable};
+  if (is_usable && raft->mode().mode == Mode::kEventual) return {replica.self(), false, true};
+  return {};
+}
+
+}  // namespace quorate
