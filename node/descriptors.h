@@ -25,7 +25,8 @@ void RaiseDescriptorLimit();
 DescriptorBudget BudgetDescriptors();
 // FailedPrecondition: the limit leaves no descriptor for a client.
 absl::Status CheckDescriptorLimit();
-// The setting, or the clients' share if that is smaller, which is logged.
-std::uint64_t FitMaxClients(std::uint64_t max_clients, Journal& journal);
+// The setting, or the clients' share if that is smaller, which is logged. `extra_listeners` come out of that share.
+std::uint64_t FitMaxClients(std::uint64_t max_clients, std::size_t extra_listeners,
+                            Journal& journal);
 
 }  // namespace quorate

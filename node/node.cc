@@ -69,7 +69,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   if (!poller.ok()) return poller.status();
   absl::StatusOr<std::vector<Fd>> peers = ListenOnAll(PeerListenOf(settings));
   if (!peers.ok()) return peers.status();
-  absl::StatusOr<std::vector<Fd>> clients = ListenOnAll(settings.client_listen);
+  absl::StatusOr<std::vector<RespListener>> clients = ListenForResp(settings);
   if (!clients.ok()) return clients.status();
   absl::StatusOr<std::vector<Fd>> operators = ListenOnAll(settings.admin_listen);
   if (!operators.ok()) return operators.status();
@@ -88,7 +88,8 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   }
   if (!pinned.ok()) return pinned.status();
   Settings effective = settings;
-  effective.max_clients = FitMaxClients(settings.max_clients, journal);
+  const std::size_t extra_listeners = settings.sentinel_listen.empty() ? 0 : clients->size();
+  effective.max_clients = FitMaxClients(settings.max_clients, extra_listeners, journal);
   effective.engine.kv.version1_sizes = *pinned;
   Ports ports{*std::move(peers), *std::move(clients), *std::move(operators), *std::move(grpc)};
   std::unique_ptr<Node> node(new Node(effective, journal, *std::move(poller), *std::move(stores),

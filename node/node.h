@@ -51,7 +51,7 @@ class Node {
  private:
   struct Ports {
     std::vector<Fd> peers;
-    std::vector<Fd> clients;
+    std::vector<RespListener> clients;
     std::vector<Fd> admin;
     std::vector<Fd> grpc;  // empty if there is none
   };

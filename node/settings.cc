@@ -31,6 +31,7 @@ struct Field {
 };
 
 constexpr std::uint64_t kMostBufferMb = 1 << 20;
+constexpr std::uint64_t kMaxSentinelNamespaces = 10'000;
 constexpr std::uint64_t kLeastClientMb = 64;  // the largest reply fits
 
 const Field kFields[] = {
@@ -48,6 +49,18 @@ const Field kFields[] = {
      "client address of each member, in the format of `members`; needed to redirect clients to the "
      "leader (CLIENT REDIRECT)",
      [](Settings& s) { return Place(&s.client_addresses); }},
+    {"sentinel_listen",
+     "HOST:PORT to listen on for clients of Redis Sentinel; the ports after it each serve one "
+     "namespace; if empty, these ports are not opened",
+     [](Settings& s) { return Place(&s.sentinel_listen); }},
+    {"sentinel_addresses",
+     "address at which clients reach each member's Sentinel port, in the format of `members`; by "
+     "default the member's host in `client_addresses` or `members`, with this node's port",
+     [](Settings& s) { return Place(&s.sentinel_addresses); }},
+    {"sentinel_namespaces",
+     "number of ports after the Sentinel port; a namespace has one if its ID is below this; must "
+     "be the same on all nodes",
+     [](Settings& s) { return Place(&s.sentinel_namespaces); }},
     {"grpc_listen", "HOST:PORT to listen on for gRPC clients; if empty, the port is not opened",
      [](Settings& s) { return Place(&s.grpc_listen); }},
     {"grpc_addresses",
@@ -83,8 +96,8 @@ const Field kFields[] = {
      "is accepted as a member's, so use a dedicated CA",
      [](Settings& s) { return Place(&s.peer_tls.authority); }},
     {"client_certificate",
-     "TLS certificate of the client port, the gRPC port and the admin API (PEM file); if set, they "
-     "require TLS",
+     "TLS certificate of the client, Sentinel and gRPC ports and the admin API (PEM file); if set, "
+     "they require TLS",
      [](Settings& s) { return Place(&s.client_tls.certificate); }},
     {"client_key", "private key of `client_certificate` (PEM file)",
      [](Settings& s) { return Place(&s.client_tls.key); }},
@@ -433,6 +446,8 @@ absl::Status CheckDoors(const Settings& settings) {
       {"admin_listen", settings.admin_listen, has_users, "users_file"},
       {"grpc_listen", ParseEndpoint(settings.grpc_listen).value_or(Endpoint{}),
        knows_clients || settings.grpc_listen.empty(), "users_file"},
+      {"sentinel_listen", ParseEndpoint(settings.sentinel_listen).value_or(Endpoint{}),
+       knows_clients || settings.sentinel_listen.empty(), "users_file"},
   };
   for (const Door& door : doors) {
     if (door.asks || IsLoopback(door.at)) continue;
@@ -489,6 +504,65 @@ absl::Status CheckPlaces(const Settings& settings) {
   return absl::OkStatus();
 }
 
+// Whether `at` is the Sentinel port `sentinel`, or one of its namespaces' ports.
+bool IsAmongSentinelPorts(const Settings& settings, const Endpoint& sentinel, const Endpoint& at) {
+  return at.host == sentinel.host && at.port >= sentinel.port &&
+         at.port <= sentinel.port + settings.sentinel_namespaces;
+}
+
+absl::Status CheckSentinelRange(const Settings& settings, const char* name, const Endpoint& at) {
+  if (at.port != 0 &&
+      at.port + settings.sentinel_namespaces <= std::numeric_limits<std::uint16_t>::max())
+    return absl::OkStatus();
+  return WrongValue(absl::StrCat(name, ": ", Render(at), " must be followed by ",
+                                 settings.sentinel_namespaces,
+                                 " ports (sentinel_namespaces); choose another port"));
+}
+
+// If the ports of two members overlapped, an announced address could lead to another namespace.
+absl::Status CheckSentinelAddresses(const Settings& settings) {
+  Members announced = settings.sentinel_addresses;
+  for (const auto& [member, peer] : settings.members)
+    announced[member] = SentinelAddressOf(settings, member, peer);
+  for (const auto& [member, at] : announced) {
+    if (absl::Status fits = CheckSentinelRange(settings, "sentinel_addresses", at); !fits.ok())
+      return fits;
+    for (const auto& [other, other_at] : announced) {
+      if (other == member || !IsAmongSentinelPorts(settings, at, other_at)) continue;
+      return WrongValue(absl::StrCat("sentinel_addresses: the ports of node ", member.value(), " (",
+                                     Render(at), ") and node ", other.value(), " (",
+                                     Render(other_at),
+                                     ") overlap; list members on one host with ports more than ",
+                                     settings.sentinel_namespaces, " (sentinel_namespaces) apart"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckSentinel(const Settings& settings) {
+  if (settings.sentinel_namespaces < 1 || settings.sentinel_namespaces > kMaxSentinelNamespaces)
+    return WrongValue(
+        absl::StrCat("sentinel_namespaces: expected a number from 1 to ", kMaxSentinelNamespaces));
+  if (settings.sentinel_listen.empty()) return absl::OkStatus();
+  const absl::StatusOr<Endpoint> sentinel = ParseEndpoint(settings.sentinel_listen);
+  if (!sentinel.ok()) return At("sentinel_listen", sentinel.status());
+  if (absl::Status fits = CheckSentinelRange(settings, "sentinel_listen", *sentinel); !fits.ok())
+    return fits;
+  const std::pair<const char*, Endpoint> others[] = {
+      {"client_listen", settings.client_listen},
+      {"admin_listen", settings.admin_listen},
+      {"grpc_listen", ParseEndpoint(settings.grpc_listen).value_or(Endpoint{})},
+      {"peer_listen", PeerListenOf(settings)}};
+  for (const auto& [name, at] : others) {
+    if (!IsAmongSentinelPorts(settings, *sentinel, at)) continue;
+    return WrongValue(absl::StrCat("sentinel_listen: ", settings.sentinel_listen, " and the ",
+                                   settings.sentinel_namespaces,
+                                   " ports after it (sentinel_namespaces) include ", Render(at),
+                                   ", the address of ", name, "; choose another port"));
+  }
+  return CheckSentinelAddresses(settings);
+}
+
 absl::Status Check(const Settings& settings) {
   if (settings.cluster.empty()) return WrongValue("cluster: must not be empty");
   if (settings.node == NodeId())
@@ -509,6 +583,7 @@ absl::Status Check(const Settings& settings) {
     return WrongValue("etcd_namespace: needs grpc_listen, the port that serves it");
   }
   if (absl::Status apart = CheckPlaces(settings); !apart.ok()) return apart;
+  if (absl::Status sentinel = CheckSentinel(settings); !sentinel.ok()) return sentinel;
   if (settings.max_cluster_version < 1 ||
       settings.max_cluster_version > kLatestClusterVersion.value())
     return WrongValue(absl::StrCat("max_cluster_version: expected a number from 1 to ",
@@ -566,6 +641,14 @@ Configuration MembersOf(const Settings& settings) {
 Endpoint PeerListenOf(const Settings& settings) {
   if (settings.peer_listen.empty()) return settings.members.at(settings.node);
   return ParseEndpoint(settings.peer_listen).value();
+}
+
+Endpoint SentinelAddressOf(const Settings& settings, NodeId member, const Endpoint& peer) {
+  const auto given = settings.sentinel_addresses.find(member);
+  if (given != settings.sentinel_addresses.end()) return given->second;
+  const auto client = settings.client_addresses.find(member);
+  return {client == settings.client_addresses.end() ? peer.host : client->second.host,
+          ParseEndpoint(settings.sentinel_listen).value().port};
 }
 
 absl::StatusOr<Settings> ReadSettings(std::span<const std::string_view> arguments,

@@ -29,7 +29,10 @@ struct Settings {
 
   Endpoint client_listen{"127.0.0.1", 7001};
   absl::btree_map<NodeId, Endpoint> client_addresses;  // where clients reach each member
-  std::string grpc_listen;                             // "" = no gRPC port
+  std::string sentinel_listen;                         // "" = no Sentinel port
+  absl::btree_map<NodeId, Endpoint> sentinel_addresses;
+  std::uint64_t sentinel_namespaces = 100;  // the ports after the Sentinel port
+  std::string grpc_listen;                  // "" = no gRPC port
   absl::btree_map<NodeId, Endpoint> grpc_addresses;
   std::string etcd_namespace;  // "" = the gRPC port does not serve etcd's API
   Endpoint admin_listen{"127.0.0.1", 7201};
@@ -66,6 +69,8 @@ Identity IdentityOf(const Settings& settings);
 Configuration MembersOf(const Settings& settings);
 // Where the other members are listened for. Requires: the settings are valid.
 Endpoint PeerListenOf(const Settings& settings);
+// Where clients reach the Sentinel port of the member with that peer address. Requires: `sentinel_listen` is valid.
+Endpoint SentinelAddressOf(const Settings& settings, NodeId member, const Endpoint& peer);
 
 // `arguments`: flags and their values, as on the command line; --config FILE is one. `environment`: NAME=VALUE.
 absl::StatusOr<Settings> ReadSettings(std::span<const std::string_view> arguments,

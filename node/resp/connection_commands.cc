@@ -1,10 +1,13 @@
 // Commands about the connection itself: protocol version, user, namespace and consistency.
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "engine/kv/txn_evaluator.h"
+#include "node/api/errors.h"
 #include "node/api/text_commands.h"
 #include "node/authenticator.h"
 #include "node/resp/own_commands.h"
+#include "node/resp/sentinel.h"
 
 namespace quorate {
 namespace {
@@ -24,9 +27,9 @@ void ReplyHello(Session& call) {
   out.Bulk("id");
   out.Integer(static_cast<std::int64_t>(call.id().value()));
   out.Bulk("mode");
-  out.Bulk("standalone");
+  out.Bulk(call.port().is_sentinel() ? "sentinel" : "standalone");
   out.Bulk("role");
-  out.Bulk("master");
+  out.Bulk(IsOnReplica(call) ? "replica" : "master");
   out.Bulk("modules");
   out.Array(0);
 }
@@ -34,6 +37,15 @@ void ReplyHello(Session& call) {
 // The namespace must not change then: the transaction's keys belong to it.
 bool IsInTransaction(const Session& call) {
   return call.state().multi.is_open || call.connection().is_watching();
+}
+
+// Failover follows the namespace of the port, so a connection must stay in it. false: it has replied with an error.
+bool MayEnter(Session& call, GroupId group) {
+  if (!call.port().is_of_namespace() || group == call.port().group) return true;
+  call.Error(absl::StrCat("ERR this port serves only the namespace ",
+                          NameOfSpace(call.node(), call.port().group),
+                          "; for another one, use its name as the Sentinel service name"));
+  return false;
 }
 
 std::optional<Standing> Enter(Session& call, GroupId group, std::optional<Mode> mode = {}) {
@@ -68,7 +80,7 @@ bool LogIn(Session& call, std::string_view name, std::string_view password) {
     if (IsInTransaction(call))
       return refuse("ERR AUTH cannot change the namespace during MULTI or WATCH");
     const std::optional<GroupId> group = text::FindNamespace(call, name.substr(at + 1));
-    if (!group) return false;
+    if (!group || !MayEnter(call, *group)) return false;
     Enter(call, *group);
   }
   call.state().user = std::move(user);
@@ -85,7 +97,7 @@ void RunQuit(Session& call, Words /*words*/) {
 void RunReset(Session& call, Words /*words*/) {
   DiscardTransaction(call, [](const service::Result&, ValueWriter& out) { out.Simple("RESET"); });
   call.state() = {};
-  call.node().service.Select(call.id(), {});
+  call.node().service.Select(call.id(), {call.port().group});
   call.node().service.JoinRestore(call.id(), RestoreId());
 }
 
@@ -133,7 +145,9 @@ void RunAuth(Session& call, Words words) {
 void RunSelect(Session& call, Words words) {
   const std::optional<std::int64_t> number = ParseInteger(words[1]);
   if (!number) return call.Error("ERR value is not an integer or out of range");
-  const GroupId group(static_cast<std::uint32_t>(*number));
+  // Libraries send SELECT 0 when they were given no database.
+  const GroupId group =
+      *number == 0 ? call.port().group : GroupId(static_cast<std::uint32_t>(*number));
   const bool is_id = *number >= 0 && *number < kEveryGroup.value();
   if (!is_id || !call.node().replica().catalogue().namespaces().contains(group)) {
     if (const auto loading = CatalogueLoadingError(call.node())) return call.Fail(*loading);
@@ -141,6 +155,7 @@ void RunSelect(Session& call, Words words) {
     return call.Error("ERR DB index is out of range: NS.LIST lists the namespaces and their IDs");
   }
   if (IsInTransaction(call)) return call.Error("ERR SELECT is not allowed during MULTI or WATCH");
+  if (!MayEnter(call, group)) return;
   Enter(call, group);
   call.Ok();
 }
@@ -150,7 +165,7 @@ void RunSpaceUse(Session& call, Words words) {
   if (words.size() > 3 || (words.size() == 3 && !mode))
     return call.Error("ERR syntax error: NS.USE name [strong | eventual]");
   const std::optional<GroupId> group = text::FindNamespace(call, words[1]);
-  if (!group) return;
+  if (!group || !MayEnter(call, *group)) return;
   if (IsInTransaction(call)) return call.Error("ERR NS.USE is not allowed during MULTI or WATCH");
   if (const std::optional<Standing> other = Enter(call, *group, mode))
     return call.Fail(RefusalError(call.node(), *group, Refusal::kWrongEpoch, other));

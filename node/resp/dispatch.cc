@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "node/api/errors.h"
 #include "node/resp/own_commands.h"
+#include "node/resp/sentinel.h"
 
 namespace quorate {
 namespace {
@@ -12,7 +13,10 @@ namespace {
 constexpr std::size_t kShownBytes = 128;  // of what a client sent, in an error
 constexpr std::size_t kMaxKeylessWords = 4096;
 
-std::string UnknownText(Words words) {
+std::string UnknownText(RespPort port, Words words) {
+  if (port.is_sentinel())
+    return absl::StrCat("ERR unknown command '", std::string(words[0].substr(0, kShownBytes)),
+                        "' on the Sentinel port; SENTINEL MASTERS lists the namespaces' ports");
   if (const std::string why = UnsupportedText(words[0]); !why.empty())
     return absl::StrCat("ERR unknown command '", std::string(words[0]), "'", why);
   std::string text =
@@ -55,6 +59,13 @@ std::optional<Error> WhyNotPermitted(const Session& session, const CommandInfo& 
                       NameOfSpace(node, session.connection().scope().group));
 }
 
+// Whether the command needs the namespace of its port, which this node does not serve.
+bool IsUnserved(const Session& session, const CommandInfo& info) {
+  return session.port().is_of_namespace() &&
+         (info.access >= Access::kRead || info.run == RunExec) &&
+         !RouteOf(session.node(), session.port().group).serves;
+}
+
 // Where the client should send its writes instead; nullptr: this node takes them. Watches belong to the connection.
 const Endpoint* RedirectOf(const Session& session) {
   if (!session.state().wants_redirects || session.connection().is_watching()) return nullptr;
@@ -91,7 +102,7 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
   if (info == nullptr) {
     // A web page can post a form to any port, and its content would be taken for commands.
     if (Is(words[0], "POST") || Is(words[0], "HOST:")) session.End();
-    return RefuseCommand(session, UnknownText(words));
+    return RefuseCommand(session, UnknownText(session.port(), words));
   }
   session.NoteCommand(info->name);
   if (!HasArity(*info, words.size()))
@@ -99,6 +110,11 @@ void RunCommand(Session& session, const CommandInfo* info, Words words) {
         session, absl::StrCat("ERR wrong number of arguments for '", info->name, "' command"));
   if (const auto why = WhyNotPermitted(session, *info, words))
     return RefuseCommand(session, why->message());
+  if (IsUnserved(session, *info)) {
+    // Some libraries look for the master again after this error, and the others after a lost connection.
+    RefuseCommand(session, NotServedText(session.node(), session.port().group));
+    return session.End();
+  }
   if (info->keys.first == 0 && info->run != RunEval && words.size() > kMaxKeylessWords)
     return RefuseCommand(session, absl::StrCat("TOOBIG '", info->name, "' takes at most ",
                                                kMaxKeylessWords, " arguments"));

@@ -10,6 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "node/monitor/resources.h"
 #include "node/resp/own_commands.h"
+#include "node/resp/sentinel.h"
 
 namespace quorate {
 namespace {
@@ -40,13 +41,16 @@ void WriteServerSection(const Session& call, std::string& text) {
   const NodeContext& node = call.node();
   const std::int64_t uptime = (node.now.mono - call.sessions().stats.started).ns / Seconds(1).ns;
   AddField(text, "redis_version", "7.0.0");
-  AddField(text, "redis_mode", "standalone");
+  AddField(text, "redis_mode", call.port().is_sentinel() ? "sentinel" : "standalone");
   AddField(text, "quorate_version", QUORATE_VERSION);
   AddField(text, "quorate_node", node.replica().self().value());
   AddField(text, "arch_bits", sizeof(void*) * 8);
   AddField(text, "process_id", getpid());
   AddField(text, "run_id", RunId(node));
-  AddField(text, "tcp_port", node.settings.client_listen.port);
+  const auto announced = call.port().kind == RespPort::Kind::kClient
+                             ? std::nullopt
+                             : AnnouncedAddress(node, node.settings.node, call.port());
+  AddField(text, "tcp_port", announced.value_or(node.settings.client_listen).port);
   AddField(text, "server_time_usec", node.now.wall.ns / 1'000);
   AddField(text, "uptime_in_seconds", uptime);
   AddField(text, "uptime_in_days", uptime / 86'400);
@@ -100,9 +104,32 @@ void WriteStatsSection(const Session& call, std::string& text) {
 }
 
 // Every node accepts writes, and libraries send them only to a "master".
-void WriteReplicationSection(const Session& /*call*/, std::string& text) {
-  AddField(text, "role", "master");
+// On a namespace's port, they check the role against what Sentinel has told them.
+void WriteReplicationSection(const Session& call, std::string& text) {
+  const bool is_replica = IsOnReplica(call);
+  AddField(text, "role", is_replica ? "slave" : "master");
+  if (is_replica) {
+    const std::optional<Endpoint> master = MasterAddress(call.node(), call.port().group);
+    if (master) AddField(text, "master_host", master->host);
+    if (master) AddField(text, "master_port", master->port);
+    AddField(text, "master_link_status", master ? "up" : "down");
+  }
   AddField(text, "connected_slaves", 0);
+}
+
+void WriteSentinelSection(const Session& call, std::string& text) {
+  const NodeContext& node = call.node();
+  std::string masters;
+  int count = 0;
+  for (const auto& [group, info] : node.replica().catalogue().namespaces()) {
+    const std::optional<Endpoint> master = MasterAddress(node, group);
+    if (!master) continue;
+    absl::StrAppendFormat(
+        &masters, "master%d:name=%s,status=ok,address=%s,slaves=%d,sentinels=%d\r\n", count++,
+        info.name, Render(*master), node.members.size() - 1, node.members.size());
+  }
+  AddField(text, "sentinel_masters", count);
+  text.append(masters);
 }
 
 void WriteCpuSection(const Session& /*call*/, std::string& text) {
@@ -174,6 +201,12 @@ constexpr InfoSection kInfoSections[] = {
     {"Cluster", WriteClusterSection}, {"Keyspace", WriteKeyspaceSection},
 };
 
+constexpr InfoSection kSentinelInfoSections[] = {{"Server", WriteServerSection},
+                                                 {"Clients", WriteClientsSection},
+                                                 {"Stats", WriteStatsSection},
+                                                 {"CPU", WriteCpuSection},
+                                                 {"Sentinel", WriteSentinelSection}};
+
 bool IsWanted(const InfoSection& section, Words wanted) {
   if (wanted.empty()) return section.is_default;
   return std::any_of(wanted.begin(), wanted.end(), [&section](std::string_view word) {
@@ -186,7 +219,9 @@ bool IsWanted(const InfoSection& section, Words wanted) {
 
 void RunInfo(Session& call, Words words) {
   std::string text;
-  for (const InfoSection& section : kInfoSections) {
+  using Sections = std::span<const InfoSection>;
+  for (const InfoSection& section :
+       call.port().is_sentinel() ? Sections(kSentinelInfoSections) : Sections(kInfoSections)) {
     if (!IsWanted(section, words.subspan(1))) continue;
     absl::StrAppend(&text, text.empty() ? "" : "\r\n", "# ", section.name, "\r\n");
     section.write(call, text);

@@ -27,15 +27,33 @@ constexpr Duration kDeadlockTimeout = Seconds(5);
 
 }  // namespace
 
+class RespServer::Acceptor final : public Waiter {
+ public:
+  Acceptor(RespServer& server, RespListener listener)
+      : server_(server), listener_(std::move(listener)) {}
+
+  void Open() { server_.poller_.Add(listener_.fd.get(), *this, {.to_read = true}); }
+  // A client of Sentinel tries another node only when its connection is refused.
+  void Shut() {
+    server_.poller_.Remove(listener_.fd.get(), *this);
+    if (listener_.port.kind != RespPort::Kind::kClient) listener_.fd = Fd();
+  }
+  void OnReady(Readiness /*ready*/) override { server_.AcceptFrom(listener_); }
+
+ private:
+  RespServer& server_;
+  RespListener listener_;
+};
+
 class RespServer::Connection final : public Waiter, public ClientMemory::Holder {
  public:
-  Connection(RespServer& server, Fd fd)
+  Connection(RespServer& server, Fd fd, RespPort port)
       : Holder(server.memory_),
         server_(server),
         stream_(std::move(fd),
                 server.tls_ ? std::make_unique<Tls>(server.tls_, TlsSide::kIsDialled) : nullptr),
         replies_(stream_),
-        session_(server.node_, server.sessions_, PeerOf(stream_.fd()), replies_.out()) {
+        session_(server.node_, server.sessions_, PeerOf(stream_.fd()), replies_.out(), port) {
     server_.poller_.Add(stream_.fd().get(), *this, wants_);
   }
   ~Connection() override { CloseSocket(); }
@@ -169,23 +187,25 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
 };
 
 RespServer::RespServer(Poller& poller, ClientMemory& memory, NodeContext& node, Counters& counters,
-                       std::vector<Fd> listeners)
+                       std::vector<RespListener> listeners)
     : poller_(poller),
       memory_(memory),
       node_(node),
       settings_(node.settings),
       now_(node.now),
       counters_(counters),
-      listeners_(std::move(listeners)),
       sessions_{ScanCursors(node.settings.node, node.now.wall)},
-      room_(kReadBytes) {}
+      room_(kReadBytes) {
+  for (RespListener& listener : listeners)
+    acceptors_.push_back(std::make_unique<Acceptor>(*this, std::move(listener)));
+}
 
 RespServer::~RespServer() { Shut(); }
 
 void RespServer::Open() {
   is_open_ = true;
   sessions_.stats.started = now_.mono;
-  for (const Fd& listener : listeners_) poller_.Add(listener.get(), *this, {.to_read = true});
+  for (const auto& acceptor : acceptors_) acceptor->Open();
 }
 
 void RespServer::OnUsersChanged() {
@@ -200,7 +220,7 @@ void RespServer::OnUsersChanged() {
 
 void RespServer::Shut() {
   if (!std::exchange(is_open_, false)) return;
-  for (const Fd& listener : listeners_) poller_.Remove(listener.get(), *this);
+  for (const auto& acceptor : acceptors_) acceptor->Shut();
   for (const auto& [id, connection] : connections_) {
     connection->session().End();
     Touch(*connection);
@@ -212,12 +232,8 @@ RespServer::Connection* RespServer::Find(ClientId client) const {
   return found == connections_.end() ? nullptr : found->second.get();
 }
 
-void RespServer::OnReady(Readiness /*ready*/) {
-  for (const Fd& listener : listeners_) AcceptFrom(listener);
-}
-
-void RespServer::AcceptFrom(const Fd& listener) {
-  while (std::optional<Fd> fd = Accept(listener)) {
+void RespServer::AcceptFrom(const RespListener& listener) {
+  while (std::optional<Fd> fd = Accept(listener.fd)) {
     if (connections_.size() + node_.grpc_descriptors >= settings_.max_clients) {
       ++counters_.refused_clients;
       ++sessions_.stats.rejected_connections;
@@ -229,7 +245,7 @@ void RespServer::AcceptFrom(const Fd& listener) {
     }
     ++sessions_.stats.connections;
     EndWhenSilent(*fd, kSilenceSeconds);
-    auto connection = std::make_unique<Connection>(*this, *std::move(fd));
+    auto connection = std::make_unique<Connection>(*this, *std::move(fd), listener.port);
     const ClientId id = connection->session().id();
     if (node_.users != nullptr) strangers_.push_back({now_.mono + kStrangersTime, id});
     connections_.emplace(id, std::move(connection));
@@ -240,7 +256,8 @@ void RespServer::AcceptFrom(const Fd& listener) {
 MonoTime RespServer::NextTimer() const {
   // Another port may have caused an eviction after `Flush`, which frees the connection.
   if (!sessions_.killed.empty() || !closed_.empty()) return MonoTime();
-  return std::min({revisit_at_, strangers_.empty() ? kNever : strangers_.front().until,
+  return std::min({revisit_at_, sentinel_.NextTimer(),
+                   strangers_.empty() ? kNever : strangers_.front().until,
                    lingering_.empty() ? kNever : lingering_.front().until});
 }
 
@@ -256,6 +273,7 @@ void RespServer::OnTimer() {
   for (; !lingering_.empty() && lingering_.front().until <= now_.mono; lingering_.pop_front()) {
     if (Connection* const connection = Find(lingering_.front().client)) Close(*connection);
   }
+  if (sentinel_.NextTimer() <= now_.mono) sentinel_.OnTimer();
   if (revisit_at_ > now_.mono) return;
   revisit_at_ = kNever;
   BreakDeadlock();

@@ -1,4 +1,4 @@
-// node/resp/server.h — the client port: sockets around RESP sessions.
+// node/resp/server.h — the ports of the Redis protocol: sockets around RESP sessions.
 //
 // Model: replies leave at the end of each event-loop iteration. A client that half-closes its connection still gets the
 //   replies to what it has sent.
@@ -19,16 +19,17 @@
 #include "node/client_memory.h"
 #include "node/metrics.h"
 #include "node/poller.h"
+#include "node/resp/sentinel_monitor.h"
 #include "node/resp/session.h"
 
 namespace quorate {
 
-class RespServer final : private Waiter {
+class RespServer final {
  public:
   // The references must outlive the server.
   RespServer(Poller& poller, ClientMemory& memory, NodeContext& node, Counters& counters,
-             std::vector<Fd> listeners);
-  ~RespServer() override;
+             std::vector<RespListener> listeners);
+  ~RespServer();
 
   // Starts accepting connections.
   void Open();
@@ -50,6 +51,7 @@ class RespServer final : private Waiter {
   std::size_t client_count() const { return connections_.size(); }
 
  private:
+  class Acceptor;
   class Connection;
   using ClientId = service::ConnectionId;
   struct Deadline {
@@ -57,8 +59,7 @@ class RespServer final : private Waiter {
     ClientId client;
   };
 
-  void OnReady(Readiness ready) override;  // a client connects
-  void AcceptFrom(const Fd& listener);
+  void AcceptFrom(const RespListener& listener);
   // nullptr: it is closed.
   Connection* Find(ClientId client) const;
   // Updates its share of the memory. May close any connection.
@@ -75,9 +76,10 @@ class RespServer final : private Waiter {
   const Settings& settings_;
   const Now& now_;
   Counters& counters_;
-  std::vector<Fd> listeners_;
+  std::vector<std::unique_ptr<Acceptor>> acceptors_;
   std::shared_ptr<const TlsContext> tls_;
   Sessions sessions_;
+  SentinelMonitor sentinel_{node_, sessions_};
   absl::btree_map<ClientId, std::unique_ptr<Connection>> connections_;
   std::vector<std::unique_ptr<Connection>> closed_;  // destroyed at the end of the iteration
   std::vector<Connection*> touched_;                 // in this iteration

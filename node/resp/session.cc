@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "node/api/errors.h"
 #include "node/authenticator.h"
 #include "node/backup_views.h"
+#include "node/resp/sentinel.h"
 #include "node/resp/table.h"
 
 namespace quorate {
@@ -19,21 +21,26 @@ constexpr std::size_t kKeptWords = 1024;
 
 }  // namespace
 
-Session::Session(NodeContext& node, Sessions& sessions, std::string address, std::string& out)
+Session::Session(NodeContext& node, Sessions& sessions, std::string address, std::string& out,
+                 RespPort port)
     : Call(node),
       sessions_(sessions),
       id_(node.service.Open()),
       connection_(node.service.connection(id_)),
       address_(std::move(address)),
+      port_(port),
       out_(out),
       reply_space_(kMaxUnsent),
       since_(node.now.mono),
       last_at_(since_) {
   sessions_.open.emplace(id_, this);
+  if (port.kind != RespPort::Kind::kClient) sessions_.of_sentinel.emplace(id_, this);
+  node.service.SetScope(id_, {port.group});
 }
 
 Session::~Session() {
   sessions_.open.erase(id_);
+  sessions_.of_sentinel.erase(id_);
   if (watch_) DropWatch();
   node().service.Close(id_);
   if (node().backups != nullptr) node().backups->Close(id_);
@@ -44,7 +51,7 @@ bool Session::is_login_pending() const {
 }
 
 bool Session::must_wait() const {
-  return is_login_pending() || is_lookup_pending() ||
+  return is_login_pending() || is_lookup_pending() || awaits_election_ ||
          (!pending_.empty() && pending_.back().awaits_catalogue);
 }
 
@@ -52,6 +59,8 @@ void Session::ForgetWaits() {
   login_ = nullptr;
   lookup_ = nullptr;
   has_awaited_catalogue_ = false;
+  awaits_election_ = false;
+  election_deadline_ = kNever;
 }
 
 bool Session::is_full() const {
@@ -86,6 +95,30 @@ void Session::End() {
   if (!watch_) return;
   Fail(RefusalError(node(), watch_->group(), Refusal::kStopped));
   DropWatch();
+}
+
+// Closing without these replies would make some libraries send the writes again.
+void Session::Abandon(std::string_view not_applied) {
+  FormatResults();
+  End();
+  const std::string in_doubt =
+      absl::StrCat("INDOUBT ns=", NameOfSpace(node(), port_.group),
+                   ": outcome unknown: the write may have been applied, or may still be applied");
+  for (const Pending& pending : std::exchange(pending_, {})) {
+    const bool is_read = pending.command != nullptr && pending.command->access == Access::kRead;
+    if (!pending.awaits_catalogue)
+      RespWriter(out_, pending.version).Error(is_read ? not_applied : in_doubt);
+    out_.append(pending.after);
+  }
+  early_bytes_ = 0;
+}
+
+bool Session::AwaitElection() {
+  const MonoTime now = node().now.mono;
+  election_deadline_ =
+      std::min(election_deadline_, now + node().settings.engine.election_timeout_max);
+  awaits_election_ = now < election_deadline_;
+  return awaits_election_;
 }
 
 const Login* Session::AwaitLogin(std::string_view name, std::string_view password) {
@@ -204,7 +237,7 @@ bool Session::Run(RespReader::Found found) {
     DropWatch();
   }
   const CommandInfo* const info =
-      found == RespReader::Found::kRequest ? FindCommand(words_[0]) : nullptr;
+      found == RespReader::Found::kRequest ? FindCommandOfPort(port_, words_[0]) : nullptr;
   if (info != nullptr && !pending_.empty() && WaitsForEarlier(*this, *info)) return false;
   if (!has_run_before()) ++commands_;
   last_at_ = node().now.mono;
@@ -280,6 +313,12 @@ ValueWriter& Session::reply() {
   return writer_.emplace(pending_.empty() ? out_ : pending_.back().after, state_.version);
 }
 
+ValueWriter& Session::BeginPush(std::size_t parts) {
+  std::string& out = pending_.empty() ? out_ : pending_.back().after;
+  absl::StrAppend(&out, state_.version == RespVersion::k2 ? "*" : ">", parts, "\r\n");
+  return reply();
+}
+
 void Session::Submit(service::Request&& request, Formatter format) {
   if (!pending_.empty()) early_bytes_ += pending_.back().after.size();
   pending_.push_back({state_.version, std::move(format), nullptr});
@@ -326,7 +365,7 @@ void Session::Format(const Pending& pending, const service::Result& result) {
 
 bool Session::FormatResults() {
   bool has_formatted = false;
-  while (has_reply_space() && connection_.has_result()) {
+  while (has_reply_space() && !pending_.empty() && connection_.has_result()) {
     const std::optional<service::Result> taken = node().service.TakeResult(id_);
     const service::Result& result = taken.value();
     const Pending& pending = pending_.front();

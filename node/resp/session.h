@@ -16,14 +16,17 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
+#include "absl/container/btree_set.h"
 #include "net/resp.h"
 #include "node/api/call.h"
 #include "node/resp/byte_queue.h"
 #include "node/resp/computation.h"
 #include "node/resp/data_commands.h"
 #include "node/resp/expiry_counter.h"
+#include "node/resp/port.h"
 #include "node/resp/scan_cursors.h"
 #include "node/resp/server_stats.h"
 #include "node/resp/watch_sender.h"
@@ -35,6 +38,12 @@ namespace script {
 class Interpreter;
 }  // namespace script
 
+// A lookup on the Sentinel port that found no master.
+struct FailedLookup {
+  GroupId group;
+  MonoTime at;
+};
+
 // What the sessions of a node share.
 struct Sessions {
   ScanCursors cursors;
@@ -42,6 +51,8 @@ struct Sessions {
   std::vector<service::ConnectionId> killed = {};  // by CLIENT KILL; the server closes them
   std::vector<service::ConnectionId> woken = {};   // by a login or a watch; the server resumes them
   absl::btree_map<service::StreamId, service::ConnectionId> watching = {};
+  absl::btree_map<service::ConnectionId, Session*> of_sentinel = {};  // not on the client port
+  std::optional<FailedLookup> failed_lookup = {};                     // the last one
   ServerStats stats = {};
   ExpiryCounter expiries = {};
   SharedCaches caches = {};
@@ -72,12 +83,15 @@ struct ClientState {
   bool wants_redirects = false;
   std::shared_ptr<const User> user;  // nullptr: not authenticated
   Multi multi;
+  absl::btree_set<std::string> channels;  // its subscriptions on the Sentinel port
+  absl::btree_set<std::string> patterns;
 };
 
 class Session final : public Call {
  public:
   // `out` receives the replies. All three must outlive the session.
-  Session(NodeContext& node, Sessions& sessions, std::string address, std::string& out);
+  Session(NodeContext& node, Sessions& sessions, std::string address, std::string& out,
+          RespPort port = {});
   ~Session() override;
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
@@ -100,6 +114,12 @@ class Session final : public Call {
   void CheckMultiGrant();
   // The time to authenticate is over. true: a login is pending, and the session ends unless it succeeds.
   bool AllowLastLogin();
+  // Ends the session now. Requests in flight get an error: a read gets `not_applied`, and any other INDOUBT.
+  void Abandon(std::string_view not_applied);
+  // Lets a command that awaits an election run again. false: there is none.
+  bool PollElection() { return std::exchange(awaits_election_, false); }
+  bool has_requests_in_flight() const { return !pending_.empty(); }
+  bool is_ending() const { return is_ending_; }
   // The connection is to be closed once `out` has been sent.
   bool has_ended() const { return is_ending_ && pending_.empty(); }
   // It ended with a protocol error: the client may still be sending, and should get to read why.
@@ -127,6 +147,10 @@ class Session final : public Call {
   std::optional<SharedCache::Value> AwaitValue(SharedCache& cache, std::string_view key);
   // nullptr: the password is being verified. The command must then return without a reply or any other effect.
   const Login* AwaitLogin(std::string_view name, std::string_view password);
+  // true: the command must return as with `AwaitLogin`. false: it has waited for an election timeout.
+  bool AwaitElection();
+  // As `reply`, for a message of so many parts that the client may not have requested.
+  ValueWriter& BeginPush(std::size_t parts);
   // In the selected namespace. Requires: no earlier command is pending.
   void BeginWatch(service::AddWatch watch);
   // No further command runs.
@@ -136,6 +160,7 @@ class Session final : public Call {
   void NoteRejection() { is_rejected_ = true; }
 
   service::ConnectionId id() const { return id_; }
+  RespPort port() const { return port_; }
   const service::Connection& connection() const { return connection_; }
   ClientState& state() { return state_; }
   const ClientState& state() const { return state_; }
@@ -166,7 +191,8 @@ class Session final : public Call {
   bool is_lookup_pending() const { return lookup_ != nullptr && lookup_->awaited > 0; }
   // These two concern the command at the start of the input.
   bool has_run_before() const {
-    return login_ != nullptr || lookup_ != nullptr || has_awaited_catalogue_;
+    return login_ != nullptr || lookup_ != nullptr || has_awaited_catalogue_ ||
+           election_deadline_ != kNever;
   }
   bool must_wait() const;
   void ForgetWaits();
@@ -187,6 +213,7 @@ class Session final : public Call {
   const service::ConnectionId id_;
   const service::Connection& connection_;
   const std::string address_;
+  const RespPort port_;
   ClientState state_;
 
   RespReader reader_;
@@ -208,6 +235,8 @@ class Session final : public Call {
   bool is_last_login_ = false;
   std::shared_ptr<SharedCache::Lookup> lookup_;  // likewise
   bool has_awaited_catalogue_ = false;           // likewise
+  bool awaits_election_ = false;                 // likewise
+  MonoTime election_deadline_ = kNever;
 
   bool is_ending_ = false;
   bool is_cut_short_ = false;

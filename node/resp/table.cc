@@ -9,6 +9,7 @@
 #include "node/api/text_commands.h"
 #include "node/resp/data_commands.h"
 #include "node/resp/own_commands.h"
+#include "node/resp/sentinel.h"
 #include "node/resp/string_commands.h"
 
 namespace quorate {
@@ -325,6 +326,15 @@ static_assert(std::is_sorted(std::begin(kCommands), std::end(kCommands),
 
 constexpr std::size_t kMaxNameBytes = 32;
 
+// The first two cells of its row in the reference.
+std::string ReferenceCells(const CommandInfo& info) {
+  std::string syntax;  // a bar would end the cell
+  for (const char* at = info.syntax; *at != 0; ++at)
+    syntax += *at == '|' ? "\\|" : std::string(1, *at);
+  return absl::StrCat("| `", absl::AsciiStrToUpper(info.name), syntax.empty() ? "" : " ", syntax,
+                      "` | ", info.about, " |");
+}
+
 }  // namespace
 
 const char* NameOf(Access access) {
@@ -371,20 +381,25 @@ std::string CommandReference() {
       "| Command | Description | Permission | In MULTI |\n"
       "|---|---|---|---|\n";
   for (const CommandInfo& info : kCommands) {
-    std::string name = info.name;
-    for (char& c : name) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    std::string syntax;  // a bar would end the cell
-    for (const char* at = info.syntax; *at != 0; ++at)
-      syntax += *at == '|' ? "\\|" : std::string(1, *at);
     const char* const needs[] = {"none", "any user", "read", "write", "admin"};
     // A script's writes are checked as it makes them.
     const char* const permission = info.run == RunEval && info.access == kWrite
                                        ? "read; write if the script writes"
                                        : needs[static_cast<std::size_t>(info.access)];
-    absl::StrAppend(&page, "| `", name, syntax.empty() ? "" : " ", syntax, "` | ", info.about,
-                    " | ", permission, " | ",
+    absl::StrAppend(&page, ReferenceCells(info), " ", permission, " | ",
                     info.may_be_queued() || info.run == RunEval ? "yes" : "", " |\n");
   }
+  page +=
+      "\n"
+      "## Sentinel port\n"
+      "\n"
+      "The [Sentinel port](../use/failover.md) accepts `AUTH`, `CLIENT`, `ECHO`, `INFO`, `QUIT`, "
+      "`RESET` and these\n"
+      "commands, from any authenticated user.\n"
+      "\n"
+      "| Command | Description |\n"
+      "|---|---|\n";
+  for (const CommandInfo& info : SentinelCommands()) page += ReferenceCells(info) + "\n";
   return page;
 }
 
