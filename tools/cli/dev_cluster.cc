@@ -26,9 +26,11 @@ using Json = nlohmann::ordered_json;
 
 constexpr const char* kDraft = "/.cluster.json.new";  // of cluster.json
 constexpr int kPeerPortsAhead = 100;
+constexpr std::uint16_t kSentinelPort = 26379;
 constexpr int kAnswerMs = 1'000;
+constexpr int kSentinelNamespaces = 100;  // the default of that setting
 constexpr int kLetGoMs = 2'000;
-// A running node also knows the gRPC addresses of this many nodes that `Replace` may add.
+// A running node also knows the gRPC and Sentinel addresses of this many nodes that `Replace` may add.
 constexpr int kFutureNodes = 16;
 
 // Who listens there, as far as its command line tells.
@@ -51,7 +53,17 @@ std::string Resolved(const std::string& folder) {
   return error ? folder : path.string();
 }
 
+Endpoint DevGrpcAddress(int client_port) {
+  return {"127.0.0.1", static_cast<std::uint16_t>(client_port + kGrpcPortsAhead)};
+}
+
 }  // namespace
+
+Endpoint DevSentinelAddress(int client_port) {
+  return {absl::StrCat("127.", client_port / 10'000, ".", client_port / 100 % 100, ".",
+                       client_port % 100),
+          kSentinelPort};
+}
 
 DevCluster::DevCluster(const std::string& folder) : named_(folder), folder_(Resolved(folder)) {
   if (folder_.ends_with('/')) folder_.pop_back();
@@ -103,23 +115,46 @@ std::vector<std::string> DevCluster::GrpcFlagsOf(const DevNode& node) const {
                  node.number, port, HolderOf(port).c_str());
     return {};
   }
+  const char* const chosen = std::getenv("QUORATE_ETCD_NAMESPACE");
+  return {"--grpc-listen",    absl::StrCat("127.0.0.1:", port),
+          "--grpc-addresses", ListAddresses(DevGrpcAddress),
+          "--etcd-namespace", chosen == nullptr ? kEtcdNamespace : chosen};
+}
+
+// A busy port is no error: Redis Sentinel may run on this machine.
+std::vector<std::string> DevCluster::SentinelFlagsOf(const DevNode& node) const {
+  if (!HasSetting(program_, "sentinel_listen")) return {};
+  const Endpoint sentinel = DevSentinelAddress(node.client_port);
+  for (Endpoint at = sentinel; at.port <= sentinel.port + kSentinelNamespaces; ++at.port) {
+    if (Listen(at).ok()) continue;
+    std::fprintf(stderr, "quorate: node %d starts without Sentinel: cannot listen on %s\n",
+                 node.number, Render(at).c_str());
+    return {};
+  }
+  return {"--sentinel-listen", Render(sentinel), "--sentinel-addresses",
+          ListAddresses(DevSentinelAddress)};
+}
+
+std::string DevCluster::ListAddresses(Endpoint (*address_of)(int)) const {
   std::string addresses;
-  const auto list = [&addresses](int number, int client_port) {
-    absl::StrAppend(&addresses, addresses.empty() ? "" : ",", number,
-                    "=127.0.0.1:", client_port + kGrpcPortsAhead);
+  const auto list = [&](int number, int client_port) {
+    absl::StrAppend(&addresses, addresses.empty() ? "" : ",", number, "=",
+                    Render(address_of(client_port)));
   };
   for (const DevNode& one : nodes_) list(one.number, one.client_port);
   for (int number = last_number_ + 1; number <= last_number_ + kFutureNodes; ++number)
     list(number, first_port_ + number - 1);
-  const char* const chosen = std::getenv("QUORATE_ETCD_NAMESPACE");
-  return {"--grpc-listen",    absl::StrCat("127.0.0.1:", port),
-          "--grpc-addresses", addresses,
-          "--etcd-namespace", chosen == nullptr ? kEtcdNamespace : chosen};
+  return addresses;
 }
 
-bool DevCluster::ServesGrpc(const DevNode& node) const {
-  return IsAlive(node) &&
-         LookAt(node.process).words.find(Joined({"", "--grpc-listen"})) != std::string::npos;
+bool DevCluster::RunsWith(const DevNode& node, const std::string& flag) const {
+  return IsAlive(node) && LookAt(node.process).words.find(Joined({"", flag})) != std::string::npos;
+}
+
+bool DevCluster::ServesGrpc(const DevNode& node) const { return RunsWith(node, "--grpc-listen"); }
+
+bool DevCluster::ServesSentinel(const DevNode& node) const {
+  return RunsWith(node, "--sentinel-listen");
 }
 
 bool DevCluster::Runs(const Process& process, const DevNode& node) const {
@@ -311,6 +346,7 @@ absl::Status DevCluster::Start(DevNode& node) {
   if (IsAlive(node)) return absl::OkStatus();
   std::vector<std::string> command = CommandOf(node, "run");
   for (std::string& word : GrpcFlagsOf(node)) command.push_back(std::move(word));
+  for (std::string& word : SentinelFlagsOf(node)) command.push_back(std::move(word));
   node.process = Launch(command, LogOf(node));
   return node.process > 0 ? absl::OkStatus()
                           : absl::UnavailableError("cannot start a process for the node");

@@ -21,6 +21,10 @@ inline constexpr int kAdminPortsAhead = 200;  // of those for clients
 inline constexpr int kGrpcPortsAhead = 300;
 inline constexpr const char* kEtcdNamespace = "etcd";
 
+// A node needs a range of ports for Sentinel. So each has a loopback address of its own, which shows its client port:
+// 7001 gives 127.0.70.1:26379. The ranges of two clusters can then never overlap.
+Endpoint DevSentinelAddress(int client_port);
+
 struct DevNode {
   int number = 0;
   int client_port = 0;
@@ -62,7 +66,8 @@ class DevCluster {
   bool IsPaused(const DevNode& node) const;
   // Whether it runs, and was started with a gRPC port.
   bool ServesGrpc(const DevNode& node) const;
-  bool HasMajority() const;  // of nodes that run and reach each other
+  bool ServesSentinel(const DevNode& node) const;  // likewise
+  bool HasMajority() const;                        // of nodes that run and reach each other
   // Until these answer; all of them: reads, too, if there is a majority.
   absl::Status WaitUntilUp(const std::vector<int>& numbers, int most_ms) const;
   std::vector<int> Numbers() const;
@@ -87,6 +92,10 @@ class DevCluster {
   explicit DevCluster(const std::string& folder);
   std::vector<std::string> CommandOf(const DevNode& node, const std::string& verb) const;
   std::vector<std::string> GrpcFlagsOf(const DevNode& node) const;
+  std::vector<std::string> SentinelFlagsOf(const DevNode& node) const;
+  // The value of a setting in the format of `members`. `address_of` maps a node's client port.
+  std::string ListAddresses(Endpoint (*address_of)(int)) const;
+  bool RunsWith(const DevNode& node, const std::string& flag) const;
   // It is that node, of this folder: there may be another one of the same name, in a container.
   bool Runs(const Process& process, const DevNode& node) const;
   void FindProcesses();

@@ -64,6 +64,9 @@ int PrintCluster(const DevCluster& cluster, Form form) {
                      {"clients", clients},
                      {"admin", absl::StrCat("127.0.0.1:", node.client_port + kAdminPortsAhead)},
                      {"grpc", cluster.ServesGrpc(node) ? Json(GrpcAddressOf(node)) : Json()},
+                     {"sentinel", cluster.ServesSentinel(node)
+                                      ? Json(Render(DevSentinelAddress(node.client_port)))
+                                      : Json()},
                      {"process", is_alive ? Json(node.process) : Json()},
                      {"data", cluster.DataOf(node)}});
   }
@@ -96,6 +99,14 @@ void PrintHints(const DevCluster& cluster) {
   const DevNode& node = cluster.nodes().front();
   if (cluster.ServesGrpc(node))
     std::printf("\ngRPC and etcd clients connect to %s\n", GrpcAddressOf(node).c_str());
+  std::string sentinels;
+  for (const DevNode& one : cluster.nodes()) {
+    if (cluster.ServesSentinel(one))
+      absl::StrAppend(&sentinels, " ", Render(DevSentinelAddress(one.client_port)));
+  }
+  if (!sentinels.empty())
+    std::printf("Redis Sentinel clients connect to%s (service name: a namespace)\n",
+                sentinels.c_str());
 }
 
 // A new cluster starts at version 1, and stays below 3 if a node's max_cluster_version holds it there.

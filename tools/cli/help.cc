@@ -16,6 +16,7 @@ constexpr Topic kTopics[] = {
      "  --program FILE  the quorate-node executable to run\n"
      "Nodes read settings from QUORATE_NAME environment variables; see `quorate-node options`.\n"
      "The gRPC ports also serve etcd clients, from the namespace `etcd`.\n"
+     "Each node is also a Redis Sentinel; that of client port 7001 is at 127.0.70.1:26379.\n"
      "An existing cluster restarts with its data. A new one needs a new or empty directory.",
      "dev up\ndev up --nodes 5 --port 8001 --dir five"},
     {"dev status", "", "show the local nodes and the leader", "", "dev status\ndev status --json"},
