@@ -31,9 +31,9 @@ ${CC:-gcc} -o with_hiredis "$sources/clients/with_hiredis.c" -lhiredis
 "$sources/npm_install.sh" "$sources/clients" "$modules"
 node "$sources/clients/with_node.mjs" "$modules" 17801 17802 17803
 
-# ---- the examples of docs/use/clients.md
+# ---- the examples of docs/use/clients.md, except those that failover_matrix_test.py runs
 example() { # LANGUAGE
-  sed -n "/^\`\`\`$1\$/,/^\`\`\`\$/p" "$sources/../../docs/use/clients.md" | sed '1d; $d; s/7001/17801/'
+  sed -n "/^## Failover/q; /^\`\`\`$1\$/,/^\`\`\`\$/p" "$sources/../../docs/use/clients.md" | sed '1d; $d; s/7001/17801/'
 }
 example python | /usr/bin/python3 >versions
 [ "$(uniq -c versions | awk '{print $1}')" = 2 ]

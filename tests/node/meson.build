@@ -116,7 +116,7 @@ if find_program('redis-cli', required: false).found()
   )
 endif
 
-# Debian's python3-grpcio is installed for the system's Python, which need not be the first on PATH.
+# Debian's python3-grpcio and python3-redis are installed for the system's Python, which need not be the first on PATH.
 grpc_python = find_program('/usr/bin/python3', 'python3')
 grpc_tests = {
   'client_memory_test': [quorate_node],
@@ -130,6 +130,7 @@ grpc_tests = {
   'requests_test': [quorate_node],
   'restore_test': [quorate, quorate_node],
   'secret_rotation_test': [quorate_node],
+  'sentinel_test': [quorate, quorate_node],
 }
 foreach name, programs : grpc_tests
   test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), programs], kwargs: with_asan)
@@ -209,6 +210,12 @@ test(
     [meson.current_source_dir() / 'libraries', libraries_modules, files('isolated.sh')],
     [py.full_path(), files('libraries_test.py'), quorate_node, libraries_modules],
   ],
+  kwargs: libraries,
+)
+test(
+  'failover_matrix_test',
+  npm_install,
+  args: [with_clients, grpc_python.full_path(), files('failover_matrix_test.py'), quorate, clients_modules],
   kwargs: libraries,
 )
 foreach name : ['lock_faults_test', 'redis_tools_test']

@@ -8,7 +8,7 @@ full_parts='gate         everything that "tools/dev test" runs
 simulations  more seeds of every scenario directory, the long simulator tests, and longer fuzzing
 package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
 operations   the runbooks, alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load, a large backup
-libraries    lock, rate-limit, cache and session libraries for Redis, the Redis exporter, and one lock through 30 leader faults
+libraries    lock, rate-limit, cache and session libraries for Redis, the Redis exporter, one lock through 30 leader faults, client failover
 etcd         500 random sequences of calls give the same results as on etcd
 kubernetes   kube-apiserver through leader kills; a move from etcd and 50,000 objects; StatefulSet updates (needs micromamba or Kubernetes)
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
@@ -191,7 +191,7 @@ part_operations() {
 part_libraries() {
   need_packages build test clients libraries
   need_django
-  step 'build: node' build_default node/quorate-node
+  step 'build: programs' build_default node/quorate-node tools/cli/quorate
   step 'tests: libraries' run_suites build --suite libraries
 }
 

@@ -1,0 +1,86 @@
+#!/usr/bin/env python3
+"""Each failover example of docs/use/clients.md writes again after its node is killed, partitioned or paused.
+
+usage: failover_matrix_test.py QUORATE DIRECTORY [UNITTEST OPTIONS]
+DIRECTORY is where npm_install.sh has installed the Node.js libraries.
+"""
+import pathlib
+import re
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+
+from common import wait_until
+from failover import DevCluster, Example, example
+from local_cluster import Client
+
+QUORATE, MODULES = pathlib.Path(sys.argv.pop(1)).resolve(), pathlib.Path(sys.argv.pop(1)).resolve()
+PROTOS = pathlib.Path(__file__).resolve().parents[2] / 'node' / 'proto'
+LIMIT_S = 3
+REDIS_CLIENTS = {'redis-py': ('/usr/bin/python3', 'py'), 'ioredis': ('node', 'mjs'), 'node-redis': ('node', 'mjs'),
+                 'Predis': ('php', 'php')}
+OTHER_CLIENTS = {'gRPC': ('/usr/bin/python3', 'py'), 'etcd': ('sh', 'sh')}
+
+
+def without_timeouts(source):
+    changed = re.sub(r', socket_timeout=1|^.*(socketTimeout|CommandTimeout|read_write_timeout).*\n', '', source, flags=re.MULTILINE)
+    assert changed != source
+    return changed
+
+
+class FailoverMatrixTest(unittest.TestCase):
+    def setUp(self):
+        self.cluster = self.enterContext(DevCluster(QUORATE))
+        self.cluster.lead(1, 'default', 'carts', 'etcd')
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.directory / 'node_modules').symlink_to(MODULES / 'node_modules')
+
+    def start(self, clients, edit):
+        running = {}
+        for name, (program, suffix) in clients.items():
+            file = f'example-{name}.{suffix}'
+            (self.directory / file).write_text(edit(example(name)))
+            running[name] = self.enterContext(Example([program, file], self.directory))
+        for client in running.values():
+            client.next_write(0)
+        return running
+
+    def check_redis_clients(self, fault, namespace):
+        def edit(source):
+            source = source.replace('default', namespace)
+            return source if fault == 'pause' else without_timeouts(source)
+
+        running = self.start(REDIS_CLIENTS, edit)
+        with self.cluster.fault(fault) as (began, ended):
+            seconds = {name: round(client.next_write(ended) - began, 2) for name, client in running.items()}
+        print(fault, namespace, seconds, flush=True)
+        self.assertLessEqual(max(seconds.values()), LIMIT_S, seconds)
+        for other in ('default', 'carts'):
+            with Client(7001, other) as client:
+                self.assertEqual(client.retry('EXISTS', *map(str.lower, running)), len(running) if other == namespace else 0)
+
+    def check_other_clients(self, fault):
+        subprocess.run(['protoc', f'-I{PROTOS}', '--plugin=protoc-gen-grpc_python=/usr/bin/grpc_python_plugin', '--python_out=.',
+                        '--grpc_python_out=.', 'quorate/v1/kv.proto'], cwd=self.directory, check=True)
+        running = self.start(OTHER_CLIENTS, str)
+        with self.cluster.fault(fault) as (began, ended):
+            print(fault, {name: round(client.next_write(ended) - began, 2) for name, client in running.items()}, flush=True)
+            if fault != 'pause':
+                since = time.monotonic()
+                wait_until(lambda: [line for at, line in running['gRPC'].lines if at > since][-10:] == ['OK'] * 10,
+                           'the gRPC channel avoids the node')
+
+
+def add_tests():
+    for fault in ('kill', 'partition', 'pause'):
+        for namespace in ('default', 'carts'):
+            setattr(FailoverMatrixTest, f'test_redis_{fault}_{namespace}',
+                    lambda self, case=(fault, namespace): self.check_redis_clients(*case))
+        setattr(FailoverMatrixTest, f'test_grpc_and_etcd_{fault}', lambda self, case=fault: self.check_other_clients(case))
+
+
+if __name__ == '__main__':
+    add_tests()
+    unittest.main()
