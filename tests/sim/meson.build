@@ -6,6 +6,7 @@ sim_tests = [
   'check_client_test',
   'check_configuration_test',
   'check_connections_test',
+  'check_procedures_test',
   'check_disk_test',
   'check_edges_test',
   'check_excuse_test',
