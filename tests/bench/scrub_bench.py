@@ -30,7 +30,8 @@ class Scrubbing(clusters.Quorate):
         return (sum(map(clusters.cpu_us, self.processes)) - before) / 3 / (seconds * 1e6)
 
     def writes(self, clients):
-        result = self.resp_load([self.places[self.leader()]], 'set', '--clients', clients, '--seconds', self.given.seconds, *self.data_flags())
+        flags = ['--clients', clients, '--seconds', self.given.seconds, *self.data_flags()]
+        result = self.resp_load([self.places[self.leader()]], 'set', *flags)
         if 'error' in result:
             raise SystemExit(f'quorate bench: {result["error"]}')
         return result['a_second']
