@@ -276,6 +276,20 @@ tests:
               description: Renew it and send SIGHUP.
   - interval: 1m
     input_series:
+      - {series: 'quorate_storage_damage_total{job="quorate",instance="bad",store="log"}', values: 0 0 1x70}
+      - {series: 'quorate_storage_damage_total{job="quorate",instance="good",store="log"}', values: 0x72}
+    alert_rule_test:
+      - {alertname: QuorateStorageDamage, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateStorageDamage
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {job: quorate, instance: bad, store: log, severity: warning}
+            exp_annotations:
+              summary: bad has found damage in its log store
+              description: The node repairs it from its peers. Check the disk.
+      - {alertname: QuorateStorageDamage, eval_time: 70m, exp_alerts: []}
+  - interval: 1m
+    input_series:
       - {series: 'quorate_alarm{job="quorate",instance="bad",alarm="origin_forked"}', values: 0 0 1 0x40}
       - {series: 'quorate_alarm{job="quorate",instance="good",alarm="origin_forked"}', values: 0x40}
     alert_rule_test:
