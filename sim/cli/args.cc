@@ -152,7 +152,7 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
   const absl::StatusOr<Words> words = Sort(
       all, {{"--seeds", "--first-seed", "-j", "--json", "--junit", "--out", "--shard",
              "--time-limit", "--run-limit", "--ignore-check", "--without", "--shrink", "--example"},
-            {"--fail-fast", "--quiet", "-q", "--verbose"}});
+            {"--fail-fast", "--strict", "--quiet", "-q", "--verbose"}});
   if (!words.ok()) return words.status();
   RunArgs args;
   args.paths = words->paths;
@@ -182,6 +182,7 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
   args.json = words->Text("--json");
   args.junit = words->Text("--junit");
   args.out = words->Text("--out");
+  args.strict = words->Has("--strict");
   args.fail_fast = words->Has("--fail-fast");
   args.quiet = words->Has("--quiet") || words->Has("-q");
   if (!args.json.empty() && args.json == args.junit)
@@ -196,7 +197,7 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
 absl::StatusOr<Args> ParseReplay(const std::vector<std::string>& all) {
   const absl::StatusOr<Words> words = Sort(all, {{"--seed", "--verify", "--history", "--test",
                                                   "--ignore-check", "--without", "--example"},
-                                                 {"--trace", "--digest", "--verbose"}});
+                                                 {"--trace", "--digest", "--strict", "--verbose"}});
   if (!words.ok()) return words.status();
   ReplayArgs args;
   if (words->CountScenarios() != 1) return Wrong("replay: needs one scenario");
@@ -216,6 +217,7 @@ absl::StatusOr<Args> ParseReplay(const std::vector<std::string>& all) {
   args.history = words->Text("--history");
   args.test = words->Text("--test");
   args.trace = words->Has("--trace");
+  args.strict = words->Has("--strict");
   args.digest_only = words->Has("--digest");
   args.verbose = words->Has("--verbose");
   return args;
@@ -285,9 +287,10 @@ absl::StatusOr<Args> ParseResolve(const std::vector<std::string>& all) {
 }
 
 absl::StatusOr<Args> ParseCheck(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words = Sort(all, {{"--budget", "--memory", "--html"}, {}});
+  const absl::StatusOr<Words> words = Sort(all, {{"--budget", "--memory", "--html"}, {"--strict"}});
   if (!words.ok()) return words.status();
   CheckArgs args;
+  args.strict = words->Has("--strict");
   args.paths = words->paths;
   if (args.paths.empty()) return Wrong("check: needs a history");
   for (const absl::Status& status : {words->Take("--budget", 1, kAny, args.budget),
@@ -300,9 +303,10 @@ absl::StatusOr<Args> ParseCheck(const std::vector<std::string>& all) {
 
 absl::StatusOr<Args> ParseMerge(const std::vector<std::string>& all) {
   const absl::StatusOr<Words> words =
-      Sort(all, {{"--json", "--junit"}, {"--quiet", "-q", "--verbose"}});
+      Sort(all, {{"--json", "--junit"}, {"--strict", "--quiet", "-q", "--verbose"}});
   if (!words.ok()) return words.status();
   MergeArgs args;
+  args.strict = words->Has("--strict");
   args.paths = words->paths;
   if (args.paths.empty()) return Wrong("merge: needs the reports of all shards");
   args.verbose = words->Has("--verbose");

@@ -37,6 +37,7 @@ struct RunArgs {
   std::uint64_t shrink_s = 30;      // for the first failure of each kind; 0 = as it is
   Ablation ablation;
   bool fail_fast = false;
+  bool strict = false;  // a warning fails
   bool verbose = false;
   bool quiet = false;
 };
@@ -50,6 +51,7 @@ struct ReplayArgs {
   Ablation ablation;
   bool trace = false;
   bool digest_only = false;
+  bool strict = false;
   bool verbose = false;
 };
 struct ReportArgs {
@@ -83,11 +85,13 @@ struct CheckArgs {
   std::uint64_t budget = 10'000'000;
   std::uint64_t memory_mb = 128;
   std::string html;
+  bool strict = false;
 };
 struct MergeArgs {
   std::vector<std::string> paths;  // reports of all shards
   std::string json;                // files to write; empty = none
   std::string junit;
+  bool strict = false;
   bool verbose = false;
   bool quiet = false;
 };

@@ -42,6 +42,16 @@ std::string RenderCheck(const std::string& path, const CheckReport& report, cons
       "\n");
 }
 
+// Empty if there is none. An operation of unknown outcome fits almost any order.
+std::string WarningOn(const CheckReport& report) {
+  if (report.verdict == SearchVerdict::kViolation || report.verdict == SearchVerdict::kUnknown)
+    return "";
+  if (report.operations == 0) return "the history has no operations";
+  if (2 * report.infos <= report.operations) return "";
+  return Cat(Grouped(report.infos), " of ", Grouped(report.operations),
+             " operations have an unknown outcome, so the verdict says little");
+}
+
 }  // namespace
 
 ExitCode CheckVerb(const CheckArgs& args) {
@@ -51,6 +61,7 @@ ExitCode CheckVerb(const CheckArgs& args) {
     if (!usable.ok()) return Refuse(std::string(usable.message()));
   }
   ExitCode worst = ExitCode::kPass;
+  bool has_warned = false;
   std::string page;  // of the first history with the worst verdict
   for (const std::string& path : args.paths) {
     const absl::StatusOr<CheckReport> report = CheckFile(path, {args.budget, args.memory_mb << 20});
@@ -59,6 +70,10 @@ ExitCode CheckVerb(const CheckArgs& args) {
       return Refuse(why.starts_with(path) ? why : Cat(path, ": ", why));
     }
     std::fputs(RenderCheck(path, *report, args).c_str(), stdout);
+    if (const std::string warning = WarningOn(*report); !warning.empty()) {
+      std::fputs(WarningLine(Cat(path, ": ", warning)).c_str(), stdout);
+      has_warned = true;
+    }
     std::fflush(stdout);
     const ExitCode before = worst;
     if (report->verdict == SearchVerdict::kViolation) worst = ExitCode::kSafety;
@@ -67,6 +82,7 @@ ExitCode CheckVerb(const CheckArgs& args) {
     if (!args.html.empty() && (page.empty() || worst != before))
       page = RenderHistoryPage(*report, path);
   }
+  if (args.strict && has_warned && worst == ExitCode::kPass) worst = ExitCode::kGate;
   if (args.html.empty()) return worst;
   const absl::Status written = WriteText(args.html, page);
   return written.ok() ? worst : Refuse(std::string(written.message()));

@@ -21,7 +21,7 @@ constexpr const char* kGeneral =
 To see a failure found, shrunk and drawn: quorate-sim run --example lying_disk
 
 exit codes
-  0 pass   1 safety   2 liveness   3 non-determinism   4 missed mark or too many excused runs   5 unknown
+  0 pass   1 safety   2 liveness   3 non-determinism   4 missed requirement or, with --strict, a warning   5 unknown
   64 bad command line or scenario, or an output that cannot be written   70 bug in the simulator
   124 out of time   130 interrupted
 )";
@@ -32,12 +32,13 @@ Runs N simulations of the given scenarios (files, or directories of *.json), or 
 from 0, uses seed S + i and file i modulo the number of files. Prints the result, with a replay command for the first
 failures. The result does not depend on -j.
 
-  --example NAME    run a bundled example: starter, or lying_disk, which fails by design
+  --example NAME    run a bundled example: starter, three_zones, or lying_disk or two_zones, which fail by design
   --seeds N         total number of simulations (default 100)
   --first-seed S    seed of run 0 (default: random, and printed)
   -j N              worker processes (default: one per core)
   --shard I/N       do only the runs with i mod N = I, to spread a suite over machines; needs --first-seed; see merge
   --fail-fast       stop at the first failure
+  --strict          exit with code 4 if there is a warning, such as a fault that never happened
   --time-limit S    stop after S seconds of real time, with exit code 124
   --run-limit S     stop a single simulation after S seconds of real time (default 600)
   --json FILE       write the summary as JSON
@@ -72,6 +73,7 @@ The same file, seed and program give the same digest.
   --history FILE    write the clients' requests and replies, one JSON object per line
   --test FILE       write a GoogleTest case that replays the inputs on the engine alone; run it with tools/dev case
   --digest          print only the digest
+  --strict          exit with code 4 if the run passes with a warning
   --verbose         print every counter
   --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
 
@@ -99,7 +101,7 @@ constexpr const char* kInit = R"(quorate-sim init [FILE] [--example NAME]
 
 Writes a scenario to edit and run, by default starter.json. It does not overwrite a file.
 
-  --example NAME    the bundled example to copy: starter (default), or lying_disk, which fails by design
+  --example NAME    the bundled example to copy: starter (default), three_zones, two_zones or lying_disk
 
 examples
   quorate-sim init my.json
@@ -149,6 +151,7 @@ Quorate's JSON lines (replay --history), Jepsen's EDN or Porcupine's text format
   --budget N        search steps per key before the verdict is "unknown" (default 10000000)
   --memory MB       memory of the search before the verdict is "unknown" (default 128)
   --html FILE       draw the smallest non-linearizable part of the first history that has one
+  --strict          exit with code 4 if there is a warning: a history is empty, or most of its outcomes are unknown
 
 examples
   quorate-sim check history.jsonl --html history.html
@@ -158,11 +161,12 @@ examples
 constexpr const char* kMerge = R"(quorate-sim merge REPORT... [options]
 
 Combines the JSON reports of all shards of a suite (run --shard I/N --first-seed S --json FILE). The output and exit
-code are those of the whole suite on one machine. Required marks and the share of excused runs are judged only here,
-not by single shards. Reports of different suites (seeds, commit, scenarios), missing or duplicate shards and
+code are those of the whole suite on one machine. Required marks, bounds, warnings and the share of excused runs are
+judged only here. Reports of different suites (seeds, commit, scenarios), missing or duplicate shards and
 inconsistent reports are refused.
 
   --json FILE       write the summary as JSON; must not be one of the inputs
+  --strict          exit with code 4 if there is a warning
   --junit FILE      write every simulation as a JUnit test case
   --verbose         also print every fault, check and mark, and the coverage
   --quiet, -q       print only failures and missed marks

@@ -106,6 +106,9 @@ void AddCounters(SuiteTotals& sum, SuiteTotals& more) {
     for (const auto& [severity, count] : more.files[i].by_severity)
       file.by_severity[severity] += count;
     AddCounters(file.marks, more.files[i].marks);
+    AddCounters(file.faults, more.files[i].faults);
+    AddCounters(file.warnings, more.files[i].warnings);
+    for (const auto& [name, figures] : more.files[i].clients) file.clients[name].Add(figures);
   }
   sum.runs.insert(sum.runs.end(), more.runs.begin(), more.runs.end());
   sum.findings.insert(sum.findings.end(), more.findings.begin(), more.findings.end());
@@ -209,7 +212,8 @@ ExitCode MergeReports(const MergeArgs& args) {
   const std::uint64_t first_seed = shards[0].first_seed;
   absl::StatusOr<SuiteTotals> totals = Merge(std::move(shards));
   if (!totals.ok()) return Refuse(std::string(totals.status().message()));
-  const Summary summary(*std::move(totals));
+  Summary summary(*std::move(totals));
+  if (args.strict) summary.set_strict();
   status = WriteReports(outputs, summary, first_seed);
   const std::string text = RenderSuite(summary, first_seed, outputs);
   std::fputs(text.c_str(), stdout);

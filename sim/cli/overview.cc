@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "sim/cli/client_report.h"
 #include "sim/cli/report.h"
 #include "sim/report/text.h"
 #include "sim/scenario/mark_table.h"
@@ -13,6 +14,8 @@ namespace {
 
 constexpr std::size_t kSuiteLines = 25;
 constexpr std::size_t kMaxListedFindings = 5;  // or one of each kind, if that is more
+constexpr std::size_t kMaxListedWarnings = 3;
+constexpr std::size_t kMaxListedNamespaces = 3;
 constexpr std::size_t kLabelWidth = 13;
 constexpr std::size_t kWrapWidth = 120;
 
@@ -55,6 +58,34 @@ std::string CounterLines(const std::string& label, const Counters& counters,
   return text;
 }
 
+std::string IgnoredLines(const Counters& ignored, const std::string& why, std::size_t max_lines) {
+  std::string text = CounterLines("ignored violations: ", ignored, max_lines);
+  if (!text.empty()) text.insert(text.size() - 1, Cat(" (", why, ")"));
+  return text;
+}
+
+std::string FigureLines(const FiguresByNamespace& clients, std::size_t max_lines) {
+  std::vector<std::string> lines = ClientLines(clients);
+  const std::size_t listed = std::min(lines.size(), max_lines);
+  if (0 < listed && listed < lines.size())
+    lines[listed - 1] += Cat("; and ", lines.size() - listed, " more");
+  std::string text;
+  for (std::size_t i = 0; i < listed; ++i) text += Labelled(i == 0 ? "requests" : "", lines[i]);
+  return text;
+}
+
+std::string WarningLines(const Summary& summary) {
+  std::vector<std::string> warnings = summary.Warnings();
+  if (warnings.size() > kMaxListedWarnings) {
+    warnings[kMaxListedWarnings - 1] +=
+        Cat("; and ", warnings.size() - kMaxListedWarnings, " more, which --verbose lists");
+    warnings.resize(kMaxListedWarnings);
+  }
+  std::string text;
+  for (const std::string& warning : warnings) text += WarningLine(warning);
+  return text;
+}
+
 std::vector<std::string> StatisticsOf(const Summary& summary) {
   return {Labelled("events", Cat(Grouped(summary.events()), " in ",
                                  RenderSpan(summary.virtual_ns()), " of simulated time")),
@@ -67,13 +98,13 @@ std::vector<std::string> StatisticsOf(const Summary& summary) {
           Labelled("digest", Render(summary.digest()))};
 }
 
-// The first failure of each kind, then the other failures, then unknown runs. Excused runs are only counted.
+// The first failure of each kind, then the other failures, then unknown runs, then excused ones.
 std::vector<const Finding*> ByImportance(const Summary& summary, std::size_t& kinds) {
   std::set<std::string> seen;
   std::vector<std::pair<int, const Finding*>> ranked;
   for (const Finding& finding : summary.findings()) {
-    if (finding.severity == Severity::kExcused) continue;
-    const int rank = !IsFailure(finding.severity)                 ? 2
+    const int rank = finding.severity == Severity::kExcused       ? 3
+                     : !IsFailure(finding.severity)               ? 2
                      : seen.insert(FingerprintOf(finding)).second ? 0
                                                                   : 1;
     ranked.emplace_back(rank, &finding);
@@ -108,13 +139,13 @@ std::string RenderResultLine(const Summary& summary) {
 
 std::string RenderOverview(const Summary& summary, std::uint64_t first_seed) {
   std::string head = RenderResultLine(summary) + RenderCounts(summary, first_seed);
-  head += CounterLines("ignored violations: ", summary.ignored(), 1);
+  head += IgnoredLines(summary.ignored(), WhyIgnored(summary), 1);
   std::string tail;
   const std::vector<std::string> gates = summary.MissedGates();
   if (!gates.empty())
     tail = Cat("GATE ", Printable(gates[0]),
                gates.size() > 1 ? Cat(" (and ", gates.size() - 1, " more)") : "", "\n");
-  tail += RenderEarlyEnd(summary);
+  tail += WarningLines(summary) + RenderEarlyEnd(summary);
   std::size_t kinds = 0;
   const std::vector<const Finding*> findings = ByImportance(summary, kinds);
   const auto lines_of = [](const std::string& text) {
@@ -126,11 +157,14 @@ std::string RenderOverview(const Summary& summary, std::uint64_t first_seed) {
   const std::size_t listed =
       std::min({findings.size(), std::max(kinds, kMaxListedFindings), space - 1});
   const std::vector<std::string> statistics = StatisticsOf(summary);
-  if (listed + 1 + statistics.size() <= space) head += JoinTexts(statistics, "");
+  if (const std::size_t used = listed + 1 + statistics.size(); used <= space) {
+    head += JoinTexts(statistics, "");
+    head += FigureLines(summary.Clients(), std::min(space - used, kMaxListedNamespaces));
+  }
   for (std::size_t i = 0; i < listed; ++i) head += FindingLines(summary, *findings[i]);
   if (listed < findings.size())
-    head +=
-        Cat("… and ", Grouped(findings.size() - listed), " more; --quiet prints every failure\n");
+    head += Cat("… and ", Grouped(findings.size() - listed), " more; ",
+                summary.failures() > 0 ? "--quiet prints every failure\n" : "--json lists all\n");
   return head + tail;
 }
 
@@ -151,7 +185,7 @@ std::string RenderVerdict(const RunResult& result) {
   }
   return text + Labelled("events", Grouped(result.events)) +
          Labelled("simulated", RenderSpan(result.virtual_ns)) +
-         Labelled("digest", Render(result.digest));
+         Labelled("digest", Render(result.digest)) + RenderWarnings(result);
 }
 
 std::string RenderActivity(const RunResult& result) {
@@ -159,10 +193,11 @@ std::string RenderActivity(const RunResult& result) {
   if (result.violation)
     text =
         Labelled("found", CutText(Printable(GroupNames().Substitute(result.violation->what)), 400));
-  return text + CounterLines("ignored violations: ", result.ignored, 2) +
+  return text + IgnoredLines(result.ignored, WhyIgnored(result), 2) +
+         FigureLines(result.clients, kMaxListedNamespaces) +
          CounterLines("faults", result.injected, 10) +
          CounterLines("operations", result.operations, 4) +
-         CounterLines("marks", result.marks, 20) +
+         CounterLines("marks", result.marks, 17) +
          Labelled("checks",
                   Cat(NonZeroOf(result.checked), " evaluated; --verbose lists all counters"));
 }

@@ -16,7 +16,7 @@ inline constexpr std::size_t kMaxShrunkKinds = 8;
 // The suite as `args` want it: only failures, everything, or an overview. That leaves space within 25 lines for what `run`
 // prints besides: its speed, and a line for each kind of failure that it shrinks.
 std::string RenderSuite(const Summary& summary, std::uint64_t first_seed, const RunArgs& args);
-// The verdict, size and digest of one run: six lines at most.
+// The verdict, size and digest of one run: six lines at most, and its warnings.
 std::string RenderVerdict(const RunResult& result);
 // Its faults, operations and marks: 40 lines at most.
 std::string RenderActivity(const RunResult& result);

@@ -45,6 +45,40 @@ AbstractStates TakeStates(Decoder& in) {
   return states;
 }
 
+void Put(Encoder& out, const FiguresByNamespace& clients) {
+  out.Varint(clients.size());
+  for (const auto& [name, figures] : clients) {
+    out.Bytes(name);
+    out.Varint(figures.requests);
+    out.Varint(figures.successes);
+    out.Varint(figures.latencies.size());
+    for (const auto& [latency, count] : figures.latencies) {
+      out.Varint(static_cast<std::uint64_t>(latency));
+      out.Varint(count);
+    }
+    out.Varint(static_cast<std::uint64_t>(figures.longest_write_gap_ns));
+    out.Varint(static_cast<std::uint64_t>(figures.write_gap_sum_ns));
+    out.Varint(figures.runs_with_writes);
+  }
+}
+
+FiguresByNamespace TakeClientFigures(Decoder& in) {
+  FiguresByNamespace clients;
+  for (std::uint64_t left = in.CountOf(7); left > 0 && in.ok(); --left) {
+    ClientFigures& figures = clients[std::string(in.Bytes())];
+    figures.requests = in.Varint();
+    figures.successes = in.Varint();
+    for (std::uint64_t buckets = in.CountOf(2); buckets > 0 && in.ok(); --buckets) {
+      const auto latency = static_cast<std::int64_t>(in.Varint());
+      figures.latencies[latency] = in.Varint();
+    }
+    figures.longest_write_gap_ns = static_cast<std::int64_t>(in.Varint());
+    figures.write_gap_sum_ns = static_cast<std::int64_t>(in.Varint());
+    figures.runs_with_writes = in.Varint();
+  }
+  return clients;
+}
+
 void Put(Encoder& out, const Excuse& excuse) {
   out.Varint(excuse.groups.size());
   for (const GroupId group : excuse.groups) out.Varint(group.value());
@@ -168,6 +202,9 @@ std::string EncodeRecord(const RunRecord& record) {
     Put(out, *counters);
   }
   Put(out, result.states);
+  Put(out, result.clients);
+  out.Varint(result.warnings.size());
+  for (const std::string& warning : result.warnings) out.Bytes(warning);
   return bytes;
 }
 
@@ -204,6 +241,9 @@ absl::StatusOr<RunRecord> DecodeRecord(std::string_view bytes) {
     *counters = TakeCounters(in);
   }
   result.states = TakeStates(in);
+  result.clients = TakeClientFigures(in);
+  for (std::uint64_t left = in.CountOf(1); left > 0 && in.ok(); --left)
+    result.warnings.emplace_back(in.Bytes());
   if (!in.done()) return absl::DataLossError("malformed result from a worker");
   return record;
 }

@@ -89,6 +89,7 @@ std::string ActionTable() {
     for (const ActionKey& key : action.keys)
       keys += Cat(keys.empty() ? "" : ", ", key.required ? "`" : "(`", key.name,
                   key.required ? "`" : "`)");
+    if (TakesZone(action)) keys.insert(keys.find("`node`") + 6, " or `zone`");
     if (action.lasts) keys += Cat(keys.empty() ? "" : ", ", "`for`");
     text += Cat("| `", action.name, "` | ", keys, " | ", Cell(action.help), " |\n");
   }

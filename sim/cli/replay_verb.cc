@@ -120,7 +120,9 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
                  Render(result.digest).c_str(), Render(*args.verify).c_str(), world.commit.c_str());
     return ExitCode::kNonDeterminism;
   }
-  return CodeOfRun(result);
+  const ExitCode code = CodeOfRun(result);
+  return code == ExitCode::kPass && args.strict && !result.warnings.empty() ? ExitCode::kGate
+                                                                            : code;
 }
 
 ExitCode Report(const ReportArgs& args, const CliWorld& world) {

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "sim/cli/args.h"
+#include "sim/cli/client_report.h"
 #include "sim/cli/not_reached.h"
 #include "sim/cli/shard_report.h"
 #include "sim/report/text.h"
@@ -38,6 +39,25 @@ std::string RenderCounters(std::string_view title, const Counters& counters) {
   for (const auto& [name, count] : counters) {
     text += Cat("  ", Padded(name, 40), RightOf(Grouped(count), 16), "\n");
   }
+  return text;
+}
+
+constexpr std::string_view kDiskLostData =
+    "a disk lost data that it had reported durable, which Raft cannot tolerate";
+
+std::string IgnoreOptionOrDataLoss(const Counters& injected) {
+  return Cat("--ignore-check names them",
+             injected.contains("promise.broken") ? Cat(", or ", kDiskLostData) : "");
+}
+
+std::string RenderIgnored(const Counters& ignored, const std::string& why) {
+  if (ignored.empty()) return "";
+  return Cat(RenderCounters("ignored violations", ignored), "  (", why, ")\n");
+}
+
+std::string RenderClients(const FiguresByNamespace& clients) {
+  std::string text = clients.empty() ? "" : "\nrequests in the chaos phase\n";
+  for (const std::string& line : ClientLines(clients)) text += Cat("  ", line, "\n");
   return text;
 }
 
@@ -235,6 +255,25 @@ std::string RenderEarlyEnd(const Summary& summary) {
   return Cat(text, summary.out_of_time() ? kOutOfTime : "");
 }
 
+std::string WarningLine(const std::string& warning) {
+  return Cat("warning: ", Printable(warning), "\n");
+}
+
+std::string RenderWarnings(const RunResult& result) {
+  std::string text;
+  if (result.verdict == Verdict::kFail) return text;
+  for (const std::string& warning : result.warnings) text += WarningLine(warning);
+  return text;
+}
+
+std::string WhyIgnored(const Summary& summary) {
+  if (std::ranges::count(summary.origin().options, "--ignore-check") == 0)
+    return std::string(kDiskLostData);
+  return IgnoreOptionOrDataLoss(summary.injected());
+}
+
+std::string WhyIgnored(const RunResult& result) { return IgnoreOptionOrDataLoss(result.injected); }
+
 std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   const std::uint64_t runs = summary.runs().size();
   std::string text = RenderCounts(summary, first_seed);
@@ -246,7 +285,8 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   text += RenderCounters("injected", summary.injected());
   text += RenderCounters("checked", summary.checked());
   text += RenderCounters("client operations", summary.operations());
-  text += RenderCounters("ignored violations", summary.ignored());
+  text += RenderClients(summary.Clients());
+  text += RenderIgnored(summary.ignored(), WhyIgnored(summary));
   text += RenderMarks(summary);
   text += RenderCoverage(summary);
   text += RenderFeaturePairs(summary);
@@ -265,7 +305,9 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
     text += RenderShrunk(finding);
   }
   for (const std::string& gate : summary.MissedGates()) text += Cat("\nGATE ", gate, "\n");
-  return Cat(text, "\n", RenderEarlyEnd(summary));
+  text += "\n";
+  for (const std::string& warning : summary.Warnings()) text += WarningLine(warning);
+  return text + RenderEarlyEnd(summary);
 }
 
 std::string RenderResult(const RunResult& result) {
@@ -281,9 +323,10 @@ std::string RenderResult(const RunResult& result) {
   text += RenderCounters("injected", result.injected);
   text += RenderCounters("checked", result.checked);
   text += RenderCounters("client operations", result.operations);
-  text += RenderCounters("ignored violations", result.ignored);
+  text += RenderClients(result.clients);
+  text += RenderIgnored(result.ignored, WhyIgnored(result));
   text += RenderCounters("marks reached", result.marks);
-  return text;
+  return text + RenderWarnings(result);
 }
 
 std::string RenderJson(const Summary& summary, std::uint64_t first_seed) {
@@ -294,7 +337,8 @@ std::string RenderJson(const Summary& summary, std::uint64_t first_seed) {
                      {"runs", file.runs},
                      {"events", file.events},
                      {"verdicts", VerdictsJson(file.by_severity)},
-                     {"marks", MarksJson(file.marks)}});
+                     {"marks", MarksJson(file.marks)},
+                     {"clients", ClientsJson(file.clients)}});
   }
   std::map<Severity, std::uint64_t> verdicts;
   nlohmann::ordered_json findings = nlohmann::ordered_json::array();
@@ -342,6 +386,8 @@ std::string RenderJson(const Summary& summary, std::uint64_t first_seed) {
                                  {"ignored", CountersJson(summary.ignored())},
                                  {"marks", MarksJson(summary.marks())},
                                  {"missed_gates", summary.MissedGates()},
+                                 {"warnings", summary.Warnings()},
+                                 {"clients", ClientsJson(summary.Clients())},
                                  {"coverage", CoverageJson(summary)},
                                  {"not_reached", NotReachedJson(summary)},
                                  {"feature_pairs", FeaturePairsJson(summary)},

@@ -22,6 +22,12 @@ std::string RenderBrief(const Summary& summary);
 std::string RenderCounts(const Summary& summary, std::uint64_t first_seed);
 std::string RenderShrunk(const Finding& finding);
 std::string RenderEarlyEnd(const Summary& summary);
+std::string WarningLine(const std::string& warning);
+// Those of a run that has not failed.
+std::string RenderWarnings(const RunResult& result);
+// Why violations were ignored.
+std::string WhyIgnored(const Summary& summary);
+std::string WhyIgnored(const RunResult& result);
 // The table of --verbose. `first_seed` is where the seeds of the suite began.
 std::string RenderTable(const Summary& summary, std::uint64_t first_seed);
 // Everything of one run, for `replay --verbose`.

@@ -109,9 +109,10 @@ Counters CountersOf(Reader& in, const ReportJson& from, const char* name) {
   return counters;
 }
 
-std::map<std::string, MarkCount> MarksOf(Reader& in, const ReportJson& from) {
+std::map<std::string, MarkCount> MarksOf(Reader& in, const ReportJson& from,
+                                         const char* name = "marks") {
   std::map<std::string, MarkCount> marks;
-  for (const auto& [key, count] : in.Object(from, "marks").items()) {
+  for (const auto& [key, count] : in.Object(from, name).items()) {
     marks[key] = {in.Number(count, "runs"), in.Number(count, "times")};
   }
   return marks;
@@ -145,6 +146,56 @@ Excuse ExcuseOf(Reader& in, const ReportJson& json) {
   return excuse;
 }
 
+ClientFigures ClientFiguresOf(Reader& in, const ReportJson& json) {
+  ClientFigures figures;
+  figures.requests = in.Number(json, "requests");
+  for (const ReportJson& bucket : in.List(json, "latencies")) {
+    const std::uint64_t count = in.Number(bucket, "count");
+    figures.latencies[in.Signed(bucket, "ns")] += count;
+    figures.successes += count;
+  }
+  figures.longest_write_gap_ns = in.Signed(json, "longest_write_gap_ns");
+  figures.write_gap_sum_ns = in.Signed(json, "write_gap_sum_ns");
+  figures.runs_with_writes = in.Number(json, "runs_with_writes");
+  if (figures.requests == 0 || figures.successes > figures.requests) in.Fail("clients");
+  return figures;
+}
+
+// The reports of earlier releases have none of these members.
+void ReadClientsAndWarnings(Reader& in, const ReportJson& json, FileSummary& file) {
+  if (!json.contains("clients")) return;
+  for (const auto& [name, figures] : in.Object(json, "clients").items())
+    file.clients[name] = ClientFiguresOf(in, figures);
+  for (const auto& [name, bounds] : in.Object(json, "client_bounds").items()) {
+    if (!bounds.is_object()) return in.Fail("client_bounds");
+    for (const auto& [key, bound] : bounds.items())
+      file.client_bounds[name][key] = in.Signed(bounds, key.c_str());
+  }
+  file.faults = MarksOf(in, json, "faults");
+  file.warnings = CountersOf(in, json, "warnings");
+}
+
+void WriteClientsAndWarnings(const FileSummary& file, nlohmann::ordered_json& json) {
+  for (const char* key : {"clients", "client_bounds", "faults", "warnings"})
+    json[key] = nlohmann::ordered_json::object();
+  for (const auto& [name, figures] : file.clients) {
+    nlohmann::ordered_json latencies = nlohmann::ordered_json::array();
+    for (const auto& [ns, count] : figures.latencies)
+      latencies.push_back({{"ns", ns}, {"count", count}});
+    json["clients"][name] = {{"requests", figures.requests},
+                             {"latencies", latencies},
+                             {"longest_write_gap_ns", figures.longest_write_gap_ns},
+                             {"write_gap_sum_ns", figures.write_gap_sum_ns},
+                             {"runs_with_writes", figures.runs_with_writes}};
+  }
+  for (const auto& [name, bounds] : file.client_bounds) {
+    for (const auto& [key, bound] : bounds) json["client_bounds"][name][key] = bound;
+  }
+  for (const auto& [name, count] : file.faults)
+    json["faults"][name] = {{"runs", count.runs}, {"times", count.times}};
+  for (const auto& [warning, runs] : file.warnings) json["warnings"][warning] = runs;
+}
+
 std::vector<FileSummary> ReadFiles(Reader& in, const ReportJson& report, const ReportJson& more) {
   std::vector<FileSummary> files;
   for (const ReportJson& json : in.List(report, "files")) {
@@ -167,6 +218,7 @@ std::vector<FileSummary> ReadFiles(Reader& in, const ReportJson& report, const R
     files[i].path = in.Text(list[i], "path");
     files[i].required_marks = in.Texts(list[i], "required_marks");
     files[i].marks_after_runs = in.Number(list[i], "marks_after_runs");
+    ReadClientsAndWarnings(in, list[i], files[i]);
   }
   return files;
 }
@@ -399,6 +451,7 @@ nlohmann::ordered_json ShardJson(const Summary& summary) {
     files.push_back({{"path", file.path},
                      {"required_marks", file.required_marks},
                      {"marks_after_runs", file.marks_after_runs}});
+    WriteClientsAndWarnings(file, files.back());
   }
   nlohmann::ordered_json twins = nlohmann::ordered_json::array();
   for (const TwinRun& run : totals.twin_runs) {

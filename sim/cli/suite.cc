@@ -112,6 +112,7 @@ class Suite {
             args.seeds),
         first_seed_(args.first_seed.value_or(world.fresh_seed)) {
     if (args.sharded) summary_.set_shard({args.shard, args.shards});
+    if (args.strict) summary_.set_strict();
   }
 
   ExitCode Run() {

@@ -5,6 +5,8 @@
 #include <system_error>
 #include <utility>
 
+#include "sim/cli/client_report.h"
+#include "sim/scenario/fields.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -12,6 +14,39 @@ namespace {
 
 constexpr std::uint64_t kExcusedCapFrom = 100;
 constexpr std::uint64_t kExcusedCapPercent = 2;
+constexpr std::uint64_t kRunsToExpectAFault = 10;
+constexpr std::uint64_t kLowSuccessPercent = 10;
+
+// Not the counters of a fault's variants and consequences.
+bool IsFaultOfScenario(const std::string& name) {
+  return FindField(name) >= 0 || IsGroup(name) || name.starts_with("scheduled.") ||
+         name == "network.drop" || name == "clock.step" || name == "clock.freeze";
+}
+
+std::vector<std::string> WarningsOfFile(const FileSummary& file) {
+  std::vector<std::string> warnings;
+  for (const auto& [warning, runs] : file.warnings) {
+    if (2 * runs > file.runs)
+      warnings.push_back(Cat(warning, " (", runs, " of ", file.runs, " runs)"));
+  }
+  ClientFigures all;
+  for (const auto& [name, figures] : file.clients) all.Add(figures);
+  if (warnings.empty() && all.successes * 100 < all.requests * kLowSuccessPercent) {
+    warnings.push_back(Cat("only ", all.successes, " of ", all.requests,
+                           " requests succeeded in the chaos phase, so the checks saw little"));
+  }
+  for (const auto& [fault, count] : file.faults) {
+    const std::string start = Cat(fault, " never happen");
+    if (count.times > 0 || count.runs < kRunsToExpectAFault ||
+        std::ranges::any_of(warnings, [&](const auto& one) { return one.starts_with(start); }))
+      continue;
+    warnings.push_back(Cat(start, "ed in ", count.runs, " runs: ",
+                           fault.starts_with("scheduled.")
+                               ? "its mark was not reached, or it found nothing to do"
+                               : "it is too rare for time.horizon, or the budget forbids it"));
+  }
+  return warnings;
+}
 
 void AddTo(Counters& sum, const Counters& more) {
   for (const auto& [name, count] : more) sum[name] += count;
@@ -70,6 +105,7 @@ Summary::Summary(const std::vector<Scenario>& scenarios, Origin origin, std::uin
     if (error) file.path = scenario.file;
     file.hash = scenario.hash;
     file.required_marks = scenario.required_marks;
+    file.client_bounds = scenario.client_bounds;
     file.marks_after_runs = static_cast<std::uint64_t>(scenario.marks_after_runs);
   }
 }
@@ -96,6 +132,13 @@ void Summary::Add(const RunRecord& record) {
       count->times += times;
     }
   }
+  for (const auto& [name, times] : result.injected) {
+    if (!IsFaultOfScenario(name)) continue;
+    ++file.faults[name].runs;
+    file.faults[name].times += times;
+  }
+  for (const std::string& warning : result.warnings) ++file.warnings[warning];
+  for (const auto& [name, figures] : result.clients) file.clients[name].Add(figures);
   totals_.coverage.Add(record.number, result.states);
   if (totals_.meetings) totals_.meetings->AddRun(FeaturesOfRun(result));
   totals_.digest.value += Chain(Digest{record.number}, result.digest.value).value;
@@ -124,6 +167,24 @@ std::uint64_t Summary::failures() const {
   return sum;
 }
 
+std::vector<std::string> Summary::Warnings() const {
+  std::vector<std::string> warnings;
+  if (totals_.shard) return warnings;
+  for (const FileSummary& file : totals_.files) {
+    for (const std::string& warning : WarningsOfFile(file))
+      warnings.push_back(Cat(file.file, ": ", warning));
+  }
+  return warnings;
+}
+
+FiguresByNamespace Summary::Clients() const {
+  FiguresByNamespace all;
+  for (const FileSummary& file : totals_.files) {
+    for (const auto& [name, figures] : file.clients) all[name].Add(figures);
+  }
+  return all;
+}
+
 std::vector<std::string> Summary::MissedGates() const {
   std::vector<std::string> missed;
   if (totals_.shard) return missed;
@@ -134,6 +195,9 @@ std::vector<std::string> Summary::MissedGates() const {
                          kExcusedCapPercent, " %"));
   }
   for (const FileSummary& file : totals_.files) {
+    if (file.runs == 0) continue;
+    for (const std::string& miss : MissedClientBounds(file.clients, file.client_bounds))
+      missed.push_back(Cat(file.file, ": ", miss));
     if (file.runs < file.marks_after_runs) continue;
     for (const std::string& mark : file.required_marks) {
       if (file.marks.contains(mark)) continue;
@@ -141,6 +205,8 @@ std::vector<std::string> Summary::MissedGates() const {
           Cat(file.file, ": no run of ", file.runs, " reached the mark \"", mark, "\""));
     }
   }
+  if (!is_strict_) return missed;
+  for (const std::string& warning : Warnings()) missed.push_back(Cat("--strict: ", warning));
   return missed;
 }
 

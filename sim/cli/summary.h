@@ -4,7 +4,8 @@
 //   Nothing in a summary depends on real time, on the machine, or on how many workers there were.
 //   The summary of one shard is that of its own runs; a merge of all shards (merge.h) is that of the suite.
 // Gates: excused runs at most 2 % (from 100 runs on); each mark that a file requires is reached by
-//   some run of that file (from its `marks.after_runs` on). Of a shard nothing is asked: its share of the runs
+//   some run of that file (from its `marks.after_runs` on); the bounds of `checks.clients`; if strict, no warning.
+//   Of a shard nothing is asked: its share of the runs
 //   need not reach what all of them must.
 #pragma once
 #include <cstdint>
@@ -56,6 +57,10 @@ struct FileSummary {
   std::uint64_t events = 0;
   std::map<Severity, std::uint64_t> by_severity;
   std::map<std::string, MarkCount> marks;
+  std::map<std::string, MarkCount> faults;  // `runs`: in which it was configured
+  Counters warnings;                        // the runs that gave each
+  FiguresByNamespace clients;
+  ClientBounds client_bounds;
 };
 
 // Which program made the runs.
@@ -134,6 +139,13 @@ class Summary {
   // Fewer, because somebody interrupted.
   void set_interrupted() { totals_.interrupted = true; }
 
+  // Warnings count as missed gates.
+  void set_strict() { is_strict_ = true; }
+
+  // Why the runs of a scenario may prove little, one line each. A shard has none.
+  std::vector<std::string> Warnings() const;
+  // Of all scenarios together.
+  FiguresByNamespace Clients() const;
   // What the gates say, one line each; empty if all are met.
   std::vector<std::string> MissedGates() const;
   ExitCode exit_code() const;
@@ -164,6 +176,7 @@ class Summary {
 
  private:
   SuiteTotals totals_;
+  bool is_strict_ = false;
 };
 
 }  // namespace quorate::sim

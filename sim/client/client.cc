@@ -9,6 +9,7 @@
 #include "sim/client/key_operations.h"
 #include "sim/history/reference_model.h"
 #include "sim/machine/sim_clock.h"
+#include "sim/scenario/zones.h"
 
 namespace quorate::sim {
 namespace {
@@ -72,7 +73,7 @@ Client::Client(ClientContext& context, std::uint32_t number)
       go_on_(shared_.seed, "client.go_on", ClientKey(number)),
       burst_operations_(shared_.seed, "client.burst_operations", ClientKey(number)),
       reader_{number} {
-  node_ = PickNode();
+  node_ = PickNearNode();
 }
 
 void Client::DrawFrom(Workload workload, bool has_session) {
@@ -93,6 +94,17 @@ std::int64_t Client::TimeoutNs() const {
 NodeId Client::PickNode() {
   const std::vector<NodeId>& nodes = context_.directory.nodes();
   return nodes[static_cast<std::size_t>(other_node_.Below(nodes.size()))];
+}
+
+NodeId Client::PickNearNode() {
+  const std::optional<std::size_t> zone = ZoneOf(shared_.config, {true, number_});
+  if (!zone) return PickNode();
+  std::vector<NodeId> near = context_.directory.nodes();
+  std::erase_if(near, [&](NodeId node) {
+    return ZoneOf(shared_.config, {false, node.value()}) != zone ||
+           !shared_.members.MayBeMember(kSystemGroup, node);
+  });
+  return near.empty() ? PickNode() : near[static_cast<std::size_t>(other_node_.Below(near.size()))];
 }
 
 NodeId Client::MemberFor(GroupId group, NodeId node) const {
@@ -209,7 +221,7 @@ std::optional<ScriptedOperation> Client::DrawOperation() {
     node_ = aim_->node;
   } else if (move_.Chance(shared_.config.workload.move_parts) ||
              std::ranges::count(directory.nodes(), node_) == 0) {
-    node_ = PickNode();
+    node_ = PickNearNode();
   }
   ScriptedOperation step =
       workload_->Next(aim_ ? std::optional(aim_->name_space) : std::nullopt,
@@ -286,7 +298,10 @@ void Client::SendAndForget(NodeId node, ClientRequestItem item) {
 
 void Client::Disconnect() {
   const std::shared_ptr<Socket> socket = std::exchange(socket_, nullptr);
-  pipelined_.clear();
+  // What the client itself walks away from has not failed.
+  for (const Pipelined& sent : std::exchange(pipelined_, {})) {
+    if (socket->is_reset) shared_.client_statistics.OnFailure(sent.request, shared_.now());
+  }
   if (socket == nullptr) return;
   socket->is_abandoned = true;
   if (!socket->is_pipelined || std::exchange(socket->is_reset, true)) return;
@@ -338,8 +353,10 @@ void Client::AddToPipeline(const ScriptedOperation& step,
   DataRequest data{std::get<ConnectionRequest>(step.what)};
   if (data.request.at_least && seen_.contains(group)) data.at_least = seen_.at(group);
   // The core may not have more copies than a quorum.
-  pipelined_.push_back(
-      {data.request.kind, is_serving() && data.request.kind != ConnectionRequest::Kind::kWrite});
+  const bool is_judged = is_serving() && data.request.kind != ConnectionRequest::Kind::kWrite;
+  const bool is_write = !data.request.txn.empty() && Summarize(DecodedTxn(data.request.txn)).writes;
+  const std::size_t name_space = context_.directory.GroupOf(step.name_space) ? step.name_space : 0;
+  pipelined_.push_back({data.request.kind, is_judged, {name_space, shared_.now(), is_write}});
   pipeline.push_back({group, std::move(data)});
 }
 
@@ -347,6 +364,11 @@ void Client::OnPipelinedResult(const service::Result& result) {
   const Pipelined sent = pipelined_.front();
   pipelined_.pop_front();
   const Refusal refusal = result.outcome.refusal;
+  if (result.is_done()) {
+    shared_.client_statistics.OnSuccess(sent.request, shared_.now());
+  } else {
+    shared_.client_statistics.OnFailure(sent.request, shared_.now());
+  }
   if (result.is_done() && sent.kind == ConnectionRequest::Kind::kRead)
     Decode(service::TokenOf(result.outcome).bytes(), seen_[result.group]);
   if (!sent.is_judged) return;
@@ -560,7 +582,11 @@ void Client::Finish(OutcomeClass outcome, const service::Result* result, NodeId 
                         .node = node};
   if (result != nullptr && result->outcome.refusal == Refusal::kNoSuchNamespace)
     context_.directory.OnDropped(operation.name_space, group);
+  const ClientStatistics::Request request{operation.name_space, operation.begun,
+                                          std::holds_alternative<Command>(*operation.call)};
+  if (outcome != OutcomeClass::kOk) shared_.client_statistics.OnFailure(request, shared_.now());
   if (outcome == OutcomeClass::kOk) {
+    shared_.client_statistics.OnSuccess(request, shared_.now());
     completion.serial = result->outcome.serial;
     completion.eventual = !result->outcome.token.empty();
     completion.reply = ReplyOf(shared_.recorder.at(record).call, std::get<TxnResult>(result->body));

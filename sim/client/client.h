@@ -83,11 +83,14 @@ class Client {
   struct Pipelined {
     ConnectionRequest::Kind kind = {};
     bool is_judged = false;
+    ClientStatistics::Request request = {};
   };
 
   bool is_serving() const { return context_.serving_since != 0; }
   std::int64_t TimeoutNs() const;
   NodeId PickNode();
+  // One in its own zone, if there is any.
+  NodeId PickNearNode();
   NodeId MemberFor(GroupId group, NodeId node) const;
   std::vector<ScriptedOperation> DrawSteps();
   std::optional<ScriptedOperation> DrawOperation();

@@ -8,14 +8,6 @@
 namespace quorate::sim {
 namespace {
 
-std::size_t ScheduledOperations(const RunConfig& config) {
-  std::size_t count = 0;
-  for (const ScheduleEntry& entry : config.schedule) {
-    if (std::holds_alternative<OperationAction>(entry.action)) ++count;
-  }
-  return count;
-}
-
 std::size_t BurstClients(const RunConfig& config) {
   return HasBursts(config) ? static_cast<std::size_t>(config.workload.burst.clients) : 0;
 }
@@ -23,11 +15,10 @@ std::size_t BurstClients(const RunConfig& config) {
 }  // namespace
 
 std::size_t Clients::EndpointsOf(const RunConfig& config) {
-  const std::size_t count =
-      static_cast<std::size_t>(config.workload.clients) + 1 + ScheduledOperations(config);
-  if (config.script) return std::max(count, ClientsOf(config));
-  return count + BurstClients(config) +
-         static_cast<std::size_t>(config.workload.connections.clients);
+  if (!config.script) return DrawnClientsOf(config);
+  return std::max(
+      static_cast<std::size_t>(config.workload.clients) + 1 + ScheduledOperationsOf(config),
+      ClientsOf(config));
 }
 
 Clients::Clients(Shared& shared, Wire& wire, const std::vector<std::unique_ptr<Machine>>& machines)
@@ -120,6 +111,9 @@ void Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node)
     case ScheduledOp::kSwitchMode:
       step.what = ScriptedSwitch{};
       mode = action.mode;
+      break;
+    case ScheduledOp::kReplaceMember:
+      step.what = ScriptedMembers{action.members};
       break;
   }
   clients_[static_cast<std::size_t>(shared_.config.workload.clients) + 1 + nth].Issue(step, mode);

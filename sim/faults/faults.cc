@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "sim/faults/quiet.h"
+#include "sim/scenario/zones.h"
 
 namespace quorate::sim {
 namespace {
@@ -456,9 +457,11 @@ bool Faults::StrikeCrash(Process& process) {
   CrashOne(machine, process);
   if (!whole_zone || shared_.config.cluster.zones <= 0) return true;
   const auto zones = static_cast<std::uint32_t>(shared_.config.cluster.zones);
+  const auto zone_of = [&](std::uint32_t node) {
+    return ZoneOf(shared_.config, {false, node}).value_or((node - 1) % zones);
+  };
   for (std::uint32_t other = 1; other <= shared_.nodes; ++other) {
-    if (other == process.node.value() || (other - 1) % zones != (process.node.value() - 1) % zones)
-      continue;
+    if (other == process.node.value() || zone_of(other) != zone_of(process.node.value())) continue;
     if (!At(NodeId(other)).serving() || !shared_.budget.MayHurt(other - 1)) continue;
     CrashOne(At(NodeId(other)), process);
     shared_.injected.Add("process.crash_zone");

@@ -338,6 +338,10 @@ void Faults::Carry(std::size_t entry) {
               });
             },
             [&](const OperationAction& action) {
+              // A change that is still unknown when the cluster is healed could take the core's majority away.
+              if (action.op == ScheduledOp::kReplaceMember &&
+                  now + shared_.config.workload.timeout_ns >= shared_.config.time.horizon_ns)
+                return false;
               const std::optional<NodeId> node = Resolve(action.node);
               if (node) clients_.Issue(scheduled_[entry].operation, action, *node);
               return node.has_value();

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/container/btree_map.h"
+#include "sim/scenario/zones.h"
 
 namespace quorate::sim {
 namespace {
@@ -75,7 +76,8 @@ void Wire::SetLinks(std::size_t clients) {
       if (a == b) continue;
       const std::uint64_t entity = LinkKey(NodeId(a), NodeId(b));
       LinkParameters link;
-      link.latency = config.latency_ns.At(entity);
+      link.latency =
+          WithZoneLatency(config.latency_ns.At(entity), shared_.config, {{false, a}, {false, b}});
       link.tail = config.tail_parts.At(entity);
       link.tail_by = config.tail_ns;
       link.loss = config.loss_parts.At(entity);
@@ -95,7 +97,8 @@ void Wire::SetLinks(std::size_t clients) {
         const std::uint64_t entity =
             NameKey(asking ? client_name + ">" + node_name : node_name + ">" + client_name);
         LinkParameters link;
-        link.latency = config.client_latency_ns.At(entity);
+        link.latency = WithZoneLatency(config.client_latency_ns.At(entity), shared_.config,
+                                       NameOfLink(here, there));
         link.loss = config.client_loss_parts.At(entity);
         net_.SetLink(asking ? there : here, asking ? here : there, link, entity);
       }

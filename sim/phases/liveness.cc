@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "engine/base/check.h"
+#include "sim/scenario/zones.h"
 
 namespace quorate::sim {
 namespace {
@@ -167,7 +168,8 @@ std::optional<std::int64_t> CalmSpan(const RunConfig& config) {
   for (std::uint32_t a = 1; a <= config.cluster.nodes; ++a) {
     for (std::uint32_t b = 1; b <= config.cluster.nodes; ++b) {
       if (a == b) continue;
-      latency.Include(network.latency_ns.At(LinkKey(NodeId(a), NodeId(b))));
+      latency.Include(WithZoneLatency(network.latency_ns.At(LinkKey(NodeId(a), NodeId(b))), config,
+                                      {{false, a}, {false, b}}));
     }
     for (const DistPerEntity* dist : {&disk.sync_ns, &disk.work_ns, &disk.read_ns})
       writes.Include(dist->At(NodeKey(NodeId(a))));

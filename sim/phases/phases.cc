@@ -534,6 +534,7 @@ bool Phases::AwaitsLeasesOrTrims() {
 void Phases::Look() {
   // A disk has forgotten something: nothing is due any more, now or ever.
   if (shared_.promise_broken && phase_ != Phase::kChaos) return Finish();
+  if (may_lose_quorum_ && phase_ != Phase::kDone && !HoldLoggedQuorums(core_)) return GiveUp(core_);
   const bool late = shared_.now() >= deadline_;
   switch (phase_) {
     case Phase::kChaos:
@@ -613,6 +614,9 @@ void Phases::LookAtTerms() {
 }
 
 void Phases::LookAtChaos() {
+  had_leader_ = had_leader_ || std::ranges::any_of(machines_, [](const auto& machine) {
+                  return machine->Leads(kDefaultNamespace);
+                });
   meter_.Measure(machines_);
   LookAtCalm();
   if (shared_.nodes <= StandstillWatch::kMostNodes) {

@@ -59,6 +59,9 @@ class Phases {
   const std::optional<Excuse>& excuse() const { return excuse_; }
   const std::optional<std::string>& lost_data() const { return lost_data_; }
   const std::vector<NodeId>& core() const { return core_; }
+  bool is_in_chaos() const { return phase_ == Phase::kChaos; }
+  // Whether the namespace "default" was seen with a leader before the healing.
+  bool had_leader() const { return had_leader_; }
 
  private:
   enum class Phase : std::uint8_t { kChaos, kRepair, kElect, kConverge, kServe, kSettle, kDone };
@@ -68,6 +71,8 @@ class Phases {
   // Returns whether the phase is over.
   bool LookAtRepair();
   void ChooseCore();
+  // Whether the nodes are a quorum of every configuration that some log has held, and that may be in force.
+  bool HoldLoggedQuorums(const std::vector<NodeId>& nodes) const;
   // A quorum of some group is damaged for good: says so, and has it verified.
   void GiveUp(const std::vector<NodeId>& able);
   void StartAnew(Machine& machine);
@@ -132,6 +137,8 @@ class Phases {
   LivenessBounds bounds_;
   Phase phase_ = Phase::kChaos;
   std::vector<NodeId> core_;
+  bool may_lose_quorum_ = false;  // if a change of members goes on that needs a lost node
+  bool had_leader_ = false;
   std::int64_t deadline_ = 0;
   std::int64_t busy_until_ = 0;  // what disks of the core and of leaders had begun before
   std::int64_t catch_up_ns_ = 0;

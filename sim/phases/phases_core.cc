@@ -32,6 +32,11 @@ bool DamageIsConfigured(const RunConfig& config) {
 
 }  // namespace
 
+bool Phases::HoldLoggedQuorums(const std::vector<NodeId>& nodes) const {
+  return shared_.members.Suffice([&](NodeId node) { return std::ranges::count(nodes, node) > 0; },
+                                 &Members::LoggedVoterSets);
+}
+
 void Phases::ChooseCore() {
   core_.clear();
   std::vector<NodeId> able;
@@ -44,8 +49,9 @@ void Phases::ChooseCore() {
     return shared_.members.Suffice(
         [&](NodeId node) { return std::find(nodes.begin(), nodes.end(), node) != nodes.end(); });
   };
-  if (!suffice(able)) return GiveUp(able);
-  if (shared_.has_repairable_damage) {
+  if (!HoldLoggedQuorums(able)) return GiveUp(able);
+  may_lose_quorum_ = !suffice(able);
+  if (shared_.has_repairable_damage || may_lose_quorum_) {
     core_ = std::move(able);
     return;
   }
@@ -92,7 +98,7 @@ void Phases::GiveUp(const std::vector<NodeId>& able) {
       .now_ns = shared_.now(),
       .voters = {}};
   for (const GroupId group : shared_.members.groups()) {
-    for (const NodeSet& voters : shared_.members.VoterSets(group)) {
+    for (const NodeSet& voters : shared_.members.LoggedVoterSets(group)) {
       facts.voters.emplace_back(group, std::vector<NodeId>(voters.begin(), voters.end()));
       const bool enough = HasMajority(voters, [&](NodeId node) {
         return std::find(able.begin(), able.end(), node) != able.end();

@@ -77,6 +77,13 @@ struct NamespaceConfig {
   friend bool operator==(const NamespaceConfig&, const NamespaceConfig&) = default;
 };
 
+struct ZoneConfig {
+  std::string name;
+  std::vector<NodeId> nodes = {};
+  std::int64_t clients = 1;                   // its share of them
+  std::vector<std::int64_t> latency_ns = {};  // to each zone
+};
+
 struct ClockConfig {
   PerEntity wall_offset_ns;  // at start; signed
   PerEntity drift_ppm;       // of the wall clock's rate; signed
@@ -466,7 +473,14 @@ struct ChangeMembersAction {
   std::optional<std::uint64_t> epoch{};  // that is replaced; nullopt: what `node` believes in
   friend bool operator==(const ChangeMembersAction&, const ChangeMembersAction&) = default;
 };
-enum class ScheduledOp : std::uint8_t { kPut, kGet, kDelete, kDropNamespace, kSwitchMode };
+enum class ScheduledOp : std::uint8_t {
+  kPut,
+  kGet,
+  kDelete,
+  kDropNamespace,
+  kSwitchMode,
+  kReplaceMember
+};
 // One operation of a client of its own, sent to `node`.
 struct OperationAction {
   NodeRef node;
@@ -475,6 +489,7 @@ struct OperationAction {
   std::string key;
   std::string value;
   std::optional<Mode> mode{};  // kSwitchMode: to which; nullopt = to the other one
+  ChangeMembers members{};     // of kReplaceMember
   friend bool operator==(const OperationAction&, const OperationAction&) = default;
 };
 using Action =
@@ -504,6 +519,7 @@ struct ScheduleEntry {
   // the highest node ID that it names. Runs without that node omit it too.
   std::int64_t off_parts = 0;
   std::int64_t needs_nodes = 0;
+  std::optional<std::size_t> zone = {};  // likewise: it stands for the action's node (zones.h)
   friend bool operator==(const ScheduleEntry&, const ScheduleEntry&) = default;
 };
 
@@ -512,6 +528,7 @@ struct RunConfig {
   TimeConfig time;
   ClusterConfig cluster;
   std::vector<NamespaceConfig> namespaces;  // "default" first, listed ones, then the extra ones
+  std::vector<ZoneConfig> zones;            // empty: see `cluster.zones`
   ClockConfig clocks;
   NetworkConfig network;
   DiskConfig disk;
@@ -530,6 +547,9 @@ inline bool HasBursts(const RunConfig& config) {
   return !config.script && config.workload.burst.on_parts != BurstConfig().on_parts;
 }
 
+std::size_t ScheduledOperationsOf(const RunConfig& config);
+// The clients of all kinds (sim/client/clients.h) in a run without a script.
+std::size_t DrawnClientsOf(const RunConfig& config);
 // One more than the highest number of a client that the script or the schedule speaks of. Requires: a script.
 std::size_t ClientsOf(const RunConfig& config);
 

@@ -4,6 +4,7 @@
 #include "sim/scenario/field_groups.h"
 #include "sim/scenario/schedule.h"
 #include "sim/scenario/script_text.h"
+#include "sim/scenario/zones.h"
 
 namespace quorate::sim {
 namespace {
@@ -188,6 +189,12 @@ void AddGeneralFields(std::vector<Field>& fields) {
       fields, "script", ScriptSchema(),
       "In a resolved scenario, an object with the links, disks, clocks, deviations, operations and "
       "healed nodes. Written by `quorate-sim shrink` and `quorate-sim resolve`.");
+  AddSpecial(
+      fields, "zones", ZonesSchema(),
+      "A list of zones like `{\"name\": \"east\", \"nodes\": [1, 2], \"clients\": 3, "
+      "\"latency\": {\"west\": \"30ms\"}}`. `clients` is the zone's share of the clients "
+      "(default 1). `latency` is one way, is needed once for each pair of zones, and adds to "
+      "the network's.");
   AddTime(fields);
 }
 
@@ -201,7 +208,8 @@ void AddClusterFields(std::vector<Field>& fields) {
                         Number("0", 0, 9), "Number of initial learners. Must be 0.");
   learners.unsupported = "not supported yet";
   Add(fields, "cluster.zones", PerRun{Into(Cluster, &ClusterConfig::zones)}, Number("3", 1, 9),
-      "Number of zones. Node n is in zone (n - 1) mod zones; see process.crash.zone.");
+      "Number of zones for process.crash.zone, unless `zones` lists them. Node n is in zone "
+      "(n - 1) mod zones.");
   Add(fields, "cluster.vary_settings", InOut(Cluster, &ClusterConfig::vary_settings),
       Number("0", 0, 1),
       "1: each boot of each node draws its own node settings near those of cluster.options: "

@@ -156,6 +156,11 @@ void AddCheckFields(std::vector<Field>& fields) {
                         "Maximum time for which a running node may be more than two election "
                         "timeouts behind another, until time.horizon.");
   catch_up.words = {{"unlimited", 0}};
+  AddSpecial(
+      fields, "checks.clients", ClientBoundsSchema(),
+      "Bounds for all runs of this file together, by namespace: `{\"default\": {\"success\": "
+      "0.99, \"p50\": \"10ms\", \"p99\": \"1s\", \"write_gap\": \"2s\"}}`. A suite that "
+      "misses one exits with 4.");
   Add(fields, "checks.determinism",
       OfScenario{[](Scenario& s, std::int64_t v) { s.determinism_parts = v; }}, Chance("0.01"),
       "Share of runs that are rerun in a differently started process to check determinism.");

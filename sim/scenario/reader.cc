@@ -18,6 +18,7 @@
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/scenario/value.h"
+#include "sim/scenario/zones.h"
 
 namespace quorate::sim {
 namespace {
@@ -153,7 +154,7 @@ class ScenarioReader {
     if (path == "marks.require") return ReadMarks(path, json);
     // They speak of nodes and namespaces, which may stand further down.
     if (path == "script" || path == "schedule" || path == "checks.linearizable" ||
-        path == "checks.converges")
+        path == "checks.converges" || path == "checks.clients" || path == "zones")
       return absl::OkStatus();
     UNREACHABLE("a special field without a reader");
   }
@@ -262,6 +263,14 @@ class ScenarioReader {
       return Complaint("script",
                        resolved_ ? "is missing" : "is allowed only in resolved scenarios");
     for (const NamespaceConfig& each : scenario_.namespaces) scope.namespaces.push_back(each.name);
+    if (const Json* const zones = json.Find("zones")) {
+      if (resolved_)
+        return Complaint("zones", "has no effect in a resolved scenario: `script` decides it");
+      absl::StatusOr<std::vector<ZoneConfig>> read = ReadZones(*zones, scope.most_nodes);
+      if (!read.ok()) return read.status();
+      scenario_.zones = *std::move(read);
+    }
+    for (const ZoneConfig& zone : scenario_.zones) scope.zones.push_back(zone.name);
     if (script != nullptr) {
       absl::StatusOr<ReadScriptResult> read = ReadScript("script", *script, scope);
       if (!read.ok()) return read.status();
@@ -278,6 +287,11 @@ class ScenarioReader {
     }
     const Json* const checks = json.Find("checks");
     if (checks == nullptr) return absl::OkStatus();
+    if (const Json* const bounds = checks->Find("clients")) {
+      absl::StatusOr<ClientBounds> read = ReadClientBounds(*bounds, scope.namespaces);
+      if (!read.ok()) return read.status();
+      scenario_.client_bounds = *std::move(read);
+    }
     for (auto [key, list] : {std::pair{"linearizable", &scenario_.linearizable},
                              std::pair{"converges", &scenario_.converges}}) {
       const Json* const names = checks->Find(key);

@@ -6,6 +6,7 @@
 #include "sim/scenario/field_groups.h"
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/text.h"
+#include "sim/scenario/zones.h"
 
 namespace quorate::sim {
 namespace {
@@ -47,7 +48,7 @@ std::vector<ScheduleEntry> DrawSchedule(const std::vector<ScheduleEntry>& entrie
     const ScheduleEntry& entry = entries[i];
     if (entry.needs_nodes > nodes) continue;
     if (Happens(entry.off_parts, Prf(seed, NameKey("schedule.off"), i, 0))) continue;
-    schedule.push_back({entry.when, entry.action, entry.for_ns});
+    schedule.push_back({entry.when, entry.action, entry.for_ns, 0, 0, entry.zone});
   }
   return schedule;
 }
@@ -95,6 +96,8 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
     config.namespaces.push_back({.name = Cat("extra", i)});
   }
   config.schedule = DrawSchedule(scenario.schedule, config.cluster.nodes, seed);
+  config.zones = scenario.zones;
+  if (!config.zones.empty()) ExpandZones(config);
   if (scenario.script) {
     config.seed = 0;
     config.script = scenario.script;

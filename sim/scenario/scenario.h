@@ -18,6 +18,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "engine/base/bytes.h"
+#include "sim/scenario/client_bounds.h"
 #include "sim/scenario/config.h"
 
 namespace quorate::sim {
@@ -36,7 +37,9 @@ struct Scenario {
   Digest hash;                    // of the text of the file
   std::vector<Setting> settings;  // parallel to Fields()
   std::vector<NamespaceConfig> namespaces;
+  std::vector<ZoneConfig> zones;
   std::vector<ScheduleEntry> schedule;
+  ClientBounds client_bounds;
   std::vector<std::string> linearizable{"*"};
   std::vector<std::string> converges{"*"};
   std::vector<std::string> required_marks;  // over all runs of the file together

@@ -28,6 +28,18 @@ void SwitchModeOf(const Parts& parts, Action& out) {
                         .mode = parts.mode};
 }
 
+void ReplaceMemberOf(const Parts& parts, Action& out) {
+  const bool is_for_leader = parts.node == NodeRef(NodeId());
+  out = OperationAction{
+      .node = is_for_leader ? NodeRef(LeaderOf{parts.name_space}) : parts.node,
+      .name_space = parts.name_space,
+      .op = ScheduledOp::kReplaceMember,
+      .key = {},
+      .value = {},
+      .members = {
+          .add = parts.target, .place = {}, .remove = parts.plain_node, .lost = parts.flag}};
+}
+
 constexpr ActionKey kNode{"node", KeyKind::kNode, true};
 constexpr ActionKey kNamespace{"namespace", KeyKind::kNamespace, false};
 constexpr ActionKey kKey{"key", KeyKind::kText, true};
@@ -40,7 +52,7 @@ const std::vector<ActionSpec>& ScheduleActions() {
        true,
        {{"groups", KeyKind::kGroups, true}, {"one_way", KeyKind::kFlag, false}},
        [](const Parts& p, Action& out) {
-         out = PartitionAction{p.groups, p.one_way};
+         out = PartitionAction{p.groups, p.flag};
        },
        "Partitions the nodes into groups."},
       {"isolate",
@@ -217,6 +229,16 @@ const std::vector<ActionSpec>& ScheduleActions() {
        SwitchModeOf,
        "A client switches a namespace to the given mode, by default the other one. Without `node` "
        "it asks the leader."},
+      {"replace_member",
+       false,
+       {{"remove", KeyKind::kPlainNode, true},
+        {"add", KeyKind::kTarget, true},
+        {"lost", KeyKind::kFlag, false},
+        {"node", KeyKind::kNode, false}},
+       ReplaceMemberOf,
+       "An operator replaces a member of the cluster with one of cluster.spares; `lost` declares "
+       "its disk lost. The request is sent once, to `node` or the leader, and not within "
+       "workload.timeout of time.horizon."},
   };
   return *actions;
 }
@@ -286,12 +308,14 @@ std::string ScheduleSchema() {
     if (spec.lasts) properties += Cat(R"(,"for":)", kSpanSchema);
     for (const ActionKey& key : spec.keys) {
       properties += Cat(",\"", key.name, "\":", SchemaOf(key.kind));
-      if (key.required) required += Cat(",\"", key.name, "\"");
+      if (key.required && !TakesZone(spec)) required += Cat(",\"", key.name, "\"");
     }
+    if (TakesZone(spec)) properties += R"(,"zone":{"type":"string"})";
     kinds += Cat(kinds.empty() ? "" : ",", R"({"type":"object","description":")", spec.help,
                  R"(","additionalProperties":false,"required":[)", required,
-                 R"(],"oneOf":[{"required":["at"]},{"required":["on"]}],"properties":{)",
-                 properties, "}}");
+                 R"(],"oneOf":[{"required":["at"]},{"required":["on"]}],)",
+                 TakesZone(spec) ? R"("anyOf":[{"required":["node"]},{"required":["zone"]}],)" : "",
+                 R"("properties":{)", properties, "}}");
   }
   return Cat(R"({"type":"array","maxItems":)", kMostEntries, R"(,"items":{"oneOf":[)", kinds,
              "]}}");
@@ -337,6 +361,8 @@ const char* NameOf(const Action& action) {
                                 return "drop_namespace";
                               case ScheduledOp::kSwitchMode:
                                 return "switch_mode";
+                              case ScheduledOp::kReplaceMember:
+                                return "replace_member";
                             }
                             return "?";
                           }},

@@ -21,6 +21,7 @@ struct ScheduleScope {
   std::int64_t most_nodes = 0;
   std::int64_t horizon_ns = 0;  // the earliest there may be
   std::vector<std::string> namespaces;
+  std::vector<std::string> zones;
   std::int64_t most_clients = 0;  // that links may name
   bool resolved = false;
   std::size_t most_entries = 1'000;

@@ -42,8 +42,10 @@ class EntryReader {
     if ((json.Find("at") != nullptr) == (json.Find("on") != nullptr)) {
       return Complaint(path_, "needs either \"at\" or \"on\"");
     }
+    if (entry_.zone && json.Find("node") != nullptr)
+      return Complaint(path_, "needs either \"node\" or \"zone\"");
     for (const ActionKey& key : spec->keys) {
-      if (key.required && json.Find(key.name) == nullptr)
+      if (key.required && json.Find(key.name) == nullptr && !entry_.zone)
         return Complaint(Under(path_, key.name), "is missing");
     }
     spec->make(parts_, entry_.action);
@@ -54,6 +56,10 @@ class EntryReader {
     const DiskSlowAction* slow = std::get_if<DiskSlowAction>(&entry_.action);
     if (slow != nullptr && (slow->factor < 1 || slow->factor > 10'000))
       return Complaint(Under(path_, "factor"), "must be between 1 and 10000");
+    const auto* const operation = std::get_if<OperationAction>(&entry_.action);
+    if (operation != nullptr && operation->op == ScheduledOp::kReplaceMember &&
+        operation->members.add == operation->members.remove)
+      return Complaint(Under(path_, "add"), "must be another node");
     return std::move(entry_);
   }
 
@@ -73,6 +79,7 @@ class EntryReader {
     if (key == "on") return ReadMark(path, json);
     if (key == "off") return ReadOff(path, json);
     if (key == "for" && spec.lasts) return ReadSpan(path, json, 1, entry_.for_ns);
+    if (key == "zone" && TakesZone(spec)) return ReadZone(path, json);
     for (const ActionKey& known : spec.keys) {
       if (known.name == key) return ReadPart(known.kind, path, json);
     }
@@ -85,7 +92,7 @@ class EntryReader {
         return ReadGroups(path, json);
       case KeyKind::kFlag:
         if (json.kind != JsonKind::kBool) return Complaint(path, "must be true or false");
-        parts_.one_way = json.flag;
+        parts_.flag = json.flag;
         return absl::OkStatus();
       case KeyKind::kNode:
         return ReadNodeRef(path, json);
@@ -138,6 +145,14 @@ class EntryReader {
     if (when.at_ns > scope_.horizon_ns)
       return Complaint(path, "is after the end of chaos (time.horizon)");
     entry_.when = when;
+    return absl::OkStatus();
+  }
+
+  absl::Status ReadZone(const std::string& path, const Json& json) {
+    const auto zone = std::ranges::find(scope_.zones, json.text);
+    if (json.kind != JsonKind::kText || zone == scope_.zones.end())
+      return Complaint(path, "must name one of this scenario's `zones`");
+    entry_.zone = static_cast<std::size_t>(zone - scope_.zones.begin());
     return absl::OkStatus();
   }
 

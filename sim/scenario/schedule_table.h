@@ -45,7 +45,7 @@ struct ActionKey {
 // Everything that the keys of an entry may say; an action takes what it needs.
 struct Parts {
   std::vector<std::vector<NodeId>> groups;
-  bool one_way = false;
+  bool flag = false;
   NodeRef node;
   NodeId plain_node;
   NodeId target;
@@ -77,5 +77,9 @@ struct ActionSpec {
 };
 
 const std::vector<ActionSpec>& ScheduleActions();
+// Whether `zone` may stand in place of its `node`.
+inline bool TakesZone(const ActionSpec& spec) {
+  return spec.name == "isolate" || spec.name == "crash" || spec.name == "pause";
+}
 
 }  // namespace quorate::sim

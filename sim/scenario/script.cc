@@ -74,6 +74,19 @@ const char* NameOf(NodeSite site) {
   UNREACHABLE("no such site");
 }
 
+std::size_t ScheduledOperationsOf(const RunConfig& config) {
+  return static_cast<std::size_t>(std::ranges::count_if(config.schedule, [](const auto& entry) {
+    return std::holds_alternative<OperationAction>(entry.action);
+  }));
+}
+
+std::size_t DrawnClientsOf(const RunConfig& config) {
+  const WorkloadConfig& work = config.workload;
+  return ScheduledOperationsOf(config) +
+         static_cast<std::size_t>(work.clients + 1 + (HasBursts(config) ? work.burst.clients : 0) +
+                                  work.connections.clients);
+}
+
 std::size_t ClientsOf(const RunConfig& config) {
   std::size_t count = 0;
   const auto meet = [&count](const LinkName& link) {

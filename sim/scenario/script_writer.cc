@@ -523,6 +523,12 @@ std::string WriteEntry(const ScheduleEntry& entry) {
                    },
                    [&](const OperationAction& action) {
                      node(action);
+                     if (action.op == ScheduledOp::kReplaceMember) {
+                       out.Add("remove", NumberText(action.members.remove.value()));
+                       out.Add("add", NumberText(action.members.add.value()));
+                       out.AddIf(action.members.lost, "lost", "true");
+                       return;
+                     }
                      out.Add("namespace", QuoteJson(action.name_space));
                      const bool of_a_key = action.op != ScheduledOp::kDropNamespace &&
                                            action.op != ScheduledOp::kSwitchMode;

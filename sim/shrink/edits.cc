@@ -141,6 +141,10 @@ class NodeRemoval {
                             },
                             [this](OperationAction& it) {
                               if (NodeId* id = std::get_if<NodeId>(&it.node)) *id = Map(*id);
+                              if (it.op != ScheduledOp::kReplaceMember) return true;
+                              if (Is(it.members.add) || Is(it.members.remove)) return false;
+                              it.members.add = Map(it.members.add);
+                              it.members.remove = Map(it.members.remove);
                               return true;
                             }},
                       action);

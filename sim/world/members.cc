@@ -60,6 +60,13 @@ std::vector<GroupId> Members::groups() const {
 }
 
 std::vector<NodeSet> Members::VoterSets(GroupId group) const {
+  std::vector<NodeSet> sets = LoggedVoterSets(group);
+  if (const auto found = books_.find(group); found != books_.end())
+    AddWay(found->second.settled, sets);
+  return sets;
+}
+
+std::vector<NodeSet> Members::LoggedVoterSets(GroupId group) const {
   const auto found = books_.find(group);
   if (found == books_.end()) return {first_};
   std::vector<NodeSet> sets;
@@ -71,7 +78,6 @@ std::vector<NodeSet> Members::VoterSets(GroupId group) const {
   };
   add(found->second.settled);
   for (const auto& [entry, configuration] : found->second.later) add(configuration);
-  AddWay(found->second.settled, sets);
   return sets;
 }
 

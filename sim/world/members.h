@@ -49,11 +49,13 @@ class Members {
   // Every set of voters that has to agree in one of the configurations that may be in force. Of a group that is not
   // known: the members of the new cluster.
   std::vector<NodeSet> VoterSets(GroupId group) const;
-  // Whether the nodes for which `in` holds are a majority of each of them, in every group.
+  // Only those that some log has held, without the way to the members that are wanted.
+  std::vector<NodeSet> LoggedVoterSets(GroupId group) const;
+  // Whether the nodes for which `in` holds are a majority of each of these sets, in every group.
   template <class In>
-  bool Suffice(const In& in) const {
+  bool Suffice(const In& in, decltype(&Members::VoterSets) sets = &Members::VoterSets) const {
     for (const GroupId group : groups()) {
-      for (const NodeSet& voters : VoterSets(group)) {
+      for (const NodeSet& voters : (this->*sets)(group)) {
         if (!HasMajority(voters, in)) return false;
       }
     }

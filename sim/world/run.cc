@@ -7,6 +7,7 @@
 #include "sim/cases/step_recorder.h"
 #include "sim/history/black_box.h"
 #include "sim/history/jsonl.h"
+#include "sim/world/warnings.h"
 #include "sim/world/world.h"
 
 namespace quorate::sim {
@@ -74,6 +75,13 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   result.marks = shared.marks.ByName();
   result.states = world.States();
   result.operations = shared.operations.counts();
+  result.clients = shared.client_statistics.Figures();
+  result.warnings = WarningsOfScenario(scenario);
+  if (!world.phases().is_in_chaos()) {
+    for (std::string& warning :
+         WarningsOfRun(config, {world.phases().had_leader(), result.clients}))
+      result.warnings.push_back(std::move(warning));
+  }
   result.events = shared.events;
   result.virtual_ns = shared.now();
   result.digest = shared.trace.digest();

@@ -13,12 +13,14 @@
 #include <optional>
 #include <ostream>
 #include <string>
+#include <vector>
 
 #include "engine/base/bytes.h"
 #include "sim/check/excuse.h"
 #include "sim/check/violation.h"
 #include "sim/scenario/scenario.h"
 #include "sim/world/abstract_state.h"
+#include "sim/world/client_statistics.h"
 
 namespace quorate::sim {
 
@@ -53,7 +55,9 @@ struct RunResult {
   Counters operations;                 // client operations by outcome: "ok", "fail", "info"
   Counters ignored;                    // by checker id: violations that were passed over
   std::optional<RunConfig> resolved;   // if asked for: the same run without a seed
-  AbstractStates states;               // that the cluster was in
+  FiguresByNamespace clients;
+  std::vector<std::string> warnings;  // sim/world/warnings.h
+  AbstractStates states;              // that the cluster was in
 };
 
 struct RecordedRun;

@@ -118,6 +118,7 @@ struct Shared {
       std::vector<std::optional<std::uint32_t>>(nodes);
   Tally injected;
   Tally operations;
+  ClientStatistics client_statistics{config};
   std::uint64_t events = 0;
   bool promise_broken = false;
   bool is_in_service =

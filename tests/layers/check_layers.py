@@ -61,7 +61,7 @@ SIM_LAYERS = ['shared', 'network', 'machine', 'client', 'faults', 'phases', 'wor
 SIM_PARTS = {
     'shared': ['world/abstract_state', 'world/choice', 'world/event_queue', 'world/holders', 'world/marks', 'world/members',
                'world/recording', 'world/run.h', 'world/shared', 'world/trace', 'client/messages', 'faults/budget',
-               'faults/quiet', 'network/partition', 'phases/liveness'],
+               'faults/quiet', 'network/partition', 'phases/liveness', 'world/client_statistics'],
     'network': ['world/landmarks'],
     'machine': ['client/adapter', 'client/txn_procedure', 'client/watch_streams'],  # the node's end of a connection
     'faults': ['client/bursts'],  # aimed at a node under a fault

@@ -325,7 +325,8 @@ TEST(ShardReport, EveryMemberIsNeededAndOfItsKind) {
   const Json whole = Json::parse(TextOf(40, 1, 2));
   // Written for people, and made anew.
   const std::set<std::string> made_anew = {"exit_code", "verdicts",    "missed_gates",
-                                           "coverage",  "not_reached", "feature_pairs"};
+                                           "coverage",  "not_reached", "feature_pairs",
+                                           "warnings",  "clients"};
   for (const auto& [name, value] : whole.items()) {
     if (made_anew.contains(name) || name == "quorate_sim" || name == "shard") continue;
     Json without = whole;

@@ -72,6 +72,7 @@ sim_tests = [
   'mirrored_kv_random_test',
   'mirrored_kv_test',
   'report_test',
+  'client_statistics_test',
 ]
 
 sources = []
@@ -174,3 +175,6 @@ test(
   suite: ['unit', 'slow'],
   timeout: 120,
 )
+
+# Warnings, zones and the clients' figures.
+test('cli_verdicts_test', py, args: [files('cli_verdicts_test.py'), quorate_sim], suite: ['unit', 'slow'], timeout: 120)

@@ -386,7 +386,7 @@ const Mistake kMistakes[] = {
      "disk_stall, disk_full, sync_error, write_error, map_error, corrupt, damage, image, "
      "old_image, "
      "lying_sync, transfer, change_members, foreign_hello, "
-     "put, get, delete, drop_namespace, switch_mode"},
+     "put, get, delete, drop_namespace, switch_mode, replace_member"},
     {"DropsWithoutANamespaceToDrop", With(R"("workload":{"ops":{"put":1,"drop_namespace":1}})"),
      "workload.ops.drop_namespace: has no effect without a namespace besides \"default\""},
     {"SwitchToNoMode", With(R"("schedule":[{"at":"9s","do":"switch_mode","to":"lazy"}])"),

@@ -64,6 +64,7 @@ std::array<std::int64_t, 4> Drawn(const Field& field, const Setting& setting, st
 bool IsUsed(const Scenario& scenario, std::size_t place) {
   const Field& field = Fields()[place];
   if (field.path == "schedule") return !scenario.schedule.empty();
+  if (field.path == "zones") return !scenario.zones.empty();
   if (field.path == "cluster.namespaces") {
     return std::ranges::find(scenario.namespaces, Mode::kEventual, &NamespaceConfig::mode) !=
            scenario.namespaces.end();

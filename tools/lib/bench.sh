@@ -21,6 +21,7 @@ run_cluster_bench() {
     reconfigure_strict build-package
     build_quietly build-package tests/bench/grpc_load
   fi
+  [ "$bench" != failover ] || build_quietly build-package sim/quorate-sim
   build_quietly build-package node/quorate-node tools/cli/quorate
   for option in "$@"; do
     shift

@@ -1,0 +1,104 @@
+#include "sim/cli/client_report.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <utility>
+
+#include "engine/base/wide.h"
+#include "sim/cli/report.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+// "1234" with two decimals is "12.34".
+std::string FixedPoint(std::uint64_t value, std::size_t decimals) {
+  std::string digits = std::to_string(value);
+  if (digits.size() <= decimals) digits.insert(0, decimals + 1 - digits.size(), '0');
+  return digits.insert(digits.size() - decimals, ".");
+}
+
+// Rounded up, so that a figure above a bound also reads as above it.
+std::string LatencyText(std::int64_t signed_ns) {
+  const auto ns = static_cast<std::uint64_t>(signed_ns);
+  if (ns >= 1'000'000'000) return FixedPoint((ns + 9'999'999) / 10'000'000, 2) + " s";
+  if (ns >= 100'000'000) return Cat((ns + 999'999) / 1'000'000, " ms");
+  return FixedPoint((ns + 9'999) / 10'000, 2) + " ms";
+}
+
+std::string SuccessText(const ClientFigures& figures) {
+  return FixedPoint(figures.successes * 10'000 / figures.requests, 2) + " %";
+}
+
+// Empty if the bound is met.
+std::string MissOfBound(const ClientFigures& figures, const std::string& key, std::int64_t bound) {
+  if (figures.requests == 0) return "there was no request";
+  if (key == "success") {
+    // The bound was rounded to the nearest part.
+    const Uint128 parts = (Uint128{figures.successes} << 32) / figures.requests + 1;
+    const auto hundredths = static_cast<std::uint64_t>((bound * 10'000 + kWhole / 2) / kWhole);
+    return parts >= static_cast<Uint128>(bound)
+               ? ""
+               : Cat(SuccessText(figures), " is below ", FixedPoint(hundredths, 2), " %");
+  }
+  const bool is_gap = key == "write_gap";
+  if (is_gap && figures.runs_with_writes == 0) return "there was no write";
+  if (!is_gap && figures.successes == 0) return "no request succeeded";
+  const std::int64_t ns =
+      is_gap ? figures.longest_write_gap_ns : figures.Percentile(key == "p50" ? 50 : 99);
+  return ns <= bound ? "" : Cat(LatencyText(ns), " is above ", LatencyText(bound));
+}
+
+}  // namespace
+
+std::vector<std::string> ClientLines(const FiguresByNamespace& clients) {
+  std::vector<std::pair<std::string, ClientFigures>> sorted(clients.begin(), clients.end());
+  std::stable_sort(sorted.begin(), sorted.end(), [](const auto& a, const auto& b) {
+    return a.second.requests > b.second.requests;
+  });
+  std::vector<std::string> lines;
+  for (const auto& [name, figures] : sorted) {
+    std::string line =
+        Cat(name, ": ", SuccessText(figures), " of ", Grouped(figures.requests), " ok");
+    if (figures.successes > 0) {
+      line += Cat(", p50 ", LatencyText(figures.Percentile(50)), ", p99 ",
+                  LatencyText(figures.Percentile(99)));
+    }
+    if (figures.runs_with_writes > 0)
+      line += Cat(", longest write gap ", LatencyText(figures.longest_write_gap_ns));
+    if (figures.runs_with_writes > 1)
+      line += Cat(" (mean ", LatencyText(figures.MeanWriteGap()), ")");
+    lines.push_back(std::move(line));
+  }
+  return lines;
+}
+
+nlohmann::ordered_json ClientsJson(const FiguresByNamespace& clients) {
+  nlohmann::ordered_json json = nlohmann::ordered_json::object();
+  for (const auto& [name, figures] : clients) {
+    json[name] = {{"requests", figures.requests},
+                  {"successes", figures.successes},
+                  {"p50_ns", figures.Percentile(50)},
+                  {"p99_ns", figures.Percentile(99)},
+                  {"longest_write_gap_ns", figures.longest_write_gap_ns},
+                  {"mean_write_gap_ns", figures.MeanWriteGap()}};
+  }
+  return json;
+}
+
+std::vector<std::string> MissedClientBounds(const FiguresByNamespace& clients,
+                                            const ClientBounds& bounds) {
+  std::vector<std::string> missed;
+  const ClientFigures none;
+  for (const auto& [name, by_key] : bounds) {
+    const auto found = clients.find(name);
+    for (const auto& [key, bound] : by_key) {
+      const std::string miss =
+          MissOfBound(found == clients.end() ? none : found->second, key, bound);
+      if (!miss.empty()) missed.push_back(Cat("checks.clients.", name, ".", key, ": ", miss));
+    }
+  }
+  return missed;
+}
+
+}  // namespace quorate::sim

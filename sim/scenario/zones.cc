@@ -1,0 +1,257 @@
+#include "sim/scenario/zones.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/scenario/text.h"
+#include "sim/scenario/units.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr std::size_t kMaxZones = 9;
+constexpr std::size_t kMaxZoneNameBytes = 64;
+constexpr std::int64_t kMaxZoneClients = 1'000;
+constexpr std::int64_t kMaxZoneLatencyNs = 10'000'000'000;
+constexpr std::int64_t kLatencyNotGiven = -1;
+
+class ZoneReader {
+ public:
+  explicit ZoneReader(std::int64_t nodes) : nodes_(nodes) {}
+
+  absl::StatusOr<std::vector<ZoneConfig>> Read(const Json& json) {
+    if (json.kind != JsonKind::kArray || json.items.empty() || json.items.size() > kMaxZones)
+      return Complaint("zones", Cat("must be a list of 1 to ", kMaxZones, " zones"));
+    // Latencies name zones further down, so all names come first.
+    for (const auto pass : {&ZoneReader::ReadName, &ZoneReader::ReadKeys}) {
+      for (std::size_t i = 0; i < json.items.size(); ++i) {
+        const absl::Status status = (this->*pass)(i, json.items[i]);
+        if (!status.ok()) return status;
+      }
+    }
+    const absl::Status status = CheckComplete();
+    if (!status.ok()) return status;
+    return std::move(zones_);
+  }
+
+ private:
+  std::size_t Find(const std::string& name) const {
+    return static_cast<std::size_t>(std::ranges::find(zones_, name, &ZoneConfig::name) -
+                                    zones_.begin());
+  }
+  bool IsPlaced(NodeId node) const {
+    return std::ranges::any_of(zones_, [node](const ZoneConfig& zone) {
+      return std::ranges::count(zone.nodes, node) > 0;
+    });
+  }
+
+  absl::Status ReadName(std::size_t zone, const Json& json) {
+    if (json.kind != JsonKind::kObject) return Complaint(Under("zones", zone), "must be an object");
+    const std::string path = Under(Under("zones", zone), "name");
+    const Json* const name = json.Find("name");
+    if (name == nullptr) return Complaint(path, "is missing");
+    if (name->kind != JsonKind::kText || name->text.empty() ||
+        name->text.size() > kMaxZoneNameBytes ||
+        name->text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-") != std::string::npos)
+      return Complaint(path, Cat("must be 1 to ", kMaxZoneNameBytes, " characters of a-z 0-9 _ -"));
+    if (Find(name->text) < zones_.size()) return Complaint(path, "is given twice");
+    zones_.push_back({.name = name->text});
+    for (ZoneConfig& each : zones_) each.latency_ns.resize(zones_.size(), kLatencyNotGiven);
+    zones_[zone].latency_ns[zone] = 0;
+    return absl::OkStatus();
+  }
+
+  absl::Status ReadKeys(std::size_t zone, const Json& json) {
+    for (const auto& [key, value] : json.members) {
+      const std::string path = Under(Under("zones", zone), key);
+      absl::Status status;
+      if (key == "nodes") {
+        status = ReadNodes(path, value, zones_[zone]);
+      } else if (key == "clients") {
+        status = ReadNumber(path, value, {Unit::kCount, 0, kMaxZoneClients}, zones_[zone].clients);
+      } else if (key == "latency") {
+        status = ReadLatencies(path, value, zone);
+      } else if (key != "name") {
+        status = Complaint(path, "unknown key; a zone has name, nodes, clients and latency");
+      }
+      if (!status.ok()) return status;
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status ReadNodes(const std::string& path, const Json& json, ZoneConfig& zone) {
+    if (json.kind != JsonKind::kArray) return Complaint(path, "must be a list of nodes");
+    for (std::size_t i = 0; i < json.items.size(); ++i) {
+      std::int64_t number = 0;
+      absl::Status status =
+          ReadNumber(Under(path, i), json.items[i], {Unit::kCount, 1, nodes_}, number);
+      if (!status.ok()) return status;
+      const NodeId node(static_cast<std::uint32_t>(number));
+      if (IsPlaced(node))
+        return Complaint(Under(path, i), Cat("node ", number, " is already in a zone"));
+      zone.nodes.push_back(node);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status ReadLatencies(const std::string& path, const Json& json, std::size_t zone) {
+    if (json.kind != JsonKind::kObject)
+      return Complaint(path, R"(must be an object, like {"west": "30ms"})");
+    for (const auto& [name, value] : json.members) {
+      const std::string at = Under(path, name);
+      const std::size_t other = Find(name);
+      if (other == zones_.size()) return Complaint(at, "no such zone in this scenario");
+      if (other == zone) return Complaint(at, "the latency within a zone is network.latency");
+      std::int64_t ns = 0;
+      absl::Status status = ReadNumber(at, value, {Unit::kDuration, 0, kMaxZoneLatencyNs}, ns);
+      if (!status.ok()) return status;
+      const std::int64_t known = zones_[zone].latency_ns[other];
+      if (known != kLatencyNotGiven && known != ns)
+        return Complaint(at, "differs from the latency in the other direction");
+      zones_[zone].latency_ns[other] = zones_[other].latency_ns[zone] = ns;
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckComplete() const {
+    for (std::uint32_t node = 1; node <= nodes_; ++node) {
+      if (!IsPlaced(NodeId(node))) return Complaint("zones", Cat("node ", node, " is in no zone"));
+    }
+    if (std::ranges::all_of(zones_, [](const ZoneConfig& zone) { return zone.clients == 0; }))
+      return Complaint("zones", "no zone has clients");
+    for (std::size_t zone = 0; zone < zones_.size(); ++zone) {
+      for (std::size_t other = zone; other < zones_.size(); ++other) {
+        if (zones_[zone].latency_ns[other] == kLatencyNotGiven)
+          return Complaint(Under(Under(Under("zones", zone), "latency"), zones_[other].name),
+                           "is missing");
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  struct Limits {
+    Unit unit;
+    std::int64_t low;
+    std::int64_t high;
+  };
+  static absl::Status ReadNumber(const std::string& path, const Json& json, const Limits& limits,
+                                 std::int64_t& out) {
+    const absl::StatusOr<std::int64_t> value = ParseScalar(limits.unit, json);
+    if (!value.ok()) return Complaint(path, std::string(value.status().message()));
+    if (*value < limits.low || *value > limits.high) {
+      return Complaint(path, Cat("must be from ", Render(limits.unit, limits.low), " to ",
+                                 Render(limits.unit, limits.high)));
+    }
+    out = *value;
+    return absl::OkStatus();
+  }
+
+  const std::int64_t nodes_;
+  std::vector<ZoneConfig> zones_;
+};
+
+// Each client goes to the zone that is furthest below its share.
+std::size_t ZoneOfNthClient(const std::vector<ZoneConfig>& zones, std::size_t nth) {
+  std::int64_t total = 0;
+  for (const ZoneConfig& zone : zones) total += zone.clients;
+  std::vector<std::int64_t> credits(zones.size());
+  std::size_t chosen = 0;
+  for (std::size_t client = 0; client <= nth; ++client) {
+    for (std::size_t zone = 0; zone < zones.size(); ++zone) credits[zone] += zones[zone].clients;
+    chosen = static_cast<std::size_t>(std::ranges::max_element(credits) - credits.begin());
+    credits[chosen] -= total;
+  }
+  return chosen;
+}
+
+CutAction CutOfZone(const RunConfig& config, std::size_t zone, Direction direction) {
+  std::vector<LinkEnd> inside;
+  std::vector<LinkEnd> outside;
+  const auto place = [&](const LinkEnd& end) {
+    if (const std::optional<std::size_t> its = ZoneOf(config, end))
+      (its == zone ? inside : outside).push_back(end);
+  };
+  for (std::uint32_t node = 1; node <= config.cluster.nodes; ++node) place({false, node});
+  const std::size_t clients = DrawnClientsOf(config);
+  for (std::uint32_t client = 0; client < clients; ++client) place({true, client});
+  CutAction cut;
+  for (const LinkEnd& here : inside) {
+    for (const LinkEnd& there : outside) {
+      if (here.is_client && there.is_client) continue;
+      if (direction != Direction::kInto) cut.links.push_back({here, there});
+      if (direction != Direction::kOutOf) cut.links.push_back({there, here});
+    }
+  }
+  return cut;
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<ZoneConfig>> ReadZones(const Json& json, std::int64_t nodes) {
+  return ZoneReader(nodes).Read(json);
+}
+
+std::string ZonesSchema() {
+  return R"({"type":"array","minItems":1,"maxItems":9,"items":{"type":"object","additionalProperties":false,)"
+         R"("required":["name"],"properties":{"name":{"type":"string","pattern":"^[a-z0-9_-]{1,64}$"},)"
+         R"("nodes":{"type":"array","items":{"type":"integer","minimum":1}},)"
+         R"("clients":{"type":"integer","minimum":0,"maximum":1000},)"
+         R"("latency":{"type":"object","additionalProperties":{"type":"string"}}}}})";
+}
+
+std::optional<std::size_t> ZoneOf(const RunConfig& config, const LinkEnd& end) {
+  const std::vector<ZoneConfig>& zones = config.zones;
+  if (zones.empty()) return std::nullopt;
+  if (!end.is_client) {
+    const auto zone = std::ranges::find_if(zones, [&](const ZoneConfig& each) {
+      return std::ranges::count(each.nodes, NodeId(end.number)) > 0;
+    });
+    return static_cast<std::size_t>(zone - zones.begin());
+  }
+  if (end.number < config.workload.clients) return ZoneOfNthClient(zones, end.number);
+  const std::size_t without_zone = 1 + ScheduledOperationsOf(config);
+  if (end.number < static_cast<std::size_t>(config.workload.clients) + without_zone)
+    return std::nullopt;
+  return ZoneOfNthClient(zones, end.number - without_zone);
+}
+
+std::int64_t ZoneLatency(const RunConfig& config, const LinkName& link) {
+  const std::optional<std::size_t> from = ZoneOf(config, link.from);
+  const std::optional<std::size_t> to = ZoneOf(config, link.to);
+  return from && to ? config.zones[*from].latency_ns[*to] : 0;
+}
+
+std::int64_t LongestZoneLatency(const RunConfig& config) {
+  std::int64_t longest = 0;
+  for (const ZoneConfig& zone : config.zones)
+    longest = std::max(longest, std::ranges::max(zone.latency_ns));
+  return longest;
+}
+
+Dist WithZoneLatency(const Dist& dist, const RunConfig& config, const LinkName& link) {
+  const std::int64_t more = ZoneLatency(config, link);
+  return {dist.kind, dist.min + more, dist.mean + more, dist.max + more};
+}
+
+void ExpandZones(RunConfig& config) {
+  std::vector<ScheduleEntry> expanded;
+  for (ScheduleEntry entry : config.schedule) {
+    const std::optional<std::size_t> zone = std::exchange(entry.zone, std::nullopt);
+    if (!zone) {
+      expanded.push_back(std::move(entry));
+    } else if (const auto* const isolate = std::get_if<IsolateAction>(&entry.action)) {
+      CutAction cut = CutOfZone(config, *zone, isolate->direction);
+      if (!cut.links.empty()) expanded.push_back({entry.when, std::move(cut), entry.for_ns});
+    } else {
+      for (const NodeId node : config.zones[*zone].nodes) {
+        if (node.value() > config.cluster.nodes) continue;
+        if (auto* const crash = std::get_if<CrashAction>(&entry.action)) crash->node = node;
+        if (auto* const pause = std::get_if<PauseAction>(&entry.action)) pause->node = node;
+        expanded.push_back(entry);
+      }
+    }
+  }
+  config.schedule = std::move(expanded);
+}
+
+}  // namespace quorate::sim
