@@ -105,10 +105,11 @@ class EtcdApiCluster(contextlib.ExitStack):
 
 
 class Quorate(EtcdApiCluster):
-    def __init__(self, program, port, **options):
+    def __init__(self, program, port, settings=None, **options):
         super().__init__(port, **options)
         self.program = pathlib.Path(program).resolve()
-        self.nodes = Cluster(self.directory, port, len(self.ids), etcd_namespace=NAMESPACE, grpc_addresses=self.endpoints)
+        self.nodes = Cluster(self.directory, port, len(self.ids), etcd_namespace=NAMESPACE, grpc_addresses=self.endpoints,
+                             **(settings or {}))
         self.processes = self.nodes.processes
         arguments = self.nodes.arguments
         self.nodes.arguments = lambda node: arguments(node, grpc_listen=self.endpoints[node])
@@ -189,6 +190,6 @@ class Etcd(EtcdApiCluster):
         process.wait()
 
 
-def cluster_of(server, port, **options):
-    """`server` is the path of quorate-node, or the word etcd."""
-    return Etcd(port, **options) if server == 'etcd' else Quorate(server, port, **options)
+def cluster_of(server, port, settings=None, **options):
+    """`server` is the path of quorate-node, or the word etcd. `settings` are for quorate-node."""
+    return Etcd(port, **options) if server == 'etcd' else Quorate(server, port, settings, **options)

@@ -31,6 +31,9 @@ CALLS = 100  # in a sequence
 TIMEOUT = 60
 EVERYTHING = {'key': b'\0', 'range_end': b'\0'}
 NO_WATCH = -1
+# The reference has one member, so it never changes its leader. A busy machine must not make Quorate do so either: a write in
+# flight may then have an unknown outcome.
+STEADY_LEADER = {'election_timeout_min_ms': 3000, 'election_timeout_max_ms': 4000, 'request_timeout_ms': 30_000}
 # By type of request: the gRPC method, and its path in the gateway.
 METHODS = {
     pb.RangeRequest: ('KV/Range', 'kv/range'),
@@ -171,7 +174,7 @@ class DiffTest(unittest.TestCase):
     def setUp(self):
         # One etcd member: several diverge when a read in a transaction fails (its issue 18667).
         reference = self.enterContext(Etcd(17200, size=1, flags=['--unsafe-no-fsync']))
-        cluster = self.enterContext(cluster_of(SERVER, 17300, size=1 if SERVER == 'etcd' else 3))
+        cluster = self.enterContext(cluster_of(SERVER, 17300, STEADY_LEADER, size=1 if SERVER == 'etcd' else 3))
         self.reference = Endpoint(reference.endpoints[1])
         self.nodes = [Endpoint(address) for address in cluster.endpoints.values()]
         for endpoint in (self.reference, *self.nodes):
