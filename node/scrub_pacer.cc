@@ -8,6 +8,9 @@ namespace {
 
 // A step that reads little still opens a file or wakes a thread.
 constexpr std::uint64_t kMinScrubStepCost = std::uint64_t{64} << 10;
+// Steps take at most this fraction of the time, unless the rate would fall below the fraction after it.
+constexpr std::int64_t kScrubTimeDivisor = 200;
+constexpr std::int64_t kMinScrubRateDivisor = 16;
 
 }  // namespace
 
@@ -20,7 +23,10 @@ MonoTime ScrubPacer::NextTimer() const {
   return bytes_per_second_ == 0 ? kNever : next_step_;
 }
 
-void ScrubPacer::BeginStep() { is_in_step_ = is_in_pass_ = true; }
+void ScrubPacer::BeginStep(MonoTime now) {
+  is_in_step_ = is_in_pass_ = true;
+  step_began_ = now;
+}
 
 void ScrubPacer::EndStep(const ScrubStep& step, Now now) {
   is_in_step_ = false;
@@ -33,7 +39,9 @@ void ScrubPacer::EndStep(const ScrubStep& step, Now now) {
   }
   const std::uint64_t cost_us = std::max<std::uint64_t>(step.bytes, kMinScrubStepCost) * 1'000'000 /
                                 std::max<std::uint64_t>(bytes_per_second_, 1);
-  next_step_ = now.mono + Microseconds(static_cast<std::int64_t>(cost_us));
+  const Duration at_full_rate = Microseconds(static_cast<std::int64_t>(cost_us));
+  next_step_ = now.mono + std::clamp((now.mono - step_began_) * kScrubTimeDivisor, at_full_rate,
+                                     at_full_rate * kMinScrubRateDivisor);
   if (!step.ends_pass) return;
   is_in_pass_ = false;
   next_step_ = std::max(next_step_, now.mono + pause_);

@@ -1,7 +1,8 @@
 // node/scrub_pacer.h — decides when one store's scrub takes its next step.
 //
-// Model: a pass is a series of steps, one in flight at a time, spaced to keep a rate. A pause follows each pass. A requested
-//   pass runs at full speed and begins after the request, so a pass that has begun is first finished at full speed.
+// Model: a pass is a series of steps, one in flight at a time, spaced to keep a rate. Slow steps mean a busy disk or CPU, and
+//   are spaced further apart. A pause follows each pass. A requested pass runs at full speed and begins after the request,
+//   so a pass that has begun is first finished at full speed.
 // Threads: one.
 #pragma once
 #include <cstdint>
@@ -27,7 +28,7 @@ class ScrubPacer {
 
   // When the next step is due; kNever while one is in flight.
   MonoTime NextTimer() const;
-  void BeginStep();
+  void BeginStep(MonoTime now);
   void EndStep(const ScrubStep& step, Now now);
   // If a requested pass is running, its report continues.
   void RequestPass();
@@ -41,6 +42,7 @@ class ScrubPacer {
   const std::uint64_t bytes_per_second_;
   const Duration pause_;
   MonoTime next_step_;
+  MonoTime step_began_;
   bool is_in_step_ = false;
   bool is_in_pass_ = false;
   bool has_skipped_ = false;  // in this pass

@@ -32,7 +32,7 @@ bool Scrubber::Turn() {
   worker_.RunCompletions();
   const bool is_log_damaged = is_log_step_pending_ && TakeLogStep();
   if (log_pacer_.NextTimer() <= now_.mono) {
-    log_pacer_.BeginStep();
+    log_pacer_.BeginStep(now_.mono);
     is_log_step_pending_ = true;
     stores_.log.RequestScrub(kScrubStepBytes);
   }
@@ -53,7 +53,7 @@ bool Scrubber::TakeLogStep() {
 }
 
 void Scrubber::StartStateStep() {
-  state_pacer_.BeginStep();
+  state_pacer_.BeginStep(now_.mono);
   worker_.Post("scrub", [this, state = &stores_.state]() -> BackgroundWorker::Completion {
     return [this, step = state->Scrub(kScrubStepBytes)] {
       state_pacer_.EndStep(step, now_);

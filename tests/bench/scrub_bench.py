@@ -1,5 +1,9 @@
 #!/usr/bin/env python3
-"""Measures what the scrub costs while it runs, and how many syncs a durable write takes."""
+"""Measures what the scrub costs while it runs, and how many syncs a durable write takes.
+
+Throughput varies more between restarts than the scrub changes it. So the scrub is also run much faster, and that loss is
+scaled to the bytes that it reads at the given rate.
+"""
 import os
 import pathlib
 import statistics
@@ -7,6 +11,7 @@ import time
 
 import clusters
 
+FAST_FACTOR = 256
 FLUSHES_FIELD = 15  # of the device's statistics
 
 
@@ -43,14 +48,17 @@ class Scrubbing(clusters.Quorate):
 
     def syncs_per_write(self):
         """For each node, with one write in flight: the syncs that the write waits for, and all that reach the device."""
-        syncs, flushes = self.total('quorate_log_syncs_total'), self.device_flushes()
-        writes = 3 * self.writes(1) * self.given.seconds
+        committed = 'quorate_namespace_proposals_committed_total'
+        syncs, flushes, before = self.total('quorate_log_syncs_total'), self.device_flushes(), self.total(committed)
+        self.writes(1)
+        writes = self.total(committed) - before
         return (self.total('quorate_log_syncs_total') - syncs) / writes, (self.device_flushes() - flushes) / writes
 
 
 def main():
     given = clusters.options(__doc__, rounds=5, seconds=4, keys=300_000, rate_mb=4)
-    rates, shares, scrubbed = ({0: [], given.rate_mb: []} for _ in range(3))
+    fast_mb = given.rate_mb * FAST_FACTOR
+    rates, shares, scrubbed = ({0: [], given.rate_mb: [], fast_mb: []} for _ in range(3))
     with Scrubbing(given, given.keys) as cluster:
         cluster.preload()
         for number in range(given.rounds):
@@ -61,11 +69,15 @@ def main():
                 rates[rate_mb].append(cluster.writes(64))
                 scrubbed[rate_mb].append((cluster.total('quorate_scrub_bytes_total') - before) / 3 / given.seconds / 2**20)
                 clusters.progress(f'scrub at {rate_mb} MiB/s: {rates[rate_mb][-1]} writes/s')
+        cluster.restart(given.rate_mb)
         syncs, flushes = cluster.syncs_per_write()
     clusters.table(['scrub_rate_mb', 'MiB/s scrubbed per node', 'idle CPU per node', 'writes/s', 'relative, by round'],
                    [[rate_mb, f'{statistics.median(scrubbed[rate_mb]):.1f}', f'{statistics.median(shares[rate_mb]):.1%}',
                      round(statistics.median(values)), ' '.join(f'{one / base:.2f}' for one, base in zip(values, rates[0]))]
                     for rate_mb, values in rates.items()])
+    fast_loss = 1 - statistics.median(fast / base for fast, base in zip(rates[fast_mb], rates[0]))
+    scale = statistics.median(scrubbed[given.rate_mb]) / statistics.median(scrubbed[fast_mb])
+    clusters.table([f'throughput lost at {fast_mb} MiB/s', f'scaled to {given.rate_mb} MiB/s'], [[f'{fast_loss:.1%}', f'{fast_loss * scale:.1%}']])
     clusters.table(['log syncs per write and node', 'device flushes per write and node'], [[f'{syncs:.3f}', f'{flushes:.3f}']])
 
 

@@ -9,8 +9,8 @@ constexpr std::size_t kMib = std::size_t{1} << 20;
 
 MonoTime At(std::int64_t ms) { return MonoTime{} + Milliseconds(ms); }
 
-void Step(ScrubPacer& pacer, std::int64_t ms, const ScrubStep& step) {
-  pacer.BeginStep();
+void Step(ScrubPacer& pacer, std::int64_t ms, const ScrubStep& step, std::int64_t took_ms = 0) {
+  pacer.BeginStep(At(ms - took_ms));
   EXPECT_EQ(pacer.NextTimer(), kNever);
   Now now;
   now.mono = At(ms);
@@ -26,6 +26,16 @@ TEST(ScrubPacer, StepsKeepTheRateAndAPauseFollowsAPass) {
   Step(pacer, 6000, {kMib, true, {}});
   EXPECT_EQ(pacer.NextTimer(), At(66'000));
   EXPECT_EQ(pacer.last_full_pass().ns, 6000);
+}
+
+TEST(ScrubPacer, SlowStepsLowerTheRateToASixteenth) {
+  ScrubPacer pacer(4 * kMib, Seconds(60), At(0));
+  Step(pacer, 1000, {kMib, false, {}}, 1);
+  EXPECT_EQ(pacer.NextTimer(), At(1250));
+  Step(pacer, 2000, {kMib, false, {}}, 5);
+  EXPECT_EQ(pacer.NextTimer(), At(3000));
+  Step(pacer, 4000, {kMib, false, {}}, 900);
+  EXPECT_EQ(pacer.NextTimer(), At(8000));
 }
 
 TEST(ScrubPacer, ARequestedPassBeginsAfterTheRequest) {
