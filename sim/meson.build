@@ -115,6 +115,7 @@ sim_sources = [
   'cli/child.cc',
   'cli/cli.cc',
   'cli/client_report.cc',
+  'cli/corpus.cc',
   'cli/coverage_tally.cc',
   'cli/feature_meetings.cc',
   'cli/help.cc',
@@ -132,10 +133,12 @@ sim_sources = [
   'cli/shard_report.cc',
   'cli/shrink.cc',
   'cli/shrink_verb.cc',
+  'cli/single_run.cc',
   'cli/story.cc',
   'cli/suite.cc',
   'cli/summary.cc',
   'cli/twins.cc',
+  'cli/why_command.cc',
   'client/adapter.cc',
   'client/bursts.cc',
   'client/client.cc',
@@ -147,6 +150,9 @@ sim_sources = [
   'client/pipeline_generator.cc',
   'client/watch_streams.cc',
   'client/workload.cc',
+  'explore/explorer.cc',
+  'explore/probability_curve.cc',
+  'explore/sightings.cc',
   'faults/administrator.cc',
   'faults/configured_faults.cc',
   'faults/faults.cc',
@@ -188,6 +194,7 @@ sim_sources = [
   'phases/resource_meter.cc',
   'report/facts.cc',
   'report/failure_report.cc',
+  'report/likelihood.cc',
   'report/page.cc',
   'report/slice.cc',
   'report/timeline.cc',
@@ -215,6 +222,7 @@ sim_sources = [
   'scenario/txn_text.cc',
   'scenario/units.cc',
   'scenario/value.cc',
+  'scenario/variation.cc',
   'scenario/zones.cc',
   'shrink/edits.cc',
   'shrink/elsewhere.cc',
@@ -240,7 +248,7 @@ sim_sources = [
 
 # Folder by folder: sources that are compiled together share their names, and checkers share none with the world.
 sim_objects = []
-foreach folder : ['cases', 'check', 'cli', 'client', 'faults', 'history', 'machine', 'network', 'phases', 'report', 'scenario', 'shrink', 'world']
+foreach folder : ['cases', 'check', 'cli', 'client', 'explore', 'faults', 'history', 'machine', 'network', 'phases', 'report', 'scenario', 'shrink', 'world']
   sources = []
   foreach source : sim_sources
     sources += fs.parent(source) == folder ? [source] : []

@@ -145,24 +145,40 @@ absl::Status ReadAblation(const Words& words, Ablation& ablation) {
     if (!without.ok()) return Wrong(Cat("--without: ", std::string(without.status().message())));
     ablation.without = *std::move(without);
   }
+  absl::StatusOr<Variation> variation = ParseVariation(words.Text("--variation"));
+  if (!variation.ok())
+    return Wrong(Cat("--variation: ", std::string(variation.status().message())));
+  ablation.variation = *std::move(variation);
   return absl::OkStatus();
 }
 
+// Also of `explore`.
 absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words = Sort(
-      all, {{"--seeds", "--first-seed", "-j", "--json", "--junit", "--out", "--shard",
-             "--time-limit", "--run-limit", "--ignore-check", "--without", "--shrink", "--example"},
-            {"--fail-fast", "--strict", "--quiet", "-q", "--verbose"}});
-  if (!words.ok()) return words.status();
+  constexpr std::uint64_t kDefaultExploredRuns = 1'000;
+  constexpr std::uint64_t kMaxExploredRuns = 100'000'000;
   RunArgs args;
+  args.explores = all[0] == "explore";
+  Known known{
+      {"--seeds", "--first-seed", "-j", "--json", "--junit", "--out", "--shard", "--time-limit",
+       "--run-limit", "--ignore-check", "--without", "--shrink", "--example"},
+      {"--fail-fast", "--strict", "--quiet", "-q", "--verbose"}};
+  if (args.explores) known.with_value.insert(known.with_value.end(), {"--runs", "--corpus"});
+  const absl::StatusOr<Words> words = Sort(all, known);
+  if (!words.ok()) return words.status();
+  if (words->Has("--runs") && words->Has("--seeds"))
+    return Wrong("--runs, --seeds: give only one of them");
+  if (args.explores)
+    args.seeds = words->Has("--time-limit") ? kMaxExploredRuns : kDefaultExploredRuns;
+  args.corpus = words->Text("--corpus");
   args.paths = words->paths;
   args.example = words->Text("--example");
   if (!args.paths.empty() && !args.example.empty())
-    return Wrong("run: takes scenario paths or --example, not both");
+    return Wrong(Cat(all[0], ": takes scenario paths or --example, not both"));
   args.verbose = words->Has("--verbose");
   std::uint64_t first_seed = 0;
   for (const absl::Status& status :
        {words->Take("--seeds", 1, kAny, args.seeds),
+        words->Take("--runs", 1, kMaxExploredRuns, args.seeds),
         words->Take("--first-seed", 0, kAny, first_seed),
         words->Take("-j", 1, kMostJobs, args.jobs),
         words->Take("--time-limit", 1, kYearInSeconds, args.time_limit_s),
@@ -178,7 +194,7 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
         Cat("--seeds: ", args.seeds, " seeds from ", first, " exceed the largest seed, ", kAny));
   }
   if (words->Has("--first-seed")) args.first_seed = first_seed;
-  args.seeds_given = words->Has("--seeds");
+  args.seeds_given = words->Has("--seeds") || words->Has("--runs");
   args.json = words->Text("--json");
   args.junit = words->Text("--junit");
   args.out = words->Text("--out");
@@ -187,7 +203,7 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
   args.quiet = words->Has("--quiet") || words->Has("-q");
   if (!args.json.empty() && args.json == args.junit)
     return Wrong(Cat("--json, --junit: both would be written to ", args.json));
-  for (const char* option : {"--json", "--junit", "--out"}) {
+  for (const char* option : {"--json", "--junit", "--out", "--corpus"}) {
     if (words->Has(option) && words->Text(option).empty())
       return Wrong(Cat(option, ": must not be empty"));
   }
@@ -195,9 +211,10 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
 }
 
 absl::StatusOr<Args> ParseReplay(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words = Sort(all, {{"--seed", "--verify", "--history", "--test",
-                                                  "--ignore-check", "--without", "--example"},
-                                                 {"--trace", "--digest", "--strict", "--verbose"}});
+  const absl::StatusOr<Words> words =
+      Sort(all, {{"--seed", "--verify", "--history", "--test", "--ignore-check", "--without",
+                  "--variation", "--example"},
+                 {"--trace", "--digest", "--strict", "--verbose"}});
   if (!words.ok()) return words.status();
   ReplayArgs args;
   if (words->CountScenarios() != 1) return Wrong("replay: needs one scenario");
@@ -224,8 +241,8 @@ absl::StatusOr<Args> ParseReplay(const std::vector<std::string>& all) {
 }
 
 absl::StatusOr<Args> ParseReport(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words =
-      Sort(all, {{"--seed", "--html", "--ignore-check", "--without", "--example"}, {}});
+  const absl::StatusOr<Words> words = Sort(
+      all, {{"--seed", "--html", "--ignore-check", "--without", "--variation", "--example"}, {}});
   if (!words.ok()) return words.status();
   ReportArgs args;
   if (words->CountScenarios() != 1) return Wrong("report: needs one scenario");
@@ -240,6 +257,32 @@ absl::StatusOr<Args> ParseReport(const std::vector<std::string>& all) {
   return args;
 }
 
+absl::StatusOr<Args> ParseWhy(const std::vector<std::string>& all) {
+  constexpr std::uint64_t kMaxBranches = 100'000;
+  const absl::StatusOr<Words> words =
+      Sort(all, {{"--seed", "-j", "--branches", "--deadline", "--html", "--json", "--ignore-check",
+                  "--without", "--variation", "--example"},
+                 {}});
+  if (!words.ok()) return words.status();
+  WhyArgs args;
+  if (words->CountScenarios() != 1) return Wrong("why: needs one scenario");
+  if (!words->paths.empty()) args.path = words->paths[0];
+  args.example = words->Text("--example");
+  for (const absl::Status& status :
+       {words->Take("--seed", 0, kAny, args.seed), words->Take("-j", 1, kMostJobs, args.jobs),
+        words->Take("--branches", 1, kMaxBranches, args.branches),
+        words->Take("--deadline", 1, kYearInSeconds, args.deadline_s),
+        ReadAblation(*words, args.ablation)}) {
+    if (!status.ok()) return status;
+  }
+  args.html = words->Text("--html");
+  args.json = words->Text("--json");
+  if (words->Has("--json") && args.json.empty()) return Wrong("--json: must not be empty");
+  if (!args.html.empty() && args.html == args.json)
+    return Wrong(Cat("--json, --html: both would be written to ", args.json));
+  return args;
+}
+
 absl::StatusOr<Args> ParseInit(const std::vector<std::string>& all) {
   const absl::StatusOr<Words> words = Sort(all, {{"--example"}, {}});
   if (!words.ok()) return words.status();
@@ -251,9 +294,9 @@ absl::StatusOr<Args> ParseInit(const std::vector<std::string>& all) {
 }
 
 absl::StatusOr<Args> ParseShrink(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words =
-      Sort(all, {{"--seed", "-j", "--deadline", "--to", "--html", "--ignore-check", "--without"},
-                 {"--quiet", "-q"}});
+  const absl::StatusOr<Words> words = Sort(all, {{"--seed", "-j", "--deadline", "--to", "--html",
+                                                  "--ignore-check", "--without", "--variation"},
+                                                 {"--quiet", "-q"}});
   if (!words.ok()) return words.status();
   ShrinkArgs args;
   if (words->paths.size() != 1) return Wrong("shrink: needs one scenario");
@@ -274,13 +317,16 @@ absl::StatusOr<Args> ParseShrink(const std::vector<std::string>& all) {
 }
 
 absl::StatusOr<Args> ParseResolve(const std::vector<std::string>& all) {
-  const absl::StatusOr<Words> words = Sort(all, {{"--seed", "--to"}, {}});
+  const absl::StatusOr<Words> words =
+      Sort(all, {{"--seed", "--to", "--ignore-check", "--without", "--variation"}, {}});
   if (!words.ok()) return words.status();
   ResolveArgs args;
   if (words->paths.size() != 1) return Wrong("resolve: needs one scenario");
   args.path = words->paths[0];
-  const absl::Status status = words->Take("--seed", 0, kAny, args.seed);
-  if (!status.ok()) return status;
+  for (const absl::Status& status :
+       {words->Take("--seed", 0, kAny, args.seed), ReadAblation(*words, args.ablation)}) {
+    if (!status.ok()) return status;
+  }
   args.to = words->Text("--to");
   if (words->Has("--to") && args.to.empty()) return Wrong("--to: must not be empty");
   return args;
@@ -325,9 +371,9 @@ absl::StatusOr<Args> ParseMerge(const std::vector<std::string>& all) {
 }  // namespace
 
 absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
-  if (words.empty())
-    return Wrong(
-        "needs a subcommand: run, init, replay, report, shrink, resolve, check, merge or schema");
+  constexpr std::string_view kCommands =
+      "run, explore, init, replay, report, why, shrink, resolve, check, merge or schema";
+  if (words.empty()) return Wrong(Cat("needs a subcommand: ", kCommands));
   const std::string& verb = words[0];
   if (verb == "--version") {
     if (words.size() > 1) return Wrong("--version: takes no arguments");
@@ -340,9 +386,10 @@ absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
   for (const std::string& word : words) {
     if (word == "--help" || word == "-h") return HelpArgs{verb};
   }
-  if (verb == "run") return ParseRun(words);
+  if (verb == "run" || verb == "explore") return ParseRun(words);
   if (verb == "replay") return ParseReplay(words);
   if (verb == "report") return ParseReport(words);
+  if (verb == "why") return ParseWhy(words);
   if (verb == "init") return ParseInit(words);
   if (verb == "shrink") return ParseShrink(words);
   if (verb == "resolve") return ParseResolve(words);
@@ -354,15 +401,13 @@ absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
     if (words.size() > 1 && !args.markdown) return Wrong("schema: takes --markdown or nothing");
     return args;
   }
-  const std::string nearest = NearestOf(
-      verb,
-      {"run", "init", "replay", "report", "shrink", "resolve", "check", "merge", "schema", "help"},
-      3);
-  return Wrong(
-      nearest.empty()
-          ? Cat("unknown subcommand \"", verb,
-                "\"; use run, init, replay, report, shrink, resolve, check, merge or schema")
-          : Cat("unknown subcommand \"", verb, "\"; did you mean \"", nearest, "\"?"));
+  const std::string nearest = NearestOf(verb,
+                                        {"run", "explore", "init", "replay", "report", "why",
+                                         "shrink", "resolve", "check", "merge", "schema", "help"},
+                                        3);
+  return Wrong(nearest.empty()
+                   ? Cat("unknown subcommand \"", verb, "\"; use ", kCommands)
+                   : Cat("unknown subcommand \"", verb, "\"; did you mean \"", nearest, "\"?"));
 }
 
 std::string Render(Digest digest) {

@@ -37,7 +37,9 @@ struct RunArgs {
   std::uint64_t shrink_s = 30;      // for the first failure of each kind; 0 = as it is
   Ablation ablation;
   bool fail_fast = false;
-  bool strict = false;  // a warning fails
+  bool explores = false;  // coverage chooses the runs
+  std::string corpus;     // its directory; empty = none
+  bool strict = false;    // a warning fails
   bool verbose = false;
   bool quiet = false;
 };
@@ -61,6 +63,17 @@ struct ReportArgs {
   std::string html;
   Ablation ablation;
 };
+struct WhyArgs {
+  std::string path;
+  std::string example;  // a bundled scenario instead
+  std::uint64_t seed = 1;
+  std::uint64_t jobs = 0;      // 0 = one a core
+  std::uint64_t branches = 0;  // at each point; 0 = by the length of the run
+  std::uint64_t deadline_s = 60;
+  std::string html;  // files to write; empty = none
+  std::string json;
+  Ablation ablation;
+};
 struct InitArgs {
   std::string path;  // empty: the example's name with ".json", here
   std::string example = "starter";
@@ -79,6 +92,7 @@ struct ResolveArgs {
   std::string path;
   std::uint64_t seed = 1;
   std::string to;  // file to write; empty: standard output
+  Ablation ablation;
 };
 struct CheckArgs {
   std::vector<std::string> paths;
@@ -102,8 +116,8 @@ struct HelpArgs {
   std::string verb;  // empty: all of them
 };
 struct VersionArgs {};
-using Args = std::variant<RunArgs, ReplayArgs, ReportArgs, InitArgs, ShrinkArgs, ResolveArgs,
-                          CheckArgs, MergeArgs, SchemaArgs, HelpArgs, VersionArgs>;
+using Args = std::variant<RunArgs, ReplayArgs, ReportArgs, WhyArgs, InitArgs, ShrinkArgs,
+                          ResolveArgs, CheckArgs, MergeArgs, SchemaArgs, HelpArgs, VersionArgs>;
 
 absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words);
 

@@ -46,6 +46,7 @@ ExitCode RunCli(const std::vector<std::string>& words, const CliWorld& world) {
                         [&](const RunArgs& run) { return RunSuite(run, world); },
                         [&](const ReplayArgs& replay) { return Replay(replay, world); },
                         [&](const ReportArgs& report) { return Report(report, world); },
+                        [&](const WhyArgs& why) { return Why(why, world); },
                         [&](const InitArgs& init) { return Init(init, world); },
                         [&](const ShrinkArgs& shrink) { return Shrink(shrink, world); },
                         [&](const ResolveArgs& resolve) { return Resolve(resolve, world); },

@@ -29,6 +29,7 @@ ExitCode RunCli(const std::vector<std::string>& words, const CliWorld& world);
 ExitCode RunSuite(const RunArgs& args, const CliWorld& world);
 ExitCode Replay(const ReplayArgs& args, const CliWorld& world);
 ExitCode Report(const ReportArgs& args, const CliWorld& world);
+ExitCode Why(const WhyArgs& args, const CliWorld& world);
 ExitCode Init(const InitArgs& args, const CliWorld& world);
 ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world);
 ExitCode Resolve(const ResolveArgs& args, const CliWorld& world);

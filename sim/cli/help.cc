@@ -7,9 +7,11 @@ constexpr const char* kGeneral =
     R"(quorate-sim: randomized fault simulations of a Quorate cluster, each repeatable from its seed
 
   quorate-sim run [PATH...]     run many simulations and report the results; by default, of the standard suite
+  quorate-sim explore [PATH...] search for failures where coverage is rare, by branching from earlier runs
   quorate-sim init [FILE]       write a scenario to start from
   quorate-sim replay FILE       run one simulation, optionally with its trace
   quorate-sim report FILE       draw one simulation as an HTML page
+  quorate-sim why FILE          find the step at which a failure became likely
   quorate-sim shrink FILE       reduce a failing simulation to few nodes, operations and faults
   quorate-sim resolve FILE      write one simulation as a scenario that needs no seed
   quorate-sim check HISTORY...  check recorded histories for linearizability
@@ -61,6 +63,50 @@ examples
   quorate-sim run scenarios/smoke --seeds 500 --ignore-check I-41,I-42 --without process.crash
 )";
 
+constexpr const char* kExplore = R"(quorate-sim explore [PATH...] [options]
+
+Searches the given scenarios, or the standard suite, for failures. Unlike run, it spends its budget where coverage is
+rare: it prefers scenarios that reach rare marks, redraws the settings of such runs, and branches from them with other
+random choices and extra faults. The result depends on the first seed, the number of runs and the corpus, not on -j.
+A failure is printed as a replay command, and written to --out as resolved.json, which needs no seed.
+
+  --runs N          total number of simulations (default 1000; --seeds means the same)
+  --time-limit S    stop after S seconds of real time, which is no error; without --runs, it is the only limit
+  --first-seed S    seed of the search (default: random, and printed)
+  --corpus DIR      start from the runs that earlier explorations kept there, and keep this one's
+  --shard I/N       do one of N independent shares of the runs; needs --first-seed; see merge
+  -j N, --example NAME, --fail-fast, --strict, --run-limit S, --json FILE, --junit FILE, --shrink S, --out DIR,
+  --verbose, --quiet, --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
+
+Required marks, client bounds and the share of excused runs are not judged, because the runs are no fair sample.
+
+examples
+  quorate-sim explore --time-limit 600 --corpus corpus
+  quorate-sim explore my.json --runs 20000 --first-seed 1 --shard 0/4 --json shard-0.json --out failures
+)";
+
+constexpr const char* kWhy = R"(quorate-sim why FILE [options]
+
+Branches a failing simulation at many times, with other random choices after each, and counts how often the same
+failure follows. Prints the failure report, that probability over time, and the step at which it rose most.
+After a branch, each scheduled fault and each deviation of a resolved scenario happens with probability 1/2.
+
+  --example NAME    run a bundled example instead of FILE
+  --seed N          the failing seed (default 1); a resolved scenario needs none
+  --html FILE       write the run's page, with a chart of the probability
+  --json FILE       write the probabilities as JSON
+  --branches N      runs at each time (default: 10 to 100, fewer for a long run)
+  --deadline S      stop after S seconds of real time with the result so far (default 60)
+  -j N              worker processes (default: one per core)
+  --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay
+
+exit codes: that of the failure; 64 if the simulation does not fail; 124 if nothing was measured within the deadline.
+
+examples
+  quorate-sim why scenarios/smoke/wide.json --seed 4711 --html why.html
+  quorate-sim why failures/safety-I-6/shrunk.json
+)";
+
 constexpr const char* kReplay = R"(quorate-sim replay FILE [options]
 
 Runs one simulation and prints its verdict, after the failure report if it fails.
@@ -75,6 +121,7 @@ The same file, seed and program give the same digest.
   --digest          print only the digest
   --strict          exit with code 4 if the run passes with a warning
   --verbose         print every counter
+  --variation TEXT  the branches and redrawn settings of a run that explore found, as it prints them
   --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
 
 examples
@@ -91,7 +138,7 @@ operations, and the steps that lead to a violation. The exit code is that of rep
   --html OUT        the page to write
   --example NAME    run a bundled example instead of FILE
   --seed N          the seed (default 1); a resolved scenario needs none
-  --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
+  --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay
 
 examples
   quorate-sim report starter.json --seed 7 --html run.html
@@ -121,7 +168,7 @@ failure report.
                     (default: the scenario's name plus ".shrunk.json", in the current directory)
   --html FILE       its page (default: the output file with the extension .html)
   --quiet, -q       print no progress
-  --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
+  --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay
 
 exit codes: that of the failure; 64 if the simulation does not fail; 124 if it does not end within the deadline.
 
@@ -137,6 +184,7 @@ frame or disk operation that deviated from the usual. The result gives the same 
 
   --seed N          the seed (default 1)
   --to FILE         output file (default: standard output)
+  --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay
 
 examples
   quorate-sim resolve scenarios/smoke/wide.json --seed 4711 --to wide-4711.json
@@ -160,10 +208,10 @@ examples
 
 constexpr const char* kMerge = R"(quorate-sim merge REPORT... [options]
 
-Combines the JSON reports of all shards of a suite (run --shard I/N --first-seed S --json FILE). The output and exit
-code are those of the whole suite on one machine. Required marks, bounds, warnings and the share of excused runs are
-judged only here. Reports of different suites (seeds, commit, scenarios), missing or duplicate shards and
-inconsistent reports are refused.
+Combines the JSON reports of all shards of a suite (run --shard I/N --first-seed S --json FILE) or of an
+exploration. The output and exit code are those of the whole suite on one machine. Required marks, bounds, warnings
+and the share of excused runs are judged only here. Reports of different suites (seeds, commit, scenarios), missing or
+duplicate shards and inconsistent reports are refused.
 
   --json FILE       write the summary as JSON; must not be one of the inputs
   --strict          exit with code 4 if there is a warning
@@ -191,6 +239,8 @@ examples
 std::string HelpText(const std::string& verb) {
   if (verb.empty()) return kGeneral;
   if (verb == "run") return kRun;
+  if (verb == "explore") return kExplore;
+  if (verb == "why") return kWhy;
   if (verb == "replay") return kReplay;
   if (verb == "report") return kReport;
   if (verb == "init") return kInit;

@@ -29,6 +29,8 @@ std::string Difference(const ShardReport& one, const ShardReport& other) {
   if (b.shard->of != a.shard->of) return Cat(b.shard->of, " shards, not ", a.shard->of);
   if (other.first_seed != one.first_seed)
     return Cat("the first seed is ", other.first_seed, ", not ", one.first_seed);
+  if (b.origin.is_exploration != a.origin.is_exploration)
+    return "only one of them is an exploration";
   if (b.seeds != a.seeds) return Cat(b.seeds, " seeds, not ", a.seeds);
   if (b.origin.version != a.origin.version)
     return Cat("version ", b.origin.version, ", not ", a.origin.version);

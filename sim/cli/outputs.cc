@@ -95,14 +95,22 @@ absl::Status WriteKind(const fs::path& folder, const Summary& summary,
                                     (folder / "history.jsonl").string(),
                                     "--test",
                                     (folder / "engine_case.cc").string()};
-  const std::vector<std::string>& options = summary.origin().options;
+  std::vector<std::string> options = summary.origin().options;
+  if (!first.variation.empty())
+    options.insert(options.end(), {"--variation", Render(first.variation)});
   words.insert(words.end(), options.begin(), options.end());
   const absl::StatusOr<ChildResult> trace = RunChild(words, to_trace);
   if (!trace.ok()) return trace.status();
   if (trace->code == static_cast<int>(ExitCode::kUsage))
     return absl::InvalidArgumentError(folder.string() +
                                       ": the trace, history or test case is incomplete");
-  return absl::OkStatus();
+  if (!summary.origin().is_exploration) return absl::OkStatus();
+  // The finding as a file of its own, even if it is not shrunk.
+  words = {program, "resolve", file, "--seed", std::to_string(first.seed)};
+  words.insert(words.end(), options.begin(), options.end());
+  const absl::StatusOr<ChildResult> resolved = RunChild(words, settings);
+  if (!resolved.ok() || resolved->code != 0) return resolved.status();
+  return WriteText((folder / "resolved.json").string(), resolved->out);
 }
 
 }  // namespace
@@ -141,8 +149,8 @@ absl::Status WriteText(const std::string& path, const std::string& text) {
 }
 
 absl::Status CheckOutputs(const RunArgs& args) {
-  for (const absl::Status& status :
-       {CheckOutputFile(args.json), CheckOutputFile(args.junit), CheckFolder(args.out)}) {
+  for (const absl::Status& status : {CheckOutputFile(args.json), CheckOutputFile(args.junit),
+                                     CheckFolder(args.out), CheckFolder(args.corpus)}) {
     if (!status.ok()) return status;
   }
   return absl::OkStatus();
@@ -178,9 +186,10 @@ absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const S
     const fs::path folder = fs::path(out) / kind;
     const Finding& first = *findings.front();
     absl::Status status = WriteKind(folder, summary, findings, {args.run_limit_s, {}, ""}, program);
+    Scenario scenario = scenarios[first.file];
+    scenario.variation = first.variation;
     if (status.ok())
-      status =
-          WriteUnshrunk(folder.string(), scenarios[first.file], first, ReplayLine(summary, first));
+      status = WriteUnshrunk(folder.string(), scenario, first, ReplayLine(summary, first));
     if (!status.ok()) return status;
   }
   return absl::OkStatus();

@@ -55,6 +55,21 @@ std::string Framed(const RunRecord& record) {
   return frame + content;
 }
 
+// A task travels as a record without a result.
+RunRecord RecordOfTask(const Task& task) {
+  return {.number = task.number, .file = task.file, .seed = task.seed, .variation = task.variation};
+}
+
+std::optional<Task> ReadTask(int fd) {
+  std::string bytes(4, '\0');
+  if (!ReadAll(fd, bytes.data(), bytes.size())) return std::nullopt;
+  bytes.resize(Decoder(bytes).U32());
+  if (!ReadAll(fd, bytes.data(), bytes.size())) return std::nullopt;
+  const absl::StatusOr<RunRecord> record = DecodeRecord(bytes);
+  if (!record.ok()) return std::nullopt;
+  return Task{record->number, record->file, record->seed, record->variation};
+}
+
 // ---- in a worker
 // --------------------------------------------------------------------------------------
 int answers_fd = -1;
@@ -69,20 +84,16 @@ void ReportAssertion(const CheckFailure& failure) {
   _exit(70);
 }
 
-[[noreturn]] void Serve(int tasks_fd, int records_fd, const TaskList& tasks, const PoolWork& work) {
+[[noreturn]] void Serve(int tasks_fd, int records_fd, const PoolWork& work) {
   answers_fd = records_fd;
   SetCheckHandler(ReportAssertion);
-  std::uint64_t place = 0;
-  while (ReadAll(tasks_fd, reinterpret_cast<char*>(&place), sizeof place)) {
-    const Task task = tasks.at(place);
-    under_way = {};
-    under_way.number = task.number;
-    under_way.file = task.file;
-    under_way.seed = task.seed;
-    RunRecord record = work.run(task);
-    record.number = task.number;
-    record.file = task.file;
-    record.seed = task.seed;
+  while (const std::optional<Task> task = ReadTask(tasks_fd)) {
+    under_way = RecordOfTask(*task);
+    RunRecord record = work.run(*task);
+    record.number = task->number;
+    record.file = task->file;
+    record.seed = task->seed;
+    record.variation = task->variation;
     if (!WriteAll(records_fd, Framed(record))) break;
   }
   _exit(0);
@@ -96,6 +107,7 @@ struct Worker {
   int from = -1;  // records
   std::string bytes;
   std::optional<std::uint64_t> place;  // of the task under way
+  Task task;
   Clock::time_point since;
 };
 
@@ -164,7 +176,7 @@ class Pool {
       LeaveInterruptsToTheParent();
       prctl(PR_SET_PDEATHSIG, SIGKILL);
       if (getppid() != parent) _exit(0);
-      Serve(tasks[0], records[1], tasks_, work_);
+      Serve(tasks[0], records[1], work_);
     }
     close(tasks[0]);
     close(records[1]);
@@ -179,12 +191,12 @@ class Pool {
 
   void Give(Worker& worker) {
     worker.place.reset();
-    if (next_ == tasks_.count) return;
-    const std::uint64_t place = next_++;
-    worker.place = place;
+    if (stopped_ || next_ == tasks_.count || next_ - delivered_ >= tasks_.window) return;
+    worker.place = next_;
+    worker.task = tasks_.at(next_++);
     worker.since = Clock::now();
     // A worker that has died meanwhile is noticed by its end of file.
-    WriteAll(worker.to, std::string_view(reinterpret_cast<const char*>(&place), sizeof place));
+    WriteAll(worker.to, Framed(RecordOfTask(worker.task)));
   }
 
   bool Leaves() const { return limits_.heeds_interrupts && Interrupted(); }
@@ -212,6 +224,9 @@ class Pool {
         status = Replace(workers_[i], RunEnd::kOutOfTime);
       }
       if (!status.ok()) return status;
+    }
+    for (Worker& worker : workers_) {
+      if (worker.pid > 0 && !worker.place) Give(worker);
     }
     return absl::OkStatus();
   }
@@ -242,10 +257,10 @@ class Pool {
   // Its run, if one is under way, is over; another process takes its place.
   absl::Status Replace(Worker& worker, RunEnd end) {
     const std::optional<std::uint64_t> place = worker.place;
+    RunRecord record = RecordOfTask(worker.task);
     const int status = End(worker);
     if (place) {
-      const Task task = tasks_.at(*place);
-      RunRecord record{task.number, task.file, task.seed, end, "", {}};
+      record.end = end;
       record.how = end == RunEnd::kOutOfTime
                        ? Cat("stopped after ", limits_.run_limit.count() / 1'000, " s")
                        : HowItDied(status);

@@ -12,6 +12,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <optional>
 
 #include "absl/status/status.h"
@@ -30,12 +31,15 @@ struct Task {
   std::uint64_t number = 0;
   std::uint64_t file = 0;
   std::uint64_t seed = 0;
+  Variation variation = {};
 };
 
-// Numbered from 0; made when its turn comes, so that there may be as many as one likes.
+// Numbered from 0; made in the parent, once and in order, when its turn comes, so that there may be as many as one likes.
 struct TaskList {
   std::uint64_t count = 0;
   std::function<Task(std::uint64_t place)> at;
+  // A task is made only after the one so many places before it has been delivered.
+  std::uint64_t window = std::numeric_limits<std::uint64_t>::max();
 };
 
 enum class Continue : std::uint8_t { kYes, kNo };

@@ -205,6 +205,13 @@ std::string EncodeRecord(const RunRecord& record) {
   Put(out, result.clients);
   out.Varint(result.warnings.size());
   for (const std::string& warning : result.warnings) out.Bytes(warning);
+  out.Varint(result.sightings.size());
+  for (const Sighting& sighting : result.sightings) {
+    out.U8(static_cast<std::uint8_t>(sighting.feature_class));
+    out.U64(sighting.key);
+    out.U64(static_cast<std::uint64_t>(sighting.at_ns));
+  }
+  out.Bytes(Render(record.variation));
   return bytes;
 }
 
@@ -244,7 +251,13 @@ absl::StatusOr<RunRecord> DecodeRecord(std::string_view bytes) {
   result.clients = TakeClientFigures(in);
   for (std::uint64_t left = in.CountOf(1); left > 0 && in.ok(); --left)
     result.warnings.emplace_back(in.Bytes());
-  if (!in.done()) return absl::DataLossError("malformed result from a worker");
+  for (std::uint64_t left = in.CountOf(17); left > 0 && in.ok(); --left) {
+    result.sightings.push_back(
+        {static_cast<FeatureClass>(in.U8()), in.U64(), static_cast<std::int64_t>(in.U64())});
+  }
+  const absl::StatusOr<Variation> variation = ParseVariation(in.Bytes());
+  if (!in.done() || !variation.ok()) return absl::DataLossError("malformed result from a worker");
+  record.variation = *variation;
   return record;
 }
 

@@ -25,8 +25,9 @@ struct RunRecord {
   std::uint64_t file = 0;  // place in the list of scenarios
   std::uint64_t seed = 0;
   RunEnd end = RunEnd::kFinished;
-  std::string how;   // unless it finished
-  RunResult result;  // if it finished
+  std::string how = {};   // unless it finished
+  RunResult result = {};  // if it finished
+  Variation variation = {};
 };
 
 // How bad a run was, in the order in which a suite reports: smaller is worse.

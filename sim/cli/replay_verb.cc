@@ -4,66 +4,17 @@
 #include <iostream>
 
 #include "sim/cases/writer.h"
-#include "sim/cli/bundled.h"
 #include "sim/cli/cli.h"
 #include "sim/cli/outputs.h"
 #include "sim/cli/overview.h"
 #include "sim/cli/record.h"
 #include "sim/cli/report.h"
+#include "sim/cli/single_run.h"
 #include "sim/cli/story.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
 namespace {
-
-ExitCode CodeOfRun(const RunResult& result) {
-  if (result.verdict == Verdict::kUnknown) return ExitCode::kUnknown;
-  if (result.verdict != Verdict::kFail) return ExitCode::kPass;
-  return result.violation && IsLiveness(result.violation->id) ? ExitCode::kLiveness
-                                                              : ExitCode::kSafety;
-}
-
-template <class OneRunArgs>
-absl::StatusOr<Scenario> LoadForOneRun(const OneRunArgs& args, const CliWorld& world,
-                                       const std::vector<std::string>& outputs) {
-  const absl::StatusOr<std::string> path =
-      args.example.empty() ? args.path : ExamplePath(world, args.example);
-  if (!path.ok()) return path.status();
-  absl::StatusOr<Scenario> scenario = LoadScenario(*path);
-  if (!scenario.ok()) return scenario;
-  absl::Status status = Ablate(args.ablation, *scenario);
-  if (status.ok()) status = CheckApart({*path}, outputs);
-  return status.ok() ? std::move(scenario) : status;
-}
-
-std::string ScenarioLine(const Scenario& scenario, std::uint64_t seed) {
-  return Cat("scenario     ", scenario.file, " (", Render(scenario.hash), ") seed ", seed, "\n");
-}
-
-struct TracedRun {
-  TimelineReader reader;
-  RunResult result;
-  std::optional<FailureReport> failure;
-
-  std::string FailureText() const {
-    return failure ? RenderFailure(*failure, reader.timeline()) + "\n" : "";
-  }
-};
-
-TracedRun RunTraced(const Scenario& scenario, std::uint64_t seed, const CliWorld& world) {
-  TracedRun run;
-  LineStream trace([&run](std::string_view line) { run.reader.AddLine(line); });
-  RunSettings settings;
-  settings.trace = true;
-  settings.trace_to = &trace;
-  const RunConfig config = Draw(scenario, seed);
-  run.result = world.simulate(scenario, config, seed, settings);
-  if (run.result.violation) {
-    const Timeline& timeline = run.reader.timeline();
-    run.failure = ExplainFailure(timeline, *run.result.violation, ConditionsOf(config, timeline));
-  }
-  return run;
-}
 
 // Tracing is slow, so only a run that failed is repeated with it.
 std::string TellReplay(const ReplayArgs& args, const Scenario& scenario, const RunResult& result,
@@ -79,7 +30,8 @@ std::string TellReplay(const ReplayArgs& args, const Scenario& scenario, const R
 }  // namespace
 
 ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
-  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args, world, {args.history, args.test});
+  const absl::StatusOr<Scenario> scenario =
+      LoadForOneRun(args.path, args.example, args.ablation, world, {args.history, args.test});
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
   RunSettings settings;
   settings.trace = args.trace;
@@ -126,19 +78,14 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
 }
 
 ExitCode Report(const ReportArgs& args, const CliWorld& world) {
-  const absl::StatusOr<Scenario> scenario = LoadForOneRun(args, world, {args.html});
+  const absl::StatusOr<Scenario> scenario =
+      LoadForOneRun(args.path, args.example, args.ablation, world, {args.html});
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
   absl::Status status = CheckWritable(args.html);
   if (!status.ok()) return Refuse(std::string(status.message()));
   const TracedRun run = RunTraced(*scenario, args.seed, world);
   const RunResult& result = run.result;
-  const PageHeading heading{
-      Cat(scenario->name, scenario->script ? "" : Cat(", seed ", args.seed)),
-      Cat("Verdict: ", NameOf(result.verdict), result.excuse.empty() ? "" : ": ",
-          run.reader.timeline().names.Substitute(result.excuse)),
-      Cat(Grouped(result.events), " events, digest ", Render(result.digest), ", commit ",
-          world.commit, ".")};
-  status = WriteText(args.html, RenderRunPage(run.reader.timeline(), run.failure, heading));
+  status = WriteText(args.html, PageOfRun(run, *scenario, args.seed, world));
   if (!status.ok()) return Refuse(std::string(status.message()));
   std::fputs(Cat(run.FailureText(), ScenarioLine(*scenario, args.seed), RenderVerdict(result),
                  "page         ", args.html, "\n")

@@ -33,6 +33,20 @@ std::string OptionsText(const Origin& origin) {
   return text;
 }
 
+std::string SeedText(std::uint64_t seed, const Variation& variation) {
+  return Cat("seed ", seed, variation.empty() ? "" : Cat(" --variation ", Render(variation)));
+}
+
+std::string ExploredLine(const std::vector<RunLine>& runs) {
+  std::uint64_t branched = 0;
+  std::uint64_t redrawn = 0;
+  for (const RunLine& run : runs) {
+    if (!run.variation.empty()) ++(run.variation.branches.empty() ? redrawn : branched);
+  }
+  return Cat("explored     ", Grouped(runs.size() - branched - redrawn), " plain seeds, ",
+             Grouped(branched), " branches, ", Grouped(redrawn), " with redrawn settings\n");
+}
+
 std::string RenderCounters(std::string_view title, const Counters& counters) {
   if (counters.empty()) return "";
   std::string text = Cat("\n", title, "\n");
@@ -141,9 +155,10 @@ std::string Xml(std::string_view text) {
   return out;
 }
 
-void AddCase(std::string& xml, const std::string& file, std::uint64_t seed,
+void AddCase(std::string& xml, const std::string& file, const RunLine& run,
              const std::string& inside) {
-  xml += Cat("    <testcase classname=\"", Xml(file), "\" name=\"seed ", seed, "\"");
+  xml += Cat("    <testcase classname=\"", Xml(file), "\" name=\"",
+             SeedText(run.seed, run.variation), "\"");
   xml += inside.empty() ? "/>\n" : Cat(">", inside, "</testcase>\n");
 }
 
@@ -200,9 +215,9 @@ std::string ReplayLine(const Summary& summary, const Finding& finding) {
   const std::string& example = summary.origin().example;
   const std::string scenario =
       example.empty() ? ShellWord(file.path) : Cat("--example ", ShellWord(example));
-  return Cat(ShellWord(summary.origin().program), " replay ", scenario, " --seed ", finding.seed,
-             OptionsText(summary.origin()), "  # commit ", summary.origin().commit, ", scenario ",
-             Render(file.hash));
+  return Cat(ShellWord(summary.origin().program), " replay ", scenario, " --",
+             SeedText(finding.seed, finding.variation), OptionsText(summary.origin()),
+             "  # commit ", summary.origin().commit, ", scenario ", Render(file.hash));
 }
 
 std::string Render(const Summary& summary, const Finding& finding) {
@@ -225,6 +240,7 @@ std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
   const std::uint64_t runs = summary.runs().size();
   std::string text = Cat("runs         ", Grouped(runs), " of ", summary.files().size(),
                          " scenarios, seeds from ", first_seed, "\n");
+  if (summary.origin().is_exploration) text += ExploredLine(summary.runs());
   if (const std::optional<Shard>& shard = summary.shard()) {
     text += Cat("shard        ", shard->index, "/", shard->of,
                 ": marks and excused runs are judged by `quorate-sim merge` of all shards\n");
@@ -249,8 +265,9 @@ std::string RenderEarlyEnd(const Summary& summary) {
   if (summary.interrupted()) {
     const std::uint64_t runs = summary.runs().size();
     const std::uint64_t asked = AskedFor(summary);
-    text = runs < asked ? Cat("INTERRUPTED: ", Grouped(runs), " of ", Grouped(asked), " runs\n")
-                        : "INTERRUPTED: all runs finished, but not all determinism reruns\n";
+    text = summary.origin().is_exploration ? Cat("INTERRUPTED: after ", Grouped(runs), " runs\n")
+           : runs < asked ? Cat("INTERRUPTED: ", Grouped(runs), " of ", Grouped(asked), " runs\n")
+                          : "INTERRUPTED: all runs finished, but not all determinism reruns\n";
   }
   return Cat(text, summary.out_of_time() ? kOutOfTime : "");
 }
@@ -353,6 +370,7 @@ std::string RenderJson(const Summary& summary, std::uint64_t first_seed) {
                                    {"number", finding.number},
                                    {"fingerprint", FingerprintOf(finding)},
                                    {"replay", ReplayLine(summary, finding)}};
+    if (!finding.variation.empty()) json["variation"] = Render(finding.variation);
     if (finding.shrunk) {
       json["shrunk"] = {{"nodes", finding.shrunk->nodes},
                         {"operations", finding.shrunk->operations},
@@ -398,13 +416,13 @@ std::string RenderJson(const Summary& summary, std::uint64_t first_seed) {
 }
 
 std::string RenderJUnit(const Summary& summary) {
-  std::map<std::pair<std::uint64_t, std::uint64_t>, const Finding*> by_run;
-  for (const Finding& finding : summary.findings()) by_run[{finding.file, finding.seed}] = &finding;
+  std::map<std::uint64_t, const Finding*> by_run;
+  for (const Finding& finding : summary.findings()) by_run[finding.number] = &finding;
   std::uint64_t failures = 0;
   std::uint64_t skipped = 0;
   std::string cases;
   for (const RunLine& run : summary.runs()) {
-    const auto found = by_run.find({run.file, run.seed});
+    const auto found = by_run.find(run.number);
     std::string inside;
     if (found != by_run.end() && IsFailure(found->second->severity)) {
       ++failures;
@@ -416,7 +434,7 @@ std::string RenderJUnit(const Summary& summary) {
       inside = Cat("<skipped message=\"", NameOf(found->second->severity), ": ",
                    Xml(found->second->what), "\"/>");
     }
-    AddCase(cases, summary.files()[run.file].file, run.seed, inside);
+    AddCase(cases, summary.files()[run.file].file, run, inside);
   }
   const std::vector<std::string> gates = summary.MissedGates();
   for (const std::string& gate : gates) {

@@ -171,6 +171,9 @@ void ReadClientsAndWarnings(Reader& in, const ReportJson& json, FileSummary& fil
     for (const auto& [key, bound] : bounds.items())
       file.client_bounds[name][key] = in.Signed(bounds, key.c_str());
   }
+  const ReportJson& shares = in.Object(json, "mark_shares");
+  for (const auto& [mark, share] : shares.items())
+    file.mark_shares[mark] = in.Signed(shares, mark.c_str());
   file.faults = MarksOf(in, json, "faults");
   file.warnings = CountersOf(in, json, "warnings");
 }
@@ -193,6 +196,7 @@ void WriteClientsAndWarnings(const FileSummary& file, nlohmann::ordered_json& js
   }
   for (const auto& [name, count] : file.faults)
     json["faults"][name] = {{"runs", count.runs}, {"times", count.times}};
+  json["mark_shares"] = file.mark_shares;
   for (const auto& [warning, runs] : file.warnings) json["warnings"][warning] = runs;
 }
 
@@ -223,14 +227,24 @@ std::vector<FileSummary> ReadFiles(Reader& in, const ReportJson& report, const R
   return files;
 }
 
+bool IsOwnRun(const SuiteTotals& totals, std::uint64_t number) {
+  return number % totals.shard->of == totals.shard->index &&
+         number / totals.shard->of < totals.runs.size();
+}
+
 std::vector<Finding> FindingsOf(Reader& in, const ReportJson& report, const ShardReport& of) {
   std::vector<Finding> findings;
   for (const ReportJson& json : in.List(report, "findings")) {
     Finding& finding = findings.emplace_back();
     finding.number = in.Number(json, "number");
     finding.seed = in.Number(json, "seed");
-    if (!in.ok()) break;
-    finding.file = finding.number % of.totals.files.size();
+    if (!in.ok() || !IsOwnRun(of.totals, finding.number)) {
+      in.Fail("findings");
+      break;
+    }
+    const RunLine& run = of.totals.runs[finding.number / of.totals.shard->of];
+    finding.file = run.file;
+    finding.variation = run.variation;
     finding.severity = SeverityNamed(in, in.Text(json, "verdict"));
     finding.checker = in.Text(json, "checker");
     finding.what = in.Text(json, "what");
@@ -242,15 +256,25 @@ std::vector<Finding> FindingsOf(Reader& in, const ReportJson& report, const Shar
       finding.shrunk = RunSize{in.Signed(size, "nodes"), in.Number(size, "operations"),
                                in.Number(size, "faults"), in.Number(size, "events")};
     }
-    const Shard& shard = *of.totals.shard;
-    if (finding.number >= of.totals.seeds || finding.number % shard.of != shard.index ||
-        finding.seed != of.first_seed + finding.number || finding.severity == Severity::kPass)
-      in.Fail("findings");
+    if (finding.seed != run.seed || finding.severity == Severity::kPass) in.Fail("findings");
   }
   return findings;
 }
 
-// The runs of a shard are its first ones, in order: only their number need be known.
+// "FILE SEED" or "FILE SEED VARIATION", with the file's position in the list.
+RunLine ExploredRunOf(Reader& in, const ReportJson& json, std::uint64_t number, std::size_t files) {
+  RunLine run{number};
+  std::istringstream words(in.TextOf(json, "explored"));
+  if (!(words >> run.file >> run.seed) || run.file >= files) in.Fail("explored");
+  std::string text;
+  words >> text;
+  const absl::StatusOr<Variation> variation = ParseVariation(text);
+  if (!variation.ok()) in.Fail("explored");
+  run.variation = variation.value_or(Variation());
+  return run;
+}
+
+// The runs of a shard are its first ones, in order: only their number need be known. An exploration lists them.
 void RunsOf(Reader& in, const ReportJson& report, ShardReport& of) {
   SuiteTotals& totals = of.totals;
   const Shard& shard = *totals.shard;
@@ -260,10 +284,16 @@ void RunsOf(Reader& in, const ReportJson& report, ShardReport& of) {
   std::uint64_t by_file = 0;
   for (const FileSummary& file : totals.files) by_file += file.runs;
   if (runs > most || by_file != runs || runs > kMostRuns) in.Fail("runs");
+  totals.origin.is_exploration = report["shard"].contains("explored");
+  if (totals.origin.is_exploration && in.List(report["shard"], "explored").size() != runs)
+    in.Fail("explored");
   if (!in.ok()) return;
   for (std::uint64_t place = 0; place < runs; ++place) {
     const std::uint64_t number = shard.index + place * shard.of;
-    totals.runs.push_back({number, number % totals.files.size(), of.first_seed + number});
+    const std::size_t files = totals.files.size();
+    totals.runs.push_back(totals.origin.is_exploration
+                              ? ExploredRunOf(in, report["shard"]["explored"][place], number, files)
+                              : RunLine{number, number % files, of.first_seed + number});
   }
 }
 
@@ -335,11 +365,6 @@ std::vector<TwinRun> TwinsOf(Reader& in, const ReportJson& shard) {
 }
 
 // ---- what is told twice must agree ------------------------------------------------------------------------
-
-bool IsOwnRun(const SuiteTotals& totals, std::uint64_t number) {
-  return number % totals.shard->of == totals.shard->index &&
-         number / totals.shard->of < totals.runs.size();
-}
 
 bool MarksAgree(const SuiteTotals& totals) {
   std::map<std::string, MarkCount> sums;
@@ -419,8 +444,8 @@ void ReadInto(Reader& in, const ReportJson& report, const ReportJson& shard, Sha
   totals.origin = {in.Text(shard, "program"), in.Text(report, "version"), in.Text(report, "commit"),
                    in.Texts(report, "left_out")};
   totals.files = ReadFiles(in, report, shard);
-  if (in.ok()) totals.findings = FindingsOf(in, report, out);
   if (in.ok()) RunsOf(in, report, out);
+  if (in.ok()) totals.findings = FindingsOf(in, report, out);
   totals.events = in.Number(report, "events");
   totals.virtual_ns = in.Signed(report, "simulated_ns");
   totals.twins = in.Number(report, "run_twice");
@@ -474,6 +499,13 @@ nlohmann::ordered_json ShardJson(const Summary& summary) {
                                  {"run_twice", twins},
                                  {"features_with", with},
                                  {"states", states}};
+  if (totals.origin.is_exploration) {
+    json["explored"] = nlohmann::ordered_json::array();
+    for (const RunLine& run : totals.runs) {
+      json["explored"].push_back(
+          Cat(run.file, " ", run.seed, run.variation.empty() ? "" : " ", Render(run.variation)));
+    }
+  }
   if (totals.meetings) json["features_met"] = MeetingRows(*totals.meetings);
   return json;
 }

@@ -85,8 +85,10 @@ ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world) {
 }
 
 ExitCode Resolve(const ResolveArgs& args, const CliWorld& world) {
-  const absl::StatusOr<Scenario> scenario = LoadScenario(args.path);
+  absl::StatusOr<Scenario> scenario = LoadScenario(args.path);
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
+  const absl::Status ablated = Ablate(args.ablation, *scenario);
+  if (!ablated.ok()) return Refuse(std::string(ablated.message()));
   RunSettings settings;
   settings.resolve = true;
   const RunResult result =

@@ -1,10 +1,11 @@
-// `quorate-sim run`: many simulations, one table.
+// `quorate-sim run` and `explore`: many simulations, one table.
 #include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
+#include <deque>
 #include <filesystem>
 #include <set>
 #include <system_error>
@@ -12,6 +13,7 @@
 #include "engine/base/prf.h"
 #include "sim/cli/bundled.h"
 #include "sim/cli/cli.h"
+#include "sim/cli/corpus.h"
 #include "sim/cli/interrupt.h"
 #include "sim/cli/narrate.h"
 #include "sim/cli/outputs.h"
@@ -30,6 +32,8 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t kShortStoryLines = 34;  // leaves a single run within 60 lines
+// An exploration plans each run from all but the last so many, so that its result does not depend on the number of workers.
+constexpr std::uint64_t kExplorationWindow = 64;
 constexpr const char* kDefaultOut = "quorate-sim-failures";
 
 // Files as they are, folders as all *.json below them, in the order of their names.
@@ -72,15 +76,18 @@ std::string SpanOf(std::uint64_t seconds) {
 
 class Progress {
  public:
-  Progress(std::uint64_t total, bool quiet)
+  Progress(std::uint64_t total, const RunArgs& args)
       : total_(total),
-        shown_(!quiet && isatty(STDERR_FILENO) == 1),
+        time_limit_s_(args.time_limit_s),
+        is_timed_(args.explores && !args.seeds_given && args.time_limit_s > 0),
+        shown_(!args.quiet && isatty(STDERR_FILENO) == 1),
         start_(std::chrono::steady_clock::now()) {}
   void Show(std::uint64_t done, const Summary& summary) const {
     if (!shown_) return;
-    const std::uint64_t left = done == 0 ? 0 : Milliseconds() * ((total_ - done) / done) / 1'000;
-    std::fprintf(stderr, "\r%s of %s runs, %s failed, %s events a second, about %s left \x1b[K",
-                 Grouped(done).c_str(), Grouped(total_).c_str(),
+    std::uint64_t left = done == 0 ? 0 : Milliseconds() * ((total_ - done) / done) / 1'000;
+    if (is_timed_) left = time_limit_s_ - std::min(time_limit_s_, Milliseconds() / 1'000);
+    std::fprintf(stderr, "\r%s%s runs, %s failed, %s events a second, about %s left \x1b[K",
+                 Grouped(done).c_str(), is_timed_ ? "" : Cat(" of ", Grouped(total_)).c_str(),
                  Grouped(summary.failures()).c_str(),
                  Grouped(PerSecond(summary.events(), Milliseconds())).c_str(),
                  done == 0 ? "?" : SpanOf(left).c_str());
@@ -96,6 +103,8 @@ class Progress {
 
  private:
   std::uint64_t total_;
+  std::uint64_t time_limit_s_;
+  bool is_timed_;  // the time limit is the budget
   bool shown_;
   std::chrono::steady_clock::time_point start_;
 };
@@ -106,10 +115,10 @@ class Suite {
       : args_(args),
         world_(world),
         scenarios_(std::move(scenarios)),
-        summary_(
-            scenarios_,
-            {world.program, ReleaseNumber(), world.commit, OptionsOf(args.ablation), args.example},
-            args.seeds),
+        summary_(scenarios_,
+                 {world.program, ReleaseNumber(), world.commit, OptionsOf(args.ablation),
+                  args.example, args.explores},
+                 args.seeds),
         first_seed_(args.first_seed.value_or(world.fresh_seed)) {
     if (args.sharded) summary_.set_shard({args.shard, args.shards});
     if (args.strict) summary_.set_strict();
@@ -117,6 +126,13 @@ class Suite {
 
   ExitCode Run() {
     const InterruptGuard guard;
+    Corpus corpus(args_.corpus, scenarios_, {args_.shard, args_.shards});
+    if (args_.explores) {
+      absl::StatusOr<std::vector<RunPlan>> kept = corpus.Load(TasksOf(args_) / 4);
+      if (!kept.ok()) return Refuse(std::string(kept.status().message()));
+      explorer_.emplace(scenarios_, *std::move(kept));
+      for (std::uint64_t i = 0; i < kExplorationWindow; ++i) PlanExploredRun();
+    }
     absl::Status status = RunAllTasks();
     if (status.ok() && !Interrupted()) status = RunTwins();
     if (!status.ok()) {
@@ -128,7 +144,8 @@ class Suite {
     const absl::Status early = WriteReports(args_, summary_, first_seed_);
     if (!early.ok()) return Refuse(std::string(early.message()));
     TellResult();
-    status = LeaveArtifacts();
+    status = explorer_ ? corpus.Save(explorer_->Corpus(Corpus::kMaxRuns)) : absl::OkStatus();
+    status.Update(LeaveArtifacts());
     std::fflush(stdout);
     if (!status.ok()) {
       const ExitCode refused = Refuse(std::string(status.message()));
@@ -142,7 +159,8 @@ class Suite {
     // Who reads the table may stop reading at any line: what failed is looked at all the same.
     if (summary_.failures() > 0) signal(SIGPIPE, SIG_IGN);
     // What has ended well in a worker ends well here.
-    if (!args_.quiet && TasksOf(args_) == 1 && last_end_ == RunEnd::kFinished) TellTheRun();
+    if (!args_.quiet && !explorer_ && TasksOf(args_) == 1 && last_end_ == RunEnd::kFinished)
+      TellTheRun();
     std::fputs(RenderSuite(summary_, first_seed_, args_).c_str(), stdout);
     std::fflush(stdout);
   }
@@ -166,19 +184,39 @@ class Suite {
     return status.ok() ? reports : status;
   }
 
+  std::uint64_t NumberOf(std::uint64_t place) const { return args_.shard + place * args_.shards; }
+
+  void PlanExploredRun() {
+    const std::uint64_t number = NumberOf(summary_.runs().size() + explored_.size());
+    RunPlan plan = explorer_->Next(first_seed_ + number);
+    explored_.push_back({number, plan.file, plan.seed, std::move(plan.variation)});
+  }
+
+  Task TaskAt(std::uint64_t place) const {
+    if (explorer_) return explored_[place - summary_.runs().size()];
+    const std::uint64_t number = NumberOf(place);
+    return {number, number % scenarios_.size(), first_seed_ + number};
+  }
+
+  Scenario ScenarioOf(std::uint64_t file, const Variation& variation) const {
+    Scenario scenario = scenarios_[file];
+    scenario.variation = variation;
+    return scenario;
+  }
+
   absl::Status RunAllTasks() {
     TaskList tasks;
     tasks.count = TasksOf(args_);
-    tasks.at = [this](std::uint64_t place) {
-      const std::uint64_t i = args_.shard + place * args_.shards;
-      return Task{i, i % scenarios_.size(), first_seed_ + i};
-    };
-    const Progress progress(tasks.count, args_.quiet);
+    tasks.at = [this](std::uint64_t place) { return TaskAt(place); };
+    if (explorer_) tasks.window = kExplorationWindow;
+    const Progress progress(tasks.count, args_);
     PoolWork work;
     work.run = [this](const Task& task) {
       RunRecord record;
-      const Scenario& scenario = scenarios_[task.file];
-      record.result = world_.simulate(scenario, Draw(scenario, task.seed), task.seed, {});
+      const Scenario scenario = ScenarioOf(task.file, task.variation);
+      RunSettings settings;
+      settings.record_sightings = args_.explores;
+      record.result = world_.simulate(scenario, Draw(scenario, task.seed), task.seed, settings);
       return record;
     };
     work.deliver = [this](const RunRecord& record) { return Take(record); };
@@ -186,7 +224,8 @@ class Suite {
     const absl::StatusOr<std::uint64_t> done = RunAll(tasks, Limits(), work);
     progress.Clear();
     if (!done.ok()) return done.status();
-    if (*done < tasks.count && !stopped_ && !Interrupted()) summary_.set_out_of_time();
+    if (*done < tasks.count && !explorer_ && !stopped_ && !Interrupted())
+      summary_.set_out_of_time();
     if (!args_.quiet) {
       const std::uint64_t ms = progress.Milliseconds();
       const std::uint64_t workers = std::min(JobsOf(args_), tasks.count);
@@ -208,15 +247,23 @@ class Suite {
 
   Continue Take(const RunRecord& record) {
     summary_.Add(record);
+    if (explorer_) {
+      explored_.pop_front();
+      explorer_->Learn({record.file, record.seed, record.variation}, record.result.events,
+                       record.result.sightings, SeverityOf(record) == Severity::kPass);
+      PlanExploredRun();
+    }
     const bool failed = IsFailure(SeverityOf(record));
-    const bool sampled = Happens(scenarios_[record.file].determinism_parts,
-                                 Prf(record.seed, NameKey("determinism.twin"), record.file, 0));
+    const bool sampled =
+        Happens(scenarios_[record.file].determinism_parts,
+                Prf(first_seed_ + record.number, NameKey("determinism.twin"), record.file, 0));
     const bool finished = record.end == RunEnd::kFinished;
     last_end_ = record.end;
     if (finished && (sampled || (failed && twins_of_failures_ < kMostTwinsOfFailures))) {
       if (failed) ++twins_of_failures_;
       summary_.NoteTwin({record.number, sampled, failed});
       firsts_.push_back(record);
+      firsts_.back().result.sightings = std::vector<Sighting>();
     }
     stopped_ = failed && args_.fail_fast;
     return stopped_ ? Continue::kNo : Continue::kYes;
@@ -232,7 +279,7 @@ class Suite {
     PoolWork work;
     work.run = [this](const Task& task) {
       RunRecord record;
-      const absl::StatusOr<std::string> twin = DigestOfTwin(TwinOfRun(task.file, task.seed));
+      const absl::StatusOr<std::string> twin = DigestOfTwin(TwinOfRun(firsts_[task.number]));
       record.how = twin.ok() ? *twin : std::string(twin.status().message());
       return record;
     };
@@ -309,7 +356,8 @@ class Suite {
 
   absl::Status ShrinkOne(std::size_t place, const std::string& folder) {
     const Finding& finding = summary_.findings()[place];
-    ShrinkTask task{scenarios_[finding.file]};
+    const Scenario scenario = ScenarioOf(finding.file, finding.variation);
+    ShrinkTask task{scenario};
     task.seed = finding.seed;
     task.jobs = JobsOf(args_);
     task.deadline_s = args_.shrink_s;
@@ -334,8 +382,11 @@ class Suite {
     return status;
   }
 
-  TwinOf TwinOfRun(std::uint64_t file, std::uint64_t seed) const {
-    return {world_.self, scenarios_[file].file, seed, args_.run_limit_s, OptionsOf(args_.ablation)};
+  TwinOf TwinOfRun(const RunRecord& run) const {
+    Ablation ablation = args_.ablation;
+    ablation.variation = run.variation;
+    return {world_.self, scenarios_[run.file].file, run.seed, args_.run_limit_s,
+            OptionsOf(ablation)};
   }
 
   void TellDifference(const RunRecord& twin) {
@@ -344,7 +395,7 @@ class Suite {
     const absl::StatusOr<Scenario> now = LoadScenario(scenario.file);
     const std::string why = !now.ok() || now->hash != scenario.hash
                                 ? "the scenario file changed during the run"
-                                : FirstDifference(TwinOfRun(first.file, first.seed));
+                                : FirstDifference(TwinOfRun(first));
     summary_.AddTwinMismatch(first, Cat("the digest was ", Render(first.result.digest),
                                         ", and the second time \"", twin.how, "\"; ", why));
   }
@@ -354,6 +405,8 @@ class Suite {
   std::vector<Scenario> scenarios_;
   Summary summary_;
   std::uint64_t first_seed_;
+  std::optional<Explorer> explorer_;
+  std::deque<Task> explored_;         // planned, and not yet delivered
   std::vector<RunRecord> firsts_;     // of those that are to be run again
   std::vector<RunRecord> differing_;  // second runs whose digest is another
   std::size_t twins_of_failures_ = 0;

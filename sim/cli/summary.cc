@@ -5,6 +5,7 @@
 #include <system_error>
 #include <utility>
 
+#include "engine/base/wide.h"
 #include "sim/cli/client_report.h"
 #include "sim/scenario/fields.h"
 #include "sim/scenario/text.h"
@@ -48,12 +49,32 @@ std::vector<std::string> WarningsOfFile(const FileSummary& file) {
   return warnings;
 }
 
+std::vector<std::string> MissedGatesOfFile(const FileSummary& file) {
+  if (file.runs == 0) return {};
+  std::vector<std::string> missed = MissedClientBounds(file.clients, file.client_bounds);
+  for (const std::string& mark : file.required_marks) {
+    if (file.runs >= file.marks_after_runs && !file.marks.contains(mark))
+      missed.push_back(Cat("no run of ", file.runs, " reached the mark \"", mark, "\""));
+  }
+  for (const auto& [mark, share] : file.mark_shares) {
+    // A share is rounded down when it is read.
+    const auto needed = static_cast<std::uint64_t>(
+        static_cast<Uint128>(file.runs) * static_cast<std::uint64_t>(share + 1) >> 32);
+    const std::uint64_t reached = file.marks.contains(mark) ? file.marks.at(mark).runs : 0;
+    if (reached >= needed) continue;
+    missed.push_back(Cat(reached, " of ", file.runs, " runs reached the mark \"", mark,
+                         "\", and marks.min_share requires ", needed));
+  }
+  return missed;
+}
+
 void AddTo(Counters& sum, const Counters& more) {
   for (const auto& [name, count] : more) sum[name] += count;
 }
 
 Finding FindingOf(const RunRecord& record, Severity severity) {
   Finding finding{record.number, record.file, record.seed, severity, "", "", 0, std::nullopt, ""};
+  finding.variation = record.variation;
   switch (record.end) {
     case RunEnd::kFinished:
       break;
@@ -105,6 +126,7 @@ Summary::Summary(const std::vector<Scenario>& scenarios, Origin origin, std::uin
     if (error) file.path = scenario.file;
     file.hash = scenario.hash;
     file.required_marks = scenario.required_marks;
+    file.mark_shares = scenario.mark_shares;
     file.client_bounds = scenario.client_bounds;
     file.marks_after_runs = static_cast<std::uint64_t>(scenario.marks_after_runs);
   }
@@ -115,7 +137,7 @@ void Summary::Add(const RunRecord& record) {
   const Severity severity = SeverityOf(record);
   ++file.by_severity[severity];
   ++file.runs;
-  totals_.runs.push_back({record.number, record.file, record.seed});
+  totals_.runs.push_back({record.number, record.file, record.seed, record.variation});
   if (severity != Severity::kPass) totals_.findings.push_back(FindingOf(record, severity));
   const RunResult& result = record.result;
   totals_.events += result.events;
@@ -138,7 +160,9 @@ void Summary::Add(const RunRecord& record) {
     file.faults[name].times += times;
   }
   for (const std::string& warning : result.warnings) ++file.warnings[warning];
-  for (const auto& [name, figures] : result.clients) file.clients[name].Add(figures);
+  if (!totals_.origin.is_exploration) {
+    for (const auto& [name, figures] : result.clients) file.clients[name].Add(figures);
+  }
   totals_.coverage.Add(record.number, result.states);
   if (totals_.meetings) totals_.meetings->AddRun(FeaturesOfRun(result));
   totals_.digest.value += Chain(Digest{record.number}, result.digest.value).value;
@@ -147,7 +171,8 @@ void Summary::Add(const RunRecord& record) {
 void Summary::AddTwinMismatch(const RunRecord& record, std::string what) {
   ++totals_.files[record.file].by_severity[Severity::kNonDeterminism];
   totals_.findings.push_back({record.number, record.file, record.seed, Severity::kNonDeterminism,
-                              "DETERMINISM", std::move(what), 0, std::nullopt, ""});
+                              "DETERMINISM", std::move(what), 0, std::nullopt, "", std::nullopt,
+                              record.variation});
 }
 
 std::uint64_t Summary::count(Severity severity) const {
@@ -188,21 +213,16 @@ FiguresByNamespace Summary::Clients() const {
 std::vector<std::string> Summary::MissedGates() const {
   std::vector<std::string> missed;
   if (totals_.shard) return missed;
-  const std::uint64_t excused = count(Severity::kExcused);
-  if (totals_.runs.size() >= kExcusedCapFrom &&
-      excused * 100 > totals_.runs.size() * kExcusedCapPercent) {
-    missed.push_back(Cat("excused: ", excused, " of ", totals_.runs.size(), " runs, more than ",
-                         kExcusedCapPercent, " %"));
-  }
-  for (const FileSummary& file : totals_.files) {
-    if (file.runs == 0) continue;
-    for (const std::string& miss : MissedClientBounds(file.clients, file.client_bounds))
-      missed.push_back(Cat(file.file, ": ", miss));
-    if (file.runs < file.marks_after_runs) continue;
-    for (const std::string& mark : file.required_marks) {
-      if (file.marks.contains(mark)) continue;
-      missed.push_back(
-          Cat(file.file, ": no run of ", file.runs, " reached the mark \"", mark, "\""));
+  if (!totals_.origin.is_exploration) {
+    const std::uint64_t excused = count(Severity::kExcused);
+    if (totals_.runs.size() >= kExcusedCapFrom &&
+        excused * 100 > totals_.runs.size() * kExcusedCapPercent) {
+      missed.push_back(Cat("excused: ", excused, " of ", totals_.runs.size(), " runs, more than ",
+                           kExcusedCapPercent, " %"));
+    }
+    for (const FileSummary& file : totals_.files) {
+      for (const std::string& miss : MissedGatesOfFile(file))
+        missed.push_back(Cat(file.file, ": ", miss));
     }
   }
   if (!is_strict_) return missed;

@@ -4,7 +4,7 @@
 //   Nothing in a summary depends on real time, on the machine, or on how many workers there were.
 //   The summary of one shard is that of its own runs; a merge of all shards (merge.h) is that of the suite.
 // Gates: excused runs at most 2 % (from 100 runs on); each mark that a file requires is reached by
-//   some run of that file (from its `marks.after_runs` on); the bounds of `checks.clients`; if strict, no warning.
+//   some run of that file (from its `marks.after_runs` on); `marks.min_share`; the bounds of `checks.clients`; if strict, no warning.
 //   Of a shard nothing is asked: its share of the runs
 //   need not reach what all of them must.
 #pragma once
@@ -36,6 +36,7 @@ struct Finding {
   std::optional<Excuse> certificate{};  // if excused
   std::string replay{};                 // the line that repeats it, if another machine told it
   std::optional<RunSize> shrunk{};      // of the first of its kind: how small it became
+  Variation variation{};
 };
 
 // Equal for failures of one kind: severity and checker; no seed, node or time.
@@ -53,6 +54,7 @@ struct FileSummary {
   Digest hash;       // of its text
   std::vector<std::string> required_marks;
   std::uint64_t marks_after_runs = 0;
+  std::map<std::string, std::int64_t> mark_shares;
   std::uint64_t runs = 0;
   std::uint64_t events = 0;
   std::map<Severity, std::uint64_t> by_severity;
@@ -70,12 +72,15 @@ struct Origin {
   std::string commit;
   std::vector<std::string> options;  // that make the same run another one: what was left out
   std::string example{};             // the bundled example that ran; empty: scenario files
+  bool is_exploration =
+      false;  // coverage chose the runs, so their shares mean nothing and no gate applies
 };
 
 struct RunLine {  // for JUnit
   std::uint64_t number = 0;
   std::uint64_t file = 0;
   std::uint64_t seed = 0;
+  Variation variation{};
 };
 
 // A run that was done twice, and why.

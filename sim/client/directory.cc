@@ -12,10 +12,11 @@ Directory::Directory(Shared& shared)
     namespaces_[i].standing = {config.namespaces[i].mode, 0, 0};
     // Every other namespace is created early, and the rest in the midst of the faults.
     if (i == 0 || i % 2 == 1) continue;
-    namespaces_[i].create_at =
-        Choice(shared.seed, "admin.create", i)
-            .Between(config.time.warm_up_ns,
-                     std::max(config.time.warm_up_ns, config.time.horizon_ns * 3 / 4));
+    const TimeConfig& time = config.time;
+    const std::int64_t latest_ns = (time.horizon_ns + config.chaos_cut_ns) * 3 / 4;
+    namespaces_[i].create_at = std::min(
+        time.horizon_ns - 1, Choice(shared.seed, "admin.create", i)
+                                 .Between(time.warm_up_ns, std::max(time.warm_up_ns, latest_ns)));
   }
   OnCreated(0, kDefaultNamespace);
 }

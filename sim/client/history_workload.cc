@@ -11,7 +11,7 @@ constexpr int kMaxIfDepth = 2;
 
 }  // namespace
 
-HistoryWorkload::HistoryWorkload(const RunConfig& config, std::uint64_t seed, std::int64_t nth,
+HistoryWorkload::HistoryWorkload(const RunConfig& config, ChoiceSeed seed, std::int64_t nth,
                                  std::uint32_t client)
     : config_(config),
       client_(client),

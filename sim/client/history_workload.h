@@ -16,8 +16,7 @@ namespace quorate::sim {
 
 class HistoryWorkload {
  public:
-  HistoryWorkload(const RunConfig& config, std::uint64_t seed, std::int64_t nth,
-                  std::uint32_t client);
+  HistoryWorkload(const RunConfig& config, ChoiceSeed seed, std::int64_t nth, std::uint32_t client);
 
   // An encoded transaction. Requires: `op` is a history request.
   std::string Request(ConnectionOp op, const HistoryState& state);

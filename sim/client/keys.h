@@ -21,7 +21,7 @@ namespace quorate::sim {
 // In the order of their numbers. In a quarter of the runs the first ones are awkward.
 class OperationKeys {
  public:
-  OperationKeys(const RunConfig& config, std::uint64_t seed) {
+  OperationKeys(const RunConfig& config, ChoiceSeed seed) {
     using std::string_literals::operator""s;
     if (Choice(seed, "client.keys", kWholeRun).Below(4) != 0) return;
     std::string long_key = "k0";
@@ -50,7 +50,7 @@ class OperationKeys {
 
 class PipelineKeys {
  public:
-  PipelineKeys(const RunConfig& config, std::uint64_t seed)
+  PipelineKeys(const RunConfig& config, ChoiceSeed seed)
       : table_(static_cast<std::uint64_t>(config.workload.keys), config.workload.skew_parts),
         salt_(Choice(seed, "connection.keys", kWholeRun).Bits()),
         long_bytes_(std::min<std::size_t>(config.cluster.options.kv.max_key_bytes, 300)) {}

@@ -22,7 +22,7 @@ constexpr std::array kQueuedCommands = {ConnectionOp::kSet,         ConnectionOp
 
 }  // namespace
 
-PipelineGenerator::PipelineGenerator(const RunConfig& config, std::uint64_t seed, std::int64_t nth,
+PipelineGenerator::PipelineGenerator(const RunConfig& config, ChoiceSeed seed, std::int64_t nth,
                                      std::uint32_t client)
     : config_(config),
       own_(config.workload.connections),

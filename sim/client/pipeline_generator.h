@@ -22,7 +22,7 @@ namespace quorate::sim {
 class PipelineGenerator {
  public:
   // `nth` keys its choices; `client` is its number in traces and scripts.
-  PipelineGenerator(const RunConfig& config, std::uint64_t seed, std::int64_t nth,
+  PipelineGenerator(const RunConfig& config, ChoiceSeed seed, std::int64_t nth,
                     std::uint32_t client);
 
   std::int64_t NextTurnAfter(std::int64_t now_ns);

@@ -30,7 +30,7 @@ enum class Kind : std::uint8_t {
 
 }  // namespace
 
-Workload::Workload(const RunConfig& config, std::uint64_t seed, std::uint32_t client)
+Workload::Workload(const RunConfig& config, ChoiceSeed seed, std::uint32_t client)
     : config_(config), client_(client), names_(config, seed) {
   const WorkloadConfig& work = config.workload;
   const std::uint64_t entity = ClientKey(client);
@@ -56,8 +56,7 @@ Workload::Workload(const RunConfig& config, std::uint64_t seed, std::uint32_t cl
   ttl_ = Choice(seed, "client.ttl", entity);
 }
 
-Workload::Workload(const RunConfig& config, std::uint64_t seed, std::uint32_t client,
-                   std::int64_t nth)
+Workload::Workload(const RunConfig& config, ChoiceSeed seed, std::uint32_t client, std::int64_t nth)
     : config_(config),
       client_(client),
       names_(config, seed),

@@ -27,9 +27,9 @@ namespace quorate::sim {
 
 class Workload {
  public:
-  Workload(const RunConfig& config, std::uint64_t seed, std::uint32_t client);
+  Workload(const RunConfig& config, ChoiceSeed seed, std::uint32_t client);
   // Of the `nth` client that sends pipelines.
-  Workload(const RunConfig& config, std::uint64_t seed, std::uint32_t client, std::int64_t nth);
+  Workload(const RunConfig& config, ChoiceSeed seed, std::uint32_t client, std::int64_t nth);
 
   // nullptr: it sends key operations.
   PipelineGenerator* pipelines() { return pipelines_.get(); }

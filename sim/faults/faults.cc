@@ -2,6 +2,7 @@
 #include "sim/faults/tell_faults.h"
 
 #include <algorithm>
+#include <map>
 #include <numeric>
 #include <string>
 #include <utility>
@@ -120,13 +121,49 @@ std::int64_t Faults::Cap(std::int64_t length) const {
 void Faults::WaitAgain(std::size_t which, std::int64_t from) {
   Process& process = processes_[which];
   if (process.kind == Kind::kAimedCrash) return;
-  std::int64_t at = from + process.when.From(process.gap);
+  WaitUntil(which, from + process.when.From(process.gap));
+}
+
+void Faults::WaitUntil(std::size_t which, std::int64_t at) {
   at = std::max(at, QuietUntil(shared_.config.time, at));
   if (at >= shared_.config.time.horizon_ns) return;
   Event event;
   event.kind = EventKind::kFault;
   event.slot = static_cast<std::uint32_t>(which);
+  event.life = branches_;
   shared_.queue.Push(std::max(at, shared_.now()), event);
+}
+
+void Faults::OnBranch(const Branch& branch, NodeId focus) {
+  ++branches_;
+  const std::int64_t from = std::max(branch.at_ns + 1, shared_.config.time.warm_up_ns);
+  std::vector<std::size_t> waiting;
+  for (std::size_t which = 0; which < processes_.size(); ++which) {
+    if (!processes_[which].active && processes_[which].kind != Kind::kAimedCrash)
+      waiting.push_back(which);
+  }
+  Choice choice(branch.salt, "branch.fault", kWholeRun);
+  const std::uint64_t strikes = branch.kind == BranchKind::kFault ? 1 + choice.Below(3) : 0;
+  std::int64_t at = from;
+  for (std::uint64_t i = 0; i < strikes && !waiting.empty(); ++i) {
+    const std::size_t which = PickProcess(waiting, focus, choice);
+    std::erase(waiting, which);
+    at += choice.Between(0, std::int64_t{1} << choice.Between(16, 30));  // up to 65 µs … 1 s
+    WaitUntil(which, at);
+  }
+  for (const std::size_t which : waiting) WaitAgain(which, from);
+}
+
+std::size_t Faults::PickProcess(const std::vector<std::size_t>& waiting, NodeId focus,
+                                Choice& choice) const {
+  std::map<Kind, std::vector<std::size_t>> by_kind;
+  for (const std::size_t which : waiting) by_kind[processes_[which].kind].push_back(which);
+  std::vector<std::size_t> candidates =
+      std::next(by_kind.begin(), static_cast<std::ptrdiff_t>(choice.Below(by_kind.size())))->second;
+  const auto is_elsewhere = [&](std::size_t which) { return processes_[which].node != focus; };
+  if (choice.Below(2) == 0 && !std::ranges::all_of(candidates, is_elsewhere))
+    std::erase_if(candidates, is_elsewhere);
+  return candidates[choice.Below(candidates.size())];
 }
 
 bool Faults::OnEvent(const Event& event) {
@@ -145,6 +182,7 @@ bool Faults::OnEvent(const Event& event) {
   if (frozen_) return false;
   if (event.kind == EventKind::kFaultEnd)
     return event.life == processes_[slot].strikes && End(slot, event.a);
+  if (processes_[slot].kind != Kind::kAimedCrash && event.life != branches_) return false;
   const bool struck = Strike(slot);
   if (!processes_[slot].active) WaitAgain(slot, shared_.now());
   return struck;

@@ -32,6 +32,8 @@ class Faults {
   bool OnEvent(const Event& event);
   // Scheduled faults that wait for a mark look whether it is reached. After every event.
   void OnMarks();
+  // Each waiting process draws its time again. A fault branch prefers to strike `focus`, if that is a node.
+  void OnBranch(const Branch& branch, NodeId focus);
   // No more chaos: what is broken stays broken.
   void Freeze() { frozen_ = true; }
 
@@ -91,6 +93,10 @@ class Faults {
 
   void Add(Kind kind, NodeId node, NodeId peer, std::int64_t mtbf_ns, const Dist& length);
   void WaitAgain(std::size_t which, std::int64_t from);
+  void WaitUntil(std::size_t which, std::int64_t at);
+  // One of `waiting`, with the same chance for each kind of fault. Requires: not empty.
+  std::size_t PickProcess(const std::vector<std::size_t>& waiting, NodeId focus,
+                          Choice& choice) const;
   bool Strike(std::size_t which);
   bool End(std::size_t which, std::uint64_t step);
   void Begin(Process& process, std::size_t which, std::int64_t length);
@@ -145,6 +151,7 @@ class Faults {
   std::size_t active_ = 0;  // faults that last, by chance or by schedule
   std::int64_t calm_since_ = 0;
   bool frozen_ = false;
+  std::uint32_t branches_ = 0;  // passed; each cancels the waiting of all processes
 };
 
 }  // namespace quorate::sim

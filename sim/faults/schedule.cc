@@ -112,7 +112,8 @@ void Faults::MarkLeaderAlone(const std::vector<DirectedLink>& cut) {
 void Faults::Carry(std::size_t entry) {
   const ScheduleEntry& planned = shared_.config.schedule[entry];
   scheduled_[entry].done = true;
-  if (frozen_) return;
+  const bool is_operation = std::holds_alternative<OperationAction>(planned.action);
+  if (frozen_ || (!is_operation && shared_.branch.Omits(entry))) return;
   const std::int64_t now = shared_.now();
   scheduled_[entry].begun = now;
   const FaultId who = SlotOfSchedule(entry);

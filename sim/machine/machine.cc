@@ -59,7 +59,7 @@ Machine::Machine(Shared& shared, Wire& wire, Landmarks& landmarks, NodeId id)
   clock_ = SimClock(shared.config.clocks.wall_offset_ns.At(entity),
                     shared.config.clocks.mono_drift_ppm.At(entity),
                     shared.config.clocks.drift_ppm.At(entity), bound);
-  gather_ns_ = GatherOf(shared.seed, id);
+  gather_ns_ = GatherOf(shared.seed.value, id);
 }
 
 std::int64_t Machine::GatherOf(std::uint64_t seed, NodeId id) {

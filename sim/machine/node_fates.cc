@@ -19,7 +19,8 @@ const NodeDeviation* NodeFates::Find(NodeSite site, std::uint64_t nth) const {
   const auto at = std::lower_bound(
       lines.begin(), lines.end(), nth,
       [](const NodeDeviation& line, std::uint64_t count) { return line.nth < count; });
-  return at != lines.end() && at->nth == nth ? &*at : nullptr;
+  if (at == lines.end() || at->nth != nth) return nullptr;
+  return shared_.branch.Omits(Prf(nth, Place(site), node_.value(), 0)) ? nullptr : &*at;
 }
 
 std::int64_t NodeFates::Time(NodeSite site, Choice& choice, const Dist& dist) {

@@ -29,7 +29,7 @@ void Inject(Shared& shared, NodeId node, const std::string& fault, std::uint64_t
 SimDisk::SimDisk(Shared& shared, NodeId node) : shared_(shared), node_(node), fates_(shared, node) {
   const DiskConfig& config = shared.config.disk;
   const std::uint64_t entity = NodeKey(node);
-  const std::uint64_t seed = shared.seed;
+  const ChoiceSeed seed = shared.seed;
   sync_ = config.sync_ns.At(entity);
   read_ = config.read_ns.At(entity);
   work_ = config.work_ns.At(entity);

@@ -7,7 +7,7 @@
 
 namespace quorate::sim {
 
-SimNet::SimNet(std::uint64_t seed, Endpoint endpoints)
+SimNet::SimNet(ChoiceSeed seed, Endpoint endpoints)
     : seed_(seed), endpoints_(endpoints), links_(std::size_t{endpoints} * endpoints) {}
 
 void SimNet::SetLink(Endpoint from, Endpoint to, const LinkParameters& parameters,
@@ -72,6 +72,8 @@ FrameFate SimNet::Scripted(const Link& link, LinkScript& script) {
   FrameFate usual;
   usual.first.travel_ns = link.parameters.latency.max;
   if (script.next == script.fates.size() || script.fates[script.next].first != nth) return usual;
+  if (seed_.branch->Omits(Mix(static_cast<std::uint64_t>(&script - scripts_.data()), nth)))
+    return usual;
   FrameFate fate = script.fates[script.next].second;
   if (fate.dropped && link.sound) return usual;
   if (link.sound) {

@@ -52,7 +52,7 @@ struct Dispatch {
 class SimNet {
  public:
   // Sites of the choices begin with `site`. All links are whole and perfect until told otherwise.
-  SimNet(std::uint64_t seed, Endpoint endpoints);
+  SimNet(ChoiceSeed seed, Endpoint endpoints);
 
   Endpoint endpoints() const { return endpoints_; }
   void SetLink(Endpoint from, Endpoint to, const LinkParameters& parameters, std::uint64_t entity);
@@ -147,7 +147,7 @@ class SimNet {
   FrameFate Scripted(const Link& link, LinkScript& script);
   Arrival Arrive(Link& link, const FrameArrival& fate, std::int64_t now);
 
-  std::uint64_t seed_;
+  ChoiceSeed seed_;
   Endpoint endpoints_;
   std::vector<Link> links_;
   std::vector<LinkScript> scripts_;               // by link; empty: chances

@@ -3,10 +3,12 @@
 // Model: the property, the conditions and the causal slice take the first 40 lines at most. Details follow, up to 52 lines.
 // Errors: none.
 #pragma once
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "sim/check/violation.h"
+#include "sim/report/likelihood.h"
 #include "sim/report/slice.h"
 #include "sim/report/timeline.h"
 
@@ -28,6 +30,7 @@ struct FailureReport {
   std::string finding;   // "At event 9 (2.250 s): …"; may have several lines
   Conditions conditions;
   CausalSlice slice;
+  std::optional<Likelihood> likelihood;  // measured by `why`
 };
 
 // `timeline` may be empty, if there was no time to trace the run.

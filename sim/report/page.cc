@@ -74,6 +74,16 @@ void AddConditions(const Conditions& conditions, PageData& data) {
   add("settings", conditions.settings);
 }
 
+void AddLikelihood(const Likelihood& likelihood, PageData& data) {
+  data.Set("likelihood_summary", likelihood.summary);
+  for (std::size_t i = 0; i < likelihood.points.size(); ++i) {
+    const LikelihoodPoint& point = likelihood.points[i];
+    data.AddRow("likelihood", {point.at_ns, static_cast<std::int64_t>(point.percent),
+                               i > 0 && i == likelihood.turning_point ? kViolationFlag : 0,
+                               data.Text(point.step)});
+  }
+}
+
 }  // namespace
 
 std::string RenderRunPage(const Timeline& timeline, const std::optional<FailureReport>& failure,
@@ -91,6 +101,7 @@ std::string RenderRunPage(const Timeline& timeline, const std::optional<FailureR
   const CausalSlice slice = failure ? failure->slice : CausalSlice();
   data.Set("group", timeline.names.Short(slice.group.empty() ? "g0" : slice.group));
   if (failure) AddConditions(failure->conditions, data);
+  if (failure && failure->likelihood) AddLikelihood(*failure->likelihood, data);
   for (const auto& [place, state] : timeline.first_states)
     data.AddRow("states",
                 {0, place.first, data.Text(timeline.names.Short(place.second)), data.Text(state)});

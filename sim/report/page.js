@@ -522,6 +522,35 @@ $('group').onchange = () => {
 };
 for (const id of ['show-frames', 'show-routine', 'show-faults', 'show-clients', 'list', 'filter']) $(id).oninput = select;
 
+// ---- The result of `quorate-sim why`
+
+function drawLikelihood(points) {
+  const shape = (tag, attributes, parent) => {
+    const made = parent.appendChild(document.createElementNS(parent.namespaceURI, tag));
+    for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, value);
+    return made;
+  };
+  const chart = $('likelihood').querySelector('svg');
+  const last = Math.max(points.at(-1).at, 1);
+  const x = (at) => `${5 + 91 * at / last}%`;
+  const y = (percent) => 106 - percent;
+  for (const percent of [0, 50, 100]) {
+    shape('line', {x1: x(0), x2: x(last), y1: y(percent), y2: y(percent), stroke: '#d9dee4'}, chart);
+    shape('text', {x: '4%', y: y(percent) + 4, 'text-anchor': 'end'}, chart).textContent = `${percent}%`;
+    shape('text', {x: x(last * percent / 100), y: 121, 'text-anchor': 'middle'}, chart).textContent = timeText(last * percent / 100, 3);
+  }
+  points.forEach((point, i) => {
+    const colour = point.flags & VIOLATION ? COLOURS.violation : '#2563eb';
+    const before = points[Math.max(i - 1, 0)];
+    shape('line', {x1: x(before.at), y1: y(before.percent), x2: x(point.at), y2: y(point.percent), stroke: colour, 'stroke-width': 2}, chart);
+    const dot = shape('circle', {cx: x(point.at), cy: y(point.percent), r: point.text ? 5 : 3, fill: colour}, chart);
+    shape('title', {}, dot).textContent = `${point.percent}% after ${timeText(point.at)}\n${point.text}`;
+    dot.onclick = () => moveCursor(steps[Math.max(countWhile(steps, (step) => step.at <= point.at) - 1, 0)]);
+  });
+  $('likelihood-summary').textContent = data.likelihood_summary;
+  $('likelihood').hidden = false;
+}
+
 // ---- Start
 
 document.title = data.title;
@@ -533,6 +562,7 @@ for (const [heading, texts] of conditions) {
   element('dt', heading, $('conditions'));
   element('dd', texts.join(heading.endsWith('settings') ? '; ' : '\n'), $('conditions'));
 }
+if (data.likelihood) drawLikelihood(table('likelihood', ['at', 'percent', 'flags', '$text']));
 const legend = isRun ? Object.entries(COLOURS)
   : [['in the counterexample', colourOf({flags: SLICE})], ['cannot be placed', colourOf({flags: VIOLATION})], ['concurrent', colourOf({flags: 0})]];
 for (const [name, colour] of legend) {

@@ -131,7 +131,11 @@ absl::StatusOr<std::vector<std::string>> ReadWithout(std::string_view list) {
 
 absl::Status Ablate(const Ablation& ablation, Scenario& scenario) {
   REQUIRE(scenario.settings.size() == Fields().size());
+  if (scenario.script && !ablation.variation.empty())
+    return absl::InvalidArgumentError(
+        Cat(scenario.file, ": a resolved scenario has no variations"));
   scenario.ignored = ablation.ignored;
+  scenario.variation = ablation.variation;
   for (const std::string& path : ablation.without) {
     for (const std::size_t place : PlacesOf(path)) {
       const Field& field = Fields()[place];
@@ -154,6 +158,8 @@ std::vector<std::string> OptionsOf(const Ablation& ablation) {
   list.clear();
   for (const std::string& path : ablation.without) list += Cat(list.empty() ? "" : ",", path);
   if (!list.empty()) options.insert(options.end(), {"--without", list});
+  if (!ablation.variation.empty())
+    options.insert(options.end(), {"--variation", Render(ablation.variation)});
   return options;
 }
 

@@ -20,6 +20,7 @@ namespace quorate::sim {
 struct Ablation {
   CheckSet ignored;
   std::vector<std::string> without;  // keys and groups: "network.loss", "process.crash", "clocks"
+  Variation variation = {};          // of a single run
 };
 
 // "I-1,LIVE-2": each of them a check.

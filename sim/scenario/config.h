@@ -22,6 +22,7 @@
 #include "sim/check/ids.h"
 #include "sim/scenario/draw.h"
 #include "sim/scenario/script.h"
+#include "sim/scenario/variation.h"
 
 namespace quorate::sim {
 
@@ -537,6 +538,8 @@ struct RunConfig {
   WorkloadConfig workload;
   std::vector<ScheduleEntry> schedule;
   CheckConfig checks;
+  std::vector<Branch> branches;
+  std::int64_t chaos_cut_ns = 0;  // by which a variation has shortened `time.horizon_ns`
   // Of a resolved scenario: what stands here instead of chances. Then `clocks`, `network`, `disk`, `process`,
   // `budget` and the shares of `workload` say nothing.
   std::optional<Script> script;

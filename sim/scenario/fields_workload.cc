@@ -171,6 +171,11 @@ void AddCheckFields(std::vector<Field>& fields) {
       OfScenario{[](Scenario& s, std::int64_t v) { s.marks_after_runs = v; }},
       Number("100", 1, kAnyCount),
       "Minimum number of runs of this file for marks.require to apply.");
+  AddSpecial(fields, "marks.min_share",
+             R"({"type":"object","propertyNames":{"$ref":"#/$defs/mark"},)"
+             R"("additionalProperties":{"type":"number","minimum":0,"maximum":1}})",
+             "By mark, the share of this file's runs that must reach it: `{\"leader.changed\": "
+             "0.05}` requires 1 of 20 runs and 5 of 100. The number of runs is rounded down.");
   AddSpecial(fields, "expect", R"({"const":"pass"})", "The expected verdict. Must be \"pass\".");
 }
 

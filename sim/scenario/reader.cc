@@ -17,6 +17,7 @@
 #include "sim/scenario/schedule.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
+#include "sim/scenario/units.h"
 #include "sim/scenario/value.h"
 #include "sim/scenario/zones.h"
 
@@ -152,6 +153,7 @@ class ScenarioReader {
     if (path == "about") return ReadText(path, json, 1000, scenario_.about);
     if (path == "cluster.namespaces") return ReadNamespaces(path, json);
     if (path == "marks.require") return ReadMarks(path, json);
+    if (path == "marks.min_share") return ReadMarkShares(path, json);
     // They speak of nodes and namespaces, which may stand further down.
     if (path == "script" || path == "schedule" || path == "checks.linearizable" ||
         path == "checks.converges" || path == "checks.clients" || path == "zones")
@@ -194,6 +196,19 @@ class ScenarioReader {
     for (std::size_t i = 0; i < scenario_.required_marks.size(); ++i) {
       const std::string& name = scenario_.required_marks[i];
       if (!IsMark(name)) return Complaint(Under(path, i), UnknownMark(name));
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status ReadMarkShares(const std::string& path, const Json& json) {
+    if (json.kind != JsonKind::kObject)
+      return Complaint(path, R"(must be an object, like {"leader.changed": 0.05})");
+    for (const auto& [name, value] : json.members) {
+      if (!IsMark(name)) return Complaint(path, UnknownMark(name));
+      const absl::StatusOr<std::int64_t> share = ParseScalar(Unit::kProbability, value);
+      if (!share.ok() || *share < 0 || *share > kWhole)
+        return Complaint(Under(path, name), "must be a number between 0 and 1");
+      scenario_.mark_shares[name] = *share;
     }
     return absl::OkStatus();
   }

@@ -1,5 +1,6 @@
 // The seed decides: a scenario's rules become one run's configuration.
 #include <algorithm>
+#include <utility>
 
 #include "engine/base/match.h"
 #include "engine/base/prf.h"
@@ -12,8 +13,10 @@ namespace quorate::sim {
 namespace {
 
 // A draw of the run is the draw of an entity called "the whole run".
-void Resolve(const Field& field, const Setting& setting, std::uint64_t seed, RunConfig& config) {
+void Resolve(const Field& field, const Setting& setting, const Variation& variation,
+             RunConfig& config) {
   const std::uint64_t site = NameKey(field.path);
+  const std::uint64_t seed = variation.SeedOfSetting(config.seed, site);
   std::visit(Match{
                  [&](const PerRun& target) {
                    target.set(config, PerEntity(setting.value.mean, seed, site).At(kWholeRun));
@@ -53,6 +56,16 @@ std::vector<ScheduleEntry> DrawSchedule(const std::vector<ScheduleEntry>& entrie
   return schedule;
 }
 
+void EndChaosAt(std::int64_t end_ns, RunConfig& config) {
+  TimeConfig& time = config.time;
+  end_ns = std::min(std::max(end_ns, time.warm_up_ns + 1), time.horizon_ns);
+  config.chaos_cut_ns = std::exchange(time.horizon_ns, end_ns) - end_ns;
+  std::erase_if(config.schedule, [&](const ScheduleEntry& entry) {
+    const AtTime* const at = std::get_if<AtTime>(&entry.when);
+    return at != nullptr && at->at_ns > end_ns;
+  });
+}
+
 // Eventual namespaces keep the times and limits that the cluster has anyway.
 void SetEraOptions(Options& options) {
   EraOptions& era = options.era;
@@ -84,7 +97,8 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
   RunConfig config;
   config.seed = seed;
   for (std::size_t i = 0; i < fields.size(); ++i)
-    Resolve(fields[i], scenario.settings[i], seed, config);
+    Resolve(fields[i], scenario.settings[i], scenario.variation, config);
+  config.branches = scenario.variation.branches;
   config.cluster.options.seed = Prf(seed, NameKey("cluster.options.seed"), kWholeRun, 0);
   Options& options = config.cluster.options;
   SetEraOptions(options);
@@ -96,6 +110,7 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
     config.namespaces.push_back({.name = Cat("extra", i)});
   }
   config.schedule = DrawSchedule(scenario.schedule, config.cluster.nodes, seed);
+  if (scenario.variation.end_ns > 0) EndChaosAt(scenario.variation.end_ns, config);
   config.zones = scenario.zones;
   if (!config.zones.empty()) ExpandZones(config);
   if (scenario.script) {

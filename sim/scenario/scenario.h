@@ -10,6 +10,7 @@
 //   not there).
 #pragma once
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -42,10 +43,12 @@ struct Scenario {
   ClientBounds client_bounds;
   std::vector<std::string> linearizable{"*"};
   std::vector<std::string> converges{"*"};
-  std::vector<std::string> required_marks;  // over all runs of the file together
+  std::vector<std::string> required_marks;          // over all runs of the file together
+  std::map<std::string, std::int64_t> mark_shares;  // the least share of runs that reach each
   std::int64_t marks_after_runs = 0;   // fewer runs than this: required marks are not asked for
   std::int64_t determinism_parts = 0;  // of runs are run twice
   CheckSet ignored;                    // not from the file: checks that are left out (ablation.h)
+  Variation variation;                 // likewise
   // Of a resolved scenario, for which every seed is the same.
   std::optional<Script> script;
   std::uint64_t engine_seed = 0;

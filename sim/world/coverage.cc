@@ -136,7 +136,9 @@ void Coverage::Look(GroupId group) {
   if (last_[place] == number) return;
   last_[place] = number;
   if (!clusters_.insert(number).second) return;
-  for (const NodeCode code : codes_) seen_nodes_.insert(code);
+  for (const NodeCode code : codes_) {
+    if (seen_nodes_.insert(code).second && log_ != nullptr) log_->push_back(code);
+  }
 }
 
 AbstractStates Coverage::States() const {

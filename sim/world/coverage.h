@@ -25,6 +25,8 @@ class Coverage {
   // After every event that did something.
   void OnEvent(const Event& event);
   AbstractStates States() const;
+  // From now on, each new state of a node is appended to `log`.
+  void LogTo(std::vector<NodeCode>& log) { log_ = &log; }
 
  private:
   struct Outside {  // what no step of the node's engine tells
@@ -52,6 +54,7 @@ class Coverage {
   std::vector<std::uint64_t> last_;  // by place of the group: the last state
   absl::btree_set<std::uint64_t> clusters_;
   absl::btree_set<NodeCode> seen_nodes_;
+  std::vector<NodeCode>* log_ = nullptr;
 };
 
 }  // namespace quorate::sim

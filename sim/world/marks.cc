@@ -32,6 +32,7 @@ void MarkCounter::Reach(const char* name) {
   cells_[at].name = name;
   ++cells_[at].count;
   ++total_;
+  if (log_ != nullptr) log_->push_back(name);
 }
 
 std::uint64_t MarkCounter::CountOf(const char* name) const {

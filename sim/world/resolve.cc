@@ -89,6 +89,8 @@ RunConfig ResolveRun(const RunConfig& config, const Recording& recording, const 
   script.outside = recording.outside;
   RunConfig resolved = config;
   resolved.seed = 0;
+  resolved.branches.clear();
+  resolved.chaos_cut_ns = 0;
   if (config.script) {
     script.cores = config.script->cores;
     script.outside = config.script->outside;

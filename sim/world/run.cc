@@ -18,8 +18,8 @@ BlackBoxResult CheckHistory(World& world, const RunConfig& config) {
   BlackBoxOptions options;
   options.groups = world.clients().Judged();
   options.search =
-      config.script ||
-      Happens(config.checks.search_parts, Prf(shared.seed, NameKey("checks.search"), kWholeRun, 0));
+      config.script || Happens(config.checks.search_parts,
+                               Prf(shared.seed.value, NameKey("checks.search"), kWholeRun, 0));
   options.budget =
       static_cast<std::uint64_t>(std::max<std::int64_t>(config.checks.search_steps, 1));
   const History& all = shared.recorder.history();
@@ -74,6 +74,7 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   result.ignored = PassedOver(shared.verdicts);
   result.marks = shared.marks.ByName();
   result.states = world.States();
+  result.sightings = world.Sightings();
   result.operations = shared.operations.counts();
   result.clients = shared.client_statistics.Figures();
   result.warnings = WarningsOfScenario(scenario);

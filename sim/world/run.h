@@ -18,6 +18,7 @@
 #include "engine/base/bytes.h"
 #include "sim/check/excuse.h"
 #include "sim/check/violation.h"
+#include "sim/explore/sightings.h"
 #include "sim/scenario/scenario.h"
 #include "sim/world/abstract_state.h"
 #include "sim/world/client_statistics.h"
@@ -58,6 +59,7 @@ struct RunResult {
   FiguresByNamespace clients;
   std::vector<std::string> warnings;  // sim/world/warnings.h
   AbstractStates states;              // that the cluster was in
+  std::vector<Sighting> sightings;    // if asked for
 };
 
 struct RecordedRun;
@@ -67,9 +69,10 @@ struct RunSettings {
   std::ostream* trace_to = nullptr;
   std::ostream* history_to = nullptr;  // not null: the clients' history as JSON lines
   bool resolve = false;                // write down what was decided
-  RecordedRun* steps = nullptr;        // not null: what the engines were given (sim/cases/)
-  std::string commit;                  // what the history's header says about the program,
-  std::string scenario;                // and about the scenario: its hash
+  bool record_sightings = false;
+  RecordedRun* steps = nullptr;  // not null: what the engines were given (sim/cases/)
+  std::string commit;            // what the history's header says about the program,
+  std::string scenario;          // and about the scenario: its hash
   // A run that goes on beyond so many events is given up as unknown: for whoever asks only whether it fails before.
   std::uint64_t most_events = std::numeric_limits<std::uint64_t>::max();
 };

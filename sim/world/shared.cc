@@ -63,7 +63,7 @@ service::Limits LimitsOf(const ServiceConfig& config) {
 
 Shared::Shared(const RunConfig& run_config, std::uint64_t run_seed, const RunSettings& settings)
     : config(run_config),
-      seed(run_seed),
+      seed(run_seed, branch),
       nodes(static_cast<std::size_t>(run_config.cluster.nodes)),
       steps(settings.steps),
       trace(settings.trace ? settings.trace_to : nullptr),

@@ -89,7 +89,8 @@ struct Shared {
   }
 
   const RunConfig& config;
-  const std::uint64_t seed;
+  BranchState branch;
+  const ChoiceSeed seed;
   const std::size_t nodes;
   RecordedRun* const steps;  // nullptr: nobody wants to know
   EventQueue queue;

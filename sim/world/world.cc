@@ -95,6 +95,11 @@ World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& set
     shared_.recording = &*recording_;
     wire_.net().Record();
   }
+  if (settings.record_sightings) {
+    sightings_.emplace(config.cluster.options.election_timeout_max.ns);
+    shared_.marks.LogTo(sightings_->new_marks());
+    coverage_.LogTo(sightings_->new_node_states());
+  }
   const NodeSet first = FirstMembers(config);
   for (std::uint32_t node = 1; node <= shared_.nodes; ++node) {
     machines_.push_back(std::make_unique<Machine>(shared_, wire_, landmarks_, NodeId(node)));
@@ -111,8 +116,10 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
   administrator_.Start();
   phases_.Start();
   MarkTracer marks;
+  Event event;
   while (!shared_.verdicts.found() && !phases_.done() && !shared_.queue.empty() && !given_up()) {
-    const Event event = shared_.queue.Pop();
+    PassBranches(event);
+    event = shared_.queue.Pop();
     const std::uint64_t number = shared_.events + 1;
     shared_.verdicts.set_event(number);
     shared_.trace.Begin(number, event.at);
@@ -131,8 +138,21 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
     bursts_.OnEvent(event);
     faults_.OnMarks();
     coverage_.OnEvent(event);
+    if (sightings_) sightings_->EndEvent(event.at, phases_.is_in_chaos());
     after_event();
     shared_.edges.OnEvents(shared_.events);
+  }
+}
+
+void World::PassBranches(const Event& last) {
+  const std::vector<Branch>& branches = shared_.config.branches;
+  while (next_branch_ < branches.size() && branches[next_branch_].at_ns < shared_.queue.next_at()) {
+    const Branch& branch = branches[next_branch_++];
+    shared_.branch = {Mix(branch.salt), branch.kind == BranchKind::kThinned};
+    const bool is_of_client = last.kind == EventKind::kAnswer ||
+                              last.kind == EventKind::kClientTurn ||
+                              last.kind == EventKind::kClientTimeout;
+    faults_.OnBranch(branch, NodeId(is_of_client ? 0 : last.node));
   }
 }
 

@@ -46,6 +46,9 @@ class World {
   // The run so far as a scenario without chances. Requires: settings.resolve.
   RunConfig Resolved() const { return ResolveRun(shared_.config, *recording_, wire_); }
   AbstractStates States() const { return coverage_.States(); }
+  std::vector<Sighting> Sightings() const {
+    return sightings_ ? sightings_->sightings() : std::vector<Sighting>();
+  }
 
   // For tests of single parts.
   Machines& machines() { return machines_; }
@@ -54,6 +57,8 @@ class World {
 
  private:
   bool Hand(const Event& event);
+  // Passes the branches before the next event. `last` is the one before.
+  void PassBranches(const Event& last);
 
   Shared shared_;
   std::uint64_t most_events_;
@@ -67,7 +72,9 @@ class World {
   Administrator administrator_;
   Phases phases_;
   Coverage coverage_;
+  std::optional<SightingRecorder> sightings_;
   std::uint64_t retries_seen_ = 0;
+  std::size_t next_branch_ = 0;
 };
 
 }  // namespace quorate::sim

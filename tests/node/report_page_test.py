@@ -62,6 +62,13 @@ class ReportPageTest(unittest.TestCase):
         self.assertEqual(sorted(self.texts('#states td:nth-child(2)')), ['follower', 'follower', 'leader'])
         self.assertIn('lying_sync n1, for 1s', self.texts('#active li'))
 
+    def test_the_chart_of_why_moves_the_cursor(self) -> None:
+        self.simulate('why --example lying_disk --branches 20 --html page.html', code=1)
+        self.open_page('why')
+        self.assertRegex(self.texts('#likelihood-summary')[0], 'likely.*(crash|lying_sync)')
+        self.browser.evaluate('document.querySelector("#likelihood circle").dispatchEvent(new Event("click"))')
+        self.assertRegex(self.texts('#cursor')[0], r'at 0\.000000 s')
+
     def test_a_long_run_can_be_zoomed_and_filtered(self) -> None:
         self.simulate('init')
         scenario = json.loads((self.directory / 'starter.json').read_text())

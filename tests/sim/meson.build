@@ -73,6 +73,7 @@ sim_tests = [
   'mirrored_kv_test',
   'report_test',
   'client_statistics_test',
+  'explore_test',
 ]
 
 sources = []
@@ -178,3 +179,5 @@ test(
 
 # Warnings, zones and the clients' figures.
 test('cli_verdicts_test', py, args: [files('cli_verdicts_test.py'), quorate_sim], suite: ['unit', 'slow'], timeout: 120)
+
+test('cli_explore_test', py, args: [files('cli_explore_test.py'), quorate_sim], suite: ['unit', 'slow'], timeout: 180)
