@@ -15,6 +15,8 @@ import tempfile
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATCHES = ROOT / 'tests' / 'mutants'
+BLIND = PATCHES / 'blind'
+BLIND_SETS = ('held-out', 'tuning')
 MAY_TOUCH = ('engine/', 'storage/', 'net/')
 MAX_LINES = 10
 # Rows of the catalogue of known bugs that speak of the consensus core, its storage and its sessions, of eventual
@@ -40,7 +42,7 @@ class Mutant:
 
     @property
     def id(self):
-        return self.header['id']
+        return self.header.get('id', self.name)
 
     @property
     def row(self):
@@ -71,6 +73,8 @@ def rows():
 
 
 def check_header(header):
+    if header.get('set') in BLIND_SETS and 'about' in header:
+        return
     for key in ['id', 'about', 'expect', 'source', 'class']:
         if key not in header:
             raise BadPatch(f'the header has no line "# {key}: …"')

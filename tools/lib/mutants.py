@@ -353,6 +353,7 @@ def main(argv):
         say(f'tools/dev mutants: {wrong}')
         return USAGE
     good, bad = mutant_patches.load_all()
+    bad += [(f'blind/{name}', wrong) for name, wrong in mutant_patches.load_all(mutant_patches.BLIND)[1]]
     known = {mutant.name: mutant for mutant in good}
     every = [CONTROL, *known, *dict(bad)]
     for name in arguments.names:
