@@ -185,11 +185,14 @@ bool IsPaused(std::string_view bytes) { return bytes.starts_with('\1'); }
 
 std::string Render(const Result& result) {
   std::string out = NameOf(result.status);
-  for (const StepResult& step : result.steps) {
+  for (StepResult step : result.steps) {
+    Steps rest;
+    if (Decode(step.rest, rest)) step.rest.clear();
     out += " [";
     ResultFields(step, StepRenderer{out});
     for (const KeyValue& row : step.rows) RowFields(row, StepRenderer{out});
     for (const std::int64_t lease : step.leases) absl::StrAppend(&out, " lease=", lease);
+    if (!rest.empty()) absl::StrAppend(&out, " continues with", Render(rest));
     out += "]";
   }
   return out;

@@ -373,6 +373,10 @@ std::string Render(const TxnResult& result) {
   std::string out = absl::StrCat(NameOf(result.status), " rev=", result.revision.value());
   FieldRenderer field{out};
   for (const OpResult& one : result.results) {
+    // A HistoryOp returns nothing but its encoded result. A GetOp also returns the value's length.
+    if (history::Result decoded; result.results.size() == 1 && one.value && one.number == 0 &&
+                                 one.rows.empty() && history::Decode(*one.value, decoded))
+      return absl::StrCat(out, " (", history::Render(decoded), ")");
     absl::StrAppend(&out, " (", kNames[static_cast<std::size_t>(one.status)]);
     field("number", one.number, FieldRole::kOther);
     field("version", one.version, FieldRole::kOther);
