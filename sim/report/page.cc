@@ -26,7 +26,7 @@ void AddFrames(const Timeline& timeline, const TraceStep& step, std::int64_t fla
                 {frame.sent_ns, step.ns, frame.from, frame.to,
                  (is_routine ? kRoutineFlag : 0) | (frame.lost ? kLostFlag : flags & kSliceFlag),
                  data.Text(timeline.names.SubstituteShort(text)),
-                 data.Text(JoinTexts({groups.begin(), groups.end()}, " "))});
+                 data.Text(JoinTexts({groups.begin(), groups.end()}, ","))});
   }
 }
 
@@ -49,7 +49,7 @@ std::set<std::uint64_t> AddSteps(const Timeline& timeline, const CausalSlice& sl
     }
     data.AddRow("steps", {static_cast<std::int64_t>(step.event), step.ns, step.node, flags,
                           data.Text(DescribeFacts(facts, timeline.names, "")),
-                          data.Text(JoinTexts({groups.begin(), groups.end()}, " "))});
+                          data.Text(JoinTexts({groups.begin(), groups.end()}, ","))});
     AddFrames(timeline, step, flags, data);
     for (const StateChange& change : step.changes) {
       data.AddRow("states",

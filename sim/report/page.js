@@ -379,7 +379,7 @@ function select() {
   const showsRoutine = $('show-routine').checked;
   const matches = (text) => !wanted || text.toLowerCase().includes(wanted);
   // A search covers all namespaces.
-  const isInGroup = ({flags, groups}) => wanted || flags & SLICE || !groups || groups.split(' ').includes(group);
+  const isInGroup = ({flags, groups}) => wanted || flags & SLICE || !groups || groups.split(',').includes(group);
   const passes = (item) => (showsRoutine || !(item.flags & ROUTINE)) && (item.flags & ROUTINE || isInGroup(item));
   selection.steps = steps.filter((step) => passes(step) && (!wanted || matches(`${step.event} n${step.node} ${step.text}`)));
   selection.frames = frames.filter((frame) => passes(frame) && matches(frame.text));

@@ -164,6 +164,10 @@ class Slicer {
     }
     CollectCandidates();
     for (const ClientSpan& operation : timeline.operations) {
+      if (subjects_.group.empty() && subjects_.operations.contains(operation.id))
+        subjects_.group = operation.group;
+    }
+    for (const ClientSpan& operation : timeline.operations) {
       const bool ends_there = anchor_ && operation.end_event == steps_[*anchor_].event;
       if (!ends_there || !Has(violation.what, operation.request)) continue;
       if (subjects_.group.empty()) subjects_.group = operation.group;

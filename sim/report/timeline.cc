@@ -316,7 +316,9 @@ void TimelineReader::AddClientLine(std::uint32_t client, std::string_view rest) 
   const std::size_t call = std::min(rest.find("] ") + 2, rest.size());
   if (rest.starts_with("begins ")) {
     open.clear();
-    begin(rest.substr(call, rest.rfind(" -> ") - call));
+    const std::size_t process = rest.find(' ') + 1;
+    begin(rest.substr(call, rest.rfind(" -> ") - call)).id =
+        rest.substr(process, rest.find(',') + 1 - process);
   } else if (TakePrefix(rest, "asks ") && !open.empty() && open.back() >= dropped_operations_) {
     ClientSpan& span = operations[open.back() - dropped_operations_];
     span.node = NumberOf(rest);

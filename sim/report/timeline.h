@@ -61,6 +61,7 @@ struct ClientSpan {
   std::uint32_t client = 0;
   std::uint32_t node = 0;  // of its last attempt
   std::string group;
+  std::string id;  // as a violation quotes it: "p3 [12,"; empty in a pipeline
   std::string request;
   std::string result;  // starts with "ok", "fail" or "info"; empty while it is open
   std::int64_t begin_ns = 0;
