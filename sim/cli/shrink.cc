@@ -58,6 +58,28 @@ class Withouts {
   const std::vector<ChangedSetting> settings_;
 };
 
+// Of the nodes that the heal phase leaves outside its core, those that can be healed without losing the failure.
+std::set<std::uint32_t> NeedlessOutsiders(const RunConfig& config, Candidates& candidates) {
+  std::vector<NodeId> outside;
+  for (std::uint32_t id = 1; id <= config.cluster.nodes; ++id) {
+    const auto lacks = [id](const auto& core) { return std::ranges::count(core, NodeId(id)) == 0; };
+    if (std::ranges::any_of(config.script->cores, lacks)) outside.emplace_back(id);
+  }
+  const std::vector<std::optional<bool>> fails =
+      candidates.EvaluateAll(outside.size(), [&](std::uint64_t i) {
+        RunConfig healed = config;
+        for (std::vector<NodeId>& core : healed.script->cores) {
+          if (std::ranges::count(core, outside[i]) == 0) core.push_back(outside[i]);
+        }
+        return healed;
+      });
+  std::set<std::uint32_t> needless;
+  for (std::size_t i = 0; i < fails.size(); ++i) {
+    if (fails[i].value_or(false)) needless.insert(outside[i].value());
+  }
+  return needless;
+}
+
 }  // namespace
 
 std::string NameOfResult(const std::string& name, const std::string& ending) {
@@ -134,6 +156,7 @@ absl::StatusOr<Shrunk> ShrinkRun(const ShrinkTask& task, const CliWorld& world) 
   for (std::size_t i = 0; i < fails.size(); ++i) {
     if (fails[i]) shrunk.needed[withouts.PlaceOf(i)] = !*fails[i];
   }
+  shrunk.needless_outsiders = NeedlessOutsiders(shrunk.config, candidates);
   absl::StatusOr<std::optional<Candidates::Rerun>> rerun =
       candidates.LookAt(shrunk.config, ConditionsOf(shrunk));
   candidates.EndProgress();

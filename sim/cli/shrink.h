@@ -7,6 +7,7 @@
 #pragma once
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,7 @@ struct Shrunk {
   // Of each entry of the schedule, each frame, each disk operation and each changed setting, in this order: the run does
   // not fail in this way without it; nullopt: that was not tried.
   std::vector<std::optional<bool>> needed;
+  std::set<std::uint32_t> needless_outsiders;  // it also fails with one of these nodes healed
   std::optional<std::string>
       report;  // of its final rerun; nullopt: there was no time for that, or for its page
 };

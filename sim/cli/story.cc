@@ -72,6 +72,7 @@ Conditions ConditionsOf(const RunConfig& config, const Timeline& timeline) {
 Conditions ConditionsOf(const Shrunk& shrunk) {
   Conditions conditions = ConditionsOfScript(shrunk.config, shrunk.needed);
   conditions.are_needed = shrunk.finished;
+  conditions.needless_outsiders = shrunk.needless_outsiders;
   return conditions;
 }
 

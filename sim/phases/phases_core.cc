@@ -30,6 +30,16 @@ bool DamageIsConfigured(const RunConfig& config) {
                      [](const NodeDeviation& line) { return line.site == NodeSite::kCorrupt; });
 }
 
+// A run without a script has already traced the node, with the name of its random choice.
+void TraceOutsider(Shared& shared, const ScriptedOutsider& place) {
+  const char* const how = place.dead ? "dead" : place.cut.empty() ? "lossy" : "partitioned";
+  if (shared.config.script) shared.trace.Say(NodeName(place.node) + " stays outside: " + how);
+  if (place.dead || place.cut.empty()) return;
+  std::string line = "cut";
+  for (const LinkName& link : place.cut) line += " " + NameOf(link);
+  shared.trace.Say(line);
+}
+
 }  // namespace
 
 bool Phases::HoldLoggedQuorums(const std::vector<NodeId>& nodes) const {
@@ -228,6 +238,7 @@ void Phases::Place(Machine& machine, const ScriptedOutsider& place) {
   machine.CallOffCrash();
   machine.disk().Heal(bounds_.disk_ns);
   machine.EmptyDiskForAll();
+  if (shared_.trace.textual()) TraceOutsider(shared_, place);
   if (place.dead) {
     machine.Crash(std::nullopt);
     return;

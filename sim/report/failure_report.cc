@@ -71,12 +71,17 @@ std::string RenderDetails(const FailureReport& report, const Timeline& timeline)
   return text;
 }
 
+std::string DescribeFault(const FaultSpan& fault) {
+  return Cat("at ", SecondsText(fault.begin_ns), ": ", fault.text);
+}
+
 }  // namespace
 
 Conditions ConditionsInTrace(const Timeline& timeline) {
   Conditions conditions;
-  for (const FaultSpan& fault : timeline.faults)
-    conditions.faults.push_back(Cat("at ", SecondsText(fault.begin_ns), ": ", fault.text));
+  for (const FaultSpan& fault : timeline.faults) {
+    if (!fault.is_outside_core()) conditions.faults.push_back(DescribeFault(fault));
+  }
   for (const ClientSpan& operation : timeline.operations) {
     conditions.operations.push_back(Cat("at ", SecondsText(operation.begin_ns), ": c",
                                         operation.client, " asks n", operation.node, ": ",
@@ -99,6 +104,11 @@ FailureReport ExplainFailure(const Timeline& timeline, const Violation& violatio
   }
   report.finding = Cat(violation.event == 0 ? "" : Cat("At event ", violation.event, ": "),
                        PrintableLines(timeline.names.Substitute(violation.what)));
+  for (const FaultSpan& fault : timeline.faults) {
+    if (!fault.is_outside_core()) continue;
+    const bool is_needless = conditions.needless_outsiders.contains(fault.nodes[0]);
+    conditions.faults.push_back(DescribeFault(fault) + (is_needless ? " (not needed)" : ""));
+  }
   report.conditions = std::move(conditions);
   const std::string opening = RenderOpening(report);
   const auto lines = static_cast<std::size_t>(std::count(opening.begin(), opening.end(), '\n'));

@@ -3,7 +3,9 @@
 // Model: the property, the conditions and the causal slice take the first 40 lines at most. Details follow, up to 52 lines.
 // Errors: none.
 #pragma once
+#include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -20,9 +22,10 @@ struct Conditions {
   std::vector<std::string> faults;
   std::vector<std::string> operations;
   std::vector<std::string> settings;
+  std::set<std::uint32_t> needless_outsiders = {};  // it also fails with one of these nodes healed
 };
 
-// The faults and operations that the trace shows.
+// The faults and operations that the trace shows, except the faults of the heal phase.
 Conditions ConditionsInTrace(const Timeline& timeline);
 
 struct FailureReport {
@@ -33,7 +36,7 @@ struct FailureReport {
   std::optional<Likelihood> likelihood;  // measured by `why`
 };
 
-// `timeline` may be empty, if there was no time to trace the run.
+// Adds the faults of the heal phase to `conditions`. `timeline` may be empty, if there was no time to trace the run.
 FailureReport ExplainFailure(const Timeline& timeline, const Violation& violation,
                              Conditions conditions);
 std::string RenderFailure(const FailureReport& report, const Timeline& timeline);

@@ -240,8 +240,10 @@ void TimelineReader::AddNodeLine(std::uint32_t node, std::string_view rest) {
   if (first == "dies,") EndFault("pause", node);
   if (first == "dies," || first == "stops:")
     BeginFault("down", Cat(name, " ", rest), name, kStillOpen);
-  if (first == "stays" && !rest.ends_with("dead"))
-    BeginFault("outside", Cat(name, " ", rest), name, kStillOpen);
+  if (TakePrefix(rest, "stays outside: ")) {
+    BeginFault(rest == "dead" ? "outside, down" : "outside",
+               Cat("the heal phase leaves ", name, " outside its core, ", rest), name, kStillOpen);
+  }
 }
 
 void TimelineReader::AddWorldLine(std::string_view line) {

@@ -55,6 +55,9 @@ struct FaultSpan {
   std::vector<std::uint32_t> nodes;  // empty: the whole cluster
   std::int64_t begin_ns = 0;
   std::int64_t end_ns = kStillOpen;
+
+  // The heal phase leaves `nodes[0]` outside its core.
+  bool is_outside_core() const { return name.starts_with("outside"); }
 };
 
 struct ClientSpan {
