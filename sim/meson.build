@@ -179,6 +179,7 @@ sim_sources = [
   'machine/real_backends.cc',
   'machine/sim_disk.cc',
   'machine/sim_files.cc',
+  'machine/entry_contents.cc',
   'machine/tell_step.cc',
   'network/partition.cc',
   'network/sim_net.cc',

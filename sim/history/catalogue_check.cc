@@ -39,6 +39,8 @@ std::string Render(const std::vector<CatalogueModel::Namespace>& namespaces) {
 
 }  // namespace
 
+std::string RenderCatalogueCommand(std::string_view bytes) { return Render(std::string(bytes)); }
+
 void CatalogueCheck::OnWritten(Index first, std::span<const Entry> entries) {
   Index at = first;
   for (const Entry& entry : entries) {

@@ -73,4 +73,7 @@ class CatalogueCheck {
   Index shown_;
 };
 
+// An encoded CatalogueCommand in words.
+std::string RenderCatalogueCommand(std::string_view bytes);
+
 }  // namespace quorate::sim

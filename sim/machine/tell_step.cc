@@ -4,6 +4,7 @@
 #include <array>
 
 #include "engine/raft/show.h"
+#include "sim/machine/entry_contents.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 
@@ -82,6 +83,8 @@ void TraceEffects(Trace& trace, NodeId node, const Replica& replica, const Effec
   const auto& namespaces = replica.catalogue().namespaces();
   for (const Effect& effect : effects) {
     trace.Say(Cat("n", node.value(), "   -> ", Render(effect)));
+    for (const std::string& content : ContentsOf(effect))
+      trace.Say(Cat("n", node.value(), "      with ", content));
     const auto* persist = std::get_if<Persist>(&effect);
     if (persist == nullptr) continue;
     for (const LogRecord& record : persist->records) {

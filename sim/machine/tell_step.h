@@ -15,7 +15,7 @@ namespace quorate::sim {
 std::string TellInput(const Input& input);
 // "  g0 leader term 2 last 7@2 durable 7 commit 7 applied 6 vote n1"
 std::string TellGroup(const Replica& replica, const Raft& raft);
-// Also names each namespace that the effects create.
+// Each effect is followed by its contents (entry_contents.h). Also names each namespace that the effects create.
 void TraceEffects(Trace& trace, NodeId node, const Replica& replica, const Effects& effects);
 
 }  // namespace quorate::sim

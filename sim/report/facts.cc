@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "sim/scenario/text.h"
 
@@ -252,7 +253,23 @@ std::string DescribeFacts(const std::vector<Fact>& facts, const GroupNames& name
                                          : names.SubstituteShort(fact.text);
     previous = &fact;
   }
-  return Printable(text);
+  return Printable(WithoutPadding(text));
+}
+
+std::string DescribeContents(const TraceStep& step, const GroupNames& names,
+                             std::string_view focus) {
+  const auto is_in_focus = [&](std::string_view content) { return TakeWord(content) == focus; };
+  const bool has_focus = std::ranges::any_of(step.contents, is_in_focus);
+  std::set<std::string_view> seen;
+  std::vector<std::string> parts;
+  std::string_view previous = focus;
+  for (std::string_view content : step.contents) {
+    if ((has_focus && !is_in_focus(content)) || !seen.insert(content).second) continue;
+    const std::string_view group = TakeWord(content);
+    const bool is_same = std::exchange(previous, group) == group;
+    parts.push_back(Cat(is_same ? "" : Cat("[", names.Short(group), "] "), content));
+  }
+  return parts.empty() ? "" : Printable(Cat(" {", JoinTexts(parts, "; "), "}"));
 }
 
 }  // namespace quorate::sim

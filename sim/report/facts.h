@@ -32,5 +32,9 @@ bool IsIdleTimer(const TraceStep& step);
 // the group `focus`, other groups are left out; facts of any other group carry its name.
 std::string DescribeFacts(const std::vector<Fact>& facts, const GroupNames& names,
                           std::string_view focus);
+// ` {entry 7: put "k" "v"; …}`: each entry and batch of the step once, or only those of the group `focus` if it has any.
+// Empty if there are none.
+std::string DescribeContents(const TraceStep& step, const GroupNames& names,
+                             std::string_view focus);
 
 }  // namespace quorate::sim

@@ -14,6 +14,7 @@ constexpr std::size_t kOpeningLines = 40;
 constexpr std::size_t kListLines = 10;  // for faults and operations together
 constexpr std::size_t kMaxDetailLines = 5;
 constexpr std::size_t kMaxWidth = 230;
+constexpr std::size_t kMaxContentsWidth = 120;
 
 std::string PaddedTo(std::string text, std::size_t width) {
   return text.append(width - std::min(width, text.size()), ' ');
@@ -85,7 +86,7 @@ Conditions ConditionsInTrace(const Timeline& timeline) {
   for (const ClientSpan& operation : timeline.operations) {
     conditions.operations.push_back(Cat("at ", SecondsText(operation.begin_ns), ": c",
                                         operation.client, " asks n", operation.node, ": ",
-                                        operation.request));
+                                        WithoutPadding(operation.request)));
   }
   return conditions;
 }
@@ -103,7 +104,7 @@ FailureReport ExplainFailure(const Timeline& timeline, const Violation& violatio
                                                         : ": the run did not finish.");
   }
   report.finding = Cat(violation.event == 0 ? "" : Cat("At event ", violation.event, ": "),
-                       PrintableLines(timeline.names.Substitute(violation.what)));
+                       PrintableLines(WithoutPadding(timeline.names.Substitute(violation.what))));
   for (const FaultSpan& fault : timeline.faults) {
     if (!fault.is_outside_core()) continue;
     const bool is_needless = conditions.needless_outsiders.contains(fault.nodes[0]);
@@ -130,6 +131,7 @@ std::string RenderFailure(const FailureReport& report, const Timeline& timeline)
                 PaddedTo(SecondsText(step.ns), 9), " ",
                 PaddedTo(step.node == 0 ? "" : Cat("n", step.node), 3),
                 CutText(DescribeFacts(FactsOf(step), timeline.names, slice.group), kMaxWidth),
+                CutText(DescribeContents(step, timeline.names, slice.group), kMaxContentsWidth),
                 IsIdleTimer(step) ? "; does nothing\n" : "\n");
   }
   return text + RenderDetails(report, timeline);

@@ -48,7 +48,8 @@ std::set<std::uint64_t> AddSteps(const Timeline& timeline, const CausalSlice& sl
       if (!fact.group.empty()) groups.insert(timeline.names.Short(fact.group));
     }
     data.AddRow("steps", {static_cast<std::int64_t>(step.event), step.ns, step.node, flags,
-                          data.Text(DescribeFacts(facts, timeline.names, "")),
+                          data.Text(DescribeFacts(facts, timeline.names, "") +
+                                    DescribeContents(step, timeline.names, "")),
                           data.Text(JoinTexts({groups.begin(), groups.end()}, ","))});
     AddFrames(timeline, step, flags, data);
     for (const StateChange& change : step.changes) {
@@ -114,10 +115,12 @@ std::string RenderRunPage(const Timeline& timeline, const std::optional<FailureR
   }
   for (const ClientSpan& operation : timeline.operations) {
     const bool in_slice = !operation.result.empty() && slice_events.contains(operation.end_event);
-    data.AddRow("operations",
-                {operation.begin_ns, operation.end_ns, data.Text(Cat("c", operation.client)),
-                 operation.node, in_slice ? kSliceFlag : 0, data.Text(operation.request),
-                 data.Text(operation.result), data.Text(timeline.names.Short(operation.group))});
+    data.AddRow(
+        "operations",
+        {operation.begin_ns, operation.end_ns, data.Text(Cat("c", operation.client)),
+         operation.node, in_slice ? kSliceFlag : 0, data.Text(WithoutPadding(operation.request)),
+         data.Text(WithoutPadding(operation.result)),
+         data.Text(timeline.names.Short(operation.group))});
   }
   return data.Page();
 }

@@ -143,6 +143,19 @@ std::string CutText(std::string_view text, std::size_t max_bytes) {
   return Cat(text.substr(0, max_bytes), "…");
 }
 
+std::string WithoutPadding(std::string_view text) {
+  std::string out(text);
+  for (const std::string_view filler : {".", "\\x80"}) {
+    const std::string ending = Cat(filler, filler, filler, filler, "\"");
+    for (std::size_t at = out.find(ending); at != std::string::npos; at = out.find(ending, at)) {
+      const std::size_t quote = at + ending.size() - 1;
+      while (std::string_view(out).substr(0, at).ends_with(filler)) at -= filler.size();
+      out.replace(at, quote - at, "…");
+    }
+  }
+  return out;
+}
+
 std::string Printable(std::string_view text) {
   std::string line(text);
   std::replace_if(

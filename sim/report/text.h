@@ -42,6 +42,8 @@ std::string SecondsText(std::int64_t ns);
 std::string JoinTexts(const std::vector<std::string>& parts, std::string_view separator);
 // At most so many bytes of it, and "…" if there was more.
 std::string CutText(std::string_view text, std::size_t max_bytes);
+// Replaces the filler at the end of the workload's keys and values with "…".
+std::string WithoutPadding(std::string_view text);
 // One line without control characters, which a terminal would interpret.
 std::string Printable(std::string_view text);
 // The same, but newlines stay.

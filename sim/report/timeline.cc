@@ -221,6 +221,8 @@ void TimelineReader::AddNodeLine(std::uint32_t node, std::string_view rest) {
   TraceStep& step = StepOf(node);
   if (TakePrefix(rest, "<- ")) return step.frames.push_back(ReadFrame(rest));
   if (TakePrefix(rest, "  -> ")) return step.effects.push_back(CutText(rest, kMaxLineBytes));
+  if (TakePrefix(rest, "     with "))
+    return step.contents.push_back(CutText(WithoutPadding(rest), kMaxLineBytes));
   std::string_view state = rest;
   const std::string_view first = TakeWord(state);
   if (IsGroupLabel(first)) {

@@ -43,8 +43,9 @@ struct TraceStep {
   std::vector<StateChange> changes;
   std::vector<std::string> unchanged;  // groups that the step touched, but left as they were
   std::vector<std::string> effects;
-  std::vector<std::string> notes;  // boots, crashes, faults, marks and what clients did
-  std::size_t bytes = 0;           // roughly, in memory
+  std::vector<std::string> contents;  // of the effects; each starts with its group
+  std::vector<std::string> notes;     // boots, crashes, faults, marks and what clients did
+  std::size_t bytes = 0;              // roughly, in memory
 };
 
 struct FaultSpan {

@@ -1,0 +1,119 @@
+#include "sim/machine/entry_contents.h"
+
+#include "engine/kv/envelope.h"
+#include "engine/kv/expire.h"
+#include "engine/kv/txn.h"
+#include "engine/kv/v1/command.h"
+#include "engine/mode/switch.h"
+#include "engine/raft/show.h"
+#include "engine/rows/quota.h"
+#include "sim/history/catalogue_check.h"
+#include "sim/report/text.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+// `decode`: DecodeCommand or DecodeQuery.
+std::string RequestText(std::string_view bytes, const auto& decode) {
+  TxnBatch batch;
+  if (const auto txns = TxnBatchOf(bytes); txns && DecodeTxnBatch(*txns, batch)) {
+    std::vector<std::string> texts;
+    for (const Txn& txn : batch.txns) texts.push_back(Render(txn));
+    return JoinTexts(texts, ", ");
+  }
+  const auto request = decode(bytes);
+  return request.ok() ? Render(*request) : "";
+}
+
+std::string CommandText(GroupId group, const Entry& entry) {
+  if (group != kSystemGroup) {
+    Envelope envelope;
+    return DecodeEnvelope(entry, envelope) ? RequestText(envelope.command, DecodeCommand) : "";
+  }
+  Nonce nonce;
+  std::string_view command;
+  return DecodeNonce(entry.payload.bytes(), nonce, command) ? RenderCatalogueCommand(command) : "";
+}
+
+std::string StepText(const SwitchStep& step) {
+  switch (step.kind) {
+    case StepKind::kFence:
+      return "fence";
+    case StepKind::kCut:
+      return Cat("cut at ", Render(step.upto));
+    case StepKind::kComplete:
+      return Cat("complete the switch at ", Render(step.upto));
+    case StepKind::kAbort:
+      return Cat("abort the switch: ", NameOf(step.why));
+  }
+  return "";
+}
+
+std::string EntryText(GroupId group, const Entry& entry) {
+  const std::string_view bytes = entry.payload.bytes();
+  if (IsCommand(entry.kind)) return CommandText(group, entry);
+  if (entry.kind == EntryKind::kConfiguration) {
+    if (const auto members = DecodeConfiguration(bytes); members.ok())
+      return Cat("members ", Render(*members));
+  } else if (entry.kind == EntryKind::kSwitchMode) {
+    if (const auto mode = DecodeSwitchMode(bytes)) return Cat("switch to ", NameOf(mode->to));
+  } else if (entry.kind == EntryKind::kSwitchStep) {
+    if (const auto step = DecodeSwitchStep(bytes)) return StepText(*step);
+  } else if (entry.kind == EntryKind::kExpire) {
+    if (const auto expire = DecodeExpire(bytes)) return Cat("expire up to ", expire->upto_ms);
+  } else if (entry.kind == EntryKind::kSetQuota) {
+    if (const auto set = DecodeSetQuota(bytes))
+      return Cat("quota rows=", set->quota.rows, " bytes=", set->quota.bytes);
+  }
+  return "";
+}
+
+std::string EntryText(GroupId /*group*/, const OriginEntry& entry) {
+  EventualWrites writes;
+  if (!DecodeWrites(entry.payload.bytes(), writes)) return "";
+  std::vector<std::string> texts;
+  for (const EventualWrite& write : writes) {
+    const char* const operation = write.is_refresh ? "refresh " : write.value ? "put " : "delete ";
+    texts.push_back(Cat(operation, RenderBytes(write.key),
+                        write.value ? Cat(" ", RenderBytes(*write.value)) : "",
+                        write.expiry_ms == 0 ? "" : Cat(" until ", write.expiry_ms)));
+  }
+  return JoinTexts(texts, ", ");
+}
+
+}  // namespace
+
+std::vector<std::string> ContentsOf(const Effect& effect) {
+  std::vector<std::string> contents;
+  const auto add = [&](GroupId group, std::string_view label, const std::string& text) {
+    if (!text.empty()) contents.push_back(Cat(Show(group), " ", label, ": ", text));
+  };
+  const auto add_entries = [&](const auto& one) {
+    if constexpr (requires { one.first, one.entries; }) {
+      std::string label = "entry ";
+      if constexpr (requires { one.origin; }) label += Cat(one.origin.value(), ":");
+      std::uint64_t index = one.first.value();
+      for (const auto& entry : one.entries)
+        add(one.group, Cat(label, index++), EntryText(one.group, entry));
+    }
+  };
+  std::visit(add_entries, effect);
+  if (const auto* persist = std::get_if<Persist>(&effect)) {
+    for (const LogRecord& record : persist->records) std::visit(add_entries, record);
+  } else if (const auto* query = std::get_if<RunQuery>(&effect)) {
+    for (const QueryItem& item : query->items)
+      add(query->group, "query", RequestText(item.query.bytes(), DecodeQuery));
+  } else if (const auto* prepare = std::get_if<Prepare>(&effect)) {
+    add(prepare->group, "request", RequestText(prepare->command.bytes(), DecodeCommand));
+  } else if (const auto* send = std::get_if<Send>(&effect)) {
+    const GroupId group = send->message.group;
+    if (const auto* forward = std::get_if<Forward>(&send->message.message)) {
+      for (const ForwardedRequest& request : forward->requests)
+        add(group, "request", EntryText(group, Entry{Term(), request.kind, request.payload}));
+    }
+  }
+  return contents;
+}
+
+}  // namespace quorate::sim
