@@ -196,6 +196,7 @@ sim_sources = [
   'report/facts.cc',
   'report/failure_report.cc',
   'report/likelihood.cc',
+  'report/lanes.cc',
   'report/page.cc',
   'report/slice.cc',
   'report/timeline.cc',

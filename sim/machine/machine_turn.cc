@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "engine/base/match.h"
+#include "sim/history/reference_model.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/machine.h"
 #include "sim/machine/machine_process.h"
@@ -13,6 +14,17 @@ namespace quorate::sim {
 namespace {
 
 constexpr Dist kSoonAfter{DistKind::kLog, 10'000, 0, 30'000'000};
+
+void NoteCommitted(Shared& shared, const Apply& apply) {
+  if (!shared.trace.textual()) return shared.committed.OnApply(apply, shared.now());
+  const auto history = [&] {
+    const ReferenceModel* const model = shared.serial.model(apply.group);
+    return model == nullptr ? HistoryState() : model->history().now();
+  };
+  const HistoryState before = history();
+  shared.committed.OnApply(apply, shared.now());
+  TraceLeases(shared.trace, apply.group, before, history());
+}
 
 }  // namespace
 
@@ -169,8 +181,7 @@ void Machine::AfterStep(const Input* input) {
 void Machine::LookAtEffects(const Effects& effects) {
   process_->system_appended.clear();
   for (const Effect& effect : effects) {
-    if (const Apply* apply = std::get_if<Apply>(&effect))
-      shared_.committed.OnApply(*apply, shared_.now());
+    if (const Apply* apply = std::get_if<Apply>(&effect)) NoteCommitted(shared_, *apply);
     // A flush covers what was written when it began, however much is written until it ends.
     if (const Persist* persist = std::get_if<Persist>(&effect)) {
       MaybeAimCrash(*persist);

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "engine/raft/show.h"
+#include "sim/history/reference_history.h"
 #include "sim/machine/entry_contents.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
@@ -93,6 +94,24 @@ void TraceEffects(Trace& trace, NodeId node, const Replica& replica, const Effec
       if (const auto known = namespaces.find(reset->group); known != namespaces.end())
         trace.Say(Cat("name ", Show(reset->group), " ", QuoteJson(known->second.name)));
     }
+  }
+}
+
+void TraceLeases(Trace& trace, GroupId group, const HistoryState& before,
+                 const HistoryState& after) {
+  const auto add = [&](std::int64_t id, std::string_view what) {
+    trace.Say(Cat("lease ", id, " of ", Show(group), " ", what));
+  };
+  for (const auto& [id, lease] : after.leases) {
+    const auto known = before.leases.find(id);
+    if (known == before.leases.end()) {
+      add(id, Cat("is granted for ", lease.ttl_ms, " ms"));
+    } else if (known->second.serial != lease.serial) {
+      add(id, "is renewed");
+    }
+  }
+  for (const auto& [id, lease] : before.leases) {
+    if (!after.leases.contains(id)) add(id, "ends");
   }
 }
 

@@ -179,7 +179,8 @@ void AddNote(std::string_view note, std::vector<Fact>& facts) {
   } else {
     const std::vector<std::string> groups = GroupNames::MentionedIn(note);
     const bool is_first_boot = note == "boots, boot 1";
-    facts.push_back({FactKind::kNote, first == "members" && !groups.empty() ? groups[0] : "",
+    const bool has_group = first == "members" || first == "lease";
+    facts.push_back({FactKind::kNote, has_group && !groups.empty() ? groups[0] : "",
                      std::string(note), is_first_boot});
   }
 }

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "sim/report/facts.h"
+#include "sim/report/lanes.h"
 #include "sim/report/page_data.h"
 #include "sim/scenario/text.h"
 
@@ -59,6 +60,19 @@ std::set<std::uint64_t> AddSteps(const Timeline& timeline, const CausalSlice& sl
     }
   }
   return events;
+}
+
+void AddLanes(const Timeline& timeline, PageData& data) {
+  std::int64_t number = 0;
+  for (const Lane& lane : LanesOf(timeline)) {
+    data.AddRow("lanes", {timeline.steps[lane.events[0].step].ns, lane.end_ns,
+                          static_cast<std::int64_t>(lane.kind), data.Text(lane.title),
+                          data.Text(timeline.names.Short(lane.group))});
+    for (const Lane::Event& event : lane.events)
+      data.AddRow("lane_events",
+                  {number, static_cast<std::int64_t>(event.step), data.Text(event.text)});
+    ++number;
+  }
 }
 
 void AddConditions(const Conditions& conditions, PageData& data) {
@@ -122,6 +136,7 @@ std::string RenderRunPage(const Timeline& timeline, const std::optional<FailureR
          data.Text(WithoutPadding(operation.result)),
          data.Text(timeline.names.Short(operation.group))});
   }
+  AddLanes(timeline, data);
   return data.Page();
 }
 

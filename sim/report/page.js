@@ -24,7 +24,7 @@ const FAULT_KINDS = ['network', 'down', 'paused', 'disk', 'clock', 'other'];
 const COLOURS = {
   leader: '#3fa66a', candidate: '#f2c94c', 'pre-candidate': '#f9e7ae', follower: '#bcd6f0', down: '#4b5563', paused: '#a3acb9',
   strong: '#e6eaef', eventual: '#a7e8e0', switching: '#f5b5d5', network: '#f08c7d', disk: '#b69cf0', clock: '#d9b382',
-  ok: '#a9dcb8', fail: '#d4d9df', unknown: '#fbd9a5', slice: '#f59e0b', violation: '#d92d20',
+  watch: '#cfd4fb', lease: '#dbe8a6', ok: '#a9dcb8', fail: '#d4d9df', unknown: '#fbd9a5', slice: '#f59e0b', violation: '#d92d20',
 };
 const isRun = data.kind === 'run';
 const frames = table('frames', ['from', 'to', 'sender', 'receiver', 'flags', '$text', '$groups']);
@@ -32,6 +32,9 @@ const faults = table('faults', ['from', 'to', 'kind', 'nodes', '$text']);
 const operations = table('operations', ['from', 'to', '$client', 'node', 'flags', '$request', '$result', '$group']);
 const steps = isRun ? table('steps', ['event', 'at', 'node', 'flags', '$text', '$groups'])
   : operations.map((op) => ({event: op.client, at: op.from, node: 0, flags: op.flags, text: op.request, groups: ''}));
+const lanes = table('lanes', ['from', 'to', 'kind', '$title', '$group']).map((lane) => ({...lane, kind: ['watch', 'lease'][lane.kind], events: []}));
+for (const {lane, step, text} of table('lane_events', ['lane', 'step', '$text'])) lanes[lane].events.push({step: steps[step], text});
+for (const lane of lanes) lane.text = `${lane.title} ${lane.events[0].text}`;
 const states = new Map();  // by group, then by node: [{step, text}]
 for (const state of table('states', ['step', 'node', '$group', '$text'])) {
   if (!states.has(state.group)) states.set(state.group, []);
@@ -40,7 +43,7 @@ for (const state of table('states', ['step', 'node', '$group', '$text'])) {
 const nodeCount = steps.reduce((most, step) => Math.max(most, step.node), 0);
 const hasSlice = steps.some((step) => step.flags & SLICE);
 const end = [...faults, ...operations].reduce((last, span) => Math.max(last, isRun ? span.from : span.to + 1), steps.length ? steps.at(-1).at : 1);
-for (const span of [...faults, ...operations]) span.to = span.to < 0 ? end : Math.min(span.to, end);
+for (const span of [...faults, ...operations, ...lanes]) span.to = span.to < 0 ? end : Math.min(span.to, end);
 for (const fault of faults) fault.kind = FAULT_KINDS[fault.kind];
 for (const op of operations) op.text = op.result ? `${op.request} → ${op.result}` : op.request;
 
@@ -94,7 +97,7 @@ function buildAxis() {
   knots = [...weights].sort((a, b) => a[0] - b[0]).map(([at, weight]) => [at, (position += weight) - weight / 2]);
   if ($('axis').value === 'time') knots = [[0, 0], [Math.max(end, 1), position]];
   for (const step of steps) step.x = positionOf(step.at);
-  for (const spans of [frames, faults, operations]) spans.forEach(place);
+  for (const spans of [frames, faults, operations, lanes]) spans.forEach(place);
 }
 
 function place(span) {
@@ -134,7 +137,18 @@ const rows = [];
   for (const label of [...lanes.keys()].sort((a, b) => order(a) - order(b))) rows.push(...lanes.get(label));
 }
 
-let roleSpans = [], modeSpans = [];  // of the selected namespace
+let roleSpans = [], modeSpans = [], laneRows = [];  // of the selected namespace
+
+// Watch streams share rows as far as they do not overlap, and so do leases.
+function packLanes(kind) {
+  const packed = [];
+  for (const lane of lanes.filter((one) => one.kind === kind && one.group === $('group').value)) {
+    let row = packed.find((one) => one.lanes.at(-1).to < lane.from);
+    if (!row && packed.length < 16) packed.push(row = {label: packed.length ? '' : kind, lanes: []});
+    (row || packed.at(-1)).lanes.push(lane);
+  }
+  return packed;
+}
 
 function buildSpans() {
   const spansOf = (describe) => (states.get($('group').value) || []).flatMap((history, node) => {
@@ -150,6 +164,7 @@ function buildSpans() {
   roleSpans = spansOf((state) => [`${state.role}, term ${state.term}`, COLOURS[state.role]]);
   modeSpans = spansOf((state) => [modeText(state), COLOURS[state.phase ? 'switching' : state.mode]]);
   [...roleSpans, ...modeSpans].forEach(place);
+  laneRows = [...packLanes('watch'), ...packLanes('lease')];
 }
 
 // ---- Drawing
@@ -314,9 +329,30 @@ function drawOperations(top) {
   });
 }
 
+// A tick under the bar's text marks each event. Ticks that overlap share one tip.
+function drawLane(lane, y) {
+  labelledBar(lane, y, STRIP, COLOURS[lane.kind]);
+  let covered = -Infinity;
+  for (const {step, text} of lane.events) {
+    const x = pixelOf(step.x);
+    const isInSlice = step.flags & SLICE;
+    if (x < LEFT || x > view.width) continue;
+    const tip = `event ${step.event}, ${lane.title}: ${text}`;
+    const isCovered = x < covered + 2;
+    if (isCovered && shapes.at(-1).text.length < 600) shapes.at(-1).text += `; ${tip}`;
+    if (isCovered && !isInSlice) continue;
+    covered = x;
+    pen.fillStyle = isInSlice ? COLOURS[step.flags & VIOLATION ? 'violation' : 'slice'] : '#52606d';
+    pen.fillRect(x - 1, y + STRIP - 2, isInSlice ? 3 : 2, 6);
+    if (!isCovered) shapes.push({text: tip, distance: (px, py) => py >= y && py < y + ROW ? Math.abs(px - x) : Infinity});
+  }
+}
+
 function draw() {
-  const rowsTop = laneTop(nodeCount + 1) - GAP / 2;
+  const lanesTop = laneTop(nodeCount + 1) - GAP / 2;
   const showsClients = $('show-clients').checked;
+  const shownLanes = showsClients ? laneRows : [];
+  const rowsTop = lanesTop + shownLanes.length * ROW;
   const scale = window.devicePixelRatio;
   view.width = canvas.clientWidth;
   view.height = rowsTop + (showsClients ? rows.length * ROW : 0) + 6;
@@ -329,6 +365,7 @@ function draw() {
   drawAxis();
   drawNodes();
   if ($('show-frames').checked) drawFrames();
+  shownLanes.forEach((row, i) => row.lanes.filter(isInView).forEach((lane) => drawLane(lane, lanesTop + i * ROW)));
   if (showsClients) drawOperations(rowsTop);
   if (isRun && data.verdict === 'fail') {
     const x = pixelOf(positionOf(violation ? violation.at : end));
@@ -346,7 +383,7 @@ function draw() {
   pen.fillRect(0, 0, LEFT, view.height);
   pen.font = 'bold 12px system-ui, sans-serif';
   for (let node = 1; node <= nodeCount; ++node) label(`n${node}`, 8, laneMiddle(node), LEFT);
-  if (showsClients) rows.forEach((row, i) => label(row.label, 8, rowsTop + i * ROW + ROW / 2 - 1, LEFT));
+  if (showsClients) [...laneRows, ...rows].forEach((row, i) => label(row.label, 8, lanesTop + i * ROW + ROW / 2 - 1, LEFT));
   canvas.dataset.span = timeOf(view.x1) - timeOf(view.x0);
 }
 
@@ -428,7 +465,9 @@ function showCursor() {
   }
   $('active').replaceChildren();
   const open = operations.filter((op) => op.from <= step.at && step.at <= op.to).map((op) => `${op.client}: ${op.text}`);
-  for (const text of [...activeFaults.map((fault) => fault.text), ...open].slice(0, MAX_LISTED)) element('li', text, $('active'));
+  const openLanes = laneRows.flatMap((row) => row.lanes).filter((lane) => lane.events[0].step.index <= step.index && step.at <= lane.to)
+    .map((lane) => `${lane.title}: ${lane.events.findLast((event) => event.step.index <= step.index).text}`);
+  for (const text of [...activeFaults.map((fault) => fault.text), ...openLanes, ...open].slice(0, MAX_LISTED)) element('li', text, $('active'));
 }
 
 function moveCursor(step) {
