@@ -131,7 +131,7 @@ std::vector<CatalogueModel::Members> CatalogueCheck::MaybeWanted() const {
 void CatalogueCheck::OnReply(const Told& told) {
   const auto what = [&] {
     return absl::StrCat(Render(told.command), " was answered: ", Render(told.reply), ", at index ",
-                        told.serial.value());
+                        told.serial.value(), " of the system group");
   };
   const CatalogueEffect* effect = model_.At(told.serial);
   const bool own = effect != nullptr && effect->reply && effect->command == told.command;

@@ -29,6 +29,7 @@ Subjects SubjectsOf(const Violation& violation) {
   Subjects subjects;
   subjects.has_clock = violation.what.find("cluster time") != std::string::npos;
   const std::vector<std::string> groups = GroupNames::MentionedIn(violation.what);
+  if (violation.what.find(" of the system group") != std::string::npos) subjects.group = "sys";
   if (!groups.empty()) subjects.group = groups[0];
   std::string spaced = Printable(violation.what);
   std::replace_if(
