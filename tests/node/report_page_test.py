@@ -17,6 +17,7 @@ from browser import Browser
 
 PROGRAM = pathlib.Path(sys.argv.pop(1)).resolve()
 MARKUP = '</script><img src=x onerror=alert(1)>&amp;'
+BOUNDS = {'latency': '5ms', 'disk': '5ms', 'leader': '2s', 'operation': '4s', 'round': '25ms', 'calm': '2s'}
 
 
 class ReportPageTest(unittest.TestCase):
@@ -90,6 +91,29 @@ class ReportPageTest(unittest.TestCase):
         self.assertEqual([row for row in listed if 'becomes leader' not in row], [])
         self.enter('group', 'carts')
         self.assertRegex(self.texts('#cursor')[0], '^carts after event')
+
+    def test_watch_streams_and_leases_have_lanes_in_their_namespace(self) -> None:
+        steps = [{'op': 'configure'}, {'op': 'grant', 'lease': 7, 'ttl_ms': 900}, {'op': 'write', 'key': 'k', 'value': MARKUP, 'lease': 7}]
+        operations = [{'do': 'execute', 'txn': {'history': [step]}, 'mode': 'strong'} for step in steps]
+        operations.insert(1, {'do': 'add_watch', 'watch': {'key': 'k'}})
+        operations.insert(0, {'do': 'create_namespace'})
+        (self.directory / 'lease.json').write_text(json.dumps({
+            'format': 1, 'resolved': 1, 'about': 'A watched key expires with its lease.', 'time': {'horizon': '5s'},
+            'cluster': {'nodes': 1, 'namespaces': [{'name': 'carts'}],
+                        'options': {'heartbeat': '50ms', 'election_timeout': ['150ms', '300ms']}},
+            'workload': {'clients': 1},
+            'script': {'seed': '0123456789abcdef', 'bounds': BOUNDS,
+                       'operations': [{'at': f'{1000 + 500 * i}ms', 'client': 0, 'node': 1, 'namespace': 'carts'} | operation
+                                      for i, operation in enumerate(operations)]}}))
+        self.simulate('report lease.json --html page.html')
+        self.open_page('lanes')
+        self.assertEqual(self.browser.evaluate('laneRows.length'), 0)
+        self.enter('group', 'carts')
+        tips = '\n'.join(self.browser.evaluate('draw(), shapes.map((shape) => shape.text)'))
+        for tip in ('lease 7 is granted for 900 ms', 'lease 7: ends', r'c0 at n1: takes changes .* delete "k"',
+                    r'lease 7: entry \d+: .*value="</script><img'):
+            self.assertRegex(tips, tip)
+        self.assertEqual(self.texts('img'), [])
 
     def test_a_history_shows_its_counterexample_as_text(self) -> None:
         text = f'"{MARKUP}"'

@@ -69,6 +69,10 @@ expect 64 'nothing to shrink' shrink small.json --ignore-check I-7; says err 'do
 expect 1 'another check is not looked at' shrink plain.json --deadline 20 --ignore-check I-9 --to small.json
 says out 'replay small.json --ignore-check I-9'; says out 'Run with --ignore-check I-9'
 expect 64 'a check that is none' shrink plain.json --ignore-check I-999
+echo '{"format":1,"name":"shrinkable.outside","about":"x","cluster":{"nodes":5}}' >outside.json
+expect 1 'nodes outside the core' shrink outside.json --deadline 20 -j2 --to outside-small.json
+grep -q 'leaves n4 outside its core, dead$' out || fail 'n4 is needed outside the core'
+says out 'leaves n5 outside its core, dead (not needed)'
 # A name leads nowhere else.
 mkdir -p a/b/c; cd a/b/c || exit 1
 expect 1 'a name with folders' shrink ../../../evil.json --deadline 20

@@ -10,6 +10,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <string>
@@ -50,6 +51,7 @@ RunConfig Resolved(const RunConfig& config) {
     operation.what = Command(Put{"key" + std::to_string(i % 8), "v"});
   }
   resolved.schedule.push_back({AtTime{7'000'000}, CrashAction{NodeId(1)}, 1'000'000});
+  if (config.cluster.nodes == 5) script.cores = {{NodeId(1), NodeId(2), NodeId(3)}};
   resolved.script = std::move(script);
   return resolved;
 }
@@ -66,6 +68,13 @@ RunResult Shrinkable(const Scenario& scenario, const RunConfig& config, const Ru
   if (ending == "crash" && operations < 10) Die();
   if (settings.resolve) result.resolved = config.script ? config : Resolved(config);
   if (operations < 2) return result;
+  if (ending == "outside" && config.script && !config.script->cores.empty()) {
+    // Of five nodes, the failure needs n4 outside the core, but not n5.
+    const std::vector<NodeId>& core = config.script->cores[0];
+    if (config.cluster.nodes != 5 || std::ranges::count(core, NodeId(4)) > 0) return result;
+    if (settings.trace)
+      *settings.trace_to << "4 0.2 n4 stays outside: dead\n4 0.2 n5 stays outside: dead\n";
+  }
   const bool number = ending.find_first_not_of("0123456789") == std::string::npos;
   const std::string checker = number && !ending.empty() ? "I-" + ending : "I-7";
   return Failed(result, config.checks.ignored, checker.c_str(), "there are two operations");

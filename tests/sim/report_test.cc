@@ -5,6 +5,7 @@
 #include <string>
 
 #include "sim/report/history_page.h"
+#include "sim/report/lanes.h"
 #include "sim/report/page.h"
 #include "sim/scenario/text.h"
 #include "sim/shrink/fingerprint.h"
@@ -87,6 +88,68 @@ TEST(FailureReports, OfAnOperationConcernTheOnlyNamespace) {
       "1 1.000000000 n1   sys leader term 1 last 1@1\n"
       "2 1.000000000 n1   g0 leader term 1 last 1@1\n");
   EXPECT_EQ(SliceOf(timeline, {"LIN-1", "p1 [2, 3] get -> ok", 9}, 8).group, "g0");
+}
+
+TEST(FailureReports, OfAnOperationConcernItsNamespaceAmongSeveral) {
+  const Timeline timeline = Parsed(
+      "1 1.000000000 c1 begins p1 [2, -] get \"k\" -> info\n"
+      "1 1.000000000 c1 asks n1 in group 1, attempt 1\n"
+      "2 1.000000000 c1 ends p1 [2, 3] get \"k\" -> ok\n"
+      "9 2.000000000 n1   g0 leader term 1 last 1@1\n");
+  EXPECT_EQ(SliceOf(timeline, {"LIN-3", "p1 [2, 3] get \"k\" -> ok", 9}, 8).group, "g1");
+  EXPECT_EQ(SliceOf(timeline, {"I-50", "entry 3 of the system group", 9}, 8).group, "sys");
+}
+
+TEST(FailureReports, ListTheNodesThatTheHealPhaseLeavesOutside) {
+  const Timeline timeline = Parsed(
+      "1 1.000000000 n4 stays outside: dead\n"
+      "1 1.000000000 n5 stays outside: deaf\n"
+      "1 1.000000000 cut n1>n5 n2>n5\n"
+      "1 1.000000000 the core is healed: n1 n2 n3\n");
+  Conditions conditions = ConditionsInTrace(timeline);
+  conditions.needless_outsiders = {4};
+  EXPECT_EQ(
+      ExplainFailure(timeline, {"LIVE-1", "no leader in time", 2}, conditions).conditions.faults,
+      (std::vector<std::string>{
+          "at 1.000 s: the heal phase leaves n4 outside its core, dead (not needed)",
+          "at 1.000 s: the heal phase leaves n5 outside its core, deaf: links are cut from n1 n2 "
+          "to n5"}));
+}
+
+TEST(FailureReports, ShowEachEntryOfAStepOnceAndWithoutPadding) {
+  const std::string entry =
+      R"(1 1.000000000 n1      with g0 entry 7: put "k\x80\x80\x80\x80\x80" "v......")"
+      "\n";
+  const Timeline timeline = Parsed("1 1.000000000 n1   -> Persist #1 {g0 append 7+1 command/1}\n" +
+                                   entry + "1 1.000000000 n1   -> Apply g0 7+1\n" + entry +
+                                   "1 1.000000000 n1      with g1 entry 3: delete \"other\"\n");
+  const std::string text =
+      RenderFailure(ExplainFailure(timeline, {"I-1", "n1 g0: wrong", 1}, {}), timeline);
+  EXPECT_NE(text.find("applies 7 {entry 7: put \"k…\" \"v…\"}\n"), std::string::npos) << text;
+}
+
+TEST(Lanes, FollowWatchStreamsAndLeasesToTheirEnds) {
+  const Timeline timeline = Parsed(
+      "1 1.000000000 c5 at n2 g0 submits strict watch of \"k\"\n"
+      "1 1.000000000 c5 at n2 g1 submits request_progress\n"
+      "2 2.000000000 lease 7 of g1 is granted for 500 ms\n"
+      "3 3.000000000 c5 at n2 g0 takes ended watch=-1 revision=0 era=0 no_leader\n"
+      "4 4.000000000 n1      with g1 entry 9: txn (history_write [age lease=7 elapsed_ms=500])\n"
+      "5 4.000000000 n2      with g1 entry 9: txn (history_write [age lease=7 elapsed_ms=500])\n"
+      "5 4.000000000 n2      with g0 entry 4: txn (history_write [renew lease=7])\n"
+      "6 5.000000000 lease 7 of g1 ends\n"
+      "7 6.000000000 c5 is disconnected\n"
+      "8 7.000000000 c5 at n3 g0 resumes strict watch of \"k\"\n");
+  std::string text;
+  for (const Lane& lane : LanesOf(timeline)) {
+    text += Cat(lane.title, " ", lane.group, ": ", lane.events.size(), " until ",
+                lane.end_ns == kStillOpen ? "the end" : SecondsText(lane.end_ns), "\n");
+  }
+  EXPECT_EQ(text,
+            "c5 at n2 g0: 2 until 3.000 s\n"
+            "c5 at n2 g1: 2 until 6.000 s\n"
+            "lease 7 g1: 3 until 5.000 s\n"
+            "c5 at n3 g0: 1 until the end\n");
 }
 
 TEST(FailureReports, OfAStuckClusterShowWhereItWokeAndDidNothing) {
