@@ -2,7 +2,7 @@
 """The recipes of tools/ci: what they run is run here, with a simulator that simulates nothing, and what comes out is
 what one machine would have told.
 
-usage: ci_test.py FAKE_QUORATE_SIM
+usage: ci_test.py FAKE_QUORATE_SIM QUORATE_SIM
 """
 import json
 import os
@@ -20,6 +20,7 @@ except ImportError:
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CI = ROOT / 'tools' / 'ci'
 SIM = ''
+REAL_SIM = ''  # for explorations, which need coverage
 
 # Fails in one run of one.json; two.json asks for a mark that one run alone reaches.
 ONE = '{"format":1,"about":"One.","checks":{"determinism":0.2}}'
@@ -153,8 +154,8 @@ class Slurm(Recipe):
         sbatch.chmod(0o755)
         self.log = self.work / 'sbatch'
         return call(CI / 'slurm-array.sh', *words, PATH=f'{sbatch.parent}:{os.environ["PATH"]}', SBATCH_LOG=self.log,
-                    FOLDER=self.results, QUORATE_SIM=SIM,
-                    **{'SHARDS': 2, 'SEEDS': seeds, 'SCENARIOS': self.scenarios, **environment})
+                    FOLDER=self.results,
+                    **{'QUORATE_SIM': SIM, 'SHARDS': 2, 'SEEDS': seeds, 'SCENARIOS': self.scenarios, **environment})
 
     def side(self, name):
         return pathlib.Path(f'{self.log}.{name}').read_text(encoding='utf-8')
@@ -204,6 +205,19 @@ class Slurm(Recipe):
         self.submit(seeds=30, FIRST_SEED=4270)
         self.assertEqual(self.side('verdict'), '0\n')
         self.assertEqual(list(self.results.glob('*-7*')), [])
+
+    def test_the_shards_of_an_exploration_share_a_corpus(self):
+        corpus = self.work / 'the corpus'
+        self.submit('--explore', seeds=4, FIRST_SEED=1, QUORATE_SIM=REAL_SIM, CORPUS=corpus,
+                    SCENARIOS='scenarios/examples/lying_disk.json')
+        self.assertEqual((self.side('codes'), self.side('verdict')), ('0\n0\n', '1\n'))
+        self.assertRegex(self.side('merge'), r'(?m)^explored ')
+        self.assertEqual(sorted(file.name for file in corpus.iterdir()), ['corpus-0.json', 'corpus-1.json'])
+
+    def test_a_nightly_exploration_needs_no_corpus(self):
+        done = self.submit('--nightly', '--explore', seeds=2, QUORATE_SIM=REAL_SIM, SCENARIOS='scenarios/examples/lying_disk.json')
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertRegex(self.side('merge'), r'(?m)^explored ')
 
     def test_a_word_too_many_is_refused(self):
         self.assertEqual(self.submit('nightly', seeds=2).returncode, 64)
@@ -298,4 +312,5 @@ class Scripts(unittest.TestCase):
 if __name__ == '__main__':
     os.environ['SHRINK'] = '0'  # how small a failure becomes depends on the time that there is
     SIM = str(pathlib.Path(sys.argv.pop(1)).resolve())
+    REAL_SIM = str(pathlib.Path(sys.argv.pop(1)).resolve())
     unittest.main()

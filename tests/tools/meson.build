@@ -3,8 +3,8 @@ test('mutants_test', py, args: [files('mutants_test.py'), fake_quorate_sim], sui
 test('dev_test', find_program('dev_test.sh'), suite: 'tools')
 test('gate_test', py, args: files('gate_test.py'), suite: 'tools')
 test('lint_test', py, args: files('lint_test.py'), suite: 'tools', timeout: 120)
-# The recipes of tools/ci, run with the fake simulator.
-test('ci_test', py, args: [files('ci_test.py'), fake_quorate_sim], suite: 'tools')
+# The recipes of tools/ci, run with the fake simulator; explorations need the real one.
+test('ci_test', py, args: [files('ci_test.py'), fake_quorate_sim, quorate_sim], suite: 'tools')
 # The page for users: its commands, and the reference that the program prints.
 test('docs_test', py, args: [files('docs_test.py'), quorate_sim], suite: 'tools', timeout: 120)
 # The outages of record, with and without what they tell of.

@@ -7,8 +7,9 @@
 # usage, in a built checkout (tools/dev build) on a file system that all machines share:
 #   tools/ci/slurm-array.sh             derive the seeds from the commit
 #   tools/ci/slurm-array.sh --nightly   draw random seeds, and add scenarios/nightly
+#   tools/ci/slurm-array.sh --explore   use `explore` instead of `run`, with SEEDS runs; can be combined with --nightly
 # environment, with defaults: SHARDS (8), SEEDS (100000), SCENARIOS (scenarios/smoke), FOLDER (out/slurm),
-#   FIRST_SEED (as above), QUORATE_SIM (build/sim/quorate-sim).
+#   FIRST_SEED (as above), QUORATE_SIM (build/sim/quorate-sim), CORPUS (none; the corpus directory of --explore).
 # It prints the first seed and the ID of the merge job, which exits with the suite's verdict. FOLDER then holds
 # report.json, report.xml (JUnit), report.txt and the failure files (out-*/), with a report.html for each kind.
 set -eu
@@ -26,15 +27,22 @@ case ${1-} in
   merge)
     exec tools/ci/merge.sh "$folder"
     ;;
-  --nightly) drawn=$(tools/ci/seed_of_commit.sh --fresh) usual='scenarios/smoke scenarios/nightly' ;;
-  '') drawn=$(tools/ci/seed_of_commit.sh) usual=scenarios/smoke ;;
-  *)
-    echo 'usage: tools/ci/slurm-array.sh [--nightly]' >&2
-    exit 64
-    ;;
 esac
 
-FIRST_SEED=${FIRST_SEED:-$drawn}
+fresh='' usual=scenarios/smoke
+for option in "$@"; do
+  case $option in
+    --nightly) fresh=--fresh usual='scenarios/smoke scenarios/nightly' ;;
+    --explore) export EXPLORE=1 ;;
+    '') ;;
+    *)
+      echo 'usage: tools/ci/slurm-array.sh [--nightly] [--explore]' >&2
+      exit 64
+      ;;
+  esac
+done
+
+FIRST_SEED=${FIRST_SEED:-$(tools/ci/seed_of_commit.sh ${fresh:+"$fresh"})}
 SHARDS=${SHARDS:-8}
 SEEDS=${SEEDS:-100000}
 SCENARIOS=${SCENARIOS:-$usual}
