@@ -25,6 +25,8 @@ packages_try='redis-tools:command:redis-cli'
 packages_peers='etcd-server:command:etcd redis-server:command:redis-server libgrpc++-dev:library:grpc++'
 packages_etcd='etcd-server:command:etcd etcd-client:command:etcdctl'
 packages_patroni='patroni:command:patroni python3-etcd:python:etcd postgresql:command:pg_ctlcluster'
+packages_slurm='munge:command:munged slurmctld:command:slurmctld slurmd:command:slurmd slurm-client:command:sbatch
+  iproute2:command:ip'
 packages_libraries='prometheus-redis-exporter:command:prometheus-redis-exporter python3-limits:python:limits
   python3-django-redis:python:django_redis python3-flask-limiter:python:flask_limiter python3-flask-caching:python:flask_caching
   python3-flask-session:python:flask_session python3-dogpile.cache:python:dogpile.cache php-cli:command:php
@@ -95,6 +97,19 @@ need_packages() {
     printf 'tools/dev: apt-get could not install%s\n' "$missing" >&2
     exit 69
   }
+}
+
+# need_slurm — installs Slurm and MUNGE. Debian enables their services for the next boot, so the new ones are disabled.
+need_slurm() {
+  PATH=$PATH:/usr/sbin
+  new_services=
+  for service in munge slurmctld slurmd; do
+    [ -e "/etc/init.d/$service" ] || new_services="$new_services $service"
+  done
+  need_packages slurm
+  for service in $new_services; do
+    [ ! -e "/etc/init.d/$service" ] || update-rc.d "$service" disable
+  done
 }
 
 # need_promtool — puts promtool on PATH. Debian 12 has it only in the package of the Prometheus server, whose installation

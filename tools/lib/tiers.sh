@@ -12,6 +12,7 @@ libraries    lock, rate-limit, cache and session libraries for Redis, the Redis 
 etcd         500 random sequences of calls give the same results as on etcd
 kubernetes   kube-apiserver through leader kills; a move from etcd and 50,000 objects; StatefulSet updates (needs micromamba or Kubernetes)
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
+slurm        the Slurm recipe runs a sharded exploration on a private Slurm cluster (needs root)
 upgrade      a rolling upgrade from each release, built from git, under load
 sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan; longer static analysis
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
@@ -216,6 +217,13 @@ part_patroni() {
   need_packages build test clients patroni
   step 'build: node' build_default node/quorate-node
   step 'Patroni' tests/node/isolated.sh tests/node/patroni_test.py build/node/quorate-node
+}
+
+part_slurm() {
+  need_packages build test
+  need_slurm
+  step 'build: simulator' build_default sim/quorate-sim
+  step 'Slurm: a sharded exploration' tests/tools/slurm_test.py build/sim/quorate-sim
 }
 
 part_upgrade() {
