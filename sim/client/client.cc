@@ -630,7 +630,7 @@ void Client::FinishManagement(const ClientOperation& operation, const service::R
   }
   const auto* const reply = std::get_if<CatalogueReply>(&result.body);
   if (reply == nullptr) return;
-  if (!shared_.promise_broken) {
+  if (shared_.config.checks.invariants && !shared_.promise_broken) {
     const auto& change =
         std::get<service::ChangeCatalogue>(std::get<service::Request>(operation.item.what));
     shared_.catalogue.OnReply({.command = EncodeCatalogueCommand(change.command),

@@ -33,6 +33,10 @@ class VerdictsTest(unittest.TestCase):
         self.simulate(f'run s.json --seeds {seeds} --first-seed 1 --json report.json', code)
         return json.loads((self.directory / 'report.json').read_text())
 
+    def test_namespaces_can_be_created_without_the_invariants(self):
+        self.write(cluster={'namespaces': [{'name': 'carts'}, {'name': 'users'}]}, checks={'invariants': 'none'})
+        self.assertEqual(self.report()['verdicts'], {'pass': 3})
+
     def test_a_warning_names_the_cause_and_fails_only_if_strict(self):
         crashes = {'crash': {'mtbf': '1s'}}
         for cause, keys in {

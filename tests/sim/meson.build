@@ -181,5 +181,6 @@ test(
 test('cli_verdicts_test', py, args: [files('cli_verdicts_test.py'), quorate_sim], suite: ['unit', 'slow'], timeout: 120)
 
 test('cli_explore_test', py, args: [files('cli_explore_test.py'), quorate_sim], suite: ['unit', 'slow'], timeout: 180)
+
 # What traces give to reports.
 test('cli_trace_test', py, args: [files('cli_trace_test.py'), quorate_sim], suite: 'unit')
