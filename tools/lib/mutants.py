@@ -72,7 +72,7 @@ def parse_arguments(argv):
     parser.add_argument('--fresh', action='store_true', help='ignore cached verdicts')
     parser.add_argument('--shrink', type=int, default=SHRINK_S, metavar='S',
                         help=f'seconds to shrink each first failure (default: {SHRINK_S}; 0 disables shrinking)')
-    parser.add_argument('--markdown', metavar='FILE', help='write the results, waived bugs and cached ablations as a page')
+    parser.add_argument('--markdown', metavar='FILE', help='write the results, waived bugs and cached ablations as the last part of a page')
     parser.add_argument('--ablate', choices=mutant_ablations.KINDS,
                         help='report which mutants are missed without each check or fault')
     arguments = parser.parse_args(argv)
@@ -160,7 +160,9 @@ class Bench:
         if self.arguments.markdown:
             losses = [] if self.arguments.kill else [self.known_losses(kind, rows) for kind in mutant_ablations.KINDS]
             page = mutant_page.page_of(rows, losses, mutant_patches.waiting(), self.arguments)
-            mutant_builds.write_atomically(pathlib.Path(self.arguments.markdown), page.encode())
+            file = pathlib.Path(self.arguments.markdown)
+            before, heading, _ = (file.read_text(encoding='utf-8') if file.is_file() else '').partition(mutant_page.HEADING)
+            mutant_builds.write_atomically(file, (before + page if heading else page).encode())
 
     def losses(self, kind, named):
         """What is lost with each check or fault left out, of those (name, mutant) that are found at all."""
