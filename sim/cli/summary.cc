@@ -126,7 +126,9 @@ Summary::Summary(const std::vector<Scenario>& scenarios, Origin origin, std::uin
     if (error) file.path = scenario.file;
     file.hash = scenario.hash;
     file.required_marks = scenario.required_marks;
-    file.mark_shares = scenario.mark_shares;
+    // The shares describe the scenario with all its faults.
+    if (std::ranges::count(totals_.origin.options, "--without") == 0)
+      file.mark_shares = scenario.mark_shares;
     file.client_bounds = scenario.client_bounds;
     file.marks_after_runs = static_cast<std::uint64_t>(scenario.marks_after_runs);
   }

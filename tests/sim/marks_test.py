@@ -15,6 +15,7 @@ REACHED = re.compile(r'\bSOMETIMES\s*\((?:[^;"]|"(?=[^"]*"\s*,))*?,\s*"([^"]+)"\
 CALLED = re.compile(r'\b(?:SOMETIMES|ReachMark)\s*\(|\bMark\s*\(\s*shared_?\s*,')
 # Where the three are declared, not called.
 DECLARATIONS = {'engine/base/check.h', 'engine/base/check.cc', 'sim/world/shared.h'}
+BEYOND_THE_STANDARD_SUITE = {'fork.beyond_repair', 'fork.branch_adopted', 'mode.ended_with_other_rows'}
 
 
 def marks_of(root):
@@ -43,6 +44,10 @@ def main():
     wrong += [f'{where}: reaches "{mark}", which is not in the table'
               for mark, where in reached.items() if mark not in table]
     wrong += [f'"{mark}" stands in the table and is reached nowhere' for mark in table if mark not in reached]
+    required = {mark for file in (root / 'scenarios/smoke').glob('*.json')
+                for mark in json.loads(file.read_text(encoding='utf-8')).get('marks', {}).get('min_share', {})}
+    wrong += [f'"{mark}" is in the marks.min_share of no standard scenario'
+              for mark in table if mark not in required | BEYOND_THE_STANDARD_SUITE]
     if table != sorted(table):
         wrong.append('the table is not in order')
     print('\n'.join(wrong) if wrong else f'ok: {len(table)} marks')

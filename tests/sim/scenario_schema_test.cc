@@ -84,6 +84,13 @@ bool FitsWord(const json& schema, const std::string& word, const json& bound, co
     });
   }
   if (word == "properties") return FitsProperties(schema, value);
+  if (word == "propertyNames") {
+    return !value.is_object() ||
+           std::ranges::all_of(value.get<json::object_t>(), [&](const auto& member) {
+             return Fits(bound, member.first) &&
+                    Fits(schema.at("additionalProperties"), member.second);
+           });
+  }
   if (word == "anyOf") return CountFits(bound, value) > 0;
   if (word == "oneOf") return CountFits(bound, value) == 1;
   const std::set<std::string> harmless{"$schema",     "$defs",   "title",
