@@ -43,7 +43,7 @@ std::string SummaryOf(const Likelihood& likelihood) {
   std::string text;
   if (start.percent >= kLikelyPercent) {
     text = Cat("The failure is likely from the start: ", start.percent,
-               "% of the runs with these settings and operations have it.");
+               "% of the earliest branches have it.");
   }
   if (likelihood.turning_point == 0) return text;
   const LikelihoodPoint& point = likelihood.points[likelihood.turning_point];

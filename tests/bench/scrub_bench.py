@@ -77,7 +77,8 @@ def main():
                     for rate_mb, values in rates.items()])
     fast_loss = 1 - statistics.median(fast / base for fast, base in zip(rates[fast_mb], rates[0]))
     scale = statistics.median(scrubbed[given.rate_mb]) / statistics.median(scrubbed[fast_mb])
-    clusters.table([f'throughput lost at {fast_mb} MiB/s', f'scaled to {given.rate_mb} MiB/s'], [[f'{fast_loss:.1%}', f'{fast_loss * scale:.1%}']])
+    clusters.table([f'throughput lost at {fast_mb} MiB/s', f'scaled to {given.rate_mb} MiB/s'],
+                   [[f'{fast_loss:.1%}', f'{fast_loss * scale:.1%}']])
     clusters.table(['log syncs per write and node', 'device flushes per write and node'], [[f'{syncs:.3f}', f'{flushes:.3f}']])
 
 

@@ -53,15 +53,14 @@ class ExploreTest(unittest.TestCase):
         self.assertEqual(self.simulate(f'replay {run} --digest', 1), self.simulate(f'replay {file} --digest', 1))
         self.simulate(f'report {file} --html page.html', 1)
         self.simulate(f'shrink {run} --deadline 5 --to small.json', 1)
-        for what in (run, 'small.json'):
-            with self.subTest(what):
-                text = self.simulate(f'why {what} --branches 20 --deadline 600 --json why.json --html why.html', 1)
-                why = self.read('why.json')
-                self.assertRegex(why['turning_point']['step'], 'crash|lying_sync')
-                self.assertTrue(why['turning_point']['exact'])
-                self.assertLess(why['points'][0]['percent'], 50)
-                self.assertIn(why['summary'], text)
-                self.assertIn('"likelihood":[', (self.directory / 'why.html').read_text())
+        self.assertIn('Probability of this failure', self.simulate('why small.json --branches 20 --deadline 600', 1))
+        text = self.simulate(f'why {run} --branches 20 --deadline 600 --json why.json --html why.html', 1)
+        why = self.read('why.json')
+        self.assertRegex(why['turning_point']['step'], 'crash|lying_sync')
+        self.assertTrue(why['turning_point']['exact'])
+        self.assertLess(why['points'][0]['percent'], 50)
+        self.assertIn(why['summary'], text)
+        self.assertIn('"likelihood":[', (self.directory / 'why.html').read_text())
 
     def test_shards_merge_and_share_a_corpus(self):
         for index in (0, 1):

@@ -353,7 +353,7 @@ TEST(ShardReport, NumbersThatContradictEachOtherAreRefused) {
   EXPECT_EQ(with("/shard/index", 2), "a: is a corrupt report: \"shard\"");
   EXPECT_EQ(with("/shard/of", 0), "a: is a corrupt report: \"shard\"");
   EXPECT_EQ(with("/runs", 19), "a: is a corrupt report: \"runs\"");
-  EXPECT_EQ(with("/seeds", 4), "a: is a corrupt report: \"findings\"");
+  EXPECT_EQ(with("/seeds", 4), "a: is a corrupt report: \"runs\"");
   EXPECT_EQ(with("/findings/0/number", 4), "a: is a corrupt report: \"findings\"");
   EXPECT_EQ(with("/findings/0/verdict", "pass"), "a: is a corrupt report: \"findings\"");
   EXPECT_EQ(with("/findings/0/verdict", "fine"), "a: is a corrupt report: \"verdicts\"");

@@ -25,6 +25,7 @@ import mutant_patches
 import mutant_runs
 
 METHODS = ['run', 'explore']
+NO_RUN_LIMIT_S = 86_400  # on a busy machine, a limit in real time would count as a failure
 
 
 class Detection(TypedDict):
@@ -49,7 +50,7 @@ def search(program: Path, method: str, first_seed: int, budget_s: int) -> Detect
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory) / 'report.json'
         command = [str(program), method, *mutant_runs.SUITES, '--seeds', '1000000', '--first-seed', str(first_seed), '-j1',
-                   '--fail-fast', '--shrink', '0', '--run-limit', str(mutant_runs.RUN_LIMIT_S), '--json', str(file)]
+                   '--fail-fast', '--shrink', '0', '--run-limit', str(NO_RUN_LIMIT_S), '--json', str(file)]
         cpu_s = 0.0
         with subprocess.Popen(command, cwd=mutant_patches.ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
             while process.poll() is None and cpu_s < budget_s:
@@ -139,7 +140,7 @@ def main() -> int:
     summary = [row for label, those in by_set.items() for row in summary_rows(label, those, options.methods)]
     print(*mutant_page.table(['bugs', 'method', 'found', 'median CPU time', 'total CPU time'], summary), '',
           *mutant_page.table(['bug', 'set', *(f'`{method}`' for method in options.methods)], rows), sep='\n')
-    return 0 if all(results) else mutant_runs.SIMULATOR_BUG
+    return 0 if all(results) else int(mutant_runs.SIMULATOR_BUG)
 
 
 if __name__ == '__main__':
