@@ -521,7 +521,11 @@ void Client::OnResult(const service::Result& result, NodeId node) {
   if (outcome.kind == OutcomeKind::kNotApplied) return OnRefused(result, node);
   if (result.is_done()) {
     Judge(Judgement::kAnswered);
-    return Finish(OutcomeClass::kOk, &result, node);
+    // After a disk has lost synced data, a session may return the result of another request.
+    const bool is_foreign = shared_.promise_broken && operation.call &&
+                            !FitsCall(shared_.recorder.at(*operation.data()->recorded).call,
+                                      std::get<TxnResult>(result.body));
+    return Finish(is_foreign ? OutcomeClass::kInfo : OutcomeClass::kOk, &result, node);
   }
   const bool is_gone =
       outcome.refusal == Refusal::kNoSuchNamespace && shared_.catalogue.IsGone(group);

@@ -133,6 +133,19 @@ Call RecordedCallOf(const Call& call, const std::string& txn) {
   return call;
 }
 
+bool FitsCall(const Call& call, const TxnResult& result) {
+  if (result.status > ReplyStatus::kConditionFailed || HasTransactions(call)) return true;
+  const std::size_t count = result.results.size();
+  const Command* const command = std::get_if<Command>(&call);
+  if (command == nullptr) return count >= 1;
+  if (const std::optional<Batch> batch = AsBatch(*command)) {
+    if (result.status == ReplyStatus::kOk) return count >= 1 || !HasPuts(*batch);
+    const auto skipped = std::ranges::find(result.results, OpStatus::kSkipped, &OpResult::status);
+    return static_cast<std::size_t>(skipped - result.results.begin()) <= batch->conditions.size();
+  }
+  return count >= (std::holds_alternative<Increment>(*command) ? 3U : 1U);
+}
+
 KvReply ReplyOf(const Call& call, const TxnResult& result) {
   KvReply reply{
       .status = result.status, .revision = result.revision, .rows = {}, .continuation = {}};

@@ -24,4 +24,7 @@ KvReply ReplyOf(const Call& call, const TxnResult& result);
 // The counter of such operations that have succeeded; its ending is the key in `workload.ops`.
 const char* CounterOf(const Call& call);
 
+// Whether `result` has the parts that `ReplyOf` reads.
+bool FitsCall(const Call& call, const TxnResult& result);
+
 }  // namespace quorate::sim

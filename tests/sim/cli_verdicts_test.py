@@ -37,6 +37,11 @@ class VerdictsTest(unittest.TestCase):
         self.write(cluster={'namespaces': [{'name': 'carts'}, {'name': 'users'}]}, checks={'invariants': 'none'})
         self.assertEqual(self.report()['verdicts'], {'pass': 3})
 
+    def test_a_client_survives_the_result_of_another_request_after_data_loss(self):
+        scenario = pathlib.Path(__file__).resolve().parents[2] / 'scenarios/nightly/over_budget.json'
+        (self.directory / 's.json').write_bytes(scenario.read_bytes())
+        self.assertRegex(self.simulate('replay s.json --seed 932195286'), 'verdict +pass')
+
     def test_a_warning_names_the_cause_and_fails_only_if_strict(self):
         crashes = {'crash': {'mtbf': '1s'}}
         for cause, keys in {
