@@ -170,6 +170,13 @@ class BackupTest(unittest.TestCase):
         self.assertIn('already holds 4 keys', self.quorate('restore', FIXTURE, '--at', target.place(1), code=1)['error'])
         self.assert_holds_the_fixture(target)
 
+    def test_a_restore_waits_for_a_node_that_is_slow_to_greet(self):
+        target = self.cluster()
+        target.processes[1].send_signal(signal.SIGSTOP)
+        self.start(threading.Timer(3, target.processes[1].send_signal, [signal.SIGCONT]))
+        self.quorate('restore', FIXTURE, '--at', target.place(1))
+        self.assert_holds_the_fixture(target)
+
     def test_one_namespace_and_a_key_that_expires_in_the_file(self):
         cluster = self.cluster()
         self.fill_as_the_fixture(cluster)

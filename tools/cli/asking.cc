@@ -84,7 +84,10 @@ Asking TakeAsking(Args& args) {
 }
 
 Connection Reach(const Asking& asking) {
-  absl::StatusOr<Connection> connection = Connection::Open(asking.nodes, kConnectMs, asking.as);
+  return Reached(Connection::Open(asking.nodes, kConnectMs, asking.as), asking);
+}
+
+Connection Reached(absl::StatusOr<Connection> connection, const Asking& asking) {
   if (absl::IsUnavailable(connection.status()) || absl::IsDeadlineExceeded(connection.status()))
     throw Failure(kNoAnswer, std::string(connection.status().message()) + asking.hint);
   Need(connection.status());

@@ -21,6 +21,8 @@ Asking TakeAsking(Args& args);
 
 // In the namespace that was named.
 Connection Reach(const Asking& asking);
+// The same, given the result of `Connection::Open`.
+Connection Reached(absl::StatusOr<Connection> connection, const Asking& asking);
 // The reply, which is no error.
 RespReply Ask(Connection& connection, const std::vector<std::string>& command);
 

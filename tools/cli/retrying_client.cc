@@ -44,7 +44,9 @@ std::uint64_t NumberOf(const RespReply& reply, std::string_view name) {
 
 RetryingClient::RetryingClient(Asking asking) : asking_(std::move(asking)) {
   asking_.space.clear();
-  connection_ = Reach(asking_);
+  absl::StatusOr<Connection> opened = Connection::Open(asking_.nodes, kConnectMs, asking_.as);
+  if (!absl::IsDeadlineExceeded(opened.status()))
+    connection_ = Reached(std::move(opened), asking_);
 }
 
 absl::StatusOr<RespReply> RetryingClient::Send(const Command& command) {

@@ -21,7 +21,7 @@ class RetryingClient {
   using Command = std::vector<std::string_view>;
   using Check = std::function<bool(const RespReply&)>;
 
-  // Connects, without retries.
+  // Connects. Fails at once if no node listens; one that is only slow is tried again.
   explicit RetryingClient(Asking asking);
 
   // The reply may be an error that is not temporary. One that is no error is retried too, until it passes `is_final`.
