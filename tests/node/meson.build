@@ -132,8 +132,10 @@ grpc_tests = {
   'secret_rotation_test': [quorate_node],
   'sentinel_test': [quorate, quorate_node],
 }
+# Much data and few kinds of requests: only the full tier runs these under the sanitizers.
+bulk_tests = ['etcd_size_test', 'grpc_watch_parts_test', 'restore_test']
 foreach name, programs : grpc_tests
-  test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), programs], kwargs: with_asan)
+  test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), programs], kwargs: name in bulk_tests ? real_nodes : with_asan)
 endforeach
 test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes)
 

@@ -8,7 +8,7 @@ gate_dir=$root/build-gate # not in build/, which is deleted when its options cha
 skipped=77                # the exit code of a step that cannot run on this machine
 
 # step NAME COMMAND... — counts as one check, unless the command writes `PASSED FAILED SKIPPED` to $step_dir/cases,
-# followed by lines that name the skipped cases.
+# followed by lines that name the skipped cases. $niceness lowers its priority.
 step() {
   step_name=$1
   shift
@@ -19,6 +19,7 @@ step() {
   (
     set -e
     cd "$root"
+    [ -z "${niceness-}" ] || sh -c 'renice -n "$1" -p "$PPID"' sh "$niceness" >/dev/null
     "$@"
   )
   code=$?
@@ -59,7 +60,7 @@ run_suites() {
   log=$(printf 'testlog %s' "$step_name" | tr -cs 'a-zA-Z0-9' -)
   rm -f "$folder/meson-logs/$log-with_report.sh.json"
   code=0
-  REPORTS=$step_dir nice -n "${niceness:-0}" meson test -C "$folder" --no-rebuild --print-errorlogs --no-stdsplit --logbase "$log" \
+  REPORTS=$step_dir meson test -C "$folder" --no-rebuild --print-errorlogs --no-stdsplit --logbase "$log" \
     --wrapper "$root/tools/lib/with_report.sh" "$@" || code=$?
   python3 tools/lib/count_cases.py "$folder/meson-logs/$log-with_report.sh.json" "$step_dir" >"$step_dir/cases"
   return "$code"

@@ -103,16 +103,21 @@ simulate() {
   build/sim/quorate-sim run "scenarios/$1" --seeds "$2" --first-seed "${3:-$(commit_seed)}" -j "$(nproc)"
 }
 
-# Real nodes have deadlines, so the other tests run beside them at a lower priority. Some of those wait too,
-# hence the extra process.
+# Some of these tests wait, hence the extra process.
 other_tests() {
-  niceness=5 step 'tests: all but real nodes' \
+  step 'tests: all but real nodes' \
     run_suites build --no-suite node --no-suite package --no-suite operations --no-suite libraries --no-suite long \
     --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
 }
 
 real_node_tests() {
-  step 'tests: real nodes (beside the other tests)' run_suites build --suite node --num-processes $((2 * $(nproc)))
+  step 'tests: real nodes' run_suites build --suite node --num-processes $(($(nproc) + 1))
+}
+
+# Real nodes have deadlines, but mostly wait. Only a build runs beside them: it has no deadline, and it stays in one session,
+# whereas Meson gives each test its own. Linux shares the processors among sessions first, and `nice` counts only within one.
+background_asan_build() {
+  niceness=19 step 'build: clang++ -O1, ASan, UBSan (beside them)' build_asan_for_gate
 }
 
 # with_sanitizers COMMAND... — the tests discard the output of nodes and expect some to die, so reports go to files, and
@@ -153,14 +158,14 @@ part_gate() {
   step 'scripts' check_scripts
   step 'build: g++ -O1' build_default
   step 'lint' python3 tools/lib/lint.py
-  side_by_side other_tests real_node_tests
+  other_tests
+  side_by_side real_node_tests background_asan_build
   step 'simulation: smoke, seeds of this commit' simulate smoke 1500
   step 'simulation: nightly, seeds of this commit' simulate nightly 200
   step 'simulation: every regression' simulate regress 250 1
   step 'simulation: outages, seeds of this commit' simulate outages 400
   step 'mutants: patches apply, schedules run once' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim --seeds 1
   step 'mutants: a sample is killed' python3 tools/lib/mutants.py --sample 1 --fresh
-  step 'build: clang++ -O1, ASan, UBSan' build_asan_for_gate
   step 'ASan, UBSan: protocols, scripts and fuzzing' test_sanitized build-asan --suite asan --num-processes $(($(nproc) + 1))
   step 'ASan, UBSan: 200 simulations' simulate_sanitized 200
 }
