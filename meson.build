@@ -90,7 +90,7 @@ microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
 nghttp2_dep = dependency('libnghttp2', include_type: 'system')
 protobuf_dep = dependency('protobuf', include_type: 'system')
 lua_dep = dependency('lua5.1', include_type: 'system')
-lua_headers_dep = lua_dep.partial_dependency(compile_args: true, includes: true)  # node/script links the library
+lua_headers_dep = lua_dep.partial_dependency(compile_args: true, includes: true)  # net/script links the library
 # About a tenth less processor time a write than with the allocator of glibc. Sanitizers bring their own.
 malloc_dep = get_option('b_sanitize') == 'none' ? dependency('jemalloc', required: false) : []
 

@@ -135,32 +135,6 @@ Fd::~Fd() {
   if (fd_ >= 0) close(fd_);
 }
 
-absl::StatusOr<Endpoint> ParseEndpoint(std::string_view text) {
-  const std::size_t colon = text.rfind(':');
-  const auto wrong = [text](std::string_view why) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("\"", std::string(text), "\" is not a valid HOST:PORT", std::string(why)));
-  };
-  if (colon == std::string_view::npos || colon == 0) return wrong("");
-  std::string_view host = text.substr(0, colon);
-  const std::string_view port = text.substr(colon + 1);
-  if (host.front() == '[' && host.back() == ']') {
-    host = host.substr(1, host.size() - 2);
-  } else if (host.find(':') != std::string_view::npos) {
-    return wrong("; put an IPv6 address in brackets, as in [::1]:7001");
-  }
-  Endpoint endpoint{std::string(host), 0};
-  const auto parsed = std::from_chars(port.data(), port.data() + port.size(), endpoint.port);
-  if (host.empty() || parsed.ec != std::errc() || parsed.ptr != port.data() + port.size())
-    return wrong("");
-  return endpoint;
-}
-
-std::string Render(const Endpoint& endpoint) {
-  const bool is_v6 = endpoint.host.find(':') != std::string::npos;
-  return absl::StrCat(is_v6 ? "[" : "", endpoint.host, is_v6 ? "]:" : ":", endpoint.port);
-}
-
 bool IsLoopback(const Endpoint& endpoint) {
   const absl::StatusOr<Addresses> found = Ask(endpoint, 0);
   if (!found.ok()) return false;
@@ -219,6 +193,8 @@ std::string LocalAddressOf(const Fd& connection) {
 }
 
 void HangUp(int connection) { shutdown(connection, SHUT_RDWR); }
+
+void EndSending(const Fd& connection) { shutdown(connection.get(), SHUT_WR); }
 
 int RoundTripUs(const Fd& connection) {
   tcp_info info = {};

@@ -17,6 +17,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "net/endpoint.h"
 #include "net/tls.h"
 
 namespace quorate {
@@ -41,14 +42,6 @@ class Fd {
   int fd_ = -1;
 };
 
-struct Endpoint {
-  std::string host;  // a name or a number; without brackets
-  std::uint16_t port = 0;
-  friend bool operator==(const Endpoint&, const Endpoint&) = default;
-};
-// "127.0.0.1:7001", "[::1]:7001", "db1.example:7001".
-absl::StatusOr<Endpoint> ParseEndpoint(std::string_view text);
-std::string Render(const Endpoint& endpoint);
 // Whether only this machine can reach it. A name that cannot be looked up is not.
 bool IsLoopback(const Endpoint& endpoint);
 
@@ -66,6 +59,8 @@ std::string PeerOf(const Fd& connection);
 std::string LocalAddressOf(const Fd& connection);
 // The connection is over, for whoever has its descriptor, too: reading says so.
 void HangUp(int connection);
+// The other side reads what was sent, and then the end of the stream. It can still send.
+void EndSending(const Fd& connection);
 
 // How long a byte takes there and back, as the kernel has measured it; 0: it has not.
 int RoundTripUs(const Fd& connection);

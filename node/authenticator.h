@@ -28,13 +28,6 @@
 
 namespace quorate {
 
-struct Login {
-  enum class State : std::uint8_t { kPending, kAccepted, kWrong, kThrottled };
-  State state = State::kPending;
-  std::shared_ptr<const User> user = nullptr;  // if accepted; as of the users file when it began
-  std::vector<std::function<void()>> on_done = {};  // of a pending one; called by `Turn`
-};
-
 class Authenticator {
  public:
   // `wake_fd`: the event loop's eventfd. It and the references must outlive the object.

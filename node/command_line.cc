@@ -9,12 +9,12 @@
 #include <utility>
 #include <vector>
 
+#include "net/resp/table.h"
 #include "net/secret_text.h"
 #include "node/descriptors.h"
 #include "node/journal.h"
 #include "node/node.h"
 #include "node/offline.h"
-#include "node/resp/table.h"
 #include "node/shutdown_timer.h"
 #include "node/trust.h"
 #include "node/users.h"

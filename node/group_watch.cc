@@ -3,31 +3,9 @@
 #include <algorithm>
 
 #include "engine/raft/quorum.h"
+#include "net/api/readiness.h"
 
 namespace quorate {
-namespace {
-
-// A follower that needs a snapshot or has no disk space acknowledges no entry.
-bool HasPathToCommit(const Replica& replica, const Raft& raft) {
-  if (!raft.leads()) {
-    if (raft.leader() == NodeId() || !replica.IsLinkedWith(raft.leader())) return false;
-    if (!raft.incoming() || raft.needs_state()) return true;
-    return IsQuorum(raft.configuration(),
-                    [&](NodeId voter) { return replica.IsLinkedWith(voter); });
-  }
-  return IsQuorum(raft.configuration(), [&](NodeId voter) {
-    const Progress* const peer = raft.progress(voter);
-    return voter == raft.self() || (peer != nullptr && replica.IsLinkedWith(voter) &&
-                                    peer->state != ProgressState::kSnapshot && !peer->paused_until);
-  });
-}
-
-}  // namespace
-
-bool HasWorkingQuorum(const Replica& replica, const Raft& raft, MonoTime now) {
-  return HasPathToCommit(replica, raft) &&
-         replica.VotersInReach(raft, now) >= MajorityOf(raft.configuration().incoming.size());
-}
 
 bool GroupWatch::AcceptsWrites(const Replica& replica, const Raft& raft) const {
   const Phase phase = raft.mode().phase;

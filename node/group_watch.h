@@ -11,9 +11,6 @@
 
 namespace quorate {
 
-// Whether this node leads and a quorum can take its entries, or it is connected to the leader and hears a majority.
-bool HasWorkingQuorum(const Replica& replica, const Raft& raft, MonoTime now);
-
 class GroupWatch {
  public:
   explicit GroupWatch(Duration stall_after) : stall_after_(stall_after) {}

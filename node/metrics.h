@@ -11,7 +11,7 @@
 #include "absl/container/btree_map.h"
 #include "engine/host.h"
 #include "engine/service/service.h"
-#include "node/api/call.h"
+#include "net/api/call.h"
 #include "node/histogram.h"
 
 namespace quorate {

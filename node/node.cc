@@ -129,14 +129,13 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
             trust_.alternate_token_secret) {
   context_.backups = &backups_;
   context_.metrics = [this] { return Metrics(); };
-  context_.scrubber = &scrubber_;
+  context_.process = &process_;
   if (!stores_.log_damage.ok()) scrubber_.NoteLogDamage(stores_.log_damage);
   context_.disk_usage = &disk_.usage();
   service_.Attach(host_);
   is_restored_ = HasRestoredGroup(host_.replica());
   clients_.SetTls(trust_.clients);
   grpc_.SetTls(trust_.clients);
-  context_.authenticator = &authenticator_;
   clients_.caches().send = [this](NodeId to, std::string bytes) {
     return SendNotice(to, std::move(bytes));
   };

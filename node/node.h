@@ -11,9 +11,9 @@
 
 #include "absl/status/statusor.h"
 #include "engine/host.h"
+#include "net/resp/backup_views.h"
 #include "node/authenticator.h"
 #include "node/background_worker.h"
-#include "node/backup_views.h"
 #include "node/client_memory.h"
 #include "node/disk_watch.h"
 #include "node/flush_trigger.h"
@@ -26,6 +26,7 @@
 #include "node/monitor/monitor.h"
 #include "node/peers.h"
 #include "node/poller.h"
+#include "node/real_process.h"
 #include "node/resp/server.h"
 #include "node/round_runner.h"
 #include "node/scrubber.h"
@@ -109,6 +110,7 @@ class Node {
   Host host_;
   BackupViews backups_{host_.map()};
   RoundRunner round_runner_{poller_.wake_fd()};
+  RealProcess process_{users_, authenticator_, scrubber_};
   NodeContext context_;
   ClientMemory client_memory_{journal_, settings_.client_memory_mb};
   RespServer clients_;

@@ -2,13 +2,6 @@
 
 namespace quorate {
 
-std::string NameOfGroup(const Replica& replica, GroupId group) {
-  if (group == kSystemGroup) return "(catalogue)";
-  const auto& known = replica.catalogue().namespaces();
-  const auto at = known.find(group);
-  return at == known.end() ? std::to_string(group.value()) : at->second.name;
-}
-
 void HealthLog::Look(const Replica& replica, const Raft& raft) {
   const ReplicaHealth health = HealthOf(replica, raft);
   const auto known = unhealthy_.find(raft.group());

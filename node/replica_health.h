@@ -6,12 +6,10 @@
 #include <string_view>
 
 #include "engine/health/health_monitor.h"
+#include "net/api/readiness.h"
 #include "node/journal.h"
 
 namespace quorate {
-
-// The namespace's name; its ID if the catalogue does not have it.
-std::string NameOfGroup(const Replica& replica, GroupId group);
 
 // Logs each change of a replica's health once.
 class HealthLog {

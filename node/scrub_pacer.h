@@ -9,17 +9,10 @@
 #include <string>
 
 #include "engine/base/time.h"
+#include "net/api/call.h"
 #include "storage/kv.h"
 
 namespace quorate {
-
-// Of the steps since a pass was requested, until it has ended.
-struct ScrubReport {
-  bool is_running = false;
-  std::uint64_t bytes = 0;
-  std::uint64_t errors = 0;
-  std::string first_error;
-};
 
 class ScrubPacer {
  public:

@@ -10,6 +10,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "net/resp/port.h"
 #include "node/environment.h"
 #include "node/files.h"
 #include "node/reply_json.h"
@@ -641,14 +642,6 @@ Configuration MembersOf(const Settings& settings) {
 Endpoint PeerListenOf(const Settings& settings) {
   if (settings.peer_listen.empty()) return settings.members.at(settings.node);
   return ParseEndpoint(settings.peer_listen).value();
-}
-
-Endpoint SentinelAddressOf(const Settings& settings, NodeId member, const Endpoint& peer) {
-  const auto given = settings.sentinel_addresses.find(member);
-  if (given != settings.sentinel_addresses.end()) return given->second;
-  const auto client = settings.client_addresses.find(member);
-  return {client == settings.client_addresses.end() ? peer.host : client->second.host,
-          ParseEndpoint(settings.sentinel_listen).value().port};
 }
 
 absl::StatusOr<Settings> ReadSettings(std::span<const std::string_view> arguments,

@@ -46,13 +46,6 @@ absl::StatusOr<User> ReadUser(const std::string& name, const Json& json) {
 
 }  // namespace
 
-Grant User::In(std::string_view space) const {
-  const auto own = may.find(space);
-  const auto all = may.find("*");
-  return std::max(own == may.end() ? Grant::kNothing : own->second,
-                  all == may.end() ? Grant::kNothing : all->second);
-}
-
 absl::StatusOr<Users> Users::Load(const std::string& path) {
   const absl::StatusOr<std::string> text = ReadFile(path);
   return text.ok() ? Parse(WithoutBom(*text), path) : text.status();

@@ -14,20 +14,10 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "net/api/user.h"
 #include "node/password_hash.h"
 
 namespace quorate {
-
-enum class Grant : std::uint8_t { kNothing, kRead, kWrite, kAdmin };  // each has those before it
-
-struct User {
-  std::string name;
-  std::string password;  // as in the file
-  std::map<std::string, Grant, std::less<>> may;
-
-  Grant In(std::string_view space) const;
-  Grant InCluster() const { return In("*"); }
-};
 
 // The work of one login. A failure verifies one hash of each cost that occurs in the users file, so its time shows neither
 // whether the user exists nor which kind of hash the user has.
@@ -42,17 +32,15 @@ struct PasswordCheck {
   bool MatchesFastHash(std::string_view password) const;
 };
 
-class Users {
+class Users final : public UserDirectory {
  public:
   static absl::StatusOr<Users> Load(const std::string& path);
   static absl::StatusOr<Users> Parse(std::string_view json, const std::string& path);
-  // nullptr: no such user.
-  std::shared_ptr<const User> Find(std::string_view name) const;
+  std::shared_ptr<const User> Find(std::string_view name) const override;
   PasswordCheck Prepare(std::string_view name) const;
-  // nullptr: no such user, or another password. Blocks; the event loop uses authenticator.h.
-  std::shared_ptr<const User> Check(std::string_view name, std::string_view password) const;
-  // The one that was checked by another edition of the file, as he is in this one; nullptr if he is gone, or has another password.
-  std::shared_ptr<const User> Again(const User& user) const;
+  std::shared_ptr<const User> Check(std::string_view name,
+                                    std::string_view password) const override;
+  std::shared_ptr<const User> Again(const User& user) const override;
 
  private:
   std::map<std::string, std::shared_ptr<const User>, std::less<>> users_;

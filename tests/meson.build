@@ -19,7 +19,7 @@ test_main_dep = declare_dependency(
 )
 storage_libs = [engine_lib, storage_lib]
 sim_libs = [storage_libs, net_lib, cases_lib, checker_lib, checker_page_lib, sim_lib]
-node_libs = [storage_libs, net_lib, node_lib]
+node_libs = [storage_libs, net_lib, commands_lib, node_lib]
 
 subdir('layers')
 subdir('engine')

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/api/call.h"
+#include "net/api/call.h"
 #include "node/authenticator.h"
 
 namespace quorate::rpc {

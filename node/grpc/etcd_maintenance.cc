@@ -3,10 +3,10 @@
 #include <memory>
 #include <utility>
 
+#include "net/api/errors.h"
+#include "net/api/management.h"
 #include "net/backup_records.h"
-#include "node/api/errors.h"
-#include "node/api/management.h"
-#include "node/backup_views.h"
+#include "net/resp/backup_views.h"
 #include "node/grpc/etcd_requests.h"
 
 namespace quorate::rpc {

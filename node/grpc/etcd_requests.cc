@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "node/api/errors.h"
+#include "net/api/errors.h"
 
 namespace quorate::rpc::etcd {
 namespace {

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "node/api/errors.h"
+#include "net/api/errors.h"
+#include "net/api/readiness.h"
 #include "node/grpc/etcd_errors.h"
-#include "node/readiness.h"
 
 namespace quorate::rpc {
 namespace {

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "node/api/call.h"
+#include "net/api/call.h"
 
 namespace quorate::rpc {
 

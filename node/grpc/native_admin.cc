@@ -4,10 +4,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "node/api/management.h"
+#include "net/api/management.h"
+#include "net/api/readiness.h"
 #include "node/grpc/native_values.h"
 #include "node/grpc/requests.h"
-#include "node/readiness.h"
+#include "node/settings.h"
 
 namespace quorate::rpc {
 namespace {

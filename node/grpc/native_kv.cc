@@ -5,9 +5,9 @@
 
 #include "engine/kv/prefix.h"
 #include "engine/service/consistency.h"
-#include "node/api/data.h"
-#include "node/api/errors.h"
-#include "node/api/request_id.h"
+#include "net/api/data.h"
+#include "net/api/errors.h"
+#include "net/api/request_id.h"
 #include "node/grpc/native_values.h"
 #include "node/grpc/requests.h"
 

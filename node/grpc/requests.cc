@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "node/api/management.h"
+#include "net/api/management.h"
 
 namespace quorate::rpc {
 namespace {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "node/api/errors.h"
+#include "net/api/errors.h"
 #include "node/clocks.h"
 #include "node/grpc/etcd_errors.h"
 #include "node/grpc/requests.h"

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "engine/service/service.h"
-#include "node/api/call.h"
+#include "net/api/call.h"
 #include "node/client_memory.h"
 #include "node/poller.h"
 

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
+#include "net/api/readiness.h"
 #include "node/grpc/rpc.h"
-#include "node/readiness.h"
 
 namespace quorate::rpc {
 namespace {

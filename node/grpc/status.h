@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "node/api/error.h"
+#include "net/api/error.h"
 
 namespace quorate::rpc {
 

@@ -10,13 +10,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "node/api/errors.h"
+#include "net/api/errors.h"
+#include "net/api/readiness.h"
 #include "node/authenticator.h"
 #include "node/descriptors.h"
 #include "node/http/json_call.h"
 #include "node/http/routes.h"
 #include "node/http/status_page.h"
-#include "node/readiness.h"
 #include "node/reply_json.h"
 
 namespace quorate {

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "node/api/call.h"
+#include "net/api/call.h"
 #include "node/client_memory.h"
 #include "node/http/admin_tls.h"
 #include "node/poller.h"

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "net/api/call.h"
 #include "net/resp_reply.h"
-#include "node/api/call.h"
 
 namespace quorate {
 

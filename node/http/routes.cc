@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "node/api/text_commands.h"
+#include "net/api/text_commands.h"
 
 namespace quorate {
 namespace {

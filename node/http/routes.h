@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "node/api/call.h"
+#include "net/api/call.h"
 
 namespace quorate {
 

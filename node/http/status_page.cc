@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
+#include "net/api/readiness.h"
 #include "node/group_watch.h"
-#include "node/readiness.h"
 #include "node/replica_health.h"
 
 namespace quorate {

@@ -5,7 +5,7 @@
 #pragma once
 #include <string>
 
-#include "node/api/call.h"
+#include "net/api/call.h"
 
 namespace quorate {
 

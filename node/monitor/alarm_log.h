@@ -7,7 +7,7 @@
 #include <set>
 #include <string_view>
 
-#include "node/api/call.h"
+#include "net/api/call.h"
 #include "node/journal.h"
 
 namespace quorate {

@@ -3,8 +3,8 @@
 #include <array>
 #include <utility>
 
+#include "net/api/readiness.h"
 #include "node/monitor/resources.h"
-#include "node/readiness.h"
 
 namespace quorate {
 namespace {

@@ -1,6 +1,6 @@
 // node/monitor/monitor_metrics.h — the metrics of resources, the event loop, snapshot transfers and readiness.
 #pragma once
-#include "node/api/call.h"
+#include "net/api/call.h"
 #include "node/metrics_page.h"
 #include "node/monitor/monitor.h"
 

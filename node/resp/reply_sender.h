@@ -8,8 +8,8 @@
 #include <string>
 
 #include "engine/base/time.h"
+#include "net/resp/byte_queue.h"
 #include "net/tcp.h"
-#include "node/resp/byte_queue.h"
 
 namespace quorate {
 

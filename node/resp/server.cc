@@ -1,7 +1,5 @@
 #include "node/resp/server.h"
 
-#include <sys/socket.h>
-
 #include <algorithm>
 #include <string>
 
@@ -26,6 +24,23 @@ constexpr Duration kStallPollPerClient = Microseconds(50);
 constexpr Duration kDeadlockTimeout = Seconds(5);
 
 }  // namespace
+
+absl::StatusOr<std::vector<RespListener>> ListenForResp(const Settings& settings) {
+  std::vector<RespPort> ports = {RespPort()};
+  if (!settings.sentinel_listen.empty()) ports.push_back({RespPort::Kind::kSentinel});
+  for (std::uint32_t id = 0; HasPort(settings, GroupId(id)); ++id)
+    ports.push_back({RespPort::Kind::kNamespace, GroupId(id)});
+  std::vector<RespListener> listeners;
+  for (const RespPort port : ports) {
+    absl::StatusOr<std::vector<Fd>> fds =
+        ListenOnAll(port.kind == RespPort::Kind::kClient
+                        ? settings.client_listen
+                        : AddressOfPort(ParseEndpoint(settings.sentinel_listen).value(), port));
+    if (!fds.ok()) return fds.status();
+    for (Fd& fd : *fds) listeners.push_back({std::move(fd), port});
+  }
+  return listeners;
+}
 
 class RespServer::Acceptor final : public Waiter {
  public:
@@ -163,7 +178,7 @@ class RespServer::Connection final : public Waiter, public ClientMemory::Holder 
   // Closing while the client is sending would reset the connection and discard its replies, so it gets time to close first.
   bool Linger() {
     if (std::exchange(is_lingering_, true)) return true;
-    shutdown(stream_.fd().get(), SHUT_WR);
+    EndSending(stream_.fd());
     server_.lingering_.push_back({server_.now_.mono + kLingers, session_.id()});
     wants_ = {.to_read = true};
     server_.poller_.Change(stream_.fd().get(), *this, wants_);

@@ -16,13 +16,22 @@
 #include <vector>
 
 #include "absl/container/btree_set.h"
+#include "net/resp/sentinel_monitor.h"
+#include "net/resp/session.h"
+#include "net/tcp.h"
 #include "node/client_memory.h"
 #include "node/metrics.h"
 #include "node/poller.h"
-#include "node/resp/sentinel_monitor.h"
-#include "node/resp/session.h"
 
 namespace quorate {
+
+struct RespListener {
+  Fd fd;
+  RespPort port;
+};
+
+// The client port, and with `sentinel_listen` all others: another program must not get a port that nodes may announce.
+absl::StatusOr<std::vector<RespListener>> ListenForResp(const Settings& settings);
 
 class RespServer final {
  public:

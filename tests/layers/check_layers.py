@@ -72,6 +72,9 @@ SIM_PART_OF = {stem: part for part, stems in SIM_PARTS.items() for stem in stems
 # storage/segment_files.h is the port of its simulated files; it does not link the real ones.
 REAL_LEAVES = ['storage/rocks_*', 'storage/threaded_log*', 'net/tcp*']
 
+# They use the script thread, or a clock or thread that the simulator turns off (NodeContext::step_clock).
+TIMED_COMMANDS = ['net/script/budget.*', 'net/script/watchdog.cc', 'net/resp/expiry_counter.*', 'net/resp/scan_cursors.h']
+
 HASH_ORDER = ['unordered_map', 'unordered_set', 'absl/container/*hash*', 'absl/container/internal/*hash*',
               'absl/hash/*']
 CLOCKS = ['chrono', 'ctime', 'time.h', 'sys/time.h', 'sys/timerfd.h', 'absl/time/*']
@@ -92,6 +95,7 @@ BANNED = [
     ('engine/*', ['cstdio', 'stdio.h', 'cstdlib', 'stdlib.h'], ['engine/base/check.cc'], 'the engine prints nothing'),
     ('engine/*', HASH_ORDER, [], 'hash order differs from run to run'),
     ('engine/*.h', OLD_COMMANDS, OLD_COMMANDS, "release 0.1.0's commands are in no interface of the engine"),
+    ('net/*/*', OLD_COMMANDS, [], 'a data request is a transaction'),
     ('node/*', OLD_COMMANDS, [], 'a data request is a transaction'),
     ('tools/*', OLD_COMMANDS, [], 'a data request is a transaction'),
     ('sim/*', HASH_ORDER, [], 'hash order differs from run to run'),
@@ -102,7 +106,8 @@ BANNED = [
     ('storage/*', THREADS, ['storage/threaded_log*', 'storage/rocks_*', 'storage/buffered_kv*', 'storage/write_layer*'],
      'only what is used beside the disk knows of threads'),
     ('net/*', JSON, [], 'frames are bytes'),
-    ('net/*', CLOCKS + RANDOM + THREADS + FILES, ['net/tcp*'], 'codec and link are pure'),
+    ('net/*', CLOCKS + RANDOM + THREADS + FILES, ['net/tcp*', *TIMED_COMMANDS], 'codec, link and commands are pure'),
+    ('net/*', REAL_LEAVES, ['net/tcp*', 'net/api/cluster.cc'], 'commands run without sockets; one of them parses IP addresses'),
     ('*', ROCKSDB, ['storage/rocks_*.cc', 'tests/contract/faulty_env.cc', 'tests/contract/rocks_damage_test.cc'],
      'RocksDB is known to storage/rocks_*.cc only, and to the files that its tests give it'),
     ('*', SOCKETS, ['net/tcp.cc', 'node/*', 'tests/*'], 'sockets are known to net/tcp.cc only'),

@@ -64,7 +64,7 @@ class Layers(unittest.TestCase):
 
     def test_the_commands_of_the_first_release_stay_inside_the_engine(self):
         include = '#include "engine/kv/v1/command.h"\n'
-        for path in ['node/a.cc', 'node/resp/a.h', 'tools/cli/a.cc', 'engine/kv/a.h', 'engine/service/a.h', 'engine/host.h']:
+        for path in ['node/a.cc', 'net/resp/a.h', 'tools/cli/a.cc', 'engine/kv/a.h', 'engine/service/a.h', 'engine/host.h']:
             self.refuses(path, include)
         for path in ['engine/kv/v1/a.h', 'engine/kv/a.cc', 'engine/service/a.cc', 'sim/history/a.h', 'tests/node/a.cc']:
             self.accepts(path, include)

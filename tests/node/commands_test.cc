@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <tuple>
 
-#include "node/resp/glob.h"
-#include "node/resp/table.h"
+#include "net/resp/glob.h"
+#include "net/resp/table.h"
 #include "tests/node/test_client.h"
 
 namespace quorate::commands_test {

@@ -5,7 +5,7 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
-#include "node/resp/table.h"
+#include "net/resp/table.h"
 #include "tests/node/test_client.h"
 
 namespace quorate::info_test {

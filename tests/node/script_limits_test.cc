@@ -4,8 +4,8 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
-#include "node/script/interpreter.h"
-#include "node/script/string_table.h"
+#include "net/script/interpreter.h"
+#include "net/script/string_table.h"
 
 namespace quorate::script_limits_test {
 namespace {

@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "net/resp/session.h"
 #include "net/resp_reply.h"
-#include "node/resp/session.h"
 #include "storage/mem_kv.h"
 #include "tests/cluster/lone_node.h"
 

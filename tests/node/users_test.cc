@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "node/resp/table.h"
+#include "net/resp/table.h"
 #include "tests/node/test_client.h"
 
 namespace quorate::users_test {

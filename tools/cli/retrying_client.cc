@@ -45,8 +45,7 @@ std::uint64_t NumberOf(const RespReply& reply, std::string_view name) {
 RetryingClient::RetryingClient(Asking asking) : asking_(std::move(asking)) {
   asking_.space.clear();
   absl::StatusOr<Connection> opened = Connection::Open(asking_.nodes, kConnectMs, asking_.as);
-  if (!absl::IsDeadlineExceeded(opened.status()))
-    connection_ = Reached(std::move(opened), asking_);
+  if (!absl::IsDeadlineExceeded(opened.status())) connection_ = Reached(std::move(opened), asking_);
 }
 
 absl::StatusOr<RespReply> RetryingClient::Send(const Command& command) {

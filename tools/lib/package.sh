@@ -15,7 +15,7 @@ make_package() {
   install -s "$packaged_simulator" "$stage/usr/bin/quorate-sim"
   install -D -m 644 "$from/node.json" "$stage/etc/quorate/node.json"
   install -m 755 "$from/postinst" "$from/prerm" "$from/postrm" "$stage/DEBIAN/"
-  # Lua and its modules are linked statically (node/script/meson.build).
+  # Lua and its modules are linked statically (net/script/meson.build).
   built_using=''
   for linked in liblua5.1-0-dev lua-cjson-dev lua-bitop-dev; do
     install -D -m 644 "/usr/share/doc/$linked/copyright" "$stage/usr/share/doc/quorate/licenses/${linked%-dev}"

@@ -1,0 +1,46 @@
+#include "net/api/call.h"
+
+#include <algorithm>
+
+#include "absl/strings/ascii.h"
+
+namespace quorate {
+
+std::vector<Alarm> NodeContext::alarms() const {
+  const auto of_engine = host.health().Alarms(replica(), now);
+  std::vector<Alarm> all(of_engine.begin(), of_engine.end());
+  all.push_back({"insecure_listen", settings.is_open_to_anybody});
+  return all;
+}
+
+std::optional<Error> WhyForbidden(const NodeContext& node, const User* user, Access access,
+                                  std::string_view name_space) {
+  if (node.users == nullptr || access == Access::kStranger) return std::nullopt;
+  if (user == nullptr) return Error(ErrorCode::kNoAuth, "Authentication required.");
+  const Grant grant = user->In(name_space);
+  const bool is_allowed =
+      access == Access::kOpen ||
+      (access == Access::kRead && (name_space == kWholeCluster || grant >= Grant::kRead)) ||
+      (access == Access::kWrite && grant >= Grant::kWrite) ||
+      (access == Access::kAdmin && grant >= Grant::kAdmin);
+  if (is_allowed) return std::nullopt;
+  return Error(ErrorCode::kNoPerm,
+               "this user lacks the permission for this command in this namespace; see users_file");
+}
+
+std::shared_ptr<Login> BeginLogin(const NodeContext& node, std::string_view name,
+                                  std::string_view password, std::string_view address) {
+  if (node.process != nullptr) return node.process->BeginLogin(name, password, address);
+  const std::shared_ptr<const User> user = node.users->Check(name, password);
+  return std::make_shared<Login>(
+      Login{user ? Login::State::kAccepted : Login::State::kWrong, user});
+}
+
+bool Is(std::string_view word, std::string_view name) {
+  return std::equal(word.begin(), word.end(), name.begin(), name.end(),
+                    [](unsigned char a, unsigned char b) {
+                      return absl::ascii_tolower(a) == absl::ascii_tolower(b);
+                    });
+}
+
+}  // namespace quorate

@@ -1,0 +1,58 @@
+#include "absl/strings/str_cat.h"
+#include "net/api/management.h"
+
+namespace quorate::api {
+namespace {
+
+Error HistoryModeError(const NodeContext& node, GroupId group) {
+  return Error(ErrorCode::kWrongMode,
+               absl::StrCat("ns=", NameOfSpace(node, group),
+                            ": not applied: a history needs a strong namespace, and this one is "
+                            "eventual; switch it with NS.MODE first"));
+}
+
+Expected<service::Result> FinishHistoryWrite(const NodeContext& node,
+                                             const service::Result& result) {
+  const Refusal refusal = result.outcome.refusal;
+  if (refusal == Refusal::kWrongMode || refusal == Refusal::kWrongEpoch)
+    return HistoryModeError(node, result.group);
+  if (const std::optional<Error> error = ResultError(node, result)) return *error;
+  const auto& txn = std::get<TxnResult>(result.body);
+  history::Result answer;
+  if (txn.results.size() != 1 || !history::Decode(txn.results[0].value.value_or(""), answer))
+    answer.status = history::Status::kMalformed;
+  if (answer.status == history::Status::kOk || answer.status == history::Status::kLeaseExists)
+    return result;
+  return GenericError(
+      absl::StrCat("ns=", NameOfSpace(node, result.group),
+                   ": the history refused the request: ", history::NameOf(answer.status)));
+}
+
+}  // namespace
+
+Operation<const StateMachine*> ReadReplica(GroupId group) {
+  return {
+      service::Execute{.txn = {GetOp{"history", false}}, .scope = service::Scope{group}},
+      [](const NodeContext& node, const service::Result& result) -> Expected<const StateMachine*> {
+        if (const std::optional<Error> error = ResultError(node, result)) return *error;
+        if (const StateMachine* const machine = node.host.machine(result.group)) return machine;
+        return RefusalError(node, result.group, Refusal::kNoReplica);
+      }};
+}
+
+Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
+                                                    std::span<const history::Step> request) {
+  if (node.replica().cluster_version() < kClusterVersion3)
+    return VersionError(node.replica(), kClusterVersion3, "a history");
+  return Operation<service::Result>{service::Execute{.txn = {HistoryOpOf(request)},
+                                                     .scope = service::Scope{group, Mode::kStrong}},
+                                    FinishHistoryWrite};
+}
+
+Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId group,
+                                                const history::Configure& retention) {
+  const history::Step step = retention;
+  return WriteToHistory(node, group, {&step, 1});
+}
+
+}  // namespace quorate::api

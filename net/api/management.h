@@ -1,0 +1,103 @@
+// net/api/management.h — the operations that manage namespaces and the cluster, for every protocol.
+//
+// Model: arguments and results are typed. What this node can answer by itself is returned at once. Anything else is an
+//   `Operation`: the adapter submits its request to the service, and passes the result to `finish`. The adapter has checked
+//   the user's permission.
+#pragma once
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/health/health_monitor.h"
+#include "engine/history/request.h"
+#include "net/api/errors.h"
+
+namespace quorate::api {
+
+template <class T>
+Expected<T> BodyOf(const NodeContext& node, const service::Result& result) {
+  if (const std::optional<Error> error = ResultError(node, result)) return *error;
+  return std::get<T>(result.body);
+}
+
+template <class T>
+struct Operation {
+  service::Request request;
+  std::function<Expected<T>(const NodeContext&, const service::Result&)> finish;
+};
+
+// ---- namespaces.cc
+struct Namespace {
+  GroupId id;
+  std::string name;
+  Mode mode = Mode::kStrong;
+};
+// In this node's catalogue. Every protocol resolves a name here. Errors: NONAMESPACE, LOADING.
+Expected<GroupId> FindNamespace(const NodeContext& node, std::string_view name);
+// The adapter then submits service::AwaitCatalogue once, and looks again.
+inline bool IsUnknown(const Expected<GroupId>& found) {
+  return !found.ok() && found.error().code == ErrorCode::kNoNamespace;
+}
+// Requires: this node's catalogue has it.
+Namespace NamespaceOf(const NodeContext& node, GroupId group);
+std::vector<Namespace> ListNamespaces(const NodeContext& node);
+Operation<Inspection> Inspect(GroupId group);
+Operation<SwitchReply> SwitchMode(GroupId group, Mode mode, std::optional<std::uint32_t> epoch);
+Operation<QuotaReply> SetQuota(GroupId group, Quota quota);
+// This node's replica, unless it is being repaired.
+Expected<const StateMachine*> FindReplica(const NodeContext& node, GroupId group);
+
+// ---- history.cc
+// This node's replica, once it is up to date.
+Operation<const StateMachine*> ReadReplica(GroupId group);
+// A lease that exists already is no error. Fails at once only below cluster version 3.
+Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
+                                                    std::span<const history::Step> request);
+Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId group,
+                                                const history::Configure& retention);
+
+// ---- cluster.cc
+enum class MemberState : std::uint8_t { kMember, kJoining, kLeaving };
+struct Membership {
+  struct Member {
+    NodeId id;
+    std::string peer_address;  // "?" if it is not known
+    MemberState state = MemberState::kMember;
+  };
+  std::vector<Member> members;
+  std::vector<GroupId> behind;  // the groups that have not finished the last change
+};
+Expected<Membership> ListMembers(const NodeContext& node);
+
+// A new member's peer address, in the form that the catalogue stores. Names are not looked up.
+// InvalidArgument: no member could ever connect to it.
+absl::StatusOr<std::string> ParsePeerAddress(std::string_view text);
+
+// Creates or drops a namespace, whose ID is the result, or changes the members. Creating succeeds if the namespace exists
+// in this mode, and fails with EXISTS if it exists in the other.
+Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command);
+
+// The command that sets the calendar from this node's wall clock, if a majority's clocks agree with it.
+struct ClockReset {
+  SetCalendar calendar;
+  std::int64_t correction_ms = 0;
+};
+Expected<ClockReset> PlanClockReset(const NodeContext& node);
+// Starts a transfer. Without a target, it is to this node, or away from it if it is the leader.
+std::optional<Error> TransferLeader(NodeContext& node, GroupId group, NodeId target);
+
+struct GroupStatus {
+  std::string name;
+  NodeId leader;
+  Term term;
+  Index commit;
+  Index applied;
+  ReplicaHealth health = ReplicaHealth::kOk;
+};
+std::vector<GroupStatus> ListGroups(const NodeContext& node);
+std::vector<const char*> ListActiveAlarms(const NodeContext& node);
+
+}  // namespace quorate::api

@@ -1,0 +1,331 @@
+#include "net/api/text_commands.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "absl/strings/str_cat.h"
+#include "engine/kv/txn_evaluator.h"
+#include "net/api/readiness.h"
+
+namespace quorate::text {
+namespace {
+
+constexpr const char* kInvalidMode = "invalid mode: expected strong or eventual";
+constexpr const char* kSwitchSyntax =
+    "syntax error: NS.MODE name strong|eventual [CHECK] [EPOCH n]";
+constexpr const char* kQuotaSyntax =
+    "syntax error: NS.QUOTA name [rows bytes], where 0 means unlimited";
+constexpr const char* kHistorySyntax =
+    "syntax error: NS.HISTORY name [ON [REVISIONS n] [BYTES n]], where 0 means unlimited";
+constexpr std::size_t kMaxExamples = 10;  // of namespaces that lag
+
+// 0: it is not a node ID.
+NodeId NodeOf(std::string_view word) {
+  std::uint32_t number = 0;
+  const auto parsed = std::from_chars(word.data(), word.data() + word.size(), number);
+  const bool good = parsed.ec == std::errc() && parsed.ptr == word.data() + word.size();
+  return good ? NodeId(number) : NodeId();
+}
+
+// This node's replica. nullptr: as for `FindNamespace`.
+const StateMachine* FindMachine(Call& call, std::string_view name) {
+  const std::optional<GroupId> group = FindNamespace(call, name);
+  return group ? ValueOrFail(call, api::FindReplica(call.node(), *group)).value_or(nullptr)
+               : nullptr;
+}
+
+void WriteNamespaceId(GroupId group, ValueWriter& out) { out.Integer(group.value()); }
+
+void WriteBlockers(const std::vector<SwitchBlocker>& blockers, ValueWriter& out) {
+  out.Array(blockers.size());
+  for (const SwitchBlocker& blocker : blockers) {
+    out.Map(2);
+    WriteField("why", NameOf(blocker.why), out);
+    WriteField("member", blocker.member.value(), out);
+  }
+}
+
+void WriteFigures(const EraFigures& figures, ValueWriter& out) {
+  out.Map(3);
+  WriteField("convergence_lag_ms", figures.convergence_lag.ns / 1'000'000, out);
+  WriteField("keeps_waste", figures.keeps_waste.value(), out);
+  out.Bulk("members");
+  out.Array(figures.members.size());
+  for (const MemberLag& lag : figures.members) {
+    out.Map(4);
+    WriteField("member", lag.member.value(), out);
+    WriteField("reachable", lag.reachable, out);
+    WriteField("lacks_entries", lag.entries, out);
+    WriteField("lag_ms", lag.time.ns / 1'000'000, out);
+  }
+}
+
+void WriteInspection(const NodeContext& node, GroupId group, const Inspection& seen,
+                     ValueWriter& out) {
+  const SwitchOutlook& outlook = seen.outlook;
+  const bool is_restoring = node.replica().catalogue().restores().contains(group);
+  out.Map(11U + (seen.figures ? 1U : 0U) + (is_restoring ? 1U : 0U));
+  WriteField("name", NameOfSpace(node, group), out);
+  WriteField("id", group.value(), out);
+  WriteField("mode", NameOf(outlook.now.mode), out);
+  WriteField("epoch", outlook.now.epoch, out);
+  WriteField("phase", NameOf(outlook.now.phase), out);
+  WriteField("leader", seen.leader.value(), out);
+  WriteField("last_given_up", NameOf(outlook.now.given_up), out);
+  out.Bulk("blockers");
+  WriteBlockers(outlook.blockers, out);
+  WriteField("gives_up_in_ms", outlook.gives_up_in ? outlook.gives_up_in->ns / 1'000'000 : -1, out);
+  WriteField("pause_round_trips", outlook.round_trips, out);
+  WriteField("pause_entries_to_fetch", outlook.to_fetch, out);
+  if (is_restoring) WriteField("restoring", 1, out);
+  if (!seen.figures) return;
+  out.Bulk("replicas");
+  WriteFigures(*seen.figures, out);
+}
+
+void WriteQuota(const StateMachine& machine, ValueWriter& out) {
+  out.Map(4);
+  WriteField("rows", machine.size().rows, out);
+  WriteField("bytes", machine.size().bytes, out);
+  WriteField("most_rows", machine.quota().quota.rows, out);
+  WriteField("most_bytes", machine.quota().quota.bytes, out);
+}
+
+void WriteHistory(const StateMachine* machine, ValueWriter& out) {
+  // It is also stored during an eventual era, where it records nothing.
+  const std::optional<history::State>& stored = machine->stored().meta.history;
+  const history::State state = stored.value_or(history::State{.max_revisions = 0, .max_bytes = 0});
+  out.Map(7);
+  WriteField("enabled", stored.has_value(), out);
+  WriteField("revision", machine->revision().value(), out);
+  WriteField("compacted_revision", std::max<std::int64_t>(state.floor, 0), out);
+  WriteField("bytes", state.bytes, out);
+  WriteField("leases", state.leases, out);
+  WriteField("max_revisions", state.max_revisions, out);
+  WriteField("max_bytes", state.max_bytes, out);
+}
+
+const char* MemberStateName(api::MemberState state) {
+  if (state == api::MemberState::kMember) return "member";
+  return state == api::MemberState::kJoining ? "comes" : "goes";
+}
+
+}  // namespace
+
+// ---- namespaces ----------------------------------------------------------------------------------------
+
+std::optional<Mode> ParseMode(std::string_view word) {
+  if (Is(word, "STRONG")) return Mode::kStrong;
+  if (Is(word, "EVENTUAL")) return Mode::kEventual;
+  return std::nullopt;
+}
+
+std::optional<GroupId> FindNamespace(Call& call, std::string_view name) {
+  Expected<GroupId> group = api::FindNamespace(call.node(), name);
+  if (api::IsUnknown(group) && call.AwaitCatalogue()) return std::nullopt;
+  return ValueOrFail(call, std::move(group));
+}
+
+void Create(Call& call, Arguments arguments) {
+  const std::optional<Mode> parsed = ParseMode(arguments[1]);
+  if (!parsed) return call.Fail(GenericError(kInvalidMode));
+  Run(call, api::ChangeCatalogue(CreateNamespace{std::string(arguments[0]), *parsed}),
+      WriteNamespaceId);
+}
+
+void Drop(Call& call, Arguments arguments) {
+  if (const std::optional<GroupId> group = FindNamespace(call, arguments[0]))
+    Run(call, api::ChangeCatalogue(DropNamespace{*group}), WriteNamespaceId);
+}
+
+void ListNamespaces(Call& call, Arguments /*arguments*/) {
+  const std::vector<api::Namespace> all = api::ListNamespaces(call.node());
+  ValueWriter& out = call.reply();
+  out.Array(all.size());
+  for (const api::Namespace& one : all) {
+    out.Map(3);
+    WriteField("id", one.id.value(), out);
+    WriteField("name", one.name, out);
+    WriteField("mode", NameOf(one.mode), out);
+  }
+}
+
+void Inspect(Call& call, Arguments arguments) {
+  if (const std::optional<GroupId> group = FindNamespace(call, arguments[0]))
+    Run(call, api::Inspect(*group),
+        std::bind_front(WriteInspection, std::cref(call.node()), *group));
+}
+
+void SwitchMode(Call& call, Arguments arguments) {
+  bool only_check = false;
+  std::optional<std::string_view> given_epoch;
+  for (std::size_t i = 2; i < arguments.size(); ++i) {
+    if (Is(arguments[i], "CHECK")) {
+      only_check = true;
+    } else if (Is(arguments[i], "EPOCH") && i + 1 < arguments.size()) {
+      given_epoch = arguments[++i];
+    } else {
+      return call.Fail(GenericError(kSwitchSyntax));
+    }
+  }
+  const std::optional<Mode> mode = ParseMode(arguments[1]);
+  if (!mode) return call.Fail(GenericError(kInvalidMode));
+  std::optional<std::uint32_t> epoch;
+  if (given_epoch) {
+    const std::optional<std::int64_t> number = ParseInteger(*given_epoch);
+    if (!number) return call.Fail(GenericError(kSwitchSyntax));
+    if (!std::in_range<std::uint32_t>(*number))
+      return call.Fail(
+          GenericError("EPOCH is out of range: expected a number from 0 to 4294967295"));
+    epoch = static_cast<std::uint32_t>(*number);
+  }
+  if (only_check) return Inspect(call, arguments);
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group) return;
+  Run(call, api::SwitchMode(*group, *mode, epoch),
+      [&call, id = *group](const SwitchReply& reply, ValueWriter& out) {
+        if (reply.status != SwitchStatus::kOtherEpoch)
+          return out.Simple(reply.status == SwitchStatus::kSwitched ? "OK" : "STARTED");
+        const std::string text =
+            absl::StrCat("ns=", NameOfSpace(call.node(), id), " epoch=", reply.now.epoch,
+                         " mode=", NameOf(reply.now.mode));
+        call.WriteError({ErrorCode::kWrongEpoch, text}, out);
+      });
+}
+
+void ShowOrSetQuota(Call& call, Arguments arguments) {
+  if (arguments.size() != 1 && arguments.size() != 3) return call.Fail(GenericError(kQuotaSyntax));
+  const StateMachine* const machine = FindMachine(call, arguments[0]);
+  if (machine == nullptr) return;
+  if (arguments.size() == 1) return WriteQuota(*machine, call.reply());
+  const std::int64_t max_rows = ParseInteger(arguments[1]).value_or(-1);
+  const std::int64_t max_bytes = ParseInteger(arguments[2]).value_or(-1);
+  if (max_rows < 0 || max_bytes < 0) return call.Fail(GenericError(kQuotaSyntax));
+  const Quota quota{static_cast<std::uint64_t>(max_rows), static_cast<std::uint64_t>(max_bytes)};
+  Run(call, api::SetQuota(machine->space().group, quota),
+      [&call](const QuotaReply& reply, ValueWriter& out) {
+        if (reply.set) return out.Simple("OK");
+        call.WriteError(
+            {ErrorCode::kTryAgain,
+             "CONTENTION: not applied: the quota was changed concurrently; check it and retry"},
+            out);
+      });
+}
+
+void ListConflicts(Call& call, Arguments arguments) {
+  constexpr std::size_t kRows = 100;
+  const StateMachine* const machine = FindMachine(call, arguments[0]);
+  if (machine == nullptr) return;
+  const auto page = machine->Lost(arguments.size() == 2 ? arguments[1] : "", kRows);
+  if (!page.ok())
+    return call.Fail(
+        GenericError("cannot read the conflicts from this node's state store; check its disk"));
+  ValueWriter& out = call.reply();
+  out.Map(3);
+  WriteField("conflicts", machine->merge_counts().conflicts, out);
+  out.Bulk("lost");
+  out.Array(page->rows.size());
+  for (const ReplyRow& row : page->rows) {
+    out.Map(2);
+    WriteField("key", row.key, out);
+    WriteField("value", row.value.value_or(""), out);
+  }
+  out.Bulk("next");
+  if (!page->next) return out.Null();
+  out.Bulk(*page->next);
+}
+
+void ShowOrSetHistory(Call& call, Arguments arguments) {
+  const bool sets = arguments.size() > 1;
+  if (sets && (!Is(arguments[1], "ON") || arguments.size() % 2 != 0))
+    return call.Fail(GenericError(kHistorySyntax));
+  history::Configure retention;  // a limit that is not given stays negative
+  for (std::size_t i = 2; i < arguments.size(); i += 2) {
+    const bool is_bytes = Is(arguments[i], "BYTES");
+    std::int64_t& limit = is_bytes ? retention.max_bytes : retention.max_revisions;
+    const std::int64_t value = ParseInteger(arguments[i + 1]).value_or(-1);
+    if ((!is_bytes && !Is(arguments[i], "REVISIONS")) || limit >= 0 || value < 0)
+      return call.Fail(GenericError(kHistorySyntax));
+    limit = value;
+  }
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group) return;
+  if (!sets) return Run(call, api::ReadReplica(*group), WriteHistory);
+  RunHistoryWrite(call, api::SetHistory(call.node(), *group, retention));
+}
+
+void RunHistoryWrite(Call& call, Expected<api::Operation<service::Result>> write) {
+  if (!write.ok()) return call.Fail(write.error());
+  Run(call, std::move(*write), [](const service::Result&, ValueWriter& out) { out.Simple("OK"); });
+}
+
+// ---- the cluster ---------------------------------------------------------------------------------------
+
+void ChangeMembership(Call& call, const MemberArguments& arguments) {
+  ChangeMembers change;
+  change.remove = NodeOf(arguments.remove.value_or("0"));
+  change.add = NodeOf(arguments.add.value_or("0"));
+  if ((arguments.remove && change.remove == NodeId()) || (arguments.add && change.add == NodeId()))
+    return call.Fail(GenericError("invalid node ID: expected a number from 1 to 4294967295"));
+  if (arguments.add) {
+    const absl::StatusOr<std::string> address = api::ParsePeerAddress(arguments.address);
+    if (!address.ok())
+      return call.Fail(GenericError(
+          absl::StrCat("invalid peer address: ", std::string(address.status().message()))));
+    change.place = *address;
+  }
+  if (arguments.lost && !arguments.remove)
+    return call.Fail(GenericError("syntax error: only a member that is removed can be lost"));
+  change.lost = arguments.lost;
+  Run(call, api::ChangeCatalogue(change), [](GroupId, ValueWriter& out) { out.Simple("OK"); });
+}
+
+void ListMembers(Call& call, Arguments /*arguments*/) {
+  const auto membership = ValueOrFail(call, api::ListMembers(call.node()));
+  if (!membership) return;
+  ValueWriter& out = call.reply();
+  out.Map(3);
+  out.Bulk("members");
+  out.Array(membership->members.size());
+  for (const api::Membership::Member& member : membership->members) {
+    out.Map(3);
+    WriteField("node", member.id.value(), out);
+    WriteField("at", member.peer_address, out);
+    WriteField("standing", MemberStateName(member.state), out);
+  }
+  const std::span behind(membership->behind);
+  WriteField("namespaces_behind", behind.size(), out);
+  out.Bulk("for_example");
+  const std::span examples = behind.first(std::min(behind.size(), kMaxExamples));
+  out.Array(examples.size());
+  for (const GroupId group : examples) out.Bulk(NameOfSpace(call.node(), group));
+}
+
+void DescribeCluster(Call& call, Arguments /*arguments*/) {
+  const NodeContext& node = call.node();
+  const std::vector<api::GroupStatus> groups = api::ListGroups(node);
+  ValueWriter& out = call.reply();
+  out.Map(4);
+  WriteField("node", node.replica().self().value(), out);
+  WriteField("ready", IsReady(node), out);
+  out.Bulk("members");
+  out.Array(node.members.size());
+  for (const auto& [id, address] : node.members) {
+    out.Map(2);
+    WriteField("node", id.value(), out);
+    WriteField("at", Render(address), out);
+  }
+  out.Bulk("groups");
+  out.Array(groups.size());
+  for (const api::GroupStatus& group : groups) {
+    out.Map(6);
+    WriteField("name", group.name, out);
+    WriteField("leader", group.leader.value(), out);
+    WriteField("term", group.term.value(), out);
+    WriteField("commit", group.commit.value(), out);
+    WriteField("applied", group.applied.value(), out);
+    WriteField("state", NameOf(group.health), out);
+  }
+}
+
+}  // namespace quorate::text

@@ -1,0 +1,83 @@
+#include "net/resp/computation.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "net/resp/table.h"
+
+namespace quorate {
+
+TxnResult Computation::Execute(const Txn& txn) {
+  TxnResult result = is_aborted() ? TxnResult{.status = ReplyStatus::kTooBig} : rows_.Execute(txn);
+  if (result.status == ReplyStatus::kTooBig || out_.size() > max_reply_bytes()) AbortAsTooBig();
+  return result;
+}
+
+OpResult Computation::Run(const TxnOp& op) {
+  TxnResult result = Execute({.compares = {}, .then = {op}, .otherwise = {}});
+  return is_aborted() ? OpResult{.status = OpStatus::kNotFound} : std::move(result.results.front());
+}
+
+void Computation::Put(std::string_view key, std::string_view value, std::uint64_t expiry_ms) {
+  const Ttl::Kind kind = expiry_ms == 0 ? Ttl::Kind::kNone : Ttl::Kind::kClusterTime;
+  Run(PutOp{key, value, {kind, static_cast<std::int64_t>(expiry_ms)}});
+}
+
+void Computation::RunTranslated(const Txn& txn, const OpsFormatter& format) {
+  const TxnResult result = Execute(txn);
+  if (is_aborted()) return;
+  format(result.results,
+         {.outcome = {}, .clock = rows_.clock(), .started_ms = rows_.clock().now_ms}, writer_);
+}
+
+void Computation::RunCommand(const CommandInfo& info, Words words) {
+  if (info.compute != nullptr) return info.compute(*this, words);
+  TxnDraft draft{rows_.clock()};
+  const OpsFormatter format = info.translate(words, draft);
+  RunTranslated(*draft.txn, format);
+}
+
+void Computation::Abort(std::string error) {
+  if (error_.empty()) error_ = std::move(error);
+}
+
+void Computation::AbortAsTooBig() {
+  const SizeLimits& sizes = rows_.sizes();
+  Abort(absl::StrCat("TOOBIG not applied: the limits are ", sizes.max_key_bytes, " bytes per key, ",
+                     sizes.max_value_bytes, " bytes per value, and ", max_reply_bytes(),
+                     " bytes per reply"));
+}
+
+PlannedStep PlanComputation(const CommandInfo& info, Words words) {
+  return {[&info, owned = OwnedWords(words)](Computation& computation) {
+            info.compute(computation, owned.views());
+          },
+          service::Footprint::Of(KeysOf(info, words), info.access == Access::kWrite)};
+}
+
+CommandProcedure::CommandProcedure(std::vector<PlannedStep> steps, Form form, RespVersion version,
+                                   std::size_t request_bytes, ProcedureCursors cursors)
+    : steps_(std::move(steps)),
+      form_(form),
+      version_(version),
+      request_bytes_(request_bytes),
+      cursors_(std::move(cursors)) {
+  for (const PlannedStep& one : steps_) footprint_.Join(one.footprint);
+}
+
+service::Procedure::Verdict CommandProcedure::Run(service::Workspace& workspace) {
+  reply_.clear();
+  Computation computation(workspace, cursors_, reply_, version_);
+  if (form_ == Form::kArrayOfReplies) computation.reply().Array(steps_.size());
+  for (const PlannedStep& one : steps_) {
+    if (!computation.is_aborted()) one.step(computation);
+    if (reply_.size() > computation.max_reply_bytes()) computation.AbortAsTooBig();
+  }
+  cursors_.Share(workspace);
+  if (!computation.is_aborted()) return Verdict::kKeepWrites;
+  std::string().swap(reply_);
+  computation.reply().Error(computation.error());
+  return Verdict::kDiscardWrites;
+}
+
+}  // namespace quorate

@@ -1,0 +1,103 @@
+// net/resp/computation.h — commands that compute their writes from what they read, as a procedure of the service.
+//
+// Model: scripts, a few commands such as RENAME, and every MULTI that contains one of these, run as a list of steps in a
+//   workspace (engine/service/procedure.h). A step may run several times, so it changes nothing but the workspace and its
+//   reply. If it exceeds a limit, the whole request has an error as its reply, and none of its writes.
+// Threads: steps run on the script thread.
+#pragma once
+#include <cstddef>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "engine/service/procedure.h"
+#include "net/resp.h"
+#include "net/resp/data_commands.h"
+#include "net/resp/procedure_cursors.h"
+
+namespace quorate {
+
+struct CommandInfo;
+
+class Computation {
+ public:
+  Computation(service::Workspace& rows, ProcedureCursors& cursors, std::string& out,
+              RespVersion version)
+      : rows_(rows), cursors_(cursors), out_(out), writer_(out, version) {}
+
+  service::Workspace& rows() const { return rows_; }
+  ProcedureCursors& cursors() const { return cursors_; }
+  RespWriter& reply() { return writer_; }
+  std::string& reply_bytes() const { return out_; }
+  std::size_t max_reply_bytes() const { return kTxnReplyFactor * rows_.sizes().max_batch_bytes; }
+
+  OpResult Run(const TxnOp& op);
+  void Put(std::string_view key, std::string_view value, std::uint64_t expiry_ms);
+  // Runs a translated command, and writes its reply.
+  void RunTranslated(const Txn& txn, const OpsFormatter& format);
+  // Requires: it has a translation or a computation.
+  void RunCommand(const CommandInfo& info, Words words);
+
+  // The first error counts.
+  void Abort(std::string error);
+  void AbortAsTooBig();
+  bool is_aborted() const { return !error_.empty() || rows_.has_failed(); }
+  const std::string& error() const { return error_; }
+
+ private:
+  TxnResult Execute(const Txn& txn);
+
+  service::Workspace& rows_;
+  ProcedureCursors& cursors_;
+  std::string& out_;
+  RespWriter writer_;
+  std::string error_;
+};
+
+using Step = std::function<void(Computation&)>;
+
+// A step with what the service has to know about it.
+struct PlannedStep {
+  Step step;
+  service::Footprint footprint = {};
+};
+
+// Owns a copy of the arguments of a command.
+class OwnedWords {
+ public:
+  explicit OwnedWords(Words words) : strings_(words.begin(), words.end()) {}
+  std::vector<std::string_view> views() const { return {strings_.begin(), strings_.end()}; }
+
+ private:
+  std::vector<std::string> strings_;
+};
+
+// Requires: the command has a computation.
+PlannedStep PlanComputation(const CommandInfo& info, Words words);
+
+class CommandProcedure final : public service::Procedure {
+ public:
+  enum class Form : std::uint8_t { kOneReply, kArrayOfReplies };
+
+  CommandProcedure(std::vector<PlannedStep> steps, Form form, RespVersion version,
+                   std::size_t request_bytes, ProcedureCursors cursors);
+
+  Verdict Run(service::Workspace& workspace) override;
+  service::Footprint footprint() const override { return footprint_; }
+  std::size_t request_bytes() const override { return request_bytes_; }
+  std::size_t reply_bytes() const override { return reply_.size(); }
+  const std::string& reply() const { return reply_; }
+  bool is_exec() const { return form_ == Form::kArrayOfReplies; }
+
+ private:
+  const std::vector<PlannedStep> steps_;
+  const Form form_;
+  const RespVersion version_;
+  const std::size_t request_bytes_;
+  service::Footprint footprint_;
+  ProcedureCursors cursors_;
+  std::string reply_;
+};
+
+}  // namespace quorate

@@ -1,0 +1,192 @@
+// Commands about the connection itself: protocol version, user, namespace and consistency.
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "engine/kv/txn_evaluator.h"
+#include "net/api/errors.h"
+#include "net/api/text_commands.h"
+#include "net/resp/own_commands.h"
+#include "net/resp/sentinel.h"
+
+namespace quorate {
+namespace {
+
+// Clients use it to find out what a server can do.
+constexpr const char* kRedisVersion = "7.0.0";
+
+void ReplyHello(Session& call) {
+  ValueWriter& out = call.reply();
+  out.Map(7);
+  out.Bulk("server");
+  out.Bulk("redis");
+  out.Bulk("version");
+  out.Bulk(kRedisVersion);
+  out.Bulk("proto");
+  out.Integer(static_cast<int>(call.state().version));
+  out.Bulk("id");
+  out.Integer(static_cast<std::int64_t>(call.id().value()));
+  out.Bulk("mode");
+  out.Bulk(call.port().is_sentinel() ? "sentinel" : "standalone");
+  out.Bulk("role");
+  out.Bulk(IsOnReplica(call) ? "replica" : "master");
+  out.Bulk("modules");
+  out.Array(0);
+}
+
+// The namespace must not change then: the transaction's keys belong to it.
+bool IsInTransaction(const Session& call) {
+  return call.state().multi.is_open || call.connection().is_watching();
+}
+
+// Failover follows the namespace of the port, so a connection must stay in it. false: it has replied with an error.
+bool MayEnter(Session& call, GroupId group) {
+  if (!call.port().is_of_namespace() || group == call.port().group) return true;
+  call.Error(absl::StrCat("ERR this port serves only the namespace ",
+                          NameOfSpace(call.node(), call.port().group),
+                          "; for another one, use its name as the Sentinel service name"));
+  return false;
+}
+
+std::optional<Standing> Enter(Session& call, GroupId group, std::optional<Mode> mode = {}) {
+  return call.node().service.Select(call.id(),
+                                    {group, mode, call.connection().scope().reads_stale});
+}
+
+// "ann@carts" is the user "ann" in the namespace "carts": every client library has an option for the user, but none for a
+// namespace. false: it has replied with an error, or the command will run again once the password is verified
+// or the catalogue is up to date.
+bool LogIn(Session& call, std::string_view name, std::string_view password) {
+  const NodeContext& node = call.node();
+  const auto refuse = [&call](std::string_view why) {
+    call.Error(why);
+    return false;
+  };
+  const std::size_t at = name.rfind('@');
+  std::shared_ptr<const User> user;
+  if (node.users != nullptr) {
+    const Login* const login = call.AwaitLogin(name.substr(0, at), password);
+    if (login == nullptr) return false;
+    if (login->state == Login::State::kThrottled) return refuse(LoginThrottledError().message());
+    // The users file may have been reloaded meanwhile.
+    if (login->user != nullptr) user = node.users->Again(*login->user);
+    if (user == nullptr)
+      return refuse("WRONGPASS invalid username-password pair or user is disabled.");
+  } else if (at == std::string_view::npos && name != "default") {
+    return refuse(
+        "WRONGPASS this node has no users (users_file is not set); connect without a user name");
+  }
+  if (at != std::string_view::npos) {
+    if (IsInTransaction(call))
+      return refuse("ERR AUTH cannot change the namespace during MULTI or WATCH");
+    const std::optional<GroupId> group = text::FindNamespace(call, name.substr(at + 1));
+    if (!group || !MayEnter(call, *group)) return false;
+    Enter(call, *group);
+  }
+  call.state().user = std::move(user);
+  return true;
+}
+
+}  // namespace
+
+void RunQuit(Session& call, Words /*words*/) {
+  call.Ok();
+  call.End();
+}
+
+void RunReset(Session& call, Words /*words*/) {
+  DiscardTransaction(call, [](const service::Result&, ValueWriter& out) { out.Simple("RESET"); });
+  call.state() = {};
+  call.node().service.Select(call.id(), {call.port().group});
+  call.node().service.JoinRestore(call.id(), RestoreId());
+}
+
+void RunHello(Session& call, Words words) {
+  RespVersion version = call.state().version;
+  if (words.size() > 1) {
+    if (!ParseInteger(words[1]))
+      return call.Error("ERR Protocol version is not an integer or out of range");
+    if (words[1] != "2" && words[1] != "3")
+      return call.Error("NOPROTO unsupported protocol version");
+    version = words[1] == "2" ? RespVersion::k2 : RespVersion::k3;
+  }
+  std::string_view name = call.state().name;
+  std::size_t auth_at = 0;
+  for (std::size_t i = 2; i < words.size(); ++i) {
+    if (Is(words[i], "AUTH") && i + 2 < words.size()) {
+      auth_at = i;
+      i += 2;
+      continue;
+    }
+    if (!Is(words[i], "SETNAME") || i + 1 >= words.size() || !IsClientName(words[i + 1]))
+      return call.Error("ERR Syntax error in HELLO");
+    name = words[++i];
+  }
+  if (auth_at != 0 && !LogIn(call, words[auth_at + 1], words[auth_at + 2])) return;
+  if (call.node().users != nullptr && call.state().user == nullptr)
+    return call.Error(
+        "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
+        "<proto> AUTH <user> <pass> option can be used to authenticate the client and select the "
+        "RESP protocol version at the same time");
+  call.state().name = std::string(name);
+  call.state().version = version;
+  ReplyHello(call);
+}
+
+void RunAuth(Session& call, Words words) {
+  if (words.size() > 3) return call.Error("ERR syntax error");
+  if (words.size() == 2 && call.node().users == nullptr)
+    return call.Error(
+        "ERR AUTH <password> called without any password configured for the default user. Are you "
+        "sure your configuration is correct?");
+  if (LogIn(call, words.size() == 3 ? words[1] : "default", words.back())) call.Ok();
+}
+
+void RunSelect(Session& call, Words words) {
+  const std::optional<std::int64_t> number = ParseInteger(words[1]);
+  if (!number) return call.Error("ERR value is not an integer or out of range");
+  // Libraries send SELECT 0 when they were given no database.
+  const GroupId group =
+      *number == 0 ? call.port().group : GroupId(static_cast<std::uint32_t>(*number));
+  const bool is_id = *number >= 0 && *number < kEveryGroup.value();
+  if (!is_id || !call.node().replica().catalogue().namespaces().contains(group)) {
+    if (const auto loading = CatalogueLoadingError(call.node())) return call.Fail(*loading);
+    if (is_id && call.AwaitCatalogue()) return;
+    return call.Error("ERR DB index is out of range: NS.LIST lists the namespaces and their IDs");
+  }
+  if (IsInTransaction(call)) return call.Error("ERR SELECT is not allowed during MULTI or WATCH");
+  if (!MayEnter(call, group)) return;
+  Enter(call, group);
+  call.Ok();
+}
+
+void RunSpaceUse(Session& call, Words words) {
+  const std::optional<Mode> mode = words.size() == 3 ? text::ParseMode(words[2]) : std::nullopt;
+  if (words.size() > 3 || (words.size() == 3 && !mode))
+    return call.Error("ERR syntax error: NS.USE name [strong | eventual]");
+  const std::optional<GroupId> group = text::FindNamespace(call, words[1]);
+  if (!group || !MayEnter(call, *group)) return;
+  if (IsInTransaction(call)) return call.Error("ERR NS.USE is not allowed during MULTI or WATCH");
+  if (const std::optional<Standing> other = Enter(call, *group, mode))
+    return call.Fail(RefusalError(call.node(), *group, Refusal::kWrongEpoch, other));
+  call.Ok();
+}
+
+void RunReadOnly(Session& call, Words words) {
+  call.node().service.SetStaleReads(call.id(), Is(words[0], "READONLY"));
+  call.Ok();
+}
+
+void RunWait(Session& call, Words words) {
+  const std::optional<std::int64_t> members = ParseInteger(words[1]);
+  const std::optional<std::int64_t> ms = ParseInteger(words[2]);
+  if (!members || !ms) return call.Error("ERR value is not an integer or out of range");
+  if (*ms < 0) return call.Error("ERR timeout is negative");
+  constexpr std::int64_t kForeverMs = 1'000'000'000'000;
+  service::AwaitReplicas wait{*members, std::nullopt};
+  if (*ms > 0 && *ms < kForeverMs) wait.timeout = Milliseconds(*ms);
+  call.Ask(wait, [](const service::Result& result, ValueWriter& out) {
+    out.Integer(static_cast<std::int64_t>(std::get<service::Replicas>(result.body).count));
+  });
+}
+
+}  // namespace quorate

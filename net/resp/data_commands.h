@@ -1,0 +1,65 @@
+// net/resp/data_commands.h — Redis's commands on keys, translated into operations of a transaction.
+//
+// Model: each function appends its command's operations, and returns the function that formats their results. The same
+//   translation serves a command by itself and between MULTI and EXEC. A command with invalid arguments appends nothing,
+//   and its formatter writes the error.
+#pragma once
+#include <cstddef>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "engine/service/request.h"
+#include "net/value_writer.h"
+
+namespace quorate {
+
+using Words = std::span<const std::string_view>;  // the command's name first
+
+struct TxnDraft {
+  TxnClock clock;  // only to validate expiry times
+  OwnedTxn txn = {};
+
+  void Add(TxnOp op) { txn.Add(std::move(op)); }
+  std::size_t operations() const { return txn->then.size(); }
+};
+
+// `ops`: the results of the command's own operations.
+using OpResults = std::span<const OpResult>;
+using OpsFormatter = std::function<void(OpResults ops, const service::Result&, ValueWriter&)>;
+
+inline constexpr const char* kBadSyntax = "ERR syntax error";
+inline constexpr const char* kNotAnInteger = "ERR value is not an integer or out of range";
+// Writes the error.
+OpsFormatter Failing(std::string error);
+// Empty for an absent key.
+inline std::string_view ValueOf(const OpResult& get) {
+  return get.value ? *get.value : std::string_view();
+}
+
+OpsFormatter TranslateGet(Words words, TxnDraft& draft);
+OpsFormatter TranslateSet(Words words, TxnDraft& draft);
+OpsFormatter TranslateSetEx(Words words, TxnDraft& draft);
+OpsFormatter TranslateGetSet(Words words, TxnDraft& draft);
+OpsFormatter TranslateGetDel(Words words, TxnDraft& draft);
+OpsFormatter TranslateGetEx(Words words, TxnDraft& draft);
+OpsFormatter TranslateAppend(Words words, TxnDraft& draft);
+OpsFormatter TranslateStrlen(Words words, TxnDraft& draft);
+OpsFormatter TranslateIncrement(Words words, TxnDraft& draft);
+OpsFormatter TranslateMget(Words words, TxnDraft& draft);
+OpsFormatter TranslateMset(Words words, TxnDraft& draft);
+// SETNX and MSETNX.
+OpsFormatter TranslateSetNx(Words words, TxnDraft& draft);
+OpsFormatter TranslateDelete(Words words, TxnDraft& draft);
+OpsFormatter TranslateExists(Words words, TxnDraft& draft);
+OpsFormatter TranslateType(Words words, TxnDraft& draft);
+OpsFormatter TranslateTtl(Words words, TxnDraft& draft);
+OpsFormatter TranslateExpire(Words words, TxnDraft& draft);
+OpsFormatter TranslatePersist(Words words, TxnDraft& draft);
+// These have no operations, but may be queued in a transaction.
+OpsFormatter TranslateEcho(Words words, TxnDraft& draft);
+OpsFormatter TranslateOk(Words words, TxnDraft& draft);
+
+}  // namespace quorate

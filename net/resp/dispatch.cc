@@ -1,0 +1,141 @@
+// From a parsed request to its handler: arity, permission, MULTI and redirects.
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "net/api/errors.h"
+#include "net/resp/own_commands.h"
+#include "net/resp/sentinel.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kShownBytes = 128;  // of what a client sent, in an error
+constexpr std::size_t kMaxKeylessWords = 4096;
+
+std::string UnknownText(RespPort port, Words words) {
+  if (port.is_sentinel())
+    return absl::StrCat("ERR unknown command '", std::string(words[0].substr(0, kShownBytes)),
+                        "' on the Sentinel port; SENTINEL MASTERS lists the namespaces' ports");
+  if (const std::string why = UnsupportedText(words[0]); !why.empty())
+    return absl::StrCat("ERR unknown command '", std::string(words[0]), "'", why);
+  std::string text =
+      absl::StrCat("ERR unknown command '", std::string(words[0].substr(0, kShownBytes)),
+                   "', with args beginning with: ");
+  for (const std::string_view word : words.subspan(1)) {
+    if (text.size() > kShownBytes) break;
+    absl::StrAppend(&text, "'", std::string(word.substr(0, kShownBytes)), "' ");
+  }
+  return text;
+}
+
+// A refused command makes the transaction that it was meant for fail.
+void RefuseCommand(Session& session, std::string_view why) {
+  session.state().multi.has_failed |= session.state().multi.is_open;
+  session.NoteRejection();
+  session.Error(why);
+}
+
+bool RunsDuringMulti(const CommandInfo& info) {
+  return info.run == RunMulti || info.run == RunExec || info.run == RunWatch ||
+         info.run == RunQuit || info.run == RunReset || info.run == RunEval ||
+         (info.run == RunDiscard && info.translate == nullptr);
+}
+
+std::optional<Error> WhyNotPermitted(const Session& session, const CommandInfo& info, Words words) {
+  const NodeContext& node = session.node();
+  if (node.users == nullptr) return std::nullopt;
+  const User* const user = session.state().user.get();
+  const std::string_view name = info.name;
+  // Its replies reveal no more than INFO.
+  if (info.run == RunConfig && Is(words[1], "GET"))
+    return WhyForbidden(node, user, Access::kOpen, kWholeCluster);
+  if (name.starts_with("ns.") && words.size() > 1)
+    return WhyForbidden(node, user, info.access, words[1]);
+  if (name.starts_with("ns.") || name.starts_with("cluster.") || name == "config")
+    return WhyForbidden(node, user, info.access, kWholeCluster);
+  // A script's writes are checked as it makes them.
+  return WhyForbidden(node, user, info.run == RunEval ? Access::kRead : info.access,
+                      NameOfSpace(node, session.connection().scope().group));
+}
+
+// Whether the command needs the namespace of its port, which this node does not serve.
+bool IsUnserved(const Session& session, const CommandInfo& info) {
+  return session.port().is_of_namespace() &&
+         (info.access >= Access::kRead || info.run == RunExec) &&
+         !RouteOf(session.node(), session.port().group).serves;
+}
+
+// Where the client should send its writes instead; nullptr: this node takes them. Watches belong to the connection.
+const Endpoint* RedirectOf(const Session& session) {
+  if (!session.state().wants_redirects || session.connection().is_watching()) return nullptr;
+  const Raft* const raft = session.node().replica().group(session.connection().scope().group);
+  if (raft == nullptr || raft->leads() || raft->mode().mode != Mode::kStrong) return nullptr;
+  const auto& addresses = session.node().settings.client_addresses;
+  const auto leader = addresses.find(raft->leader());
+  return leader == addresses.end() ? nullptr : &leader->second;
+}
+
+void RunAsTransaction(Session& session, const CommandInfo& info, Words words) {
+  TxnDraft draft{service::ClockOf(session.node().replica(), session.node().now)};
+  std::size_t bytes = 0;
+  for (const std::string_view word : words.subspan(1)) bytes += word.size();
+  draft.txn.Reserve(bytes);
+  OpsFormatter format = info.translate(words, draft);
+  if (draft.operations() == 0) return format({}, {}, session.reply());
+  session.Execute(std::move(draft.txn), std::move(format));
+}
+
+}  // namespace
+
+bool WaitsForEarlier(const Session& session, const CommandInfo& info) {
+  if (info.run == nullptr || session.state().multi.is_open) return false;
+  if (info.access >= Access::kRead)
+    return info.keys.first == 0 && info.run != RunKvRange && info.run != RunDbsize &&
+           info.run != RunEval;
+  // These look up a namespace, which an earlier command may be creating or filling.
+  return info.run == RunAuth || info.run == RunHello || info.run == RunSelect ||
+         info.run == RunSpaceUse || info.run == RunInfo;
+}
+
+void RunCommand(Session& session, const CommandInfo* info, Words words) {
+  if (info == nullptr) {
+    // A web page can post a form to any port, and its content would be taken for commands.
+    if (Is(words[0], "POST") || Is(words[0], "HOST:")) session.End();
+    return RefuseCommand(session, UnknownText(session.port(), words));
+  }
+  session.NoteCommand(info->name);
+  if (!HasArity(*info, words.size()))
+    return RefuseCommand(
+        session, absl::StrCat("ERR wrong number of arguments for '", info->name, "' command"));
+  if (const auto why = WhyNotPermitted(session, *info, words))
+    return RefuseCommand(session, why->message());
+  if (IsUnserved(session, *info)) {
+    // Some libraries look for the master again after this error, and the others after a lost connection.
+    RefuseCommand(session, NotServedText(session.node(), session.port().group));
+    return session.End();
+  }
+  if (info->keys.first == 0 && info->run != RunEval && words.size() > kMaxKeylessWords)
+    return RefuseCommand(session, absl::StrCat("TOOBIG '", info->name, "' takes at most ",
+                                               kMaxKeylessWords, " arguments"));
+  if (session.state().multi.is_open && !RunsDuringMulti(*info)) {
+    if (info->may_be_queued()) return QueueCommand(session, *info, words);
+    return RefuseCommand(session,
+                         absl::StrCat("ERR '", info->name, "' is not allowed in a transaction"));
+  }
+  const Endpoint* const leader = info->access == Access::kWrite && !session.state().multi.is_open
+                                     ? RedirectOf(session)
+                                     : nullptr;
+  if (leader != nullptr) return session.Error("MOVED 0 " + Render(*leader));  // there are no slots
+  if (info->run != nullptr) return info->run(session, words);
+  if (info->compute != nullptr) return RunStep(session, PlanComputation(*info, words), words);
+  RunAsTransaction(session, *info, words);
+}
+
+void RefuseOversized(Session& session, Words words) {
+  // The transaction that follows would run without the protection that its client expects.
+  if (!words.empty() && Is(words[0], "WATCH")) session.state().multi.has_failed = true;
+  RefuseCommand(session, "TOOBIG not applied: " + LimitsText(session.node()));
+}
+
+}  // namespace quorate

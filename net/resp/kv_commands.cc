@@ -1,0 +1,192 @@
+// KV.GET and KV.PUT: a read or write with explicit consistency, durability or request ID.
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "engine/base/hex.h"
+#include "engine/kv/txn_evaluator.h"
+#include "engine/service/consistency.h"
+#include "net/api/data.h"
+#include "net/api/errors.h"
+#include "net/api/request_id.h"
+#include "net/resp/own_commands.h"
+
+namespace quorate {
+namespace {
+
+// "ERA.NUMBER" or "ERA.NUMBER.ORIGIN", as replies tell it.
+std::string Show(const Version& version) {
+  std::string text = absl::StrCat(version.era, ".", version.ord);
+  if (version.origin != 0) absl::StrAppend(&text, ".", version.origin);
+  return text;
+}
+
+std::optional<Version> ParseVersion(std::string_view word) {
+  std::uint64_t parts[3] = {};
+  std::size_t count = 0;
+  for (;;) {
+    const std::size_t dot = word.find('.');
+    const std::optional<std::int64_t> number = ParseInteger(word.substr(0, dot));
+    if (!number || *number < 0 || count == 3) return std::nullopt;
+    parts[count++] = static_cast<std::uint64_t>(*number);
+    if (dot == std::string_view::npos) break;
+    word.remove_prefix(dot + 1);
+  }
+  if (count < 2 || !std::in_range<std::uint32_t>(parts[0]) ||
+      !std::in_range<std::uint16_t>(parts[2]))
+    return std::nullopt;
+  return Version{static_cast<std::uint32_t>(parts[0]), parts[1],
+                 static_cast<std::uint16_t>(parts[2])};
+}
+
+// "CLIENT:NUMBER": the same number again is the same write. Returns what is wrong with it, or nullptr.
+const char* ParseRequestNumber(std::string_view word, std::optional<service::WriteId>& id) {
+  const std::size_t colon = word.rfind(':');
+  const std::int64_t seq = ParseInteger(word.substr(colon + 1)).value_or(-1);
+  if (colon == 0 || colon > kMaxClientNameBytes || seq < 0)
+    return "ERR syntax error: REQID must be client:number, with a unique client name of 1 to 128 "
+           "bytes and the sequence number of the write";
+  // The engine counts from 1.
+  id = {SessionNamed(word.substr(0, colon)), SessionSeq(static_cast<std::uint64_t>(seq) + 1)};
+  return nullptr;
+}
+
+bool ParseCopies(std::string_view word, Copies& copies) {
+  const std::optional<std::int64_t> number = ParseInteger(word);
+  if (Is(word, "QUORUM")) {
+    copies = kQuorumOfCopies;
+  } else if (Is(word, "ALL")) {
+    copies = kAllCopies;
+  } else if (number && *number >= 1 && *number < kQuorumOfCopies.value()) {
+    copies = Copies(static_cast<std::uint16_t>(*number));
+  } else {
+    return false;
+  }
+  return true;
+}
+
+bool ParseConsistency(std::string_view word, service::Execute& read) {
+  if (Is(word, "STALE") || Is(word, "LOCAL")) {
+    read.consistency = service::Consistency::kLocal;
+  } else if (Is(word, "LINEARIZABLE")) {
+    read.consistency = service::Consistency::kLinearizable;
+  } else if (Is(word, "QUORUM")) {
+    read.consistency = service::Consistency::kQuorum;
+  } else {
+    return false;
+  }
+  return true;
+}
+
+bool ParseMaxLag(std::string_view word, service::Execute& read) {
+  constexpr std::int64_t kDayMs = 86'400'000;
+  const std::int64_t ms = ParseInteger(word).value_or(0);
+  if (ms < 1 || ms > kDayMs) return false;
+  read.max_lag = Milliseconds(ms);
+  return true;
+}
+
+std::optional<Token> ParseToken(std::string_view word) {
+  const std::optional<std::string> bytes = DecodeHex(word);
+  Token token;
+  if (!bytes || !Decode(*bytes, token)) return std::nullopt;
+  return token;
+}
+
+void FormatRowValue(const service::Result& result, ValueWriter& out) {
+  const OpResult& row = api::OnlyResult(result);
+  if (row.value) return out.Bulk(*row.value);
+  out.Null();
+}
+
+void FormatRowWithMeta(const service::Result& result, ValueWriter& out) {
+  const OpResult& row = api::OnlyResult(result);
+  out.Map(5);
+  out.Bulk("value");
+  FormatRowValue(result, out);
+  out.Bulk("version");
+  out.Bulk(Show(row.version));
+  out.Bulk("expires_ms");
+  out.Integer(static_cast<std::int64_t>(result.clock.ToCalendar(row.expiry_ms)));
+  out.Bulk("revision");
+  out.Integer(static_cast<std::int64_t>(std::get<TxnResult>(result.body).revision.value()));
+  out.Bulk("token");
+  // In hexadecimal, because client libraries decode replies as text.
+  out.Bulk(absl::BytesToHexString(std::string(service::TokenOf(result.outcome).bytes())));
+}
+
+}  // namespace
+
+void RunKvGet(Session& call, Words words) {
+  service::Execute read{{GetOp{words[1]}}};
+  std::optional<std::string_view> at_least;
+  for (std::size_t i = 2; i < words.size(); ++i) {
+    const bool has_next = i + 1 < words.size();
+    if (Is(words[i], "META")) {
+      read.shows_versions = true;
+    } else if (Is(words[i], "ATLEAST") && has_next) {
+      at_least = words[++i];
+    } else if (has_next &&
+               ((Is(words[i], "MAXLAG") && ParseMaxLag(words[i + 1], read)) ||
+                (Is(words[i], "CONSISTENCY") && ParseConsistency(words[i + 1], read)))) {
+      ++i;
+    } else {
+      return call.Error(
+          "ERR syntax error: KV.GET key [CONSISTENCY linearizable|stale|local|quorum] [MAXLAG ms] "
+          "[ATLEAST token] [META]");
+    }
+  }
+  if (read.consistency == service::Consistency::kLinearizable && read.max_lag > Duration())
+    return call.Error("ERR MAXLAG cannot be combined with a linearizable read, which never lags");
+  if (at_least) read.at_least = ParseToken(*at_least);
+  if (at_least && !read.at_least)
+    return call.Error("ERR ATLEAST: invalid token; use one returned by KV.GET key META");
+  if (const auto error = KeySizeError(call.node(), call.connection().scope().group, *read.txn))
+    return call.Fail(*error);
+  const auto format = read.shows_versions ? FormatRowWithMeta : FormatRowValue;
+  call.Ask(std::move(read), format);
+}
+
+// Replies with the row's new version, or null if the condition did not hold.
+void RunKvPut(Session& call, Words words) {
+  Copies copies = kOneCopy;
+  std::optional<service::WriteId> id;
+  std::optional<Version> expected;
+  std::string request_id;
+  for (std::size_t i = 3; i < words.size(); i += 2) {
+    const std::string_view value = i + 1 < words.size() ? words[i + 1] : std::string_view();
+    bool is_valid = false;
+    if (Is(words[i], "IFREV")) {
+      expected = value == "0" ? Version{} : ParseVersion(value);
+      is_valid = expected.has_value();
+    } else if (Is(words[i], "W")) {
+      is_valid = ParseCopies(value, copies);
+    } else if (Is(words[i], "REQID")) {
+      if (const char* const error = ParseRequestNumber(value, id)) return call.Error(error);
+      request_id = value;
+      is_valid = true;
+    }
+    if (!is_valid)
+      return call.Error(
+          "ERR syntax error: KV.PUT key value [IFREV version|0] [W n|quorum|all] [REQID "
+          "client:number]");
+  }
+  service::Execute write = api::PutWithVersion(PutOp{words[1], words[2]}, expected);
+  if (const auto error = KeySizeError(call.node(), call.connection().scope().group, *write.txn))
+    return call.Fail(*error);
+  write.copies = copies;
+  write.request_id = id;
+  call.Submit(std::move(write),
+              [&node = call.node(), request_id](const service::Result& result, ValueWriter& out) {
+                if (const auto error = ResultError(node, result, request_id))
+                  return out.Error(error->message());
+                const auto& put = std::get<TxnResult>(result.body);
+                if (put.status != ReplyStatus::kOk) return out.Null();
+                const std::optional<Version> version = api::VersionAfterPut(put);
+                out.Bulk(version ? Show(*version) : "");
+              });
+}
+
+}  // namespace quorate

@@ -1,0 +1,73 @@
+// The CLUSTER.* commands whose arguments the admin API does not share. net/api/text_commands.h has the others, and NS.*.
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "net/api/text_commands.h"
+#include "net/resp/own_commands.h"
+
+namespace quorate {
+namespace {
+
+// nullopt: it has replied with an error.
+std::optional<NodeId> FindMember(Session& call, std::string_view word) {
+  for (const auto& [member, address] : call.node().members) {
+    if (std::to_string(member.value()) == word) return member;
+  }
+  call.Error(absl::StrCat("ERR node '", std::string(word.substr(0, 64)),
+                          "' is not a member; CLUSTER.MEMBERS lists the members"));
+  return std::nullopt;
+}
+
+void RemoveMember(Session& call, text::MemberArguments arguments, Words options) {
+  arguments.lost = options.size() == 1 && Is(options[0], "LOST");
+  if (!options.empty() && !arguments.lost) return call.Error("ERR syntax error");
+  text::ChangeMembership(call, arguments);
+}
+
+}  // namespace
+
+void RunClusterAdd(Session& call, Words words) {
+  text::ChangeMembership(call, {.add = words[1], .address = words[2]});
+}
+
+void RunClusterRemove(Session& call, Words words) {
+  RemoveMember(call, {.remove = words[1]}, words.subspan(2));
+}
+
+void RunClusterReplace(Session& call, Words words) {
+  RemoveMember(call, {.remove = words[1], .add = words[2], .address = words[3]}, words.subspan(4));
+}
+
+void RunClusterResetClock(Session& call, Words /*words*/) {
+  const auto reset = text::ValueOrFail(call, api::PlanClockReset(call.node()));
+  if (!reset) return;
+  text::Run(call, api::ChangeCatalogue(reset->calendar),
+            [ms = reset->correction_ms](GroupId, ValueWriter& out) { out.Integer(ms); });
+}
+
+void RunClusterCut(Session& call, Words words) {
+  if (!call.node().settings.allow_faults)
+    return call.Error(
+        "ERR CLUSTER.CUT is disabled; start this node with allow_faults to enable it");
+  std::vector<NodeId> members;
+  for (const std::string_view word : words.subspan(1)) {
+    const std::optional<NodeId> member = FindMember(call, word);
+    if (!member) return;
+    members.push_back(*member);
+  }
+  call.node().partition = std::move(members);
+  call.Ok();
+}
+
+void RunClusterTransfer(Session& call, Words words) {
+  if (words.size() > 3) return call.Error("ERR syntax error: CLUSTER.TRANSFER namespace [node]");
+  const std::optional<GroupId> group = text::FindNamespace(call, words[1]);
+  if (!group) return;
+  const std::optional<NodeId> target = words.size() == 3 ? FindMember(call, words[2]) : NodeId();
+  if (!target) return;
+  if (const auto error = api::TransferLeader(call.node(), *group, *target))
+    return call.Fail(*error);
+  call.Ok();
+}
+
+}  // namespace quorate

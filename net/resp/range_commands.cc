@@ -1,0 +1,274 @@
+// Many rows at a time, in the order of their keys.
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "engine/kv/prefix.h"
+#include "engine/kv/txn_evaluator.h"
+#include "net/api/data.h"
+#include "net/api/errors.h"
+#include "net/resp/glob.h"
+#include "net/resp/own_commands.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::uint64_t kRowsOfScan = 10;  // where the client does not say
+constexpr std::uint64_t kRowsOfSample = 100;
+constexpr int kPagesOfSample = 6;
+constexpr std::size_t kReplyBytesPerKey = 8;
+constexpr std::size_t kMostPattern = 4096;
+// A pattern may be held against every byte of a key, and others wait meanwhile: a page ends after so many.
+constexpr std::uint64_t kMostComparisons = 2'000'000;
+
+// As in RangeOp.
+struct KeySpan {
+  std::string from;
+  std::string to;
+};
+
+service::Execute ReadOfPage(const KeySpan& range, std::uint64_t limit = 0) {
+  return {{RangeOp{range.from, range.to, limit}}};
+}
+
+struct ScanWords {
+  std::string pattern = "*";
+  std::uint64_t count = kRowsOfScan;
+  bool wants_strings = true;  // TYPE of something else: nothing is found
+  const char* error = nullptr;
+
+  // Only keys that begin as the pattern does can match.
+  KeySpan Candidates() const {
+    const std::string prefix = pattern.substr(0, pattern.find_first_of("*?[\\"));
+    return {prefix, EndOfPrefix(prefix)};
+  }
+};
+
+constexpr const char* kUnknownCursor =
+    "ERR invalid cursor: it has expired or belongs to another namespace; restart the scan with "
+    "cursor 0";
+constexpr const char* kLongPattern = "ERR pattern too long: the limit is 4096 bytes";
+
+ScanWords ParseScan(Words words) {
+  ScanWords scan;
+  if (words.size() % 2 != 0) scan.error = "ERR syntax error";  // an option without its value
+  for (std::size_t i = 2; i + 1 < words.size(); i += 2) {
+    if (Is(words[i], "MATCH")) {
+      scan.pattern = std::string(words[i + 1]);
+    } else if (Is(words[i], "TYPE")) {
+      scan.wants_strings = Is(words[i + 1], "STRING");
+    } else if (const std::optional<std::int64_t> count = ParseInteger(words[i + 1]);
+               Is(words[i], "COUNT") && count && *count > 0) {
+      scan.count = static_cast<std::uint64_t>(*count);
+    } else {
+      scan.error = "ERR syntax error";
+    }
+  }
+  if (ParseInteger(words[1]).value_or(-1) < 0) scan.error = "ERR invalid cursor";
+  if (scan.pattern.size() > kMostPattern) scan.error = kLongPattern;
+  return scan;
+}
+
+struct ScanPage {
+  std::vector<std::string_view> keys;
+  std::optional<std::string> next;
+};
+
+ScanPage PageOf(const ScanWords& scan, const OpResult& page) {
+  std::vector<std::string_view> keys;
+  std::uint64_t comparisons = 0;
+  for (const ReplyRow& row : page.rows) {
+    if (comparisons > kMostComparisons) return {std::move(keys), row.key};
+    comparisons += scan.pattern.size() * row.key.size();
+    if (scan.wants_strings && MatchesGlob(scan.pattern, row.key)) keys.push_back(row.key);
+  }
+  return {std::move(keys), page.value};
+}
+
+void WriteKeys(const auto& keys, ValueWriter& out) {
+  out.Array(keys.size());
+  for (const auto& key : keys) out.Bulk(key);
+}
+
+// KEYS reads page by page, so that the node serves other clients in between.
+struct KeysListing {
+  ScanWords scan;
+  KeySpan range;
+  std::vector<std::string> keys = {};
+  std::size_t bytes = 0;
+};
+
+void ListNextPage(Session& call, const std::shared_ptr<KeysListing>& listing) {
+  call.SubmitStep(ReadOfPage(listing->range), [&call, listing](const service::Result& result,
+                                                               ValueWriter& out) {
+    if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
+    const ScanPage page = PageOf(listing->scan, api::OnlyResult(result));
+    for (const std::string_view key : page.keys)
+      listing->bytes += listing->keys.emplace_back(key).size();
+    const std::size_t max_bytes = kTxnReplyFactor * call.node().settings.engine.kv.max_txn_bytes;
+    if (listing->bytes + listing->keys.size() * kReplyBytesPerKey > max_bytes)
+      return out.Error(
+          absl::StrCat("TOOBIG the matching keys exceed ", max_bytes, " bytes; use SCAN"));
+    if (!page.next) return WriteKeys(listing->keys, out);
+    listing->range.from = *page.next;
+    ListNextPage(call, listing);
+  });
+  call.NoteStepBytes(listing->bytes + listing->keys.size() * sizeof(std::string));
+}
+
+// Keys are ordered, so a random one is found by reading pages at random places near the keys that were seen.
+void SampleKey(Session& call, std::string from, std::optional<std::string> best, int pages_left) {
+  call.SubmitStep(
+      ReadOfPage({std::move(from), ""}, kRowsOfSample),
+      [&call, best = std::move(best), pages_left](const service::Result& result, ValueWriter& out) {
+        if (const auto error = ResultError(call.node(), result)) return out.Error(error->message());
+        const OpResult& page = api::OnlyResult(result);
+        if (page.rows.empty() && !best)
+          return page.value ? SampleKey(call, *page.value, best, pages_left) : out.Null();
+        const std::uint64_t random =
+            Mix(static_cast<std::uint64_t>(call.node().now.mono.ns) + Mix(call.commands()) +
+                static_cast<std::uint64_t>(pages_left));
+        const std::string& key =
+            page.rows.empty() ? *best : page.rows[random % page.rows.size()].key;
+        if (pages_left == 0 || (!best && !page.value)) return out.Bulk(key);
+        constexpr std::uint64_t kMaxStride = 16;
+        std::string next = key.substr(0, 1 + (random >> 32) % std::max<std::size_t>(key.size(), 1));
+        if (!next.empty())
+          next.back() = static_cast<char>(static_cast<std::uint64_t>(next.back()) +
+                                          (random >> 20) % kMaxStride);
+        SampleKey(call, std::move(next), key, pages_left - 1);
+      });
+}
+
+// In a procedure: looks at `max_count` keys from `from` on. With an error the page is empty.
+ScanPage ComputePage(Computation& call, const ScanWords& scan, std::string_view from = {},
+                     std::uint64_t max_count = UINT64_MAX) {
+  constexpr std::uint64_t kMaxComparisons = 100 * kMostComparisons;
+  const KeySpan range = scan.Candidates();
+  ScanPage page;
+  std::uint64_t comparisons = 0;
+  auto key = call.rows().KeyFrom(std::max<std::string_view>(range.from, from), range.to);
+  for (; key && max_count > 0; --max_count) {
+    comparisons += scan.pattern.size() * key->size();
+    if (comparisons > kMaxComparisons) {
+      call.Abort("TOOBIG not applied: the pattern is too long for so many keys");
+      return {};
+    }
+    if (scan.wants_strings && MatchesGlob(scan.pattern, *key)) page.keys.push_back(*key);
+    key = call.rows().KeyFrom(std::string(*key) + '\0', range.to);
+  }
+  if (key) page.next = *key;
+  return page;
+}
+
+}  // namespace
+
+void RunKeys(Session& call, Words words) {
+  if (words[1].size() > kMostPattern) return call.Error(kLongPattern);
+  const ScanWords scan{std::string(words[1])};
+  ListNextPage(call, std::make_shared<KeysListing>(KeysListing{scan, scan.Candidates()}));
+}
+
+void RunRandomKey(Session& call, Words /*words*/) {
+  SampleKey(call, "", std::nullopt, kPagesOfSample);
+}
+
+void ComputeKeys(Computation& call, Words words) {
+  if (words[1].size() > kMostPattern) return call.reply().Error(kLongPattern);
+  WriteKeys(ComputePage(call, {std::string(words[1])}).keys, call.reply());
+}
+
+void ComputeScan(Computation& call, Words words) {
+  const ScanWords scan = ParseScan(words);
+  if (scan.error != nullptr) return call.reply().Error(scan.error);
+  const auto from = static_cast<std::uint64_t>(ParseInteger(words[1]).value_or(0));
+  const std::optional<std::string> position =
+      from == 0 ? "" : call.cursors().PositionOf(call.rows(), from);
+  if (!position) return call.reply().Error(kUnknownCursor);
+  const ScanPage page = ComputePage(call, scan, *position, scan.count);
+  call.reply().Array(2);
+  call.reply().Bulk(std::to_string(page.next ? call.cursors().Issue(from, *page.next) : 0));
+  WriteKeys(page.keys, call.reply());
+}
+
+void ComputeDbsize(Computation& call, Words /*words*/) {
+  call.reply().Integer(call.Run(CountOp{}).number);
+}
+
+void ComputeRandomKey(Computation& call, Words /*words*/) {
+  const std::vector<std::string_view> keys = ComputePage(call, {}, {}, kRowsOfSample).keys;
+  if (keys.empty()) return call.reply().Null();
+  call.reply().Bulk(keys[Mix(call.rows().clock().now_ms) % keys.size()]);
+}
+
+void RunDbsize(Session& call, Words /*words*/) {
+  call.Execute({CountOp{}}, [](OpResults ops, const service::Result&, ValueWriter& out) {
+    out.Integer(ops.front().number);
+  });
+}
+
+void RunScan(Session& call, Words words) {
+  const ScanWords scan = ParseScan(words);
+  if (scan.error != nullptr) return call.Error(scan.error);
+  KeySpan range = scan.Candidates();
+  const std::uint64_t limit =
+      std::min<std::uint64_t>(scan.count, call.node().settings.engine.kv.max_range_rows);
+  Sessions& sessions = call.sessions();
+  const auto from = static_cast<std::uint64_t>(ParseInteger(words[1]).value_or(0));
+  if (from != 0) {
+    const std::optional<SharedCache::Value> entry = call.AwaitValue(
+        sessions.caches.cursors, ScanCursors::KeyOf(call.connection().scope().group, from));
+    if (!entry) return;
+    if (*entry == nullptr) return call.Error(kUnknownCursor);
+    range.from = std::max<std::string_view>(range.from, ScanCursors::PositionIn(**entry));
+  }
+  call.Ask(ReadOfPage(range, limit), [&sessions, scan, from](const service::Result& result,
+                                                             ValueWriter& out) {
+    const ScanPage page = PageOf(scan, api::OnlyResult(result));
+    out.Array(2);
+    out.Bulk(std::to_string(page.next
+                                ? ScanCursors::Keep(sessions.caches.cursors, result.group, from,
+                                                    sessions.cursors.NextNumber(), *page.next)
+                                : 0));
+    WriteKeys(page.keys, out);
+  });
+}
+
+// Replies with the rows, and the key to continue from or null. A page without rows may still have such a key.
+void RunKvRange(Session& call, Words words) {
+  RangeOp range{words[1], words[2]};
+  bool keys_only = false;
+  bool count_only = false;
+  for (std::size_t i = 3; i < words.size(); ++i) {
+    const std::int64_t limit = i + 1 < words.size() ? ParseInteger(words[i + 1]).value_or(0) : 0;
+    if (Is(words[i], "KEYSONLY")) {
+      keys_only = true;
+    } else if (Is(words[i], "COUNTONLY")) {
+      count_only = true;
+    } else if (Is(words[i], "LIMIT") && limit > 0) {
+      range.limit = static_cast<std::uint64_t>(limit);
+      ++i;
+    } else {
+      return call.Error("ERR syntax error: KV.RANGE from to [LIMIT n] [KEYSONLY | COUNTONLY]");
+    }
+  }
+  call.Ask(service::Execute{{range}},
+           [keys_only, count_only](const service::Result& result, ValueWriter& out) {
+             const OpResult& page = api::OnlyResult(result);
+             out.Array(2);
+             if (count_only) {
+               out.Integer(static_cast<std::int64_t>(page.rows.size()));
+             } else {
+               out.Array(keys_only ? page.rows.size() : 2 * page.rows.size());
+               for (const ReplyRow& row : page.rows) {
+                 out.Bulk(row.key);
+                 if (!keys_only) out.Bulk(*row.value);
+               }
+             }
+             if (page.value) return out.Bulk(*page.value);
+             out.Null();
+           });
+}
+
+}  // namespace quorate

@@ -1,0 +1,57 @@
+// The commands of Redis's other data types, which get an error that explains why they are unknown.
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "net/resp/table.h"
+
+namespace quorate {
+namespace {
+
+struct Family {
+  const char* name;
+  std::string_view commands;  // each between spaces
+};
+
+constexpr Family kUnsupportedFamilies[] = {
+    {"lists",
+     " blmove blmpop blpop brpop brpoplpush lindex linsert llen lmove lmpop lpop lpos lpush lpushx "
+     "lrange lrem lset ltrim rpop "
+     "rpoplpush rpush rpushx sort sort_ro "},
+    {"sets",
+     " sadd scard sdiff sdiffstore sinter sintercard sinterstore sismember smembers smismember "
+     "smove spop srandmember srem sscan "
+     "sunion sunionstore "},
+    {"hashes",
+     " hdel hexists hexpire hget hgetall hincrby hincrbyfloat hkeys hlen hmget hmset hpexpire "
+     "hrandfield hscan hset hsetnx hstrlen hvals "},
+    {"sorted sets",
+     " bzmpop bzpopmax bzpopmin zadd zcard zcount zdiff zdiffstore zincrby zinter zintercard "
+     "zinterstore zlexcount zmpop zmscore "
+     "zpopmax zpopmin zrandmember zrange zrangebylex zrangebyscore zrangestore zrank zrem "
+     "zremrangebylex zremrangebyrank "
+     "zremrangebyscore zrevrange zrevrangebylex zrevrangebyscore zrevrank zscan zscore zunion "
+     "zunionstore "},
+    {"streams",
+     " xack xadd xautoclaim xclaim xdel xgroup xinfo xlen xpending xrange xread xreadgroup "
+     "xrevrange xsetid xtrim "},
+    {"pub/sub channels",
+     " psubscribe publish pubsub punsubscribe spublish ssubscribe subscribe sunsubscribe "
+     "unsubscribe "},
+    {"geospatial indexes",
+     " geoadd geodist geohash geopos georadius georadiusbymember geosearch geosearchstore "},
+    {"HyperLogLogs", " pfadd pfcount pfmerge "},
+};
+
+}  // namespace
+
+std::string UnsupportedText(std::string_view command) {
+  constexpr std::size_t kMaxCommandBytes = 32;
+  if (command.size() > kMaxCommandBytes || command.find(' ') != std::string_view::npos) return "";
+  const std::string word = absl::StrCat(" ", absl::AsciiStrToLower(std::string(command)), " ");
+  for (const Family& family : kUnsupportedFamilies) {
+    if (family.commands.find(word) != std::string_view::npos)
+      return absl::StrCat(": Quorate stores only strings; ", family.name, " are not supported");
+  }
+  return "";
+}
+
+}  // namespace quorate
