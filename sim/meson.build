@@ -126,6 +126,8 @@ sim_sources = [
   'cli/outputs.cc',
   'cli/overview.cc',
   'cli/pool.cc',
+  'cli/process_host.cc',
+  'cli/program_runs.cc',
   'cli/record.cc',
   'cli/reference.cc',
   'cli/replay_verb.cc',
@@ -137,6 +139,7 @@ sim_sources = [
   'cli/story.cc',
   'cli/suite.cc',
   'cli/summary.cc',
+  'cli/supervised_process.cc',
   'cli/twins.cc',
   'cli/why_command.cc',
   'client/adapter.cc',
@@ -148,6 +151,11 @@ sim_sources = [
   'client/key_operations.cc',
   'client/operation.cc',
   'client/pipeline_generator.cc',
+  'client/program_client.cc',
+  'client/program_commands.cc',
+  'client/programs.cc',
+  'client/resp_adapter.cc',
+  'client/sim_commands.cc',
   'client/watch_streams.cc',
   'client/workload.cc',
   'explore/explorer.cc',
@@ -198,6 +206,7 @@ sim_sources = [
   'report/lanes.cc',
   'report/likelihood.cc',
   'report/page.cc',
+  'report/program_slice.cc',
   'report/slice.cc',
   'report/timeline.cc',
   'scenario/ablation.cc',
@@ -213,6 +222,7 @@ sim_sources = [
   'scenario/json.cc',
   'scenario/mark_table.cc',
   'scenario/nearest.cc',
+  'scenario/program_text.cc',
   'scenario/reader.cc',
   'scenario/resolve.cc',
   'scenario/schedule.cc',
@@ -265,11 +275,11 @@ foreach folder : ['cases', 'check', 'cli', 'client', 'explore', 'faults', 'histo
     override_options: [sources.length() % 16 == 0 ? 'unity_size=17' : 'unity_size=16'],
   ).extract_all_objects(recursive: false)
 endforeach
-sim_lib = static_library('sim', objects: sim_objects, dependencies: [cases_dep, checker_dep, engine_dep, storage_dep, net_dep])
+sim_lib = static_library('sim', objects: sim_objects, dependencies: [cases_dep, checker_dep, engine_dep, storage_dep, commands_dep])
 sim_dep = declare_dependency(
   link_with: sim_lib,
   include_directories: root_inc,
-  dependencies: [cases_dep, checker_dep, engine_dep, storage_dep, net_dep],
+  dependencies: [cases_dep, checker_dep, engine_dep, storage_dep, commands_dep],
 )
 
 scenario_dir = get_option('datadir') / 'quorate' / 'scenarios'

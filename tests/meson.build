@@ -1,7 +1,7 @@
 # The tests mirror the tree. A test's suites decide its tier:
 #   unit, step, golden                                    `tools/dev test --quick`, unless the test is also in `slow`
 #   contract, property, fuzz, layers, node, tools, slow   `tools/dev test`
-#   package, operations, libraries, long                  `tools/dev test --full`
+#   package, operations, libraries, applications, long    `tools/dev test --full`
 # The gate runs the tests that are also in `asan` a second time, built with ASan and UBSan.
 py = find_program('python3')
 
@@ -18,7 +18,7 @@ test_main_dep = declare_dependency(
   dependencies: [gtest_dep, rapidcheck_dep],
 )
 storage_libs = [engine_lib, storage_lib]
-sim_libs = [storage_libs, net_lib, cases_lib, checker_lib, checker_page_lib, sim_lib]
+sim_libs = [storage_libs, net_lib, commands_lib, cases_lib, checker_lib, checker_page_lib, sim_lib]
 node_libs = [storage_libs, net_lib, commands_lib, node_lib]
 
 subdir('layers')

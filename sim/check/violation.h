@@ -21,6 +21,11 @@ struct Violation {
   std::uint64_t event = 0;  // number of the event at which it was seen
 };
 
+// A user's program has exited with an error, or failed SIM.ASSERT. These are no checks, and cannot be ignored.
+inline bool IsOfProgram(std::string_view id) {
+  return id == "CLIENT" || id == "SETUP" || id == "CHECK";
+}
+
 // Keeps the first violation. Checkers report into it; the run asks `found()` after every event.
 class Verdicts {
  public:
@@ -33,6 +38,10 @@ class Verdicts {
     const std::optional<Check> check = CheckOf(id);
     REQUIRE(check.has_value());
     Report(*check, std::move(what));
+  }
+  void ReportProgram(std::string id, std::string what) {
+    REQUIRE(IsOfProgram(id));
+    if (!first_) first_ = Violation{std::move(id), std::move(what), event_};
   }
   // Counts the evaluation; false (and a violation) unless `holds`. `what` is called for the text only then, and
   // not for a check that is passed over.

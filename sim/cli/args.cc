@@ -152,7 +152,27 @@ absl::Status ReadAblation(const Words& words, Ablation& ablation) {
   return absl::OkStatus();
 }
 
-// Also of `explore`.
+absl::Status ReadProgramOptions(const Words& words, RunArgs& args) {
+  constexpr std::uint64_t kDefaultShrinkSeconds = 60;
+  ProgramCommands& programs = args.programs;
+  programs.setup = words.Text("--setup");
+  programs.client = words.Text("--client");
+  programs.check = words.Text("--check");
+  if (!words.Has("--client")) return Wrong("test: needs --client COMMAND, the program to test");
+  for (const char* option : {"--setup", "--client", "--check"}) {
+    if (words.Has(option) && words.Text(option).empty())
+      return Wrong(Cat(option, ": must not be empty"));
+  }
+  if (words.CountScenarios() == 0) args.example = "application";
+  args.shrink_s = kDefaultShrinkSeconds;
+  std::uint64_t clients = 0;
+  absl::Status status = words.Take("--clients", 1, kMaxProgramClients, clients);
+  programs.clients = static_cast<std::uint32_t>(clients);
+  status.Update(words.Take("--program-timeout", 1, kYearInSeconds, programs.timeout_s));
+  return status;
+}
+
+// Also of `explore` and `test`.
 absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
   constexpr std::uint64_t kDefaultExploredRuns = 1'000;
   constexpr std::uint64_t kMaxExploredRuns = 100'000'000;
@@ -163,6 +183,10 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
        "--run-limit", "--ignore-check", "--without", "--shrink", "--example"},
       {"--fail-fast", "--strict", "--quiet", "-q", "--verbose"}};
   if (args.explores) known.with_value.insert(known.with_value.end(), {"--runs", "--corpus"});
+  const bool has_programs = all[0] == "test";
+  if (has_programs)
+    known.with_value.insert(known.with_value.end(),
+                            {"--client", "--clients", "--setup", "--check", "--program-timeout"});
   const absl::StatusOr<Words> words = Sort(all, known);
   if (!words.ok()) return words.status();
   if (words->Has("--runs") && words->Has("--seeds"))
@@ -177,7 +201,8 @@ absl::StatusOr<Args> ParseRun(const std::vector<std::string>& all) {
   args.verbose = words->Has("--verbose");
   std::uint64_t first_seed = 0;
   for (const absl::Status& status :
-       {words->Take("--seeds", 1, kAny, args.seeds),
+       {has_programs ? ReadProgramOptions(*words, args) : absl::OkStatus(),
+        words->Take("--seeds", 1, kAny, args.seeds),
         words->Take("--runs", 1, kMaxExploredRuns, args.seeds),
         words->Take("--first-seed", 0, kAny, first_seed),
         words->Take("-j", 1, kMostJobs, args.jobs),
@@ -372,7 +397,7 @@ absl::StatusOr<Args> ParseMerge(const std::vector<std::string>& all) {
 
 absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
   constexpr std::string_view kCommands =
-      "run, explore, init, replay, report, why, shrink, resolve, check, merge or schema";
+      "run, test, explore, init, replay, report, why, shrink, resolve, check, merge or schema";
   if (words.empty()) return Wrong(Cat("needs a subcommand: ", kCommands));
   const std::string& verb = words[0];
   if (verb == "--version") {
@@ -386,7 +411,7 @@ absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
   for (const std::string& word : words) {
     if (word == "--help" || word == "-h") return HelpArgs{verb};
   }
-  if (verb == "run" || verb == "explore") return ParseRun(words);
+  if (verb == "run" || verb == "explore" || verb == "test") return ParseRun(words);
   if (verb == "replay") return ParseReplay(words);
   if (verb == "report") return ParseReport(words);
   if (verb == "why") return ParseWhy(words);
@@ -401,10 +426,11 @@ absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words) {
     if (words.size() > 1 && !args.markdown) return Wrong("schema: takes --markdown or nothing");
     return args;
   }
-  const std::string nearest = NearestOf(verb,
-                                        {"run", "explore", "init", "replay", "report", "why",
-                                         "shrink", "resolve", "check", "merge", "schema", "help"},
-                                        3);
+  const std::string nearest =
+      NearestOf(verb,
+                {"run", "test", "explore", "init", "replay", "report", "why", "shrink", "resolve",
+                 "check", "merge", "schema", "help"},
+                3);
   return Wrong(nearest.empty()
                    ? Cat("unknown subcommand \"", verb, "\"; use ", kCommands)
                    : Cat("unknown subcommand \"", verb, "\"; did you mean \"", nearest, "\"?"));

@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "engine/base/bytes.h"
 #include "sim/scenario/ablation.h"
+#include "sim/scenario/program_script.h"
 
 namespace quorate::sim {
 
@@ -36,6 +37,7 @@ struct RunArgs {
   std::uint64_t run_limit_s = 600;  // of one simulation
   std::uint64_t shrink_s = 30;      // for the first failure of each kind; 0 = as it is
   Ablation ablation;
+  ProgramCommands programs;  // of `test`
   bool fail_fast = false;
   bool explores = false;  // coverage chooses the runs
   std::string corpus;     // its directory; empty = none

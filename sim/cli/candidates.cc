@@ -182,7 +182,8 @@ absl::StatusOr<Candidates::Resolved> Candidates::First() {
       Resolve(Draw(task_.scenario, task_.seed), task_.seed, Until(deadline_, 1));
   if (!first.ok()) return first;
   // None is larger than this one; what takes far longer goes in circles.
-  candidate_limit_ = std::min(5 * (Spent() - before) + milliseconds(1'000), kCandidateLimit);
+  candidate_limit_ = std::min(5 * (Spent() - before) + milliseconds(1'000),
+                              std::max(kCandidateLimit, 2 * (Spent() - before)));
   wanted_ = first->fingerprint;
   progress_.size = SizeOf(first->config, first->failure.events);
   sized_ = true;
@@ -230,8 +231,13 @@ std::optional<Shrinker::Found> Candidates::Evaluate(const std::vector<RunConfig>
   settings.most_events = progress_.size.events + progress_.size.events / 4 + kFewEvents;
   work.run = [&](const Task& one) {
     RunRecord record;
+    settings.resolve = candidates[one.number].has_programs();
     record.result = world_.simulate(task_.scenario, candidates[one.number], 0, settings);
     if (FingerprintOfRun(record.result) != *wanted_) return record;
+    if (settings.resolve) {
+      record.how = WriteResolved("run", "x", record.result.resolved.value());
+      return record;
+    }
     const absl::StatusOr<RunConfig> written = AsWritten(candidates[one.number]);
     if (!written.ok()) return RunRecord();
     const Digest digest = record.result.digest;
@@ -242,11 +248,15 @@ std::optional<Shrinker::Found> Candidates::Evaluate(const std::vector<RunConfig>
     if (record.end != RunEnd::kFinished || FingerprintOfRun(record.result) != *wanted_)
       return Continue::kYes;
     found = Shrinker::Found{static_cast<std::size_t>(record.number), FailureOf(record.result)};
+    if (record.how.empty()) return Continue::kNo;
+    absl::StatusOr<RunConfig> recorded = ReadResolved(record.how);
+    if (recorded.ok()) found->steps = std::move(recorded->script->programs.steps);
     return Continue::kNo;
   };
   RunThem(candidates.size(), Until(search_until_, candidates.size()), std::move(work));
   if (found) {
-    const RunConfig& smaller = candidates[found->place];
+    RunConfig smaller = candidates[found->place];
+    smaller.script->programs.steps = found->steps;
     progress_.size = SizeOf(smaller, found->failure.events);
     Keep(smaller, found->failure);
   }
@@ -293,7 +303,9 @@ RunRecord Candidates::RerunInWorker(const RunConfig& config, const Conditions& c
   }
   RunRecord record;
   const absl::StatusOr<RunConfig> written = AsWritten(config);
-  if (written.ok()) record.result = world_.simulate(task_.scenario, *written, 0, settings);
+  // Without the programs, as a replay of the file will be.
+  const auto simulate = config.has_programs() ? RunOnce : world_.simulate;
+  if (written.ok()) record.result = simulate(task_.scenario, *written, 0, settings);
   if (FingerprintOfRun(record.result) != *wanted_) return record;
   const FailureReport report =
       ExplainFailure(reader.timeline(), *record.result.violation, conditions);

@@ -7,6 +7,7 @@ constexpr const char* kGeneral =
     R"(quorate-sim: randomized fault simulations of a Quorate cluster, each repeatable from its seed
 
   quorate-sim run [PATH...]     run many simulations and report the results; by default, of the standard suite
+  quorate-sim test [PATH...]    run your own Redis client programs against a simulated cluster
   quorate-sim explore [PATH...] search for failures where coverage is rare, by branching from earlier runs
   quorate-sim init [FILE]       write a scenario to start from
   quorate-sim replay FILE       run one simulation, optionally with its trace
@@ -61,6 +62,43 @@ examples
   quorate-sim run scenarios/smoke --seeds 10000 --first-seed 1 --shard 0/4 --junit smoke.xml --out failures
   quorate-sim run my.json --seeds 500 --fail-fast
   quorate-sim run scenarios/smoke --seeds 500 --ignore-check I-41,I-42 --without process.crash
+)";
+
+constexpr const char* kTest = R"(quorate-sim test [PATH...] --client COMMAND [options]
+
+Runs programs that use a Redis client against a simulated cluster with faults. Simulated time stands still while a
+program computes, so a failure repeats with its seed. A program that exits with a code other than 0 fails the run. The
+failure is shrunk, drawn, and written to files that replay without the programs.
+
+  --client COMMAND  the shell command of each client
+  --clients N       how many run together (default 3)
+  --setup COMMAND   runs first, before the faults
+  --check COMMAND   runs last, when the clients have exited and the cluster has healed
+  --program-timeout S   a program hangs after S seconds of real time without a command (default 10)
+  --example NAME    a bundled scenario instead of PATH: application (default; leader changes, partitions, crashes,
+                    reset connections, lost replies and paused clients), application_eventual (the same in an eventual
+                    namespace) or application_switch (the same with mode switches)
+  --seeds N, --first-seed S, -j N, --shard I/N, --fail-fast, --strict, --time-limit S, --run-limit S, --json FILE,
+  --junit FILE, --shrink S (default 60), --out DIR, --verbose, --quiet, --ignore-check ID[,ID...],
+  --without PATH[,PATH...]   as for run
+
+environment of a program
+  QUORATE_URL       redis://127.0.0.1:PORT
+  QUORATE_CLIENT    its number, from 0; QUORATE_CLIENTS is the number of clients
+  QUORATE_SEED      the seed of the run, for the program's own random choices
+  QUORATE_DIR       an empty directory that the programs of this run share
+
+commands that the simulator answers
+  SIM.TIME          the simulated time, in Unix milliseconds
+  SIM.SLEEP ms      waits on the simulated clock
+  SIM.EVENT text    records an event; SIM.EVENTS lists all, each as time, program number and text
+  SIM.ASSERT condition [message]   fails the run if the condition is 0, false or empty
+
+exit codes: 1 a program failed; 3 one is not deterministic; 64 one cannot start; 124 one hangs or floods.
+
+examples
+  quorate-sim test --client 'python3 worker.py' --clients 3 --check 'python3 audit.py' --seeds 200
+  quorate-sim test quorate-sim-failures/safety-CHECK/shrunk.json --client 'python3 worker.py' --check 'python3 audit.py'
 )";
 
 constexpr const char* kExplore = R"(quorate-sim explore [PATH...] [options]
@@ -148,7 +186,8 @@ constexpr const char* kInit = R"(quorate-sim init [FILE] [--example NAME]
 
 Writes a scenario to edit and run, by default starter.json. It does not overwrite a file.
 
-  --example NAME    the bundled example to copy: starter (default), three_zones, two_zones or lying_disk
+  --example NAME    the bundled example to copy: starter (default), three_zones, two_zones, lying_disk, or one for
+                    test: application, application_eventual or application_switch
 
 examples
   quorate-sim init my.json
@@ -239,6 +278,7 @@ examples
 std::string HelpText(const std::string& verb) {
   if (verb.empty()) return kGeneral;
   if (verb == "run") return kRun;
+  if (verb == "test") return kTest;
   if (verb == "explore") return kExplore;
   if (verb == "why") return kWhy;
   if (verb == "replay") return kReplay;

@@ -67,9 +67,10 @@ bool IsOfKind(const fs::directory_entry& entry) {
          fs::is_regular_file(entry.path() / "scenario.json", error);
 }
 
+// `recorded`: the first finding's, if it ran programs and finished.
 absl::Status WriteKind(const fs::path& folder, const Summary& summary,
                        const std::vector<const Finding*>& findings, const ChildSettings& settings,
-                       const std::string& program) {
+                       const std::string& program, const SimplestFailures::Recorded* recorded) {
   std::error_code error;
   fs::create_directories(folder, error);
   if (error) return Cannot(folder.string(), "made", error.value());
@@ -80,9 +81,14 @@ absl::Status WriteKind(const fs::path& folder, const Summary& summary,
   const absl::Status status = WriteText((folder / "runs.txt").string(), lines);
   if (!status.ok()) return status;
   const Finding& first = *findings.front();
-  const std::string& file = summary.files()[first.file].file;
+  std::string file = summary.files()[first.file].file;
   fs::copy_file(file, folder / "scenario.json", fs::copy_options::overwrite_existing, error);
   if (error) return Cannot((folder / "scenario.json").string(), "written", error.value());
+  if (!summary.origin().programs.empty()) {
+    if (recorded == nullptr) return absl::OkStatus();
+    file = (folder / "resolved.json").string();
+    if (absl::Status written = WriteText(file, recorded->scenario); !written.ok()) return written;
+  }
   ChildSettings to_trace = settings;
   to_trace.to_file = (folder / "trace.txt").string();
   std::vector<std::string> words = {program,
@@ -165,7 +171,8 @@ absl::Status WriteReports(const RunArgs& args, const Summary& summary, std::uint
 }
 
 absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const Summary& summary,
-                            const std::vector<Scenario>& scenarios, const std::string& program) {
+                            const std::vector<Scenario>& scenarios, const std::string& program,
+                            const SimplestFailures& recordings) {
   std::map<std::string, std::vector<const Finding*>> kinds;
   for (const Finding& finding : summary.findings()) {
     if (IsFailure(finding.severity)) kinds[FingerprintOf(finding)].push_back(&finding);
@@ -181,12 +188,18 @@ absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const S
     std::fprintf(stderr, "quorate-sim: %s: %s left over from an earlier run\n",
                  JoinTexts({old.begin(), old.end()}, ", ").c_str(), old.size() == 1 ? "is" : "are");
   }
-  for (const auto& [kind, findings] : kinds) {
+  for (auto& [kind, findings] : kinds) {
     if (Interrupted()) break;
     const fs::path folder = fs::path(out) / kind;
+    const SimplestFailures::Recorded* const recorded = recordings.Find(kind);
+    std::stable_partition(findings.begin(), findings.end(), [&](const Finding* one) {
+      return recorded != nullptr && one->number == recorded->number;
+    });
     const Finding& first = *findings.front();
-    absl::Status status = WriteKind(folder, summary, findings, {args.run_limit_s, {}, ""}, program);
-    Scenario scenario = scenarios[first.file];
+    absl::Status status =
+        WriteKind(folder, summary, findings, {args.run_limit_s, {}, ""}, program, recorded);
+    Scenario scenario = recorded != nullptr ? ParseScenario(recorded->scenario, kind).value()
+                                            : scenarios[first.file];
     scenario.variation = first.variation;
     if (status.ok())
       status = WriteUnshrunk(folder.string(), scenario, first, ReplayLine(summary, first));

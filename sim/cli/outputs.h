@@ -10,6 +10,7 @@
 
 #include "absl/status/status.h"
 #include "sim/cli/args.h"
+#include "sim/cli/program_runs.h"
 #include "sim/cli/summary.h"
 
 namespace quorate::sim {
@@ -28,6 +29,7 @@ absl::Status WriteReports(const RunArgs& args, const Summary& summary, std::uint
 // the first of them, made by `program`. Those that were there before and are not of this run are named
 // on standard error.
 absl::Status WriteArtifacts(const RunArgs& args, const std::string& out, const Summary& summary,
-                            const std::vector<Scenario>& scenarios, const std::string& program);
+                            const std::vector<Scenario>& scenarios, const std::string& program,
+                            const SimplestFailures& recordings);
 
 }  // namespace quorate::sim

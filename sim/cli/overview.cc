@@ -119,7 +119,7 @@ std::vector<const Finding*> ByImportance(const Summary& summary, std::size_t& ki
 }
 
 std::string FindingLines(const Summary& summary, Finding finding) {
-  finding.what = CutText(finding.what, 300);
+  finding.what = CutText(finding.what, summary.origin().programs.empty() ? 300 : 600);
   return Render(summary, finding) + "\n" + RenderShrunk(finding);
 }
 

@@ -128,6 +128,7 @@ Severity SeverityOf(const RunRecord& record) {
       break;
     case RunEnd::kCrashed:
     case RunEnd::kAsserted:
+    case RunEnd::kNotStarted:
       return Severity::kSimulatorBug;
     case RunEnd::kOutOfTime:
       return Severity::kOutOfTime;
@@ -225,7 +226,7 @@ absl::StatusOr<RunRecord> DecodeRecord(std::string_view bytes) {
   record.how = in.Bytes();
   RunResult& result = record.result;
   const std::uint8_t verdict = in.U8();
-  if (end > static_cast<std::uint8_t>(RunEnd::kOutOfTime) ||
+  if (end > static_cast<std::uint8_t>(RunEnd::kNotStarted) ||
       verdict > static_cast<std::uint8_t>(Verdict::kUnknown)) {
     in.Fail();
   }

@@ -18,6 +18,7 @@ enum class RunEnd : std::uint8_t {
   kCrashed,   // the simulator's process died
   kAsserted,  // an assertion outside of a run's own handling
   kOutOfTime,
+  kNotStarted,  // a program of `test` cannot start, which ends the suite
 };
 
 struct RunRecord {

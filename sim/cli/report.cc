@@ -215,15 +215,25 @@ std::string ReplayLine(const Summary& summary, const Finding& finding) {
   const std::string& example = summary.origin().example;
   const std::string scenario =
       example.empty() ? ShellWord(file.path) : Cat("--example ", ShellWord(example));
-  return Cat(ShellWord(summary.origin().program), " replay ", scenario, " --",
-             SeedText(finding.seed, finding.variation), OptionsText(summary.origin()),
+  std::string programs;
+  for (const std::string& option : summary.origin().programs)
+    programs += Cat(" ", ShellWord(option));
+  const std::string command =
+      programs.empty()
+          ? Cat("replay ", scenario, " --", SeedText(finding.seed, finding.variation))
+          : Cat("test ", scenario, programs, " --first-seed ", finding.seed, " --seeds 1");
+  return Cat(ShellWord(summary.origin().program), " ", command, OptionsText(summary.origin()),
              "  # commit ", summary.origin().commit, ", scenario ", Render(file.hash));
 }
 
 std::string Render(const Summary& summary, const Finding& finding) {
+  // A program's output follows the first line.
+  const std::string what = IsOfProgram(finding.checker)
+                               ? finding.what.substr(0, finding.what.find('\n'))
+                               : GroupNames().Substitute(finding.what);
   return Cat(IsFailure(finding.severity) ? "FAIL " : "", NameOf(finding.severity),
-             finding.checker.empty() ? "" : " ", finding.checker, ": ",
-             Printable(GroupNames().Substitute(finding.what)), " | ", ReplayLine(summary, finding));
+             finding.checker.empty() ? "" : " ", finding.checker, ": ", Printable(what), " | ",
+             ReplayLine(summary, finding));
 }
 
 std::string RenderBrief(const Summary& summary) {

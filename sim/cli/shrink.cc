@@ -21,41 +21,48 @@ constexpr std::size_t kMostLookedAt = 100;  // of each kind, to tell whether it 
 // Of everything that went wrong in a run, in the order of `Shrunk::needed`: the run without it.
 class Withouts {
  public:
+  // With programs, each run is too slow to spend one on every link's latency.
   explicit Withouts(const RunConfig& config)
       : config_(config),
-        faults_(std::min(config.schedule.size(), kMostLookedAt)),
-        frames_(std::min(config.script->frames.size(), kMostLookedAt)),
-        nodes_(std::min(config.script->node_deviations.size(), kMostLookedAt)),
-        settings_(ChangedSettings(config)) {}
+        settings_(config.has_programs() ? std::vector<ChangedSetting>() : ChangedSettings(config)) {
+    const Script& script = *config.script;
+    AddList(config.schedule.size(), WithoutFaults);
+    AddList(script.frames.size(), WithoutFrames);
+    AddList(script.node_deviations.size(), WithoutNodeDeviations);
+    AddList(script.programs.faults.size(), WithoutProgramFaults);
+    for (std::size_t i = 0; i < settings_.size(); ++i) items_.push_back({nullptr, i, places_++});
+  }
 
-  std::size_t count() const { return faults_ + frames_ + nodes_ + settings_.size(); }
+  std::size_t count() const { return items_.size(); }
   RunConfig At(std::size_t i) const {
-    if (i < faults_) return WithoutFaults(config_, i, 1);
-    if (i < faults_ + frames_) return WithoutFrames(config_, i - faults_, 1);
-    if (i < faults_ + frames_ + nodes_)
-      return WithoutNodeDeviations(config_, i - faults_ - frames_, 1);
+    const Item& item = items_[i];
+    if (item.without != nullptr) return item.without(config_, item.index, 1);
     RunConfig usual = config_;
-    settings_[i - faults_ - frames_ - nodes_].reset(usual);
+    settings_[item.index].reset(usual);
     return usual;
   }
   // The place in `needed` of what is looked at as number i: lists that are looked at in part keep their length.
-  std::size_t PlaceOf(std::size_t i) const {
-    if (i < faults_) return i;
-    if (i < faults_ + frames_) return i - faults_ + config_.schedule.size();
-    if (i >= faults_ + frames_ + nodes_) return places() - (count() - i);
-    return i - faults_ - frames_ + config_.schedule.size() + config_.script->frames.size();
-  }
-  std::size_t places() const {
-    return config_.schedule.size() + config_.script->frames.size() +
-           config_.script->node_deviations.size() + settings_.size();
-  }
+  std::size_t PlaceOf(std::size_t i) const { return items_[i].place; }
+  std::size_t places() const { return places_; }
 
  private:
+  using Without = RunConfig (*)(RunConfig, std::size_t, std::size_t);
+  struct Item {
+    Without without;  // nullptr: a setting
+    std::size_t index;
+    std::size_t place;
+  };
+
+  void AddList(std::size_t size, Without without) {
+    for (std::size_t i = 0; i < std::min(size, kMostLookedAt); ++i)
+      items_.push_back({without, i, places_ + i});
+    places_ += size;
+  }
+
   const RunConfig& config_;
-  const std::size_t faults_;
-  const std::size_t frames_;
-  const std::size_t nodes_;
   const std::vector<ChangedSetting> settings_;
+  std::vector<Item> items_;
+  std::size_t places_ = 0;
 };
 
 // Of the nodes that the heal phase leaves outside its core, those that can be healed without losing the failure.
@@ -128,7 +135,7 @@ absl::StatusOr<Shrunk> ShrinkRun(const ShrinkTask& task, const CliWorld& world) 
   shrunk.original = first->config;
   shrunk.before = SizeOf(first->config, first->failure.events);
   Candidates::Resolved start = *std::move(first);
-  if (!task.scenario.script) {
+  if (!task.scenario.script && !start.config.has_programs()) {
     if (const std::optional<std::uint64_t> nth = candidates.LookElsewhere(shrunk.before)) {
       if (std::optional<Candidates::Resolved> other = candidates.Elsewhere(*nth)) {
         start = *std::move(other);

@@ -32,7 +32,7 @@ struct Shrunk {
   std::optional<BegunElsewhere> elsewhere;
   std::uint64_t tried = 0;  // runs in all
   bool finished = false;    // nothing smaller is known; else time was out
-  // Of each entry of the schedule, each frame, each disk operation and each changed setting, in this order: the run does
+  // Of each entry of the schedule, each frame, each disk operation, each fault of a program and each changed setting, in this order: the run does
   // not fail in this way without it; nullopt: that was not tried.
   std::vector<std::optional<bool>> needed;
   std::set<std::uint32_t> needless_outsiders;  // it also fails with one of these nodes healed

@@ -5,6 +5,7 @@
 #include <sstream>
 
 #include "sim/cli/outputs.h"
+#include "sim/scenario/program_text.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/shrink/settings.h"
@@ -39,12 +40,23 @@ Conditions ConditionsOfScript(const RunConfig& config,
   }
   for (const std::string& item : ItemsOf(written, "deviations"))
     conditions.faults.push_back(DescribeEntry(item) + (next_is_needless() ? " (not needed)" : ""));
+  const ProgramScript& programs = config.script->programs;
+  for (const ProgramFault& fault : programs.faults)
+    conditions.faults.push_back(DescribeFault(fault, programs) +
+                                (next_is_needless() ? " (not needed)" : ""));
   std::stable_sort(scheduled.begin(), scheduled.end(),
                    [](const auto& a, const auto& b) { return a.first < b.first; });
   for (auto& [at_ns, text] : scheduled) conditions.faults.push_back(std::move(text));
   for (const std::string& item : ItemsOf(written, "operations"))
     conditions.operations.push_back(DescribeEntry(item));
+  if (config.has_programs()) {
+    const auto commands = std::ranges::count_if(
+        programs.steps, [](const ProgramStep& step) { return !step.reply.empty(); });
+    conditions.operations.push_back(
+        Cat(commands, " commands of the programs, with QUORATE_SEED=", programs.seed));
+  }
   conditions.settings.push_back(Cat("cluster.nodes ", config.cluster.nodes));
+  if (config.has_programs()) return conditions;  // their settings are not shrunk
   for (ChangedSetting& setting : ChangedSettings(config)) {
     if (!next_is_needless()) conditions.settings.push_back(std::move(setting.text));
   }

@@ -1,4 +1,4 @@
-// `quorate-sim run` and `explore`: many simulations, one table.
+// `quorate-sim run`, `explore` and `test`: many simulations, one table.
 #include <signal.h>
 #include <unistd.h>
 
@@ -19,6 +19,7 @@
 #include "sim/cli/outputs.h"
 #include "sim/cli/overview.h"
 #include "sim/cli/pool.h"
+#include "sim/cli/program_runs.h"
 #include "sim/cli/report.h"
 #include "sim/cli/shrink.h"
 #include "sim/cli/story.h"
@@ -117,7 +118,7 @@ class Suite {
         scenarios_(std::move(scenarios)),
         summary_(scenarios_,
                  {world.program, ReleaseNumber(), world.commit, OptionsOf(args.ablation),
-                  args.example, args.explores},
+                  args.example, args.explores, OptionsOf(args.programs)},
                  args.seeds),
         first_seed_(args.first_seed.value_or(world.fresh_seed)) {
     if (args.sharded) summary_.set_shard({args.shard, args.shards});
@@ -133,7 +134,9 @@ class Suite {
       explorer_.emplace(scenarios_, *std::move(kept));
       for (std::uint64_t i = 0; i < kExplorationWindow; ++i) PlanExploredRun();
     }
-    absl::Status status = RunAllTasks();
+    absl::Status status = has_programs() ? TryPrograms() : absl::OkStatus();
+    if (status.ok() && !stopped_) status = RunAllTasks();
+    if (!not_started_.empty()) return Refuse(Printable(not_started_));
     if (status.ok() && !Interrupted()) status = RunTwins();
     if (!status.ok()) {
       std::fprintf(stderr, "quorate-sim: %s\n", std::string(status.message()).c_str());
@@ -155,11 +158,50 @@ class Suite {
   }
 
  private:
+  bool has_programs() const { return !args_.programs.client.empty(); }
+
+  // The first run twice, so that a program that cannot work ends the suite at once.
+  absl::Status TryPrograms() {
+    std::vector<RunRecord> records;
+    PoolWork work;
+    work.run = [this](const Task& task) { return RunTask(task); };
+    work.deliver = [&](const RunRecord& record) {
+      return records.emplace_back(record).end == RunEnd::kFinished ? Continue::kYes : Continue::kNo;
+    };
+    work.progress = [](std::uint64_t) {};
+    const TaskList twice{TasksOf(args_) == 0 ? 0U : 2U,
+                         [this](std::uint64_t) { return TaskAt(0); }};
+    const absl::StatusOr<std::uint64_t> done = RunAll(twice, Limits(), work);
+    if (!done.ok() || records.empty()) return done.status();
+    const std::optional<std::string> difference =
+        records.size() == 2 ? DifferenceOfPrograms(records[0], records[1]) : std::nullopt;
+    if (records[0].end == RunEnd::kFinished && !difference) return absl::OkStatus();
+    // It may have failed, but that would not repeat.
+    if (difference) records[0].result.verdict = Verdict::kPass;
+    if (difference) records[0].result.violation.reset();
+    Take(records[0]);
+    firsts_.clear();
+    if (difference) summary_.AddTwinMismatch(records[0], *difference);
+    stopped_ = true;
+    return absl::OkStatus();
+  }
+
+  RunRecord RunTask(const Task& task) const {
+    const Scenario scenario = ScenarioOf(task.file, task.variation);
+    if (has_programs()) return RecordPrograms(scenario, task.seed);
+    RunSettings settings;
+    settings.record_sightings = args_.explores;
+    RunRecord record;
+    record.result = world_.simulate(scenario, Draw(scenario, task.seed), task.seed, settings);
+    return record;
+  }
+
   void TellResult() {
     // Who reads the table may stop reading at any line: what failed is looked at all the same.
     if (summary_.failures() > 0) signal(SIGPIPE, SIG_IGN);
     // What has ended well in a worker ends well here.
-    if (!args_.quiet && !explorer_ && TasksOf(args_) == 1 && last_end_ == RunEnd::kFinished)
+    if (!args_.quiet && !explorer_ && !has_programs() && TasksOf(args_) == 1 &&
+        last_end_ == RunEnd::kFinished)
       TellTheRun();
     std::fputs(RenderSuite(summary_, first_seed_, args_).c_str(), stdout);
     std::fflush(stdout);
@@ -170,7 +212,8 @@ class Suite {
     const std::string out = ArtifactsFolder();
     absl::Status status;
     const bool before = Interrupted();
-    if (!out.empty()) status = WriteArtifacts(args_, out, summary_, scenarios_, world_.self);
+    if (!out.empty())
+      status = WriteArtifacts(args_, out, summary_, scenarios_, world_.self, recordings_);
     if (status.ok() && args_.shrink_s > 0) status = ShrinkFailures(out);
     if (Interrupted() && !before && !args_.quiet)
       std::printf("INTERRUPTED: not every failure was traced and shrunk\n");
@@ -211,14 +254,7 @@ class Suite {
     if (explorer_) tasks.window = kExplorationWindow;
     const Progress progress(tasks.count, args_);
     PoolWork work;
-    work.run = [this](const Task& task) {
-      RunRecord record;
-      const Scenario scenario = ScenarioOf(task.file, task.variation);
-      RunSettings settings;
-      settings.record_sightings = args_.explores;
-      record.result = world_.simulate(scenario, Draw(scenario, task.seed), task.seed, settings);
-      return record;
-    };
+    work.run = [this](const Task& task) { return RunTask(task); };
     work.deliver = [this](const RunRecord& record) { return Take(record); };
     work.progress = [&](std::uint64_t done) { progress.Show(done, summary_); };
     const absl::StatusOr<std::uint64_t> done = RunAll(tasks, Limits(), work);
@@ -246,6 +282,11 @@ class Suite {
   }
 
   Continue Take(const RunRecord& record) {
+    if (record.end == RunEnd::kNotStarted) {
+      not_started_ = record.how;
+      stopped_ = true;
+      return Continue::kNo;
+    }
     summary_.Add(record);
     if (explorer_) {
       explored_.pop_front();
@@ -265,7 +306,10 @@ class Suite {
       firsts_.push_back(record);
       firsts_.back().result.sightings = std::vector<Sighting>();
     }
-    stopped_ = failed && args_.fail_fast;
+    if (has_programs() && failed && finished)
+      recordings_.Add(FingerprintOf(summary_.findings().back()), record);
+    // A program that hangs or floods would take as long again in the next run.
+    stopped_ = failed && (args_.fail_fast || (has_programs() && record.end == RunEnd::kOutOfTime));
     return stopped_ ? Continue::kNo : Continue::kYes;
   }
 
@@ -279,7 +323,13 @@ class Suite {
     PoolWork work;
     work.run = [this](const Task& task) {
       RunRecord record;
-      const absl::StatusOr<std::string> twin = DigestOfTwin(TwinOfRun(firsts_[task.number]));
+      const RunRecord& first = firsts_[task.number];
+      if (has_programs()) {
+        record.how =
+            DifferenceOfPrograms(first, RunTask(task)).value_or(Render(first.result.digest));
+        return record;
+      }
+      const absl::StatusOr<std::string> twin = DigestOfTwin(TwinOfRun(first));
       record.how = twin.ok() ? *twin : std::string(twin.status().message());
       return record;
     };
@@ -356,9 +406,11 @@ class Suite {
 
   absl::Status ShrinkOne(std::size_t place, const std::string& folder) {
     const Finding& finding = summary_.findings()[place];
-    const Scenario scenario = ScenarioOf(finding.file, finding.variation);
+    const SimplestFailures::Recorded* const simplest = recordings_.Find(FingerprintOf(finding));
+    const Scenario scenario =
+        ScenarioOf(simplest != nullptr ? simplest->file : finding.file, finding.variation);
     ShrinkTask task{scenario};
-    task.seed = finding.seed;
+    task.seed = simplest != nullptr ? simplest->seed : finding.seed;
     task.jobs = JobsOf(args_);
     task.deadline_s = args_.shrink_s;
     task.quiet = !ShowsShrinkProgress();
@@ -391,6 +443,7 @@ class Suite {
 
   void TellDifference(const RunRecord& twin) {
     const RunRecord& first = firsts_[twin.number];
+    if (has_programs()) return summary_.AddTwinMismatch(first, twin.how);
     const Scenario& scenario = scenarios_[first.file];
     const absl::StatusOr<Scenario> now = LoadScenario(scenario.file);
     const std::string why = !now.ok() || now->hash != scenario.hash
@@ -410,6 +463,8 @@ class Suite {
   std::vector<RunRecord> firsts_;     // of those that are to be run again
   std::vector<RunRecord> differing_;  // second runs whose digest is another
   std::size_t twins_of_failures_ = 0;
+  SimplestFailures recordings_;
+  std::string not_started_;  // why a program cannot start
   std::optional<RunEnd> last_end_;
   bool stopped_ = false;
 };
@@ -431,12 +486,20 @@ ExitCode RunSuite(const RunArgs& args, const CliWorld& world) {
   }
   const absl::StatusOr<std::vector<std::string>> files = FilesOf(paths);
   if (!files.ok()) return Refuse(std::string(files.status().message()));
+  std::optional<ProgramSandbox> sandbox;
+  ProgramCommands programs = args.programs;
+  if (!programs.client.empty()) {
+    programs.directory = sandbox.emplace().directory();
+    if (programs.directory.empty())
+      return Refuse("cannot create a temporary directory; set TMPDIR");
+  }
   std::vector<Scenario> scenarios;
   for (const std::string& file : *files) {
     absl::StatusOr<Scenario> scenario = LoadScenario(file);
     if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
-    const absl::Status ablated = Ablate(args.ablation, *scenario);
-    if (!ablated.ok()) return Refuse(std::string(ablated.message()));
+    absl::Status status = Ablate(args.ablation, *scenario);
+    if (sandbox) status.Update(AttachPrograms(programs, *scenario));
+    if (!status.ok()) return Refuse(std::string(status.message()));
     scenarios.push_back(*std::move(scenario));
   }
   const absl::Status apart = CheckApart(*files, {args.json, args.junit});
@@ -448,7 +511,9 @@ ExitCode RunSuite(const RunArgs& args, const CliWorld& world) {
                                     [](const Scenario& each) { return each.script.has_value(); });
   // Of what leaves nothing to a seed, one run each is all there is.
   if (!args.seeds_given && any_seed) wanted.seeds = scenarios.size();
-  return Suite(wanted, world, std::move(scenarios)).Run();
+  CliWorld with_programs = world;
+  if (sandbox) with_programs.simulate = RunWithPrograms;
+  return Suite(wanted, with_programs, std::move(scenarios)).Run();
 }
 
 }  // namespace quorate::sim

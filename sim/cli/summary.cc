@@ -79,6 +79,7 @@ Finding FindingOf(const RunRecord& record, Severity severity) {
     case RunEnd::kFinished:
       break;
     case RunEnd::kCrashed:
+    case RunEnd::kNotStarted:
       finding.checker = "CRASH";
       finding.what = record.how;
       return finding;

@@ -74,6 +74,7 @@ struct Origin {
   std::string example{};             // the bundled example that ran; empty: scenario files
   bool is_exploration =
       false;  // coverage chose the runs, so their shares mean nothing and no gate applies
+  std::vector<std::string> programs{};  // the options that name those of `test`
 };
 
 struct RunLine {  // for JUnit

@@ -18,18 +18,19 @@ namespace quorate::sim {
 namespace {
 
 // Enough for all points to take well under a minute on two cores.
-std::uint64_t DefaultBranchesOf(const RunResult& result) {
+std::uint64_t DefaultBranchesOf(std::uint64_t events) {
   constexpr std::uint64_t kEventBudget = 4'000'000;
-  return std::clamp<std::uint64_t>(
-      kEventBudget / ProbabilityCurve::kMaxPoints / (result.events + 1'000), 10, 100);
+  return std::clamp<std::uint64_t>(kEventBudget / ProbabilityCurve::kMaxPoints / (events + 1'000),
+                                   10, 100);
 }
 
-ProbabilityCurve EmptyCurveOf(const Timeline& timeline, std::uint64_t branches) {
+ProbabilityCurve EmptyCurveOf(const Timeline& timeline, std::uint64_t branches,
+                              std::int64_t chaos_end_ns) {
   std::set<std::int64_t> moments = {0};
   for (const TraceStep& step : timeline.steps) moments.insert(step.ns);
   std::set<std::int64_t> fault_times;
   for (const FaultSpan& fault : timeline.faults) fault_times.insert(fault.begin_ns);
-  return {{moments.begin(), moments.end()}, fault_times, branches};
+  return {{moments.begin(), moments.end()}, fault_times, branches, chaos_end_ns};
 }
 
 class BranchRunner {
@@ -37,13 +38,11 @@ class BranchRunner {
   // `original` has failed.
   BranchRunner(const WhyArgs& args, const Scenario& scenario, const RunResult& original,
                const Violation& violation, const CliWorld& world)
-      : args_(args),
-        scenario_(scenario),
-        world_(world),
-        wanted_(FingerprintOf(violation)),
-        branches_(args.branches > 0 ? args.branches : DefaultBranchesOf(original)) {
+      : args_(args), scenario_(scenario), world_(world), wanted_(FingerprintOf(violation)) {
+    const std::uint64_t events = ShortenWaits(original);
+    branches_ = args.branches > 0 ? args.branches : DefaultBranchesOf(events);
     // A much later failure of the same check has another cause.
-    settings_.most_events = original.events + original.events / 2 + 1'000;
+    settings_.most_events = events + events / 2 + 1'000;
   }
 
   std::uint64_t branches() const { return branches_; }
@@ -80,11 +79,30 @@ class BranchRunner {
   }
 
  private:
+  // A stuck cluster fails only after minutes of simulated time. If the run fails in the same way with a short deadline, the
+  // branches use that too. Returns the events of the failing run.
+  std::uint64_t ShortenWaits(const RunResult& original) {
+    constexpr std::int64_t kElectionTimeouts = 10;
+    const RunConfig config = Draw(scenario_, args_.seed);
+    RunSettings impatient;
+    impatient.max_healing_wait_ns =
+        kElectionTimeouts * config.cluster.options.election_timeout_max.ns;
+    for (; config.time.horizon_ns + 2 * impatient.max_healing_wait_ns < original.virtual_ns;
+         impatient.max_healing_wait_ns *= 3) {
+      const RunResult result = world_.simulate(scenario_, config, args_.seed, impatient);
+      if (!result.violation || FingerprintOf(*result.violation) != wanted_) continue;
+      if (result.events == original.events) break;
+      settings_ = impatient;
+      return result.events;
+    }
+    return original.events;
+  }
+
   const WhyArgs& args_;
   const Scenario& scenario_;
   const CliWorld& world_;
   const Fingerprint wanted_;
-  const std::uint64_t branches_;
+  std::uint64_t branches_ = 0;
   RunSettings settings_;
 };
 
@@ -130,7 +148,8 @@ ExitCode Why(const WhyArgs& args, const CliWorld& world) {
   }
   const InterruptGuard guard;
   const BranchRunner runner(args, *scenario, run.result, *run.result.violation, world);
-  ProbabilityCurve curve = EmptyCurveOf(run.reader.timeline(), runner.branches());
+  ProbabilityCurve curve = EmptyCurveOf(run.reader.timeline(), runner.branches(),
+                                        Draw(*scenario, args.seed).time.horizon_ns);
   while (const std::optional<std::int64_t> moment = curve.NextMoment()) {
     const std::optional<std::uint64_t> failures = runner.CountFailures(
         *moment,

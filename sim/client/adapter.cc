@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sim/client/resp_adapter.h"
+
 namespace quorate::sim {
 namespace {
 
@@ -72,14 +74,21 @@ Adapter::Adapter(Shared& shared, Wire& wire, NodeId node, const Options& options
     : shared_(shared),
       wire_(wire),
       node_(node),
-      request_timeout_(options.request_timeout),
-      limits_(options.kv),
+      options_(options),
       service_(options, LimitsOf(shared.config.cluster.service)) {}
+
+Adapter::~Adapter() = default;
 
 void Adapter::Attach(const Host& host, const MapStore& map) {
   host_ = &host;
   service_.Attach(host);
   streams_.Attach(host, map);
+}
+
+void Adapter::OpenResp(LinkTable& links, Now now) {
+  resp_ = std::make_unique<RespAdapter>(
+      shared_, wire_,
+      RespAdapter::Process{node_, options_, service_, *host_, links, thread_.elapsed}, now);
 }
 
 std::uint64_t Adapter::ClusterTimeMs(Now now) const {
@@ -108,6 +117,8 @@ void Adapter::Receive(ClientCall call) {
   Socket& socket = *call.socket;
   if (call.number != socket.calls_received++) Reset(socket);
   if (socket.is_reset) return;
+  if (auto* const request = std::get_if<RespRequest>(&call.items.front().what))
+    return resp_->Receive(call.socket, std::move(request->bytes));
   const auto [found, is_new] = links_.try_emplace(socket.id);
   Link& link = found->second;
   if (is_new)
@@ -135,10 +146,12 @@ void Adapter::Close(std::uint32_t socket) {
 void Adapter::Reset(Socket& socket) {
   socket.is_reset = true;
   if (links_.contains(socket.id)) Close(socket.id);
+  if (resp_) resp_->Close(socket.id);
 }
 
 void Adapter::ResetAll() {
   while (!links_.empty()) Reset(*links_.begin()->second.socket);
+  if (resp_) resp_->ResetAll();
 }
 
 void Adapter::WindDown(Socket& socket, Now now) {
@@ -156,7 +169,7 @@ bool Adapter::Drain(std::int64_t since, std::int64_t bound_ns) {
     Socket& socket = *link.socket;
     // A pipeline whose requests time out one after the other is not awaited to its end.
     if (socket.is_pipelined &&
-        (link.is_idle() || link.last_result_at > since + request_timeout_.ns)) {
+        (link.is_idle() || link.last_result_at > since + options_.request_timeout.ns)) {
       Reset(socket);
     } else if (!link.is_idle() && shared_.now() > std::max(since, link.last_result_at) + bound_ns) {
       shared_.WatchConnections([&](ConnectionCheck& check) { check.OnStalled(socket.id); });
@@ -182,12 +195,17 @@ bool Adapter::HasWork() const {
   if (const std::optional<std::int64_t> at = streams_.NextRead(); at && *at <= shared_.now())
     return true;
   if (running_ && running_->due <= shared_.now()) return true;
+  if (resp_ && resp_->HasWork(has_stepped_)) return true;
   return service_.HasWork() || std::any_of(links_.begin(), links_.end(), [this](const auto& one) {
            const Link& link = one.second;
            return (!link.unsubmitted.empty() && !service_.connection(link.id).is_full()) ||
                   (link.may_have_result && ReadsAt(link) <= shared_.now()) ||
                   (has_stepped_ && link.waits_for_replicas());
          });
+}
+
+MonoTime Adapter::NextWakeup() const {
+  return std::min(service_.NextWakeup(), resp_ ? resp_->NextTimer() : kNever);
 }
 
 std::optional<std::int64_t> Adapter::NextRead() const {
@@ -210,6 +228,7 @@ std::vector<ClientRequest> Adapter::Iterate(Now now) {
   ContinueRound(now);
   Advance(now);
   streams_.Iterate(now.mono);
+  if (resp_) resp_->Iterate(now);
   for (auto next = links_.begin(); next != links_.end();) {
     Link& link = (next++)->second;
     TakeResults(link, now);
@@ -228,9 +247,13 @@ void Adapter::StartRound(Now now) {
   std::shared_ptr<service::Round> round = service_.TakeRound(now);
   if (round == nullptr) return;
   round->BeforeHostSteps();
+  if (resp_) {
+    running_ = {std::move(round), nullptr, shared_.now(), shared_.now()};
+    return;
+  }
   const GroupId group = round->workspace().group();
   const auto run = std::make_shared<RoundRun>(
-      RoundRun{node_.value(), round->id(), round->workspace().clock(), limits_});
+      RoundRun{node_.value(), round->id(), round->workspace().clock(), options_.kv});
   run->started_ms = ClusterTimeMs(now);
   run->committed = shared_.serial.committed(group);
   if (const ModeState& mode = host_->machine(group)->mode(); mode.mode == Mode::kStrong)
@@ -247,11 +270,16 @@ void Adapter::ContinueRound(Now now) {
   if (!std::exchange(running.has_run, true)) {
     thread_.elapsed = {};
     running.round->Run(thread_);
-    running.run->took = thread_.elapsed;
     running.due = running.started_at + thread_.elapsed.ns;
-    for (const service::Round::Member& member : running.round->members())
-      static_cast<TxnProcedure&>(*member.procedure).NoteRun(running.run, member);
-    shared_.WatchConnections([&](ConnectionCheck& check) { check.OnRoundRun(running.run); });
+    if (running.run == nullptr) {
+      // Whole milliseconds: the length of a random value must not change the schedule.
+      running.due -= thread_.elapsed.ns % Milliseconds(1).ns;
+    } else {
+      running.run->took = thread_.elapsed;
+      for (const service::Round::Member& member : running.round->members())
+        static_cast<TxnProcedure&>(*member.procedure).NoteRun(running.run, member);
+      shared_.WatchConnections([&](ConnectionCheck& check) { check.OnRoundRun(running.run); });
+    }
   }
   if (running.due > shared_.now()) return;
   service_.OnRoundRun(*running.round, now.mono);
@@ -324,7 +352,7 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
                              .group = group,
                              .at_least = std::move(data.at_least),
                              .is_below_version3 = version < kClusterVersion3,
-                             .timeout_at = now.mono + request_timeout_,
+                             .timeout_at = now.mono + options_.request_timeout,
                              .earliest_ms = ClusterTimeMs(now),
                              .latest_ms = ClusterTimeMs(now),
                              .id = data.id,

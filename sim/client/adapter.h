@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "engine/service/service.h"
+#include "net/link_table.h"
 #include "sim/client/messages.h"
 #include "sim/client/txn_procedure.h"
 #include "sim/client/watch_streams.h"
@@ -22,10 +23,17 @@
 
 namespace quorate::sim {
 
+class RespAdapter;
+
 class Adapter {
  public:
   Adapter(Shared& shared, Wire& wire, NodeId node, const Options& options);
+  ~Adapter();
   void Attach(const Host& host, const MapStore& map);
+  // In a run with programs, after `Attach`. `links` must outlive the adapter.
+  void OpenResp(LinkTable& links, Now now);
+  // nullptr: it is not open.
+  RespAdapter* resp() { return resp_.get(); }
 
   // ---- the engine
   service::Service& service() { return service_; }
@@ -45,6 +53,7 @@ class Adapter {
 
   // Whether an iteration has something to do now.
   bool HasWork() const;
+  MonoTime NextWakeup() const;
   // When a slow client reads again, or a round of procedures goes on.
   std::optional<std::int64_t> NextRead() const;
   // Returns the requests for the engine.
@@ -71,7 +80,7 @@ class Adapter {
 
   struct RunningRound {
     std::shared_ptr<service::Round> round;
-    std::shared_ptr<RoundRun> run;
+    std::shared_ptr<RoundRun> run;  // nullptr: it runs programs' commands
     std::int64_t started_at = 0;
     std::int64_t due = 0;
     bool has_run = false;
@@ -93,13 +102,13 @@ class Adapter {
   Shared& shared_;
   Wire& wire_;
   const NodeId node_;
-  const Duration request_timeout_;
-  const KvLimits limits_;
+  const Options options_;
   const Host* host_ = nullptr;
   service::Service service_;
   WatchStreams streams_{shared_, service_.watches(), node_};
   SimulatedThread thread_;
   std::optional<RunningRound> running_;
+  std::unique_ptr<RespAdapter> resp_;
   std::map<std::uint32_t, Link> links_;  // by socket
   bool has_stepped_ = false;             // since the last iteration
 };

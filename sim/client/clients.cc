@@ -21,10 +21,12 @@ std::size_t Clients::EndpointsOf(const RunConfig& config) {
       ClientsOf(config));
 }
 
-Clients::Clients(Shared& shared, Wire& wire, const std::vector<std::unique_ptr<Machine>>& machines)
+Clients::Clients(Shared& shared, Wire& wire, const std::vector<std::unique_ptr<Machine>>& machines,
+                 ProgramHost* host)
     : shared_(shared), context_{shared, wire, machines, Directory(shared)} {
   const std::size_t count = EndpointsOf(shared.config);
   for (std::uint32_t number = 0; number < count; ++number) clients_.emplace_back(context_, number);
+  if (shared.config.has_programs()) programs_.emplace(context_, host);
   if (shared.config.script) {
     TakeScript(*shared.config.script);
   } else {
@@ -66,7 +68,7 @@ void Clients::TakeWorkload() {
           false);
     } else if (number >= first_pipelined - BurstClients(config)) {
       client.DrawInBursts({config, shared_.seed, number}, has_session(number));
-    } else if (std::cmp_less(number, work.clients)) {
+    } else if (std::cmp_less(number, work.clients) && !programs_) {
       client.DrawFrom({config, shared_.seed, number}, has_session(number));
     }
   }
@@ -76,9 +78,11 @@ void Clients::TakeWorkload() {
 
 void Clients::Start() {
   for (Client& client : clients_) client.ScheduleTurn();
+  if (programs_) programs_->Start();
 }
 
 bool Clients::OnEvent(const Event& event) {
+  if (programs_ && programs_->Owns(event.node)) return programs_->OnEvent(event);
   Client& client = clients_[event.node];
   if (event.kind == EventKind::kClientTurn) return client.OnTurn(event);
   if (event.kind == EventKind::kClientTimeout) return client.OnTimeout(event);
@@ -166,6 +170,7 @@ void Clients::Serve(std::int64_t bound_ns) {
   context_.serve_bound_ns = bound_ns;
   context_.serving_since = shared_.now();
   for (Client& client : clients_) client.OnServe();
+  if (programs_) programs_->StartCheck();
 }
 
 bool Clients::idle() const {

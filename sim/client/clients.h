@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "sim/client/client.h"
+#include "sim/client/programs.h"
 
 namespace quorate::sim {
 
@@ -23,8 +24,12 @@ class Clients {
   // How many endpoints the network needs for them.
   static std::size_t EndpointsOf(const RunConfig& config);
 
-  // `machines` may be filled later.
-  Clients(Shared& shared, Wire& wire, const std::vector<std::unique_ptr<Machine>>& machines);
+  // `machines` may be filled later. `host`: see RunSettings::programs.
+  Clients(Shared& shared, Wire& wire, const std::vector<std::unique_ptr<Machine>>& machines,
+          ProgramHost* host = nullptr);
+
+  // nullptr: the run has none. Otherwise they replace the clients of `workload.clients`.
+  Programs* programs() { return programs_ ? &*programs_ : nullptr; }
 
   void Start();
   // An event of kind kAnswer, kClientTurn or kClientTimeout. False: it was overtaken.
@@ -70,6 +75,7 @@ class Clients {
   Shared& shared_;
   ClientContext context_;
   std::deque<Client> clients_;
+  std::optional<Programs> programs_;
   std::optional<std::int64_t> draining_since_;
 };
 

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <variant>
 #include <vector>
 
@@ -50,10 +51,20 @@ struct DataRequest {
   std::optional<OpId> recorded = {};  // its operation in the history
 };
 
+// One request of the Redis protocol, from a program.
+struct RespRequest {
+  std::string bytes;
+};
+struct RespAnswer {
+  std::string bytes;
+  GroupId group;      // that the connection has selected afterwards
+  bool ends = false;  // the node closes the connection
+};
+
 struct ClientRequestItem {
   GroupId group;
   // A service::Request is one that manages the cluster or a namespace. The last two have no result.
-  std::variant<DataRequest, service::Request, ScriptedWatch, TransferLeadership> what;
+  std::variant<DataRequest, service::Request, RespRequest, ScriptedWatch, TransferLeadership> what;
 };
 
 struct ClientCall {
@@ -66,6 +77,7 @@ struct ClientAnswer {
   std::shared_ptr<Socket> socket;
   std::uint32_t number = 0;
   std::vector<service::Result> results;  // of the connection's next requests
+  RespAnswer resp = {};                  // instead, to a program
 };
 
 }  // namespace quorate::sim

@@ -8,8 +8,10 @@ namespace quorate::sim {
 
 ProbabilityCurve::ProbabilityCurve(std::vector<std::int64_t> moments,
                                    const std::set<std::int64_t>& fault_times,
-                                   std::uint64_t branches)
-    : moments_(std::move(moments)), branches_(branches) {
+                                   std::uint64_t branches, std::int64_t chaos_end_ns)
+    : moments_(std::move(moments)),
+      branches_(branches),
+      even_end_ns_(std::min(moments_.back(), chaos_end_ns)) {
   failures_[moments_.size() - 1] = branches;
   for (const std::int64_t time : fault_times) {
     const std::size_t position = PositionOf(time);
@@ -26,8 +28,9 @@ std::optional<std::int64_t> ProbabilityCurve::NextMoment() const {
   constexpr std::int64_t kEvenPoints = 4;
   // A smaller rise is too close to the sampling error.
   constexpr std::uint64_t kMinRisePercent = 15;
-  for (std::int64_t i = 0; i < kEvenPoints; ++i) {
-    const std::size_t position = PositionOf(moments_.back() / kEvenPoints * i);
+  for (std::int64_t i = 0; i <= kEvenPoints; ++i) {
+    const std::size_t position =
+        PositionOf(i == kEvenPoints ? even_end_ns_ : even_end_ns_ / kEvenPoints * i);
     if (!failures_.contains(position)) return moments_[position];
   }
   if (failures_.size() > kMaxPoints) return std::nullopt;

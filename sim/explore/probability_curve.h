@@ -18,9 +18,9 @@ class ProbabilityCurve {
  public:
   static constexpr std::size_t kMaxPoints = 24;
 
-  // `moments`: ascending and not empty. `branches` are run at each point.
+  // `moments`: ascending and not empty. `branches` are run at each point. The evenly spaced moments end at `chaos_end_ns`.
   ProbabilityCurve(std::vector<std::int64_t> moments, const std::set<std::int64_t>& fault_times,
-                   std::uint64_t branches);
+                   std::uint64_t branches, std::int64_t chaos_end_ns = INT64_MAX);
 
   // nullopt: the curve is complete.
   std::optional<std::int64_t> NextMoment() const;
@@ -35,6 +35,7 @@ class ProbabilityCurve {
 
   const std::vector<std::int64_t> moments_;
   const std::uint64_t branches_;
+  const std::int64_t even_end_ns_;
   std::vector<std::size_t> around_faults_;  // positions of faults and of the moments before them
   std::map<std::size_t, std::uint64_t> failures_;  // by position
 };

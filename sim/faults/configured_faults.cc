@@ -145,6 +145,11 @@ std::vector<std::string> ConfiguredFaults(const RunConfig& config) {
   AddProcess(config.process, config.cluster.zones, names);
   AddDisk(config.disk, names);
   AddClocks(config.clocks, names);
+  if (config.has_programs()) {
+    names.Add(config.programs.lost_request_parts > 0, "programs.lost_request");
+    names.Add(config.programs.lost_reply_parts > 0, "programs.lost_reply");
+    names.Add(config.programs.pause_parts > 0, "programs.pause");
+  }
   names.Add(config.workload.change_members_rate > 0 && config.cluster.nodes > 1, "members.change");
   AddSchedule(config.schedule, names);
   names.Add(Restarts(config), "process.crash_in_recovery");

@@ -6,6 +6,7 @@
 
 #include "engine/rows/meta.h"
 #include "engine/rows/row.h"
+#include "sim/client/resp_adapter.h"
 #include "sim/machine/boot_options.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/foreign_hello.h"
@@ -705,6 +706,10 @@ bool Machine::OnService(const Event& event) {
   if (event.a != process_->service_plans || !serving()) return false;
   process_->service_at = kNoTime;
   std::vector<ClientRequest> requests = process_->adapter.Iterate(now());
+  if (RespAdapter* const resp = process_->adapter.resp()) {
+    for (const Input& input : resp->TakeInputs()) Order(input);
+    if (!serving()) return true;
+  }
   // A read by the service may have met damage, which is work for the host.
   if (requests.empty() && process_->host.HasWork() && !process_->work_scheduled) {
     AfterTurn();

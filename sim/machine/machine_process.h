@@ -140,6 +140,7 @@ struct Machine::Process {
                                                *shared.steps, shared.verdicts, recovered, options)),
         host(recovered, options, HostPorts{log, map, peers, clients, recorder.get()}) {
     adapter.Attach(host, map.store());
+    if (shared.config.has_programs()) adapter.OpenResp(links, machine.now());
     shared.leases.OnBoot(machine.clock_.drift_ppm());
   }
 

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "engine/base/match.h"
+#include "sim/client/resp_adapter.h"
 #include "sim/history/reference_model.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/machine.h"
@@ -24,6 +25,17 @@ void NoteCommitted(Shared& shared, const Apply& apply) {
   const HistoryState before = history();
   shared.committed.OnApply(apply, shared.now());
   TraceLeases(shared.trace, apply.group, before, history());
+}
+
+// Hands the frame's notices to the client port. true: it had nothing else.
+bool TakeNotices(FrameReceived& frame, RespAdapter* resp) {
+  if (resp == nullptr) return false;
+  const std::size_t notices = std::erase_if(frame.messages, [&](const PeerMessage& message) {
+    const auto* const notice = std::get_if<AdapterNotice>(&message.message);
+    if (notice != nullptr) resp->OnNotice(frame.from, notice->bytes.bytes());
+    return notice != nullptr;
+  });
+  return notices > 0 && frame.messages.empty();
 }
 
 }  // namespace
@@ -335,7 +347,9 @@ void Machine::Carry(LinkOutputs& outputs) {
   for (LinkOutput& output : outputs) {
     std::visit(
         Match{[this](const LinkUp& up) { Step(up); }, [this](const LinkDown& down) { Step(down); },
-              [this](FrameReceived& frame) { Step(Input(std::move(frame))); },
+              [this](FrameReceived& frame) {
+                if (!TakeNotices(frame, process_->adapter.resp())) Step(Input(std::move(frame)));
+              },
               [this](SayHello& hello) {
                 breaker_.Pass();
                 wire_.Send(Frame(std::move(hello.frame)));
@@ -391,7 +405,7 @@ void Machine::ScheduleService() {
   if (!serving()) return;
   Adapter& adapter = process_->adapter;
   std::int64_t due = adapter.NextRead().value_or(kNoTime);
-  if (const MonoTime wanted = adapter.service().NextWakeup(); wanted != kNever)
+  if (const MonoTime wanted = adapter.NextWakeup(); wanted != kNever)
     due = std::min(due, clock_.Due(wanted, shared_.now()));
   if (adapter.HasWork())
     due = std::min(due, shared_.now() + shared_.config.cluster.service.iteration_ns);

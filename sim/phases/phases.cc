@@ -24,12 +24,14 @@ bool SnapshotWaits(const Machine& machine) {
 
 }  // namespace
 
-Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults)
+Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults,
+               std::int64_t max_wait_ns)
     : shared_(shared),
       wire_(wire),
       machines_(machines),
       clients_(clients),
       faults_(faults),
+      max_wait_ns_(max_wait_ns),
       bounds_(shared.config.script ? BoundsOf(*shared.config.script) : BoundsOf(shared.config)),
       calm_(shared.verdicts),
       sound_bounds_(SoundBoundsOf(shared.config)),
@@ -44,11 +46,18 @@ Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients,
   shared.find_lost_data = [this] { return FindLostData(shared_, machines_); };
 }
 
-void Phases::Start() {
+void Phases::HealAt(std::int64_t at) {
   Event event;
   event.kind = EventKind::kPhase;
   event.a = static_cast<std::uint64_t>(PhaseStep::kHeal);
-  shared_.queue.Push(std::max<std::int64_t>(shared_.config.time.horizon_ns, 1), event);
+  shared_.queue.Push(at, event);
+}
+
+void Phases::EndChaos() { HealAt(shared_.now()); }
+
+void Phases::Start() {
+  if (!shared_.config.has_programs())
+    HealAt(std::max<std::int64_t>(shared_.config.time.horizon_ns, 1));
   calm_span_ = shared_.config.script ? CalmSpan(*shared_.config.script) : CalmSpan(shared_.config);
   if (shared_.config.network.bandwidth != 0 || shared_.config.disk.capacity_bytes != 0)
     calm_span_.reset();
@@ -142,6 +151,7 @@ void Phases::EnterElect() {
     if (InCore(machine->id()) || machine->LeadsAny())
       busy_until_ = std::max(busy_until_, machine->disk().busy_until());
   }
+  waiting_since_ = busy_until_;
   deadline_ = busy_until_ + bounds_.leader_ns;
   const auto [entries, chunks] = Backlog();
   catch_up_ns_ = ConvergenceBound(bounds_, shared_.config, entries, chunks);
@@ -154,6 +164,12 @@ void Phases::EnterElect() {
     shared_.trace.Say("the core is healed:" + names);
   }
   PollAgain(poll_ns_);
+}
+
+void Phases::ExpectBy(Check check, const std::optional<std::string>& missing,
+                      std::int64_t deadline) {
+  if (max_wait_ns_ > 0) deadline = std::min(deadline, waiting_since_ + max_wait_ns_);
+  shared_.edges.OnDue(check, missing, shared_.now(), deadline);
 }
 
 bool Phases::LookAtRepair() {
@@ -181,7 +197,7 @@ bool Phases::LookAtRepair() {
   }
   if (missing && scrubs) lost_data_ = FindLostData(shared_, machines_);
   if (lost_data_) return true;
-  shared_.edges.OnDue(Check::kRepairInTime, missing, shared_.now(), deadline_);
+  ExpectBy(Check::kRepairInTime, missing, deadline_);
   return !missing;
 }
 
@@ -509,6 +525,7 @@ void Phases::EnterConverge(Phase phase) {
   deadline_ = shared_.now() + ConvergenceBound(bounds_, shared_.config, entries, chunks) +
               std::max(shared_.config.workload.timeout_ns, bounds_.operation_ns) + AheadOfTime();
   convergence_ns_ = deadline_ - shared_.now();
+  waiting_since_ = shared_.now();
   PollAgain(poll_ns_);
 }
 
@@ -552,8 +569,7 @@ void Phases::Look() {
                                      [this](NodeId node) { return SnapshotWaits(At(node)); });
       if (waits && AheadOfTime() > shared_.config.cluster.options.era.clock.bound.ns)
         deadline_ = std::max(deadline_, shared_.now() + bounds_.leader_ns);
-      shared_.edges.OnDue(Check::kLeaderInTime, missing, shared_.now(),
-                          deadline_ + (LeadersCatchUp() ? catch_up_ns_ : 0));
+      ExpectBy(Check::kLeaderInTime, missing, deadline_ + (LeadersCatchUp() ? catch_up_ns_ : 0));
       if (missing || shared_.now() < busy_until_) break;
       space_known_at_ = shared_.now() + TimeToReportSpace();
       return EnterConverge(Phase::kConverge);
@@ -564,7 +580,7 @@ void Phases::Look() {
       if (!clients_.Drain(bounds_.operation_ns)) return EnterConverge(phase_);
       if (AwaitsLeasesOrTrims()) return EnterConverge(phase_);
       const std::optional<std::string> missing = MissingConvergence();
-      shared_.edges.OnDue(Check::kConvergenceInTime, missing, shared_.now(), deadline_);
+      ExpectBy(Check::kConvergenceInTime, missing, deadline_);
       if (!missing && shared_.now() >= space_known_at_) {
         if (phase_ == Phase::kSettle) return Finish();
         phase_ = Phase::kServe;
@@ -578,7 +594,7 @@ void Phases::Look() {
       break;
     }
     case Phase::kServe:
-      if (late) {
+      if (clients_.programs() != nullptr ? clients_.programs()->has_ended() : late) {
         LookAtTerms();
         return EnterConverge(Phase::kSettle);
       }

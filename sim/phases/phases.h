@@ -49,9 +49,13 @@ namespace quorate::sim {
 
 class Phases {
  public:
-  Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults);
+  // `max_wait_ns`: see RunSettings::max_healing_wait_ns.
+  Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults,
+         std::int64_t max_wait_ns = 0);
 
   void Start();
+  // With programs, the chaos phase lasts until their clients have ended, and the serve phase is the check.
+  void EndChaos();
   // An event of kind kPhase.
   void OnEvent(const Event& event);
   bool done() const { return phase_ == Phase::kDone; }
@@ -66,8 +70,10 @@ class Phases {
  private:
   enum class Phase : std::uint8_t { kChaos, kRepair, kElect, kConverge, kServe, kSettle, kDone };
 
+  void HealAt(std::int64_t at);
   void EnterHealing();
   void EnterElect();
+  void ExpectBy(Check check, const std::optional<std::string>& missing, std::int64_t deadline);
   // Returns whether the phase is over.
   bool LookAtRepair();
   void ChooseCore();
@@ -134,6 +140,8 @@ class Phases {
   Machines& machines_;
   Clients& clients_;
   Faults& faults_;
+  const std::int64_t max_wait_ns_;
+  std::int64_t waiting_since_ = 0;
   LivenessBounds bounds_;
   Phase phase_ = Phase::kChaos;
   std::vector<NodeId> core_;

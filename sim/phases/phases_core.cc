@@ -61,7 +61,8 @@ void Phases::ChooseCore() {
   };
   if (!HoldLoggedQuorums(able)) return GiveUp(able);
   may_lose_quorum_ = !suffice(able);
-  if (shared_.has_repairable_damage || may_lose_quorum_) {
+  // A program's check must see the eventual writes of every node.
+  if (shared_.has_repairable_damage || may_lose_quorum_ || shared_.config.has_programs()) {
     core_ = std::move(able);
     return;
   }

@@ -175,7 +175,8 @@ void AddNote(std::string_view note, std::vector<Fact>& facts) {
       text.erase(std::min(text.rfind(" -> "), text.size()));
     if (const std::size_t twice = text.rfind(" -> ok ok"); twice != std::string::npos)
       text.erase(twice + 3, 3);
-    facts.push_back({FactKind::kClient, "", std::move(text), rest.ends_with(", attempt 1")});
+    facts.push_back({FactKind::kClient, "", std::move(text),
+                     rest.ends_with(", attempt 1") || rest.starts_with("calls ")});
   } else {
     const std::vector<std::string> groups = GroupNames::MentionedIn(note);
     const bool is_first_boot = note == "boots, boot 1";

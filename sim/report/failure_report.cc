@@ -5,6 +5,7 @@
 
 #include "sim/check/ids.h"
 #include "sim/report/facts.h"
+#include "sim/report/program_slice.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -56,6 +57,12 @@ std::string RenderOpening(const FailureReport& report) {
 std::string RenderDetails(const FailureReport& report, const Timeline& timeline) {
   std::string text;
   std::string_view rest = report.finding;
+  if (report.is_of_program) {
+    rest.remove_prefix(std::min(rest.find('\n'), rest.size()));
+    return rest.size() <= 1
+               ? ""
+               : Cat("\nIts output ends with:", rest, rest.ends_with('\n') ? "" : "\n");
+  }
   for (std::size_t line = 0; !rest.empty() && line <= kMaxDetailLines; ++line) {
     const std::string_view one = rest.substr(0, rest.find('\n'));
     rest.remove_prefix(std::min(one.size() + 1, rest.size()));
@@ -98,13 +105,19 @@ FailureReport ExplainFailure(const Timeline& timeline, const Violation& violatio
     const std::string_view meaning = MeaningOf(*check);
     report.property =
         Cat(violation.id, " is violated: ", meaning.substr(0, meaning.find(". ")), ".");
+  } else if (IsOfProgram(violation.id)) {
+    report.is_of_program = true;
+    report.property = Cat(violation.id, ": a program under test has failed.");
   } else {
     report.property =
         Cat(violation.id, violation.id == "DETERMINISM" ? ": two runs of one seed differ."
                                                         : ": the run did not finish.");
   }
-  report.finding = Cat(violation.event == 0 ? "" : Cat("At event ", violation.event, ": "),
-                       PrintableLines(WithoutPadding(timeline.names.Substitute(violation.what))));
+  report.finding =
+      Cat(violation.event == 0 ? "" : Cat("At event ", violation.event, ": "),
+          PrintableLines(report.is_of_program
+                             ? violation.what
+                             : WithoutPadding(timeline.names.Substitute(violation.what))));
   for (const FaultSpan& fault : timeline.faults) {
     if (!fault.is_outside_core()) continue;
     const bool is_needless = conditions.needless_outsiders.contains(fault.nodes[0]);
@@ -113,7 +126,9 @@ FailureReport ExplainFailure(const Timeline& timeline, const Violation& violatio
   report.conditions = std::move(conditions);
   const std::string opening = RenderOpening(report);
   const auto lines = static_cast<std::size_t>(std::count(opening.begin(), opening.end(), '\n'));
-  report.slice = SliceOf(timeline, violation, kOpeningLines - lines - 1);
+  const std::size_t max_steps = kOpeningLines - lines - 1;
+  report.slice = report.is_of_program ? SliceOfPrograms(timeline, max_steps)
+                                      : SliceOf(timeline, violation, max_steps);
   return report;
 }
 

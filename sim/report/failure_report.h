@@ -29,8 +29,9 @@ struct Conditions {
 Conditions ConditionsInTrace(const Timeline& timeline);
 
 struct FailureReport {
-  std::string property;  // "I-1 is violated: a group has at most one leader per term."
-  std::string finding;   // "At event 9 (2.250 s): …"; may have several lines
+  std::string property;        // "I-1 is violated: a group has at most one leader per term."
+  std::string finding;         // "At event 9 (2.250 s): …"; may have several lines
+  bool is_of_program = false;  // then its output follows the first line
   Conditions conditions;
   CausalSlice slice;
   std::optional<Likelihood> likelihood;  // measured by `why`

@@ -343,6 +343,20 @@ void TimelineReader::AddClientLine(std::uint32_t client, std::string_view rest) 
     if (!open.empty() && open.front() >= dropped_operations_)
       node = operations[open.front() - dropped_operations_].node;
     EndOperation(client, ResultOfConnection(rest));
+  } else if (TakePrefix(rest, "sends ")) {
+    const std::uint32_t to = NumberOf(TakeWord(rest));
+    const std::string_view group = TakeWord(rest);
+    ClientSpan& span = begin(rest);
+    span.node = to;
+    span.group = group.substr(0, group.find(':'));
+  } else if (TakePrefix(rest, "calls ") || rest.starts_with("is paused ")) {
+    begin(rest);
+  } else if (rest == "resumes") {
+    EndOperation(client, "info");
+  } else if (TakePrefix(rest, "ran ") && !open.empty() && open.front() >= dropped_operations_) {
+    const ClientSpan& span = operations[open.front() - dropped_operations_];
+    node = span.node;
+    EndOperation(client, std::string(rest.substr(std::min(span.request.size() + 4, rest.size()))));
   } else if (rest == "is disconnected") {
     while (!open.empty()) EndOperation(client, "info: disconnected");
   }

@@ -299,6 +299,19 @@ struct WorkloadConfig {
   ConnectionsConfig connections;
 };
 
+// Of the programs of `quorate-sim test` (program_script.h). The chances are per command of a client.
+struct ProgramsConfig {
+  std::int64_t think_ns = 0;
+  std::int64_t timeout_ns = 0;
+  std::int64_t lost_request_parts = 0;
+  std::int64_t lost_reply_parts = 0;
+  std::int64_t pause_parts = 0;
+  Dist pause_ns;
+  // Not from keys of the file:
+  std::uint32_t clients = 0;
+  std::uint64_t seed = 0;
+};
+
 struct CheckConfig {
   bool invariants = true;
   bool all_after_data_loss = false;       // else only those of sim/check/over_budget.h
@@ -536,6 +549,7 @@ struct RunConfig {
   ProcessConfig process;
   BudgetConfig budget;
   WorkloadConfig workload;
+  ProgramsConfig programs;
   std::vector<ScheduleEntry> schedule;
   CheckConfig checks;
   std::vector<Branch> branches;
@@ -543,6 +557,8 @@ struct RunConfig {
   // Of a resolved scenario: what stands here instead of chances. Then `clocks`, `network`, `disk`, `process`,
   // `budget` and the shares of `workload` say nothing.
   std::optional<Script> script;
+
+  bool has_programs() const { return programs.clients > 0; }
 };
 
 // Whether the run may start bursts. In a script their operations are already written out.

@@ -8,6 +8,7 @@ namespace {
 
 WorkloadConfig& Work(RunConfig& c) { return c.workload; }
 BurstConfig& Burst(RunConfig& c) { return c.workload.burst; }
+ProgramsConfig& Programs(RunConfig& c) { return c.programs; }
 CheckConfig& Checks(RunConfig& c) { return c.checks; }
 
 constexpr const char* kNames =
@@ -80,6 +81,27 @@ void AddBursts(std::vector<Field>& fields) {
   on("paused", BurstTarget::kPaused, "its process is paused");
 }
 
+void AddProgramFields(std::vector<Field>& fields) {
+  Add(fields, "programs.think", InOut(Programs, &ProgramsConfig::think_ns), Span("\"10ms\""),
+      "In `quorate-sim test`, the time that a client takes between a reply and its next command, "
+      "until time.horizon.");
+  Add(fields, "programs.timeout", InOut(Programs, &ProgramsConfig::timeout_ns),
+      {Unit::kDuration, "\"10s\"", Milliseconds(1).ns, kHour},
+      "Time without a reply after which a program's connection is reset.");
+  Add(fields, "programs.lost_request", PerRun{Into(Programs, &ProgramsConfig::lost_request_parts)},
+      Chance("0"),
+      "Share of a client's commands whose connection is reset before a node gets them.");
+  Add(fields, "programs.lost_reply", PerRun{Into(Programs, &ProgramsConfig::lost_reply_parts)},
+      Chance("0"),
+      "Share of a client's commands whose connection is reset after a node has run them.");
+  Add(fields, "programs.pause", PerRun{Into(Programs, &ProgramsConfig::pause_parts)}, Chance("0"),
+      "Share of a client's commands after which it is paused.");
+  Add(fields, "programs.pause_for", PerEvent{Into(Programs, &ProgramsConfig::pause_ns)},
+      Span(R"({"dist":"log","min":"100ms","max":"15s"})"),
+      "Length of a pause. Half of the pauses instead just outlast the last TTL that the client has "
+      "set, if that is at most a minute.");
+}
+
 }  // namespace
 
 void AddWorkloadFields(std::vector<Field>& fields) {
@@ -121,6 +143,7 @@ void AddWorkloadFields(std::vector<Field>& fields) {
   AddOps(fields);
   AddBursts(fields);
   AddConnectionFields(fields);
+  AddProgramFields(fields);
   AddSpecial(fields, "schedule", ScheduleSchema(),
              "A list of [actions](#schedule-actions), each at a time or when a mark is reached.");
 }

@@ -66,6 +66,25 @@ void EndChaosAt(std::int64_t end_ns, RunConfig& config) {
   });
 }
 
+// The programs replace the workload's clients, and take their endpoints.
+void AddPrograms(const Scenario& scenario, RunConfig& config) {
+  constexpr std::uint32_t kDefaultClients = 3;
+  ProgramsConfig& programs = config.programs;
+  if (scenario.script) {
+    programs.clients = scenario.script->programs.clients;
+    programs.seed = scenario.script->programs.seed;
+  } else if (!scenario.programs.client.empty()) {
+    programs.clients = scenario.programs.clients == 0 ? kDefaultClients : scenario.programs.clients;
+    programs.seed = config.seed;
+  }
+  if (!config.has_programs()) return;
+  WorkloadConfig& work = config.workload;
+  work.clients = std::max<std::int64_t>(work.clients, programs.clients + 2);
+  work.connections.clients = 0;
+  work.burst.on_parts = {};
+  work.change_members_rate = 0;
+}
+
 // Eventual namespaces keep the times and limits that the cluster has anyway.
 void SetEraOptions(Options& options) {
   EraOptions& era = options.era;
@@ -111,6 +130,7 @@ RunConfig Draw(const Scenario& scenario, std::uint64_t seed) {
   }
   config.schedule = DrawSchedule(scenario.schedule, config.cluster.nodes, seed);
   if (scenario.variation.end_ns > 0) EndChaosAt(scenario.variation.end_ns, config);
+  AddPrograms(scenario, config);
   config.zones = scenario.zones;
   if (!config.zones.empty()) ExpandZones(config);
   if (scenario.script) {

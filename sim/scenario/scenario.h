@@ -49,6 +49,7 @@ struct Scenario {
   std::int64_t determinism_parts = 0;  // of runs are run twice
   CheckSet ignored;                    // not from the file: checks that are left out (ablation.h)
   Variation variation;                 // likewise
+  ProgramCommands programs;            // likewise
   // Of a resolved scenario, for which every seed is the same.
   std::optional<Script> script;
   std::uint64_t engine_seed = 0;

@@ -20,6 +20,7 @@
 #include "engine/kv/v1/command.h"
 #include "engine/rows/quota.h"
 #include "sim/history/connection_request.h"
+#include "sim/scenario/program_script.h"
 
 namespace quorate::sim {
 
@@ -241,6 +242,7 @@ struct Script {
   std::vector<std::vector<NodeId>> cores;  // to be healed; the next one if a store is found damaged
   std::vector<ScriptedOutsider> outside;
   ScriptedBounds bounds;
+  ProgramScript programs;
   friend bool operator==(const Script&, const Script&) = default;
 };
 

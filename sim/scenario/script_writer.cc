@@ -5,6 +5,7 @@
 #include "absl/strings/escaping.h"
 #include "engine/base/match.h"
 #include "sim/scenario/fields.h"
+#include "sim/scenario/program_text.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/scenario/txn_text.h"
@@ -372,6 +373,7 @@ std::string WriteScript(const RunConfig& config) {
   for (const ScriptedOperation& operation : script.operations)
     lines.push_back(WriteOperation(operation, config));
   add("operations", Lines(lines, "    "));
+  if (script.programs.clients > 0) add("programs", WritePrograms(script.programs));
   add("heal", WriteHeal(script), /*last=*/true);
   return text + "  }";
 }
@@ -565,6 +567,8 @@ std::string WriteResolved(std::string_view name, std::string_view about, const R
   if (const std::string budget = WriteSettings(config, "budget."); budget != "{}")
     text += Cat("  \"budget\": ", budget, ",\n");
   text += Cat("  \"workload\": ", WriteSettings(config, "workload."), ",\n");
+  if (config.has_programs())
+    text += Cat("  \"programs\": ", WriteSettings(config, "programs."), ",\n");
   std::string checks = WriteSettings(config, "checks.");
   if (config.checks.linearizable != std::vector<std::string>{"*"}) {
     std::vector<std::string> names;

@@ -216,6 +216,9 @@ RunSize SizeOf(const RunConfig& config, std::uint64_t events) {
   for (const ScheduleEntry& entry : config.schedule)
     ++(IsOperation(entry) ? size.operations : size.faults);
   size.faults += config.script->frames.size() + config.script->node_deviations.size();
+  size.faults += config.script->programs.faults.size();
+  for (const ProgramStep& step : config.script->programs.steps)
+    size.operations += step.reply.empty() ? 0 : 1;
   return size;
 }
 
@@ -255,6 +258,11 @@ RunConfig WithoutFrames(RunConfig config, std::size_t first, std::size_t count) 
 }
 RunConfig WithoutNodeDeviations(RunConfig config, std::size_t first, std::size_t count) {
   Cut(config.script->node_deviations, first, count);
+  return config;
+}
+
+RunConfig WithoutProgramFaults(RunConfig config, std::size_t first, std::size_t count) {
+  Cut(config.script->programs.faults, first, count);
   return config;
 }
 

@@ -35,6 +35,7 @@ RunConfig WithoutFaults(RunConfig config, std::size_t first, std::size_t count);
 RunConfig WithoutOperations(RunConfig config, std::size_t first, std::size_t count);
 RunConfig WithoutFrames(RunConfig config, std::size_t first, std::size_t count);
 RunConfig WithoutNodeDeviations(RunConfig config, std::size_t first, std::size_t count);
+RunConfig WithoutProgramFaults(RunConfig config, std::size_t first, std::size_t count);
 // Of all frames that deviate: none does in this way any more.
 enum class FrameKind : std::uint8_t { kSpoiled, kDoubled, kOvertaken, kDropped, kDelayed };
 inline constexpr FrameKind kFrameKinds[] = {FrameKind::kSpoiled, FrameKind::kDoubled,

@@ -29,6 +29,14 @@ Fingerprint FingerprintOf(const Violation& violation) {
   // What clients could see of it is another matter.
   const std::string_view finding =
       std::string_view(violation.what).substr(0, violation.what.find("; clients could see it"));
+  // How the program failed, and the first word of its error, such as Python's "AssertionError".
+  if (IsOfProgram(violation.id)) {
+    const std::string_view line = finding.substr(0, finding.find('\n'));
+    const std::size_t detail = line.find(": ");
+    const std::size_t end =
+        detail == std::string_view::npos ? detail : line.find_first_of(": ", detail + 2);
+    return {violation.id, WordsOf(line.substr(0, end))};
+  }
   if (violation.id == "ASSERT") return {violation.id, std::string(finding)};
   return {violation.id, IsAboutProgress(violation.id) ? WordsOf(finding) : ""};
 }

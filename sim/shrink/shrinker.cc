@@ -20,6 +20,7 @@ std::size_t Operations(const RunConfig& config) { return config.script->operatio
 std::size_t Frames(const RunConfig& config) { return config.script->frames.size(); }
 std::size_t Keys(const RunConfig& config) { return KeysOf(config).size(); }
 std::size_t NodeLines(const RunConfig& config) { return config.script->node_deviations.size(); }
+std::size_t ProgramFaults(const RunConfig& config) { return config.script->programs.faults.size(); }
 
 RunConfig CalmFrames(RunConfig config) {
   config.script->frames.clear();
@@ -42,6 +43,13 @@ Shrinker::Shrinker(RunConfig failing, Failure failure, Evaluate evaluate, OutOfT
   REQUIRE(best_.script.has_value());
 }
 
+void Shrinker::Accept(RunConfig smaller, const Found& found) {
+  ++accepted_;
+  best_ = std::move(smaller);
+  best_.script->programs.steps = found.steps;
+  failure_ = found.failure;
+}
+
 bool Shrinker::Try(std::vector<RunConfig> candidates) {
   return TryEach(candidates.size(), [&](std::size_t i) { return std::move(candidates[i]); });
 }
@@ -54,9 +62,7 @@ bool Shrinker::TryEach(std::size_t count, absl::FunctionRef<RunConfig(std::size_
     const std::optional<Found> found = evaluate_(some);
     tried_ += found ? found->place + 1 : some.size();
     if (!found) continue;
-    ++accepted_;
-    best_ = std::move(some[found->place]);
-    failure_ = found->failure;
+    Accept(std::move(some[found->place]), *found);
     return true;
   }
   return false;
@@ -92,10 +98,8 @@ bool Shrinker::Reduce(std::size_t (*count)(const RunConfig&),
         end = at;
         continue;
       }
-      ++accepted_;
       any = true;
-      best_ = std::move(candidates[found->place]);
-      failure_ = found->failure;
+      Accept(std::move(candidates[found->place]), *found);
       end = firsts[found->place];
     }
     if (piece == 1) break;
@@ -270,7 +274,36 @@ bool Shrinker::Pass(const char* name, bool (Shrinker::*pass)()) {
   return any;
 }
 
+// Without the earlier faults a program retries less, so the same command has a lower number.
+bool Shrinker::KeepOneProgramFault() {
+  constexpr std::size_t kShifts = 4;
+  const std::vector<ProgramFault> faults = best_.script->programs.faults;
+  return faults.size() > 1 && TryEach(kShifts * faults.size(), [&](std::size_t i) {
+           RunConfig config = best_;
+           ProgramFault fault = faults[i % faults.size()];
+           fault.nth -= std::min<std::uint64_t>(fault.nth, i / faults.size());
+           config.script->programs.faults = {fault};
+           return config;
+         });
+}
+
+// Each candidate starts the programs, which takes far longer than its simulation. So only faults are removed.
+void Shrinker::RunWithPrograms() {
+  for (bool any = true; any && !out_of_time_();) {
+    any = Pass("calm", &Shrinker::Calm);
+    any |= Reduce(ProgramFaults, WithoutProgramFaults, 1);
+    any |= Reduce(Faults, WithoutFaults, 1);
+    any |= Pass("faults of clients", &Shrinker::KeepOneProgramFault);
+    if (Frames(best_) + NodeLines(best_) == 0) continue;
+    any |= Pass("smooth", &Shrinker::Smooth);
+    any |= Reduce(NodeLines, WithoutNodeDeviations, 1);
+    any |= Reduce(Frames, WithoutFrames, 1);
+  }
+  finished_ = !out_of_time_();
+}
+
 void Shrinker::Run() {
+  if (best_.has_programs()) return RunWithPrograms();
   Pass("truncate", &Shrinker::Truncate);
   Pass("fixing nodes and times", &Shrinker::Pin);
   bool first = true;

@@ -41,6 +41,7 @@ class Shrinker {
   struct Found {
     std::size_t place = 0;
     Failure failure;
+    std::vector<ProgramStep> steps = {};  // what its programs did
   };
   // The first of the candidates that fails with the fingerprint; nullopt: none does.
   using Evaluate = absl::FunctionRef<std::optional<Found>(const std::vector<RunConfig>&)>;
@@ -64,6 +65,7 @@ class Shrinker {
   bool finished() const { return finished_; }
 
  private:
+  void Accept(RunConfig smaller, const Found& found);
   // Whether one of them became the best.
   bool Try(std::vector<RunConfig> candidates);
   bool TryOne(RunConfig candidate);
@@ -72,6 +74,8 @@ class Shrinker {
   // Drops items of a list in ever smaller pieces. `count` of the best, `without` items.
   bool Reduce(std::size_t (*count)(const RunConfig&),
               RunConfig (*without)(RunConfig, std::size_t, std::size_t), std::size_t finest);
+  void RunWithPrograms();
+  bool KeepOneProgramFault();
   bool Truncate();
   bool Calm();
   bool Smooth();

@@ -39,7 +39,7 @@ ClientStatistics::Namespace* ClientStatistics::Count(const Request& request, std
   if (request.begun_ns < config_.time.warm_up_ns) return nullptr;
   Namespace& name_space = namespaces_[request.name_space];
   if (request.is_write) name_space.writes.push_back({request.begun_ns, now_ns});
-  if (now_ns >= config_.time.horizon_ns) return nullptr;
+  if (now_ns >= end_ns_) return nullptr;
   ++name_space.figures.requests;
   return &name_space;
 }
@@ -60,7 +60,7 @@ void ClientStatistics::OnFailure(const Request& request, std::int64_t now_ns) {
 // that, or later if no write was open then.
 std::int64_t ClientStatistics::LongestGap(const std::vector<Write>& writes) const {
   std::int64_t longest = 0;
-  std::int64_t gap_end = config_.time.horizon_ns;
+  std::int64_t gap_end = end_ns_;
   std::int64_t first_begun = gap_end;  // of the writes that end later
   for (auto write = writes.rbegin(); write != writes.rend(); ++write) {
     if (write->has_succeeded) {

@@ -6,6 +6,7 @@
 // Invariants: adding figures is commutative and associative, so shards add up to the whole suite.
 // Units: virtual nanoseconds.
 #pragma once
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -43,11 +44,13 @@ class ClientStatistics {
   };
 
   explicit ClientStatistics(const RunConfig& config)
-      : config_(config), namespaces_(config.namespaces.size()) {}
+      : config_(config), end_ns_(config.time.horizon_ns), namespaces_(config.namespaces.size()) {}
 
   // Requires: `now_ns` does not decrease.
   void OnSuccess(const Request& request, std::int64_t now_ns);
   void OnFailure(const Request& request, std::int64_t now_ns);
+  // The chaos phase ends before its horizon.
+  void EndAt(std::int64_t now_ns) { end_ns_ = std::min(end_ns_, now_ns); }
   // Of the namespaces that had requests.
   FiguresByNamespace Figures() const;
 
@@ -67,6 +70,7 @@ class ClientStatistics {
   std::int64_t LongestGap(const std::vector<Write>& writes) const;
 
   const RunConfig& config_;
+  std::int64_t end_ns_;
   std::vector<Namespace> namespaces_;
 };
 

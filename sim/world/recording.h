@@ -25,6 +25,7 @@ struct Recording {
   std::vector<ScriptedOperation> operations;         // by their beginning
   std::vector<std::vector<NodeId>> cores;
   std::vector<ScriptedOutsider> outside;
+  ProgramScript programs;
 
   void Add(std::int64_t at_ns, Action action, std::int64_t for_ns) {
     faults.push_back({AtTime{at_ns}, std::move(action), for_ns});

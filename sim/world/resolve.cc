@@ -87,6 +87,10 @@ RunConfig ResolveRun(const RunConfig& config, const Recording& recording, const 
   if (config.script) script.operations = config.script->operations;
   script.cores = recording.cores;
   script.outside = recording.outside;
+  script.programs = recording.programs;
+  script.programs.clients = config.programs.clients;
+  script.programs.seed = config.programs.seed;
+  if (config.script) script.programs.faults = config.script->programs.faults;
   RunConfig resolved = config;
   resolved.seed = 0;
   resolved.branches.clear();

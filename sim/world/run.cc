@@ -64,7 +64,9 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   try {
     world.Run();
     // What clients saw is judged by what was acknowledged, which rests on the disks.
-    if (!shared.promise_broken && !world.given_up()) seen = CheckHistory(world, config);
+    // The history does not have what programs did.
+    if (!shared.promise_broken && !world.given_up() && !config.has_programs())
+      seen = CheckHistory(world, config);
   } catch (const RunAborted& aborted) {
     if (!shared.verdicts.found())
       shared.verdicts.Report(Check::kAssertion, TextOf(aborted.failure));
@@ -83,6 +85,9 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
          WarningsOfRun(config, {world.phases().had_leader(), result.clients}))
       result.warnings.push_back(std::move(warning));
   }
+  const Programs* const programs = world.clients().programs();
+  if (programs != nullptr && world.phases().done() && !programs->has_ended())
+    result.warnings.emplace_back("the check did not run, because the cluster could not be healed");
   result.events = shared.events;
   result.virtual_ns = shared.now();
   result.digest = shared.trace.digest();
@@ -94,6 +99,10 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   }
   if (result.violation) {
     result.verdict = Verdict::kFail;
+  } else if (programs != nullptr && !programs->error().ok()) {
+    result.verdict = Verdict::kUnknown;
+    result.program_error = programs->error();
+    result.excuse = std::string(programs->error().message());
   } else if (world.given_up()) {
     result.verdict = Verdict::kUnknown;
     result.excuse = "given up after " + std::to_string(shared.events) + " events";

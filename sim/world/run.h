@@ -60,8 +60,10 @@ struct RunResult {
   std::vector<std::string> warnings;  // sim/world/warnings.h
   AbstractStates states;              // that the cluster was in
   std::vector<Sighting> sightings;    // if asked for
+  absl::Status program_error;         // with kUnknown: why a program could not continue
 };
 
+class ProgramHost;
 struct RecordedRun;
 
 struct RunSettings {
@@ -75,6 +77,9 @@ struct RunSettings {
   std::string scenario;          // and about the scenario: its hash
   // A run that goes on beyond so many events is given up as unknown: for whoever asks only whether it fails before.
   std::uint64_t most_events = std::numeric_limits<std::uint64_t>::max();
+  // Not 0: each step of the healing fails after this long. That is no proof of a bug, but finds a known one much sooner.
+  std::int64_t max_healing_wait_ns = 0;
+  ProgramHost* programs = nullptr;  // nullptr: programs repeat what the script has recorded
 };
 
 RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64_t seed,

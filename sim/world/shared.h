@@ -77,9 +77,10 @@ struct Shared {
   void Watch(const Tell& tell) {
     if (config.checks.invariants && !promise_broken) tell(invariants);
   }
+  // That check has to know every write, and does not know those of programs.
   template <class Tell>
   void WatchConnections(const Tell& tell) {
-    if (config.checks.invariants && !promise_broken) tell(connections);
+    if (config.checks.invariants && !promise_broken && !config.has_programs()) tell(connections);
   }
   // A disk has lost what it had said it would keep, and its node cannot know.
   void BreakPromise();

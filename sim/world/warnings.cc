@@ -64,6 +64,9 @@ std::vector<std::string> WarningsOfRun(const RunConfig& config, const ChaosOutco
   if (config.script) return {};
   if (!outcome.had_leader)
     return {Cat("no leader was elected in the chaos phase: ", WhyNoLeader(config))};
+  if (outcome.clients.empty() && config.has_programs())
+    return {
+        "no client read or wrote a key before time.horizon; a program must connect to QUORATE_URL"};
   if (outcome.clients.empty())
     return {
         "no request ended in the chaos phase; see workload.clients, workload.rate and "

@@ -84,11 +84,11 @@ World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& set
       most_events_(settings.most_events),
       wire_(shared_, Clients::EndpointsOf(config)),
       landmarks_(shared_, wire_.net()),
-      clients_(shared_, wire_, machines_),
+      clients_(shared_, wire_, machines_, settings.programs),
       bursts_(shared_, wire_.net(), machines_, clients_),
       faults_(shared_, wire_, machines_, clients_),
       administrator_(shared_, machines_, clients_),
-      phases_(shared_, wire_, machines_, clients_, faults_),
+      phases_(shared_, wire_, machines_, clients_, faults_, settings.max_healing_wait_ns),
       coverage_(shared_, landmarks_, machines_) {
   if (settings.resolve) {
     recording_.emplace(shared_.nodes);
@@ -117,7 +117,9 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
   phases_.Start();
   MarkTracer marks;
   Event event;
-  while (!shared_.verdicts.found() && !phases_.done() && !shared_.queue.empty() && !given_up()) {
+  Programs* const programs = clients_.programs();
+  while (!shared_.verdicts.found() && !phases_.done() && !shared_.queue.empty() && !given_up() &&
+         (programs == nullptr || programs->error().ok())) {
     PassBranches(event);
     event = shared_.queue.Pop();
     const std::uint64_t number = shared_.events + 1;
@@ -135,6 +137,10 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
       Mark(shared_, "session.retry_answered_from_table");
     }
     if (shared_.trace.textual()) marks.Update(shared_);
+    if (programs != nullptr) {
+      programs->NoticeResets();
+      if (programs->TakeClientsEnded()) phases_.EndChaos();
+    }
     bursts_.OnEvent(event);
     faults_.OnMarks();
     coverage_.OnEvent(event);
@@ -154,6 +160,15 @@ void World::PassBranches(const Event& last) {
                               last.kind == EventKind::kClientTimeout;
     faults_.OnBranch(branch, NodeId(is_of_client ? 0 : last.node));
   }
+}
+
+bool World::DeferDuringSetup(const Event& fault) {
+  const Programs* const programs = clients_.programs();
+  if (programs == nullptr || programs->have_clients_started() ||
+      fault.at < shared_.config.time.warm_up_ns)
+    return false;
+  shared_.queue.Push(fault.at + Milliseconds(100).ns, fault);
+  return true;
 }
 
 bool World::Hand(const Event& event) {
@@ -176,6 +191,7 @@ bool World::Hand(const Event& event) {
     case EventKind::kClientTimeout:
       return clients_.OnEvent(event);
     case EventKind::kFault:
+      return !DeferDuringSetup(event) && faults_.OnEvent(event);
     case EventKind::kFaultEnd:
       return faults_.OnEvent(event);
     case EventKind::kAdministrator:

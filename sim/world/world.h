@@ -57,6 +57,7 @@ class World {
 
  private:
   bool Hand(const Event& event);
+  bool DeferDuringSetup(const Event& fault);
   // Passes the branches before the next event. `last` is the one before.
   void PassBranches(const Event& last);
 

@@ -63,7 +63,7 @@ SIM_PARTS = {
                'world/recording', 'world/run.h', 'world/shared', 'world/trace', 'client/messages', 'faults/budget',
                'faults/quiet', 'network/partition', 'phases/liveness', 'world/client_statistics'],
     'network': ['world/landmarks'],
-    'machine': ['client/adapter', 'client/txn_procedure', 'client/watch_streams'],  # the node's end of a connection
+    'machine': ['client/adapter', 'client/resp_adapter', 'client/txn_procedure', 'client/watch_streams'],  # a node's end
     'faults': ['client/bursts'],  # aimed at a node under a fault
 }
 SIM_PART_OF = {stem: part for part, stems in SIM_PARTS.items() for stem in stems}
@@ -100,7 +100,7 @@ BANNED = [
     ('tools/*', OLD_COMMANDS, [], 'a data request is a transaction'),
     ('sim/*', HASH_ORDER, [], 'hash order differs from run to run'),
     ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*'], 'a run depends on its seed only'),
-    ('sim/*', REAL_LEAVES, [], 'the simulator replaces this leaf'),
+    ('sim/*', REAL_LEAVES, ['sim/cli/process_host.*', 'sim/cli/supervised_process.*'], 'the simulator replaces this leaf'),
     ('storage/*', JSON + RANDOM, [], 'the stores only store'),
     ('storage/*', CLOCKS, ['storage/threaded_log*', 'storage/rocks_reclaimer*'], 'the stores only store'),
     ('storage/*', THREADS, ['storage/threaded_log*', 'storage/rocks_*', 'storage/buffered_kv*', 'storage/write_layer*'],

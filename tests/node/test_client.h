@@ -10,6 +10,7 @@
 
 #include "net/resp/session.h"
 #include "net/resp_reply.h"
+#include "node/users.h"
 #include "storage/mem_kv.h"
 #include "tests/cluster/lone_node.h"
 

@@ -184,3 +184,20 @@ test('cli_explore_test', py, args: [files('cli_explore_test.py'), quorate_sim], 
 
 # What traces give to reports.
 test('cli_trace_test', py, args: [files('cli_trace_test.py'), quorate_sim], suite: 'unit')
+
+# `quorate-sim test`. The examples need redis-py and ioredis. `tools/dev test --full applications` also shrinks the wrong ones.
+test('programs_test', isolated, args: [py.full_path(), files('programs_test.py'), quorate_sim], suite: 'tools', timeout: 300)
+if find_program('npm', required: false).found()
+  foreach name, run : {
+    'program_examples_test': [['1', '-k', 'right', '-k', 'guide'], 'tools', 300],
+    'long_program_examples_test': [['2000'], 'applications', 28800],
+  }
+    test(
+      name,
+      npm_install,
+      args: [with_clients, grpc_python.full_path(), files('program_examples_test.py'), quorate_sim, clients_modules, run[0]],
+      suite: run[1],
+      timeout: run[2],
+    )
+  endforeach
+endif

@@ -40,7 +40,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [gate, simulations, package, operations, libraries, etcd, kubernetes, patroni, slurm, upgrade, sanitizers, determinism, nodes-asan, nodes-tsan, non-unity, mutants]
+        part: [gate, simulations, package, operations, libraries, applications, etcd, kubernetes, patroni, slurm, upgrade, sanitizers, determinism, nodes-asan, nodes-tsan, non-unity, mutants]
     steps:
       - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
       - uses: actions/checkout@v4

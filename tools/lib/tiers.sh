@@ -9,6 +9,7 @@ simulations  more seeds of every scenario directory, the long simulator tests, a
 package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
 operations   the runbooks, alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load, a large backup
 libraries    lock, rate-limit, cache and session libraries for Redis, the Redis exporter, one lock through 30 leader faults, client failover
+applications the examples for "quorate-sim test": each wrong one fails and shrinks, each right one passes 2,000 seeds
 etcd         500 random sequences of calls give the same results as on etcd
 kubernetes   kube-apiserver through leader kills; a move from etcd and 50,000 objects; StatefulSet updates (needs micromamba or Kubernetes)
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
@@ -106,7 +107,7 @@ simulate() {
 # Some of these tests wait, hence the extra process.
 other_tests() {
   step 'tests: all but real nodes' \
-    run_suites build --no-suite node --no-suite package --no-suite operations --no-suite libraries --no-suite long \
+    run_suites build --no-suite node --no-suite package --no-suite operations --no-suite libraries --no-suite long --no-suite applications \
     --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
 }
 
@@ -199,6 +200,12 @@ part_libraries() {
   need_django
   step 'build: programs' build_default node/quorate-node tools/cli/quorate
   step 'tests: libraries' run_suites build --suite libraries
+}
+
+part_applications() {
+  need_packages build test clients
+  step 'build: simulator' build_default sim/quorate-sim
+  step 'tests: applications' run_suites build --suite applications
 }
 
 part_etcd() {

@@ -1,0 +1,28 @@
+// Wrong: a client that is paused for longer than its lock lives overwrites what the next holder wrote.
+const assert = require('node:assert');
+const { randomUUID } = require('node:crypto');
+const Redis = require('ioredis');
+
+const db = new Redis(process.env.QUORATE_URL, { retryStrategy: () => 0 }).on('error', () => {});
+const me = process.env.QUORATE_CLIENT;
+const RELEASE = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('DEL', KEYS[1]) end";
+
+const retry = (...command) => db.call(...command).catch(() => retry(...command));
+
+async function check() {
+  const ledger = ((await db.get('ledger')) ?? '').split(' ');
+  for (const [, , entry] of await db.call('SIM.EVENTS')) assert(ledger.includes(entry), `the ledger has lost ${entry}`);
+}
+
+async function work() {
+  for (const entry of [`${me}-0`, `${me}-1`, `${me}-2`]) {
+    const token = randomUUID();
+    while (!(await retry('SET', 'lock', token, 'NX', 'PX', 1000))) await retry('SIM.SLEEP', 100);
+    const ledger = (await retry('GET', 'ledger')) ?? '';
+    await retry('SET', 'ledger', `${ledger} ${entry}`);
+    await retry('SIM.EVENT', entry);
+    await retry('EVAL', RELEASE, 1, 'lock', token);
+  }
+}
+
+(process.argv[2] === 'check' ? check() : work()).then(() => db.disconnect());

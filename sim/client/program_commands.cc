@@ -1,0 +1,117 @@
+#include "sim/client/program_commands.h"
+
+#include <algorithm>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_format.h"
+#include "engine/base/bytes.h"
+#include "engine/rows/field_codec.h"
+#include "net/api/call.h"
+#include "net/resp_reply.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr std::size_t kMaxShownReplyBytes = 160;
+constexpr std::size_t kShownValueBytes = 32;  // by RenderBytes
+
+// Returns whether it has left something out.
+bool AppendReplyText(const RespReply& reply, std::string& text) {
+  switch (reply.kind) {
+    case RespReply::Kind::kNull:
+      text += "nil";
+      return false;
+    case RespReply::Kind::kInteger:
+      text += Cat(reply.integer);
+      return false;
+    case RespReply::Kind::kText:
+    case RespReply::Kind::kError:
+      text += RenderBytes(reply.text);
+      return reply.text.size() > kShownValueBytes;
+    case RespReply::Kind::kArray:
+    case RespReply::Kind::kMap:
+      break;
+  }
+  bool is_cut = false;
+  text += "[";
+  for (const RespReply& part : reply.parts) {
+    if (text.size() > kMaxShownReplyBytes) {
+      text += "...]";
+      return true;
+    }
+    if (&part != &reply.parts.front()) text += " ";
+    is_cut |= AppendReplyText(part, text);
+  }
+  text += "]";
+  return is_cut;
+}
+
+}  // namespace
+
+bool IsGreeting(const Arguments& command) {
+  constexpr std::string_view kNames[] = {"AUTH", "CLIENT", "COMMAND", "CONFIG",   "HELLO",
+                                         "INFO", "NS.USE", "PING",    "READONLY", "SELECT"};
+  return std::ranges::any_of(kNames, [&](std::string_view name) { return Is(command[0], name); });
+}
+
+std::optional<std::int64_t> TtlSetBy(const Arguments& command) {
+  const auto ttl_at = [&](std::size_t at, Duration unit) -> std::optional<std::int64_t> {
+    std::int32_t count = 0;
+    if (at >= command.size() || !absl::SimpleAtoi(command[at], &count) || count <= 0)
+      return std::nullopt;
+    return unit.ns * count;
+  };
+  if (Is(command[0], "SETEX") || Is(command[0], "EXPIRE")) return ttl_at(2, Seconds(1));
+  if (Is(command[0], "PSETEX") || Is(command[0], "PEXPIRE")) return ttl_at(2, Milliseconds(1));
+  for (std::size_t i = 3; Is(command[0], "SET") && i < command.size(); ++i) {
+    if (Is(command[i], "EX")) return ttl_at(i + 1, Seconds(1));
+    if (Is(command[i], "PX")) return ttl_at(i + 1, Milliseconds(1));
+  }
+  return std::nullopt;
+}
+
+ReplyView ViewOfReply(std::string_view bytes) {
+  using enum ReplyView::Kind;
+  if (bytes.starts_with('-') || bytes.starts_with('+')) {
+    std::string line(bytes.substr(1, std::min(bytes.find('\r') - 1, kMaxShownReplyBytes)));
+    std::ranges::replace_if(
+        line, [](char c) { return c < ' ' || c > '~'; }, '?');
+    if (bytes.starts_with('+')) return {kStatus, "ok " + line};
+    return line.starts_with("INDOUBT") ? ReplyView{kUnknown, "info " + line}
+                                       : ReplyView{kError, "fail " + line};
+  }
+  RespReply reply;
+  if (ParseReply(bytes, reply).value_or(0) == 0)
+    reply = {RespReply::Kind::kText, std::string(bytes), 0, {}};
+  const bool is_nothing = reply.kind == RespReply::Kind::kNull ||
+                          (reply.kind == RespReply::Kind::kInteger && reply.integer == 0);
+  ReplyView view{is_nothing ? kNothing : kValue, "ok "};
+  if (AppendReplyText(reply, view.text)) absl::StrAppendFormat(&view.text, " #%08x", Crc32c(bytes));
+  return view;
+}
+
+std::int64_t PollBackoff::OnReply(const Arguments& command, const ReplyView& reply,
+                                  bool is_peer_away) {
+  using enum ReplyView::Kind;
+  constexpr std::size_t kRemembered = 8;
+  constexpr Duration kFirstWait = Milliseconds(10);
+  const bool has_failed = reply.kind == kError || reply.kind == kUnknown;
+  const std::uint64_t digest = DigestOf(Cat(command[0], " ", command.size() > 1 ? command[1] : "",
+                                            " ", has_failed ? "" : reply.text))
+                                   .value;
+  // A value may be read again for its own sake, so it has to come twice in a row, and the wait stays short.
+  const bool is_poll = reply.kind == kValue
+                           ? !recent_.empty() && recent_.back() == digest
+                           : reply.kind != kStatus && std::ranges::count(recent_, digest) > 0;
+  if (recent_.size() == kRemembered) recent_.pop_front();
+  recent_.push_back(digest);
+  if (!is_poll) return waited_ns_ = stalled_ns_ = 0;
+  const Duration longest = reply.kind != kValue || is_peer_away ? Seconds(5) : Milliseconds(20);
+  const std::int64_t wait_ns = std::clamp(waited_ns_, kFirstWait.ns, longest.ns);
+  waited_ns_ += wait_ns;
+  if (!is_peer_away) stalled_ns_ += wait_ns;
+  return wait_ns;
+}
+
+}  // namespace quorate::sim

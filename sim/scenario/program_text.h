@@ -1,0 +1,25 @@
+// sim/scenario/program_text.h — `script.programs` of a resolved scenario, and commands as text for people.
+//
+// Stored: in the strings of a step, "%" and each byte outside printable ASCII is written as "%XX".
+// Errors: a complaint with the path, as in reader.cc.
+#pragma once
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "sim/scenario/json.h"
+#include "sim/scenario/program_script.h"
+
+namespace quorate::sim {
+
+absl::Status ReadPrograms(const std::string& path, const Json& json, ProgramScript& out);
+std::string WritePrograms(const ProgramScript& programs);
+
+// "pause", "lost_request", "lost_reply"
+const char* NameOf(ProgramFault::Kind kind);
+// One line, with long arguments shortened: SET "lock" "3f2a" NX PX 1000
+std::string RenderCommand(const std::vector<std::string>& arguments);
+// "c0 loses the reply to its command #4, INCR "hits""
+std::string DescribeFault(const ProgramFault& fault, const ProgramScript& programs);
+
+}  // namespace quorate::sim

@@ -1,0 +1,312 @@
+#!/usr/bin/env python3
+"""`quorate-sim test`: lockstep, the SIM commands, recordings, and programs that misbehave.
+
+usage: programs_test.py QUORATE_SIM
+"""
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import textwrap
+import time
+import unittest
+import xml.etree.ElementTree
+
+SIM = pathlib.Path(sys.argv.pop(1)).resolve()
+FIXTURE = pathlib.Path(__file__).resolve().parents[1] / 'fixtures' / 'recorded-programs-1.json'
+QUIET = {'format': 1, 'about': 'No faults.'}
+# A client that starts faster than redis-py.
+LIBRARY = """
+import os, sys, time, _socket
+me = int(os.environ['QUORATE_CLIENT'])
+link = None
+
+def connect():
+    global link, stream
+    link = _socket.socket()
+    link.connect(('127.0.0.1', int(os.environ['QUORATE_URL'].rsplit(':', 1)[1])))
+    link.setsockopt(_socket.IPPROTO_TCP, _socket.TCP_NODELAY, 1)
+    stream = open(link.fileno(), 'rb', closefd=False)
+
+def encode(*words):
+    words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
+    return b'*%d\\r\\n' % len(words) + b''.join(b'$%d\\r\\n%s\\r\\n' % (len(word), word) for word in words)
+
+def read():
+    global link
+    line = stream.readline()
+    if not line:
+        link = None
+        raise OSError('reset')
+    kind, text = line[:1], line[1:-2]
+    if kind == b'-':
+        raise OSError(text.decode())
+    if kind in b'$*' and text == b'-1':
+        return None
+    if kind == b'*':
+        return [read() for _ in range(int(text))]
+    return stream.read(int(text) + 2)[:-2] if kind == b'$' else int(text) if kind == b':' else text
+
+def call(*words):
+    if link is None:
+        connect()
+    link.sendall(encode(*words))
+    return read()
+
+def retry(*words):
+    while True:
+        try:
+            return call(*words)
+        except OSError:
+            pass
+
+def error(*words):
+    try:
+        return f'no error, but {call(*words)}'
+    except OSError as failure:
+        return str(failure)
+"""
+COUNT = "for _ in range(10): retry('INCR', 'hits')"
+AUDIT = "assert call('GET', 'hits') == b'30', 'counted <b>twice</b>'"
+
+
+def processes_with(word):
+    found = []
+    for path in pathlib.Path('/proc').glob('[0-9]*/cmdline'):
+        try:
+            found += [path] if word.encode() in path.read_bytes() else []
+        except OSError:
+            pass
+    return found
+
+
+class ProgramsTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.directory / 'tmp').mkdir()
+        self.programs = 0
+
+    def program(self, source):
+        self.programs += 1
+        (self.directory / f'p{self.programs}.py').write_text(LIBRARY + textwrap.dedent(source))
+        return f'{sys.executable} -IS p{self.programs}.py'
+
+    def scenario(self, **keys):
+        (self.directory / 'scenario.json').write_text(json.dumps({**QUIET, **keys}))
+        return 'scenario.json'
+
+    def sim(self, *words, code=0):
+        done = subprocess.run([SIM, *map(str, words)], cwd=self.directory, text=True, errors='replace', stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, env={**os.environ, 'TMPDIR': str(self.directory / 'tmp')}, check=False)
+        stories = [story.read_text() for story in self.directory.glob('quorate-sim-failures/*/story.txt')]
+        self.assertEqual(done.returncode, code, '\n'.join([done.stdout, *stories]))
+        self.assertEqual(list((self.directory / 'tmp').iterdir()), [])
+        return done.stdout
+
+    def suite(self, client, *words, seeds=4, code=0):
+        return self.sim('test', '--client', self.program(client), '--seeds', seeds, '--first-seed', 1, *words, code=code)
+
+    def alone(self, client, code=0):
+        return self.suite(client, self.scenario(), '--clients', 1, seeds=1, code=code)
+
+    def digest(self, client, *words):
+        return re.search(r'^digest +(\w+)', self.suite(client, *words, seeds=6), re.MULTILINE)[1]
+
+    def test_a_failure_is_shrunk_drawn_and_replayed_without_the_programs(self):
+        said = self.suite(COUNT, self.scenario(programs={'lost_reply': 0.1}), '--check', self.program(AUDIT),
+                          '--json', 'r.json', '--junit', 'r.xml', seeds=12, code=1)
+        self.assertRegex(said, r'CHECK: the check \(c4\) exited with code 1: AssertionError: counted <b>twice</b> '
+                               r'\| .* test \S*scenario.json --client')
+        self.assertRegex(said, r'safety-CHECK shrunk to .* 1 fault,')
+        folder = self.directory / 'quorate-sim-failures' / 'safety-CHECK'
+        story = (folder / 'story.txt').read_text()
+        self.assertRegex(story, r'Needed faults: +c\d loses the reply to its command #\d+, INCR "hits"')
+        self.assertRegex(story, r'c\d ran INCR "hits" -> info connection reset \(the reply is lost: ok \d+\)')
+        self.assertIn('Traceback (most recent call last)', story)
+        page = (folder / 'report.html').read_text()
+        self.assertIn('INCR', page)
+        self.assertNotIn('<b>twice', page)
+        findings = json.loads((self.directory / 'r.json').read_text())['findings']
+        self.assertEqual(len(findings), len(xml.etree.ElementTree.parse(self.directory / 'r.xml').findall('.//failure')))
+        again = subprocess.run(findings[0]['replay'].replace('  #', ' --shrink 0 #'), shell=True, cwd=self.directory,
+                               capture_output=True, check=False)
+        self.assertEqual(again.returncode, 1)
+        once = 'if redis.call("SETNX", KEYS[1], 1) == 1 then redis.call("INCR", "hits") end'
+        fixed = f"for n in range(10): retry('EVAL', {once!r}, 1, f'{{me}}:{{n}}')"
+        self.sim('test', folder / 'shrunk.json', '--client', self.program(fixed), '--check', self.program(AUDIT))
+        for file in self.directory.glob('*.py'):
+            file.unlink()
+        for name in ('shrunk.json', 'resolved.json'):
+            self.assertIn('counted <b>twice</b>', self.sim('replay', folder / name, code=1))
+
+    def test_a_stored_recording_replays_and_one_that_no_longer_fits_is_unknown(self):
+        self.assertIn('client 0 (c0) exited with code 3: counted twice', self.sim('replay', FIXTURE, code=1))
+        recording = json.loads(FIXTURE.read_text())
+        recording['script']['programs']['faults'] = []
+        (self.directory / 'edited.json').write_text(json.dumps(recording))
+        self.assertIn('client 0 gets ok 1 for INCRBY "a\\', self.sim('replay', 'edited.json', code=5))
+
+    def test_the_run_depends_on_the_seed_alone(self):
+        client = """
+            for n in range(8):
+                token = os.urandom(os.urandom(1)[0] + 1).hex()
+                retry('SET', f'k{me}', token)
+                retry('EVAL', 'return redis.call("GET", KEYS[1]) == ARGV[1]', 1, f'k{me}', token)
+                try:
+                    call('INCR', 'n')
+                    data = b''.join(encode('INCR', 'n') for _ in range(3))
+                    for at in range(0, len(data), PIECE):
+                        link.sendall(data[at:at + PIECE])
+                        time.sleep(0.0005)
+                    [read() for _ in range(3)]
+                except OSError:
+                    link = None
+            """
+        self.assertEqual(self.digest(client.replace('PIECE', '1000'), '-j', 1), self.digest(client.replace('PIECE', '17'), '-j', 3))
+
+    def test_shards_merge_unless_their_programs_differ(self):
+        client = self.program(COUNT)
+        words = ('test', '--seeds', 6, '--first-seed', 1, '--client')
+        self.sim(*words, client, '--json', 'whole.json')
+        for name, shard, command in (('a', 0, client), ('b', 1, client), ('c', 1, client + ' other')):
+            self.sim(*words, command, '--shard', f'{shard}/2', '--json', f'{name}.json')
+        self.sim('merge', 'a.json', 'b.json', '--json', 'merged.json')
+        self.assertEqual((self.directory / 'merged.json').read_text(), (self.directory / 'whole.json').read_text())
+        self.sim('merge', 'a.json', 'c.json', code=64)
+
+    def test_setup_clients_and_check_run_in_order_and_share_a_directory(self):
+        setup = "[call('SET', f'k{n}', n) for n in range(300)]; open(os.environ['QUORATE_DIR'] + '/log', 'x').write('s')"
+        client = "assert retry('DBSIZE') == 300; open(os.environ['QUORATE_DIR'] + '/log', 'a').write(str(me))"
+        check = """
+            assert sorted(open(os.environ['QUORATE_DIR'] + '/log').read()) == list('01234s')
+            assert os.environ['QUORATE_CLIENTS'] == '5' and 1 <= int(os.environ['QUORATE_SEED']) <= 4
+            """
+        self.suite(client, '--clients', 5, '--setup', self.program(setup), '--check', self.program(check))
+        said = self.suite(COUNT, '--setup', 'echo no; exit 7', code=1)
+        self.assertIn('SETUP: the setup (c3) exited with code 7 before its first command: no', said)
+
+    def test_the_simulated_clock_events_and_assertions(self):
+        said = self.alone("""
+            call('SET', 'k', 'v', 'PX', 30000)
+            before = call('SIM.EVENT', 'went', 'to sleep')
+            time.sleep(0.05)
+            assert call('SIM.TIME') == before
+            call('SIM.SLEEP', 31000)
+            assert call('SIM.TIME') == before + 31000 and call('GET', 'k') is None
+            assert call('SIM.EVENTS') == [[before, 0, b'went to sleep']]
+            until = call('SIM.TIME') + 20
+            while call('SIM.TIME') < until:
+                pass
+            assert 'milliseconds' in error('SIM.SLEEP', 0.5) and 'syntax' in error('SIM.WHAT') and 'not supported' in error('KV.WATCH', 'k')
+            call('SIM.ASSERT', 1, 'holds')
+            call('SIM.ASSERT', 0, 'does not hold')
+            """, code=1)
+        self.assertIn('client 0 (c0) failed SIM.ASSERT: does not hold', said)
+
+    def test_commands_are_those_of_a_node(self):
+        self.alone("""
+            assert call('HELLO', 2)[:2] == [b'server', b'redis'] and b'redis_version' in call('INFO')
+            assert 'time limit of 1000 ms' in error('EVAL', 'while true do end', 0)
+            assert 'time limit' in error('EVAL', 'local s = string.rep("x", 1e6) for i = 1, 1e9 do local t = s .. i end', 0)
+            assert 'unknown command' in error('LPUSH', 'k', 1) and 'TOOBIG' in error('SET', 'k', 'v' * 3_000_000)
+            call('SET', 'large', bytes(range(256)) * 4000)
+            assert call('MGET', *['large'] * 3) == [bytes(range(256)) * 4000] * 3
+            call('MSET', *(word for n in range(40) for word in (f'key{n}', n)))
+            name = call('SCRIPT', 'LOAD', 'return 42')
+            cursor, keys = call('SCAN', 0, 'MATCH', 'key*')
+            while cursor != b'0':
+                connect()  # to the next node
+                assert call('EVALSHA', name, 0) == 42
+                cursor, more = call('SCAN', cursor, 'MATCH', 'key*')
+                keys += more
+            assert len(keys) == 40
+            call('NS.CREATE', 'carts', 'eventual')
+            connect()
+            assert call('SELECT', 1) == call('SET', 'a', 1) == b'OK' and call('WAIT', 2, 0) == 2
+            assert [call('WATCH', 'a'), call('UNWATCH'), call('NS.MODE', 'carts', 'strong')] == [b'OK', b'OK', b'STARTED']
+            call('SIM.SLEEP', 5000)
+            assert [call('MULTI'), call('RENAME', 'a', 'b'), call('EXEC')] == [b'OK', b'QUEUED', [b'OK']]
+            assert call('CLUSTER.TRANSFER', 'default') == call('FLUSHALL') == call('QUIT') == b'OK' and error('PING') == 'reset'
+            connect()
+            link.sendall(b'PING\\r\\n*1\\r\\n$x\\r\\n')
+            assert read() == b'PONG' and 'Protocol error' in error('PING')
+            """)
+
+    def test_a_client_that_polls_with_real_sleeps_outwaits_a_long_lock_in_few_attempts(self):
+        self.alone("""
+            call('SET', 'lock', 'other', 'PX', 30000)
+            attempts = 0
+            while not call('SET', 'lock', os.urandom(8), 'NX'):
+                attempts += 1
+            assert 5 < attempts < 20, attempts
+            """)
+
+    def test_the_bundled_scenario_has_what_applications_meet(self):
+        client = """
+            for n in range(15):
+                before = retry('SIM.TIME')
+                try:
+                    call('SET', 'lock', n, 'PX', 20000)
+                    seen = 'paused' if call('SIM.TIME') > before + 20000 else ''
+                except OSError as failure:
+                    seen = str(failure).split()[0]
+                open('seen', 'a').write(seen + ' ')
+            """
+        self.suite(client, '--json', 'r.json', seeds=40)
+        self.assertGreaterEqual(set((self.directory / 'seen').read_text().split()), {'paused', 'reset', 'INDOUBT'})
+        report = json.loads((self.directory / 'r.json').read_text())
+        self.assertGreater(report['marks']['leader.changed']['runs'], 10)
+        for fault in ('network.partition', 'process.crash', 'programs.lost_request', 'programs.lost_reply'):
+            self.assertGreater(report['injected'][fault], 5, fault)
+
+    def test_a_program_that_never_connects_is_warned_about(self):
+        self.assertIn('a program must connect to QUORATE_URL', self.sim('test', '--client', 'true', '--seeds', 2, '--strict', code=4))
+
+    def test_a_program_that_cannot_start_hangs_or_floods_ends_the_suite(self):
+        self.assertRegex(self.sim('test', '--client', './absent', code=64), r'client 0 cannot start .*absent')
+        self.assertRegex(self.suite(COUNT, '--check', './absent', code=64), r'the check cannot start')
+        for client, message in (("call('GET', 'k'); print('waiting', flush=True); time.sleep(600)",
+                                 'client 0 hangs: .* 1 s of real time.*waiting'),
+                                ("while not retry('GET', 'never'): pass", r'client \d hangs: .* has repeated GET "never" -> ok nil'),
+                                ("while True: print('y' * 100000)", 'client 0 floods the simulator: it has printed more than 64 MiB'),
+                                ("links = [connect() or link for _ in range(300)]; time.sleep(600)", 'more than 200 open connections'),
+                                ("while True: call('SIM.EVENT', 'x' * 100000)", 'floods the simulator: .* 20 MiB'),
+                                ("while True: call('PING')", 'floods the simulator: .* 100000 commands')):
+            said = self.suite(client, '--program-timeout', 1 if 'waiting' in client else 60, seeds=200, code=124)
+            self.assertRegex(said, message)
+            self.assertIn('1 of 1 run failed', said)
+
+    def test_a_program_that_is_not_deterministic_is_named(self):
+        client = "for bit in os.urandom(40): retry('INCR' if me != 1 or bit % 2 else 'GET', 'n')"
+        self.assertRegex(self.suite(client, seeds=200, code=3),
+                         r'client 1 is not deterministic: it sent (INCR|GET) "n", and with the same seed it sent')
+
+    def test_no_process_is_left_behind(self):
+        mark = f'987.{os.getpid()}'
+        self.sim('test', '--client', f'setsid sleep {mark} & sleep {mark} &', '--seeds', 3)
+        self.assertEqual(processes_with(mark), [])
+        for sent in (signal.SIGINT, signal.SIGKILL):
+            command = f'setsid sleep {mark} & touch started{sent}; sleep {mark}'
+            with subprocess.Popen([SIM, 'test', '--client', command, '--program-timeout', '600'], cwd=self.directory,
+                                  stdout=subprocess.DEVNULL, env={**os.environ, 'TMPDIR': str(self.directory)}) as simulator:
+                while not (self.directory / f'started{sent}').exists():
+                    time.sleep(0.01)
+                simulator.send_signal(sent)
+            deadline = time.monotonic() + 30
+            while processes_with(mark) and time.monotonic() < deadline:
+                time.sleep(0.01)
+            self.assertEqual(processes_with(mark), [])
+
+    def test_wrong_usage(self):
+        self.assertIn('needs --client', self.sim('test', code=64))
+        self.assertIn('--clients: must be at most 64', self.sim('test', '--client', 'true', '--clients', 65, code=64))
+        self.assertIn('was recorded with 1', self.sim('test', FIXTURE, '--client', 'true', '--clients', 2, code=64))
+        self.assertIn('unknown option --client', self.sim('run', '--client', 'true', code=64))
+
+
+if __name__ == '__main__':
+    unittest.main()
