@@ -202,7 +202,23 @@ class Raft {
   bool ProposeOwn(StepContext& context, EntryKind kind, Payload payload);
   // What the state machine holds is not what its log says: nothing more is applied to it, and it is replaced by the state of
   // whoever leads. A leader hands over first. Forgotten by a restart: then it is found again.
-  void NeedState() { needs_state_ = true; }
+  void NeedState() {
+    needs_state_ = true;
+    needs_state_only_for_hole_ = false;
+  }
+  // `NeedState` for a sound state that an unreadable entry keeps from advancing. `OnHolesRepaired` withdraws the request, since
+  // this node may be the last one with a usable state. It stands if the node was replaying: it then accepts eventual writes that
+  // it may have promised to refuse.
+  void NeedStateForHole() {
+    if (!needs_state_) needs_state_only_for_hole_ = !replays();
+    needs_state_ = true;
+  }
+  // false: no request was withdrawn.
+  bool OnHolesRepaired() {
+    if (!needs_state_ || !needs_state_only_for_hole_ || replays()) return false;
+    needs_state_ = false;
+    return true;
+  }
   // See `RecoveredGroup::is_restored`. It ends when a leader has restarted the history.
   bool is_restored() const { return is_restored_; }
   bool needs_state() const { return needs_state_; }
@@ -432,6 +448,7 @@ class Raft {
   std::optional<Incoming> incoming_;
   std::uint64_t generations_made_ = 0;  // in this boot
   bool needs_state_ = false;
+  bool needs_state_only_for_hole_ = false;  // meaningful while `needs_state_`
   StateFault state_fault_ = StateFault::kNone;
   bool is_mode_stale_ = false;  // `mode_` is from a state that was found lost at boot
   bool is_restored_ = false;

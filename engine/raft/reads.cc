@@ -67,6 +67,7 @@ void Raft::OnHeartbeatReply(StepContext& context, NodeId from, const HeartbeatRe
   peer->last_contact = context.now.mono;
   peer->lacks_space = item.lacks_space;
   if (item.rests) peer->rested_at = context.now.mono;
+  if (item.rests) peer->needs_state = false;  // it has withdrawn its request, or has the state
   if (item.counter > leader->last_counter) return context.out.Drop(DropReason::kMalformed);
   peer->read_counter = std::max(peer->read_counter, item.counter);
   // The peer is there: a probe that got lost is sent again.

@@ -238,7 +238,7 @@ bool Raft::IsTooOld(const StepContext& context, const OpenView& view) const {
 
 void Raft::DiscardState(StepContext& context, StateFault fault) {
   REQUIRE(fault != StateFault::kNone);
-  needs_state_ = true;
+  NeedState();
   state_fault_ = fault;
   if (incoming_ && incoming_->phase == InstallPhase::kSwitching) incoming_->is_discarded = true;
   context.out.events.touched.push_back(group_);

@@ -83,7 +83,11 @@ void LogRepair::EndPasses(const Logs& logs) {
         pass.read_at = now + logs.step().options.resend;
       }
     }
+    const GroupId group = log.group;
     at = is_over ? passes_.erase(at) : std::next(at);
+    const auto is_of_group = [group](const auto& other) { return other.first.group == group; };
+    if (is_over && bounds && std::ranges::none_of(passes_, is_of_group))
+      logs.WithdrawSnapshotRequest(group);
   }
 }
 

@@ -131,8 +131,14 @@ void Logs::Compact(const LogId& log, const OriginPlace& peer_start) const {
 }
 
 void Logs::RequestSnapshot(const LogId& log) const {
-  raft(log).NeedState();
+  raft(log).NeedStateForHole();
   context_.groups.Touch(log.group);
+}
+
+void Logs::WithdrawSnapshotRequest(GroupId group) const {
+  if (!raft({group}).OnHolesRepaired()) return;
+  SOMETIMES(true, "repair.snapshot_request_withdrawn");
+  context_.groups.Touch(group);
 }
 
 void Logs::Discard(const LogId& log, std::uint64_t from) const {

@@ -68,6 +68,8 @@ class Logs {
   // Compacts what the state store holds. `peer_start`: a peer has compacted this origin log up to there.
   void Compact(const LogId& log, const OriginPlace& peer_start) const;
   void RequestSnapshot(const LogId& log) const;
+  // Every log of the group is readable again.
+  void WithdrawSnapshotRequest(GroupId group) const;
   // Requires: this node leads, and the entry cannot be committed.
   void Discard(const LogId& log, std::uint64_t from) const;
 

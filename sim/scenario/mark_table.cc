@@ -254,6 +254,8 @@ const std::vector<KnownMark>& KnownMarks() {
        "a node rewrote a damaged entry of an origin with a peer's copy"},
       {"repair.snapshot_for_hole",
        "a node requested a snapshot for an entry that no peer could send"},
+      {"repair.snapshot_request_withdrawn",
+       "a node repaired its logs after it had requested a snapshot, and continued without one"},
       {"repair.state_discarded", "a node discarded a damaged state"},
       {"repair.uncommitted_entry_discarded",
        "a leader discarded a damaged entry that a majority lacked"},
