@@ -65,7 +65,7 @@ void ProgramClient::SetTimer(EventKind kind, std::int64_t at) {
   shared_.queue.Push(at, event);
 }
 
-void ProgramClient::Say(const std::string& text) const {
+void ProgramClient::Trace(const std::string& text) const {
   if (shared_.trace.textual()) shared_.trace.Say(Cat(ClientName(number_), " ", text));
 }
 
@@ -109,7 +109,7 @@ void ProgramClient::NoticeReset() {
 void ProgramClient::Deliver() {
   const Call call = std::exchange(call_, std::nullopt).value();
   if (call.is_away) --context_.away;
-  if (call.pause_ns > 0) Say("resumes");
+  if (call.pause_ns > 0) Trace("resumes");
   if (!call.reply.empty()) context_.host.Reply(number_, call.reply);
   if (!call.resets) return;
   context_.host.Reset(number_);
@@ -140,7 +140,7 @@ void ProgramClient::Exit(const ProgramStep& step) {
   while (!connections_.empty()) Close(connections_.begin()->first);
   has_exited_ = true;
   shared_.trace.FoldAll(number_, step.exit_code);
-  if (commands_ > 0 || step.exit_code != 0) Say(Cat("exits with code ", step.exit_code));
+  if (commands_ > 0 || step.exit_code != 0) Trace(Cat("exits with code ", step.exit_code));
   if (step.exit_code == 0) return;
   const std::string_view headline = HeadlineOf(step.output);
   Fail(Cat("exited with code ", step.exit_code, commands_ == 0 ? " before its first command" : "",
@@ -184,8 +184,8 @@ bool ProgramClient::Begin(ProgramStep step, std::optional<std::size_t> recorded_
   if (local) return RunSimCommand(*std::move(local));
   Connection& connection = connections_.at(call.step.connection);
   if (shared_.trace.textual())
-    Say(Cat("sends ", NodeName(connection.socket ? connection.socket->node : NodeId()), " g",
-            connection.group.value(), ": ", RenderCommand(command)));
+    Trace(Cat("sends ", NodeName(connection.socket ? connection.socket->node : NodeId()), " g",
+              connection.group.value(), ": ", RenderCommand(command)));
   if (fault && fault->kind == ProgramFault::Kind::kLostRequest) {
     OnReset("the request is lost", kResetTime.ns);
   } else {
@@ -196,7 +196,7 @@ bool ProgramClient::Begin(ProgramStep step, std::optional<std::size_t> recorded_
 
 bool ProgramClient::RunSimCommand(SimCommands::Result result) {
   Call& call = call_.value();
-  if (shared_.trace.textual()) Say(Cat("calls ", RenderCommand(call.step.arguments)));
+  if (shared_.trace.textual()) Trace(Cat("calls ", RenderCommand(call.step.arguments)));
   call.reply = std::move(result.reply);
   NoteReply(ViewOfReply(call.reply));
   if (result.failed_assertion)
@@ -302,7 +302,7 @@ void ProgramClient::NoteReply(const ReplyView& reply) {
   Call& call = call_.value();
   call.has_ended = true;
   if (shared_.trace.textual())
-    Say(Cat("ran ", RenderCommand(call.step.arguments), " -> ", reply.text));
+    Trace(Cat("ran ", RenderCommand(call.step.arguments), " -> ", reply.text));
   if (call.recorded_as) shared_.recording->programs.steps[*call.recorded_as].reply = reply.text;
   if (call.step.reply.empty() || call.step.reply == reply.text) return;
   Stop(absl::FailedPreconditionError(Cat(
@@ -312,7 +312,7 @@ void ProgramClient::NoteReply(const ReplyView& reply) {
 
 void ProgramClient::Wait(std::int64_t delay_ns) {
   Call& call = call_.value();
-  if (call.pause_ns > 0) Say(Cat("is paused for ", call.pause_ns / Milliseconds(1).ns, " ms"));
+  if (call.pause_ns > 0) Trace(Cat("is paused for ", call.pause_ns / Milliseconds(1).ns, " ms"));
   call.is_away |= call.pause_ns > 0;
   if (call.is_away) ++context_.away;
   SetTimer(EventKind::kClientTurn, shared_.now() + delay_ns + call.pause_ns);

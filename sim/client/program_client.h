@@ -68,7 +68,7 @@ class ProgramClient {
   bool is_in_chaos() const { return is_client() && shared_.now() < config_.time.horizon_ns; }
   Machine& MachineOf(const Socket& socket) const;
   void SetTimer(EventKind kind, std::int64_t at);
-  void Say(const std::string& text) const;
+  void Trace(const std::string& text) const;
   void Stop(const absl::Status& why);
   void Fail(const std::string& what);
 

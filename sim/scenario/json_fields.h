@@ -18,7 +18,7 @@ using OnKey = absl::FunctionRef<absl::Status(const std::string& key, const std::
 inline absl::Status EachKey(const std::string& path, const Json& json, OnKey on_key) {
   if (json.kind != JsonKind::kObject) return Complaint(path, "must be an object");
   for (const auto& [key, value] : json.members) {
-    const absl::Status status = on_key(key, Under(path, key), value);
+    absl::Status status = on_key(key, Under(path, key), value);
     if (!status.ok()) return status;
   }
   return absl::OkStatus();
@@ -28,7 +28,7 @@ inline absl::Status EachItem(
     absl::FunctionRef<absl::Status(const std::string&, const Json&)> on_item) {
   if (json.kind != JsonKind::kArray) return Complaint(path, "must be a list");
   for (std::size_t i = 0; i < json.items.size(); ++i) {
-    const absl::Status status = on_item(Under(path, i), json.items[i]);
+    absl::Status status = on_item(Under(path, i), json.items[i]);
     if (!status.ok()) return status;
   }
   return absl::OkStatus();
@@ -50,7 +50,7 @@ template <class Int>
 absl::Status ReadCount(const std::string& path, const Json& json, std::int64_t low,
                        std::int64_t high, Int& out) {
   std::int64_t value = 0;
-  const absl::Status status = ReadUnit(Unit::kCount, path, json, low, high, value);
+  absl::Status status = ReadUnit(Unit::kCount, path, json, low, high, value);
   out = static_cast<Int>(value);
   return status;
 }
