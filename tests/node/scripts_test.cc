@@ -70,19 +70,29 @@ TEST(Scripts, EndAtTheNestingLimit) {
                   "local t = {} t[1] = t cjson.encode(t)", "cjson.decode(string.rep('[', 9000))"});
 }
 
-TEST(Scripts, ATransactionHasTheLimitsOfOneScript) {
+// Runs a transaction of one write and `count` times `command`.
+std::string ExecRepeated(TestClient& client, const std::string& command, int count) {
+  std::string commands = "MULTI\nSET k v\n";
+  for (int i = 0; i < count; ++i) commands += command;
+  client.Send(commands);
+  return client.Send("EXEC\n");
+}
+
+TEST(Scripts, ATransactionHasTheTimeLimitOfOneScript) {
+  TestClient client(WithTightLimits());
+  const std::string reply = ExecRepeated(client, "EVAL \"for i = 1, 1e6 do end\" 0\n", 9000);
+  EXPECT_NE(reply.find("time limit"), std::string::npos) << reply.substr(0, 200);
+  EXPECT_EQ(client.Send("EXISTS k\n"), ":0\r\n");
+}
+
+TEST(Scripts, ATransactionHasTheSizeLimitOfOneScript) {
   Settings settings = WithTightLimits();
+  settings.script_timeout = Seconds(60);  // under a sanitizer, the time limit would come first
   settings.engine.kv.max_txn_bytes = std::size_t{1} << 20;
   TestClient client(settings);
-  const auto exec = [&client](const std::string& command, int count) {
-    std::string commands = "MULTI\nSET k v\n";
-    for (int i = 0; i < count; ++i) commands += command;
-    client.Send(commands);
-    return client.Send("EXEC\n");
-  };
-  EXPECT_NE(exec("EVAL \"for i = 1, 1e6 do end\" 0\n", 9000).find("time limit"), std::string::npos);
   client.Say({"SET", std::string(4000, 'k'), "v"});
-  EXPECT_TRUE(exec("KEYS *\n", 600).starts_with("-TOOBIG"));
+  const std::string reply = ExecRepeated(client, "KEYS *\n", 600);
+  EXPECT_TRUE(reply.starts_with("-TOOBIG")) << reply.substr(0, 200);
   EXPECT_EQ(client.Send("EXISTS k\n"), ":0\r\n");
 }
 
