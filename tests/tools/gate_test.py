@@ -89,6 +89,17 @@ class GateTest(unittest.TestCase):
             '3 2 6', 'googletest: S.Skips (no openssl)', 'googletest: S.DISABLED_Old (disabled)', 'exits_77: needs root',
             'some: a case (2 of 3 skipped)', 'some: a case (2 of 3 skipped)', 'all: a case (1 of 1 skipped)'])
 
+    def test_failed_tests_are_named_again_above_the_summary(self):
+        outputs = {'passes': 'fine', 'asserts': 'early\na.cc:7: Failure\nExpected: 1\n' + 'late\n' * 99,
+                   'crashes': 'early\n' * 99 + 'Segmentation fault'}
+        log = self.directory / 'log.json'
+        log.write_text('\n'.join(json.dumps({'name': f'quorate:unit / {name}', 'command': [name], 'env': {}, 'stdout': output,
+                                             'result': 'OK' if name == 'passes' else 'FAIL'}) for name, output in outputs.items()))
+        done = self.shell(f"""cases() {{ python3 {ROOT}/tools/lib/count_cases.py {log} "$step_dir" >"$step_dir/cases"; }}
+            all() {{ step a cases; }}; run_steps all""")
+        self.assertIn('\n== failed\nasserts: FAIL\n    a.cc:7: Failure\n    Expected: 1\n', done.stdout)
+        self.assertRegex(done.stdout, r'\ncrashes: FAIL\n(    early\n){14}    Segmentation fault\n\n== summary')
+
     def test_the_status_keeps_the_last_pass_and_shows_a_later_failure(self):
         first = self.commit()
         self.assertRegex(self.shell('run_full --status').stdout, r'\netcd +not run +never\n')

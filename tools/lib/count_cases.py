@@ -2,6 +2,7 @@
 """Prints `PASSED FAILED SKIPPED` for a run of `meson test`, then a line for each skip.
 
 usage: count_cases.py TESTLOG_JSON REPORT_FOLDER
+The name of each failed test and an excerpt of its output are written to REPORT_FOLDER/failures.
 GoogleTest's cases count one by one. Any other test counts as one, plus the cases that Python's unittest skipped in it.
 A test that ended badly without a report (it crashed) counts as one failure.
 """
@@ -11,6 +12,8 @@ import pathlib
 import re
 import sys
 import xml.etree.ElementTree as xml
+
+EXCERPT_LINES = 15
 
 
 def last_line(text):
@@ -49,10 +52,19 @@ def whole_test(test):
     return int(test['result'] in ('OK', 'EXPECTEDFAIL') and ran > skips), 0, [f'a case ({skips} of {ran} skipped)'] * skips
 
 
+def describe_failure(test):
+    """The test's name, and the part of its output that most likely names the cause."""
+    lines = test.get('stdout', '').splitlines()
+    first = next((number for number, line in enumerate(lines) if re.search(r': Failure$|^(FAIL|ERROR): ', line)), None)
+    excerpt = lines[-EXCERPT_LINES:] if first is None else lines[first:first + EXCERPT_LINES]
+    return ''.join([f'{test["name"].rpartition(" / ")[2]}: {test["result"]}\n', *(f'    {line[:200]}\n' for line in excerpt)])
+
+
 def main(arguments):
     log, reports = arguments
     passed = failed = 0
     skipped = []
+    failures = []
     for line in pathlib.Path(log).read_text(encoding='utf-8').splitlines():
         test = json.loads(line)
         command = ' '.join(word for word in test['command'] if not word.endswith('with_report.sh'))
@@ -61,9 +73,12 @@ def main(arguments):
         case_passed, case_failed, case_skipped = cases if any(cases) else whole_test(test)
         if test['result'] not in ('OK', 'EXPECTEDFAIL', 'SKIP') and case_failed == 0:
             case_failed = 1
+        if case_failed:
+            failures.append(describe_failure(test))
         passed += case_passed
         failed += case_failed
         skipped += [f'{test["name"].rpartition(" / ")[2]}: {case}' for case in case_skipped]
+    (pathlib.Path(reports) / 'failures').write_text(''.join(failures), encoding='utf-8')
     print(passed, failed, len(skipped))
     for case in skipped:
         print(' '.join(case.split()))

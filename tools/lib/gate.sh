@@ -1,8 +1,8 @@
 # shellcheck shell=sh
 # tools/lib/gate.sh — runs and times the steps of a test tier (tiers.sh). Sourced by tools/dev after setup.sh.
 #
-# A failed step does not stop the others, so one run shows every problem. The output ends with a list of what was
-# skipped, a table of the steps and the line `N passed, N failed, N skipped`.
+# A failed step does not stop the others, so one run shows every problem. The output ends with lists of the
+# skipped and the failed tests, a table of the steps and the line `N passed, N failed, N skipped`.
 
 gate_dir=$root/build-gate # not in build/, which is deleted when its options change
 skipped=77                # the exit code of a step that cannot run on this machine
@@ -38,6 +38,7 @@ step() {
   else
     failed=1
   fi
+  [ ! -s "$step_dir/failures" ] || cat "$step_dir/failures" >>"$table.failed"
   rm -rf "$step_dir"
   word=ok
   [ "$passed" -ne 0 ] || word=skipped
@@ -77,13 +78,14 @@ totals() {
 run_steps() {
   mkdir -p "$gate_dir"
   table=$(mktemp "$gate_dir/table.XXXXXX") # its own: a test may call tools/dev while the gate runs
-  trap 'rm -f "$table" "$table.skipped"' EXIT
+  trap 'rm -f "$table" "$table.skipped" "$table.failed"' EXIT
   steps_begun=$(date +%s)
   for steps in "$@"; do $steps; done
-  if [ -s "$table.skipped" ]; then
-    printf '\n== skipped\n'
-    cat "$table.skipped"
-  fi
+  for list in skipped failed; do
+    [ -s "$table.$list" ] || continue
+    printf '\n== %s\n' "$list"
+    cat "$table.$list"
+  done
   printf '\n== summary (%d s)\n' $(($(date +%s) - steps_begun))
   cat "$table"
   totals 1 | awk '{ printf "\n%d passed, %d failed, %d skipped\n", $1, $2, $3; exit $2 != 0 }'
