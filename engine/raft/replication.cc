@@ -164,7 +164,6 @@ void Raft::OnAppendReply(StepContext& context, NodeId from, const AppendReply& r
       return context.out.Drop(DropReason::kMalformed);
     case AppendVerdict::kNoSpace:
       context.out.Drop(DropReason::kNoSpace);
-      if (peer->state == ProgressState::kReplicate) BecomeProbing(*peer);
       return Pause(context, *peer);
   }
 }
@@ -401,6 +400,8 @@ void Raft::BecomeProbing(Progress& peer) {
 // It has no space. To ask again and again would keep its disk and this log busy for nothing, and its answers
 // to heartbeats say nothing about space.
 void Raft::Pause(const StepContext& context, Progress& peer) {
+  // The resend timer stops, so appends in flight count as lost.
+  if (peer.state == ProgressState::kReplicate) BecomeProbing(peer);
   peer.paused_until = context.now.mono + context.options.election_timeout_max;
   peer.probe_sent = false;
   peer.ResendChunks();

@@ -176,6 +176,28 @@ TEST_F(View, IsSentAgainToWhoeverNeededItAndSaysNoMore) {
   EXPECT_FALSE(f_.Group().progress(NodeId(2))->needs_state);
 }
 
+// Node 2 follows by the log and receives a snapshot too, so a paused transfer must not end its appends.
+TEST_F(View, LostAppendsAreSentAgainAfterAPausedTransfer) {
+  f_.From(2, SnapshotReply{.term = f_.Group().term(),
+                           .name = {},
+                           .verdict = SnapshotVerdict::kNeeds,
+                           .next = 0,
+                           .match = {}});
+  const PortRequest read = Fixture::All<ReadChunk>(Open(opening_, Index(11))).at(0).id;
+  f_.Propose("lost");
+  f_.Persist();
+  ASSERT_EQ(f_.Group().progress(NodeId(2))->in_flight.size(), 1u);
+  f_.Step(ChunkRead{read, Fixture::kGroup, 0, Payload(), false, false});
+  ASSERT_TRUE(f_.Group().progress(NodeId(2))->paused_until.has_value());
+
+  std::size_t appends = 0;
+  for (int i = 0; i < 20; ++i) {
+    appends += Fixture::Sent<AppendRequest>(f_.Pass(Milliseconds(50)), 2).size();
+    f_.BeatReplyFrom(2, {Fixture::kGroup, f_.Group().term(), {}, true});
+  }
+  EXPECT_GT(appends, 0u);
+}
+
 // ---- rule 9: snapshot install ------------------------------------------------------------------------
 TEST(Rule09, AStateIsTakenByOneRecordAfterTheMapIsFlushed) {
   Fixture f;
