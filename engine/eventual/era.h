@@ -577,9 +577,10 @@ class Era {
   VersionVector looked_;                          // what was held at the last look
   std::size_t turn_ = 0;                          // whom to ask next
 
-  Stamp deleted_;      // of the latest entry that deletes something, or writes what is over
-  Stamp horizon_;      // as the namespace's log says
-  bool rest_ = false;  // of what may go up to there something is left for the next entry
+  PersistSeq skip_write_;  // the last write that moved a log past entries that it never held
+  Stamp deleted_;          // of the latest entry that deletes something, or writes what is over
+  Stamp horizon_;          // as the namespace's log says
+  bool rest_ = false;      // of what may go up to there something is left for the next entry
   MonoTime collect_at_ = kNever;  // when it is looked at next whether something may go
   absl::btree_map<OriginId, Spread> spread_;
   VersionVector released_;  // a majority holds all of it, as the namespace's log says

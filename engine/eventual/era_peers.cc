@@ -51,6 +51,7 @@ bool Era::Skip(EraContext& context, Peer& peer, OriginId origin, const OriginPla
   }
   SOMETIMES(true, "era.missed_entries_are_gone");
   logs_[origin].SkipTo(to);
+  skip_write_ = context.write;
   have_.Raise(origin, to.seq);
   clock_.Witness(to.stamp);
   deleted_ = std::max(deleted_, to.stamp);  // maybe: what they held is not known here
@@ -419,8 +420,9 @@ void Era::ServePulls(EraContext& context, Peer& peer) {
     if (after < log.dropped().seq) after = std::max(log.dropped().seq, peer.have.Of(origin));
     const bool none = after >= log.last().seq;
     if (none && after == log.dropped().seq)
-      context.out.tells.push_back(
-          {.to = peer.node, .after = {}, .message = EraEntries{origin, log.dropped(), {}, true}});
+      context.out.tells.push_back({.to = peer.node,
+                                   .after = skip_write_,
+                                   .message = EraEntries{origin, log.dropped(), {}, true}});
     if (none || Send(context, peer, origin, after, context.options.max_entries, true) > 0) {
       pull = peer.pulls.erase(pull);
     } else {

@@ -514,6 +514,25 @@ TEST(EraAlone, ServesItsOwnEntriesToWhoSaysThatItHoldsLessThanItDoes) {
   EXPECT_TRUE(served);
 }
 
+TEST(EraAlone, ASkipIsPassedOnOnlyAfterItsWrite) {
+  LoneEra lone{.era = Era(kA, OriginId(1), 0, {}, Stamp()), .members = {kA, kB, kC}};
+  lone.Step(true, [&](EraContext& context) {
+    lone.era.Start(context);
+    for (const NodeId peer : {kB, kC}) lone.era.OnLinkUp(context, peer);
+  });
+  const OriginPlace oldest{OriginSeq(5), Stamp(7), {}};
+  const EraOut out = lone.Step(true, [&](EraContext& context) {
+    lone.era.OnMessage(context, kB, EraEntries{OriginId(2), oldest, {}, true});
+    lone.era.OnMessage(context, kC, EraPull{});
+  });
+  const auto passed_on = std::ranges::find_if(out.tells, [&](const auto& tell) {
+    const auto* entries = std::get_if<EraEntries>(&tell.message);
+    return entries != nullptr && entries->before == oldest;
+  });
+  ASSERT_NE(passed_on, out.tells.end());
+  EXPECT_EQ(passed_on->after, PersistSeq(1));
+}
+
 // A log may go on behind entries that are not kept any more. Whoever sends what follows them holds none of them for it: a
 // release that counted on them would leave them with this node alone.
 TEST(EraAlone, WhoSendsEntriesHoldsOnlyThoseBeforeThemThatItSaidItHolds) {
