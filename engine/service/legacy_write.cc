@@ -123,6 +123,9 @@ LegacyWrite::Step LegacyWrite::OnReply(const Context& context, const Outcome& ou
   }
   SOMETIMES(reply->status == ReplyStatus::kConditionFailed, "service.optimistic_conflict");
   if (reply->status == ReplyStatus::kConditionFailed) return ReadKeys(context);
+  // Only the reply's rows have the new version, and a retry may be answered without them.
+  if (needs_written_version_ && reply->rows.empty())
+    return Result{.outcome = {}, .failure = Failure::kResultLost};
   evaluated_.revision = reply->revision;
   SetWrittenVersion(VersionWrittenBy(*reply), evaluated_);
   return FinishPart(context, outcome, std::move(evaluated_));
@@ -162,6 +165,11 @@ LegacyWrite::Step LegacyWrite::Commit(const Context& context, const Outcome& rea
     SetWrittenVersion({}, evaluated_);
     return FinishPart(context, read, std::move(evaluated_));
   }
+  needs_written_version_ =
+      std::ranges::any_of(batch.writes,
+                          [](const BatchWrite& write) { return write.value.has_value(); }) &&
+      std::ranges::any_of(evaluated_.results,
+                          [](const OpResult& op) { return op.version == kNotCommitted; });
   phase_ = Phase::kCommitting;
   return StrongRequest(RequestKind::kWrite, EncodeCommand(batch));
 }

@@ -51,6 +51,7 @@ class LegacyWrite {
   std::size_t attempts_ = 0;
   absl::btree_map<std::string_view, bool> needs_value_;  // of the keys that are read
   TxnResult evaluated_;                                  // stands if the commit succeeds
+  bool needs_written_version_ = false;                   // `evaluated_` does
   TxnResult finished_parts_;
 };
 

@@ -1,6 +1,8 @@
 // The cluster version, and the size limits that version 2 logs with each command.
 #include <gtest/gtest.h>
 
+#include "engine/service/legacy_write.h"
+#include "engine/service/write_budget.h"
 #include "engine/version.h"
 #include "tests/cluster/cluster.h"
 
@@ -110,6 +112,42 @@ TEST_F(Upgrade, ACommandRefusedAtVersion1StaysRefusedWhenTheLimitIsRaised) {
   EXPECT_EQ(PutBytes(kA, 50), ReplyStatus::kTooBig);
   for (const NodeId node : {kA, kB, kC}) RestartWith(node, kClusterVersion2, 100);
   for (const NodeId node : {kA, kB, kC}) EXPECT_EQ(BytesAt(node), 3u);
+}
+
+struct UnusedSink final : service::ResultSink {
+  void Finish(service::Ticket /*ticket*/, service::Result&& /*result*/) override {}
+  void Defer(service::Ticket /*ticket*/) override {}
+  void Rewind(service::Ticket /*ticket*/, Restart /*restart*/) override {}
+};
+
+TEST_F(Upgrade, AnOptimisticWriteReportsNoVersionThatItsReplyLacks) {
+  const service::Limits limits;
+  service::EngineQueue engine;
+  UnusedSink sink;
+  service::WriteBudget budget;
+  const service::Acknowledged acknowledged;
+  const service::Context context{
+      *cluster_.host(kA), cluster_.options(), limits, {}, {}, engine, sink, budget, acknowledged};
+  const auto done = [](std::string reply) {
+    return Outcome{
+        .kind = OutcomeKind::kDone, .serial = Index(5), .result = Payload(std::move(reply))};
+  };
+  // The result of `ops` on an absent key, if a retry is answered without rows.
+  const auto result_of = [&](std::initializer_list<TxnOp> ops) {
+    service::LegacyWrite write(kDefaultNamespace, {.compares = {}, .then = ops, .otherwise = {}},
+                               false);
+    write.Start(context);
+    std::string read;
+    AppendResult({.results = {{.status = OpStatus::kNotFound}}}, read);
+    write.OnReply(context,
+                  done(ReplyWriter(ReplyStatus::kOk, Revision(1)).FinishWithResults(read)));
+    return std::get<service::Result>(
+        write.OnReply(context, done(EncodeReplyHead({ReplyStatus::kOk, Revision(2)}))));
+  };
+  EXPECT_EQ(result_of({AppendOp{"k", "x"}}).outcome.kind, OutcomeKind::kDone);
+  const service::Result lost = result_of({AppendOp{"k", "x"}, VersionOp{}});
+  EXPECT_EQ(lost.outcome.kind, OutcomeKind::kUnknown);
+  EXPECT_EQ(lost.failure, service::Failure::kResultLost);
 }
 
 }  // namespace
