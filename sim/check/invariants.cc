@@ -205,7 +205,7 @@ void Invariants::OnStepViews(NodeId id, std::span<const GroupView> touched, cons
                              const Input* input, const Effects& effects) {
   Node& node = At(id);
   ++steps_;
-  StepOf step{id, node, touched, input};
+  StepOf step{id, node, touched, input, whole.stopped};
   NoteInput(step);
   for (const GroupView& view : touched) CheckLeader(step, view, SlotOf(view.group));
   for (const Effect& effect : effects) {

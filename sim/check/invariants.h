@@ -125,6 +125,7 @@ class Invariants {
     eras_.OnSpoiled(node, group);
   }
   bool HasDiverged(GroupId group) const { return diverged_.contains(group); }
+  bool has_any_diverged() const { return !diverged_.empty(); }
   // See there.
   Eras& eras() { return eras_; }
   Dates& dates() { return dates_; }
@@ -256,6 +257,7 @@ class Invariants {
     Node& node;
     std::span<const GroupView> views;
     const Input* input;
+    bool has_stopped;
   };
 
   // ---- what a step asks for (invariants_effects.cc) ---------------------------------------------------

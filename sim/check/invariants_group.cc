@@ -54,7 +54,7 @@ bool RefusesVote(const FrameReceived& frame) {
 void Invariants::CheckGroup(StepOf& step, const GroupView& view) {
   const std::uint32_t slot = SlotOf(view.group);
   CheckOrder(step, view);
-  CheckDisk(step, view, slot);
+  if (!step.has_stopped) CheckDisk(step, view, slot);  // a step that stops writes nothing
   CheckCommit(step, view, slot);
   CheckSinceBefore(step, view, slot);
   CheckConfiguration(step, view, slot);

@@ -312,14 +312,21 @@ std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const T
   WriteFate fate{WriteFate::Kind::kOlderCommand};
   for (const BatchWrite& write : writes) fate.keys.push_back(write.key);
   if (is_shared) fate.keys = c.shape.keys;
-  logged->claimed.insert(own.begin(), own.end());
+  // A transaction that changes nothing just after this entry has the same result. The entry may be another one's.
+  if (!HasNoEffect(c, told, model)) logged->claimed.insert(own.begin(), own.end());
   Settle(c, fate);
   return PointOfRevision(logged->revision_before, logged->reply.revision, *own.rbegin());
 }
 
-// A transaction that changes nothing may have been decided by its read, or by a command that was refused.
 std::optional<SerialPoint> ResultCheck::MatchNoEffect(const Case& c, const TxnResult& told,
                                                       const ReferenceModel& model) {
+  if (!HasNoEffect(c, told, model)) return std::nullopt;
+  Settle(c, {});
+  return PointOfRevision(told.revision, told.revision);
+}
+
+// A transaction that changes nothing may have been decided by its read, or by a command that was refused.
+bool ResultCheck::HasNoEffect(const Case& c, const TxnResult& told, const ReferenceModel& model) {
   const Index serial = c.result.outcome.serial;
   const ModelRows rows = model.RowsFor(c.txn, serial);
   ModelTxn expected = RunReferenceTxn(
@@ -340,11 +347,8 @@ std::optional<SerialPoint> ResultCheck::MatchNoEffect(const Case& c, const TxnRe
       if (!op.value && std::cmp_greater(op.number, limits_.max_range_bytes)) op.number = 0;
     }
   }
-  if ((told != expected.result && !is_evicted) ||
-      std::any_of(expected.writes.begin(), expected.writes.end(), changes))
-    return std::nullopt;
-  Settle(c, {});
-  return PointOfRevision(told.revision, told.revision);
+  return (told == expected.result || is_evicted) &&
+         std::none_of(expected.writes.begin(), expected.writes.end(), changes);
 }
 
 // ---- eventual eras -------------------------------------------------------------------------------------

@@ -95,6 +95,7 @@ class ResultCheck {
   std::optional<SerialPoint> MatchLogged(const Case& c, const TxnResult& told);
   std::optional<SerialPoint> MatchOlderCommand(const Case& c, const TxnResult& told,
                                                const ReferenceModel& model);
+  bool HasNoEffect(const Case& c, const TxnResult& told, const ReferenceModel& model);
   std::optional<SerialPoint> MatchNoEffect(const Case& c, const TxnResult& told,
                                            const ReferenceModel& model);
   std::optional<SerialPoint> EventualRead(const Case& c, const Token& token);

@@ -269,7 +269,9 @@ void Adapter::ContinueRound(Now now) {
   RunningRound& running = *running_;
   if (!std::exchange(running.has_run, true)) {
     thread_.elapsed = {};
+    shared_.is_in_service = true;
     running.round->Run(thread_);
+    shared_.is_in_service = false;
     running.due = running.started_at + thread_.elapsed.ns;
     if (running.run == nullptr) {
       // Whole milliseconds: the length of a random value must not change the schedule.

@@ -112,8 +112,11 @@ void SerialChecker::State::NoteEffect(GroupId id, Group& group, Index index,
   const ReplyStatus status = effect.reply.status;
   if (status == ReplyStatus::kTooBig || status == ReplyStatus::kOverQuota)
     effects.AddTooBig(id, index);
+  // An optimistic write that conflicts has changed nothing. Its node starts it again, and may then refuse it.
+  const bool is_conflict =
+      status == ReplyStatus::kConditionFailed && effects.IsUntraceable(id, effect.command);
   // Content matters only for clients without a session, who asked for it before.
-  const auto asked = group.asked.find(effect.command);
+  const auto asked = is_conflict ? group.asked.end() : group.asked.find(effect.command);
   if (asked != group.asked.end()) effects.AddContent(id, effect.command, index);
   if (effect.session != SessionId(0)) {
     const CommittedEffects::Key key{id, effect.session, effect.seq};

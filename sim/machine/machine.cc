@@ -487,7 +487,10 @@ void Machine::OnStoppedByItself() {
   shared_.Watch([&](Invariants& watch) { watch.OnStopped(id_); });
   const std::size_t node = shared_.EndpointOf(id_);
   const bool may_be_damage = reason == StopReason::kDataLoss && disk_damage_.has_struck();
-  if (may_be_damage && IsOnlyVoter(shared_, id_)) MarkDamagedForGood();
+  // Peers serve no repair to a node that was removed.
+  if (may_be_damage &&
+      (IsOnlyVoter(shared_, id_) || !shared_.members.MayBeMember(kSystemGroup, id_)))
+    MarkDamagedForGood();
   if (may_be_damage && !shared_.budget.Is(node, Hurt::kDamaged) &&
       !shared_.budget.Is(node, Hurt::kFailed)) {
     shared_.edges.OnGaveUpRepair(id_, shared_.find_lost_data().has_value());

@@ -189,6 +189,11 @@ bool Phases::LookAtRepair() {
     const auto has_bad_block = [&](GroupId group) {
       return is_member(group) && machine.disk_damage().IsInState(group);
     };
+    // It may be added again later, and must not bring an unnoticed bad block along.
+    const auto is_damaged = [&](GroupId group) { return machine.disk_damage().IsInState(group); };
+    if (scrubs && !std::ranges::all_of(groups, is_member) &&
+        std::ranges::any_of(groups, is_damaged))
+      machine.StartScrub();
     if (std::ranges::all_of(groups, is_member) ? !machine.NeedsRepair()
                                                : std::ranges::none_of(groups, has_bad_block))
       continue;

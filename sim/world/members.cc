@@ -81,21 +81,27 @@ std::vector<NodeSet> Members::LoggedVoterSets(GroupId group) const {
   return sets;
 }
 
-// Who comes votes before others go, one by one at most.
+// New voters are added one by one. Then the others leave, in any order.
 void Members::AddWay(const Configuration& from, std::vector<NodeSet>& sets) const {
   for (const CatalogueModel::Members& wanted : catalogue_.MaybeWanted()) {
     NodeSet voters = from.incoming;
-    const auto add = [&] {
-      if (!voters.empty() && std::find(sets.begin(), sets.end(), voters) == sets.end())
-        sets.push_back(voters);
+    const auto add = [&sets](const NodeSet& set) {
+      if (!set.empty() && std::find(sets.begin(), sets.end(), set) == sets.end())
+        sets.push_back(set);
     };
     for (const auto& [node, place] : wanted) {
       Insert(voters, node);
-      add();
+      add(voters);
     }
-    for (const NodeId node : from.Members()) {
-      if (!wanted.contains(node)) Remove(voters, node);
-      add();
+    std::vector<NodeSet> remaining = {voters};
+    for (const NodeId node : from.incoming) {
+      if (wanted.contains(node)) continue;
+      for (std::size_t i = 0, count = remaining.size(); i < count; ++i) {
+        NodeSet fewer = remaining[i];
+        Remove(fewer, node);
+        add(fewer);
+        remaining.push_back(std::move(fewer));
+      }
     }
   }
 }

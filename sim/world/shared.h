@@ -123,8 +123,8 @@ struct Shared {
   ClientStatistics client_statistics{config};
   std::uint64_t events = 0;
   bool promise_broken = false;
-  bool is_in_service =
-      false;  // a state store is read for watches, leases or long reads, and not by a host
+  // A state store is read for watches, leases, long reads or procedures, and not by a host.
+  bool is_in_service = false;
   bool has_repairable_damage = false;  // has struck in this run
   // Describes something of which the running nodes have no intact copy (sim/phases/copies.h).
   std::function<std::optional<std::string>()> find_lost_data;
