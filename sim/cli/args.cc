@@ -163,6 +163,10 @@ absl::Status ReadProgramOptions(const Words& words, RunArgs& args) {
     if (words.Has(option) && words.Text(option).empty())
       return Wrong(Cat(option, ": must not be empty"));
   }
+  for (const std::string& path : words.paths) {
+    if (path.ends_with(".py") || path.ends_with(".js") || path.ends_with(".sh"))
+      return Wrong(Cat(path, ": is not a scenario; put a command and its arguments in quotes"));
+  }
   if (words.CountScenarios() == 0) args.example = "application";
   args.shrink_s = kDefaultShrinkSeconds;
   std::uint64_t clients = 0;

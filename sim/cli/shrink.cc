@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "sim/cli/outputs.h"
@@ -87,6 +88,12 @@ std::set<std::uint32_t> NeedlessOutsiders(const RunConfig& config, Candidates& c
   return needless;
 }
 
+// A program's output can be any bytes, and a JSON string cannot.
+std::string AsValidUtf8(const std::string& text) {
+  using nlohmann::json;
+  return json::parse(json(text).dump(-1, ' ', false, json::error_handler_t::replace));
+}
+
 }  // namespace
 
 std::string NameOfResult(const std::string& name, const std::string& ending) {
@@ -100,7 +107,7 @@ std::string AboutShrunk(const Scenario& scenario, std::uint64_t seed, const Viol
       scenario.ignored.any() ? Cat("(with", OptionsOfShrunk(scenario), ") ") : "";
   return Cat(ablated, "Shrunk from ", scenario.name,
              scenario.script ? std::string() : Cat(", seed ", seed), ": ", violation.id, ": ",
-             CutText(violation.what, 600));
+             CutText(AsValidUtf8(violation.what), 600));
 }
 
 std::string OptionsOfShrunk(const Scenario& scenario) {

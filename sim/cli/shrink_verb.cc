@@ -50,6 +50,9 @@ ExitCode Shrink(const ShrinkArgs& args, const CliWorld& world) {
   if (!scenario.ok()) return Refuse(std::string(scenario.status().message()));
   const absl::Status ablated = Ablate(args.ablation, *scenario);
   if (!ablated.ok()) return Refuse(std::string(ablated.message()));
+  if (scenario->script && scenario->script->programs.clients > 0)
+    return Refuse(Cat(args.path, ": shrinking it needs its programs; give it to `", world.program,
+                      " test` with them"));
   const std::string to =
       args.to.empty() ? Cat(FileNameOf(scenario->name), ".shrunk.json") : args.to;
   const std::string page = args.html.empty() ? PageBeside(to) : args.html;

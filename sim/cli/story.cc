@@ -40,13 +40,14 @@ Conditions ConditionsOfScript(const RunConfig& config,
   }
   for (const std::string& item : ItemsOf(written, "deviations"))
     conditions.faults.push_back(DescribeEntry(item) + (next_is_needless() ? " (not needed)" : ""));
+  std::stable_sort(scheduled.begin(), scheduled.end(),
+                   [](const auto& a, const auto& b) { return a.first < b.first; });
+  for (auto& [at_ns, text] : scheduled) conditions.faults.push_back(std::move(text));
+  // Last, because a long list shows only its end, and these are the most likely cause.
   const ProgramScript& programs = config.script->programs;
   for (const ProgramFault& fault : programs.faults)
     conditions.faults.push_back(DescribeFault(fault, programs) +
                                 (next_is_needless() ? " (not needed)" : ""));
-  std::stable_sort(scheduled.begin(), scheduled.end(),
-                   [](const auto& a, const auto& b) { return a.first < b.first; });
-  for (auto& [at_ns, text] : scheduled) conditions.faults.push_back(std::move(text));
   for (const std::string& item : ItemsOf(written, "operations"))
     conditions.operations.push_back(DescribeEntry(item));
   if (config.has_programs()) {

@@ -57,8 +57,9 @@ struct RespRequest {
 };
 struct RespAnswer {
   std::string bytes;
-  GroupId group;      // that the connection has selected afterwards
-  bool ends = false;  // the node closes the connection
+  GroupId group;           // that the connection has selected afterwards
+  bool ends = false;       // the node closes the connection
+  Revision revision = {};  // of that namespace, at this node
 };
 
 struct ClientRequestItem {

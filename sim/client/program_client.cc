@@ -19,6 +19,7 @@ constexpr std::uint64_t kMaxProgramCommands = 100'000;
 constexpr std::uint64_t kMaxProgramMiB = 20;
 constexpr Duration kMaxProgramTime = Seconds(2 * 3'600);
 constexpr Duration kMaxPollTime = Seconds(300);
+constexpr Duration kShownBackoff = Milliseconds(100);
 constexpr Duration kResetTime = Milliseconds(1);
 constexpr Duration kRefusedConnectionTime = Milliseconds(100);
 constexpr Duration kMaxOutlastedTtl = Seconds(60);
@@ -277,6 +278,9 @@ void ProgramClient::OnAnswer(RespAnswer answer) {
   connections_.at(call.step.connection).group = answer.group;
   call.reply = std::move(answer.bytes);
   call.resets = answer.ends;
+  Revision& seen = revisions_[answer.group];
+  call.has_data_changed = answer.revision > seen;
+  seen = std::max(seen, answer.revision);
   Finish(reply, 0);
 }
 
@@ -291,10 +295,15 @@ void ProgramClient::Finish(const ReplyView& reply, std::int64_t delay_ns) {
   if (call.is_greeting) return Wait(delay_ns);
   NoteReply(reply);
   CountRequest(reply);
-  delay_ns += backoff_.OnReply(call.step.arguments, reply, context_.away > 0);
+  const std::int64_t backoff_ns =
+      backoff_.OnReply(call.step.arguments, reply, {call.has_data_changed, context_.away > 0});
+  if (backoff_ns >= kShownBackoff.ns)
+    Trace(Cat("waits ", backoff_ns / Milliseconds(1).ns, " ms, because it polls"));
+  delay_ns += backoff_ns;
   if (backoff_.stalled_ns() > kMaxPollTime.ns)
     Stop(absl::DeadlineExceededError(Cat("hangs: for five simulated minutes it has repeated ",
-                                         RenderCommand(call.step.arguments), " -> ", reply.text)));
+                                         RenderCommand(call.step.arguments), " -> ", reply.text,
+                                         "; if that is intended, call SIM.SLEEP in between")));
   Wait(delay_ns + (is_in_chaos() ? config_.programs.think_ns : 0));
 }
 

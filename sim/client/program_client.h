@@ -58,7 +58,8 @@ class ProgramClient {
     bool loses_reply = false;
     std::int64_t pause_ns = 0;
     bool has_ended = false;
-    std::string reply = {};  // empty: none
+    bool has_data_changed = false;  // since the reply before
+    std::string reply = {};         // empty: none
     bool resets = false;
     bool is_away = false;
   };
@@ -102,7 +103,8 @@ class ProgramClient {
   std::map<std::uint32_t, Connection> connections_;
   std::optional<Call> call_;
   PollBackoff backoff_;
-  std::uint64_t commands_ = 0;  // without greetings
+  std::map<GroupId, Revision> revisions_;  // the highest that came with a reply
+  std::uint64_t commands_ = 0;             // without greetings
   std::int64_t last_ttl_ns_ = 0;
   bool has_read_time_ = false;  // with its last command
   bool has_exited_ = false;

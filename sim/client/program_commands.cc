@@ -7,6 +7,7 @@
 #include "engine/base/bytes.h"
 #include "engine/rows/field_codec.h"
 #include "net/api/call.h"
+#include "net/resp/table.h"
 #include "net/resp_reply.h"
 #include "sim/scenario/text.h"
 
@@ -45,6 +46,24 @@ bool AppendReplyText(const RespReply& reply, std::string& text) {
   }
   text += "]";
   return is_cut;
+}
+
+bool OnlyReads(const Arguments& command) {
+  const CommandInfo* const info = FindCommand(command[0]);
+  return info != nullptr && info->access == Access::kRead;
+}
+
+// The name and the arguments that cannot be random tokens: the values of a write and of a script are left out.
+std::uint64_t DigestOfTarget(const Arguments& command) {
+  std::size_t count = OnlyReads(command) ? command.size() : 2;
+  if (Is(std::string_view(command[0]).substr(0, 4), "EVAL")) {
+    std::uint32_t keys = 0;
+    count = command.size() > 2 && absl::SimpleAtoi(command[2], &keys) ? std::size_t{3} + keys : 2;
+  }
+  std::uint64_t digest = 0;
+  for (std::size_t i = 0; i < std::min(count, command.size()); ++i)
+    digest = DigestOf(command[i], digest).value;
+  return digest;
 }
 
 }  // namespace
@@ -92,25 +111,36 @@ ReplyView ViewOfReply(std::string_view bytes) {
 }
 
 std::int64_t PollBackoff::OnReply(const Arguments& command, const ReplyView& reply,
-                                  bool is_peer_away) {
+                                  Surroundings around) {
   using enum ReplyView::Kind;
   constexpr std::size_t kRemembered = 8;
   constexpr Duration kFirstWait = Milliseconds(10);
+  constexpr std::uint64_t kMaxQuickEmptyReads = 150;
   const bool has_failed = reply.kind == kError || reply.kind == kUnknown;
-  const std::uint64_t digest = DigestOf(Cat(command[0], " ", command.size() > 1 ? command[1] : "",
-                                            " ", has_failed ? "" : reply.text))
-                                   .value;
-  // A value may be read again for its own sake, so it has to come twice in a row, and the wait stays short.
-  const bool is_poll = reply.kind == kValue
-                           ? !recent_.empty() && recent_.back() == digest
-                           : reply.kind != kStatus && std::ranges::count(recent_, digest) > 0;
+  const bool only_reads = OnlyReads(command);
+  const std::uint64_t digest =
+      DigestOf(has_failed ? "" : reply.text, DigestOfTarget(command)).value;
+  // A value may be read again for its own sake, so it has to come twice in a row.
+  const bool is_repeat = reply.kind == kValue
+                             ? !recent_.empty() && recent_.back() == digest
+                             : reply.kind != kStatus && std::ranges::count(recent_, digest) > 0;
   if (recent_.size() == kRemembered) recent_.pop_front();
   recent_.push_back(digest);
-  if (!is_poll) return waited_ns_ = stalled_ns_ = 0;
-  const Duration longest = reply.kind != kValue || is_peer_away ? Seconds(5) : Milliseconds(20);
+  // A script can write and always reply nil. For SET, that reply means that it has not written.
+  const bool may_have_written = around.has_data_changed && !has_failed && !only_reads &&
+                                !Is(command[0], "SET") && !Is(command[0], "SETNX");
+  if (!is_repeat || around.has_data_changed) stalled_ns_ = 0;
+  if (!is_repeat || may_have_written) {
+    repeats_ = 0;
+    return waited_ns_ = 0;
+  }
+  // A read that finds nothing cannot be waiting for a key to expire, so it is in no hurry to skip time.
+  const bool is_quick = reply.kind == kValue ||
+                        (reply.kind == kNothing && only_reads && ++repeats_ <= kMaxQuickEmptyReads);
+  const Duration longest = is_quick && !around.is_peer_away ? Milliseconds(20) : Seconds(5);
   const std::int64_t wait_ns = std::clamp(waited_ns_, kFirstWait.ns, longest.ns);
   waited_ns_ += wait_ns;
-  if (!is_peer_away) stalled_ns_ += wait_ns;
+  if (!around.is_peer_away) stalled_ns_ += wait_ns;
   return wait_ns;
 }
 

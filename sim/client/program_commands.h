@@ -28,15 +28,22 @@ ReplyView ViewOfReply(std::string_view bytes);
 // it slept. Only the equality of keys and replies counts, so random values change nothing.
 class PollBackoff {
  public:
-  // Returns the wait in nanoseconds. `is_peer_away`: another program is paused or sleeps, and may be what this one awaits.
-  std::int64_t OnReply(const Arguments& command, const ReplyView& reply, bool is_peer_away);
+  struct Surroundings {
+    bool has_data_changed = false;  // since the program's last reply, by any program
+    bool is_peer_away =
+        false;  // another program is paused or sleeps, and may be what this one awaits
+  };
+
+  // Returns the wait in nanoseconds.
+  std::int64_t OnReply(const Arguments& command, const ReplyView& reply, Surroundings around);
   // The program has slept on the simulated clock.
   void Clear() { *this = {}; }
-  // The sum of the waits since its last news, while no other program was away.
+  // The sum of the waits since its last news and the last change of data, while no other program was away.
   std::int64_t stalled_ns() const { return stalled_ns_; }
 
  private:
   std::deque<std::uint64_t> recent_;  // digests of commands with their replies
+  std::uint64_t repeats_ = 0;
   std::int64_t waited_ns_ = 0;
   std::int64_t stalled_ns_ = 0;
 };

@@ -84,6 +84,7 @@ bool Programs::OnEvent(const Event& event) {
     programs_[client].StartAt(shared_.now() + shared_.config.programs.think_ns * client / clients_);
   if (event.node < clients_ && --running_clients_ == 0) {
     have_clients_just_ended_ = true;
+    clients_ended_ns_ = shared_.now();
     shared_.client_statistics.EndAt(shared_.now());
   }
   return has_acted;

@@ -27,6 +27,7 @@ class Programs {
   bool TakeClientsEnded();
 
   bool have_clients_started() const { return setup().has_exited(); }
+  std::int64_t clients_ended_ns() const { return clients_ended_ns_; }
   bool has_ended() const { return programs_.back().has_exited(); }
   // Not OK: a program has exceeded a limit, could not start, or differs from its recording.
   const absl::Status& error() const { return context_.error; }
@@ -43,6 +44,7 @@ class Programs {
   bool has_setup_started_ = false;
   std::uint32_t running_clients_;
   bool have_clients_just_ended_ = false;
+  std::int64_t clients_ended_ns_ = INT64_MAX;
 };
 
 }  // namespace quorate::sim

@@ -81,8 +81,10 @@ std::optional<RespAnswer> RespAdapter::Advance(Connection& connection) {
   } while (session.Resume());
   if (session.is_owed_a_reply() || session.waiting_bytes() > 0) return std::nullopt;
   connection.is_busy = false;
-  return RespAnswer{std::exchange(connection.reply, {}), session.connection().scope().group,
-                    session.is_ending()};
+  const GroupId group = session.connection().scope().group;
+  const StateMachine* const state = context_.host.machine(group);
+  return RespAnswer{std::exchange(connection.reply, {}), group, session.is_ending(),
+                    state != nullptr ? state->revision() : Revision()};
 }
 
 void RespAdapter::Iterate(Now now) {

@@ -183,6 +183,9 @@ bool Faults::OnEvent(const Event& event) {
   if (event.kind == EventKind::kFaultEnd)
     return event.life == processes_[slot].strikes && End(slot, event.a);
   if (processes_[slot].kind != Kind::kAimedCrash && event.life != branches_) return false;
+  // A long setup program defers faults past the horizon.
+  if (shared_.config.has_programs() && shared_.now() >= shared_.config.time.horizon_ns)
+    return false;
   const bool struck = Strike(slot);
   if (!processes_[slot].active) WaitAgain(slot, shared_.now());
   return struck;

@@ -80,12 +80,13 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   result.operations = shared.operations.counts();
   result.clients = shared.client_statistics.Figures();
   result.warnings = WarningsOfScenario(scenario);
+  const Programs* const programs = world.clients().programs();
   if (!world.phases().is_in_chaos()) {
-    for (std::string& warning :
-         WarningsOfRun(config, {world.phases().had_leader(), result.clients}))
+    ChaosOutcome outcome{world.phases().had_leader(), result.clients};
+    if (programs != nullptr) outcome.programs_ended_ns = programs->clients_ended_ns();
+    for (std::string& warning : WarningsOfRun(config, outcome))
       result.warnings.push_back(std::move(warning));
   }
-  const Programs* const programs = world.clients().programs();
   if (programs != nullptr && world.phases().done() && !programs->has_ended())
     result.warnings.emplace_back("the check did not run, because the cluster could not be healed");
   result.events = shared.events;

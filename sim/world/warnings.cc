@@ -66,7 +66,14 @@ std::vector<std::string> WarningsOfRun(const RunConfig& config, const ChaosOutco
     return {Cat("no leader was elected in the chaos phase: ", WhyNoLeader(config))};
   if (outcome.clients.empty() && config.has_programs())
     return {
-        "no client read or wrote a key before time.horizon; a program must connect to QUORATE_URL"};
+        "no client read or wrote a key before time.horizon; a program must connect to "
+        "QUORATE_URL, and the setup must end earlier"};
+  const auto is_too_late = [&](const ScheduleEntry& entry) {
+    const AtTime* const at = std::get_if<AtTime>(&entry.when);
+    return at != nullptr && at->at_ns > outcome.programs_ended_ns;
+  };
+  if (std::ranges::any_of(config.schedule, is_too_late))
+    return {"the clients ended before the schedule did; let them run longer, as with SIM.SLEEP"};
   if (outcome.clients.empty())
     return {
         "no request ended in the chaos phase; see workload.clients, workload.rate and "

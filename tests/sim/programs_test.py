@@ -102,7 +102,7 @@ class ProgramsTest(unittest.TestCase):
     def sim(self, *words, code=0):
         done = subprocess.run([SIM, *map(str, words)], cwd=self.directory, text=True, errors='replace', stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, env={**os.environ, 'TMPDIR': str(self.directory / 'tmp')}, check=False)
-        stories = [story.read_text() for story in self.directory.glob('quorate-sim-failures/*/story.txt')]
+        stories = [story.read_text(errors='replace') for story in self.directory.glob('quorate-sim-failures/*/story.txt')]
         self.assertEqual(done.returncode, code, '\n'.join([done.stdout, *stories]))
         self.assertEqual(list((self.directory / 'tmp').iterdir()), [])
         return done.stdout
@@ -245,6 +245,36 @@ class ProgramsTest(unittest.TestCase):
             assert 5 < attempts < 20, attempts
             """)
 
+    def test_commands_that_make_progress_are_not_delayed_as_polls(self):
+        self.alone("""
+            for command in (('EVAL', 'redis.call("INCR", KEYS[1])', 1, 'n'), ('SETBIT', 'bits', '#', 1), ('GETBIT', 'none', '#'),
+                            ('EVAL', 'return redis.call("GET", KEYS[1])', 1, '#'), ('GET', 'absent')):
+                before = call('SIM.TIME')
+                assert not any([call(*(n if word == '#' else word for word in command)) for n in range(100)])
+                assert call('SIM.TIME') < before + 5000, command
+            """)
+
+    def test_a_script_that_polls_is_delayed_and_the_story_shows_it(self):
+        self.alone("""
+            call('SET', 'lock', 'other', 'PX', 30000)
+            attempts = 0
+            while not call('EVAL', 'return redis.call("SETNX", KEYS[1], ARGV[1])', 1, 'lock', os.urandom(8)):
+                attempts += 1
+            sys.exit(1 if 5 < attempts < 20 else 0)
+            """, code=1)
+        self.assertIn('c0 waits 5000 ms, because it polls', (self.directory / 'quorate-sim-failures/safety-CLIENT/story.txt').read_text())
+
+    def test_a_failure_replays_after_binary_output_and_a_setup_that_outlasts_the_horizon(self):
+        self.suite("retry('GET', 'k'); os.write(1, b'caf\\xe9'); sys.exit(1)", '--setup', self.program("call('SIM.SLEEP', 61000)"), code=1)
+        shrunk = self.directory / 'quorate-sim-failures/safety-CLIENT/shrunk.json'
+        self.assertIn('exited with code 1: caf', self.sim('replay', shrunk, code=1))
+        self.assertIn('needs its programs', self.sim('shrink', shrunk, code=64))
+
+    def test_a_schedule_that_the_clients_do_not_reach_is_warned_about(self):
+        scenario = self.scenario(schedule=[{'at': '9s', 'do': 'crash', 'node': 1}], time={'horizon': '20s'})
+        self.assertIn('the clients ended before the schedule did', self.suite(COUNT, scenario, '--strict', code=4))
+        self.suite(COUNT + "\ncall('SIM.SLEEP', 10000)", scenario, '--strict')
+
     def test_the_bundled_scenario_has_what_applications_meet(self):
         client = """
             for n in range(15):
@@ -305,6 +335,7 @@ class ProgramsTest(unittest.TestCase):
         self.assertIn('needs --client', self.sim('test', code=64))
         self.assertIn('--clients: must be at most 64', self.sim('test', '--client', 'true', '--clients', 65, code=64))
         self.assertIn('was recorded with 1', self.sim('test', FIXTURE, '--client', 'true', '--clients', 2, code=64))
+        self.assertIn('in quotes', self.sim('test', '--client', 'python3', 'worker.py', code=64))
         self.assertIn('unknown option --client', self.sim('run', '--client', 'true', code=64))
 
 
