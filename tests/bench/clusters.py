@@ -20,6 +20,8 @@ KEYS = 20_000
 VALUE_BYTES = 256
 RANDOM_PERCENT = 50  # of each value: it compresses to about half
 ADMIN_PORTS_AHEAD = 200  # of the client ports, in `quorate dev`
+GRPC_PORTS_AHEAD = 300
+LARGE_CACHE_MB = 1024  # gives a node about the memory that Redis needs for the large set
 
 
 def options(about, paths=None, helps=None, **numbers):
@@ -50,8 +52,8 @@ def table(heads, rows):
         print('| ' + ' | '.join(map(str, row)) + ' |')
 
 
-def run(*words, may_fail=False):
-    done = subprocess.run(list(map(str, words)), text=True, capture_output=True, check=False)
+def run(*words, may_fail=False, env=None):
+    done = subprocess.run(list(map(str, words)), text=True, capture_output=True, check=False, env=env)
     if done.returncode != 0 and not may_fail:
         sys.exit(f'{" ".join(done.args)}: exit {done.returncode}\n{done.stdout}{done.stderr}')
     return done.stdout
@@ -122,6 +124,15 @@ class Cluster(contextlib.ExitStack):
     def resp_preload(self, place, *more):
         return self.resp_load([place], 'preload', '--clients', 64, '--depth', 16, *self.data_flags(), *more)
 
+    def grpc_load(self, places, *words):
+        return generate(self.given.build / 'tests/bench/grpc_load', *words, '--at', ','.join(places))
+
+    def grpc_preload(self, place):
+        return self.grpc_load([place], 'preload', '--clients', 16, *self.data_flags())
+
+    def restart(self):
+        """Drops what the servers have cached while the data was written."""
+
     def prepare(self, load):
         """Does what the load needs first, but is not to be measured."""
 
@@ -147,6 +158,8 @@ class Cluster(contextlib.ExitStack):
 
 
 class Quorate(Cluster):
+    settings = {}
+
     def start(self):
         self.dev('up', '--port', self.given.port, '--program', self.program())
         self.callback(self.dev, 'down', '--wipe')
@@ -157,7 +170,13 @@ class Quorate(Cluster):
         return self.given.node or self.given.build / 'node/quorate-node'
 
     def dev(self, *words, **how):
-        return self.quorate('dev', *words, '--dir', self.folder / 'cluster', **how)
+        settings = {f'QUORATE_{name.upper()}': str(value) for name, value in self.settings.items()}
+        return self.quorate('dev', *words, '--dir', self.folder / 'cluster', env=os.environ | settings, **how)
+
+    def restart(self):
+        self.dev('down')
+        self.dev('up', '--program', self.program())
+        self.processes = self.running()
 
     def running(self):
         return [node['process'] for node in json.loads(self.dev('status', '--json'))['nodes']]
@@ -197,6 +216,28 @@ class Quorate(Cluster):
 class ReleasedQuorate(Quorate):
     def program(self):
         return self.given.released_node
+
+
+class LargeCacheQuorate(Quorate):
+    settings = {'cache_mb': LARGE_CACHE_MB}
+
+
+class GrpcQuorate(Quorate):
+    """Loaded through etcd's API, in the namespace `etcd`, which keeps a history as etcd does."""
+
+    def grpc_leader(self):
+        groups = json.loads(self.quorate('status', '--json', '--at', self.places[0]))['groups']
+        leader = next((group['leader'] for group in groups if group['name'] == 'etcd'), None)
+        return leader and f'127.0.0.1:{self.given.port + GRPC_PORTS_AHEAD + leader - 1}'
+
+    def preload(self):
+        wait_until(self.grpc_leader, 'the namespace `etcd` has a leader')
+        return self.grpc_preload(self.grpc_leader())
+
+    def load(self, load, seconds):
+        wait_until(self.grpc_leader, 'the namespace `etcd` has a leader')
+        everywhere = [f'127.0.0.1:{self.given.port + GRPC_PORTS_AHEAD + i}' for i in range(3)]
+        return self.grpc_load(everywhere if load.spread else [self.grpc_leader()], *self.load_flags(load, seconds))
 
 
 class Etcd(Cluster):
@@ -240,14 +281,11 @@ class Etcd(Cluster):
     def elections(self):
         return round(max(metric(place, 'etcd_server_leader_changes_seen_total')[''] for place in self.places))
 
-    def grpc_load(self, places, *words):
-        return generate(self.given.build / 'tests/bench/etcd_load', *words, '--at', ','.join(places))
-
     def preload(self):
-        """Restarts etcd afterwards. The transactions enlarge a buffer that never shrinks and that every read copies."""
-        result = self.grpc_load([self.leader()], 'preload', '--clients', 16, *self.data_flags())
-        if 'error' in result:
-            return result
+        return self.grpc_preload(self.leader())
+
+    def restart(self):
+        """The preload's transactions also enlarge a buffer that never shrinks and that every read copies."""
         wait_until(lambda: all(metric(place, 'etcd_debugging_mvcc_keys_total')[''] == self.keys for place in self.places),
                    'all etcd members hold all keys')
         time.sleep(1)  # etcd commits its backend every 100 ms; what is not committed would be applied again
@@ -256,7 +294,6 @@ class Etcd(Cluster):
             os.waitid(os.P_PID, process, os.WEXITED | os.WNOWAIT)  # `spawn` has arranged to reap it
         self.processes = []
         self.start()
-        return result
 
     def load(self, load, seconds):
         return self.grpc_load(self.places if load.spread else [self.leader()], *self.load_flags(load, seconds),

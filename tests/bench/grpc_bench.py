@@ -15,25 +15,34 @@ Result = collections.namedtuple('Result', 'per_second p50_ms p99_ms server_cpu_u
 
 
 def loads(given):
-    """By name: the kind of load, and its last arguments (grpc_load.cc). The puts write the keys that the gets read."""
-    return {'put': ('put', given.clients, clusters.KEYS),
-            'compare-and-put': ('txn', given.clients, clusters.KEYS),
-            'linearizable get': ('get', given.clients, clusters.KEYS),
-            'watch, a key each, 1,000 puts/s': ('watch', WATCHERS, WATCHERS, 1000),
-            'watch, one key, 10 puts/s': ('watch', WATCHERS, 1, 10)}
+    """By name: the arguments of grpc_load."""
+    callers = ('--clients', given.clients, '--keys', clusters.KEYS)
+    return {'put': ('set', *callers),
+            'compare-and-put': ('cas', *callers),
+            'linearizable get': ('get', *callers),
+            'watch, a key each, 1,000 puts/s': ('watch', '--clients', WATCHERS, '--keys', WATCHERS, '--puts-per-second', 1000),
+            'watch, one key, 10 puts/s': ('watch', '--clients', WATCHERS, '--keys', 1, '--puts-per-second', 10)}
 
 
-def measure(given, cluster, kind, *arguments):
+def generate(given, endpoint, *arguments):
+    found = json.loads(clusters.run(given.build / 'tests/bench/grpc_load', *arguments, '--at', endpoint,
+                                    '--connections', given.connections, '--seconds', given.seconds))
+    if found['misses']:
+        raise SystemExit(f'{found["misses"]} gets missed a preloaded key')
+    return found
+
+
+def measure(given, cluster, *arguments):
     def cpu_us():
         client = resource.getrusage(resource.RUSAGE_CHILDREN)
         return sum(clusters.cpu_us(process.pid) for process in cluster.processes.values()), (client.ru_utime + client.ru_stime) * 1e6
 
     os.sync()  # the previous load's writes
-    leader = cluster.endpoints[cluster.leader()].split(':')
+    leader = cluster.endpoints[cluster.leader()]
     before = cpu_us()
-    found = json.loads(clusters.run(given.build / 'tests/bench/grpc_load', kind, *leader, given.connections, given.seconds, *arguments))
-    return Result(found['per_second'], found['p50_us'] / 1e3, found['p99_us'] / 1e3,
-                  *((new - old) / found['completed'] for new, old in zip(cpu_us(), before)))
+    found = generate(given, leader, *arguments)
+    return Result(found['a_second'], found['p50_us'] / 1e3, found['p99_us'] / 1e3,
+                  *((new - old) / found['sent'] for new, old in zip(cpu_us(), before)))
 
 
 def one_round(given, number):
@@ -42,6 +51,8 @@ def one_round(given, number):
         node = given.node or given.build / 'node/quorate-node'
         systems = [('Quorate', stack.enter_context(etcd_cluster.Quorate(node, given.port, parent=given.dir))),
                    ('etcd', stack.enter_context(etcd_cluster.Etcd(given.port + 100, parent=given.dir)))]
+        for _, cluster in systems:
+            generate(given, cluster.endpoints[cluster.leader()], 'preload', '--clients', 1, '--keys', clusters.KEYS)
         for load, arguments in loads(given).items():
             for name, cluster in systems[::1 if number % 2 else -1]:
                 result = measure(given, cluster, *arguments)
@@ -49,14 +60,10 @@ def one_round(given, number):
                 yield load, name, result
 
 
-def targets(given, medians):
-    for load, (kind, *_) in loads(given).items():
+def ratios(given, medians):
+    for load in loads(given):
         ratio = Result(*(ours / theirs for ours, theirs in zip(medians[load, 'Quorate'], medians[load, 'etcd'])))
-        if kind == 'watch':
-            yield f'{load}: p99', ratio.p99_ms, '< 1', ratio.p99_ms < 1
-        else:
-            yield f'{load}: throughput', ratio.per_second, '≥ 3', ratio.per_second >= 3
-            yield f'{load}: server CPU', ratio.server_cpu_us, '≤ 0.33', ratio.server_cpu_us <= 1 / 3
+        yield [load, *(f'{value:.2f}' for value in (ratio.per_second, ratio.p99_ms, ratio.server_cpu_us))]
 
 
 def main():
@@ -68,8 +75,7 @@ def main():
     medians = {key: Result(*map(statistics.median, zip(*rounds))) for key, rounds in found.items()}
     clusters.table(['load', 'system', 'operations or events/s', 'p50 ms', 'p99 ms', 'server CPU µs, all nodes', 'client CPU µs'],
                    [[*key, round(result.per_second), *(f'{value:.1f}' for value in result[1:])] for key, result in medians.items()])
-    clusters.table(['Quorate / etcd', 'result', 'target', ''],
-                   [[what, f'{ratio:.2f}', target, 'met' if met else 'MISSED'] for what, ratio, target, met in targets(given, medians)])
+    clusters.table(['Quorate / etcd', 'throughput', 'p99', 'server CPU'], ratios(given, medians))
 
 
 if __name__ == '__main__':

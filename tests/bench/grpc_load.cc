@@ -1,9 +1,5 @@
-// Loads a server of etcd's v3 API from one thread, checks every reply, and prints the results as JSON.
-//
-// usage: grpc_load put|txn|get HOST PORT CONNECTIONS SECONDS CLIENTS KEYS
-//          Each client has one call in flight. `txn` is a put if the key's revision is unchanged. `get` reads the keys of `put`.
-//        grpc_load watch HOST PORT CONNECTIONS SECONDS WATCHERS KEYS PUTS_PER_SECOND
-//          Each watcher has a stream and watches one of the keys. The latency is from sending a put to receiving its event.
+// Loads a server of etcd's v3 API as `quorate bench` loads a node: from one thread, with the same keys, values and JSON.
+// Each client has one call in flight. It checks every reply, and the first error ends the run with exit code 1.
 #include <poll.h>
 
 #include <algorithm>
@@ -11,19 +7,20 @@
 #include <cinttypes>
 #include <cstring>
 #include <deque>
-#include <span>
 #include <vector>
 
 #include "tests/bench/grpc_channel.h"
+#include "tests/bench/grpc_load_options.h"
 
 namespace quorate::bench {
 namespace {
 
-constexpr std::size_t kValueBytes = 256;
 constexpr std::int64_t kSecond = 1'000'000;
 constexpr std::int64_t kWarmUp = kSecond / 2;
-constexpr std::int64_t kTimeout = 30 * kSecond;
+constexpr std::int64_t kTimeout = 30 * kSecond;   // without any reply
+constexpr std::size_t kPutsPerTransaction = 128;  // etcd's default --max-txn-ops
 constexpr std::string_view kPut = "/etcdserverpb.KV/Put";
+constexpr std::string_view kTxn = "/etcdserverpb.KV/Txn";
 
 std::int64_t NowUs() {
   const auto now = std::chrono::steady_clock::now().time_since_epoch();
@@ -72,30 +69,20 @@ Field Next(std::string_view& message, std::uint64_t field) {
 }
 Field Find(std::string_view message, std::uint64_t field) { return Next(message, field); }
 
-struct Options {
-  std::string load;
-  std::string host;
-  int port = 0;
-  std::size_t connections = 0;
-  std::int64_t duration_us = 0;
-  std::size_t clients = 0;
-  std::size_t keys = 0;
-  std::int64_t puts_per_second = 0;
-};
-
 class Load {
  public:
-  explicit Load(Options options) : options_(std::move(options)), revisions_(options_.keys) {
-    for (std::size_t i = 0; i < options_.connections; ++i)
-      channels_.emplace_back(options_.host, options_.port);
-    if (options_.load == "txn" || options_.load == "watch")
-      prefix_ = options_.load + std::to_string(NowUs()) + ":";  // keys that do not exist yet
+  explicit Load(LoadOptions options) : options_(std::move(options)), data_(options_.data) {
+    for (std::size_t i = 0; i < std::min(options_.connections, options_.clients); ++i)
+      Connect(options_.servers[i % options_.servers.size()]);
+    if (options_.workload == Workload::kCompareAndPut) revisions_.resize(options_.data.keys);
+    if (options_.workload == Workload::kCompareAndPut || options_.workload == Workload::kWatch)
+      prefix_ = std::to_string(NowUs()) + ":";  // keys that do not exist yet
   }
 
   void RunClosedLoop() {
     StartClock();
     for (std::size_t id = 0; id < options_.clients; ++id) {
-      Client& client = clients_.emplace_back(Client{{}, id, id, 0});
+      Client& client = clients_.emplace_back(Client{.call = {}, .id = id, .key = id});
       client.call.on_message = [this, &client](std::string_view reply) { Check(client, reply); };
       client.call.on_success = [this, &client] { Continue(client); };
       Send(client);
@@ -103,97 +90,126 @@ class Load {
     while (pending_ > 0) Poll(kSecond);
   }
 
+  // The latency is from sending a put to receiving its event.
   void RunWatchers() {
+    const std::size_t keys = options_.data.keys;
     for (std::size_t id = 0; id < options_.clients; ++id) {
       Call& call = clients_.emplace_back().call;
       call.is_stream = true;
       call.on_message = [this](std::string_view response) { OnWatchResponse(response); };
-      ChannelOf(id).Start(call, "/etcdserverpb.Watch/Watch",
-                          Bytes(1, Bytes(1, Key(id % options_.keys))));
+      ChannelOf(id).Start(call, "/etcdserverpb.Watch/Watch", Bytes(1, Bytes(1, Key(id % keys))));
       ++pending_;
     }
     while (pending_ > 0) Poll(kSecond);
 
-    Channel& writer = channels_.emplace_back(options_.host, options_.port);
+    Channel& writer = Connect(options_.servers.front());
     StartClock();
+    const std::int64_t interval =
+        std::max<std::int64_t>(kSecond / static_cast<std::int64_t>(options_.puts_per_second), 1);
     std::size_t key = 0;
-    for (std::int64_t due = NowUs(); due < end_; due += kSecond / options_.puts_per_second) {
+    for (std::int64_t due = NowUs(); due < end_; due += interval) {
       while (NowUs() < due) Poll(due - NowUs());
       Call& call = clients_.emplace_back().call;
       call.on_message = [](std::string_view) {};
       call.on_success = [this] { --pending_; };
       const std::int64_t now = NowUs();
-      std::memcpy(value_.data(), &now, sizeof now);
-      writer.Start(call, kPut, Put(key++ % options_.keys));
-      pending_ += 1 + options_.clients / options_.keys;
+      std::string value(data_.NextValue());
+      std::memcpy(value.data(), &now, sizeof now);
+      writer.Start(call, kPut, Bytes(1, Key(key++ % keys)) + Bytes(2, value));
+      pending_ += 1 + options_.clients / keys;
     }
     while (pending_ > 0) Poll(kSecond);
   }
 
-  // `completed` includes the warm-up.
+  // `sent` includes the warm-up. A preload's rate counts keys, and a watch load counts events.
   void Print() {
     if (latencies_.empty()) Fail("no operation completed");
     std::sort(latencies_.begin(), latencies_.end());
-    const std::size_t count = latencies_.size();
-    std::printf(R"({"completed": %zu, "per_second": %)" PRId64 R"(, "p50_us": %)" PRId64
-                R"(, "p99_us": %)" PRId64 "}\n",
-                completed_, static_cast<std::int64_t>(count) * kSecond / options_.duration_us,
-                latencies_[count / 2], latencies_[count * 99 / 100]);
+    const auto at = [this](std::size_t permille) {
+      return latencies_[latencies_.size() * permille / 1000];
+    };
+    const double seconds = static_cast<double>(std::min(end_, NowUs()) - start_) / kSecond;
+    const std::size_t done = is_preload() ? sent_ : latencies_.size();
+    std::printf(R"({"seconds": %.3f, "a_second": %.0f, "p50_us": %)" PRId64
+                R"(, "p99_us": %)" PRId64 R"(, "p999_us": %)" PRId64 R"(, "most_us": %)" PRId64
+                R"(, "sent": %zu, "misses": %zu})"
+                "\n",
+                seconds, static_cast<double>(done) / seconds, at(500), at(990), at(999),
+                latencies_.back(), sent_, misses_);
   }
 
  private:
-  // Client N uses the keys N, N + clients, and so on.
   struct Client {
     Call call;
     std::size_t id = 0;
-    std::size_t key = 0;
+    std::size_t key = 0;  // of `cas`, where client N uses the keys N, N + clients, and so on
+    bool is_get = false;
     std::int64_t sent_at = 0;
+    std::uint64_t revision = 0;  // of its last write
   };
 
-  Channel& ChannelOf(std::size_t id) { return channels_[id % options_.connections]; }
+  bool is_preload() const { return options_.workload == Workload::kPreload; }
+  Channel& Connect(const Server& server) {
+    return channels_.emplace_back(server.host, server.port);
+  }
+  Channel& ChannelOf(std::size_t id) { return channels_[id % channels_.size()]; }
   std::string Key(std::size_t key) const { return prefix_ + std::to_string(key); }
-  std::string Put(std::size_t key) const { return Bytes(1, Key(key)) + Bytes(2, value_); }
+  std::string Put(std::size_t key) { return Bytes(1, Key(key)) + Bytes(2, data_.NextValue()); }
+  std::string PutOnSuccess(std::size_t key) { return Bytes(2, Bytes(2, Put(key))); }
 
   void StartClock() {
-    start_ = NowUs() + kWarmUp;
-    end_ = start_ + options_.duration_us;
+    start_ = NowUs() + (is_preload() ? 0 : kWarmUp);
+    end_ =
+        is_preload() ? INT64_MAX : start_ + static_cast<std::int64_t>(options_.seconds) * kSecond;
   }
 
   void Send(Client& client) {
+    if (is_preload() && sent_ == options_.data.keys) return;
     ++pending_;
     client.sent_at = NowUs();
+    client.is_get = data_.NextChance(options_.get_percent);
     Channel& channel = ChannelOf(client.id);
-    if (options_.load == "put") return channel.Start(client.call, kPut, Put(client.key));
-    const std::string range = Bytes(1, Key(client.key));
-    if (options_.load == "get") return channel.Start(client.call, "/etcdserverpb.KV/Range", range);
-    const std::string unchanged =
-        Number(2, 2) + Bytes(3, Key(client.key)) + Number(6, revisions_[client.key]);
-    channel.Start(
-        client.call, "/etcdserverpb.KV/Txn",
-        Bytes(1, unchanged) + Bytes(2, Bytes(2, Put(client.key))) + Bytes(3, Bytes(1, range)));
+    if (is_preload()) {
+      std::string puts;
+      for (std::size_t i = 0; i < kPutsPerTransaction && sent_ < options_.data.keys; ++i, ++sent_)
+        puts += PutOnSuccess(data_.NextKey());
+      return channel.Start(client.call, kTxn, puts);
+    }
+    ++sent_;
+    if (options_.workload == Workload::kCompareAndPut) {
+      const std::string key = Key(client.key);
+      const std::string unchanged =
+          Number(2, 2) + Bytes(3, key) + Number(6, revisions_[client.key]);
+      return channel.Start(
+          client.call, kTxn,
+          Bytes(1, unchanged) + PutOnSuccess(client.key) + Bytes(3, Bytes(1, Bytes(1, key))));
+    }
+    if (!client.is_get) return channel.Start(client.call, kPut, Put(data_.NextKey()));
+    channel.Start(client.call, "/etcdserverpb.KV/Range",
+                  Bytes(1, Key(data_.NextKey())) + (options_.reads_stale ? Number(7, 1) : ""));
   }
 
-  void Check(const Client& client, std::string_view reply) {
-    const std::uint64_t revision = Find(Find(reply, 1).bytes, 3).number;
-    if (options_.load == "get") {
-      if (Find(Find(reply, 2).bytes, 5).bytes != value_) Fail("a get did not return the value");
+  void Check(Client& client, std::string_view reply) {
+    if (client.is_get) {
+      if (Find(Find(reply, 2).bytes, 5).bytes.size() != options_.data.value_bytes) ++misses_;
       return;
     }
-    if (options_.load == "txn" && Find(reply, 2).number != 1) Fail("a compare failed");
-    if (revision <= revisions_[client.key]) Fail("a write did not raise the revision");
+    const std::uint64_t revision = Find(Find(reply, 1).bytes, 3).number;
+    if (revision <= std::exchange(client.revision, revision))
+      Fail("a write did not raise the revision");
+    if (options_.workload != Workload::kCompareAndPut) return;
+    if (Find(reply, 2).number != 1) Fail("a compare failed");
     revisions_[client.key] = revision;
+    client.key += options_.clients;
+    if (client.key >= options_.data.keys) client.key = client.id;
   }
 
   void Continue(Client& client) {
     const std::int64_t now = NowUs();
     --pending_;
-    ++completed_;
-    if (now >= start_ && now < end_) latencies_.push_back(now - client.sent_at);
-    client.key += options_.clients;
-    if (client.key >= options_.keys) client.key = client.id;
-    // A later `get` needs every key.
-    const bool is_filling = options_.load == "put" && revisions_[client.key] == 0;
-    if (now < end_ || is_filling) Send(client);
+    if (now >= end_) return;
+    if (now >= start_) latencies_.push_back(now - client.sent_at);
+    Send(client);
   }
 
   void OnWatchResponse(std::string_view response) {
@@ -201,12 +217,13 @@ class Load {
     if (Find(response, 3).number != 0) --pending_;  // created
     for (Field event = Next(response, 11); !event.bytes.empty(); event = Next(response, 11)) {
       const std::string_view value = Find(Find(event.bytes, 2).bytes, 5).bytes;
-      if (value.size() != kValueBytes || pending_ == 0) Fail("a watch got an unexpected event");
+      if (value.size() != options_.data.value_bytes || pending_ == 0)
+        Fail("a watch got an unexpected event");
       std::int64_t sent_at = 0;
       std::memcpy(&sent_at, value.data(), sizeof sent_at);
       if (sent_at >= start_) latencies_.push_back(NowUs() - sent_at);
       --pending_;
-      ++completed_;
+      ++sent_;
     }
   }
 
@@ -219,50 +236,40 @@ class Load {
     timeout_us = std::max<std::int64_t>(timeout_us, 0);
     const timespec timeout{timeout_us / kSecond, timeout_us % kSecond * 1000};
     ppoll(polled_.data(), polled_.size(), &timeout, nullptr);
+    const std::size_t pending_before = pending_;
+    const std::size_t sent_before = sent_;
     for (std::size_t i = 0; i < polled_.size(); ++i)
       if ((polled_[i].revents & ~POLLOUT) != 0) channels_[i].Receive();
-    if (NowUs() > end_ + kTimeout) Fail("timed out waiting for replies or events");
+    const std::int64_t now = NowUs();
+    if (pending_ != pending_before || sent_ != sent_before) progress_at_ = now;
+    if (now > progress_at_ + kTimeout) Fail("timed out waiting for replies or events");
   }
 
-  const Options options_;
+  const LoadOptions options_;
+  cli::BenchData data_;
   std::string prefix_ = "key:";
-  std::string value_ = std::string(kValueBytes, 'v');
   std::deque<Client> clients_;
   std::deque<Channel> channels_;
   std::vector<pollfd> polled_;
-  std::vector<std::uint64_t> revisions_;  // of the last write, by key
+  std::vector<std::uint64_t> revisions_;  // of `cas`, by key
   std::vector<std::int64_t> latencies_;
   std::size_t pending_ = 0;  // replies and events
-  std::size_t completed_ = 0;
+  std::size_t sent_ = 0;
+  std::size_t misses_ = 0;
   std::int64_t start_ = 0;
-  std::int64_t end_ = NowUs();
+  std::int64_t end_ = 0;
+  std::int64_t progress_at_ = NowUs();
 };
-
-Options Parse(std::span<char*> words) {
-  const std::string load = words.size() > 1 ? words[1] : "";
-  const bool is_watch = load == "watch";
-  if (words.size() != (is_watch ? 9 : 8) ||
-      (!is_watch && load != "put" && load != "txn" && load != "get"))
-    Fail("usage: put|txn|get|watch HOST PORT CONNECTIONS SECONDS CLIENTS KEYS [PUTS_PER_SECOND]");
-  const auto number = [&](std::size_t index) {
-    const std::int64_t value = std::strtoll(words[index], nullptr, 10);
-    if (value <= 0 || value > kSecond)
-      Fail(std::string(words[index]) + " is not a number from 1 to 1,000,000");
-    return value;
-  };
-  const auto count = [&](std::size_t index) { return static_cast<std::size_t>(number(index)); };
-  if (is_watch ? count(6) % count(7) != 0 : count(7) < count(6))
-    Fail(is_watch ? "WATCHERS must be a multiple of KEYS" : "KEYS must be at least CLIENTS");
-  return {load,     words[2], static_cast<int>(number(3)), count(4), number(5) * kSecond,
-          count(6), count(7), is_watch ? number(8) : 0};
-}
 
 }  // namespace
 }  // namespace quorate::bench
 
 int main(int argc, char** argv) {
-  const auto options = quorate::bench::Parse({argv, static_cast<std::size_t>(argc)});
-  quorate::bench::Load load(options);
-  options.load == "watch" ? load.RunWatchers() : load.RunClosedLoop();
+  using quorate::bench::Workload;
+  const auto options =
+      quorate::bench::ParseLoadOptions(std::vector<std::string>(argv + 1, argv + argc));
+  if (!options) quorate::bench::Fail(std::string(quorate::bench::kUsage));
+  quorate::bench::Load load(*options);
+  options->workload == Workload::kWatch ? load.RunWatchers() : load.RunClosedLoop();
   load.Print();
 }

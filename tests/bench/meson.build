@@ -16,14 +16,11 @@ foreach program : bench_programs
   )
 endforeach
 
-# For peers_bench.py, which alone needs gRPC: it is looked for when this is linked, so that it can be installed late.
+# For grpc_bench.py and peers_bench.py.
 executable(
-  'etcd_load',
-  'etcd_load.cc',
-  dependencies: [engine_dep, dependency('absl_synchronization', include_type: 'system')],
-  link_args: ['-lgrpc++', '-lgrpc', '-lgpr'],
+  'grpc_load',
+  'grpc_load.cc',
+  include_directories: root_inc,
+  dependencies: [engine_dep, dependency('libnghttp2')],
   build_by_default: false,
 )
-
-# For grpc_bench.py.
-executable('grpc_load', 'grpc_load.cc', include_directories: root_inc, dependencies: dependency('libnghttp2'), build_by_default: false)

@@ -17,16 +17,18 @@ import clusters
 import peers_loads
 import peers_measure
 import peers_report
-from peers_loads import ETCD, QUORATE, REDIS, RELEASED, Load
+from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS, RELEASED, Load
 from peers_results import Results
 
-KINDS = {QUORATE: clusters.Quorate, RELEASED: clusters.ReleasedQuorate, ETCD: clusters.Etcd, REDIS: clusters.Redis}
+KINDS = {QUORATE: clusters.Quorate, RELEASED: clusters.ReleasedQuorate, OVER_GRPC: clusters.GrpcQuorate,
+         LARGE_CACHE: clusters.LargeCacheQuorate, ETCD: clusters.Etcd, REDIS: clusters.Redis}
 DEFAULTS = {'loads': 'all', 'keys': 3_000_000, 'small_keys': clusters.KEYS, 'rounds': 3, 'seconds': 2, 'sustained_seconds': 40,
             'spread': 0, 'peers': 1}
 HELPS = {'loads': f'comma-separated, each optionally with :small or :large; choose from {", ".join(peers_loads.NAMES)}',
          'keys': 'keys of the large set', 'small_keys': 'keys of the small set', 'rounds': 'rounds of a short load',
          'seconds': 'duration of a round', 'sustained_seconds': 'duration of the longest load; other long loads run for a share of it',
-         'spread': '1: spread the clients of every load over all nodes, except those of Redis', 'peers': '0: leave out etcd and Redis',
+         'spread': '1: spread the clients of every load over all nodes, except those of Redis',
+         'peers': '0: leave out etcd, Redis and the other set-ups of Quorate',
          'publish': f'1: update {peers_report.PAGE.relative_to(clusters.ROOT)}, its plot and its JSON file'}
 PATHS = {'released-node': 'also measure this quorate-node, and compare the current one with it',
          'out': 'file for the results as JSON (default: peers.json in the build directory)'}
@@ -60,7 +62,8 @@ class Comparison(contextlib.ExitStack):
         self.up: dict[tuple[str, str], clusters.Cluster] = {}
 
     def systems(self, load: Load) -> list[str]:
-        return [QUORATE, *([RELEASED] if self.given.released_node else []), *(load.peers if self.given.peers else [])]
+        others = [*load.variants, *load.peers] if self.given.peers else []
+        return [QUORATE, *([RELEASED] if self.given.released_node else []), *others]
 
     def needs(self, groups: list[list[Load]]) -> list[tuple[str, str]]:
         return list(dict.fromkeys((system, load.data) for group in groups for load in group for system in self.systems(load)))
@@ -83,6 +86,8 @@ class Comparison(contextlib.ExitStack):
         cluster = self.up[system, load.data]
         if self.given.spread and system != REDIS:
             load = dataclasses.replace(load, spread=True)
+        if number == 1 and load.workload == 'get' and load.data == 'large':
+            peers_measure.warm_up(cluster, load)
         run = peers_measure.measure(cluster, [other for other in self.up.values() if other is not cluster], load, self.duration(load))
         outcome = f'FAILED: {run["failure"]}' if 'failure' in run else f'{run["requests_per_second"]} requests/s'
         clusters.progress(f'{load.name}:{load.data}, round {number}, {system}: {outcome}')

@@ -3,6 +3,8 @@ import dataclasses
 
 QUORATE = 'Quorate'
 RELEASED = 'Quorate, released'
+OVER_GRPC = 'Quorate over gRPC'
+LARGE_CACHE = 'Quorate with a large cache'
 ETCD = 'etcd'
 REDIS = 'Redis'
 
@@ -20,10 +22,15 @@ class Load:
     distribution: str = 'uniform'
     spread: bool = False  # clients connect to all nodes, not only to the leader
     sustained: float = 0  # above 0: runs once, for this share of --sustained-seconds, instead of in short rounds
+    variants: tuple[str, ...] = ()  # other set-ups of Quorate that run it too
 
 
 def large(load: Load, sustained: float = 0) -> Load:
     return dataclasses.replace(load, data='large', sustained=sustained)
+
+
+def also(load: Load, variant: str) -> Load:
+    return dataclasses.replace(load, variants=(*load.variants, variant))
 
 
 def spread(load: Load) -> Load:
@@ -51,16 +58,16 @@ YCSB_B = dataclasses.replace(YCSB_A, name='ycsb-b', title='YCSB B', workload='yc
 GROUPS = [
     [dataclasses.replace(PUT, name='single-put', clients=1, sustained=0.05)],
     [dataclasses.replace(GET, name='single-get', clients=1, sustained=0.05)],
-    [PUT],
+    [also(PUT, OVER_GRPC)],
     [PIPELINED_PUT, EVENTUAL_PUT],
-    [GET, large(GET)],
-    [large(PUT, 0.4), spread(large(PUT, 0.125))],
+    [also(GET, OVER_GRPC), also(large(GET), OVER_GRPC)],
+    [also(large(PUT, 0.4), OVER_GRPC), spread(large(PUT, 0.125))],
     [YCSB_A, spread(YCSB_A)],
     [YCSB_B, spread(YCSB_B), dataclasses.replace(YCSB_B, name='ycsb-b-uniform', distribution='uniform')],
-    [PIPELINED_GET, large(PIPELINED_GET)],
+    [PIPELINED_GET, also(large(PIPELINED_GET), LARGE_CACHE)],
     [STALE_GET, large(STALE_GET)],
     [SUSTAINED_PUT, large(SUSTAINED_PUT, 1)],
-    [large(EVENTUAL_PUT, 0.4)],
+    [also(large(EVENTUAL_PUT, 0.4), LARGE_CACHE)],
 ]
 NAMES = list(dict.fromkeys(load.name for group in GROUPS for load in group))
 

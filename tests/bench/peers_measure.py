@@ -10,6 +10,9 @@ from peers_loads import Load
 IDLE_CORES = 0.15  # servers that use less count as idle
 POLL_SECONDS = 0.3
 MAX_SETTLE_SECONDS = 60
+MAX_WARM_UP_ROUNDS = 15
+WARM_UP_SECONDS = 3
+STEADY_GROWTH = 1.05  # a rate that rises by less in a round counts as steady
 
 
 def cpu_seconds(group: list[clusters.Cluster]) -> float:
@@ -42,13 +45,26 @@ def failure_of(result: dict[str, Any]) -> str | None:
 
 
 def preload(cluster: clusters.Cluster, name: str) -> float:
-    """Writes every key once, and returns the seconds that it took."""
+    """Writes every key once, restarts the servers, and returns the seconds that it took."""
     with cluster.active():
         result = cluster.preload()
         if failure := failure_of(result):
             raise SystemExit(f'preloading {name} failed: {failure}')
         settle([cluster])
+        cluster.restart()
+        settle([cluster])
     return float(result['seconds'])
+
+
+def warm_up(cluster: clusters.Cluster, load: Load) -> None:
+    """Repeats a load of gets until its rate stops rising, so that the caches hold what they will hold."""
+    with cluster.active():
+        rate = 0
+        for _ in range(MAX_WARM_UP_ROUNDS):
+            previous, rate = rate, cluster.load(load, WARM_UP_SECONDS).get('a_second', 0)
+            if rate <= previous * STEADY_GROWTH:
+                return
+    clusters.progress('warning: the rate is still rising after the warm-up')
 
 
 def run_watching_tables(cluster: clusters.Cluster, load: Load, seconds: int) -> tuple[dict[str, Any], dict[str, int]]:

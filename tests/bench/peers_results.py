@@ -4,7 +4,7 @@ import pathlib
 import statistics
 from typing import Any
 
-from peers_loads import ETCD, QUORATE, REDIS
+from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS
 
 Record = dict[str, Any]
 Series = tuple[str, str, str]  # load, data set, system
@@ -81,4 +81,25 @@ def headline_ratios(results: Results) -> dict[str, list[float]]:
         'Pipelined puts, small set, eventual / strong':
             results.ratios(('eventual-put', 'small', QUORATE), ('pipelined-put', 'small', QUORATE)),
         **{f'Pipelined stale gets, {data} set, Quorate / Redis': to_peer('stale-get', data, REDIS) for data in sets},
+        **variant_ratios(results),
     }
+
+
+def variant_ratios(results: Results) -> dict[str, list[float]]:
+    """Those of the other set-ups of Quorate, if the run had them."""
+    found = {}
+    if OVER_GRPC in results.record['versions']:
+        for load, title in (('put', 'Strong puts'), ('get', 'Linearizable gets')):
+            for data in ('small', 'large'):
+                ours, theirs = (load, data, OVER_GRPC), (load, data, ETCD)
+                found[f'{title}, same gRPC client, {data} set, Quorate / etcd'] = results.ratios(ours, theirs)
+                found[f'CPU time of those {load}s, {data} set, Quorate / etcd'] = results.ratios(ours, theirs, 'cpu_us')
+        found['Disk bytes per put, same gRPC client, large set, Quorate / etcd'] = results.ratios(
+            ('put', 'large', OVER_GRPC), ('put', 'large', ETCD), 'disk_bytes')
+    if LARGE_CACHE in results.record['versions']:
+        ours, theirs = ('eventual-put', 'large', LARGE_CACHE), ('eventual-put', 'large', REDIS)
+        found['Pipelined linearizable gets, large set with a large cache / small set'] = results.ratios(
+            ('pipelined-get', 'large', LARGE_CACHE), ('pipelined-get', 'small', QUORATE))
+        found['Pipelined eventual puts, large set, Quorate with a large cache / Redis'] = results.ratios(ours, theirs)
+        found['RSS during those puts, Quorate with a large cache / Redis'] = results.ratios(ours, theirs, 'rss_mb')
+    return found

@@ -11,13 +11,9 @@ run_cluster_bench() {
   bench=$1
   shift
   configure_optimized
-  if [ "$bench" = peers ]; then
-    need_packages try peers plot
-    reconfigure_strict build-package
-    build_quietly build-package tests/bench/etcd_load
-  fi
-  if [ "$bench" = grpc ]; then
-    need_packages etcd
+  [ "$bench" != peers ] || need_packages try peers plot
+  [ "$bench" != grpc ] || need_packages etcd
+  if [ "$bench" = peers ] || [ "$bench" = grpc ]; then
     reconfigure_strict build-package
     build_quietly build-package tests/bench/grpc_load
   fi
