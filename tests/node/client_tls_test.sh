@@ -46,6 +46,7 @@ begin 4
 echo secret >password
 echo "{\"ann\": {\"password\": \"$("$node" password <password)\", \"may\": {\"*\": \"write\"}}}" >users.json
 begin 5 --users-file users.json
+wait_for_start 1.log 2.log 3.log 4.log 5.log
 tls=127.0.0.1:16601
 strict=127.0.0.1:16602
 other_name=127.0.0.1:16603

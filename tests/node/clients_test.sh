@@ -3,6 +3,7 @@
 # usage: clients_test.sh QUORATE QUORATE_NODE SOURCES BUILD
 # BUILD keeps what npm has fetched.
 set -eu
+. "$(dirname "$0")/common.sh"
 quorate=$(realpath "$1")
 node=$(realpath "$2")
 sources=$(realpath "$3")
@@ -62,6 +63,7 @@ for one in 1 2 3; do
     --client-certificate cert.pem --client-key key.pem >$one.log 2>&1 &
   pids="$pids $!"
 done
+wait_for_start 1.log 2.log 3.log
 as() { # USER PASSWORD WORDS...
   user=$1
   pass=$2

@@ -155,7 +155,7 @@ class Cluster:
         self.start(program, *self.ids)
 
     def start(self, program, *nodes):
-        """Returns when each accepts connections."""
+        """Returns when each listens on all of its ports. It may not have read its certificates or opened its stores yet."""
         for node in nodes:
             with open(self.directory / f'node{node}.log', 'ab') as log:
                 self.processes[node] = subprocess.Popen([program, 'run', *self.arguments(node)], cwd=self.directory, stderr=log)
@@ -164,8 +164,11 @@ class Cluster:
 
     def answers(self, node):
         assert self.processes[node].poll() is None, f'node {node} has exited: {self.events(node)[-3:]}'
+        ports = [self.port + node, self.port + 20 + node]  # the peer and Sentinel ports are bound before the admin port
+        if grpc_listen := json.loads((self.directory / f'node{node}.json').read_text()).get('grpc_listen'):
+            ports.append(int(grpc_listen.rpartition(':')[2]))
         try:
-            for port in (self.port + node, self.port + 20 + node):
+            for port in ports:
                 socket.create_connection(('127.0.0.1', port), timeout=10).close()
         except OSError:
             return False
