@@ -172,9 +172,10 @@ class AbuseTest(unittest.TestCase):
         one_more = self.connect()
         one_too_many = self.connect()
         self.assertIn(b'max number of clients', self.end_of(one_too_many))
-        for connection in [*idle, one_more]:
+        for connection in [*idle[1:], one_more]:
             connection.close()
-        time.sleep(0.5)
+        idle[0].shutdown(socket.SHUT_WR)
+        self.end_of(idle[0])  # the node is below max_clients again
         self.works()
 
     def test_many_who_send_almost_all_of_a_large_request_share_one_limit(self):

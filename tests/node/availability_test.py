@@ -72,6 +72,7 @@ class AvailabilityTest(unittest.TestCase):
         self.assert_serve(1, 3)
 
     def test_a_removed_node_that_returns_is_told_and_reports_its_writes(self):
+        self.ask(3, 'GET', 'absent', namespace='carts')  # it cannot learn of the namespace later
         self.cluster.kill(3)
         self.ask(1, 'CLUSTER.REMOVE', 3, 'LOST')
         wait_until(lambda: self.members(1) == self.members(2) == [1, 2], 'node 3 is removed')
@@ -123,6 +124,7 @@ class AvailabilityTest(unittest.TestCase):
         wait_until(lambda: alarms(self.cluster, 1) == {'no_leader'}, 'node 1 raises the alarm')
         code, report = health(QUORATE, self.cluster, at=(1,))
         self.assertEqual((code, report['stalls']), (1, ['node 1 has the alarm no_leader']))
+        wait_until(lambda: 'no_leader' in [event['alarm'] for event in self.cluster.events(1, 'alarm.raised')], 'the alarm is logged')
         self.cluster.start(NODE, 2)
         wait_until(lambda: 'no_leader' in [event['alarm'] for event in self.cluster.events(1, 'alarm.cleared')], 'the alarm clears')
 

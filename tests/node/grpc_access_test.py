@@ -129,6 +129,7 @@ class AccessTest(unittest.TestCase):
     def test_a_reload_aborts_a_multi_only_if_its_commands_are_no_longer_allowed(self):
         self.start()
         wait_until(lambda: failure(self.api('writer').kv.Put, key=b'k')[0] == 'OK', 'a write succeeds')
+        wait_until(lambda: any(event['version'] >= 3 for event in self.cluster.events(1, 'cluster.version')), 'scripts are available')
         get, put, script = ('GET', 'k'), ('SET', 'k', 1), ("return redis.call('GET', KEYS[1])", 1, 'k')
         transactions = {'empty': [], 'ping': [('PING',)], 'get': [get], 'script_ro': [('EVAL_RO', *script)], 'set': [put, get],
                         'rename': [('RENAME', 'k', 'k')], 'script': [('EVAL', *script)]}

@@ -19,8 +19,10 @@ NOT_APPLIED = {'-CLUSTERDOWN', '-TRYAGAIN', '-STOPPED', '-LOADING', '-BUSY'}
 
 
 def has_ended(process):
-    command = pathlib.Path(f'/proc/{process}/cmdline')
-    return not command.exists() or not command.read_bytes()
+    try:
+        return not pathlib.Path(f'/proc/{process}/cmdline').read_bytes()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
 
 
 class RollingTest(unittest.TestCase):

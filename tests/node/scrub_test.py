@@ -109,6 +109,7 @@ class ScrubTest(unittest.TestCase):
         flip_bit(limits)
         self.cluster.start(NODE, 3)
         self.wait_for_event('limits.replaced')
+        self.admin('/livez')  # the node logs the event before it writes the file, and replies after that
         self.assertEqual(limits.read_bytes(), intact)
 
 
