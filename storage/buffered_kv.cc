@@ -143,6 +143,7 @@ absl::Status BufferedKv::Write(KvBatch batch) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!failed_.ok()) return failed_;
   AdoptSynced();
+  cache_.Sweep();
   for (KvChange& change : batch) {
     std::visit(Match{[this](const KvPut& put) { Set(put.key, put.value); },
                      [this](const KvDelete& erase) { Set(erase.key, std::nullopt); },

@@ -56,7 +56,7 @@ class MapStore final : public MapPort {
     bool has_cleared = false;       // call again, and flush
   };
   // Deletes a part of `lost` that no space uses, so that a later space does not inherit it, and rewrites a lost identity row.
-  // One part per call, because a range delete walks the row cache. Requires: `TrackUsedSpaces` was called.
+  // One part per call. Requires: `TrackUsedSpaces` was called.
   absl::StatusOr<Loss> ConfineLoss(const LostRanges& lost);
 
   // Writes all rows to an empty `kv`, as `identity`'s. A copy that was not finished is refused by `Open`.

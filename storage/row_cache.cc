@@ -11,10 +11,16 @@ constexpr std::size_t kCacheLineBytes = 64;
 constexpr std::size_t kPrefetchedRowBytes = 8 * kCacheLineBytes;  // the processor detects the rest
 // One call of `Evict` gives second chances in so many chunks, which bounds its time.
 constexpr int kMaxSparingChunks = 16;
+constexpr std::size_t kBytesPerIndexShard = std::size_t{4} << 20;  // of the cache's budget
+constexpr int kChunksPerSweepStep = 4;
+constexpr std::size_t kMaxErasedBoundaries = 16'384;  // with more, the sweep finishes at once
 
 }  // namespace
 
-RowCache::RowCache(std::size_t max_bytes) : max_bytes_(max_bytes), summaries_(max_bytes / 3 * 2) {}
+RowCache::RowCache(std::size_t max_bytes)
+    : max_bytes_(max_bytes),
+      index_(1 + max_bytes / kBytesPerIndexShard),
+      summaries_(max_bytes / 3 * 2) {}
 
 // A lookup misses the processor's caches three times in a row: index, header, value. Each step runs for all keys at once, so
 // that their misses overlap.
@@ -25,7 +31,7 @@ std::vector<std::string_view> RowCache::Prefetch(std::span<const std::string_vie
   for (const std::uint32_t hash : hashes) __builtin_prefetch(index_.Guess(hash));
   std::vector<std::string_view> missing;
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    const PackedRow* const row = index_.Find(keys[i], hashes[i]);
+    const PackedRow* const row = Peek(keys[i], hashes[i]);
     if (row == nullptr) {
       missing.push_back(keys[i]);
       if (need == ReadNeed::kSummary) summaries_.Prefetch(keys[i]);
@@ -40,8 +46,13 @@ std::vector<std::string_view> RowCache::Prefetch(std::span<const std::string_vie
   return missing;
 }
 
-void RowCache::AddWritten(PackedRow& row) {
+void RowCache::AddToIndex(PackedRow& row) {
+  row.erasures = erased_.count();
   index_.Insert(row);
+}
+
+void RowCache::AddWritten(PackedRow& row) {
+  AddToIndex(row);
   added_bytes_ += row.footprint();
 }
 
@@ -63,7 +74,7 @@ PackedRow& RowCache::Append(std::string_view key, std::uint32_t hash, OptionalBy
     if (!is_large) filling_ = chunk;
   }
   PackedRow& row = chunk->Append(key, hash, value, footprint);
-  index_.Insert(row);
+  AddToIndex(row);
   return row;
 }
 
@@ -74,12 +85,28 @@ void RowCache::Adopt(RowChunkPtr chunk) {
 }
 
 void RowCache::EraseRange(const KvDeleteRange& range, std::span<const RowChunkPtr> unadopted) {
-  const auto erase = [&](PackedRow& row) {
-    if (row.is_indexed && row.key() >= range.from && row.key() < range.to) index_.Erase(row);
-  };
-  for (const RowChunkPtr& chunk : chunks_) chunk->ForEachRow(erase);
-  for (const RowChunkPtr& chunk : unadopted) chunk->ForEachRow(erase);
-  summaries_.EraseRange(range.from, range.to);
+  erased_.Add(range);
+  unswept_chunks_.assign(chunks_.begin(), chunks_.end());
+  unswept_chunks_.insert(unswept_chunks_.end(), unadopted.begin(), unadopted.end());
+  unswept_shards_ = summaries_.shard_count();
+  while (erased_.boundaries() > kMaxErasedBoundaries) Sweep();
+}
+
+void RowCache::Sweep() {
+  if (erased_.empty()) return;
+  for (int i = 0; i < kChunksPerSweepStep && !unswept_chunks_.empty(); ++i) {
+    const RowChunkPtr chunk = unswept_chunks_.back().lock();
+    unswept_chunks_.pop_back();
+    if (chunk == nullptr) continue;
+    chunk->ForEachRow([this](PackedRow& row) {
+      if (row.is_indexed && IsErased(row)) index_.Erase(row);
+    });
+  }
+  if (unswept_shards_ > 0) {
+    summaries_.EraseIf(--unswept_shards_,
+                       [this](std::string_view key) { return erased_.LastCovering(key) != 0; });
+  }
+  if (unswept_chunks_.empty() && unswept_shards_ == 0) erased_.Clear();
 }
 
 // Rows that were prefetched must stay until they are read, however large the index of the write buffer is.
@@ -101,7 +128,8 @@ std::size_t RowCache::EvictOldestChunk(std::size_t max_kept_bytes) {
   chunk_bytes_ -= chunk->capacity();
   if (chunk.get() == filling_) filling_ = nullptr;
   std::vector<PackedRow*> rows;
-  chunk->ForEachRow([&rows](PackedRow& row) {
+  chunk->ForEachRow([&](PackedRow& row) {
+    if (row.is_indexed && IsErased(row)) index_.Erase(row);
     if (row.is_indexed) rows.push_back(&row);
   });
   constexpr std::size_t kAhead = 4;

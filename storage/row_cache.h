@@ -3,6 +3,7 @@
 // Model: it indexes the rows of the write buffer, and owns rows that the disk has too. Its own chunks form a queue. Over
 //   budget, the oldest chunk is evicted, and the rows in it that were used get a second chance at the end of the queue.
 //   An evicted row that had been written leaves its *summary* (kv.h) behind, in up to two thirds of the budget.
+//   A range delete hides its keys at once, and a *sweep* then removes them a few chunks at a time.
 // Invariants: a row of the write buffer is never evicted. A summary is current unless its key has an indexed row.
 // Limits: adopted chunks may exceed the budget. Eviction then runs at twice the rate at which rows are added.
 // Threads: one.
@@ -10,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -17,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "storage/erased_ranges.h"
 #include "storage/kv.h"
 #include "storage/row_index.h"
 #include "storage/summary_cache.h"
@@ -30,14 +33,21 @@ class RowCache {
   void SetSummarizer(Summarizer summarizer) { summarizer_ = std::move(summarizer); }
   std::size_t max_bytes() const { return max_bytes_; }
 
+  // As `Find`, but it does not count as a use.
+  PackedRow* Peek(std::string_view key, std::uint32_t hash) const {
+    PackedRow* const row = index_.Find(key, hash);
+    return row == nullptr || IsErased(*row) ? nullptr : row;
+  }
   // Marks the row as used. nullptr: there is none. Valid until the next `Evict`.
   PackedRow* Find(std::string_view key, std::uint32_t hash) {
-    PackedRow* const row = index_.Find(key, hash);
+    PackedRow* const row = Peek(key, hash);
     if (row != nullptr) row->is_used = !std::exchange(row->is_prefetched, false);
     return row;
   }
   // Requires: `Find` finds no row.
-  OptionalBytes FindSummary(std::string_view key) const { return summaries_.Find(key); }
+  OptionalBytes FindSummary(std::string_view key) const {
+    return erased_.LastCovering(key) == 0 ? summaries_.Find(key) : std::nullopt;
+  }
   // Loads what is cached of the keys into the processor's caches. Returns the keys of which not enough is cached.
   std::vector<std::string_view> Prefetch(std::span<const std::string_view> keys, ReadNeed need);
 
@@ -49,10 +59,16 @@ class RowCache {
   void Adopt(RowChunkPtr chunk);
   // Forgets the keys in the range. `unadopted`: the chunks of the write buffer.
   void EraseRange(const KvDeleteRange& range, std::span<const RowChunkPtr> unadopted);
+  // Continues the sweep, if there is one, for about a millisecond.
+  void Sweep();
   // Makes space for the rows that were added since the last call.
   void Evict();
 
  private:
+  bool IsErased(const PackedRow& row) const {
+    return !erased_.empty() && erased_.LastCovering(row.key()) > row.erasures;
+  }
+  void AddToIndex(PackedRow& row);
   bool IsOverBudget() const;
   PackedRow& Append(std::string_view key, std::uint32_t hash, OptionalBytes value);
   // Returns the bytes that it freed.
@@ -69,6 +85,9 @@ class RowCache {
   std::size_t chunk_bytes_ = 0;
   std::size_t added_bytes_ = 0;
   std::size_t freed_bytes_ = 0;
+  ErasedRanges erased_;
+  std::vector<std::weak_ptr<RowChunk>> unswept_chunks_;
+  std::size_t unswept_shards_ = 0;  // of `summaries_`
 };
 
 }  // namespace quorate

@@ -52,6 +52,7 @@ class PackedRow {
   }
 
   std::uint32_t layer = 0;     // in which it was written; 0: it was read from the disk
+  std::uint32_t erasures = 0;  // `ErasedRanges::count` when it was indexed
   bool is_indexed = false;     // the cache finds it under its key
   bool is_used = false;        // since it was last considered for eviction
   bool is_prefetched = false;  // and not found yet: the first lookup is no reuse

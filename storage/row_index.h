@@ -2,7 +2,8 @@
 //
 // Model: a hash table with linear probing. A lookup touches one cache line of the table, which can be prefetched. Erasing
 //   leaves no marker behind, so a table with constant turnover is never rebuilt; Abseil's sets stall for that.
-// Invariants: exactly the rows in the table have `is_indexed` set. Its size depends on the number of rows alone.
+//   A large index consists of many such tables, which grow one at a time, so growing never pauses its owner for long.
+// Invariants: exactly the rows in the index have `is_indexed` set. With one shard, its size depends on the number of rows alone.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -14,8 +15,10 @@
 
 namespace quorate {
 
-class RowIndex {
+class RowIndexShard {
  public:
+  explicit RowIndexShard(std::size_t grow_at_percent) : grow_at_percent_(grow_at_percent) {}
+
   // nullptr: there is none.
   PackedRow* Find(std::string_view key, std::uint32_t hash) const {
     return slots_[PositionOf(hash, [key](const PackedRow& row) { return row.key() == key; })].row;
@@ -28,7 +31,7 @@ class RowIndex {
 
   // Replaces the row with the same key, if there is one.
   void Insert(PackedRow& row) {
-    if (4 * rows_ >= 3 * slots_.size()) Resize(2 * slots_.size());
+    if (100 * rows_ >= grow_at_percent_ * slots_.size()) Resize(2 * slots_.size());
     const auto has_key = [&row](const PackedRow& other) { return other.key() == row.key(); };
     Slot& slot = slots_[PositionOf(row.hash(), has_key)];
     if (slot.row == nullptr) {
@@ -84,6 +87,38 @@ class RowIndex {
 
   std::vector<Slot> slots_ = std::vector<Slot>(kMinSlots);  // a power of two
   std::size_t rows_ = 0;
+  std::size_t grow_at_percent_;
+};
+
+class RowIndex {
+ public:
+  explicit RowIndex(std::size_t shards) {
+    // Shards fill evenly, so with one threshold they would all grow at once.
+    for (std::size_t i = 0; i < shards; ++i) bytes_ += shards_.emplace_back(75 + i % 8).bytes();
+  }
+
+  PackedRow* Find(std::string_view key, std::uint32_t hash) const {
+    return shards_[ShardOf(hash)].Find(key, hash);
+  }
+  const PackedRow* Guess(std::uint32_t hash) const { return shards_[ShardOf(hash)].Guess(hash); }
+  void Prefetch(std::uint32_t hash) const { shards_[ShardOf(hash)].Prefetch(hash); }
+  void Insert(PackedRow& row) { Change<&RowIndexShard::Insert>(row); }
+  void Erase(PackedRow& row) { Change<&RowIndexShard::Erase>(row); }
+  std::size_t bytes() const { return bytes_; }
+
+ private:
+  std::size_t ShardOf(std::uint32_t hash) const { return hash * shards_.size() >> 32; }
+
+  template <auto kChange>
+  void Change(PackedRow& row) {
+    RowIndexShard& shard = shards_[ShardOf(row.hash())];
+    bytes_ -= shard.bytes();
+    (shard.*kChange)(row);
+    bytes_ += shard.bytes();
+  }
+
+  std::vector<RowIndexShard> shards_;
+  std::size_t bytes_ = 0;
 };
 
 }  // namespace quorate

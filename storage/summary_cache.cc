@@ -11,6 +11,7 @@ namespace {
 constexpr std::size_t kShardBytes = std::size_t{512} << 10;
 constexpr std::size_t kEntryHeaderBytes = 3;
 constexpr std::size_t kGrowAtPercent = 60;  // above it, more and more buckets overflow
+constexpr std::size_t kFullAtPercent = 85;
 
 struct SummaryEntry {
   std::string_view key;
@@ -92,8 +93,9 @@ void SummaryCache::Put(std::string_view key, std::optional<std::string_view> sum
   }
   if (!summary || key.size() + summary->size() > kMaxEntryBytes || max_buckets_ == 0) return;
   const std::size_t buckets = shard.buckets.size();
-  if (100 * shard.used >= kGrowAtPercent * buckets * sizeof(Bucket) && buckets < max_buckets_)
-    Grow(shard);
+  // Shards fill evenly, so with one threshold they would all grow at once.
+  const std::size_t percent = kGrowAtPercent - ShardOf(hash) % 12;
+  if (100 * shard.used >= percent * buckets * sizeof(Bucket) && buckets < max_buckets_) Grow(shard);
   Append(shard, hash, key, *summary);
 }
 
@@ -129,21 +131,26 @@ void SummaryCache::Grow(Shard& shard) {
   shard = std::move(larger);
 }
 
-void SummaryCache::EraseRange(std::string_view from, std::string_view to) {
-  for (Shard& shard : shards_) {
-    for (Bucket& bucket : shard.buckets) {
-      for (std::size_t at = 0; at < bucket.used;) {
-        const SummaryEntry entry = EntryAt(bucket.entries(), at);
-        if (entry.key < from || entry.key >= to) {
-          at += entry.size();
-          continue;
-        }
-        shard.used -= entry.size();
-        bucket.Remove(at, entry.size());
+void SummaryCache::EraseIf(std::size_t shard_index,
+                           absl::FunctionRef<bool(std::string_view key)> matches) {
+  Shard& shard = shards_[shard_index];
+  for (Bucket& bucket : shard.buckets) {
+    for (std::size_t at = 0; at < bucket.used;) {
+      const SummaryEntry entry = EntryAt(bucket.entries(), at);
+      if (!matches(entry.key)) {
+        at += entry.size();
+        continue;
       }
+      shard.used -= entry.size();
+      bucket.Remove(at, entry.size());
     }
-    if (shard.used == 0) buckets_ -= std::exchange(shard.buckets, {}).size();
   }
+  if (shard.used == 0) buckets_ -= std::exchange(shard.buckets, {}).size();
+}
+
+// Shards fill evenly, so one stands for all.
+bool SummaryCache::IsFull() const {
+  return 100 * shards_.front().used >= kFullAtPercent * max_buckets_ * sizeof(Bucket);
 }
 
 }  // namespace quorate

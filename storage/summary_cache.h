@@ -12,6 +12,8 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
+
 namespace quorate {
 
 class SummaryCache {
@@ -25,9 +27,12 @@ class SummaryCache {
   void Prefetch(std::string_view key) const;
   // nullopt erases the entry.
   void Put(std::string_view key, std::optional<std::string_view> summary);
-  // Erases the entries with from <= key < to.
-  void EraseRange(std::string_view from, std::string_view to);
+  // Erases the entries of one shard whose keys match. Requires: shard_index < shard_count().
+  void EraseIf(std::size_t shard_index, absl::FunctionRef<bool(std::string_view key)> matches);
 
+  std::size_t shard_count() const { return shards_.size(); }
+  // Whether a new entry is likely to drop another.
+  bool IsFull() const;
   std::size_t bytes() const { return buckets_ * sizeof(Bucket); }
 
  private:

@@ -149,7 +149,7 @@ class RandomCalls {
 
 TEST(BufferedKv, BehavesAsAnOrderedMapWithAnyCacheSize) {
   std::size_t summaries_read = 0;
-  for (const std::size_t cache_bytes : {0u, 1000u, 8000u, 30'000u, 1'000'000u}) {
+  for (const std::size_t cache_bytes : {0u, 1000u, 8000u, 30'000u, 1'000'000u, 40'000'000u}) {
     for (std::uint64_t seed = 1; seed <= 8 && !HasFailure(); ++seed) {
       SCOPED_TRACE(absl::StrCat("cache of ", cache_bytes, " bytes, seed ", seed));
       RandomCalls calls(seed, cache_bytes);
@@ -204,6 +204,18 @@ TEST_F(LargerThanTheCache, APrefetchedKeyIsReadOnceEvenIfItIsAbsent) {
   EXPECT_EQ(disk_.reads, 2u);
 }
 
+TEST_F(LargerThanTheCache, ARangeDeleteHidesRowsAndSummariesDuringAndAfterItsSweep) {
+  ASSERT_TRUE(kv_.Write({KvDeleteRange{"key:1", "key:2"}, KvPut{"key:19999", "new"}}).ok());
+  for (int step = 0; step < 40; ++step) {
+    EXPECT_EQ(*kv_.Get("key:19999"), "new");
+    for (std::uint64_t i = 0; i < kKeys - 1; i += 7) {
+      const std::string key = NumberedKey(i);
+      ASSERT_EQ(kv_.GetOrSummary(key)->bytes.has_value(), !key.starts_with("key:1")) << key;
+    }
+    ASSERT_TRUE(kv_.Write({KvPut{"other", "value"}}).ok());
+  }
+}
+
 TEST(BufferedKv, AGrowingValueTakesAFewTimesItsSize) {
   MemKv disk;
   BufferedKv kv(disk, 0);
@@ -219,7 +231,8 @@ TEST(SummaryCache, GrowsWithItsEntriesUpToItsLimit) {
   for (std::uint64_t i = 0; i < 300'000; ++i) cache.Put(NumberedKey(i), "summary");
   EXPECT_LE(cache.bytes(), 2 * kMiB);
   EXPECT_EQ(cache.Find(NumberedKey(299'999)), "summary");
-  cache.EraseRange("key:", "key;");
+  for (std::size_t shard = 0; shard < cache.shard_count(); ++shard)
+    cache.EraseIf(shard, [](std::string_view key) { return key.starts_with("key:"); });
   EXPECT_EQ(cache.bytes(), 0u);
 }
 
