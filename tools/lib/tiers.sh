@@ -167,7 +167,8 @@ part_gate() {
   step 'simulation: outages, seeds of this commit' simulate outages 400
   step 'mutants: patches apply, schedules run once' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim --seeds 1
   step 'mutants: a sample is killed' python3 tools/lib/mutants.py --sample 1 --fresh
-  step 'ASan, UBSan: protocols, scripts and fuzzing' test_sanitized build-asan --suite asan --num-processes $(($(nproc) + 1))
+  # Sanitized nodes compute more than they wait, so an extra process would only starve them into elections.
+  step 'ASan, UBSan: protocols, scripts and fuzzing' test_sanitized build-asan --suite asan --num-processes "$(nproc)"
   step 'ASan, UBSan: 200 simulations' simulate_sanitized 200
 }
 
