@@ -13,6 +13,7 @@
 #include "net/resp/port.h"
 #include "node/environment.h"
 #include "node/files.h"
+#include "node/monitor/resources.h"
 #include "node/reply_json.h"
 #include "storage/rocks_kv.h"
 
@@ -21,9 +22,13 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 using Members = absl::btree_map<NodeId, Endpoint>;
+// A size in MiB, or "auto".
+struct CacheSize {
+  std::uint64_t* mb;
+};
 // Where a field's value stands.
-using Place =
-    std::variant<std::string*, std::uint64_t*, bool*, Duration*, Endpoint*, NodeId*, Members*>;
+using Place = std::variant<std::string*, std::uint64_t*, bool*, Duration*, Endpoint*, NodeId*,
+                           Members*, CacheSize>;
 
 struct Field {
   const char* name;
@@ -118,8 +123,10 @@ const Field kFields[] = {
      "memory limit in MiB for the buffered requests and replies of all clients, on all ports "
      "together; above it, the clients that use the most are disconnected",
      [](Settings& s) { return Place(&s.client_memory_mb); }},
-    {"cache_mb", "size in MiB of the state store's read cache",
-     [](Settings& s) { return Place(&s.cache_mb); }},
+    {"cache_mb",
+     "size in MiB of the state store's read cache; \"auto\" is a quarter of the memory of the "
+     "machine or its control group",
+     [](Settings& s) { return Place(CacheSize{&s.cache_mb}); }},
     {"map_buffer_mb",
      "size in MiB at which the state store's write buffer is flushed to disk; a slow disk can "
      "raise memory use to four times this",
@@ -264,6 +271,15 @@ absl::Status Take(const Json& value, const Place& place) {
             return absl::OkStatus();
           },
           [&](std::uint64_t* to) { return number(*to, std::numeric_limits<std::int64_t>::max()); },
+          [&](CacheSize to) {
+            if (value == "auto") {
+              *to.mb = std::min(ReadMemoryLimit() / 4 >> 20, kMostBufferMb);
+            } else if (!number(*to.mb, std::numeric_limits<std::int64_t>::max()).ok()) {
+              return WrongValue(
+                  absl::StrCat("expected a number from 0 to ", kMostBufferMb, ", or \"auto\""));
+            }
+            return absl::OkStatus();
+          },
           [&](bool* to) {
             if (!value.is_boolean()) return WrongValue("expected true or false");
             *to = value.get<bool>();
@@ -293,19 +309,20 @@ absl::Status Take(const Json& value, const Place& place) {
 }
 
 Json ShowSetting(const Place& place) {
-  return std::visit(Match{[](const std::string* at) { return Json(*at); },
-                          [](const std::uint64_t* at) { return Json(*at); },
-                          [](const bool* at) { return Json(*at); },
-                          [](const Duration* at) { return Json(at->ns / 1'000'000); },
-                          [](const Endpoint* at) { return Json(Render(*at)); },
-                          [](const NodeId* at) { return Json(at->value()); },
-                          [](const Members* at) {
-                            Json members = Json::object();
-                            for (const auto& [id, endpoint] : *at)
-                              members[std::to_string(id.value())] = Render(endpoint);
-                            return members;
-                          }},
-                    place);
+  return std::visit(
+      Match{[](const std::string* at) { return Json(*at); },
+            [](const std::uint64_t* at) { return Json(*at); },
+            [](CacheSize at) { return Json(*at.mb); }, [](const bool* at) { return Json(*at); },
+            [](const Duration* at) { return Json(at->ns / 1'000'000); },
+            [](const Endpoint* at) { return Json(Render(*at)); },
+            [](const NodeId* at) { return Json(at->value()); },
+            [](const Members* at) {
+              Json members = Json::object();
+              for (const auto& [id, endpoint] : *at)
+                members[std::to_string(id.value())] = Render(endpoint);
+              return members;
+            }},
+      place);
 }
 
 const Field* Find(std::string_view name) {
@@ -343,7 +360,8 @@ absl::Status TakeText(std::string_view text, const Field& field, Settings& setti
   if (std::holds_alternative<bool*>(place) && (text == "true" || text == "false")) {
     value = text == "true";
   } else if (std::holds_alternative<std::uint64_t*>(place) ||
-             std::holds_alternative<Duration*>(place) || std::holds_alternative<NodeId*>(place)) {
+             std::holds_alternative<CacheSize>(place) || std::holds_alternative<Duration*>(place) ||
+             std::holds_alternative<NodeId*>(place)) {
     std::uint64_t number = 0;
     const auto parsed = std::from_chars(text.data(), text.data() + text.size(), number);
     if (parsed.ec == std::errc() && parsed.ptr == text.data() + text.size()) value = number;

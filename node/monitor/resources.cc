@@ -55,6 +55,8 @@ std::uint64_t BytesOfPages(std::uint64_t pages) {
   return pages * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
 }
 
+}  // namespace
+
 // A line of /proc/self/cgroup is "0::PATH" in version 2, and "N:memory:PATH" in version 1. Ancestors' limits apply too.
 std::uint64_t ReadMemoryLimit() {
   std::uint64_t lowest = ReadMachineMemory();
@@ -73,8 +75,6 @@ std::uint64_t ReadMemoryLimit() {
   }
   return lowest;
 }
-
-}  // namespace
 
 ResourceUsage::Figure ReadResidentBytes() {
   std::uint64_t mapped = 0;

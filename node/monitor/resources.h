@@ -44,5 +44,7 @@ ResourceUsage::Figure ReadResidentBytes();
 // The heap in use. Only jemalloc reports it.
 ResourceUsage::Figure ReadAllocatedBytes();
 std::uint64_t ReadMachineMemory();
+// As `ResourceUsage::memory_limit`.
+std::uint64_t ReadMemoryLimit();
 
 }  // namespace quorate

@@ -4,6 +4,7 @@
 
 #include <fstream>
 
+#include "node/monitor/resources.h"
 #include "tests/contract/stores.h"
 
 namespace quorate::settings_test {
@@ -47,6 +48,15 @@ TEST(Settings, AreReadAsTheyArePrinted) {
   const std::string path = folder / "q.json";
   std::ofstream(path) << Print(settings);
   EXPECT_EQ(Print(ReadSettings(Words{"--config", path}, {}).value()), Print(settings));
+}
+
+TEST(Settings, AnAutomaticCacheTakesAQuarterOfTheMemory) {
+  const std::uint64_t quarter_mb = ReadMemoryLimit() >> 22;
+  EXPECT_EQ(ReadSettings(And({"--cache-mb", "auto"}), {})->cache_mb, quarter_mb);
+  EXPECT_EQ(ReadSettings(kLeast, Words{"QUORATE_CACHE_MB=auto"})->cache_mb, quarter_mb);
+  EXPECT_EQ(ReadSettings(And({"--cache-mb", "7"}), Words{"QUORATE_CACHE_MB=auto"})->cache_mb, 7u);
+  EXPECT_EQ(ErrorOf(And({"--cache-mb", "1g"})),
+            "--cache-mb: expected a number from 0 to 1048576, or \"auto\"");
 }
 
 TEST(Settings, ThatAreWrongAreNamedWithWhereTheyStand) {
