@@ -30,16 +30,22 @@ inline CompactionShape ChooseCompactionShape(std::span<const std::uint64_t> leve
   constexpr std::uint64_t kReserveBytes = std::uint64_t{1} << 30;  // for the log, and for flushes
   constexpr std::uint64_t kStep = std::uint64_t{256} << 20;
   std::uint64_t data_bytes = 0;
+  std::uint64_t deeper_bytes = 0;
+  // RocksDB puts a flushed file into the deepest level that it can reach without overlap, so the first few flushes each end up in
+  // a level of their own. Such a level does not mean that the data has outgrown level 1.
   bool is_one_level = true;
   for (std::size_t i = 0; i < level_bytes.size(); ++i) {
     data_bytes = std::max(data_bytes, level_bytes[i]);
-    is_one_level &= i == 0 || level_bytes[i] == 0;
+    if (i == 0) continue;
+    deeper_bytes += level_bytes[i];
+    is_one_level &= level_bytes[i] < kStep;
   }
   // A compaction needs as much free space as its input takes, so level 0 counts twice.
   const std::uint64_t needed_bytes =
       std::min(data_bytes, kLargestCompactionBytes) + kReserveBytes + 6 * file_bytes;
   const std::uint64_t level0_bytes =
-      std::min(is_one_level ? data_bytes / 8 * 7 : data_bytes / 2,
+      std::min(is_one_level ? data_bytes / 8 * 7 - std::min(deeper_bytes, data_bytes / 8 * 3)
+                            : data_bytes / 2,
                (spare_bytes - std::min(spare_bytes, needed_bytes)) / 2);
   CompactionShape shape;
   shape.level0_files = static_cast<int>(std::clamp<std::uint64_t>(
