@@ -21,7 +21,7 @@ VALUE_BYTES = 256
 RANDOM_PERCENT = 50  # of each value: it compresses to about half
 ADMIN_PORTS_AHEAD = 200  # of the client ports, in `quorate dev`
 GRPC_PORTS_AHEAD = 300
-LARGE_CACHE_MB = 1024  # gives a node about the memory that Redis needs for the large set
+LARGE_CACHE_MB = 1152  # holds the large set, in about the memory that Redis needs for it
 
 
 def options(about, paths=None, helps=None, **numbers):

@@ -60,6 +60,7 @@ class Comparison(contextlib.ExitStack):
         self.given = given
         self.record = describe(given)
         self.up: dict[tuple[str, str], clusters.Cluster] = {}
+        self.warmed_for: dict[str, str] = {}  # the workload, by system with the large set
 
     def systems(self, load: Load) -> list[str]:
         others = [*load.variants, *load.peers] if self.given.peers else []
@@ -86,7 +87,8 @@ class Comparison(contextlib.ExitStack):
         cluster = self.up[system, load.data]
         if self.given.spread and system != REDIS:
             load = dataclasses.replace(load, spread=True)
-        if number == 1 and load.workload == 'get' and load.data == 'large':
+        if load.workload in ('get', 'set') and load.data == 'large' and self.warmed_for.get(system) != load.workload:
+            self.warmed_for[system] = load.workload
             peers_measure.warm_up(cluster, load)
         run = peers_measure.measure(cluster, [other for other in self.up.values() if other is not cluster], load, self.duration(load))
         outcome = f'FAILED: {run["failure"]}' if 'failure' in run else f'{run["requests_per_second"]} requests/s'

@@ -10,7 +10,7 @@ from peers_loads import Load
 IDLE_CORES = 0.15  # servers that use less count as idle
 POLL_SECONDS = 0.3
 MAX_SETTLE_SECONDS = 60
-MAX_WARM_UP_ROUNDS = 15
+MAX_WARM_UP_ROUNDS = 8
 WARM_UP_SECONDS = 3
 STEADY_GROWTH = 1.05  # a rate that rises by less in a round counts as steady
 
@@ -57,11 +57,13 @@ def preload(cluster: clusters.Cluster, name: str) -> float:
 
 
 def warm_up(cluster: clusters.Cluster, load: Load) -> None:
-    """Repeats a load of gets until its rate stops rising, so that the caches hold what they will hold."""
+    """Repeats a load until its rate stops rising, so that the caches hold what they will hold."""
     with cluster.active():
+        cluster.prepare(load)
         rate = 0
         for _ in range(MAX_WARM_UP_ROUNDS):
             previous, rate = rate, cluster.load(load, WARM_UP_SECONDS).get('a_second', 0)
+            settle([cluster])  # a node fills its cache in the background
             if rate <= previous * STEADY_GROWTH:
                 return
     clusters.progress('warning: the rate is still rising after the warm-up')

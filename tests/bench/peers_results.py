@@ -66,14 +66,15 @@ def headline_ratios(results: Results) -> dict[str, list[float]]:
     def to_small(load: str) -> list[float]:
         return results.ratios((load, 'large', QUORATE), (load, 'small', QUORATE))
 
-    def sustained(statistic: str) -> list[float]:
-        return list(results.rounds(('sustained-put', 'large', QUORATE), statistic).values())
+    def tail_to_median(load: str) -> list[float]:
+        tails, medians = (results.rounds((load, 'large', QUORATE), name).values() for name in ('p999_ms', 'p50_ms'))
+        return [tail / median for tail, median in zip(tails, medians)]
 
     sets = ('small', 'large')
     return {
         'Sustained pipelined puts, large set / small set': to_small('sustained-put'),
-        'Sustained pipelined puts, large set, p99.9 / p50':
-            [tail / middle for tail, middle in zip(sustained('p999_ms'), sustained('p50_ms'))],
+        'Sustained pipelined puts, large set, p99.9 / p50': tail_to_median('sustained-put'),
+        'Pipelined eventual puts, large set, p99.9 / p50': tail_to_median('eventual-put'),
         'Pipelined linearizable gets, large set / small set': to_small('pipelined-get'),
         **{f'Strong puts, 256 clients, {data} set, Quorate (RESP) / etcd (gRPC)': to_peer('put', data, ETCD) for data in sets},
         **{f'Linearizable gets, 256 clients, {data} set, Quorate (RESP) / etcd (gRPC)': to_peer('get', data, ETCD) for data in sets},
