@@ -3,7 +3,7 @@
 // Model: jobs run one at a time. Each returns a completion, which the event loop runs later.
 // Limits: one waiting job for each key; a newer job replaces it.
 // Threads: the public functions and the completions belong to the event loop. A job may use only
-//   what it has captured by value.
+//   what it has captured by value, or what is thread-safe and outlives the worker.
 #pragma once
 #include <atomic>
 #include <condition_variable>

@@ -133,6 +133,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
   if (!stores_.log_damage.ok()) scrubber_.NoteLogDamage(stores_.log_damage);
   context_.disk_usage = &disk_.usage();
   service_.Attach(host_);
+  service_.SetLoader(reads_.loader());
   is_restored_ = HasRestoredGroup(host_.replica());
   clients_.SetTls(trust_.clients);
   grpc_.SetTls(trust_.clients);
@@ -215,6 +216,7 @@ void Node::Turn() {
   if (supervisor_.NextTimer() <= now_.mono) supervisor_.OnTimer(now_.mono);
   TakeFromPeers();
   TakeFromClients();
+  reads_.Advance();
   if (host_.NextWakeup() <= now_.mono) Feed(Wakeup{});
   // The log syncs and the followers begin while this node's state machines work.
   host_.EndTurn();
@@ -317,6 +319,7 @@ Gauges Node::ReadGauges() {
 void Node::TakeFromStores() {
   backups_.CloseIdle(now_.mono);
   file_worker_.RunCompletions();
+  reads_.Advance();
   if (flush_trigger_.NextTimer() <= now_.mono) {
     if (flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), host_)) flusher_.Request();
     LookAtStateStore();

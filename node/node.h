@@ -13,6 +13,7 @@
 #include "engine/host.h"
 #include "net/resp/backup_views.h"
 #include "node/authenticator.h"
+#include "node/background_reads.h"
 #include "node/background_worker.h"
 #include "node/client_memory.h"
 #include "node/disk_watch.h"
@@ -101,6 +102,7 @@ class Node {
   ThreadedLog log_;
   MapFlusher flusher_;
   FlushTrigger flush_trigger_;
+  BackgroundReads reads_{*stores_.map_kv, poller_.wake_fd()};
   StateDamageWatch state_damage_{settings_.data, stores_, journal_, file_worker_};
   Scrubber scrubber_{settings_, journal_, now_, {log_, *stores_.map_disk}, poller_.wake_fd()};
   Peers peers_;

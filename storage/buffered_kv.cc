@@ -62,7 +62,7 @@ class BufferedKv::PinnedLayers final : public KvReader {
 
 absl::StatusOr<std::optional<std::string>> BufferedKv::Get(std::string_view key) const {
   if (const PackedRow* const row = cache_.Find(key, HashOfKey(key))) return CopyOfValue(*row);
-  return GetUncached(key);
+  return GetUncached(key, ReadNeed::kValue);
 }
 
 absl::StatusOr<RowOrSummary> BufferedKv::GetOrSummary(std::string_view key) const {
@@ -70,11 +70,12 @@ absl::StatusOr<RowOrSummary> BufferedKv::GetOrSummary(std::string_view key) cons
     return RowOrSummary{CopyOfValue(*row)};
   if (const OptionalBytes summary = cache_.FindSummary(key))
     return RowOrSummary{.bytes = std::string(*summary), .is_summary = true};
-  return AsRow(GetUncached(key));
+  return AsRow(GetUncached(key, ReadNeed::kSummary));
 }
 
 // No layer has a row of the key, so a sync that runs meanwhile does not change what the disk has under it.
-absl::StatusOr<std::optional<std::string>> BufferedKv::GetUncached(std::string_view key) const {
+absl::StatusOr<std::optional<std::string>> BufferedKv::GetUncached(std::string_view key,
+                                                                   ReadNeed need) const {
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (IsDropped(key)) return std::nullopt;
@@ -82,6 +83,7 @@ absl::StatusOr<std::optional<std::string>> BufferedKv::GetUncached(std::string_v
   }
   absl::StatusOr<std::optional<std::string>> value = Noted(disk_.Get(key));
   if (!value.ok() || !value->has_value()) return value;
+  if (on_miss_) on_miss_(key, need);
   cache_.AddRead(key, **value);
   cache_.Evict();
   return value;
@@ -96,11 +98,25 @@ void BufferedKv::Prefetch(std::span<const std::string_view> keys, ReadNeed need)
     std::erase_if(missing, [this](std::string_view key) { return IsDropped(key); });
     AdoptSynced();
   }
-  disk_.GetMany(missing, std::min(cache_.max_bytes() / 16, kMaxPrefetchBytes),
-                [this](std::string_view key, OptionalBytes value) {
-                  cache_.AddRead(key, value).is_prefetched = true;
-                });
+  disk_.GetMany(missing, max_prefetch_bytes(), [&](std::string_view key, OptionalBytes value) {
+    AddPrefetched(key, value, need);
+  });
   cache_.Evict();
+}
+
+void BufferedKv::AddPrefetched(std::string_view key, OptionalBytes value, ReadNeed need) const {
+  if (value && on_miss_) on_miss_(key, need);
+  cache_.AddRead(key, value).is_prefetched = true;
+}
+
+std::size_t BufferedKv::max_prefetch_bytes() const {
+  return std::min(cache_.max_bytes() / 16, kMaxPrefetchBytes);
+}
+
+std::uint32_t BufferedKv::FirstUnsyncedLayer() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  AdoptSynced();
+  return ended_.empty() ? open_->number() : ended_.front()->number();
 }
 
 // Requires: no layer has a row of the key.
@@ -166,6 +182,7 @@ void BufferedKv::Drop(KvDeleteRange range) {
   for (const auto& layer : ended_)
     unsynced.insert(unsynced.end(), layer->chunks().begin(), layer->chunks().end());
   cache_.EraseRange(range, unsynced);
+  last_dropping_layer_ = open_->number();
   open_->Drop(std::move(range));
 }
 

@@ -10,6 +10,7 @@
 #pragma once
 #include <cstddef>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <utility>
@@ -42,6 +43,24 @@ class BufferedKv final : public Kv {
   // The latest error of a read from the disk, pinned views included, for the report of why a node stopped.
   absl::Status read_failure() const;
 
+  // For those that read the disk on other threads, and then add to the cache on the owner's (cache_loader.h, cache_warmer.h).
+  const Kv& disk() const { return disk_; }
+  RowCache& cache() { return cache_; }
+  // How many bytes may be read ahead of their use, so that they are still cached then.
+  std::size_t max_prefetch_bytes() const;
+  // To be taken before such a read begins.
+  std::uint32_t FirstUnsyncedLayer() const;
+  // Whether the cache still has a row of every key that was changed in this layer or later. Then what the read has found is
+  // current for all other keys.
+  bool CachesChangesSince(std::uint32_t layer) const {
+    return layer > last_dropping_layer_ && layer > cache_.last_evicted_layer();
+  }
+  // The listener is called for each row that had to be read from the disk.
+  using MissListener = std::function<void(std::string_view key, ReadNeed need)>;
+  void SetMissListener(MissListener listener) { on_miss_ = std::move(listener); }
+  // Caches what the disk has for a key that is about to be read. Requires: the cache has no row of it.
+  void AddPrefetched(std::string_view key, OptionalBytes value, ReadNeed need) const;
+
   // `Sync` in steps, so that the simulator can interleave them with the owner's calls without a
   // thread. Only one sync may be pending.
   struct PendingSync {
@@ -61,7 +80,7 @@ class BufferedKv final : public Kv {
 
   template <class T>
   absl::StatusOr<T> Noted(absl::StatusOr<T> read) const;
-  absl::StatusOr<std::optional<std::string>> GetUncached(std::string_view key) const;
+  absl::StatusOr<std::optional<std::string>> GetUncached(std::string_view key, ReadNeed need) const;
   WriteLayers LayersNow() const;
   // All need the lock.
   bool IsDropped(std::string_view key) const;
@@ -71,7 +90,10 @@ class BufferedKv final : public Kv {
   void AdoptSynced() const;
 
   Kv& disk_;
-  mutable RowCache cache_;  // the owner's alone
+  // These three are the owner's alone.
+  mutable RowCache cache_;
+  MissListener on_miss_;
+  std::uint32_t last_dropping_layer_ = 0;  // the newest that has a range delete
 
   mutable std::mutex mutex_;  // guards what follows
   mutable std::shared_ptr<WriteLayer> open_;

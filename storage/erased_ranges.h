@@ -10,6 +10,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "storage/kv.h"
 
@@ -24,8 +25,15 @@ class ErasedRanges {
     boundaries_[range.from] = ++count_;
     boundaries_[range.to] = after;
   }
-  // Once no outdated entry is left. The numbering continues.
-  void Clear() { boundaries_.clear(); }
+  // Once no entry is left that the first `count` range deletes have outdated.
+  void ForgetFirst(std::uint32_t count) {
+    std::uint32_t previous = 0;
+    for (auto at = boundaries_.begin(); at != boundaries_.end();) {
+      if (at->second <= count) at->second = 0;
+      const bool is_redundant = std::exchange(previous, at->second) == at->second;
+      at = is_redundant ? boundaries_.erase(at) : std::next(at);
+    }
+  }
 
   // The number of the latest range delete that covers the key; 0 if none does.
   std::uint32_t LastCovering(std::string_view key) const {

@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/rows/row.h"
 #include "storage/keys.h"
+#include "storage/prefixed_keys.h"
 #include "storage/readable_scan.h"
 #include "storage/rows.h"
 
@@ -178,19 +179,7 @@ absl::StatusOr<RowOrSummary> MapStore::GetOrSummary(const MapSpace& space,
 
 void MapStore::Prefetch(const MapSpace& space, std::span<const std::string_view> keys,
                         ReadNeed need) const {
-  const std::string_view prefix = KeyOf(space, Table::kRow, {});
-  std::size_t size = 0;
-  for (const std::string_view key : keys) size += prefix.size() + key.size();
-  std::string joined(size, '\0');
-  std::vector<std::string_view> whole;
-  whole.reserve(keys.size());
-  char* end = joined.data();
-  for (const std::string_view key : keys) {
-    char* const begin = end;
-    end = std::copy(key.begin(), key.end(), std::copy(prefix.begin(), prefix.end(), begin));
-    whole.emplace_back(begin, end);
-  }
-  kv_->Prefetch(whole, need);
+  kv_->Prefetch(PrefixedKeys().Build(KeyOf(space, Table::kRow, {}), keys), need);
 }
 
 absl::StatusOr<MapPage> MapStore::Scan(const MapSpace& space, Table table, std::string_view from,

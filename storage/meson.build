@@ -4,6 +4,8 @@ storage_lib = static_library(
   'quorate_storage',
   'alone.cc',
   'buffered_kv.cc',
+  'cache_loader.cc',
+  'cache_warmer.cc',
   'entry_survey.cc',
   'gap_cache.cc',
   'keys.cc',

@@ -152,6 +152,7 @@ class RocksKv final : public RocksDatabase {
         on_damage_(options.on_damage),
         reader_(*db_, nullptr, on_damage_),
         reads_(*db_),
+        spare_reads_(*db_),
         scrubber_(*db_, options.env == nullptr ? *rocksdb::Env::Default() : *options.env),
         min_file_bytes_(options.min_file_bytes),
         next_file_(std::move(path) + "/next.sst") {}
@@ -165,7 +166,11 @@ class RocksKv final : public RocksDatabase {
   }
   void GetMany(std::span<const std::string_view> keys, std::size_t max_bytes,
                TakeRow take) const override {
-    reads_.GetMany(keys, max_bytes, take);
+    // The event loop and the cache's loader must not wait for each other's reads.
+    if (const std::unique_lock<std::mutex> first(reads_mutex_, std::try_to_lock); first)
+      return reads_.GetMany(keys, max_bytes, take);
+    const std::lock_guard<std::mutex> second(spare_reads_mutex_);
+    spare_reads_.GetMany(keys, max_bytes, take);
   }
   // The range is not looked at: a snapshot costs the same for any.
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(
@@ -199,7 +204,10 @@ class RocksKv final : public RocksDatabase {
   const std::unique_ptr<Reclaimer> reclaimer_;  // may be nullptr
   const DamageListener on_damage_;
   const RocksReader reader_;
+  mutable std::mutex reads_mutex_;
   mutable ParallelReads reads_;
+  mutable std::mutex spare_reads_mutex_;
+  mutable ParallelReads spare_reads_;
   RocksScrubber scrubber_;
   CompactionShape shape_;  // of the thread that syncs
   const std::size_t min_file_bytes_;

@@ -9,9 +9,9 @@ namespace {
 
 constexpr std::size_t kCacheLineBytes = 64;
 constexpr std::size_t kPrefetchedRowBytes = 8 * kCacheLineBytes;  // the processor detects the rest
+constexpr std::size_t kRowsAhead = 4;                             // that a loop prefetches for
 // One call of `Evict` gives second chances in so many chunks, which bounds its time.
 constexpr int kMaxSparingChunks = 16;
-constexpr std::size_t kBytesPerIndexShard = std::size_t{4} << 20;  // of the cache's budget
 constexpr int kChunksPerSweepStep = 4;
 constexpr std::size_t kMaxErasedBoundaries = 16'384;  // with more, the sweep finishes at once
 
@@ -62,6 +62,15 @@ PackedRow& RowCache::AddRead(std::string_view key, OptionalBytes value) {
   return row;
 }
 
+void RowCache::AddSummaries(std::span<const KvRow> summaries) {
+  const std::size_t before = summaries_.bytes();
+  for (std::size_t i = 0; i < summaries.size(); ++i) {
+    if (i + kRowsAhead < summaries.size()) summaries_.Prefetch(summaries[i + kRowsAhead].key);
+    summaries_.Put(summaries[i].key, summaries[i].value);
+  }
+  added_bytes_ += summaries_.bytes() - before;
+}
+
 PackedRow& RowCache::Append(std::string_view key, std::uint32_t hash, OptionalBytes value) {
   const std::size_t footprint = PackedRow::FootprintOf(key.size() + (value ? value->size() : 0));
   const std::size_t usual_bytes = std::min(max_bytes_ / 16, kMaxChunkBytes);
@@ -86,14 +95,18 @@ void RowCache::Adopt(RowChunkPtr chunk) {
 
 void RowCache::EraseRange(const KvDeleteRange& range, std::span<const RowChunkPtr> unadopted) {
   erased_.Add(range);
-  unswept_chunks_.assign(chunks_.begin(), chunks_.end());
-  unswept_chunks_.insert(unswept_chunks_.end(), unadopted.begin(), unadopted.end());
-  unswept_shards_ = summaries_.shard_count();
+  next_sweep_.assign(chunks_.begin(), chunks_.end());
+  next_sweep_.insert(next_sweep_.end(), unadopted.begin(), unadopted.end());
   while (erased_.boundaries() > kMaxErasedBoundaries) Sweep();
 }
 
 void RowCache::Sweep() {
   if (erased_.empty()) return;
+  if (unswept_chunks_.empty() && unswept_shards_ == 0) {
+    unswept_chunks_.swap(next_sweep_);
+    unswept_shards_ = summaries_.shard_count();
+    sweeping_erasures_ = erased_.count();
+  }
   for (int i = 0; i < kChunksPerSweepStep && !unswept_chunks_.empty(); ++i) {
     const RowChunkPtr chunk = unswept_chunks_.back().lock();
     unswept_chunks_.pop_back();
@@ -106,13 +119,19 @@ void RowCache::Sweep() {
     summaries_.EraseIf(--unswept_shards_,
                        [this](std::string_view key) { return erased_.LastCovering(key) != 0; });
   }
-  if (unswept_chunks_.empty() && unswept_shards_ == 0) erased_.Clear();
+  if (unswept_chunks_.empty() && unswept_shards_ == 0) erased_.ForgetFirst(sweeping_erasures_);
 }
 
 // Rows that were prefetched must stay until they are read, however large the index of the write buffer is.
 bool RowCache::IsOverBudget() const {
   return chunk_bytes_ > max_bytes_ / 8 &&
          chunk_bytes_ + index_.bytes() + summaries_.bytes() > max_bytes_;
+}
+
+// Eviction stops a little below the budget, which must not count as space.
+bool RowCache::HasSpaceFor(ReadNeed need) const {
+  if (need == ReadNeed::kSummary) return summarizer_ && !summaries_.IsFull();
+  return chunk_bytes_ + index_.bytes() + summaries_.bytes() < max_bytes_ / 32 * 31;
 }
 
 void RowCache::Evict() {
@@ -132,12 +151,11 @@ std::size_t RowCache::EvictOldestChunk(std::size_t max_kept_bytes) {
     if (row.is_indexed && IsErased(row)) index_.Erase(row);
     if (row.is_indexed) rows.push_back(&row);
   });
-  constexpr std::size_t kAhead = 4;
   std::size_t kept_bytes = 0;
   for (std::size_t i = 0; i < rows.size(); ++i) {
-    if (i + kAhead < rows.size()) {
-      index_.Prefetch(rows[i + kAhead]->hash());
-      if (rows[i + kAhead]->layer != 0) summaries_.Prefetch(rows[i + kAhead]->key());
+    if (i + kRowsAhead < rows.size()) {
+      index_.Prefetch(rows[i + kRowsAhead]->hash());
+      if (rows[i + kRowsAhead]->layer != 0) summaries_.Prefetch(rows[i + kRowsAhead]->key());
     }
     PackedRow& row = *rows[i];
     if (row.is_used && kept_bytes < max_kept_bytes) {
@@ -152,6 +170,7 @@ std::size_t RowCache::EvictOldestChunk(std::size_t max_kept_bytes) {
 }
 
 void RowCache::Summarize(const PackedRow& row) {
+  last_evicted_layer_ = std::max(last_evicted_layer_, row.layer);
   summary_.clear();
   const OptionalBytes value = row.value();
   const bool has_summary = value && summarizer_ && summarizer_(row.key(), *value, summary_);

@@ -28,10 +28,18 @@ namespace quorate {
 
 class RowCache {
  public:
+  // In a cache of this size or more, what is evicted depends on the hash function of the process.
+  static constexpr std::size_t kBytesPerIndexShard = std::size_t{4} << 20;
+
   explicit RowCache(std::size_t max_bytes);
 
   void SetSummarizer(Summarizer summarizer) { summarizer_ = std::move(summarizer); }
+  const Summarizer& summarizer() const { return summarizer_; }
   std::size_t max_bytes() const { return max_bytes_; }
+  // Whether it can take more rows, or summaries, without dropping others of their kind.
+  bool HasSpaceFor(ReadNeed need) const;
+  // The newest write layer from which a row has been evicted; 0 if there is none.
+  std::uint32_t last_evicted_layer() const { return last_evicted_layer_; }
 
   // As `Find`, but it does not count as a use.
   PackedRow* Peek(std::string_view key, std::uint32_t hash) const {
@@ -55,6 +63,8 @@ class RowCache {
   void AddWritten(PackedRow& row);
   // Caches a copy of what the disk has.
   PackedRow& AddRead(std::string_view key, OptionalBytes value);
+  // Caches summaries of what the disk has. Each `value` is a summary.
+  void AddSummaries(std::span<const KvRow> summaries);
   // The disk now has the rows of this chunk of the write buffer.
   void Adopt(RowChunkPtr chunk);
   // Forgets the keys in the range. `unadopted`: the chunks of the write buffer.
@@ -85,7 +95,10 @@ class RowCache {
   std::size_t chunk_bytes_ = 0;
   std::size_t added_bytes_ = 0;
   std::size_t freed_bytes_ = 0;
+  std::uint32_t last_evicted_layer_ = 0;
   ErasedRanges erased_;
+  std::vector<std::weak_ptr<RowChunk>> next_sweep_;  // all chunks, as of the last range delete
+  std::uint32_t sweeping_erasures_ = 0;              // that the running sweep covers
   std::vector<std::weak_ptr<RowChunk>> unswept_chunks_;
   std::size_t unswept_shards_ = 0;  // of `summaries_`
 };

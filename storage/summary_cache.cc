@@ -115,6 +115,7 @@ void SummaryCache::Append(Shard& shard, std::uint64_t hash, std::string_view key
             std::copy(key.begin(), key.end(), entry + kEntryHeaderBytes));
   bucket.used = static_cast<std::uint16_t>(bucket.used + size);
   shard.used += size - dropped;
+  shard.dropped += dropped;
 }
 
 void SummaryCache::Grow(Shard& shard) {
@@ -145,12 +146,15 @@ void SummaryCache::EraseIf(std::size_t shard_index,
       bucket.Remove(at, entry.size());
     }
   }
+  shard.dropped = 0;
   if (shard.used == 0) buckets_ -= std::exchange(shard.buckets, {}).size();
 }
 
-// Shards fill evenly, so one stands for all.
+// Shards fill evenly, so one stands for all. Entries of some sizes overflow a bucket long before they fill it.
 bool SummaryCache::IsFull() const {
-  return 100 * shards_.front().used >= kFullAtPercent * max_buckets_ * sizeof(Bucket);
+  const Shard& shard = shards_.front();
+  return shard.buckets.size() == max_buckets_ &&
+         100 * (shard.used + shard.dropped) >= kFullAtPercent * max_buckets_ * sizeof(Bucket);
 }
 
 }  // namespace quorate

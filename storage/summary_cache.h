@@ -46,7 +46,8 @@ class SummaryCache {
   };
   struct Shard {
     std::vector<Bucket> buckets;
-    std::size_t used = 0;  // in all buckets
+    std::size_t used = 0;     // in all buckets
+    std::size_t dropped = 0;  // by full buckets, since it last grew or was swept
   };
 
   std::size_t ShardOf(std::uint64_t hash) const;

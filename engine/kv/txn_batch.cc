@@ -126,7 +126,6 @@ class BatchRun {
       const TxnSummary summary = Summarize(txn);
       is_too_big_.push_back(summary.Exceeds(sizes));
       writes_ |= summary.writes;
-      if (summary.is_history) continue;
       for (const std::string_view key : summary.keys)
         (summary.is_blind ? replaced : read).push_back(key);
     }

@@ -16,15 +16,35 @@ bool Reads::HasRoom(const Context& context, const ReadBatch& batch, const Pendin
              std::min(context.limits.max_batch_bytes, kv.max_txn_bytes);
 }
 
+std::uint64_t Reads::StartLoad(const Context& context, const std::deque<PendingRead>& reads,
+                               std::size_t max_count) {
+  if (loader_ == nullptr) return RowLoader::kNoLoad;
+  const PendingRead& first = reads.front();
+  const StateMachine* const machine = context.host.machine(first.options.scope.group);
+  if (machine == nullptr) return RowLoader::kNoLoad;
+  absl::InlinedVector<std::string_view, 64> keys;
+  std::size_t count = 0;
+  for (const PendingRead& read : reads) {
+    if (read.options != first.options) break;
+    const TxnSummary summary = Summarize(*read.txn);
+    keys.insert(keys.end(), summary.keys.begin(), summary.keys.end());
+    if (++count >= max_count || count >= context.limits.max_batch_txns || !read.is_batchable())
+      break;
+  }
+  return loader_->Load(machine->space(), keys);
+}
+
 std::size_t Reads::Add(const Context& context, const std::deque<PendingRead>& reads,
                        std::size_t max_count, const Payload& token, std::size_t result_bytes) {
   const PendingRead& first = reads.front();
-  auto open = std::find_if(open_.begin(), open_.end(),
-                           [&](const ReadBatch& batch) { return batch.options == first.options; });
+  const std::uint64_t load = StartLoad(context, reads, max_count);
+  auto open = std::find_if(open_.begin(), open_.end(), [&](const ReadBatch& batch) {
+    return batch.options == first.options && batch.load == load;
+  });
   if (open == open_.end()) {
-    open = open_.insert(open, {first.options});
+    open = open_.insert(open, {first.options, load});
   } else if (!HasRoom(context, *open, first)) {
-    Send(context, std::exchange(*open, {first.options}));
+    Close(context, std::exchange(*open, {first.options, load}));
   }
   ReadBatch& batch = *open;
   SOMETIMES(!batch.tickets.empty(), "service.reads_of_connections");
@@ -41,14 +61,30 @@ std::size_t Reads::Add(const Context& context, const std::deque<PendingRead>& re
     ++count;
   }
   if (first.is_batchable()) return count;
-  Send(context, std::move(batch));
+  Close(context, std::move(batch));
   open_.erase(open);
   return count;
 }
 
 void Reads::Flush(const Context& context) {
-  for (ReadBatch& batch : open_) Send(context, std::move(batch));
+  for (ReadBatch& batch : open_) Close(context, std::move(batch));
   open_.clear();
+  if (loading_.empty()) return;
+  if (std::exchange(last_finished_, loader_->last_finished()) != loader_->last_finished())
+    hung_at_ = context.now.mono + context.options.election_timeout_max;
+  while (HasWork() || NextWakeup() <= context.now.mono) {
+    Send(context, std::move(loading_.begin()->second));
+    loading_.erase(loading_.begin());
+  }
+}
+
+void Reads::Close(const Context& context, ReadBatch batch) {
+  batch.closed_at = context.now.mono;
+  const std::uint64_t load = batch.load;
+  if (load == RowLoader::kNoLoad) return Send(context, std::move(batch));
+  SOMETIMES(true, "service.read_waited_for_load");
+  if (loading_.empty()) hung_at_ = context.now.mono + context.options.election_timeout_max;
+  loading_.emplace(load, std::move(batch));
 }
 
 void Reads::Send(const Context& context, ReadBatch batch) {
@@ -60,7 +96,7 @@ void Reads::Send(const Context& context, ReadBatch batch) {
   request.require_mode = batch.options.required_mode;
   request.payload = Payload(std::move(batch.query).Finish());
   const Ticket ticket = batch.tickets.front();
-  context.engine.Send(Part::kReads, ticket, request, context.now.mono);
+  context.engine.Send(Part::kReads, ticket, request, batch.closed_at);
   sent_.emplace(ticket, std::move(batch));
 }
 

@@ -4,6 +4,10 @@
 //   is evaluated at one state. A connection has reads in at most one batch at a time, so a later read never shows an older
 //   state. A few bytes of a read can ask for megabytes, so the state machine stops after a limit (txn_batch.h). The
 //   remaining reads are *deferred*: their connections send them again once they have buffer space.
+//   Reads of rows that are not cached form batches of their own, which are sent once a load (row_loader.h) has cached the rows.
+//   To the engine they are merely later requests, so the disk delays no other connection.
+// Limits: if no load finishes for `election_timeout_max`, the waiting batches read the disk from the event loop. So a node whose
+//   reads hang stops responding, and its peers replace it as leader and raise the alarm.
 #pragma once
 #include <cstddef>
 #include <deque>
@@ -13,6 +17,7 @@
 
 #include "absl/container/btree_map.h"
 #include "engine/service/context.h"
+#include "engine/service/row_loader.h"
 
 namespace quorate::service {
 
@@ -41,8 +46,16 @@ class Reads {
   // `token`: what the connection has seen. `result_bytes`: the expected size of each result.
   std::size_t Add(const Context& context, const std::deque<PendingRead>& reads,
                   std::size_t max_count, const Payload& token, std::size_t result_bytes);
-  // Sends the open batches.
+  // Closes the open batches, and sends all that need not wait for a load.
   void Flush(const Context& context);
+
+  void SetLoader(RowLoader& loader) { loader_ = &loader; }
+  bool HasWork() const {
+    return !loading_.empty() && loading_.begin()->first <= loader_->last_finished();
+  }
+  // When `Flush` is due at the latest.
+  MonoTime NextWakeup() const { return loading_.empty() ? kNever : hung_at_; }
+  std::size_t loading_batches() const { return loading_.size(); }
 
   void OnOutcome(const Context& context, Ticket batch, const Outcome& outcome);
   void OnWakeup(const Context& context, Ticket batch);
@@ -51,6 +64,8 @@ class Reads {
   // Named by the ticket of its first read.
   struct ReadBatch {
     ReadOptions options;
+    std::uint64_t load = RowLoader::kNoLoad;
+    MonoTime closed_at = {};
     std::vector<Ticket> tickets = {};
     TxnBatchWriter query = TxnBatchWriter({});  // while it is open
     std::size_t expected_bytes = 0;
@@ -59,10 +74,17 @@ class Reads {
   };
 
   static bool HasRoom(const Context& context, const ReadBatch& batch, const PendingRead& read);
+  std::uint64_t StartLoad(const Context& context, const std::deque<PendingRead>& reads,
+                          std::size_t max_count);
+  void Close(const Context& context, ReadBatch batch);
   void Send(const Context& context, ReadBatch batch);
   static void Finish(const Context& context, const ReadBatch& batch, const Outcome& outcome);
 
-  std::vector<ReadBatch> open_;  // at most one for each set of options
+  RowLoader* loader_ = nullptr;
+  std::vector<ReadBatch> open_;  // at most one for each set of options and load
+  absl::btree_multimap<std::uint64_t, ReadBatch> loading_;  // by load
+  std::uint64_t last_finished_ = 0;  // as of the last `Flush` with waiting batches
+  MonoTime hung_at_;                 // unless another load finishes before
   absl::btree_map<Ticket, ReadBatch> sent_;
 };
 

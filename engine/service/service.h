@@ -41,6 +41,8 @@ class Service final : public ClientsPort, private ResultSink {
       : options_(options), limits_(limits), observer_(observer) {}
   // Once, before the first `TakeRequests`. The host must outlive the service's use.
   void Attach(const Host& host);
+  // Without a loader, every read is evaluated at once. It must outlive the service's use.
+  void SetLoader(RowLoader& loader) { parts_.reads.SetLoader(loader); }
 
   // ---- for adapters. A connection must be open.
   ConnectionId Open();
@@ -76,16 +78,17 @@ class Service final : public ClientsPort, private ResultSink {
   bool HasWork() const {
     return !startable_.empty() || engine_.has_requests() || !outcomes_.empty() || !ready_.empty() ||
            !long_reads_.empty() || watches_.HasWork() || keeper_.HasWork() ||
-           parts_.procedures.HasWork();
+           parts_.procedures.HasWork() || parts_.reads.HasWork();
   }
-  // When `Advance` is due at the latest.
+  // When the next iteration is due at the latest.
   MonoTime NextWakeup() const {
     return std::min({engine_.NextWakeup(), parts_.waits.NextWakeup(), watches_.NextWakeup(),
-                     keeper_.NextWakeup(), parts_.procedures.NextWakeup(), claimed_until_});
+                     keeper_.NextWakeup(), parts_.procedures.NextWakeup(),
+                     parts_.reads.NextWakeup(), claimed_until_});
   }
-  // Engine requests that are unanswered, or that wait to be sent again. Procedures count as one.
+  // Engine requests that are unanswered, or that wait to be sent. Procedures count as one.
   std::size_t requests_in_flight() const {
-    return engine_.size() + (parts_.procedures.empty() ? 0 : 1);
+    return engine_.size() + parts_.reads.loading_batches() + (parts_.procedures.empty() ? 0 : 1);
   }
 
   // ---- ClientsPort

@@ -12,6 +12,7 @@
 
 #include "sim/cases/step_recorder.h"
 #include "sim/client/adapter.h"
+#include "sim/machine/background_reads.h"
 #include "sim/machine/machine.h"
 #include "sim/network/uplink.h"
 #include "sim/phases/liveness.h"
@@ -140,6 +141,8 @@ struct Machine::Process {
                                                *shared.steps, shared.verdicts, recovered, options)),
         host(recovered, options, HostPorts{log, map, peers, clients, recorder.get()}) {
     adapter.Attach(host, map.store());
+    if (SimBackgroundReads* const reads = machine.disk_.background_reads())
+      adapter.service().SetLoader(reads->loader());
     if (shared.config.has_programs()) adapter.OpenResp(links, machine.now());
     shared.leases.OnBoot(machine.clock_.drift_ppm());
   }

@@ -405,6 +405,10 @@ void Machine::ScheduleService() {
   if (!serving()) return;
   Adapter& adapter = process_->adapter;
   std::int64_t due = adapter.NextRead().value_or(kNoTime);
+  if (SimBackgroundReads* const reads = disk_.background_reads()) {
+    reads->Advance();
+    due = std::min(due, reads->NextDue());
+  }
   if (const MonoTime wanted = adapter.NextWakeup(); wanted != kNever)
     due = std::min(due, clock_.Due(wanted, shared_.now()));
   if (adapter.HasWork())

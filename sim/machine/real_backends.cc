@@ -9,6 +9,7 @@ namespace {
 
 // A buffered row takes about 200 bytes.
 constexpr std::array<std::size_t, 4> kBufferCacheBytes = {0, 1024, 2048, 65536};
+static_assert(kBufferCacheBytes.back() < RowCache::kBytesPerIndexShard);
 constexpr std::array<std::size_t, 3> kBufferFlushBytes = {512, 2048, 16384};
 
 Choice BackendChoice(const Shared& shared, std::string_view site, NodeId node) {
@@ -172,16 +173,19 @@ BufferBackend::BufferBackend(Shared& shared, NodeId node, MemKv& reference)
       shared_(shared),
       boots_(BackendChoice(shared, "buffer.boot", node)),
       steps_(BackendChoice(shared, "buffer.step", node)),
-      crashes_(BackendChoice(shared, "buffer.crash", node)) {}
+      crashes_(BackendChoice(shared, "buffer.crash", node)),
+      read_choices_(BackendChoice(shared, "buffer.read", node)) {}
 
 void BufferBackend::Open() {
   flush_.reset();
+  reads_.reset();
   buffer_.reset();
   disk_.Replace(reference().rows());
   const std::size_t cache_bytes = kBufferCacheBytes[boots_.Below(kBufferCacheBytes.size())];
   buffer_ = std::make_unique<BufferedKv>(disk_, cache_bytes);
   gaps_ = std::make_unique<GapCache>(
       *buffer_, [] { return MonoTime(); }, Duration());
+  reads_ = std::make_unique<SimBackgroundReads>(shared_, read_choices_, *buffer_);
   flush_bytes_ = kBufferFlushBytes[boots_.Below(kBufferFlushBytes.size())];
   flushed_upto_ = reference().written();
 }

@@ -11,6 +11,7 @@
 #include <optional>
 
 #include "sim/check/checked_kv.h"
+#include "sim/machine/background_reads.h"
 #include "sim/machine/log_files.h"
 #include "sim/world/shared.h"
 #include "storage/buffered_kv.h"
@@ -86,6 +87,8 @@ class BufferBackend final : public CheckedKv {
 
   // Starts with an empty buffer over the rows of the reference store.
   void Open();
+  // Valid until the next `Open`.
+  SimBackgroundReads* background_reads() const { return reads_.get(); }
 
   absl::Status Write(KvBatch batch) override;
   absl::Status Sync() override { return SyncUpTo(reference().written()); }
@@ -109,10 +112,12 @@ class BufferBackend final : public CheckedKv {
   Choice boots_;
   Choice steps_;
   Choice crashes_;
+  Choice read_choices_;
   MemKv disk_;
-  std::unique_ptr<BufferedKv> buffer_;  // over `disk_`
-  std::unique_ptr<GapCache> gaps_;      // over `buffer_`; it takes every scan for a slow one
-  std::size_t flush_bytes_ = 0;         // a fuller buffer flushes by itself
+  std::unique_ptr<BufferedKv> buffer_;         // over `disk_`
+  std::unique_ptr<GapCache> gaps_;             // over `buffer_`; it takes every scan for a slow one
+  std::unique_ptr<SimBackgroundReads> reads_;  // for `buffer_`
+  std::size_t flush_bytes_ = 0;                // a fuller buffer flushes by itself
   std::optional<BufferedKv::PendingSync> flush_;
   std::uint64_t flushing_upto_ = 0;  // writes of the reference store that `flush_` covers
   std::uint64_t flushed_upto_ = 0;

@@ -70,6 +70,10 @@ absl::Status SimDisk::Open() {
 Kv& SimDisk::log_backend() { return segments_ ? static_cast<Kv&>(*segments_) : log; }
 Kv& SimDisk::map_backend() { return buffer_ ? static_cast<Kv&>(*buffer_) : map; }
 
+SimBackgroundReads* SimDisk::background_reads() const {
+  return buffer_ ? buffer_->background_reads() : nullptr;
+}
+
 absl::Status SimDisk::SyncLog(std::uint64_t upto) {
   return segments_ ? segments_->SyncUpTo(upto) : log.SyncUpTo(upto);
 }

@@ -61,6 +61,7 @@ class Breaker {
 
 class BufferBackend;
 class SegmentBackend;
+class SimBackgroundReads;
 
 // The two stores of one machine, and what is wrong with them. Outlives processes.
 class SimDisk {
@@ -75,6 +76,8 @@ class SimDisk {
   Kv& map_backend();
   // nullptr in a run without real backends.
   SegmentBackend* segments() const { return segments_.get(); }
+  // nullptr in a run without real backends.
+  SimBackgroundReads* background_reads() const;
   // Make the first `upto` batches durable.
   absl::Status SyncLog(std::uint64_t upto);
   absl::Status SyncMap(std::uint64_t upto);

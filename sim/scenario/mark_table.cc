@@ -11,7 +11,10 @@ const std::vector<KnownMark>& KnownMarks() {
   static const auto* const marks = new std::vector<KnownMark>{
       {"buffer.crashed_during_flush",
        "a node crashed after its write buffer had written rows to the disk, but before their sync"},
+      {"buffer.read_outdated",
+       "a background read was discarded, because its rows may have changed meanwhile"},
       {"buffer.summary_read", "a row cache returned the summary of an evicted row"},
+      {"buffer.warmed", "a background scan added to a row cache"},
       {"buffer.written_during_flush", "a write buffer accepted a write during a flush"},
       {"burst.bad_disk",
        "four or more operations of one namespace were pending at a node whose disk was full, "
@@ -284,6 +287,8 @@ const std::vector<KnownMark>& KnownMarks() {
        "such a transaction found its keys changed, and started again"},
       {"service.pipeline_in_one_batch", "consecutive writes of a connection shared a batch"},
       {"service.read_deferred", "a read was deferred for lack of buffer space"},
+      {"service.read_waited_for_load",
+       "a read waited while its rows were read from the disk in the background"},
       {"service.reads_of_connections", "reads of several connections shared a query"},
       {"service.result_lost", "a retried batch found its results evicted from its session"},
       {"service.retried_in_new_mode",

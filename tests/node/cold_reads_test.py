@@ -1,20 +1,24 @@
 #!/usr/bin/env python3
 """Reads and writes of data that exceeds the cache, so that the reader threads run beside flushes and compactions.
 
-usage: cold_reads_test.py QUORATE_NODE
+usage: cold_reads_test.py QUORATE_NODE HUNG_DISK
 """
 import concurrent.futures
+import contextlib
 import hashlib
+import os
 import pathlib
 import random
+import select
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
-from common import wait_until
+from common import request, wait_until
 from local_cluster import Cluster
 
-NODE = pathlib.Path(sys.argv.pop(1)).resolve()
+NODE, HUNG_DISK = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
 PORT = 16400
 KEYS = 12_000
 BATCH = 200
@@ -34,8 +38,11 @@ class ColdReadsTest(unittest.TestCase):
         self.cluster.create(NODE)
 
     def reader_threads(self, node):
-        tasks = pathlib.Path(f'/proc/{self.cluster.processes[node].pid}/task')
-        return sum((task / 'comm').read_text() == 'state-reader\n' for task in tasks.iterdir())
+        count = 0
+        for task in pathlib.Path(f'/proc/{self.cluster.processes[node].pid}/task').iterdir():
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
+                count += (task / 'comm').read_text() == 'state-reader\n'
+        return count
 
     def write(self, client, rows):
         client.retry('MSET', *(word for row in rows.items() for word in row))
@@ -78,6 +85,33 @@ class ColdReadsTest(unittest.TestCase):
 
     def test_an_eventual_namespace(self):
         self.check_mode('eventual')
+
+
+class HungReadTest(unittest.TestCase):
+    def test_other_clients_are_served_while_a_read_waits_for_the_disk(self):
+        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        link = directory / 'hang'
+        sanitizer = os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'
+        self.enterContext(mock.patch.dict(os.environ, LD_PRELOAD=str(HUNG_DISK), HUNG_READS=str(link), ASAN_OPTIONS=sanitizer))
+        # A read waits in the background for one election timeout.
+        cluster = self.enterContext(Cluster(directory, PORT, size=1, scrub_rate_mb=0, election_timeout_max_ms=10_000,
+                                            request_timeout_ms=30_000))
+        cluster.create(NODE)
+        with cluster.client(1) as client:
+            for key in range(100):
+                client.retry('SET', key, value_of(key, 0) * 20)
+        cluster.stop(1)
+        cluster.start(NODE, 1)
+        with cluster.client(1) as cold, cluster.client(1) as hot:
+            hot.retry('SET', 'hot', 1)
+            link.symlink_to('.sst')
+            cold.socket.sendall(request('GET', 50))
+            wait_until(link.with_suffix('.read').is_symlink, 'a read hangs')
+            self.assertEqual(hot('GET', 'hot'), b'1')
+            self.assertEqual(hot('INCR', 'hot'), 2)
+            self.assertEqual(select.select([cold.socket], [], [], 0)[0], [])
+            link.unlink()
+            self.assertEqual(cold.read(), value_of(50, 0) * 20)
 
 
 if __name__ == '__main__':

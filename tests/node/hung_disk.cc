@@ -1,6 +1,6 @@
 // Preloaded into a node. While the symbolic link named by HUNG_DISK exists, calls on every path
 // that contains its target hang. A call that hangs creates the link `$HUNG_DISK.CALL`.
-// Likewise, the link named by SLOW_DISK makes syncs take 100 ms longer.
+// Likewise, the link named by SLOW_DISK makes syncs take 100 ms longer, and that named by HUNG_READS makes reads hang.
 #include <dlfcn.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -17,9 +17,9 @@ std::string TargetOf(const std::string& link) {
   return size > 0 ? std::string(target, static_cast<std::size_t>(size)) : "";
 }
 
-void HangOn(const char* call, const char* path) {
+void HangOn(const char* call, const char* path, const char* variable = "HUNG_DISK") {
   constexpr useconds_t kPollUs = 20'000;
-  const char* const link = std::getenv("HUNG_DISK");
+  const char* const link = std::getenv(variable);
   if (link == nullptr) return;
   for (std::string part = TargetOf(link); !part.empty(); part = TargetOf(link)) {
     if (std::strstr(path, part.c_str()) == nullptr) return;
@@ -55,6 +55,12 @@ int fsync(int fd) {
 int fdatasync(int fd) {
   HangOnDescriptor("sync", fd);
   return static_cast<int>(syscall(SYS_fdatasync, fd));
+}
+
+ssize_t pread_hook(int fd, void* buffer, std::size_t size, off_t offset) __asm__("pread");
+ssize_t pread_hook(int fd, void* buffer, std::size_t size, off_t offset) {
+  HangOn("read", TargetOf("/proc/self/fd/" + std::to_string(fd)).c_str(), "HUNG_READS");
+  return CallOriginal<ssize_t>("pread", fd, buffer, size, offset);
 }
 
 int open64(const char* path, int flags, unsigned mode) {

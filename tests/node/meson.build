@@ -51,7 +51,7 @@ python_tests = {
   'backup_test': [quorate, quorate_node],
   'certificates_test': [quorate, quorate_node],
   'clocks_and_settings_test': [quorate_node, mock_clock],
-  'cold_reads_test': [quorate_node],
+  'cold_reads_test': [quorate_node, hung_disk],
   'damage_test': [quorate_node],
   'deployment_test': [quorate, quorate_node],
   'descriptors_test': [quorate_node],

@@ -1,6 +1,7 @@
 // Transactions, batching, limits and backpressure, from RESP bytes to the state machine.
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <deque>
 
 #include "tests/node/test_client.h"
@@ -33,6 +34,41 @@ std::deque<TestClient> ClientsOf(TestNode& node, int count) {
   std::deque<TestClient> clients;
   for (int i = 0; i < count; ++i) clients.emplace_back(node);
   return clients;
+}
+
+// Only the key "cold" is not cached.
+class ManualLoader final : public service::RowLoader {
+ public:
+  std::uint64_t Load(const MapSpace& /*space*/, std::span<const std::string_view> keys) override {
+    return std::ranges::count(keys, "cold") > 0 ? finished + 1 : kNoLoad;
+  }
+  std::uint64_t last_finished() const override { return finished; }
+
+  std::uint64_t finished = 0;
+};
+
+TEST(RequestPath, AColdReadDelaysOnlyItsOwnConnection) {
+  ManualLoader loader;
+  TestNode node;
+  node.context().service.SetLoader(loader);
+  std::deque<TestClient> clients = ClientsOf(node, 2);
+  const MonoTime start = node.context().now.mono;
+  clients[0].Write("GET cold\n");
+  EXPECT_EQ(clients[1].Send("GET hot\n"), "$-1\r\n");
+  EXPECT_EQ(clients[1].Send("SET cold 1\n"), "+OK\r\n");
+  ++loader.finished;
+  EXPECT_EQ(clients[0].Read(), "$1\r\n1\r\n");
+  EXPECT_LT((node.context().now.mono - start).ns, Options().election_timeout_max.ns);
+}
+
+TEST(RequestPath, AReadStopsWaitingForALoadThatHangs) {
+  ManualLoader loader;
+  TestClient client;
+  NodeContext& context = client.node().context();
+  context.service.SetLoader(loader);
+  const MonoTime start = context.now.mono;
+  EXPECT_EQ(client.Send("GET cold\nSET cold 1\n"), "$-1\r\n+OK\r\n");
+  EXPECT_GE((context.now.mono - start).ns, Options().election_timeout_max.ns);
 }
 
 TEST(RequestPath, ContendingTransactionsShareOneLogEntryAndAllSucceed) {

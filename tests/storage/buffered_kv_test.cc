@@ -7,6 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/prf.h"
+#include "storage/cache_loader.h"
+#include "storage/cache_warmer.h"
 #include "storage/compaction_shape.h"
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
@@ -16,6 +18,7 @@ namespace {
 
 constexpr KvLimit kAll{1'000'000, 1'000'000'000};
 constexpr std::uint64_t kMiB = std::uint64_t{1} << 20;
+constexpr MapSpace kSpace{GroupId(1), Generation(0)};
 
 class CountingDisk final : public Kv {
  public:
@@ -55,7 +58,10 @@ class RandomCalls {
   }
 
   void Step() {
-    const std::uint64_t what = Draw(100);
+    const std::uint64_t what = Draw(108);
+    if (what >= 106) return Load();
+    if (what >= 103) return Advance(loader_, load_);
+    if (what >= 100) return Warm();
     if (what < 45) return Write();
     if (what < 70) return Read();
     if (what < 78) return Prefetch();
@@ -118,6 +124,26 @@ class RandomCalls {
     kv_.Prefetch(views, Draw(2) == 0 ? ReadNeed::kValue : ReadNeed::kSummary);
   }
 
+  void Load() {
+    const std::string key = Key();
+    const std::string_view rest = std::string_view(key).substr(TablePrefixOf(key).size());
+    loader_.Load(kSpace, {&rest, 1});
+  }
+  void Warm() {
+    // A warmer makes each pass only once.
+    if (warmer_ == nullptr || (!page_ && Draw(8) == 0)) {
+      warmer_.reset();
+      warmer_ = std::make_unique<CacheWarmer>(kv_, WarmingOptions{1, 0, {20, 5000}});
+    }
+    Advance(*warmer_, page_);
+  }
+  template <class Source>
+  static void Advance(Source& source, std::optional<typename Source::Job>& job) {
+    if (job) source.Finish(*job);
+    job = source.Begin();
+    if (job) source.Read(*job);
+  }
+
   void ExpectScan(const KvReader& actual, const KvReader& expected) {
     const std::string from = Key();
     const std::optional<std::string> to = Draw(4) == 0 ? std::nullopt : std::optional(Key());
@@ -141,6 +167,10 @@ class RandomCalls {
   MemKv model_;
   MemKv disk_;
   BufferedKv kv_;
+  CacheLoader loader_{kv_};
+  std::optional<CacheLoader::Job> load_;
+  std::unique_ptr<CacheWarmer> warmer_;
+  std::optional<CacheWarmer::Job> page_;
   std::optional<BufferedKv::PendingSync> sync_;
   std::unique_ptr<KvReader> view_;
   std::unique_ptr<KvReader> model_view_;
@@ -216,6 +246,96 @@ TEST_F(LargerThanTheCache, ARangeDeleteHidesRowsAndSummariesDuringAndAfterItsSwe
   }
 }
 
+class ColdCache : public testing::Test {
+ protected:
+  static constexpr std::uint64_t kKeys = 10'000;  // three times the cache
+
+  ColdCache() {
+    kv_.SetSummarizer(SummarizeAsHead);
+    for (std::uint64_t i = 0; i < kKeys; ++i)
+      EXPECT_TRUE(disk_.Write({KvPut{StoredKey(i), std::string(300, 'v')}}).ok());
+  }
+
+  static std::string StoredKey(std::uint64_t number) {
+    return TablePrefix(kSpace, Table::kRow) + NumberedKey(number);
+  }
+  std::uint64_t Load(std::string_view key) { return loader_.Load(kSpace, {&key, 1}); }
+  CacheLoader::Job ReadAhead(std::string_view key) {
+    EXPECT_NE(Load(key), CacheLoader::kNoLoad);
+    CacheLoader::Job job = loader_.Begin().value_or(CacheLoader::Job());
+    loader_.Read(job);
+    return job;
+  }
+  // Returns the number of pages.
+  int Warm() {
+    int pages = 0;
+    while (std::optional<CacheWarmer::Job> job = warmer_.Begin()) {
+      warmer_.Read(*job);
+      EXPECT_TRUE(warmer_.Finish(*job));
+      ++pages;
+    }
+    return pages;
+  }
+
+  CountingDisk disk_;
+  BufferedKv kv_{disk_, kMiB};
+  CacheLoader loader_{kv_};
+  CacheWarmer warmer_{kv_, {.misses_to_start = 100, .misses_per_page = 2, .page = {100, kMiB}}};
+};
+
+TEST_F(ColdCache, ALoadedKeyNeedsNoFurtherRead) {
+  for (const std::string_view key : {"key:1", "key:10000"}) {
+    EXPECT_TRUE(loader_.Finish(ReadAhead(key)));
+    EXPECT_EQ(Load(key), CacheLoader::kNoLoad);
+  }
+  EXPECT_EQ(*kv_.Get(StoredKey(1)), std::string(300, 'v'));
+  EXPECT_EQ(*kv_.Get(StoredKey(kKeys)), std::nullopt);
+  EXPECT_EQ(disk_.reads, 2u);
+  EXPECT_EQ(loader_.last_finished(), 2u);
+}
+
+TEST_F(ColdCache, ALoadDoesNotReplaceALaterWrite) {
+  const CacheLoader::Job job = ReadAhead("key:1");
+  ASSERT_TRUE(kv_.Write({KvPut{StoredKey(1), "new"}}).ok());
+  EXPECT_TRUE(loader_.Finish(job));
+  EXPECT_EQ(*kv_.Get(StoredKey(1)), "new");
+}
+
+TEST_F(ColdCache, ALoadIsDiscardedIfALaterWriteWasEvicted) {
+  const CacheLoader::Job job = ReadAhead("key:1");
+  ASSERT_TRUE(kv_.Write({KvPut{StoredKey(1), "new"}}).ok());
+  ASSERT_TRUE(kv_.Sync().ok());
+  for (std::uint64_t i = 2; i < kKeys; ++i) ASSERT_TRUE(kv_.Get(StoredKey(i)).ok());
+  EXPECT_FALSE(loader_.Finish(job));
+  EXPECT_EQ(*kv_.Get(StoredKey(1)), "new");
+}
+
+TEST_F(ColdCache, ALoadIsDiscardedAfterARangeDelete) {
+  const CacheLoader::Job job = ReadAhead("key:1");
+  ASSERT_TRUE(kv_.Write({KvDeleteRange{StoredKey(1), StoredKey(2)}}).ok());
+  ASSERT_TRUE(kv_.Sync().ok());
+  EXPECT_FALSE(loader_.Finish(job));
+  EXPECT_EQ(*kv_.Get(StoredKey(1)), std::nullopt);
+}
+
+TEST_F(ColdCache, WarmingSparesMostOverwritesARead) {
+  for (std::uint64_t i = 0; i < kKeys; ++i) {
+    ASSERT_TRUE(kv_.GetOrSummary(StoredKey(i * 7919 % kKeys))->bytes);
+    Warm();
+  }
+  EXPECT_LT(disk_.reads, kKeys / 20);
+}
+
+TEST_F(ColdCache, MissesPayForWarmingUntilTheCacheIsFull) {
+  for (std::uint64_t i = 0; i < 99; ++i) ASSERT_TRUE(kv_.Get(StoredKey(9000 + i)).ok());
+  EXPECT_EQ(Warm(), 0);
+  for (std::uint64_t i = 99; i < 104; ++i) ASSERT_TRUE(kv_.Get(StoredKey(9000 + i)).ok());
+  EXPECT_EQ(Warm(), 3);
+  EXPECT_EQ(Load("key:0"), CacheLoader::kNoLoad);
+  for (std::uint64_t i = 104; i < 500; ++i) ASSERT_TRUE(kv_.Get(StoredKey(9000 + i)).ok());
+  EXPECT_LT(Warm(), 30);
+}
+
 TEST(BufferedKv, AGrowingValueTakesAFewTimesItsSize) {
   MemKv disk;
   BufferedKv kv(disk, 0);
@@ -236,6 +356,16 @@ TEST(SummaryCache, GrowsWithItsEntriesUpToItsLimit) {
   EXPECT_EQ(cache.bytes(), 0u);
 }
 
+TEST(SummaryCache, BecomesFullWithEntriesOfAnySize) {
+  for (const std::size_t bytes : {10u, 95u, 120u, 170u}) {
+    SummaryCache cache(kMiB);
+    EXPECT_FALSE(cache.IsFull());
+    for (std::uint64_t i = 0; i < 2 * kMiB / bytes; ++i)
+      cache.Put(NumberedKey(i), std::string(bytes, 's'));
+    EXPECT_TRUE(cache.IsFull()) << bytes;
+  }
+}
+
 TEST(SummaryCache, AnOversizedSummaryErasesTheEarlierOne) {
   SummaryCache cache(kMiB);
   cache.Put("key", "small");
@@ -253,6 +383,12 @@ TEST(CompactionShape, Level0GrowsWithTheData) {
   EXPECT_EQ(shape(1024, 0), (CompactionShape{14, kMaxFirstLevelBytes}));
   EXPECT_EQ(shape(200, 1024), (CompactionShape{8, 256 * kMiB}));
   EXPECT_EQ(shape(1000, 100'000), (CompactionShape{kMaxLevel0Files, kMaxFirstLevelBytes}));
+}
+
+TEST(CompactionShape, FirstFlushesInDeepLevelsDoNotShrinkLevel1) {
+  const std::array levels{1024 * kMiB, 32 * kMiB, 20 * kMiB, 52 * kMiB, 19 * kMiB, 5 * kMiB};
+  EXPECT_EQ(ChooseCompactionShape(levels, 64 * kMiB, 1'000'000 * kMiB),
+            (CompactionShape{12, kMaxFirstLevelBytes}));
 }
 
 // On the disk that the manual asks for, a compaction must still fit once level 0 is full.
