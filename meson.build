@@ -45,12 +45,8 @@ if get_option('b_sanitize').contains('undefined')
   add_project_arguments('-fno-sanitize-recover=undefined', language: 'cpp')
 endif
 if cpp.get_id() == 'clang' and get_option('b_sanitize') != 'none'
-  # Instrumented code is large. The code generator of -O0, after the optimizer, compiles it in two thirds of the time.
-  # Not for TSan: Clang 14 then miscompiles the cleanup of strings after an exception.
-  fast_codegen = ['-mllvm', '-fast-isel', '-mllvm', '-optimize-regalloc=false']
-  if get_option('b_sanitize') != 'thread' and cpp.has_multi_arguments(fast_codegen)
-    add_project_arguments(fast_codegen, language: 'cpp')
-  endif
+  # Do not shorten these builds with `-mllvm -optimize-regalloc=false`: Clang 14 then miscompiles saturating subtractions, and the
+  # cleanup of strings after an exception.
   # A copy, because its path in the build directory is the same in every checkout, which the compiler cache needs.
   configure_file(input: 'tests/ubsan_ignorelist.txt', output: 'ubsan_ignorelist.txt', copy: true)
   add_project_arguments('-fsanitize-ignorelist=ubsan_ignorelist.txt', language: 'cpp')
