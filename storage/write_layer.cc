@@ -16,10 +16,13 @@ constexpr std::size_t kMaxUnsortedRows = 256 << 10;
 // Of the disk, once more than was asked for is needed: rows may be hidden.
 constexpr KvLimit kNextPage{.rows = 256, .bytes = 64 << 10};
 
-// Partitions sort as their keys do. A key outside all tables is a partition of its own.
+// Partitions sort as their keys do. A key outside all tables is a partition of its own. The history has one for each kind of row,
+// so that watches and trimming, which scan its changes, do not have to sort its past values.
 std::string_view PartitionOf(std::string_view key) {
   const std::string_view table = TablePrefixOf(key);
-  return table.empty() ? key : table;
+  if (table.empty()) return key;
+  return table.ends_with(static_cast<char>(Table::kHistory)) ? key.substr(0, table.size() + 1)
+                                                             : table;
 }
 
 // A number that sorts as the first eight bytes do.
@@ -39,6 +42,9 @@ class LayerMerge {
     cursors_.reserve(layers.size());
     for (const auto& layer : layers) cursors_.emplace_back(*layer, from, to);
   }
+
+  // The caller needs only one more row.
+  void ShrinkNextPage() { page_limit_.rows = 1; }
 
   // The next row that is present; nullopt: there is none.
   absl::StatusOr<std::optional<KvRow>> Next() {
@@ -139,6 +145,11 @@ class LayerMerge {
 
 void WriteLayer::Table::Add(const PackedRow& row) {
   const std::string_view key = row.key();
+  // Rows that arrive in order, as those of a snapshot do, leave no sorting to the first scan.
+  if (unsorted.empty() && (sorted.empty() || sorted.rbegin()->first < key)) {
+    sorted.emplace_hint(sorted.end(), key, &row);
+    return;
+  }
   if (unsorted.size() == kMaxUnsortedRows) {
     sorted.insert_or_assign(key, &row);
     return;
@@ -285,12 +296,16 @@ absl::StatusOr<KvPage> ScanThrough(const WriteLayers& layers, const KvReader& di
   REQUIRE(limit.rows >= 1);
   KvPage page;
   if (to && *to <= from) return page;
-  LayerMerge merge(layers, disk, from, to, limit);
+  // The row after the page tells whether there are more. The sum may overflow.
+  LayerMerge merge(layers, disk, from, to, {std::max(limit.rows, limit.rows + 1), limit.bytes});
   for (std::size_t bytes = 0;;) {
+    const bool is_full =
+        page.rows.size() == limit.rows || (!page.rows.empty() && bytes >= limit.bytes);
+    if (is_full) merge.ShrinkNextPage();
     absl::StatusOr<std::optional<KvRow>> row = merge.Next();
     if (!row.ok()) return row.status();
     if (!row->has_value()) return page;
-    if (page.rows.size() == limit.rows || (!page.rows.empty() && bytes >= limit.bytes)) {
+    if (is_full) {
       page.more = true;
       return page;
     }

@@ -28,7 +28,9 @@ class CountingDisk final : public Kv {
   }
   absl::StatusOr<KvPage> Scan(std::string_view from, OptionalBytes to,
                               KvLimit limit) const override {
-    return rows_.Scan(from, to, limit);
+    absl::StatusOr<KvPage> page = rows_.Scan(from, to, limit);
+    scanned_rows += page.ok() ? page->rows.size() : 0;
+    return page;
   }
   absl::Status Write(KvBatch batch) override { return rows_.Write(std::move(batch)); }
   absl::Status Sync() override { return rows_.Sync(); }
@@ -38,6 +40,7 @@ class CountingDisk final : public Kv {
   }
 
   mutable std::size_t reads = 0;
+  mutable std::size_t scanned_rows = 0;
 
  private:
   MemKv rows_;
@@ -89,7 +92,7 @@ class RandomCalls {
   // In several tables, cut off within their prefix, and with ties in their first eight bytes.
   std::string Key() {
     const MapSpace space{GroupId(Draw(2) == 0 ? 1 : 300), Generation(0)};
-    const std::string prefix = TablePrefix(space, Draw(4) == 0 ? Table::kExpiry : Table::kRow);
+    const std::string prefix = TablePrefix(space, Draw(4) == 0 ? Table::kHistory : Table::kRow);
     if (Draw(20) == 0) return prefix.substr(0, Draw(prefix.size() + 1));
     const std::array<std::string, 3> stems = {"", std::string(9, '\0'), "a-long-shared-stem\xff"};
     return prefix + stems.at(Draw(3)) + std::string(Draw(3), static_cast<char>(Draw(4) * 85));
@@ -403,13 +406,27 @@ TEST(CompactionShape, Level0LeavesSpaceForItsCompaction) {
   }
 }
 
+TEST(BufferedKv, AScanReadsOneRowBeyondItsPage) {
+  CountingDisk disk;
+  for (std::uint64_t i = 0; i < 1000; ++i)
+    ASSERT_TRUE(disk.Write({KvPut{NumberedKey(i), "value"}}).ok());
+  const BufferedKv kv(disk, kMiB);
+  for (const KvLimit limit : {KvLimit{1, kMiB}, KvLimit{256, kMiB}, KvLimit{256, 100}}) {
+    disk.scanned_rows = 0;
+    const KvPage page = *kv.Scan("", std::nullopt, limit);
+    EXPECT_TRUE(page.more);
+    EXPECT_EQ(disk.scanned_rows, page.rows.size() + 1);
+  }
+}
+
 TEST(BufferedKv, ALayerOfVeryManyRowsIsScannedInOrder) {
   constexpr std::uint64_t kRows = 270'000;
   const std::string prefix = TablePrefix({GroupId(1), Generation(0)}, Table::kRow);
   const auto key = [&](std::uint64_t i) { return absl::StrCat(prefix, 1'000'000 + i); };
   WriteLayer layer(1);
+  layer.Set(key(kRows - 1), 0, "", nullptr);  // so that the others arrive out of order
   PackedRow* const early = layer.Set(key(0), 0, "old", nullptr);
-  for (std::uint64_t i = 1; i < kRows; ++i) layer.Set(key(i), 0, "", nullptr);
+  for (std::uint64_t i = 1; i < kRows - 1; ++i) layer.Set(key(i), 0, "", nullptr);
   const std::string longer(100, 'n');
   layer.Set(key(0), 0, longer, early);
   std::uint64_t rows = 0;
