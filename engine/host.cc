@@ -11,6 +11,7 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kChunksCheckedAtOnce = 16;  // of a state that was received in full
+constexpr std::size_t kMaxBytesCheckedAtOnce = std::size_t{512} << 10;
 constexpr int kChunksReadAtOnce = 8;  // in one piece of work, to find where a chunk begins
 
 }  // namespace
@@ -418,8 +419,8 @@ std::optional<Input> Host::Do(const InstallChunk& install) {
 
 std::optional<Input> Host::Do(const CheckState& state) {
   CheckState rest = state;
-  const absl::StatusOr<bool> finished =
-      rest.check.GoOn(map_, kChunksCheckedAtOnce * options_.snapshot_chunk_bytes);
+  const absl::StatusOr<bool> finished = rest.check.GoOn(
+      map_, std::min(kChunksCheckedAtOnce * options_.snapshot_chunk_bytes, kMaxBytesCheckedAtOnce));
   if (!finished.ok()) return rest.answer;
   if (!*finished) {
     work_.push_back(std::move(rest));  // others have their turn before it goes on
