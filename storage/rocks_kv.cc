@@ -154,6 +154,7 @@ class RocksKv final : public RocksDatabase {
         reads_(*db_),
         spare_reads_(*db_),
         scrubber_(*db_, options.env == nullptr ? *rocksdb::Env::Default() : *options.env),
+        shape_{.level0_files = db_->GetOptions().level0_file_num_compaction_trigger},
         min_file_bytes_(options.min_file_bytes),
         next_file_(std::move(path) + "/next.sst") {}
 
@@ -304,6 +305,16 @@ void RocksKv::AdaptCompactions() {
   if (changed.ok()) shape_ = shape;
 }
 
+// Until the first sync chooses a shape. With the minimum, nearly every restart would rewrite a large store while its cache is cold.
+int InitialLevel0Files(rocksdb::Env& env, const std::string& path) {
+  constexpr std::uint64_t kLargeStoreBytes = std::uint64_t{256} << 20;
+  std::vector<rocksdb::Env::FileAttributes> files;
+  if (!env.GetChildrenFileAttributes(path, &files).ok()) return kMinLevel0Files;
+  std::uint64_t bytes = 0;
+  for (const rocksdb::Env::FileAttributes& file : files) bytes += file.size_bytes;
+  return bytes < kLargeStoreBytes ? kMinLevel0Files : kMaxLevel0Files;
+}
+
 // While a snapshot with sequence number 0 exists, a compaction in RocksDB 7.8 drops every row that has that number. A store
 // of release 0.1.0 can have such rows and still be at 0, so one row is written again.
 absl::Status LeaveSequenceZero(Kv& kv) {
@@ -365,7 +376,7 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   options.max_background_jobs = 2;
   options.bytes_per_sync = kWritebackBytes;
   options.compaction_readahead_size = std::size_t{128} << 10;
-  options.level0_file_num_compaction_trigger = CompactionShape().level0_files;
+  options.level0_file_num_compaction_trigger = InitialLevel0Files(*env, path);
   options.max_bytes_for_level_base = CompactionShape().level1_bytes;
   options.level0_slowdown_writes_trigger = 2 * kMaxLevel0Files;
   options.level0_stop_writes_trigger = 3 * kMaxLevel0Files;

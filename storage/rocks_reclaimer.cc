@@ -53,10 +53,19 @@ std::uint64_t StoredBytes(rocksdb::DB& db, const std::string& from, const std::s
   return from < to && db.GetApproximateSizes(&range, 1, &bytes).ok() ? bytes : 0;
 }
 
-std::uint64_t OverlappingBytes(const SstFiles& files, const Garbage& garbage) {
+// What a compaction of the range reads. A file of level 0 usually spans all tables, and takes what it overlaps in level 1 with it.
+std::uint64_t CompactionInputBytes(const SstFiles& files, const Garbage& garbage) {
+  const auto overlaps = [](const rocksdb::LiveFileMetaData& file, const Garbage& range) {
+    return file.smallestkey < range.to && file.largestkey >= range.from;
+  };
+  Garbage widened = garbage;
+  for (const rocksdb::LiveFileMetaData& file : files) {
+    if (file.level == 0 && overlaps(file, garbage))
+      widened.Add({file.smallestkey, file.largestkey + '\0', file.size});
+  }
   std::uint64_t bytes = 0;
   for (const rocksdb::LiveFileMetaData& file : files) {
-    if (file.smallestkey < garbage.to && file.largestkey >= garbage.from) bytes += file.size;
+    if (overlaps(file, file.level <= 1 ? widened : garbage)) bytes += file.size;
   }
   return bytes;
 }
@@ -281,7 +290,8 @@ bool Reclaimer::CompactNext() {
   db_.GetLiveFilesMetaData(&files);
   bool is_deferred = false;
   for (const Garbage& garbage : candidates) {
-    const bool is_profitable = garbage.bytes * kMaxReadRatio >= OverlappingBytes(files, garbage);
+    const bool is_profitable =
+        garbage.bytes * kMaxReadRatio >= CompactionInputBytes(files, garbage);
     const bool is_dense = garbage.bytes >= kMinDenseGarbage &&
                           garbage.bytes * 2 >= StoredBytes(db_, garbage.from, garbage.to);
     if (!is_profitable && !is_dense) continue;

@@ -1,4 +1,4 @@
-node_tests = ['admin_test', 'commands_test', 'gap_cache_test', 'info_test', 'journal_test', 'map_flusher_test', 'request_path_test', 'script_limits_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'users_test']
+node_tests = ['admin_test', 'commands_test', 'flush_trigger_test', 'gap_cache_test', 'info_test', 'journal_test', 'map_flusher_test', 'request_path_test', 'script_limits_test', 'scripts_test', 'scrub_pacer_test', 'settings_test', 'users_test']
 
 sources = []
 foreach name : node_tests
