@@ -335,7 +335,7 @@ class AdminCalls {
       return request.Respond(
           connection,
           {MHD_HTTP_OK, "{\"name\": \"quorate\", \"version\": \"" QUORATE_VERSION "\"}\n"});
-    const std::optional<Route> route = FindRoute(asked.method, asked.path);
+    const std::optional<AdminRoute> route = FindRoute(asked.method, asked.path);
     if (!route) return request.Respond(connection, Nothing(asked.path));
     const auto asks = [](const auto& other) { return other->call.is_waiting(); };
     if (std::count_if(self.requests_.begin(), self.requests_.end(), asks) >= kMostQuestions)

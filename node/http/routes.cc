@@ -18,29 +18,31 @@ bool ConsumePrefix(std::string_view& path, std::string_view prefix) {
 
 using TextCommand = void (*)(Call&, text::Arguments);
 
-Route ClusterView(TextCommand describe) {
+AdminRoute ClusterView(TextCommand describe) {
   return {Access::kRead, std::string(kWholeCluster),
           [describe](Call& call, Parameters) { describe(call, {}); }};
 }
 
-Route ScrubRoute(std::string_view subcommand) {
+AdminRoute ScrubRoute(std::string_view subcommand) {
   return {Access::kAdmin, std::string(kWholeCluster), [subcommand](Call& call, Parameters) {
             text::Scrub(call, {&subcommand, 1});
           }};
 }
 
-std::optional<Route> MemberRoute(std::string_view method, const std::string& member) {
+std::optional<AdminRoute> MemberRoute(std::string_view method, const std::string& member) {
   if (member.empty() || (method != "PUT" && method != "DELETE")) return std::nullopt;
-  return Route{Access::kAdmin, std::string(kWholeCluster),
-               [member, adds = method == "PUT"](Call& call, Parameters query) {
-                 const bool lost = query("lost") == "1";
-                 if (!adds) return text::ChangeMembership(call, {.remove = member, .lost = lost});
-                 const std::string address = query("at");
-                 const std::string replaced = query("replaces");
-                 text::MemberArguments arguments{.add = member, .address = address, .lost = lost};
-                 if (!replaced.empty()) arguments.remove = replaced;
-                 text::ChangeMembership(call, arguments);
-               }};
+  return AdminRoute{Access::kAdmin, std::string(kWholeCluster),
+                    [member, adds = method == "PUT"](Call& call, Parameters query) {
+                      const bool lost = query("lost") == "1";
+                      if (!adds)
+                        return text::ChangeMembership(call, {.remove = member, .lost = lost});
+                      const std::string address = query("at");
+                      const std::string replaced = query("replaces");
+                      text::MemberArguments arguments{
+                          .add = member, .address = address, .lost = lost};
+                      if (!replaced.empty()) arguments.remove = replaced;
+                      text::ChangeMembership(call, arguments);
+                    }};
 }
 
 // An argument after the namespace's name: a keyword, a query parameter, or both if the parameter is given.
@@ -49,8 +51,8 @@ struct RouteArgument {
   const char* parameter = nullptr;
 };
 
-Route RouteTo(TextCommand command, const std::string& name, Access access,
-              std::vector<RouteArgument> wanted = {}) {
+AdminRoute RouteTo(TextCommand command, const std::string& name, Access access,
+                   std::vector<RouteArgument> wanted = {}) {
   return {access, name, [command, name, wanted = std::move(wanted)](Call& call, Parameters query) {
             std::vector<std::string> arguments = {name};
             for (const auto& [keyword, parameter] : wanted) {
@@ -62,8 +64,8 @@ Route RouteTo(TextCommand command, const std::string& name, Access access,
           }};
 }
 
-std::optional<Route> NamespaceRoute(std::string_view method, const std::string& name,
-                                    std::string_view rest) {
+std::optional<AdminRoute> NamespaceRoute(std::string_view method, const std::string& name,
+                                         std::string_view rest) {
   using enum Access;
   const auto is = [&](std::string_view wanted, std::string_view part) {
     return method == wanted && rest == part;
@@ -89,7 +91,7 @@ std::optional<Route> NamespaceRoute(std::string_view method, const std::string& 
 
 }  // namespace
 
-std::optional<Route> FindRoute(std::string_view method, std::string_view path) {
+std::optional<AdminRoute> FindRoute(std::string_view method, std::string_view path) {
   if (!ConsumePrefix(path, "/api/")) return std::nullopt;
   if (method == "GET" && path == "status") return ClusterView(text::DescribeCluster);
   if (method == "GET" && path == "health") return ClusterView(text::DescribeHealth);
