@@ -133,6 +133,14 @@ class Cluster(contextlib.ExitStack):
     def restart(self):
         """Drops what the servers have cached while the data was written."""
 
+    def fill_page_cache(self):
+        """Reads Quorate's tables or etcd's database, because a machine may evict the files of an idle cluster."""
+        buffer = bytearray(1 << 20)
+        for path in [*self.folder.glob('cluster/node*/map/*.sst'), *self.folder.glob('*/member/snap/db')]:
+            with contextlib.suppress(FileNotFoundError), path.open('rb', buffering=0) as file:
+                while file.readinto(buffer):
+                    pass
+
     def prepare(self, load):
         """Does what the load needs first, but is not to be measured."""
 
@@ -167,7 +175,7 @@ class Quorate(Cluster):
         self.eventual_namespace = 'carts'
 
     def program(self):
-        return self.given.node or self.given.build / 'node/quorate-node'
+        return self.given.node or os.environ.get('PACKAGED_NODE') or self.given.build / 'node/quorate-node'
 
     def dev(self, *words, **how):
         settings = {f'QUORATE_{name.upper()}': str(value) for name, value in self.settings.items()}

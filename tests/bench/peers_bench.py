@@ -87,7 +87,11 @@ class Comparison(contextlib.ExitStack):
         cluster = self.up[system, load.data]
         if self.given.spread and system != REDIS:
             load = dataclasses.replace(load, spread=True)
-        if load.workload in ('get', 'set') and load.data == 'large' and self.warmed_for.get(system) != load.workload:
+        if load.data == 'large' and number == 1:
+            cluster.fill_page_cache()
+        if load.cold:
+            cluster.restart()
+        elif load.workload in ('get', 'set') and load.data == 'large' and self.warmed_for.get(system) != load.workload:
             self.warmed_for[system] = load.workload
             peers_measure.warm_up(cluster, load)
         run = peers_measure.measure(cluster, [other for other in self.up.values() if other is not cluster], load, self.duration(load))

@@ -23,6 +23,7 @@ class Load:
     spread: bool = False  # clients connect to all nodes, not only to the leader
     sustained: float = 0  # above 0: runs once, for this share of --sustained-seconds, instead of in short rounds
     variants: tuple[str, ...] = ()  # other set-ups of Quorate that run it too
+    cold: bool = False  # starts right after a restart of all nodes, without a warm-up
 
 
 def large(load: Load, sustained: float = 0) -> Load:
@@ -50,6 +51,7 @@ PIPELINED_GET = pipelined('pipelined-get', 'Linearizable get', 'get', ())
 STALE_GET = pipelined('stale-get', 'Stale get', 'get', (REDIS,), 'stale')
 EVENTUAL_PUT = pipelined('eventual-put', 'Eventual put', 'set', (REDIS,), 'eventual')
 SUSTAINED_PUT = dataclasses.replace(PIPELINED_PUT, name='sustained-put', title='Sustained strong put', peers=(), sustained=1)
+COLD_PUT = dataclasses.replace(large(SUSTAINED_PUT, 1), name='cold-put', title='Strong put after a restart', cold=True)
 YCSB_A = Load('ycsb-a', 'YCSB A', 'ycsb-a', (ETCD, REDIS), 'large', distribution='zipfian', sustained=0.125)
 YCSB_B = dataclasses.replace(YCSB_A, name='ycsb-b', title='YCSB B', workload='ycsb-b')
 
@@ -66,7 +68,7 @@ GROUPS = [
     [YCSB_B, spread(YCSB_B), dataclasses.replace(YCSB_B, name='ycsb-b-uniform', distribution='uniform')],
     [PIPELINED_GET, also(large(PIPELINED_GET), LARGE_CACHE)],
     [STALE_GET, large(STALE_GET)],
-    [SUSTAINED_PUT, large(SUSTAINED_PUT, 1)],
+    [SUSTAINED_PUT, large(SUSTAINED_PUT, 1), COLD_PUT],
     [also(large(EVENTUAL_PUT, 0.4), LARGE_CACHE)],
 ]
 NAMES = list(dict.fromkeys(load.name for group in GROUPS for load in group))

@@ -7,7 +7,7 @@ import statistics
 import subprocess
 import sys
 
-from peers_loads import ETCD, QUORATE, REDIS, RELEASED
+from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS, RELEASED
 from peers_results import Record, Results, headline_ratios, label
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -44,7 +44,7 @@ def setup(results: Results) -> str:
     record, settings = results.record, results.record['settings']
     flags = ''.join(f' --{name.replace("_", "-")} {settings[name]}' for name in record['changed_settings'])
     versions = [f'{system} at commit {record["commit"]}' if system == QUORATE and record['commit'] else f'{system} {version}'
-                for system, version in record['versions'].items()]
+                for system, version in record['versions'].items() if system not in (OVER_GRPC, LARGE_CACHE)]
     preloads = [f'{one["system"]} {one["seconds"]:.0f} s' for one in record['preloads'] if one['data'] == 'large']
     other_cores = max((run.get('other_cores', 0) for run in record['runs']), default=0)
     warning = '**These figures are from a scaled-down or modified run, not from the default benchmark.**\n\n' if flags else ''
@@ -80,6 +80,13 @@ def resources(results: Results) -> str:
                    *([NONE] if load['workload'] == 'get' else side_by_side(results, load, 'disk_bytes'))] for load in results.loads()])
 
 
+def variants(results: Results) -> str:
+    names = ('requests_per_second', 'p99_ms', 'cpu_us', 'rss_mb')
+    return table(['Set-up', *LOAD_HEADS, 'Requests/s', 'p99 ms', 'CPU µs', 'RSS MB'],
+                 [[system, *load_cells(load), *(number(results.median((load['name'], load['data'], system), name)) for name in names)]
+                  for system in (OVER_GRPC, LARGE_CACHE) for load in results.loads() if system in load.get('variants', ())])
+
+
 def compaction(results: Results) -> str:
     names = ('tables_created', 'tables_compacted', 'max_ms', 'elections')
     return table([*LOAD_HEADS, 'Table files created', 'Removed by compaction', 'Slowest request, ms', 'Elections'],
@@ -111,7 +118,7 @@ def ratio_table(results: Results) -> str:
 def sections(results: Results) -> dict[str, str]:
     """By the names of their markers in the page."""
     return {'setup': setup(results), 'throughput': throughput(results), 'latency': latency(results), 'resources': resources(results),
-            'compaction': compaction(results), 'ratios': ratio_table(results)}
+            'variants': variants(results), 'compaction': compaction(results), 'ratios': ratio_table(results)}
 
 
 def fill(page: str, results: Results) -> str:

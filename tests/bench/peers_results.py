@@ -73,6 +73,8 @@ def headline_ratios(results: Results) -> dict[str, list[float]]:
     sets = ('small', 'large')
     return {
         'Sustained pipelined puts, large set / small set': to_small('sustained-put'),
+        'The same right after a restart, with a cold cache':
+            results.ratios(('cold-put', 'large', QUORATE), ('sustained-put', 'small', QUORATE)),
         'Sustained pipelined puts, large set, p99.9 / p50': tail_to_median('sustained-put'),
         'Pipelined eventual puts, large set, p99.9 / p50': tail_to_median('eventual-put'),
         'Pipelined linearizable gets, large set / small set': to_small('pipelined-get'),
