@@ -108,3 +108,4 @@ install_subdir('docs', install_dir: doc_dir, strip_directory: true)
 if gtest_dep.found() and gtest_main_dep.found() and rapidcheck_dep.found() and benchmark_dep.found()
   subdir('tests')
 endif
+subdir('tests/bench')  # the package needs its load generator, also without the test libraries

@@ -6,7 +6,7 @@ bench_programs = [
   ['sim_bench', [sim_dep, declare_dependency(sources: sim_allocator)]],
 ]
 
-foreach program : bench_programs
+foreach program : benchmark_dep.found() ? bench_programs : []
   executable(
     program[0],
     program[0] + '.cc',
@@ -16,7 +16,7 @@ foreach program : bench_programs
   )
 endforeach
 
-# For grpc_bench.py and peers_bench.py.
+# For grpc_bench.py, peers_bench.py and pgo_training.py.
 executable(
   'grpc_load',
   'grpc_load.cc',

@@ -1,24 +1,31 @@
 # shellcheck shell=sh
-# tools/lib/bench.sh — `tools/dev bench`. Sourced by tools/dev after setup.sh; uses upgrade.sh.
+# tools/lib/bench.sh — `tools/dev bench`. Sourced by tools/dev after setup.sh; uses pgo.sh and upgrade.sh.
 : "${root:?}"
 
 # shellcheck disable=SC2034  # read by need_packages
 packages_plot='python3-matplotlib:python:matplotlib'
 
-# run_cluster_bench NAME [--OPTION...] — runs on the package's programs. --with-release builds the last release's node with the
-# same optimization, and becomes --released-node.
+# run_cluster_bench NAME [--OPTION...] — runs on -O2 programs, and `peers` on the package's node. --with-release builds the last
+# release's node as it was packaged, and becomes --released-node.
 run_cluster_bench() {
   bench=$1
   shift
   configure_optimized
-  [ "$bench" != peers ] || need_packages try peers plot
+  [ "$bench" != peers ] || need_packages try peers plot package
   [ "$bench" != grpc ] || need_packages etcd
   if [ "$bench" = peers ] || [ "$bench" = grpc ]; then
-    reconfigure_strict build-package
     build_quietly build-package tests/bench/grpc_load
   fi
   [ "$bench" != failover ] || build_quietly build-package sim/quorate-sim
-  build_quietly build-package node/quorate-node tools/cli/quorate
+  build_quietly build-package tools/cli/quorate
+  case "$bench $*" in
+    *' --node'*) ;;
+    peers*)
+      build_packaged_node
+      export PACKAGED_NODE="${packaged_node:?}"
+      ;;
+    *) build_quietly build-package node/quorate-node ;;
+  esac
   for option in "$@"; do
     shift
     if [ "$option" = --with-release ]; then
@@ -39,7 +46,7 @@ run_benches() {
   previous=''
   for word in "$@"; do
     case $previous:$word in
-      --loads:* | --out:* | "$previous":-* | "$previous":[0-9./]*) options="$options $word" ;;
+      --loads:* | --node:* | --out:* | "$previous":-* | "$previous":[0-9./]*) options="$options $word" ;;
       *) names="$names $word" ;;
     esac
     previous=$word
@@ -48,7 +55,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' contention failover grpc peers pipeline scale scripts scrub seeds soak' # minutes each: only when named
+  of_clusters=' contention failover grpc peers pipeline scale scripts scrub seeds soak stalls' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;

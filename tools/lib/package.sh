@@ -5,6 +5,7 @@ make_package() {
   configure_optimized
   build_quietly build-package node/quorate-node tools/cli/quorate sim/quorate-sim
   build_packaged_simulator
+  build_packaged_node
   python3 "$root/tools/lib/compare_builds.py" --suite "$root/scenarios/smoke" --seeds 64 --first-seed 1 \
     "$root/build-package/sim/quorate-sim" "$packaged_simulator" >&2
   stage=$root/build-package/package
@@ -13,6 +14,7 @@ make_package() {
   mkdir -p "$stage/DEBIAN" "$root/out"
   meson install -C "$root/build-package" --no-rebuild --quiet --strip --destdir "$stage" >&2
   install -s "$packaged_simulator" "$stage/usr/bin/quorate-sim"
+  install -s "$packaged_node" "$stage/usr/bin/quorate-node"
   install -D -m 644 "$from/node.json" "$stage/etc/quorate/node.json"
   install -m 755 "$from/postinst" "$from/prerm" "$from/postrm" "$stage/DEBIAN/"
   # Lua and its modules are linked statically (net/script/meson.build).

@@ -1,23 +1,46 @@
 # shellcheck shell=sh
-# tools/lib/pgo.sh — the package's simulator, built with link-time and profile-guided optimisation in build-pgo/.
-# Sourced by tools/dev after setup.sh; uses upgrade.sh.
+# tools/lib/pgo.sh — the package's simulator and node, built with link-time and profile-guided optimisation. Each has a build
+# directory of its own, because they use the engine differently. Sourced by tools/dev after setup.sh; uses upgrade.sh.
 : "${root:?}"
 
 pgo_simulator=$root/build-pgo/sim/quorate-sim
+pgo_node=$root/build-pgo-node/node/quorate-node
 
-# pgo_compile generate|use
-pgo_compile() {
-  # The simulator's profile is flat, so the default threshold of 990 would optimise much of a run for size.
-  configure build-pgo --prefix=/usr -Doptimization=2 -Ddebug=false -Db_lto=true -Dcpp_args=-fno-plt \
-    -Dcpp_link_args=--param=hot-bb-count-ws-permille=999
-  meson configure "-Db_pgo=$1" "-Db_lto_threads=$(nproc)" "$root/build-pgo" >/dev/null
-  build_quietly build-pgo sim/quorate-sim
+has_gcc() {
+  "${CXX:-g++}" --version | grep -q 'Free Software Foundation'
 }
 
-# pgo_train — records the profile. It uses `replay`, because the workers of `run` end without writing theirs. The seeds
+# pgo_checksum PATH... — of these sources, and of those that both programs depend on.
+pgo_checksum() (
+  cd "$root" || exit
+  "${CXX:-g++}" --version
+  find engine storage net meson.build tools/lib/pgo.sh "$@" -type f -print0 | sort -z | xargs -0 cat | cksum
+)
+
+# pgo_build DIRECTORY TARGET COMPILER_FLAGS TRAINING_FUNCTION INPUTS — does nothing if INPUTS are those of the last build.
+pgo_build() {
+  [ "$5" != "$(cat "$root/$1/inputs" 2>/dev/null)" ] || return 0
+  rm -f "$root/$1/inputs"
+  echo "tools/dev: building $2 twice, to record a profile and to use it" >&2
+  # The profiles are flat, so the default threshold of 990 would optimise much of a run for size.
+  configure "$1" --prefix=/usr -Doptimization=2 -Ddebug=false -Db_lto=true "-Dcpp_args=$3" \
+    -Dcpp_link_args=--param=hot-bb-count-ws-permille=999
+  meson configure -Db_pgo=generate "-Db_lto_threads=$(nproc)" "$root/$1" >/dev/null
+  build_quietly "$1" "$2"
+  find "$root/$1" -name '*.gcda' -delete
+  "$4"
+  if [ -z "$(find "$root/$1" -name '*.gcda')" ]; then
+    echo "tools/dev: the training of $2 has written no profile" >&2
+    return 70
+  fi
+  meson configure -Db_pgo=use "$root/$1" >/dev/null
+  build_quietly "$1" "$2"
+  printf '%s\n' "$5" >"$root/$1/inputs"
+}
+
+# It uses `replay`, because the workers of `run` end without writing theirs. The seeds
 # differ from those of tests/bench/seeds_bench.py.
-pgo_train() {
-  find "$root/build-pgo" -name '*.gcda' -delete
+pgo_train_simulator() {
   scratch=$root/build-pgo/training
   mkdir -p "$scratch"
   for scenario in "$root"/scenarios/smoke/*.json; do
@@ -41,32 +64,36 @@ pgo_warn() {
   echo 'tools/dev: a training run did not pass; see build-pgo/training/log' >&2
 }
 
-# pgo_inputs — a checksum of everything that the program depends on.
-pgo_inputs() (
-  cd "$root" || exit
-  git rev-parse HEAD 2>/dev/null || true
-  "${CXX:-g++}" --version
-  find engine storage net sim scenarios meson.build docs/reference/invariants.md tools/lib/pgo.sh -type f -print0 |
-    sort -z | xargs -0 cat | cksum
-)
-
 # build_packaged_simulator — builds it, and sets $packaged_simulator. With other compilers than GCC it is the plain -O2 build.
 build_packaged_simulator() {
-  if ! "${CXX:-g++}" --version | grep -q 'Free Software Foundation'; then
+  if ! has_gcc; then
     configure_optimized
     build_quietly build-package sim/quorate-sim
     packaged_simulator=$root/build-package/sim/quorate-sim
     return
   fi
   packaged_simulator=$pgo_simulator
-  inputs=$(pgo_inputs)
-  [ "$inputs" != "$(cat "$root/build-pgo/inputs" 2>/dev/null)" ] || return 0
-  rm -f "$root/build-pgo/inputs"
-  echo 'tools/dev: building the simulator twice, to record a profile and to use it' >&2
-  pgo_compile generate
-  pgo_train
-  pgo_compile use
-  printf '%s\n' "$inputs" >"$root/build-pgo/inputs"
+  pgo_build build-pgo sim/quorate-sim -fno-plt pgo_train_simulator \
+    "$(git -C "$root" rev-parse HEAD 2>/dev/null || true) $(pgo_checksum sim scenarios docs/reference/invariants.md)"
+}
+
+pgo_train_node() {
+  build_quietly build-package tools/cli/quorate tests/bench/grpc_load
+  python3 -B "$root/tests/bench/pgo_training.py" --node "$pgo_node" >&2
+}
+
+# build_packaged_node — the same for the node, and $packaged_node. Code that the training does not reach is optimised as usual.
+# shellcheck disable=SC2034  # read by the callers
+build_packaged_node() {
+  configure_optimized
+  if ! has_gcc; then
+    build_quietly build-package node/quorate-node
+    packaged_node=$root/build-package/node/quorate-node
+    return
+  fi
+  packaged_node=$pgo_node
+  pgo_build build-pgo-node node/quorate-node '-fno-plt -fprofile-partial-training -fprofile-update=single' pgo_train_node \
+    "$(pgo_checksum node tests/bench/pgo_training.py)"
 }
 
 # run_seeds_bench [--OPTION...] — the last release's simulator against the current ones, on the release's smoke scenarios.

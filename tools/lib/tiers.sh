@@ -182,10 +182,17 @@ part_simulations() {
   step 'simulation: outages, 4,000 seeds' simulate outages 4000
 }
 
+# Only link-time optimisation sees two libraries define one type differently.
+check_one_definition_rule() {
+  ! grep -s -A 8 -e -Wodr build-pgo/build.log build-pgo-node/build.log
+}
+
 part_package() {
   need_packages build test clients package install
   step 'build: g++ -O2' build_optimized node/quorate-node tools/cli/quorate sim/quorate-sim
   step 'build: simulator with a profile' build_packaged_simulator
+  step 'build: node with a profile' build_packaged_node
+  step 'one-definition rule' check_one_definition_rule
   step 'tests: package' run_suites build-package --suite package
 }
 
