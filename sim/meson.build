@@ -292,14 +292,12 @@ commit_header = vcs_tag(
   command: ['git', 'describe', '--always', '--dirty', '--abbrev=12', '--exclude=*'],
   fallback: 'unknown',
 )
-# Sanitizers bring their own allocator.
-sim_allocator = get_option('b_sanitize') == 'none' ? files('cli/allocator.cc') : []
 quorate_sim = executable(
   'quorate-sim',
-  ['cli/main.cc', sim_allocator, commit_header],
+  ['cli/main.cc', commit_header],
   override_options: ['unity=off'],
   cpp_args: '-DQUORATE_SCENARIOS="@0@"'.format(get_option('prefix') / scenario_dir),
   include_directories: root_inc,
-  dependencies: sim_dep,
+  dependencies: [malloc_dep, sim_dep],
   install: true,
 )

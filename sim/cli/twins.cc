@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "sim/cli/child.h"
@@ -13,14 +12,20 @@ namespace {
 
 constexpr std::size_t kMostOfALine = 300;
 
-// What glibc puts into memory that is handed out or given back; never 0, which would mean "leave it".
-std::string FillOf(std::uint64_t seed) { return std::to_string(1 + seed % 254); }
+// The settings that make an allocator overwrite the memory that it hands out or gets back.
+struct MemoryFill {
+  std::string glibc;     // the byte; 0 would turn it off
+  std::string jemalloc;  // it offers only fixed junk, and zeros
+};
 
-absl::StatusOr<ChildResult> Replay(const TwinOf& run, const char* option, std::string fill) {
+MemoryFill FillOf(std::uint64_t seed) { return {std::to_string(1 + seed % 254), "junk:true"}; }
+
+absl::StatusOr<ChildResult> Replay(const TwinOf& run, const char* option, const MemoryFill& fill) {
   std::vector<std::string> words = {
       run.program, "replay", run.file, "--seed", std::to_string(run.seed), option};
   words.insert(words.end(), run.options.begin(), run.options.end());
-  return RunChild(words, {run.limit_s, {{"MALLOC_PERTURB_", std::move(fill)}}, ""});
+  return RunChild(
+      words, {run.limit_s, {{"MALLOC_PERTURB_", fill.glibc}, {"MALLOC_CONF", fill.jemalloc}}, ""});
 }
 
 std::string_view TakeLine(std::string_view& text) {
@@ -67,8 +72,8 @@ absl::StatusOr<std::string> DigestOfTwin(const TwinOf& run) {
 
 std::string FirstDifference(const TwinOf& run) {
   // Fills that have no bit in common.
-  const absl::StatusOr<ChildResult> first = Replay(run, "--trace", "85");
-  const absl::StatusOr<ChildResult> second = Replay(run, "--trace", "170");
+  const absl::StatusOr<ChildResult> first = Replay(run, "--trace", {"85", "junk:true"});
+  const absl::StatusOr<ChildResult> second = Replay(run, "--trace", {"170", "zero:true"});
   if (!first.ok()) return std::string(first.status().message());
   if (!second.ok()) return std::string(second.status().message());
   return CompareTraces(first->out, second->out);

@@ -3,7 +3,7 @@ bench_programs = [
   ['engine_bench', [engine_dep]],
   ['era_bench', [engine_dep, net_dep]],
   ['kv_bench', [engine_dep]],
-  ['sim_bench', [sim_dep, declare_dependency(sources: sim_allocator)]],
+  ['sim_bench', [malloc_dep, sim_dep]],
 ]
 
 foreach program : benchmark_dep.found() ? bench_programs : []

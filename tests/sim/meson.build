@@ -118,18 +118,6 @@ foreach part : range(resolve_parts)
   )
 endforeach
 
-if sim_allocator.length() > 0
-  allocator_test = executable(
-    'cli_allocator_test',
-    ['cli_allocator_test.cc', sim_allocator],
-    dependencies: [engine_dep, gtest_main_dep],
-    override_options: test_options,
-  )
-  # Meson sets MALLOC_PERTURB_ unless the test does.
-  test('cli_allocator_test', allocator_test, args: '--gtest_filter=-*MallocPerturb', suite: 'unit', env: {'MALLOC_PERTURB_': '0'})
-  test('cli_allocator_perturbed_test', allocator_test, suite: 'unit', env: {'MALLOC_PERTURB_': '7'})
-endif
-
 # The command line around a simulator that simulates nothing.
 fake_quorate_sim = executable(
   'fake-quorate-sim',
