@@ -53,8 +53,8 @@ class HandleCache {
 class ReopeningFile final : public rocksdb::FSRandomAccessFile {
  public:
   ReopeningFile(rocksdb::FileSystem& files, HandleCache& cache, std::string name,
-                const rocksdb::FileOptions& options)
-      : files_(files), cache_(cache), name_(std::move(name)), options_(options) {}
+                std::uint64_t size, const rocksdb::FileOptions& options)
+      : files_(files), cache_(cache), name_(std::move(name)), size_(size), options_(options) {}
   ~ReopeningFile() override { cache_.Remove(slot_); }
   ReopeningFile(const ReopeningFile&) = delete;
   ReopeningFile& operator=(const ReopeningFile&) = delete;
@@ -80,6 +80,7 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
     };
     rocksdb::IOStatus status = read();
     if (IsMediaError(status)) status = read();
+    if (status.ok()) return CheckReadLength(name_, size_, offset, size, result->size());
     if (!IsMediaError(status) && !status.IsPathNotFound()) return status;
     return rocksdb::IOStatus::Corruption(status.ToString());
   }
@@ -98,6 +99,7 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
   rocksdb::FileSystem& files_;
   HandleCache& cache_;
   const std::string name_;
+  const std::uint64_t size_;
   const rocksdb::FileOptions options_;
   mutable HandleCache::Slot slot_;
 };
@@ -111,10 +113,13 @@ class LimitedFiles final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus NewRandomAccessFile(const std::string& name,
                                         const rocksdb::FileOptions& options,
                                         std::unique_ptr<rocksdb::FSRandomAccessFile>* result,
-                                        rocksdb::IODebugContext* /*debug*/) override {
-    auto file = std::make_unique<ReopeningFile>(*target(), cache_, name, options);
+                                        rocksdb::IODebugContext* debug) override {
+    std::uint64_t size = 0;
+    rocksdb::IOStatus status = target()->GetFileSize(name, {}, &size, debug);
+    if (!status.ok()) return status;
+    auto file = std::make_unique<ReopeningFile>(*target(), cache_, name, size, options);
     FileHandle handle;
-    rocksdb::IOStatus status = file->Open(handle);
+    status = file->Open(handle);
     if (status.ok()) *result = std::move(file);
     return status;
   }

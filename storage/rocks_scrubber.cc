@@ -115,8 +115,12 @@ rocksdb::Status CheckManifestFile(rocksdb::FileSystem& files, const std::string&
 
 class RocksScrubber::MeteredFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
-  MeteredFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, RocksScrubber& scrubber)
-      : FSRandomAccessFileOwnerWrapper(std::move(file)), scrubber_(scrubber) {}
+  MeteredFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::string name,
+              std::uint64_t file_size, RocksScrubber& scrubber)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)),
+        name_(std::move(name)),
+        file_size_(file_size),
+        scrubber_(scrubber) {}
 
   rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
@@ -124,11 +128,14 @@ class RocksScrubber::MeteredFile final : public rocksdb::FSRandomAccessFileOwner
     rocksdb::IOStatus status = target()->Read(offset, size, options, result, scratch, debug);
     if (IsMediaError(status))
       status = target()->Read(offset, size, options, result, scratch, debug);
+    if (status.ok()) status = CheckReadLength(name_, file_size_, offset, size, result->size());
     if (!status.ok() || scrubber_.Spend(result->size())) return status;
     return rocksdb::IOStatus::Aborted("the scrub was stopped");
   }
 
  private:
+  const std::string name_;
+  const std::uint64_t file_size_;
   RocksScrubber& scrubber_;
 };
 
@@ -145,9 +152,13 @@ class RocksScrubber::MeteredFiles final : public rocksdb::FileSystemWrapper {
     rocksdb::FileOptions direct = options;
     direct.use_direct_reads = true;
     std::unique_ptr<rocksdb::FSRandomAccessFile> file;
-    rocksdb::IOStatus status = target()->NewRandomAccessFile(name, direct, &file, debug);
+    std::uint64_t size = 0;
+    rocksdb::IOStatus status = target()->GetFileSize(name, {}, &size, debug);
+    if (!status.ok()) return status;
+    status = target()->NewRandomAccessFile(name, direct, &file, debug);
     if (!status.ok()) status = target()->NewRandomAccessFile(name, options, &file, debug);
-    if (status.ok()) *result = std::make_unique<MeteredFile>(std::move(file), scrubber_);
+    if (status.ok())
+      *result = std::make_unique<MeteredFile>(std::move(file), name, size, scrubber_);
     return status;
   }
 

@@ -213,6 +213,20 @@ TEST_F(RocksStoreTest, WritesSurviveACompactionThatMeetsABadBlock) {
   EXPECT_LE(LostRows("v").size(), 6U);
 }
 
+TEST_F(RocksStoreTest, WritesSurviveACompactionThatMeetsATruncatedFile) {
+  KvBatch unsorted;  // goes to level 0
+  for (int row = kRows; row-- > 0;) unsorted.emplace_back(KvPut{KeyOf(row), ValueOf("v", row)});
+  ASSERT_TRUE(store().Write(unsorted).ok());
+  ASSERT_TRUE(store().Sync().ok());
+  fs::resize_file(FileWith(ValueOf("v", 0)), 180'001);
+  for (int i = 0; i < 3000 && store().lost_ranges()->empty(); ++i) {
+    ASSERT_EQ(store().Write({KvPut{"a", ""}, KvPut{"z", ""}}), absl::OkStatus());
+    ASSERT_EQ(store().Sync(), absl::OkStatus());
+  }
+  EXPECT_FALSE(store().lost_ranges()->empty());
+  EXPECT_TRUE(LostRows("v", 0, 160).empty());
+}
+
 TEST_F(RocksStoreTest, AWriteThatMeetsABadBlockIsRetried) {
   WriteRows("v");
   Damage("v" + KeyOf(100));
@@ -306,6 +320,14 @@ TEST_F(RocksStoreTest, AScrubReadsEveryFileInBoundedSteps) {
   }
   EXPECT_GE(bytes, fs::file_size(FileWith(KeyOf(0))));
   EXPECT_FALSE(store().Scrub(1).ends_pass);  // closing ends the suspended pass
+}
+
+TEST_F(RocksStoreTest, AScrubReportsAFileThatIsTruncatedWhileItIsRead) {
+  WriteRows("v", 0, 4000);
+  const fs::path file = FileWith(ValueOf("v", 0));
+  for (std::size_t bytes = 0; bytes < (1U << 20);) bytes += store().Scrub(kStepBytes).bytes;
+  fs::resize_file(file, 3'000'001);
+  EXPECT_NE(ScrubPass().find(file.filename()), std::string::npos);
 }
 
 TEST_F(RocksStoreTest, DamageThatMemoryStillCoversLosesNothing) {
