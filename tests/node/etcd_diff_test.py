@@ -182,7 +182,7 @@ class DiffTest(unittest.TestCase):
         # All events, according to etcd. They tell how far another watch has to get before it is compared.
         self.log = WatchStream(self.reference)
         self.addCleanup(self.log.close)
-        self.log.create(pb.WatchCreateRequest(**EVERYTHING))
+        self.log.create(pb.WatchCreateRequest(**EVERYTHING, prev_kv=True))
         self.rng = random.Random()
         self.requests = Requests(self.rng)
         self.outcomes = collections.Counter()
@@ -206,6 +206,7 @@ class DiffTest(unittest.TestCase):
             self.catch_up(node)
         if isinstance(request, pb.CompactionRequest):
             self.wait_for_watches()  # otherwise it is a race whether a watch that is catching up is canceled
+            self.read_log()
         expected = self.reference.call(request, gateway)
         self.assertNotEqual(expected.get('code'), grpc.StatusCode.UNAVAILABLE.value[0], f'etcd has failed: {expected}')
         self.assertEqual(expected, node.call(request, gateway))
@@ -220,14 +221,20 @@ class DiffTest(unittest.TestCase):
         elif isinstance(request, pb.LeaseRevokeRequest):
             self.requests.leases.remove(request.ID)
 
-    def logged(self, watch):
+    def read_log(self):
         self.log.read_until(lambda: max(self.log.last_revision(0), 1) == self.requests.revision, "etcd's events")
+
+    def logged(self, watch):
+        self.read_log()
         return [event for event in self.log.events[0] if selects(watch, event)]
 
     def create_watch(self):
         request = self.requests.watch()
         if self.rng.random() < 0.3:
             request.watch_id = self.rng.choice([1000 + len(self.trace), *self.watches])
+        self.start_watch(request)
+
+    def start_watch(self, request):
         self.note('watch', request)
         self.catch_up(self.watched_node)
         expected, found = (stream.create(request) for stream in self.streams)
@@ -262,6 +269,10 @@ class DiffTest(unittest.TestCase):
             last = due[-1].kv.mod_revision if due else 0
             stream.read_until(lambda: stream.last_revision(watch_id) >= last, f'revision {last} at {stream.address} in {request}')
         expected, found = (stream.events[watch_id] for stream in self.streams)
+        if request.prev_kv and SERVER != 'etcd':
+            # etcd omits prev_kv at the compaction revision. Quorate must send what etcd sent before the compaction.
+            complete = {event.kv.key: event for event in logged if event.kv.mod_revision == compacted}
+            expected = [complete[event.kv.key] if event.kv.mod_revision == compacted else event for event in expected]
         self.assertEqual(*([as_json(event) for event in events if is_reliable(event)] for events in (expected, found)), f'watch {watch_id}')
         if SERVER != 'etcd':
             self.assertEqual(*([(event.type, event.kv) for event in events] for events in (logged, found)), f'watch {watch_id}')
@@ -344,7 +355,20 @@ class DiffTest(unittest.TestCase):
         print(*(f'{count:8} {outcome}' for outcome, count in self.outcomes.most_common()), sep='\n')
         self.assertGreater(self.outcomes['success'], SEQUENCES * CALLS / 2)
         self.assertGreater(self.outcomes['events'], 0)
+        self.compare_watch_at_compaction()
         self.compare_special_cases()
+
+    def compare_watch_at_compaction(self):
+        self.streams = [WatchStream(self.reference), WatchStream(self.watched_node)]
+        for stream in self.streams:
+            self.addCleanup(stream.close)
+        for value in (b'old', b'new'):
+            self.call(pb.PutRequest(key=b'a', value=value))
+        self.call(pb.CompactionRequest(revision=self.requests.revision))
+        self.start_watch(pb.WatchCreateRequest(key=b'a', watch_id=1, start_revision=self.requests.compacted, prev_kv=True))
+        self.cancel_watch(1)
+        self.assertEqual([event.prev_kv.value for event in self.streams[1].events[1]], [b'' if SERVER == 'etcd' else b'old'])
+        self.call(pb.DeleteRangeRequest(key=b'a'))
 
     def compare_special_cases(self):
         # The sequences leave out transactions that change a key twice, because the events differ. Replies and rows must not.
