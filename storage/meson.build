@@ -56,6 +56,7 @@ rocks_lib = static_library(
   'rocks_store.cc',
   'segment_files.cc',
   'threaded_log.cc',
+  'trash.cc',
   include_directories: root_inc,
   dependencies: [storage_dep, rocksdb_dep, threads_dep],
 )

@@ -9,6 +9,7 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
+#include "storage/trash.h"
 
 namespace quorate {
 namespace {
@@ -84,7 +85,7 @@ absl::Status RocksDirectory::CheckCanCopy(std::uint64_t spare_bytes) const {
        at.increment(error)) {
     std::error_code deleted;  // by a compaction
     const std::uint64_t size = at->file_size(deleted);
-    if (!deleted) needed += size;
+    if (!deleted && at->path().extension() != Trash::kExtension) needed += size;
   }
   const std::uint64_t free = error ? 0 : std::filesystem::space(path_, error).available;
   if (error) return DirectoryStatus(error, "measure " + path_);

@@ -27,13 +27,14 @@
 #include "storage/rocks_reads.h"
 #include "storage/rocks_reclaimer.h"
 #include "storage/rocks_scrubber.h"
+#include "storage/trash.h"
 
 namespace quorate {
 namespace {
 
 // From so many rows on a sorted batch becomes a file of its own.
 constexpr std::size_t kFileRows = 8;
-// Files are written back in pieces, so that the log's syncs do not queue behind a whole file.
+// Files are written back one piece at a time, so that the log's syncs do not queue behind a whole file.
 constexpr std::uint64_t kWritebackBytes = std::uint64_t{1} << 20;
 
 absl::StatusOr<rocksdb::CompressionType> CompressionOf(std::string_view name) {
@@ -107,11 +108,13 @@ class KeptFiles final : public rocksdb::FileSystemWrapper, public rocksdb::Event
                                rocksdb::IODebugContext* debug) override {
     if (manifest_failed_)
       return rocksdb::IOStatus::IOError(name, "not deleted, because a manifest write has failed");
+    if (name.ends_with(".sst") && trash_.Add(name)) return rocksdb::IOStatus::OK();
     return FileSystemWrapper::DeleteFile(name, options, debug);
   }
 
  private:
   std::atomic<bool> manifest_failed_ = false;
+  Trash trash_;
 };
 
 // Reports the damage that compactions find.
@@ -228,6 +231,7 @@ absl::Status RocksKv::TakeAsFile(const KvBatch& batch) {
   if (status.IsPathNotFound()) status = rocksdb::Status::OK();
   rocksdb::EnvOptions writing;
   writing.bytes_per_sync = kWritebackBytes;
+  writing.strict_bytes_per_sync = true;
   // It stays in the page cache: its rows are the most recent ones, and a compaction reads them soon.
   rocksdb::SstFileWriter file(writing, db_->GetOptions(), nullptr,
                               /*invalidate_page_cache=*/false);
@@ -375,6 +379,7 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   options.keep_log_file_num = 4;
   options.max_background_jobs = 2;
   options.bytes_per_sync = kWritebackBytes;
+  options.strict_bytes_per_sync = true;
   options.compaction_readahead_size = std::size_t{128} << 10;
   options.level0_file_num_compaction_trigger = InitialLevel0Files(*env, path);
   options.max_bytes_for_level_base = CompactionShape().level1_bytes;

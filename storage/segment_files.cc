@@ -20,6 +20,7 @@
 #include "storage/mirrored_kv.h"
 #include "storage/segment_kv.h"
 #include "storage/segment_survey.h"
+#include "storage/trash.h"
 
 namespace quorate {
 namespace {
@@ -118,6 +119,7 @@ class Folder final : public SegmentFiles {
   const std::size_t max_open_files_ = kMaxOpenSegments;
   absl::btree_map<std::uint32_t, OpenFile> open_;
   std::uint64_t uses_ = 0;
+  Trash trash_;
 };
 
 int Folder::DescriptorOf(std::uint32_t id, int extra_flags) {
@@ -196,6 +198,7 @@ absl::Status Folder::Make(const File& file, bool filled) {
 
 absl::Status Folder::Remove(std::uint32_t id) {
   open_.erase(id);
+  if (parent_.empty() && trash_.Add(PathOf(id))) return absl::OkStatus();
   if (unlink(PathOf(id).c_str()) != 0 && errno != ENOENT) return Failed(PathOf(id), "remove");
   return absl::OkStatus();
 }
@@ -376,6 +379,7 @@ absl::StatusOr<std::unique_ptr<SegmentFiles>> OpenSegmentFiles(const std::string
         folder, ": locked by another process; check whether a node is already running on it"));
   auto files = std::make_unique<Folder>(folder, std::move(lock), reads ? O_RDONLY : O_RDWR);
   if (reads) return std::make_unique<Draft>(std::move(files));
+  Trash::DeleteLeftovers(folder);
   return files;
 }
 

@@ -70,7 +70,7 @@ SIM_PART_OF = {stem: part for part, stems in SIM_PARTS.items() for stem in stems
 
 # The leaves that the simulator replaces: it never sees the real ones.
 # storage/segment_files.h is the port of its simulated files; it does not link the real ones.
-REAL_LEAVES = ['storage/rocks_*', 'storage/threaded_log*', 'net/tcp*']
+REAL_LEAVES = ['storage/rocks_*', 'storage/threaded_log*', 'storage/trash*', 'net/tcp*']
 
 # They use the script thread, or a clock or thread that the simulator turns off (NodeContext::step_clock).
 TIMED_COMMANDS = ['net/script/budget.*', 'net/script/watchdog.cc', 'net/resp/expiry_counter.*', 'net/resp/scan_cursors.h']
@@ -102,8 +102,8 @@ BANNED = [
     ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*'], 'a run depends on its seed only'),
     ('sim/*', REAL_LEAVES, ['sim/cli/process_host.*', 'sim/cli/supervised_process.*'], 'the simulator replaces this leaf'),
     ('storage/*', JSON + RANDOM, [], 'the stores only store'),
-    ('storage/*', CLOCKS, ['storage/threaded_log*', 'storage/rocks_reclaimer*'], 'the stores only store'),
-    ('storage/*', THREADS, ['storage/threaded_log*', 'storage/rocks_*', 'storage/buffered_kv*', 'storage/write_layer*'],
+    ('storage/*', CLOCKS, ['storage/threaded_log*', 'storage/trash*', 'storage/rocks_reclaimer*'], 'the stores only store'),
+    ('storage/*', THREADS, ['storage/threaded_log*', 'storage/trash*', 'storage/rocks_*', 'storage/buffered_kv*', 'storage/write_layer*'],
      'only what is used beside the disk knows of threads'),
     ('net/*', JSON, [], 'frames are bytes'),
     ('net/*', CLOCKS + RANDOM + THREADS + FILES, ['net/tcp*', *TIMED_COMMANDS], 'codec, link and commands are pure'),

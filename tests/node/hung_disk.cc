@@ -1,6 +1,7 @@
 // Preloaded into a node. While the symbolic link named by HUNG_DISK exists, calls on every path
 // that contains its target hang. A call that hangs creates the link `$HUNG_DISK.CALL`.
 // Likewise, the link named by SLOW_DISK makes syncs take 100 ms longer, and that named by HUNG_READS makes reads hang.
+// HUNG_DELETES does the same for deletions.
 #include <dlfcn.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -77,6 +78,12 @@ void* fopen64_hook(const char* path, const char* mode) {
 void* opendir(const char* path) {
   HangOn("opendir", path);
   return CallOriginal<void*>("opendir", path);
+}
+
+int unlink_hook(const char* path) __asm__("unlink");
+int unlink_hook(const char* path) {
+  HangOn("unlink", path, "HUNG_DELETES");
+  return CallOriginal<int>("unlink", path);
 }
 
 int statvfs64(const char* path, void* result) {

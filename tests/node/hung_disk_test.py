@@ -5,6 +5,7 @@ usage: hung_disk_test.py QUORATE_NODE HUNG_DISK
 """
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 import sys
@@ -26,8 +27,10 @@ class HungDiskTest(unittest.TestCase):
     def setUp(self):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.link = self.directory / 'hang'
+        self.deletes_link = self.directory / 'hang-deletes'
         sanitizer = os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'
-        self.enterContext(mock.patch.dict(os.environ, LD_PRELOAD=str(HUNG_DISK), HUNG_DISK=str(self.link), ASAN_OPTIONS=sanitizer))
+        self.enterContext(mock.patch.dict(os.environ, LD_PRELOAD=str(HUNG_DISK), HUNG_DISK=str(self.link),
+                                          HUNG_DELETES=str(self.deletes_link), ASAN_OPTIONS=sanitizer))
         self.cluster = self.enterContext(Cluster(self.directory, PORT))
         self.cluster.create(NODE)
         wait_until_ready(self.cluster, *self.cluster.ids)
@@ -85,6 +88,29 @@ class HungDiskTest(unittest.TestCase):
         self.assert_answers(3)
         self.link.unlink()
         wait_until(lambda: members.exists() and f'4 {address}\n' in members.read_text(), 'the latest address is recorded')
+
+    @unittest.skipIf(shutil.disk_usage(tempfile.gettempdir()).free < 6 << 30, 'a node with little free space deletes files at once')
+    def test_writes_do_not_wait_for_the_deletion_of_log_files(self):
+        cluster = self.cluster
+        cluster.kill(3)  # the logs are kept for it, and every write needs node 1
+        with cluster.client(1) as admin:
+            admin.retry('NS.CREATE', 'large', 'strong')
+            with cluster.client(1, 'large') as client:
+                for _ in range(80):
+                    client.retry('SET', 'key', bytes(1 << 20))
+            self.deletes_link.symlink_to('node1/log/')
+            admin.retry('NS.DROP', 'large')
+            wait_until(self.deletes_link.with_suffix('.unlink').is_symlink, 'a deletion hangs')
+        self.write()
+        cluster.kill(1)
+        self.deletes_link.unlink()
+        leftovers = [*cluster.data(1).glob('log/*.trash')]
+        self.assertNotEqual(leftovers, [])
+        leftovers.append(pathlib.Path(shutil.copy(leftovers[0], cluster.data(1) / 'map')))
+        cluster.start(NODE, 1)
+        with cluster.client(1) as client:
+            self.assertEqual(client.retry('GET', 'key'), b'value')
+        self.assertEqual([path for path in leftovers if path.exists()], [])
 
     def test_a_signal_ends_a_node_in_a_hung_sync_and_one_that_hangs_while_it_starts(self):
         cluster = self.cluster
