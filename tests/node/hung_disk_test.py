@@ -92,12 +92,14 @@ class HungDiskTest(unittest.TestCase):
     @unittest.skipIf(shutil.disk_usage(tempfile.gettempdir()).free < 6 << 30, 'a node with little free space deletes files at once')
     def test_writes_do_not_wait_for_the_deletion_of_log_files(self):
         cluster = self.cluster
-        cluster.kill(3)  # the logs are kept for it, and every write needs node 1
+        cluster.kill(3)  # the leader keeps its log for it, and every write needs node 1
         with cluster.client(1) as admin:
             admin.retry('NS.CREATE', 'large', 'strong')
             with cluster.client(1, 'large') as client:
-                for _ in range(80):
-                    client.retry('SET', 'key', bytes(1 << 20))
+                while len(list(cluster.data(1).glob('log/segment-*'))) < 7:
+                    move_leader(cluster, 'large', 1)
+                    for _ in range(16):
+                        client.retry('SET', 'key', bytes(1 << 20))
             self.deletes_link.symlink_to('node1/log/')
             admin.retry('NS.DROP', 'large')
             wait_until(self.deletes_link.with_suffix('.unlink').is_symlink, 'a deletion hangs')
