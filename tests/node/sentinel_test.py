@@ -11,6 +11,7 @@ import socket
 import subprocess
 import sys
 import tempfile
+import time
 import unittest
 
 import redis
@@ -21,6 +22,7 @@ from local_cluster import Client, Cluster
 
 QUORATE, NODE = pathlib.Path(sys.argv.pop(1)).resolve(), pathlib.Path(sys.argv.pop(1)).resolve()
 SENTINEL, DEFAULT, CARTS = 26379, 26380, 26381
+MASTER_POLL_SECONDS = 0.05
 
 
 class DevClient(Client):
@@ -81,6 +83,8 @@ class SentinelTest(unittest.TestCase):
             self.assertEqual(admin.pipeline([['NS.USE', 'orders'], ['GET', 'order']]), ['OK', b'1'])
 
     def test_a_transfer_is_published_and_closes_no_connection(self):
+        # A Sentinel polls for the master. If setUp has just moved it from node 2, a move back before the next poll is no change.
+        time.sleep(2 * MASTER_POLL_SECONDS)
         with DevClient(3, SENTINEL) as subscriber, DevClient(1, DEFAULT) as client:
             self.assertRegex(subscriber('SUBSCRIBE', *range(65)), '^TOOBIG')
             self.assertEqual(subscriber('PSUBSCRIBE', '+sw*'), [b'psubscribe', b'+sw*', 1])
