@@ -11,7 +11,7 @@ import unittest
 import urllib.request
 
 import raw_http2 as h2
-from common import wait_until
+from common import LARGE_WRITE_TIMEOUTS, wait_until
 from grpc_client import GrpcCluster
 from grpc_main import main
 
@@ -28,7 +28,7 @@ def address(connection):
 class SharedBudgetTest(unittest.TestCase):
     def setUp(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())
-        self.cluster = self.enterContext(GrpcCluster(directory, PORT, 1, client_memory_mb=LIMIT_MB))
+        self.cluster = self.enterContext(GrpcCluster(directory, PORT, 1, client_memory_mb=LIMIT_MB, **LARGE_WRITE_TIMEOUTS))
         self.cluster.create(NODE)
         self.cluster.add_namespace('default')
         self.observer = self.enterContext(self.cluster.client(1))

@@ -80,7 +80,8 @@ class ScrubTest(unittest.TestCase):
 
     def test_a_manifest_that_is_damaged_while_the_node_runs_is_replaced(self):
         self.cluster.start(NODE, 3)
-        self.scrub(0)  # the node listens before it has opened its stores
+        self.admin('/livez')  # the node listens before it has opened its stores, and replies after that
+        self.scrub(0)
         flip_bit(max(self.map.glob('MANIFEST-*')))
         self.assertIn('MANIFEST', self.scrub(1)[2]['state']['first_error'])
         self.assertEqual(self.wait_for_event('storage.rebuilt')['lost_ranges'], 0)
