@@ -12,7 +12,7 @@ import time
 import unittest
 
 import common
-from admin_api import health, is_ready, metrics, move_leader, wait_until_ready
+from admin_api import get, health, metrics, move_leader, wait_until_ready
 from local_cluster import Cluster
 
 QUORATE, NODE = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
@@ -29,6 +29,9 @@ class RestartUnderLoadTest(unittest.TestCase):
         self.cluster.create(NODE)
         with self.cluster.client(1) as client:
             client.retry('NS.CREATE', 'carts', 'eventual')
+        # An eventual namespace is ready before its first election, and confirms its progress again after one this slow.
+        common.wait_until(lambda: all(any(event['namespace'] == 'carts' for event in self.cluster.events(node, 'namespace.leader'))
+                                      for node in self.cluster.ids), 'every node knows the leader of carts')
         wait_until_ready(self.cluster, 1, 2, 3)
         return self.cluster
 
@@ -46,7 +49,10 @@ class RestartUnderLoadTest(unittest.TestCase):
         cluster = self.start()
         writers = self.start_writers(6)
         for _ in range(200):
-            self.assertEqual([is_ready(cluster, node) for node in cluster.ids], [True] * 3)
+            for node in cluster.ids:
+                reply = get(cluster, node, '/readyz?verbose')
+                if reply.status != 200:
+                    self.fail(f'node {node} is not ready:\n{reply.text}{cluster.events(node)[-8:]}')
             time.sleep(0.02)
         common.wait_for_progress(writers)
 
