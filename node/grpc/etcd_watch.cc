@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "net/api/errors.h"
 #include "node/grpc/etcd_requests.h"
 
 namespace quorate::rpc {
