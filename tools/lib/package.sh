@@ -24,7 +24,7 @@ make_package() {
     built_using="${built_using:+$built_using, }$(dpkg-query -W -f '${source:Package} (= ${source:Version})' "$linked")"
   done
   echo /etc/quorate/node.json >"$stage/DEBIAN/conffiles"
-  version=$(sed -n "s/^  version: '\(.*\)',/\1/p" "$root/meson.build")
+  version=$(meson introspect --projectinfo "$root/build-package" | python3 -c 'import json, sys; print(json.load(sys.stdin)["version"])')
   # The libraries that the programs were linked with, in the versions that they need.
   mkdir -p "$stage/debian"
   echo 'Source: quorate' >"$stage/debian/control"
