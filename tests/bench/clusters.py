@@ -83,6 +83,8 @@ def generate(*words):
 class Cluster(contextlib.ExitStack):
     """Up inside a `with`, and gone after it."""
 
+    election_retries = 0  # how often a load that fails during an election is repeated
+
     def __init__(self, given, keys=KEYS):
         super().__init__()
         self.given = given
@@ -155,6 +157,11 @@ class Cluster(contextlib.ExitStack):
     def table_files(self):
         """The RocksDB tables of all nodes; None if the system has none."""
         return None
+
+    def log_lines(self) -> list[str]:
+        """Of Quorate's nodes; the logs of the other systems are discarded."""
+        return [f'{path.stem}: {line}' for path in sorted(self.folder.glob('cluster/node*.log'))
+                for line in path.read_text(encoding='utf-8', errors='replace').splitlines()]
 
     def written_bytes(self):
         """To the device, by anybody: what the kernel counts for a process is whole pages of its cache, however large."""
@@ -249,6 +256,8 @@ class GrpcQuorate(Quorate):
 
 
 class Etcd(Cluster):
+    election_retries = 2  # etcd fails the reads that are waiting when its leader changes
+
     def start(self):
         peers = [f'http://127.0.0.1:{self.given.port + 100 + i}' for i in range(3)]
         members = ','.join(f'n{i}={peer}' for i, peer in enumerate(peers))

@@ -26,7 +26,7 @@ DEFAULTS = {'loads': 'all', 'keys': 3_000_000, 'small_keys': clusters.KEYS, 'rou
             'spread': 0, 'peers': 1}
 HELPS = {'loads': f'comma-separated, each optionally with :small or :large; choose from {", ".join(peers_loads.NAMES)}',
          'keys': 'keys of the large set', 'small_keys': 'keys of the small set', 'rounds': 'rounds of a short load',
-         'seconds': 'duration of a round', 'sustained_seconds': 'duration of the longest load; other long loads run for a share of it',
+         'seconds': 'duration of a round', 'sustained_seconds': 'duration of the sustained puts; the other long loads scale with it',
          'spread': '1: spread the clients of every load over all nodes, except those of Redis',
          'peers': '0: leave out etcd, Redis and the other set-ups of Quorate',
          'publish': f'1: update {peers_report.PAGE.relative_to(clusters.ROOT)}, its plot and its JSON file'}

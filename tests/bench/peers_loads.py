@@ -21,7 +21,7 @@ class Load:
     depth: int = 1
     distribution: str = 'uniform'
     spread: bool = False  # clients connect to all nodes, not only to the leader
-    sustained: float = 0  # above 0: runs once, for this share of --sustained-seconds, instead of in short rounds
+    sustained: float = 0  # above 0: runs once, for this multiple of --sustained-seconds, instead of in short rounds
     variants: tuple[str, ...] = ()  # other set-ups of Quorate that run it too
     cold: bool = False  # starts right after a restart of all nodes, without a warm-up
 
@@ -56,20 +56,21 @@ YCSB_A = Load('ycsb-a', 'YCSB A', 'ycsb-a', (ETCD, REDIS), 'large', distribution
 YCSB_B = dataclasses.replace(YCSB_A, name='ycsb-b', title='YCSB B', workload='ycsb-b')
 
 # The loads of a group are compared with each other, so they run back to back in each round. The eventual load on the large set
-# is last, because it switches the mode of the preloaded namespace.
+# is last, because it switches the mode of the preloaded namespace. The puts on that set whose disk bytes are compared with a peer's
+# last for about a million requests, so that they include a compaction.
 GROUPS = [
     [dataclasses.replace(PUT, name='single-put', clients=1, sustained=0.05)],
     [dataclasses.replace(GET, name='single-get', clients=1, sustained=0.05)],
     [also(PUT, OVER_GRPC)],
     [PIPELINED_PUT, EVENTUAL_PUT],
     [also(GET, OVER_GRPC), also(large(GET), OVER_GRPC)],
-    [also(large(PUT, 0.4), OVER_GRPC), spread(large(PUT, 0.125))],
+    [also(large(PUT, 3), OVER_GRPC), spread(large(PUT, 0.125))],
     [YCSB_A, spread(YCSB_A)],
     [YCSB_B, spread(YCSB_B), dataclasses.replace(YCSB_B, name='ycsb-b-uniform', distribution='uniform')],
     [PIPELINED_GET, also(large(PIPELINED_GET), LARGE_CACHE)],
     [STALE_GET, large(STALE_GET)],
     [SUSTAINED_PUT, large(SUSTAINED_PUT, 1), COLD_PUT],
-    [also(large(EVENTUAL_PUT, 0.4), LARGE_CACHE)],
+    [also(large(EVENTUAL_PUT, 1.5), LARGE_CACHE)],
 ]
 NAMES = list(dict.fromkeys(load.name for group in GROUPS for load in group))
 

@@ -83,12 +83,12 @@ def run_watching_tables(cluster: clusters.Cluster, load: Load, seconds: int) -> 
     return running.result(), {'tables_created': len((seen | after) - before), 'tables_compacted': len(seen - after)}
 
 
-def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Load, seconds: int) -> dict[str, Any]:
+def measure_once(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Load, seconds: int) -> dict[str, Any]:
     """The statistics of one run, or its `failure`. CPU time and disk bytes include the work that the load leaves behind."""
     with cluster.active():
         cluster.prepare(load)
         settle([cluster, *others])
-        elections, written = cluster.elections(), cluster.written_bytes()
+        elections, written, logged = cluster.elections(), cluster.written_bytes(), set(cluster.log_lines())
         cpu, other_cpu, begun = cpu_seconds([cluster]), cpu_seconds(others), time.monotonic()
         result, tables = run_watching_tables(cluster, load, seconds)
         other_cores = (cpu_seconds(others) - other_cpu) / (time.monotonic() - begun)
@@ -96,10 +96,26 @@ def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Loa
         settle([cluster])
         if elections is not None:
             elections = cluster.elections() - elections
-        if failure := failure_of(result):
-            return {'failure': f'{failure} ({elections} elections)' if elections else failure}
+        failure = failure_of(result)
+        if failure or elections:
+            for line in cluster.log_lines():
+                if line not in logged:
+                    clusters.progress(line)
+        if failure:
+            return {'failure': f'{failure} ({elections} elections)' if elections else failure, 'elections': elections}
         return {'requests_per_second': result['a_second'], 'p50_ms': result['p50_us'] / 1e3, 'p99_ms': result['p99_us'] / 1e3,
                 'p999_ms': result['p999_us'] / 1e3, 'max_ms': result['most_us'] / 1e3,
                 'cpu_us': round((cpu_seconds([cluster]) - cpu) * 1e6 / result['sent'], 2),
                 'disk_bytes': round((cluster.written_bytes() - written) / result['sent']), 'rss_mb': round(resident_kb / 1024),
                 'elections': elections, 'other_cores': round(other_cores, 3), **tables}
+
+
+def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Load, seconds: int) -> dict[str, Any]:
+    """Like `measure_once`, with the cluster's `election_retries`. The result lists the `failed_attempts`, if any."""
+    failed: list[str] = []
+    while True:
+        run = measure_once(cluster, others, load, seconds)
+        if 'failure' not in run or not run['elections'] or len(failed) == cluster.election_retries:
+            return {**run, 'failed_attempts': failed} if failed else run
+        clusters.progress(f'warning: repeating a load that failed: {run["failure"]}')
+        failed.append(run['failure'])
