@@ -57,7 +57,7 @@ YCSB_B = dataclasses.replace(YCSB_A, name='ycsb-b', title='YCSB B', workload='yc
 
 # The loads of a group are compared with each other, so they run back to back in each round. The eventual load on the large set
 # is last, because it switches the mode of the preloaded namespace. The puts on that set whose disk bytes are compared with a peer's
-# last for about a million requests, so that they include a compaction.
+# last long enough to include a compaction.
 GROUPS = [
     [dataclasses.replace(PUT, name='single-put', clients=1, sustained=0.05)],
     [dataclasses.replace(GET, name='single-get', clients=1, sustained=0.05)],
