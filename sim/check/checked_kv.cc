@@ -135,6 +135,12 @@ bool CheckedKv::MatchesReference(std::span<const KvRow> rows) const {
   return row == rows.end();
 }
 
+void CheckedKv::CheckRecoveryDamage(const absl::Status& damage) const {
+  verdicts_.Expect(Check::kBackendRecovery, damage.ok() || is_protected_ != nullptr, [&] {
+    return absl::StrCat(name_, " finds damage that no fault has caused", ErrorSuffix(damage));
+  });
+}
+
 bool CheckedKv::CrashReferenceTo(const absl::StatusOr<const KvReader*>& recovered, Losses losses) {
   const absl::StatusOr<KvPage> page = recovered.ok()
                                           ? (*recovered)->Scan("", std::nullopt, kWholeStore)

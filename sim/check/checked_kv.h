@@ -44,6 +44,9 @@ class CheckedKv : public Kv {
 
   // Checks that a write or sync of the backend fails exactly when its disk has failed.
   void CheckStatus(const absl::Status& status, bool disk_failed) const;
+  // Checks that a recovery finds no damage unless `CompareOnly` has announced some. Otherwise the
+  // repair would hide damage that the backend itself has caused.
+  void CheckRecoveryDamage(const absl::Status& damage) const;
   // Checks that `recovered` holds the rows of the last sync or of a later write, and crashes the
   // reference store at that write.
   // With `Losses::kExcused` a mismatch is no violation. Returns whether the rows match.

@@ -332,7 +332,7 @@ const char* MeaningOf(Check check) {
       return "the segment log and the write buffer return what was written, and report disk errors";
     case Check::kBackendRecovery:
       return "a crash leaves the segment log and the write buffer at their last sync or a later "
-             "write";
+             "write, and causes no damage";
     case Check::kCacheBytes:
       return "the durable log entries in a node's memory fit its cache budget";
     case Check::kLogBytes:

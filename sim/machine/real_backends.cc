@@ -52,6 +52,7 @@ absl::Status SegmentBackend::Open() {
   log_ = *std::move(log);
   is_opening_ = true;
   has_new_damage_ = is_scrubbing_ = false;
+  CheckRecoveryDamage(log_->damage());
   if (!log_->damage().ok()) Mark(shared_, "segment.opened_with_damage");
   if (std::exchange(was_torn_, false)) Mark(shared_, "segment.recovered_from_torn_write");
   if (std::exchange(was_rotating_, false)) Mark(shared_, "segment.recovered_from_rotation");

@@ -109,7 +109,9 @@ TEST(SimFiles, APowerFailureMayUndoARemovalAndLeaveAShortNewFile) {
 class MirroredKv final : public CheckedKv {
  public:
   using CheckedKv::CheckedKv;
+  using CheckedKv::CheckRecoveryDamage;
   using CheckedKv::CheckStatus;
+  using CheckedKv::CompareOnly;
   using CheckedKv::CrashReferenceTo;
 
   absl::Status Write(KvBatch batch) override {
@@ -182,6 +184,19 @@ TEST_F(BackendChecks, AWriteThatSurvivesWithoutAnEarlierOneIsFound) {
   ASSERT_TRUE(kv_.rows.Write({KvDelete{"b"}}).ok());
   kv_.CrashReferenceTo(&kv_.rows);
   EXPECT_EQ(Found(), "STORE-2");
+}
+
+TEST_F(BackendChecks, DamageWithoutAFaultIsFound) {
+  kv_.CheckRecoveryDamage(absl::OkStatus());
+  EXPECT_EQ(Found(), "nothing");
+  kv_.CheckRecoveryDamage(absl::DataLossError("a segment is missing"));
+  EXPECT_EQ(Found(), "STORE-2");
+}
+
+TEST_F(BackendChecks, ARecoveryMayFindInjectedDamage) {
+  kv_.CompareOnly([](std::string_view key) { return key == "a"; });
+  kv_.CheckRecoveryDamage(absl::DataLossError("a segment is missing"));
+  EXPECT_EQ(Found(), "nothing");
 }
 
 TEST(RealBackends, RunOnlyIfTheScenarioSetsASegmentSize) {
