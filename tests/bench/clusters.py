@@ -83,8 +83,6 @@ def generate(*words):
 class Cluster(contextlib.ExitStack):
     """Up inside a `with`, and gone after it."""
 
-    election_retries = 0  # how often a load that fails during an election is repeated
-
     def __init__(self, given, keys=KEYS):
         super().__init__()
         self.given = given
@@ -256,8 +254,6 @@ class GrpcQuorate(Quorate):
 
 
 class Etcd(Cluster):
-    election_retries = 2  # etcd fails the reads that are waiting when its leader changes
-
     def start(self):
         peers = [f'http://127.0.0.1:{self.given.port + 100 + i}' for i in range(3)]
         members = ','.join(f'n{i}={peer}' for i, peer in enumerate(peers))

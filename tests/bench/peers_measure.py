@@ -83,7 +83,7 @@ def run_watching_tables(cluster: clusters.Cluster, load: Load, seconds: int) -> 
     return running.result(), {'tables_created': len((seen | after) - before), 'tables_compacted': len(seen - after)}
 
 
-def measure_once(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Load, seconds: int) -> dict[str, Any]:
+def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Load, seconds: int) -> dict[str, Any]:
     """The statistics of one run, or its `failure`. CPU time and disk bytes include the work that the load leaves behind."""
     with cluster.active():
         cluster.prepare(load)
@@ -102,20 +102,9 @@ def measure_once(cluster: clusters.Cluster, others: list[clusters.Cluster], load
                 if line not in logged:
                     clusters.progress(line)
         if failure:
-            return {'failure': f'{failure} ({elections} elections)' if elections else failure, 'elections': elections}
+            return {'failure': f'{failure} ({elections} elections)' if elections else failure}
         return {'requests_per_second': result['a_second'], 'p50_ms': result['p50_us'] / 1e3, 'p99_ms': result['p99_us'] / 1e3,
                 'p999_ms': result['p999_us'] / 1e3, 'max_ms': result['most_us'] / 1e3,
                 'cpu_us': round((cpu_seconds([cluster]) - cpu) * 1e6 / result['sent'], 2),
                 'disk_bytes': round((cluster.written_bytes() - written) / result['sent']), 'rss_mb': round(resident_kb / 1024),
                 'elections': elections, 'other_cores': round(other_cores, 3), **tables}
-
-
-def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Load, seconds: int) -> dict[str, Any]:
-    """Like `measure_once`, with the cluster's `election_retries`. The result lists the `failed_attempts`, if any."""
-    failed: list[str] = []
-    while True:
-        run = measure_once(cluster, others, load, seconds)
-        if 'failure' not in run or not run['elections'] or len(failed) == cluster.election_retries:
-            return {**run, 'failed_attempts': failed} if failed else run
-        clusters.progress(f'warning: repeating a load that failed: {run["failure"]}')
-        failed.append(run['failure'])

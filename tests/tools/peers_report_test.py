@@ -5,10 +5,8 @@ import io
 import pathlib
 import sys
 import unittest
-from unittest import mock
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'bench'))
-import clusters  # noqa: E402
 import peers_loads  # noqa: E402
 import peers_measure  # noqa: E402
 import peers_report  # noqa: E402
@@ -51,17 +49,6 @@ class PeersReportTest(unittest.TestCase):
         self.assertIsNone(peers_measure.failure_of(good))
         for change in ({'errors': 1}, {'warm_up_errors': 1}, {'misses': 1}, {'a_second': 0}, {'error': 'exit 1'}):
             self.assertTrue(peers_measure.failure_of({**good, **change}), change)
-
-    def test_only_a_load_that_an_etcd_election_failed_is_repeated(self) -> None:
-        good, election, other = {'elections': 1}, {'failure': 'leader changed', 'elections': 1}, {'failure': 'miss', 'elections': 0}
-        for kind, attempts, expected in [
-                (clusters.Etcd, [good], good),
-                (clusters.Etcd, [election, good], {**good, 'failed_attempts': ['leader changed']}),
-                (clusters.Etcd, [election] * 3, {**election, 'failed_attempts': ['leader changed'] * 2}),
-                (clusters.Etcd, [other], other),
-                (clusters.GrpcQuorate, [election], election)]:
-            with mock.patch.object(peers_measure, 'measure_once', side_effect=attempts):
-                self.assertEqual(peers_measure.measure(kind(mock.Mock(port=1)), [], peers_loads.GET, 1), expected)
 
     def test_a_failed_load_fails_the_report(self) -> None:
         results = results_of({'load': 'get', 'data': 'large', 'system': 'etcd', 'round': 1, 'failure': 'timed out'})
