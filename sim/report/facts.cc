@@ -163,7 +163,8 @@ void AddNote(std::string_view note, std::vector<Fact>& facts) {
   const std::string_view first = TakeWord(rest);
   if (first == "mark") {
     const bool is_routine = rest.starts_with("burst.") || rest.starts_with("clock.request") ||
-                            rest.starts_with("group.") || rest.starts_with("clock.taken");
+                            rest.starts_with("group.") || rest.starts_with("clock.taken") ||
+                            rest == "kv.replaced_by_summary";
     facts.push_back({FactKind::kMark, "", Cat("(", rest, ")"), is_routine});
   } else if (IsNumbered(first, 'c')) {
     std::string text(note);

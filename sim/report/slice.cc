@@ -81,6 +81,7 @@ int WeightOf(const Fact& fact) {
   if (fact.kind == Fact::Kind::kMark) return 55;
   if (fact.kind == Fact::Kind::kClient) return Has(fact.text, " begins ") ? 20 : 45;
   if (fact.kind == Fact::Kind::kLoss) return 25;
+  if (Has(fact.text, "RepairReply")) return Has(fact.text, "damaged") ? 100 : 55;
   for (const Rule& rule : kRules) {
     if (Has(fact.text, rule.part)) return rule.weight;
   }
@@ -111,6 +112,16 @@ bool ChangesFaults(const TraceStep& step) {
   return std::any_of(step.notes.begin(), step.notes.end(), [](const std::string& note) {
     return note.starts_with("fault ") || note.starts_with("the core is healed");
   });
+}
+
+// The position of the first step that injects a fault; 0 if none does.
+std::size_t FirstFaultStep(const std::deque<TraceStep>& steps) {
+  for (std::size_t i = 0; i < steps.size(); ++i) {
+    for (const std::string& note : steps[i].notes) {
+      if (note.starts_with("fault ")) return i;
+    }
+  }
+  return 0;
 }
 
 // The position after the last step that matches; the end if none does.
@@ -158,6 +169,7 @@ class Slicer {
       : steps_(timeline.steps),
         last_states_(timeline.last_states),
         subjects_(SubjectsOf(violation)),
+        first_fault_(FirstFaultStep(steps_)),
         is_deadline_(Has(violation.what, " in time") || Has(violation.what, " caught up")),
         is_stuck_(is_deadline_ || violation.id.starts_with("LIVE-")) {
     for (std::size_t i = steps_.size(); i-- > 0 && steps_[i].event >= violation.event;) {
@@ -177,6 +189,7 @@ class Slicer {
     if (subjects_.group.empty() && !subjects_.operations.empty()) subjects_.group = OnlyNamespace();
     if (!anchor_) return;
     if (steps_[*anchor_].node != 0) subjects_.nodes.insert(steps_[*anchor_].node);
+    if (violation.id.starts_with("BOOT-")) return;  // a node recovers all of its groups at once
     for (const Fact& fact : FactsOf(steps_[*anchor_])) {
       if (subjects_.group.empty() && !fact.is_routine) subjects_.group = fact.group;
     }
@@ -187,6 +200,7 @@ class Slicer {
     ScoreRecency();
     ScoreRepeats();
     ScoreCauses();
+    ScoreCauseOfLastChange();
     if (is_stuck_) AddIdleTimers();
     std::stable_sort(candidates_.begin(), candidates_.end(),
                      [](const Candidate& a, const Candidate& b) { return a.score > b.score; });
@@ -277,7 +291,10 @@ class Slicer {
     candidate.score = weight + (has_number ? 15 : 0);
     if (candidate.is_relevant && (subjects_.nodes.contains(step.node) || step.node == 0))
       candidate.score += 15;
-    if (is_deadline_ && candidate.is_relevant && SendsToSubject(step)) candidate.score += 30;
+    // Before the first fault, traffic with a node that later lags is ordinary.
+    if (is_deadline_ && candidate.is_relevant && candidate.step >= first_fault_ &&
+        (SendsToSubject(step) || ReceivesFromSubject(step)))
+      candidate.score += 30;
     if (candidate.is_named || candidate.step == violating_) candidate.score += 1'000;
   }
 
@@ -285,6 +302,13 @@ class Slicer {
     return std::any_of(step.effects.begin(), step.effects.end(), [&](std::string_view effect) {
       return TakePrefix(effect, "Send to=") && !Has(effect, "Heartbeat") &&
              subjects_.nodes.contains(static_cast<std::uint32_t>(LeadingNumber(effect)));
+    });
+  }
+
+  bool ReceivesFromSubject(const TraceStep& step) const {
+    return std::ranges::any_of(step.frames, [&](const TracedFrame& frame) {
+      return !frame.lost && subjects_.nodes.contains(frame.from) &&
+             !std::ranges::all_of(frame.messages, IsRoutineMessage);
     });
   }
 
@@ -381,6 +405,20 @@ class Slicer {
     }
   }
 
+  // A violating step that changes no state only reveals the node's last change, so the cause of that matters too.
+  void ScoreCauseOfLastChange() {
+    if (!violating_) return;
+    const auto change = std::ranges::find_if(candidates_, [&](const Candidate& one) {
+      const TraceStep& step = steps_[one.step];
+      return one.is_relevant && step.node == steps_[*violating_].node && !step.changes.empty();
+    });
+    if (change == candidates_.end() || change->step >= *violating_) return;
+    const std::optional<std::size_t> cause = CauseOf(change->step);
+    for (Candidate& candidate : candidates_) {
+      if (candidate.step == cause) candidate.score += 40;
+    }
+  }
+
   // What led to the violation in the end may have gone wrong the first time that the node did it.
   void ScoreFirstOfKind(const Candidate& cause) {
     for (const Fact& fact : cause.facts) {
@@ -434,6 +472,7 @@ class Slicer {
   const std::deque<TraceStep>& steps_;
   const NodeStates& last_states_;
   Subjects subjects_;
+  std::size_t first_fault_;
   bool is_deadline_;  // which no step is to blame for
   bool is_stuck_;     // the violation is a lack of progress
   std::optional<std::size_t> violating_;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <string>
+#include <vector>
 
 #include "sim/report/history_page.h"
 #include "sim/report/lanes.h"
@@ -55,6 +56,63 @@ TEST(FailureReports, OpenWithThePropertyAndShowAnEarlyCauseWithoutRoutineTraffic
     ASSERT_NE(at, std::string::npos) << part << " in:\n" << text;
   }
   EXPECT_EQ(text.find("Heartbeat"), std::string::npos) << text;
+}
+
+using Events = std::vector<std::uint64_t>;
+
+Events SlicedEvents(const std::string& trace, const Violation& violation, std::size_t max_steps) {
+  const Timeline timeline = Parsed(trace);
+  Events events;
+  for (const std::size_t step : SliceOf(timeline, violation, max_steps).steps)
+    events.push_back(timeline.steps[step].event);
+  return events;
+}
+
+TEST(SliceRanking, AnOrdinaryOverwriteIsNotUnusual) {
+  const std::string trace =
+      "1 1.000000000 n1   -> Persist #1 {g0 term=2 vote=1}\n"
+      "2 1.100000000 n1 Applied g0 upto=1\n"
+      "2 1.100000000 mark kv.replaced_by_summary\n"
+      "3 1.200000000 n1 Applied g0 upto=2\n";
+  EXPECT_EQ(SlicedEvents(trace, {"I-1", "n1 g0: wrong", 3}, 2), (Events{1, 3}));
+}
+
+TEST(SliceRanking, AFailedRecoveryConcernsEveryGroup) {
+  const std::string trace =
+      "1 1.000000000 n1 Applied g0 upto=1\n"
+      "2 1.100000000 n1   -> Persist #4 {g1 era=0 origin=1 drop-to 8}\n"
+      "3 1.200000000 n1 boots, boot 2\n"
+      "3 1.200000000 n1   g0 follower term 1 last 1@1\n";
+  EXPECT_EQ(SlicedEvents(trace, {"BOOT-1", "n1 refuses an undamaged store", 3}, 2), (Events{2, 3}));
+}
+
+TEST(SliceRanking, APeerWithoutAnIntactCopyOutranksAVote) {
+  const std::string trace =
+      "1 1.000000000 n3   -> Send to=1 g1 RepairReply era=0 origin=1 entry=1 damaged +0\n"
+      "2 1.100000000 n2   -> Persist #1 {g1 term=2 vote=1}\n"
+      "3 1.200000000 n1 OriginRead g1 origin=1 failed\n";
+  EXPECT_EQ(SlicedEvents(trace, {"REPAIR-2", "n1 stops for damage", 3}, 2), (Events{1, 3}));
+}
+
+TEST(SliceRanking, AMessageFromALaggingNodeOutranksTrafficBeforeTheFault) {
+  const std::string trace =
+      "1 1.000000000 n2   -> Send to=1 g0 VoteRequest t1 vote for=1 last=0/0\n"
+      "2 1.100000000 fault pause n1, for 50ms\n"
+      "3 1.200000000 n2 <- n1>n2 batch 1.1.1>1.1.1: g0 AppendReply t1 accepted match=1 (sent "
+      "1.1)\n";
+  EXPECT_EQ(SlicedEvents(trace, {"LIVE-3", "n1 g0: does not converge in time", 9}, 2),
+            (Events{2, 3}));
+}
+
+TEST(SliceRanking, AStepThatChangesNothingLeadsToTheCauseOfTheLastChange) {
+  const std::string trace =
+      "1 1.000000000 n2   -> Send to=1 g0 CommitNotice t1 entry=5/1\n"
+      "2 1.100000000 n3 Applied g0 upto=4\n"
+      "3 1.200000000 n1 <- n2>n1 batch 1.1.1>1.1.1: g0 CommitNotice t1 entry=5/1 (sent "
+      "1.000000000)\n"
+      "3 1.200000000 n1   g0 follower term 1 last 5@1 commit 5 needs snapshot\n"
+      "4 1.300000000 n1   -> Send to=2 g0 SnapshotReply t1 needs\n";
+  EXPECT_EQ(SlicedEvents(trace, {"SW-16", "n1 g0: requests a snapshot", 4}, 3), (Events{1, 3, 4}));
 }
 
 TEST(FailureReports, ReachTheViolatingStepWithin40Lines) {
