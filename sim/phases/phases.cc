@@ -438,6 +438,11 @@ std::optional<std::string> Phases::MissingInEra(GroupId group, const NodeSet& me
       return name + " holds " + Render(era->have()) + " and shows " + Render(era->merged()) +
              ", another one holds " + Render(first->have());
     if (era->pending() > 0) return name + " has requests open";
+    // Quorum reads and writes use the links between followers, which may reconnect after the election.
+    for (const NodeId peer : core_) {
+      if (peer != node && Contains(members, peer) && !At(node).replica()->IsLinkedWith(peer))
+        return name + " is not connected to " + NodeName(peer);
+    }
   }
   return std::nullopt;
 }
