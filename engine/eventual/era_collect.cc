@@ -50,7 +50,8 @@ void Era::LookWhatMayGo(EraContext& context) {
   }
   VersionVector old;
   for (const auto& [origin, log] : logs_) {
-    const std::uint64_t last = log.last().seq.value();
+    // A crash may lose the unsynced entries, but not the release.
+    const std::uint64_t last = log.durable().value();
     old.Raise(origin, OriginSeq(last - std::min(last, context.options.keep_most)));
   }
   context.out.release = ToRelease(context, old, context.options.drop_every);

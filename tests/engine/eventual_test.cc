@@ -467,6 +467,32 @@ TEST(EraAlone, ReleasesWhatOneMajorityHoldsOfEveryOrigin) {
   EXPECT_EQ(released(Index(4)), holds(3, 9));
 }
 
+// A release can commit even if its proposer crashes and loses its unsynced entries.
+TEST(EraAlone, CountsOnlyDurableEntriesAsRetained) {
+  const RecoveredOrigin own{.origin = OriginId(1),
+                            .dropped = {},
+                            .last = {OriginSeq(10), Stamp(7), {}},
+                            .merged = OriginSeq(10)};
+  LoneEra lone{.era = Era(kA, own.origin, 0, {own}, Stamp()), .members = {kA, kB, kC}};
+  lone.options.keep_most = 3;
+  lone.options.drop_every = 2;
+  lone.Step(true, [&](EraContext& context) { lone.era.Start(context); });
+  const EraOut out = lone.Step(true, [&](EraContext& context) {
+    lone.era.OnMessage(context, kB, EraHave{.have = lone.era.durable()});
+    lone.era.OnWrite(context,
+                     {.request = RequestId(1), .command = {}, .seen = {}, .deadline = kNever});
+  });
+  ASSERT_EQ(out.prepares.size(), 1u);
+  lone.Step(true, [&](EraContext& context) {
+    lone.era.OnPrepared(context, out.prepares[0].stamp, Payload(EncodeWrites({})), {});
+  });
+  ASSERT_EQ(lone.era.have().Of(own.origin), OriginSeq(11));
+  const auto released = [&] { return lone.Look(true).release.value().upto.Of(own.origin); };
+  EXPECT_EQ(released(), OriginSeq(7));
+  lone.era.OnPersisted(PersistSeq(1));
+  EXPECT_EQ(released(), OriginSeq(8));
+}
+
 // Nobody asked for a promise. One by a wall clock that runs ahead would keep the node from writing until that date.
 TEST(EraAlone, PromisesOnlyByADateThatAMajorityAgreesOn) {
   const RecoveredOrigin other{.origin = OriginId(2),
