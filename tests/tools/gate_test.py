@@ -4,6 +4,7 @@ import hashlib
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -24,20 +25,27 @@ class GateTest(unittest.TestCase):
         return subprocess.run(['sh', '-c', prelude + script], text=True, capture_output=True, check=False, timeout=60)
 
     def git(self, *words):
-        command = ['git', '-C', self.root, '-c', 'user.name=test', '-c', 'user.email=test@example.invalid', *words]
-        return subprocess.run(command, text=True, capture_output=True, check=True).stdout.strip()
+        return subprocess.run(['git', '-C', self.root, *words], text=True, capture_output=True, check=True).stdout.strip()
 
     def commit(self):
         if not (self.root / '.git').exists():
             self.git('init')
             (self.root / '.git/info').mkdir(exist_ok=True)
             (self.root / '.git/info/exclude').write_text('build-gate\n')
-        self.git('commit', '--allow-empty', '-m', 'test')
+            self.git('config', 'user.name', 'test')
+            self.git('config', 'user.email', 'test@example.invalid')
+        with (self.root / 'source').open('a') as source:
+            source.write('line\n')
+        self.git('add', 'source')
+        self.git('commit', '-m', 'test')
         return self.git('rev-parse', '--short=12', 'HEAD')
 
     def status_after(self, steps):
         """Runs the part `etcd` with these steps, and returns its row of --status."""
         self.shell(f'part_etcd() {{ {steps}; }}; run_full etcd')
+        return self.status()
+
+    def status(self):
         return ' '.join(self.shell('run_full --status etcd').stdout.splitlines()[1].split())
 
     def verdict(self, script):
@@ -113,6 +121,44 @@ class GateTest(unittest.TestCase):
         commit = self.commit()
         self.assertEqual(self.status_after('step a true; step b exit 77'), 'etcd not run never')
         self.assertRegex(self.status_after('step a touch changed'), f'^etcd passed {commit}-dirty ')
+
+    def test_a_recorded_pass_is_shown_on_another_machine_until_a_later_run(self):
+        first = self.commit()
+        self.status_after('step a true')
+        self.assertRegex(self.shell('run_full --record').stdout, f'^Full-Tier-Passed: etcd {first} [^\\n]*\n$')
+        self.assertEqual(self.shell('run_full --record').stdout, '')
+        shutil.rmtree(self.directory / 'quorate')
+        self.assertRegex(self.status(), f'^etcd passed {first} \\(HEAD\\), ')
+        second = self.commit()
+        self.assertRegex(self.status_after('step a false'), f'^etcd FAILED {first} \\(1 behind HEAD\\), .*; failed at {second}')
+        self.assertRegex(self.status_after('step a true'), f'^etcd passed {second} \\(HEAD\\)[^;]*$')
+
+    def test_only_a_clean_pass_in_this_history_without_a_later_failure_is_recorded(self):
+        first = self.commit()
+        self.commit()
+        self.status_after('step a true')
+        self.git('reset', '--hard', first)
+        self.assertEqual(self.shell('run_full --record').stdout, '')
+        self.status_after('step a true')
+        self.status_after('step a false')
+        self.assertEqual(self.shell('run_full --record').stdout, '')
+        self.status_after('step a touch changed')
+        self.assertEqual(self.shell('run_full --record').stdout, '')
+        self.assertEqual(self.git('rev-parse', '--short=12', 'HEAD'), first)
+
+    def test_a_later_record_of_an_older_or_unknown_commit_hides_no_pass(self):
+        first, second = self.commit(), self.commit()
+        for commit in (second, first, 'f' * 12):
+            self.git('commit', '--allow-empty', '-m', f'Record\n\nFull-Tier-Passed: etcd {commit} 2026-12-30 1 0')
+        self.assertRegex(self.status(), f'^etcd passed {second} \\(HEAD\\), ')
+
+    def test_recording_commits_no_staged_file(self):
+        first = self.commit()
+        self.status_after('step a true')
+        (self.root / 'staged').touch()
+        self.git('add', 'staged')
+        self.assertIn(first, self.shell('run_full --record').stdout)
+        self.assertEqual(self.git('status', '--porcelain'), 'A  staged')
 
     def test_each_part_has_its_own_result(self):
         self.shell('part_etcd() { step a false; }; part_patroni() { step b true; }; run_full etcd patroni')

@@ -293,7 +293,7 @@ part_mutants() {
   step 'mutants: reports show the cause' python3 tools/lib/mutant_reports.py
 }
 
-# run_full [--status] [PART...]
+# run_full [--status | --record] [PART...]
 run_full() {
   known=$(printf '%s\n' "$full_parts" | cut -d ' ' -f 1)
   action=run_parts
@@ -301,6 +301,8 @@ run_full() {
     shift
     if [ "$part" = --status ]; then
       action=print_status
+    elif [ "$part" = --record ]; then
+      action=record_passes
     elif printf '%s\n' "$known" | grep -qxF -- "$part"; then
       set -- "$@" "$part"
     else
