@@ -321,8 +321,7 @@ void Node::TakeFromStores() {
   file_worker_.RunCompletions();
   reads_.Advance();
   if (flush_trigger_.NextTimer() <= now_.mono) {
-    if (flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), LiveBytesOf(host_),
-                               disk_.is_low()))
+    if (flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), LiveBytesOf(host_)))
       flusher_.Request();
     LookAtStateStore();
   }

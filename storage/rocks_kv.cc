@@ -23,6 +23,7 @@
 #include "engine/base/match.h"
 #include "storage/compaction_shape.h"
 #include "storage/rocks_files.h"
+#include "storage/rocks_levels.h"
 #include "storage/rocks_parallel_reads.h"
 #include "storage/rocks_reads.h"
 #include "storage/rocks_reclaimer.h"
@@ -151,13 +152,13 @@ class RocksKv final : public RocksDatabase {
           const RocksOptions& options)
       : env_(std::move(env)),
         db_(std::move(db)),
+        levels_(*db_),
         reclaimer_(options.reclaims_space ? std::make_unique<Reclaimer>(*db_) : nullptr),
         on_damage_(options.on_damage),
         reader_(*db_, nullptr, on_damage_),
         reads_(*db_),
         spare_reads_(*db_),
         scrubber_(*db_, options.env == nullptr ? *rocksdb::Env::Default() : *options.env),
-        shape_{.level0_files = db_->GetOptions().level0_file_num_compaction_trigger},
         min_file_bytes_(options.min_file_bytes),
         next_file_(std::move(path) + "/next.sst") {}
 
@@ -201,10 +202,10 @@ class RocksKv final : public RocksDatabase {
   }
 
   absl::Status TakeAsFile(const KvBatch& batch);
-  void AdaptCompactions();
 
   const std::unique_ptr<rocksdb::Env> env_;
   const std::unique_ptr<rocksdb::DB> db_;
+  LevelTuner levels_;  // it outlives the reclaimer, whose compactions it could end
   const std::unique_ptr<Reclaimer> reclaimer_;  // may be nullptr
   const DamageListener on_damage_;
   const RocksReader reader_;
@@ -213,7 +214,6 @@ class RocksKv final : public RocksDatabase {
   mutable std::mutex spare_reads_mutex_;
   mutable ParallelReads spare_reads_;
   RocksScrubber scrubber_;
-  CompactionShape shape_;  // of the thread that syncs
   const std::size_t min_file_bytes_;
   const std::string next_file_;
   mutable std::mutex mutex_;  // over failed_: a flush may run beside the writer
@@ -284,39 +284,24 @@ absl::Status RocksKv::Sync() {
   absl::Status flushed = Note(StatusOf(db_->Flush(options), "flush"));
   if (!flushed.ok()) return flushed;
   if (reclaimer_ != nullptr) reclaimer_->AfterSync();
-  AdaptCompactions();
+  levels_.AfterSync();
   return flushed;
 }
 
-// If the options cannot be changed, the next sync tries again.
-void RocksKv::AdaptCompactions() {
-  rocksdb::ColumnFamilyMetaData files;
-  db_->GetColumnFamilyMetaData(&files);
-  std::uint64_t file_bytes = 0;
-  for (const rocksdb::SstFileMetaData& file : files.levels.front().files)
-    file_bytes = std::max(file_bytes, file.size);
-  if (files.levels.front().files.size() < kMinLevel0Files - 1) return;
-  std::vector<std::uint64_t> level_bytes;
-  for (std::size_t i = 1; i < files.levels.size(); ++i) level_bytes.push_back(files.levels[i].size);
-  std::uint64_t free_bytes = 0;
-  if (!db_->GetEnv()->GetFreeSpace(db_->GetName(), &free_bytes).ok()) free_bytes = 0;
-  const CompactionShape shape =
-      ChooseCompactionShape(level_bytes, file_bytes, free_bytes + files.levels.front().size);
-  if (shape == shape_) return;
-  const rocksdb::Status changed =
-      db_->SetOptions({{"level0_file_num_compaction_trigger", absl::StrCat(shape.level0_files)},
-                       {"max_bytes_for_level_base", absl::StrCat(shape.level1_bytes)}});
-  if (changed.ok()) shape_ = shape;
-}
-
-// Until the first sync chooses a shape. With the minimum, nearly every restart would rewrite a large store while its cache is cold.
-int InitialLevel0Files(rocksdb::Env& env, const std::string& path) {
-  constexpr std::uint64_t kLargeStoreBytes = std::uint64_t{256} << 20;
-  std::vector<rocksdb::Env::FileAttributes> files;
-  if (!env.GetChildrenFileAttributes(path, &files).ok()) return kMinLevel0Files;
-  std::uint64_t bytes = 0;
-  for (const rocksdb::Env::FileAttributes& file : files) bytes += file.size_bytes;
-  return bytes < kLargeStoreBytes ? kMinLevel0Files : kMaxLevel0Files;
+// Earlier releases filled the levels from the first one down. With dynamic level sizes, RocksDB would move all such data one level
+// deeper, and block flushes meanwhile. Dynamic levels reach level 2 only with terabytes.
+bool HasStaticLevels(rocksdb::Env& env, const std::string& path) {
+  rocksdb::Options options;
+  options.env = &env;
+  options.info_log = std::make_shared<Silence>();
+  options.max_open_files = 20;  // so that it opens few of them
+  options.skip_stats_update_on_db_open = true;
+  rocksdb::DB* opened = nullptr;
+  if (!rocksdb::DB::OpenForReadOnly(options, path, &opened).ok()) return false;
+  const std::unique_ptr<rocksdb::DB> db(opened);
+  rocksdb::ColumnFamilyMetaData stored;
+  db->GetColumnFamilyMetaData(&stored);
+  return !stored.levels[1].files.empty() || !stored.levels[2].files.empty();
 }
 
 // While a snapshot with sequence number 0 exists, a compaction in RocksDB 7.8 drops every row that has that number. A store
@@ -381,8 +366,12 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   options.bytes_per_sync = kWritebackBytes;
   options.strict_bytes_per_sync = true;
   options.compaction_readahead_size = std::size_t{128} << 10;
-  options.level0_file_num_compaction_trigger = InitialLevel0Files(*env, path);
-  options.max_bytes_for_level_base = CompactionShape().level1_bytes;
+  // Levels fill from the last one up. Otherwise RocksDB puts each of the first ingested files into a deep level of its own, and
+  // the compaction of a key range then rewrites it once for each of those levels.
+  options.level_compaction_dynamic_level_bytes =
+      !wanted.read_only && !HasStaticLevels(*options.env, path);
+  options.level0_file_num_compaction_trigger = CompactionShape().level0_files;
+  options.max_bytes_for_level_base = CompactionShape().base_level_bytes;
   options.level0_slowdown_writes_trigger = 2 * kMaxLevel0Files;
   options.level0_stop_writes_trigger = 3 * kMaxLevel0Files;
   options.compression = *compression;

@@ -25,6 +25,8 @@ using SstFiles = std::vector<rocksdb::LiveFileMetaData>;
 constexpr std::size_t kSamples = 16;  // of the deletes, and of the puts, of one table in a batch
 // Scans step over each tombstone, so it counts for more than its size.
 constexpr std::int64_t kTombstoneWeight = 128;
+// Less in a history, where most scans start after the tombstones: about the size of a key.
+constexpr std::uint8_t kHistoryRowWeight = 32;
 constexpr std::uint64_t kMinGarbage = std::uint64_t{256} << 10;
 // A compaction is profitable if it reads at most so many times the bytes that it frees.
 constexpr std::uint64_t kMaxReadRatio = 4;
@@ -53,8 +55,9 @@ std::uint64_t StoredBytes(rocksdb::DB& db, const std::string& from, const std::s
   return from < to && db.GetApproximateSizes(&range, 1, &bytes).ok() ? bytes : 0;
 }
 
-// What a compaction of the range reads. A file of level 0 usually spans all tables, and takes what it overlaps in level 1 with it.
-std::uint64_t CompactionInputBytes(const SstFiles& files, const Garbage& garbage) {
+// What a compaction of the range reads. A file of level 0 usually spans all tables, and takes what it overlaps in the base level
+// with it.
+std::uint64_t CompactionInputBytes(const SstFiles& files, int base_level, const Garbage& garbage) {
   const auto overlaps = [](const rocksdb::LiveFileMetaData& file, const Garbage& range) {
     return file.smallestkey < range.to && file.largestkey >= range.from;
   };
@@ -65,7 +68,7 @@ std::uint64_t CompactionInputBytes(const SstFiles& files, const Garbage& garbage
   }
   std::uint64_t bytes = 0;
   for (const rocksdb::LiveFileMetaData& file : files) {
-    if (overlaps(file, file.level <= 1 ? widened : garbage)) bytes += file.size;
+    if (overlaps(file, file.level <= base_level ? widened : garbage)) bytes += file.size;
   }
   return bytes;
 }
@@ -115,6 +118,13 @@ Garbage EstimateGarbage(rocksdb::DB& db, const std::vector<RowChange>& changes,
           static_cast<std::uint64_t>(mean) * changes.size()};
 }
 
+// A history at its retention deletes as much as it adds. Like an overwrite, that is left to the automatic compactions.
+Garbage EstimateHistoryGarbage(rocksdb::DB& db, const TableChanges& changes) {
+  Garbage garbage = EstimateGarbage(db, changes.deletes, kHistoryRowWeight);
+  for (const RowChange& put : changes.puts) garbage.offset += put.value_bytes + kHistoryRowWeight;
+  return garbage;
+}
+
 std::uint64_t OldestSnapshot(rocksdb::DB& db) {
   std::uint64_t count = 0;
   std::uint64_t sequence = std::numeric_limits<std::uint64_t>::max();
@@ -144,6 +154,7 @@ std::string LastKeyToCompact(rocksdb::DB& db, const Garbage& garbage) {
 }  // namespace
 
 void Reclaimer::Garbage::Add(const Garbage& other) {
+  offset += other.offset;
   if (other.bytes == 0) return;
   if (bytes == 0 || other.from < from) from = other.from;
   if (bytes == 0 || other.to > to) to = other.to;
@@ -208,9 +219,12 @@ void Reclaimer::BeforeWrite(const KvBatch& batch) {
     written_[kSuspected].Add({rows, AfterPrefix(rows), put_bytes});
   }
   for (const auto& [prefix, changes] : tables) {
-    if (!IsWatched(prefix)) continue;
-    written_[prefix].Add(EstimateGarbage(db_, changes.deletes, kTombstoneWeight));
-    written_[prefix].Add(EstimateGarbage(db_, changes.puts, 0));
+    if (prefix.ends_with(static_cast<char>(Table::kHistory))) {
+      written_[prefix].Add(EstimateHistoryGarbage(db_, changes));
+    } else if (IsWatched(prefix)) {
+      written_[prefix].Add(EstimateGarbage(db_, changes.deletes, kTombstoneWeight));
+      written_[prefix].Add(EstimateGarbage(db_, changes.puts, 0));
+    }
   }
 }
 
@@ -219,7 +233,7 @@ void Reclaimer::AfterSync() {
   const std::lock_guard<std::mutex> lock(mutex_);
   for (auto& [prefix, garbage] : std::exchange(written_, {})) {
     garbage.sequence = sequence;
-    if (garbage.bytes > 0) synced_[prefix].Add(garbage);
+    if (garbage.bytes > 0 || garbage.offset > 0) synced_[prefix].Add(garbage);
   }
   if (!synced_.empty()) wakeup_.notify_one();
 }
@@ -263,6 +277,11 @@ void Reclaimer::Absorb(const GarbageByTable& added) {
   for (const auto& [prefix, more] : added) {
     Garbage& garbage = known_[prefix];
     garbage.Add(more);
+    if (garbage.offset > 0) {
+      garbage.bytes -= std::min(garbage.bytes, std::exchange(garbage.offset, 0));
+      if (garbage.bytes == 0) known_.erase(prefix);
+      continue;
+    }
     // A sample can miss a few large rows, but the size of an empty range is known.
     const std::string first = FirstLiveKey(db_, garbage.from, garbage.to).value_or(garbage.from);
     garbage.bytes = std::max(garbage.bytes, StoredBytes(db_, garbage.from, first));
@@ -288,10 +307,12 @@ bool Reclaimer::CompactNext() {
 
   SstFiles files;
   db_.GetLiveFilesMetaData(&files);
+  std::uint64_t base_level = 1;
+  db_.GetIntProperty(rocksdb::DB::Properties::kBaseLevel, &base_level);
   bool is_deferred = false;
   for (const Garbage& garbage : candidates) {
-    const bool is_profitable =
-        garbage.bytes * kMaxReadRatio >= CompactionInputBytes(files, garbage);
+    const bool is_profitable = garbage.bytes * kMaxReadRatio >=
+                               CompactionInputBytes(files, static_cast<int>(base_level), garbage);
     const bool is_dense = garbage.bytes >= kMinDenseGarbage &&
                           garbage.bytes * 2 >= StoredBytes(db_, garbage.from, garbage.to);
     if (!is_profitable && !is_dense) continue;

@@ -46,6 +46,7 @@ class Reclaimer {
     std::string to;  // exclusive
     std::uint64_t bytes = 0;
     std::uint64_t sequence = 0;  // RocksDB keeps the rows for any snapshot older than this
+    std::uint64_t offset = 0;    // bytes of new rows, to be subtracted from the table's garbage
 
     void Add(const Garbage& other);
   };

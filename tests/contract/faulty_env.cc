@@ -350,6 +350,12 @@ class Env final : public rocksdb::EnvWrapper {
     file_system_ = target()->GetFileSystem();
     system_clock_ = std::make_shared<Sleepless>(target()->GetSystemClock());
   }
+
+  // A full disk always comes as a surprise.
+  rocksdb::Status GetFreeSpace(const std::string& /*path*/, std::uint64_t* bytes) override {
+    *bytes = std::uint64_t{1} << 40;
+    return rocksdb::Status::OK();
+  }
 };
 
 }  // namespace

@@ -477,16 +477,5 @@ TEST_F(RocksStoreTest, ADroppedSpaceIsReadableBeforeTheDropIsFlushed) {
   EXPECT_TRUE(store().lost_ranges()->empty());
 }
 
-TEST_F(RocksStoreTest, ALargeStoreOpensWithoutCompactingAFewFiles) {
-  const fs::path padding = fs::path(path()) / "padding";
-  std::ofstream(padding).put('.');
-  fs::resize_file(padding, std::uint64_t{1} << 30);
-  Close();
-  for (fs::path old; !(old = FileNamed("OPTIONS")).empty();) fs::remove(old);
-  Reopen();
-  EXPECT_NE(ContentOf(FileNamed("OPTIONS")).find("level0_file_num_compaction_trigger=16\n"),
-            std::string::npos);
-}
-
 }  // namespace
 }  // namespace quorate::rocks_store_test

@@ -9,7 +9,6 @@
 #include "engine/base/prf.h"
 #include "storage/cache_loader.h"
 #include "storage/cache_warmer.h"
-#include "storage/compaction_shape.h"
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
 
@@ -374,36 +373,6 @@ TEST(SummaryCache, AnOversizedSummaryErasesTheEarlierOne) {
   cache.Put("key", "small");
   cache.Put("key", std::string(SummaryCache::kMaxEntryBytes, 'x'));
   EXPECT_EQ(cache.Find("key"), std::nullopt);
-}
-
-TEST(CompactionShape, Level0GrowsWithTheData) {
-  const auto shape = [](std::uint64_t level1_mib, std::uint64_t level2_mib) {
-    return ChooseCompactionShape(std::array{level1_mib * kMiB, level2_mib * kMiB}, 64 * kMiB,
-                                 1'000'000 * kMiB);
-  };
-  EXPECT_EQ(shape(0, 0), CompactionShape());
-  EXPECT_EQ(shape(100, 0), CompactionShape());
-  EXPECT_EQ(shape(1024, 0), (CompactionShape{14, kMaxFirstLevelBytes}));
-  EXPECT_EQ(shape(200, 1024), (CompactionShape{8, 256 * kMiB}));
-  EXPECT_EQ(shape(1000, 100'000), (CompactionShape{kMaxLevel0Files, kMaxFirstLevelBytes}));
-}
-
-TEST(CompactionShape, FirstFlushesInDeepLevelsDoNotShrinkLevel1) {
-  const std::array levels{1024 * kMiB, 32 * kMiB, 20 * kMiB, 52 * kMiB, 19 * kMiB, 5 * kMiB};
-  EXPECT_EQ(ChooseCompactionShape(levels, 64 * kMiB, 1'000'000 * kMiB),
-            (CompactionShape{12, kMaxFirstLevelBytes}));
-}
-
-// On the disk that the manual asks for, a compaction must still fit once level 0 is full.
-TEST(CompactionShape, Level0LeavesSpaceForItsCompaction) {
-  for (const std::uint64_t file : {64 * kMiB, 128 * kMiB}) {
-    for (std::uint64_t data = 1000 * kMiB; data <= kMaxFirstLevelBytes; data += 50 * kMiB) {
-      const std::uint64_t spare = 2 * data + 4 * file + 256 * kMiB;  // with a full log
-      const int files = ChooseCompactionShape(std::array{data}, file, spare).level0_files;
-      const std::uint64_t level0 = static_cast<std::uint64_t>(files) * file;
-      EXPECT_GE(spare - level0, data + level0 + 3 * file + 64 * kMiB) << data / kMiB;
-    }
-  }
 }
 
 TEST(BufferedKv, AScanReadsOneRowBeyondItsPage) {

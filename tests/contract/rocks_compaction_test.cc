@@ -1,0 +1,312 @@
+// Which files of the state store real compactions rewrite, and that merges of level 0 keep every row.
+#include <gtest/gtest.h>
+#include <pthread.h>
+#include <rocksdb/convenience.h>
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+#include <rocksdb/utilities/options_util.h>
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <chrono>
+#include <filesystem>
+#include <iterator>
+#include <map>
+#include <set>
+#include <thread>
+
+#include "absl/functional/function_ref.h"
+#include "absl/strings/str_cat.h"
+#include "engine/base/prf.h"
+#include "storage/compaction_shape.h"
+#include "storage/keys.h"
+#include "storage/rocks_kv.h"
+#include "tests/contract/stores.h"
+
+namespace quorate::rocks_compaction_test {
+namespace {
+
+using Model = std::map<std::string, std::string>;
+using FileNames = std::set<std::string>;
+
+constexpr std::uint64_t kRows = 20'000;
+constexpr std::uint64_t kHotRows = 300;  // the first ones
+constexpr std::size_t kValueBytes = 1000;
+constexpr MapSpace kSpace{GroupId(1), Generation(0)};
+
+std::string KeyOf(std::uint64_t row, Table table = Table::kRow) {
+  return absl::StrCat(TablePrefix(kSpace, table), 10'000'000 + row);
+}
+
+// Enough for merges.
+KvBatch AllRows(Table table = Table::kRow) {
+  KvBatch batch;
+  for (std::uint64_t row = 0; row < kRows; ++row)
+    batch.emplace_back(KvPut{KeyOf(row, table), std::string(kValueBytes, 'v')});
+  return batch;
+}
+
+// Of hot rows. Those with few rows go through the memtable, and the others are ingested.
+KvBatch RandomBatch(std::uint64_t draw) {
+  KvBatch batch;
+  if (Below(Mix(draw, 1), 8) == 0) {
+    const std::uint64_t from = Below(Mix(draw, 2), kHotRows - 30);
+    batch.emplace_back(KvDeleteRange{KeyOf(from), KeyOf(from + 1 + Below(Mix(draw, 3), 30))});
+  }
+  const std::uint64_t stride = Below(Mix(draw, 4), 3) == 0 ? 100 : 10;
+  for (std::uint64_t row = Below(Mix(draw, 5), stride); row < kHotRows; row += stride) {
+    if (Below(Mix(draw, 100 + row), 5) == 0) {
+      batch.emplace_back(KvDelete{KeyOf(row)});
+    } else {
+      batch.emplace_back(KvPut{KeyOf(row), absl::StrCat(draw)});
+    }
+  }
+  return batch;
+}
+
+Model After(Model model, const KvBatch& batch) {
+  for (const KvChange& change : batch) {
+    if (const auto* const put = std::get_if<KvPut>(&change)) model[put->key] = put->value;
+    if (const auto* const erase = std::get_if<KvDelete>(&change)) model.erase(erase->key);
+    if (const auto* const range = std::get_if<KvDeleteRange>(&change))
+      model.erase(model.lower_bound(range->from), model.lower_bound(range->to));
+  }
+  return model;
+}
+
+// By a scan, which lookups must agree with.
+Model HotRowsOf(const KvReader& kv) {
+  Model rows;
+  const KvPage page = kv.Scan(KeyOf(0), KeyOf(kHotRows), {kRows, kRows * kValueBytes}).value();
+  for (const KvRow& row : page.rows) rows[row.key] = row.value;
+  for (std::uint64_t row = 0; row < kHotRows; ++row) {
+    const auto scanned = rows.find(KeyOf(row));
+    EXPECT_EQ(kv.Get(KeyOf(row)).value(),
+              scanned == rows.end() ? std::nullopt : std::optional(scanned->second));
+  }
+  return rows;
+}
+
+bool Eventually(absl::FunctionRef<bool()> holds) {
+  for (int attempt = 0; attempt < 60'000 && !holds(); ++attempt)
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  return holds();
+}
+
+// Real files, on which the merging thread's sync of the manifest does its work and then reports an error.
+class FailingMergeManifest final : public rocksdb::FileSystemWrapper {
+ public:
+  FailingMergeManifest() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
+  const char* Name() const override { return "FailingMergeManifest"; }
+  bool has_failed() const { return has_failed_; }
+
+  rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
+                                    std::unique_ptr<rocksdb::FSWritableFile>* file,
+                                    rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus status = target()->NewWritableFile(name, options, file, debug);
+    if (status.ok() && name.find("MANIFEST-") != std::string::npos)
+      *file = std::make_unique<Manifest>(std::move(*file), has_failed_);
+    return status;
+  }
+
+ private:
+  class Manifest final : public rocksdb::FSWritableFileOwnerWrapper {
+   public:
+    Manifest(std::unique_ptr<rocksdb::FSWritableFile> file, std::atomic<bool>& has_failed)
+        : FSWritableFileOwnerWrapper(std::move(file)), has_failed_(has_failed) {}
+
+    rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
+                           rocksdb::IODebugContext* debug) override {
+      rocksdb::IOStatus status = target()->Sync(options, debug);
+      std::array<char, 16> thread{};
+      pthread_getname_np(pthread_self(), thread.data(), thread.size());
+      if (std::string_view(thread.data()) != "state-merger") return status;
+      has_failed_ = true;
+      return rocksdb::IOStatus::IOError("injected");
+    }
+
+   private:
+    std::atomic<bool>& has_failed_;
+  };
+
+  std::atomic<bool> has_failed_ = false;
+};
+
+class RocksCompaction : public testing::Test {
+ protected:
+  void SetUp() override { Reopen(); }
+
+  void Reopen(rocksdb::Env* env = nullptr) {
+    kv_.reset();
+    kv_ = OpenRocksKv(folder_ / "map", {.reclaims_space = true, .env = env}).value();
+  }
+  void Flush(KvBatch batch) {
+    ASSERT_EQ(kv_->Write(std::move(batch)), absl::OkStatus());
+    ASSERT_EQ(kv_->Sync(), absl::OkStatus());
+  }
+  // Leaves the time for a merge that real flushes do.
+  void FlushAndMerge(KvBatch batch) {
+    Flush(std::move(batch));
+    ASSERT_TRUE(Eventually([this] { return Files().size() <= kMaxLevel0Files - 4; }));
+  }
+
+  FileNames Files() const {
+    FileNames names;
+    for (const auto& file : std::filesystem::directory_iterator(folder_ / "map")) {
+      if (file.path().extension() == ".sst") names.insert(file.path().filename());
+    }
+    return names;
+  }
+  bool Keeps(const FileNames& files) const { return std::ranges::includes(Files(), files); }
+  Kv& kv() { return *kv_; }
+
+ private:
+  TemporaryFolder folder_;
+  std::unique_ptr<Kv> kv_;
+};
+
+TEST_F(RocksCompaction, SmallFlushesAreMergedAndLeaveTheDataAlone) {
+  Flush(AllRows());
+  const FileNames data = Files();
+  Model model = HotRowsOf(kv());
+  for (std::uint64_t boot = 0; boot < 4; ++boot) {
+    {
+      const Model pinned_model = model;
+      const std::unique_ptr<KvReader> pinned = kv().Pin("", std::nullopt).value();
+      for (std::uint64_t flush = 0; flush < 50; ++flush) {
+        const KvBatch batch = RandomBatch(Mix(boot, flush));
+        model = After(std::move(model), batch);
+        ASSERT_NO_FATAL_FAILURE(FlushAndMerge(batch));
+        ASSERT_EQ(HotRowsOf(kv()), model) << boot << ", " << flush;
+      }
+      EXPECT_EQ(HotRowsOf(*pinned), pinned_model);
+    }
+    Reopen();
+  }
+  EXPECT_EQ(HotRowsOf(kv()), model);
+  EXPECT_TRUE(Keeps(data));
+}
+
+// The reclaimer ignores this table.
+TEST_F(RocksCompaction, ManyTombstonesEndTheMerges) {
+  Flush(AllRows(Table::kSession));
+  const FileNames data = Files();
+  KvBatch deletes;
+  for (std::uint64_t row = 0; row < 500'000; ++row)
+    deletes.emplace_back(KvDelete{KeyOf(row, Table::kSession)});
+  Flush(std::move(deletes));
+  for (int flush = 1; flush < kMaxLevel0Files; ++flush)
+    Flush({KvPut{KeyOf(0, Table::kSession), ""}});
+  EXPECT_TRUE(Eventually([&] { return !Keeps(data); }));
+}
+
+// If each had a level of its own, none would be compacted.
+TEST_F(RocksCompaction, TheFirstLargeFlushesEndUpInOneLevel) {
+  for (int flush = 0; flush <= kMinLevel0Files; ++flush) Flush(AllRows());
+  EXPECT_TRUE(Eventually([this] { return Files().size() == 1; }));
+}
+
+TEST_F(RocksCompaction, AHistoryIsReclaimedOnlyOnceItShrinks) {
+  constexpr std::uint64_t kStep = kRows / 20;
+  Flush(AllRows(Table::kHistory));
+  const FileNames data = Files();
+  std::uint64_t oldest = 0;
+  const auto trim = [&oldest] {
+    KvBatch batch;
+    for (const std::uint64_t end = oldest + kStep; oldest < end; ++oldest)
+      batch.emplace_back(KvDelete{KeyOf(oldest, Table::kHistory)});
+    return batch;
+  };
+  for (std::uint64_t next = kRows; oldest < kRows / 2;) {
+    KvBatch batch = trim();
+    const std::uint64_t shortfall = oldest / kStep % 2 * kStep;  // every other batch only deletes
+    while (next < kRows + oldest - shortfall)
+      batch.emplace_back(KvPut{KeyOf(next++, Table::kHistory), std::string(kValueBytes, 'v')});
+    Flush(std::move(batch));
+  }
+  EXPECT_TRUE(Keeps(data));
+  KvBatch rest;
+  while (oldest < kRows + kRows / 4) std::ranges::move(trim(), std::back_inserter(rest));
+  Flush(std::move(rest));
+  EXPECT_TRUE(Eventually([&] { return !Keeps(data); }));
+}
+
+// With dynamic level sizes, RocksDB would move a large level 2 down at once.
+TEST(RocksLevels, AStoreOfAnEarlierReleaseKeepsItsStaticLevels) {
+  for (const int level : {1, 2, 6}) {
+    const TemporaryFolder folder;
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    options.level_compaction_dynamic_level_bytes = false;
+    {
+      rocksdb::DB* opened = nullptr;
+      ASSERT_TRUE(rocksdb::DB::Open(options, folder / "map", &opened).ok());
+      const std::unique_ptr<rocksdb::DB> db(opened);
+      rocksdb::CompactRangeOptions moving;
+      moving.change_level = true;
+      moving.target_level = level;
+      ASSERT_TRUE(db->Put({}, "key", "value").ok());
+      ASSERT_TRUE(db->CompactRange(moving, nullptr, nullptr).ok());
+    }
+    EXPECT_EQ(OpenRocksKv(folder / "map").value()->Get("key").value(), "value");
+    rocksdb::DBOptions database;
+    std::vector<rocksdb::ColumnFamilyDescriptor> families;
+    ASSERT_TRUE(
+        rocksdb::LoadLatestOptions(rocksdb::ConfigOptions(), folder / "map", &database, &families)
+            .ok());
+    EXPECT_EQ(families.at(0).options.level_compaction_dynamic_level_bytes, level == 6);
+  }
+}
+
+TEST_F(RocksCompaction, AStoreOpensAfterAMergeHasFailedToSyncTheManifest) {
+  const auto files = std::make_shared<FailingMergeManifest>();
+  const std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(files);
+  Reopen(env.get());
+  Flush(AllRows());
+  Model model = HotRowsOf(kv());
+  for (int flush = 0; flush < kMaxLevel0Files - 4; ++flush) {
+    const KvBatch batch{KvPut{KeyOf(0), absl::StrCat(flush)}};
+    model = After(std::move(model), batch);
+    Flush(batch);
+  }
+  EXPECT_TRUE(Eventually([&] { return files->has_failed(); }));
+  Reopen();
+  EXPECT_EQ(HotRowsOf(kv()), model);
+}
+
+// Flushes do not wait for merges here, so the faults also strike during those.
+TEST(RocksMerge, KeepsWhatWasSyncedThroughPowerCutsAndFailedWrites) {
+  using Fault = FaultyEnv::Fault;
+  FaultyEnv files;
+  const auto open = [&files] { return OpenRocksKv("/map", {.env = files.env()}).value(); };
+  std::vector<Model> possible;
+  {
+    const std::unique_ptr<Kv> kv = open();
+    ASSERT_TRUE(kv->Write(AllRows()).ok() && kv->Sync().ok());
+    possible = {HotRowsOf(*kv)};
+  }
+  for (std::uint64_t boot = 0; boot < 60; ++boot) {
+    std::unique_ptr<Kv> kv = open();
+    const Model found = HotRowsOf(*kv);
+    ASSERT_NE(std::ranges::find(possible, found), possible.end()) << boot;
+    possible = {found};
+    files.Fail(boot % 3 == 0   ? Fault::kStop
+               : boot % 3 == 1 ? Fault::kSyncs
+                               : Fault::kNoSpace,
+               Below(Mix(boot, 0), 300));
+    for (std::uint64_t flush = 1; flush < 100; ++flush) {
+      const KvBatch batch = RandomBatch(Mix(boot, flush));
+      possible.push_back(After(possible.back(), batch));
+      if (!kv->Write(batch).ok() || !kv->Sync().ok()) break;
+      possible.erase(possible.begin());
+    }
+    files.Fail(Fault::kStop);
+    kv.reset();
+    files.LosePower(boot);
+  }
+}
+
+}  // namespace
+}  // namespace quorate::rocks_compaction_test
