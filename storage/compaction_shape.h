@@ -17,6 +17,7 @@ inline constexpr std::uint64_t kMaxBaseLevelBytes = std::uint64_t{1536} << 20;
 inline constexpr std::uint64_t kLargestCompactionBytes = 2 * kMaxBaseLevelBytes;
 inline constexpr int kMinLevel0Files = 4;
 inline constexpr int kMaxLevel0Files = 16;  // a lookup checks the filter of each
+inline constexpr int kSlowdownLevel0Files = 2 * kMaxLevel0Files;  // RocksDB then delays writes
 
 // In bytes, except for the tombstones.
 struct LevelSizes {

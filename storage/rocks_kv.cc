@@ -223,8 +223,9 @@ class RocksKv final : public RocksDatabase {
 // Saves the way through the memtable. A range leaves the rows of its own file alone, so ranges may go first. What was written
 // before is made durable first: no later write may outlive it.
 absl::Status RocksKv::TakeAsFile(const KvBatch& batch) {
+  levels_.WaitForCompactions();  // RocksDB does not delay ingested files
   rocksdb::FlushOptions flush;
-  flush.allow_write_stall = false;  // it waits for compactions that are behind, which files do not
+  flush.allow_write_stall = true;
   rocksdb::Status status = db_->Flush(flush);
   // A crash may leave the last one behind, which is a file of the database by another name: it must not be written over.
   if (status.ok()) status = db_->GetFileSystem()->DeleteFile(next_file_, {}, nullptr);
@@ -284,8 +285,7 @@ absl::Status RocksKv::Sync() {
   absl::Status flushed = Note(StatusOf(db_->Flush(options), "flush"));
   if (!flushed.ok()) return flushed;
   if (reclaimer_ != nullptr) reclaimer_->AfterSync();
-  levels_.AfterSync();
-  return flushed;
+  return Note(levels_.AfterSync());
 }
 
 // Earlier releases filled the levels from the first one down. With dynamic level sizes, RocksDB would move all such data one level
@@ -372,7 +372,7 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
       !wanted.read_only && !HasStaticLevels(*options.env, path);
   options.level0_file_num_compaction_trigger = CompactionShape().level0_files;
   options.max_bytes_for_level_base = CompactionShape().base_level_bytes;
-  options.level0_slowdown_writes_trigger = 2 * kMaxLevel0Files;
+  options.level0_slowdown_writes_trigger = kSlowdownLevel0Files;
   options.level0_stop_writes_trigger = 3 * kMaxLevel0Files;
   options.compression = *compression;
   rocksdb::BlockBasedTableOptions table;

@@ -10,7 +10,9 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "storage/rocks_status.h"
 
 namespace quorate {
 namespace {
@@ -28,25 +30,57 @@ void EnableFileDeletions(auto& db) {
 // memtable is flushed before each ingested file.
 //
 // If the manifest's sync fails, `CompactFiles` deletes its output although the manifest may name it. So nothing is deleted until
-// the merge has ended, and after an I/O error until the database is opened again.
-void MergeInLevel0(rocksdb::DB& db, const std::vector<std::string>& files) {
+// the merge has ended, and after a failed manifest write until the database is opened again. Only that failure is returned.
+absl::Status MergeInLevel0(rocksdb::DB& db, const std::vector<std::string>& files) {
   pthread_setname_np(pthread_self(), "state-merger");
-  if (!db.DisableFileDeletions().ok()) return;
+  if (!db.DisableFileDeletions().ok()) return absl::OkStatus();
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kDisableCompressionOption;  // that of the database
-  if (!db.CompactFiles(options, files, /*output_level=*/0).IsIOError()) EnableFileDeletions(db);
+  std::vector<std::string> outputs;  // stays empty unless the manifest write was attempted
+  const rocksdb::Status status =
+      db.CompactFiles(options, files, /*output_level=*/0, /*output_path_id=*/-1, &outputs);
+  if (status.IsIOError() && !outputs.empty()) return StatusOf(status, "merge");
+  EnableFileDeletions(db);
+  return absl::OkStatus();
+}
+
+std::uint64_t NumericProperty(rocksdb::DB& db, const std::string& name) {
+  std::string text;
+  std::uint64_t value = 0;
+  return db.GetProperty(name, &text) && absl::SimpleAtoi(text, &value) ? value : 0;
 }
 
 }  // namespace
+
+// Enabling deletions makes RocksDB look for such files. A merge that has disabled them does so when it ends.
+void DeleteObsoleteFiles(rocksdb::DB& db) {
+  if (NumericProperty(db, rocksdb::DB::Properties::kIsFileDeletionsEnabled) != 0 &&
+      db.DisableFileDeletions().ok())
+    EnableFileDeletions(db);
+}
 
 // In RocksDB 7.8, only a shutdown cancels `CompactFiles`.
 LevelTuner::~LevelTuner() {
   if (is_merging_) rocksdb::CancelAllBackgroundWork(&db_, /*wait=*/false);
 }
 
-void LevelTuner::AfterSync() {
+// RocksDB's own wait (`allow_write_stall = false`) never ends while it retries a compaction that runs out of space.
+void LevelTuner::WaitForCompactions() const {
+  using Properties = rocksdb::DB::Properties;
+  constexpr int kPollMicroseconds = 2000;
+  const std::uint64_t errors = NumericProperty(db_, Properties::kBackgroundErrors);
+  while (NumericProperty(db_, Properties::kNumFilesAtLevelPrefix + "0") + 1 >=
+             kSlowdownLevel0Files &&
+         !db_.GetOptions().disable_auto_compactions &&
+         (is_merging_ || NumericProperty(db_, Properties::kNumRunningCompactions) > 0) &&
+         NumericProperty(db_, Properties::kBackgroundErrors) == errors)
+    db_.GetEnv()->SleepForMicroseconds(kPollMicroseconds);
+}
+
+absl::Status LevelTuner::AfterSync() {
   // Before the files are listed, so that the list has the result of a merge that has ended.
   const bool is_merging = is_merging_;
+  if (!is_merging && !merge_error_.ok()) return merge_error_;
   rocksdb::ColumnFamilyMetaData stored;
   db_.GetColumnFamilyMetaData(&stored);
   LevelSizes sizes;
@@ -64,12 +98,13 @@ void LevelTuner::AfterSync() {
 
   SetShape(ChooseCompactionShape(sizes));
   names.resize(is_merging ? 0 : ChooseFilesToMerge(sizes));
-  if (names.empty()) return;
+  if (names.empty()) return absl::OkStatus();
   is_merging_ = true;
   merger_ = std::jthread([this, files = std::move(names)] {
-    MergeInLevel0(db_, files);
+    merge_error_ = MergeInLevel0(db_, files);
     is_merging_ = false;
   });
+  return absl::OkStatus();
 }
 
 void LevelTuner::SetShape(const CompactionShape& shape) {

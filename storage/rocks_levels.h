@@ -1,12 +1,13 @@
 // storage/rocks_levels.h — keeps RocksDB's levels in the shape that compaction_shape.h chooses.
 //
-// Errors: none. Options that cannot be changed, and a merge that cannot start, are tried again after the next sync. A merge that
-//   fails makes RocksDB refuse the next flush, as any compaction does.
-// Threads: the one that syncs the store, and one of its own while it merges files.
+// Errors: options that cannot be changed, and a merge that cannot start or runs out of space, are tried again after the next sync.
+//   After other failures of a merge, RocksDB refuses the next flush or `AfterSync` returns the error.
+// Threads: the one that syncs the store, the one that writes to it, and one of its own while it merges files.
 #pragma once
 #include <atomic>
 #include <thread>
 
+#include "absl/status/status.h"
 #include "storage/compaction_shape.h"
 
 namespace rocksdb {
@@ -24,7 +25,9 @@ class LevelTuner {
   LevelTuner(const LevelTuner&) = delete;
   LevelTuner& operator=(const LevelTuner&) = delete;
 
-  void AfterSync();
+  absl::Status AfterSync();
+  // Blocks while level 0 has too many files for one more and a compaction or merge is running, but only until one fails.
+  void WaitForCompactions() const;
 
  private:
   void SetShape(const CompactionShape& shape);
@@ -32,7 +35,12 @@ class LevelTuner {
   rocksdb::DB& db_;
   CompactionShape shape_;
   std::atomic<bool> is_merging_ = false;
+  absl::Status merge_error_;  // belongs to `merger_` while `is_merging_`
   std::jthread merger_;
 };
+
+// If a lookup is in flight when a compaction ends, RocksDB keeps the compaction's input files until the next flush. This deletes
+// them earlier. Threads: any.
+void DeleteObsoleteFiles(rocksdb::DB& db);
 
 }  // namespace quorate

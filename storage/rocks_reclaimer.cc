@@ -15,6 +15,7 @@
 
 #include "storage/compaction_shape.h"
 #include "storage/keys.h"
+#include "storage/rocks_levels.h"
 
 namespace quorate {
 namespace {
@@ -244,6 +245,7 @@ void Reclaimer::Run() {
   Survey();
   for (;;) {
     const bool has_more = CompactNext();
+    if (!has_more) DeleteObsoleteFiles(db_);
     std::unique_lock<std::mutex> lock(mutex_);
     const auto is_woken = [this] { return is_stopping_ || !synced_.empty(); };
     if (has_more) {
@@ -336,6 +338,7 @@ void Reclaimer::Compact(const Garbage& garbage) {
   options.exclusive_manual_compaction = false;
   options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   options.canceled = &canceled;
+  options.allow_write_stall = true;  // that wait cannot be cancelled, and may never end
   // The live rows are written before the old files are deleted. On a full disk it still runs if few rows are left.
   // A mere suspicion arises while writes continue, and they need most of the space.
   const std::uint64_t free = FreeDiskBytes(db_);

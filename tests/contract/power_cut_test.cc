@@ -9,12 +9,14 @@
 #include "storage/buffered_kv.h"
 #include "storage/rocks_kv.h"
 #include "tests/contract/faulty_env.h"
+#include "tests/contract/kv_model.h"
 
 namespace quorate::power_cut_test {
 namespace {
 
 using Fault = FaultyEnv::Fault;
-using Model = std::map<std::string, std::string>;
+using kv_model::After;
+using kv_model::Model;
 
 constexpr KvLimit kAll{1'000'000, 1'000'000'000};
 
@@ -68,16 +70,6 @@ KvBatch BatchNumber(std::uint64_t seed, std::uint64_t n) {
   }
   batch.push_back(KvPut{"upto", std::to_string(n)});
   return batch;
-}
-
-Model After(Model model, const KvBatch& batch) {
-  for (const KvChange& change : batch) {
-    if (const auto* const put = std::get_if<KvPut>(&change)) model[put->key] = put->value;
-    if (const auto* const erase = std::get_if<KvDelete>(&change)) model.erase(erase->key);
-    if (const auto* const range = std::get_if<KvDeleteRange>(&change))
-      model.erase(model.lower_bound(range->from), model.lower_bound(range->to));
-  }
-  return model;
 }
 
 class MapWithoutPower : public testing::TestWithParam<bool> {};

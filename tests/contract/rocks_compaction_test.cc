@@ -13,7 +13,6 @@
 #include <chrono>
 #include <filesystem>
 #include <iterator>
-#include <map>
 #include <set>
 #include <thread>
 
@@ -23,12 +22,14 @@
 #include "storage/compaction_shape.h"
 #include "storage/keys.h"
 #include "storage/rocks_kv.h"
+#include "tests/contract/kv_model.h"
 #include "tests/contract/stores.h"
 
 namespace quorate::rocks_compaction_test {
 namespace {
 
-using Model = std::map<std::string, std::string>;
+using kv_model::After;
+using kv_model::Model;
 using FileNames = std::set<std::string>;
 
 constexpr std::uint64_t kRows = 20'000;
@@ -66,16 +67,6 @@ KvBatch RandomBatch(std::uint64_t draw) {
   return batch;
 }
 
-Model After(Model model, const KvBatch& batch) {
-  for (const KvChange& change : batch) {
-    if (const auto* const put = std::get_if<KvPut>(&change)) model[put->key] = put->value;
-    if (const auto* const erase = std::get_if<KvDelete>(&change)) model.erase(erase->key);
-    if (const auto* const range = std::get_if<KvDeleteRange>(&change))
-      model.erase(model.lower_bound(range->from), model.lower_bound(range->to));
-  }
-  return model;
-}
-
 // By a scan, which lookups must agree with.
 Model HotRowsOf(const KvReader& kv) {
   Model rows;
@@ -95,52 +86,62 @@ bool Eventually(absl::FunctionRef<bool()> holds) {
   return holds();
 }
 
-// Real files, on which the merging thread's sync of the manifest does its work and then reports an error.
-class FailingMergeManifest final : public rocksdb::FileSystemWrapper {
+// Real files. For those with `pattern` in their name, a sync by the merging or the compacting thread does its work and then
+// reports `error`.
+class FailingCompactions final : public rocksdb::FileSystemWrapper {
  public:
-  FailingMergeManifest() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
-  const char* Name() const override { return "FailingMergeManifest"; }
+  FailingCompactions(std::string pattern, rocksdb::IOStatus error)
+      : FileSystemWrapper(rocksdb::FileSystem::Default()),
+        pattern_(std::move(pattern)),
+        error_(std::move(error)) {}
+  const char* Name() const override { return "FailingCompactions"; }
   bool has_failed() const { return has_failed_; }
+  void Heal() { is_healed_ = true; }
 
   rocksdb::IOStatus NewWritableFile(const std::string& name, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
                                     rocksdb::IODebugContext* debug) override {
     rocksdb::IOStatus status = target()->NewWritableFile(name, options, file, debug);
-    if (status.ok() && name.find("MANIFEST-") != std::string::npos)
-      *file = std::make_unique<Manifest>(std::move(*file), has_failed_);
+    if (status.ok() && name.find(pattern_) != std::string::npos)
+      *file = std::make_unique<File>(std::move(*file), *this);
     return status;
   }
 
  private:
-  class Manifest final : public rocksdb::FSWritableFileOwnerWrapper {
+  class File final : public rocksdb::FSWritableFileOwnerWrapper {
    public:
-    Manifest(std::unique_ptr<rocksdb::FSWritableFile> file, std::atomic<bool>& has_failed)
-        : FSWritableFileOwnerWrapper(std::move(file)), has_failed_(has_failed) {}
+    File(std::unique_ptr<rocksdb::FSWritableFile> file, FailingCompactions& files)
+        : FSWritableFileOwnerWrapper(std::move(file)), files_(files) {}
 
     rocksdb::IOStatus Sync(const rocksdb::IOOptions& options,
                            rocksdb::IODebugContext* debug) override {
       rocksdb::IOStatus status = target()->Sync(options, debug);
-      std::array<char, 16> thread{};
-      pthread_getname_np(pthread_self(), thread.data(), thread.size());
-      if (std::string_view(thread.data()) != "state-merger") return status;
-      has_failed_ = true;
-      return rocksdb::IOStatus::IOError("injected");
+      std::array<char, 16> name{};
+      pthread_getname_np(pthread_self(), name.data(), name.size());
+      const std::string_view thread = name.data();
+      if (files_.is_healed_ || (thread != "state-merger" && thread != "rocksdb:low")) return status;
+      files_.has_failed_ = true;
+      return files_.error_;
     }
 
    private:
-    std::atomic<bool>& has_failed_;
+    FailingCompactions& files_;
   };
 
+  const std::string pattern_;
+  const rocksdb::IOStatus error_;
   std::atomic<bool> has_failed_ = false;
+  std::atomic<bool> is_healed_ = false;
 };
 
 class RocksCompaction : public testing::Test {
  protected:
   void SetUp() override { Reopen(); }
 
-  void Reopen(rocksdb::Env* env = nullptr) {
+  void Reopen(const std::shared_ptr<rocksdb::FileSystem>& files = nullptr) {
     kv_.reset();
-    kv_ = OpenRocksKv(folder_ / "map", {.reclaims_space = true, .env = env}).value();
+    env_ = files == nullptr ? nullptr : rocksdb::NewCompositeEnv(files);
+    kv_ = OpenRocksKv(folder_ / "map", {.reclaims_space = true, .env = env_.get()}).value();
   }
   void Flush(KvBatch batch) {
     ASSERT_EQ(kv_->Write(std::move(batch)), absl::OkStatus());
@@ -164,6 +165,7 @@ class RocksCompaction : public testing::Test {
 
  private:
   TemporaryFolder folder_;
+  std::unique_ptr<rocksdb::Env> env_;
   std::unique_ptr<Kv> kv_;
 };
 
@@ -260,10 +262,9 @@ TEST(RocksLevels, AStoreOfAnEarlierReleaseKeepsItsStaticLevels) {
   }
 }
 
-TEST_F(RocksCompaction, AStoreOpensAfterAMergeHasFailedToSyncTheManifest) {
-  const auto files = std::make_shared<FailingMergeManifest>();
-  const std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(files);
-  Reopen(env.get());
+// RocksDB itself would continue after a lack of space, and the store could then delete no file.
+TEST_F(RocksCompaction, AStoreFailsAndOpensAgainAfterAMergeHasFailedToSyncTheManifest) {
+  Reopen(std::make_shared<FailingCompactions>("MANIFEST-", rocksdb::IOStatus::NoSpace()));
   Flush(AllRows());
   Model model = HotRowsOf(kv());
   for (int flush = 0; flush < kMaxLevel0Files - 4; ++flush) {
@@ -271,9 +272,51 @@ TEST_F(RocksCompaction, AStoreOpensAfterAMergeHasFailedToSyncTheManifest) {
     model = After(std::move(model), batch);
     Flush(batch);
   }
-  EXPECT_TRUE(Eventually([&] { return files->has_failed(); }));
+  EXPECT_TRUE(Eventually([this] { return !kv().Sync().ok(); }));
   Reopen();
   EXPECT_EQ(HotRowsOf(kv()), model);
+}
+
+TEST_F(RocksCompaction, FilesAreDeletedAgainAfterAMergeHasRunOutOfSpace) {
+  const auto files = std::make_shared<FailingCompactions>(".sst", rocksdb::IOStatus::NoSpace());
+  Reopen(files);
+  Flush(AllRows());
+  for (int flush = 0; flush < kMaxLevel0Files - 4; ++flush) Flush({KvPut{KeyOf(0), "new"}});
+  ASSERT_TRUE(Eventually([&] { return files->has_failed(); }));
+  files->Heal();
+  const FileNames before = Files();
+  EXPECT_TRUE(Eventually([&] {
+    Flush({KvPut{KeyOf(0), "new"}});
+    return std::ranges::count_if(Files(),
+                                 [&](const auto& name) { return before.contains(name); }) <= 1;
+  }));
+  EXPECT_EQ(kv().Get(KeyOf(0)).value(), "new");
+}
+
+TEST_F(RocksCompaction, WritesContinueWhileCompactionsRunOutOfSpace) {
+  const auto files = std::make_shared<FailingCompactions>(".sst", rocksdb::IOStatus::NoSpace());
+  Reopen(files);
+  Model model;
+  for (int flush = 0; flush <= kSlowdownLevel0Files + 1; ++flush) {
+    KvBatch batch;  // large enough to be ingested
+    for (std::uint64_t row = 0; row < kHotRows; ++row)
+      batch.emplace_back(KvPut{KeyOf(row), absl::StrCat(flush, std::string(kValueBytes, 'v'))});
+    model = After(std::move(model), batch);
+    ASSERT_NO_FATAL_FAILURE(Flush(batch));
+  }
+  EXPECT_TRUE(Eventually([&] { return files->has_failed(); }));
+  EXPECT_EQ(HotRowsOf(kv()), model);
+}
+
+TEST_F(RocksCompaction, SpaceIsReclaimedAlthoughLookupsAreInFlight) {
+  const std::jthread reader([this](const std::stop_token& stop) {
+    while (!stop.stop_requested()) EXPECT_TRUE(kv().Get(KeyOf(0)).ok());
+  });
+  for (int round = 0; round < 3; ++round) {
+    Flush(AllRows());
+    Flush({KvDeleteRange{KeyOf(0), KeyOf(kRows)}});
+    ASSERT_TRUE(Eventually([this] { return Files().empty(); })) << round;
+  }
 }
 
 // Flushes do not wait for merges here, so the faults also strike during those.
