@@ -28,6 +28,14 @@ struct Open {
 struct Group {
   explicit Group(const KvLimits& limits, Index start) : model(limits, start) {}
 
+  // Whether an entry with this command can come from only one operation. A node that translates a transaction may produce
+  // any batch of deletes, for example from a put that has already expired.
+  bool HasOneSource(Digest command) const {
+    const auto found = asked.find(command);
+    return found != asked.end() && found->second == 1 &&
+           !(has_translated_writes && delete_batches.contains(command));
+  }
+
   ReferenceModel model;
   bool exempt = false;
   bool blind = false;  // a strong era followed an eventual one, and nobody knows with which rows
@@ -35,6 +43,8 @@ struct Group {
   std::map<OpId, Open> open;
   std::map<std::pair<SessionId, SessionSeq>, OpId> failed;
   absl::btree_map<Digest, std::uint64_t> asked;  // commands, by what they say
+  std::set<Digest> delete_batches;               // of these, the batches that write no value
+  bool has_translated_writes = false;
   absl::btree_map<Digest, Digest> commands_of_txns;
   std::set<Index> answered_without_rows;  // commands of which a retry was told only how it went
   std::map<Digest, OpId> failed_content;  // of these, those told that they certainly failed
@@ -134,8 +144,8 @@ void SerialChecker::State::NoteEffect(GroupId id, Group& group, Index index,
                                    sim::At(index)));
     }
   }
-  if (asked != group.asked.end() && asked->second == 1 &&
-      group.failed_content.contains(effect.command)) {
+  if (!is_conflict && group.failed_content.contains(effect.command) &&
+      group.HasOneSource(effect.command)) {
     verdicts.Report(
         Check::kTruthfulFail,
         absl::StrCat("a command that was refused as certainly not applied takes effect at ",
@@ -311,7 +321,7 @@ void SerialChecker::State::CheckFail(OpId id, const Operation& op, const Open& o
   }
   group.failed_content.emplace(open.command, id);
   const std::vector<Index>& found = effects.FindContent(op.group, open.command);
-  if (!found.empty() && group.asked[open.command] == 1) {
+  if (!found.empty() && group.HasOneSource(open.command)) {
     verdicts.Report(Check::kTruthfulFail,
                     absl::StrCat(Render(op), ": took effect at ", sim::At(found.front())));
   }
@@ -442,8 +452,10 @@ void SerialChecker::OnChunk(NodeId node, GroupId id, const SnapshotChunk& chunk)
 void SerialChecker::Exempt(GroupId group) { state_->At(group).exempt = true; }
 
 void SerialChecker::OnUntraceable(const Operation& operation) {
-  if (const Command* command = std::get_if<Command>(&operation.call))
-    state_->effects.AddUntraceable(operation.group, DigestOf(EncodeCommand(*command)));
+  const Command* const command = std::get_if<Command>(&operation.call);
+  if (command == nullptr) return;
+  state_->effects.AddUntraceable(operation.group, DigestOf(EncodeCommand(*command)));
+  if (operation.group != kSystemGroup) state_->At(operation.group).has_translated_writes = true;
 }
 
 void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_view txn) {
@@ -454,6 +466,10 @@ void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_vi
     const Digest content = DigestOf(EncodeCommand(*command));
     ++group.asked[content];  // by a session, too: what it asks for may be the same words
     if (operation.session == SessionId(0)) open.command = content;
+    const auto has_value = [](const BatchWrite& write) { return write.value.has_value(); };
+    if (const Batch* const batch = std::get_if<Batch>(command);
+        batch != nullptr && std::ranges::none_of(batch->writes, has_value))
+      group.delete_batches.insert(content);
     const Digest first = group.commands_of_txns.try_emplace(DigestOf(txn), content).first->second;
     for (const Digest ambiguous : {first, content}) {
       if (open.is_txn && first != content)

@@ -273,6 +273,26 @@ TEST_F(SerialCheck, FailedOperationMustNotHaveTakenEffect) {
   EXPECT_EQ(found(), "I-81");
 }
 
+TEST_F(SerialCheck, FailedBatchOfDeletesMustNotTakeEffect) {
+  const Batch deletes{{}, {{"k", std::nullopt}}};
+  Fail(Invoke(1, Command(deletes)));
+  Commit(CommandEntry(0, 0, deletes));
+  EXPECT_EQ(found(), "I-81");
+}
+
+// Below cluster version 4, a node may log a put that has already expired as a batch with one delete.
+TEST_F(SerialCheck, FailedBatchOfDeletesIsNotConfusedWithATranslatedWrite) {
+  const Batch deletes{{}, {{"k", std::nullopt}}};
+  const Batch put{{}, {{"k", "unique"}}};
+  Fail(Invoke(1, Command(deletes)));
+  Fail(Invoke(2, Command(put)));
+  checker_.OnUntraceable(script_.at(Invoke(3, Command(Put{"k", "expired"}))));
+  Commit(CommandEntry(0, 0, deletes));
+  EXPECT_EQ(found(), "nothing");
+  Commit(CommandEntry(0, 0, put));
+  EXPECT_EQ(found(), "I-81");
+}
+
 TEST_F(SerialCheck, FailIsNotConfusedWithTheSameCommandOfSomebodyElse) {
   const OpId mine = Invoke(1, Command(Delete{"k"}));
   const OpId other = Invoke(2, Command(Delete{"k"}));
