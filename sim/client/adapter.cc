@@ -365,7 +365,7 @@ void Adapter::SubmitData(Link& link, GroupId group, DataRequest data, Now now) {
       shared_.trace.Say(ClientName(socket.reader->client) + " submits to " + Render(submitted));
     RecordWrite(socket, group, submitted.request);
   } else if (submitted.is_below_version4) {
-    shared_.serial.OnUntraceable(shared_.recorder.at(*data.recorded));
+    shared_.serial.OnUntraceable(shared_.recorder.at(*data.recorded), submitted.request.txn);
   }
   service_.Submit(link.id, ServiceRequestOf(submitted, thread_));
   link.pending.push_back({Pending::Kind::kData, submitted.request.kind});

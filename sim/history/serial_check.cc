@@ -5,14 +5,17 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
 #include "engine/kv/envelope.h"
 #include "sim/history/chunk.h"
+#include "sim/history/connection_request.h"
 #include "sim/history/evidence.h"
 #include "sim/history/reference_model.h"
+#include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
 namespace {
@@ -29,11 +32,15 @@ struct Group {
   explicit Group(const KvLimits& limits, Index start) : model(limits, start) {}
 
   // Whether an entry with this command can come from only one operation. A node that translates a transaction may produce
-  // any batch of deletes, for example from a put that has already expired.
+  // a batch that deletes any of its keys, for example from a put that has already expired.
   bool HasOneSource(Digest command) const {
     const auto found = asked.find(command);
-    return found != asked.end() && found->second == 1 &&
-           !(has_translated_writes && delete_batches.contains(command));
+    if (found == asked.end() || found->second != 1) return false;
+    const auto deletes = delete_batches.find(command);
+    const auto is_translated = [this](const BatchWrite& write) {
+      return translated_keys.contains(write.key);
+    };
+    return deletes == delete_batches.end() || !std::ranges::all_of(deletes->second, is_translated);
   }
 
   ReferenceModel model;
@@ -43,8 +50,9 @@ struct Group {
   std::map<OpId, Open> open;
   std::map<std::pair<SessionId, SessionSeq>, OpId> failed;
   absl::btree_map<Digest, std::uint64_t> asked;  // commands, by what they say
-  std::set<Digest> delete_batches;               // of these, the batches that write no value
-  bool has_translated_writes = false;
+  // Of these, the batches that only delete.
+  std::map<Digest, std::vector<BatchWrite>> delete_batches;
+  std::set<std::string> translated_keys;  // named by writes that a node may have translated
   absl::btree_map<Digest, Digest> commands_of_txns;
   std::set<Index> answered_without_rows;  // commands of which a retry was told only how it went
   std::map<Digest, OpId> failed_content;  // of these, those told that they certainly failed
@@ -451,11 +459,13 @@ void SerialChecker::OnChunk(NodeId node, GroupId id, const SnapshotChunk& chunk)
 
 void SerialChecker::Exempt(GroupId group) { state_->At(group).exempt = true; }
 
-void SerialChecker::OnUntraceable(const Operation& operation) {
+void SerialChecker::OnUntraceable(const Operation& operation, std::string_view txn) {
   const Command* const command = std::get_if<Command>(&operation.call);
   if (command == nullptr) return;
   state_->effects.AddUntraceable(operation.group, DigestOf(EncodeCommand(*command)));
-  if (operation.group != kSystemGroup) state_->At(operation.group).has_translated_writes = true;
+  if (operation.group == kSystemGroup) return;
+  const std::vector<std::string> keys = ShapeOf(DecodedTxn(txn)).keys;
+  state_->At(operation.group).translated_keys.insert(keys.begin(), keys.end());
 }
 
 void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_view txn) {
@@ -468,8 +478,9 @@ void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_vi
     if (operation.session == SessionId(0)) open.command = content;
     const auto has_value = [](const BatchWrite& write) { return write.value.has_value(); };
     if (const Batch* const batch = std::get_if<Batch>(command);
-        batch != nullptr && std::ranges::none_of(batch->writes, has_value))
-      group.delete_batches.insert(content);
+        batch != nullptr && !batch->writes.empty() &&
+        std::ranges::none_of(batch->writes, has_value))
+      group.delete_batches.try_emplace(content, batch->writes);
     const Digest first = group.commands_of_txns.try_emplace(DigestOf(txn), content).first->second;
     for (const Digest ambiguous : {first, content}) {
       if (open.is_txn && first != content)

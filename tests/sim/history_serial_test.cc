@@ -1,6 +1,7 @@
 // Layer 0: every reply at its serial point.
 #include <gtest/gtest.h>
 
+#include "sim/history/connection_request.h"
 #include "tests/sim/history_testing.h"
 
 namespace quorate::sim::history_serial_test {
@@ -286,10 +287,20 @@ TEST_F(SerialCheck, FailedBatchOfDeletesIsNotConfusedWithATranslatedWrite) {
   const Batch put{{}, {{"k", "unique"}}};
   Fail(Invoke(1, Command(deletes)));
   Fail(Invoke(2, Command(put)));
-  checker_.OnUntraceable(script_.at(Invoke(3, Command(Put{"k", "expired"}))));
+  checker_.OnUntraceable(script_.at(Invoke(3, Command(Put{"k", "expired"}))),
+                         EncodedTxn({PutOp{"k", "expired"}}));
   Commit(CommandEntry(0, 0, deletes));
   EXPECT_EQ(found(), "nothing");
   Commit(CommandEntry(0, 0, put));
+  EXPECT_EQ(found(), "I-81");
+}
+
+TEST_F(SerialCheck, TranslatedWriteDoesNotExcuseDeletesOfOtherKeys) {
+  const Batch deletes{{}, {{"k", std::nullopt}, {"other", std::nullopt}}};
+  Fail(Invoke(1, Command(deletes)));
+  checker_.OnUntraceable(script_.at(Invoke(2, Command(Put{"k", "expired"}))),
+                         EncodedTxn({PutOp{"k", "expired"}}));
+  Commit(CommandEntry(0, 0, deletes));
   EXPECT_EQ(found(), "I-81");
 }
 
