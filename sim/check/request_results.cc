@@ -312,10 +312,17 @@ std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const T
   WriteFate fate{WriteFate::Kind::kOlderCommand};
   for (const BatchWrite& write : writes) fate.keys.push_back(write.key);
   if (is_shared) fate.keys = c.shape.keys;
+  SerialPoint point =
+      PointOfRevision(logged->revision_before, logged->reply.revision, *own.rbegin());
   // A transaction that changes nothing just after this entry has the same result. The entry may be another one's.
-  if (!HasNoEffect(c, told, model)) logged->claimed.insert(own.begin(), own.end());
+  if (HasNoEffect(c, told, model)) {
+    point.last_position =
+        std::max(point.position, PointOfRevision(told.revision, told.revision).position);
+  } else {
+    logged->claimed.insert(own.begin(), own.end());
+  }
   Settle(c, fate);
-  return PointOfRevision(logged->revision_before, logged->reply.revision, *own.rbegin());
+  return point;
 }
 
 std::optional<SerialPoint> ResultCheck::MatchNoEffect(const Case& c, const TxnResult& told,

@@ -59,7 +59,7 @@ struct SerialPoint {
   // Strong: twice the revision, plus 1 unless it created the revision; then its place among writes that share one.
   using Position = std::pair<std::uint64_t, std::size_t>;
   Position position = {};
-  // Equal transactions of one entry with equal results cannot be told apart. Its own is between `position` and this.
+  // A result may fit several places, as with equal transactions of one entry. Its own is between `position` and this.
   Position last_position = position;
   Index index = {};
   // Eventual:

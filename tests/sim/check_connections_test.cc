@@ -48,13 +48,13 @@ class ConnectionChecks : public ::testing::Test {
 
   void Submit(std::string txn, Kind kind = Kind::kExecute) {
     check_.OnSubmitted(
-        0, {.request = {.kind = kind, .txn = std::move(txn), .reads_stale = reads_stale_},
-            .node = kNode,
-            .group = group_,
-            .is_below_version3 = is_below_version3_,
-            .timeout_at = kTimeout,
-            .earliest_ms = kNowMs,
-            .latest_ms = kNowMs + 5});
+        connection_, {.request = {.kind = kind, .txn = std::move(txn), .reads_stale = reads_stale_},
+                      .node = kNode,
+                      .group = group_,
+                      .is_below_version3 = is_below_version3_,
+                      .timeout_at = kTimeout,
+                      .earliest_ms = kNowMs,
+                      .latest_ms = kNowMs + 5});
   }
   void Commit(const Command& command) {
     index_ = Next(index_);
@@ -80,6 +80,7 @@ class ConnectionChecks : public ::testing::Test {
   const std::string put_a_ = EncodedTxn({PutOp{"k", "a"}});
   const std::string put_b_ = EncodedTxn({PutOp{"k", "b"}});
   const std::string get_ = EncodedTxn({GetOp{"k"}});
+  std::uint32_t connection_ = 0;
   GroupId group_ = kDefaultNamespace;
   bool is_below_version3_ = false;
   bool reads_stale_ = false;
@@ -173,6 +174,30 @@ TEST_F(ConnectionChecks, WritesOfOneKeyKeepTheirOrderWithinAnEntry) {
   Submit(put_b_);
   CommitTxns({put_b_, put_a_});
   Take({DoneAt(1, 2), DoneAt(1, 1)});
+  EXPECT_EQ(found(), "CONN-4");
+}
+
+// The entry is another client's. Its delete of the same key would give the same result.
+TEST_F(ConnectionChecks, ADeleteOfAnAbsentKeyMayFollowAReadOfItsIndex) {
+  is_below_version3_ = true;
+  const OpResult absent{.status = OpStatus::kNotFound};
+  const std::string erase = EncodedTxn({DeleteOp{"k"}});
+  connection_ = 1;
+  for (const std::string& txn : {put_a_, erase}) Submit(txn);
+  connection_ = 0;
+  for (const std::string& txn : {get_, erase}) Submit(txn);
+  Commit(Batch{{}, {{"k", "a"}, {"k", std::nullopt}}});
+  Take({ReadAt(1, 1, absent), DoneAt(1, 1, absent)});
+  EXPECT_EQ(found(), "");
+}
+
+TEST_F(ConnectionChecks, ADeleteOfAPresentKeyMustNotPrecedeAnEarlierRead) {
+  is_below_version3_ = true;
+  Commit(Put{"k", "a"});
+  Submit(get_);
+  Submit(EncodedTxn({DeleteOp{"k"}}));
+  Commit(Batch{{}, {{"k", std::nullopt}}});
+  Take({ReadAt(2, 2, {.status = OpStatus::kNotFound}), DoneAt(2, 2)});
   EXPECT_EQ(found(), "CONN-4");
 }
 
