@@ -8,11 +8,10 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import unittest
 
 from admin_api import alarms, health, is_ready, move_leader, wait_until_ready, wait_until_version
-from common import wait_until
+from common import memory_directory, wait_until
 from local_cluster import Cluster
 
 QUORATE, NODE = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(2))
@@ -25,7 +24,7 @@ def peer(node):
 
 class AvailabilityTest(unittest.TestCase):
     def setUp(self):
-        self.cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
+        self.cluster = self.enterContext(Cluster(self.enterContext(memory_directory()), PORT))
         self.cluster.create(NODE)
         self.ask(1, 'NS.CREATE', 'carts', 'eventual')
         wait_until_ready(self.cluster, 1, 2, 3)

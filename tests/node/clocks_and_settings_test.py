@@ -5,12 +5,11 @@ import socket
 import struct
 import subprocess
 import sys
-import tempfile
 import time
 import unittest
 import urllib.request
 
-from common import request, wait_until
+from common import memory_directory, request, wait_until
 
 NODE, MOCK_CLOCK = map(os.path.abspath, sys.argv[1:3])
 NODES = (1, 2, 3)
@@ -19,7 +18,7 @@ DAY = 86_400
 
 class Cluster(unittest.TestCase):
     def setUp(self):
-        folder = tempfile.TemporaryDirectory()
+        folder = memory_directory()
         self.addCleanup(folder.cleanup)
         self.folder = pathlib.Path(folder.name)
         self.processes = {}

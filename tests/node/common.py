@@ -4,6 +4,7 @@ import itertools
 import json
 import os
 import random
+import shutil
 import socket
 import subprocess
 import sys
@@ -36,6 +37,16 @@ def isolate(probe, *kinds):
         print('skipped: the test cannot have mounts or networks of its own here:', tried.stderr.strip())
         sys.exit(SKIPPED)
     os.execvp(own[0], [*own, sys.executable, *sys.argv])
+
+
+def memory_directory():
+    """A temporary directory for a test that needs healthy disks: on tmpfs, if the machine has one with enough space.
+
+    On a disk, the writes of other tests can stall the syncs of every node, which raises alarms and causes elections.
+    """
+    shared_memory = '/dev/shm'
+    is_usable = os.access(shared_memory, os.W_OK) and shutil.disk_usage(shared_memory).free >= 1 << 30
+    return tempfile.TemporaryDirectory(dir=shared_memory if is_usable else None)
 
 
 def wait_until(holds, what, seconds=60):

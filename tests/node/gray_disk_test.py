@@ -6,13 +6,12 @@ usage: gray_disk_test.py QUORATE QUORATE_NODE HUNG_DISK
 import os
 import pathlib
 import sys
-import tempfile
 import time
 import unittest
 from unittest import mock
 
 from admin_api import alarms, health, is_ready, metrics, move_leader, wait_until_ready, wait_until_version
-from common import wait_until
+from common import memory_directory, wait_until
 from local_cluster import Cluster
 
 QUORATE, NODE, HUNG_DISK = (pathlib.Path(sys.argv.pop(1)).resolve() for _ in range(3))
@@ -21,7 +20,7 @@ PORT = 19300
 
 class GrayDiskTest(unittest.TestCase):
     def setUp(self):
-        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        directory = pathlib.Path(self.enterContext(memory_directory()))
         self.hang, self.slow = directory / 'hang', directory / 'slow'
         self.cluster = self.enterContext(Cluster(directory, PORT, map_buffer_mb=1))
         self.cluster.create(NODE)
