@@ -2,10 +2,12 @@
 import contextlib
 import json
 import pathlib
+import re
 import signal
 import socket
 import ssl
 import subprocess
+import sys
 
 from common import request, wait_until
 
@@ -131,6 +133,13 @@ class Cluster:
             if process.poll():
                 print(f'node {node} exited with {process.returncode}: {self.events(node)[-3:]}', flush=True)
         self.kill()
+        self.print_stalls()
+
+    def print_stalls(self):
+        """The logs are deleted with the directory, and a stall of the machine often explains a failed test."""
+        for log in sorted(filter(pathlib.Path.is_file, self.directory.glob('node*.log'))):
+            if times := re.findall(r'T([\d:.]+)Z","event":"alarm.raised","alarm":"disk_stalled"', log.read_text(errors='replace')):
+                print(f'{log.stem} raised disk_stalled ({len(times)} in all), last at {", ".join(times[-5:])}', file=sys.stderr, flush=True)
 
     def data(self, node):
         return self.directory / f'node{node}'
