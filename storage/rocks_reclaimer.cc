@@ -50,6 +50,15 @@ bool IsWatched(std::string_view table_prefix) {
   return table != Table::kMeta && table != Table::kSession && table != Table::kSessionReply;
 }
 
+bool IsHistory(std::string_view table_prefix) {
+  return table_prefix.ends_with(static_cast<char>(Table::kHistory));
+}
+
+bool HasSstFiles(rocksdb::DB& db) {
+  std::uint64_t bytes = 0;
+  return !db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes) || bytes > 0;
+}
+
 std::uint64_t StoredBytes(rocksdb::DB& db, const std::string& from, const std::string& to) {
   const rocksdb::Range range(from, to);
   std::uint64_t bytes = 0;
@@ -90,6 +99,13 @@ std::optional<std::string> FirstLiveKey(rocksdb::DB& db, const std::string& from
   row->Seek(from);
   if (row->Valid()) return row->key().ToString();
   return row->status().ok() ? std::optional(to) : std::nullopt;
+}
+
+// A sample can miss a few large rows, but the stored size up to the first live row is known.
+Garbage RefineEstimate(rocksdb::DB& db, Garbage garbage) {
+  const std::string first = FirstLiveKey(db, garbage.from, garbage.to).value_or(garbage.from);
+  garbage.bytes = std::max(garbage.bytes, StoredBytes(db, garbage.from, first));
+  return garbage;
 }
 
 struct RowChange {
@@ -163,7 +179,12 @@ void Reclaimer::Garbage::Add(const Garbage& other) {
   sequence = std::max(sequence, other.sequence);
 }
 
-Reclaimer::Reclaimer(rocksdb::DB& db) : db_(db), thread_([this] { Run(); }) {
+// The survey runs beside the first writes, and in a new store it could only mistake those for garbage.
+Reclaimer::Reclaimer(rocksdb::DB& db)
+    : db_(db), thread_([this, has_files = HasSstFiles(db)] {
+        if (has_files) Survey();
+        Run();
+      }) {
   GateAutoCompactions(0);
 }
 
@@ -220,7 +241,7 @@ void Reclaimer::BeforeWrite(const KvBatch& batch) {
     written_[kSuspected].Add({rows, AfterPrefix(rows), put_bytes});
   }
   for (const auto& [prefix, changes] : tables) {
-    if (prefix.ends_with(static_cast<char>(Table::kHistory))) {
+    if (IsHistory(prefix)) {
       written_[prefix].Add(EstimateHistoryGarbage(db_, changes));
     } else if (IsWatched(prefix)) {
       written_[prefix].Add(EstimateGarbage(db_, changes.deletes, kTombstoneWeight));
@@ -242,7 +263,6 @@ void Reclaimer::AfterSync() {
 // ---- the reclaimer's thread -----------------------------------------------------------------------------
 
 void Reclaimer::Run() {
-  Survey();
   for (;;) {
     const bool has_more = CompactNext();
     if (!has_more) DeleteObsoleteFiles(db_);
@@ -278,15 +298,15 @@ void Reclaimer::Survey() {
 void Reclaimer::Absorb(const GarbageByTable& added) {
   for (const auto& [prefix, more] : added) {
     Garbage& garbage = known_[prefix];
-    garbage.Add(more);
-    if (garbage.offset > 0) {
+    if (IsHistory(prefix)) {
+      // Only the new range is measured: the known one includes rows that were already offset.
+      garbage.Add(more.offset > 0 ? more : RefineEstimate(db_, more));
       garbage.bytes -= std::min(garbage.bytes, std::exchange(garbage.offset, 0));
       if (garbage.bytes == 0) known_.erase(prefix);
-      continue;
+    } else {
+      garbage.Add(more);
+      garbage = RefineEstimate(db_, garbage);
     }
-    // A sample can miss a few large rows, but the size of an empty range is known.
-    const std::string first = FirstLiveKey(db_, garbage.from, garbage.to).value_or(garbage.from);
-    garbage.bytes = std::max(garbage.bytes, StoredBytes(db_, garbage.from, first));
   }
   if (known_.size() <= kMaxRanges) return;
   Garbage all;

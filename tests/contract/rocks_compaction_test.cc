@@ -227,6 +227,8 @@ TEST_F(RocksCompaction, AHistoryIsReclaimedOnlyOnceItShrinks) {
     while (next < kRows + oldest - shortfall)
       batch.emplace_back(KvPut{KeyOf(next++, Table::kHistory), std::string(kValueBytes, 'v')});
     Flush(std::move(batch));
+    // Lets the reclaimer see each batch alone, and finish a compaction that it should not have started.
+    std::this_thread::sleep_for(std::chrono::milliseconds(150));
   }
   EXPECT_TRUE(Keeps(data));
   KvBatch rest;
