@@ -66,6 +66,7 @@ const Machine* AvailabilityMonitor::LeaderOf(GroupId group) const {
 
 void AvailabilityMonitor::LookAtGroup(GroupId group, const Soundness& sound) {
   LookAtSlowLeader(group, sound);
+  RecordTermStarts(group);
   LookAtNewLeader(group);
   // A quiesced group notices the silence of its leader only by the nodes' slower heartbeat.
   shared_.leases.OnLeaderSeen(group, LeaderOf(group) != nullptr, shared_.now(),
@@ -217,12 +218,27 @@ void AvailabilityMonitor::LookAtHang(const Machine& machine, Soundness sound) {
     hangs_.erase(hang);
 }
 
+void AvailabilityMonitor::RecordTermStarts(GroupId group) {
+  for (const auto& machine : machines_) {
+    const Raft* const raft = RaftOf(*machine, group);
+    TermStart& start = term_starts_[{group, machine->id()}];
+    if (raft == nullptr || raft->term() == start.term) continue;
+    // The term began after the last look.
+    const std::int64_t syncing_ns =
+        last_look_ns_ - machine->syncing_since().value_or(last_look_ns_);
+    start = {raft->term(),
+             !hangs_.contains(machine->id()) && syncing_ns <= options_.election_timeout_max.ns};
+  }
+}
+
 void AvailabilityMonitor::LookAtNewLeader(GroupId group) {
   const Machine* const leader = LeaderOf(group);
   if (leader == nullptr) return;
   const Machine* const before = std::exchange(leaders_[group], leader);
   const auto hang = hangs_.find(leader->id());
   if (before == nullptr || before == leader || hang == hangs_.end()) return;
+  // The hang has only delayed the candidate's own vote. Its higher term deposes the leader whether it wins or not.
+  if (term_starts_[{group, leader->id()}].precedes_hang) return;
   const Raft* const former = RaftOf(*before, group);
   const bool was_ordered = shared_.membership.last_transfer_order_ns() >=
                            shared_.now() - 2 * options_.election_timeout_max.ns;

@@ -40,6 +40,10 @@ class AvailabilityMonitor {
     std::uint64_t boots = 0;
     Soundness others;  // since then; the node itself counts as sound
   };
+  struct TermStart {
+    Term term;
+    bool precedes_hang = false;  // no hang of the node's log could be known yet
+  };
   struct Position {
     Index last;
     Index applied;
@@ -52,6 +56,7 @@ class AvailabilityMonitor {
   bool IsOwedService(const Machine& machine, GroupId group, const Soundness& sound) const;
   void LookAtSlowLeader(GroupId group, const Soundness& sound);
   void LookAtHang(const Machine& machine, Soundness sound);
+  void RecordTermStarts(GroupId group);
   void LookAtNewLeader(GroupId group);
   void LookAtAlarms(const Machine& machine);
   void LookAtRemoved(const Machine& machine, const Soundness& sound);
@@ -69,6 +74,7 @@ class AvailabilityMonitor {
   std::map<std::pair<GroupId, NodeId>, Position> positions_;  // at the last look
   std::map<std::pair<GroupId, NodeId>, std::optional<std::int64_t>> leads_slowly_since_;
   std::map<NodeId, Hang> hangs_;
+  std::map<std::pair<GroupId, NodeId>, TermStart> term_starts_;
   std::map<GroupId, const Machine*> leaders_;  // at the last look that found one
   std::map<NodeId, Index>
       removed_by_;  // an index of the catalogue at which the node was no longer wanted

@@ -72,6 +72,13 @@ TEST(AvailabilityChecks, ANodeWhoseLogHasHungMustNotTakeOver) {
             "LIVE-10");
 }
 
+// Nothing else is written, so node 2 seems healthy at the transfer, and its log is still current afterwards.
+TEST(AvailabilityChecks, ACandidateWhoseOwnVoteHangsMayWin) {
+  EXPECT_EQ(Finding(kShort, R"({"at":"7s","do":"disk_stall","node":2,"for":"1s"},
+                               {"at":"7010ms","do":"transfer","to":2})"),
+            "");
+}
+
 TEST(AvailabilityChecks, AHungLogMustRaiseAnAlarm) {
   EXPECT_EQ(Finding(kLong, R"({"at":"7s","do":"disk_stall","node":2,"for":"1500ms"})",
                     R"("clients":3,"ops":{"put":1})"),
