@@ -5,8 +5,10 @@
 
 namespace quorate {
 
+// Requests wait for a cold start of the clock, so it must leave them time to complete.
 Timekeeper::Timekeeper(const Recovered& recovered, const Options& options)
-    : clock_(recovered.identity.node), floor_(recovered.time_floor_ms) {
+    : clock_(recovered.identity.node, options.request_timeout / 2),
+      floor_(recovered.time_floor_ms) {
   // A switch to strong expires keys up to the clock bound ahead of cluster time.
   const auto bound_ms = static_cast<std::uint64_t>(options.era.clock.bound.ns / 1'000'000);
   recovered_floor_ms_ =

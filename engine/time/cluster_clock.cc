@@ -87,7 +87,8 @@ void ClusterClock::CompareWallClocks(const NodeSet& members, Now now) {
     return Magnitude(offset - median) <= kWallClocksAgree;
   });
   const bool agreed = 2 * static_cast<std::size_t>(near) > members.size();
-  const MonoTime start_at = majority_since_ + (agreed ? kWaitIfAgreed : kWaitIfDisagreed);
+  const MonoTime start_at =
+      majority_since_ + std::min(agreed ? kWaitIfAgreed : kWaitIfDisagreed, max_start_wait_);
   if (offsets.size() < members.size() && now.mono < start_at) {
     update_at_ = start_at;
     return;

@@ -31,7 +31,9 @@ class ClusterClock {
   static constexpr Duration kMaxSkew = Seconds(1);     // of a wall clock; beyond it: an alarm
   static constexpr Duration kMaxSlewed = Seconds(10);  // larger errors are left to the operator
 
-  explicit ClusterClock(NodeId self) : self_(self) {}
+  // A cold start waits at most `max_start_wait` for missing members.
+  ClusterClock(NodeId self, Duration max_start_wait)
+      : self_(self), max_start_wait_(max_start_wait) {}
 
   // Once, before anything else.
   void Start(MonoTime now);
@@ -76,6 +78,7 @@ class ClusterClock {
   void CompareWallClocks(const NodeSet& members, Now now);
 
   NodeId self_;
+  Duration max_start_wait_;
   MonoTime started_at_;
   bool verified_ = false;
   std::uint64_t floor_ms_ = 0;

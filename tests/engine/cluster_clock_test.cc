@@ -163,6 +163,33 @@ TEST_F(Clocks, ANodeThatRestartsAloneWithAFastClockHidesNoLiveKey) {
   EXPECT_TRUE(Exists(kB));
 }
 
+TEST(ColdStart, WaitsForAMissingMemberAtMostHalfTheRequestTimeout) {
+  struct Case {
+    Duration request_timeout;
+    Duration wall_error;
+    Duration wait;
+  };
+  for (const Case& one :
+       {Case{Seconds(5), kDay, Seconds(2)}, Case{Seconds(1), kDay, Milliseconds(500)},
+        Case{Seconds(5), {}, Milliseconds(250)}, Case{Milliseconds(300), {}, Milliseconds(150)}}) {
+    SCOPED_TRACE(one.wait.ns);
+    Options options = Cluster::TestOptions();
+    options.request_timeout = one.request_timeout;
+    Cluster cluster(3, options);
+    cluster.Run(Seconds(2));
+    for (const NodeId node : {kA, kB, kC}) cluster.Crash(node);
+    cluster.SetWallError(kB, one.wall_error);
+    for (const NodeId node : {kA, kB}) cluster.Boot(node);
+    cluster.Settle();
+    const ClusterClock& clock = cluster.host(kB)->replica().clock();
+    cluster.Run(one.wait - Milliseconds(20));
+    EXPECT_FALSE(clock.verified());
+    cluster.Run(Milliseconds(40));
+    EXPECT_TRUE(clock.verified());
+    EXPECT_LE(clock.DateAt(cluster.NowAt(kB)).ns, cluster.now().wall.ns + kTimeLease.ns);
+  }
+}
+
 TEST_F(Clocks, AfterAColdStartWithTheWrongDayLocksExcludeAndOneCommandRecovers) {
   SetAllWallErrors(kDay);
   Outage({});

@@ -211,7 +211,7 @@ RC_GTEST_PROP(ClusterTime, StartsAmongTheHealthyClocks, ()) {
   const auto wrong = *rc::gen::inRange<std::uint32_t>(0, (nodes + 1) / 2);
   const Now now{MonoTime{77'000'000'000}, WallTime{1'700'000'000'000'000'000}};
   NodeSet members;
-  ClusterClock clock(NodeId(1));
+  ClusterClock clock(NodeId(1), Seconds(2));
   clock.Start(now.mono);
   std::int64_t least = now.wall.ns;
   std::int64_t most = now.wall.ns;
@@ -238,12 +238,12 @@ RC_GTEST_PROP(ClusterTime, FollowsTrueTimeWhateverWallClocksDo, ()) {
   constexpr std::int64_t kStart = 1'700'000'000'000'000'000;
   const NodeSet members = {NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(5)};
   std::vector<ClusterClock> clocks;
-  for (const NodeId node : members) clocks.emplace_back(node).Start({});
+  for (const NodeId node : members) clocks.emplace_back(node, Seconds(2)).Start({});
   std::vector<ClockNotice> late;
   for (std::int64_t round = 0; round < 20; ++round) {
     const MonoTime mono{Seconds(round).ns};
     const std::size_t restarts = *rc::gen::inRange<std::size_t>(1, members.size());
-    clocks[restarts] = ClusterClock(members[restarts]);
+    clocks[restarts] = ClusterClock(members[restarts], Seconds(2));
     clocks[restarts].Start(mono);
     std::vector<Now> nows;
     std::vector<ClockNotice> notices;
