@@ -87,8 +87,10 @@ void ClusterClock::CompareWallClocks(const NodeSet& members, Now now) {
     return Magnitude(offset - median) <= kWallClocksAgree;
   });
   const bool agreed = 2 * static_cast<std::size_t>(near) > members.size();
-  const MonoTime start_at =
-      majority_since_ + std::min(agreed ? kWaitIfAgreed : kWaitIfDisagreed, max_start_wait_);
+  Duration wait = agreed ? kWaitIfAgreed : kWaitIfDisagreed;
+  // A start at a badly wrong time cannot be undone, whereas a request that times out can be retried.
+  if (agreed || offsets.back() - offsets.front() < kMaxSkew) wait = std::min(wait, max_start_wait_);
+  const MonoTime start_at = majority_since_ + wait;
   if (offsets.size() < members.size() && now.mono < start_at) {
     update_at_ = start_at;
     return;

@@ -31,7 +31,7 @@ class ClusterClock {
   static constexpr Duration kMaxSkew = Seconds(1);     // of a wall clock; beyond it: an alarm
   static constexpr Duration kMaxSlewed = Seconds(10);  // larger errors are left to the operator
 
-  // A cold start waits at most `max_start_wait` for missing members.
+  // A cold start waits at most `max_start_wait` for missing members, unless the wall clocks are over `kMaxSkew` apart.
   ClusterClock(NodeId self, Duration max_start_wait)
       : self_(self), max_start_wait_(max_start_wait) {}
 

@@ -163,15 +163,17 @@ TEST_F(Clocks, ANodeThatRestartsAloneWithAFastClockHidesNoLiveKey) {
   EXPECT_TRUE(Exists(kB));
 }
 
-TEST(ColdStart, WaitsForAMissingMemberAtMostHalfTheRequestTimeout) {
+TEST(ColdStart, WaitsAtMostHalfTheRequestTimeoutUnlessAClockIsFarOff) {
   struct Case {
     Duration request_timeout;
     Duration wall_error;
     Duration wait;
   };
   for (const Case& one :
-       {Case{Seconds(5), kDay, Seconds(2)}, Case{Seconds(1), kDay, Milliseconds(500)},
-        Case{Seconds(5), {}, Milliseconds(250)}, Case{Milliseconds(300), {}, Milliseconds(150)}}) {
+       {Case{Seconds(5), Milliseconds(900), Seconds(2)},
+        Case{Seconds(1), Milliseconds(900), Milliseconds(500)},
+        Case{Seconds(1), Milliseconds(1'100), Seconds(2)}, Case{Seconds(5), {}, Milliseconds(250)},
+        Case{Milliseconds(300), {}, Milliseconds(150)}}) {
     SCOPED_TRACE(one.wait.ns);
     Options options = Cluster::TestOptions();
     options.request_timeout = one.request_timeout;
