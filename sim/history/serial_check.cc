@@ -35,7 +35,7 @@ struct Group {
   // a batch that deletes any of its keys, for example from a put that has already expired.
   bool HasOneSource(Digest command) const {
     const auto found = asked.find(command);
-    if (found == asked.end() || found->second != 1) return false;
+    if (found == asked.end() || found->second != 1 || same_txn.contains(command)) return false;
     const auto deletes = delete_batches.find(command);
     const auto is_translated = [this](const BatchWrite& write) {
       return translated_keys.contains(write.key);
@@ -54,6 +54,8 @@ struct Group {
   std::map<Digest, std::vector<BatchWrite>> delete_batches;
   std::set<std::string> translated_keys;  // named by writes that a node may have translated
   absl::btree_map<Digest, Digest> commands_of_txns;
+  // Commands that were sent as the same transaction as another, such as a delete and a batch with only that delete.
+  std::set<Digest> same_txn;
   std::set<Index> answered_without_rows;  // commands of which a retry was told only how it went
   std::map<Digest, OpId> failed_content;  // of these, those told that they certainly failed
   // Of transferred states, by index and chunk: the last key in it; nullopt: nothing comes behind it.
@@ -482,9 +484,11 @@ void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_vi
         std::ranges::none_of(batch->writes, has_value))
       group.delete_batches.try_emplace(content, batch->writes);
     const Digest first = group.commands_of_txns.try_emplace(DigestOf(txn), content).first->second;
-    for (const Digest ambiguous : {first, content}) {
-      if (open.is_txn && first != content)
+    if (open.is_txn && first != content) {
+      for (const Digest ambiguous : {first, content}) {
         state_->effects.AddUntraceable(operation.group, ambiguous);
+        group.same_txn.insert(ambiguous);
+      }
     }
   }
   group.open.emplace_hint(group.open.end(), id, open);

@@ -25,6 +25,11 @@ class SerialCheck : public ::testing::Test {
     checker_.OnInvoke(id, script_.at(id));
     return id;
   }
+  OpId InvokeAsTxn(std::uint64_t client, Command command, const std::string& txn) {
+    const OpId id = script_.Invoke(client, std::move(command), 0, 0);
+    checker_.OnInvoke(id, script_.at(id), txn);
+    return id;
+  }
   void Ok(OpId id, KvReply reply, std::uint64_t serial) {
     script_.Ok(id, std::move(reply), serial);
     checker_.OnComplete(id, script_.at(id));
@@ -302,6 +307,26 @@ TEST_F(SerialCheck, TranslatedWriteDoesNotExcuseDeletesOfOtherKeys) {
                          EncodedTxn({PutOp{"k", "expired"}}));
   Commit(CommandEntry(0, 0, deletes));
   EXPECT_EQ(found(), "I-81");
+}
+
+TEST_F(SerialCheck, FailedDeleteIsNotConfusedWithABatchSentAsTheSameTransaction) {
+  const std::string txn = EncodedTxn({DeleteOp{"k"}});
+  Fail(InvokeAsTxn(1, Delete{"k"}, txn));
+  Fail(InvokeAsTxn(2, Delete{"other"}, EncodedTxn({DeleteOp{"other"}})));
+  InvokeAsTxn(3, Batch{{}, {{"k", std::nullopt}}}, txn);
+  Commit(CommandEntry(0, 0, Delete{"k"}));
+  EXPECT_EQ(found(), "nothing");
+  Commit(CommandEntry(0, 0, Delete{"other"}));
+  EXPECT_EQ(found(), "I-81");
+}
+
+TEST_F(SerialCheck, DeleteMayFailAfterABatchWithTheSameTransactionWasApplied) {
+  const std::string txn = EncodedTxn({DeleteOp{"k"}});
+  const OpId refused = InvokeAsTxn(1, Delete{"k"}, txn);
+  InvokeAsTxn(2, Batch{{}, {{"k", std::nullopt}}}, txn);
+  Commit(CommandEntry(0, 0, BatchOfOne(txn)));
+  Fail(refused);
+  EXPECT_EQ(found(), "nothing");
 }
 
 TEST_F(SerialCheck, FailIsNotConfusedWithTheSameCommandOfSomebodyElse) {
