@@ -56,6 +56,21 @@ BatchWrite AsBatchWrite(const std::string& key, const std::optional<ModelRow>& r
   return row ? BatchWrite{key, row->value, row->expiry_ms} : BatchWrite{key, std::nullopt};
 }
 
+// The earliest and the latest place at which a transaction with the writes `own` can end. Equal writes cannot be told
+// apart: every put of a key that has already expired is logged as the same delete.
+std::pair<std::size_t, std::size_t> PossiblePlaces(const std::vector<BatchWrite>& writes,
+                                                   const std::set<std::size_t>& own) {
+  std::ptrdiff_t earliest = 0;
+  std::ptrdiff_t latest = 0;
+  for (const std::size_t i : own) {
+    const auto first = std::find(writes.begin(), writes.end(), writes[i]);
+    const auto last = std::find(writes.rbegin(), writes.rend(), writes[i]);
+    earliest = std::max(earliest, first - writes.begin());
+    latest = std::max(latest, writes.rend() - last - 1);
+  }
+  return {static_cast<std::size_t>(earliest), static_cast<std::size_t>(latest)};
+}
+
 }  // namespace
 
 bool SubmittedRequest::may_be_stale() const {
@@ -312,12 +327,13 @@ std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const T
   WriteFate fate{WriteFate::Kind::kOlderCommand};
   for (const BatchWrite& write : writes) fate.keys.push_back(write.key);
   if (is_shared) fate.keys = c.shape.keys;
-  SerialPoint point =
-      PointOfRevision(logged->revision_before, logged->reply.revision, *own.rbegin());
+  const auto [earliest, latest] = PossiblePlaces(writes, own);
+  SerialPoint point = PointOfRevision(logged->revision_before, logged->reply.revision, earliest);
+  point.last_position.second = latest;
   // A transaction that changes nothing just after this entry has the same result. The entry may be another one's.
   if (HasNoEffect(c, told, model)) {
     point.last_position =
-        std::max(point.position, PointOfRevision(told.revision, told.revision).position);
+        std::max(point.last_position, PointOfRevision(told.revision, told.revision).position);
   } else {
     logged->claimed.insert(own.begin(), own.end());
   }

@@ -178,6 +178,34 @@ TEST_F(ConnectionChecks, WritesOfOneKeyKeepTheirOrderWithinAnEntry) {
 }
 
 // The entry is another client's. Its delete of the same key would give the same result.
+// Connection 0 deletes a key and puts "a"; connection 1 deletes it and puts "b". All four share a version 1 batch.
+class EqualDeletesInOneBatch : public ConnectionChecks {
+ protected:
+  void CommitAndReply(const std::vector<BatchWrite>& writes) {
+    is_below_version3_ = true;
+    const std::string expired = EncodedTxn({PutOp{"k", "expired", {Ttl::Kind::kClusterTime, 1}}});
+    Submit(expired);
+    Submit(put_a_);
+    connection_ = 1;
+    Submit(expired);
+    Submit(put_b_);
+    Commit(Batch{{}, writes});
+    const std::vector<Result> results(2, DoneAt(1, 1));
+    check_.OnResults(1, results, {});
+    Take(results);
+  }
+};
+
+TEST_F(EqualDeletesInOneBatch, EitherMayBelongToEitherConnection) {
+  CommitAndReply({{"k", std::nullopt}, {"k", "a"}, {"k", std::nullopt}, {"k", "b"}});
+  EXPECT_EQ(found(), "");
+}
+
+TEST_F(EqualDeletesInOneBatch, ALaterPutMustNotPrecedeBoth) {
+  CommitAndReply({{"k", "a"}, {"k", std::nullopt}, {"k", std::nullopt}, {"k", "b"}});
+  EXPECT_EQ(found(), "CONN-4");
+}
+
 TEST_F(ConnectionChecks, ADeleteOfAnAbsentKeyMayFollowAReadOfItsIndex) {
   is_below_version3_ = true;
   const OpResult absent{.status = OpStatus::kNotFound};
