@@ -299,7 +299,7 @@ CatalogueReply Catalogue::Change(Index index, ChangeMembers command, const Confi
     return refuse(CatalogueStatus::kMalformed);
   if (!removes && command.lost) return refuse(CatalogueStatus::kMalformed);
   MemberMap next = members_;
-  // The first time those that there are; and who goes on alone after a disaster (storage/alone.h) asks for nobody of before.
+  // The first time those that there are; and who goes on alone after a disaster (storage/recovery/alone.h) asks for nobody of before.
   if (next.empty() || members.ordered_at > members_at_) {
     next.clear();
     for (const NodeId node : members.Members()) next[node];

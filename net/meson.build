@@ -1,20 +1,19 @@
 # Frames, codec and peer links: pure, without sockets. Knows the engine and nothing else.
 net_lib = static_library(
   'quorate_net',
-  'backup_records.cc',
-  'codec.cc',
-  'endpoint.cc',
-  'frame.cc',
-  'link.cc',
-  'link_table.cc',
-  'resp.cc',
-  'resp_reply.cc',
-  'send_queue.cc',
+  'peer/codec.cc',
+  'transport/endpoint.cc',
+  'peer/frame.cc',
+  'peer/link.cc',
+  'peer/link_table.cc',
+  'resp_codec/resp.cc',
+  'resp_codec/resp_reply.cc',
+  'peer/send_queue.cc',
   include_directories: root_inc,
   dependencies: [engine_dep, absl_deps],
 )
 net_dep = declare_dependency(
-  link_with: net_lib,
+  link_with: [net_lib, backup_lib],
   include_directories: root_inc,
   dependencies: [engine_dep, absl_deps],
 )
@@ -22,9 +21,9 @@ net_dep = declare_dependency(
 # Sockets: only real nodes and their clients have them.
 tcp_lib = static_library(
   'quorate_tcp',
-  'secret_text.cc',
-  'tcp.cc',
-  'tls.cc',
+  'transport/secret_text.cc',
+  'transport/tcp.cc',
+  'transport/tls.cc',
   include_directories: root_inc,
   dependencies: [net_dep, ssl_dep, crypto_dep],
 )

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "node/background_worker.h"
-#include "storage/cache_loader.h"
-#include "storage/cache_warmer.h"
+#include "storage/state/cache_loader.h"
+#include "storage/state/cache_warmer.h"
 
 namespace quorate {
 

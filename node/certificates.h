@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "engine/base/time.h"
-#include "net/tls.h"
+#include "net/transport/tls.h"
 
 namespace quorate {
 

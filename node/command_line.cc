@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "net/resp/table.h"
-#include "net/secret_text.h"
+#include "net/transport/secret_text.h"
 #include "node/descriptors.h"
 #include "node/journal.h"
 #include "node/node.h"

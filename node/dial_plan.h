@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "engine/base/time.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate {
 

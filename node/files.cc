@@ -15,7 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/bytes.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate {
 namespace {

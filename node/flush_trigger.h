@@ -9,7 +9,7 @@
 #include <cstdint>
 
 #include "engine/host.h"
-#include "storage/gap_cache.h"
+#include "storage/state/gap_cache.h"
 
 namespace quorate {
 

@@ -11,7 +11,7 @@
 #include <string>
 #include <string_view>
 
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate {
 

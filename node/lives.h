@@ -1,12 +1,12 @@
 // node/lives.h — the latest life of each member that this node was linked with, kept over its own restarts.
 //
-// Model: a disk that was wiped or put back is found out by whoever knows a life that it has forgotten (net/link.h). This guards
+// Model: a disk that was wiped or put back is found out by whoever knows a life that it has forgotten (net/peer/link.h). This guards
 //   against an operator's mistake, and no promise rests on it: DATA/lives is not synced, and one that is damaged says nothing.
 // Stored: a line a member, `node incarnation boot boot-before`. Errors: none. Threads: one.
 #pragma once
 #include <string>
 
-#include "net/link.h"
+#include "net/peer/link.h"
 #include "node/background_worker.h"
 
 namespace quorate {

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "storage/map_store.h"
+#include "storage/state/map_store.h"
 
 namespace quorate {
 

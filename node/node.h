@@ -37,7 +37,7 @@
 #include "node/stores.h"
 #include "node/supervisor.h"
 #include "node/trust.h"
-#include "storage/threaded_log.h"
+#include "storage/log/threaded_log.h"
 
 namespace quorate {
 

@@ -8,13 +8,13 @@
 #include "node/files.h"
 #include "node/stores.h"
 #include "node/version1_limits.h"
-#include "storage/alone.h"
-#include "storage/log_image.h"
-#include "storage/recovery.h"
-#include "storage/rocks_kv.h"
-#include "storage/salvage.h"
-#include "storage/segment_kv.h"
-#include "storage/verify.h"
+#include "storage/log/log_image.h"
+#include "storage/log/segment_kv.h"
+#include "storage/recovery/alone.h"
+#include "storage/recovery/recovery.h"
+#include "storage/recovery/salvage.h"
+#include "storage/recovery/verify.h"
+#include "storage/state/rocks_kv.h"
 
 namespace quorate {
 namespace {

@@ -16,7 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "engine/base/check.h"
-#include "net/secret_text.h"
+#include "net/transport/secret_text.h"
 
 namespace quorate {
 namespace {

@@ -6,8 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
-#include "net/codec.h"
-#include "net/send_queue.h"
+#include "net/peer/codec.h"
+#include "net/peer/send_queue.h"
 #include "node/descriptors.h"
 
 namespace quorate {

@@ -2,9 +2,9 @@
 //
 // Model: of two members the one with the lower number dials. Who has just begun, or waits for that in vain, dials itself: the other one may not know where
 //   it is, or that it is. One connection carries the frames of both ways; a link
-//   (net/link.h) lives over it and ends with it. An accepted connection belongs to nobody until its first frame, a hello of
+//   (net/peer/link.h) lives over it and ends with it. An accepted connection belongs to nobody until its first frame, a hello of
 //   this cluster, says whose it is; a newer one of the same member takes the older one's place.
-// Limits: what waits to be sent to one member (net/send_queue.h); connections that have not said whose they are, in number, bytes and time.
+// Limits: what waits to be sent to one member (net/peer/send_queue.h); connections that have not said whose they are, in number, bytes and time.
 //   What does not fit is lost, as on any bad line: the protocol sends it again.
 // Errors: a connection that breaks, or sends what is no frame, is closed, and dialled again after a pause that doubles.
 //   Every address of a name is tried before the pause (dial_plan.h).
@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "net/frame.h"
-#include "net/link_table.h"
+#include "net/peer/frame.h"
+#include "net/peer/link_table.h"
 #include "node/dial_plan.h"
 #include "node/journal.h"
 #include "node/poller.h"

@@ -12,7 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "engine/base/time.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate {
 

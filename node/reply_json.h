@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "net/resp_reply.h"
+#include "net/resp_codec/resp_reply.h"
 
 namespace quorate {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "engine/base/strong.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate {
 

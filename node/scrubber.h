@@ -12,7 +12,7 @@
 #include "node/monitor/log_throttle.h"
 #include "node/scrub_pacer.h"
 #include "node/settings.h"
-#include "storage/threaded_log.h"
+#include "storage/log/threaded_log.h"
 
 namespace quorate {
 

@@ -15,7 +15,7 @@
 #include "node/files.h"
 #include "node/monitor/resources.h"
 #include "node/reply_json.h"
-#include "storage/rocks_kv.h"
+#include "storage/state/rocks_kv.h"
 
 namespace quorate {
 namespace {

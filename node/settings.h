@@ -16,7 +16,7 @@
 #include "engine/raft/configuration.h"
 #include "engine/record.h"
 #include "net/api/settings.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate {
 

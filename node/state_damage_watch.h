@@ -1,6 +1,6 @@
 // node/state_damage_watch.h — turns damage in the state store into log events, flushes and inputs for the engine.
 //
-// Model: the store is rebuilt by the flush that follows the damage (storage/rocks_store.h). Each space in use that overlaps a
+// Model: the store is rebuilt by the flush that follows the damage (storage/state/rocks_store.h). Each space in use that overlaps a
 //   lost range is then reported at every look, until it is dropped: a space that was being received may have become live.
 // Threads: the event loop's.
 #pragma once
@@ -11,7 +11,7 @@
 #include "node/background_worker.h"
 #include "node/journal.h"
 #include "node/stores.h"
-#include "storage/rocks_directory.h"
+#include "storage/state/rocks_directory.h"
 
 namespace quorate {
 

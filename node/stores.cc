@@ -10,10 +10,10 @@
 #include "node/clocks.h"
 #include "node/descriptors.h"
 #include "node/files.h"
-#include "storage/buffered_kv.h"
+#include "storage/log/segment_kv.h"
 #include "storage/mem_kv.h"
-#include "storage/rocks_directory.h"
-#include "storage/segment_kv.h"
+#include "storage/state/buffered_kv.h"
+#include "storage/state/rocks_directory.h"
 
 namespace quorate {
 namespace {

@@ -9,10 +9,10 @@
 
 #include "absl/status/statusor.h"
 #include "node/settings.h"
-#include "storage/buffered_kv.h"
-#include "storage/gap_cache.h"
-#include "storage/recovery.h"
-#include "storage/rocks_store.h"
+#include "storage/recovery/recovery.h"
+#include "storage/state/buffered_kv.h"
+#include "storage/state/gap_cache.h"
+#include "storage/state/rocks_store.h"
 
 namespace quorate {
 

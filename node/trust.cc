@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "net/secret_text.h"
+#include "net/transport/secret_text.h"
 #include "node/certificates.h"
 #include "node/clocks.h"
 #include "node/files.h"

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "net/tls.h"
+#include "net/transport/tls.h"
 #include "node/http/admin_tls.h"
 #include "node/journal.h"
 #include "node/settings.h"

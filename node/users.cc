@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
-#include "net/secret_text.h"
+#include "net/transport/secret_text.h"
 #include "node/files.h"
 
 namespace quorate {

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "node/files.h"
 #include "storage/keys.h"
-#include "storage/log_image.h"
+#include "storage/log/log_image.h"
 
 namespace quorate {
 namespace {

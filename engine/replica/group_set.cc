@@ -38,7 +38,7 @@ RecoveredGroup GroupSet::Create(StepContext& step, GroupId group, const Namespac
   RecoveredGroup created;
   created.group = group;
   created.start.generation = kFirstGeneration;
-  // A node that was forced into a new cluster (storage/alone.h) has no other voters.
+  // A node that was forced into a new cluster (storage/recovery/alone.h) has no other voters.
   const Configuration& system = groups_.at(kSystemGroup).configuration();
   const bool is_alone = system.Members() == NodeSet{self_};
   created.start.configuration = is_alone ? system : info.configuration;

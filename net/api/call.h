@@ -15,7 +15,7 @@
 #include "net/api/error.h"
 #include "net/api/settings.h"
 #include "net/api/user.h"
-#include "net/value_writer.h"
+#include "net/resp_codec/value_writer.h"
 
 namespace quorate {
 

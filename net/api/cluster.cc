@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "net/api/management.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate::api {
 namespace {

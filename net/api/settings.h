@@ -5,8 +5,8 @@
 
 #include "absl/container/btree_map.h"
 #include "engine/options.h"
-#include "net/endpoint.h"
-#include "net/tls.h"
+#include "net/transport/endpoint.h"
+#include "net/transport/tls.h"
 
 namespace quorate {
 

@@ -9,9 +9,9 @@
 #include "engine/kv/txn_evaluator.h"
 #include "engine/service/consistency.h"
 #include "net/api/text_commands.h"
-#include "net/backup_rows.h"
 #include "net/resp/backup_views.h"
 #include "net/resp/own_commands.h"
+#include "storage/backup/backup_rows.h"
 
 namespace quorate {
 namespace {

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "engine/history/table.h"
 #include "engine/rows/row.h"
-#include "net/backup_rows.h"
+#include "storage/backup/backup_rows.h"
 
 namespace quorate {
 namespace {

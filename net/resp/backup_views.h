@@ -26,7 +26,7 @@ class BackupViews {
   // Replaces the connection's view. Keys that have expired by `clock` are left out.
   absl::Status Open(service::ConnectionId connection, const StateMachine& machine,
                     const TxnClock& clock, MonoTime now);
-  // The next page (net/backup_rows.h), which may be empty. nullopt at the end, which closes the view, as does an error.
+  // The next page (storage/backup/backup_rows.h), which may be empty. nullopt at the end, which closes the view, as does an error.
   absl::StatusOr<std::optional<std::string>> Read(service::ConnectionId connection, MonoTime now);
   void Close(service::ConnectionId connection) { views_.erase(connection); }
   void CloseIdle(MonoTime now);

@@ -12,9 +12,9 @@
 #include <vector>
 
 #include "engine/service/procedure.h"
-#include "net/resp.h"
 #include "net/resp/data_commands.h"
 #include "net/resp/procedure_cursors.h"
+#include "net/resp_codec/resp.h"
 
 namespace quorate {
 

@@ -12,7 +12,7 @@
 #include <utility>
 
 #include "engine/service/request.h"
-#include "net/value_writer.h"
+#include "net/resp_codec/value_writer.h"
 
 namespace quorate {
 

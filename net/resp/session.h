@@ -21,7 +21,6 @@
 
 #include "absl/container/btree_set.h"
 #include "net/api/call.h"
-#include "net/resp.h"
 #include "net/resp/byte_queue.h"
 #include "net/resp/computation.h"
 #include "net/resp/data_commands.h"
@@ -30,6 +29,7 @@
 #include "net/resp/scan_cursors.h"
 #include "net/resp/server_stats.h"
 #include "net/resp/watch_sender.h"
+#include "net/resp_codec/resp.h"
 
 namespace quorate {
 

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "net/resp.h"
+#include "net/resp_codec/resp.h"
 
 namespace quorate::script {
 

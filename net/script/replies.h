@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "net/resp.h"
+#include "net/resp_codec/resp.h"
 
 namespace quorate::script {
 

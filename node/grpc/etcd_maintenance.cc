@@ -5,9 +5,9 @@
 
 #include "net/api/errors.h"
 #include "net/api/management.h"
-#include "net/backup_records.h"
 #include "net/resp/backup_views.h"
 #include "node/grpc/etcd_requests.h"
+#include "storage/backup/backup_records.h"
 
 namespace quorate::rpc {
 namespace etcd {

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 #include "node/grpc/gateway_call.h"
 
 namespace quorate::rpc {

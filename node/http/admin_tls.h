@@ -7,7 +7,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "net/tls.h"
+#include "net/transport/tls.h"
 
 struct gnutls_certificate_credentials_st;
 

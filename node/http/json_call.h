@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "net/api/call.h"
-#include "net/resp_reply.h"
+#include "net/resp_codec/resp_reply.h"
 
 namespace quorate {
 

@@ -9,7 +9,7 @@
 
 #include "engine/base/time.h"
 #include "net/resp/byte_queue.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate {
 

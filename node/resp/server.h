@@ -18,7 +18,7 @@
 #include "absl/container/btree_set.h"
 #include "net/resp/sentinel_monitor.h"
 #include "net/resp/session.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 #include "node/client_memory.h"
 #include "node/metrics.h"
 #include "node/poller.h"

@@ -10,7 +10,7 @@
 
 #include "engine/base/bytes.h"
 #include "engine/raft/codec.h"
-#include "net/codec.h"
+#include "net/peer/codec.h"
 #include "sim/cases/fields.h"
 
 namespace quorate::sim {

@@ -19,7 +19,7 @@
 #include "engine/effect.h"
 #include "engine/kv/v1/command.h"
 #include "engine/record.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 #include "sim/check/violation.h"
 
 namespace quorate::sim {

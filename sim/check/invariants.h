@@ -28,7 +28,7 @@
 #include "engine/input.h"
 #include "engine/options.h"
 #include "engine/record.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 #include "sim/check/dates.h"
 #include "sim/check/elections.h"
 #include "sim/check/eras.h"

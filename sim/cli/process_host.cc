@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "net/resp.h"
-#include "net/tcp.h"
+#include "net/resp_codec/resp.h"
+#include "net/transport/tcp.h"
 #include "sim/cli/supervised_process.h"
 #include "sim/report/text.h"
 #include "sim/scenario/text.h"

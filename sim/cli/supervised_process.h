@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate::sim {
 

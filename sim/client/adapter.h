@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "engine/service/service.h"
-#include "net/link_table.h"
+#include "net/peer/link_table.h"
 #include "sim/client/messages.h"
 #include "sim/client/txn_procedure.h"
 #include "sim/client/watch_streams.h"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "net/resp/table.h"
-#include "net/resp_reply.h"
+#include "net/resp_codec/resp_reply.h"
 #include "sim/client/adapter.h"
 #include "sim/client/resp_adapter.h"
 #include "sim/machine/sim_clock.h"

@@ -8,7 +8,7 @@
 #include "engine/rows/field_codec.h"
 #include "net/api/call.h"
 #include "net/resp/table.h"
-#include "net/resp_reply.h"
+#include "net/resp_codec/resp_reply.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {

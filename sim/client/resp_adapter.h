@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "net/link_table.h"
+#include "net/peer/link_table.h"
 #include "net/resp/session.h"
 #include "sim/network/wire.h"
 

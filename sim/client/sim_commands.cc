@@ -3,7 +3,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_join.h"
 #include "net/api/call.h"
-#include "net/resp.h"
+#include "net/resp_codec/resp.h"
 
 namespace quorate::sim {
 

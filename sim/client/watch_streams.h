@@ -13,7 +13,7 @@
 #include "engine/service/watch_hub.h"
 #include "sim/check/watches.h"
 #include "sim/world/shared.h"
-#include "storage/map_store.h"
+#include "storage/state/map_store.h"
 
 namespace quorate::sim {
 

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "sim/world/shared.h"
-#include "storage/cache_loader.h"
-#include "storage/cache_warmer.h"
+#include "storage/state/cache_loader.h"
+#include "storage/state/cache_warmer.h"
 
 namespace quorate::sim {
 

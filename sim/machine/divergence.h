@@ -11,8 +11,8 @@
 
 #include "engine/replica.h"
 #include "sim/check/violation.h"
-#include "storage/map_store.h"
 #include "storage/mem_kv.h"
+#include "storage/state/map_store.h"
 
 namespace quorate::sim {
 

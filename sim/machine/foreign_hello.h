@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "engine/replica.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 namespace quorate::sim {
 

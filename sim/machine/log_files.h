@@ -8,7 +8,7 @@
 #include <memory>
 
 #include "sim/machine/sim_files.h"
-#include "storage/mirrored_kv.h"
+#include "storage/log/mirrored_kv.h"
 
 namespace quorate::sim {
 

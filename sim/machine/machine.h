@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "engine/host.h"
-#include "net/link_table.h"
+#include "net/peer/link_table.h"
 #include "sim/machine/disk_damage.h"
 #include "sim/machine/sim_clock.h"
 #include "sim/machine/sim_disk.h"
@@ -29,7 +29,7 @@
 #include "sim/world/holders.h"
 #include "sim/world/landmarks.h"
 #include "sim/world/shared.h"
-#include "storage/recovery.h"
+#include "storage/recovery/recovery.h"
 
 namespace quorate::sim {
 

@@ -14,8 +14,8 @@
 #include "sim/machine/background_reads.h"
 #include "sim/machine/log_files.h"
 #include "sim/world/shared.h"
-#include "storage/buffered_kv.h"
-#include "storage/gap_cache.h"
+#include "storage/state/buffered_kv.h"
+#include "storage/state/gap_cache.h"
 
 namespace quorate::sim {
 

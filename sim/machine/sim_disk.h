@@ -27,9 +27,9 @@
 #include "engine/ports.h"
 #include "sim/machine/node_fates.h"
 #include "sim/world/shared.h"
-#include "storage/log_store.h"
-#include "storage/map_store.h"
+#include "storage/log/log_store.h"
 #include "storage/mem_kv.h"
+#include "storage/state/map_store.h"
 
 namespace quorate::sim {
 

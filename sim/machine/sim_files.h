@@ -20,7 +20,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "sim/world/choice.h"
-#include "storage/segment_files.h"
+#include "storage/log/segment_files.h"
 
 namespace quorate::sim {
 

@@ -1,6 +1,6 @@
 // sim/network/uplink.h — a process's outgoing links, when their bandwidth is limited.
 //
-// Model: the real send queue (net/send_queue.h) decides the order. Each link transmits one piece at a time, and hands a frame
+// Model: the real send queue (net/peer/send_queue.h) decides the order. Each link transmits one piece at a time, and hands a frame
 //   to the network when its last byte has left. From `time.horizon` on, transmitting takes no time.
 // Units: virtual nanoseconds.
 #pragma once
@@ -9,8 +9,8 @@
 #include <optional>
 #include <vector>
 
-#include "net/link_table.h"
-#include "net/send_queue.h"
+#include "net/peer/link_table.h"
+#include "net/peer/send_queue.h"
 #include "sim/network/wire.h"
 #include "sim/world/shared.h"
 

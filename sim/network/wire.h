@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "engine/effect.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 #include "sim/client/messages.h"
 #include "sim/network/sim_net.h"
 #include "sim/world/shared.h"

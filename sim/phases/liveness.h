@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "net/link.h"
+#include "net/peer/link.h"
 #include "sim/check/switch_watch.h"
 #include "sim/scenario/config.h"
 

@@ -9,7 +9,7 @@
 
 #include "engine/catalogue.h"
 #include "engine/mode/switch.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 #include "tests/cluster/cluster.h"
 #include "tests/cluster/many_namespaces.h"
 

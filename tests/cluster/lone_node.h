@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "engine/host.h"
-#include "storage/recovery.h"
+#include "storage/recovery/recovery.h"
 
 namespace quorate {
 

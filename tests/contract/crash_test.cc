@@ -5,7 +5,7 @@
 #include <cstring>
 
 #include "engine/catalogue.h"
-#include "storage/recovery.h"
+#include "storage/recovery/recovery.h"
 #include "tests/contract/stores.h"
 #include "tests/contract/victim.h"
 #include "tests/storage/log_model.h"

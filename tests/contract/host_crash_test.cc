@@ -8,9 +8,9 @@
 
 #include "engine/host.h"
 #include "engine/kv/v1/command.h"
-#include "storage/buffered_kv.h"
-#include "storage/recovery.h"
-#include "storage/threaded_log.h"
+#include "storage/log/threaded_log.h"
+#include "storage/recovery/recovery.h"
+#include "storage/state/buffered_kv.h"
 #include "tests/contract/stores.h"
 #include "tests/contract/victim.h"
 

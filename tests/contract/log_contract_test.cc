@@ -1,7 +1,7 @@
-// The log store's contract (storage/log_store.h, engine/record.h) on every leaf that a log may stand on.
+// The log store's contract (storage/log/log_store.h, engine/record.h) on every leaf that a log may stand on.
 #include "engine/catalogue.h"
-#include "storage/log_store.h"
-#include "storage/recovery.h"
+#include "storage/log/log_store.h"
+#include "storage/recovery/recovery.h"
 #include "tests/contract/stores.h"
 #include "tests/storage/log_model.h"
 

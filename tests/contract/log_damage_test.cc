@@ -9,10 +9,10 @@
 #include <future>
 
 #include "storage/keys.h"
+#include "storage/log/segment_kv.h"
+#include "storage/log/threaded_log.h"
 #include "storage/mem_kv.h"
-#include "storage/recovery.h"
-#include "storage/segment_kv.h"
-#include "storage/threaded_log.h"
+#include "storage/recovery/recovery.h"
 #include "tests/contract/stores.h"
 #include "tests/storage/log_model.h"
 

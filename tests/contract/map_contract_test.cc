@@ -1,5 +1,5 @@
 // The map port's contract (engine/ports.h) on every leaf that a map may stand on.
-#include "storage/map_store.h"
+#include "storage/state/map_store.h"
 #include "tests/contract/stores.h"
 #include "tests/storage/log_model.h"
 

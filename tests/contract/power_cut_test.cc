@@ -6,8 +6,8 @@
 #include <map>
 
 #include "engine/base/prf.h"
-#include "storage/buffered_kv.h"
-#include "storage/rocks_kv.h"
+#include "storage/state/buffered_kv.h"
+#include "storage/state/rocks_kv.h"
 #include "tests/contract/faulty_env.h"
 #include "tests/contract/kv_model.h"
 

@@ -19,9 +19,9 @@
 #include "absl/functional/function_ref.h"
 #include "absl/strings/str_cat.h"
 #include "engine/base/prf.h"
-#include "storage/compaction_shape.h"
 #include "storage/keys.h"
-#include "storage/rocks_kv.h"
+#include "storage/state/compaction_shape.h"
+#include "storage/state/rocks_kv.h"
 #include "tests/contract/kv_model.h"
 #include "tests/contract/stores.h"
 

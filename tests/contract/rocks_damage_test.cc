@@ -18,8 +18,8 @@
 #include <utility>
 #include <vector>
 
-#include "storage/rocks_kv.h"
-#include "storage/rocks_store.h"
+#include "storage/state/rocks_kv.h"
+#include "storage/state/rocks_store.h"
 #include "tests/contract/stores.h"
 
 namespace quorate::rocks_damage_test {

@@ -1,5 +1,5 @@
 // The state store on real RocksDB files that are damaged: rebuilds, lost ranges, the scrub and the directories.
-#include "storage/rocks_store.h"
+#include "storage/state/rocks_store.h"
 
 #include <gtest/gtest.h>
 
@@ -15,10 +15,10 @@
 #include <thread>
 #include <vector>
 
-#include "storage/buffered_kv.h"
-#include "storage/gap_cache.h"
 #include "storage/keys.h"
-#include "storage/map_store.h"
+#include "storage/state/buffered_kv.h"
+#include "storage/state/gap_cache.h"
+#include "storage/state/map_store.h"
 #include "tests/contract/stores.h"
 
 namespace quorate::rocks_store_test {

@@ -12,10 +12,10 @@
 #include <string>
 
 #include "engine/base/check.h"
-#include "storage/buffered_kv.h"
+#include "storage/log/segment_kv.h"
 #include "storage/mem_kv.h"
-#include "storage/rocks_kv.h"
-#include "storage/segment_kv.h"
+#include "storage/state/buffered_kv.h"
+#include "storage/state/rocks_kv.h"
 #include "tests/contract/faulty_env.h"
 
 namespace quorate {

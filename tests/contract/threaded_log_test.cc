@@ -1,10 +1,10 @@
 // The log port with a disk thread: answers come in order, late, and never again after a failure.
-#include "storage/threaded_log.h"
+#include "storage/log/threaded_log.h"
 
 #include <gtest/gtest.h>
 
 #include "storage/mem_kv.h"
-#include "storage/recovery.h"
+#include "storage/recovery/recovery.h"
 #include "tests/contract/stores.h"
 #include "tests/storage/log_model.h"
 

@@ -336,7 +336,7 @@ TEST(CatalogueMembers, WhoGoesOnAloneAsksForNobodyOfBefore) {
   Log log;
   log.Do(Replace(3, 4));
   log.members = Members(1);
-  log.members.ordered_at = Index(7);  // as storage/alone.cc leaves it
+  log.members.ordered_at = Index(7);  // as storage/recovery/alone.cc leaves it
   log.index = Index(7);
   log.Do(ChangeMembers{.add = NodeId(5), .place = "db:5", .remove = {}});
   EXPECT_EQ(log.catalogue.members(), (MemberMap{{NodeId(1), {}}, {NodeId(5), {"db:5"}}}));

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "engine/inspection.h"
-#include "net/codec.h"
-#include "net/frame.h"
+#include "net/peer/codec.h"
+#include "net/peer/frame.h"
 #include "tests/fuzz/fuzz.h"
 
 namespace quorate::fuzz {

@@ -14,7 +14,7 @@
 #include "engine/kv/envelope.h"
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
-#include "storage/recovery.h"
+#include "storage/recovery/recovery.h"
 #include "storage/rows.h"
 #include "tests/fuzz/fuzz.h"
 

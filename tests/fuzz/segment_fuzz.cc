@@ -7,7 +7,7 @@
 #include <string>
 
 #include "engine/base/bytes.h"
-#include "storage/segment_kv.h"
+#include "storage/log/segment_kv.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/storage/faulty_files.h"
 

@@ -12,7 +12,7 @@ import sys
 ROOMS = {
     'engine': set(),
     'storage': {'engine'},
-    'net': {'engine'},
+    'net': {'engine', 'storage'},  # only storage/backup/
     'sim': {'engine', 'storage', 'net'},
     'node': {'engine', 'storage', 'net'},
     'tools': {'engine', 'storage', 'net', 'sim', 'node'},
@@ -69,8 +69,8 @@ SIM_PARTS = {
 SIM_PART_OF = {stem: part for part, stems in SIM_PARTS.items() for stem in stems}
 
 # The leaves that the simulator replaces: it never sees the real ones.
-# storage/segment_files.h is the port of its simulated files; it does not link the real ones.
-REAL_LEAVES = ['storage/rocks_*', 'storage/threaded_log*', 'storage/trash*', 'net/tcp*']
+# storage/log/segment_files.h is the port of its simulated files; it does not link the real ones.
+REAL_LEAVES = ['storage/state/rocks_*', 'storage/log/threaded_log*', 'storage/trash*', 'net/transport/tcp*']
 
 # They use the script thread, or a clock or thread that the simulator turns off (NodeContext::step_clock).
 TIMED_COMMANDS = ['net/script/budget.*', 'net/script/watchdog.cc', 'net/resp/expiry_counter.*', 'net/resp/scan_cursors.h']
@@ -86,6 +86,7 @@ SOCKETS = ['sys/socket.h', 'sys/un.h', 'netinet/*', 'arpa/*', 'netdb.h']
 POLLING = ['sys/epoll.h', 'sys/eventfd.h', 'sys/signalfd.h', 'sys/select.h', 'poll.h']
 JSON = ['nlohmann/*']
 ROCKSDB = ['rocksdb/*']
+STORES = ['storage/[!b]*']
 OLD_COMMANDS = ['engine/kv/v1/*']
 
 # (which files, what they may not include, except these files, why)
@@ -102,17 +103,18 @@ BANNED = [
     ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*'], 'a run depends on its seed only'),
     ('sim/*', REAL_LEAVES, ['sim/cli/process_host.*', 'sim/cli/supervised_process.*'], 'the simulator replaces this leaf'),
     ('storage/*', JSON + RANDOM, [], 'the stores only store'),
-    ('storage/*', CLOCKS, ['storage/threaded_log*', 'storage/trash*', 'storage/rocks_reclaimer*'], 'the stores only store'),
-    ('storage/*', THREADS, ['storage/threaded_log*', 'storage/trash*', 'storage/rocks_*', 'storage/buffered_kv*', 'storage/write_layer*'],
+    ('storage/*', CLOCKS, ['storage/log/threaded_log*', 'storage/trash*', 'storage/state/rocks_reclaimer*'], 'the stores only store'),
+    ('storage/*', THREADS, ['storage/log/threaded_log*', 'storage/trash*', 'storage/state/rocks_*', 'storage/state/buffered_kv*', 'storage/state/write_layer*'],
      'only what is used beside the disk knows of threads'),
+    ('net/*', STORES, [], 'of storage/, protocols use only backups'),
     ('net/*', JSON, [], 'frames are bytes'),
-    ('net/*', CLOCKS + RANDOM + THREADS + FILES, ['net/tcp*', *TIMED_COMMANDS], 'codec, link and commands are pure'),
-    ('net/*', REAL_LEAVES, ['net/tcp*', 'net/api/cluster.cc'], 'commands run without sockets; one of them parses IP addresses'),
-    ('*', ROCKSDB, ['storage/rocks_*.cc', 'tests/contract/faulty_env.cc', 'tests/contract/rocks_compaction_test.cc',
+    ('net/*', CLOCKS + RANDOM + THREADS + FILES, ['net/transport/tcp*', *TIMED_COMMANDS], 'codec, link and commands are pure'),
+    ('net/*', REAL_LEAVES, ['net/transport/tcp*', 'net/api/cluster.cc'], 'commands run without sockets; one of them parses IP addresses'),
+    ('*', ROCKSDB, ['storage/state/rocks_*.cc', 'tests/contract/faulty_env.cc', 'tests/contract/rocks_compaction_test.cc',
                     'tests/contract/rocks_damage_test.cc'],
-     'RocksDB is known to storage/rocks_*.cc only, and to the files that its tests give it'),
-    ('*', SOCKETS, ['net/tcp.cc', 'node/*', 'tests/*'], 'sockets are known to net/tcp.cc only'),
-    ('*', POLLING, ['net/tcp.cc', 'storage/threaded_log*', 'sim/cli/*', 'node/*', 'tests/*'],
+     'RocksDB is known to storage/state/rocks_*.cc only, and to the files that its tests give it'),
+    ('*', SOCKETS, ['net/transport/tcp.cc', 'node/*', 'tests/*'], 'sockets are known to net/transport/tcp.cc only'),
+    ('*', POLLING, ['net/transport/tcp.cc', 'storage/log/threaded_log*', 'sim/cli/*', 'node/*', 'tests/*'],
      'nothing but a real leaf waits for the world'),
 ]
 

@@ -36,13 +36,13 @@ class Layers(unittest.TestCase):
         self.assertEqual(tree({path: text}), [], f'{path}: {text}')
 
     def test_a_room_includes_only_the_rooms_it_may_know(self):
-        self.refuses('engine/a.cc', '#include "storage/log_store.h"\n')
-        self.refuses('storage/a.cc', '#include "net/codec.h"\n')
-        self.refuses('net/a.cc', '#include "storage/log_store.h"\n')
+        self.refuses('engine/a.cc', '#include "storage/log/log_store.h"\n')
+        self.refuses('storage/a.cc', '#include "net/peer/codec.h"\n')
+        self.refuses('net/a.cc', '#include "storage/log/log_store.h"\n')
         self.refuses('sim/a.cc', '#include "node/loop.h"\n')
         self.refuses('node/a.cc', '#include "sim/world.h"\n')
         self.refuses('tools/a.cc', '#include "tests/engine/helper.h"\n')
-        self.accepts('sim/a.cc', '#include "storage/log_store.h"\n#include "net/codec.h"\n')
+        self.accepts('sim/a.cc', '#include "storage/log/log_store.h"\n#include "net/peer/codec.h"\n')
         self.accepts('storage/a.cc', '#include "engine/ports.h"\n')
 
     def test_a_part_of_the_engine_includes_only_lower_layers(self):
@@ -107,17 +107,17 @@ class Layers(unittest.TestCase):
             self.refuses('sim/world.cc', f'#include <{header}>\n')
         self.accepts('sim/cli/run.cc', '#include <chrono>\n')
         self.refuses('sim/cli/run.cc', '#include <unordered_map>\n')
-        self.refuses('sim/world.cc', '#include "storage/rocks_kv.h"\n')
-        self.refuses('sim/cli/run.cc', '#include "net/tcp.h"\n')
+        self.refuses('sim/world.cc', '#include "storage/state/rocks_kv.h"\n')
+        self.refuses('sim/cli/run.cc', '#include "net/transport/tcp.h"\n')
 
     def test_rocksdb_and_sockets_have_one_file_each(self):
-        self.refuses('storage/log_store.cc', '#include <rocksdb/db.h>\n')
+        self.refuses('storage/log/log_store.cc', '#include <rocksdb/db.h>\n')
         self.refuses('tests/storage/a_test.cc', '#include "rocksdb/db.h"\n')
         self.refuses('tests/contract/a_test.cc', '#include <rocksdb/env.h>\n')
-        self.accepts('storage/rocks_kv.cc', '#include <rocksdb/db.h>\n')
+        self.accepts('storage/state/rocks_kv.cc', '#include <rocksdb/db.h>\n')
         self.accepts('tests/contract/faulty_env.cc', '#include <rocksdb/file_system.h>\n')
-        self.refuses('net/frame.cc', '#include <sys/socket.h>\n')
-        self.accepts('net/tcp.cc', '#include <sys/socket.h>\n')
+        self.refuses('net/peer/frame.cc', '#include <sys/socket.h>\n')
+        self.accepts('net/transport/tcp.cc', '#include <sys/socket.h>\n')
 
     def test_words_count_in_code_and_not_in_comments_or_strings(self):
         self.refuses('engine/a.h', 'double rate;\n')

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "engine/base/bytes.h"
-#include "net/codec.h"
-#include "net/frame.h"
-#include "net/link_table.h"
+#include "net/peer/codec.h"
+#include "net/peer/frame.h"
+#include "net/peer/link_table.h"
 
 namespace {
 std::size_t allocations = 0;

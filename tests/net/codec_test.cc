@@ -1,5 +1,5 @@
 // Messages survive the wire, and bytes that are none are refused without harm.
-#include "net/codec.h"
+#include "net/peer/codec.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>

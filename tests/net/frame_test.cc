@@ -1,5 +1,5 @@
 // Frames survive the stream they travel in, and a damaged stream is noticed.
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
@@ -10,7 +10,7 @@
 
 #include "absl/strings/escaping.h"
 #include "engine/base/bytes.h"
-#include "net/codec.h"
+#include "net/peer/codec.h"
 #include "tests/net/generators.h"
 
 namespace quorate::frame_test {

@@ -20,7 +20,7 @@
 #include "engine/mode/switch.h"
 #include "engine/raft/message.h"
 #include "engine/rows/quota.h"
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 namespace quorate::testing {
 

@@ -1,5 +1,5 @@
 // All links of a node behind one door.
-#include "net/link_table.h"
+#include "net/peer/link_table.h"
 
 #include <gtest/gtest.h>
 

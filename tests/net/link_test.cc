@@ -1,5 +1,5 @@
 // One sentence of the link's protocol each: a link, one thing that happens, exactly what it asks for.
-#include "net/link.h"
+#include "net/peer/link.h"
 
 #include <gtest/gtest.h>
 

@@ -16,7 +16,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
-#include "net/link.h"
+#include "net/peer/link.h"
 
 namespace quorate::testing {
 

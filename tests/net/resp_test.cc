@@ -1,9 +1,9 @@
-#include "net/resp.h"
+#include "net/resp_codec/resp.h"
 
 #include <gtest/gtest.h>
 #include <rapidcheck/gtest.h>
 
-#include "net/resp_reply.h"
+#include "net/resp_codec/resp_reply.h"
 
 namespace quorate::resp_test {
 namespace {

@@ -1,12 +1,12 @@
 // The order in which messages leave over a busy link, and frames that travel in fragments.
-#include "net/send_queue.h"
+#include "net/peer/send_queue.h"
 
 #include <gtest/gtest.h>
 
 #include <string>
 #include <vector>
 
-#include "net/frame.h"
+#include "net/peer/frame.h"
 
 namespace quorate::send_queue_test {
 namespace {

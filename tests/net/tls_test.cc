@@ -1,4 +1,4 @@
-#include "net/tls.h"
+#include "net/transport/tls.h"
 
 #include <gtest/gtest.h>
 #include <unistd.h>

@@ -1,4 +1,4 @@
-#include "storage/gap_cache.h"
+#include "storage/state/gap_cache.h"
 
 #include <gtest/gtest.h>
 

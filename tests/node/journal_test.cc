@@ -9,7 +9,7 @@
 #include <sstream>
 
 #include "engine/base/check.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 
 namespace quorate::journal_test {
 namespace {

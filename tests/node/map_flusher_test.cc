@@ -4,8 +4,8 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "storage/buffered_kv.h"
 #include "storage/mem_kv.h"
+#include "storage/state/buffered_kv.h"
 #include "tests/storage/log_model.h"
 
 namespace quorate::map_flusher_test {

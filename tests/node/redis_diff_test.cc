@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "absl/strings/str_join.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 #include "tests/contract/stores.h"
 #include "tests/node/test_client.h"
 

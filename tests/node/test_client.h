@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "net/resp/session.h"
-#include "net/resp_reply.h"
+#include "net/resp_codec/resp_reply.h"
 #include "node/users.h"
 #include "storage/mem_kv.h"
 #include "tests/cluster/lone_node.h"

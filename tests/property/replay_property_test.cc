@@ -24,8 +24,8 @@
 #include "engine/kv/state_machine.h"
 #include "engine/kv/v1/command.h"
 #include "engine/mode/switch.h"
-#include "storage/map_store.h"
 #include "storage/mem_kv.h"
+#include "storage/state/map_store.h"
 #include "tests/engine/fake_map.h"
 #include "tests/property/throwing.h"
 

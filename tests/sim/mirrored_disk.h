@@ -9,7 +9,7 @@
 
 #include "sim/machine/sim_files.h"
 #include "storage/keys.h"
-#include "storage/mirrored_kv.h"
+#include "storage/log/mirrored_kv.h"
 
 namespace quorate::sim {
 

@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-#include "storage/segment_survey.h"
+#include "storage/log/segment_survey.h"
 #include "tests/sim/mirrored_disk.h"
 
 namespace quorate::sim::mirrored_kv_random_test {

@@ -1,5 +1,5 @@
 // Which damage the mirrored log survives, which it refuses, and what a durable write costs.
-#include "storage/mirrored_kv.h"
+#include "storage/log/mirrored_kv.h"
 
 #include <gtest/gtest.h>
 

@@ -9,7 +9,7 @@
 #include "sim/scenario/scenario.h"
 #include "sim/world/run.h"
 #include "sim/world/world.h"
-#include "storage/alone.h"
+#include "storage/recovery/alone.h"
 #include "tests/cluster/lone_node.h"
 
 namespace quorate::sim::world_alone_test {

@@ -8,7 +8,7 @@
 #include "sim/machine/sim_disk.h"
 #include "sim/scenario/scenario.h"
 #include "storage/keys.h"
-#include "storage/recovery.h"
+#include "storage/recovery/recovery.h"
 
 namespace quorate::sim::world_disk_test {
 namespace {

@@ -1,5 +1,5 @@
 // The write buffer, its row cache and its summaries, against a plain ordered map.
-#include "storage/buffered_kv.h"
+#include "storage/state/buffered_kv.h"
 
 #include <gtest/gtest.h>
 
@@ -7,10 +7,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/prf.h"
-#include "storage/cache_loader.h"
-#include "storage/cache_warmer.h"
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
+#include "storage/state/cache_loader.h"
+#include "storage/state/cache_warmer.h"
 
 namespace quorate::buffered_kv_test {
 namespace {

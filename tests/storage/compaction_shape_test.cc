@@ -1,5 +1,5 @@
 // When level 0 of the state store is merged or compacted, on a model of RocksDB's files.
-#include "storage/compaction_shape.h"
+#include "storage/state/compaction_shape.h"
 
 #include <gtest/gtest.h>
 

@@ -12,7 +12,7 @@
 
 #include "engine/base/check.h"
 #include "engine/base/prf.h"
-#include "storage/segment_files.h"
+#include "storage/log/segment_files.h"
 
 namespace quorate {
 

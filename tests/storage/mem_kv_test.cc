@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "engine/base/prf.h"
-#include "storage/recovery.h"
+#include "storage/recovery/recovery.h"
 #include "tests/storage/log_model.h"
 
 namespace quorate::mem_kv_test {

@@ -3,7 +3,7 @@
 
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
-#include "storage/recovery.h"
+#include "storage/recovery/recovery.h"
 #include "tests/storage/log_model.h"
 
 namespace quorate::outline_test {

@@ -1,5 +1,5 @@
-// storage/recovery.h: log and map together.
-#include "storage/recovery.h"
+// storage/recovery/recovery.h: log and map together.
+#include "storage/recovery/recovery.h"
 
 #include <gtest/gtest.h>
 

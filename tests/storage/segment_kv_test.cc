@@ -1,5 +1,5 @@
 // The segment store under crashes, damage, and disks that fail. (Its contract: tests/contract/kv_contract_test.cc.)
-#include "storage/segment_kv.h"
+#include "storage/log/segment_kv.h"
 
 #include <gtest/gtest.h>
 

@@ -3,7 +3,7 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "net/secret_text.h"
+#include "net/transport/secret_text.h"
 #include "tools/cli/dev_cluster.h"
 
 namespace quorate::cli {

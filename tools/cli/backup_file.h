@@ -1,6 +1,6 @@
 // tools/cli/backup_file.h — writes and reads the file of `quorate backup`.
 //
-// Model: see net/backup_records.h.
+// Model: see storage/backup/backup_records.h.
 // Limits: one record in memory.
 // Errors: Failure is thrown: 74 if the file cannot be written, 1 if it cannot be read or is damaged.
 #pragma once
@@ -13,8 +13,8 @@
 #include <string_view>
 #include <vector>
 
-#include "net/backup_records.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
+#include "storage/backup/backup_records.h"
 
 namespace quorate::cli {
 

@@ -12,7 +12,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/prf.h"
-#include "net/resp_reply.h"
+#include "net/resp_codec/resp_reply.h"
 #include "node/clocks.h"
 #include "node/poller.h"
 #include "tools/cli/interrupt.h"

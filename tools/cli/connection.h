@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "net/resp_reply.h"
-#include "net/tcp.h"
+#include "net/resp_codec/resp_reply.h"
+#include "net/transport/tcp.h"
 
 namespace quorate::cli {
 

@@ -11,7 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "net/tcp.h"
+#include "net/transport/tcp.h"
 #include "tools/cli/etcd_import.h"
 #include "tools/cli/interrupt.h"
 #include "tools/cli/verbs.h"

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "net/resp_reply.h"
+#include "net/resp_codec/resp_reply.h"
 
 namespace quorate::cli {
 

@@ -1,0 +1,878 @@
+#include "net/peer/codec.h"
+
+#include <algorithm>
+#include <limits>
+#include <type_traits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "engine/base/match.h"
+#include "engine/eventual/collect.h"
+#include "engine/inspection.h"
+#include "engine/kv/expire.h"
+#include "engine/mode/switch.h"
+#include "engine/raft/codec.h"
+#include "engine/rows/quota.h"
+
+namespace quorate {
+namespace {
+
+enum class MessageTag : std::uint8_t {  // stored: do not renumber
+  kVoteRequest = 1,
+  kVoteReply = 2,
+  kAppendRequest = 3,
+  kAppendReply = 4,
+  kCommitNotice = 5,
+  kHeartbeat = 6,
+  kHeartbeatReply = 7,
+  kSnapshotChunk = 8,
+  kSnapshotReply = 9,
+  kTimeoutNow = 10,
+  kReadIndexRequest = 11,
+  kReadIndexReply = 12,
+  kForward = 13,
+  kForwardReply = 14,
+  kEraGossip = 15,
+  kClockNotice = 16,
+  kInspectRequest = 17,
+  kInspectReply = 18,
+  kTransferRequest = 19,
+  kDigestReport = 60,
+  kAdapterNotice = 61,
+  kDiskNotice = 62,
+  kRemovalNotice = 63,
+  kRepairRequest = 64,
+  kRepairReply = 65,
+  kOriginRequest = 66,
+};
+// Release 0.1.0 closes the connection on an unknown tag, but ignores an inspection of a group that it does not have.
+// So a VersionNotice travels as one, with the version as its ID.
+constexpr MessageTag kVersionNoticeTag = MessageTag::kInspectRequest;
+// Stored: do not renumber.
+enum class EraTag : std::uint8_t {
+  kEntries = 1,
+  kHave = 2,
+  kPull = 3,
+  kAsk = 4,
+  kHaveWithFloor = 5,
+  kHaveWithTips = 6,
+};
+
+MessageTag TagOf(const Message& message) {
+  return std::visit(Match{
+                        [](const VoteRequest&) { return MessageTag::kVoteRequest; },
+                        [](const VoteReply&) { return MessageTag::kVoteReply; },
+                        [](const AppendRequest&) { return MessageTag::kAppendRequest; },
+                        [](const AppendReply&) { return MessageTag::kAppendReply; },
+                        [](const CommitNotice&) { return MessageTag::kCommitNotice; },
+                        [](const Heartbeat&) { return MessageTag::kHeartbeat; },
+                        [](const HeartbeatReply&) { return MessageTag::kHeartbeatReply; },
+                        [](const SnapshotChunk&) { return MessageTag::kSnapshotChunk; },
+                        [](const SnapshotReply&) { return MessageTag::kSnapshotReply; },
+                        [](const TimeoutNow&) { return MessageTag::kTimeoutNow; },
+                        [](const ReadIndexRequest&) { return MessageTag::kReadIndexRequest; },
+                        [](const ReadIndexReply&) { return MessageTag::kReadIndexReply; },
+                        [](const Forward&) { return MessageTag::kForward; },
+                        [](const ForwardReply&) { return MessageTag::kForwardReply; },
+                        [](const EraGossip&) { return MessageTag::kEraGossip; },
+                        [](const ClockNotice&) { return MessageTag::kClockNotice; },
+                        [](const InspectRequest&) { return MessageTag::kInspectRequest; },
+                        [](const InspectReply&) { return MessageTag::kInspectReply; },
+                        [](const VersionNotice&) { return kVersionNoticeTag; },
+                        [](const TransferRequest&) { return MessageTag::kTransferRequest; },
+                        [](const AdapterNotice&) { return MessageTag::kAdapterNotice; },
+                        [](const DigestReport&) { return MessageTag::kDigestReport; },
+                        [](const DiskNotice&) { return MessageTag::kDiskNotice; },
+                        [](const RemovalNotice&) { return MessageTag::kRemovalNotice; },
+                        [](const RepairRequest&) { return MessageTag::kRepairRequest; },
+                        [](const RepairReply&) { return MessageTag::kRepairReply; },
+                        [](const OriginRequest&) { return MessageTag::kOriginRequest; },
+                    },
+                    message);
+}
+
+// ---- the parts that messages are made of ------------------------------------------------------------
+
+template <class Tag, class Rep>
+void Put(Encoder& out, Strong<Tag, Rep> number) {
+  out.Varint(number.value());
+}
+void Put(Encoder& out, bool flag) { out.U8(flag ? 1 : 0); }
+void Put(Encoder& out, const EntryId& id) {
+  Put(out, id.index);
+  Put(out, id.term);
+}
+void Put(Encoder& out, const Payload& payload) { out.Bytes(payload.bytes()); }
+void Put(Encoder& out, const SnapshotName& name) {
+  Put(out, name.entry);
+  Put(out, name.generation);
+  Put(out, name.boot);
+  Encode(name.merged, out);
+}
+template <class Enum>
+requires std::is_enum_v<Enum>
+void Put(Encoder& out, Enum value) { out.U8(static_cast<std::uint8_t>(value)); }
+
+template <class Tag, class Rep>
+void Get(Decoder& in, Strong<Tag, Rep>& number) {
+  const std::uint64_t value = in.Varint();
+  if (value > std::numeric_limits<Rep>::max()) return in.Fail();
+  number = Strong<Tag, Rep>(static_cast<Rep>(value));
+}
+void Get(Decoder& in, bool& flag) {
+  const std::uint8_t value = in.U8();
+  if (value > 1) return in.Fail();
+  flag = value == 1;
+}
+void Get(Decoder& in, EntryId& id) {
+  Get(in, id.index);
+  Get(in, id.term);
+}
+void Get(Decoder& in, Payload& payload) { payload = Payload(std::string(in.Bytes())); }
+void Get(Decoder& in, SnapshotName& name) {
+  Get(in, name.entry);
+  Get(in, name.generation);
+  Get(in, name.boot);
+  name.merged = DecodeVector(in);
+}
+// Values 1..last are known. (All enums of messages are numbered so, without gaps.)
+template <class Enum>
+void GetEnum(Decoder& in, Enum& value, Enum last) {
+  const std::uint8_t number = in.U8();
+  if (number < 1 || number > static_cast<std::uint8_t>(last)) return in.Fail();
+  value = static_cast<Enum>(number);
+}
+void Get(Decoder& in, VoteKind& kind) { GetEnum(in, kind, VoteKind::kTransferVote); }
+void Get(Decoder& in, AppendVerdict& verdict) { GetEnum(in, verdict, AppendVerdict::kNoSpace); }
+void Get(Decoder& in, SnapshotVerdict& verdict) { GetEnum(in, verdict, SnapshotVerdict::kNeeds); }
+void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVerdict::kNoSpace); }
+void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kRetireOrigin); }
+
+// 0 = no reason. A reason's place in the list is on the wire: new ones go to its end.
+void PutReason(Encoder& out, DropReason reason) {
+  const bool none = reason == DropReason::kCount_;
+  out.U8(none ? std::uint8_t{0} : static_cast<std::uint8_t>(static_cast<std::uint8_t>(reason) + 1));
+}
+void GetReason(Decoder& in, DropReason& reason) {
+  const std::uint8_t number = in.U8();
+  if (number > static_cast<std::uint8_t>(DropReason::kCount_)) return in.Fail();
+  reason = number == 0 ? DropReason::kCount_ : static_cast<DropReason>(number - 1);
+}
+
+// ---- what messages hold lists of ---------------------------------------------------------------------
+
+void Put(Encoder& out, const Entry& entry) { EncodeEntry(entry, out); }
+void Get(Decoder& in, Entry& entry) {
+  entry = DecodeEntry(in);
+  if (entry.kind == EntryKind::kCollect && !DecodeCollect(entry.payload.bytes())) in.Fail();
+  if (entry.kind == EntryKind::kRelease && !DecodeRelease(entry.payload.bytes())) in.Fail();
+  if (entry.kind == EntryKind::kExpire && !DecodeExpire(entry.payload.bytes())) in.Fail();
+  if (entry.kind == EntryKind::kSwitchMode && !DecodeSwitchMode(entry.payload.bytes())) in.Fail();
+  if (entry.kind == EntryKind::kSwitchStep && !DecodeSwitchStep(entry.payload.bytes())) in.Fail();
+  if (entry.kind == EntryKind::kSetQuota && !DecodeSetQuota(entry.payload.bytes())) in.Fail();
+  if (entry.kind == EntryKind::kClusterVersion && !DecodeClusterVersion(entry.payload.bytes()))
+    in.Fail();
+  // The receiver acts on a configuration as soon as it is appended: it must not be a broken one.
+  if (entry.kind != EntryKind::kConfiguration) return;
+  const absl::StatusOr<Configuration> configuration = DecodeConfiguration(entry.payload.bytes());
+  if (!configuration.ok() || !configuration->IsValid()) in.Fail();
+}
+// Two flags in the byte of a boolean. The second may be set from cluster version 3 on.
+void PutFlags(Encoder& out, bool first, bool second) {
+  out.U8(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0)));
+}
+void GetFlags(Decoder& in, bool& first, bool& second) {
+  const std::uint8_t flags = in.U8();
+  if (flags > 3) in.Fail();
+  first = (flags & 1) != 0;
+  second = (flags & 2) != 0;
+}
+void Put(Encoder& out, const HeartbeatItem& item) {
+  Put(out, item.group);
+  Put(out, item.term);
+  Put(out, item.counter);
+  Put(out, item.commit);
+  PutFlags(out, item.sleeps, item.lacks_space);
+}
+void Get(Decoder& in, HeartbeatItem& item) {
+  Get(in, item.group);
+  Get(in, item.term);
+  Get(in, item.counter);
+  Get(in, item.commit);
+  GetFlags(in, item.sleeps, item.lacks_space);
+}
+void Put(Encoder& out, const HeartbeatReplyItem& item) {
+  Put(out, item.group);
+  Put(out, item.term);
+  Put(out, item.counter);
+  Put(out, item.follows);
+  PutFlags(out, item.rests, item.lacks_space);
+}
+void Get(Decoder& in, HeartbeatReplyItem& item) {
+  Get(in, item.group);
+  Get(in, item.term);
+  Get(in, item.counter);
+  Get(in, item.follows);
+  GetFlags(in, item.rests, item.lacks_space);
+}
+void Put(Encoder& out, const ForwardedRequest& request) {
+  Put(out, request.id);
+  Put(out, request.kind);
+  Put(out, request.payload);
+}
+void Get(Decoder& in, ForwardedRequest& request) {
+  Get(in, request.id);
+  Get(in, request.kind);
+  Get(in, request.payload);
+}
+void Put(Encoder& out, const ForwardedOutcome& outcome) {
+  Put(out, outcome.id);
+  Put(out, outcome.verdict);
+  Put(out, outcome.index);
+  Put(out, outcome.result);
+}
+void Get(Decoder& in, ForwardedOutcome& outcome) {
+  Get(in, outcome.id);
+  Get(in, outcome.verdict);
+  Get(in, outcome.index);
+  Get(in, outcome.result);
+}
+
+void Put(Encoder& out, const OriginPlace& place) {
+  Put(out, place.seq);
+  Put(out, place.stamp);
+  out.U64(place.chain.value);
+}
+void Get(Decoder& in, OriginPlace& place) {
+  Get(in, place.seq);
+  Get(in, place.stamp);
+  place.chain = Digest{in.U64()};
+}
+void Put(Encoder& out, const OriginEntry& entry) {
+  Put(out, entry.stamp);
+  Put(out, entry.payload);
+}
+void Get(Decoder& in, OriginEntry& entry) {
+  Get(in, entry.stamp);
+  Get(in, entry.payload);
+}
+
+void Put(Encoder& out, const RemovalNotice::Held& held) {
+  Put(out, held.group);
+  out.U32(held.era);
+  Put(out, held.writes);
+}
+void Get(Decoder& in, RemovalNotice::Held& held) {
+  Get(in, held.group);
+  held.era = in.U32();
+  Get(in, held.writes);
+}
+
+template <class List>
+void PutList(Encoder& out, const List& list) {
+  out.Varint(list.size());
+  for (const auto& item : list) Put(out, item);
+}
+// `least_bytes`: what an item takes at least, so that a lying count is refused before it is reserved for.
+template <class List>
+void GetList(Decoder& in, List& list, std::size_t least_bytes) {
+  const std::uint64_t count = in.CountOf(least_bytes);
+  if (!in.ok()) return;
+  list.reserve(count);
+  for (std::uint64_t i = 0; i < count && in.ok(); ++i) Get(in, list.emplace_back());
+}
+
+// ---- messages, in the order of the list -------------------------------------------------------------
+
+void Put(Encoder& out, const VoteRequest& m) {
+  Put(out, m.term);
+  Put(out, m.kind);
+  Put(out, m.proposed);
+  Put(out, m.campaign);
+  Put(out, m.last);
+}
+void Get(Decoder& in, VoteRequest& m) {
+  Get(in, m.term);
+  Get(in, m.kind);
+  Get(in, m.proposed);
+  Get(in, m.campaign);
+  Get(in, m.last);
+}
+
+void Put(Encoder& out, const VoteReply& m) {
+  Put(out, m.term);
+  Put(out, m.kind);
+  Put(out, m.proposed);
+  Put(out, m.campaign);
+  Put(out, m.granted);
+  PutReason(out, m.reason);
+}
+void Get(Decoder& in, VoteReply& m) {
+  Get(in, m.term);
+  Get(in, m.kind);
+  Get(in, m.proposed);
+  Get(in, m.campaign);
+  Get(in, m.granted);
+  GetReason(in, m.reason);
+}
+
+void Put(Encoder& out, const AppendRequest& m) {
+  Put(out, m.term);
+  Put(out, m.prev);
+  Put(out, m.commit);
+  PutList(out, m.entries);
+}
+void Get(Decoder& in, AppendRequest& m) {
+  Get(in, m.term);
+  Get(in, m.prev);
+  Get(in, m.commit);
+  GetList(in, m.entries, kLeastEntryBytes);
+}
+
+void Put(Encoder& out, const AppendReply& m) {
+  Put(out, m.term);
+  Put(out, m.verdict);
+  Put(out, m.match);
+  Put(out, m.prev);
+  Put(out, m.hint);
+}
+void Get(Decoder& in, AppendReply& m) {
+  Get(in, m.term);
+  Get(in, m.verdict);
+  Get(in, m.match);
+  Get(in, m.prev);
+  Get(in, m.hint);
+}
+
+void Put(Encoder& out, const CommitNotice& m) {
+  Put(out, m.term);
+  Put(out, m.entry);
+}
+void Get(Decoder& in, CommitNotice& m) {
+  Get(in, m.term);
+  Get(in, m.entry);
+}
+
+void Put(Encoder& out, const Heartbeat& m) {
+  PutList(out, m.items);
+  out.Varint(m.asleep);
+}
+void Get(Decoder& in, Heartbeat& m) {
+  GetList(in, m.items, 6);
+  m.asleep = in.Varint();
+}
+
+void Put(Encoder& out, const HeartbeatReply& m) {
+  PutList(out, m.items);
+  out.Varint(m.asleep);
+  Put(out, m.agrees);
+}
+void Get(Decoder& in, HeartbeatReply& m) {
+  GetList(in, m.items, 5);
+  m.asleep = in.Varint();
+  Get(in, m.agrees);
+}
+
+void Put(Encoder& out, const SnapshotChunk& m) {
+  Put(out, m.term);
+  Put(out, m.name);
+  out.Varint(m.number);
+  Put(out, m.last);
+  Put(out, m.rows);
+  Put(out, m.configuration_index);
+  EncodeConfiguration(m.configuration, out);
+  Encode(m.mode, out);
+  Put(out, m.rows_of);
+}
+void Get(Decoder& in, SnapshotChunk& m) {
+  Get(in, m.term);
+  Get(in, m.name);
+  m.number = in.Varint();
+  Get(in, m.last);
+  Get(in, m.rows);
+  Get(in, m.configuration_index);
+  m.configuration = DecodeConfiguration(in);
+  if (!m.configuration.IsValid()) in.Fail();
+  m.mode = DecodeModeState(in);
+  Get(in, m.rows_of);
+}
+
+void Put(Encoder& out, const SnapshotReply& m) {
+  Put(out, m.term);
+  Put(out, m.name);
+  Put(out, m.verdict);
+  out.Varint(m.next);
+  Put(out, m.match);
+}
+void Get(Decoder& in, SnapshotReply& m) {
+  Get(in, m.term);
+  Get(in, m.name);
+  Get(in, m.verdict);
+  m.next = in.Varint();
+  Get(in, m.match);
+}
+
+void Put(Encoder& out, const TimeoutNow& m) { Put(out, m.term); }
+void Get(Decoder& in, TimeoutNow& m) { Get(in, m.term); }
+
+void Put(Encoder& out, const ReadIndexRequest& m) {
+  Put(out, m.term);
+  out.Varint(m.id);
+}
+void Get(Decoder& in, ReadIndexRequest& m) {
+  Get(in, m.term);
+  m.id = in.Varint();
+}
+
+void Put(Encoder& out, const ReadIndexReply& m) {
+  Put(out, m.term);
+  out.Varint(m.id);
+  Put(out, m.confirmed);
+  Put(out, m.index);
+}
+void Get(Decoder& in, ReadIndexReply& m) {
+  Get(in, m.term);
+  m.id = in.Varint();
+  Get(in, m.confirmed);
+  Get(in, m.index);
+}
+
+void Put(Encoder& out, const DigestReport& m) {
+  Put(out, m.index);
+  out.U64(m.digest.value);
+  Put(out, m.witness);
+  Put(out, m.wants_reply);
+}
+void Get(Decoder& in, DigestReport& m) {
+  Get(in, m.index);
+  m.digest.value = in.U64();
+  Get(in, m.witness);
+  Get(in, m.wants_reply);
+}
+
+void Put(Encoder& out, const DiskNotice& m) {
+  Put(out, m.condition);
+  out.Varint(static_cast<std::uint64_t>(m.sync_time.ns));
+}
+void Get(Decoder& in, DiskNotice& m) {
+  constexpr std::uint64_t kMaxNs = std::uint64_t{1} << 56;  // so that it can be multiplied
+  GetEnum(in, m.condition, DiskCondition::kStalled);
+  const std::uint64_t ns = in.Varint();
+  if (ns > kMaxNs) return in.Fail();
+  m.sync_time.ns = static_cast<std::int64_t>(ns);
+}
+
+void Put(Encoder& out, const RemovalNotice& m) { PutList(out, m.held); }
+void Get(Decoder& in, RemovalNotice& m) { GetList(in, m.held, 6); }
+
+void Put(Encoder& out, const InspectRequest& m) { Put(out, m.id); }
+void Put(Encoder& out, const AdapterNotice& m) { Put(out, m.bytes); }
+void Get(Decoder& in, AdapterNotice& m) { Get(in, m.bytes); }
+void Put(Encoder& out, const VersionNotice& m) { Put(out, m.supported); }
+void Put(Encoder& out, const TransferRequest& m) { Put(out, m.target); }
+void Put(Encoder& out, const InspectReply& m) {
+  Put(out, m.id);
+  Put(out, m.inspection);
+}
+void Get(Decoder& in, InspectReply& m) {
+  Get(in, m.id);
+  Get(in, m.inspection);
+  if (!m.inspection.empty() && !DecodeInspection(m.inspection.bytes())) in.Fail();
+}
+
+void Put(Encoder& out, const Forward& m) {
+  Put(out, m.term);
+  PutList(out, m.requests);
+}
+void Get(Decoder& in, Forward& m) {
+  Get(in, m.term);
+  GetList(in, m.requests, 3);
+}
+
+void Put(Encoder& out, const ForwardReply& m) {
+  Put(out, m.term);
+  PutList(out, m.outcomes);
+}
+void Get(Decoder& in, ForwardReply& m) {
+  Get(in, m.term);
+  GetList(in, m.outcomes, 4);
+}
+
+// ---- what replicas of an eventual era say -----------------------------------------------------------
+
+void Put(Encoder& out, const LogPosition& at) {
+  out.U32(at.era);
+  Put(out, at.origin);
+  out.Varint(at.number);
+  Put(out, at.term);
+}
+void Get(Decoder& in, LogPosition& at) {
+  at.era = in.U32();
+  Get(in, at.origin);
+  at.number = in.Varint();
+  Get(in, at.term);
+}
+void Put(Encoder& out, const RepairRequest& m) { Put(out, m.wanted); }
+void Put(Encoder& out, const OriginRequest& m) { Put(out, m.retired); }
+void Put(Encoder& out, const RepairReply& m) {
+  Put(out, m.wanted);
+  Put(out, m.verdict);
+  Put(out, m.sender_term);
+  out.Varint(m.in_state);
+  PutList(out, m.batch.entries);
+  Put(out, m.batch.before);
+  PutList(out, m.batch.origin_entries);
+}
+void Get(Decoder& in, RepairReply& m) {
+  Get(in, m.wanted);
+  GetEnum(in, m.verdict, RepairVerdict::kAbsent);
+  Get(in, m.sender_term);
+  m.in_state = in.Varint();
+  GetList(in, m.batch.entries, kLeastEntryBytes);
+  Get(in, m.batch.before);
+  GetList(in, m.batch.origin_entries, 2);
+}
+
+void Put(Encoder& out, const EraEntries& m) {
+  Put(out, m.origin);
+  Put(out, m.before);
+  PutList(out, m.entries);
+  Put(out, m.oldest);
+}
+void Get(Decoder& in, EraEntries& m) {
+  Get(in, m.origin);
+  Get(in, m.before);
+  GetList(in, m.entries, 2);
+  Get(in, m.oldest);
+}
+EraTag TagOf(const EraHave& m) {
+  if (m.adoptions != 0 || !m.tips.empty()) return EraTag::kHaveWithTips;
+  return m.refresh_floor ? EraTag::kHaveWithFloor : EraTag::kHave;
+}
+void Put(Encoder& out, const EraHave& m) {
+  Encode(m.have, out);
+  Put(out, m.gap);
+  out.Varint(m.round);
+  Put(out, m.fence);
+  Put(out, m.still);
+  out.U64(m.rows.value);
+  Put(out, m.spoiled);
+  Put(out, m.rows_of);
+  Put(out, m.applied);
+  out.Varint(m.members);
+  if (TagOf(m) == EraTag::kHaveWithTips) {
+    out.Varint(m.adoptions);
+    out.Varint(m.tips.size());
+    for (const OriginTip& tip : m.tips) {
+      Put(out, tip.origin);
+      Put(out, tip.last);
+      Put(out, tip.is_adopted);
+    }
+    Put(out, m.refresh_floor.has_value());
+  }
+  if (m.refresh_floor) Encode(*m.refresh_floor, out);
+}
+void GetTips(Decoder& in, EraHave& m) {
+  constexpr std::size_t kLeastTipBytes = 4;
+  m.adoptions = in.Varint();
+  m.tips.resize(in.CountOf(kLeastTipBytes));
+  for (OriginTip& tip : m.tips) {
+    Get(in, tip.origin);
+    Get(in, tip.last);
+    Get(in, tip.is_adopted);
+    if (tip.last.seq == OriginSeq()) in.Fail();
+  }
+  bool has_floor = false;
+  Get(in, has_floor);
+  if (has_floor) m.refresh_floor = DecodeVector(in);
+  if (TagOf(m) != EraTag::kHaveWithTips) in.Fail();
+}
+void Get(Decoder& in, EraHave& m) {
+  m.have = DecodeVector(in);
+  Get(in, m.gap);
+  m.round = in.Varint();
+  Get(in, m.fence);
+  Get(in, m.still);
+  m.rows = Digest{in.U64()};
+  Get(in, m.spoiled);
+  Get(in, m.rows_of);
+  Get(in, m.applied);
+  m.members = in.Varint();
+}
+void Put(Encoder& out, const EraPull& m) { Encode(m.have, out); }
+void Get(Decoder& in, EraPull& m) { m.have = DecodeVector(in); }
+void Put(Encoder& out, const EraAsk& m) { out.Varint(m.round); }
+void Get(Decoder& in, EraAsk& m) { m.round = in.Varint(); }
+
+void Put(Encoder& out, const EraGossip& m) {
+  out.Varint(m.era);
+  const auto tagged = [&](EraTag tag, const auto& message) {
+    Put(out, tag);
+    Put(out, message);
+  };
+  std::visit(Match{
+                 [&](const EraEntries& e) { tagged(EraTag::kEntries, e); },
+                 [&](const EraHave& h) { tagged(TagOf(h), h); },
+                 [&](const EraPull& p) { tagged(EraTag::kPull, p); },
+                 [&](const EraAsk& a) { tagged(EraTag::kAsk, a); },
+             },
+             m.message);
+}
+void Get(Decoder& in, EraGossip& m) {
+  const std::uint64_t era = in.Varint();
+  if (era > std::numeric_limits<std::uint32_t>::max()) return in.Fail();
+  m.era = static_cast<std::uint32_t>(era);
+  switch (static_cast<EraTag>(in.U8())) {
+    case EraTag::kEntries:
+      return Get(in, m.message.emplace<EraEntries>());
+    case EraTag::kHave:
+      return Get(in, m.message.emplace<EraHave>());
+    case EraTag::kHaveWithFloor:
+      Get(in, m.message.emplace<EraHave>());
+      std::get<EraHave>(m.message).refresh_floor = DecodeVector(in);
+      return;
+    case EraTag::kHaveWithTips:
+      Get(in, m.message.emplace<EraHave>());
+      return GetTips(in, std::get<EraHave>(m.message));
+    case EraTag::kPull:
+      return Get(in, m.message.emplace<EraPull>());
+    case EraTag::kAsk:
+      return Get(in, m.message.emplace<EraAsk>());
+  }
+  in.Fail();
+}
+
+void Put(Encoder& out, WallTime wall) { out.U64(static_cast<std::uint64_t>(wall.ns)); }
+void Get(Decoder& in, WallTime& wall) {
+  wall.ns = static_cast<std::int64_t>(in.U64());
+  constexpr std::int64_t kMost = std::int64_t{1} << 62;  // so that times can be subtracted
+  if (wall.ns > kMost || wall.ns < -kMost) in.Fail();
+}
+void Put(Encoder& out, const ClockNotice& m) {
+  Put(out, m.wall);
+  Put(out, m.agreed.has_value());
+  if (m.agreed) Put(out, *m.agreed);
+}
+void Get(Decoder& in, ClockNotice& m) {
+  bool agreed = false;
+  Get(in, m.wall);
+  Get(in, agreed);
+  if (agreed) Get(in, m.agreed.emplace());
+}
+
+// ---- the list ---------------------------------------------------------------------------------------
+
+// Makes `message` an empty one of the kind that `tag` names and reads it. False: no such kind.
+bool GetTagged(Decoder& in, std::uint8_t tag, Message& message) {
+  switch (static_cast<MessageTag>(tag)) {
+    case MessageTag::kVoteRequest:
+      Get(in, message.emplace<VoteRequest>());
+      return true;
+    case MessageTag::kVoteReply:
+      Get(in, message.emplace<VoteReply>());
+      return true;
+    case MessageTag::kAppendRequest:
+      Get(in, message.emplace<AppendRequest>());
+      return true;
+    case MessageTag::kAppendReply:
+      Get(in, message.emplace<AppendReply>());
+      return true;
+    case MessageTag::kCommitNotice:
+      Get(in, message.emplace<CommitNotice>());
+      return true;
+    case MessageTag::kHeartbeat:
+      Get(in, message.emplace<Heartbeat>());
+      return true;
+    case MessageTag::kHeartbeatReply:
+      Get(in, message.emplace<HeartbeatReply>());
+      return true;
+    case MessageTag::kSnapshotChunk:
+      Get(in, message.emplace<SnapshotChunk>());
+      return true;
+    case MessageTag::kSnapshotReply:
+      Get(in, message.emplace<SnapshotReply>());
+      return true;
+    case MessageTag::kTimeoutNow:
+      Get(in, message.emplace<TimeoutNow>());
+      return true;
+    case MessageTag::kReadIndexRequest:
+      Get(in, message.emplace<ReadIndexRequest>());
+      return true;
+    case MessageTag::kReadIndexReply:
+      Get(in, message.emplace<ReadIndexReply>());
+      return true;
+    case MessageTag::kForward:
+      Get(in, message.emplace<Forward>());
+      return true;
+    case MessageTag::kForwardReply:
+      Get(in, message.emplace<ForwardReply>());
+      return true;
+    case MessageTag::kEraGossip:
+      Get(in, message.emplace<EraGossip>());
+      return true;
+    case MessageTag::kClockNotice:
+      Get(in, message.emplace<ClockNotice>());
+      return true;
+    case MessageTag::kInspectRequest:
+      Get(in, message.emplace<InspectRequest>().id);
+      return true;
+    case MessageTag::kInspectReply:
+      Get(in, message.emplace<InspectReply>());
+      return true;
+    case MessageTag::kAdapterNotice:
+      Get(in, message.emplace<AdapterNotice>());
+      return true;
+    case MessageTag::kDiskNotice:
+      Get(in, message.emplace<DiskNotice>());
+      return true;
+    case MessageTag::kRemovalNotice:
+      Get(in, message.emplace<RemovalNotice>());
+      return true;
+    case MessageTag::kRepairRequest:
+      Get(in, message.emplace<RepairRequest>().wanted);
+      return true;
+    case MessageTag::kOriginRequest:
+      Get(in, message.emplace<OriginRequest>().retired);
+      return true;
+    case MessageTag::kRepairReply:
+      Get(in, message.emplace<RepairReply>());
+      return true;
+    case MessageTag::kDigestReport:
+      Get(in, message.emplace<DigestReport>());
+      return true;
+    case MessageTag::kTransferRequest:
+      Get(in, message.emplace<TransferRequest>().target);
+      return true;
+  }
+  return false;
+}
+
+bool ConcernsEveryGroup(const Message& message) {
+  return std::holds_alternative<Heartbeat>(message) ||
+         std::holds_alternative<HeartbeatReply>(message) ||
+         std::holds_alternative<ClockNotice>(message) ||
+         std::holds_alternative<AdapterNotice>(message) ||
+         std::holds_alternative<DiskNotice>(message) ||
+         std::holds_alternative<RemovalNotice>(message) ||
+         std::holds_alternative<VersionNotice>(message);
+}
+
+absl::Status Read(Decoder& in, PeerMessage& message) {
+  Get(in, message.group);
+  const std::uint8_t tag = in.U8();
+  if (!in.ok()) return absl::InvalidArgumentError("peer message is truncated within its header");
+  if (message.group == kVersionNoticeGroup && static_cast<MessageTag>(tag) == kVersionNoticeTag) {
+    message.group = kEveryGroup;
+    Get(in, message.message.emplace<VersionNotice>().supported);
+  } else if (!GetTagged(in, tag, message.message)) {
+    return absl::InvalidArgumentError(absl::StrCat("peer message of unknown kind ", tag));
+  }
+  if (!in.ok())
+    return absl::InvalidArgumentError(absl::StrCat("malformed peer message of kind ", tag));
+  if (ConcernsEveryGroup(message.message) != (message.group == kEveryGroup)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("peer message of kind ", tag, " for group ", message.group.value()));
+  }
+  return absl::OkStatus();
+}
+
+// In here `Put` is the functions above, and not the command.
+void Write(Encoder& out, const PeerMessage& message) {
+  const bool is_version = std::holds_alternative<VersionNotice>(message.message);
+  Put(out, is_version ? kVersionNoticeGroup : message.group);
+  out.U8(static_cast<std::uint8_t>(TagOf(message.message)));
+  std::visit([&out](const auto& m) { Put(out, m); }, message.message);
+}
+
+template <class List>
+std::size_t PayloadBytes(const List& list) {
+  std::size_t bytes = 0;
+  for (const auto& item : list) bytes += item.payload.size() + 8;
+  return bytes;
+}
+
+}  // namespace
+
+void EncodePeerMessage(const PeerMessage& message, std::string& out) {
+  Encoder encoder(out);
+  Write(encoder, message);
+}
+
+absl::StatusOr<PeerMessage> DecodePeerMessage(std::string_view bytes) {
+  Decoder decoder(bytes);
+  PeerMessage message{GroupId{}, TimeoutNow{}};
+  const absl::Status status = Read(decoder, message);
+  if (!status.ok()) return status;
+  if (!decoder.done()) {
+    return absl::InvalidArgumentError(absl::StrCat(decoder.left(), " bytes after a peer message"));
+  }
+  return message;
+}
+
+void EncodePeerMessages(std::span<const PeerMessage> messages, std::string& out) {
+  REQUIRE(messages.size() <= kMaxMessagesInList);
+  for (const PeerMessage& message : messages) EncodePeerMessage(message, out);
+}
+
+absl::StatusOr<std::vector<PeerMessage>> DecodePeerMessages(std::string_view bytes) {
+  Decoder decoder(bytes);
+  std::vector<PeerMessage> messages;
+  while (decoder.left() > 0) {
+    if (messages.size() == kMaxMessagesInList) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("more than ", kMaxMessagesInList, " peer messages"));
+    }
+    const absl::Status status =
+        Read(decoder, messages.emplace_back(PeerMessage{GroupId{}, TimeoutNow{}}));
+    if (!status.ok()) return status;
+  }
+  return messages;
+}
+
+std::size_t ApproximateBytes(const PeerMessage& message) {
+  constexpr std::size_t kFlat = 24;
+  return kFlat + std::visit(Match{
+                                [](const VoteRequest&) { return std::size_t{0}; },
+                                [](const VoteReply&) { return std::size_t{0}; },
+                                [](const AppendRequest& m) { return PayloadBytes(m.entries); },
+                                [](const AppendReply&) { return std::size_t{0}; },
+                                [](const CommitNotice&) { return std::size_t{0}; },
+                                [](const Heartbeat& m) { return m.items.size() * 12; },
+                                [](const HeartbeatReply& m) { return m.items.size() * 10; },
+                                [](const SnapshotChunk& m) { return m.rows.size() + 40; },
+                                [](const SnapshotReply&) { return std::size_t{0}; },
+                                [](const TimeoutNow&) { return std::size_t{0}; },
+                                [](const ReadIndexRequest&) { return std::size_t{0}; },
+                                [](const ReadIndexReply&) { return std::size_t{0}; },
+                                [](const Forward& m) { return PayloadBytes(m.requests); },
+                                [](const ForwardReply& m) {
+                                  std::size_t bytes = 0;
+                                  for (const ForwardedOutcome& o : m.outcomes)
+                                    bytes += o.result.size() + 12;
+                                  return bytes;
+                                },
+                                [](const EraGossip& m) {
+                                  const auto* entries = std::get_if<EraEntries>(&m.message);
+                                  return entries == nullptr ? std::size_t{24}
+                                                            : PayloadBytes(entries->entries) + 24;
+                                },
+                                [](const ClockNotice&) { return std::size_t{0}; },
+                                [](const InspectRequest&) { return std::size_t{0}; },
+                                [](const InspectReply& m) { return m.inspection.size(); },
+                                [](const VersionNotice&) { return std::size_t{0}; },
+                                [](const TransferRequest&) { return std::size_t{0}; },
+                                [](const AdapterNotice& m) { return m.bytes.size(); },
+                                [](const DigestReport&) { return std::size_t{0}; },
+                                [](const DiskNotice&) { return std::size_t{0}; },
+                                [](const RemovalNotice& m) { return m.held.size() * 10; },
+                                [](const RepairRequest&) { return std::size_t{0}; },
+                                [](const OriginRequest&) { return std::size_t{0}; },
+                                [](const RepairReply& m) {
+                                  return PayloadBytes(m.batch.entries) +
+                                         PayloadBytes(m.batch.origin_entries) + 48;
+                                },
+                            },
+                            message.message);
+}
+
+}  // namespace quorate

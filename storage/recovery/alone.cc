@@ -1,0 +1,88 @@
+#include "storage/recovery/alone.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "storage/log/log_store.h"
+#include "storage/mem_kv.h"
+#include "storage/recovery/recovery.h"
+#include "storage/recovery/verify.h"
+#include "storage/state/map_store.h"
+
+namespace quorate {
+namespace {
+
+// In force once it is appended: this node elects itself, and what stands before it is committed with it.
+void LeaveOneVoter(const RecoveredGroup& group, NodeId node, Index ordered_at,
+                   std::vector<LogRecord>& records) {
+  const Configuration& before = group.configurations.empty()
+                                    ? group.start.configuration
+                                    : group.configurations.back().configuration;
+  Configuration alone = ConfigurationOf({node});
+  alone.epoch = before.epoch + 1;
+  alone.ordered_at = ordered_at;
+  std::string bytes;
+  Encode(alone, bytes);
+  const Term term = Next(group.hard.term);
+  records.push_back(SetHardState{group.group, {.term = term, .vote = NodeId()}});
+  records.push_back(AppendEntries{
+      group.group,
+      Next(group.last),
+      {{.term = term, .kind = EntryKind::kConfiguration, .payload = Payload(std::move(bytes))}}});
+}
+
+// Who waits for a state that is to stand for entries would wait for ever.
+absl::Status LacksNothing(const RecoveredGroup& group) {
+  for (const RecoveredOrigin& origin : group.origins) {
+    if (origin.era < group.mode.era || origin.merged >= origin.dropped.seq) continue;
+    return absl::FailedPreconditionError(
+        absl::StrCat("cannot force a new cluster from this node: namespace ", group.group.value(),
+                     " lacks entries ", origin.merged.value() + 1, " to ",
+                     origin.dropped.seq.value(), " of origin ", origin.origin.value(),
+                     " and was waiting for a snapshot; use the data directory of another node"));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status VerifyCopy(Kv& copy, const Identity& identity, const Recovered& node) {
+  const absl::StatusOr<MapStore> map = MapStore::Open(copy, identity);
+  return map.ok() ? VerifyStates(*map, node) : map.status();
+}
+
+}  // namespace
+
+absl::Status GoOnAlone(NodeStores from, const Identity& was, NodeStores to, const Identity& is) {
+  if (is.cluster == was.cluster || is.node != was.node || is.incarnation != was.incarnation)
+    return absl::InvalidArgumentError(
+        "cannot force a new cluster: the settings must have the same node ID and a different "
+        "cluster name");
+  const absl::StatusOr<LogStore> log = LogStore::Open(from.log, was);
+  if (!log.ok()) return log.status();
+  // A map that was never flushed may be empty after a crash: all of it is in the log. To open it would write to it.
+  MemKv none;
+  const absl::StatusOr<KvPage> rows = from.map.Scan("", std::nullopt, KvLimit{1, 1});
+  if (!rows.ok()) return rows.status();
+  absl::StatusOr<MapStore> map = MapStore::Open(rows->rows.empty() ? none : from.map, was);
+  if (!map.ok()) return map.status();
+  const absl::StatusOr<Recovered> found = ReadNode(*log, *map, KvLimits());
+  if (!found.ok()) return found.status();
+  for (const RecoveredGroup& group : found->groups) {
+    if (absl::Status whole = LacksNothing(group); !whole.ok()) return whole;
+  }
+  if (absl::Status whole = VerifyStates(*map, *found); !whole.ok()) return whole;
+  std::vector<LogRecord> records;
+  // Whatever members the catalogue had been asked for, this is the later order.
+  const Index ordered_at = Next(found->groups.back().last);
+  for (const RecoveredGroup& group : found->groups)
+    LeaveOneVoter(group, is.node, ordered_at, records);
+  // The log last: without it there is no node.
+  if (absl::Status copied = map->CopyTo(to.map, is); !copied.ok()) return copied;
+  if (absl::Status whole = VerifyCopy(to.map, is, *found); !whole.ok())
+    return {whole.code(), absl::StrCat("verifying the new copy: ", whole.message())};
+  return log->CopyTo(to.log, is, records);
+}
+
+}  // namespace quorate

@@ -1,0 +1,36 @@
+// storage/recovery/salvage.h — makes a node's damaged stores consistent by giving up what cannot be read.
+//
+// Model: all changes are made in memory, on top of the stores. The result is then copied and verified as undamaged stores
+//   are (alone.h). Each namespace loses its unreadable rows (salvage_state.h) and log entries (salvage_log.h).
+// Invariants: the underlying stores are never written. Undamaged stores yield no loss and no change.
+// Errors: DataLoss if the log's metadata or the catalogue is unreadable, or a namespace's mode cannot be determined.
+#pragma once
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "storage/recovery/alone.h"
+
+namespace quorate {
+
+class SalvagedStores {
+ public:
+  // `damaged` must outlive the result.
+  static absl::StatusOr<SalvagedStores> Open(NodeStores damaged, const Identity& identity);
+
+  NodeStores stores() const { return {*log_, *map_}; }
+  // One line for each loss, which begins with the namespace's ID.
+  const std::vector<std::string>& losses() const { return losses_; }
+
+ private:
+  explicit SalvagedStores(NodeStores damaged);
+
+  std::unique_ptr<Kv> read_only_log_;
+  std::unique_ptr<Kv> read_only_map_;
+  std::unique_ptr<Kv> log_;
+  std::unique_ptr<Kv> map_;
+  std::vector<std::string> losses_;
+};
+
+}  // namespace quorate

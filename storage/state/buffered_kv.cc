@@ -1,0 +1,235 @@
+#include "storage/state/buffered_kv.h"
+
+#include <algorithm>
+#include <limits>
+
+#include "engine/base/match.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kMaxPrefetchBytes = std::size_t{4} << 20;
+
+std::optional<std::string> CopyOfValue(const PackedRow& row) {
+  const OptionalBytes value = row.value();
+  return value ? std::optional<std::string>(std::in_place, *value) : std::nullopt;
+}
+
+}  // namespace
+
+BufferedKv::BufferedKv(Kv& disk, std::size_t cache_bytes)
+    : disk_(disk), cache_(cache_bytes), open_(std::make_shared<WriteLayer>(1)) {}
+
+BufferedKv::~BufferedKv() { Sync().IgnoreError(); }
+
+// ---- reading --------------------------------------------------------------------------------------------
+
+template <class T>
+absl::StatusOr<T> BufferedKv::Noted(absl::StatusOr<T> read) const {
+  if (read.ok() || absl::IsAborted(read.status())) return read;
+  const std::lock_guard<std::mutex> lock(mutex_);
+  read_failure_ = read.status();
+  return read;
+}
+
+absl::Status BufferedKv::read_failure() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return read_failure_;
+}
+
+class BufferedKv::PinnedLayers final : public KvReader {
+ public:
+  PinnedLayers(const BufferedKv& owner, WriteLayers layers, std::unique_ptr<KvReader> disk)
+      : owner_(owner), layers_(std::move(layers)), disk_(std::move(disk)) {}
+
+  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
+    for (const auto& layer : layers_) {
+      if (const PackedRow* const row = layer->Find(key)) return CopyOfValue(*row);
+      if (layer->Drops(key)) return std::nullopt;
+    }
+    return owner_.Noted(disk_->Get(key));
+  }
+  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
+                              KvLimit limit) const override {
+    return owner_.Noted(ScanThrough(layers_, *disk_, from, to, limit));
+  }
+
+ private:
+  const BufferedKv& owner_;
+  WriteLayers layers_;
+  std::unique_ptr<KvReader> disk_;
+};
+
+absl::StatusOr<std::optional<std::string>> BufferedKv::Get(std::string_view key) const {
+  if (const PackedRow* const row = cache_.Find(key, HashOfKey(key))) return CopyOfValue(*row);
+  return GetUncached(key, ReadNeed::kValue);
+}
+
+absl::StatusOr<RowOrSummary> BufferedKv::GetOrSummary(std::string_view key) const {
+  if (const PackedRow* const row = cache_.Find(key, HashOfKey(key)))
+    return RowOrSummary{CopyOfValue(*row)};
+  if (const OptionalBytes summary = cache_.FindSummary(key))
+    return RowOrSummary{.bytes = std::string(*summary), .is_summary = true};
+  return AsRow(GetUncached(key, ReadNeed::kSummary));
+}
+
+// No layer has a row of the key, so a sync that runs meanwhile does not change what the disk has under it.
+absl::StatusOr<std::optional<std::string>> BufferedKv::GetUncached(std::string_view key,
+                                                                   ReadNeed need) const {
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (IsDropped(key)) return std::nullopt;
+    AdoptSynced();
+  }
+  absl::StatusOr<std::optional<std::string>> value = Noted(disk_.Get(key));
+  if (!value.ok() || !value->has_value()) return value;
+  if (on_miss_) on_miss_(key, need);
+  cache_.AddRead(key, **value);
+  cache_.Evict();
+  return value;
+}
+
+// Absent keys are cached too, so that their `Get` does not ask the disk again.
+void BufferedKv::Prefetch(std::span<const std::string_view> keys, ReadNeed need) const {
+  std::vector<std::string_view> missing = cache_.Prefetch(keys, need);
+  if (missing.empty()) return;
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    std::erase_if(missing, [this](std::string_view key) { return IsDropped(key); });
+    AdoptSynced();
+  }
+  disk_.GetMany(missing, max_prefetch_bytes(), [&](std::string_view key, OptionalBytes value) {
+    AddPrefetched(key, value, need);
+  });
+  cache_.Evict();
+}
+
+void BufferedKv::AddPrefetched(std::string_view key, OptionalBytes value, ReadNeed need) const {
+  if (value && on_miss_) on_miss_(key, need);
+  cache_.AddRead(key, value).is_prefetched = true;
+}
+
+std::size_t BufferedKv::max_prefetch_bytes() const {
+  return std::min(cache_.max_bytes() / 16, kMaxPrefetchBytes);
+}
+
+std::uint32_t BufferedKv::FirstUnsyncedLayer() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  AdoptSynced();
+  return ended_.empty() ? open_->number() : ended_.front()->number();
+}
+
+// Requires: no layer has a row of the key.
+bool BufferedKv::IsDropped(std::string_view key) const {
+  return open_->Drops(key) || std::any_of(ended_.begin(), ended_.end(),
+                                          [&](const auto& layer) { return layer->Drops(key); });
+}
+
+WriteLayers BufferedKv::LayersNow() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  WriteLayers layers;
+  layers.reserve(1 + ended_.size());
+  layers.push_back(open_);
+  layers.insert(layers.end(), ended_.rbegin(), ended_.rend());
+  return layers;
+}
+
+absl::StatusOr<KvPage> BufferedKv::Scan(std::string_view from, std::optional<std::string_view> to,
+                                        KvLimit limit) const {
+  return Noted(ScanThrough(LayersNow(), disk_, from, to, limit));
+}
+
+absl::StatusOr<std::unique_ptr<KvReader>> BufferedKv::Pin(
+    std::string_view from, std::optional<std::string_view> to) const {
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    EndLayer();
+  }
+  // The layers first: what the disk is given meanwhile is seen in both, and is the same.
+  WriteLayers layers = LayersNow();
+  layers.erase(layers.begin());
+  absl::StatusOr<std::unique_ptr<KvReader>> disk = disk_.Pin(from, to);
+  if (!disk.ok()) return disk.status();
+  return std::unique_ptr<KvReader>(new PinnedLayers(*this, std::move(layers), *std::move(disk)));
+}
+
+// ---- writing --------------------------------------------------------------------------------------------
+
+absl::Status BufferedKv::Write(KvBatch batch) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!failed_.ok()) return failed_;
+  AdoptSynced();
+  cache_.Sweep();
+  for (KvChange& change : batch) {
+    std::visit(Match{[this](const KvPut& put) { Set(put.key, put.value); },
+                     [this](const KvDelete& erase) { Set(erase.key, std::nullopt); },
+                     [this](KvDeleteRange& range) { Drop(std::move(range)); }},
+               change);
+  }
+  cache_.Evict();
+  return absl::OkStatus();
+}
+
+void BufferedKv::Set(std::string_view key, OptionalBytes value) {
+  const std::uint32_t hash = HashOfKey(key);
+  if (PackedRow* const row = open_->Set(key, hash, value, cache_.Find(key, hash)))
+    cache_.AddWritten(*row);
+}
+
+void BufferedKv::Drop(KvDeleteRange range) {
+  if (range.to <= range.from) return;
+  std::vector<RowChunkPtr> unsynced = open_->chunks();
+  for (const auto& layer : ended_)
+    unsynced.insert(unsynced.end(), layer->chunks().begin(), layer->chunks().end());
+  cache_.EraseRange(range, unsynced);
+  last_dropping_layer_ = open_->number();
+  open_->Drop(std::move(range));
+}
+
+// ---- syncing --------------------------------------------------------------------------------------------
+
+void BufferedKv::EndLayer() const {
+  if (open_->empty()) return;
+  const std::uint32_t next = open_->number() % std::numeric_limits<std::uint32_t>::max() + 1;
+  ended_.push_back(std::exchange(open_, std::make_shared<WriteLayer>(next)));
+}
+
+void BufferedKv::AdoptSynced() const {
+  for (RowChunkPtr& chunk : synced_) cache_.Adopt(std::move(chunk));
+  synced_.clear();
+}
+
+absl::Status BufferedKv::Sync() { return FinishSync(BeginSync()); }
+
+BufferedKv::PendingSync BufferedKv::BeginSync() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  EndLayer();
+  return {.layers = ended_, .status = failed_};
+}
+
+bool BufferedKv::WriteNextLayer(PendingSync& sync) {
+  if (!sync.status.ok() || sync.written == sync.layers.size()) return false;
+  sync.status = disk_.Write(sync.layers[sync.written++]->ToBatch());
+  return sync.status.ok();
+}
+
+absl::Status BufferedKv::FinishSync(PendingSync sync) {
+  while (WriteNextLayer(sync)) {
+  }
+  if (sync.status.ok()) sync.status = disk_.Sync();
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!sync.status.ok()) return failed_ = std::move(sync.status);
+  for (const auto& layer : sync.layers)
+    synced_.insert(synced_.end(), layer->chunks().begin(), layer->chunks().end());
+  ended_.erase(ended_.begin(), ended_.begin() + static_cast<std::ptrdiff_t>(sync.layers.size()));
+  return absl::OkStatus();
+}
+
+std::size_t BufferedKv::unsynced_bytes() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  std::size_t bytes = open_->bytes();
+  for (const auto& layer : ended_) bytes += layer->bytes();
+  return bytes;
+}
+
+}  // namespace quorate

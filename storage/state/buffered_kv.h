@@ -1,0 +1,106 @@
+// storage/state/buffered_kv.h — a write buffer and a row cache over the state store's files.
+//
+// Model: writes gather in a *layer* in memory. `Sync` ends it, writes it to the disk as one sorted batch and syncs the disk,
+//   so a row that is written a thousand times between two syncs costs the disk one write. The cache finds the rows of all
+//   layers, and others that were used recently, with one hash lookup.
+// Invariants: the newest layer that has a key is right, else the disk. A layer that has ended never changes. The disk gets
+//   layers whole and in order, so after a crash it is as it was after some write at or after the last finished `Sync`.
+// Errors: the disk's. After a failed sync, every later `Write` and `Sync` fails with it; a failed read changes nothing.
+// Threads: one owner; beside it one `Sync` at a time, and the readers of pinned views.
+#pragma once
+#include <cstddef>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "storage/kv.h"
+#include "storage/state/row_cache.h"
+#include "storage/state/write_layer.h"
+
+namespace quorate {
+
+class BufferedKv final : public Kv {
+ public:
+  // `disk` must outlive it. `cache_bytes`: for rows that the disk has too, and their summaries.
+  BufferedKv(Kv& disk, std::size_t cache_bytes);
+  // Syncs.
+  ~BufferedKv() override;
+
+  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override;
+  absl::StatusOr<RowOrSummary> GetOrSummary(std::string_view key) const override;
+  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
+                              KvLimit limit) const override;
+  void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const override;
+  void SetSummarizer(const Summarizer& summarizer) override { cache_.SetSummarizer(summarizer); }
+  absl::Status Write(KvBatch batch) override;
+  absl::Status Sync() override;
+  absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
+                                                std::optional<std::string_view> to) const override;
+  std::size_t unsynced_bytes() const override;
+  // The latest error of a read from the disk, pinned views included, for the report of why a node stopped.
+  absl::Status read_failure() const;
+
+  // For those that read the disk on other threads, and then add to the cache on the owner's (cache_loader.h, cache_warmer.h).
+  const Kv& disk() const { return disk_; }
+  RowCache& cache() { return cache_; }
+  // How many bytes may be read ahead of their use, so that they are still cached then.
+  std::size_t max_prefetch_bytes() const;
+  // To be taken before such a read begins.
+  std::uint32_t FirstUnsyncedLayer() const;
+  // Whether the cache still has a row of every key that was changed in this layer or later. Then what the read has found is
+  // current for all other keys.
+  bool CachesChangesSince(std::uint32_t layer) const {
+    return layer > last_dropping_layer_ && layer > cache_.last_evicted_layer();
+  }
+  // The listener is called for each row that had to be read from the disk.
+  using MissListener = std::function<void(std::string_view key, ReadNeed need)>;
+  void SetMissListener(MissListener listener) { on_miss_ = std::move(listener); }
+  // Caches what the disk has for a key that is about to be read. Requires: the cache has no row of it.
+  void AddPrefetched(std::string_view key, OptionalBytes value, ReadNeed need) const;
+
+  // `Sync` in steps, so that the simulator can interleave them with the owner's calls without a
+  // thread. Only one sync may be pending.
+  struct PendingSync {
+    std::deque<std::shared_ptr<const WriteLayer>> layers;  // the oldest first
+    std::size_t written = 0;
+    absl::Status status;
+  };
+  // Ends the open layer. The sync covers everything written so far.
+  PendingSync BeginSync();
+  // Writes one layer to the disk. Returns false if none is left, or after an error.
+  bool WriteNextLayer(PendingSync& sync);
+  // Writes the remaining layers, syncs the disk and releases the layers.
+  absl::Status FinishSync(PendingSync sync);
+
+ private:
+  class PinnedLayers;
+
+  template <class T>
+  absl::StatusOr<T> Noted(absl::StatusOr<T> read) const;
+  absl::StatusOr<std::optional<std::string>> GetUncached(std::string_view key, ReadNeed need) const;
+  WriteLayers LayersNow() const;
+  // All need the lock.
+  bool IsDropped(std::string_view key) const;
+  void Set(std::string_view key, OptionalBytes value);
+  void Drop(KvDeleteRange range);
+  void EndLayer() const;
+  void AdoptSynced() const;
+
+  Kv& disk_;
+  // These three are the owner's alone.
+  mutable RowCache cache_;
+  MissListener on_miss_;
+  std::uint32_t last_dropping_layer_ = 0;  // the newest that has a range delete
+
+  mutable std::mutex mutex_;  // guards what follows
+  mutable std::shared_ptr<WriteLayer> open_;
+  mutable std::deque<std::shared_ptr<const WriteLayer>> ended_;  // and not synced; the oldest first
+  mutable std::vector<RowChunkPtr> synced_;                      // and not adopted by the cache
+  absl::Status failed_;
+  mutable absl::Status read_failure_;
+};
+
+}  // namespace quorate

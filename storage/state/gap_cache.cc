@@ -1,0 +1,67 @@
+#include "storage/state/gap_cache.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate {
+
+GapCache::Gaps::iterator GapCache::Containing(std::string_view key) const {
+  auto gap = gaps_.upper_bound(key);
+  if (gap == gaps_.begin()) return gaps_.end();
+  --gap;
+  return key < gap->second.to ? gap : gaps_.end();
+}
+
+absl::StatusOr<KvPage> GapCache::Scan(std::string_view from, std::optional<std::string_view> to,
+                                      KvLimit limit) const {
+  const auto gap = Containing(from);
+  const bool is_known = gap != gaps_.end();
+  if (is_known) {
+    gap->second.last_use = ++uses_;
+    if (to && *to <= gap->second.to) return KvPage();
+  }
+  const MonoTime start = clock_();
+  absl::StatusOr<KvPage> page = kv_.Scan(is_known ? gap->second.to : from, to, limit);
+  if (!page.ok() || (!is_known && clock_() - start < slow_scan_)) return page;
+  std::string gap_from(is_known ? gap->first : from);
+  if (!page->rows.empty()) {
+    Remember(std::move(gap_from), page->rows.front().key);
+  } else if (to) {
+    Remember(std::move(gap_from), std::string(*to));
+  }
+  return page;
+}
+
+// Requires: no earlier gap contains `from`.
+void GapCache::Remember(std::string from, std::string to) const {
+  if (to <= from) return;
+  for (auto gap = gaps_.lower_bound(from); gap != gaps_.end() && gap->first <= to;) {
+    to = std::max(to, gap->second.to);
+    gap = gaps_.erase(gap);
+  }
+  gaps_.emplace(std::move(from), Gap{std::move(to), ++uses_});
+  if (gaps_.size() <= kMaxGaps) return;
+  gaps_.erase(std::min_element(gaps_.begin(), gaps_.end(), [](const auto& a, const auto& b) {
+    return a.second.last_use < b.second.last_use;
+  }));
+}
+
+absl::Status GapCache::Write(KvBatch batch) {
+  for (const KvChange& change : batch) {
+    const auto* const put = std::get_if<KvPut>(&change);
+    if (put == nullptr) {
+      ++(std::holds_alternative<KvDelete>(change) ? counts_.deletes : counts_.range_deletes);
+      continue;
+    }
+    const auto gap = Containing(put->key);
+    if (gap == gaps_.end()) continue;
+    if (gap->first == put->key) {
+      gaps_.erase(gap);
+    } else {
+      gap->second.to = put->key;
+    }
+  }
+  return kv_.Write(std::move(batch));
+}
+
+}  // namespace quorate

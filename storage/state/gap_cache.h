@@ -1,0 +1,76 @@
+// storage/state/gap_cache.h — lets scans of the state store skip key ranges that are known to be empty.
+//
+// Model: a scan steps over each deleted row until a compaction removes it, and a queue's consumer scans the same deleted
+//   rows again and again. After a slow scan, the *gap* from its start to its first row is remembered. A later scan that
+//   starts in the gap continues at its end, and extends it. The changes that pass through are counted for `FlushTrigger`.
+// Invariants: gaps are disjoint and contain no row: a put shortens the gap that it falls into.
+// Limits: `kMaxGaps`; the least recently used is dropped. Threads: as the store below.
+#pragma once
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "engine/base/time.h"
+#include "storage/kv.h"
+
+namespace quorate {
+
+class GapCache final : public Kv {
+ public:
+  static constexpr std::size_t kMaxGaps = 1024;
+  struct Counts {
+    std::uint64_t deletes = 0;
+    std::uint64_t range_deletes = 0;
+    std::uint64_t pins = 0;
+  };
+
+  // `kv` must outlive the cache, and be written only through it. A scan is slow if it takes at least
+  // `slow_scan` on `clock`.
+  GapCache(Kv& kv, std::function<MonoTime()> clock, Duration slow_scan = Microseconds(200))
+      : kv_(kv), clock_(std::move(clock)), slow_scan_(slow_scan) {}
+
+  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
+                              KvLimit limit) const override;
+  absl::Status Write(KvBatch batch) override;
+
+  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
+    return kv_.Get(key);
+  }
+  absl::Status Sync() override { return kv_.Sync(); }
+  void SetSummarizer(const Summarizer& summarizer) override { kv_.SetSummarizer(summarizer); }
+  absl::StatusOr<RowOrSummary> GetOrSummary(std::string_view key) const override {
+    return kv_.GetOrSummary(key);
+  }
+  void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const override {
+    kv_.Prefetch(keys, need);
+  }
+  std::size_t unsynced_bytes() const override { return kv_.unsynced_bytes(); }
+  absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
+                                                std::optional<std::string_view> to) const override {
+    ++counts_.pins;
+    return kv_.Pin(from, to);
+  }
+
+  const Counts& counts() const { return counts_; }
+
+ private:
+  struct Gap {
+    std::string to;  // exclusive
+    std::uint64_t last_use = 0;
+  };
+  using Gaps = std::map<std::string, Gap, std::less<>>;  // by their first key
+
+  Gaps::iterator Containing(std::string_view key) const;
+  void Remember(std::string from, std::string to) const;
+
+  Kv& kv_;
+  const std::function<MonoTime()> clock_;
+  const Duration slow_scan_;
+  mutable Gaps gaps_;
+  mutable std::uint64_t uses_ = 0;
+  mutable Counts counts_;
+};
+
+}  // namespace quorate

@@ -1,0 +1,406 @@
+#include "storage/state/rocks_kv.h"
+
+#include <rocksdb/cache.h>
+#include <rocksdb/convenience.h>
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+#include <rocksdb/filter_policy.h>
+#include <rocksdb/listener.h>
+#include <rocksdb/options.h>
+#include <rocksdb/snapshot.h>
+#include <rocksdb/sst_file_reader.h>
+#include <rocksdb/sst_file_writer.h>
+#include <rocksdb/table.h>
+#include <rocksdb/write_batch.h>
+
+#include <algorithm>
+#include <atomic>
+#include <mutex>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "engine/base/match.h"
+#include "storage/state/compaction_shape.h"
+#include "storage/state/rocks_files.h"
+#include "storage/state/rocks_levels.h"
+#include "storage/state/rocks_parallel_reads.h"
+#include "storage/state/rocks_reads.h"
+#include "storage/state/rocks_reclaimer.h"
+#include "storage/state/rocks_scrubber.h"
+#include "storage/trash.h"
+
+namespace quorate {
+namespace {
+
+// From so many rows on a sorted batch becomes a file of its own.
+constexpr std::size_t kFileRows = 8;
+// Files are written back one piece at a time, so that the log's syncs do not queue behind a whole file.
+constexpr std::uint64_t kWritebackBytes = std::uint64_t{1} << 20;
+
+absl::StatusOr<rocksdb::CompressionType> CompressionOf(std::string_view name) {
+  constexpr std::pair<std::string_view, rocksdb::CompressionType> kNames[] = {
+      {"none", rocksdb::kNoCompression},
+      {"lz4", rocksdb::kLZ4Compression},
+      {"zstd", rocksdb::kZSTD},
+      {"snappy", rocksdb::kSnappyCompression}};
+  const std::vector<rocksdb::CompressionType> supported = rocksdb::GetSupportedCompressions();
+  std::string names;
+  for (const auto& [known, type] : kNames) {
+    if (std::find(supported.begin(), supported.end(), type) == supported.end()) continue;
+    if (known == name) return type;
+    absl::StrAppend(&names, names.empty() ? "" : ", ", std::string(known));
+  }
+  return absl::InvalidArgumentError(
+      absl::StrCat("\"", std::string(name), "\": not supported; choose one of ", names));
+}
+
+std::string_view KeyOf(const KvChange& change) {
+  return std::visit(Match{[](const KvPut& put) { return std::string_view(put.key); },
+                          [](const KvDelete& erase) { return std::string_view(erase.key); },
+                          [](const KvDeleteRange& range) { return std::string_view(range.from); }},
+                    change);
+}
+
+std::size_t BytesOf(const KvBatch& batch) {
+  std::size_t bytes = 0;
+  for (const KvChange& change : batch) {
+    const auto* const put = std::get_if<KvPut>(&change);
+    bytes += KeyOf(change).size() + (put == nullptr ? 0 : put->value.size());
+  }
+  return bytes;
+}
+
+// Ranges first, then each key once, ascending.
+bool IsSorted(const KvBatch& batch) {
+  const auto is_range = [](const KvChange& change) {
+    return std::holds_alternative<KvDeleteRange>(change);
+  };
+  const auto is_empty = [](const KvChange& change) {
+    const auto* const range = std::get_if<KvDeleteRange>(&change);
+    return range != nullptr && range->to <= range->from;
+  };
+  const auto rows = std::find_if_not(batch.begin(), batch.end(), is_range);
+  return std::none_of(batch.begin(), rows, is_empty) && std::none_of(rows, batch.end(), is_range) &&
+         std::adjacent_find(rows, batch.end(), [](const KvChange& a, const KvChange& b) {
+           return KeyOf(a) >= KeyOf(b);
+         }) == batch.end();
+}
+
+// If the sync of its manifest fails, RocksDB deletes the file that it was to take. The manifest may name that file all the
+// same, and the database would never open again. So from then on nothing is deleted; what is of no use goes when the
+// database is opened the next time.
+class KeptFiles final : public rocksdb::FileSystemWrapper, public rocksdb::EventListener {
+ public:
+  using rocksdb::FileSystemWrapper::FileSystemWrapper;
+  const char* Name() const override { return "KeptFiles"; }
+
+  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status*) override {
+    if (reason == rocksdb::BackgroundErrorReason::kManifestWrite ||
+        reason == rocksdb::BackgroundErrorReason::kManifestWriteNoWAL)
+      manifest_failed_ = true;
+  }
+  void OnErrorRecoveryBegin(rocksdb::BackgroundErrorReason, rocksdb::Status,
+                            bool* recovers) override {
+    *recovers = false;  // it would, once there is space again
+  }
+
+  rocksdb::IOStatus DeleteFile(const std::string& name, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* debug) override {
+    if (manifest_failed_)
+      return rocksdb::IOStatus::IOError(name, "not deleted, because a manifest write has failed");
+    if (name.ends_with(".sst") && trash_.Add(name)) return rocksdb::IOStatus::OK();
+    return FileSystemWrapper::DeleteFile(name, options, debug);
+  }
+
+ private:
+  std::atomic<bool> manifest_failed_ = false;
+  Trash trash_;
+};
+
+// Reports the damage that compactions find.
+class BackgroundDamage final : public rocksdb::EventListener {
+ public:
+  explicit BackgroundDamage(DamageListener on_damage) : on_damage_(std::move(on_damage)) {}
+
+  void OnBackgroundError(rocksdb::BackgroundErrorReason, rocksdb::Status* error) override {
+    if (error->IsCorruption()) on_damage_(StatusOf(*error, "compaction"));
+  }
+
+ private:
+  const DamageListener on_damage_;
+};
+
+// RocksDB takes its files from an `Env`, and the clock with them.
+class EnvWithFiles final : public rocksdb::EnvWrapper {
+ public:
+  EnvWithFiles(rocksdb::Env* env, std::shared_ptr<rocksdb::FileSystem> files) : EnvWrapper(env) {
+    file_system_ = std::move(files);
+    system_clock_ = env->GetSystemClock();
+  }
+};
+
+class Silence final : public rocksdb::Logger {
+ public:
+  using rocksdb::Logger::Logv;
+  void Logv(const char* /*format*/, va_list /*values*/) override {}
+};
+
+class RocksKv final : public RocksDatabase {
+ public:
+  RocksKv(std::unique_ptr<rocksdb::Env> env, std::unique_ptr<rocksdb::DB> db, std::string path,
+          const RocksOptions& options)
+      : env_(std::move(env)),
+        db_(std::move(db)),
+        levels_(*db_),
+        reclaimer_(options.reclaims_space ? std::make_unique<Reclaimer>(*db_) : nullptr),
+        on_damage_(options.on_damage),
+        reader_(*db_, nullptr, on_damage_),
+        reads_(*db_),
+        spare_reads_(*db_),
+        scrubber_(*db_, options.env == nullptr ? *rocksdb::Env::Default() : *options.env),
+        min_file_bytes_(options.min_file_bytes),
+        next_file_(std::move(path) + "/next.sst") {}
+
+  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
+    return reader_.Get(key);
+  }
+  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
+                              KvLimit limit) const override {
+    return reader_.Scan(from, to, limit);
+  }
+  void GetMany(std::span<const std::string_view> keys, std::size_t max_bytes,
+               TakeRow take) const override {
+    // The event loop and the cache's loader must not wait for each other's reads.
+    if (const std::unique_lock<std::mutex> first(reads_mutex_, std::try_to_lock); first)
+      return reads_.GetMany(keys, max_bytes, take);
+    const std::lock_guard<std::mutex> second(spare_reads_mutex_);
+    spare_reads_.GetMany(keys, max_bytes, take);
+  }
+  // The range is not looked at: a snapshot costs the same for any.
+  absl::StatusOr<std::unique_ptr<KvReader>> Pin(
+      std::string_view /*from*/, std::optional<std::string_view> /*to*/) const override {
+    return std::unique_ptr<KvReader>(new RocksReader(*db_, db_->GetSnapshot(), on_damage_));
+  }
+  absl::Status Apply(const KvBatch& batch) override;
+  absl::Status Sync() override;
+  ScrubStep Scrub(std::size_t max_bytes) override {
+    ScrubStep step = scrubber_.Step(max_bytes);
+    if (absl::IsDataLoss(step.damage)) on_damage_(step.damage);
+    return step;
+  }
+
+ private:
+  absl::Status Failed() const {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return failed_;
+  }
+  absl::Status Note(absl::Status status) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    if (failed_.ok()) failed_ = status;
+    return status;
+  }
+
+  absl::Status TakeAsFile(const KvBatch& batch);
+
+  const std::unique_ptr<rocksdb::Env> env_;
+  const std::unique_ptr<rocksdb::DB> db_;
+  LevelTuner levels_;  // it outlives the reclaimer, whose compactions it could end
+  const std::unique_ptr<Reclaimer> reclaimer_;  // may be nullptr
+  const DamageListener on_damage_;
+  const RocksReader reader_;
+  mutable std::mutex reads_mutex_;
+  mutable ParallelReads reads_;
+  mutable std::mutex spare_reads_mutex_;
+  mutable ParallelReads spare_reads_;
+  RocksScrubber scrubber_;
+  const std::size_t min_file_bytes_;
+  const std::string next_file_;
+  mutable std::mutex mutex_;  // over failed_: a flush may run beside the writer
+  absl::Status failed_;
+};
+
+// Saves the way through the memtable. A range leaves the rows of its own file alone, so ranges may go first. What was written
+// before is made durable first: no later write may outlive it.
+absl::Status RocksKv::TakeAsFile(const KvBatch& batch) {
+  levels_.WaitForCompactions();  // RocksDB does not delay ingested files
+  rocksdb::FlushOptions flush;
+  flush.allow_write_stall = true;
+  rocksdb::Status status = db_->Flush(flush);
+  // A crash may leave the last one behind, which is a file of the database by another name: it must not be written over.
+  if (status.ok()) status = db_->GetFileSystem()->DeleteFile(next_file_, {}, nullptr);
+  if (status.IsPathNotFound()) status = rocksdb::Status::OK();
+  rocksdb::EnvOptions writing;
+  writing.bytes_per_sync = kWritebackBytes;
+  writing.strict_bytes_per_sync = true;
+  // It stays in the page cache: its rows are the most recent ones, and a compaction reads them soon.
+  rocksdb::SstFileWriter file(writing, db_->GetOptions(), nullptr,
+                              /*invalidate_page_cache=*/false);
+  if (status.ok()) status = file.Open(next_file_);
+  for (const KvChange& change : batch) {
+    if (!status.ok()) break;
+    status = std::visit(
+        Match{[&](const KvPut& put) { return file.Put(put.key, put.value); },
+              [&](const KvDelete& erase) { return file.Delete(erase.key); },
+              [&](const KvDeleteRange& range) { return file.DeleteRange(range.from, range.to); }},
+        change);
+  }
+  if (status.ok()) status = file.Finish();
+  rocksdb::IngestExternalFileOptions options;
+  options.move_files = true;
+  // While a snapshot exists, the file gets a sequence number above 0; see `LeaveSequenceZero`.
+  std::optional<rocksdb::ManagedSnapshot> snapshot;
+  if (db_->GetLatestSequenceNumber() == 0) snapshot.emplace(db_.get());
+  if (status.ok()) status = db_->IngestExternalFile({next_file_}, options);
+  return StatusOf(status, "ingest file");
+}
+
+absl::Status RocksKv::Apply(const KvBatch& batch) {
+  if (absl::Status failed = Failed(); !failed.ok()) return failed;
+  if (reclaimer_ != nullptr) reclaimer_->BeforeWrite(batch);
+  if (batch.size() >= kFileRows && BytesOf(batch) >= min_file_bytes_ && IsSorted(batch))
+    return Note(TakeAsFile(batch));
+  rocksdb::WriteBatch changes;
+  for (const KvChange& change : batch) {
+    const rocksdb::Status status = std::visit(
+        Match{[&](const KvPut& put) { return changes.Put(put.key, put.value); },
+              [&](const KvDelete& erase) { return changes.Delete(erase.key); },
+              [&](const KvDeleteRange& range) {
+                if (range.to <= range.from) return rocksdb::Status::OK();
+                return changes.DeleteRange(db_->DefaultColumnFamily(), range.from, range.to);
+              }},
+        change);
+    if (!status.ok()) return Note(StatusOf(status, "batch"));
+  }
+  rocksdb::WriteOptions options;
+  options.disableWAL = true;
+  return Note(StatusOf(db_->Write(options, &changes), "write"));
+}
+
+absl::Status RocksKv::Sync() {
+  if (absl::Status failed = Failed(); !failed.ok()) return failed;
+  rocksdb::FlushOptions options;
+  options.wait = true;
+  options.allow_write_stall = true;
+  absl::Status flushed = Note(StatusOf(db_->Flush(options), "flush"));
+  if (!flushed.ok()) return flushed;
+  if (reclaimer_ != nullptr) reclaimer_->AfterSync();
+  return Note(levels_.AfterSync());
+}
+
+// Earlier releases filled the levels from the first one down. With dynamic level sizes, RocksDB would move all such data one level
+// deeper, and block flushes meanwhile. Dynamic levels reach level 2 only with terabytes.
+bool HasStaticLevels(rocksdb::Env& env, const std::string& path) {
+  rocksdb::Options options;
+  options.env = &env;
+  options.info_log = std::make_shared<Silence>();
+  options.max_open_files = 20;  // so that it opens few of them
+  options.skip_stats_update_on_db_open = true;
+  rocksdb::DB* opened = nullptr;
+  if (!rocksdb::DB::OpenForReadOnly(options, path, &opened).ok()) return false;
+  const std::unique_ptr<rocksdb::DB> db(opened);
+  rocksdb::ColumnFamilyMetaData stored;
+  db->GetColumnFamilyMetaData(&stored);
+  return !stored.levels[1].files.empty() || !stored.levels[2].files.empty();
+}
+
+// While a snapshot with sequence number 0 exists, a compaction in RocksDB 7.8 drops every row that has that number. A store
+// of release 0.1.0 can have such rows and still be at 0, so one row is written again.
+absl::Status LeaveSequenceZero(Kv& kv) {
+  absl::StatusOr<KvPage> first = kv.Scan("", std::nullopt, KvLimit{1, 1});
+  if (!first.ok() || first->rows.empty()) return first.status();
+  return kv.Write({KvPut{std::move(first->rows[0].key), std::move(first->rows[0].value)}});
+}
+
+// RocksDB blames its manifest for some corruption in the metadata of an SST file. Returns the file that fails in the same way.
+std::optional<std::string> FindCorruptFile(const rocksdb::Options& options, const std::string& path,
+                                           const rocksdb::Status& open_error) {
+  std::vector<std::string> names;
+  if (!open_error.IsCorruption() || !options.env->GetChildren(path, &names).ok())
+    return std::nullopt;
+  for (const std::string& name : names) {
+    if (!name.ends_with(".sst")) continue;
+    const std::string file = absl::StrCat(path, "/", name);
+    const rocksdb::Status status = rocksdb::SstFileReader(options).Open(file);
+    if (!status.ok() && open_error.ToString().starts_with(status.ToString()))
+      return absl::StrCat(file, ": ", status.ToString());
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+absl::Status CheckCompression(std::string_view name) { return CompressionOf(name).status(); }
+
+absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
+                                                const RocksOptions& wanted) {
+  return OpenRocksDatabase(path, wanted);
+}
+
+absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::string& path,
+                                                                 const RocksOptions& wanted) {
+  const absl::StatusOr<rocksdb::CompressionType> compression = CompressionOf(wanted.compression);
+  if (!compression.ok()) return compression.status();
+  rocksdb::Env* const env = wanted.env == nullptr ? rocksdb::Env::Default() : wanted.env;
+  const auto files =
+      std::make_shared<KeptFiles>(LimitOpenFiles(env->GetFileSystem(), wanted.max_open_files));
+  auto env_with_files = std::make_unique<EnvWithFiles>(env, files);
+  rocksdb::Options options;
+  options.env = env_with_files.get();
+  options.listeners = {files, std::make_shared<BackgroundDamage>(wanted.on_damage)};
+  options.create_if_missing = !wanted.read_only;
+  if (wanted.read_only) options.info_log = std::make_shared<Silence>();  // else it is a file there
+  options.paranoid_checks = true;
+  // All files are opened, and their indexes read, up front: a scan can fail only on a data block.
+  options.max_open_files = -1;
+  options.max_file_opening_threads = 4;
+  options.max_manifest_file_size = std::uint64_t{32} << 20;  // by default it grows to 1 GiB
+  options.statistics = NewReadErrorDetector();
+  options.max_bgerror_resume_count = 0;  // a failed sync is never tried again
+  options.avoid_unnecessary_blocking_io = true;
+  options.delete_obsolete_files_period_micros = 0;  // else a cancelled compaction leaves its output
+  options.allow_fallocate = false;  // else each new file takes 70 MiB of a nearly full disk at once
+  options.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
+  options.keep_log_file_num = 4;
+  options.max_background_jobs = 2;
+  options.bytes_per_sync = kWritebackBytes;
+  options.strict_bytes_per_sync = true;
+  options.compaction_readahead_size = std::size_t{128} << 10;
+  // Levels fill from the last one up. Otherwise RocksDB puts each of the first ingested files into a deep level of its own, and
+  // the compaction of a key range then rewrites it once for each of those levels.
+  options.level_compaction_dynamic_level_bytes =
+      !wanted.read_only && !HasStaticLevels(*options.env, path);
+  options.level0_file_num_compaction_trigger = CompactionShape().level0_files;
+  options.max_bytes_for_level_base = CompactionShape().base_level_bytes;
+  options.level0_slowdown_writes_trigger = kSlowdownLevel0Files;
+  options.level0_stop_writes_trigger = 3 * kMaxLevel0Files;
+  options.compression = *compression;
+  rocksdb::BlockBasedTableOptions table;
+  table.format_version = 5;
+  // Rows are looked up one by one, many of them in vain.
+  table.block_cache = rocksdb::NewLRUCache(wanted.cache_bytes);
+  table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  rocksdb::DB* opened = nullptr;
+  const rocksdb::Status status = wanted.read_only
+                                     ? rocksdb::DB::OpenForReadOnly(options, path, &opened)
+                                     : rocksdb::DB::Open(options, path, &opened);
+  // One of its files names another that is gone: starting again will not help.
+  const bool lacks_file = status.IsPathNotFound() && env->FileExists(path + "/CURRENT").ok();
+  // Without writes, the files' content is the only cause of these errors.
+  const bool is_unreadable = wanted.read_only && (IsMediaError(status) || status.IsNotSupported() ||
+                                                  status.IsInvalidArgument());
+  if (lacks_file || is_unreadable)
+    return absl::DataLossError(absl::StrCat("rocksdb: open ", path, ": ", status.ToString()));
+  if (const std::optional<std::string> corrupt = FindCorruptFile(options, path, status))
+    return absl::DataLossError("rocksdb: open " + *corrupt);
+  if (!status.ok()) return StatusOf(status, absl::StrCat("open ", path));
+  const bool is_at_zero = !wanted.read_only && opened->GetLatestSequenceNumber() == 0;
+  std::unique_ptr<RocksDatabase> kv(
+      new RocksKv(std::move(env_with_files), std::unique_ptr<rocksdb::DB>(opened), path, wanted));
+  if (absl::Status left = is_at_zero ? LeaveSequenceZero(*kv) : absl::OkStatus(); !left.ok())
+    return left;
+  return kv;
+}
+
+}  // namespace quorate

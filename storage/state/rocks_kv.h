@@ -1,0 +1,53 @@
+// storage/state/rocks_kv.h — the ordered map on RocksDB.
+//
+// Model: one database, without a write-ahead log: a batch of many rows becomes a file of its own, others go through the
+//   memtable, and `Sync` flushes that, so that after a crash the map is as of some batch at or after it.
+// Errors: DataLoss for corruption and for an SST file that is missing, truncated or unreadable; no space =
+//   ResourceExhausted, anything else = Internal. After a failed write or sync every later one is refused; only a rebuild
+//   (rocks_store.h) gets past damage.
+// Threads: any number of readers beside one writer; `Sync` beside readers and the writer.
+#pragma once
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "storage/kv.h"
+#include "storage/state/rocks_status.h"
+
+namespace rocksdb {
+class Env;
+}
+
+namespace quorate {
+
+struct RocksOptions {
+  std::size_t cache_bytes = std::size_t{32} << 20;  // for blocks that were read
+  // none, lz4, zstd or snappy: of files that are written from now on; those that are there are read whatever theirs is.
+  std::string compression = "none";
+  bool read_only = false;           // the folder stays as it is; every write is refused
+  std::size_t max_open_files = 16;  // of the SST files; at least 1
+  std::size_t min_file_bytes = 0;   // a smaller batch goes through the memtable
+  bool reclaims_space = false;      // compacts after deletions (rocks_reclaimer.h)
+  rocksdb::Env* env =
+      nullptr;  // with other files than the system's, for tests; must outlive the map
+  // Called for the damage that reads, compactions and the scrub find.
+  DamageListener on_damage = [](const absl::Status& /*damage*/) {};
+};
+
+class RocksDatabase : public Kv {
+ public:
+  // As `Write`, but the caller keeps the batch.
+  virtual absl::Status Apply(const KvBatch& batch) = 0;
+  absl::Status Write(KvBatch batch) final { return Apply(batch); }
+};
+
+// InvalidArgument: it is none of these, or the linked RocksDB does not have it.
+absl::Status CheckCompression(std::string_view name);
+
+// Opens, or makes, the database in folder `path`, which only one process can have open.
+absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
+                                                const RocksOptions& wanted = {});
+absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::string& path,
+                                                                 const RocksOptions& wanted);
+
+}  // namespace quorate

@@ -1,0 +1,118 @@
+#include "storage/state/rocks_levels.h"
+
+#include <pthread.h>
+#include <rocksdb/convenience.h>
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+#include <rocksdb/metadata.h>
+
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "storage/state/rocks_status.h"
+
+namespace quorate {
+namespace {
+
+// RocksDB 9.0 has removed the parameter.
+void EnableFileDeletions(auto& db) {
+  if constexpr (requires { db.EnableFileDeletions(false); }) {
+    db.EnableFileDeletions(/*force=*/false).PermitUncheckedError();
+  } else {
+    db.EnableFileDeletions().PermitUncheckedError();
+  }
+}
+
+// RocksDB 7.8 orders level 0 by sequence numbers. A merge keeps that order because its files are neighbours, and because the
+// memtable is flushed before each ingested file.
+//
+// If the manifest's sync fails, `CompactFiles` deletes its output although the manifest may name it. So nothing is deleted until
+// the merge has ended, and after a failed manifest write until the database is opened again. Only that failure is returned.
+absl::Status MergeInLevel0(rocksdb::DB& db, const std::vector<std::string>& files) {
+  pthread_setname_np(pthread_self(), "state-merger");
+  if (!db.DisableFileDeletions().ok()) return absl::OkStatus();
+  rocksdb::CompactionOptions options;
+  options.compression = rocksdb::kDisableCompressionOption;  // that of the database
+  std::vector<std::string> outputs;  // stays empty unless the manifest write was attempted
+  const rocksdb::Status status =
+      db.CompactFiles(options, files, /*output_level=*/0, /*output_path_id=*/-1, &outputs);
+  if (status.IsIOError() && !outputs.empty()) return StatusOf(status, "merge");
+  EnableFileDeletions(db);
+  return absl::OkStatus();
+}
+
+std::uint64_t NumericProperty(rocksdb::DB& db, const std::string& name) {
+  std::string text;
+  std::uint64_t value = 0;
+  return db.GetProperty(name, &text) && absl::SimpleAtoi(text, &value) ? value : 0;
+}
+
+}  // namespace
+
+// Enabling deletions makes RocksDB look for such files. A merge that has disabled them does so when it ends.
+void DeleteObsoleteFiles(rocksdb::DB& db) {
+  if (NumericProperty(db, rocksdb::DB::Properties::kIsFileDeletionsEnabled) != 0 &&
+      db.DisableFileDeletions().ok())
+    EnableFileDeletions(db);
+}
+
+// In RocksDB 7.8, only a shutdown cancels `CompactFiles`.
+LevelTuner::~LevelTuner() {
+  if (is_merging_) rocksdb::CancelAllBackgroundWork(&db_, /*wait=*/false);
+}
+
+// RocksDB's own wait (`allow_write_stall = false`) never ends while it retries a compaction that runs out of space.
+void LevelTuner::WaitForCompactions() const {
+  using Properties = rocksdb::DB::Properties;
+  constexpr int kPollMicroseconds = 2000;
+  const std::uint64_t errors = NumericProperty(db_, Properties::kBackgroundErrors);
+  while (NumericProperty(db_, Properties::kNumFilesAtLevelPrefix + "0") + 1 >=
+             kSlowdownLevel0Files &&
+         !db_.GetOptions().disable_auto_compactions &&
+         (is_merging_ || NumericProperty(db_, Properties::kNumRunningCompactions) > 0) &&
+         NumericProperty(db_, Properties::kBackgroundErrors) == errors)
+    db_.GetEnv()->SleepForMicroseconds(kPollMicroseconds);
+}
+
+absl::Status LevelTuner::AfterSync() {
+  // Before the files are listed, so that the list has the result of a merge that has ended.
+  const bool is_merging = is_merging_;
+  if (!is_merging && !merge_error_.ok()) return merge_error_;
+  rocksdb::ColumnFamilyMetaData stored;
+  db_.GetColumnFamilyMetaData(&stored);
+  LevelSizes sizes;
+  std::vector<std::string> names;
+  for (const rocksdb::SstFileMetaData& file : stored.levels.front().files) {  // the newest first
+    if (file.being_compacted) break;
+    sizes.level0_files.push_back(file.size);
+    sizes.level0_tombstones += file.num_deletions;
+    names.push_back(file.name);
+  }
+  for (std::size_t i = 1; i < stored.levels.size(); ++i)
+    sizes.levels.push_back(stored.levels[i].size);
+  if (!db_.GetEnv()->GetFreeSpace(db_.GetName(), &sizes.spare).ok()) sizes.spare = 0;
+  sizes.spare += stored.levels.front().size;
+
+  SetShape(ChooseCompactionShape(sizes));
+  names.resize(is_merging ? 0 : ChooseFilesToMerge(sizes));
+  if (names.empty()) return absl::OkStatus();
+  is_merging_ = true;
+  merger_ = std::jthread([this, files = std::move(names)] {
+    merge_error_ = MergeInLevel0(db_, files);
+    is_merging_ = false;
+  });
+  return absl::OkStatus();
+}
+
+void LevelTuner::SetShape(const CompactionShape& shape) {
+  if (shape == shape_) return;
+  const rocksdb::Status changed =
+      db_.SetOptions({{"level0_file_num_compaction_trigger", absl::StrCat(shape.level0_files)},
+                      {"max_bytes_for_level_base", absl::StrCat(shape.base_level_bytes)}});
+  if (changed.ok()) shape_ = shape;
+}
+
+}  // namespace quorate

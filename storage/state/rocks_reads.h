@@ -1,0 +1,41 @@
+// storage/state/rocks_reads.h — reads rows from RocksDB without losing a read error.
+//
+// Model: a scan returns every row of its range or fails. It does not fail for a file that begins after its range.
+// Errors: as `StatusOf`. Each DataLoss goes to the listener, also one that the scan could avoid. Threads: any.
+#pragma once
+#include <memory>
+
+#include "storage/kv.h"
+#include "storage/state/rocks_status.h"
+
+namespace rocksdb {
+class DB;
+class Snapshot;
+class Statistics;
+}  // namespace rocksdb
+
+namespace quorate {
+
+// The statistics that the database must be opened with; nullptr if the linked release needs none.
+std::shared_ptr<rocksdb::Statistics> NewReadErrorDetector();
+
+class RocksReader final : public KvReader {
+ public:
+  // Takes ownership of `snapshot`; nullptr reads the latest state. `db` and `on_damage` must outlive the reader.
+  RocksReader(rocksdb::DB& db, const rocksdb::Snapshot* snapshot, const DamageListener& on_damage)
+      : db_(db), snapshot_(snapshot), on_damage_(on_damage) {}
+  ~RocksReader() override;
+  RocksReader(const RocksReader&) = delete;
+  RocksReader& operator=(const RocksReader&) = delete;
+
+  absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override;
+  absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
+                              KvLimit limit) const override;
+
+ private:
+  rocksdb::DB& db_;
+  const rocksdb::Snapshot* const snapshot_;
+  const DamageListener& on_damage_;
+};
+
+}  // namespace quorate

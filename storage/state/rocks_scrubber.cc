@@ -1,0 +1,270 @@
+#include "storage/state/rocks_scrubber.h"
+
+#include <pthread.h>
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+#include <rocksdb/sst_file_reader.h>
+#include <rocksdb/table.h>
+
+#include <algorithm>
+#include <array>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "engine/base/bytes.h"
+#include "storage/state/rocks_status.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kScrubReadBytes = std::size_t{256} << 10;
+// The MANIFEST has RocksDB's log format: blocks of records, each `masked crc u32 · length u16 · type u8 · payload`. The
+// checksum covers type and payload. No record crosses a block, and a rest too short for a header is padding.
+constexpr std::size_t kManifestBlockBytes = 32768;
+constexpr std::size_t kManifestHeaderBytes = 7;
+constexpr std::uint32_t kCrcMaskDelta = 0xa282ead8U;
+
+struct alignas(4096) AlignedBlock {
+  std::array<char, kManifestBlockBytes> bytes;
+};
+
+struct LiveManifest {
+  std::string name;
+  std::uint64_t size = 0;
+};
+
+LiveManifest FindManifest(rocksdb::DB& db) {
+  std::vector<std::string> names;
+  LiveManifest manifest;
+  db.GetLiveFiles(names, &manifest.size, /*flush_memtable=*/false).PermitUncheckedError();
+  for (const std::string& name : names) {
+    if (name.starts_with("/MANIFEST-")) manifest.name = name.substr(1);
+  }
+  return manifest;
+}
+
+// The offset of the first record that is corrupt or incomplete; nullopt if there is none.
+std::optional<std::size_t> FindBadManifestRecord(std::string_view block) {
+  for (std::size_t at = 0; at + kManifestHeaderBytes <= block.size();) {
+    Decoder in(block.substr(at));
+    const std::uint32_t stored = in.U32();
+    std::size_t length = in.U8();
+    length |= std::size_t{in.U8()} << 8;
+    const std::uint32_t crc = Crc32c(in.Raw(1 + length));
+    if (!in.ok() || ((crc >> 15) | (crc << 17)) + kCrcMaskDelta != stored) return at;
+    at += kManifestHeaderBytes + length;
+  }
+  return std::nullopt;
+}
+
+absl::Status ScrubStatusOf(const rocksdb::Status& status, const std::string& path) {
+  const bool is_damage = status.IsPathNotFound() || IsMediaError(status);
+  return StatusOf(is_damage ? rocksdb::Status::Corruption(status.ToString()) : status,
+                  "scrub " + path);
+}
+
+rocksdb::Status ReadManifestBlock(const rocksdb::FSRandomAccessFile& file, std::uint64_t offset,
+                                  std::string& bytes) {
+  const auto block = std::make_unique<AlignedBlock>();
+  rocksdb::Slice read;
+  rocksdb::IOStatus status =
+      file.Read(offset, kManifestBlockBytes, {}, &read, block->bytes.data(), nullptr);
+  bytes = read.ToString();
+  return status;
+}
+
+// RocksDB points CURRENT at a new MANIFEST shortly before it reports that one as live.
+rocksdb::Status CheckCurrentFile(rocksdb::FileSystem& files, const std::string& directory) {
+  std::unique_ptr<rocksdb::FSRandomAccessFile> file;
+  rocksdb::Status status = files.NewRandomAccessFile(directory + "/CURRENT", {}, &file, nullptr);
+  std::string name;
+  if (status.ok()) status = ReadManifestBlock(*file, 0, name);
+  if (!status.ok()) return status;
+  if (name.starts_with("MANIFEST-") && name.ends_with('\n')) {
+    name.pop_back();
+    rocksdb::IOStatus found = files.FileExists(directory + "/" + name, {}, nullptr);
+    if (!found.IsNotFound()) return found;
+  }
+  return rocksdb::Status::Corruption("it names no existing MANIFEST at offset 0");
+}
+
+rocksdb::Status CheckManifestFile(rocksdb::FileSystem& files, const std::string& path,
+                                  std::uint64_t size) {
+  std::unique_ptr<rocksdb::FSRandomAccessFile> file;
+  rocksdb::Status status = files.NewRandomAccessFile(path, {}, &file, nullptr);
+  for (std::uint64_t offset = 0; status.ok() && offset < size; offset += kManifestBlockBytes) {
+    std::string block;
+    status = ReadManifestBlock(*file, offset, block);
+    if (!status.ok()) break;
+    const std::size_t expected = std::min<std::uint64_t>(size - offset, kManifestBlockBytes);
+    if (block.size() < expected)
+      return rocksdb::Status::Corruption(
+          absl::StrCat("truncated at offset ", offset + block.size()));
+    block.resize(expected);
+    if (const std::optional<std::size_t> bad = FindBadManifestRecord(block))
+      return rocksdb::Status::Corruption(
+          absl::StrCat("checksum mismatch at offset ", offset + *bad));
+  }
+  return status;
+}
+
+}  // namespace
+
+class RocksScrubber::MeteredFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  MeteredFile(std::unique_ptr<rocksdb::FSRandomAccessFile> file, std::string name,
+              std::uint64_t file_size, RocksScrubber& scrubber)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)),
+        name_(std::move(name)),
+        file_size_(file_size),
+        scrubber_(scrubber) {}
+
+  rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
+                         rocksdb::Slice* result, char* scratch,
+                         rocksdb::IODebugContext* debug) const override {
+    rocksdb::IOStatus status = target()->Read(offset, size, options, result, scratch, debug);
+    if (IsMediaError(status))
+      status = target()->Read(offset, size, options, result, scratch, debug);
+    if (status.ok()) status = CheckReadLength(name_, file_size_, offset, size, result->size());
+    if (!status.ok() || scrubber_.Spend(result->size())) return status;
+    return rocksdb::IOStatus::Aborted("the scrub was stopped");
+  }
+
+ private:
+  const std::string name_;
+  const std::uint64_t file_size_;
+  RocksScrubber& scrubber_;
+};
+
+class RocksScrubber::MeteredFiles final : public rocksdb::FileSystemWrapper {
+ public:
+  explicit MeteredFiles(RocksScrubber& scrubber)
+      : FileSystemWrapper(scrubber.env_.GetFileSystem()), scrubber_(scrubber) {}
+  const char* Name() const override { return "MeteredFiles"; }
+
+  rocksdb::IOStatus NewRandomAccessFile(const std::string& name,
+                                        const rocksdb::FileOptions& options,
+                                        std::unique_ptr<rocksdb::FSRandomAccessFile>* result,
+                                        rocksdb::IODebugContext* debug) override {
+    rocksdb::FileOptions direct = options;
+    direct.use_direct_reads = true;
+    std::unique_ptr<rocksdb::FSRandomAccessFile> file;
+    std::uint64_t size = 0;
+    rocksdb::IOStatus status = target()->GetFileSize(name, {}, &size, debug);
+    if (!status.ok()) return status;
+    status = target()->NewRandomAccessFile(name, direct, &file, debug);
+    if (!status.ok()) status = target()->NewRandomAccessFile(name, options, &file, debug);
+    if (status.ok())
+      *result = std::make_unique<MeteredFile>(std::move(file), name, size, scrubber_);
+    return status;
+  }
+
+ private:
+  RocksScrubber& scrubber_;
+};
+
+RocksScrubber::~RocksScrubber() {
+  {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    is_stopping_ = true;
+  }
+  changed_.notify_all();
+  if (pass_.joinable()) pass_.join();
+}
+
+ScrubStep RocksScrubber::Step(std::size_t max_bytes) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  step_ = ScrubStep();
+  max_bytes_ = max_bytes;
+  is_in_step_ = true;
+  if (!pass_.joinable()) pass_ = std::thread([this] { RunPass(); });
+  changed_.notify_all();
+  changed_.wait(lock, [this] { return !is_in_step_; });
+  if (step_.ends_pass) pass_.join();
+  return step_;
+}
+
+void RocksScrubber::EndStepAndWait(std::unique_lock<std::mutex>& lock) {
+  is_in_step_ = false;
+  changed_.notify_all();
+  changed_.wait(lock, [this] { return is_in_step_ || is_stopping_; });
+}
+
+bool RocksScrubber::Spend(std::size_t bytes) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  step_.bytes += bytes;
+  if (step_.bytes >= max_bytes_) EndStepAndWait(lock);
+  return !is_stopping_;
+}
+
+bool RocksScrubber::Report(absl::Status found) {
+  std::unique_lock<std::mutex> lock(mutex_);
+  step_.damage = std::move(found);
+  if (!step_.damage.ok()) EndStepAndWait(lock);
+  return !is_stopping_;
+}
+
+void RocksScrubber::RunPass() {
+  pthread_setname_np(pthread_self(), "state-scrubber");
+  const std::unique_ptr<rocksdb::Env> env =
+      rocksdb::NewCompositeEnv(std::make_shared<MeteredFiles>(*this));
+  if (!Report(CheckManifest(*env))) return;
+  std::vector<rocksdb::LiveFileMetaData> files;
+  db_.GetLiveFilesMetaData(&files);
+  for (const rocksdb::LiveFileMetaData& file : files) {
+    if (!Report(CheckTable(*env, file.name, file.size))) return;
+  }
+  const std::lock_guard<std::mutex> lock(mutex_);
+  step_.ends_pass = true;
+  is_in_step_ = false;
+  changed_.notify_all();
+}
+
+absl::Status RocksScrubber::CheckManifest(rocksdb::Env& env) {
+  const LiveManifest manifest = FindManifest(db_);
+  const std::string path = db_.GetName() + "/" + manifest.name;
+  rocksdb::FileSystem& files = *env.GetFileSystem();
+  absl::Status status = ScrubStatusOf(CheckManifestFile(files, path, manifest.size), path);
+  if (status.ok())
+    status = ScrubStatusOf(CheckCurrentFile(files, db_.GetName()), db_.GetName() + "/CURRENT");
+  const bool was_replaced = !status.ok() && FindManifest(db_).name != manifest.name;
+  return was_replaced ? absl::OkStatus() : status;
+}
+
+absl::Status RocksScrubber::CheckTable(rocksdb::Env& env, const std::string& name,
+                                       std::uint64_t size) {
+  const std::string path = db_.GetName() + name;
+  rocksdb::Options options;
+  options.env = &env;
+  rocksdb::BlockBasedTableOptions table;
+  table.no_block_cache = true;
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  rocksdb::ReadOptions reading;
+  reading.readahead_size = kScrubReadBytes;
+
+  std::uint64_t found_size = 0;
+  rocksdb::Status status = env.GetFileSize(path, &found_size);
+  if (status.ok() && found_size != size) {
+    status = rocksdb::Status::Corruption(
+        absl::StrCat("the file ends at offset ", found_size, " instead of ", size));
+  }
+  rocksdb::SstFileReader reader(options);
+  if (status.ok()) status = reader.Open(path);
+  if (status.ok()) status = reader.VerifyChecksum(reading);
+  if (status.ok()) return absl::OkStatus();
+
+  // A compaction may have deleted the file since the pass began.
+  std::vector<rocksdb::LiveFileMetaData> live;
+  db_.GetLiveFilesMetaData(&live);
+  if (std::ranges::find(live, name, &rocksdb::LiveFileMetaData::name) == live.end())
+    return absl::OkStatus();
+  // A damaged footer can name a format or checksum type that does not exist.
+  if (!status.IsIOError() && !status.IsAborted() && !status.IsCorruption())
+    status = rocksdb::Status::Corruption(status.ToString());
+  return ScrubStatusOf(status, path);
+}
+
+}  // namespace quorate

@@ -1,0 +1,180 @@
+#include "storage/state/row_cache.h"
+
+#include <algorithm>
+
+#include "absl/container/inlined_vector.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kCacheLineBytes = 64;
+constexpr std::size_t kPrefetchedRowBytes = 8 * kCacheLineBytes;  // the processor detects the rest
+constexpr std::size_t kRowsAhead = 4;                             // that a loop prefetches for
+// One call of `Evict` gives second chances in so many chunks, which bounds its time.
+constexpr int kMaxSparingChunks = 16;
+constexpr int kChunksPerSweepStep = 4;
+constexpr std::size_t kMaxErasedBoundaries = 16'384;  // with more, the sweep finishes at once
+
+}  // namespace
+
+RowCache::RowCache(std::size_t max_bytes)
+    : max_bytes_(max_bytes),
+      index_(1 + max_bytes / kBytesPerIndexShard),
+      summaries_(max_bytes / 3 * 2) {}
+
+// A lookup misses the processor's caches three times in a row: index, header, value. Each step runs for all keys at once, so
+// that their misses overlap.
+std::vector<std::string_view> RowCache::Prefetch(std::span<const std::string_view> keys,
+                                                 ReadNeed need) {
+  absl::InlinedVector<std::uint32_t, 256> hashes;
+  for (const std::string_view key : keys) index_.Prefetch(hashes.emplace_back(HashOfKey(key)));
+  for (const std::uint32_t hash : hashes) __builtin_prefetch(index_.Guess(hash));
+  std::vector<std::string_view> missing;
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    const PackedRow* const row = Peek(keys[i], hashes[i]);
+    if (row == nullptr) {
+      missing.push_back(keys[i]);
+      if (need == ReadNeed::kSummary) summaries_.Prefetch(keys[i]);
+      continue;
+    }
+    const std::size_t bytes = std::min(row->footprint(), kPrefetchedRowBytes);
+    for (std::size_t at = kCacheLineBytes; at < bytes + kCacheLineBytes; at += kCacheLineBytes)
+      __builtin_prefetch(reinterpret_cast<const char*>(row) + std::min(at, bytes - 1));
+  }
+  if (need == ReadNeed::kSummary)
+    std::erase_if(missing, [this](std::string_view key) { return FindSummary(key).has_value(); });
+  return missing;
+}
+
+void RowCache::AddToIndex(PackedRow& row) {
+  row.erasures = erased_.count();
+  index_.Insert(row);
+}
+
+void RowCache::AddWritten(PackedRow& row) {
+  AddToIndex(row);
+  added_bytes_ += row.footprint();
+}
+
+PackedRow& RowCache::AddRead(std::string_view key, OptionalBytes value) {
+  PackedRow& row = Append(key, HashOfKey(key), value);
+  added_bytes_ += row.footprint();
+  return row;
+}
+
+void RowCache::AddSummaries(std::span<const KvRow> summaries) {
+  const std::size_t before = summaries_.bytes();
+  for (std::size_t i = 0; i < summaries.size(); ++i) {
+    if (i + kRowsAhead < summaries.size()) summaries_.Prefetch(summaries[i + kRowsAhead].key);
+    summaries_.Put(summaries[i].key, summaries[i].value);
+  }
+  added_bytes_ += summaries_.bytes() - before;
+}
+
+PackedRow& RowCache::Append(std::string_view key, std::uint32_t hash, OptionalBytes value) {
+  const std::size_t footprint = PackedRow::FootprintOf(key.size() + (value ? value->size() : 0));
+  const std::size_t usual_bytes = std::min(max_bytes_ / 16, kMaxChunkBytes);
+  RowChunk* chunk = filling_;
+  if (chunk == nullptr || !chunk->HasSpaceFor(footprint)) {
+    const bool is_large = footprint > usual_bytes / 8;
+    chunk =
+        chunks_.emplace_back(std::make_shared<RowChunk>(is_large ? footprint : usual_bytes)).get();
+    chunk_bytes_ += chunk->capacity();
+    if (!is_large) filling_ = chunk;
+  }
+  PackedRow& row = chunk->Append(key, hash, value, footprint);
+  AddToIndex(row);
+  return row;
+}
+
+void RowCache::Adopt(RowChunkPtr chunk) {
+  added_bytes_ += chunk->free_bytes();  // its rows were counted when they were written
+  chunk_bytes_ += chunk->capacity();
+  chunks_.push_back(std::move(chunk));
+}
+
+void RowCache::EraseRange(const KvDeleteRange& range, std::span<const RowChunkPtr> unadopted) {
+  erased_.Add(range);
+  next_sweep_.assign(chunks_.begin(), chunks_.end());
+  next_sweep_.insert(next_sweep_.end(), unadopted.begin(), unadopted.end());
+  while (erased_.boundaries() > kMaxErasedBoundaries) Sweep();
+}
+
+void RowCache::Sweep() {
+  if (erased_.empty()) return;
+  if (unswept_chunks_.empty() && unswept_shards_ == 0) {
+    unswept_chunks_.swap(next_sweep_);
+    unswept_shards_ = summaries_.shard_count();
+    sweeping_erasures_ = erased_.count();
+  }
+  for (int i = 0; i < kChunksPerSweepStep && !unswept_chunks_.empty(); ++i) {
+    const RowChunkPtr chunk = unswept_chunks_.back().lock();
+    unswept_chunks_.pop_back();
+    if (chunk == nullptr) continue;
+    chunk->ForEachRow([this](PackedRow& row) {
+      if (row.is_indexed && IsErased(row)) index_.Erase(row);
+    });
+  }
+  if (unswept_shards_ > 0) {
+    summaries_.EraseIf(--unswept_shards_,
+                       [this](std::string_view key) { return erased_.LastCovering(key) != 0; });
+  }
+  if (unswept_chunks_.empty() && unswept_shards_ == 0) erased_.ForgetFirst(sweeping_erasures_);
+}
+
+// Rows that were prefetched must stay until they are read, however large the index of the write buffer is.
+bool RowCache::IsOverBudget() const {
+  return chunk_bytes_ > max_bytes_ / 8 &&
+         chunk_bytes_ + index_.bytes() + summaries_.bytes() > max_bytes_;
+}
+
+// Eviction stops a little below the budget, which must not count as space.
+bool RowCache::HasSpaceFor(ReadNeed need) const {
+  if (need == ReadNeed::kSummary) return summarizer_ && !summaries_.IsFull();
+  return chunk_bytes_ + index_.bytes() + summaries_.bytes() < max_bytes_ / 32 * 31;
+}
+
+void RowCache::Evict() {
+  for (int chunks = 0; freed_bytes_ < 2 * added_bytes_ && IsOverBudget(); ++chunks)
+    freed_bytes_ += EvictOldestChunk(chunks < kMaxSparingChunks ? chunks_.front()->capacity() : 0);
+  freed_bytes_ = IsOverBudget() ? freed_bytes_ - 2 * added_bytes_ : 0;
+  added_bytes_ = 0;
+}
+
+std::size_t RowCache::EvictOldestChunk(std::size_t max_kept_bytes) {
+  const RowChunkPtr chunk = std::move(chunks_.front());
+  chunks_.pop_front();
+  chunk_bytes_ -= chunk->capacity();
+  if (chunk.get() == filling_) filling_ = nullptr;
+  std::vector<PackedRow*> rows;
+  chunk->ForEachRow([&](PackedRow& row) {
+    if (row.is_indexed && IsErased(row)) index_.Erase(row);
+    if (row.is_indexed) rows.push_back(&row);
+  });
+  std::size_t kept_bytes = 0;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if (i + kRowsAhead < rows.size()) {
+      index_.Prefetch(rows[i + kRowsAhead]->hash());
+      if (rows[i + kRowsAhead]->layer != 0) summaries_.Prefetch(rows[i + kRowsAhead]->key());
+    }
+    PackedRow& row = *rows[i];
+    if (row.is_used && kept_bytes < max_kept_bytes) {
+      Append(row.key(), row.hash(), row.value()).layer = row.layer;
+      kept_bytes += row.footprint();
+      continue;
+    }
+    if (row.layer != 0) Summarize(row);
+    index_.Erase(row);
+  }
+  return chunk->capacity() - kept_bytes;
+}
+
+void RowCache::Summarize(const PackedRow& row) {
+  last_evicted_layer_ = std::max(last_evicted_layer_, row.layer);
+  summary_.clear();
+  const OptionalBytes value = row.value();
+  const bool has_summary = value && summarizer_ && summarizer_(row.key(), *value, summary_);
+  summaries_.Put(row.key(), has_summary ? OptionalBytes(summary_) : std::nullopt);
+}
+
+}  // namespace quorate

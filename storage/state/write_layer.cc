@@ -1,0 +1,317 @@
+#include "storage/state/write_layer.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "storage/keys.h"
+
+namespace quorate {
+namespace {
+
+constexpr std::size_t kMinChunkBytes = 512;
+constexpr std::size_t kSortedRowBytes = 32;  // of a row in its table
+// Of one table. It bounds how long the first scan of a large layer takes.
+constexpr std::size_t kMaxUnsortedRows = 256 << 10;
+// Of the disk, once more than was asked for is needed: rows may be hidden.
+constexpr KvLimit kNextPage{.rows = 256, .bytes = 64 << 10};
+
+// Partitions sort as their keys do. A key outside all tables is a partition of its own. The history has one for each kind of row,
+// so that watches and trimming, which scan its changes, do not have to sort its past values.
+std::string_view PartitionOf(std::string_view key) {
+  const std::string_view table = TablePrefixOf(key);
+  if (table.empty()) return key;
+  return table.ends_with(static_cast<char>(Table::kHistory)) ? key.substr(0, table.size() + 1)
+                                                             : table;
+}
+
+// A number that sorts as the first eight bytes do.
+std::uint64_t SortKeyOf(std::string_view bytes) {
+  std::uint64_t number = 0;
+  for (std::size_t i = 0; i < sizeof(number); ++i)
+    number = number << 8 | (i < bytes.size() ? static_cast<unsigned char>(bytes[i]) : 0u);
+  return number;
+}
+
+// Walks over what is visible through the layers, in key order.
+class LayerMerge {
+ public:
+  LayerMerge(const WriteLayers& layers, const KvReader& disk, std::string_view from,
+             OptionalBytes to, KvLimit first_page)
+      : layers_(layers), disk_(disk), next_page_(from), to_(to), page_limit_(first_page) {
+    cursors_.reserve(layers.size());
+    for (const auto& layer : layers) cursors_.emplace_back(*layer, from, to);
+  }
+
+  // The caller needs only one more row.
+  void ShrinkNextPage() { page_limit_.rows = 1; }
+
+  // The next row that is present; nullopt: there is none.
+  absl::StatusOr<std::optional<KvRow>> Next() {
+    for (;;) {
+      if (absl::Status filled = FillPage(); !filled.ok()) return filled;
+      OptionalBytes key;
+      for (const WriteLayer::Cursor& cursor : cursors_) {
+        if (cursor.row() != nullptr && (!key || cursor.row()->key() < *key))
+          key = cursor.row()->key();
+      }
+      const bool is_on_disk = at_ < page_.rows.size() && (!key || page_.rows[at_].key <= *key);
+      if (!key && !is_on_disk) return std::nullopt;
+      if (!key || (is_on_disk && page_.rows[at_].key < *key)) {
+        KvRow& row = page_.rows[at_++];
+        if (!IsDropped(row.key, layers_.size())) return std::move(row);
+        continue;
+      }
+      if (is_on_disk) ++at_;
+      if (const OptionalBytes value = TakeNewest(*key))
+        return KvRow{std::string(*key), std::string(*value)};
+    }
+  }
+
+ private:
+  absl::Status FillPage() {
+    while (at_ == page_.rows.size() && has_more_) {
+      OptionalBytes end = to_;
+      absl::StatusOr<KvPage> page = disk_.Scan(next_page_, end, page_limit_);
+      // Damage on the disk does not matter in a range that a layer has dropped.
+      if (absl::IsDataLoss(page.status()) && NarrowToUndropped(end))
+        page = end && *end <= next_page_ ? KvPage() : disk_.Scan(next_page_, end, page_limit_);
+      if (!page.ok()) return page.status();
+      page_ = *std::move(page);
+      at_ = 0;
+      has_more_ = page_.more || end != to_;
+      page_limit_ = kNextPage;
+      if (page_.more) {
+        next_page_ = page_.rows.back().key + '\0';
+      } else if (has_more_ && end) {
+        next_page_ = *end;
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  // Moves `next_page_` past dropped ranges, and `end` back to the next one. false: neither has moved.
+  bool NarrowToUndropped(OptionalBytes& end) {
+    std::vector<const KvDeleteRange*> dropped;
+    for (const auto& layer : layers_) {
+      for (const KvDeleteRange& range : layer->dropped()) {
+        if (range.to > next_page_ && (!end || range.from < *end)) dropped.push_back(&range);
+      }
+    }
+    std::ranges::sort(dropped, {}, &KvDeleteRange::from);
+    for (const KvDeleteRange* const range : dropped) {
+      if (range->from > next_page_) {
+        end = range->from;
+        break;
+      }
+      next_page_ = std::max(next_page_, range->to);
+    }
+    return !dropped.empty();
+  }
+
+  // Whether one of the `newer` newest layers has dropped what older ones have.
+  bool IsDropped(std::string_view key, std::size_t newer) const {
+    return std::any_of(layers_.begin(), layers_.begin() + static_cast<std::ptrdiff_t>(newer),
+                       [&](const auto& layer) { return layer->Drops(key); });
+  }
+
+  // Passes the key in all layers. nullopt: it is absent.
+  OptionalBytes TakeNewest(std::string_view key) {
+    OptionalBytes value;
+    bool is_found = false;
+    for (std::size_t i = 0; i < cursors_.size(); ++i) {
+      const PackedRow* const row = cursors_[i].row();
+      if (row == nullptr || row->key() != key) continue;
+      if (!std::exchange(is_found, true) && !IsDropped(key, i)) value = row->value();
+      cursors_[i].Next();
+    }
+    return value;
+  }
+
+  const WriteLayers& layers_;
+  const KvReader& disk_;
+  std::vector<WriteLayer::Cursor> cursors_;  // one for each layer
+  KvPage page_;                              // of the disk
+  std::size_t at_ = 0;
+  bool has_more_ = true;  // the disk has rows after the page
+  std::string next_page_;
+  OptionalBytes to_;
+  KvLimit page_limit_;
+};
+
+}  // namespace
+
+// ---- tables ---------------------------------------------------------------------------------------------
+
+void WriteLayer::Table::Add(const PackedRow& row) {
+  const std::string_view key = row.key();
+  // Rows that arrive in order, as those of a snapshot do, leave no sorting to the first scan.
+  if (unsorted.empty() && (sorted.empty() || sorted.rbegin()->first < key)) {
+    sorted.emplace_hint(sorted.end(), key, &row);
+    return;
+  }
+  if (unsorted.size() == kMaxUnsortedRows) {
+    sorted.insert_or_assign(key, &row);
+    return;
+  }
+  const std::string_view shared =
+      unsorted.empty() ? key : unsorted.front()->key().substr(0, shared_bytes);
+  shared_bytes = static_cast<std::size_t>(
+      std::mismatch(shared.begin(), shared.end(), key.begin(), key.end()).first - shared.begin());
+  unsorted.push_back(&row);
+}
+
+// The rows are scattered over megabytes, so the comparisons avoid reading them.
+WriteLayer::SortedRows& WriteLayer::Table::Sorted() {
+  const std::lock_guard<std::mutex> lock(mutex);
+  if (unsorted.empty()) return sorted;
+  struct Item {
+    std::uint64_t sort_key;
+    std::string_view key;
+    const PackedRow* row;
+  };
+  std::vector<Item> items;
+  items.reserve(unsorted.size());
+  for (const PackedRow* const row : std::exchange(unsorted, {})) {
+    if (!row->is_superseded)
+      items.push_back({SortKeyOf(row->key().substr(shared_bytes)), row->key(), row});
+  }
+  std::sort(items.begin(), items.end(), [](const Item& a, const Item& b) {
+    return a.sort_key != b.sort_key ? a.sort_key < b.sort_key : a.key < b.key;
+  });
+  constexpr std::size_t kAhead = 8;
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    if (i + kAhead < items.size()) __builtin_prefetch(items[i + kAhead].key.data());
+    sorted.insert_or_assign(sorted.end(), items[i].key, items[i].row);
+  }
+  return sorted;
+}
+
+WriteLayer::Table& WriteLayer::TableOf(std::string_view key) {
+  const std::string_view partition = PartitionOf(key);
+  if (last_table_ == nullptr || last_table_->first != partition)
+    last_table_ = &*tables_.try_emplace(std::string(partition)).first;
+  return last_table_->second;
+}
+
+// ---- writing --------------------------------------------------------------------------------------------
+
+RowChunk& WriteLayer::ChunkFor(std::size_t footprint) {
+  if (filling_ != nullptr && filling_->HasSpaceFor(footprint)) return *filling_;
+  const std::size_t usual_bytes = std::clamp(bytes_, kMinChunkBytes, kMaxChunkBytes);
+  const bool is_large = footprint > usual_bytes / 8;
+  chunks_.push_back(std::make_shared<RowChunk>(is_large ? footprint : usual_bytes));
+  if (!is_large) filling_ = chunks_.back().get();
+  return *chunks_.back();
+}
+
+PackedRow* WriteLayer::Set(std::string_view key, std::uint32_t hash, OptionalBytes value,
+                           PackedRow* last) {
+  std::size_t bytes = key.size() + (value ? value->size() : 0);
+  if (last != nullptr && last->layer == number_) {
+    if (last->Assign(value)) return nullptr;
+    last->is_superseded = true;
+    bytes += bytes / 4;  // a value that keeps growing must not fill the layer with its copies
+  }
+  const std::size_t footprint = PackedRow::FootprintOf(bytes);
+  PackedRow& row = ChunkFor(footprint).Append(key, hash, value, footprint);
+  row.layer = number_;
+  TableOf(key).Add(row);
+  bytes_ += footprint + kSortedRowBytes;
+  ++rows_;
+  return &row;
+}
+
+void WriteLayer::Drop(KvDeleteRange range) {
+  for (auto table = tables_.lower_bound(PartitionOf(range.from));
+       table != tables_.end() && table->first < range.to; ++table) {
+    const bool covers_table = range.from <= table->first && !range.to.starts_with(table->first);
+    if (covers_table) table->second.unsorted.clear();
+    SortedRows& rows = table->second.Sorted();
+    rows.erase(rows.lower_bound(range.from), rows.lower_bound(range.to));
+  }
+  dropped_.push_back(std::move(range));
+}
+
+// ---- reading --------------------------------------------------------------------------------------------
+
+bool WriteLayer::Drops(std::string_view key) const {
+  return std::any_of(dropped_.begin(), dropped_.end(), [key](const KvDeleteRange& range) {
+    return key >= range.from && key < range.to;
+  });
+}
+
+const PackedRow* WriteLayer::Find(std::string_view key) const {
+  const auto table = tables_.find(PartitionOf(key));
+  if (table == tables_.end()) return nullptr;
+  const SortedRows& rows = table->second.Sorted();
+  const auto found = rows.find(key);
+  return found == rows.end() ? nullptr : found->second;
+}
+
+KvBatch WriteLayer::ToBatch() const {
+  KvBatch batch(dropped_.begin(), dropped_.end());
+  batch.reserve(batch.size() + rows_);
+  for (auto& [prefix, table] : tables_) {
+    for (const auto& [key, row] : table.Sorted()) {
+      if (const OptionalBytes value = row->value()) {
+        batch.emplace_back(KvPut{std::string(key), std::string(*value)});
+      } else {
+        batch.emplace_back(KvDelete{std::string(key)});
+      }
+    }
+  }
+  return batch;
+}
+
+WriteLayer::Cursor::Cursor(const WriteLayer& layer, std::string_view from, OptionalBytes to)
+    : table_(layer.tables_.lower_bound(PartitionOf(from))),
+      tables_end_(layer.tables_.end()),
+      to_(to) {
+  EnterTable(from);
+  Settle();
+}
+
+void WriteLayer::Cursor::Next() {
+  ++at_;
+  Settle();
+}
+
+// A table after the range stays unsorted.
+void WriteLayer::Cursor::EnterTable(std::string_view from) {
+  if (table_ != tables_end_ && to_ && table_->first >= *to_) table_ = tables_end_;
+  if (table_ != tables_end_) at_ = table_->second.Sorted().lower_bound(from);
+}
+
+void WriteLayer::Cursor::Settle() {
+  while (table_ != tables_end_ && at_ == std::as_const(table_->second.sorted).end()) {
+    ++table_;
+    EnterTable({});
+  }
+  row_ = table_ == tables_end_ || (to_ && at_->first >= *to_) ? nullptr : at_->second;
+}
+
+absl::StatusOr<KvPage> ScanThrough(const WriteLayers& layers, const KvReader& disk,
+                                   std::string_view from, OptionalBytes to, KvLimit limit) {
+  REQUIRE(limit.rows >= 1);
+  KvPage page;
+  if (to && *to <= from) return page;
+  // The row after the page tells whether there are more. The sum may overflow.
+  LayerMerge merge(layers, disk, from, to, {std::max(limit.rows, limit.rows + 1), limit.bytes});
+  for (std::size_t bytes = 0;;) {
+    const bool is_full =
+        page.rows.size() == limit.rows || (!page.rows.empty() && bytes >= limit.bytes);
+    if (is_full) merge.ShrinkNextPage();
+    absl::StatusOr<std::optional<KvRow>> row = merge.Next();
+    if (!row.ok()) return row.status();
+    if (!row->has_value()) return page;
+    if (is_full) {
+      page.more = true;
+      return page;
+    }
+    bytes += (*row)->key.size() + (*row)->value.size();
+    page.rows.push_back(**std::move(row));
+  }
+}
+
+}  // namespace quorate

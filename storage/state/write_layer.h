@@ -1,0 +1,100 @@
+// storage/state/write_layer.h — the writes to the state store between two points in time, and scans through such layers.
+//
+// Model: a layer has key ranges that were dropped, and rows that were written after that. Rows are only appended. Those of
+//   a table (keys.h) are sorted when the table is first read in order, which for most tables is when the layer is flushed.
+// Threads: while one thread changes the layer, no other may use it. Afterwards any number may read it.
+#pragma once
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/container/btree_map.h"
+#include "storage/kv.h"
+#include "storage/state/row_chunk.h"
+
+namespace quorate {
+
+class WriteLayer {
+  struct Table;
+  using Tables = std::map<std::string, Table, std::less<>>;  // by the prefix of their keys
+  using SortedRows = absl::btree_map<std::string_view, const PackedRow*>;
+
+ public:
+  // Requires: `number` is not 0.
+  explicit WriteLayer(std::uint32_t number) : number_(number) {}
+
+  // `last`: the key's latest row in any layer, or nullptr. Returns the new row; nullptr if `last` took the value.
+  PackedRow* Set(std::string_view key, std::uint32_t hash, OptionalBytes value, PackedRow* last);
+  void Drop(KvDeleteRange range);
+
+  // Whether it hides what older layers have under the key.
+  bool Drops(std::string_view key) const;
+  // nullptr: it has no row of the key.
+  const PackedRow* Find(std::string_view key) const;
+  // The dropped ranges, then the rows in key order.
+  KvBatch ToBatch() const;
+
+  std::uint32_t number() const { return number_; }
+  bool empty() const { return chunks_.empty() && dropped_.empty(); }
+  // Of memory.
+  std::size_t bytes() const { return bytes_; }
+  const std::vector<KvDeleteRange>& dropped() const { return dropped_; }
+  const std::vector<RowChunkPtr>& chunks() const { return chunks_; }
+
+  // Walks over the rows with from <= key < to. Valid until the layer changes.
+  class Cursor {
+   public:
+    Cursor(const WriteLayer& layer, std::string_view from, OptionalBytes to);
+    // nullptr: past the last one.
+    const PackedRow* row() const { return row_; }
+    void Next();
+
+   private:
+    void EnterTable(std::string_view from);
+    void Settle();
+
+    Tables::iterator table_;
+    Tables::iterator tables_end_;
+    SortedRows::const_iterator at_;
+    OptionalBytes to_;
+    const PackedRow* row_ = nullptr;
+  };
+
+ private:
+  struct Table {
+    std::mutex mutex;  // held while sorting
+    SortedRows sorted;
+    std::vector<const PackedRow*> unsorted;
+    std::size_t shared_bytes = 0;  // at the start of all keys in `unsorted`
+
+    void Add(const PackedRow& row);
+    SortedRows& Sorted();
+  };
+
+  RowChunk& ChunkFor(std::size_t footprint);
+  Table& TableOf(std::string_view key);
+
+  const std::uint32_t number_;
+  std::vector<KvDeleteRange> dropped_;
+  std::vector<RowChunkPtr> chunks_;
+  RowChunk* filling_ = nullptr;  // one of them
+  std::size_t bytes_ = 0;
+  std::size_t rows_ = 0;  // ever added
+  mutable Tables tables_;
+  Tables::value_type* last_table_ = nullptr;
+};
+
+using WriteLayers = std::vector<std::shared_ptr<const WriteLayer>>;  // the newest first
+
+// As `KvReader::Scan`, of the layers over `disk`.
+absl::StatusOr<KvPage> ScanThrough(const WriteLayers& layers, const KvReader& disk,
+                                   std::string_view from, OptionalBytes to, KvLimit limit);
+
+}  // namespace quorate
