@@ -13,8 +13,8 @@
 #include <tuple>
 #include <utility>
 
+#include "sim/check/serial_check.h"
 #include "sim/check/violation.h"
-#include "sim/history/serial_check.h"
 
 namespace quorate::sim {
 

@@ -11,8 +11,8 @@
 #include <utility>
 
 #include "engine/replica.h"
+#include "sim/check/catalogue_check.h"
 #include "sim/check/violation.h"
-#include "sim/history/catalogue_check.h"
 
 namespace quorate::sim {
 

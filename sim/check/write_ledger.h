@@ -19,9 +19,9 @@
 #include "engine/kv/v1/command.h"
 #include "sim/check/eras.h"
 #include "sim/check/rounds.h"
+#include "sim/check/serial_check.h"
 #include "sim/check/violation.h"
 #include "sim/history/reference_txn.h"
-#include "sim/history/serial_check.h"
 
 namespace quorate::sim {
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "sim/scenario/client_bounds.h"
-#include "sim/world/client_statistics.h"
+#include "sim/shared/client_statistics.h"
 
 namespace quorate::sim {
 

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "sim/world/abstract_state.h"
+#include "sim/shared/abstract_state.h"
 
 namespace quorate::sim {
 

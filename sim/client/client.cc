@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "engine/service/consistency.h"
-#include "sim/client/adapter.h"
 #include "sim/client/key_operations.h"
 #include "sim/history/reference_model.h"
+#include "sim/machine/adapter.h"
 #include "sim/machine/sim_clock.h"
 #include "sim/scenario/zones.h"
 

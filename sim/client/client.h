@@ -18,10 +18,10 @@
 #include <vector>
 
 #include "sim/client/directory.h"
-#include "sim/client/messages.h"
 #include "sim/client/operation.h"
 #include "sim/client/workload.h"
 #include "sim/machine/machine.h"
+#include "sim/network/messages.h"
 #include "sim/network/wire.h"
 
 namespace quorate::sim {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "sim/client/adapter.h"
+#include "sim/machine/adapter.h"
 
 namespace quorate::sim {
 namespace {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "engine/catalogue.h"
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 
 namespace quorate::sim {
 

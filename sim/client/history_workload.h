@@ -10,7 +10,7 @@
 #include "sim/client/keys.h"
 #include "sim/history/reference_history.h"
 #include "sim/scenario/config.h"
-#include "sim/world/choice.h"
+#include "sim/shared/choice.h"
 
 namespace quorate::sim {
 

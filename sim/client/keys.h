@@ -14,7 +14,7 @@
 #include "absl/strings/numbers.h"
 #include "engine/base/prf.h"
 #include "sim/scenario/config.h"
-#include "sim/world/choice.h"
+#include "sim/shared/choice.h"
 
 namespace quorate::sim {
 

@@ -9,8 +9,8 @@
 #include <optional>
 #include <vector>
 
-#include "sim/client/messages.h"
 #include "sim/history/history.h"
+#include "sim/network/messages.h"
 
 namespace quorate::sim {
 

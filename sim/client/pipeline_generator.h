@@ -15,7 +15,7 @@
 #include "absl/functional/function_ref.h"
 #include "sim/client/history_workload.h"
 #include "sim/scenario/config.h"
-#include "sim/world/choice.h"
+#include "sim/shared/choice.h"
 
 namespace quorate::sim {
 

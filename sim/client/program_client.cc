@@ -5,8 +5,8 @@
 
 #include "net/resp/table.h"
 #include "net/resp_codec/resp_reply.h"
-#include "sim/client/adapter.h"
-#include "sim/client/resp_adapter.h"
+#include "sim/machine/adapter.h"
+#include "sim/machine/resp_adapter.h"
 #include "sim/machine/sim_clock.h"
 #include "sim/scenario/program_text.h"
 #include "sim/scenario/text.h"

@@ -21,7 +21,7 @@
 #include "sim/client/pipeline_generator.h"
 #include "sim/history/history.h"
 #include "sim/scenario/config.h"
-#include "sim/world/choice.h"
+#include "sim/shared/choice.h"
 
 namespace quorate::sim {
 

@@ -18,7 +18,7 @@
 
 #include "sim/client/clients.h"
 #include "sim/machine/machine.h"
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 
 namespace quorate::sim {
 

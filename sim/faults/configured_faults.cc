@@ -4,7 +4,7 @@
 #include <iterator>
 #include <utility>
 
-#include "sim/network/partition.h"
+#include "sim/shared/partition.h"
 
 namespace quorate::sim {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <utility>
 
-#include "sim/faults/quiet.h"
 #include "sim/scenario/zones.h"
+#include "sim/shared/quiet.h"
 
 namespace quorate::sim {
 namespace {

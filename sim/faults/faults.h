@@ -2,7 +2,7 @@
 //
 // Model: a list of fault processes, each for one kind of fault at one node, link or the whole cluster. Each waits,
 //   strikes, lasts, ends, and waits again, by its own keyed choices; in quiet times none strikes or goes on
-//   (sim/faults/quiet.h). Scheduled faults come at their time or at the nth reaching of a mark, and use the same hands.
+//   (sim/shared/quiet.h). Scheduled faults come at their time or at the nth reaching of a mark, and use the same hands.
 // Invariants: a random fault that takes a node out of service asks the budget first; what a fault did is undone
 //   by its own end only; after `Freeze` nothing new strikes and nothing ends.
 // Marks: clock.stepped_back, partition.one_way_leader, partition.leader (disk.stalled_on_leader: the machine).
@@ -15,8 +15,8 @@
 
 #include "sim/client/clients.h"
 #include "sim/machine/machine.h"
-#include "sim/network/partition.h"
-#include "sim/world/shared.h"
+#include "sim/shared/partition.h"
+#include "sim/shared/shared.h"
 
 namespace quorate::sim {
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "sim/network/partition.h"
 #include "sim/network/wire.h"
 #include "sim/scenario/config.h"
+#include "sim/shared/partition.h"
 
 namespace quorate::sim {
 

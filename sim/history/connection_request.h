@@ -37,7 +37,7 @@ struct ConnectionRequest {
   bool at_least = false;  // it carries the token of the client's last kRead in the namespace
   std::int64_t count = 0;
   std::int64_t span_ns = 0;
-  bool is_stepwise = false;  // of a procedure (sim/client/txn_procedure.h)
+  bool is_stepwise = false;  // of a procedure (sim/machine/txn_procedure.h)
 
   bool is_procedure() const { return kind >= Kind::kProcedure; }
   bool uses_watches() const {

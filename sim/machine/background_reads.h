@@ -9,7 +9,7 @@
 #include <limits>
 #include <utility>
 
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 #include "storage/state/cache_loader.h"
 #include "storage/state/cache_warmer.h"
 

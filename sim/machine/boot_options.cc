@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "sim/world/choice.h"
+#include "sim/shared/choice.h"
 
 namespace quorate::sim {
 namespace {

@@ -7,7 +7,7 @@
 #include "engine/mode/switch.h"
 #include "engine/raft/show.h"
 #include "engine/rows/quota.h"
-#include "sim/history/catalogue_check.h"
+#include "sim/check/catalogue_check.h"
 #include "sim/report/text.h"
 #include "sim/scenario/text.h"
 

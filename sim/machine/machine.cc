@@ -6,13 +6,13 @@
 
 #include "engine/rows/meta.h"
 #include "engine/rows/row.h"
-#include "sim/client/resp_adapter.h"
 #include "sim/machine/boot_options.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/foreign_hello.h"
 #include "sim/machine/machine_process.h"
 #include "sim/machine/real_backends.h"
-#include "sim/phases/liveness.h"
+#include "sim/machine/resp_adapter.h"
+#include "sim/shared/liveness.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {

@@ -23,12 +23,12 @@
 #include "engine/host.h"
 #include "net/peer/link_table.h"
 #include "sim/machine/disk_damage.h"
+#include "sim/machine/holders.h"
+#include "sim/machine/landmarks.h"
 #include "sim/machine/sim_clock.h"
 #include "sim/machine/sim_disk.h"
 #include "sim/network/wire.h"
-#include "sim/world/holders.h"
-#include "sim/world/landmarks.h"
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 #include "storage/recovery/recovery.h"
 
 namespace quorate::sim {

@@ -11,11 +11,11 @@
 #include <utility>
 
 #include "sim/cases/step_recorder.h"
-#include "sim/client/adapter.h"
+#include "sim/machine/adapter.h"
 #include "sim/machine/background_reads.h"
 #include "sim/machine/machine.h"
 #include "sim/network/uplink.h"
-#include "sim/phases/liveness.h"
+#include "sim/shared/liveness.h"
 
 namespace quorate::sim {
 

@@ -4,11 +4,11 @@
 #include <variant>
 
 #include "engine/base/match.h"
-#include "sim/client/resp_adapter.h"
 #include "sim/history/reference_model.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/machine.h"
 #include "sim/machine/machine_process.h"
+#include "sim/machine/resp_adapter.h"
 #include "sim/machine/tell_step.h"
 
 namespace quorate::sim {

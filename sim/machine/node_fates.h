@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 
 namespace quorate::sim {
 

@@ -13,7 +13,7 @@
 #include "sim/check/checked_kv.h"
 #include "sim/machine/background_reads.h"
 #include "sim/machine/log_files.h"
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 #include "storage/state/buffered_kv.h"
 #include "storage/state/gap_cache.h"
 

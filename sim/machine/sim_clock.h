@@ -13,7 +13,7 @@
 
 #include "engine/base/check.h"
 #include "engine/base/time.h"
-#include "sim/faults/budget.h"
+#include "sim/shared/budget.h"
 
 namespace quorate::sim {
 

@@ -4,8 +4,8 @@
 #include <string>
 
 #include "engine/rows/row.h"
-#include "sim/faults/quiet.h"
 #include "sim/machine/real_backends.h"
+#include "sim/shared/quiet.h"
 #include "storage/keys.h"
 
 namespace quorate::sim {

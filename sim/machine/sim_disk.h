@@ -26,7 +26,7 @@
 
 #include "engine/ports.h"
 #include "sim/machine/node_fates.h"
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 #include "storage/log/log_store.h"
 #include "storage/mem_kv.h"
 #include "storage/state/map_store.h"

@@ -19,7 +19,7 @@
 
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
-#include "sim/world/choice.h"
+#include "sim/shared/choice.h"
 #include "storage/log/segment_files.h"
 
 namespace quorate::sim {

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "engine/replica.h"
-#include "sim/world/trace.h"
+#include "sim/shared/trace.h"
 
 namespace quorate::sim {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/faults/quiet.h"
+#include "sim/shared/quiet.h"
 
 namespace quorate::sim {
 

@@ -16,11 +16,11 @@
 #include <utility>
 #include <vector>
 
-#include "sim/network/partition.h"
 #include "sim/scenario/config.h"
 #include "sim/scenario/draw.h"
 #include "sim/scenario/script.h"
-#include "sim/world/choice.h"
+#include "sim/shared/choice.h"
+#include "sim/shared/partition.h"
 
 namespace quorate::sim {
 
@@ -67,7 +67,7 @@ class SimNet {
     return recorded_[std::size_t{from} * endpoints_ + to];
   }
 
-  // Nothing happens to single frames while it is quiet (sim/faults/quiet.h), but that they take their usual time, or do not
+  // Nothing happens to single frames while it is quiet (sim/shared/quiet.h), but that they take their usual time, or do not
   // fit in. What is written happens all the same.
   void SetQuiet(const TimeConfig& time) { time_ = time; }
 

@@ -12,7 +12,7 @@
 #include "net/peer/link_table.h"
 #include "net/peer/send_queue.h"
 #include "sim/network/wire.h"
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 
 namespace quorate::sim {
 

@@ -13,9 +13,9 @@
 
 #include "engine/effect.h"
 #include "net/peer/frame.h"
-#include "sim/client/messages.h"
+#include "sim/network/messages.h"
 #include "sim/network/sim_net.h"
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 
 namespace quorate::sim {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
-#include "sim/phases/liveness.h"
+#include "sim/shared/liveness.h"
 
 namespace quorate::sim {
 namespace {

@@ -41,9 +41,9 @@
 #include "sim/faults/faults.h"
 #include "sim/machine/machine.h"
 #include "sim/phases/availability.h"
-#include "sim/phases/liveness.h"
 #include "sim/phases/resource_meter.h"
-#include "sim/world/shared.h"
+#include "sim/shared/liveness.h"
+#include "sim/shared/shared.h"
 
 namespace quorate::sim {
 

@@ -3,7 +3,7 @@
 #include "sim/check/resources.h"
 #include "sim/faults/faults.h"
 #include "sim/machine/machine.h"
-#include "sim/world/shared.h"
+#include "sim/shared/shared.h"
 
 namespace quorate::sim {
 

@@ -1,6 +1,6 @@
 // sim/scenario/client_bounds.h — the key `checks.clients`: what the clients of a namespace must get.
 //
-// Model: the bounds apply to the figures (sim/world/client_statistics.h) of all runs of a scenario together.
+// Model: the bounds apply to the figures (sim/shared/client_statistics.h) of all runs of a scenario together.
 #pragma once
 #include <cstdint>
 #include <map>

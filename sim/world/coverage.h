@@ -12,9 +12,9 @@
 
 #include "absl/container/btree_set.h"
 #include "sim/faults/faults.h"
-#include "sim/world/abstract_state.h"
-#include "sim/world/landmarks.h"
-#include "sim/world/shared.h"
+#include "sim/machine/landmarks.h"
+#include "sim/shared/abstract_state.h"
+#include "sim/shared/shared.h"
 
 namespace quorate::sim {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "sim/machine/machine.h"
-#include "sim/phases/liveness.h"
+#include "sim/shared/liveness.h"
 
 namespace quorate::sim {
 namespace {

@@ -6,7 +6,7 @@
 // Errors: none. Cost: memory in proportion to the run.
 #pragma once
 #include "sim/network/wire.h"
-#include "sim/world/recording.h"
+#include "sim/shared/recording.h"
 
 namespace quorate::sim {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "sim/cases/step_recorder.h"
-#include "sim/history/black_box.h"
+#include "sim/check/black_box.h"
 #include "sim/history/jsonl.h"
 #include "sim/world/warnings.h"
 #include "sim/world/world.h"

@@ -20,8 +20,8 @@
 #include "sim/check/violation.h"
 #include "sim/explore/sightings.h"
 #include "sim/scenario/scenario.h"
-#include "sim/world/abstract_state.h"
-#include "sim/world/client_statistics.h"
+#include "sim/shared/abstract_state.h"
+#include "sim/shared/client_statistics.h"
 
 namespace quorate::sim {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sim/scenario/scenario.h"
-#include "sim/world/client_statistics.h"
+#include "sim/shared/client_statistics.h"
 
 namespace quorate::sim {
 

@@ -9,18 +9,18 @@
 #include <optional>
 
 #include "absl/functional/function_ref.h"
-#include "sim/client/bursts.h"
 #include "sim/client/clients.h"
 #include "sim/faults/administrator.h"
+#include "sim/faults/bursts.h"
 #include "sim/faults/faults.h"
+#include "sim/machine/landmarks.h"
 #include "sim/machine/machine.h"
 #include "sim/network/wire.h"
 #include "sim/phases/phases.h"
+#include "sim/shared/recording.h"
+#include "sim/shared/shared.h"
 #include "sim/world/coverage.h"
-#include "sim/world/landmarks.h"
-#include "sim/world/recording.h"
 #include "sim/world/resolve.h"
-#include "sim/world/shared.h"
 
 namespace quorate::sim {
 

@@ -1,5 +1,5 @@
 // tests/sim/catalogue_check_test.cc — namespaces are what the log of the system group says, on every node and to clients.
-#include "sim/history/catalogue_check.h"
+#include "sim/check/catalogue_check.h"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The figures of clients, from requests with known times.
-#include "sim/world/client_statistics.h"
+#include "sim/shared/client_statistics.h"
 
 #include <gtest/gtest.h>
 

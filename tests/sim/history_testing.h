@@ -13,8 +13,8 @@
 #include "engine/base/prf.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/state_machine.h"
+#include "sim/check/serial_check.h"
 #include "sim/history/history.h"
-#include "sim/history/serial_check.h"
 #include "tests/engine/fake_map.h"
 
 namespace quorate::sim {

@@ -2,7 +2,7 @@
 // each of them: by serial points, by versions and by search.
 #include <gtest/gtest.h>
 
-#include "sim/history/black_box.h"
+#include "sim/check/black_box.h"
 #include "sim/history/version_check.h"
 #include "sim/history/wgl.h"
 #include "tests/sim/history_testing.h"

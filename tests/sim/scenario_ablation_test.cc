@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-#include "sim/world/marks.h"
+#include "sim/shared/marks.h"
 #include "sim/world/run.h"
 #include "sim/world/world.h"
 

@@ -1,7 +1,7 @@
 // How much may be broken at once.
 #include <gtest/gtest.h>
 
-#include "sim/faults/budget.h"
+#include "sim/shared/budget.h"
 
 namespace quorate::sim::world_budget_test {
 namespace {

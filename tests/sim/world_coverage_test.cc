@@ -8,7 +8,7 @@
 
 #include "sim/faults/configured_faults.h"
 #include "sim/scenario/scenario.h"
-#include "sim/world/abstract_state.h"
+#include "sim/shared/abstract_state.h"
 #include "sim/world/run.h"
 
 namespace quorate::sim::world_coverage_test {

@@ -6,8 +6,8 @@
 
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/schedule.h"
+#include "sim/shared/members.h"
 #include "sim/shrink/edits.h"
-#include "sim/world/members.h"
 #include "sim/world/world.h"
 
 namespace quorate::sim::world_members_test {

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <vector>
 
-#include "sim/world/choice.h"
-#include "sim/world/event_queue.h"
+#include "sim/shared/choice.h"
+#include "sim/shared/event_queue.h"
 
 namespace quorate::sim::world_queue_test {
 namespace {

@@ -1,6 +1,6 @@
 // Quiet times: nothing begins by chance, nothing that came by chance goes on, and single frames and operations of disks
 // go well; and a run that was written out is the same run, quiet times included.
-#include "sim/faults/quiet.h"
+#include "sim/shared/quiet.h"
 
 #include <gtest/gtest.h>
 
@@ -8,8 +8,8 @@
 #include <set>
 #include <string>
 
-#include "sim/phases/liveness.h"
 #include "sim/scenario/scenario.h"
+#include "sim/shared/liveness.h"
 #include "sim/world/run.h"
 #include "sim/world/world.h"
 

@@ -10,8 +10,8 @@
 #include "engine/rows/meta.h"
 #include "sim/client/workload.h"
 #include "sim/history/formats.h"
-#include "sim/phases/liveness.h"
 #include "sim/scenario/scenario.h"
+#include "sim/shared/liveness.h"
 #include "sim/world/run.h"
 #include "sim/world/world.h"
 

@@ -1,0 +1,74 @@
+// sim/machine/resp_adapter.h — the client port of a simulated process: a node's real RESP sessions, without sockets.
+//
+// Model: a connection has one command at a time, and its whole reply is one answer. Scripts and SCAN cursors reach the
+//   peers as notices, as on a real node.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "net/peer/link_table.h"
+#include "net/resp/session.h"
+#include "sim/network/wire.h"
+
+namespace quorate::sim {
+
+class RespAdapter {
+ public:
+  struct Process {
+    NodeId node;
+    const Options& options;
+    service::Service& service;
+    const Host& host;
+    LinkTable& links;
+    Duration& step_clock;
+  };
+  // All references must outlive the adapter.
+  RespAdapter(const Shared& shared, Wire& wire, const Process& process, Now now);
+  RespAdapter(const RespAdapter&) = delete;
+  RespAdapter& operator=(const RespAdapter&) = delete;
+
+  // The command runs in the next iteration, and its answer is sent over the network.
+  void Receive(const std::shared_ptr<Socket>& socket, std::string request);
+  // Runs it now. nullopt: it has to wait, and is answered as above.
+  std::optional<RespAnswer> RunNow(const std::shared_ptr<Socket>& socket, std::string request,
+                                   Now now);
+  void Close(std::uint32_t socket) { connections_.erase(socket); }
+  void ResetAll();
+  void OnNotice(NodeId from, std::string_view bytes) { sessions_.caches.OnNotice(from, bytes); }
+
+  // `has_stepped`: the engine has, since the last iteration.
+  bool HasWork(bool has_stepped) const;
+  MonoTime NextTimer() const { return sessions_.caches.NextTimer(); }
+  void Iterate(Now now);
+  // What commands have for the engine besides requests.
+  std::vector<Input> TakeInputs() { return std::exchange(context_.inputs, {}); }
+
+ private:
+  struct Connection {
+    std::shared_ptr<Socket> socket;
+    std::string request = {};  // that has arrived, and not run
+    bool is_busy = false;
+    std::string out = {};
+    std::string reply = {};
+    std::optional<Session> session = {};
+  };
+
+  // nullopt: the command has not ended.
+  std::optional<RespAnswer> Advance(Connection& connection);
+  std::size_t SendNotice(NodeId to, std::string bytes);
+
+  Wire& wire_;
+  LinkTable& links_;
+  Settings settings_;
+  absl::btree_map<NodeId, quorate::Endpoint> members_;
+  Now now_;
+  NodeContext context_;
+  Sessions sessions_;
+  std::map<std::uint32_t, Connection> connections_;  // by socket
+};
+
+}  // namespace quorate::sim
