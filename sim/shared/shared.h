@@ -28,8 +28,8 @@
 #include "sim/shared/members.h"
 #include "sim/shared/partition.h"
 #include "sim/shared/recording.h"
+#include "sim/shared/run_types.h"
 #include "sim/shared/trace.h"
-#include "sim/world/run.h"
 
 namespace quorate::sim {
 

@@ -70,10 +70,16 @@ class Layers(unittest.TestCase):
             self.accepts(path, include)
 
     def test_a_part_of_the_simulator_includes_only_lower_layers(self):
-        order = ['check/a', 'world/shared', 'network/a', 'machine/a', 'client/a', 'faults/a', 'phases/a', 'world/a', 'cli/a']
+        order = ['history', 'check', 'scenario', 'report', 'shared', 'network', 'machine', 'client', 'faults', 'phases',
+                 'world', 'cli']
         for lower, higher in itertools.combinations(order, 2):
-            self.accepts(f'sim/{higher}.cc', f'#include "sim/{lower}.h"\n')
-            self.refuses(f'sim/{lower}.cc', f'#include "sim/{higher}.h"\n')
+            self.accepts(f'sim/{higher}/a.cc', f'#include "sim/{lower}/a.h"\n')
+            self.refuses(f'sim/{lower}/a.cc', f'#include "sim/{higher}/a.h"\n')
+
+    def test_every_directory_of_the_simulator_needs_a_layer(self):
+        self.refuses('sim/new/a.cc', '#include "sim/history/a.h"\n')
+        self.refuses('sim/cli/a.cc', '#include "sim/new/a.h"\n')
+        self.refuses('sim/a.h', '#include "sim/cli/a.h"\n')
 
     def test_the_service_is_the_top_of_the_engine(self):
         for other in ['host.h', 'replica.h', 'input.h', 'request/a.h', 'kv/a.h', 'base/a.h']:

@@ -7,6 +7,7 @@
 
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/script_text.h"
+#include "sim/world/run.h"
 #include "sim/world/world.h"
 
 namespace quorate::sim::scenario_clock_bound_test {

@@ -16,6 +16,7 @@
 
 #include "sim/machine/sim_disk.h"
 #include "sim/scenario/scenario.h"
+#include "sim/world/run.h"
 #include "sim/world/world.h"
 
 namespace quorate::sim::world_faults_test {

@@ -8,6 +8,7 @@
 #include "sim/scenario/schedule.h"
 #include "sim/shared/members.h"
 #include "sim/shrink/edits.h"
+#include "sim/world/run.h"
 #include "sim/world/world.h"
 
 namespace quorate::sim::world_members_test {

@@ -10,6 +10,7 @@
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/schedule.h"
 #include "sim/scenario/script_text.h"
+#include "sim/world/run.h"
 #include "sim/world/world.h"
 
 namespace quorate::sim::world_over_budget_test {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "sim/scenario/scenario.h"
+#include "sim/world/run.h"
 #include "sim/world/world.h"
 
 namespace quorate::sim::world_schedule_test {
