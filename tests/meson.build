@@ -18,7 +18,7 @@ test_main_dep = declare_dependency(
   dependencies: [gtest_dep, rapidcheck_dep],
 )
 storage_libs = [engine_lib, storage_lib]
-sim_libs = [storage_libs, net_lib, commands_lib, cases_lib, checker_lib, checker_page_lib, sim_lib]
+sim_libs = [storage_libs, net_lib, commands_lib, cases_lib, checker_lib, sim_parts]
 node_libs = [storage_libs, net_lib, commands_lib, node_lib]
 
 subdir('layers')

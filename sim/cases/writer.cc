@@ -33,7 +33,7 @@ std::string Digits(std::int64_t number) {
   return "-" + Digits(static_cast<std::uint64_t>(-number));
 }
 
-std::string Hex(std::string_view bytes) {
+std::string ToHex(std::string_view bytes) {
   constexpr std::string_view kDigits = "0123456789abcdef";
   std::string text;
   text.reserve(bytes.size() * 2);
@@ -44,10 +44,10 @@ std::string Hex(std::string_view bytes) {
   }
   return text;
 }
-std::string Hex(Digest digest) {
+std::string ToHex(Digest digest) {
   std::string bytes;
   Encoder(bytes).BigU64(digest.value);
-  return "0x" + Hex(bytes);
+  return "0x" + ToHex(bytes);
 }
 
 std::string Literal(std::string_view text) {
@@ -236,8 +236,8 @@ std::string Line(const RecordedStep& step) {
           : step.done ? "Step"
                       : "FailingStep",
           "(", step.node.value(), ", ", Digits(step.now.mono.ns), ", ",
-          Digits(step.now.wall.ns - kReplayEpoch), ", ", Literal(what), ", \"", Hex(bytes), "\"");
-  if (boots || step.done) text += Cat(", ", Hex(step.effects));
+          Digits(step.now.wall.ns - kReplayEpoch), ", ", Literal(what), ", \"", ToHex(bytes), "\"");
+  if (boots || step.done) text += Cat(", ", ToHex(step.effects));
   return text + ");\n";
 }
 
@@ -256,7 +256,7 @@ Chosen Choose(const RecordedRun& run, std::size_t most_of_all) {
 }
 
 // The lines of all steps, in functions of a bearable length if they are many; what calls them is in `calls`.
-std::string Parts(const Chosen& chosen, const Options& options, std::string& calls) {
+std::string PartFunctions(const Chosen& chosen, const Options& options, std::string& calls) {
   std::string lines;
   for (std::size_t first = 0; first < chosen.steps.size(); first += kStepsOfPart) {
     const std::size_t end = std::min(first + kStepsOfPart, chosen.steps.size());
@@ -326,7 +326,7 @@ std::string Verdict(const RecordedRun& run) {
 std::string WriteEngineCase(const RecordedRun& run, std::size_t most_steps_of_all) {
   const Chosen chosen = Choose(run, most_steps_of_all);
   std::string calls;
-  const std::string parts = Parts(chosen, run.options, calls);
+  const std::string parts = PartFunctions(chosen, run.options, calls);
   std::string text = Cat(Comment(run, chosen),
                          "#include <gtest/gtest.h>\n\n#include \"sim/cases/engine_replay.h\"\n\n"
                          "namespace quorate::sim {\nnamespace {\n\n",
@@ -339,7 +339,7 @@ std::string WriteEngineCase(const RecordedRun& run, std::size_t most_steps_of_al
                          ") {\n  EngineReplay replay(OptionsOfTheRun());\n", calls);
   if (!chosen.steps.empty() && chosen.steps.back()->done) {
     const RecordedStep& last = *chosen.steps.back();
-    text += Cat("  replay.State(", last.node.value(), ", ", Hex(last.state), ");\n");
+    text += Cat("  replay.State(", last.node.value(), ", ", ToHex(last.state), ");\n");
   }
   return text + Verdict(run) + "}\n\n}  // namespace\n}  // namespace quorate::sim\n";
 }

@@ -8,7 +8,7 @@
 namespace quorate::sim {
 namespace {
 
-std::string_view TakeWord(std::string_view& rest) {
+std::string_view TakeColumn(std::string_view& rest) {
   constexpr std::string_view kBlanks = " \t\r";
   const std::size_t begin = rest.find_first_not_of(kBlanks);
   if (begin == std::string_view::npos) return rest = {};
@@ -32,7 +32,7 @@ std::optional<std::string> NumberTextIn(std::string_view text) {
 
 // "nil" or a number.
 bool TakeValue(std::string_view& rest, std::optional<std::string>& value) {
-  const std::string_view word = TakeWord(rest);
+  const std::string_view word = TakeColumn(rest);
   if (word == "nil") return true;
   value = NumberTextIn(word);
   return value.has_value();
@@ -40,8 +40,8 @@ bool TakeValue(std::string_view& rest, std::optional<std::string>& value) {
 
 // "[a b]"
 bool TakePair(std::string_view& rest, ForeignCall& call) {
-  std::string_view first = TakeWord(rest);
-  std::string_view second = TakeWord(rest);
+  std::string_view first = TakeColumn(rest);
+  std::string_view second = TakeColumn(rest);
   if (!first.starts_with('[') || !second.ends_with(']')) return false;
   first.remove_prefix(1);
   second.remove_suffix(1);
@@ -50,9 +50,9 @@ bool TakePair(std::string_view& rest, ForeignCall& call) {
 
 // Nothing more, or the version that some recorders add as a hint for checkers.
 bool AtEnd(std::string_view rest) {
-  const std::string_view word = TakeWord(rest);
+  const std::string_view word = TakeColumn(rest);
   return word.empty() ||
-         (word == ":hint" && NumberTextIn(TakeWord(rest)) && TakeWord(rest).empty());
+         (word == ":hint" && NumberTextIn(TakeColumn(rest)) && TakeWord(rest).empty());
 }
 
 absl::Status TakeEtcdInvocation(std::size_t line, const std::string& process, std::string_view f,
@@ -97,7 +97,7 @@ absl::Status TakeEtcdReturn(std::size_t line, const std::string& process, EtcdRe
   if (said.f == ":write") kind = ForeignCall::Kind::kWrite;
   if (said.f == ":cas") kind = ForeignCall::Kind::kCas;
   std::string_view first = rest;
-  const bool timed_out = TakeWord(first).starts_with(':');
+  const bool timed_out = TakeColumn(first).starts_with(':');
   ForeignEnd end = ForeignEnd::kDone;
   if (said.type == ":info" || (said.type == ":fail" && timed_out)) {
     end = ForeignEnd::kUnknown;
@@ -122,19 +122,19 @@ bool IsLogLevel(std::string_view word) {
 
 absl::Status TakeEtcdLine(std::size_t line, std::string_view text, Foreign& foreign) {
   std::string_view rest = text;
-  const std::string_view level = TakeWord(rest);
+  const std::string_view level = TakeColumn(rest);
   if (level.empty()) return absl::OkStatus();
-  const std::string_view logger = TakeWord(rest);
+  const std::string_view logger = TakeColumn(rest);
   if (!IsLogLevel(level)) return WrongLine(line, "not a line of a Jepsen log");
   if (logger != "jepsen.util") {
     return logger.empty() ? WrongLine(line, "truncated: no logger") : absl::OkStatus();
   }
-  const std::string_view dash = TakeWord(rest);
-  const std::string_view who = TakeWord(rest);
+  const std::string_view dash = TakeColumn(rest);
+  const std::string_view who = TakeColumn(rest);
   if (who.starts_with(':')) return absl::OkStatus();  // the nemesis
   const std::optional<std::string> process = NumberTextIn(who);
-  const std::string_view type = TakeWord(rest);
-  const std::string_view f = TakeWord(rest);
+  const std::string_view type = TakeColumn(rest);
+  const std::string_view f = TakeColumn(rest);
   if (dash != "-" || !process) return WrongLine(line, "no process number (truncated?)");
   if (f != ":read" && f != ":write" && f != ":cas") {
     return WrongLine(line, "not an operation on a register (truncated?)");

@@ -9,7 +9,7 @@
 namespace quorate::sim {
 namespace {
 
-constexpr std::string_view kDigits = "0123456789";
+constexpr std::string_view kDigitCharacters = "0123456789";
 constexpr std::string_view kSystemNumber = "4294967295";
 
 // The position after the quoted text that starts at `at`.
@@ -33,7 +33,7 @@ std::optional<Mention> MentionAt(std::string_view text, std::size_t at) {
   if (!TakePrefix(rest, "sys")) {
     if (!TakePrefix(rest, "group ") && !TakePrefix(rest, "namespace ") && !TakePrefix(rest, "g"))
       return std::nullopt;
-    const std::string_view number = rest.substr(0, rest.find_first_not_of(kDigits));
+    const std::string_view number = rest.substr(0, rest.find_first_not_of(kDigitCharacters));
     if (number.empty()) return std::nullopt;
     if (number != kSystemNumber) label = Cat("g", number);
     rest.remove_prefix(number.size());
@@ -63,7 +63,7 @@ std::vector<Mention> MentionsIn(std::string_view text) {
 bool EndsWithNode(std::string_view text) {
   if (!text.ends_with(' ')) return false;
   text.remove_suffix(1);
-  const std::size_t digits = text.find_last_not_of(kDigits) + 1;
+  const std::size_t digits = text.find_last_not_of(kDigitCharacters) + 1;
   const std::string_view before = text.substr(0, digits);
   return digits < text.size() && (before.ends_with('n') || before.ends_with("node "));
 }
@@ -110,13 +110,13 @@ std::uint64_t LeadingNumber(std::string_view text) {
 
 bool IsNumbered(std::string_view word, char letter) {
   return word.size() > 1 && word[0] == letter &&
-         word.find_first_not_of(kDigits, 1) == std::string_view::npos;
+         word.find_first_not_of(kDigitCharacters, 1) == std::string_view::npos;
 }
 
 std::int64_t ParseSeconds(std::string_view seconds) {
   std::string_view rest = seconds.substr(std::min(seconds.find('.'), seconds.size()));
   TakePrefix(rest, ".");
-  std::string fraction(rest.substr(0, rest.find_first_not_of(kDigits)));
+  std::string fraction(rest.substr(0, rest.find_first_not_of(kDigitCharacters)));
   fraction.resize(9, '0');
   return static_cast<std::int64_t>(LeadingNumber(seconds) * 1'000'000'000 +
                                    LeadingNumber(fraction));

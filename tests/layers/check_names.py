@@ -12,8 +12,9 @@ import pathlib
 import re
 import sys
 
-ROOMS = ['engine', 'storage', 'net', 'node', 'tools', 'sim/cases', 'sim/check', 'sim/cli', 'sim/client', 'sim/faults',
-         'sim/history', 'sim/machine', 'sim/network', 'sim/phases', 'sim/report', 'sim/scenario', 'sim/shrink', 'sim/world']
+# Patterns of the directories whose sources may share a unity batch.
+ROOMS = ['engine', 'storage', 'net', 'node', 'tools', 'sim/(check|history)', 'sim/(history|report)',
+         'sim/(cases|explore|scenario)', 'sim/(client|faults|machine|network|phases|shared|world)', 'sim/(cli|report|shrink)']
 ANONYMOUS = re.compile(r'^namespace \{$(.*?)^\}  // namespace$', re.M | re.S)
 TYPE = re.compile(r'(?:struct|class|enum class|enum) (\w+)')
 # The word before the first (, =, {, [ or ; unless it is a member's. Aliases may be repeated, or the compiler says why not.
@@ -29,10 +30,11 @@ def clashes(root):
     """[(name, paths)]"""
     places = collections.defaultdict(list)
     for room in ROOMS:
-        for source in sorted((pathlib.Path(root) / room).rglob('*.cc')):
-            if source.name != 'main.cc':  # compiled alone
+        for source in sorted((pathlib.Path(root) / room.split('/')[0]).rglob('*.cc')):
+            path = source.relative_to(root).as_posix()
+            if re.match(room + '/', path) and source.name != 'main.cc':  # compiled alone
                 for name in own_names(source.read_text(encoding='utf-8')):
-                    places[room, name].append(source.relative_to(root).as_posix())
+                    places[room, name].append(path)
     return [(name, paths) for (_, name), paths in sorted(places.items()) if len(paths) > 1]
 
 
