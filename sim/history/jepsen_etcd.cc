@@ -52,7 +52,7 @@ bool TakePair(std::string_view& rest, ForeignCall& call) {
 bool AtEnd(std::string_view rest) {
   const std::string_view word = TakeColumn(rest);
   return word.empty() ||
-         (word == ":hint" && NumberTextIn(TakeColumn(rest)) && TakeWord(rest).empty());
+         (word == ":hint" && NumberTextIn(TakeColumn(rest)) && TakeColumn(rest).empty());
 }
 
 absl::Status TakeEtcdInvocation(std::size_t line, const std::string& process, std::string_view f,
