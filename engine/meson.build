@@ -116,7 +116,7 @@ engine_batches = {
     'service/history_keeper.cc',
     'service/legacy_write.cc',
     'service/long_reads.cc',
-    'service/procedure.cc',
+    'service/round.cc',
     'service/procedure_lanes.cc',
     'service/procedure_queue.cc',
     'service/procedures.cc',

@@ -11,7 +11,7 @@
 #include <mutex>
 #include <thread>
 
-#include "engine/service/procedure.h"
+#include "engine/service/round.h"
 
 namespace quorate {
 

@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
+#include "engine/api/request.h"
 #include "engine/host.h"
-#include "engine/service/request.h"
 
 namespace quorate::service {
 

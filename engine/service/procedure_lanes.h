@@ -15,7 +15,7 @@
 #include "absl/container/btree_map.h"
 #include "absl/functional/function_ref.h"
 #include "engine/service/claim_wait.h"
-#include "engine/service/procedure.h"
+#include "engine/service/round.h"
 
 namespace quorate::service {
 

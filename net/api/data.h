@@ -3,7 +3,7 @@
 #include <optional>
 #include <variant>
 
-#include "engine/service/request.h"
+#include "engine/api/request.h"
 
 namespace quorate::api {
 

@@ -13,8 +13,8 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "engine/api/request.h"
 #include "engine/kv/state_machine.h"
-#include "engine/service/request.h"
 
 namespace quorate {
 

@@ -1,7 +1,7 @@
 // net/resp/computation.h — commands that compute their writes from what they read, as a procedure of the service.
 //
 // Model: scripts, a few commands such as RENAME, and every MULTI that contains one of these, run as a list of steps in a
-//   workspace (engine/service/procedure.h). A step may run several times, so it changes nothing but the workspace and its
+//   workspace (engine/service/round.h). A step may run several times, so it changes nothing but the workspace and its
 //   reply. If it exceeds a limit, the whole request has an error as its reply, and none of its writes.
 // Threads: steps run on the script thread.
 #pragma once
@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/service/procedure.h"
+#include "engine/service/round.h"
 #include "net/resp/data_commands.h"
 #include "net/resp/procedure_cursors.h"
 #include "net/resp_codec/resp.h"

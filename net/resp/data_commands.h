@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include "engine/service/request.h"
+#include "engine/api/request.h"
 #include "net/resp_codec/value_writer.h"
 
 namespace quorate {

@@ -4,8 +4,8 @@
 
 #include <optional>
 
+#include "engine/api/request.h"
 #include "engine/history/request.h"
-#include "engine/service/request.h"
 
 namespace quorate::rpc {
 

@@ -18,7 +18,7 @@
 #include <string>
 #include <utility>
 
-#include "engine/service/request.h"
+#include "engine/api/request.h"
 #include "sim/check/write_ledger.h"
 #include "sim/history/connection_request.h"
 

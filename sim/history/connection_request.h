@@ -1,6 +1,6 @@
 // sim/history/connection_request.h — a client's request, as scripts and checkers see it.
 //
-// Model: one shape for all requests of engine/service/request.h that read or write keys. Keys and values are always
+// Model: one shape for all requests of engine/api/request.h that read or write keys. Keys and values are always
 //   an encoded transaction, so nothing that handles requests has to know the individual operations.
 #pragma once
 #include <cstdint>

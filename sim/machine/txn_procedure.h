@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/service/procedure.h"
+#include "engine/service/round.h"
 #include "sim/check/rounds.h"
 #include "sim/history/connection_request.h"
 

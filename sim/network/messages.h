@@ -11,8 +11,8 @@
 #include <variant>
 #include <vector>
 
+#include "engine/api/request.h"
 #include "engine/input.h"
-#include "engine/service/request.h"
 #include "sim/check/watches.h"
 #include "sim/history/history.h"
 #include "sim/scenario/script.h"

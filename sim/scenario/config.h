@@ -42,7 +42,7 @@ struct TimeConfig {
   std::int64_t quiet_for_ns = 0;  // nothing new is injected in a quiet window
 };
 
-// The limits of engine/service/request.h, and the pace of a node's event loop.
+// The limits of engine/api/request.h, and the pace of a node's event loop.
 struct ServiceConfig {
   std::int64_t max_pipeline = 1;
   std::int64_t max_buffered_bytes = 1;

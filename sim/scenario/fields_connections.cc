@@ -1,5 +1,5 @@
 // Connection clients, and the limits of the service that they enter through.
-#include "engine/service/request.h"
+#include "engine/api/request.h"
 #include "sim/scenario/field_groups.h"
 #include "sim/scenario/text.h"
 

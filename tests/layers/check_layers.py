@@ -43,6 +43,7 @@ REPLICA_PART_OF = {stem: part for part, stems in REPLICA_PARTS.items() for stem 
 ENGINE_LAYERS = [
     {'base'},
     {'core'},
+    {'api'},
     {'group', 'digest'},
     {'era', 'expiry', 'status'},
     {'request', 'switch', 'membership', 'notice', 'budget', 'repair'},

@@ -1,4 +1,4 @@
-#include "engine/service/procedure.h"
+#include "engine/service/round.h"
 
 namespace quorate::service {
 

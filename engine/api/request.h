@@ -1,4 +1,4 @@
-// engine/service/request.h — what a connection can ask of the service, and what it gets back.
+// engine/api/request.h — what a connection can ask of the service, and what it gets back.
 //
 // Model: typed values that know no protocol. Every request yields exactly one `Result`, in the order of submission.
 //   Requests without a `group` apply to the namespace that their connection had selected when they were submitted.

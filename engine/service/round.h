@@ -1,4 +1,4 @@
-// engine/service/procedure.h — code of a protocol adapter, such as a script, that runs as one atomic request.
+// engine/service/round.h — code of a protocol adapter, such as a script, that runs as one atomic request.
 //
 // Model: a procedure reads and writes a `Workspace`. Only its effects are replicated: a transaction that compares what
 //   it has read, and then writes. If a compare fails, it runs again (procedure_queue.h).
