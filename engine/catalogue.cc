@@ -361,6 +361,12 @@ void Catalogue::RetireOrigin(std::string_view payload) {
   if (next != OriginId()) origins_.emplace(next, info);
 }
 
+std::string Catalogue::DisplayName(GroupId group) const {
+  if (group == kSystemGroup) return "(catalogue)";
+  const auto at = namespaces_.find(group);
+  return at == namespaces_.end() ? std::to_string(group.value()) : at->second.name;
+}
+
 const NamespaceInfo* Catalogue::Find(std::string_view name, GroupId* number) const {
   for (const auto& [id, info] : namespaces_) {
     if (info.name != name) continue;

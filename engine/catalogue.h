@@ -17,95 +17,18 @@
 #pragma once
 #include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
 #include "absl/container/btree_map.h"
 #include "absl/status/statusor.h"
 #include "engine/base/payload.h"
+#include "engine/catalogue_command.h"
 #include "engine/kv/nonce_table.h"
 #include "engine/mode/mode.h"
 #include "engine/raft/configuration.h"
 #include "engine/version.h"
 
 namespace quorate {
-
-struct CreateNamespace {
-  std::string name;  // 1..64 bytes of [a-z0-9._-], starting with a letter
-  Mode mode = Mode::kStrong;
-  friend bool operator==(const CreateNamespace&, const CreateNamespace&) = default;
-};
-struct DropNamespace {
-  GroupId number;
-  friend bool operator==(const DropNamespace&, const DropNamespace&) = default;
-};
-// Somebody comes, somebody goes, or one takes the other's place. Nobody who is to come leaves a hole: he is there before the
-// other one goes.
-struct ChangeMembers {
-  NodeId add;         // 0 = nobody. A member: it is at another place from now on
-  std::string place;  // of `add`: where the others reach it, in the words of whoever runs the nodes
-  NodeId remove;      // 0 = nobody
-  // What only `remove` holds is gone, and nobody waits for it. Else it has to hand over first whatever it took in eventual
-  // namespaces.
-  bool lost = false;
-  friend bool operator==(const ChangeMembers&, const ChangeMembers&) = default;
-};
-// Cluster time is `offset_ms` ahead of the calendar, and has reached `floor_ms`. Needs cluster version 2.
-struct SetCalendar {
-  std::int64_t offset_ms = 0;  // at most 2^42 either way
-  std::uint64_t floor_ms = 0;  // at most 2^42
-  friend bool operator==(const SetCalendar&, const SetCalendar&) = default;
-};
-using RestoreId = Strong<struct RestoreIdTag, std::uint64_t>;  // chosen by the client; not 0
-inline constexpr RestoreId kAbandonedRestore{~std::uint64_t{0}};
-// Reserves the namespace for this restore. One that does not exist is created strong. If another restore had it, that one
-// loses all its namespaces, which stay reserved for kAbandonedRestore. Needs cluster version 4.
-struct BeginRestore {
-  std::string name;
-  RestoreId restore;
-  friend bool operator==(const BeginRestore&, const BeginRestore&) = default;
-};
-// Releases all namespaces that are reserved for it. There must be one.
-struct EndRestore {
-  RestoreId restore;
-  friend bool operator==(const EndRestore&, const EndRestore&) = default;
-};
-using CatalogueCommand = std::variant<CreateNamespace, DropNamespace, ChangeMembers, SetCalendar,
-                                      BeginRestore, EndRestore>;
-
-std::string EncodeCatalogueCommand(const CatalogueCommand& command);
-absl::StatusOr<CatalogueCommand> DecodeCatalogueCommand(std::string_view bytes);
-
-// The payload of an entry of kind kRetireOrigin.
-std::string EncodeRetiredOrigin(OriginId origin);
-
-enum class CatalogueStatus : std::uint8_t {  // stored: do not renumber
-  kCreated = 1,
-  kExists = 2,  // of the same mode: `number` is the one that lives
-  kDropped = 3,
-  kNotFound = 4,
-  kBadName = 5,
-  kOtherMode = 6,     // lives in another mode
-  kNotSupported = 7,  // the default namespace is not dropped
-  kLimit = 8,         // as many namespaces, or members, as there may be
-  kMalformed = 9,
-  kForgotten = 10,       // an earlier copy may have been applied; this one was not
-  kMembersChanged = 11,  // they are to be so; or were already
-  kUsedNumber = 12,      // was a member, and stood for a data directory that has gone
-  kNoSuchMember = 13,
-  kLastMember = 14,
-  kCalendarSet = 15,
-  kRestoreEnded = 16,
-  kWasReserved = 17,  // and is now for this restore
-  kNoSuchRestore = 18,
-};
-struct CatalogueReply {
-  CatalogueStatus status;
-  GroupId number;
-  friend bool operator==(const CatalogueReply&, const CatalogueReply&) = default;
-};
-std::string EncodeCatalogueReply(const CatalogueReply& reply);
-absl::StatusOr<CatalogueReply> DecodeCatalogueReply(std::string_view bytes);
 
 struct NamespaceInfo {
   std::string name;
@@ -129,10 +52,6 @@ using MemberMap = absl::btree_map<NodeId, MemberInfo>;
 
 class Catalogue {
  public:
-  static constexpr std::size_t kMaxNamespaces = 1000;
-  static constexpr std::size_t kMaxMembers = 9;
-  static constexpr std::size_t kMaxPlaceBytes = 300;
-
   // As at the bootstrap of a cluster of `members`: namespace 0 only.
   static Catalogue Bootstrap(const Configuration& members);
 
@@ -179,6 +98,8 @@ class Catalogue {
   bool IsLost(NodeId node) const { return Contains(lost_, node); }
   // nullptr: no such name. `number` may be nullptr.
   const NamespaceInfo* Find(std::string_view name, GroupId* number) const;
+  // For messages: the name, or the number if there is no such namespace.
+  std::string DisplayName(GroupId group) const;
 
   std::string Encode() const;
   static absl::StatusOr<Catalogue> Decode(std::string_view bytes);

@@ -62,8 +62,6 @@ class Host {
   PersistSeq durable() const { return durable_; }
   // nullptr if the group has none here.
   const StateMachine* machine(GroupId group) const;
-  // For other readers of the state store, so that the host learns of the damage that they meet.
-  MapPort& map() { return map_; }
 
   // What the last Handle, RunWork, OnMapFlushed or Start made the engine ask for (for checkers, traces).
   const Effects& last_effects() const { return replica_.last_effects(); }

@@ -109,11 +109,13 @@ engine_batches = {
     'time/expiries.cc',
   ],
   'service': [
+    'api/request.cc',
     'service/calls.cc',
     'service/connection.cc',
     'service/consistency.cc',
     'service/context.cc',
     'service/history_keeper.cc',
+    'service/host_view.cc',
     'service/legacy_write.cc',
     'service/long_reads.cc',
     'service/round.cc',

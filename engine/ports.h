@@ -4,17 +4,11 @@
 //   that the driver feeds to the host later: no port calls back.
 // Threads: none here; a port that uses one hands results over to the driver's thread.
 #pragma once
-#include <memory>
-#include <optional>
 #include <span>
-#include <string>
-#include <string_view>
-#include <utility>
 #include <vector>
 
-#include "absl/status/status.h"
-#include "absl/status/statusor.h"
 #include "engine/effect.h"
+#include "engine/map_port.h"
 
 namespace quorate {
 
@@ -30,98 +24,6 @@ class LogPort {
   virtual void Read(const ReadLog& request) = 0;
   // Answered by OriginRead, likewise.
   virtual void Read(const ReadOrigin& request) = 0;
-};
-
-// Which tables a group's derived state has. Stored: do not renumber.
-enum class Table : std::uint8_t {
-  kMeta = 1,
-  kRow = 2,
-  kSession = 3,
-  kSessionReply = 4,
-  kTombstone = 5,  // where the rows are that say "deleted", by version
-  kExpiry = 6,     // where the rows are that will be over one day, by that day
-  kLost =
-      7,  // values that were lost in conflicts, as this node saw it, by version: no part of the state
-  kHistory = 8,  // past rows, changes and leases (history/table.h)
-};
-
-// One group's derived state in one filling. Generations of a group never share rows.
-struct MapSpace {
-  GroupId group;
-  Generation generation;
-  friend constexpr auto operator<=>(const MapSpace&, const MapSpace&) = default;
-};
-struct MapRow {
-  std::string key;
-  std::string value;
-  friend bool operator==(const MapRow&, const MapRow&) = default;
-};
-struct MapChange {
-  Table table;
-  std::string key;
-  std::optional<std::string> value;  // nullopt = delete
-};
-struct MapLimit {
-  std::size_t rows = 0;  // at most so many; >= 1
-  std::size_t bytes =
-      0;  // stop once this many bytes of keys and values were read (at least one row)
-};
-struct MapPage {
-  std::vector<MapRow> rows;  // by key, ascending
-  bool more = false;         // the limit ended it, not the range
-};
-
-// A *summary* (kv/row.h) is a row without its value. It is enough to replace or delete the row.
-enum class ReadNeed : std::uint8_t { kValue, kSummary };
-struct RowOrSummary {
-  std::optional<std::string> bytes;  // nullopt: absent
-  bool is_summary = false;
-};
-inline absl::StatusOr<RowOrSummary> AsRow(absl::StatusOr<std::optional<std::string>> row) {
-  if (!row.ok()) return row.status();
-  return RowOrSummary{*std::move(row)};
-}
-
-// Reads one space: of the live map, or of a pinned state of it.
-class MapReader {
- public:
-  virtual ~MapReader() = default;
-  virtual absl::StatusOr<std::optional<std::string>> Get(Table table,
-                                                         std::string_view key) const = 0;
-  // Rows with from <= key < to; `to` nullopt = to the table's end.
-  virtual absl::StatusOr<MapPage> Scan(Table table, std::string_view from,
-                                       std::optional<std::string_view> to,
-                                       MapLimit limit) const = 0;
-};
-
-// Derived state: an ordered map, each batch all or nothing, no sync of its own. After a crash it is as it
-// was at some batch at or after the last finished flush, a prefix in the order of writing.
-class MapPort {
- public:
-  virtual ~MapPort() = default;
-  virtual absl::StatusOr<std::optional<std::string>> Get(const MapSpace& space, Table table,
-                                                         std::string_view key) const = 0;
-  virtual absl::StatusOr<MapPage> Scan(const MapSpace& space, Table table, std::string_view from,
-                                       std::optional<std::string_view> to,
-                                       MapLimit limit) const = 0;
-  // Of Table::kRow. The store chooses which of the two it returns, so no result may depend on that.
-  virtual absl::StatusOr<RowOrSummary> GetOrSummary(const MapSpace& space,
-                                                    std::string_view key) const {
-    return AsRow(Get(space, Table::kRow, key));
-  }
-  // A hint, without any effect that could be seen: these rows of Table::kRow are about to be read.
-  virtual void Prefetch(const MapSpace& /*space*/, std::span<const std::string_view> /*keys*/,
-                        ReadNeed /*need*/) const {}
-  // Changes of one space in one atomic batch; a later change of the same key wins.
-  virtual absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) = 0;
-  // Removes every row of the space.
-  virtual absl::Status Drop(const MapSpace& space) = 0;
-  // The spaces that hold at least one row, ascending.
-  virtual absl::StatusOr<std::vector<MapSpace>> Spaces() const = 0;
-  // The space as it is now, whatever is written later.
-  virtual absl::StatusOr<std::unique_ptr<MapReader>> Pin(const MapSpace& space) const = 0;
-  // Starts making everything written so far durable. The driver reports the end by Host::OnMapFlushed.
-  virtual void StartFlush(PortRequest id) = 0;
 };
 
 struct Outgoing {

@@ -29,15 +29,4 @@ ClusterId DecodeClusterId(std::string_view bytes) {
   return DecodeClusterVersion(bytes) && decoder.left() > 0 ? ClusterId(decoder.U64()) : ClusterId();
 }
 
-void PeerVersions::Observe(NodeId peer, LinkSession session, ClusterVersion supported) {
-  announcements_[peer] = {session, supported};
-}
-
-ClusterVersion PeerVersions::SupportedBy(NodeId peer, const PeerTable& links) const {
-  const auto found = announcements_.find(peer);
-  if (found == announcements_.end() || found->second.session != links.SessionOf(peer))
-    return kClusterVersion1;
-  return found->second.supported;
-}
-
 }  // namespace quorate

@@ -1,4 +1,4 @@
-// engine/version.h — the cluster version, and what each peer supports.
+// engine/version.h — the cluster version.
 //
 // Model: the catalogue holds the cluster version. It says which entry kinds, messages and stored layouts may be
 //   used. Every cluster starts at version 1. Each node announces the highest version that it supports, and the leader
@@ -12,9 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "absl/container/btree_map.h"
 #include "engine/base/strong.h"
-#include "engine/peer/peers.h"
 
 namespace quorate {
 
@@ -34,19 +32,5 @@ std::string EncodeClusterVersion(ClusterVersion version, ClusterId id = {});
 std::optional<ClusterVersion> DecodeClusterVersion(std::string_view bytes);
 // 0 if the payload has none, or is malformed.
 ClusterId DecodeClusterId(std::string_view bytes);
-
-class PeerVersions {
- public:
-  void Observe(NodeId peer, LinkSession session, ClusterVersion supported);
-  // Version 1 for a peer that is unreachable or has announced nothing.
-  ClusterVersion SupportedBy(NodeId peer, const PeerTable& links) const;
-
- private:
-  struct Announcement {
-    LinkSession session;
-    ClusterVersion supported;
-  };
-  absl::btree_map<NodeId, Announcement> announcements_;
-};
 
 }  // namespace quorate

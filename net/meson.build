@@ -46,6 +46,7 @@ commands_lib = static_library(
   'api/namespaces.cc',
   'api/readiness.cc',
   'api/scrub.cc',
+  'api/secrets.cc',
   'api/text_commands.cc',
   'resp/backup_commands.cc',
   'resp/backup_views.cc',

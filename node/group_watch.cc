@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "engine/health/route.h"
 #include "engine/raft/quorum.h"
-#include "net/api/readiness.h"
 
 namespace quorate {
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "engine/host.h"
 #include "node/metrics_page.h"
 #include "node/monitor/monitor.h"
 #include "node/monitor/monitor_metrics.h"
@@ -293,15 +294,14 @@ void Counters::OnWrite(const Outcome& outcome, Duration latency) {
   if (outcome.kind == OutcomeKind::kNotApplied) ++refused_writes[outcome.refusal];
 }
 
-std::string MetricsText(const NodeContext& node, const Monitor& monitor, const Counters& counters,
-                        const Gauges& gauges) {
-  const Host& host = node.host;
+std::string MetricsText(const NodeContext& node, const Host& host, const Monitor& monitor,
+                        const Counters& counters, const Gauges& gauges) {
   const Now now = node.now;
   Page page;
   WriteAlarms(node, page);
   WritePeers(host, now, gauges, page);
   WriteNode(host, counters, monitor.groups(), gauges, page);
-  WriteMonitorMetrics(node, monitor, page);
+  WriteMonitorMetrics(node, monitor, gauges, page);
   WriteRaft(host, now, monitor.groups(), page);
   WriteModes(host, now, page);
   WriteContents(host, page);

@@ -9,10 +9,9 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "engine/host.h"
-#include "engine/service/service.h"
 #include "net/api/call.h"
 #include "node/histogram.h"
+#include "node/monitor/resources.h"
 
 namespace quorate {
 
@@ -42,10 +41,13 @@ struct Gauges {
   std::uint64_t log_syncs = 0;
   Duration log_sync_time;
   absl::btree_map<NodeId, PeerGauges> peers;
+  DiskUsage disk = {};
+  std::uint64_t disk_reserve_bytes = 0;
 };
 
+class Host;
 class Monitor;
-std::string MetricsText(const NodeContext& node, const Monitor& monitor, const Counters& counters,
-                        const Gauges& gauges);
+std::string MetricsText(const NodeContext& node, const Host& host, const Monitor& monitor,
+                        const Counters& counters, const Gauges& gauges);
 
 }  // namespace quorate

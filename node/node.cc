@@ -123,7 +123,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
       service_(EngineOptions(settings_), {}, &counters_),
       host_(boot_from_, EngineOptions(settings_),
             HostPorts{log_, *stores_.map, peers_, service_, &monitor_}),
-      context_{settings_, members_.places(), now_, service_, host_, users_ ? &*users_ : nullptr},
+      context_{settings_, members_.places(), now_, service_, *view_, users_ ? &*users_ : nullptr},
       clients_(poller_, client_memory_, context_, counters_, std::move(ports.clients)),
       grpc_(poller_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret,
             trust_.alternate_token_secret) {
@@ -131,7 +131,9 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
   context_.metrics = [this] { return Metrics(); };
   context_.process = &process_;
   if (!stores_.log_damage.ok()) scrubber_.NoteLogDamage(stores_.log_damage);
-  context_.disk_usage = &disk_.usage();
+  context_.run_in_background = [this, jobs = std::uint64_t{0}](BackgroundJob job) mutable {
+    client_worker_.Post(std::to_string(++jobs), std::move(job));
+  };
   service_.Attach(host_);
   service_.SetLoader(reads_.loader());
   is_restored_ = HasRestoredGroup(host_.replica());
@@ -184,7 +186,7 @@ int Node::Run(ShutdownTimer& shutdown) {
 }
 
 MonoTime Node::NextTimer() const {
-  if (host_.HasWork() || service_.HasWork() || context_.partition || !context_.inputs.empty())
+  if (host_.HasWork() || service_.HasWork() || context_.partition || !context_.transfers.empty())
     return MonoTime{};
   return std::min({host_.NextWakeup(), service_.NextWakeup(), clients_.NextTimer(),
                    supervisor_.NextTimer(), disk_.NextTimer(), flush_trigger_.NextTimer(),
@@ -230,7 +232,7 @@ void Node::Turn() {
   UpdateLinks();
   LogClusterChanges();
   UnmarkIfRecovered();
-  alarm_log_.Look(context_);
+  alarm_log_.Look(context_, host_.replica());
   monitor_.EndIteration(host_.replica(), ReadClocks().mono);
 }
 
@@ -296,7 +298,7 @@ void Node::ReadUsersAgain() {
 }
 
 std::string Node::Metrics() {
-  return MetricsText(context_, monitor_, counters_, ReadGauges()) +
+  return MetricsText(context_, host_, monitor_, counters_, ReadGauges()) +
          CertificateMetrics(trust_, now_.wall) + authenticator_.Metrics() + grpc_.Metrics() +
          scrubber_.Metrics(state_damage_.damage_count());
 }
@@ -308,7 +310,9 @@ Gauges Node::ReadGauges() {
                 .lost_frames = peers_.lost_frames(),
                 .log_syncs = syncs.syncs,
                 .log_sync_time = syncs.time,
-                .peers = {}};
+                .peers = {},
+                .disk = disk_.usage(),
+                .disk_reserve_bytes = settings_.disk_reserve_mb << 20};
   for (const auto& [peer, link] : peers_.links().links()) {
     if (members_.places().contains(peer))
       gauges.peers[peer] = {link.up(), peers_.RoundTripTo(peer)};
@@ -319,6 +323,7 @@ Gauges Node::ReadGauges() {
 void Node::TakeFromStores() {
   backups_.CloseIdle(now_.mono);
   file_worker_.RunCompletions();
+  if (client_worker_.has_completions()) client_worker_.RunCompletions();
   reads_.Advance();
   if (flush_trigger_.NextTimer() <= now_.mono) {
     if (flush_trigger_.OnTimer(now_.mono, stores_.map_gaps->counts(), LiveBytesOf(host_)))
@@ -394,7 +399,8 @@ std::size_t Node::SendNotice(NodeId to, std::string bytes) {
 
 void Node::TakeFromClients() {
   if (context_.partition) peers_.Cut(*std::exchange(context_.partition, std::nullopt));
-  for (const Input& input : std::exchange(context_.inputs, {})) Feed(input);
+  for (const auto& [group, target] : std::exchange(context_.transfers, {}))
+    Feed(TransferLeadership{group, target});
   now_ = ReadClocks();  // TTLs, and how old an answer may be, count from here
   std::vector<ClientRequest> requests = service_.TakeRequests(now_);
   if (const auto round = round_runner_.Serve(service_.TakeRound(now_))) {
@@ -464,7 +470,7 @@ void Node::HandOver(int signal) {
     if (!is_needed && !is_read && service_.requests_in_flight() == 0) return;
     if (ask_at <= now_.mono) {
       ask_at = now_.mono + settings_.engine.heartbeat * 5;
-      context_.inputs.emplace_back(TransferLeadership{kEveryGroup, NodeId()});
+      context_.transfers.push_back({kEveryGroup, NodeId()});
     }
     Turn();
   }

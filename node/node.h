@@ -11,6 +11,8 @@
 
 #include "absl/status/statusor.h"
 #include "engine/host.h"
+#include "engine/service/host_view.h"
+#include "engine/service/service.h"
 #include "net/resp/backup_views.h"
 #include "node/authenticator.h"
 #include "node/background_reads.h"
@@ -110,9 +112,11 @@ class Node {
   Monitor monitor_{settings_, journal_};
   service::Service service_;
   Host host_;
-  BackupViews backups_{host_.map()};
+  const std::unique_ptr<const NodeView> view_ = ViewOf(host_, now_);
+  BackupViews backups_{*view_};
+  BackgroundWorker client_worker_{poller_.wake_fd()};  // runs the long jobs of protocols
   RoundRunner round_runner_{poller_.wake_fd()};
-  RealProcess process_{users_, authenticator_, scrubber_};
+  RealProcess process_{settings_, users_, authenticator_, scrubber_};
   NodeContext context_;
   ClientMemory client_memory_{journal_, settings_.client_memory_mb};
   RespServer clients_;

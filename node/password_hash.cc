@@ -2,7 +2,6 @@
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
-#include <openssl/hmac.h>
 #include <openssl/rand.h>
 
 #include <algorithm>
@@ -16,6 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "engine/base/check.h"
+#include "net/api/secrets.h"
 #include "net/transport/secret_text.h"
 
 namespace quorate {
@@ -143,18 +143,6 @@ PasswordMatch VerifyPassword(std::string_view password, std::string_view hash) {
   const std::string digest = RunScrypt(password, *scrypt);
   if (digest.empty()) return PasswordMatch::kOutOfMemory;
   return SecretsEqual(digest, scrypt->digest) ? PasswordMatch::kYes : PasswordMatch::kNo;
-}
-
-std::string KeyedDigest(std::string_view key, std::string_view text) {
-  Digest32 digest = {};
-  REQUIRE(HMAC(EVP_sha256(), key.data(), static_cast<int>(key.size()),
-               reinterpret_cast<const unsigned char*>(text.data()), text.size(), digest.data(),
-               nullptr) != nullptr);
-  return std::string(digest.begin(), digest.end());
-}
-
-bool SecretsEqual(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && CRYPTO_memcmp(a.data(), b.data(), a.size()) == 0;
 }
 
 }  // namespace quorate

@@ -29,9 +29,4 @@ bool IsSlowHash(std::string_view hash);
 std::string DecoyOf(std::string_view hash);
 PasswordMatch VerifyPassword(std::string_view password, std::string_view hash);
 
-// HMAC-SHA-256, as bytes.
-std::string KeyedDigest(std::string_view key, std::string_view text);
-// Takes the same time wherever they differ.
-bool SecretsEqual(std::string_view a, std::string_view b);
-
 }  // namespace quorate

@@ -4,15 +4,18 @@
 
 #include "net/api/call.h"
 #include "node/authenticator.h"
+#include "node/clocks.h"
 #include "node/scrubber.h"
+#include "node/settings.h"
 
 namespace quorate {
 
 class RealProcess final : public NodeProcess {
  public:
   // The references must outlive the object.
-  RealProcess(const std::optional<Users>& users, Authenticator& authenticator, Scrubber& scrubber)
-      : users_(users), authenticator_(authenticator), scrubber_(scrubber) {}
+  RealProcess(const Settings& settings, const std::optional<Users>& users,
+              Authenticator& authenticator, Scrubber& scrubber)
+      : settings_(settings), users_(users), authenticator_(authenticator), scrubber_(scrubber) {}
 
   std::shared_ptr<Login> BeginLogin(std::string_view name, std::string_view password,
                                     std::string_view address) override {
@@ -23,8 +26,13 @@ class RealProcess final : public NodeProcess {
     return {scrubber_.log_report(), scrubber_.state_report()};
   }
   ProcessUsage ReadUsage() const override;
+  MonoTime ReadClock() const override { return ReadClocks().mono; }
+  std::vector<std::pair<std::string, std::string>> ListSettings() const override {
+    return quorate::ListSettings(settings_);
+  }
 
  private:
+  const Settings& settings_;
   const std::optional<Users>& users_;
   Authenticator& authenticator_;
   Scrubber& scrubber_;

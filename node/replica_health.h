@@ -6,7 +6,6 @@
 #include <string_view>
 
 #include "engine/health/health_monitor.h"
-#include "net/api/readiness.h"
 #include "node/journal.h"
 
 namespace quorate {

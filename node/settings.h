@@ -20,6 +20,30 @@
 
 namespace quorate {
 
+struct Settings : ProtocolSettings {
+  absl::btree_map<NodeId, Endpoint> members;  // where each can be reached by the others
+  std::string data;
+  Endpoint admin_listen{"127.0.0.1", 7201};
+  std::string peer_listen;       // "" = where the others reach this node
+  std::string peer_secret_file;  // what the members prove themselves by: this,
+  TlsFiles peer_tls;             // or certificates
+  std::string peer_alternate_secret_file;
+  TlsFiles client_tls;
+  std::string users_file;  // "" = nobody has to say who he is
+  bool insecure_listen = false;
+  std::uint64_t disk_reserve_mb = 256;
+  std::uint64_t scrub_rate_mb = 4;  // per second and store; 0: no background scrub
+  Duration scrub_pause = Seconds(3600);
+  std::uint64_t cache_mb = 256;
+  std::uint64_t map_buffer_mb = 64;
+  std::uint64_t log_budget_mb = Options().log_budget_bytes >> 20;
+  std::uint64_t log_cache_mb = Options().log_cache_budget_bytes >> 20;
+  bool balance_leaders = true;
+  std::string map_compression = "none";
+  Duration slow_request = Milliseconds(500);  // 0: none is logged
+  std::uint64_t max_cluster_version = kLatestClusterVersion.value();
+};
+
 Identity IdentityOf(const Settings& settings);
 Configuration MembersOf(const Settings& settings);
 // Where the other members are listened for. Requires: the settings are valid.

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "net/api/secrets.h"
 #include "net/transport/secret_text.h"
 #include "node/certificates.h"
 #include "node/clocks.h"

@@ -25,7 +25,7 @@
 #include <string>
 #include <string_view>
 
-#include "engine/ports.h"
+#include "engine/map_port.h"
 
 namespace quorate {
 

@@ -23,7 +23,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "engine/ports.h"
+#include "engine/map_port.h"
 
 namespace quorate {
 

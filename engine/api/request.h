@@ -11,12 +11,12 @@
 #include <variant>
 #include <vector>
 
-#include "engine/catalogue.h"
-#include "engine/effect.h"
+#include "engine/catalogue_command.h"
 #include "engine/eventual/token.h"
 #include "engine/inspection.h"
 #include "engine/kv/owned_txn.h"
 #include "engine/mode/switch.h"
+#include "engine/outcome.h"
 #include "engine/rows/quota.h"
 
 namespace quorate::service {
@@ -51,7 +51,7 @@ struct Execute {
   // If it only reads:
   Consistency consistency = Consistency::kDefault;
   Duration max_lag = {};
-  // It sees at least this (`TokenOf` in consistency.h), besides all that its connection has seen.
+  // It sees at least this (`TokenOf`), besides all that its connection has seen.
   std::optional<Token> at_least = {};
   // If it writes. With a request ID it gets a log entry of its own, and an eventual namespace only answers retries.
   Copies copies = kOneCopy;
@@ -152,6 +152,13 @@ struct Result {
     return row.expiry_ms > now_ms ? row.expiry_ms - now_ms : 0;
   }
 };
+
+Result NotApplied(Refusal refusal, Failure failure = Failure::kNone);
+
+// A strong namespace's token names the log index that its holder has seen, as if the log were this origin.
+inline constexpr OriginId kLogOrigin{0};
+// For `Execute::at_least`, in either mode. Requires: it is done.
+Payload TokenOf(const Outcome& outcome);
 
 // The simulator draws tiny ones. Each must be at least 1.
 struct Limits {

@@ -12,6 +12,7 @@
 #include <optional>
 #include <vector>
 
+#include "engine/api/status.h"
 #include "engine/replica.h"
 
 namespace quorate {
@@ -26,7 +27,6 @@ const char* NameOf(Freshness freshness);
 
 class CatchUp {
  public:
-  static constexpr Duration kCaughtUpWithin = Seconds(1);
   static constexpr Duration kBehindAfter = Seconds(5);
 
   // Before the engine is given the input.

@@ -14,20 +14,7 @@
 
 namespace quorate {
 
-// Whether the state of this node's replica can be trusted.
-enum class ReplicaHealth : std::uint8_t {
-  kOk,
-  kLost,      // the state store lacks the namespace; a snapshot is awaited
-  kDiverged,  // a majority has a different state; a snapshot is awaited
-  kMismatch,  // another member has a different state, and this replica is not outvoted
-};
-const char* NameOf(ReplicaHealth health);
 ReplicaHealth HealthOf(const Replica& replica, const Raft& raft);
-
-struct Alarm {
-  const char* name = "";  // an interface: metrics and `quorate health` show it
-  bool is_active = false;
-};
 
 class HealthMonitor {
  public:

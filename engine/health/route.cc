@@ -37,6 +37,21 @@ bool IsUsable(const Replica& replica, const HealthMonitor& health, const Raft& r
 
 }  // namespace
 
+// A follower that needs a snapshot or has no disk space acknowledges no entry.
+bool HasPathToCommit(const Replica& replica, const Raft& raft) {
+  if (!raft.leads()) {
+    if (raft.leader() == NodeId() || !replica.IsLinkedWith(raft.leader())) return false;
+    if (!raft.incoming() || raft.needs_state()) return true;
+    return IsQuorum(raft.configuration(),
+                    [&](NodeId voter) { return replica.IsLinkedWith(voter); });
+  }
+  return IsQuorum(raft.configuration(), [&](NodeId voter) {
+    const Progress* const peer = raft.progress(voter);
+    return voter == raft.self() || (peer != nullptr && replica.IsLinkedWith(voter) &&
+                                    peer->state != ProgressState::kSnapshot && !peer->paused_until);
+  });
+}
+
 Route RouteOf(const Replica& replica, const HealthMonitor& health, GroupId group, MonoTime now) {
   const Raft* const raft = replica.group(group);
   if (replica.removal().is_removed() || raft == nullptr || !raft->configuration().IsValid())

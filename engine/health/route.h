@@ -11,12 +11,8 @@
 
 namespace quorate {
 
-struct Route {
-  NodeId target;            // 0: none is known
-  bool is_pending = false;  // an election may soon bring a target
-  bool serves = false;      // false: this node's clients should move to another node
-  friend bool operator==(const Route&, const Route&) = default;
-};
+// Whether this node leads and a quorum can take its entries, or it is connected to the leader.
+bool HasPathToCommit(const Replica& replica, const Raft& raft);
 
 Route RouteOf(const Replica& replica, const HealthMonitor& health, GroupId group, MonoTime now);
 

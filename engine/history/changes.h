@@ -8,7 +8,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,21 +15,10 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "engine/history/change.h"
 #include "engine/history/table.h"
 
 namespace quorate::history {
-
-struct Change {
-  std::int64_t position = 0;
-  bool is_delete = false;
-  KeyValue row;  // of a delete: the key, and the revision as `modified`
-  std::optional<KeyValue> previous = {};
-
-  std::size_t bytes() const { return row.bytes() + (previous ? previous->bytes() : 0); }
-  friend bool operator==(const Change&, const Change&) = default;
-};
-// Immutable, and shared between the watches that deliver it.
-using SharedChange = std::shared_ptr<const Change>;
 
 enum class Interest : std::uint8_t { kNone, kRow, kRowAndPrevious };
 

@@ -32,8 +32,8 @@
 #include "engine/base/strong.h"
 #include "engine/kv/nonce_table.h"
 #include "engine/kv/reply.h"
+#include "engine/map_port.h"
 #include "engine/options.h"
-#include "engine/ports.h"
 
 namespace quorate {
 

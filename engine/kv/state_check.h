@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
-#include "engine/ports.h"
+#include "engine/map_port.h"
 #include "engine/raft/types.h"
 #include "engine/rows/quota.h"
 

@@ -33,13 +33,16 @@
 #include "engine/kv/session_table.h"
 #include "engine/kv/state_check.h"
 #include "engine/kv/txn.h"
+#include "engine/map_port.h"
 #include "engine/options.h"
-#include "engine/ports.h"
 #include "engine/rows/meta.h"
 
 namespace quorate {
 
 class RowOverlay;
+namespace history {
+class Feed;
+}  // namespace history
 
 class StateMachine {
  public:

@@ -5,6 +5,7 @@
 #include <type_traits>
 #include <utility>
 
+#include <charconv>
 #include "absl/strings/str_cat.h"
 
 namespace quorate {
@@ -387,6 +388,15 @@ std::string Render(const TxnResult& result) {
     out += ")";
   }
   return out;
+}
+
+std::optional<std::int64_t> ParseInteger(std::string_view text) {
+  std::int64_t number = 0;
+  const char* const end = text.data() + text.size();
+  const std::from_chars_result parsed = std::from_chars(text.data(), end, number);
+  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
+  if (text[text[0] == '-' ? 1 : 0] == '0' && text.size() > 1) return std::nullopt;
+  return number;
 }
 
 }  // namespace quorate

@@ -394,4 +394,7 @@ void AppendResult(const TxnResult& result, std::string& results);
 bool DecodeTxnResults(std::string_view bytes, std::vector<TxnResult>& results);
 std::string Render(const TxnResult& result);
 
+// A decimal signed 64-bit number in its canonical form: "7", but not "007" or "-0".
+std::optional<std::int64_t> ParseInteger(std::string_view text);
+
 }  // namespace quorate

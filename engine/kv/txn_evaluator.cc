@@ -328,13 +328,4 @@ absl::Status Evaluate(const Txn& txn, const TxnContext& context, TxnSource& sour
   return TxnEvaluator(context, source, effect).Run(txn);
 }
 
-std::optional<std::int64_t> ParseInteger(std::string_view text) {
-  std::int64_t number = 0;
-  const char* const end = text.data() + text.size();
-  const std::from_chars_result parsed = std::from_chars(text.data(), end, number);
-  if (parsed.ec != std::errc() || parsed.ptr != end) return std::nullopt;
-  if (text[text[0] == '-' ? 1 : 0] == '0' && text.size() > 1) return std::nullopt;
-  return number;
-}
-
 }  // namespace quorate

@@ -99,7 +99,4 @@ struct TxnEffect {
 absl::Status Evaluate(const Txn& txn, const TxnContext& context, TxnSource& source,
                       TxnEffect& effect);
 
-// A decimal signed 64-bit number in its canonical form: "7", but not "007" or "-0".
-std::optional<std::int64_t> ParseInteger(std::string_view text);
-
 }  // namespace quorate

@@ -8,7 +8,7 @@
 #include <optional>
 
 #include "absl/container/btree_set.h"
-#include "engine/ports.h"
+#include "engine/map_port.h"
 
 namespace quorate {
 

@@ -16,6 +16,17 @@ ClusterId NewClusterId(const StepContext& step) {
 
 }  // namespace
 
+void PeerVersions::Observe(NodeId peer, LinkSession session, ClusterVersion supported) {
+  announcements_[peer] = {session, supported};
+}
+
+ClusterVersion PeerVersions::SupportedBy(NodeId peer, const PeerTable& links) const {
+  const auto found = announcements_.find(peer);
+  if (found == announcements_.end() || found->second.session != links.SessionOf(peer))
+    return kClusterVersion1;
+  return found->second.supported;
+}
+
 ClusterVersion VersionDriver::SupportedBy(const ReplicaView& view, NodeId node) const {
   const ClusterVersion announced =
       node == view.self() ? view.options.max_cluster_version : peers_.SupportedBy(node, view.peers);

@@ -1,9 +1,24 @@
 // engine/replica/version_driver.h — raises the cluster version (engine/version.h) once every member supports it.
 #pragma once
+#include "absl/container/btree_map.h"
 #include "engine/replica/context.h"
 #include "engine/version.h"
 
 namespace quorate {
+
+class PeerVersions {
+ public:
+  void Observe(NodeId peer, LinkSession session, ClusterVersion supported);
+  // Version 1 for a peer that is unreachable or has announced nothing.
+  ClusterVersion SupportedBy(NodeId peer, const PeerTable& links) const;
+
+ private:
+  struct Announcement {
+    LinkSession session;
+    ClusterVersion supported;
+  };
+  absl::btree_map<NodeId, Announcement> announcements_;
+};
 
 class VersionDriver {
  public:

@@ -15,7 +15,7 @@
 #include <string_view>
 
 #include "engine/base/bytes.h"
-#include "engine/ports.h"
+#include "engine/map_port.h"
 #include "engine/rows/row_version.h"
 
 namespace quorate {

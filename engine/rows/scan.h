@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "engine/ports.h"
+#include "engine/map_port.h"
 
 namespace quorate {
 

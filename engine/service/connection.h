@@ -12,6 +12,7 @@
 #include <optional>
 
 #include "absl/container/btree_map.h"
+#include "engine/api/service.h"
 #include "engine/service/calls.h"
 #include "engine/service/key_locks.h"
 #include "engine/service/procedures.h"
@@ -33,19 +34,18 @@ struct SharedParts {
   Procedures procedures;
 };
 
-class Connection {
+class Connection final : public ConnectionView {
  public:
   Connection(ConnectionId id, const Limits& limits) : id_(id), limits_(limits) {}
 
-  // ---- for protocol adapters
-  const Scope& scope() const { return scope_; }
-  bool is_full() const;
-  // Every result has been taken.
-  bool is_idle() const { return slots_.empty(); }
-  // As of the last submitted request.
-  bool is_watching() const { return is_watching_; }
-  // Of watches, requests that have not started, and results.
-  std::size_t held_bytes() const { return queued_bytes_ + result_bytes_ + watches_.held_bytes(); }
+  const Scope& scope() const override { return scope_; }
+  bool is_full() const override;
+  bool has_result() const override { return !slots_.empty() && slots_.front().result; }
+  bool is_idle() const override { return slots_.empty(); }
+  bool is_watching() const override { return is_watching_; }
+  std::size_t held_bytes() const override {
+    return queued_bytes_ + result_bytes_ + watches_.held_bytes();
+  }
 
   // ---- for the service
   void SetScope(const Scope& scope) { scope_ = scope; }
@@ -55,7 +55,6 @@ class Connection {
   void LimitWaits(Duration limit) { wait_limit_ = limit; }
   void Submit(Request&& request);
   std::optional<Result> TakeResult();
-  bool has_result() const { return !slots_.empty() && slots_.front().result; }
   bool has_unstarted() const {
     return next_ < first_ + slots_.size() || (reads_in_flight_ == 0 && !reads_.empty());
   }

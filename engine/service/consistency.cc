@@ -6,8 +6,6 @@
 namespace quorate::service {
 namespace {
 
-constexpr OriginId kLogOrigin{0};
-
 // An eventual namespace would otherwise wait until the timeout for members that are known to be unreachable.
 std::optional<Replicas> ShortfallOf(const Replica& replica, GroupId group, Copies copies) {
   const Raft* const raft = replica.group(group);
@@ -73,14 +71,6 @@ std::optional<Result> CheckWrite(const Context& context, const Scope& scope, con
   // A write with a request ID goes by the log in either mode.
   return WhyInVain(context, scope, needs_eventual ? Mode::kEventual : scope.required_mode,
                    write.request_id ? kOneCopy : write.copies);
-}
-
-Payload TokenOf(const Outcome& outcome) {
-  if (!outcome.token.empty() || !outcome.standing || outcome.standing->mode != Mode::kStrong)
-    return outcome.token;
-  Token token{.era = outcome.standing->era, .seen = {}};
-  if (outcome.serial != Index()) token.seen.Raise(kLogOrigin, OriginSeq(outcome.serial.value()));
-  return Payload(Encode(token));
 }
 
 }  // namespace quorate::service

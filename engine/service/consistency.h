@@ -1,6 +1,4 @@
 // engine/service/consistency.h — the consistency options of an `Execute` as those of a request for the engine.
-//
-// Model: a strong namespace's token names the log index that its holder has seen, as if the log were origin 0.
 #pragma once
 #include <variant>
 
@@ -15,8 +13,5 @@ std::variant<ReadOptions, Result> PlanRead(const Context& context, const Scope& 
 std::optional<Result> CheckWrite(const Context& context, const Scope& scope, const Execute& write);
 // Whether only an eventual namespace can wait for so many copies. A strong write is acknowledged at a majority.
 bool NeedsEventualMode(const Replica& replica, GroupId group, Copies copies);
-
-// For `Execute::at_least`, in either mode. Requires: it is done.
-Payload TokenOf(const Outcome& outcome);
 
 }  // namespace quorate::service

@@ -96,14 +96,6 @@ Result Done() {
   return result;
 }
 
-Result NotApplied(Refusal refusal, Failure failure) {
-  Result result;
-  result.outcome.kind = OutcomeKind::kNotApplied;
-  result.outcome.refusal = refusal;
-  result.failure = failure;
-  return result;
-}
-
 Result ResultOf(const Scope& scope, const Outcome& outcome) {
   Result result{.outcome = {.kind = outcome.kind,
                             .refusal = outcome.refusal,

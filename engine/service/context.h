@@ -116,7 +116,6 @@ ClientRequest RequestIn(const Scope& scope, RequestKind kind, std::string payloa
 std::string BatchOf(const TxnClock& clock, const Txn& txn);
 
 Result Done();
-Result NotApplied(Refusal refusal, Failure failure = Failure::kNone);
 // The outcome without its payload. A refusal for the mode that the scope requires is reported as kWrongEpoch.
 Result ResultOf(const Scope& scope, const Outcome& outcome);
 

@@ -6,38 +6,11 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <span>
-#include <string_view>
 
 #include "absl/container/btree_map.h"
-#include "absl/container/inlined_vector.h"
-#include "engine/base/bytes.h"
+#include "engine/api/procedure.h"
 
 namespace quorate::service {
-
-struct Footprint {
-  bool writes = false;
-  bool covers_all_keys = false;
-  absl::InlinedVector<std::uint32_t, 4> keys = {};
-
-  static Footprint OfAllKeys(bool writes) { return {.writes = writes, .covers_all_keys = true}; }
-  static Footprint Of(std::span<const std::string_view> keys, bool writes) {
-    Footprint footprint{.writes = writes};
-    footprint.Add(keys);
-    return footprint;
-  }
-  void Add(std::span<const std::string_view> more) {
-    constexpr std::size_t kMaxKeys = 32;
-    covers_all_keys |= more.size() > kMaxKeys;
-    if (covers_all_keys) return;
-    for (const std::string_view key : more) keys.push_back(Crc32c(key));
-  }
-  void Join(const Footprint& other) {
-    writes |= other.writes;
-    covers_all_keys |= other.covers_all_keys;
-    keys.insert(keys.end(), other.keys.begin(), other.keys.end());
-  }
-};
 
 class KeyLocks {
  public:

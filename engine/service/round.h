@@ -1,8 +1,5 @@
-// engine/service/round.h — code of a protocol adapter, such as a script, that runs as one atomic request.
+// engine/service/round.h — procedures (engine/api/procedure.h) that run one after the other in one workspace, and commit together.
 //
-// Model: a procedure reads and writes a `Workspace`. Only its effects are replicated: a transaction that compares what
-//   it has read, and then writes. If a compare fails, it runs again (procedure_queue.h).
-//   A *round* is a list of procedures that run one after the other in one workspace, and commit together.
 // Threads: the driver may run a round on any thread. It touches the node's state only through `RoundEnvironment`.
 #pragma once
 #include <cstddef>
@@ -16,19 +13,6 @@
 #include "engine/service/workspace.h"
 
 namespace quorate::service {
-
-class Procedure {
- public:
-  enum class Verdict : std::uint8_t { kKeepWrites, kDiscardWrites };
-
-  virtual ~Procedure() = default;
-  // The procedure keeps its own reply. That of its last run counts, once its request is done.
-  virtual Verdict Run(Workspace& workspace) = 0;
-  // The keys that it expects to use, as a hint, and whether it may write.
-  virtual Footprint footprint() const = 0;
-  virtual std::size_t request_bytes() const = 0;
-  virtual std::size_t reply_bytes() const = 0;
-};
 
 class Round {
  public:

@@ -7,7 +7,7 @@
 #include <span>
 #include <string_view>
 
-#include "engine/ports.h"
+#include "engine/map_port.h"
 
 namespace quorate::service {
 

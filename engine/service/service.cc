@@ -18,6 +18,10 @@ Context Service::ContextAt(Now now) {
           engine_, *this,    budget_, acknowledged_};
 }
 
+Service::Service(const Options& options, const Limits& limits, OutcomeObserver* observer)
+    : options_(options), limits_(limits), observer_(observer) {}
+Service::~Service() = default;
+
 void Service::Attach(const Host& host) {
   host_ = &host;
   for (const auto& one : host.replica().groups()) OnStateChanged(one.first);

@@ -7,8 +7,6 @@
 //        In between it starts to run the round of `TakeRound`, if there is one, and later calls `OnRoundRun`;
 //     2. runs the host, which answers through `ClientsPort`;
 //     3. calls `Advance`, and lets adapters take the results of the connections that `TakeReady` names.
-//   A client that reads slowly is an adapter that does not take results: its connection fills, and its reads are deferred.
-// Invariants: every request yields one result, unless its connection is closed first.
 // Threads: one.
 #pragma once
 #include <cstddef>
@@ -26,50 +24,35 @@
 
 namespace quorate::service {
 
-// Sees every outcome of the engine except deferrals, for metrics. Changes nothing.
-class OutcomeObserver {
- public:
-  virtual ~OutcomeObserver() = default;
-  virtual void OnRead(const Outcome& outcome, Duration latency) = 0;
-  virtual void OnWrite(const Outcome& outcome, Duration latency) = 0;
-};
-
-class Service final : public ClientsPort, private ResultSink {
+class Service final : public ServiceApi, public ClientsPort, private ResultSink {
  public:
   // `options`: those of the host. `observer` may be nullptr.
-  Service(const Options& options, const Limits& limits, OutcomeObserver* observer = nullptr)
-      : options_(options), limits_(limits), observer_(observer) {}
+  Service(const Options& options, const Limits& limits, OutcomeObserver* observer = nullptr);
+  ~Service() override;
   // Once, before the first `TakeRequests`. The host must outlive the service's use.
   void Attach(const Host& host);
   // Without a loader, every read is evaluated at once. It must outlive the service's use.
   void SetLoader(RowLoader& loader) { parts_.reads.SetLoader(loader); }
 
-  // ---- for adapters. A connection must be open.
-  ConnectionId Open();
-  // Requests that have not started are dropped. Those in flight may still take effect.
-  void Close(ConnectionId id);
-  // The reference is valid until the connection is closed.
-  const Connection& connection(ConnectionId id) const { return At(id).connection; }
-  // For later requests. If the namespace is known to be in another mode than the scope requires, nothing changes, and
-  // its status is returned.
-  std::optional<Standing> Select(ConnectionId id, const Scope& scope);
-  // Sets the scope without that check.
-  void SetScope(ConnectionId id, const Scope& scope) { At(id).connection.SetScope(scope); }
-  void SetStaleReads(ConnectionId id, bool reads_stale);
-  void JoinRestore(ConnectionId id, RestoreId restore) { At(id).connection.JoinRestore(restore); }
-  // For a client that may be gone: the connection's waits, present and future, last at most `limit`.
-  void LimitWaits(ConnectionId id, Duration limit, MonoTime now);
-  // Requires for bounded memory: the connection is not full.
-  void Submit(ConnectionId id, Request&& request);
-  void Submit(ConnectionId id, const Request& request) { Submit(id, Request(request)); }
-  // The result of the oldest request, if it has one.
-  std::optional<Result> TakeResult(ConnectionId id);
-  // Connections in which a request has finished since the last call.
-  std::vector<ConnectionId> TakeReady();
-  WatchHub& watches() { return watches_; }
+  // ---- ServiceApi
+  ConnectionId Open() override;
+  void Close(ConnectionId id) override;
+  const Connection& connection(ConnectionId id) const override { return At(id).connection; }
+  std::optional<Standing> Select(ConnectionId id, const Scope& scope) override;
+  void SetScope(ConnectionId id, const Scope& scope) override { At(id).connection.SetScope(scope); }
+  void SetStaleReads(ConnectionId id, bool reads_stale) override;
+  void JoinRestore(ConnectionId id, RestoreId restore) override {
+    At(id).connection.JoinRestore(restore);
+  }
+  void LimitWaits(ConnectionId id, Duration limit, MonoTime now) override;
+  void Submit(ConnectionId id, Request&& request) override;
+  std::optional<Result> TakeResult(ConnectionId id) override;
+  WatchHub& watches() override { return watches_; }
   const WatchHub& watches() const { return watches_; }
 
   // ---- for the driver
+  // Connections in which a request has finished since the last call.
+  std::vector<ConnectionId> TakeReady();
   std::vector<ClientRequest> TakeRequests(Now now);
   std::shared_ptr<Round> TakeRound(Now now);
   void OnRoundRun(const Round& round, MonoTime now) { parts_.procedures.OnRoundRun(round, now); }

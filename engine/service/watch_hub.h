@@ -1,8 +1,7 @@
-// engine/service/watch_hub.h — the watch streams of a node, as protocol adapters use them.
+// engine/service/watch_hub.h — implements the watch streams of a node (engine/api/watch.h).
 //
-// Model: an adapter submits commands on a stream and takes its messages. A stream's commands run in order. Streams take
-//   turns, and each `Advance` does a limited amount of work. A kEnded for kWholeStream is a stream's last message.
-// Limits: see `Limits`. The adapter stops submitting while a stream is full, and closes streams that hold too much.
+// Model: streams take turns, and each `Advance` does a limited amount of work.
+// Limits: see `Limits`.
 #pragma once
 #include <cstddef>
 #include <cstdint>
@@ -16,26 +15,23 @@
 
 namespace quorate::service {
 
-class WatchHub {
+class WatchHub final : public WatchApi {
  public:
   // The arguments must outlive it.
   WatchHub(const Limits& limits, const Acknowledged& acknowledged)
       : limits_(limits), acknowledged_(acknowledged) {}
 
-  // ---- for adapters. A stream must be open.
-  // `needs_leader`: the stream ends if a strong namespace has had no leader for a while, so that its client moves on.
-  StreamId Open(GroupId group, bool needs_leader);
-  void Close(StreamId id);
-  void Submit(StreamId id, WatchCommand command);
-  // The next message, until the hub is next changed. nullptr: there is none.
-  const WatchMessage* Peek(StreamId id) const { return streams_.at(id).Peek(); }
-  // A message with more than `max_changes` is taken in parts (WatchStream::PopPart).
-  std::optional<WatchMessage> Take(StreamId id, std::size_t max_changes = SIZE_MAX);
-  bool IsFull(StreamId id) const;
-  std::size_t HeldBytes(StreamId id) const;
-  // Streams that have new messages, or have run commands, since the last call.
+  StreamId Open(GroupId group, bool needs_leader) override;
+  void Close(StreamId id) override;
+  void Submit(StreamId id, WatchCommand command) override;
+  const WatchMessage* Peek(StreamId id) const override { return streams_.at(id).Peek(); }
+  std::optional<WatchMessage> Take(StreamId id, std::size_t max_changes = SIZE_MAX) override;
+  bool IsFull(StreamId id) const override;
+  std::size_t HeldBytes(StreamId id) const override;
+  std::size_t watch_count() const override;
+
+  // For the driver: streams that have new messages, or have run commands, since the last call.
   std::vector<StreamId> TakeReady();
-  std::size_t watch_count() const;
 
   // ---- for the service
   history::Feed* FeedOf(GroupId group);

@@ -41,7 +41,7 @@ class InlineEnvironment : public RoundEnvironment {
   Duration Elapsed() override { return {}; }
 };
 
-class Workspace final : private TxnSource {
+class Workspace final : public ProcedureRows, private TxnSource {
  public:
   enum class Fault : std::uint8_t { kNone, kTooBig, kUnreadable, kOutdated, kPreempted };
 
@@ -51,26 +51,19 @@ class Workspace final : private TxnSource {
   Workspace(const Host& host, GroupId group, const TxnClock& clock, const KvLimits& limits);
   Workspace(Workspace&&) = default;
 
-  // ---- for procedures
-  // Requires: it has no lease or history request.
-  TxnResult Execute(const Txn& txn);
-  // The first present key with from <= key < to (`to` empty: no upper bound). Valid as long as the workspace.
-  std::optional<std::string_view> KeyFrom(std::string_view from, std::string_view to);
-  // Calls `act` while the event loop waits, unless the node is stopping.
-  void WithHost(absl::FunctionRef<void()> act) {
+  TxnResult Execute(const Txn& txn) override;
+  std::optional<std::string_view> KeyFrom(std::string_view from, std::string_view to) override;
+  void WithLoopPaused(absl::FunctionRef<void()> act) override {
     if (!environment_->LockHost()) return Fail(Fault::kUnreadable);
     act();
     environment_->UnlockHost();
   }
-  GroupId group() const { return view_.group(); }
-  // Time does not pass in a workspace.
-  const TxnClock& clock() const { return context_.clock; }
-  const SizeLimits& sizes() const { return context_.sizes; }
-  bool has_failed() const { return fault_ != Fault::kNone; }
-  // While others wait, a procedure gets only this much longer. nullopt: it may take its time.
-  std::optional<Duration> TimeLeft() const;
-  // It has used that time up, and will run again later.
-  void Preempt() { Fail(Fault::kPreempted); }
+  GroupId group() const override { return view_.group(); }
+  const TxnClock& clock() const override { return context_.clock; }
+  const SizeLimits& sizes() const override { return context_.sizes; }
+  bool has_failed() const override { return fault_ != Fault::kNone; }
+  std::optional<Duration> TimeLeft() const override;
+  void Preempt() override { Fail(Fault::kPreempted); }
 
   // ---- for the round
   void Attach(RoundEnvironment& environment) { environment_ = &environment; }

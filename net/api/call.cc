@@ -7,8 +7,7 @@
 namespace quorate {
 
 std::vector<Alarm> NodeContext::alarms() const {
-  const auto of_engine = host.health().Alarms(replica(), now);
-  std::vector<Alarm> all(of_engine.begin(), of_engine.end());
+  std::vector<Alarm> all = view.Alarms();
   all.push_back({"insecure_listen", settings.is_open_to_anybody});
   return all;
 }

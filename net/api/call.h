@@ -11,7 +11,10 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/service/service.h"
+#include <memory>
+#include <utility>
+#include "engine/api/node_view.h"
+#include "engine/api/service.h"
 #include "net/api/error.h"
 #include "net/api/settings.h"
 #include "net/api/user.h"
@@ -20,7 +23,6 @@
 namespace quorate {
 
 class BackupViews;
-struct DiskUsage;
 
 // Of the steps since a scrub pass was requested, until it has ended.
 struct ScrubReport {
@@ -54,32 +56,44 @@ class NodeProcess {
   virtual void RequestScrub() = 0;
   virtual ScrubReports scrub_reports() const = 0;
   virtual ProcessUsage ReadUsage() const = 0;
+  // Later than `NodeContext::now` if the iteration has taken long.
+  virtual MonoTime ReadClock() const = 0;
+  // Names and values.
+  virtual std::vector<std::pair<std::string, std::string>> ListSettings() const = 0;
+};
+
+// Runs on another thread. It returns what the event loop is to run afterwards, which may be empty.
+using BackgroundJob = std::function<std::function<void()>()>;
+
+struct LeaderTransfer {
+  GroupId group;
+  NodeId target;  // 0: the best one
 };
 
 // The node as its protocol adapters see it.
 struct NodeContext {
-  const Settings& settings;
+  const ProtocolSettings& settings;
   const absl::btree_map<NodeId, Endpoint>& members;  // their peer addresses
   const Now& now;
-  service::Service& service;
-  const Host& host;
+  service::ServiceApi& service;
+  const NodeView& view;
   const UserDirectory* users = nullptr;  // nullptr: no authentication
   NodeProcess* process = nullptr;        // nullptr: a login blocks, and CLUSTER.SCRUB is refused
   // In the simulator: scripts add a fixed time for each step to it, and read no real clock.
   Duration* step_clock = nullptr;
 
   // For the event loop, which takes them.
-  std::vector<Input> inputs = {};                     // for the engine; nothing waits for them
+  std::vector<LeaderTransfer> transfers = {};         // nothing waits for them
   std::optional<std::vector<NodeId>> partition = {};  // the members to disconnect from
 
-  BackupViews* backups = nullptr;                  // nullptr: BACKUP.OPEN is refused
-  const DiskUsage* disk_usage = nullptr;           // nullptr: it is not measured
+  BackupViews* backups = nullptr;  // nullptr: BACKUP.OPEN is refused
+  std::function<void(BackgroundJob)> run_in_background =
+      nullptr;                                     // nullptr: all work is done at once
   std::function<std::string()> metrics = nullptr;  // the page of /metrics
   // Of the connections of each port. Together they count towards max_clients.
   std::size_t resp_descriptors = 0;
   std::size_t grpc_descriptors = 0;
 
-  const Replica& replica() const { return host.replica(); }
   // Every alarm, active or not.
   std::vector<Alarm> alarms() const;
 };

@@ -5,24 +5,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "net/api/management.h"
-#include "net/transport/tcp.h"
+#include "net/transport/address.h"
 
 namespace quorate::api {
 namespace {
-
-// After a forced new cluster, the catalogue's members are outdated until the next change.
-bool HasForcedMembers(const Replica& replica) {
-  return replica.group(kSystemGroup)->configuration().ordered_at > replica.catalogue().members_at();
-}
-
-// By the system group, which a member joins first and leaves last.
-MemberState StateOfMember(const Replica& replica, NodeId node) {
-  const MemberMap& wanted = replica.catalogue().members();
-  if (!HasForcedMembers(replica) && !wanted.empty() && !wanted.contains(node))
-    return MemberState::kLeaving;
-  const bool votes = Contains(replica.group(kSystemGroup)->configuration().incoming, node);
-  return votes ? MemberState::kMember : MemberState::kJoining;
-}
 
 bool IsNameCharacter(unsigned char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_'; }
 
@@ -60,12 +46,12 @@ const char* WhyNotDiallable(Endpoint endpoint) {
 
 absl::StatusOr<std::string> ParsePeerAddress(std::string_view text) {
   const auto invalid = [text](const std::string& why) {
-    const std::string shown(text.substr(0, Catalogue::kMaxPlaceBytes));
+    const std::string shown(text.substr(0, kMaxPlaceBytes));
     return absl::InvalidArgumentError(
         absl::StrCat("\"", absl::CHexEscape(shown), "\" is not a valid HOST:PORT; ", why));
   };
-  if (text.size() > Catalogue::kMaxPlaceBytes)
-    return invalid(absl::StrCat("it is longer than ", Catalogue::kMaxPlaceBytes, " bytes"));
+  if (text.size() > kMaxPlaceBytes)
+    return invalid(absl::StrCat("it is longer than ", kMaxPlaceBytes, " bytes"));
   if (!std::all_of(text.begin(), text.end(), absl::ascii_isgraph))
     return invalid("it contains a space, a control character or a character that is not ASCII");
   const absl::StatusOr<Endpoint> endpoint = ParseEndpoint(text);
@@ -74,32 +60,21 @@ absl::StatusOr<std::string> ParsePeerAddress(std::string_view text) {
   return Render(*endpoint);
 }
 
-Expected<Membership> ListMembers(const NodeContext& node) {
-  const Replica& replica = node.replica();
-  const Raft* const system = replica.group(kSystemGroup);
-  if (system == nullptr || !system->configuration().IsValid())
+Expected<MembershipStatus> ListMembers(const NodeContext& node) {
+  std::optional<MembershipStatus> membership = node.view.Membership();
+  if (!membership)
     return Error(ErrorCode::kLoading,
                  "this node has not been added to the cluster yet; run CLUSTER.ADD on a member");
-  if (replica.removal().is_removed() ||
-      (StateOfMember(replica, replica.self()) == MemberState::kLeaving &&
-       system->leader() == NodeId()))
+  if (membership->is_removed)
     return Error(ErrorCode::kLeft,
                  "this node was removed from the cluster and has no leader; check "
                  "CLUSTER.MEMBERS on a member, then stop this node");
-  NodeSet known = system->configuration().Members();
-  for (const auto& wanted : replica.catalogue().members()) {
-    if (!HasForcedMembers(replica)) Insert(known, wanted.first);
-  }
-  Membership membership;
-  for (const NodeId id : known) {
-    const auto address = node.members.find(id);
-    membership.members.push_back({id, address == node.members.end() ? "?" : Render(address->second),
-                                  StateOfMember(replica, id)});
-  }
-  for (const auto& [group, raft] : replica.groups()) {
-    if (!replica.HasWantedMembers(raft)) membership.behind.push_back(group);
-  }
-  return membership;
+  return *std::move(membership);
+}
+
+std::string PeerAddressOf(const NodeContext& node, NodeId member) {
+  const auto address = node.members.find(member);
+  return address == node.members.end() ? "?" : Render(address->second);
 }
 
 Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command) {
@@ -113,50 +88,37 @@ Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command) {
 }
 
 Expected<ClockReset> PlanClockReset(const NodeContext& node) {
-  const Replica& replica = node.replica();
-  const Now now = node.now;
-  if (replica.cluster_version() < kClusterVersion2) {
+  if (node.view.cluster_version() < kClusterVersion2) {
     return GenericError(
         "CLUSTER.RESETCLOCK requires cluster version 2, and the cluster is at version 1; "
         "upgrade and start every member");
   }
-  const std::optional<Duration> median = replica.clock().MedianError(now);
-  if (!median)
+  const std::optional<ClockReset> reset = node.view.PlanClockReset();
+  if (!reset)
     return Error(ErrorCode::kClusterDown,
                  "NOQUORUM: not applied: no majority has sent its clock lately");
-  const Duration apart = replica.clock().OwnError(now) - *median;
-  if (std::max(apart, Duration() - apart) > ClusterClock::kMaxSkew) {
+  if (reset->is_skewed) {
     return Error(ErrorCode::kClockSkewed,
                  absl::StrCat("not applied: this node's wall clock differs from the majority's by ",
-                              apart.ns / 1'000'000, " ms; correct the wall clocks first"));
+                              reset->skew.ns / 1'000'000, " ms; correct the wall clocks first"));
   }
-  const SetCalendar calendar = replica.CalendarFromWallClock(now);
-  return ClockReset{calendar, replica.catalogue().calendar().offset_ms - calendar.offset_ms};
+  return *reset;
 }
 
 std::optional<Error> TransferLeader(NodeContext& node, GroupId group, NodeId target) {
-  const Raft* const raft = node.replica().group(group);
-  if (raft == nullptr || raft->leader() == NodeId()) {
+  const std::optional<GroupStatus> raft = node.view.StatusOf(group);
+  if (!raft || raft->leader == NodeId()) {
     return Error(ErrorCode::kTryAgain,
                  absl::StrCat("ns=", NameOfSpace(node, group),
                               ": the namespace has no leader; retry after the election"));
   }
-  if (target == NodeId() && !raft->leads()) target = node.replica().self();
-  if (Contains(node.replica().UnavailableMembers(node.now.mono), target)) {
+  if (target == NodeId() && !raft->leads) target = node.view.self();
+  if (Contains(node.view.UnavailableMembers(), target)) {
     return GenericError(absl::StrCat("node ", target.value(),
                                      " is unreachable or its disk is stalled; choose another"));
   }
-  node.inputs.emplace_back(TransferLeadership{group, target});
+  node.transfers.push_back({group, target});
   return std::nullopt;
-}
-
-std::vector<GroupStatus> ListGroups(const NodeContext& node) {
-  std::vector<GroupStatus> groups;
-  for (const auto& [group, raft] : node.replica().groups()) {
-    groups.push_back({NameOfSpace(node, group), raft.leader(), raft.term(), raft.commit(),
-                      raft.applied(), HealthOf(node.replica(), raft)});
-  }
-  return groups;
 }
 
 std::vector<const char*> ListActiveAlarms(const NodeContext& node) {

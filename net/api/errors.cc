@@ -3,26 +3,23 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/txn_evaluator.h"
-#include "net/api/readiness.h"
+#include "engine/kv/txn.h"
 
 namespace quorate {
 namespace {
 
 // Helps to judge whether the outage will pass.
 std::string NoLeaderText(const NodeContext& node, GroupId group) {
-  const Replica& replica = node.replica();
-  const Raft* const raft = replica.group(group);
-  if (raft == nullptr) return "";
-  const Duration leaderless = node.now.mono - raft->leader_changed_at();
-  return absl::StrCat(" voters=", replica.VotersInReach(*raft, node.now.mono), "/",
-                      raft->configuration().incoming.size(),
+  const std::optional<GroupDetails> raft = node.view.DetailsOf(group);
+  if (!raft) return "";
+  const Duration leaderless = node.now.mono - raft->leader_changed_at;
+  return absl::StrCat(" voters=", raft->voters_in_reach, "/", raft->configuration.incoming.size(),
                       " leaderless_ms=", std::max<std::int64_t>(leaderless.ns / 1'000'000, 0));
 }
 
 Error QuorumAtRiskError(const NodeContext& node) {
   std::string nodes;
-  for (const NodeId member : node.replica().UnavailableMembers(node.now.mono))
+  for (const NodeId member : node.view.UnavailableMembers())
     absl::StrAppend(&nodes, nodes.empty() ? "" : ", ", "node ", member.value());
   return GenericError(absl::StrCat(
       "not applied: the remaining members would have no working majority; unreachable or stalled: ",
@@ -136,25 +133,19 @@ Error FailureError(const NodeContext& node, const service::Result& result) {
 std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const Txn& txn) {
   const TxnSummary summary = Summarize(txn);
   if (!summary.Exceeds(node.settings.engine.kv.txn_sizes())) return std::nullopt;
-  const Raft* const raft = node.replica().group(group);
-  if (summary.writes && raft != nullptr && raft->mode().mode == Mode::kEventual)
-    return std::nullopt;
+  const std::optional<GroupStatus> raft = node.view.StatusOf(group);
+  if (summary.writes && raft && raft->mode == Mode::kEventual) return std::nullopt;
   return ReplyStatusError(node, ReplyStatus::kTooBig);
 }
 
-Error VersionError(const Replica& replica, ClusterVersion needed, const char* feature) {
-  const Raft* const system = replica.group(kSystemGroup);
-  const auto is_upgraded = [&](NodeId member) {
-    return replica.VersionSupportedBy(member) >= needed;
-  };
-  if (system == nullptr || system->replays() ||
-      std::ranges::all_of(system->configuration().Members(), is_upgraded))
+Error VersionError(const NodeContext& node, ClusterVersion needed, const char* feature) {
+  if (!node.view.HasMemberBelow(needed))
     return Error(ErrorCode::kTryAgain,
                  absl::StrCat("not applied: the cluster has not reached version ", needed.value(),
                               " yet; retry shortly"));
   return GenericError(
       absl::StrCat(feature, " requires cluster version ", needed.value(),
-                   ", and the cluster is at version ", replica.cluster_version().value(),
+                   ", and the cluster is at version ", node.view.cluster_version().value(),
                    "; upgrade and start every member, and check max_cluster_version"));
 }
 
@@ -217,7 +208,7 @@ std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueComma
     case CatalogueStatus::kNotSupported:
       return GenericError("the default namespace cannot be dropped");
     case CatalogueStatus::kLimit:
-      static_assert(Catalogue::kMaxNamespaces == 1000);
+      static_assert(kMaxNamespaces == 1000);
       return GenericError(
           "cannot create the namespace: the limit of 1000 namespaces is reached; drop one "
           "first");
@@ -245,8 +236,8 @@ std::optional<Error> CatalogueError(CatalogueStatus status, const CatalogueComma
 }
 
 std::optional<Error> CatalogueLoadingError(const NodeContext& node) {
-  const Raft* const system = node.replica().group(kSystemGroup);
-  if (system == nullptr || !system->replays()) return std::nullopt;
+  const std::optional<GroupStatus> system = node.view.StatusOf(kSystemGroup);
+  if (!system || !system->is_loading) return std::nullopt;
   return Error(ErrorCode::kLoading,
                "this node is still loading the list of namespaces; retry shortly");
 }
@@ -264,9 +255,7 @@ Error LoginThrottledError() {
                "too many failed or pending logins; the password was not checked; retry later");
 }
 
-std::string NameOfSpace(const NodeContext& node, GroupId group) {
-  return NameOfGroup(node.replica(), group);
-}
+std::string NameOfSpace(const NodeContext& node, GroupId group) { return node.view.NameOf(group); }
 
 std::string LimitsText(const NodeContext& node) {
   const KvLimits& limits = node.settings.engine.kv;
@@ -276,7 +265,7 @@ std::string LimitsText(const NodeContext& node) {
                    limits.max_txn_operations, " keys and conditions, ", limits.max_txn_bytes,
                    " bytes sent, ", kTxnReplyFactor * limits.max_txn_bytes, " returned and ",
                    kTxnReadFactor * limits.max_txn_bytes, " of stored values touched");
-  if (node.replica().cluster_version() >= kClusterVersion3) return text;
+  if (node.view.cluster_version() >= kClusterVersion3) return text;
   return absl::StrCat(text, "; until every member is upgraded, strong transactions are limited to ",
                       limits.max_batch_operations, " writes and ", limits.max_batch_bytes,
                       " bytes");

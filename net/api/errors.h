@@ -22,7 +22,7 @@ Error RefusalError(const NodeContext& node, GroupId group, Refusal refusal,
 std::optional<Error> KeySizeError(const NodeContext& node, GroupId group, const Txn& txn);
 // Requires: it is not kOk.
 // The cluster is below the version that `feature` needs. It is temporary if all members support that version.
-Error VersionError(const Replica& replica, ClusterVersion needed, const char* feature);
+Error VersionError(const NodeContext& node, ClusterVersion needed, const char* feature);
 Error RestoringError();
 Error HistoryError(history::Status status);
 // nullopt if the command succeeded.

@@ -15,40 +15,39 @@ void WriteNodesField(const char* name, const NodeSet& nodes, ValueWriter& out) {
 
 // Whether every other member lacks more of this replica's eventual writes than those in flight.
 bool HoldsUnreplicatedWrites(const NodeContext& node, GroupId group) {
-  const std::optional<EraFigures> figures = node.replica().Figures(node.now, group);
+  const std::optional<EraFigures> figures = node.view.FiguresOf(group);
   return figures && figures->members.size() > 1 &&
          std::all_of(figures->members.begin(), figures->members.end(), [&](const MemberLag& lag) {
-           return lag.member == node.replica().self() ||
-                  (lag.entries > 0 && (!lag.reachable || lag.time > CatchUp::kCaughtUpWithin));
+           return lag.member == node.view.self() ||
+                  (lag.entries > 0 && (!lag.reachable || lag.time > kCaughtUpWithin));
          });
 }
 
 // The followers that the leader is sending a snapshot, which they may not know yet.
-NodeSet SnapshotReceivers(const Raft& raft) {
+NodeSet SnapshotReceivers(const GroupDetails& group) {
   NodeSet receivers;
-  if (!raft.leads()) return receivers;
-  for (const Progress& peer : raft.leadership()->peers) {
-    if (peer.state == ProgressState::kSnapshot || peer.needs_state) Insert(receivers, peer.node);
+  for (const FollowerStatus& follower : group.followers) {
+    if (follower.needs_snapshot) Insert(receivers, follower.node);
   }
   return receivers;
 }
 
-void WriteGroupHealth(const NodeContext& node, const Raft& raft, ValueWriter& out) {
-  const GroupId group = raft.group();
-  const char* const problem = WhyNotReady(node, group);
+void WriteGroupHealth(const NodeContext& node, GroupId group, ValueWriter& out) {
+  const GroupDetails details = node.view.DetailsOf(group).value();
+  const char* const problem = node.view.WhyNotReady(group);
   out.Map(12);
   WriteField("id", group.value(), out);
-  WriteField("name", NameOfGroup(node.replica(), group), out);
-  WriteField("leader", raft.leader().value(), out);
-  WriteField("term", raft.term().value(), out);
-  WriteField("quorum", HasWorkingQuorum(node.replica(), raft, node.now.mono), out);
+  WriteField("name", node.view.NameOf(group), out);
+  WriteField("leader", details.leader.value(), out);
+  WriteField("term", details.term.value(), out);
+  WriteField("quorum", details.has_quorum, out);
   WriteField("problem", problem == nullptr ? "" : problem, out);
-  WriteField("lag_ms", LagOfReplica(node, group).ns / 1'000'000, out);
-  WriteField("switching", raft.mode().phase != Phase::kSteady, out);
+  WriteField("lag_ms", details.lag.ns / 1'000'000, out);
+  WriteField("switching", details.mode_state.phase != Phase::kSteady, out);
   WriteField("unreplicated_writes", HoldsUnreplicatedWrites(node, group), out);
-  WriteNodesField("voters", raft.configuration().incoming, out);
-  WriteNodesField("outgoing_voters", raft.configuration().outgoing, out);
-  WriteNodesField("snapshot_receivers", SnapshotReceivers(raft), out);
+  WriteNodesField("voters", details.configuration.incoming, out);
+  WriteNodesField("outgoing_voters", details.configuration.outgoing, out);
+  WriteNodesField("snapshot_receivers", SnapshotReceivers(details), out);
 }
 
 void WriteMemberHealth(const NodeContext& node, NodeId member, const Endpoint& address,
@@ -59,10 +58,9 @@ void WriteMemberHealth(const NodeContext& node, NodeId member, const Endpoint& a
   WriteField("peer_address", Render(address), out);
   WriteField("client_address",
              client == node.settings.client_addresses.end() ? "" : Render(client->second), out);
-  const Replica& replica = node.replica();
   const bool responds =
-      replica.IsLinkedWith(member) && !Contains(replica.UnavailableMembers(node.now.mono), member);
-  WriteField("connected", member == replica.self() || responds, out);
+      node.view.IsLinkedWith(member) && !Contains(node.view.UnavailableMembers(), member);
+  WriteField("connected", member == node.view.self() || responds, out);
 }
 
 }  // namespace
@@ -73,7 +71,7 @@ void DescribeHealth(Call& call, Arguments /*arguments*/) {
   ValueWriter& out = call.reply();
   out.Map(6);
   WriteField("cluster", node.settings.cluster, out);
-  WriteField("node", node.replica().self().value(), out);
+  WriteField("node", node.view.self().value(), out);
   WriteField("ready", IsReady(node), out);
   out.Bulk("alarms");
   out.Array(alarms.size());
@@ -82,8 +80,9 @@ void DescribeHealth(Call& call, Arguments /*arguments*/) {
   out.Array(node.members.size());
   for (const auto& [member, address] : node.members) WriteMemberHealth(node, member, address, out);
   out.Bulk("groups");
-  out.Array(node.replica().groups().size());
-  for (const auto& one : node.replica().groups()) WriteGroupHealth(node, one.second, out);
+  const std::vector<GroupId> groups = node.view.Groups();
+  out.Array(groups.size());
+  for (const GroupId group : groups) WriteGroupHealth(node, group, out);
 }
 
 }  // namespace quorate::text

@@ -30,20 +30,20 @@ Expected<service::Result> FinishHistoryWrite(const NodeContext& node,
 
 }  // namespace
 
-Operation<const StateMachine*> ReadReplica(GroupId group) {
-  return {
-      service::Execute{.txn = {GetOp{"history", false}}, .scope = service::Scope{group}},
-      [](const NodeContext& node, const service::Result& result) -> Expected<const StateMachine*> {
-        if (const std::optional<Error> error = ResultError(node, result)) return *error;
-        if (const StateMachine* const machine = node.host.machine(result.group)) return machine;
-        return RefusalError(node, result.group, Refusal::kNoReplica);
-      }};
+Operation<StateSummary> ReadReplica(GroupId group) {
+  return {service::Execute{.txn = {GetOp{"history", false}}, .scope = service::Scope{group}},
+          [](const NodeContext& node, const service::Result& result) -> Expected<StateSummary> {
+            if (const std::optional<Error> error = ResultError(node, result)) return *error;
+            if (const std::optional<StateSummary> state = node.view.StateOf(result.group))
+              return *state;
+            return RefusalError(node, result.group, Refusal::kNoReplica);
+          }};
 }
 
 Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
                                                     std::span<const history::Step> request) {
-  if (node.replica().cluster_version() < kClusterVersion3)
-    return VersionError(node.replica(), kClusterVersion3, "a history");
+  if (node.view.cluster_version() < kClusterVersion3)
+    return VersionError(node, kClusterVersion3, "a history");
   return Operation<service::Result>{service::Execute{.txn = {HistoryOpOf(request)},
                                                      .scope = service::Scope{group, Mode::kStrong}},
                                     FinishHistoryWrite};

@@ -11,7 +11,6 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/health/health_monitor.h"
 #include "engine/history/request.h"
 #include "net/api/errors.h"
 
@@ -48,11 +47,11 @@ Operation<Inspection> Inspect(GroupId group);
 Operation<SwitchReply> SwitchMode(GroupId group, Mode mode, std::optional<std::uint32_t> epoch);
 Operation<QuotaReply> SetQuota(GroupId group, Quota quota);
 // This node's replica, unless it is being repaired.
-Expected<const StateMachine*> FindReplica(const NodeContext& node, GroupId group);
+Expected<StateSummary> FindReplica(const NodeContext& node, GroupId group);
 
 // ---- history.cc
 // This node's replica, once it is up to date.
-Operation<const StateMachine*> ReadReplica(GroupId group);
+Operation<StateSummary> ReadReplica(GroupId group);
 // A lease that exists already is no error. Fails at once only below cluster version 3.
 Expected<Operation<service::Result>> WriteToHistory(const NodeContext& node, GroupId group,
                                                     std::span<const history::Step> request);
@@ -60,17 +59,9 @@ Expected<Operation<service::Result>> SetHistory(const NodeContext& node, GroupId
                                                 const history::Configure& retention);
 
 // ---- cluster.cc
-enum class MemberState : std::uint8_t { kMember, kJoining, kLeaving };
-struct Membership {
-  struct Member {
-    NodeId id;
-    std::string peer_address;  // "?" if it is not known
-    MemberState state = MemberState::kMember;
-  };
-  std::vector<Member> members;
-  std::vector<GroupId> behind;  // the groups that have not finished the last change
-};
-Expected<Membership> ListMembers(const NodeContext& node);
+Expected<MembershipStatus> ListMembers(const NodeContext& node);
+// "?" if it is not known.
+std::string PeerAddressOf(const NodeContext& node, NodeId member);
 
 // A new member's peer address, in the form that the catalogue stores. Names are not looked up.
 // InvalidArgument: no member could ever connect to it.
@@ -81,23 +72,10 @@ absl::StatusOr<std::string> ParsePeerAddress(std::string_view text);
 Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command);
 
 // The command that sets the calendar from this node's wall clock, if a majority's clocks agree with it.
-struct ClockReset {
-  SetCalendar calendar;
-  std::int64_t correction_ms = 0;
-};
 Expected<ClockReset> PlanClockReset(const NodeContext& node);
 // Starts a transfer. Without a target, it is to this node, or away from it if it is the leader.
 std::optional<Error> TransferLeader(NodeContext& node, GroupId group, NodeId target);
 
-struct GroupStatus {
-  std::string name;
-  NodeId leader;
-  Term term;
-  Index commit;
-  Index applied;
-  ReplicaHealth health = ReplicaHealth::kOk;
-};
-std::vector<GroupStatus> ListGroups(const NodeContext& node);
 std::vector<const char*> ListActiveAlarms(const NodeContext& node);
 
 }  // namespace quorate::api

@@ -3,22 +3,17 @@
 namespace quorate::api {
 
 Expected<GroupId> FindNamespace(const NodeContext& node, std::string_view name) {
-  GroupId group;
-  if (node.replica().catalogue().Find(name, &group) != nullptr) return group;
+  if (const std::optional<GroupId> group = node.view.FindNamespace(name)) return *group;
   return CatalogueLoadingError(node).value_or(NoNamespaceError());
 }
 
-// The catalogue has only the mode that the namespace was created in.
 Namespace NamespaceOf(const NodeContext& node, GroupId group) {
-  const NamespaceInfo& info = node.replica().catalogue().namespaces().at(group);
-  const Raft* const raft = node.replica().group(group);
-  return {group, info.name, raft == nullptr ? info.mode : raft->mode().mode};
+  return {group, node.view.NameOf(group), node.view.ModeOf(group).value()};
 }
 
 std::vector<Namespace> ListNamespaces(const NodeContext& node) {
   std::vector<Namespace> all;
-  for (const auto& one : node.replica().catalogue().namespaces())
-    all.push_back(NamespaceOf(node, one.first));
+  for (const NamespaceName& one : node.view.Namespaces()) all.push_back(NamespaceOf(node, one.id));
   return all;
 }
 
@@ -34,11 +29,10 @@ Operation<QuotaReply> SetQuota(GroupId group, Quota quota) {
   return {service::LimitNamespace{group, quota}, BodyOf<QuotaReply>};
 }
 
-Expected<const StateMachine*> FindReplica(const NodeContext& node, GroupId group) {
-  const Raft* const raft = node.replica().group(group);
-  if (raft != nullptr && raft->state_fault() != StateFault::kNone)
-    return RefusalError(node, group, Refusal::kLoading);
-  if (const StateMachine* const machine = node.host.machine(group)) return machine;
+Expected<StateSummary> FindReplica(const NodeContext& node, GroupId group) {
+  const std::optional<GroupStatus> raft = node.view.StatusOf(group);
+  if (raft && raft->is_being_repaired) return RefusalError(node, group, Refusal::kLoading);
+  if (const std::optional<StateSummary> state = node.view.StateOf(group)) return *state;
   return Error(ErrorCode::kNoReplica,
                "this node has no replica of the namespace; try another node");
 }

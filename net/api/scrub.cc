@@ -24,7 +24,7 @@ void Scrub(Call& call, Arguments arguments) {
   const NodeProcess::ScrubReports reports = process->scrub_reports();
   ValueWriter& out = call.reply();
   out.Map(4);
-  WriteField("node", call.node().replica().self().value(), out);
+  WriteField("node", call.node().view.self().value(), out);
   WriteField("running", reports.log.is_running || reports.state.is_running, out);
   WriteScrubReport("log", reports.log, out);
   WriteScrubReport("state", reports.state, out);

@@ -4,7 +4,7 @@
 #include <charconv>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/txn_evaluator.h"
+#include "engine/kv/txn.h"
 #include "net/api/readiness.h"
 
 namespace quorate::text {
@@ -25,13 +25,6 @@ NodeId NodeOf(std::string_view word) {
   const auto parsed = std::from_chars(word.data(), word.data() + word.size(), number);
   const bool good = parsed.ec == std::errc() && parsed.ptr == word.data() + word.size();
   return good ? NodeId(number) : NodeId();
-}
-
-// This node's replica. nullptr: as for `FindNamespace`.
-const StateMachine* FindMachine(Call& call, std::string_view name) {
-  const std::optional<GroupId> group = FindNamespace(call, name);
-  return group ? ValueOrFail(call, api::FindReplica(call.node(), *group)).value_or(nullptr)
-               : nullptr;
 }
 
 void WriteNamespaceId(GroupId group, ValueWriter& out) { out.Integer(group.value()); }
@@ -63,7 +56,7 @@ void WriteFigures(const EraFigures& figures, ValueWriter& out) {
 void WriteInspection(const NodeContext& node, GroupId group, const Inspection& seen,
                      ValueWriter& out) {
   const SwitchOutlook& outlook = seen.outlook;
-  const bool is_restoring = node.replica().catalogue().restores().contains(group);
+  const bool is_restoring = node.view.IsRestoring(group);
   out.Map(11U + (seen.figures ? 1U : 0U) + (is_restoring ? 1U : 0U));
   WriteField("name", NameOfSpace(node, group), out);
   WriteField("id", group.value(), out);
@@ -83,21 +76,20 @@ void WriteInspection(const NodeContext& node, GroupId group, const Inspection& s
   WriteFigures(*seen.figures, out);
 }
 
-void WriteQuota(const StateMachine& machine, ValueWriter& out) {
+void WriteQuota(const StateSummary& state, ValueWriter& out) {
   out.Map(4);
-  WriteField("rows", machine.size().rows, out);
-  WriteField("bytes", machine.size().bytes, out);
-  WriteField("most_rows", machine.quota().quota.rows, out);
-  WriteField("most_bytes", machine.quota().quota.bytes, out);
+  WriteField("rows", state.size.rows, out);
+  WriteField("bytes", state.size.bytes, out);
+  WriteField("most_rows", state.quota.rows, out);
+  WriteField("most_bytes", state.quota.bytes, out);
 }
 
-void WriteHistory(const StateMachine* machine, ValueWriter& out) {
-  // It is also stored during an eventual era, where it records nothing.
-  const std::optional<history::State>& stored = machine->stored().meta.history;
+void WriteHistory(const StateSummary& summary, ValueWriter& out) {
+  const std::optional<history::State>& stored = summary.stored_history;
   const history::State state = stored.value_or(history::State{.max_revisions = 0, .max_bytes = 0});
   out.Map(7);
   WriteField("enabled", stored.has_value(), out);
-  WriteField("revision", machine->revision().value(), out);
+  WriteField("revision", summary.revision.value(), out);
   WriteField("compacted_revision", std::max<std::int64_t>(state.floor, 0), out);
   WriteField("bytes", state.bytes, out);
   WriteField("leases", state.leases, out);
@@ -105,9 +97,9 @@ void WriteHistory(const StateMachine* machine, ValueWriter& out) {
   WriteField("max_bytes", state.max_bytes, out);
 }
 
-const char* MemberStateName(api::MemberState state) {
-  if (state == api::MemberState::kMember) return "member";
-  return state == api::MemberState::kJoining ? "comes" : "goes";
+const char* MemberStateName(MemberState state) {
+  if (state == MemberState::kMember) return "member";
+  return state == MemberState::kJoining ? "comes" : "goes";
 }
 
 }  // namespace
@@ -195,34 +187,37 @@ void SwitchMode(Call& call, Arguments arguments) {
 
 void ShowOrSetQuota(Call& call, Arguments arguments) {
   if (arguments.size() != 1 && arguments.size() != 3) return call.Fail(GenericError(kQuotaSyntax));
-  const StateMachine* const machine = FindMachine(call, arguments[0]);
-  if (machine == nullptr) return;
-  if (arguments.size() == 1) return WriteQuota(*machine, call.reply());
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group) return;
+  const std::optional<StateSummary> state =
+      ValueOrFail(call, api::FindReplica(call.node(), *group));
+  if (!state) return;
+  if (arguments.size() == 1) return WriteQuota(*state, call.reply());
   const std::int64_t max_rows = ParseInteger(arguments[1]).value_or(-1);
   const std::int64_t max_bytes = ParseInteger(arguments[2]).value_or(-1);
   if (max_rows < 0 || max_bytes < 0) return call.Fail(GenericError(kQuotaSyntax));
   const Quota quota{static_cast<std::uint64_t>(max_rows), static_cast<std::uint64_t>(max_bytes)};
-  Run(call, api::SetQuota(machine->space().group, quota),
-      [&call](const QuotaReply& reply, ValueWriter& out) {
-        if (reply.set) return out.Simple("OK");
-        call.WriteError(
-            {ErrorCode::kTryAgain,
-             "CONTENTION: not applied: the quota was changed concurrently; check it and retry"},
-            out);
-      });
+  Run(call, api::SetQuota(*group, quota), [&call](const QuotaReply& reply, ValueWriter& out) {
+    if (reply.set) return out.Simple("OK");
+    call.WriteError(
+        {ErrorCode::kTryAgain,
+         "CONTENTION: not applied: the quota was changed concurrently; check it and retry"},
+        out);
+  });
 }
 
 void ListConflicts(Call& call, Arguments arguments) {
   constexpr std::size_t kRows = 100;
-  const StateMachine* const machine = FindMachine(call, arguments[0]);
-  if (machine == nullptr) return;
-  const auto page = machine->Lost(arguments.size() == 2 ? arguments[1] : "", kRows);
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group || !ValueOrFail(call, api::FindReplica(call.node(), *group))) return;
+  const auto page =
+      call.node().view.ReadConflicts(*group, arguments.size() == 2 ? arguments[1] : "", kRows);
   if (!page.ok())
     return call.Fail(
         GenericError("cannot read the conflicts from this node's state store; check its disk"));
   ValueWriter& out = call.reply();
   out.Map(3);
-  WriteField("conflicts", machine->merge_counts().conflicts, out);
+  WriteField("conflicts", page->conflicts, out);
   out.Bulk("lost");
   out.Array(page->rows.size());
   for (const ReplyRow& row : page->rows) {
@@ -287,10 +282,10 @@ void ListMembers(Call& call, Arguments /*arguments*/) {
   out.Map(3);
   out.Bulk("members");
   out.Array(membership->members.size());
-  for (const api::Membership::Member& member : membership->members) {
+  for (const MembershipStatus::Member& member : membership->members) {
     out.Map(3);
     WriteField("node", member.id.value(), out);
-    WriteField("at", member.peer_address, out);
+    WriteField("at", api::PeerAddressOf(call.node(), member.id), out);
     WriteField("standing", MemberStateName(member.state), out);
   }
   const std::span behind(membership->behind);
@@ -303,10 +298,10 @@ void ListMembers(Call& call, Arguments /*arguments*/) {
 
 void DescribeCluster(Call& call, Arguments /*arguments*/) {
   const NodeContext& node = call.node();
-  const std::vector<api::GroupStatus> groups = api::ListGroups(node);
+  const std::vector<GroupId> groups = node.view.Groups();
   ValueWriter& out = call.reply();
   out.Map(4);
-  WriteField("node", node.replica().self().value(), out);
+  WriteField("node", node.view.self().value(), out);
   WriteField("ready", IsReady(node), out);
   out.Bulk("members");
   out.Array(node.members.size());
@@ -317,9 +312,10 @@ void DescribeCluster(Call& call, Arguments /*arguments*/) {
   }
   out.Bulk("groups");
   out.Array(groups.size());
-  for (const api::GroupStatus& group : groups) {
+  for (const GroupId id : groups) {
+    const GroupDetails group = node.view.DetailsOf(id).value();
     out.Map(6);
-    WriteField("name", group.name, out);
+    WriteField("name", node.view.NameOf(id), out);
     WriteField("leader", group.leader.value(), out);
     WriteField("term", group.term.value(), out);
     WriteField("commit", group.commit.value(), out);

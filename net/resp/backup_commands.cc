@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "engine/api/request.h"
 #include "engine/history/request.h"
-#include "engine/kv/txn_evaluator.h"
-#include "engine/service/consistency.h"
+#include "engine/kv/txn.h"
 #include "net/api/text_commands.h"
 #include "net/resp/backup_views.h"
 #include "net/resp/own_commands.h"
@@ -21,38 +21,35 @@ constexpr const char* kMalformedPage = "ERR malformed page: expected a reply of 
 constexpr std::int64_t kMaxRestoredRevision = std::int64_t{1} << 61;
 
 // A snapshot may have replaced the state since the read. In an eventual era it then lacks some writes for a moment.
-bool HoldsWhatWasRead(const StateMachine& machine, const service::Result& read) {
+bool HoldsWhatWasRead(const NodeContext& node, const service::Result& read) {
   Token token;
-  if (!Decode(service::TokenOf(read.outcome).bytes(), token)) return false;
-  if (machine.mode().era != token.era) return machine.mode().era > token.era;
-  return machine.mode().mode == Mode::kStrong || machine.merged().Covers(token.seen);
+  return Decode(service::TokenOf(read.outcome).bytes(), token) &&
+         node.view.Includes(read.group, token);
 }
 
 void OpenBackupView(Session& call, const service::Result& read, ValueWriter& out) {
   const NodeContext& node = call.node();
-  const Raft* const raft = node.replica().group(read.group);
-  const StateMachine* const machine = node.host.machine(read.group);
-  if (raft == nullptr || machine == nullptr || raft->state_fault() != StateFault::kNone ||
-      !HoldsWhatWasRead(*machine, read))
+  const std::optional<GroupStatus> raft = node.view.StatusOf(read.group);
+  const std::optional<StateSummary> state = node.view.StateOf(read.group);
+  if (!raft || !state || raft->is_being_repaired || !HoldsWhatWasRead(node, read))
     return out.Error(RefusalError(node, read.group, Refusal::kLoading).message());
-  const TxnClock clock{node.replica().clock().ReadTimeAt(node.now.mono),
-                       node.replica().catalogue().calendar().offset_ms};
-  const absl::Status opened = node.backups->Open(call.id(), *machine, clock, node.now.mono);
+  const absl::Status opened =
+      node.backups->Open(call.id(), read.group, node.view.read_clock(), node.now.mono);
   if (!opened.ok()) return out.Error(std::string(opened.message()));
-  const std::optional<history::State>& history = machine->stored().meta.history;
+  const std::optional<history::State>& history = state->stored_history;
   const std::pair<const char*, std::uint64_t> numbers[] = {
       {"id", read.group.value()},
-      {"epoch", machine->mode().epoch},
-      {"keys", machine->size().rows},
-      {"quota_keys", machine->quota().quota.rows},
-      {"quota_bytes", machine->quota().quota.bytes},
+      {"epoch", state->standing.epoch},
+      {"keys", state->size.rows},
+      {"quota_keys", state->quota.rows},
+      {"quota_bytes", state->quota.bytes},
       {"history", history ? 1 : 0},
-      {"revision", machine->revision().value()},
+      {"revision", state->revision.value()},
       {"max_revisions", history ? history->max_revisions : 0},
       {"max_bytes", history ? history->max_bytes : 0}};
   out.Map(1 + std::size(numbers));
   out.Bulk("mode");
-  out.Bulk(NameOf(machine->mode().mode));
+  out.Bulk(NameOf(state->standing.mode));
   for (const auto& [name, number] : numbers) text::WriteField(name, number, out);
 }
 
@@ -109,9 +106,8 @@ void RunNamespaceRestore(Session& call, Words words) {
                          out.Simple("OK");
                        });
   }
-  const Replica& replica = call.node().replica();
-  if (replica.cluster_version() < kClusterVersion4)
-    return call.Fail(VersionError(replica, kClusterVersion4, "NS.RESTORE"));
+  if (call.node().view.cluster_version() < kClusterVersion4)
+    return call.Fail(VersionError(call.node(), kClusterVersion4, "NS.RESTORE"));
   if (ends) {
     return text::Run(call, api::ChangeCatalogue(EndRestore{restore}),
                      [&call](GroupId, ValueWriter& out) {
@@ -152,8 +148,8 @@ void RunBackupImport(Session& call, Words words) {
   const std::optional<BackupPage> page = DecodeBackupPage(BackupLayout::kHistory, words[1]);
   if (!page) return call.Error(kMalformedPage);
   const GroupId group = call.connection().scope().group;
-  const StateMachine* const machine = call.node().host.machine(group);
-  if (machine == nullptr) return call.Fail(RefusalError(call.node(), group, Refusal::kNoReplica));
+  const std::optional<StateSummary> state = call.node().view.StateOf(group);
+  if (!state) return call.Fail(RefusalError(call.node(), group, Refusal::kNoReplica));
   std::vector<history::Steps> requests;
   requests.reserve(2 * page->leases.size() + 1);
   for (const BackupLease& lease : page->leases) {
@@ -163,7 +159,7 @@ void RunBackupImport(Session& call, Words words) {
   std::vector<history::Step> steps = {history::If{.then_steps = page->rows.size()}};
   for (const BackupRow& row : page->rows) {
     const RowRevisions& own = row.revisions;
-    if (own.modified > history::Signed(machine->revision())) {
+    if (own.modified > history::Signed(state->revision)) {
       return call.Error(absl::StrCat("TRYAGAIN BEHIND ns=", NameOfSpace(call.node(), group),
                                      ": not applied: this node has not reached revision ",
                                      own.modified, "; send BACKUP.HISTORY first"));
@@ -177,9 +173,8 @@ void RunBackupImport(Session& call, Words words) {
 }
 
 void RunBackupAge(Session& call, Words words) {
-  const Replica& replica = call.node().replica();
-  if (replica.cluster_version() < kClusterVersion4)
-    return call.Fail(VersionError(replica, kClusterVersion4, "BACKUP.AGE"));
+  if (call.node().view.cluster_version() < kClusterVersion4)
+    return call.Fail(VersionError(call.node(), kClusterVersion4, "BACKUP.AGE"));
   const std::optional<BackupPage> page = DecodeBackupPage(BackupLayout::kHistory, words[1]);
   if (!page || !page->rows.empty()) return call.Error(kMalformedPage);
   std::vector<history::Steps> requests;

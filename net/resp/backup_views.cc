@@ -29,7 +29,7 @@ absl::Status BackupReadError(const absl::Status& error) {
 
 }  // namespace
 
-absl::Status BackupViews::Open(service::ConnectionId connection, const StateMachine& machine,
+absl::Status BackupViews::Open(service::ConnectionId connection, GroupId group,
                                const TxnClock& clock, MonoTime now) {
   Close(connection);
   if (views_.size() >= kMaxBackupViews) {
@@ -37,16 +37,17 @@ absl::Status BackupViews::Open(service::ConnectionId connection, const StateMach
         absl::StrCat("BUSY ", kMaxBackupViews,
                      " backups are reading from this node; retry later or on another node"));
   }
-  absl::StatusOr<std::unique_ptr<MapReader>> reader = map_.Pin(machine.space());
+  absl::StatusOr<std::unique_ptr<MapReader>> reader = node_.Pin(group);
   if (!reader.ok()) return Unreadable(reader.status().message());
-  const TxnClock as_of{std::max(clock.now_ms, machine.expired_before()), clock.offset_ms};
-  View view{*std::move(reader), as_of, machine.row_digest().value, now};
-  view.history = machine.stored().meta.history;
+  const StateSummary state = node_.StateOf(group).value();
+  const TxnClock as_of{std::max(clock.now_ms, state.expired_before), clock.offset_ms};
+  View view{*std::move(reader), as_of, state.row_digest.value, now};
+  view.history = state.stored_history;
   if (view.history) {
     view.is_in_leases = true;
     view.next = history::LeaseKey(0);
     // The rows of an eventual era get the revisions that a switch to strong would give them.
-    if (machine.history() == nullptr) view.history->base = history::Signed(machine.revision()) + 1;
+    if (state.history() == nullptr) view.history->base = history::Signed(state.revision) + 1;
   }
   views_.emplace(connection, std::move(view));
   return absl::OkStatus();

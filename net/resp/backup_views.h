@@ -13,19 +13,20 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "engine/api/node_view.h"
 #include "engine/api/request.h"
-#include "engine/kv/state_machine.h"
 
 namespace quorate {
 
 class BackupViews {
  public:
-  // `map` must outlive the object.
-  explicit BackupViews(const MapPort& map) : map_(map) {}
+  // `node` must outlive the object.
+  explicit BackupViews(const NodeView& node) : node_(node) {}
 
   // Replaces the connection's view. Keys that have expired by `clock` are left out.
-  absl::Status Open(service::ConnectionId connection, const StateMachine& machine,
-                    const TxnClock& clock, MonoTime now);
+  // Requires: the node has a state of the group.
+  absl::Status Open(service::ConnectionId connection, GroupId group, const TxnClock& clock,
+                    MonoTime now);
   // The next page (storage/backup/backup_rows.h), which may be empty. nullopt at the end, which closes the view, as does an error.
   absl::StatusOr<std::optional<std::string>> Read(service::ConnectionId connection, MonoTime now);
   void Close(service::ConnectionId connection) { views_.erase(connection); }
@@ -45,7 +46,7 @@ class BackupViews {
   static absl::StatusOr<std::string> ReadLeases(View& view, std::string_view from);
   static absl::StatusOr<std::string> ReadPage(View& view, std::string_view from);
 
-  const MapPort& map_;
+  const NodeView& node_;
   std::map<service::ConnectionId, View> views_;
 };
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/txn_evaluator.h"
+#include "engine/kv/txn.h"
 #include "net/resp/own_commands.h"
 
 namespace quorate {

@@ -65,7 +65,7 @@ CommandProcedure::CommandProcedure(std::vector<PlannedStep> steps, Form form, Re
   for (const PlannedStep& one : steps_) footprint_.Join(one.footprint);
 }
 
-service::Procedure::Verdict CommandProcedure::Run(service::Workspace& workspace) {
+service::Procedure::Verdict CommandProcedure::Run(service::ProcedureRows& workspace) {
   reply_.clear();
   Computation computation(workspace, cursors_, reply_, version_);
   if (form_ == Form::kArrayOfReplies) computation.reply().Array(steps_.size());

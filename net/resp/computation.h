@@ -1,7 +1,7 @@
 // net/resp/computation.h — commands that compute their writes from what they read, as a procedure of the service.
 //
 // Model: scripts, a few commands such as RENAME, and every MULTI that contains one of these, run as a list of steps in a
-//   workspace (engine/service/round.h). A step may run several times, so it changes nothing but the workspace and its
+//   workspace (engine/api/procedure.h). A step may run several times, so it changes nothing but the workspace and its
 //   reply. If it exceeds a limit, the whole request has an error as its reply, and none of its writes.
 // Threads: steps run on the script thread.
 #pragma once
@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/service/round.h"
+#include "engine/api/procedure.h"
 #include "net/resp/data_commands.h"
 #include "net/resp/procedure_cursors.h"
 #include "net/resp_codec/resp.h"
@@ -22,11 +22,11 @@ struct CommandInfo;
 
 class Computation {
  public:
-  Computation(service::Workspace& rows, ProcedureCursors& cursors, std::string& out,
+  Computation(service::ProcedureRows& rows, ProcedureCursors& cursors, std::string& out,
               RespVersion version)
       : rows_(rows), cursors_(cursors), out_(out), writer_(out, version) {}
 
-  service::Workspace& rows() const { return rows_; }
+  service::ProcedureRows& rows() const { return rows_; }
   ProcedureCursors& cursors() const { return cursors_; }
   RespWriter& reply() { return writer_; }
   std::string& reply_bytes() const { return out_; }
@@ -48,7 +48,7 @@ class Computation {
  private:
   TxnResult Execute(const Txn& txn);
 
-  service::Workspace& rows_;
+  service::ProcedureRows& rows_;
   ProcedureCursors& cursors_;
   std::string& out_;
   RespWriter writer_;
@@ -83,7 +83,7 @@ class CommandProcedure final : public service::Procedure {
   CommandProcedure(std::vector<PlannedStep> steps, Form form, RespVersion version,
                    std::size_t request_bytes, ProcedureCursors cursors);
 
-  Verdict Run(service::Workspace& workspace) override;
+  Verdict Run(service::ProcedureRows& workspace) override;
   service::Footprint footprint() const override { return footprint_; }
   std::size_t request_bytes() const override { return request_bytes_; }
   std::size_t reply_bytes() const override { return reply_.size(); }

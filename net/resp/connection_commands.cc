@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/txn_evaluator.h"
+#include "engine/kv/txn.h"
 #include "net/api/errors.h"
 #include "net/api/text_commands.h"
 #include "net/resp/own_commands.h"
@@ -148,7 +148,7 @@ void RunSelect(Session& call, Words words) {
   const GroupId group =
       *number == 0 ? call.port().group : GroupId(static_cast<std::uint32_t>(*number));
   const bool is_id = *number >= 0 && *number < kEveryGroup.value();
-  if (!is_id || !call.node().replica().catalogue().namespaces().contains(group)) {
+  if (!is_id || !call.node().view.ModeOf(group)) {
     if (const auto loading = CatalogueLoadingError(call.node())) return call.Fail(*loading);
     if (is_id && call.AwaitCatalogue()) return;
     return call.Error("ERR DB index is out of range: NS.LIST lists the namespaces and their IDs");

@@ -6,7 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "engine/kv/txn_evaluator.h"
+#include "engine/kv/txn.h"
 #include "net/api/call.h"
 
 namespace quorate {

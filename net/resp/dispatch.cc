@@ -63,21 +63,22 @@ std::optional<Error> WhyNotPermitted(const Session& session, const CommandInfo& 
 bool IsUnserved(const Session& session, const CommandInfo& info) {
   return session.port().is_of_namespace() &&
          (info.access >= Access::kRead || info.run == RunExec) &&
-         !RouteOf(session.node(), session.port().group).serves;
+         !session.node().view.RouteOf(session.port().group).serves;
 }
 
 // Where the client should send its writes instead; nullptr: this node takes them. Watches belong to the connection.
 const Endpoint* RedirectOf(const Session& session) {
   if (!session.state().wants_redirects || session.connection().is_watching()) return nullptr;
-  const Raft* const raft = session.node().replica().group(session.connection().scope().group);
-  if (raft == nullptr || raft->leads() || raft->mode().mode != Mode::kStrong) return nullptr;
+  const std::optional<GroupStatus> raft =
+      session.node().view.StatusOf(session.connection().scope().group);
+  if (!raft || raft->leads || raft->mode != Mode::kStrong) return nullptr;
   const auto& addresses = session.node().settings.client_addresses;
-  const auto leader = addresses.find(raft->leader());
+  const auto leader = addresses.find(raft->leader);
   return leader == addresses.end() ? nullptr : &leader->second;
 }
 
 void RunAsTransaction(Session& session, const CommandInfo& info, Words words) {
-  TxnDraft draft{service::ClockOf(session.node().replica(), session.node().now)};
+  TxnDraft draft{session.node().view.clock()};
   std::size_t bytes = 0;
   for (const std::string_view word : words.subspan(1)) bytes += word.size();
   draft.txn.Reserve(bytes);

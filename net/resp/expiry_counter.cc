@@ -1,7 +1,6 @@
 #include "net/resp/expiry_counter.h"
 
 #include <algorithm>
-#include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
@@ -27,97 +26,79 @@ void AddExpiries(const MapPage& page, ExpiryCount& count) {
 }
 
 // Starting here skips the deleted rows that the store has not compacted yet.
-std::string FirstExpiryKey(const StateMachine& machine) {
-  return ExpiryKey(machine.next_expiry_ms(), {});
-}
-
-// nullopt: it failed or was stopped.
-std::optional<ExpiryCount> CountAllExpiries(const MapReader& view, std::string from,
-                                            const std::atomic<bool>& is_stopping) {
-  ExpiryCount count;
-  while (!is_stopping) {
-    const absl::StatusOr<MapPage> page = view.Scan(
-        Table::kExpiry, from, std::nullopt, {ExpiryCounter::kMaxRowsAtOnce, kExpiryPageBytes});
-    if (!page.ok()) break;
-    AddExpiries(*page, count);
-    if (!page->more) return count;
-    from = page->rows.back().key + '\0';
-  }
-  return std::nullopt;
+std::string FirstExpiryKey(const StateSummary& state) {
+  return ExpiryKey(state.next_expiry_ms, {});
 }
 
 }  // namespace
 
-std::vector<ExpiryCount> ExpiryCounter::Count(const Host& host, std::span<const GroupId> groups,
-                                              MonoTime now) {
-  TakeRecount();
-  absl::erase_if(counted_, [&host](const auto& one) { return host.machine(one.first) == nullptr; });
+std::vector<ExpiryCount> ExpiryCounter::Count(const NodeContext& node,
+                                              std::span<const GroupId> groups) {
+  const MonoTime now = node.now.mono;
+  const bool has_jobs = node.run_in_background != nullptr;
+  std::erase_if(counted_, [&node](const auto& one) { return !node.view.StateOf(one.first); });
   std::vector<ExpiryCount> counts;
   std::vector<GroupId> stale;
-  std::size_t budget = has_thread_ ? kMaxRowsAtOnce : SIZE_MAX / 2;
+  std::size_t budget = has_jobs ? kMaxRowsAtOnce : SIZE_MAX / 2;
   for (const GroupId group : groups) {
-    const StateMachine& machine = *host.machine(group);
+    const StateSummary state = node.view.StateOf(group).value();
     Counted& counted = counted_[group];
-    if (machine.next_expiry_ms() == 0) counted = {{}, machine.row_digest(), now};
-    const bool may_fit = budget > 0 && std::min(counted.count.keys, machine.size().rows) <= budget;
-    if (counted.rows != machine.row_digest() && may_fit) {
-      const history::StoredState state = machine.stored();
+    if (state.next_expiry_ms == 0) counted = {{}, state.row_digest, now};
+    const bool may_fit = budget > 0 && std::min(counted.count.keys, state.size.rows) <= budget;
+    if (counted.rows != state.row_digest && may_fit) {
       const absl::StatusOr<MapPage> page =
-          state.map.Scan(state.space, Table::kExpiry, FirstExpiryKey(machine), std::nullopt,
-                         {budget, has_thread_ ? kExpiryPageBytes : budget});
+          node.view.Scan(group, Table::kExpiry, FirstExpiryKey(state),
+                         {budget, has_jobs ? kExpiryPageBytes : budget});
       ExpiryCount count;
       if (page.ok()) AddExpiries(*page, count);
-      if (page.ok() && !page->more) counted = {count, machine.row_digest(), now};
+      if (page.ok() && !page->more) counted = {count, state.row_digest, now};
       if (count.keys > counted.count.keys) counted = {count, {}, counted.at};
       budget -= std::min<std::size_t>(count.keys + 1, budget);
     }
-    if (counted.rows != machine.row_digest()) stale.push_back(group);
+    if (counted.rows != state.row_digest) stale.push_back(group);
     counts.push_back(counted.count);
   }
-  if (has_thread_ && !stale.empty() && !recount_.valid() && recount_at_ <= now)
-    StartRecount(host, std::move(stale), now);
+  if (has_jobs && !stale.empty() && recounts_.empty() && recount_at_ <= now)
+    StartRecount(node, std::move(stale));
   return counts;
 }
 
-void ExpiryCounter::TakeRecount() {
-  if (!recount_.valid() || recount_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
-    return;
-  const Recount recount = recount_.get();
-  recount_at_ = recount_at_ + recount.took * kRecountIntervalFactor;
-  for (const auto& [group, counted] : recount.counted) {
-    if (counted_[group].at <= counted.at) counted_[group] = counted;
-  }
-}
-
-void ExpiryCounter::StartRecount(const Host& host, std::vector<GroupId> groups, MonoTime now) {
-  struct View {
-    GroupId group;
-    Digest rows;
-    std::string from;
-    std::unique_ptr<MapReader> reader;
-  };
+void ExpiryCounter::StartRecount(const NodeContext& node, std::vector<GroupId> groups) {
   std::sort(groups.begin(), groups.end(),
             [this](GroupId a, GroupId b) { return counted_.at(a).at < counted_.at(b).at; });
   groups.resize(std::min(groups.size(), kMaxRecountedGroups));
-  std::vector<View> views;
   for (const GroupId group : groups) {
-    const StateMachine& machine = *host.machine(group);
-    absl::StatusOr<std::unique_ptr<MapReader>> reader = machine.stored().map.Pin(machine.space());
-    if (reader.ok())
-      views.push_back({group, machine.row_digest(), FirstExpiryKey(machine), *std::move(reader)});
+    const StateSummary state = node.view.StateOf(group).value();
+    absl::StatusOr<std::unique_ptr<MapReader>> reader = node.view.Pin(group);
+    if (!reader.ok()) continue;
+    recounts_.push_back(
+        {group, {{}, state.row_digest, node.now.mono}, FirstExpiryKey(state), *std::move(reader)});
   }
-  recount_at_ = now + kMinRecountInterval;
-  recount_ = std::async(std::launch::async, [this, now, pinned = std::move(views)]() mutable {
-    const auto start = std::chrono::steady_clock::now();
-    Recount recount;
-    for (View& view : pinned) {
-      if (const auto count = CountAllExpiries(*view.reader, view.from, is_stopping_))
-        recount.counted[view.group] = {*count, view.rows, now};
-      view.reader.reset();  // the result may not be taken for a long time
-    }
-    recount.took = {std::chrono::nanoseconds(std::chrono::steady_clock::now() - start).count()};
-    return recount;
+  recount_at_ = node.now.mono + kMinRecountInterval;
+  if (!recounts_.empty()) RequestPage(node);
+}
+
+void ExpiryCounter::RequestPage(const NodeContext& node) {
+  node.run_in_background([this, &node, recount = recounts_.back()] {
+    absl::StatusOr<MapPage> page = recount.reader->Scan(Table::kExpiry, recount.from, std::nullopt,
+                                                        {kMaxRowsAtOnce, kExpiryPageBytes});
+    return [this, &node, read = std::move(page)] { OnPage(node, read); };
   });
+}
+
+void ExpiryCounter::OnPage(const NodeContext& node, const absl::StatusOr<MapPage>& page) {
+  Recount& recount = recounts_.back();
+  const MonoTime started = recount.counted.at;
+  if (page.ok()) AddExpiries(*page, recount.counted.count);
+  if (page.ok() && page->more) {
+    recount.from = page->rows.back().key + '\0';
+  } else {
+    if (page.ok() && counted_[recount.group].at <= started)
+      counted_[recount.group] = recount.counted;
+    recounts_.pop_back();
+  }
+  if (!recounts_.empty()) return RequestPage(node);
+  recount_at_ = recount_at_ + (node.now.mono - started) * kRecountIntervalFactor;
 }
 
 }  // namespace quorate

@@ -2,20 +2,19 @@
 //
 // Model: the replicated state has no such number, so it is counted in the expiry index. A request reads at most
 //   `kMaxRowsAtOnce` rows, and its counts are exact if that is enough. For other namespaces it returns their previous count
-//   (at first a lower bound), and starts a new count of a pinned view on another thread.
-// Limits: one thread, which works at most a twentieth of the time, and only after a request. One count for each namespace.
-// Errors: after a read error the previous count stays. Threads: one, and the counting thread.
+//   (at first a lower bound), and starts a new count of a pinned view, one page for each background job. A node without
+//   background jobs counts all rows in the request.
+// Limits: such counts run at most a twentieth of the time, and only after a request. One count for each namespace.
+// Errors: after a read error the previous count stays. Threads: one.
 #pragma once
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
-#include <future>
 #include <memory>
 #include <span>
 #include <vector>
 
-#include "absl/container/btree_map.h"
-#include "engine/host.h"
+#include <map>
+#include "net/api/call.h"
 
 namespace quorate {
 
@@ -28,13 +27,8 @@ class ExpiryCounter {
  public:
   static constexpr std::size_t kMaxRowsAtOnce = 1024;
 
-  // Waits for the thread, which stops after its current page. The state store must still be open.
-  ~ExpiryCounter() { is_stopping_ = true; }
-
-  // From now on every request counts all rows itself.
-  void DisableThread() { has_thread_ = false; }
-  // One count for each of `groups`. Requires: the host has a state machine for each.
-  std::vector<ExpiryCount> Count(const Host& host, std::span<const GroupId> groups, MonoTime now);
+  // One count for each of `groups`. Requires: the node has a state of each.
+  std::vector<ExpiryCount> Count(const NodeContext& node, std::span<const GroupId> groups);
 
  private:
   struct Counted {
@@ -43,18 +37,19 @@ class ExpiryCounter {
     MonoTime at = {};
   };
   struct Recount {
-    absl::btree_map<GroupId, Counted> counted = {};
-    Duration took = {};
+    GroupId group;
+    Counted counted;
+    std::string from;
+    std::shared_ptr<const MapReader> reader;
   };
 
-  void TakeRecount();
-  void StartRecount(const Host& host, std::vector<GroupId> groups, MonoTime now);
+  void StartRecount(const NodeContext& node, std::vector<GroupId> groups);
+  void RequestPage(const NodeContext& node);
+  void OnPage(const NodeContext& node, const absl::StatusOr<MapPage>& page);
 
-  bool has_thread_ = true;
-  absl::btree_map<GroupId, Counted> counted_;
-  MonoTime recount_at_ = {};  // the earliest start of the next one
-  std::atomic<bool> is_stopping_ = false;
-  std::future<Recount> recount_;
+  std::map<GroupId, Counted> counted_;
+  std::vector<Recount> recounts_;  // a job is reading the last one
+  MonoTime recount_at_ = {};       // the earliest start of the next ones
 };
 
 }  // namespace quorate

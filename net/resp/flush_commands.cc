@@ -24,11 +24,11 @@ class NamespaceFlush {
       : call_(&call), groups_(std::move(groups)) {}
 
   void Begin() const {
-    const StateMachine* const machine = call_->node().host.machine(groups_.back());
-    const bool is_atomic = machine != nullptr && machine->mode().mode == Mode::kStrong &&
-                           machine->stored().meta.row_count <= kMaxAtomicFlush.rows &&
-                           machine->size().bytes <= kMaxAtomicFlush.bytes &&
-                           call_->node().replica().cluster_version() >= kClusterVersion3;
+    const std::optional<StateSummary> state = call_->node().view.StateOf(groups_.back());
+    const bool is_atomic = state && state->standing.mode == Mode::kStrong &&
+                           state->stored_rows <= kMaxAtomicFlush.rows &&
+                           state->size.bytes <= kMaxAtomicFlush.bytes &&
+                           call_->node().view.cluster_version() >= kClusterVersion3;
     if (!is_atomic) return ReadPage("");
     Submit({DeleteRangeOp{}},
            [](NamespaceFlush& flush, const service::Result& result, ValueWriter& out) {
@@ -110,8 +110,8 @@ void RunFlushAll(Session& call, Words words) {
   const NodeContext& node = call.node();
   if (const auto loading = CatalogueLoadingError(node)) return call.Fail(*loading);
   std::vector<GroupId> groups;
-  for (const auto& [group, space] : node.replica().catalogue().namespaces()) {
-    if (const auto why = WhyForbidden(node, call.state().user.get(), Access::kWrite, space.name))
+  for (const auto& [group, name] : node.view.Namespaces()) {
+    if (const auto why = WhyForbidden(node, call.state().user.get(), Access::kWrite, name))
       return call.Fail(*why);
     groups.push_back(group);
   }

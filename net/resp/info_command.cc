@@ -34,7 +34,7 @@ ProcessUsage UsageOf(const NodeContext& node) {
 // 40 hexadecimal digits that differ for each boot of each node.
 std::string RunId(const NodeContext& node) {
   return absl::StrFormat("%016x%08x%016x", DigestOf(node.settings.cluster, 0).value,
-                         node.replica().self().value(), node.replica().boot().value());
+                         node.view.self().value(), node.view.boot().value());
 }
 
 void WriteServerSection(const Session& call, std::string& text) {
@@ -43,7 +43,7 @@ void WriteServerSection(const Session& call, std::string& text) {
   AddField(text, "redis_version", "7.0.0");
   AddField(text, "redis_mode", call.port().is_sentinel() ? "sentinel" : "standalone");
   AddField(text, "quorate_version", QUORATE_VERSION);
-  AddField(text, "quorate_node", node.replica().self().value());
+  AddField(text, "quorate_node", node.view.self().value());
   AddField(text, "arch_bits", sizeof(void*) * 8);
   AddField(text, "process_id", UsageOf(node).id);
   AddField(text, "run_id", RunId(node));
@@ -54,7 +54,7 @@ void WriteServerSection(const Session& call, std::string& text) {
   AddField(text, "server_time_usec", node.now.wall.ns / 1'000);
   AddField(text, "uptime_in_seconds", uptime);
   AddField(text, "uptime_in_days", uptime / 86'400);
-  AddField(text, "cluster_version", node.replica().cluster_version().value());
+  AddField(text, "cluster_version", node.view.cluster_version().value());
 }
 
 // Many libraries send INFO on each new connection, so the sessions are visited only where WAIT is in use.
@@ -121,12 +121,12 @@ void WriteSentinelSection(const Session& call, std::string& text) {
   const NodeContext& node = call.node();
   std::string masters;
   int count = 0;
-  for (const auto& [group, info] : node.replica().catalogue().namespaces()) {
+  for (const auto& [group, name] : node.view.Namespaces()) {
     const std::optional<Endpoint> master = MasterAddress(node, group);
     if (!master) continue;
     absl::StrAppendFormat(
-        &masters, "master%d:name=%s,status=ok,address=%s,slaves=%d,sentinels=%d\r\n", count++,
-        info.name, Render(*master), node.members.size() - 1, node.members.size());
+        &masters, "master%d:name=%s,status=ok,address=%s,slaves=%d,sentinels=%d\r\n", count++, name,
+        Render(*master), node.members.size() - 1, node.members.size());
   }
   AddField(text, "sentinel_masters", count);
   text.append(masters);
@@ -158,7 +158,7 @@ void WriteCommandsSection(const Session& call, std::string& text) {
 
 void WriteClusterSection(const Session& call, std::string& text) {
   AddField(text, "cluster_enabled", 0);
-  AddField(text, "quorate_namespaces", call.node().replica().catalogue().namespaces().size());
+  AddField(text, "quorate_namespaces", call.node().view.Namespaces().size());
 }
 
 double AverageTtlMs(const ExpiryCount& count, std::uint64_t now_ms) {
@@ -171,17 +171,16 @@ double AverageTtlMs(const ExpiryCount& count, std::uint64_t now_ms) {
 void WriteKeyspaceSection(const Session& call, std::string& text) {
   const NodeContext& node = call.node();
   std::vector<GroupId> groups;
-  for (const auto& [group, info] : node.replica().catalogue().namespaces()) {
-    const StateMachine* const machine = node.host.machine(group);
-    if (machine != nullptr && machine->size().rows > 0 &&
-        !WhyForbidden(node, call.state().user.get(), Access::kRead, info.name))
+  for (const auto& [group, name] : node.view.Namespaces()) {
+    const std::optional<StateSummary> state = node.view.StateOf(group);
+    if (state && state->size.rows > 0 &&
+        !WhyForbidden(node, call.state().user.get(), Access::kRead, name))
       groups.push_back(group);
   }
-  const std::vector<ExpiryCount> counts =
-      call.sessions().expiries.Count(node.host, groups, node.now.mono);
-  const std::uint64_t now_ms = service::ClockOf(node.replica(), node.now).now_ms;
+  const std::vector<ExpiryCount> counts = call.sessions().expiries.Count(node, groups);
+  const std::uint64_t now_ms = node.view.clock().now_ms;
   for (std::size_t i = 0; i < groups.size(); ++i) {
-    const std::uint64_t keys = node.host.machine(groups[i])->size().rows;
+    const std::uint64_t keys = node.view.StateOf(groups[i]).value().size.rows;
     absl::StrAppendFormat(&text, "db%d:keys=%d,expires=%d,avg_ttl=%.0f\r\n", groups[i].value(),
                           keys, std::min(counts[i].keys, keys), AverageTtlMs(counts[i], now_ms));
   }

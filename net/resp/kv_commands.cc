@@ -5,9 +5,9 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "engine/api/request.h"
 #include "engine/base/hex.h"
-#include "engine/kv/txn_evaluator.h"
-#include "engine/service/consistency.h"
+#include "engine/kv/txn.h"
 #include "net/api/data.h"
 #include "net/api/errors.h"
 #include "net/api/request_id.h"

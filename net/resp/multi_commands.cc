@@ -97,7 +97,7 @@ void RunMulti(Session& call, Words /*words*/) {
   Multi& multi = call.state().multi;
   if (multi.is_open) return call.Error("ERR MULTI calls can not be nested");
   multi.is_open = true;
-  multi.draft.clock = service::ClockOf(call.node().replica(), call.node().now);
+  multi.draft.clock = call.node().view.clock();
   call.Ok();
 }
 

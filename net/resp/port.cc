@@ -8,7 +8,7 @@ Endpoint AddressOfPort(Endpoint sentinel, RespPort port) {
   return sentinel;
 }
 
-Endpoint SentinelAddressOf(const Settings& settings, NodeId member, const Endpoint& peer) {
+Endpoint SentinelAddressOf(const ProtocolSettings& settings, NodeId member, const Endpoint& peer) {
   const auto given = settings.sentinel_addresses.find(member);
   if (given != settings.sentinel_addresses.end()) return given->second;
   const auto client = settings.client_addresses.find(member);
@@ -16,7 +16,7 @@ Endpoint SentinelAddressOf(const Settings& settings, NodeId member, const Endpoi
           ParseEndpoint(settings.sentinel_listen).value().port};
 }
 
-bool HasPort(const Settings& settings, GroupId group) {
+bool HasPort(const ProtocolSettings& settings, GroupId group) {
   return !settings.sentinel_listen.empty() && group.value() < settings.sentinel_namespaces;
 }
 

@@ -26,8 +26,8 @@ struct RespPort {
 // `sentinel`: a node's Sentinel port. Requires: `port` is not the client port.
 Endpoint AddressOfPort(Endpoint sentinel, RespPort port);
 // Where clients reach the Sentinel port of the member with that peer address. Requires: `sentinel_listen` is valid.
-Endpoint SentinelAddressOf(const Settings& settings, NodeId member, const Endpoint& peer);
-bool HasPort(const Settings& settings, GroupId group);
+Endpoint SentinelAddressOf(const ProtocolSettings& settings, NodeId member, const Endpoint& peer);
+bool HasPort(const ProtocolSettings& settings, GroupId group);
 // Where clients reach that port of the member. nullopt: it is no member, or the namespace has no port.
 std::optional<Endpoint> AnnouncedAddress(const NodeContext& node, NodeId member, RespPort port);
 

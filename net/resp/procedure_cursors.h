@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "absl/container/btree_map.h"
-#include "engine/service/workspace.h"
+#include "engine/api/procedure.h"
 #include "net/resp/scan_cursors.h"
 
 namespace quorate {
@@ -22,10 +22,10 @@ class ProcedureCursors {
   ProcedureCursors(ScanCursors& numbers, SharedCache& cache) : numbers_(numbers), cache_(cache) {}
 
   // nullopt: this node does not know the cursor.
-  std::optional<std::string> PositionOf(service::Workspace& rows, std::uint64_t cursor) const {
+  std::optional<std::string> PositionOf(service::ProcedureRows& rows, std::uint64_t cursor) const {
     if (const auto own = issued_.find(cursor); own != issued_.end()) return own->second.position;
     SharedCache::Value entry;
-    rows.WithHost([&] { entry = cache_.Find(ScanCursors::KeyOf(rows.group(), cursor)); });
+    rows.WithLoopPaused([&] { entry = cache_.Find(ScanCursors::KeyOf(rows.group(), cursor)); });
     if (entry == nullptr) return std::nullopt;
     return std::string(ScanCursors::PositionIn(*entry));
   }
@@ -37,9 +37,9 @@ class ProcedureCursors {
     return issued_.try_emplace(numbers_.NextNumber(), Issued{from, std::string(next)}).first->first;
   }
   // At the end of a run, because the next script of the round may find a cursor in a key.
-  void Share(service::Workspace& rows) {
+  void Share(service::ProcedureRows& rows) {
     if (issued_.empty()) return;
-    rows.WithHost([&] {
+    rows.WithLoopPaused([&] {
       for (const auto& [cursor, issued] : issued_)
         ScanCursors::Keep(cache_, rows.group(), 0, cursor, issued.position);
     });

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/kv/prefix.h"
-#include "engine/kv/txn_evaluator.h"
+#include "engine/kv/txn.h"
 #include "net/api/data.h"
 #include "net/api/errors.h"
 #include "net/resp/glob.h"

@@ -9,18 +9,14 @@
 #include <string>
 #include <string_view>
 
-#include "engine/health/route.h"
 #include "net/resp/table.h"
 
 namespace quorate {
 
-inline Route RouteOf(const NodeContext& node, GroupId group) {
-  return RouteOf(node.replica(), node.host.health(), group, node.now.mono);
-}
-
 // The namespace's port on the node that this node names as its master. nullopt: it names none.
 inline std::optional<Endpoint> MasterAddress(const NodeContext& node, GroupId group) {
-  return AnnouncedAddress(node, RouteOf(node, group).target, {RespPort::Kind::kNamespace, group});
+  return AnnouncedAddress(node, node.view.RouteOf(group).target,
+                          {RespPort::Kind::kNamespace, group});
 }
 
 // ---- sentinel_commands.cc

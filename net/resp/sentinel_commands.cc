@@ -25,7 +25,7 @@ std::string InstanceId(const NodeContext& node, NodeId member) {
 
 InstanceFields FieldsOfInstance(const NodeContext& node, NodeId member, const Endpoint& at,
                                 const char* role) {
-  const bool is_down = Contains(node.replica().UnavailableMembers(node.now.mono), member);
+  const bool is_down = Contains(node.view.UnavailableMembers(), member);
   return {{"name", Render(at)},
           {"ip", at.host},
           {"port", absl::StrCat(at.port)},
@@ -36,18 +36,18 @@ InstanceFields FieldsOfInstance(const NodeContext& node, NodeId member, const En
 
 // Requires: `at` is the `MasterAddress`.
 InstanceFields FieldsOfMaster(const NodeContext& node, GroupId group, const Endpoint& at) {
-  const Raft& raft = *node.replica().group(group);
+  const GroupDetails raft = node.view.DetailsOf(group).value();
   const std::size_t others = node.members.size() - 1;
   return {{"name", NameOfSpace(node, group)},
           {"ip", at.host},
           {"port", absl::StrCat(at.port)},
-          {"runid", InstanceId(node, RouteOf(node, group).target)},
+          {"runid", InstanceId(node, node.view.RouteOf(group).target)},
           {"flags", "master"},
           {"role-reported", "master"},
-          {"config-epoch", absl::StrCat(raft.term().value())},
+          {"config-epoch", absl::StrCat(raft.term.value())},
           {"num-slaves", absl::StrCat(others)},
           {"num-other-sentinels", absl::StrCat(others)},
-          {"quorum", absl::StrCat(raft.configuration().incoming.size() / 2 + 1)},
+          {"quorum", absl::StrCat(raft.configuration.incoming.size() / 2 + 1)},
           {"down-after-milliseconds",
            absl::StrCat(node.settings.engine.election_timeout_min.ns / 1'000'000)}};
 }
@@ -105,7 +105,7 @@ void ReplyMaster(Session& call, GroupId group, const std::optional<Endpoint>& ma
 void ReplyReplicas(Session& call, GroupId group, const std::optional<Endpoint>& master) {
   if (!master) return SendToNextSentinel(call, group);
   const NodeContext& node = call.node();
-  const Route route = RouteOf(node, group);
+  const Route route = node.view.RouteOf(group);
   std::vector<InstanceFields> replicas;
   for (const auto& [member, peer] : node.members) {
     const auto at = AnnouncedAddress(node, member, {RespPort::Kind::kNamespace, group});
@@ -140,9 +140,9 @@ void ReplyQuorum(Session& call, GroupId group, const std::optional<Endpoint>& ma
 void ReplyMasters(Session& call) {
   const NodeContext& node = call.node();
   std::vector<InstanceFields> masters;
-  for (const auto& [group, info] : node.replica().catalogue().namespaces()) {
+  for (const auto& [group, name] : node.view.Namespaces()) {
     if (!HasPort(node.settings, group)) break;
-    if (RouteOf(node, group).is_pending && call.AwaitElection()) return;
+    if (node.view.RouteOf(group).is_pending && call.AwaitElection()) return;
     if (const std::optional<Endpoint> master = MasterAddress(node, group))
       masters.push_back(FieldsOfMaster(node, group, *master));
   }
@@ -164,20 +164,21 @@ constexpr ServiceQuery kServiceQueries[] = {
 
 void RunServiceQuery(Session& call, const ServiceQuery& query, std::string_view name) {
   const NodeContext& node = call.node();
-  GroupId group;
-  if (node.replica().catalogue().Find(name, &group) == nullptr) {
+  const std::optional<GroupId> found = node.view.FindNamespace(name);
+  if (!found) {
     // A node that cannot update its catalogue does not know whether the namespace exists.
-    if (CatalogueLoadingError(node) || RouteOf(node, kSystemGroup).target == NodeId())
+    if (CatalogueLoadingError(node) || node.view.RouteOf(kSystemGroup).target == NodeId())
       return call.End();
     if (call.AwaitCatalogue()) return;
     if (query.reply == ReplyMasterAddress) return call.reply().NullArray();
     return call.Error("ERR No such master with that name");
   }
+  const GroupId group = *found;
   if (!HasPort(node.settings, group))
     return call.Error(absl::StrCat("ERR namespace ", std::string(name), " has no port: its ID is ",
                                    group.value(), "; set sentinel_namespaces to at least ",
                                    group.value() + 1, " on every node"));
-  if (RouteOf(node, group).is_pending && call.AwaitElection()) return;
+  if (node.view.RouteOf(group).is_pending && call.AwaitElection()) return;
   query.reply(call, group, MasterAddress(node, group));
 }
 
@@ -199,9 +200,9 @@ void RunSentinel(Session& call, Words words) {
 
 void ReplySentinelRole(Session& call) {
   const NodeContext& node = call.node();
-  std::vector<std::string_view> names;
-  for (const auto& [group, info] : node.replica().catalogue().namespaces()) {
-    if (HasPort(node.settings, group)) names.push_back(info.name);
+  std::vector<std::string> names;
+  for (const auto& [group, name] : node.view.Namespaces()) {
+    if (HasPort(node.settings, group)) names.push_back(name);
   }
   ValueWriter& out = call.reply();
   out.Array(2);
@@ -214,9 +215,9 @@ void RunRole(Session& call, Words /*words*/) {
   if (call.port().is_sentinel()) return ReplySentinelRole(call);
   const NodeContext& node = call.node();
   const GroupId group = call.port().group;
-  if (RouteOf(node, group).is_pending && call.AwaitElection()) return;
-  const Raft* const raft = node.replica().group(group);
-  const auto offset = static_cast<std::int64_t>(raft == nullptr ? 0 : raft->applied().value());
+  if (node.view.RouteOf(group).is_pending && call.AwaitElection()) return;
+  const std::optional<GroupStatus> raft = node.view.StatusOf(group);
+  const auto offset = static_cast<std::int64_t>(raft ? raft->applied.value() : 0);
   ValueWriter& out = call.reply();
   if (!IsOnReplica(call)) {
     out.Array(3);
@@ -301,7 +302,7 @@ const CommandInfo* FindCommandOfPort(RespPort port, std::string_view name) {
   if (port.kind == RespPort::Kind::kClient || (port.is_of_namespace() && common != nullptr))
     return common;
   for (const CommandInfo& info : kSentinelCommands) {
-    if (Is(name, info.name) && (port.is_sentinel() || info.run == RunRole)) return &info;
+    if (Is(name, name) && (port.is_sentinel() || info.run == RunRole)) return &info;
   }
   const bool is_shared =
       common != nullptr &&
@@ -311,7 +312,7 @@ const CommandInfo* FindCommandOfPort(RespPort port, std::string_view name) {
 
 bool IsOnReplica(const Session& session) {
   return session.port().is_of_namespace() &&
-         RouteOf(session.node(), session.port().group).target != session.node().settings.node;
+         session.node().view.RouteOf(session.port().group).target != session.node().settings.node;
 }
 
 std::string NotServedText(const NodeContext& node, GroupId group) {

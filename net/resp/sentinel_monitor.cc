@@ -40,7 +40,7 @@ void SentinelMonitor::OnTimer() {
 
 std::vector<SentinelMonitor::Event> SentinelMonitor::FollowMasters() {
   std::vector<Event> events;
-  for (const auto& [group, info] : node_.replica().catalogue().namespaces()) {
+  for (const auto& [group, name] : node_.view.Namespaces()) {
     if (!HasPort(node_.settings, group)) break;
     const std::optional<Endpoint> master = MasterAddress(node_, group);
     if (!master) continue;
@@ -48,21 +48,21 @@ std::vector<SentinelMonitor::Event> SentinelMonitor::FollowMasters() {
     const auto [known, is_first] = masters_.try_emplace(group, *master);
     const Endpoint old = std::exchange(known->second, *master);
     if (old == *master && !is_first) continue;
-    events.push_back({"+switch-master",
-                      absl::StrCat(info.name, " ", HostAndPort(old), " ", HostAndPort(*master))});
+    events.push_back(
+        {"+switch-master", absl::StrCat(name, " ", HostAndPort(old), " ", HostAndPort(*master))});
     if (is_first) continue;
     // node-redis does not listen to the event above.
     events.push_back({"+slave", absl::StrCat("slave ", Render(old), " ", HostAndPort(old), " @ ",
-                                             info.name, " ", HostAndPort(*master))});
+                                             name, " ", HostAndPort(*master))});
   }
   return events;
 }
 
 absl::btree_set<GroupId> SentinelMonitor::ServedNamespaces() const {
   absl::btree_set<GroupId> served;
-  for (const auto& [group, info] : node_.replica().catalogue().namespaces()) {
+  for (const auto& [group, name] : node_.view.Namespaces()) {
     if (!HasPort(node_.settings, group)) break;
-    if (RouteOf(node_, group).serves) served.insert(group);
+    if (node_.view.RouteOf(group).serves) served.insert(group);
   }
   return served;
 }

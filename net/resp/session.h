@@ -161,7 +161,7 @@ class Session final : public Call {
 
   service::ConnectionId id() const { return id_; }
   RespPort port() const { return port_; }
-  const service::Connection& connection() const { return connection_; }
+  const service::ConnectionView& connection() const { return connection_; }
   ClientState& state() { return state_; }
   const ClientState& state() const { return state_; }
   Sessions& sessions() const { return sessions_; }
@@ -211,7 +211,7 @@ class Session final : public Call {
 
   Sessions& sessions_;
   const service::ConnectionId id_;
-  const service::Connection& connection_;
+  const service::ConnectionView& connection_;
   const std::string address_;
   const RespPort port_;
   ClientState state_;

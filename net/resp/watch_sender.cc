@@ -125,11 +125,11 @@ void RunKvWatch(Session& call, Words words) {
   if (const std::size_t limit = node.settings.engine.kv.max_key_bytes; words[1].size() > limit)
     return call.Error(absl::StrCat("TOOBIG a prefix has at most ", limit, " bytes"));
   const GroupId group = call.connection().scope().group;
-  const Raft* const raft = node.replica().group(group);
-  if (node.replica().catalogue().IsGone(group))
+  const std::optional<GroupStatus> raft = node.view.StatusOf(group);
+  if (node.view.IsDropped(group))
     return call.Fail(RefusalError(node, group, Refusal::kNoSuchNamespace));
-  if (raft == nullptr) return call.Fail(RefusalError(node, group, Refusal::kNoReplica));
-  if (raft->replays()) return call.Fail(RefusalError(node, group, Refusal::kLoading));
+  if (!raft) return call.Fail(RefusalError(node, group, Refusal::kNoReplica));
+  if (raft->is_loading) return call.Fail(RefusalError(node, group, Refusal::kLoading));
   call.BeginWatch({.key = std::string(words[1]),
                    .end = EndOfWatchedPrefix(words[1]),
                    .reports_progress = true,

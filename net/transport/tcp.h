@@ -17,6 +17,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "net/transport/address.h"
 #include "net/transport/endpoint.h"
 #include "net/transport/tls.h"
 
@@ -65,16 +66,8 @@ void EndSending(const Fd& connection);
 // How long a byte takes there and back, as the kernel has measured it; 0: it has not.
 int RoundTripUs(const Fd& connection);
 
-// An endpoint as the network knows it.
-struct Address {
-  std::string bytes;  // a sockaddr
-  bool is_loopback = false;
-};
-std::string Render(const Address& address);
 // All addresses of the name, at least one, in the system's order of preference. May wait for a name server, for many seconds.
 absl::StatusOr<std::vector<Address>> LookUp(const Endpoint& endpoint);
-// Without waiting; nullopt: it is a name.
-std::optional<Address> NumericAddress(const Endpoint& endpoint);
 
 // Begins a connection; it is there, or has failed, once the descriptor can be written to.
 absl::StatusOr<Fd> StartConnect(const Address& to);

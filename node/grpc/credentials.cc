@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
+#include "net/api/secrets.h"
 
 namespace quorate::rpc {
 namespace {

@@ -9,7 +9,6 @@
 #include <string_view>
 
 #include "net/api/call.h"
-#include "node/authenticator.h"
 
 namespace quorate::rpc {
 

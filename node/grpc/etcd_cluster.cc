@@ -3,21 +3,21 @@
 
 #include "absl/strings/str_cat.h"
 #include "node/grpc/etcd_requests.h"
-#include "node/replica_health.h"
 
 namespace quorate::rpc {
 namespace etcd {
 namespace {
 
-void ListMember(const Rpc& rpc, NodeId id, const Raft* raft, pb::MemberListResponse& out) {
+void ListMember(const Rpc& rpc, NodeId id, const std::optional<GroupDetails>& raft,
+                pb::MemberListResponse& out) {
   const NodeContext& node = rpc.node();
   pb::Member& member = *out.add_members();
   member.set_id(id.value());
   member.set_name(absl::StrCat("node", id.value()));
   if (const std::string address = GrpcAddressOf(rpc, id); !address.empty())
     member.add_clienturls(absl::StrCat(rpc.peer().is_tls ? "https://" : "http://", address));
-  if (raft == nullptr) return;
-  member.set_islearner(!Contains(raft->configuration().incoming, id));
+  if (!raft) return;
+  member.set_islearner(!Contains(raft->configuration.incoming, id));
   if (const auto address = node.members.find(id); address != node.members.end())
     member.add_peerurls("http://" + Render(address->second));
 }
@@ -26,18 +26,17 @@ void ListMember(const Rpc& rpc, NodeId id, const Raft* raft, pb::MemberListRespo
 void ServeMemberList(Rpc& rpc, const pb::MemberListRequest& /*request*/) {
   pb::MemberListResponse response;
   if (!rpc.Has(Access::kOpen)) {
-    ListMember(rpc, rpc.node().settings.node, nullptr, response);
+    ListMember(rpc, rpc.node().settings.node, std::nullopt, response);
     response.mutable_header()->set_member_id(rpc.node().settings.node.value());
     return rpc.Reply(response);
   }
   const std::optional<GroupId> group =
       rpc.Require(Access::kRead) ? FindBoundGroup(rpc) : std::nullopt;
   if (!group) return;
-  const Raft* const raft = rpc.node().replica().group(*group);
-  if (raft == nullptr)
-    return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
+  const std::optional<GroupDetails> raft = rpc.node().view.DetailsOf(*group);
+  if (!raft) return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
   FillLocalHeader(rpc, *response.mutable_header());
-  for (const NodeId id : raft->configuration().Members()) ListMember(rpc, id, raft, response);
+  for (const NodeId id : raft->configuration.Members()) ListMember(rpc, id, raft, response);
   rpc.Reply(response);
 }
 
@@ -47,9 +46,8 @@ std::vector<pb::AlarmType> AlarmsOfNode(const NodeContext& node, GroupId group) 
     if (alarm.is_active && std::string_view(alarm.name) == "disk_low")
       alarms.push_back(pb::NOSPACE);
   }
-  const Raft* const raft = node.replica().group(group);
-  if (raft != nullptr && HealthOf(node.replica(), *raft) != ReplicaHealth::kOk)
-    alarms.push_back(pb::CORRUPT);
+  const std::optional<GroupDetails> raft = node.view.DetailsOf(group);
+  if (raft && raft->health != ReplicaHealth::kOk) alarms.push_back(pb::CORRUPT);
   return alarms;
 }
 
@@ -74,23 +72,23 @@ void ServeStatus(Rpc& rpc, const pb::StatusRequest& /*request*/) {
   const std::optional<GroupId> group = FindBoundGroup(rpc);
   if (!group) return;
   const NodeContext& node = rpc.node();
-  const Raft* const raft = node.replica().group(*group);
-  const StateMachine* const machine = node.host.machine(*group);
-  if (raft == nullptr || machine == nullptr)
+  const std::optional<GroupDetails> raft = node.view.DetailsOf(*group);
+  const std::optional<StateSummary> state = node.view.StateOf(*group);
+  if (!raft || !state)
     return rpc.Fail({ErrorCode::kNoReplica, "this node has no replica; try another node"});
   pb::StatusResponse response;
   FillLocalHeader(rpc, *response.mutable_header());
   response.set_version(kServerVersion);
-  const history::State* const history = machine->history();
-  const std::uint64_t bytes = machine->size().bytes + (history == nullptr ? 0 : history->bytes);
+  const history::State* const history = state->history();
+  const std::uint64_t bytes = state->size.bytes + (history == nullptr ? 0 : history->bytes);
   response.set_dbsize(static_cast<std::int64_t>(bytes));
   response.set_dbsizeinuse(response.dbsize());
-  response.set_leader(raft->leader().value());
-  response.set_raftindex(raft->commit().value());
-  response.set_raftterm(raft->term().value());
-  response.set_raftappliedindex(raft->applied().value());
-  response.set_islearner(!Contains(raft->configuration().incoming, node.settings.node));
-  if (raft->leader() == NodeId()) response.add_errors(NoLeader().message);
+  response.set_leader(raft->leader.value());
+  response.set_raftindex(raft->commit.value());
+  response.set_raftterm(raft->term.value());
+  response.set_raftappliedindex(raft->applied.value());
+  response.set_islearner(!Contains(raft->configuration.incoming, node.settings.node));
+  if (raft->leader == NodeId()) response.add_errors(NoLeader().message);
   if (history == nullptr) response.add_errors(NoHistory(rpc).message);
   for (const pb::AlarmType type : AlarmsOfNode(node, *group))
     response.add_errors("alarm:" + pb::AlarmType_Name(type));

@@ -27,24 +27,23 @@ class SnapshotStream {
   SnapshotStream& operator=(const SnapshotStream&) = delete;
 
   void Start(GroupId group) {
-    const Raft* const raft = node_.replica().group(group);
-    const StateMachine* const machine = node_.host.machine(group);
-    if (raft == nullptr || machine == nullptr || machine->history() == nullptr ||
-        raft->state_fault() != StateFault::kNone)
+    const std::optional<GroupStatus> raft = node_.view.StatusOf(group);
+    const std::optional<StateSummary> state = node_.view.StateOf(group);
+    if (!raft || !state || state->history() == nullptr || raft->is_being_repaired)
       return rpc_.Fail(RefusalError(node_, group, Refusal::kLoading));
-    const TxnClock clock = service::ClockOf(node_.replica(), node_.now);
-    if (const absl::Status opened = node_.backups->Open(view_, *machine, clock, node_.now.mono);
+    const TxnClock clock = node_.view.clock();
+    if (const absl::Status opened = node_.backups->Open(view_, group, clock, node_.now.mono);
         !opened.ok())
       return Fail(opened);
-    remaining_bytes_ = machine->size().bytes;
-    const history::State& history = *machine->history();
-    const Quota& quota = machine->quota().quota;
+    remaining_bytes_ = state->size.bytes;
+    const history::State& history = *state->history();
+    const Quota& quota = state->quota;
     pb::SnapshotResponse response;
-    FillHeader(rpc_, history::Signed(machine->revision()), *response.mutable_header());
+    FillHeader(rpc_, history::Signed(state->revision), *response.mutable_header());
     std::string blob = encoder_.Header(kPaddedBackupFormat, MillisOf(node_.now.wall));
     blob += encoder_.Namespace(
         {rpc_.name_space(), group.value(), "strong", quota.rows, quota.bytes,
-         BackupHistory{machine->revision().value(), history.max_revisions, history.max_bytes}});
+         BackupHistory{state->revision.value(), history.max_revisions, history.max_bytes}});
     Send(std::move(blob), response);
   }
 
@@ -127,9 +126,9 @@ void ServeHashKv(Rpc& rpc, const pb::HashKVRequest& request) {
     auto& hash = rpc.state<KeyHash>();
     history::StepResult& first = result.steps.at(0);
     FillHeader(rpc, first.revision, *hash.response.mutable_header());
-    const StateMachine* const machine = rpc.node().host.machine(whole.group);
-    if (machine != nullptr && machine->history() != nullptr)
-      hash.response.set_compact_revision(machine->history()->floor);
+    const std::optional<StateSummary> state = rpc.node().view.StateOf(whole.group);
+    if (state && state->history() != nullptr)
+      hash.response.set_compact_revision(state->history()->floor);
     if (!first.rest.empty())
       return HashPages(rpc, hash.pages.emplace(std::move(first)), hash.response);
     AddToHash(first.rows, hash.response);
@@ -146,8 +145,8 @@ void ServeDefragment(Rpc& rpc, const pb::DefragmentRequest& /*request*/) {
 }
 
 void AwaitLeader(Rpc& rpc, GroupId group, NodeId target, MonoTime until) {
-  const Raft* const raft = rpc.node().replica().group(group);
-  if (raft != nullptr && raft->leader() == target) {
+  const std::optional<GroupStatus> raft = rpc.node().view.StatusOf(group);
+  if (raft && raft->leader == target) {
     pb::MoveLeaderResponse response;
     FillLocalHeader(rpc, *response.mutable_header());
     return rpc.Reply(response);
@@ -163,13 +162,13 @@ void ServeMoveLeader(Rpc& rpc, const pb::MoveLeaderRequest& request) {
   const std::optional<GroupId> group = FindBoundGroup(rpc);
   if (!group) return;
   NodeContext& node = rpc.node();
-  const Raft* const raft = node.replica().group(*group);
-  if (raft == nullptr || !raft->leads())
+  const std::optional<GroupDetails> raft = node.view.DetailsOf(*group);
+  if (!raft || !raft->leads)
     return rpc.Finish(ServerError(Code::kFailedPrecondition, "not leader"));
   const NodeId target(static_cast<std::uint32_t>(request.targetid()));
-  if (target.value() != request.targetid() || !Contains(raft->configuration().incoming, target))
+  if (target.value() != request.targetid() || !Contains(raft->configuration.incoming, target))
     return rpc.Finish(ServerError(Code::kFailedPrecondition, "bad leader transferee"));
-  if (target != raft->leader()) {
+  if (target != raft->leader) {
     if (const std::optional<Error> error = api::TransferLeader(node, *group, target))
       return rpc.Fail(Code::kFailedPrecondition, *error);
   }

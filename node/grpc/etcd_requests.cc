@@ -11,7 +11,7 @@ namespace {
 // etcd has no such limits, so no client expects a particular text.
 Status OverLimit(const Rpc& rpc) {
   const KvLimits& kv = rpc.node().settings.engine.kv;
-  const bool has_large_ranges = rpc.node().replica().cluster_version() >= kClusterVersion4;
+  const bool has_large_ranges = rpc.node().view.cluster_version() >= kClusterVersion4;
   Status status = TooLarge();
   absl::StrAppend(&status.message, ": the ranges of a request may hold ",
                   kv.max_txn_operations * (has_large_ranges ? history::kRangeKeysFactor : 1),
@@ -47,11 +47,6 @@ Status StatusOfFailure(const Rpc& rpc, const service::Result& result, bool write
     return NoHistory(rpc);
   return ToStatus(
       ResultError(rpc.node(), result).value_or(RefusalError(rpc.node(), result.group, refusal)));
-}
-
-const Raft* BoundRaft(const Rpc& rpc) {
-  const std::optional<GroupId> group = GroupOf(rpc);
-  return group ? rpc.node().replica().group(*group) : nullptr;
 }
 
 }  // namespace
@@ -126,18 +121,19 @@ void ReadNextPage(Rpc& rpc, history::PagedRead& pages, std::function<void()> the
 }
 
 void FillHeader(const Rpc& rpc, std::int64_t revision, pb::ResponseHeader& out) {
-  const Replica& replica = rpc.node().replica();
-  out.set_cluster_id(replica.identity().cluster);
-  out.set_member_id(replica.self().value());
+  const NodeView& view = rpc.node().view;
+  out.set_cluster_id(view.cluster_name_digest());
+  out.set_member_id(view.self().value());
   out.set_revision(revision);
-  if (const Raft* const raft = BoundRaft(rpc)) out.set_raft_term(raft->term().value());
+  const std::optional<GroupId> group = GroupOf(rpc);
+  if (const auto raft = group ? view.StatusOf(*group) : std::nullopt)
+    out.set_raft_term(raft->term.value());
 }
 
 void FillLocalHeader(const Rpc& rpc, pb::ResponseHeader& out) {
-  const Raft* const raft = BoundRaft(rpc);
-  const StateMachine* const machine =
-      raft == nullptr ? nullptr : rpc.node().host.machine(raft->group());
-  FillHeader(rpc, machine == nullptr ? 0 : history::Signed(machine->revision()), out);
+  const std::optional<GroupId> group = GroupOf(rpc);
+  const std::optional<StateSummary> state = group ? rpc.node().view.StateOf(*group) : std::nullopt;
+  FillHeader(rpc, state ? history::Signed(state->revision) : 0, out);
 }
 
 void FillRow(history::KeyValue row, mvccpb::KeyValue& out) {

@@ -184,7 +184,7 @@ Rpc::Input GatewayCall::Receive(Message& request, std::size_t& bytes) {
                                    " in JSON: expected a complete object with at most ",
                                    kMaxJsonDepth, " levels and ", kMaxJsonObjects,
                                    " objects and arrays")));
-  } else if (bytes > kMaxJsonBytesInLoop) {
+  } else if (bytes > kMaxJsonBytesInLoop && node().run_in_background) {
     ParseInBackground(rest.substr(0, bytes), request);
     return Input::kIncomplete;
   } else if (const std::string error = ParseJson(rest.substr(0, bytes), request); !error.empty()) {
@@ -197,7 +197,7 @@ Rpc::Input GatewayCall::Receive(Message& request, std::size_t& bytes) {
 void GatewayCall::ParseInBackground(std::string_view json, const Message& type) {
   parse_ = std::make_shared<Parse>(Parse{
       .json = std::string(json), .message = std::unique_ptr<Message>(type.New()), .call = this});
-  scheduler().RunInBackground([weak = std::weak_ptr(parse_)]() -> BackgroundWorker::Completion {
+  node().run_in_background([weak = std::weak_ptr(parse_)]() -> std::function<void()> {
     const std::shared_ptr<Parse> parse = weak.lock();
     if (parse == nullptr) return nullptr;
     parse->error = ParseJson(parse->json, *parse->message);

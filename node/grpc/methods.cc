@@ -65,7 +65,7 @@ std::string WhyUnimplemented(std::string_view path) {
   return why;
 }
 
-std::vector<std::string> ServiceNames(const Settings& settings) {
+std::vector<std::string> ServiceNames(const ProtocolSettings& settings) {
   std::set<std::string> names;
   for (const auto& [path, method] : AllMethods()) {
     if (!method.is_etcd || !settings.etcd_namespace.empty())

@@ -55,6 +55,6 @@ const Method* FindMethod(std::string_view path);
 // For a path without a method: the message, which names what to use instead.
 std::string WhyUnimplemented(std::string_view path);
 // Their full names, without etcd's unless the node serves them.
-std::vector<std::string> ServiceNames(const Settings& settings);
+std::vector<std::string> ServiceNames(const ProtocolSettings& settings);
 
 }  // namespace quorate::rpc

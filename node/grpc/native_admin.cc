@@ -8,7 +8,6 @@
 #include "net/api/readiness.h"
 #include "node/grpc/native_values.h"
 #include "node/grpc/requests.h"
-#include "node/settings.h"
 
 namespace quorate::rpc {
 namespace {
@@ -144,13 +143,13 @@ void Inspect(Rpc& rpc, std::function<void(GroupId, const Inspection&)> then) {
     RunOperation(rpc, api::Inspect(*group), std::bind_front(std::move(then), *group));
 }
 
-void FillReplica(const StateMachine& machine, v1::NamespaceStatus& out) {
-  out.set_revision(history::Signed(machine.revision()));
-  out.set_keys(machine.size().rows);
-  out.set_bytes(machine.size().bytes);
-  out.mutable_quota()->set_max_keys(machine.quota().quota.rows);
-  out.mutable_quota()->set_max_bytes(machine.quota().quota.bytes);
-  const std::optional<history::State>& state = machine.stored().meta.history;
+void FillReplica(const StateSummary& summary, v1::NamespaceStatus& out) {
+  out.set_revision(history::Signed(summary.revision));
+  out.set_keys(summary.size.rows);
+  out.set_bytes(summary.size.bytes);
+  out.mutable_quota()->set_max_keys(summary.quota.rows);
+  out.mutable_quota()->set_max_bytes(summary.quota.bytes);
+  const std::optional<history::State>& state = summary.stored_history;
   if (!state) return;
   v1::History& history = *out.mutable_history();
   history.set_max_revisions(state->max_revisions);
@@ -166,8 +165,8 @@ void HandleInspect(Rpc& rpc, const v1::NamespaceRequest& /*request*/) {
     *status.mutable_namespace_() =
         NamespaceMessage({group, rpc.name_space(), seen.outlook.now.mode});
     *status.mutable_switch_status() = SwitchStatusOf(seen);
-    if (const StateMachine* const machine = rpc.node().host.machine(group))
-      FillReplica(*machine, status);
+    if (const std::optional<StateSummary> summary = rpc.node().view.StateOf(group))
+      FillReplica(*summary, status);
     rpc.Reply(status);
   });
 }
@@ -182,8 +181,8 @@ void ReplyToSwitch(Rpc& rpc, GroupId group, const SwitchReply& reply) {
                      absl::StrCat("not applied: the namespace is at epoch ", reply.now.epoch,
                                   ", in mode ", NameOf(reply.now.mode))});
   }
-  const Raft* const raft = rpc.node().replica().group(group);
-  rpc.Reply(SwitchStatusOf({raft == nullptr ? NodeId() : raft->leader(), {reply.now}}));
+  const std::optional<GroupStatus> raft = rpc.node().view.StatusOf(group);
+  rpc.Reply(SwitchStatusOf({raft ? raft->leader : NodeId(), {reply.now}}));
 }
 
 void HandleStartSwitch(Rpc& rpc, const v1::StartSwitchRequest& request) {
@@ -235,16 +234,16 @@ void HandleFollowSwitch(Rpc& rpc, const v1::NamespaceRequest& /*request*/) { Fol
 // ---- the cluster ---------------------------------------------------------------------------------------
 
 void ReplyWithMembers(Rpc& rpc) {
-  Expected<api::Membership> membership = api::ListMembers(rpc.node());
+  Expected<MembershipStatus> membership = api::ListMembers(rpc.node());
   if (!membership.ok()) return rpc.Fail(membership.error());
   v1::MembersResponse response;
-  for (const api::Membership::Member& one : membership->members) {
+  for (const MembershipStatus::Member& one : membership->members) {
     v1::Member& member = *response.add_members();
     member.set_id(one.id.value());
-    member.set_peer_address(one.peer_address);
+    member.set_peer_address(api::PeerAddressOf(rpc.node(), one.id));
     member.set_grpc_address(GrpcAddressOf(rpc, one.id));
-    if (one.state == api::MemberState::kJoining) member.set_state(v1::Member::JOINING);
-    if (one.state == api::MemberState::kLeaving) member.set_state(v1::Member::LEAVING);
+    if (one.state == MemberState::kJoining) member.set_state(v1::Member::JOINING);
+    if (one.state == MemberState::kLeaving) member.set_state(v1::Member::LEAVING);
   }
   response.set_namespaces_behind(static_cast<std::uint32_t>(membership->behind.size()));
   rpc.Reply(response);
@@ -270,16 +269,16 @@ void HandleChangeMembers(Rpc& rpc, const v1::ChangeMembersRequest& request) {
 
 void HandleStatus(Rpc& rpc, const v1::ClusterRequest& /*request*/) {
   const NodeContext& node = rpc.node();
-  const Replica& replica = node.replica();
   v1::StatusResponse response;
-  response.set_node(replica.self().value());
+  response.set_node(node.view.self().value());
   response.set_release(QUORATE_VERSION);
-  response.set_cluster_version(replica.cluster_version().value());
+  response.set_cluster_version(node.view.cluster_version().value());
   response.set_ready(IsReady(node));
   for (const char* const alarm : api::ListActiveAlarms(node)) response.add_alarms(alarm);
-  for (const api::GroupStatus& one : api::ListGroups(node)) {
+  for (const GroupId id : node.view.Groups()) {
+    const GroupDetails one = node.view.DetailsOf(id).value();
     v1::StatusResponse::Group& group = *response.add_groups();
-    group.set_name(one.name);
+    group.set_name(node.view.NameOf(id));
     group.set_leader(one.leader.value());
     group.set_term(one.term.value());
     group.set_commit_index(one.commit.value());
@@ -291,7 +290,8 @@ void HandleStatus(Rpc& rpc, const v1::ClusterRequest& /*request*/) {
 
 void HandleConfiguration(Rpc& rpc, const v1::ClusterRequest& /*request*/) {
   v1::ConfigurationResponse response;
-  for (auto& [name, value] : ListSettings(rpc.node().settings))
+  if (rpc.node().process == nullptr) return rpc.Reply(response);
+  for (auto& [name, value] : rpc.node().process->ListSettings())
     (*response.mutable_settings())[name] = std::move(value);
   rpc.Reply(response);
 }

@@ -3,8 +3,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "engine/api/request.h"
 #include "engine/kv/prefix.h"
-#include "engine/service/consistency.h"
 #include "net/api/data.h"
 #include "net/api/errors.h"
 #include "net/api/request_id.h"
@@ -332,7 +332,7 @@ void FillEvent(const history::Change& change, const TxnClock& clock, v1::Event& 
 // It measures the encoding, so a write that a client can receive whole is not split.
 std::size_t CountFittingEvents(const Rpc& rpc, const service::WatchMessage& message) {
   if (message.bytes() <= kMaxEventBytes) return SIZE_MAX;  // a change is larger than its encoding
-  const TxnClock clock = service::ClockOf(rpc.node().replica(), rpc.node().now);
+  const TxnClock clock = rpc.node().view.clock();
   std::size_t count = 0;
   std::size_t bytes = 0;
   for (const history::SharedChange& change : message.changes) {
@@ -369,7 +369,7 @@ void SendWatchMessage(Rpc& rpc, const service::WatchMessage& message) {
   response.set_mode(ToMessage(message.standing.mode));
   response.set_era(message.standing.era);
   response.set_more(message.is_partial);
-  const TxnClock clock = service::ClockOf(rpc.node().replica(), rpc.node().now);
+  const TxnClock clock = rpc.node().view.clock();
   for (const history::SharedChange& change : message.changes)
     FillEvent(*change, clock, *response.add_events());
   rpc.Reply(response);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "net/api/management.h"
+#include "net/transport/address.h"
 
 namespace quorate::rpc {
 namespace {
@@ -18,8 +19,7 @@ bool IsLocalOnly(const Endpoint& at) {
 }  // namespace
 
 std::optional<GroupId> GroupOf(const Rpc& rpc) {
-  Expected<GroupId> group = api::FindNamespace(rpc.node(), rpc.name_space());
-  return group.ok() ? std::optional(*group) : std::nullopt;
+  return rpc.node().view.FindNamespace(rpc.name_space());
 }
 
 std::optional<GroupId> FindGroup(Rpc& rpc) {
@@ -75,7 +75,7 @@ void AskHistory(Rpc& rpc, std::span<const history::Step> steps, bool reads_stale
 // Members on different machines usually use the same port.
 std::string GrpcAddressOf(const Rpc& rpc, NodeId member) {
   const NodeContext& node = rpc.node();
-  const Settings& settings = node.settings;
+  const ProtocolSettings& settings = node.settings;
   if (const auto given = settings.grpc_addresses.find(member);
       given != settings.grpc_addresses.end())
     return Render(given->second);

@@ -5,7 +5,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "net/api/errors.h"
-#include "node/clocks.h"
 #include "node/grpc/etcd_errors.h"
 #include "node/grpc/requests.h"
 
@@ -35,9 +34,9 @@ std::size_t BytesOfResult(const service::Result& result) {
 bool LacksLeader(const Rpc& rpc) {
   const NodeContext& node = rpc.node();
   const std::optional<GroupId> group = GroupOf(rpc);
-  const Raft* const raft = group ? node.replica().group(*group) : nullptr;
-  return raft != nullptr && raft->leader() == NodeId() &&
-         node.now.mono - raft->leader_changed_at() > node.settings.engine.election_timeout_min;
+  const std::optional<GroupStatus> raft = group ? node.view.StatusOf(*group) : std::nullopt;
+  return raft && raft->leader == NodeId() &&
+         node.now.mono - raft->leader_changed_at > node.settings.engine.election_timeout_min;
 }
 
 }  // namespace
@@ -64,7 +63,7 @@ void Rpc::Release() {
 // ---- starting, and permissions -------------------------------------------------------------------------
 
 void Rpc::Start() {
-  const Settings& settings = node().settings;
+  const ProtocolSettings& settings = node().settings;
   method_ = FindMethod(metadata_.path);
   if (method_ == nullptr)
     return Fail(Code::kUnimplemented, GenericError(WhyUnimplemented(metadata_.path)));
@@ -75,7 +74,10 @@ void Rpc::Start() {
   }
   name_space_ = method_->is_etcd ? settings.etcd_namespace : kWholeCluster;
   users_edition_ = scheduler_.users_edition();
-  if (metadata_.timeout) deadline_ = ReadClocks().mono + *metadata_.timeout + kDeadlineMargin;
+  if (metadata_.timeout) {
+    const MonoTime now = node().process != nullptr ? node().process->ReadClock() : node().now.mono;
+    deadline_ = now + *metadata_.timeout + kDeadlineMargin;
+  }
   SetTimer();
   std::shared_ptr<Login> login = BeginLogin();
   if (login != nullptr) return Await(std::move(login), [this](auto& done) { OnLoggedIn(done); });
@@ -143,7 +145,7 @@ std::size_t Rpc::max_message_bytes() const {
 }
 
 std::size_t Rpc::held_bytes() const {
-  const service::Service& service = node().service;
+  service::ServiceApi& service = node().service;
   return sizeof(Rpc) + metadata_.path.size() + metadata_.credentials.size() + asked_bytes_ +
          (is_postponed_ ? request_bytes_ : 0) + (watch_ ? service.watches().HeldBytes(*watch_) : 0);
 }
@@ -239,7 +241,7 @@ void Rpc::TakeResults() {
 }
 
 void Rpc::TakeWatchMessages() {
-  service::WatchHub& hub = node().service.watches();
+  service::WatchApi& hub = node().service.watches();
   while (watch_ && has_space() && hub.Peek(*watch_) != nullptr) {
     const std::size_t count = watch_part_size_ ? watch_part_size_(*hub.Peek(*watch_)) : SIZE_MAX;
     if (std::optional<service::WatchMessage> message = hub.Take(*watch_, count))

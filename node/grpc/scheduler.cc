@@ -34,7 +34,6 @@ void Scheduler::OnUsersChanged() {
 
 void Scheduler::Poll() {
   budget_.Grant(node_.now.mono);
-  if (worker_ != nullptr && worker_->has_completions()) worker_->RunCompletions();
   for (auto due = timers_.begin(); due != timers_.end() && due->first <= node_.now.mono; ++due)
     due->second->Wake();
   for (Rpc* const rpc : awaiting_login_) {
@@ -53,11 +52,6 @@ void Scheduler::RunWoken() {
 MonoTime Scheduler::NextTimer() const {
   if (!woken_.empty()) return {};
   return std::min(budget_.NextTimer(), timers_.empty() ? kNever : timers_.begin()->first);
-}
-
-void Scheduler::RunInBackground(BackgroundWorker::Job job) {
-  if (worker_ == nullptr) worker_ = std::make_unique<BackgroundWorker>(wake_fd_);
-  worker_->Post(std::to_string(++jobs_), std::move(job));
 }
 
 std::size_t Scheduler::Wake(Rpc& rpc) {

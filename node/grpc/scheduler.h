@@ -6,13 +6,11 @@
 #pragma once
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <set>
 #include <span>
 #include <unordered_map>
 #include <vector>
 
-#include "node/background_worker.h"
 #include "node/grpc/credentials.h"
 #include "node/grpc/response_budget.h"
 #include "node/grpc/status.h"
@@ -25,11 +23,8 @@ class Scheduler {
  public:
   using Timers = std::multimap<MonoTime, Rpc*>;
 
-  // `wake_fd`: the event loop's eventfd.
-  Scheduler(NodeContext& node, int wake_fd, std::string token_secret,
-            std::string alternate_token_secret = {})
+  Scheduler(NodeContext& node, std::string token_secret, std::string alternate_token_secret = {})
       : node_(node),
-        wake_fd_(wake_fd),
         credentials_(node, std::move(token_secret), std::move(alternate_token_secret)),
         budget_((node.settings.client_memory_mb << 20) / 4) {}
 
@@ -37,7 +32,7 @@ class Scheduler {
   void OnResults(std::span<const service::ConnectionId> ready);
   void OnWatches(std::span<const service::StreamId> ready);
   void OnUsersChanged();
-  // Wakes the calls whose timer, login, background job or wait for the budget has finished.
+  // Wakes the calls whose timer, login or wait for the budget has finished.
   void Poll();
   void RunWoken();
   MonoTime NextTimer() const;
@@ -58,8 +53,6 @@ class Scheduler {
   std::set<Rpc*>& awaiting_login() { return awaiting_login_; }
 
   ResponseBudget& budget() { return budget_; }
-  // Runs a job that would hold the event loop for too long.
-  void RunInBackground(BackgroundWorker::Job job);
 
   // Finished calls, by code.
   void Count(Code code) { ++finished_[code]; }
@@ -67,11 +60,8 @@ class Scheduler {
 
  private:
   NodeContext& node_;
-  const int wake_fd_;
   const Credentials credentials_;
   ResponseBudget budget_;
-  std::unique_ptr<BackgroundWorker> worker_;  // started with the first job
-  std::uint64_t jobs_ = 0;
   std::uint64_t users_edition_ = 0;
   std::vector<Rpc*> woken_;
   std::unordered_map<std::uint64_t, Rpc*> borrowers_;

@@ -186,7 +186,7 @@ Server::Server(Poller& poller, ClientMemory& memory, NodeContext& node, std::vec
       memory_(memory),
       node_(node),
       listeners_(std::move(listeners)),
-      scheduler_(std::make_unique<Scheduler>(node, poller.wake_fd(), std::move(token_secret),
+      scheduler_(std::make_unique<Scheduler>(node, std::move(token_secret),
                                              std::move(alternate_token_secret))),
       gateway_(std::make_unique<Gateway>(*scheduler_)),
       buffer_(kBytesPerRead) {}

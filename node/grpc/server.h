@@ -13,7 +13,6 @@
 #include <string>
 #include <vector>
 
-#include "engine/service/service.h"
 #include "net/api/call.h"
 #include "node/client_memory.h"
 #include "node/poller.h"

@@ -10,8 +10,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "net/api/readiness.h"
-#include "node/group_watch.h"
-#include "node/replica_health.h"
 
 namespace quorate {
 namespace {
@@ -82,20 +80,19 @@ std::string AlarmSection(const NodeContext& node) {
 }
 
 std::string MemberSection(const NodeContext& node) {
-  const Replica& replica = node.replica();
   std::map<NodeId, int> led;
-  for (const auto& [group, raft] : replica.groups()) {
-    if (group != kSystemGroup) ++led[raft.leader()];
+  for (const GroupId group : node.view.Groups()) {
+    if (group != kSystemGroup) ++led[node.view.StatusOf(group).value().leader];
   }
-  const Raft* const system = replica.group(kSystemGroup);
+  const std::optional<GroupDetails> system = node.view.DetailsOf(kSystemGroup);
   std::string html =
       "<h2>Members</h2>\n" +
       TableHead("members", {"Node", "Peer address", "Connection", "Role"}, {"Namespaces led"});
   for (const auto& [member, address] : node.members) {
-    const bool is_self = member == replica.self();
-    const bool is_up = is_self || replica.IsLinkedWith(member);
+    const bool is_self = member == node.view.self();
+    const bool is_up = is_self || node.view.IsLinkedWith(member);
     const char* const connection = is_self ? "this node" : is_up ? "connected" : "unreachable";
-    const bool votes = system != nullptr && system->configuration().IsVoter(member);
+    const bool votes = system && system->configuration.IsVoter(member);
     absl::StrAppend(&html, "<tr>", Element("td", absl::StrCat(member.value())),
                     Element("td", Render(address), "name"),
                     Element("td", connection, is_up ? "ok" : "bad"),
@@ -106,22 +103,21 @@ std::string MemberSection(const NodeContext& node) {
 }
 
 // Only the leader of a strong namespace knows how far the other replicas are.
-std::string LagText(const NodeContext& node, const Raft& raft) {
+std::string LagText(const NodeContext& node, GroupId group, const GroupDetails& raft) {
   std::vector<std::string> parts;
   const auto add_member = [&parts](NodeId member, std::uint64_t entries) {
     if (entries == 0) return;
     parts.push_back(
         absl::StrCat("node ", member.value(), ": ", entries, entries == 1 ? " entry" : " entries"));
   };
-  if (const std::optional<EraFigures> figures = node.replica().Figures(node.now, raft.group())) {
+  if (const std::optional<EraFigures> figures = node.view.FiguresOf(group)) {
     if (figures->convergence_lag > Duration())
       parts.push_back(DurationText(figures->convergence_lag));
     for (const MemberLag& lag : figures->members) add_member(lag.member, lag.entries);
-  } else if (const Leader* const leader = raft.leadership()) {
-    for (const Progress& peer : leader->peers)
-      add_member(peer.node, (raft.commit() - std::min(raft.commit(), peer.match)).value());
+  } else if (raft.leads) {
+    for (const FollowerStatus& peer : raft.followers) add_member(peer.node, peer.missing_entries);
   } else {
-    parts.push_back("this node: " + DurationText(LagOfReplica(node, raft.group())));
+    parts.push_back("this node: " + DurationText(raft.lag));
   }
   return parts.empty() ? "0" : absl::StrJoin(parts, "; ");
 }
@@ -131,15 +127,15 @@ std::string CauseText(GivenUp why, NodeId member) {
                             : absl::StrCat(NameOf(why), " (node ", member.value(), ")");
 }
 
-std::string SwitchProgressText(const NodeContext& node, const Raft& raft) {
-  const ModeState& mode = raft.mode();
+std::string SwitchProgressText(const NodeContext& node, GroupId group, const GroupDetails& raft) {
+  const ModeState& mode = raft.mode_state;
   if (mode.phase == Phase::kSteady) {
     if (mode.given_up == GivenUp::kNot) return "";
     return "last one aborted: " + CauseText(mode.given_up, mode.blocked_by);
   }
   const int step = mode.phase == Phase::kPredrain ? 1 : mode.phase == Phase::kFenced ? 2 : 3;
   std::string text = absl::StrCat("to strong, step ", step, " of 3 (", NameOf(mode.phase), ")");
-  const std::optional<SwitchOutlook> outlook = node.replica().Outlook(node.now, raft.group());
+  const std::optional<SwitchOutlook> outlook = node.view.OutlookOf(group);
   if (!outlook) return text;
   for (const SwitchBlocker& blocker : outlook->blockers)
     absl::StrAppend(&text, "; blocked: ", CauseText(blocker.why, blocker.member));
@@ -154,37 +150,34 @@ struct NamespaceRow {
   std::string html;
 };
 
-NamespaceRow RowOf(const NodeContext& node, const Raft& raft, const std::string& name) {
-  const char* problem = WhyNotReady(node, raft.group());
-  if (const ReplicaHealth health = HealthOf(node.replica(), raft); health != ReplicaHealth::kOk)
-    problem = NameOf(health);
-  if (problem == nullptr && !HasWorkingQuorum(node.replica(), raft, node.now.mono))
-    problem = "no quorum";
-  const bool is_switching = raft.mode().phase != Phase::kSteady;
-  const bool lags = LagOfReplica(node, raft.group()) > CatchUp::kCaughtUpWithin;
+NamespaceRow RowOf(const NodeContext& node, GroupId group, const GroupDetails& raft,
+                   const std::string& name) {
+  const char* problem = node.view.WhyNotReady(group);
+  if (raft.health != ReplicaHealth::kOk) problem = NameOf(raft.health);
+  if (problem == nullptr && !raft.has_quorum) problem = "no quorum";
+  const bool is_switching = raft.mode_state.phase != Phase::kSteady;
+  const bool lags = raft.lag > kCaughtUpWithin;
   const Urgency replica = problem != nullptr ? Urgency::kBad : lags ? Urgency::kWarn : Urgency::kOk;
-  const StateMachine* const machine = node.host.machine(raft.group());
+  const std::optional<StateSummary> stored = node.view.StateOf(group);
   const char* const state = problem != nullptr ? problem : lags ? "lagging" : "ready";
-  return {
-      std::min(replica, is_switching ? Urgency::kWarn : Urgency::kOk), name,
-      absl::StrCat(
-          "<tr>", Element("td", name, "name"), Element("td", NameOf(raft.mode().mode)),
-          Element("td", raft.leader() == NodeId() ? "none" : absl::StrCat(raft.leader().value())),
-          Element("td", state, StyleOf(replica)), Element("td", LagText(node, raft)),
-          Element("td", SwitchProgressText(node, raft), is_switching ? "warn" : ""),
-          Element("td", machine == nullptr ? "" : absl::StrCat(machine->size().rows), "number"),
-          Element("td", machine == nullptr ? "" : BytesText(machine->size().bytes), "number"),
-          "</tr>\n")};
+  return {std::min(replica, is_switching ? Urgency::kWarn : Urgency::kOk), name,
+          absl::StrCat(
+              "<tr>", Element("td", name, "name"), Element("td", NameOf(raft.mode)),
+              Element("td", raft.leader == NodeId() ? "none" : absl::StrCat(raft.leader.value())),
+              Element("td", state, StyleOf(replica)), Element("td", LagText(node, group, raft)),
+              Element("td", SwitchProgressText(node, group, raft), is_switching ? "warn" : ""),
+              Element("td", stored ? absl::StrCat(stored->size.rows) : "", "number"),
+              Element("td", stored ? BytesText(stored->size.bytes) : "", "number"), "</tr>\n")};
 }
 
 std::string NamespaceSection(const NodeContext& node, const StatusView& view) {
-  const auto& namespaces = node.replica().catalogue().namespaces();
+  const std::vector<NamespaceName> namespaces = node.view.Namespaces();
   const std::string wanted = absl::AsciiStrToLower(absl::StripAsciiWhitespace(view.filter));
   std::vector<NamespaceRow> rows;
-  for (const auto& [group, info] : namespaces) {
-    const Raft* const raft = node.replica().group(group);
-    if (raft != nullptr && info.name.find(wanted) != std::string::npos)
-      rows.push_back(RowOf(node, *raft, info.name));
+  for (const auto& [group, name] : namespaces) {
+    const std::optional<GroupDetails> raft = node.view.DetailsOf(group);
+    if (raft && name.find(wanted) != std::string::npos)
+      rows.push_back(RowOf(node, group, *raft, name));
   }
   std::sort(rows.begin(), rows.end(), [](const NamespaceRow& a, const NamespaceRow& b) {
     return a.urgency != b.urgency ? a.urgency < b.urgency : a.name < b.name;
@@ -221,7 +214,7 @@ std::string ReadinessText(const NodeContext& node) {
 
 std::string StatusPage(const NodeContext& node, const StatusView& view) {
   const std::string title =
-      absl::StrCat(node.settings.cluster, ": node ", node.replica().self().value());
+      absl::StrCat(node.settings.cluster, ": node ", node.view.self().value());
   return absl::StrCat(
       "<!doctype html>\n<html lang=en><head><meta charset=utf-8>"
       "<meta name=viewport content=\"width=device-width, initial-scale=1\">"
@@ -229,8 +222,7 @@ std::string StatusPage(const NodeContext& node, const StatusView& view) {
       view.refreshes ? "<meta http-equiv=refresh content=5>" : "",
       Element("title", title + " - Quorate"), "<style>", kStatusStyle, "</style></head><body>\n",
       Element("h1", title), "\n<p id=readiness>", ReadinessText(node),
-      "</p>\n<p>Quorate " QUORATE_VERSION ", cluster version ",
-      node.replica().cluster_version().value(),
+      "</p>\n<p>Quorate " QUORATE_VERSION ", cluster version ", node.view.cluster_version().value(),
       ". This is one node's view; <code>quorate health</code> asks all members.</p>\n",
       AlarmSection(node), MemberSection(node), NamespaceSection(node, view), "</body></html>\n");
 }

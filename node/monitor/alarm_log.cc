@@ -2,11 +2,11 @@
 
 #include <utility>
 
-#include "node/replica_health.h"
+#include "engine/replica.h"
 
 namespace quorate {
 
-void AlarmLog::Look(const NodeContext& node) {
+void AlarmLog::Look(const NodeContext& node, const Replica& replica) {
   // Every node starts without cluster time, which is not worth a line.
   constexpr Duration kAfterStart = Seconds(3);
   constexpr Duration kInterval = Milliseconds(250);
@@ -20,12 +20,12 @@ void AlarmLog::Look(const NodeContext& node) {
       journal_.Say("alarm.cleared", {{"alarm", alarm.name}});
   }
   // Members may hold different numbers of the writes for a while. The smallest shortfall is the true one.
-  for (const auto& [group, writes] : node.replica().removal().unreplicated()) {
+  for (const auto& [group, writes] : replica.removal().unreplicated()) {
     const auto [logged, is_new] = unreplicated_.try_emplace(group, writes);
     if (!is_new && logged->second <= writes) continue;
     logged->second = writes;
     journal_.Say("namespace.writes_left_behind",
-                 {{"namespace", NameOfGroup(node.replica(), group)}, {"entries", writes}});
+                 {{"namespace", node.view.NameOf(group)}, {"entries", writes}});
   }
 }
 

@@ -12,12 +12,14 @@
 
 namespace quorate {
 
+class Replica;
+
 class AlarmLog {
  public:
   explicit AlarmLog(Journal& journal) : journal_(journal) {}
 
   // At the end of each event-loop iteration. It looks a few times a second.
-  void Look(const NodeContext& node);
+  void Look(const NodeContext& node, const Replica& replica);
 
  private:
   Journal& journal_;

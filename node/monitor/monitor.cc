@@ -51,7 +51,7 @@ void Monitor::Look(const Replica& replica, const Raft& raft) {
   health_log_.Look(replica, raft);
   transfers_.Look(replica, raft, now_);
   if (!groups_.Look(replica, raft, now_)) return;
-  journal_.Say("namespace.leader", {{"namespace", NameOfGroup(replica, raft.group())},
+  journal_.Say("namespace.leader", {{"namespace", replica.catalogue().DisplayName(raft.group())},
                                     {"leader", raft.leader().value()},
                                     {"term", raft.term().value()}});
 }

@@ -9,9 +9,9 @@
 namespace quorate {
 namespace {
 
-void WriteResourceMetrics(const NodeContext& node, Page& page) {
+void WriteResourceMetrics(const Gauges& gauges, Page& page) {
   const ResourceUsage usage = ReadResourceUsage();
-  const DiskUsage disk = node.disk_usage != nullptr ? *node.disk_usage : DiskUsage();
+  const DiskUsage& disk = gauges.disk;
   const auto gauge = [&page](const char* name, ResourceUsage::Figure value, const char* help) {
     page.Begin(name, "gauge", help);
     if (value) page.Add("", *value);
@@ -19,7 +19,7 @@ void WriteResourceMetrics(const NodeContext& node, Page& page) {
   gauge("disk_size_bytes", disk.file_system.size, "Size of the file system of the data directory.");
   gauge("disk_free_bytes", disk.file_system.free,
         "Space on that file system that is available to the node.");
-  gauge("disk_reserve_bytes", node.settings.disk_reserve_mb << 20,
+  gauge("disk_reserve_bytes", gauges.disk_reserve_bytes,
         "The disk_reserve_mb setting. With less free space, writes are rejected with NOSPACE.");
   page.Begin("disk_used_bytes", "gauge", "Disk space used by the log store and the state store.");
   if (disk.stores.log) page.Add(Label("store", "log"), *disk.stores.log);
@@ -65,18 +65,19 @@ void WriteTransferMetrics(const TransferWatch& transfers, Page& page) {
 
 }  // namespace
 
-void WriteMonitorMetrics(const NodeContext& node, const Monitor& monitor, Page& page) {
+void WriteMonitorMetrics(const NodeContext& node, const Monitor& monitor, const Gauges& gauges,
+                         Page& page) {
   page.Begin("slow_requests_total", "counter", "Requests that took slow_request_ms or longer.");
   page.Add("", monitor.requests().slow_requests());
-  WriteResourceMetrics(node, page);
+  WriteResourceMetrics(gauges, page);
   WriteLoopMetrics(monitor.loop(), page);
   WriteTransferMetrics(monitor.transfers(), page);
   page.Begin("ready", "gauge", "1 if /readyz returns 200.");
   page.Add("", IsReady(node) ? 1 : 0);
   page.Begin("namespace_ready", "gauge",
              "1 if this node's replica of the namespace serves requests and has caught up.");
-  for (const auto& [group, info] : node.replica().catalogue().namespaces())
-    page.Add(Label("namespace", info.name), WhyNotReady(node, group) == nullptr ? 1 : 0);
+  for (const auto& [group, name] : node.view.Namespaces())
+    page.Add(Label("namespace", name), node.view.WhyNotReady(group) == nullptr ? 1 : 0);
 }
 
 }  // namespace quorate

@@ -46,7 +46,7 @@ void RequestWatch::Finish(const Replica& replica, const Replied& replied, MonoTi
   const std::optional<std::uint64_t> suppressed = throttle_.Admit(now);
   if (!suppressed) return;
   journal_.Say("request.slow",
-               {{"namespace", NameOfGroup(replica, request.group)},
+               {{"namespace", replica.catalogue().DisplayName(request.group)},
                 {"kind", CategoryOf(request.kind)},
                 {"duration_ms", took.ns / 1'000'000},
                 {"request_bytes", request.bytes},

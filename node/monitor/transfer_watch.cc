@@ -69,7 +69,7 @@ void TransferWatch::Settle(const Replica& replica, MonoTime now) {
 void TransferWatch::LogStart(const Replica& replica, Direction direction, const Key& key) {
   ++(direction == Direction::kSend ? sent_ : received_).active;
   journal_.Say("snapshot.started",
-               {{"namespace", NameOfGroup(replica, key.first)},
+               {{"namespace", replica.catalogue().DisplayName(key.first)},
                 {"direction", direction == Direction::kSend ? "send" : "receive"},
                 {"peer", key.second.value()}});
 }
@@ -80,7 +80,7 @@ void TransferWatch::LogEnd(const Replica& replica, Direction direction,
   --counts.active;
   ++(end == End::kCompleted ? counts.completed : counts.aborted);
   journal_.Say(end == End::kCompleted ? "snapshot.completed" : "snapshot.aborted",
-               {{"namespace", NameOfGroup(replica, one.first.first)},
+               {{"namespace", replica.catalogue().DisplayName(one.first.first)},
                 {"direction", direction == Direction::kSend ? "send" : "receive"},
                 {"peer", one.first.second.value()},
                 {"bytes", one.second.bytes},

@@ -22,6 +22,7 @@
 #include "node/client_memory.h"
 #include "node/metrics.h"
 #include "node/poller.h"
+#include "node/settings.h"
 
 namespace quorate {
 
@@ -82,7 +83,7 @@ class RespServer final {
   Poller& poller_;
   ClientMemory& memory_;
   NodeContext& node_;
-  const Settings& settings_;
+  const ProtocolSettings& settings_;
   const Now& now_;
   Counters& counters_;
   std::vector<std::unique_ptr<Acceptor>> acceptors_;

@@ -152,8 +152,7 @@ CatalogueReply CatalogueModel::Change(Index index, const ChangeMembers& change) 
   const bool nobody_comes = change.add == NodeId();
   const bool nobody_goes = change.remove == NodeId();
   if ((nobody_comes && nobody_goes) || (!nobody_comes && change.add == change.remove) ||
-      (nobody_goes && change.lost) ||
-      (!nobody_comes && change.place.size() > Catalogue::kMaxPlaceBytes))
+      (nobody_goes && change.lost) || (!nobody_comes && change.place.size() > kMaxPlaceBytes))
     return reply(CatalogueStatus::kMalformed);
   Members wanted = MembersAt(index);
   if (wanted.empty()) {
@@ -170,7 +169,7 @@ CatalogueReply CatalogueModel::Change(Index index, const ChangeMembers& change) 
                             !Contains(lost_, change.add);
     if (!there && Contains(ever_, change.add) && !may_return)
       return reply(CatalogueStatus::kUsedNumber);
-    if (!there && wanted.size() >= Catalogue::kMaxMembers) return reply(CatalogueStatus::kLimit);
+    if (!there && wanted.size() >= kMaxMembers) return reply(CatalogueStatus::kLimit);
     wanted[change.add] = change.place;
     Insert(ever_, change.add);
   }

@@ -710,7 +710,8 @@ bool Machine::OnService(const Event& event) {
   process_->service_at = kNoTime;
   std::vector<ClientRequest> requests = process_->adapter.Iterate(now());
   if (RespAdapter* const resp = process_->adapter.resp()) {
-    for (const Input& input : resp->TakeInputs()) Order(input);
+    for (const auto& [group, target] : resp->TakeTransfers())
+      Order(TransferLeadership{group, target});
     if (!serving()) return true;
   }
   // A read by the service may have met damage, which is work for the host.

@@ -9,24 +9,23 @@ RespAdapter::RespAdapter(const Shared& shared, Wire& wire, const Process& proces
     : wire_(wire),
       links_(process.links),
       now_(now),
-      context_{settings_, members_, now_, process.service, process.host},
+      view_(ViewOf(process.host, now_)),
+      context_{settings_, members_, now_, process.service, *view_},
       sessions_{ScanCursors(process.node, now.wall)} {
   constexpr std::uint16_t kPeerPort = 7101;
   for (const NodeId node : FirstMembers(shared.config))
     members_[node] = {NodeName(node), kPeerPort};
   settings_.node = process.node;
-  settings_.members = members_;
   settings_.engine = process.options;
   context_.step_clock = &process.step_clock;
   sessions_.stats.started = now.mono;
-  sessions_.expiries.DisableThread();
   sessions_.caches.send = [this](NodeId to, std::string bytes) {
     return SendNotice(to, std::move(bytes));
   };
 }
 
 std::size_t RespAdapter::SendNotice(NodeId to, std::string bytes) {
-  if (context_.replica().cluster_version() < kClusterVersion3) return 0;
+  if (view_->cluster_version() < kClusterVersion3) return 0;
   const PeerMessage notice{kEveryGroup, AdapterNotice{Payload(std::move(bytes))}};
   std::size_t sent = 0;
   for (const auto& [peer, link] : links_.links()) {
@@ -82,9 +81,9 @@ std::optional<RespAnswer> RespAdapter::Advance(Connection& connection) {
   if (session.is_owed_a_reply() || session.waiting_bytes() > 0) return std::nullopt;
   connection.is_busy = false;
   const GroupId group = session.connection().scope().group;
-  const StateMachine* const state = context_.host.machine(group);
+  const std::optional<StateSummary> state = view_->StateOf(group);
   return RespAnswer{std::exchange(connection.reply, {}), group, session.is_ending(),
-                    state != nullptr ? state->revision() : Revision()};
+                    state ? state->revision : Revision()};
 }
 
 void RespAdapter::Iterate(Now now) {

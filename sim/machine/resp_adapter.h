@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "engine/service/host_view.h"
 #include "net/peer/link_table.h"
 #include "net/resp/session.h"
 #include "sim/network/wire.h"
@@ -21,7 +22,7 @@ class RespAdapter {
   struct Process {
     NodeId node;
     const Options& options;
-    service::Service& service;
+    service::ServiceApi& service;
     const Host& host;
     LinkTable& links;
     Duration& step_clock;
@@ -44,8 +45,7 @@ class RespAdapter {
   bool HasWork(bool has_stepped) const;
   MonoTime NextTimer() const { return sessions_.caches.NextTimer(); }
   void Iterate(Now now);
-  // What commands have for the engine besides requests.
-  std::vector<Input> TakeInputs() { return std::exchange(context_.inputs, {}); }
+  std::vector<LeaderTransfer> TakeTransfers() { return std::exchange(context_.transfers, {}); }
 
  private:
   struct Connection {
@@ -63,9 +63,10 @@ class RespAdapter {
 
   Wire& wire_;
   LinkTable& links_;
-  Settings settings_;
+  ProtocolSettings settings_;
   absl::btree_map<NodeId, quorate::Endpoint> members_;
   Now now_;
+  const std::unique_ptr<const quorate::NodeView> view_;
   NodeContext context_;
   Sessions sessions_;
   std::map<std::uint32_t, Connection> connections_;  // by socket

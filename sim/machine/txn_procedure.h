@@ -34,7 +34,7 @@ class TxnProcedure final : public service::Procedure {
         is_stepwise_(request.is_stepwise),
         shape_(ShapeOf(DecodedTxn(txn_))) {}
 
-  Verdict Run(service::Workspace& workspace) override {
+  Verdict Run(service::ProcedureRows& workspace) override {
     steps_.clear();
     const Duration left = workspace.TimeLeft().value_or(time_);
     thread_.elapsed = thread_.elapsed + std::min(time_, left);

@@ -10,7 +10,7 @@
 #include <set>
 #include <utility>
 
-#include "engine/ports.h"
+#include "engine/map_port.h"
 #include "engine/record.h"
 #include "storage/kv.h"
 #include "storage/state/lost_ranges.h"

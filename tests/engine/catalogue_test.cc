@@ -93,14 +93,14 @@ TEST(Catalogue, RefusesBadNamesAndWhatThisReleaseHasNot) {
 
 TEST(Catalogue, HoldsSoManyAndNoMore) {
   Log log;
-  for (std::size_t i = 1; i < Catalogue::kMaxNamespaces; ++i) {
+  for (std::size_t i = 1; i < kMaxNamespaces; ++i) {
     ASSERT_EQ(log.Do(CreateNamespace{"n" + std::to_string(i)}).status, S::kCreated);
   }
   EXPECT_EQ(log.Do(CreateNamespace{"more"}), Reply(S::kLimit, 0));
   EXPECT_EQ(log.Do(CreateNamespace{"n5"}), Reply(S::kExists, 5));
   EXPECT_EQ(log.Do(DropNamespace{GroupId(5)}).status, S::kDropped);
   EXPECT_EQ(log.Do(CreateNamespace{"more"}),
-            Reply(S::kCreated, static_cast<std::uint32_t>(Catalogue::kMaxNamespaces)));
+            Reply(S::kCreated, static_cast<std::uint32_t>(kMaxNamespaces)));
 }
 
 TEST(Catalogue, MalformedCommandsChangeNothingAndAreAnsweredSo) {
@@ -313,7 +313,7 @@ TEST(CatalogueMembers, WhatMakesNoSenseChangesNothing) {
   const ChangeMembers last{.add = {}, .place = {}, .remove = NodeId(1)};
   const ChangeMembers stranger{.add = {}, .place = {}, .remove = NodeId(9)};
   const ChangeMembers far{
-      .add = NodeId(5), .place = std::string(Catalogue::kMaxPlaceBytes + 1, 'x'), .remove = {}};
+      .add = NodeId(5), .place = std::string(kMaxPlaceBytes + 1, 'x'), .remove = {}};
   const ChangeMembers nobody_lost{.add = NodeId(5), .place = {}, .remove = {}, .lost = true};
   EXPECT_EQ(log.Do(nothing).status, S::kMalformed);
   EXPECT_EQ(log.Do(Replace(1, 1)).status, S::kMalformed);
@@ -326,7 +326,7 @@ TEST(CatalogueMembers, WhatMakesNoSenseChangesNothing) {
 
 TEST(CatalogueMembers, ThereIsALimit) {
   Log log;
-  for (std::uint32_t node = 4; node <= Catalogue::kMaxMembers; ++node)
+  for (std::uint32_t node = 4; node <= kMaxMembers; ++node)
     EXPECT_EQ(log.Do(ChangeMembers{.add = NodeId(node), .place = {}, .remove = {}}).status,
               S::kMembersChanged);
   EXPECT_EQ(log.Do(ChangeMembers{.add = NodeId(99), .place = {}, .remove = {}}).status, S::kLimit);

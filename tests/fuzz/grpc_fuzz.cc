@@ -108,7 +108,7 @@ class Port final : public rpc::Protocol::Owner {
   }
 
   TestClient client_{ServingEtcd()};
-  rpc::Scheduler scheduler_{client_.node().context(), /*wake_fd=*/-1, ""};
+  rpc::Scheduler scheduler_{client_.node().context(), ""};
   rpc::Peer peer_{"127.0.0.1:1"};
 };
 

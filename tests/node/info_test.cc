@@ -1,9 +1,6 @@
 // What INFO and CONFIG GET report.
 #include <gtest/gtest.h>
 
-#include <chrono>
-#include <thread>
-
 #include "absl/strings/str_cat.h"
 #include "net/resp/table.h"
 #include "tests/node/test_client.h"
@@ -83,11 +80,11 @@ TEST(Info, CountsTheKeysOfEachNamespace) {
 
 TEST(Info, CountsManyExpiringKeysInTheBackground) {
   TestClient client;
-  const auto await = [&client](const std::string& expected) {
-    for (int i = 0; i < 3000 && Counts(client, "db0") != expected; ++i) {
-      client.node().Run(Milliseconds(100));
-      std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    }
+  BackgroundJob job;
+  client.node().context().run_in_background = [&job](BackgroundJob next) { job = std::move(next); };
+  const auto await = [&](const std::string& expected) {
+    EXPECT_NE(Counts(client, "db0"), expected);
+    while (job) std::exchange(job, nullptr)()();
     EXPECT_EQ(Counts(client, "db0"), expected);
   };
   SetExpiring(client, 3000);
@@ -95,6 +92,7 @@ TEST(Info, CountsManyExpiringKeysInTheBackground) {
             absl::StrCat("keys=3000,expires=", ExpiryCounter::kMaxRowsAtOnce));
   await("keys=3000,expires=3000");
   client.Say({"PERSIST", "k1"});
+  client.node().Run(Seconds(10));
   await("keys=3000,expires=2999");
 }
 

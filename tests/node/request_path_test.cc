@@ -27,7 +27,7 @@ std::string Repeated(std::string_view text, int count) {
 }
 
 std::uint64_t LastIndex(TestNode& node) {
-  return node.context().replica().group(kDefaultNamespace)->log().last().index.value();
+  return node.replica().group(kDefaultNamespace)->log().last().index.value();
 }
 
 std::deque<TestClient> ClientsOf(TestNode& node, int count) {
@@ -50,7 +50,7 @@ class ManualLoader final : public service::RowLoader {
 TEST(RequestPath, AColdReadDelaysOnlyItsOwnConnection) {
   ManualLoader loader;
   TestNode node;
-  node.context().service.SetLoader(loader);
+  node.service().SetLoader(loader);
   std::deque<TestClient> clients = ClientsOf(node, 2);
   const MonoTime start = node.context().now.mono;
   clients[0].Write("GET cold\n");
@@ -65,7 +65,7 @@ TEST(RequestPath, AReadStopsWaitingForALoadThatHangs) {
   ManualLoader loader;
   TestClient client;
   NodeContext& context = client.node().context();
-  context.service.SetLoader(loader);
+  client.node().service().SetLoader(loader);
   const MonoTime start = context.now.mono;
   EXPECT_EQ(client.Send("GET cold\nSET cold 1\n"), "$-1\r\n+OK\r\n");
   EXPECT_GE((context.now.mono - start).ns, Options().election_timeout_max.ns);
@@ -209,8 +209,8 @@ TEST(RequestPath, AClosedConnectionLeavesNothingBehind) {
     node.Turn();
   }
   EXPECT_EQ(TestClient(node).Send("MGET a b\n"), "*2\r\n$1\r\n1\r\n$-1\r\n");
-  EXPECT_EQ(node.context().service.requests_in_flight(), 0U);
-  EXPECT_EQ(node.context().service.NextWakeup(), kNever);
+  EXPECT_EQ(node.service().requests_in_flight(), 0U);
+  EXPECT_EQ(node.service().NextWakeup(), kNever);
 }
 
 }  // namespace

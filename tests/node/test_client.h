@@ -8,8 +8,11 @@
 #include <utility>
 #include <vector>
 
+#include "engine/service/host_view.h"
+#include "engine/service/service.h"
 #include "net/resp/session.h"
 #include "net/resp_codec/resp_reply.h"
+#include "node/settings.h"
 #include "node/users.h"
 #include "storage/mem_kv.h"
 #include "tests/cluster/lone_node.h"
@@ -22,7 +25,7 @@ class TestNode {
       : settings_(WithMember(std::move(settings))),
         service_(settings_.engine, {}),
         node_(Bootstrapped(log_), map_, kIdentity, settings_.engine, &service_),
-        context_{settings_, settings_.members, node_.now(), service_, node_.host()},
+        context_{settings_, settings_.members, node_.now(), service_, *view_},
         sessions_{ScanCursors(kIdentity.node, node_.now().wall)} {
     service_.Attach(node_.host());
     node_.Run(Seconds(2));  // until it leads
@@ -43,6 +46,8 @@ class TestNode {
   void Run(Duration span) { node_.Run(span); }
   void SetUsers(Users users) { context_.users = &users_.emplace(std::move(users)); }
 
+  service::Service& service() { return service_; }
+  const Replica& replica() { return node_.host().replica(); }
   NodeContext& context() { return context_; }
   Sessions& sessions() { return sessions_; }
 
@@ -65,6 +70,7 @@ class TestNode {
   service::Service service_;
   LoneNode node_;
   std::optional<Users> users_;
+  const std::unique_ptr<const NodeView> view_ = ViewOf(node_.host(), node_.now());
   NodeContext context_;
   Sessions sessions_;
 };
