@@ -33,7 +33,7 @@ tcp_dep = declare_dependency(
   dependencies: [net_dep, ssl_dep, crypto_dep],
 )
 
-# The commands of the Redis protocol, without sockets: a node and the simulator both run them.
+# The management operations, the admin API and the Redis commands, without sockets: a node and the simulator both link them.
 subdir('script')
 commands_lib = static_library(
   'quorate_commands',
@@ -48,8 +48,9 @@ commands_lib = static_library(
   'api/scrub.cc',
   'api/secrets.cc',
   'api/text_commands.cc',
+  'http/routes.cc',
+  'http/status_page.cc',
   'resp/backup_commands.cc',
-  'resp/backup_views.cc',
   'resp/client_command.cc',
   'resp/computation.cc',
   'resp/connection_commands.cc',
@@ -81,3 +82,36 @@ commands_lib = static_library(
   dependencies: [net_dep, tcp_dep, lua_headers_dep],
 )
 commands_dep = declare_dependency(link_with: [commands_lib, script_lib], dependencies: [net_dep, tcp_dep, threads_dep])
+
+# gRPC and etcd's API, also without sockets. A batch of its own, because only these sources parse the generated headers.
+subdir('proto')
+grpc_lib = static_library(
+  'quorate_grpc',
+  'grpc/credentials.cc',
+  'grpc/framing.cc',
+  'grpc/gateway_call.cc',
+  'grpc/gateway_json.cc',
+  'grpc/http2.cc',
+  'grpc/http2_gateway.cc',
+  'grpc/http2_grpc.cc',
+  'grpc/methods.cc',
+  'grpc/native_admin.cc',
+  'grpc/native_kv.cc',
+  'grpc/requests.cc',
+  'grpc/response_budget.cc',
+  'grpc/rpc.cc',
+  'grpc/scheduler.cc',
+  'grpc/standard_services.cc',
+  'grpc/status.cc',
+  'etcd/checks.cc',
+  'etcd/cluster.cc',
+  'etcd/kv.cc',
+  'etcd/lease.cc',
+  'etcd/maintenance.cc',
+  'etcd/range.cc',
+  'etcd/requests.cc',
+  'etcd/watch.cc',
+  cpp_args: version_args,
+  dependencies: [net_dep, nghttp2_dep, proto_dep],
+)
+grpc_dep = declare_dependency(link_with: grpc_lib, dependencies: [commands_dep, protobuf_dep])

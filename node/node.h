@@ -13,7 +13,6 @@
 #include "engine/host.h"
 #include "engine/service/host_view.h"
 #include "engine/service/service.h"
-#include "net/resp/backup_views.h"
 #include "node/authenticator.h"
 #include "node/background_reads.h"
 #include "node/background_worker.h"
@@ -39,6 +38,7 @@
 #include "node/stores.h"
 #include "node/supervisor.h"
 #include "node/trust.h"
+#include "storage/backup/backup_views.h"
 #include "storage/log/threaded_log.h"
 
 namespace quorate {

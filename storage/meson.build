@@ -68,5 +68,5 @@ rocks_dep = declare_dependency(
   dependencies: [storage_dep, rocksdb_dep, threads_dep],
 )
 
-# The backup format, which the CLI needs without the stores.
-backup_lib = static_library('quorate_backup', 'backup/backup_records.cc', dependencies: engine_dep)
+# Backups, which protocols and the CLI need without the stores.
+backup_lib = static_library('quorate_backup', 'backup/backup_records.cc', 'backup/backup_views.cc', dependencies: engine_dep)

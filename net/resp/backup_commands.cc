@@ -9,9 +9,9 @@
 #include "engine/history/request.h"
 #include "engine/kv/txn.h"
 #include "net/api/text_commands.h"
-#include "net/resp/backup_views.h"
 #include "net/resp/own_commands.h"
 #include "storage/backup/backup_rows.h"
+#include "storage/backup/backup_views.h"
 
 namespace quorate {
 namespace {

@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "net/api/errors.h"
-#include "net/resp/backup_views.h"
 #include "net/resp/sentinel.h"
 #include "net/resp/table.h"
+#include "storage/backup/backup_views.h"
 
 namespace quorate {
 namespace {

@@ -10,8 +10,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "net/grpc/gateway_call.h"
 #include "net/transport/tcp.h"
-#include "node/grpc/gateway_call.h"
 
 namespace quorate::rpc {
 namespace {

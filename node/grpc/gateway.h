@@ -7,8 +7,8 @@
 #include <map>
 #include <memory>
 
-#include "node/grpc/protocol.h"
-#include "node/grpc/scheduler.h"
+#include "net/grpc/protocol.h"
+#include "net/grpc/scheduler.h"
 
 struct MHD_Daemon;
 

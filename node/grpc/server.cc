@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "net/grpc/http2.h"
 #include "node/grpc/gateway.h"
-#include "node/grpc/http2.h"
 #include "node/metrics_page.h"
 
 namespace quorate::rpc {

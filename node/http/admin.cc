@@ -12,11 +12,11 @@
 #include "absl/strings/str_cat.h"
 #include "net/api/errors.h"
 #include "net/api/readiness.h"
+#include "net/http/json_call.h"
+#include "net/http/routes.h"
+#include "net/http/status_page.h"
 #include "node/authenticator.h"
 #include "node/descriptors.h"
-#include "node/http/json_call.h"
-#include "node/http/routes.h"
-#include "node/http/status_page.h"
 #include "node/reply_json.h"
 
 namespace quorate {

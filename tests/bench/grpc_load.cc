@@ -27,7 +27,7 @@ std::int64_t NowUs() {
   return std::chrono::duration_cast<std::chrono::microseconds>(now).count();
 }
 
-// Protocol Buffers by hand, to keep the client cheap. Field numbers are those of node/proto/etcd.
+// Protocol Buffers by hand, to keep the client cheap. Field numbers are those of net/proto/etcd.
 std::string Varint(std::uint64_t number) {
   std::string bytes;
   for (; number >= 0x80; number >>= 7) bytes.push_back(static_cast<char>(number | 0x80));

@@ -5,9 +5,9 @@
 #include <etcd/rpc.pb.h>
 #include <google/protobuf/text_format.h>
 
-#include "node/grpc/framing.h"
-#include "node/grpc/gateway_call.h"
-#include "node/grpc/http2.h"
+#include "net/grpc/framing.h"
+#include "net/grpc/gateway_call.h"
+#include "net/grpc/http2.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/node/test_client.h"
 

@@ -64,7 +64,7 @@ SIM_LAYERS = ['history', 'check', 'scenario', 'cases', 'report', 'shrink', 'expl
 REAL_LEAVES = ['storage/state/rocks_*', 'storage/log/threaded_log*', 'storage/trash*', 'net/transport/tcp*']
 
 # They use the script thread, or a clock or thread that the simulator turns off (NodeContext::step_clock).
-TIMED_COMMANDS = ['net/script/budget.*', 'net/script/watchdog.cc', 'net/resp/expiry_counter.*', 'net/resp/scan_cursors.h']
+TIMED_COMMANDS = ['net/script/budget.*', 'net/script/watchdog.cc', 'net/resp/scan_cursors.h']
 
 HASH_ORDER = ['unordered_map', 'unordered_set', 'absl/container/*hash*', 'absl/container/internal/*hash*',
               'absl/hash/*']
@@ -100,7 +100,7 @@ BANNED = [
     ('net/*', STORES, [], 'of storage/, protocols use only backups'),
     ('net/*', JSON, [], 'frames are bytes'),
     ('net/*', CLOCKS + RANDOM + THREADS + FILES, ['net/transport/tcp*', *TIMED_COMMANDS], 'codec, link and commands are pure'),
-    ('net/*', REAL_LEAVES, ['net/transport/tcp*', 'net/api/cluster.cc'], 'commands run without sockets; one of them parses IP addresses'),
+    ('net/*', REAL_LEAVES, ['net/transport/*'], 'protocols run without sockets'),
     ('*', ROCKSDB, ['storage/state/rocks_*.cc', 'tests/contract/faulty_env.cc', 'tests/contract/rocks_compaction_test.cc',
                     'tests/contract/rocks_damage_test.cc'],
      'RocksDB is known to storage/state/rocks_*.cc only, and to the files that its tests give it'),

@@ -9,7 +9,7 @@ import tempfile
 
 def compile_protocol():
     """From the files that Quorate ships, so a wrong field number in them shows as a disagreement with etcd."""
-    sources = pathlib.Path(__file__).resolve().parents[2] / 'node' / 'proto'
+    sources = pathlib.Path(__file__).resolve().parents[2] / 'net' / 'proto'
     with tempfile.TemporaryDirectory() as directory:
         subprocess.run(['protoc', f'-I{sources}', f'--python_out={directory}', 'etcd/mvcc.proto', 'etcd/rpc.proto'], check=True)
         pathlib.Path(directory, 'etcd', '__init__.py').touch()  # hides python3-etcd's package of the same name

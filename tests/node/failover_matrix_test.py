@@ -17,7 +17,7 @@ from failover import DevCluster, Example, example
 from local_cluster import Client
 
 QUORATE, MODULES = pathlib.Path(sys.argv.pop(1)).resolve(), pathlib.Path(sys.argv.pop(1)).resolve()
-PROTOS = pathlib.Path(__file__).resolve().parents[2] / 'node' / 'proto'
+PROTOS = pathlib.Path(__file__).resolve().parents[2] / 'net' / 'proto'
 LIMIT_S = 3
 REDIS_CLIENTS = {'redis-py': ('/usr/bin/python3', 'py'), 'ioredis': ('node', 'mjs'), 'node-redis': ('node', 'mjs'),
                  'Predis': ('php', 'php')}

@@ -12,7 +12,7 @@ from google.protobuf import symbol_database
 from common import wait_until
 from local_cluster import Cluster
 
-SOURCES = pathlib.Path(__file__).resolve().parents[2] / 'node' / 'proto'
+SOURCES = pathlib.Path(__file__).resolve().parents[2] / 'net' / 'proto'
 TIMEOUT_S = 60
 
 

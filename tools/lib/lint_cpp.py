@@ -54,7 +54,7 @@ class Tidy:
         """`headers`: those whose findings are reported."""
         self.root = root
         self.headers = headers
-        self.flags = ['-xc++', '-I.', '-Ibuild', '-Ibuild/sim', '-isystembuild/node/proto', *SHALLOW_ANALYSIS,
+        self.flags = ['-xc++', '-I.', '-Ibuild', '-Ibuild/sim', '-isystembuild/net/proto', *SHALLOW_ANALYSIS,
                       *compiler_flags(root / 'build')]
         version = subprocess.run(['clang-tidy', '--version'], capture_output=True, check=True).stdout
         self.setup = version + (root / '.clang-tidy').read_bytes()
@@ -123,7 +123,7 @@ def check(root: pathlib.Path, selected: list[str], new: list[str]) -> bool:
         return True
     print(f'clang-tidy: {len(selected)} files', flush=True)
     sources = [path for path in selected if not path.endswith('.h')]
-    if (root / 'build' / 'node' / 'proto').is_dir():
+    if (root / 'build' / 'net' / 'proto').is_dir():
         subprocess.run(['ninja', '-C', str(root / 'build'), 'protos'], stdout=subprocess.DEVNULL, check=True)
     covered = {name for path in sources for name in included_by(root, path)}
     tidy = Tidy(root, {path for path in new if path.endswith('.h')})

@@ -1,0 +1,148 @@
+#include "net/etcd/requests.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "net/api/errors.h"
+
+namespace quorate::rpc::etcd {
+namespace {
+
+// etcd has no such limits, so no client expects a particular text.
+Status OverLimit(const Rpc& rpc) {
+  const KvLimits& kv = rpc.node().settings.engine.kv;
+  const bool has_large_ranges = rpc.node().view.cluster_version() >= kClusterVersion4;
+  Status status = TooLarge();
+  absl::StrAppend(&status.message, ": the ranges of a request may hold ",
+                  kv.max_txn_operations * (has_large_ranges ? history::kRangeKeysFactor : 1),
+                  " keys if it writes, ", kv.max_txn_operations,
+                  " in the compares of one that only reads, and ",
+                  kTxnReadFactor * kv.max_txn_bytes >> 20, " MiB of values; a write may return ",
+                  kTxnReplyFactor * kv.max_txn_bytes >> 20, " MiB; use smaller ranges");
+  return status;
+}
+
+Status ResponseTooLarge() {
+  const std::size_t limit_mb = service::Limits().max_long_read_bytes >> 20;
+  Status status = TooLarge();
+  absl::StrAppend(&status.message, ": a sorted range may return ", limit_mb,
+                  " MiB and a transaction ", limit_mb / 2,
+                  " MiB; use a limit, or a range in key order");
+  return status;
+}
+
+Status StatusOfFailure(const Rpc& rpc, const service::Result& result, bool writes) {
+  const Outcome& outcome = result.outcome;
+  if (outcome.kind == OutcomeKind::kUnknown) return TimedOut(ErrorOutcome::kUnknown);
+  if (outcome.refusal == Refusal::kTimeout) return TimedOut(ErrorOutcome::kNotApplied);
+  if (const auto* const txn = std::get_if<TxnResult>(&result.body))
+    return txn->status == ReplyStatus::kOverQuota ? NoSpace() : OverLimit(rpc);
+  const Refusal refusal = outcome.refusal;
+  if (refusal == Refusal::kNoLeader) return NoLeader();
+  if (refusal == Refusal::kBusy) return TooManyRequests();
+  if (refusal == Refusal::kNoSpace) return NoSpace();
+  if (refusal == Refusal::kTooBig) return writes ? TooLarge() : ResponseTooLarge();
+  if (refusal == Refusal::kWrongMode || refusal == Refusal::kWrongEpoch ||
+      refusal == Refusal::kMalformed)
+    return NoHistory(rpc);
+  return ToStatus(
+      ResultError(rpc.node(), result).value_or(RefusalError(rpc.node(), result.group, refusal)));
+}
+
+}  // namespace
+
+Status NoHistory(const Rpc& rpc) {
+  return ToStatus(
+      {ErrorCode::kNoHistory,
+       absl::StrCat("the etcd API needs a strong namespace with a history, and \"",
+                    rpc.name_space(), "\" is not one; see NS.CREATE, NS.MODE and NS.HISTORY")});
+}
+
+std::optional<GroupId> FindBoundGroup(Rpc& rpc) {
+  const std::optional<GroupId> group = GroupOf(rpc);
+  if (group) return group;
+  const auto loading = CatalogueLoadingError(rpc.node());
+  if (!loading && rpc.AwaitCatalogue()) return std::nullopt;
+  rpc.Finish(loading ? ToStatus(*loading) : NoHistory(rpc));
+  return std::nullopt;
+}
+
+Status StatusOf(const Rpc& rpc, history::Status status) {
+  switch (status) {
+    case history::Status::kOk:
+      return {};
+    case history::Status::kMalformed:
+      return ServerError(Code::kInvalidArgument, "too many operations in txn request");
+    case history::Status::kNoHistory:
+      return NoHistory(rpc);
+    case history::Status::kCompacted:
+      return ServerError(Code::kOutOfRange, "mvcc: required revision has been compacted");
+    case history::Status::kFutureRevision:
+      return ServerError(Code::kOutOfRange, "mvcc: required revision is a future revision");
+    case history::Status::kKeyNotFound:
+      return ServerError(Code::kInvalidArgument, "key not found");
+    case history::Status::kLeaseNotFound:
+      return ServerError(Code::kNotFound, "requested lease not found");
+    case history::Status::kLeaseExists:
+      return ServerError(Code::kFailedPrecondition, "lease already exists");
+    case history::Status::kLeaseFull:
+      return ToStatus(
+          {ErrorCode::kOverQuota, "the lease has too many keys or bytes; use another lease"});
+    case history::Status::kTooManyLeases:
+      return ToStatus({ErrorCode::kOverQuota, "the namespace has too many leases; revoke some"});
+  }
+  UNREACHABLE("a status was checked when it was decoded");
+}
+
+void Ask(Rpc& rpc, std::span<const history::Step> steps, bool is_serializable,
+         std::function<void(history::Result&, const service::Result&)> then, bool returns_page) {
+  const std::optional<GroupId> group = FindBoundGroup(rpc);
+  if (!group) return;
+  rpc.Ask({*group, Mode::kStrong, is_serializable},
+          service::Execute{.txn = {HistoryOpOf(steps)}, .returns_page = returns_page},
+          [&rpc, writes = history::Writes(steps), then = std::move(then)](service::Result& result) {
+            if (std::optional<history::Result> decided = TakeHistoryResult(result))
+              return then(*decided, result);
+            rpc.Finish(StatusOfFailure(rpc, result, writes));
+          });
+}
+
+// This node has the revision, so the read need not be linearizable. The service completes a count by itself.
+void ReadNextPage(Rpc& rpc, history::PagedRead& pages, std::function<void()> then) {
+  const history::Step step = pages.Next();
+  const auto add = [&rpc, &pages, then = std::move(then)](history::Result& page,
+                                                          const service::Result& whole) {
+    if (page.steps.size() != 1)
+      return rpc.Fail(RefusalError(rpc.node(), whole.group, Refusal::kBehind));
+    pages.Add(std::move(page.steps.front()));
+    then();
+  };
+  Ask(rpc, {&step, 1}, true, add, !std::get<history::Read>(step).count_only);
+}
+
+void FillHeader(const Rpc& rpc, std::int64_t revision, pb::ResponseHeader& out) {
+  const NodeView& view = rpc.node().view;
+  out.set_cluster_id(view.cluster_name_digest());
+  out.set_member_id(view.self().value());
+  out.set_revision(revision);
+  const std::optional<GroupId> group = GroupOf(rpc);
+  if (const auto raft = group ? view.StatusOf(*group) : std::nullopt)
+    out.set_raft_term(raft->term.value());
+}
+
+void FillLocalHeader(const Rpc& rpc, pb::ResponseHeader& out) {
+  const std::optional<GroupId> group = GroupOf(rpc);
+  const std::optional<StateSummary> state = group ? rpc.node().view.StateOf(*group) : std::nullopt;
+  FillHeader(rpc, state ? history::Signed(state->revision) : 0, out);
+}
+
+void FillRow(history::KeyValue row, mvccpb::KeyValue& out) {
+  out.set_key(std::move(row.key));
+  if (!row.value.empty()) out.set_value(std::move(row.value));
+  out.set_create_revision(row.created);
+  out.set_mod_revision(row.modified);
+  out.set_version(row.writes);
+  out.set_lease(row.lease);
+}
+
+}  // namespace quorate::rpc::etcd

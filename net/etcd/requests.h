@@ -1,0 +1,48 @@
+// net/etcd/requests.h — sends requests to the history of the bound namespace, and answers as etcd would.
+#pragma once
+#include <etcd/rpc.pb.h>
+
+#include <functional>
+#include <optional>
+#include <span>
+
+#include "engine/history/paged_read.h"
+#include "net/grpc/etcd_errors.h"
+#include "net/grpc/requests.h"
+
+namespace quorate::rpc::etcd {
+
+namespace pb = ::etcdserverpb;
+
+// nullopt: it has failed the call.
+std::optional<GroupId> FindBoundGroup(Rpc& rpc);
+Status NoHistory(const Rpc& rpc);
+Status StatusOf(const Rpc& rpc, history::Status status);
+
+// `then` gets every result that the history has decided, also a failed one. Any other outcome fails the call.
+void Ask(Rpc& rpc, std::span<const history::Step> steps, bool is_serializable,
+         std::function<void(history::Result&, const service::Result&)> then,
+         bool returns_page = false);
+// Reads the next page into `pages`, which must outlive the call's callbacks. A failure fails the call.
+void ReadNextPage(Rpc& rpc, history::PagedRead& pages, std::function<void()> then);
+
+void FillHeader(const Rpc& rpc, std::int64_t revision, pb::ResponseHeader& out);
+// With the revision of this node's replica.
+void FillLocalHeader(const Rpc& rpc, pb::ResponseHeader& out);
+void FillRow(history::KeyValue row, mvccpb::KeyValue& out);
+
+// The usual case: any failure fails the call, and `fill` completes the response.
+template <class Response, class Fill>
+void AskAndReply(Rpc& rpc, std::span<const history::Step> steps, bool is_serializable, Fill fill) {
+  Ask(rpc, steps, is_serializable,
+      [&rpc, fill = std::move(fill)](history::Result& result, const service::Result& whole) {
+        if (result.status != history::Status::kOk) return rpc.Finish(StatusOf(rpc, result.status));
+        Response response;
+        fill(result, response);
+        FillHeader(rpc, history::Signed(std::get<TxnResult>(whole.body).revision),
+                   *response.mutable_header());
+        rpc.Reply(response);
+      });
+}
+
+}  // namespace quorate::rpc::etcd

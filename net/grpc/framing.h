@@ -1,0 +1,32 @@
+// net/grpc/framing.h — what gRPC adds to HTTP/2: length-prefixed messages, and the formats of a few headers.
+//
+// Source: "gRPC over HTTP2", in gRPC's documentation.
+#pragma once
+#include <google/protobuf/message.h>
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "engine/base/time.h"
+#include "net/grpc/status.h"
+
+namespace quorate::rpc {
+
+struct ParsedMessage {
+  Status status = {};
+  std::size_t used = 0;  // 0 if it is incomplete or bad
+};
+// Parses the first message of `bytes`. An oversized one is refused as soon as its prefix is there.
+ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
+                           google::protobuf::Message& message);
+void AppendMessagePrefix(std::size_t bytes, std::string& out);
+void AppendMessage(const google::protobuf::Message& message, std::string& out);
+
+// The value of grpc-timeout, at most a year.
+std::optional<Duration> ParseTimeout(std::string_view text);
+// For grpc-message. A long text is cut.
+std::string PercentEncoded(std::string_view text);
+
+}  // namespace quorate::rpc

@@ -1,0 +1,77 @@
+#include "net/grpc/methods.h"
+
+#include <google/protobuf/descriptor.h>
+
+#include <map>
+#include <set>
+#include <utility>
+
+namespace quorate::rpc {
+namespace {
+
+using MethodTable = std::map<std::string, Method, std::less<>>;
+
+MethodTable BuildMethodTable() {
+#if GOOGLE_PROTOBUF_VERSION < 4022000
+  // The library would print a line for each invalid string that a client sends.
+  google::protobuf::SetLogHandler(nullptr);
+#endif
+  MethodTable table;
+  for (const auto list :
+       {NativeKvMethods, NativeAdminMethods, EtcdKvMethods, EtcdWatchMethods, EtcdLeaseMethods,
+        EtcdClusterMethods, EtcdMaintenanceMethods, StandardMethods}) {
+    for (Method& method : list()) {
+      const auto* const described =
+          google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(method.name);
+      REQUIRE(described != nullptr && described->input_type() == method.request->GetDescriptor());
+      method.is_etcd = method.name.starts_with("etcdserverpb.");
+      method.streams_requests = described->client_streaming();
+      method.streams_responses = described->server_streaming();
+      method.namespace_field = described->input_type()->FindFieldByName("namespace");
+      table["/" + described->service()->full_name() + "/" + described->name()] = std::move(method);
+    }
+  }
+  table["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"] =
+      table.at("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo");
+  return table;
+}
+
+const MethodTable& AllMethods() {
+  static const MethodTable table = BuildMethodTable();
+  return table;
+}
+
+}  // namespace
+
+const Method* FindMethod(std::string_view path) {
+  const auto found = AllMethods().find(path);
+  return found == AllMethods().end() ? nullptr : &found->second;
+}
+
+std::string WhyUnimplemented(std::string_view path) {
+  constexpr std::pair<std::string_view, std::string_view> kReplacements[] = {
+      {"/etcdserverpb.Cluster/", "; change the members with `quorate members`"},
+      {"/etcdserverpb.Auth/", "; users and their grants are in the file of the setting users_file"},
+      {"/etcdserverpb.Maintenance/Hash",
+       "; use HashKV, or `quorate health`, which compares the replicas"},
+      {"/etcdserverpb.Maintenance/Downgrade", "; restore a backup with `quorate restore` instead"},
+      {"/v3lockpb.", "; use your client library's locks, which need only leases and transactions"},
+      {"/v3electionpb.",
+       "; use your client library's elections, which need only leases and transactions"}};
+  std::string why = "Quorate does not implement this method";
+  for (const auto& [prefix, replacement] : kReplacements) {
+    if (path.starts_with(prefix)) why.append(replacement);
+  }
+  return why;
+}
+
+std::vector<std::string> ServiceNames(const ProtocolSettings& settings) {
+  std::set<std::string> names;
+  for (const auto& [path, method] : AllMethods()) {
+    if (!method.is_etcd || !settings.etcd_namespace.empty())
+      names.insert(method.name.substr(0, method.name.rfind('.')));
+  }
+  return {names.begin(), names.end()};
+}
+
+}  // namespace quorate::rpc

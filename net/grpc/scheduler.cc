@@ -1,0 +1,88 @@
+#include "net/grpc/scheduler.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "net/grpc/rpc.h"
+
+namespace quorate::rpc {
+namespace {
+
+constexpr std::size_t kMaxIdleServiceConnections = 1024;
+
+void WakeOwners(const std::unordered_map<std::uint64_t, Rpc*>& owners, const auto& ids) {
+  for (const auto id : ids) {
+    if (const auto found = owners.find(id.value()); found != owners.end()) found->second->Wake();
+  }
+}
+
+}  // namespace
+
+void Scheduler::OnResults(std::span<const service::ConnectionId> ready) {
+  WakeOwners(borrowers_, ready);
+}
+
+void Scheduler::OnWatches(std::span<const service::StreamId> ready) {
+  WakeOwners(watchers_, ready);
+}
+
+// Other calls check their user when they next run.
+void Scheduler::OnUsersChanged() {
+  ++users_edition_;
+  for (const auto& one : watchers_) one.second->Wake();
+}
+
+void Scheduler::Poll() {
+  budget_.Grant(node_.now.mono);
+  for (auto due = timers_.begin(); due != timers_.end() && due->first <= node_.now.mono; ++due)
+    due->second->Wake();
+  for (Rpc* const rpc : awaiting_login_) {
+    if (!rpc->is_login_pending()) rpc->Wake();
+  }
+}
+
+void Scheduler::RunWoken() {
+  // NOLINTNEXTLINE(modernize-loop-convert): a call may wake another
+  for (std::size_t i = 0; i < woken_.size(); ++i) {
+    if (Rpc* const rpc = std::exchange(woken_[i], nullptr)) rpc->Run();
+  }
+  woken_.clear();
+}
+
+MonoTime Scheduler::NextTimer() const {
+  if (!woken_.empty()) return {};
+  return std::min(budget_.NextTimer(), timers_.empty() ? kNever : timers_.begin()->first);
+}
+
+std::size_t Scheduler::Wake(Rpc& rpc) {
+  woken_.push_back(&rpc);
+  return woken_.size() - 1;
+}
+
+service::ConnectionId Scheduler::Borrow(Rpc& rpc) {
+  if (idle_.empty()) idle_.push_back(node_.service.Open());
+  const service::ConnectionId id = idle_.back();
+  idle_.pop_back();
+  borrowers_[id.value()] = &rpc;
+  return id;
+}
+
+void Scheduler::Return(service::ConnectionId id) {
+  borrowers_.erase(id.value());
+  if (idle_.size() < kMaxIdleServiceConnections && node_.service.connection(id).is_idle())
+    return idle_.push_back(id);
+  node_.service.Close(id);
+}
+
+service::StreamId Scheduler::OpenWatch(Rpc& rpc, GroupId group, bool needs_leader) {
+  const service::StreamId id = node_.service.watches().Open(group, needs_leader);
+  watchers_[id.value()] = &rpc;
+  return id;
+}
+
+void Scheduler::CloseWatch(service::StreamId id) {
+  watchers_.erase(id.value());
+  node_.service.watches().Close(id);
+}
+
+}  // namespace quorate::rpc

@@ -1,0 +1,75 @@
+// net/grpc/scheduler.h — resumes the calls for which something has happened: a result, a watch message, a login or a timer.
+//
+// Model: a connection of the service runs its requests in order, but calls are independent. So each call that waits for
+//   a result borrows a service connection of its own.
+// Threads: one.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <set>
+#include <span>
+#include <unordered_map>
+#include <vector>
+
+#include "net/grpc/credentials.h"
+#include "net/grpc/response_budget.h"
+#include "net/grpc/status.h"
+
+namespace quorate::rpc {
+
+class Rpc;
+
+class Scheduler {
+ public:
+  using Timers = std::multimap<MonoTime, Rpc*>;
+
+  Scheduler(NodeContext& node, std::string token_secret, std::string alternate_token_secret = {})
+      : node_(node),
+        credentials_(node, std::move(token_secret), std::move(alternate_token_secret)),
+        budget_((node.settings.client_memory_mb << 20) / 4) {}
+
+  // ---- for the server
+  void OnResults(std::span<const service::ConnectionId> ready);
+  void OnWatches(std::span<const service::StreamId> ready);
+  void OnUsersChanged();
+  // Wakes the calls whose timer, login or wait for the budget has finished.
+  void Poll();
+  void RunWoken();
+  MonoTime NextTimer() const;
+
+  // ---- for calls
+  NodeContext& node() const { return node_; }
+  const Credentials& credentials() const { return credentials_; }
+  std::uint64_t users_edition() const { return users_edition_; }
+
+  // Returns its position, for `Unwake`.
+  std::size_t Wake(Rpc& rpc);
+  void Unwake(std::size_t position) { woken_[position] = nullptr; }
+  service::ConnectionId Borrow(Rpc& rpc);
+  void Return(service::ConnectionId id);
+  service::StreamId OpenWatch(Rpc& rpc, GroupId group, bool needs_leader);
+  void CloseWatch(service::StreamId id);
+  Timers& timers() { return timers_; }
+  std::set<Rpc*>& awaiting_login() { return awaiting_login_; }
+
+  ResponseBudget& budget() { return budget_; }
+
+  // Finished calls, by code.
+  void Count(Code code) { ++finished_[code]; }
+  const std::map<Code, std::uint64_t>& finished() const { return finished_; }
+
+ private:
+  NodeContext& node_;
+  const Credentials credentials_;
+  ResponseBudget budget_;
+  std::uint64_t users_edition_ = 0;
+  std::vector<Rpc*> woken_;
+  std::unordered_map<std::uint64_t, Rpc*> borrowers_;
+  std::vector<service::ConnectionId> idle_;
+  std::unordered_map<std::uint64_t, Rpc*> watchers_;
+  Timers timers_;
+  std::set<Rpc*> awaiting_login_;
+  std::map<Code, std::uint64_t> finished_ = {{Code::kOk, 0}};
+};
+
+}  // namespace quorate::rpc

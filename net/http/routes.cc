@@ -1,0 +1,109 @@
+#include "net/http/routes.h"
+
+#include <utility>
+#include <vector>
+
+#include "net/api/text_commands.h"
+
+namespace quorate {
+namespace {
+
+using Parameters = const QueryParameters&;
+
+bool ConsumePrefix(std::string_view& path, std::string_view prefix) {
+  if (!path.starts_with(prefix)) return false;
+  path.remove_prefix(prefix.size());
+  return true;
+}
+
+using TextCommand = void (*)(Call&, text::Arguments);
+
+AdminRoute ClusterView(TextCommand describe) {
+  return {Access::kRead, std::string(kWholeCluster),
+          [describe](Call& call, Parameters) { describe(call, {}); }};
+}
+
+AdminRoute ScrubRoute(std::string_view subcommand) {
+  return {Access::kAdmin, std::string(kWholeCluster), [subcommand](Call& call, Parameters) {
+            text::Scrub(call, {&subcommand, 1});
+          }};
+}
+
+std::optional<AdminRoute> MemberRoute(std::string_view method, const std::string& member) {
+  if (member.empty() || (method != "PUT" && method != "DELETE")) return std::nullopt;
+  return AdminRoute{Access::kAdmin, std::string(kWholeCluster),
+                    [member, adds = method == "PUT"](Call& call, Parameters query) {
+                      const bool lost = query("lost") == "1";
+                      if (!adds)
+                        return text::ChangeMembership(call, {.remove = member, .lost = lost});
+                      const std::string address = query("at");
+                      const std::string replaced = query("replaces");
+                      text::MemberArguments arguments{
+                          .add = member, .address = address, .lost = lost};
+                      if (!replaced.empty()) arguments.remove = replaced;
+                      text::ChangeMembership(call, arguments);
+                    }};
+}
+
+// An argument after the namespace's name: a keyword, a query parameter, or both if the parameter is given.
+struct RouteArgument {
+  const char* keyword = nullptr;
+  const char* parameter = nullptr;
+};
+
+AdminRoute RouteTo(TextCommand command, const std::string& name, Access access,
+                   std::vector<RouteArgument> wanted = {}) {
+  return {access, name, [command, name, wanted = std::move(wanted)](Call& call, Parameters query) {
+            std::vector<std::string> arguments = {name};
+            for (const auto& [keyword, parameter] : wanted) {
+              if (keyword != nullptr && parameter != nullptr && query(parameter).empty()) continue;
+              if (keyword != nullptr) arguments.emplace_back(keyword);
+              if (parameter != nullptr) arguments.push_back(query(parameter));
+            }
+            command(call, std::vector<std::string_view>(arguments.begin(), arguments.end()));
+          }};
+}
+
+std::optional<AdminRoute> NamespaceRoute(std::string_view method, const std::string& name,
+                                         std::string_view rest) {
+  using enum Access;
+  const auto is = [&](std::string_view wanted, std::string_view part) {
+    return method == wanted && rest == part;
+  };
+  if (is("GET", "")) return RouteTo(text::Inspect, name, kRead);
+  if (is("PUT", "")) return RouteTo(text::Create, name, kAdmin, {{nullptr, "mode"}});
+  if (is("DELETE", "")) return RouteTo(text::Drop, name, kAdmin);
+  if (is("GET", "conflicts")) return RouteTo(text::ListConflicts, name, kRead, {{nullptr, "from"}});
+  if (is("GET", "quota")) return RouteTo(text::ShowOrSetQuota, name, kAdmin);
+  if (is("POST", "quota"))
+    return RouteTo(text::ShowOrSetQuota, name, kAdmin, {{nullptr, "rows"}, {nullptr, "bytes"}});
+  if (is("GET", "history")) return RouteTo(text::ShowOrSetHistory, name, kAdmin);
+  if (is("POST", "history"))
+    return RouteTo(text::ShowOrSetHistory, name, kAdmin,
+                   {{"ON"}, {"REVISIONS", "revisions"}, {"BYTES", "bytes"}});
+  if (is("GET", "mode"))
+    return RouteTo(text::SwitchMode, name, kAdmin,
+                   {{nullptr, "to"}, {"EPOCH", "epoch"}, {"CHECK"}});
+  if (is("POST", "mode"))
+    return RouteTo(text::SwitchMode, name, kAdmin, {{nullptr, "to"}, {"EPOCH", "epoch"}});
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::optional<AdminRoute> FindRoute(std::string_view method, std::string_view path) {
+  if (!ConsumePrefix(path, "/api/")) return std::nullopt;
+  if (method == "GET" && path == "status") return ClusterView(text::DescribeCluster);
+  if (method == "GET" && path == "health") return ClusterView(text::DescribeHealth);
+  if (method == "GET" && path == "members") return ClusterView(text::ListMembers);
+  if (method == "GET" && path == "namespaces") return ClusterView(text::ListNamespaces);
+  if (method == "GET" && path == "scrub") return ScrubRoute("STATUS");
+  if (method == "POST" && path == "scrub") return ScrubRoute("START");
+  if (ConsumePrefix(path, "members/")) return MemberRoute(method, std::string(path));
+  if (!ConsumePrefix(path, "namespaces/")) return std::nullopt;
+  const std::size_t slash = path.find('/');
+  return NamespaceRoute(method, std::string(path.substr(0, slash)),
+                        slash == std::string_view::npos ? "" : path.substr(slash + 1));
+}
+
+}  // namespace quorate
