@@ -274,7 +274,7 @@ CatalogueReply Catalogue::Begin(Index index, const BeginRestore& command,
 CatalogueReply Catalogue::End(const EndRestore& command) {
   if (FormatOf(*this) < kFormatWithClusterId) return {CatalogueStatus::kMalformed, GroupId(0)};
   const std::size_t before = restores_.size();
-  absl::erase_if(restores_, [&](const auto& one) { return one.second == command.restore; });
+  std::erase_if(restores_, [&](const auto& one) { return one.second == command.restore; });
   const bool has_ended = restores_.size() < before;
   return {has_ended ? CatalogueStatus::kRestoreEnded : CatalogueStatus::kNoSuchRestore, GroupId(0)};
 }

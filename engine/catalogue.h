@@ -19,7 +19,7 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "absl/status/statusor.h"
 #include "engine/base/payload.h"
 #include "engine/catalogue_command.h"
@@ -48,7 +48,7 @@ struct MemberInfo {
   std::string place;  // "": as the settings of whoever runs the nodes say
   friend bool operator==(const MemberInfo&, const MemberInfo&) = default;
 };
-using MemberMap = absl::btree_map<NodeId, MemberInfo>;
+using MemberMap = std::map<NodeId, MemberInfo>;
 
 class Catalogue {
  public:
@@ -78,15 +78,15 @@ class Catalogue {
   ClusterVersion version() const { return version_; }
   ClusterId cluster_id() const { return cluster_id_; }
   const SetCalendar& calendar() const { return calendar_; }
-  const absl::btree_map<GroupId, NamespaceInfo>& namespaces() const { return namespaces_; }
+  const std::map<GroupId, NamespaceInfo>& namespaces() const { return namespaces_; }
   // Whether the namespace was born and has been dropped. One that this catalogue has not heard of yet is not
   // gone: a boot replays the catalogue while the groups of later entries are already there.
   bool IsGone(GroupId number) const {
     return number < next_number_ && !namespaces_.contains(number);
   }
   // The namespaces that are reserved for a restore.
-  const absl::btree_map<GroupId, RestoreId>& restores() const { return restores_; }
-  const absl::btree_map<OriginId, OriginInfo>& origins() const { return origins_; }
+  const std::map<GroupId, RestoreId>& restores() const { return restores_; }
+  const std::map<OriginId, OriginInfo>& origins() const { return origins_; }
   // 0: it was given none, and writes in no eventual namespace.
   OriginId OriginOf(NodeId node, Incarnation incarnation) const;
   bool IsRetired(OriginId origin) const;
@@ -119,8 +119,8 @@ class Catalogue {
   static bool DecodeMembers(Decoder& decoder, Catalogue& catalogue);
   static bool DecodeRestores(Decoder& decoder, Catalogue& catalogue);
 
-  absl::btree_map<GroupId, NamespaceInfo> namespaces_;
-  absl::btree_map<OriginId, OriginInfo> origins_;
+  std::map<GroupId, NamespaceInfo> namespaces_;
+  std::map<OriginId, OriginInfo> origins_;
   MemberMap members_;
   Index members_at_;
   NodeSet lost_;
@@ -129,7 +129,7 @@ class Catalogue {
   ClusterVersion version_ = kClusterVersion1;
   ClusterId cluster_id_;
   SetCalendar calendar_;
-  absl::btree_map<GroupId, RestoreId> restores_;
+  std::map<GroupId, RestoreId> restores_;
 };
 
 }  // namespace quorate

@@ -16,8 +16,8 @@
 #include <variant>
 #include <vector>
 
-#include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "engine/health/health_monitor.h"
 #include "engine/kv/state_machine.h"
 #include "engine/ports.h"
@@ -144,7 +144,7 @@ class Host {
   std::deque<HeldWork> held_work_;
   std::deque<Work> work_;
   std::vector<PendingFrame> frames_;  // of this turn
-  absl::btree_map<GroupId, StateMachine> machines_;
+  std::map<GroupId, StateMachine> machines_;
   // State machines that are about to be opened: of namespaces just born, once the birth is durable, and of received states,
   // once they are this node's and hold what the one before had shown. What is asked of them meanwhile comes first then,
   // in order.
@@ -153,9 +153,9 @@ class Host {
     std::vector<Work> waits;
     VersionVector owed = {};
   };
-  absl::btree_map<GroupId, Opening> opening_;
-  absl::btree_map<GroupId, View> views_;
-  absl::btree_set<MapSpace> discarded_;  // their rows stay until a snapshot has replaced them
+  std::map<GroupId, Opening> opening_;
+  std::map<GroupId, View> views_;
+  std::set<MapSpace> discarded_;  // their rows stay until a snapshot has replaced them
   std::optional<PendingFlush> flush_;
   std::optional<Input> last_answer_;
   bool data_lost_ = false;  // a state machine could not be opened at boot

@@ -68,7 +68,7 @@ void GroupWatch::CountUnavailability(Seen& seen, MonoTime now) const {
 
 void GroupWatch::ForgetDropped(const Replica& replica) {
   if (groups_.size() == replica.groups().size()) return;
-  absl::erase_if(groups_, [&](const auto& one) { return replica.group(one.first) == nullptr; });
+  std::erase_if(groups_, [&](const auto& one) { return replica.group(one.first) == nullptr; });
 }
 
 void GroupWatch::Time(const Raft& raft, MonoTime now, Seen& seen) {

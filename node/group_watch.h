@@ -5,7 +5,7 @@
 //   Overlapping causes count once. Where this node leads, one entry at a time is timed from its append to its commit.
 // Errors: none. Threads: one.
 #pragma once
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/replica.h"
 #include "node/histogram.h"
 
@@ -56,7 +56,7 @@ class GroupWatch {
 
   const Duration stall_after_;
   Space space_ = Space::kEnough;
-  absl::btree_map<GroupId, Seen> groups_;
+  std::map<GroupId, Seen> groups_;
   Histogram commits_;
 };
 

@@ -9,6 +9,7 @@
 #pragma once
 #include <string>
 
+#include <map>
 #include "engine/replica.h"
 #include "node/background_worker.h"
 #include "node/journal.h"
@@ -16,7 +17,7 @@
 
 namespace quorate {
 
-using MemberPlaces = absl::btree_map<NodeId, Endpoint>;
+using MemberPlaces = std::map<NodeId, Endpoint>;
 
 class MemberBook {
  public:
@@ -30,7 +31,7 @@ class MemberBook {
 
  private:
   // By number; "": where the settings say.
-  using Known = absl::btree_map<NodeId, std::string>;
+  using Known = std::map<NodeId, std::string>;
 
   void Take(const Known& known);
   void Write() const;

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "net/api/call.h"
 #include "node/histogram.h"
 #include "node/monitor/resources.h"
@@ -21,8 +21,8 @@ struct Counters final : service::OutcomeObserver {
 
   Histogram reads;   // from the question to the engine's answer
   Histogram writes;  // likewise
-  absl::btree_map<Refusal, std::uint64_t> refused_reads;
-  absl::btree_map<Refusal, std::uint64_t> refused_writes;
+  std::map<Refusal, std::uint64_t> refused_reads;
+  std::map<Refusal, std::uint64_t> refused_writes;
   std::uint64_t unknown_outcomes = 0;
   std::uint64_t refused_clients = 0;  // one too many
   std::uint64_t evicted_clients = 0;  // held too much
@@ -40,7 +40,7 @@ struct Gauges {
   std::uint64_t lost_frames = 0;
   std::uint64_t log_syncs = 0;
   Duration log_sync_time;
-  absl::btree_map<NodeId, PeerGauges> peers;
+  std::map<NodeId, PeerGauges> peers;
   DiskUsage disk = {};
   std::uint64_t disk_reserve_bytes = 0;
 };

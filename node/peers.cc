@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include <map>
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
 #include "net/peer/codec.h"
@@ -163,7 +164,7 @@ Duration Peers::RoundTripTo(NodeId peer) const {
 }
 
 // Who is at another place is dialled there once its connection ends: it may have moved, or is about to.
-void Peers::SetMembers(const absl::btree_map<NodeId, Endpoint>& members) {
+void Peers::SetMembers(const std::map<NodeId, Endpoint>& members) {
   std::vector<NodeId> gone;
   for (const auto& [id, peer] : peers_) {
     if (!members.contains(id)) gone.push_back(id);

@@ -14,7 +14,7 @@
 #include <memory>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "net/peer/frame.h"
 #include "net/peer/link_table.h"
 #include "node/dial_plan.h"
@@ -27,8 +27,8 @@ namespace quorate {
 struct PeerSettings {
   Identity self;
   BootNumber boot;
-  absl::btree_map<NodeId, Endpoint> members;  // this node's own is not looked at
-  absl::btree_map<NodeId, Endpoint> also;     // some may be here instead, if not there
+  std::map<NodeId, Endpoint> members;  // this node's own is not looked at
+  std::map<NodeId, Endpoint> also;     // some may be here instead, if not there
   LinkOptions link;
   std::shared_ptr<const TlsContext> tls =
       nullptr;  // nullptr: whoever reaches this node may be a member
@@ -49,7 +49,7 @@ class Peers final : public WirePort, private Waiter {
   MonoTime NextTimer() const;
 
   // These are the members now; this node's own is not looked at.
-  void SetMembers(const absl::btree_map<NodeId, Endpoint>& members);
+  void SetMembers(const std::map<NodeId, Endpoint>& members);
   // No connection with these members from now on; those that are not named may be reached again.
   void Cut(std::vector<NodeId> members);
 
@@ -112,7 +112,7 @@ class Peers final : public WirePort, private Waiter {
   PeerSettings settings_;
   std::vector<Fd> listeners_;
   LinkTable links_;
-  absl::btree_map<NodeId, Peer> peers_;
+  std::map<NodeId, Peer> peers_;
   std::list<std::unique_ptr<Carrier>> carriers_;
   std::vector<std::unique_ptr<Carrier>> dropped_;  // one of them may be at work still
   LinkOutputs fresh_;

@@ -8,6 +8,7 @@
 #include <utility>
 #include <variant>
 
+#include <map>
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
 #include "net/resp/port.h"
@@ -21,7 +22,7 @@ namespace quorate {
 namespace {
 
 using Json = nlohmann::ordered_json;
-using Members = absl::btree_map<NodeId, Endpoint>;
+using Members = std::map<NodeId, Endpoint>;
 // A size in MiB, or "auto".
 struct CacheSize {
   std::uint64_t* mb;

@@ -12,6 +12,7 @@
 #include <string_view>
 #include <vector>
 
+#include <map>
 #include "absl/status/statusor.h"
 #include "engine/raft/configuration.h"
 #include "engine/record.h"
@@ -21,7 +22,7 @@
 namespace quorate {
 
 struct Settings : ProtocolSettings {
-  absl::btree_map<NodeId, Endpoint> members;  // where each can be reached by the others
+  std::map<NodeId, Endpoint> members;  // where each can be reached by the others
   std::string data;
   Endpoint admin_listen{"127.0.0.1", 7201};
   std::string peer_listen;       // "" = where the others reach this node

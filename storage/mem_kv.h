@@ -14,7 +14,7 @@
 #include <map>
 #include <utility>
 
-#include "absl/container/btree_set.h"
+#include <set>
 #include "storage/kv.h"
 
 namespace quorate {
@@ -63,7 +63,7 @@ class MemKv final : public Kv {
   // The same for every row with from <= key < to. Returns how many rows became corrupt.
   std::size_t CorruptRange(std::string_view from, std::optional<std::string_view> to,
                            std::uint64_t salt);
-  const absl::btree_set<std::string>& corrupt_keys() const { return corrupt_; }
+  const std::set<std::string>& corrupt_keys() const { return corrupt_; }
   // Whether a row is corrupt, or would be again if a crash undid what is not durable.
   bool HoldsCorruption() const;
 
@@ -87,7 +87,7 @@ class MemKv final : public Kv {
   bool Uncorrupt(const std::string& key);
 
   KvImage rows_;
-  absl::btree_set<std::string> corrupt_;
+  std::set<std::string> corrupt_;
   std::deque<UndoBatch> undo_;  // of the batches in (durable, written]
   std::uint64_t written_ = 0;
   std::uint64_t durable_ = 0;

@@ -43,8 +43,8 @@
 #include <variant>
 #include <vector>
 
-#include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "engine/base/time.h"
 #include "engine/eventual/clock.h"
 #include "engine/eventual/collect.h"
@@ -330,7 +330,7 @@ class Era {
   VersionVector durable() const;
   // What a reader of the map sees at least.
   VersionVector merged() const;
-  const absl::btree_map<OriginId, OriginLog>& logs() const { return logs_; }
+  const std::map<OriginId, OriginLog>& logs() const { return logs_; }
   // No tombstone of this stamp or an earlier one is needed any more, as far as the namespace's log says.
   Stamp horizon() const { return horizon_; }
   // The entry of the namespace's log that the map is as of; 0: not known.
@@ -368,9 +368,9 @@ class Era {
     Duration resend_after{};
     bool has_waited_for_link = false;  // `resend_at` includes the time to send what is in flight
 
-    absl::btree_map<OriginId, OriginSeq> pulls;  // it asked for what follows; answered once
-    bool asked = false;                          // it was asked, and has not sent anything since
-    bool ask = false;                            // ask it (again)
+    std::map<OriginId, OriginSeq> pulls;  // it asked for what follows; answered once
+    bool asked = false;                   // it was asked, and has not sent anything since
+    bool ask = false;                     // ask it (again)
 
     PersistSeq acknowledge;  // holds the last entries that came; 0: it was acknowledged
     bool tell = false;       // a vector is due
@@ -552,37 +552,37 @@ class Era {
   OriginId own_;
   std::uint32_t era_ = 0;
   HybridClock clock_;
-  absl::btree_map<OriginId, OriginLog> logs_;
+  std::map<OriginId, OriginLog> logs_;
   VersionVector have_;
   VersionVector at_boot_;  // what the logs held then
   bool based_ = true;
   bool ready_ = false;
   bool spoiled_ = false;
-  std::deque<Own> pending_;    // by stamp: not answered, or no entry yet
-  std::size_t preparing_ = 0;  // the last of them
-  absl::btree_set<std::pair<MonoTime, Stamp>> deadlines_;  // of those that are not answered
+  std::deque<Own> pending_;                         // by stamp: not answered, or no entry yet
+  std::size_t preparing_ = 0;                       // the last of them
+  std::set<std::pair<MonoTime, Stamp>> deadlines_;  // of those that are not answered
   std::deque<EraWrite> early_;  // wait for what their clients have seen, or for the date
   MonoTime date_at_ = kNever;   // when the date has come so far that a write can be stamped
   MonoTime sure_by_{};          // until then writes wait for a date that a majority agrees on
-  absl::btree_map<RequestId, Reading> reads_;
-  absl::btree_set<std::pair<MonoTime, RequestId>> read_deadlines_;  // of all of them
+  std::map<RequestId, Reading> reads_;
+  std::set<std::pair<MonoTime, RequestId>> read_deadlines_;  // of all of them
   std::vector<RequestId> waiting_;  // reads that are not evaluated; some may be over
   std::optional<Round> round_;      // under way
   std::uint64_t rounds_ = 0;
-  std::uint64_t read_date_ms_ = 0;                // of the latest reads, as a majority has it
-  std::vector<Peer> peers_;                       // every other member, by node
-  absl::btree_map<OriginId, OriginSeq> merging_;  // up to here it was handed out to be merged
-  absl::btree_map<OriginId, OriginSeq> reading_;  // from here on it is being read
-  MonoTime look_at_ = kNever;                     // when it is looked at next what is missing
-  VersionVector looked_;                          // what was held at the last look
-  std::size_t turn_ = 0;                          // whom to ask next
+  std::uint64_t read_date_ms_ = 0;         // of the latest reads, as a majority has it
+  std::vector<Peer> peers_;                // every other member, by node
+  std::map<OriginId, OriginSeq> merging_;  // up to here it was handed out to be merged
+  std::map<OriginId, OriginSeq> reading_;  // from here on it is being read
+  MonoTime look_at_ = kNever;              // when it is looked at next what is missing
+  VersionVector looked_;                   // what was held at the last look
+  std::size_t turn_ = 0;                   // whom to ask next
 
   PersistSeq skip_write_;  // the last write that moved a log past entries that it never held
   Stamp deleted_;          // of the latest entry that deletes something, or writes what is over
   Stamp horizon_;          // as the namespace's log says
   bool rest_ = false;      // of what may go up to there something is left for the next entry
   MonoTime collect_at_ = kNever;  // when it is looked at next whether something may go
-  absl::btree_map<OriginId, Spread> spread_;
+  std::map<OriginId, Spread> spread_;
   VersionVector released_;  // a majority holds all of it, as the namespace's log says
   std::optional<Waiting> waiting_for_merge_;
   std::optional<Candidate> candidate_;
@@ -601,7 +601,7 @@ class Era {
   bool told_still_ = false;
 
   Forks forks_;
-  absl::btree_set<OriginId> adopted_;
+  std::set<OriginId> adopted_;
   std::uint64_t adoptions_ = 0;  // in this boot
   bool has_lost_own_entries_ = false;
   bool holds_writes_ = false;

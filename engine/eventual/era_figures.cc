@@ -1,6 +1,7 @@
 // Figures of an eventual era: they are asked for now and then, and cost nothing until then.
 #include <algorithm>
 
+#include <map>
 #include "engine/eventual/era.h"
 #include "engine/eventual/figures.h"
 
@@ -18,7 +19,7 @@ Duration Between(Stamp from, Stamp to) {
 }
 
 MemberLag LagOf(NodeId member, bool reachable, const VersionVector& have,
-                const VersionVector& known, const absl::btree_map<OriginId, OriginLog>& logs) {
+                const VersionVector& known, const std::map<OriginId, OriginLog>& logs) {
   MemberLag lag{.member = member,
                 .reachable = reachable,
                 .entries = have.MissingOf(known),

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <set>
 #include "engine/base/match.h"
 #include "engine/eventual/era.h"
 #include "engine/full_disk.h"
@@ -441,7 +442,7 @@ bool Era::LacksWhatPeersHave() const {
 void Era::LookForMissing(EraContext& context) {
   if (context.now < look_at_) return;
   look_at_ = context.now + context.options.notice * 2;
-  absl::btree_set<OriginId> missing;
+  std::set<OriginId> missing;
   for (const Peer& peer : peers_) {
     if (!peer.up) continue;
     for (const OriginAt& at : peer.have.origins()) {

@@ -30,15 +30,15 @@ void Forks::SetBeyondRepair(NodeId peer, OriginId origin) {
 }
 
 void Forks::RemovePeer(NodeId peer) {
-  absl::erase_if(table_, [&](const auto& one) { return one.first.first == peer; });
+  std::erase_if(table_, [&](const auto& one) { return one.first.first == peer; });
 }
 
 void Forks::RemoveOrigin(OriginId origin) {
-  absl::erase_if(table_, [&](const auto& one) { return one.first.second == origin; });
+  std::erase_if(table_, [&](const auto& one) { return one.first.second == origin; });
 }
 
 void Forks::RemoveFoundBefore(MonoTime time) {
-  absl::erase_if(table_, [&](const auto& one) { return one.second.found_at < time; });
+  std::erase_if(table_, [&](const auto& one) { return one.second.found_at < time; });
 }
 
 bool Forks::Has(OriginId origin) const {

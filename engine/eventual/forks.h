@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/eventual/message.h"
 
 namespace quorate {
@@ -20,7 +20,7 @@ class Forks {
     bool is_beyond_repair = false;
     friend bool operator==(const Fork&, const Fork&) = default;
   };
-  using Table = absl::btree_map<std::pair<NodeId, OriginId>, Fork>;
+  using Table = std::map<std::pair<NodeId, OriginId>, Fork>;
 
   // How a peer's log that ends at `tip` relates to this node's.
   enum class Relation : std::uint8_t { kSame, kForked, kUnknown };

@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/kv/envelope.h"
 
 namespace quorate {
@@ -65,7 +65,7 @@ class NonceTable {
   };
   static SessionSeq FloorOf(const Row& row, std::size_t window);
 
-  absl::btree_map<NodeId, Row> rows_;
+  std::map<NodeId, Row> rows_;
 };
 
 }  // namespace quorate

@@ -27,7 +27,7 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "absl/status/status.h"
 #include "engine/base/strong.h"
 #include "engine/kv/nonce_table.h"
@@ -101,8 +101,8 @@ class SessionTable {
 
     const Recorded* Find(SessionSeq seq) const;
   };
-  using Sessions = absl::btree_map<SessionId, Session>;
-  using ByLastUse = absl::btree_map<Index, SessionId>;
+  using Sessions = std::map<SessionId, Session>;
+  using ByLastUse = std::map<Index, SessionId>;
 
   absl::Status LoadHeader(const MapRow& row);
   absl::Status LoadReply(const MapRow& row);
@@ -130,7 +130,7 @@ class SessionTable {
   ByLastUse named_;
   std::vector<SessionId> header_changed_;
   NonceTable nonces_;
-  absl::btree_map<NodeId, std::uint64_t> nonce_digests_;  // of the rows as `digest_` counts them
+  std::map<NodeId, std::uint64_t> nonce_digests_;  // of the rows as `digest_` counts them
   std::vector<NodeId> nonces_changed_;
   std::uint64_t digest_ = 0;
 };

@@ -21,7 +21,7 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "absl/status/statusor.h"
 #include "engine/base/bytes.h"
 #include "engine/eventual/collect.h"
@@ -182,7 +182,7 @@ class StateMachine {
   MergeCounts merge_counts_;
   KeyClaims claims_;
   // Of tables whose rows go in order: the first key that may be there. A map takes its time to forget what was removed before it.
-  absl::btree_map<Table, std::string> firsts_;
+  std::map<Table, std::string> firsts_;
 };
 
 }  // namespace quorate

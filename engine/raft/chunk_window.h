@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/base/payload.h"
 
 namespace quorate {
@@ -100,7 +100,7 @@ class ChunkBuffer {
   friend bool operator==(const ChunkBuffer&, const ChunkBuffer&) = default;
 
  private:
-  absl::btree_map<std::uint64_t, Chunk> chunks_;
+  std::map<std::uint64_t, Chunk> chunks_;
   std::size_t bytes_ = 0;
 };
 

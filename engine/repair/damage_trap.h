@@ -7,7 +7,7 @@
 #include <memory>
 #include <optional>
 
-#include "absl/container/btree_set.h"
+#include <set>
 #include "engine/map_port.h"
 
 namespace quorate {
@@ -53,7 +53,7 @@ class DamageTrap final : public MapPort {
   class View;
 
   MapPort& store_;
-  mutable absl::btree_set<MapSpace> damaged_;
+  mutable std::set<MapSpace> damaged_;
 };
 
 }  // namespace quorate

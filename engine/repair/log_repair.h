@@ -15,7 +15,6 @@
 #include <map>
 #include <optional>
 
-#include "absl/container/btree_map.h"
 #include "engine/repair/logs.h"
 
 namespace quorate {
@@ -46,7 +45,7 @@ class LogRepair {
     LogPosition position;
     MonoTime found_at;
     Duration pause = {};  // until the next request
-    absl::btree_map<NodeId, RepairReply> replies = {};
+    std::map<NodeId, RepairReply> replies = {};
     int hopeless_rounds = 0;  // in which every member has replied that it has no copy
     MonoTime stop_at = kNever;
   };

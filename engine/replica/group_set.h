@@ -7,7 +7,7 @@
 #pragma once
 #include <vector>
 
-#include "absl/container/btree_set.h"
+#include <set>
 #include "engine/catalogue.h"
 #include "engine/raft/raft.h"
 #include "engine/record.h"
@@ -67,7 +67,7 @@ class GroupSet {
   GroupMap groups_;
   std::vector<GroupId> touched_;
   std::vector<GroupId> unfinished_;
-  absl::btree_set<GroupId> sending_;
+  std::set<GroupId> sending_;
   MonoTime wakeup_ = kNever;
   PortRequest flush_;  // in flight; 0: none
   bool flush_wanted_ = false;

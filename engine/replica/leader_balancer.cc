@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include <map>
 #include "engine/raft/retention.h"
 #include "engine/replica/membership_driver.h"
 
@@ -62,7 +63,7 @@ bool LeaderBalancer::MayLead(const StepContext& step, const Raft& raft,
 }
 
 void LeaderBalancer::Balance(ReplicaContext& context, Mode mode) {
-  absl::btree_map<NodeId, std::size_t> led_by;
+  std::map<NodeId, std::size_t> led_by;
   std::vector<GroupId> movable;
   std::size_t total = 0;
   for (const auto& [id, raft] : context.groups.all()) {

@@ -7,7 +7,7 @@
 //   after a transfer to it has failed, or while its disk is slow, stalled or only just recovered (disk_monitor.h).
 // Time: it has no timer. A node that leads anything wakes up for its heartbeats.
 #pragma once
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/replica/context.h"
 
 namespace quorate {
@@ -23,7 +23,7 @@ class LeaderBalancer {
   bool MayLead(const StepContext& step, const Raft& raft, const Progress& peer) const;
 
   MonoTime next_round_at_{};
-  absl::btree_map<NodeId, MonoTime> target_from_;
+  std::map<NodeId, MonoTime> target_from_;
 };
 
 }  // namespace quorate

@@ -1,6 +1,7 @@
 #include "engine/replica/removal.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 namespace quorate {
@@ -26,7 +27,7 @@ void Removal::NotifyIfRemoved(ReplicaContext& context, const EraTable& eras, Nod
 }
 
 bool Removal::OnNotice(ReplicaContext& context, const EraTable& eras, const RemovalNotice& notice) {
-  absl::btree_map<EraKey, OriginSeq> held;
+  std::map<EraKey, OriginSeq> held;
   for (const RemovalNotice::Held& one : notice.held) held[{one.group, one.era}] = one.writes;
   unreplicated_.clear();
   for (const auto& [key, slot] : eras.slots()) {

@@ -8,7 +8,7 @@
 #pragma once
 #include <cstdint>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/replica/era_table.h"
 
 namespace quorate {
@@ -25,11 +25,11 @@ class Removal {
   const bool& is_removed() const { return is_removed_; }
   // By namespace: how many of this node's writes the member that sent the last notice lacks. Empty until a notice has
   // come in this boot.
-  const absl::btree_map<GroupId, std::uint64_t>& unreplicated() const { return unreplicated_; }
+  const std::map<GroupId, std::uint64_t>& unreplicated() const { return unreplicated_; }
 
  private:
   bool is_removed_;
-  absl::btree_map<GroupId, std::uint64_t> unreplicated_;
+  std::map<GroupId, std::uint64_t> unreplicated_;
 };
 
 }  // namespace quorate

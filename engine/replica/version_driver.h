@@ -1,6 +1,6 @@
 // engine/replica/version_driver.h — raises the cluster version (engine/version.h) once every member supports it.
 #pragma once
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/replica/context.h"
 #include "engine/version.h"
 
@@ -17,7 +17,7 @@ class PeerVersions {
     LinkSession session;
     ClusterVersion supported;
   };
-  absl::btree_map<NodeId, Announcement> announcements_;
+  std::map<NodeId, Announcement> announcements_;
 };
 
 class VersionDriver {

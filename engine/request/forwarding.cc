@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "absl/container/btree_set.h"
+#include <set>
 #include "engine/eventual/token.h"
 #include "engine/full_disk.h"
 #include "engine/kv/v1/command.h"
@@ -191,7 +191,7 @@ void Forwarding::OnModeChanged(ReplicaContext& context, GroupId group) {
 }
 
 void Forwarding::OnClockChanged(ReplicaContext& context) {
-  absl::btree_set<GroupId> groups;
+  std::set<GroupId> groups;
   for (const RequestId id : table_.Ids()) groups.insert(table_.at(id).request.group);
   for (const GroupId group : groups) RouteWaiting(context, group);
 }

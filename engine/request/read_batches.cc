@@ -232,7 +232,7 @@ std::vector<RequestId> ReadBatches::Abandon(const Raft& raft) {
 }
 
 void ReadBatches::ForgetDropped(const Catalogue& catalogue) {
-  absl::erase_if(groups_, [&](const auto& one) {
+  std::erase_if(groups_, [&](const auto& one) {
     return one.first != kSystemGroup && catalogue.IsGone(one.first);
   });
 }

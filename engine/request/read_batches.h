@@ -12,7 +12,7 @@
 #include <optional>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/replica/context.h"
 #include "engine/request/request_table.h"
 
@@ -76,7 +76,7 @@ class ReadBatches {
   static void SendRequest(ReplicaContext& context, RequestTable& table, GroupId group,
                           const Group& reads);
 
-  absl::btree_map<GroupId, Group> groups_;
+  std::map<GroupId, Group> groups_;
   std::uint64_t last_batch_ = 0;
 };
 

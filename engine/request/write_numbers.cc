@@ -179,7 +179,7 @@ std::optional<RequestId> WriteNumbers::Front(GroupId group, Queue queue) const {
 }
 
 void WriteNumbers::ForgetDropped(const Catalogue& catalogue) {
-  absl::erase_if(groups_, [&](const auto& one) {
+  std::erase_if(groups_, [&](const auto& one) {
     return one.first != kSystemGroup && catalogue.IsGone(one.first);
   });
 }

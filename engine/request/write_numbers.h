@@ -11,7 +11,7 @@
 #include <optional>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/replica/context.h"
 #include "engine/request/request_table.h"
 
@@ -73,7 +73,7 @@ class WriteNumbers {
   bool TakeFromImplicitSession(const ReplicaContext& context, PendingRequest& pending);
   std::deque<RequestId>& QueueOf(const PendingRequest& pending);
 
-  absl::btree_map<GroupId, Group> groups_;
+  std::map<GroupId, Group> groups_;
   std::uint64_t openings_ = 0;  // in this boot
 };
 

@@ -11,7 +11,7 @@
 #include <deque>
 #include <optional>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/api/service.h"
 #include "engine/service/calls.h"
 #include "engine/service/key_locks.h"
@@ -135,9 +135,9 @@ class Connection final : public ConnectionView {
   std::size_t typical_read_bytes_ = 1024;  // of a large recent result
   Watches watches_;
   bool is_watching_ = false;
-  absl::btree_map<GroupId, Payload> tokens_;  // what it has seen of eventual namespaces
+  std::map<GroupId, Payload> tokens_;  // what it has seen of eventual namespaces
   // Of its last read in a strong sequence, which the leader answers before this node has applied it.
-  absl::btree_map<GroupId, Index> read_at_;
+  std::map<GroupId, Index> read_at_;
   std::size_t request_bytes_ = 0;  // of unfinished requests
   std::size_t queued_bytes_ = 0;   // of those that have not started
   std::size_t result_bytes_ = 0;

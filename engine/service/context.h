@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/api/request.h"
 #include "engine/host.h"
 
@@ -51,8 +51,8 @@ class EngineQueue {
  private:
   RequestId last_;
   std::vector<ClientRequest> requests_;
-  absl::btree_map<RequestId, Sender> in_flight_;
-  absl::btree_multimap<MonoTime, Sender> sleeping_;
+  std::map<RequestId, Sender> in_flight_;
+  std::multimap<MonoTime, Sender> sleeping_;
 };
 
 // Where results go. A ticket of a closed connection is ignored.
@@ -82,7 +82,7 @@ class Acknowledged {
   void Forget(GroupId group) { indexes_.erase(group); }
 
  private:
-  absl::btree_map<GroupId, Index> indexes_;
+  std::map<GroupId, Index> indexes_;
 };
 
 class WriteBudget;

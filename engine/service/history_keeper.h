@@ -12,6 +12,8 @@
 #include <utility>
 #include <vector>
 
+#include <map>
+#include <set>
 #include "absl/container/btree_map.h"
 #include "absl/container/btree_set.h"
 #include "engine/service/context.h"
@@ -80,9 +82,9 @@ class HistoryKeeper {
   static void Send(const Context& context, const StateMachine& machine, Kept& kept);
   void SetWakeup(GroupId group, Kept& kept, MonoTime at);
 
-  absl::btree_map<GroupId, Kept> kept_;
-  absl::btree_set<GroupId> changed_;
-  absl::btree_set<std::pair<MonoTime, GroupId>> wakeups_;
+  std::map<GroupId, Kept> kept_;
+  std::set<GroupId> changed_;
+  std::set<std::pair<MonoTime, GroupId>> wakeups_;
 };
 
 }  // namespace quorate::service

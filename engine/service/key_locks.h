@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/api/procedure.h"
 
 namespace quorate::service {
@@ -48,7 +48,7 @@ class KeyLocks {
     }
   }
 
-  absl::btree_map<std::uint32_t, Holders> by_key_;
+  std::map<std::uint32_t, Holders> by_key_;
   Holders any_key_;   // every request
   Holders all_keys_;  // those that cover all keys
 };

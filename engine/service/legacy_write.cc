@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include <map>
 #include "engine/kv/txn_evaluator.h"
 #include "engine/kv/v1/translate.h"
 
@@ -43,7 +44,7 @@ class CopiedRows final : public TxnSource {
   std::uint64_t StoredKeys() const override { UNREACHABLE("counts were refused"); }
 
  private:
-  absl::btree_map<std::string_view, const OpResult*> rows_;
+  std::map<std::string_view, const OpResult*> rows_;
 };
 
 }  // namespace

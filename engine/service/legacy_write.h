@@ -11,6 +11,7 @@
 #include <string>
 #include <variant>
 
+#include <map>
 #include "engine/service/context.h"
 
 namespace quorate::service {
@@ -49,9 +50,9 @@ class LegacyWrite {
   Phase phase_ = Phase::kDirect;
   TxnClock clock_;
   std::size_t attempts_ = 0;
-  absl::btree_map<std::string_view, bool> needs_value_;  // of the keys that are read
-  TxnResult evaluated_;                                  // stands if the commit succeeds
-  bool needs_written_version_ = false;                   // `evaluated_` does
+  std::map<std::string_view, bool> needs_value_;  // of the keys that are read
+  TxnResult evaluated_;                           // stands if the commit succeeds
+  bool needs_written_version_ = false;            // `evaluated_` does
   TxnResult finished_parts_;
 };
 

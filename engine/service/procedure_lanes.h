@@ -12,7 +12,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
 #include "absl/functional/function_ref.h"
 #include "engine/service/claim_wait.h"
 #include "engine/service/round.h"
@@ -66,7 +65,7 @@ class ProcedureLanes {
   using Place = std::pair<Pace, std::uint64_t>;
 
   std::map<Place, std::list<PendingProcedure>> lanes_;
-  absl::btree_map<ConnectionId, Place> places_;
+  std::map<ConnectionId, Place> places_;
   std::uint64_t last_place_ = 0;
 };
 

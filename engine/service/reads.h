@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/service/context.h"
 #include "engine/service/row_loader.h"
 
@@ -81,11 +81,11 @@ class Reads {
   static void Finish(const Context& context, const ReadBatch& batch, const Outcome& outcome);
 
   RowLoader* loader_ = nullptr;
-  std::vector<ReadBatch> open_;  // at most one for each set of options and load
-  absl::btree_multimap<std::uint64_t, ReadBatch> loading_;  // by load
-  std::uint64_t last_finished_ = 0;  // as of the last `Flush` with waiting batches
-  MonoTime hung_at_;                 // unless another load finishes before
-  absl::btree_map<Ticket, ReadBatch> sent_;
+  std::vector<ReadBatch> open_;                      // at most one for each set of options and load
+  std::multimap<std::uint64_t, ReadBatch> loading_;  // by load
+  std::uint64_t last_finished_ = 0;                  // as of the last `Flush` with waiting batches
+  MonoTime hung_at_;                                 // unless another load finishes before
+  std::map<Ticket, ReadBatch> sent_;
 };
 
 }  // namespace quorate::service

@@ -12,7 +12,7 @@
 #include <memory>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/service/shown_versions.h"
 #include "engine/service/writes.h"
 
@@ -70,7 +70,7 @@ class Sequences {
   void OnOutcome(const Context& context, Ticket first, const Outcome& outcome);
 
  private:
-  absl::btree_map<Ticket, std::unique_ptr<Sequence>> started_;
+  std::map<Ticket, std::unique_ptr<Sequence>> started_;
 };
 
 }  // namespace quorate::service

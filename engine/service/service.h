@@ -15,7 +15,8 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "engine/service/connection.h"
 #include "engine/service/history_keeper.h"
 #include "engine/service/long_reads.h"
@@ -117,9 +118,9 @@ class Service final : public ServiceApi, public ClientsPort, private ResultSink 
   std::vector<std::pair<ConnectionId, std::unique_ptr<Tracked>>> connections_;  // by ID
   std::vector<ConnectionId> startable_;
   std::vector<ConnectionId> ready_;
-  absl::btree_set<ConnectionId> claimed_;  // their next write waits for a claim
+  std::set<ConnectionId> claimed_;  // their next write waits for a claim
   MonoTime claimed_until_ = kNever;
-  absl::btree_map<GroupId, RestoreId> restores_;      // as of the last `Advance`
+  std::map<GroupId, RestoreId> restores_;             // as of the last `Advance`
   std::vector<std::pair<Sender, Outcome>> outcomes_;  // since the last `Advance`
   std::size_t evaluated_bytes_ = 0;                   // likewise
 };

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <variant>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/service/context.h"
 
 namespace quorate::service {
@@ -40,7 +40,7 @@ class Waits {
   void Add(const Context& context, Ticket ticket, Wait wait);
   static bool TryFinish(const Context& context, Ticket ticket, Wait& wait);
 
-  absl::btree_map<Ticket, Wait> waits_;
+  std::map<Ticket, Wait> waits_;
   MonoTime next_poll_;
   MonoTime due_ = kNever;
 };

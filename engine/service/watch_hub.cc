@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <set>
 #include "engine/request/admission.h"
 
 namespace quorate::service {
@@ -288,7 +289,7 @@ void WatchHub::Tick(const Context& context, WatchRound& round) {
   for (auto& [group, watched] : namespaces_) {
     changed_.insert(group);
     if (HasLostLeader(context, group)) {
-      for (const StreamId id : absl::btree_set<StreamId>(watched.streams)) {
+      for (const StreamId id : std::set<StreamId>(watched.streams)) {
         if (streams_.at(id).needs_leader) End(streams_.at(id), WatchEnd::kNoLeader, round);
       }
     }

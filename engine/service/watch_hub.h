@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 
-#include "absl/container/btree_set.h"
+#include <set>
 #include "engine/service/context.h"
 #include "engine/service/watched_namespace.h"
 
@@ -43,8 +43,8 @@ class WatchHub final : public WatchApi {
  private:
   struct Watched {
     WatchedNamespace watches;
-    absl::btree_set<StreamId> streams = {};
-    absl::btree_set<StreamId> waiting = {};  // for the namespace's state to change
+    std::set<StreamId> streams = {};
+    std::set<StreamId> waiting = {};  // for the namespace's state to change
     MonoTime unused_since = kNever;
   };
 
@@ -71,9 +71,9 @@ class WatchHub final : public WatchApi {
   StreamId last_stream_;
   StreamId last_run_;
   std::uint64_t feeds_made_ = 0;
-  absl::btree_set<GroupId> changed_;
-  absl::btree_set<StreamId> runnable_;
-  absl::btree_set<StreamId> ready_;
+  std::set<GroupId> changed_;
+  std::set<StreamId> runnable_;
+  std::set<StreamId> ready_;
   MonoTime tick_at_;
   MonoTime progress_at_;
 };

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <tuple>
 
+#include <map>
 #include "absl/container/btree_map.h"
 #include "engine/service/watch_stream.h"
 
@@ -64,7 +65,7 @@ class WatchIndex {
   }
 
   absl::btree_map<Key, Watcher*> watchers_;
-  absl::btree_map<std::size_t, std::size_t> lengths_;
+  std::map<std::size_t, std::size_t> lengths_;
 };
 
 }  // namespace quorate::service

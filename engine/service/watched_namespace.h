@@ -10,7 +10,7 @@
 #include <cstdint>
 #include <string>
 
-#include "absl/container/btree_set.h"
+#include <set>
 #include "engine/kv/state_machine.h"
 #include "engine/service/watch_index.h"
 
@@ -21,7 +21,7 @@ struct WatchRound {
   MapLimit page;
   std::size_t pages_left = 0;
   std::size_t bytes_left = 0;
-  absl::btree_set<StreamId> touched = {};
+  std::set<StreamId> touched = {};
 
   bool is_spent() const { return pages_left == 0 || bytes_left == 0; }
 };

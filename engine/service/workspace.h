@@ -14,6 +14,7 @@
 #include <string_view>
 #include <vector>
 
+#include <map>
 #include "absl/container/btree_map.h"
 #include "absl/functional/function_ref.h"
 #include "engine/kv/owned_txn.h"
@@ -122,8 +123,8 @@ class Workspace final : public ProcedureRows, private TxnSource {
   std::list<std::string> keys_;
   absl::btree_map<std::string_view, Row> rows_;
   // From start to end, and disjoint. All stored keys in them are in `rows_`.
-  absl::btree_map<std::string, std::string, std::less<>> ranges_;
-  absl::btree_map<std::string_view, std::optional<Content>> undo_;
+  std::map<std::string, std::string, std::less<>> ranges_;
+  std::map<std::string_view, std::optional<Content>> undo_;
   std::size_t copied_bytes_ = 0;
   std::size_t written_bytes_ = 0;
   std::int64_t added_keys_ = 0;

@@ -12,7 +12,7 @@
 #include <deque>
 #include <optional>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/service/context.h"
 
 namespace quorate::service {
@@ -55,7 +55,7 @@ class WriteBudget {
   bool GrantIfRoom(const Context& context, Pool& pool, const Claim& claim);
 
   std::array<Pool, 2> pools_;
-  absl::btree_map<Ticket, Grant> grants_;
+  std::map<Ticket, Grant> grants_;
 };
 
 }  // namespace quorate::service

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include <map>
 #include "engine/full_disk.h"
 #include "engine/kv/txn_evaluator.h"
 #include "engine/service/consistency.h"
@@ -307,7 +308,7 @@ void Writes::OnDone(const Context& context, WriteBatch batch, const Outcome& out
 void Writes::Split(const Context& context, WriteBatch batch) {
   SOMETIMES(true, "service.batch_split");
   context.budget.Release(context, batch.writes.front().ticket);
-  absl::btree_map<ConnectionId, std::vector<PendingWrite>> by_connection;
+  std::map<ConnectionId, std::vector<PendingWrite>> by_connection;
   for (auto write = batch.writes.rbegin(); write != batch.writes.rend(); ++write)
     by_connection[write->ticket.connection].push_back(std::move(*write));
   for (auto& [connection, queued] : by_connection)

@@ -12,7 +12,7 @@
 #include <string>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/service/context.h"
 #include "engine/service/legacy_write.h"
 #include "engine/service/shown_versions.h"
@@ -103,8 +103,8 @@ class Writes {
   static WritePath PathOfBatch(const Context& context, const WriteBatch& batch);
   WriteBatch Take(Ticket batch);
 
-  std::vector<WriteBatch> open_;              // at most one for each set of options
-  absl::btree_map<Ticket, WriteBatch> sent_;  // or sleeping, or waiting for the budget
+  std::vector<WriteBatch> open_;       // at most one for each set of options
+  std::map<Ticket, WriteBatch> sent_;  // or sleeping, or waiting for the budget
 };
 
 }  // namespace quorate::service

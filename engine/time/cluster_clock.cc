@@ -65,8 +65,8 @@ void ClusterClock::Observe(NodeId peer, const ClockNotice& notice, Now now) {
 }
 
 void ClusterClock::CompareWallClocks(const NodeSet& members, Now now) {
-  absl::erase_if(samples_,
-                 [&](const auto& one) { return now.mono - one.second.at > kSampleLifetime; });
+  std::erase_if(samples_,
+                [&](const auto& one) { return now.mono - one.second.at > kSampleLifetime; });
   absl::InlinedVector<Duration, 8> offsets;
   if (Contains(members, self_)) offsets.push_back({OwnWall(now).ns - now.mono.ns});
   for (const auto& [peer, sample] : samples_) {

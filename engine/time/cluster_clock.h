@@ -16,7 +16,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/base/time.h"
 #include "engine/eventual/message.h"
 #include "engine/raft/configuration.h"
@@ -86,7 +86,7 @@ class ClusterClock {
   WallTime anchor_;  // cluster time then; a lower bound of it while unverified
   int slew_ = 0;     // -1, 0 or 1
   Duration calendar_offset_;
-  absl::btree_map<NodeId, Sample> samples_;
+  std::map<NodeId, Sample> samples_;
   std::optional<Duration> median_;  // as Sample::offset; nullopt: no majority was heard lately
   MonoTime majority_since_ = kNever;
   MonoTime notice_at_;

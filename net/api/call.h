@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include <map>
 #include <memory>
 #include <utility>
 #include "engine/api/node_view.h"
@@ -73,7 +74,7 @@ struct LeaderTransfer {
 // The node as its protocol adapters see it.
 struct NodeContext {
   const ProtocolSettings& settings;
-  const absl::btree_map<NodeId, Endpoint>& members;  // their peer addresses
+  const std::map<NodeId, Endpoint>& members;  // their peer addresses
   const Now& now;
   service::ServiceApi& service;
   const NodeView& view;

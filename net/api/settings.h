@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <string>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/options.h"
 #include "net/transport/endpoint.h"
 
@@ -14,12 +14,12 @@ struct ProtocolSettings {
   NodeId node;
 
   Endpoint client_listen{"127.0.0.1", 7001};
-  absl::btree_map<NodeId, Endpoint> client_addresses;  // where clients reach each member
-  std::string sentinel_listen;                         // "" = no Sentinel port
-  absl::btree_map<NodeId, Endpoint> sentinel_addresses;
+  std::map<NodeId, Endpoint> client_addresses;  // where clients reach each member
+  std::string sentinel_listen;                  // "" = no Sentinel port
+  std::map<NodeId, Endpoint> sentinel_addresses;
   std::uint64_t sentinel_namespaces = 100;  // the ports after the Sentinel port
   std::string grpc_listen;                  // "" = no gRPC port
-  absl::btree_map<NodeId, Endpoint> grpc_addresses;
+  std::map<NodeId, Endpoint> grpc_addresses;
   std::string etcd_namespace;  // "" = the gRPC port does not serve etcd's API
   bool is_open_to_anybody =
       false;  // follows from the others: it is waived, and nobody has to say who he is

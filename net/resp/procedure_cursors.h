@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/api/procedure.h"
 #include "net/resp/scan_cursors.h"
 
@@ -56,7 +56,7 @@ class ProcedureCursors {
 
   ScanCursors& numbers_;
   SharedCache& cache_;
-  absl::btree_map<std::uint64_t, Issued> issued_;
+  std::map<std::uint64_t, Issued> issued_;
 };
 
 }  // namespace quorate

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include <set>
 #include "absl/strings/str_cat.h"
 #include "net/resp/sentinel.h"
 
@@ -22,7 +23,7 @@ SentinelMonitor::SentinelMonitor(const NodeContext& node, Sessions& sessions)
 void SentinelMonitor::OnTimer() {
   poll_at_ = node_.now.mono + kRoutePollEvery;
   const std::vector<Event> events = FollowMasters();
-  const absl::btree_set<GroupId> served_before = std::exchange(served_, ServedNamespaces());
+  const std::set<GroupId> served_before = std::exchange(served_, ServedNamespaces());
   for (const auto& [id, session] : sessions_.of_sentinel) {
     const RespPort port = session->port();
     bool has_changed = session->PollElection();
@@ -58,8 +59,8 @@ std::vector<SentinelMonitor::Event> SentinelMonitor::FollowMasters() {
   return events;
 }
 
-absl::btree_set<GroupId> SentinelMonitor::ServedNamespaces() const {
-  absl::btree_set<GroupId> served;
+std::set<GroupId> SentinelMonitor::ServedNamespaces() const {
+  std::set<GroupId> served;
   for (const auto& [group, name] : node_.view.Namespaces()) {
     if (!HasPort(node_.settings, group)) break;
     if (node_.view.RouteOf(group).serves) served.insert(group);

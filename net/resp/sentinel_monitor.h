@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "net/resp/session.h"
 
 namespace quorate {
@@ -28,13 +28,13 @@ class SentinelMonitor {
     std::string message;
   };
   std::vector<Event> FollowMasters();
-  absl::btree_set<GroupId> ServedNamespaces() const;
+  std::set<GroupId> ServedNamespaces() const;
 
   const NodeContext& node_;
   Sessions& sessions_;
   MonoTime poll_at_;
-  absl::btree_map<GroupId, Endpoint> masters_;  // the last that each namespace had
-  absl::btree_set<GroupId> served_;             // at the last poll
+  std::map<GroupId, Endpoint> masters_;  // the last that each namespace had
+  std::set<GroupId> served_;             // at the last poll
 };
 
 }  // namespace quorate

@@ -19,7 +19,8 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "net/api/call.h"
 #include "net/resp/byte_queue.h"
 #include "net/resp/computation.h"
@@ -47,12 +48,12 @@ struct FailedLookup {
 // What the sessions of a node share.
 struct Sessions {
   ScanCursors cursors;
-  absl::btree_map<service::ConnectionId, Session*> open = {};
+  std::map<service::ConnectionId, Session*> open = {};
   std::vector<service::ConnectionId> killed = {};  // by CLIENT KILL; the server closes them
   std::vector<service::ConnectionId> woken = {};   // by a login or a watch; the server resumes them
-  absl::btree_map<service::StreamId, service::ConnectionId> watching = {};
-  absl::btree_map<service::ConnectionId, Session*> of_sentinel = {};  // not on the client port
-  std::optional<FailedLookup> failed_lookup = {};                     // the last one
+  std::map<service::StreamId, service::ConnectionId> watching = {};
+  std::map<service::ConnectionId, Session*> of_sentinel = {};  // not on the client port
+  std::optional<FailedLookup> failed_lookup = {};              // the last one
   ServerStats stats = {};
   ExpiryCounter expiries = {};
   SharedCaches caches = {};
@@ -83,8 +84,8 @@ struct ClientState {
   bool wants_redirects = false;
   std::shared_ptr<const User> user;  // nullptr: not authenticated
   Multi multi;
-  absl::btree_set<std::string> channels;  // its subscriptions on the Sentinel port
-  absl::btree_set<std::string> patterns;
+  std::set<std::string> channels;  // its subscriptions on the Sentinel port
+  std::set<std::string> patterns;
 };
 
 class Session final : public Call {

@@ -16,6 +16,7 @@
 #include <string_view>
 #include <vector>
 
+#include <map>
 #include "absl/container/btree_map.h"
 #include "engine/base/strong.h"
 #include "engine/base/time.h"
@@ -73,7 +74,7 @@ class SharedCache {
   std::list<Item> items_;  // the most recently used first
   absl::btree_map<std::string_view, std::list<Item>::iterator> by_key_;
   std::size_t bytes_ = 0;
-  absl::btree_map<std::string, std::shared_ptr<Lookup>, std::less<>> lookups_;
+  std::map<std::string, std::shared_ptr<Lookup>, std::less<>> lookups_;
 };
 
 struct SharedCaches {

@@ -2,6 +2,7 @@
 #include <string>
 #include <vector>
 
+#include <set>
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "net/resp/glob.h"
@@ -18,7 +19,7 @@ std::size_t CountSubscriptions(const ClientState& state) {
 }
 
 // Patterns for PSUBSCRIBE and PUNSUBSCRIBE.
-absl::btree_set<std::string>& SubscriptionsOf(Session& call, std::string_view command) {
+std::set<std::string>& SubscriptionsOf(Session& call, std::string_view command) {
   return Is(command.substr(0, 1), "P") ? call.state().patterns : call.state().channels;
 }
 
@@ -36,8 +37,8 @@ void Confirm(Session& call, std::string_view command, std::optional<std::string_
 }  // namespace
 
 void RunSubscribe(Session& call, Words words) {
-  absl::btree_set<std::string>& subscribed = SubscriptionsOf(call, words[0]);
-  absl::btree_set<std::string> wanted = subscribed;
+  std::set<std::string>& subscribed = SubscriptionsOf(call, words[0]);
+  std::set<std::string> wanted = subscribed;
   const std::size_t others = CountSubscriptions(call.state()) - subscribed.size();
   for (const std::string_view name : words.subspan(1)) {
     if (name.size() <= kMaxChannelBytes) wanted.emplace(name);
@@ -52,7 +53,7 @@ void RunSubscribe(Session& call, Words words) {
 }
 
 void RunUnsubscribe(Session& call, Words words) {
-  absl::btree_set<std::string>& subscribed = SubscriptionsOf(call, words[0]);
+  std::set<std::string>& subscribed = SubscriptionsOf(call, words[0]);
   std::vector<std::string> names(words.begin() + 1, words.end());
   if (names.empty()) names.assign(subscribed.begin(), subscribed.end());
   if (names.empty()) return Confirm(call, words[0], std::nullopt);

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/replica.h"
 #include "node/group_watch.h"
 #include "node/journal.h"
@@ -47,7 +47,7 @@ class RequestWatch {
   Journal& journal_;
   GroupWatch& groups_;
   const Duration slow_after_;
-  absl::btree_map<RequestId, Timed> in_flight_;
+  std::map<RequestId, Timed> in_flight_;
   std::vector<Replied> replied_;
   std::uint64_t slow_requests_ = 0;
   LogThrottle throttle_;

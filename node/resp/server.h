@@ -15,7 +15,8 @@
 #include <span>
 #include <vector>
 
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "net/resp/sentinel_monitor.h"
 #include "net/resp/session.h"
 #include "net/transport/tcp.h"
@@ -90,12 +91,12 @@ class RespServer final {
   std::shared_ptr<const TlsContext> tls_;
   Sessions sessions_;
   SentinelMonitor sentinel_{node_, sessions_};
-  absl::btree_map<ClientId, std::unique_ptr<Connection>> connections_;
+  std::map<ClientId, std::unique_ptr<Connection>> connections_;
   std::vector<std::unique_ptr<Connection>> closed_;  // destroyed at the end of the iteration
   std::vector<Connection*> touched_;                 // in this iteration
   std::deque<Deadline> strangers_;                   // have to authenticate by then
   std::deque<Deadline> lingering_;                   // have to close their side by then
-  absl::btree_set<ClientId> revisits_;
+  std::set<ClientId> revisits_;
   MonoTime revisit_at_ = kNever;
   std::vector<char> room_;
   bool is_open_ = false;

@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/options.h"
 #include "engine/replica.h"
 
@@ -71,7 +71,7 @@ class EngineReplay {
 
   Options options_;
   Options next_boot_;
-  absl::btree_map<std::uint32_t, Replica> replicas_;
+  std::map<std::uint32_t, Replica> replicas_;
   std::uint64_t steps_ = 0;
   std::string last_;  // the last of them, for a reader
   bool differs_ = false;

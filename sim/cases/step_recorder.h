@@ -13,7 +13,7 @@
 #include <variant>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/ports.h"
 #include "engine/replica.h"
 #include "sim/check/violation.h"
@@ -76,7 +76,7 @@ class StepRecorder final : public StepWatch {
   const Verdicts& verdicts_;
   const Recovered recovered_;
   const Options options_;
-  absl::btree_map<GroupId, Seen> seen_;
+  std::map<GroupId, Seen> seen_;
   bool open_ = false;  // the last step of `run_` is being made here
 };
 

@@ -4,6 +4,7 @@
 #include <limits>
 #include <vector>
 
+#include <set>
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 
@@ -42,7 +43,7 @@ class CheckedKv::View final : public KvReader {
   const CheckedKv& owner_;
   const std::unique_ptr<KvReader> backend_;
   const std::unique_ptr<KvReader> reference_;
-  const absl::btree_set<std::string> corrupt_keys_;
+  const std::set<std::string> corrupt_keys_;
 };
 
 absl::StatusOr<std::optional<std::string>> CheckedKv::Get(std::string_view key) const {

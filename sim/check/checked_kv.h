@@ -12,6 +12,7 @@
 #include <string_view>
 #include <utility>
 
+#include <set>
 #include "sim/check/violation.h"
 #include "storage/mem_kv.h"
 
@@ -59,7 +60,7 @@ class CheckedKv : public Kv {
   struct Readers {
     const KvReader& backend;
     const KvReader& reference;
-    const absl::btree_set<std::string>& corrupt_keys;
+    const std::set<std::string>& corrupt_keys;
   };
 
   absl::StatusOr<std::optional<std::string>> GetBoth(const Readers& readers,

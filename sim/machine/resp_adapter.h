@@ -64,7 +64,7 @@ class RespAdapter {
   Wire& wire_;
   LinkTable& links_;
   ProtocolSettings settings_;
-  absl::btree_map<NodeId, quorate::Endpoint> members_;
+  std::map<NodeId, quorate::Endpoint> members_;
   Now now_;
   const std::unique_ptr<const quorate::NodeView> view_;
   NodeContext context_;

@@ -17,8 +17,8 @@
 #include <string>
 #include <utility>
 
-#include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "sim/shared/choice.h"
 #include "storage/log/segment_files.h"
 
@@ -94,7 +94,7 @@ class SimFiles {
   struct File {
     std::string disk;
     std::string cache;
-    absl::btree_set<std::size_t> dirty;  // offsets of sectors
+    std::set<std::size_t> dirty;  // offsets of sectors
 
     void WriteBack();
   };
@@ -108,13 +108,13 @@ class SimFiles {
   void Overwrite(std::uint32_t id, std::size_t at, std::string_view bytes);
   void Truncate(std::uint32_t id, std::size_t size);
 
-  absl::btree_map<std::uint32_t, std::string> view_;  // as the process sees the files
+  std::map<std::uint32_t, std::string> view_;  // as the process sees the files
   std::deque<Operation> in_flight_;
-  absl::btree_map<std::uint32_t, File> files_;    // after the completed operations
-  absl::btree_map<std::uint32_t, File> removed_;  // since the directory was last synced
-  absl::btree_set<std::uint32_t> lost_;           // still in `view_` if the handle has them open
-  absl::btree_set<std::uint32_t> truncated_;      // accesses may lie beyond their end
-  absl::btree_set<std::pair<std::uint32_t, std::size_t>> unreadable_;  // file, offset of a sector
+  std::map<std::uint32_t, File> files_;    // after the completed operations
+  std::map<std::uint32_t, File> removed_;  // since the directory was last synced
+  std::set<std::uint32_t> lost_;           // still in `view_` if the handle has them open
+  std::set<std::uint32_t> truncated_;      // accesses may lie beyond their end
+  std::set<std::pair<std::uint32_t, std::size_t>> unreadable_;  // file, offset of a sector
   Counts counts_;
   absl::Status failure_;
   bool has_failed_ = false;

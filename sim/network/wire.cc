@@ -3,7 +3,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "sim/scenario/zones.h"
 
 namespace quorate::sim {
@@ -52,8 +52,7 @@ std::vector<DirectedLink> Wire::EndpointsOf(const std::vector<LinkName>& links) 
 }
 
 void Wire::SetScript(const Script& script) {
-  absl::btree_map<LinkName,
-                  std::pair<std::int64_t, std::vector<std::pair<std::uint64_t, FrameFate>>>>
+  std::map<LinkName, std::pair<std::int64_t, std::vector<std::pair<std::uint64_t, FrameFate>>>>
       links;
   for (Endpoint a = 0; a < net_.endpoints(); ++a) {
     for (Endpoint b = 0; b < net_.endpoints(); ++b) {

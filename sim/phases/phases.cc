@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include <map>
 #include "absl/strings/str_cat.h"
 #include "sim/machine/divergence.h"
 #include "sim/phases/copies.h"
@@ -615,8 +616,8 @@ void Phases::Look() {
   PollAgain(poll_ns_);
 }
 
-absl::btree_map<GroupId, Term> Phases::CoreTerms() const {
-  absl::btree_map<GroupId, Term> terms;
+std::map<GroupId, Term> Phases::CoreTerms() const {
+  std::map<GroupId, Term> terms;
   for (const NodeId node : core_) {
     if (!At(node).serving()) continue;
     for (const auto& [group, raft] : At(node).replica()->groups()) {

@@ -34,7 +34,7 @@
 #include <string>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "sim/check/standstill.h"
 #include "sim/check/switch_watch.h"
 #include "sim/client/clients.h"
@@ -103,7 +103,7 @@ class Phases {
   bool WasSound(NodeId node);
   bool WasSound(NodeId a, NodeId b);
   // The greatest term of each group in the core.
-  absl::btree_map<GroupId, Term> CoreTerms() const;
+  std::map<GroupId, Term> CoreTerms() const;
   void LookAtTerms();
   void Finish();
   void PollAgain(std::int64_t after);
@@ -153,7 +153,7 @@ class Phases {
   std::int64_t convergence_ns_ = 0;
   std::int64_t space_known_at_ = 0;  // by then the core knows that its disks have space again
   std::int64_t serving_since_ = 0;
-  absl::btree_map<GroupId, Term> terms_;  // as the serve phase began
+  std::map<GroupId, Term> terms_;  // as the serve phase began
   std::int64_t poll_ns_ = 0;
   std::optional<Excuse> excuse_;
   std::optional<std::string> lost_data_;

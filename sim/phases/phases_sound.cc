@@ -1,6 +1,7 @@
 // What the world tells of sound nodes and links, for sim/check/standstill.h and switch_watch.h.
 #include <algorithm>
 
+#include <map>
 #include "sim/phases/phases.h"
 
 namespace quorate::sim {
@@ -46,7 +47,7 @@ void Phases::LookAtCalm() {
     bool state_is_sent =
         false;  // a node waits for as long as that takes, and so does who asks there
   };
-  absl::btree_map<GroupId, Sums> groups;
+  std::map<GroupId, Sums> groups;
   const auto older = [](std::optional<std::int64_t>& oldest, std::optional<std::int64_t> since) {
     if (since) oldest = std::min(oldest.value_or(*since), *since);
   };

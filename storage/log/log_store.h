@@ -15,8 +15,8 @@
 #pragma once
 #include <span>
 
-#include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "absl/status/statusor.h"
 #include "engine/effect.h"
 #include "engine/record.h"
@@ -137,10 +137,10 @@ class LogStore {
   std::uint8_t format_ = kStoreFormat;         // that the content needs
   std::uint8_t stored_format_ = kStoreFormat;  // that the identity row names
   PersistSeq last_seq_;
-  absl::btree_map<GroupId, GroupState> groups_;
+  std::map<GroupId, GroupState> groups_;
   std::vector<GroupId> moved_;  // groups whose tail the staged batch changes
   std::vector<GroupId> moved_origins_;
-  absl::btree_set<GroupId> changed_outlines_;
+  std::set<GroupId> changed_outlines_;
   absl::Status damage_;
   KvBatch staged_;
   absl::Status failed_;

@@ -13,8 +13,8 @@
 #include <memory>
 #include <utility>
 
-#include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "absl/strings/str_cat.h"
 #include "engine/base/check.h"
 #include "storage/log/mirrored_kv.h"
@@ -117,7 +117,7 @@ class Folder final : public SegmentFiles {
   const Descriptor lock_;
   const int flags_;  // that files which are there are opened with
   const std::size_t max_open_files_ = kMaxOpenSegments;
-  absl::btree_map<std::uint32_t, OpenFile> open_;
+  std::map<std::uint32_t, OpenFile> open_;
   std::uint64_t uses_ = 0;
   Trash trash_;
 };
@@ -141,7 +141,7 @@ int Folder::DescriptorOf(std::uint32_t id, int extra_flags) {
 }
 
 absl::StatusOr<std::vector<SegmentFiles::File>> Folder::List() {
-  absl::btree_map<std::uint32_t, std::uint64_t> found;
+  std::map<std::uint32_t, std::uint64_t> found;
   std::error_code error;
   std::filesystem::directory_iterator at(path_, error);
   if (!parent_.empty() && error == std::errc::no_such_file_or_directory) return std::vector<File>();
@@ -300,8 +300,8 @@ class Draft final : public SegmentFiles {
 
  private:
   const std::unique_ptr<SegmentFiles> files_;
-  absl::btree_map<std::uint32_t, std::string> written_;
-  absl::btree_set<std::uint32_t> removed_;
+  std::map<std::uint32_t, std::string> written_;
+  std::set<std::uint32_t> removed_;
 };
 
 absl::StatusOr<std::vector<SegmentFiles::File>> Draft::List() {

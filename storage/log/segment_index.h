@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include <map>
 #include "absl/container/btree_map.h"
 #include "storage/kv.h"
 #include "storage/log/segment_record.h"
@@ -62,7 +63,7 @@ class SegmentIndex {
   KeyFilter is_resident_;
   Places places_;
   KvImage resident_;
-  absl::btree_map<std::uint32_t, std::size_t> live_bytes_by_segment_;
+  std::map<std::uint32_t, std::size_t> live_bytes_by_segment_;
   std::size_t live_bytes_ = 0;
   bool tracks_changes_ = false;
   KvBatch changes_;

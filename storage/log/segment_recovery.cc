@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <map>
 #include "storage/log/segment_survey.h"
 
 namespace quorate {
@@ -44,7 +45,7 @@ class SegmentReplay {
   const std::size_t segment_bytes_;
   SegmentIndex& index_;
   const SegmentBackup* backup_ = nullptr;
-  absl::btree_map<std::uint32_t, SegmentHeader> headers_;
+  std::map<std::uint32_t, SegmentHeader> headers_;
   RecoveredSegments result_;
   std::uint32_t number_ = 0;  // of the segment being replayed
   FileImage image_;           // of its file

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include <map>
 #include "absl/strings/str_cat.h"
 
 namespace quorate {
@@ -122,7 +123,7 @@ absl::Status Surveyor::CollectClaims(std::size_t candidate, std::vector<Claim>& 
   const absl::StatusOr<FileImage> image = ReadFileImage(files_, file.id, file.size);
   if (!image.ok()) return image.status();
   if (!image->unreadable.empty()) candidates_[candidate].is_readable = false;
-  absl::btree_map<std::uint32_t, std::size_t> bytes;
+  std::map<std::uint32_t, std::size_t> bytes;
   for (std::size_t at = 0; at < image->bytes.size();) {
     const std::optional<SegmentRecord> record = SegmentRecordAt(image->bytes, at);
     if (record && at != 0 && record->position.segment > last_)

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "absl/status/statusor.h"
 #include "storage/log/segment_layout.h"
 #include "storage/log/segment_record.h"
@@ -29,7 +29,7 @@ absl::StatusOr<FileImage> ReadFileImage(SegmentFiles& files, std::uint32_t id, s
 
 struct SegmentSurvey {
   SegmentLayout layout;  // without the ends of segments and the last record
-  absl::btree_map<std::uint32_t, SegmentHeader> headers;
+  std::map<std::uint32_t, SegmentHeader> headers;
   // The one given, unless its segment has been retired: later changes are then lost with it.
   std::optional<SegmentCheckpoint> checkpoint;
   absl::Status damage;

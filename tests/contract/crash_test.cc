@@ -4,6 +4,7 @@
 
 #include <cstring>
 
+#include <map>
 #include "engine/catalogue.h"
 #include "storage/recovery/recovery.h"
 #include "tests/contract/stores.h"
@@ -85,7 +86,7 @@ void WriteMap(const std::string& path, std::uint64_t from) {
 TEST(KilledMap, IsAsOfOneWriteAtOrAfterItsLastFlush) {
   TemporaryFolder folder;
   const std::string path = folder / "map";
-  absl::btree_map<std::string, std::string> model;
+  std::map<std::string, std::string> model;
   std::uint64_t modelled = 0;
   for (std::uint64_t round = 0; round < 12; ++round) {
     const std::vector<std::uint64_t> reports =

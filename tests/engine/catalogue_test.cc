@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
 #include "absl/strings/escaping.h"
 #include "tests/engine/kv_testing.h"
 
@@ -160,7 +161,7 @@ TEST(Catalogue, AnEntryWithoutANonceIsMalformed) {
 }
 
 TEST(Catalogue, ARestoreReservesNamespacesUntilItEndsOrAnotherTakesThem) {
-  using Restores = absl::btree_map<GroupId, RestoreId>;
+  using Restores = std::map<GroupId, RestoreId>;
   constexpr RestoreId kFirst{7};
   constexpr RestoreId kSecond{8};
   Log log;

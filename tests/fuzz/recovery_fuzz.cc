@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "absl/container/btree_map.h"
+#include <map>
 #include "engine/base/bytes.h"
 #include "engine/kv/envelope.h"
 #include "storage/keys.h"
@@ -73,7 +73,7 @@ void SealAgain(KvImage& image) {
 // Lets every group's entries follow each other again, and its tail the last of them. Requires: sealed rows.
 void ChainAgain(KvImage& log) {
   const std::uint32_t seed = SeedOf(kIdentity);
-  absl::btree_map<GroupId, TailRow> tails;
+  std::map<GroupId, TailRow> tails;
   for (const auto& [key, value] : log) {
     const std::optional<LogKey> at = ParseLogKey(key);
     if (!at.has_value() || at->tag != LogTag::kStart) continue;

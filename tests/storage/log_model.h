@@ -6,8 +6,8 @@
 #pragma once
 #include <vector>
 
-#include "absl/container/btree_map.h"
-#include "absl/container/btree_set.h"
+#include <map>
+#include <set>
 #include "engine/base/match.h"
 #include "engine/base/prf.h"
 #include "engine/record.h"
@@ -22,10 +22,10 @@ class LogModel {
   struct Group {
     HardState hard;
     LogStart start;
-    absl::btree_map<Index, Entry> entries;
-    absl::btree_map<OriginId, OriginPlace> origins;  // how far their logs go
-    absl::btree_map<OriginId, OriginPlace> dropped;
-    absl::btree_set<OriginId> skipped;
+    std::map<Index, Entry> entries;
+    std::map<OriginId, OriginPlace> origins;  // how far their logs go
+    std::map<OriginId, OriginPlace> dropped;
+    std::set<OriginId> skipped;
     Index acted;
     Index last() const { return entries.empty() ? start.entry.index : entries.rbegin()->first; }
     Term last_term() const {
@@ -40,7 +40,7 @@ class LogModel {
     groups_[kSystemGroup].start.catalogue = std::move(catalogue);
   }
 
-  const absl::btree_map<GroupId, Group>& groups() const { return groups_; }
+  const std::map<GroupId, Group>& groups() const { return groups_; }
 
   void Carry(const LogRecord& record) {
     std::visit(Match{[this](const BootRecord& r) { boot_ = r.boot; },
@@ -242,7 +242,7 @@ class LogModel {
     Emit(DropPrefix{id, start}, records);
   }
 
-  absl::btree_map<GroupId, Group> groups_;
+  std::map<GroupId, Group> groups_;
   BootNumber boot_;
   std::uint64_t draw_ = 0;
 };

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include <map>
 #include "engine/kv/txn_batch.h"
 
 namespace quorate {
@@ -106,7 +107,7 @@ bool Holds(const ConditionView& condition, const Slot& slot) {
 // Of a key that it writes twice the last one counts.
 absl::StatusOr<Size> GrowthOfBatch(const Execution& x) {
   Size growth;
-  absl::btree_map<std::string_view, Size> sizes;
+  std::map<std::string_view, Size> sizes;
   for (const WriteView& write : x.command.writes) {
     const auto [at, is_new] = sizes.try_emplace(write.key);
     if (is_new) {
