@@ -40,6 +40,8 @@ Host::Host(const Recovered& recovered, const Options& options, HostPorts ports)
   }
 }
 
+Host::~Host() = default;
+
 void Host::Start(Now now) {
   if (ports_.watch != nullptr) ports_.watch->OnStart(now);
   health_.OnStart(now.mono);
@@ -550,5 +552,7 @@ std::optional<Input> Host::Do(const DropGeneration& drop) {
   return Answered{
       .id = {}, .group = drop.group, .at = {}, .answers = {}, .ok = false};  // the map failed
 }
+
+std::optional<Input> Host::Do(const GenerationSwitched& deferred) { return deferred; }
 
 }  // namespace quorate

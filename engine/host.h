@@ -38,6 +38,7 @@ class Host {
  public:
   // `map` must already be what `recovered` speaks of. The ports must outlive the host.
   Host(const Recovered& recovered, const Options& options, HostPorts ports);
+  ~Host();
 
   // The first effects of this boot. Once, before anything else.
   void Start(Now now);
@@ -126,7 +127,7 @@ class Host {
   std::optional<Input> Do(const InstallChunk& install);
   std::optional<Input> Do(const CheckState& state);
   std::optional<Input> Do(const SwitchGeneration& to);
-  static std::optional<Input> Do(const GenerationSwitched& deferred) { return deferred; }
+  static std::optional<Input> Do(const GenerationSwitched& deferred);
   std::optional<Input> Do(const DropGeneration& drop);
   std::optional<Input> Do(const Prepare& prepare);
   std::optional<Input> Do(const MergeEntries& merge);

@@ -31,6 +31,10 @@ OwnedTxn::OwnedTxn(const Txn& txn) {
   for (const TxnOp& op : txn.otherwise) AddOtherwise(op);
 }
 
+OwnedTxn::OwnedTxn(OwnedTxn&& other) noexcept = default;
+OwnedTxn& OwnedTxn::operator=(OwnedTxn&& other) noexcept = default;
+OwnedTxn::~OwnedTxn() = default;
+
 void OwnedTxn::Reserve(std::size_t bytes) {
   const std::size_t free = blocks_.empty() ? 0 : blocks_.back().capacity() - blocks_.back().size();
   if (bytes <= free) return;

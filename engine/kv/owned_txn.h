@@ -19,10 +19,10 @@ class OwnedTxn {
   OwnedTxn(std::initializer_list<TxnOp> ops);
   explicit OwnedTxn(const Txn& txn);
   OwnedTxn(const OwnedTxn& other) : OwnedTxn(other.txn_) {}
-  OwnedTxn(OwnedTxn&&) = default;
+  OwnedTxn(OwnedTxn&& other) noexcept;
   OwnedTxn& operator=(const OwnedTxn& other) { return *this = OwnedTxn(other); }
-  OwnedTxn& operator=(OwnedTxn&&) = default;
-  ~OwnedTxn() = default;
+  OwnedTxn& operator=(OwnedTxn&& other) noexcept;
+  ~OwnedTxn();
 
   // Strings of this many bytes are about to be added.
   void Reserve(std::size_t bytes);

@@ -101,11 +101,8 @@ struct RaftEvents {
 class Outbox {
  public:
   // Adds a record to this step's write and returns the write's number.
-  PersistSeq Record(LogRecord record) {
-    records_.push_back(std::move(record));
-    return Next(last_seq_);
-  }
-  void Emit(Effect effect) { effects_.push_back(std::move(effect)); }
+  PersistSeq Record(LogRecord record);
+  void Emit(Effect effect);
   void Drop(DropReason reason) { ++drops_[static_cast<std::size_t>(reason)]; }
   void RefuseProposal(DropReason reason) { ++refused_proposals_[static_cast<std::size_t>(reason)]; }
   // A voter said no to a candidacy of this node. What it says may be nothing: it is counted all the same.
@@ -123,27 +120,13 @@ class Outbox {
     return refused_votes_[static_cast<std::size_t>(reason)];
   }
 
-  void ClearEffects() { effects_.clear(); }
+  void ClearEffects();
   // Reserves the first effect for the step's write. Requires: there are no effects.
-  void BeginStep() { effects_.emplace_back(Persist{}); }
+  void BeginStep();
   // Discards the step's records, and all of its effects except replies to clients.
-  void KeepOnlyReplies() {
-    records_.clear();
-    const auto is_no_reply = [](const Effect& one) { return !std::holds_alternative<Reply>(one); };
-    effects_.erase(std::remove_if(std::next(effects_.begin()), effects_.end(), is_no_reply),
-                   effects_.end());
-  }
+  void KeepOnlyReplies();
   // Moves the records into the reserved effect and returns it. nullptr: the step writes nothing.
-  const Persist* EndStep() {
-    INVARIANT(std::holds_alternative<Persist>(effects_.front()));
-    if (records_.empty()) {
-      effects_.erase(effects_.begin());
-      return nullptr;
-    }
-    last_seq_ = Next(last_seq_);
-    effects_.front() = Persist{.seq = last_seq_, .records = std::exchange(records_, {})};
-    return &std::get<Persist>(effects_.front());
-  }
+  const Persist* EndStep();
 
   RaftEvents events;
 

@@ -16,15 +16,8 @@ namespace quorate::service {
 
 class WatchIndex {
  public:
-  void Add(Watcher& watcher) {
-    watchers_.emplace(KeyOf(watcher), &watcher);
-    ++lengths_[PrefixOf(watcher.spec).size()];
-  }
-  void Remove(const Watcher& watcher) {
-    watchers_.erase(KeyOf(watcher));
-    const std::size_t length = PrefixOf(watcher.spec).size();
-    if (--lengths_[length] == 0) lengths_.erase(length);
-  }
+  void Add(Watcher& watcher);
+  void Remove(const Watcher& watcher);
   bool empty() const { return watchers_.empty(); }
 
   template <class Visit>
@@ -38,12 +31,7 @@ class WatchIndex {
       }
     }
   }
-  std::vector<Watcher*> All() const {
-    std::vector<Watcher*> all;
-    all.reserve(watchers_.size());
-    for (const auto& one : watchers_) all.push_back(one.second);
-    return all;
-  }
+  std::vector<Watcher*> All() const;
 
  private:
   using Key = std::tuple<std::string_view, StreamId, std::int64_t>;
@@ -51,18 +39,7 @@ class WatchIndex {
   static Key KeyOf(const Watcher& watcher) {
     return {PrefixOf(watcher.spec), watcher.stream->id, watcher.spec.id};
   }
-  static std::string_view PrefixOf(const AddWatch& spec) {
-    const std::string_view key = spec.key;
-    const std::string_view end = spec.end;
-    if (end.empty()) return key;
-    if (end == history::kNoUpperBound) return {};
-    const auto common = static_cast<std::size_t>(std::ranges::mismatch(key, end).in1 - key.begin());
-    // ["ab", "ac") has the prefix "ab".
-    const bool ends_next =
-        common < key.size() && common + 1 == end.size() &&
-        static_cast<unsigned char>(key[common]) + 1 == static_cast<unsigned char>(end[common]);
-    return key.substr(0, common + (ends_next ? 1 : 0));
-  }
+  static std::string_view PrefixOf(const AddWatch& spec);
 
   absl::btree_map<Key, Watcher*> watchers_;
   std::map<std::size_t, std::size_t> lengths_;

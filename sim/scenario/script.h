@@ -16,7 +16,7 @@
 #include <variant>
 #include <vector>
 
-#include "engine/catalogue.h"
+#include "engine/catalogue_command.h"
 #include "engine/kv/v1/command.h"
 #include "engine/rows/quota.h"
 #include "sim/history/connection_request.h"
