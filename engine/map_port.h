@@ -51,7 +51,7 @@ struct MapPage {
   bool more = false;         // the limit ended it, not the range
 };
 
-// A *summary* (kv/row.h) is a row without its value. It is enough to replace or delete the row.
+// A *summary* (rows/row.h) is a row without its value. It is enough to replace or delete the row.
 enum class ReadNeed : std::uint8_t { kValue, kSummary };
 struct RowOrSummary {
   std::optional<std::string> bytes;  // nullopt: absent

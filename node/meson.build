@@ -54,24 +54,30 @@ node_lib = static_library(
   'trust.cc',
   'users.cc',
   'version1_limits.cc',
-  'grpc/gateway.cc',
-  'grpc/server.cc',
-  'http/admin.cc',
-  'http/admin_tls.cc',
   'monitor/alarm_log.cc',
   'monitor/monitor.cc',
   'monitor/monitor_metrics.cc',
   'monitor/request_watch.cc',
   'monitor/resources.cc',
   'monitor/transfer_watch.cc',
-  'resp/server.cc',
   cpp_args: version_args,
   include_directories: root_inc,
-  dependencies: [grpc_dep, rocks_dep, json_dep, gnutls_dep, microhttpd_dep, reply_json_dep, loop_dep, crypto_dep, systemd_dep],
+  dependencies: [commands_dep, rocks_dep, json_dep, loop_dep, crypto_dep, systemd_dep],
 )
 
+# The sockets of the client ports. They see only engine/api, so most changes of the engine do not rebuild them.
+ports_lib = static_library(
+  'quorate_ports',
+  'grpc/gateway.cc',
+  'grpc/server.cc',
+  'http/admin.cc',
+  'http/admin_tls.cc',
+  'resp/server.cc',
+  cpp_args: version_args,
+  dependencies: [grpc_dep, gnutls_dep, microhttpd_dep, reply_json_dep, loop_dep],
+)
 node_dep = declare_dependency(
-  link_with: node_lib,
+  link_with: [node_lib, ports_lib],
   include_directories: root_inc,
   dependencies: [grpc_dep, rocks_dep, microhttpd_dep, reply_json_dep, loop_dep, systemd_dep],
 )

@@ -81,6 +81,23 @@ class Layers(unittest.TestCase):
         self.refuses('sim/cli/a.cc', '#include "sim/new/a.h"\n')
         self.refuses('sim/a.h', '#include "sim/cli/a.h"\n')
 
+    def test_a_protocol_sees_no_internals_of_the_engine(self):
+        for path in ['net/resp/a.cc', 'net/etcd/a.h', 'net/grpc/a.cc', 'net/api/a.h', 'node/http/a.cc', 'engine/api/a.h']:
+            self.accepts(path, '#include "engine/api/node_view.h"\n')
+            for header in ['replica.h', 'host.h', 'raft/raft.h', 'kv/state_machine.h', 'service/service.h']:
+                self.refuses(path, f'#include "engine/{header}"\n')
+
+    def test_nor_does_it_see_them_through_other_headers(self):
+        [found] = tree({'node/resp/a.cc': '#include "node/b.h"\n', 'node/b.h': '#include "node/c.h"\n',
+                        'node/c.h': '#include "engine/host.h"\n'})
+        self.assertIn('node/b.h -> node/c.h -> engine/host.h', found)
+
+    def test_the_directories_of_net_and_storage_are_layers(self):
+        for lower, higher in [('net/api', 'net/resp'), ('net/grpc', 'net/etcd'), ('storage', 'storage/log')]:
+            self.accepts(f'{higher}/a.cc', f'#include "{lower}/a.h"\n')
+            self.refuses(f'{lower}/a.cc', f'#include "{higher}/a.h"\n')
+        self.refuses('net/new/a.cc', '#include "net/api/a.h"\n')
+
     def test_the_service_is_the_top_of_the_engine(self):
         for other in ['host.h', 'replica.h', 'input.h', 'request/a.h', 'kv/a.h', 'base/a.h']:
             self.accepts('engine/service/a.cc', f'#include "engine/{other}"\n')
