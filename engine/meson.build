@@ -108,8 +108,6 @@ engine_batches = {
     'request/write_numbers.cc',
     'time/cluster_clock.cc',
     'time/expiries.cc',
-  ],
-  'service': [
     'api/request.cc',
     'service/calls.cc',
     'service/connection.cc',

@@ -1,24 +1,13 @@
 # The node: real sockets, disks and clocks around the engine's host.
-# The event loop: of the node, and of programs that load one.
+# What the CLI uses too: the event loop, and replies as JSON.
 loop_lib = static_library(
   'quorate_loop',
   'poller.cc',
-  include_directories: root_inc,
-  dependencies: [engine_dep, tcp_dep],
-)
-loop_dep = declare_dependency(link_with: loop_lib, include_directories: root_inc, dependencies: [engine_dep, tcp_dep])
-
-reply_json_lib = static_library(
-  'quorate_reply_json',
   'reply_json.cc',
   include_directories: root_inc,
-  dependencies: [engine_dep, net_dep, json_dep],
+  dependencies: [engine_dep, tcp_dep, json_dep],
 )
-reply_json_dep = declare_dependency(
-  link_with: reply_json_lib,
-  include_directories: root_inc,
-  dependencies: [net_dep],
-)
+loop_dep = declare_dependency(link_with: loop_lib, include_directories: root_inc, dependencies: [engine_dep, tcp_dep])
 
 node_lib = static_library(
   'quorate_node',
@@ -74,12 +63,12 @@ ports_lib = static_library(
   'http/admin_tls.cc',
   'resp/server.cc',
   cpp_args: version_args,
-  dependencies: [grpc_dep, gnutls_dep, microhttpd_dep, reply_json_dep, loop_dep],
+  dependencies: [grpc_dep, gnutls_dep, microhttpd_dep, loop_dep],
 )
 node_dep = declare_dependency(
   link_with: [node_lib, ports_lib],
   include_directories: root_inc,
-  dependencies: [grpc_dep, rocks_dep, microhttpd_dep, reply_json_dep, loop_dep, systemd_dep],
+  dependencies: [grpc_dep, rocks_dep, microhttpd_dep, loop_dep, systemd_dep],
 )
 quorate_node = executable(
   'quorate-node',

@@ -38,19 +38,12 @@ cli_lib = static_library(
   'scrub.cc',
   'scrub_verb.cc',
   'watch_verb.cc',
-  include_directories: root_inc,
-  dependencies: [engine_dep, net_dep, tcp_dep, json_dep, reply_json_dep, loop_dep, checker_dep, threads_dep],
-)
-# A library of its own, because only these sources have to wait for the generated headers, and parse them.
-import_lib = static_library(
-  'quorate_import',
   'etcd_import.cc',
   'etcd_source.cc',
   'grpc_client.cc',
   'import_command.cc',
   include_directories: root_inc,
-  link_with: cli_lib,
-  dependencies: [engine_dep, net_dep, tcp_dep, json_dep, nghttp2_dep, proto_dep],
+  dependencies: [tcp_dep, json_dep, loop_dep, checker_dep, threads_dep, nghttp2_dep, proto_dep],
 )
 cli_dep = declare_dependency(
   link_with: cli_lib,
@@ -62,7 +55,6 @@ quorate = executable(
   'main.cc',
   cpp_args: version_args,
   include_directories: root_inc,
-  link_with: import_lib,
   dependencies: [cli_dep, json_dep],
   install: true,
 )
