@@ -151,9 +151,10 @@ foreach name, sources : engine_batches
   ).extract_all_objects(recursive: false)
 endforeach
 engine_lib = static_library('engine', objects: engine_objects)
+arguments_lib = static_library('arguments', 'base/arguments.cc', include_directories: root_inc)  # only programs use it
 
 engine_dep = declare_dependency(
-  link_with: engine_lib,
+  link_with: [engine_lib, arguments_lib],
   include_directories: root_inc,
   dependencies: absl_deps,
 )

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/base/arguments.h"
 #include "net/resp/table.h"
 #include "net/transport/secret_text.h"
 #include "node/descriptors.h"
@@ -24,23 +25,26 @@ namespace {
 
 constexpr int kUsage = 64;
 
-constexpr const char* kHelp = R"(quorate-node: one node of a Quorate cluster
+constexpr HelpTopic kSubcommands[] = {
+    {"run", "[SETTINGS]", "run the node; this is the default command"},
+    {"init", "SETTINGS", "initialize a node of a new cluster; run once on each node"},
+    {"join", "SETTINGS",
+     "initialize a new node for an existing cluster; then add it with\n"
+     "`quorate members add` (CLUSTER.ADD)"},
+    {"config", "SETTINGS", "validate and print the settings (also --print-config)"},
+    {"check-config", "SETTINGS", "only validate the settings (also --check-config)"},
+    {"password", "", "read a password from standard input and print its hash for users_file"},
+    {"check", "DIR", "verify the checksums of all data of a stopped node"},
+    {"alone", "DIR SETTINGS",
+     "force a new cluster from the data in DIR after a majority is permanently\n"
+     "lost; SETTINGS must give a new cluster name and an empty data directory;\n"
+     "--salvage copies what is intact of damaged data, and lists what is lost"},
+    {"options", "[--markdown]", "list the settings"},
+    {"commands", "", "print the command reference as Markdown"},
+    {"--version", "", "print the version"},
+};
 
-usage: quorate-node [run] [SETTINGS]      run the node
-       quorate-node init SETTINGS         initialize a node of a new cluster; run once on each node
-       quorate-node join SETTINGS         initialize a new node for an existing cluster; then add it with
-                                          `quorate members add` (CLUSTER.ADD)
-       quorate-node config SETTINGS       validate and print the settings (also --print-config;
-                                          --check-config only validates)
-       quorate-node password              read a password from standard input and print its hash for users_file
-       quorate-node check DIR             verify the checksums of all data of a stopped node
-       quorate-node alone DIR SETTINGS    force a new cluster from the data in DIR after a majority is permanently
-                                          lost; SETTINGS must give a new cluster name and an empty data directory;
-                                          --salvage copies what is intact of damaged data, and lists what is lost
-       quorate-node options [--markdown]  list the settings
-       quorate-node commands              print the command reference as Markdown
-       quorate-node --version
-
+constexpr const char* kHelp = R"(
 Settings are read from --config FILE (JSON), the environment (QUORATE_NAME) and flags (--name VALUE).
 Flags override the environment, which overrides the file.
 
@@ -109,7 +113,8 @@ int Main(std::vector<std::string_view> words) {
   }
   const bool wants_help = verb == "help" || (!words.empty() && words[0] == "--help");
   if (wants_help) {
-    std::fputs(kHelp, stdout);
+    std::printf("quorate-node: one node of a Quorate cluster\n\ncommands:\n%s%s",
+                ListHelpTopics(kSubcommands, 25).c_str(), kHelp);
     return 0;
   }
   if (!words.empty() && words[0] == "--version") {
@@ -150,10 +155,7 @@ int Main(std::vector<std::string_view> words) {
     from = std::string(words[0]);
     words.erase(words.begin());
   }
-  if (verb != "run" && verb != "init" && verb != "join" && verb != "config" &&
-      verb != "check-config" && verb != "alone") {
-    return Misused(verb, "unknown subcommand");
-  }
+  if (FindHelpTopic(kSubcommands, verb) == nullptr) return Misused(verb, "unknown subcommand");
   std::vector<std::string_view> environment;
   for (char** at = environ; *at != nullptr; ++at) environment.emplace_back(*at);
   const absl::StatusOr<Settings> settings = ReadSettings(words, environment);

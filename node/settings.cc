@@ -10,6 +10,7 @@
 
 #include <map>
 #include "absl/strings/str_cat.h"
+#include "engine/base/arguments.h"
 #include "engine/base/match.h"
 #include "net/resp/port.h"
 #include "node/environment.h"
@@ -400,49 +401,37 @@ absl::Status TakeEnvironment(std::span<const std::string_view> environment, Sett
 
 struct Flag {
   std::string name;  // as in a file
-  std::string_view value;
+  std::string value;
 };
 
 absl::StatusOr<std::vector<Flag>> FlagsOf(std::span<const std::string_view> arguments) {
-  std::vector<Flag> flags;
-  for (std::size_t i = 0; i < arguments.size(); ++i) {
-    std::string_view word = arguments[i];
-    if (!word.starts_with("--"))
-      return WrongValue(absl::StrCat("\"", std::string(word), "\": expected --NAME VALUE"));
-    word.remove_prefix(2);
-    const std::size_t equals = word.find('=');
-    Flag flag{std::string(word.substr(0, equals)), {}};
-    std::replace(flag.name.begin(), flag.name.end(), '-', '_');
-    Settings any;
-    const Field* const field = Find(flag.name);
-    const bool is_switch = field != nullptr && std::holds_alternative<bool*>(field->at(any));
-    const bool next_is_value =
-        i + 1 < arguments.size() &&
-        (!is_switch || arguments[i + 1] == "true" || arguments[i + 1] == "false");
-    if (equals != std::string_view::npos) {
-      flag.value = word.substr(equals + 1);
-    } else if (next_is_value) {
-      flag.value = arguments[++i];
-    } else if (is_switch) {
-      flag.value = "true";
-    } else {
-      return WrongValue(absl::StrCat("--", std::string(word), ": expected a value"));
-    }
-    flags.push_back(std::move(flag));
+  std::string value;
+  std::vector<OptionSpec> table = {{"--config", &value}};
+  Settings any;
+  for (const Field& field : kFields) {
+    table.push_back({absl::StrCat("--", field.name), &value});
+    if (std::holds_alternative<bool*>(field.at(any)))
+      table.back().target = OptionSpec::Toggle{&value};
   }
+  ArgumentParser parser({arguments.begin(), arguments.end()});
+  std::vector<Flag> flags;
+  while (const OptionSpec* option = parser.TakeOption(table))
+    flags.push_back({option->name.substr(2), value});
+  for (const std::string& word : parser.rest()) {
+    if (!word.starts_with("--")) parser.Fail("\"" + word + "\"", "expected --NAME VALUE");
+    parser.Fail(word.substr(0, word.find('=')),
+                "unknown setting; `quorate-node options` lists the settings");
+  }
+  if (!parser.error().empty()) return WrongValue(parser.error());
   return flags;
 }
 
 absl::Status TakeFlags(const std::vector<Flag>& flags, Settings& settings) {
   for (const Flag& flag : flags) {
     if (flag.name == "config") continue;
-    const Field* const field = Find(flag.name);
     std::string where = "--" + flag.name;
     std::replace(where.begin(), where.end(), '_', '-');
-    if (field == nullptr)
-      return WrongValue(
-          absl::StrCat(where, ": unknown setting; `quorate-node options` lists the settings"));
-    if (absl::Status taken = TakeText(flag.value, *field, settings); !taken.ok())
+    if (absl::Status taken = TakeText(flag.value, *Find(flag.name), settings); !taken.ok())
       return At(where, taken);
   }
   return absl::OkStatus();
@@ -670,7 +659,7 @@ absl::StatusOr<Settings> ReadSettings(std::span<const std::string_view> argument
   if (!flags.ok()) return flags.status();
   for (const Flag& flag : *flags) {
     if (flag.name != "config") continue;
-    if (absl::Status taken = TakeFile(std::string(flag.value), settings); !taken.ok()) return taken;
+    if (absl::Status taken = TakeFile(flag.value, settings); !taken.ok()) return taken;
   }
   if (absl::Status taken = TakeEnvironment(environment, settings); !taken.ok()) return taken;
   if (absl::Status taken = TakeFlags(*flags, settings); !taken.ok()) return taken;

@@ -6,11 +6,13 @@
 #pragma once
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "engine/base/arguments.h"
 #include "engine/base/bytes.h"
 #include "sim/scenario/ablation.h"
 #include "sim/scenario/program_script.h"
@@ -122,6 +124,7 @@ using Args = std::variant<RunArgs, ReplayArgs, ReportArgs, WhyArgs, InitArgs, Sh
                           ResolveArgs, CheckArgs, MergeArgs, SchemaArgs, HelpArgs, VersionArgs>;
 
 absl::StatusOr<Args> ParseArgs(const std::vector<std::string>& words);
+std::span<const HelpTopic> Subcommands();
 
 // Sixteen hexadecimal digits.
 std::string Render(Digest digest);

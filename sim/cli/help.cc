@@ -3,35 +3,9 @@
 namespace quorate::sim {
 namespace {
 
-constexpr const char* kGeneral =
-    R"(quorate-sim: randomized fault simulations of a Quorate cluster, each repeatable from its seed
-
-  quorate-sim run [PATH...]     run many simulations and report the results; by default, of the standard suite
-  quorate-sim test [PATH...]    run your own Redis client programs against a simulated cluster
-  quorate-sim explore [PATH...] search for failures where coverage is rare, by branching from earlier runs
-  quorate-sim init [FILE]       write a scenario to start from
-  quorate-sim replay FILE       run one simulation, optionally with its trace
-  quorate-sim report FILE       draw one simulation as an HTML page
-  quorate-sim why FILE          find the step at which a failure became likely
-  quorate-sim shrink FILE       reduce a failing simulation to few nodes, operations and faults
-  quorate-sim resolve FILE      write one simulation as a scenario that needs no seed
-  quorate-sim check HISTORY...  check recorded histories for linearizability
-  quorate-sim merge REPORT...   combine the reports of a suite's shards
-  quorate-sim schema            print the JSON Schema of scenario files
-  quorate-sim COMMAND --help    show options and examples
-  quorate-sim --version
-
-To see a failure found, shrunk and drawn: quorate-sim run --example lying_disk
-
-exit codes
-  0 pass   1 safety   2 liveness   3 non-determinism   4 missed requirement or, with --strict, a warning   5 unknown
-  64 bad command line or scenario, or an output that cannot be written   70 bug in the simulator
-  124 out of time   130 interrupted
-)";
-
-constexpr const char* kRun = R"(quorate-sim run [PATH...] [options]
-
-Runs N simulations of the given scenarios (files, or directories of *.json), or of the standard suite. Run i, counted
+constexpr HelpTopic kSubcommands[] = {
+    {"run", "[PATH...]", "run many simulations, by default of the standard suite",
+     R"(Runs N simulations of the given scenarios (files, or directories of *.json), or of the standard suite. Run i, counted
 from 0, uses seed S + i and file i modulo the number of files. Prints the result, with a replay command for the first
 failures. The result does not depend on -j.
 
@@ -55,18 +29,14 @@ failures. The result does not depend on -j.
   --ignore-check ID[,ID...]   count violations of these checks without failing; an ASSERT still ends its run
   --without PATH[,PATH...]    disable these faults in every run. PATH is a scenario key or group, such as
                     network.loss, process.crash, clocks or workload.ops.transfer; cluster.options restores the
-                    engine's default limits. Schedules and all other choices are unchanged
-
-examples
-  quorate-sim run --seeds 1000 -j2
-  quorate-sim run scenarios/smoke --seeds 10000 --first-seed 1 --shard 0/4 --junit smoke.xml --out failures
-  quorate-sim run my.json --seeds 500 --fail-fast
-  quorate-sim run scenarios/smoke --seeds 500 --ignore-check I-41,I-42 --without process.crash
-)";
-
-constexpr const char* kTest = R"(quorate-sim test [PATH...] --client COMMAND [options]
-
-Runs programs that use a Redis client against a simulated cluster with faults. Simulated time stands still while a
+                    engine's default limits. Schedules and all other choices are unchanged)",
+     R"(run --seeds 1000 -j2
+run scenarios/smoke --seeds 10000 --first-seed 1 --shard 0/4 --junit smoke.xml --out failures
+run my.json --seeds 500 --fail-fast
+run scenarios/smoke --seeds 500 --ignore-check I-41,I-42 --without process.crash)"},
+    {"test", "[PATH...] --client COMMAND",
+     "run your own Redis client programs against a simulated cluster",
+     R"(Runs programs that use a Redis client against a simulated cluster with faults. Simulated time stands still while a
 program computes, so a failure repeats with its seed. A program that exits with a code other than 0 fails the run. The
 failure is shrunk, drawn, and written to files that replay without the programs.
 
@@ -94,16 +64,12 @@ commands that the simulator answers
   SIM.EVENT text    records an event; SIM.EVENTS lists all, each as time, program number and text
   SIM.ASSERT condition [message]   fails the run if the condition is 0, false or empty
 
-exit codes: 1 a program failed; 3 one is not deterministic; 64 one cannot start; 124 one hangs or floods.
-
-examples
-  quorate-sim test --client 'python3 worker.py' --clients 3 --check 'python3 audit.py' --seeds 200
-  quorate-sim test quorate-sim-failures/safety-CHECK/shrunk.json --client 'python3 worker.py' --check 'python3 audit.py'
-)";
-
-constexpr const char* kExplore = R"(quorate-sim explore [PATH...] [options]
-
-Searches the given scenarios, or the standard suite, for failures. Unlike run, it spends its budget where coverage is
+exit codes: 1 a program failed; 3 one is not deterministic; 64 one cannot start; 124 one hangs or floods.)",
+     R"(test --client 'python3 worker.py' --clients 3 --check 'python3 audit.py' --seeds 200
+test quorate-sim-failures/safety-CHECK/shrunk.json --client 'python3 worker.py' --check 'python3 audit.py')"},
+    {"explore", "[PATH...]",
+     "search for failures where coverage is rare, by branching from earlier runs",
+     R"(Searches the given scenarios, or the standard suite, for failures. Unlike run, it spends its budget where coverage is
 rare: it prefers scenarios that reach rare marks, redraws the settings of such runs, and branches from them with other
 random choices and extra faults. The result depends on the first seed, the number of runs and the corpus, not on -j.
 A failure is printed as a replay command, and written to --out as resolved.json, which needs no seed.
@@ -116,38 +82,18 @@ A failure is printed as a replay command, and written to --out as resolved.json,
   -j N, --example NAME, --fail-fast, --strict, --run-limit S, --json FILE, --junit FILE, --shrink S, --out DIR,
   --verbose, --quiet, --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
 
-Required marks, client bounds and the share of excused runs are not judged, because the runs are no fair sample.
+Required marks, client bounds and the share of excused runs are not judged, because the runs are no fair sample.)",
+     R"(explore --time-limit 600 --corpus corpus
+explore my.json --runs 20000 --first-seed 1 --shard 0/4 --json shard-0.json --out failures)"},
+    {"init", "[FILE] [--example NAME]", "write a scenario to start from",
+     R"(Writes a scenario to edit and run, by default starter.json. It does not overwrite a file.
 
-examples
-  quorate-sim explore --time-limit 600 --corpus corpus
-  quorate-sim explore my.json --runs 20000 --first-seed 1 --shard 0/4 --json shard-0.json --out failures
-)";
-
-constexpr const char* kWhy = R"(quorate-sim why FILE [options]
-
-Branches a failing simulation at many times, with other random choices after each, and counts how often the same
-failure follows. Prints the failure report, that probability over time, and the step at which it rose most.
-After a branch, each scheduled fault and each deviation of a resolved scenario happens with probability 1/2.
-
-  --example NAME    run a bundled example instead of FILE
-  --seed N          the failing seed (default 1); a resolved scenario needs none
-  --html FILE       write the run's page, with a chart of the probability
-  --json FILE       write the probabilities as JSON
-  --branches N      runs at each time (default: 10 to 100, fewer for a long run)
-  --deadline S      stop after S seconds of real time with the result so far (default 60)
-  -j N              worker processes (default: one per core)
-  --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay
-
-exit codes: that of the failure; 64 if the simulation does not fail; 124 if nothing was measured within the deadline.
-
-examples
-  quorate-sim why scenarios/smoke/wide.json --seed 4711 --html why.html
-  quorate-sim why failures/safety-I-6/shrunk.json
-)";
-
-constexpr const char* kReplay = R"(quorate-sim replay FILE [options]
-
-Runs one simulation and prints its verdict, after the failure report if it fails.
+  --example NAME    the bundled example to copy: starter (default), three_zones, two_zones, lying_disk, or one for
+                    test: application, application_eventual or application_switch)",
+     R"(init my.json
+run my.json)"},
+    {"replay", "FILE", "run one simulation, optionally with its trace",
+     R"(Runs one simulation and prints its verdict, after the failure report if it fails.
 The same file, seed and program give the same digest.
 
   --example NAME    run a bundled example instead of FILE
@@ -160,43 +106,38 @@ The same file, seed and program give the same digest.
   --strict          exit with code 4 if the run passes with a warning
   --verbose         print every counter
   --variation TEXT  the branches and redrawn settings of a run that explore found, as it prints them
-  --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run
-
-examples
-  quorate-sim replay scenarios/smoke/wide.json --seed 4711
-  quorate-sim replay scenarios/smoke/wide.json --seed 4711 --trace | less
-  quorate-sim replay scenarios/smoke/wide.json --seed 4711 --verify 0123456789abcdef
-)";
-
-constexpr const char* kReport = R"(quorate-sim report FILE --html OUT [options]
-
-Runs one simulation and draws it as one HTML page that needs no network: roles, modes, messages, faults, client
+  --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run)",
+     R"(replay scenarios/smoke/wide.json --seed 4711
+replay scenarios/smoke/wide.json --seed 4711 --trace | less
+replay scenarios/smoke/wide.json --seed 4711 --verify 0123456789abcdef)"},
+    {"report", "FILE --html OUT", "draw one simulation as an HTML page",
+     R"(Runs one simulation and draws it as one HTML page that needs no network: roles, modes, messages, faults, client
 operations, and the steps that lead to a violation. The exit code is that of replay.
 
   --html OUT        the page to write
   --example NAME    run a bundled example instead of FILE
   --seed N          the seed (default 1); a resolved scenario needs none
+  --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay)",
+     R"(report starter.json --seed 7 --html run.html)"},
+    {"why", "FILE", "find the step at which a failure became likely",
+     R"(Branches a failing simulation at many times, with other random choices after each, and counts how often the same
+failure follows. Prints the failure report, that probability over time, and the step at which it rose most.
+After a branch, each scheduled fault and each deviation of a resolved scenario happens with probability 1/2.
+
+  --example NAME    run a bundled example instead of FILE
+  --seed N          the failing seed (default 1); a resolved scenario needs none
+  --html FILE       write the run's page, with a chart of the probability
+  --json FILE       write the probabilities as JSON
+  --branches N      runs at each time (default: 10 to 100, fewer for a long run)
+  --deadline S      stop after S seconds of real time with the result so far (default 60)
+  -j N              worker processes (default: one per core)
   --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay
 
-examples
-  quorate-sim report starter.json --seed 7 --html run.html
-)";
-
-constexpr const char* kInit = R"(quorate-sim init [FILE] [--example NAME]
-
-Writes a scenario to edit and run, by default starter.json. It does not overwrite a file.
-
-  --example NAME    the bundled example to copy: starter (default), three_zones, two_zones, lying_disk, or one for
-                    test: application, application_eventual or application_switch
-
-examples
-  quorate-sim init my.json
-  quorate-sim run my.json
-)";
-
-constexpr const char* kShrink = R"(quorate-sim shrink FILE [options]
-
-Searches for the smallest simulation that fails in the same way: fewer nodes, clients, operations and faults, weaker
+exit codes: that of the failure; 64 if the simulation does not fail; 124 if nothing was measured within the deadline.)",
+     R"(why scenarios/smoke/wide.json --seed 4711 --html why.html
+why failures/safety-I-6/shrunk.json)"},
+    {"shrink", "FILE", "reduce a failing simulation to few nodes, operations and faults",
+     R"(Searches for the smallest simulation that fails in the same way: fewer nodes, clients, operations and faults, weaker
 faults, simpler settings and rounder times. Writes it as a resolved scenario, which needs no seed, and prints its
 failure report.
 
@@ -209,45 +150,30 @@ failure report.
   --quiet, -q       print no progress
   --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay
 
-exit codes: that of the failure; 64 if the simulation does not fail; 124 if it does not end within the deadline.
-
-examples
-  quorate-sim shrink scenarios/smoke/wide.json --seed 4711
-  quorate-sim shrink failures/safety-I-6/resolved.json --deadline 600 --to scenarios/regress/lost_entry.json
-)";
-
-constexpr const char* kResolve = R"(quorate-sim resolve FILE [options]
-
-Runs one simulation and writes it as a scenario with every random choice fixed: each operation, each fault, and each
+exit codes: that of the failure; 64 if the simulation does not fail; 124 if it does not end within the deadline.)",
+     R"(shrink scenarios/smoke/wide.json --seed 4711
+shrink failures/safety-I-6/resolved.json --deadline 600 --to scenarios/regress/lost_entry.json)"},
+    {"resolve", "FILE", "write one simulation as a scenario that needs no seed",
+     R"(Runs one simulation and writes it as a scenario with every random choice fixed: each operation, each fault, and each
 frame or disk operation that deviated from the usual. The result gives the same digest with any seed.
 
   --seed N          the seed (default 1)
   --to FILE         output file (default: standard output)
-  --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay
-
-examples
-  quorate-sim resolve scenarios/smoke/wide.json --seed 4711 --to wide-4711.json
-  quorate-sim replay wide-4711.json
-)";
-
-constexpr const char* kCheck = R"(quorate-sim check HISTORY... [options]
-
-Checks recorded histories for linearizability with the simulator's checkers. The format is detected from the content:
+  --ignore-check ID[,ID...], --without PATH[,PATH...], --variation TEXT   as for replay)",
+     R"(resolve scenarios/smoke/wide.json --seed 4711 --to wide-4711.json
+replay wide-4711.json)"},
+    {"check", "HISTORY...", "check recorded histories for linearizability",
+     R"(Checks recorded histories for linearizability with the simulator's checkers. The format is detected from the content:
 Quorate's JSON lines (replay --history), Jepsen's EDN or Porcupine's text formats.
 
   --budget N        search steps per key before the verdict is "unknown" (default 10000000)
   --memory MB       memory of the search before the verdict is "unknown" (default 128)
   --html FILE       draw the smallest non-linearizable part of the first history that has one
-  --strict          exit with code 4 if there is a warning: a history is empty, or most of its outcomes are unknown
-
-examples
-  quorate-sim check history.jsonl --html history.html
-  quorate-sim check store/latest/history.edn --budget 50000000
-)";
-
-constexpr const char* kMerge = R"(quorate-sim merge REPORT... [options]
-
-Combines the JSON reports of all shards of a suite (run --shard I/N --first-seed S --json FILE) or of an
+  --strict          exit with code 4 if there is a warning: a history is empty, or most of its outcomes are unknown)",
+     R"(check history.jsonl --html history.html
+check store/latest/history.edn --budget 50000000)"},
+    {"merge", "REPORT...", "combine the reports of a suite's shards",
+     R"(Combines the JSON reports of all shards of a suite (run --shard I/N --first-seed S --json FILE) or of an
 exploration. The output and exit code are those of the whole suite on one machine. Required marks, bounds, warnings
 and the share of excused runs are judged only here. Reports of different suites (seeds, commit, scenarios), missing or
 duplicate shards and inconsistent reports are refused.
@@ -256,40 +182,38 @@ duplicate shards and inconsistent reports are refused.
   --strict          exit with code 4 if there is a warning
   --junit FILE      write every simulation as a JUnit test case
   --verbose         also print every fault, check and mark, and the coverage
-  --quiet, -q       print only failures and missed marks
+  --quiet, -q       print only failures and missed marks)",
+     R"(merge shard-0.json shard-1.json shard-2.json shard-3.json --junit smoke.xml)"},
+    {"schema", "[--markdown]", "print the JSON Schema of scenario files",
+     R"(Prints the JSON Schema (draft 2020-12) of scenario files, with each key's unit, default and meaning.
 
-examples
-  quorate-sim merge shard-0.json shard-1.json shard-2.json shard-3.json --junit smoke.xml
-)";
+  --markdown        print a reference page instead, which also lists schedule actions and marks)",
+     R"(schema > scenario.schema.json
+schema --markdown > docs/reference/simulator-reference.md)"},
+};
 
-constexpr const char* kSchema = R"(quorate-sim schema [--markdown]
+constexpr const char* kGeneral = R"(  COMMAND --help                   show options and examples
+  --version
 
-Prints the JSON Schema (draft 2020-12) of scenario files, with each key's unit, default and meaning.
+To see a failure found, shrunk and drawn: quorate-sim run --example lying_disk
 
-  --markdown        print a reference page instead, which also lists schedule actions and marks
-
-examples
-  quorate-sim schema > scenario.schema.json
-  quorate-sim schema --markdown > docs/reference/simulator-reference.md
+exit codes
+  0 pass   1 safety   2 liveness   3 non-determinism   4 missed requirement or, with --strict, a warning   5 unknown
+  64 bad command line or scenario, or an output that cannot be written   70 bug in the simulator
+  124 out of time   130 interrupted
 )";
 
 }  // namespace
 
+std::span<const HelpTopic> Subcommands() { return kSubcommands; }
+
 std::string HelpText(const std::string& verb) {
-  if (verb.empty()) return kGeneral;
-  if (verb == "run") return kRun;
-  if (verb == "test") return kTest;
-  if (verb == "explore") return kExplore;
-  if (verb == "why") return kWhy;
-  if (verb == "replay") return kReplay;
-  if (verb == "report") return kReport;
-  if (verb == "init") return kInit;
-  if (verb == "shrink") return kShrink;
-  if (verb == "resolve") return kResolve;
-  if (verb == "check") return kCheck;
-  if (verb == "merge") return kMerge;
-  if (verb == "schema") return kSchema;
-  return "";
+  if (const HelpTopic* topic = FindHelpTopic(kSubcommands, verb))
+    return RenderHelpTopic(*topic, "quorate-sim ", "quorate-sim ");
+  if (!verb.empty()) return "";
+  return "quorate-sim: randomized fault simulations of a Quorate cluster, each repeatable from its "
+         "seed\n\ncommands:\n" +
+         ListHelpTopics(kSubcommands, 35) + kGeneral;
 }
 
 std::string ReleaseNumber() { return QUORATE_VERSION; }

@@ -1,6 +1,5 @@
 #include "tools/cli/args.h"
 
-#include <algorithm>
 #include <charconv>
 
 namespace quorate::cli {
@@ -13,34 +12,18 @@ std::int64_t ToNumber(const std::string& text, const std::string& what) {
   return number;
 }
 
-Args::Args(const std::vector<std::string>& words) {
-  bool may_be_flag = true;
-  for (const std::string& word : words) {
-    if (may_be_flag && word == "--") {
-      may_be_flag = false;
-    } else {
-      words_.push_back({word, may_be_flag});
-    }
-  }
+void Args::Take(const OptionSpec& option) {
+  parser_.TakeOption({&option, 1});
+  if (!parser_.error().empty()) throw Usage(parser_.error());
 }
 
-std::vector<Args::Given>::iterator Args::Find(const std::string& flag) {
-  return std::find_if(words_.begin(), words_.end(), [&flag](const Given& word) {
-    return word.may_be_flag && (word.text == flag || word.text.starts_with(flag + "="));
-  });
+bool Args::NextIsFlag() const {
+  return parser_.option_end() > 0 && parser_.rest()[0].starts_with("--");
 }
 
 std::string Args::Value(const std::string& flag, const std::string& otherwise) {
-  const auto at = Find(flag);
-  if (at == words_.end()) return otherwise;
-  if (at->text != flag) {
-    std::string value = at->text.substr(flag.size() + 1);
-    words_.erase(at);
-    return value;
-  }
-  if (at + 1 == words_.end() || !at[1].may_be_flag) throw Usage(flag + ": expected a value");
-  std::string value = at[1].text;
-  words_.erase(at, at + 2);
+  std::string value = otherwise;
+  Take({flag, &value});
   return value;
 }
 
@@ -49,34 +32,30 @@ std::int64_t Args::Number(const std::string& flag, std::int64_t otherwise) {
 }
 
 bool Args::Has(const std::string& flag) {
-  const auto at = Find(flag);
-  if (at == words_.end()) return false;
-  if (at->text != flag) throw Usage(flag + " does not accept a value");
-  words_.erase(at);
-  return true;
+  bool is_given = false;
+  Take({flag, &is_given});
+  return is_given;
 }
 
 std::string Args::Word(const std::string& what) {
-  if (!words_.empty() && words_[0].IsFlag()) {
-    throw Usage("expected " + what + ", but \"" + words_[0].text +
+  if (NextIsFlag()) {
+    throw Usage("expected " + what + ", but \"" + parser_.rest()[0] +
                 "\" is not a known option; to pass it as an argument, put it after --");
   }
   return Text(what);
 }
 
 std::string Args::WordOr(const std::string& otherwise) {
-  return words_.empty() || words_[0].IsFlag() ? otherwise : Text("");
+  return parser_.rest().empty() || NextIsFlag() ? otherwise : Text("");
 }
 
 std::string Args::Text(const std::string& what) {
-  if (words_.empty()) throw Usage("expected " + what);
-  std::string word = std::move(words_[0].text);
-  words_.erase(words_.begin());
-  return word;
+  if (parser_.rest().empty()) throw Usage("expected " + what);
+  return parser_.TakeOperand();
 }
 
 void Args::End() const {
-  if (!words_.empty()) throw Usage("unexpected argument \"" + words_[0].text + "\"");
+  if (!parser_.rest().empty()) throw Usage("unexpected argument \"" + parser_.rest()[0] + "\"");
 }
 
 }  // namespace quorate::cli

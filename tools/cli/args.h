@@ -8,13 +8,14 @@
 #include <string>
 #include <vector>
 
+#include "engine/base/arguments.h"
 #include "tools/cli/failure.h"
 
 namespace quorate::cli {
 
 class Args {
  public:
-  explicit Args(const std::vector<std::string>& words);
+  explicit Args(const std::vector<std::string>& words) : parser_(words) { parser_.EndOptions(); }
 
   // Takes the flag and its value away; `otherwise` if it is not there.
   std::string Value(const std::string& flag, const std::string& otherwise);
@@ -29,14 +30,10 @@ class Args {
   void End() const;
 
  private:
-  struct Given {
-    std::string text;
-    bool may_be_flag = true;
-    bool IsFlag() const { return may_be_flag && text.size() > 2 && text.starts_with("--"); }
-  };
-  std::vector<Given>::iterator Find(const std::string& flag);
+  void Take(const OptionSpec& option);
+  bool NextIsFlag() const;
 
-  std::vector<Given> words_;
+  ArgumentParser parser_;
 };
 
 std::int64_t ToNumber(const std::string& text, const std::string& what);

@@ -1,14 +1,11 @@
 #include "tools/cli/help.h"
 
-#include <sstream>
-
-#include "absl/strings/str_cat.h"
 #include "tools/cli/failure.h"
 
 namespace quorate::cli {
 namespace {
 
-constexpr Topic kTopics[] = {
+constexpr HelpTopic kTopics[] = {
     {"dev up", "[--nodes 3] [--port 7001]", "start a local cluster and wait until it is ready",
      "  --nodes N       number of nodes, from 1 to 9\n"
      "  --port P        client ports are P, P+1, …; admin API ports are 200 higher, gRPC ports "
@@ -184,48 +181,22 @@ exit codes: 0 success; 1 request rejected, key not found or check failed; 64 usa
 
 }  // namespace
 
-const Topic* FindTopic(const std::vector<std::string>& words) {
-  const std::string first = words.empty() ? "" : words[0];
-  const std::string both = words.size() < 2 ? first : first + " " + words[1];
-  for (const Topic& topic : kTopics) {
-    if (topic.verb == first || topic.verb == both) return &topic;
-  }
-  return nullptr;
+const HelpTopic* FindTopic(const std::vector<std::string>& words) {
+  const HelpTopic* const topic = words.empty() ? nullptr : FindHelpTopic(kTopics, words[0]);
+  return topic != nullptr || words.size() < 2 ? topic
+                                              : FindHelpTopic(kTopics, words[0] + " " + words[1]);
 }
 
-std::string HelpOf(const Topic& topic) {
-  const auto part = [](const char* text) {
-    return *text == '\0' ? "" : absl::StrCat("\n", text, "\n");
-  };
-  std::string examples;
-  for (std::istringstream lines(topic.examples); !lines.eof();) {
-    std::string line;
-    std::getline(lines, line);
-    absl::StrAppend(&examples, "  ", CommandLine(line), "\n");
-  }
-  return absl::StrCat(
-      "quorate ", topic.verb, *topic.syntax == '\0' ? "" : " ", topic.syntax, "\n  ", topic.about,
-      "\n", part(topic.details), "\nexamples:\n", examples,
-      "\n"
-      "for common options (--dir, --at, --json, authentication, TLS) and exit codes: ",
-      CommandLine("help"), "\n");
+std::string HelpOf(const HelpTopic& topic) {
+  return RenderHelpTopic(topic, "quorate ", CommandLine("")) +
+         "\nfor common options (--dir, --at, --json, authentication, TLS) and exit codes: " +
+         CommandLine("help") + "\n";
 }
 
 std::string HelpOfAll() {
-  std::string text =
-      "quorate: a client for Quorate clusters that can also run one locally\n\ncommands:\n";
-  for (const Topic& topic : kTopics) {
-    const std::string call =
-        absl::StrCat("  ", topic.verb, *topic.syntax == '\0' ? "" : " ", topic.syntax);
-    absl::StrAppend(
-        &text, call,
-        call.size() < 44 ? std::string(44 - call.size(), ' ') : "\n" + std::string(44, ' '),
-        topic.about, "\n");
-  }
-  return absl::StrCat(text,
-                      "\n"
-                      "for details and examples of a command: ",
-                      CommandLine("help dev up"), "\n", kOptions);
+  return "quorate: a client for Quorate clusters that can also run one locally\n\ncommands:\n" +
+         ListHelpTopics(kTopics, 44) +
+         "\nfor details and examples of a command: " + CommandLine("help dev up") + "\n" + kOptions;
 }
 
 }  // namespace quorate::cli

@@ -3,19 +3,13 @@
 #include <string>
 #include <vector>
 
+#include "engine/base/arguments.h"
+
 namespace quorate::cli {
 
-struct Topic {
-  const char* verb;     // "dev up"
-  const char* syntax;   // behind it
-  const char* about;    // one line
-  const char* details;  // the flags, and what is not obvious; "" = nothing
-  const char* examples;
-};
-
 // That of the longest verb that the words begin with; nullptr: there is none.
-const Topic* FindTopic(const std::vector<std::string>& words);
-std::string HelpOf(const Topic& topic);
+const HelpTopic* FindTopic(const std::vector<std::string>& words);
+std::string HelpOf(const HelpTopic& topic);
 std::string HelpOfAll();
 
 }  // namespace quorate::cli

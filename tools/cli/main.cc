@@ -20,7 +20,7 @@ int Help(std::vector<std::string> words) {
   std::erase_if(words, [](const std::string& word) {
     return word == "help" || word == "-h" || word == "--help";
   });
-  const Topic* const topic = FindTopic(words);
+  const HelpTopic* const topic = FindTopic(words);
   std::fputs((topic == nullptr ? HelpOfAll() : HelpOf(*topic)).c_str(), stdout);
   return topic == nullptr && !words.empty() && words[0] != "dev" && words[0] != "ns" ? kUsage
                                                                                      : kDone;
@@ -52,10 +52,10 @@ int Run(const std::string& verb, Args args, Form form) {
 }
 
 int Tell(const Failure& failure, const std::vector<std::string>& words, Form form) {
-  const Topic* const topic = FindTopic(words);
+  const HelpTopic* const topic = FindTopic(words);
   std::string text = failure.what();
   if (failure.code() == kUsage)
-    text += "; see " + Quoted(topic == nullptr ? "help" : std::string("help ") + topic->verb);
+    text += "; see " + Quoted(topic == nullptr ? "help" : "help " + std::string(topic->name));
   if (form == Form::kJson) {
     PrintJson({{"error", text}, {"exit", failure.code()}});
   } else {
@@ -72,8 +72,9 @@ int Main(const std::vector<std::string>& words) {
   }
   if (AsksForHelp(words)) return Help(words);
   Args args({words.begin() + 1, words.end()});
-  const Form form = args.Has("--json") ? Form::kJson : Form::kPeople;
+  Form form = Form::kPeople;
   try {
+    if (args.Has("--json")) form = Form::kJson;
     return Run(words[0], std::move(args), form);
   } catch (const Failure& failure) {
     return Tell(failure, words, form);
