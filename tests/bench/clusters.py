@@ -116,7 +116,9 @@ class Cluster(contextlib.ExitStack):
 
     def load_flags(self, load, seconds):
         """What both load generators take."""
-        return [load.workload, '--clients', load.clients, '--seconds', seconds, '--distribution', load.distribution, *self.data_flags()]
+        words = ['--clients', load.clients, '--seconds', seconds, '--distribution', load.distribution, *self.data_flags()]
+        flags = dict([*zip(words[::2], words[1::2]), *load.flags])
+        return [load.workload, *(word for flag in flags.items() for word in flag)]
 
     def resp_load(self, places, *words):
         return generate(self.cli(), 'bench', *words, '--at', ','.join(places), '--json')
@@ -219,10 +221,12 @@ class Quorate(Cluster):
         if load.consistency == 'eventual' and load.data == 'large' and self.eventual_namespace != 'default':
             self.quorate('ns', 'mode', 'default', 'eventual', '--watch', '--at', self.places[0])
             self.eventual_namespace = 'default'
+        if load.workload in ('append', 'getex'):  # each round starts with a value of one byte
+            self.quorate('put', 'akey:0' if load.workload == 'append' else 'key:0', 'v', '--at', self.places[0])
 
     def load(self, load, seconds):
         more = {'stale': ['--stale'], 'eventual': ['--ns', self.eventual_namespace]}.get(load.consistency, [])
-        places = self.places if load.spread else [self.places[self.leader()]]
+        places = self.places if load.spread else [self.places[(self.leader() + load.at_follower) % 3]]
         return self.resp_load(places, *self.load_flags(load, seconds), '--depth', load.depth, *more)
 
 
@@ -250,7 +254,8 @@ class GrpcQuorate(Quorate):
     def load(self, load, seconds):
         wait_until(self.grpc_leader, 'the namespace `etcd` has a leader')
         everywhere = [f'127.0.0.1:{self.given.port + GRPC_PORTS_AHEAD + i}' for i in range(3)]
-        return self.grpc_load(everywhere if load.spread else [self.grpc_leader()], *self.load_flags(load, seconds))
+        return self.grpc_load(everywhere if load.spread else [self.grpc_leader()], *self.load_flags(load, seconds),
+                              '--connections', self.given.connections)
 
 
 class Etcd(Cluster):
@@ -310,7 +315,7 @@ class Etcd(Cluster):
 
     def load(self, load, seconds):
         return self.grpc_load(self.places if load.spread else [self.leader()], *self.load_flags(load, seconds),
-                              *(['--stale'] if load.consistency == 'stale' else []))
+                              '--connections', self.given.connections, *(['--stale'] if load.consistency == 'stale' else []))
 
 
 class Redis(Cluster):

@@ -16,7 +16,7 @@ foreach program : benchmark_dep.found() ? bench_programs : []
   )
 endforeach
 
-# For grpc_bench.py, peers_bench.py and pgo_training.py.
+# For peers_bench.py and pgo_training.py.
 executable(
   'grpc_load',
   'grpc_load.cc',

@@ -23,15 +23,17 @@ from peers_results import Results
 KINDS = {QUORATE: clusters.Quorate, RELEASED: clusters.ReleasedQuorate, OVER_GRPC: clusters.GrpcQuorate,
          LARGE_CACHE: clusters.LargeCacheQuorate, ETCD: clusters.Etcd, REDIS: clusters.Redis}
 DEFAULTS = {'loads': 'all', 'keys': 3_000_000, 'small_keys': clusters.KEYS, 'rounds': 3, 'seconds': 2, 'sustained_seconds': 40,
-            'spread': 0, 'peers': 1}
-HELPS = {'loads': f'comma-separated, each optionally with :small or :large; choose from {", ".join(peers_loads.NAMES)}',
+            'spread': 0, 'peers': 1, 'clients': 0, 'connections': 16}
+HELPS = {'loads': f'comma-separated, each optionally with :small or :large; choose from {", ".join(peers_loads.NAMES)}; '
+                  f'or one of the suites {", ".join(peers_loads.SUITES)}',
+         'clients': 'above 0: the number of clients of every load, except watchers', 'connections': 'of the gRPC client',
          'keys': 'keys of the large set', 'small_keys': 'keys of the small set', 'rounds': 'rounds of a short load',
          'seconds': 'duration of a round', 'sustained_seconds': 'duration of the sustained puts; the other long loads scale with it',
          'spread': '1: spread the clients of every load over all nodes, except those of Redis',
          'peers': '0: leave out etcd, Redis and the other set-ups of Quorate',
          'publish': f'1: update {peers_report.PAGE.relative_to(clusters.ROOT)}, its plot and its JSON file'}
 PATHS = {'released-node': 'also measure this quorate-node, and compare the current one with it',
-         'out': 'file for the results as JSON (default: peers.json in the build directory)'}
+         'out': 'file for the results as JSON (default: peers.json or SUITE.json in the build directory)'}
 
 
 def hardware() -> str:
@@ -64,7 +66,7 @@ class Comparison(contextlib.ExitStack):
 
     def systems(self, load: Load) -> list[str]:
         others = [*load.variants, *load.peers] if self.given.peers else []
-        return [QUORATE, *([RELEASED] if self.given.released_node else []), *others]
+        return [load.system, *([RELEASED] if self.given.released_node and load.system == QUORATE else []), *others]
 
     def needs(self, groups: list[list[Load]]) -> list[tuple[str, str]]:
         return list(dict.fromkeys((system, load.data) for group in groups for load in group for system in self.systems(load)))
@@ -126,8 +128,10 @@ def main() -> None:
     given = clusters.options(__doc__, PATHS, HELPS, **DEFAULTS, publish=0)
     if min(given.keys, given.small_keys, given.rounds, given.seconds, given.sustained_seconds) < 1:
         sys.exit('the numbers of keys, rounds and seconds must be at least 1')
-    groups = peers_loads.select(given.loads)
-    out = given.out or given.build / 'peers.json'
+    suite = peers_loads.SUITES.get(given.loads)
+    groups = [[dataclasses.replace(load, clients=given.clients or load.clients) for load in group]
+              for group in suite or peers_loads.select(given.loads)]
+    out = given.out or given.build / f'{given.loads if suite else "peers"}.json'
     with Comparison(given) as comparison:
         comparison.run(groups, out)
     clusters.progress(f'the results are in {out}')

@@ -24,6 +24,11 @@ class Load:
     sustained: float = 0  # above 0: runs once, for this multiple of --sustained-seconds, instead of in short rounds
     variants: tuple[str, ...] = ()  # other set-ups of Quorate that run it too
     cold: bool = False  # starts right after a restart of all nodes, without a warm-up
+    system: str = QUORATE  # the set-up that always runs it
+    at_follower: bool = False  # clients connect to one follower
+    flags: tuple[tuple[str, int], ...] = ()  # of the load generator; they override those of the data set
+    baseline: tuple[str, str] | None = None  # in a suite: the load and the system that it is compared with
+    target: float = 0  # the lowest acceptable ratio to the baseline's throughput
 
 
 def large(load: Load, sustained: float = 0) -> Load:
@@ -42,6 +47,17 @@ def spread(load: Load) -> Load:
 
 def pipelined(name: str, title: str, workload: str, peers: tuple[str, ...], consistency: str = 'strong') -> Load:
     return Load(name, title, workload, peers, consistency=consistency, clients=64, depth=16)
+
+
+def on_one_key(workloads: list[str], route: str, target: float) -> list[Load]:
+    """A group in which all clients use one key, compared with INCR."""
+    return [Load(f'{workload} at {route}', workload, workload, (), clients=50, spread=route == 'all nodes',
+                 at_follower=route == 'a follower', flags=(('--keys', 1), ('--size', 1)), baseline=(f'incr at {route}', QUORATE),
+                 target=target) for workload in ['incr', *workloads]]
+
+
+def over_grpc(name: str, workload: str, *flags: tuple[str, int]) -> list[Load]:
+    return [Load(name, name, workload, (ETCD,), system=OVER_GRPC, flags=(('--random-percent', 0), *flags), baseline=(name, ETCD))]
 
 
 PUT = Load('put', 'Strong put', 'set', (ETCD, REDIS))
@@ -73,6 +89,14 @@ GROUPS = [
     [also(large(EVENTUAL_PUT, 1.5), LARGE_CACHE)],
 ]
 NAMES = list(dict.fromkeys(load.name for group in GROUPS for load in group))
+# These are not part of `all`. Each has a table of its own, and `tools/dev bench NAME` runs it.
+SUITES = {
+    'contention': [on_one_key(['multi', 'append', 'getex', 'set-xx'], route, 0.5) for route in ('the leader', 'all nodes')],
+    'scripts': [on_one_key(['script'], route, 1 / 3) for route in ('the leader', 'a follower', 'all nodes')],
+    'grpc': [over_grpc('put', 'set'), over_grpc('compare-and-put', 'cas'), over_grpc('linearizable get', 'get'),
+             over_grpc('watch, a key each, 1,000 puts/s', 'watch', ('--clients', 1000), ('--keys', 1000), ('--puts-per-second', 1000)),
+             over_grpc('watch, one key, 10 puts/s', 'watch', ('--clients', 1000), ('--keys', 1), ('--puts-per-second', 10))],
+}
 
 
 def select(wanted: str) -> list[list[Load]]:

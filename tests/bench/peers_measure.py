@@ -90,7 +90,9 @@ def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Loa
         settle([cluster, *others])
         elections, written, logged = cluster.elections(), cluster.written_bytes(), set(cluster.log_lines())
         cpu, other_cpu, begun = cpu_seconds([cluster]), cpu_seconds(others), time.monotonic()
+        client_cpu = sum(os.times()[2:4])  # of child processes
         result, tables = run_watching_tables(cluster, load, seconds)
+        client_cpu = sum(os.times()[2:4]) - client_cpu
         other_cores = (cpu_seconds(others) - other_cpu) / (time.monotonic() - begun)
         resident_kb = max(clusters.figure_of(process, 'status', 'VmRSS') for process in cluster.processes)
         settle([cluster])
@@ -106,5 +108,6 @@ def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Loa
         return {'requests_per_second': result['a_second'], 'p50_ms': result['p50_us'] / 1e3, 'p99_ms': result['p99_us'] / 1e3,
                 'p999_ms': result['p999_us'] / 1e3, 'max_ms': result['most_us'] / 1e3,
                 'cpu_us': round((cpu_seconds([cluster]) - cpu) * 1e6 / result['sent'], 2),
+                'client_cpu_us': round(client_cpu * 1e6 / result['sent'], 2),
                 'disk_bytes': round((cluster.written_bytes() - written) / result['sent']), 'rss_mb': round(resident_kb / 1024),
                 'elections': elections, 'other_cores': round(other_cores, 3), **tables}

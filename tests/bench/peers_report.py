@@ -7,7 +7,7 @@ import statistics
 import subprocess
 import sys
 
-from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS, RELEASED
+from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS, RELEASED, SUITES
 from peers_results import Record, Results, headline_ratios, label
 
 HERE = pathlib.Path(__file__).resolve().parent
@@ -115,6 +115,21 @@ def ratio_table(results: Results) -> str:
         for title, values in headline_ratios(results).items()])
 
 
+def suite_table(results: Results) -> str:
+    """Each figure is followed by its ratio to the load's baseline."""
+    def cell(name: str) -> str:
+        return number(results.median(series, name)) + (f' ({statistics.median(ratios[name]):.2f})' if ratios[name] else '')
+
+    names, rows = ('requests_per_second', 'p50_ms', 'p99_ms', 'cpu_us', 'client_cpu_us'), []
+    for load in results.record['loads']:
+        for system in results.record['versions']:
+            series, baseline = (load['name'], load['data'], system), (load['baseline'][0], load['data'], load['baseline'][1])
+            ratios = {name: results.ratios(series, baseline, name) for name in names}
+            verdict = 'met' if statistics.median(ratios[names[0]] or [0]) >= load['target'] else 'MISSED'
+            rows.append([load['name'], system, *map(cell, names), f'{load["target"]:.2f}, {verdict}' if load['target'] else NONE])
+    return table(['Load', 'System', 'Requests or events/s (ratio)', 'p50 ms', 'p99 ms', 'Server CPU µs', 'Client CPU µs', 'Target'], rows)
+
+
 def sections(results: Results) -> dict[str, str]:
     """By the names of their markers in the page."""
     return {'setup': setup(results), 'throughput': throughput(results), 'latency': latency(results), 'resources': resources(results),
@@ -133,10 +148,13 @@ def fill(page: str, results: Results) -> str:
 
 def report(results: Results, *, publish: bool) -> None:
     """Exits with an error, and publishes nothing, if a load has failed."""
-    *texts, last = sections(results).values()
+    is_suite = results.record['settings']['loads'] in SUITES
+    *texts, last = [suite_table(results)] if is_suite else sections(results).values()
     print('', *texts, *([release(results)] if RELEASED in results.record['versions'] else []), last, sep='\n\n', flush=True)
     if failures := results.failures():
         sys.exit('\n'.join(['', 'These loads FAILED and are left out above:', *failures]))
+    if publish and is_suite:
+        sys.exit(f'{PAGE.name} has no generated section for a suite; nothing was published')
     if publish:
         PAGE.write_text(fill(PAGE.read_text(encoding='utf-8'), results), encoding='utf-8')
         results.save(PAGE.with_suffix('.json'))

@@ -34,7 +34,7 @@ class EtcdApiCluster(contextlib.ExitStack):
     With `tls`, they also need a certificate; `etcdctl` presents root's.
     """
 
-    def __init__(self, port, size=3, users=False, tls=False, parent=None):
+    def __init__(self, port, size=3, users=False, tls=False):
         super().__init__()
         self.port = port
         self.users = users
@@ -42,7 +42,7 @@ class EtcdApiCluster(contextlib.ExitStack):
         self.scheme = 'https' if tls else 'http'
         self.ids = range(1, size + 1)
         self.endpoints = {node: f'127.0.0.1:{port + 30 + node}' for node in self.ids}
-        self.directory = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory(dir=parent)))
+        self.directory = pathlib.Path(self.enter_context(tempfile.TemporaryDirectory()))
 
     def __enter__(self):
         try:

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The comparison with etcd and Redis sums up its results correctly, and its page shows the results that are committed."""
 import contextlib
+import dataclasses
 import io
 import pathlib
 import sys
@@ -43,6 +44,12 @@ class PeersReportTest(unittest.TestCase):
         results = results_of(*puts('Quorate', 70, 140, 100), *puts('etcd', 10, 20, 50))
         self.assertEqual(ratio_cells(results, title), ['7', '2 to 7'])
         self.assertEqual(ratio_cells(results_of(*puts('Quorate', 70)), title), ['–', '–'])
+
+    def test_a_suite_is_compared_with_its_baseline(self) -> None:
+        loads = peers_loads.SUITES['scripts'][0]
+        results = results_of(*({**puts('Quorate', rate)[0], 'load': load.name} for load, rate in zip(loads, (400, 100))))
+        results.record['loads'] = list(map(dataclasses.asdict, loads))
+        self.assertRegex(peers_report.suite_table(results), r'script at the leader \| Quorate \| 100 \(0.25\) .* 0.33, MISSED')
 
     def test_errors_and_misses_fail_a_load(self) -> None:
         good = {'a_second': 5, 'errors': 0, 'warm_up_errors': 0, 'first_error': None, 'misses': 0}

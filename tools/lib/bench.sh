@@ -36,6 +36,9 @@ run_cluster_bench() {
     fi
   done
   printf '\n== %s\n' "$bench"
+  case $bench in
+    contention | grpc | scripts) set -- --loads "$bench" "$@" && bench=peers ;;
+  esac
   python3 "$root/tests/bench/${bench}_bench.py" "$@"
 }
 
@@ -71,7 +74,7 @@ run_benches() {
       run_seeds_bench $options
       continue
     fi
-    if [ -f "$root/tests/bench/${name}_bench.py" ]; then
+    if [ ! -f "$root/tests/bench/${name}_bench.cc" ]; then
       # shellcheck disable=SC2086  # a list of words
       run_cluster_bench "$name" $options
       continue
