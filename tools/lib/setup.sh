@@ -32,7 +32,7 @@ packages_libraries='prometheus-redis-exporter:command:prometheus-redis-exporter 
   python3-flask-session:python:flask_session python3-dogpile.cache:python:dogpile.cache php-cli:command:php
   php-redis:php:redis php-symfony-cache:phplib:Symfony/Component/Cache php-illuminate-cache:phplib:Illuminate/Cache
   php-illuminate-redis:phplib:Illuminate/Redis ruby-redis:ruby:redis ruby-rack-attack:ruby:rack/attack
-  ruby-activesupport:ruby:active_support php-nrk-predis:phpfile:Predis/Autoloader.php
+  ruby-activesupport:ruby:active_support php-predis:phpfile:Predis/Autoloader.php
   protobuf-compiler-grpc:command:grpc_python_plugin'
 packages_package='dpkg-dev:command:dpkg-shlibdeps make:command:make' # GCC needs make for link-time optimisation in parallel
 packages_install='systemd-standalone-sysusers:command:systemd-sysusers' # the package depends on it
