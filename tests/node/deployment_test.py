@@ -9,6 +9,7 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -113,6 +114,23 @@ class DeploymentTest(unittest.TestCase):
         (data / 'lost+found').mkdir()
         fill_and_purge()
         self.assertEqual(os.listdir(data), ['lost+found'])
+
+    @unittest.skipUnless(shutil.which('deb-systemd-invoke'), 'needs Debian')
+    def test_the_package_scripts_obey_the_service_policy(self):
+        self.mount('/run')
+        self.mount('/usr/sbin')
+        os.makedirs('/run/systemd/system')
+        calls = pathlib.Path('/run/calls')
+        for policy, expected in ((0, ['try-restart quorate.service', 'stop quorate.service']), (101, [])):
+            mocks = {'systemctl': f'echo "$*" >>{calls}', 'systemd-sysusers': '', 'install': '', 'policy-rc.d': f'exit {policy}'}
+            for name, body in mocks.items():
+                pathlib.Path('/usr/sbin', name).write_text(f'#!/bin/sh\n{body}\n')
+                os.chmod(f'/usr/sbin/{name}', 0o755)
+            calls.write_text('')
+            for script, action in (('postinst', 'configure'), ('prerm', 'upgrade'), ('prerm', 'remove')):
+                done = run('sh', PACKAGE / script, action, PATH='/usr/sbin:/usr/bin')
+                self.assertEqual(done.returncode, 0, done.stderr)
+            self.assertEqual(re.findall(r'\S+ quorate.service', calls.read_text()), expected)
 
     def test_the_image_installs_ca_certificates(self):
         self.assertRegex((PACKAGE / 'Containerfile').read_text(), r'\nRUN .*apt-get install [^&]* ca-certificates ')

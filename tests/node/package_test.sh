@@ -32,6 +32,7 @@ start() {
 dpkg -i /quorate.deb >/dev/null
 say installed; id quorate; [ "$(stat -c %U:%a /var/lib/quorate)" = quorate:700 ]
 [ -e /usr/share/doc/quorate/SECURITY.md ]; [ -e /usr/share/doc/quorate/operate/operations.md ]
+grep -qx "License: Apache-2.0" /usr/share/doc/quorate/copyright
 grep -q PUC-Rio /usr/share/doc/quorate/licenses/liblua5.1-0
 systemd-analyze verify /lib/systemd/system/quorate.service || [ $? -eq 127 ]
 say simulated in an empty directory

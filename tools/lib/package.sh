@@ -17,6 +17,7 @@ make_package() {
   install -s "$packaged_node" "$stage/usr/bin/quorate-node"
   install -D -m 644 "$from/node.json" "$stage/etc/quorate/node.json"
   install -m 755 "$from/postinst" "$from/prerm" "$from/postrm" "$stage/DEBIAN/"
+  install -m 644 "$from/copyright" "$stage/usr/share/doc/quorate/"
   # Lua and its modules are linked statically (net/script/meson.build).
   built_using=''
   for linked in liblua5.1-0-dev lua-cjson-dev lua-bitop-dev; do
