@@ -24,6 +24,7 @@
 #include "storage/state/compaction_shape.h"
 #include "storage/state/rocks_files.h"
 #include "storage/state/rocks_levels.h"
+#include "storage/state/rocks_open.h"
 #include "storage/state/rocks_parallel_reads.h"
 #include "storage/state/rocks_reads.h"
 #include "storage/state/rocks_reclaimer.h"
@@ -296,9 +297,9 @@ bool HasStaticLevels(rocksdb::Env& env, const std::string& path) {
   options.info_log = std::make_shared<Silence>();
   options.max_open_files = 20;  // so that it opens few of them
   options.skip_stats_update_on_db_open = true;
-  rocksdb::DB* opened = nullptr;
+  OpenedDb<rocksdb::DB> opened = nullptr;
   if (!rocksdb::DB::OpenForReadOnly(options, path, &opened).ok()) return false;
-  const std::unique_ptr<rocksdb::DB> db(opened);
+  const std::unique_ptr<rocksdb::DB> db = OwnDb<rocksdb::DB>(opened);
   rocksdb::ColumnFamilyMetaData stored;
   db->GetColumnFamilyMetaData(&stored);
   return !stored.levels[1].files.empty() || !stored.levels[2].files.empty();
@@ -381,7 +382,7 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   table.block_cache = rocksdb::NewLRUCache(wanted.cache_bytes);
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
   options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
-  rocksdb::DB* opened = nullptr;
+  OpenedDb<rocksdb::DB> opened = nullptr;
   const rocksdb::Status status = wanted.read_only
                                      ? rocksdb::DB::OpenForReadOnly(options, path, &opened)
                                      : rocksdb::DB::Open(options, path, &opened);
@@ -397,7 +398,7 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   if (!status.ok()) return StatusOf(status, absl::StrCat("open ", path));
   const bool is_at_zero = !wanted.read_only && opened->GetLatestSequenceNumber() == 0;
   std::unique_ptr<RocksDatabase> kv(
-      new RocksKv(std::move(env_with_files), std::unique_ptr<rocksdb::DB>(opened), path, wanted));
+      new RocksKv(std::move(env_with_files), OwnDb<rocksdb::DB>(opened), path, wanted));
   if (absl::Status left = is_at_zero ? LeaveSequenceZero(*kv) : absl::OkStatus(); !left.ok())
     return left;
   return kv;

@@ -22,6 +22,7 @@
 #include "storage/keys.h"
 #include "storage/state/compaction_shape.h"
 #include "storage/state/rocks_kv.h"
+#include "storage/state/rocks_open.h"
 #include "tests/contract/kv_model.h"
 #include "tests/contract/stores.h"
 
@@ -245,9 +246,9 @@ TEST(RocksLevels, AStoreOfAnEarlierReleaseKeepsItsStaticLevels) {
     options.create_if_missing = true;
     options.level_compaction_dynamic_level_bytes = false;
     {
-      rocksdb::DB* opened = nullptr;
+      OpenedDb<rocksdb::DB> opened = nullptr;
       ASSERT_TRUE(rocksdb::DB::Open(options, folder / "map", &opened).ok());
-      const std::unique_ptr<rocksdb::DB> db(opened);
+      const std::unique_ptr<rocksdb::DB> db = OwnDb<rocksdb::DB>(opened);
       rocksdb::CompactRangeOptions moving;
       moving.change_level = true;
       moving.target_level = level;

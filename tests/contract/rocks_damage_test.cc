@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "storage/state/rocks_kv.h"
+#include "storage/state/rocks_open.h"
 #include "storage/state/rocks_store.h"
 #include "tests/contract/stores.h"
 
@@ -95,10 +96,10 @@ class RocksDamage : public testing::Test {
     rocksdb::BlockBasedTableOptions table;
     table.block_size = 256;
     options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
-    rocksdb::DB* db = nullptr;
+    OpenedDb<rocksdb::DB> db = nullptr;
     const rocksdb::Status status = rocksdb::DB::Open(options, path_, &db);
     EXPECT_TRUE(status.ok()) << status.ToString();
-    return std::unique_ptr<rocksdb::DB>(db);
+    return OwnDb<rocksdb::DB>(db);
   }
 
   absl::StatusOr<Rows> OpenAndScan(std::size_t page_rows) const {
