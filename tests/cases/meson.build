@@ -49,10 +49,12 @@ test(
   suite: 'unit',
 )
 
-# A case that release 0.2.0 generated must still compile. It records a failure, so it is not run.
-executable(
-  'released_case',
-  configure_file(input: '../fixtures/16656c2/engine_case.cc.in', output: 'released_case.cc', copy: true),
-  dependencies: [cases_dep, gtest_dep, gtest_main_dep],
-  override_options: test_options,
-)
+# The cases that releases generated must still compile. They record a failure, so they are not run.
+foreach name, release : {'released_case': '16656c2', 'released_case_b668f59': 'b668f59'}
+  executable(
+    name,
+    configure_file(input: '../fixtures' / release / 'engine_case.cc.in', output: name + '.cc', copy: true),
+    dependencies: [cases_dep, gtest_dep, gtest_main_dep],
+    override_options: test_options,
+  )
+endforeach

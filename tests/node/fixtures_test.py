@@ -7,6 +7,7 @@ import contextlib
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -26,6 +27,7 @@ FIXTURES = pathlib.Path(__file__).resolve().parents[1] / 'fixtures'
 PORT = 16070
 YEAR_2201_MS = 7_289_654_400_000
 RESTORE_JUMP = 1_000_000_000
+BEFORE_VERSION_4 = ('6523790', '16656c2')
 
 
 class ArchiveCase(unittest.TestCase):
@@ -40,6 +42,7 @@ class ArchiveCase(unittest.TestCase):
             archive.extractall(self.directory)
         expected = json.loads((self.directory / 'expected.json').read_text())
         self.namespaces = expected['namespaces']
+        self.restoring = expected.get('restoring', {})
         self.cluster = self.enterContext(GrpcCluster(self.directory, PORT, expected['nodes'], etcd_namespace=ETCD_NAMESPACE,
                                                      **expected.get('settings', {})))
 
@@ -74,6 +77,11 @@ class ArchiveCase(unittest.TestCase):
             self.assertEqual(state.write_counts(api), history['write_counts'])
             self.assertEqual(state.etcd_leases(api), history['etcd_leases'])
 
+    def has_restarted_history(self, client, api, name, namespace):
+        if 'history' in namespace:
+            self.assertGreater(client.fields('NS.HISTORY', name)['compacted_revision'], namespace['revision'] + RESTORE_JUMP)
+            self.assert_current_history(client, api, name, namespace)
+
     def make_strong(self, name):
         with self.cluster.client(1, name) as client:
             def is_strong():
@@ -104,7 +112,12 @@ class ArchiveCase(unittest.TestCase):
 
 class DataCase(ArchiveCase):
     def test_opens(self):
+        is_restored = (self.cluster.data(1) / 'RESTORED').exists()
         self.start()
+        self.finish_restores()
+        if is_restored:  # the revision jumps to the time of this boot, and no earlier one remains
+            self.on_every_node(self.has_restarted_history)
+            del self.namespaces[ETCD_NAMESPACE]['history'], self.namespaces[ETCD_NAMESPACE]['revision']
         for name, namespace in self.namespaces.items():
             if namespace['mode'] == 'switching':
                 self.finish_switch(name)
@@ -137,7 +150,7 @@ class DataCase(ArchiveCase):
         for node in self.cluster.ids:
             self.cluster.stop(node)
             # A repair would hide that this node has read its data differently.
-            for event in ('namespace.mismatch', 'namespace.diverged'):
+            for event in ('namespace.mismatch', 'namespace.diverged', 'storage.damaged'):
                 self.assertEqual(self.cluster.events(node, event), [])
         self.check_offline()
 
@@ -145,6 +158,14 @@ class DataCase(ArchiveCase):
         for node in self.cluster.ids:
             done = self.cluster.run(NODE, 'check', f'node{node}')
             self.assertEqual(done.returncode, 0, done.stderr)
+
+    def finish_restores(self):
+        """A reserved namespace serves only after the restore that has reserved it ends."""
+        for name, restore in self.restoring.items():
+            with self.cluster.client(1) as client:
+                self.assertIn('restoring', client.fields('NS.INFO', name))
+                wait_until(lambda: client('NS.RESTORE', name, 'END', restore) and 'restoring' not in client.fields('NS.INFO', name),
+                           f'the restore of {name} ends')
 
     def finish_switch(self, name):
         """The interrupted switch completes or is aborted, by itself. If it was aborted, a new one completes."""
@@ -186,7 +207,9 @@ class DataCase(ArchiveCase):
 
     def answers_retries(self, client, api, name, namespace):
         for request in namespace['requests']:
-            reply = client.retry('KV.PUT', request['key'], 'applied twice', 'REQID', request['id'])
+            # A failure that cluster version 4 has stored answers only a retry that has a condition too.
+            condition = ('IFREV', 0) if request['reply'] is None and self.archive.parent.name not in BEFORE_VERSION_4 else ()
+            reply = client.retry('KV.PUT', request['key'], 'applied twice', *condition, 'REQID', request['id'])
             self.assertEqual(reply and reply.decode(), request['reply'], request)
         for call in namespace.get('calls', ()):
             self.assertEqual(state.repeat_call(api, name, call), call['response'], call)
@@ -207,6 +230,19 @@ class DataCase(ArchiveCase):
                 namespace.get('versions', {}).pop(changed, None)
 
 
+class MirrorCase(ArchiveCase):
+    """A node rebuilds a mirror that it cannot read, so only damage to its log shows whether it can."""
+
+    def test_the_mirror_replaces_damaged_metadata(self):
+        with min((self.cluster.data(1) / 'log').glob('segment-*')).open('r+b') as segment:
+            segment.write(b'\xff' * 4096)
+        shutil.copytree(self.cluster.data(1), self.directory / 'copy', ignore=shutil.ignore_patterns('mirror'))
+        self.assertEqual(self.cluster.run(NODE, 'run', *self.cluster.arguments(1, data='copy')).returncode, 65)
+        self.cluster.start(NODE, *self.cluster.ids)
+        self.on_every_node(self.holds_rows)
+        self.assertEqual({event['store'] for event in self.cluster.events(1, 'storage.damaged')}, {'log'})
+
+
 class BackupCase(ArchiveCase):
     def quorate(self, *words):
         done = subprocess.run([QUORATE, *words, '--json'], cwd=self.directory, text=True, capture_output=True, check=False)
@@ -221,11 +257,6 @@ class BackupCase(ArchiveCase):
         self.on_every_node(self.holds_rows)
         self.on_every_node(self.has_restarted_history)
         self.revoke_leases()
-
-    def has_restarted_history(self, client, api, name, namespace):
-        if 'history' in namespace:
-            self.assertGreater(client.fields('NS.HISTORY', name)['compacted_revision'], namespace['revision'] + RESTORE_JUMP)
-            self.assert_current_history(client, api, name, namespace)
 
 
 class SimulatorCase(unittest.TestCase):
@@ -267,15 +298,34 @@ class ResolvedCase(SimulatorCase):
             self.assertIn(f' {counter} ', reports[0])
 
 
+class CorpusCase(ResolvedCase):
+    def test_an_exploration_repeats_the_whole_corpus(self):
+        runs = json.loads(pathlib.Path(shutil.copy(self.release / 'corpus-0.json', self.directory)).read_text())['runs']
+        self.assertTrue(any(run['variation'] for run in runs))
+        small = {'format': 1, 'about': 'Runs are matched by name, and this is faster.', 'time': {'warm_up': '1ms', 'horizon': '10ms'},
+                 'cluster': {'nodes': 1}, 'workload': {'clients': 0}}
+        (self.directory / 'scenario.json').write_text(json.dumps(small))
+        self.simulate('explore', 'scenario.json', '--runs', str(4 * len(runs)), '--first-seed', '9000', '--shard', '0/1',
+                      '-j1', '--corpus', '.', '--json', 'report.json')
+        explored = json.loads((self.directory / 'report.json').read_text())['shard']['explored']
+        self.assertEqual([run.split() for run in explored[:len(runs)]], [f'0 {run["seed"]} {run["variation"]}'.split() for run in runs])
+
+    def test_the_recorded_programs_replay(self):
+        self.assertIn('exited with code 3: counted twice', self.simulate('replay', self.release / 'programs.json', codes=(1,)))
+
+
 def load_tests(loader, _tests, _pattern):
     """One test class for each archive of each release, and one for its simulator files, with names such as `16656c2_killed`."""
     cases = []
     for release in sorted(path.parent for path in FIXTURES.glob('*/scenario.json')):
-        simulator_case = ResolvedCase if (release / 'resolved.json').exists() else SimulatorCase
+        simulator_case = {'6523790': SimulatorCase, '16656c2': ResolvedCase}.get(release.name, CorpusCase)
         cases.append(type(f'{release.name}_simulator', (simulator_case,), {'release': release}))
+        if release.name not in BEFORE_VERSION_4:
+            cases.append(type(f'{release.name}_mirror', (MirrorCase,), {'archive': release / 'killed.tar.xz'}))
         for archive in sorted(release.glob('*.tar.xz')):
             name = archive.name.removesuffix('.tar.xz')
-            cases.append(type(f'{release.name}_{name}', (BackupCase if name == 'backup' else DataCase,), {'archive': archive}))
+            case = BackupCase if name in ('backup', 'snapshot') else DataCase
+            cases.append(type(f'{release.name}_{name}', (case,), {'archive': archive}))
     suite = unittest.TestSuite(map(loader.loadTestsFromTestCase, cases))
     assert suite.countTestCases() > 0, 'no fixture matches'
     return suite
