@@ -110,8 +110,9 @@ class Historian(Worker):
 class Leaser(Worker):
     """Attaches a key to a new lease and renews that at another node. Then it revokes the lease, or waits until it expires."""
 
-    def __init__(self, cluster):
+    def __init__(self, cluster, version):
         super().__init__(cluster)
+        self.condition = {'if_version': {}} if version >= 4 else {}  # only if the key is absent
         self.expired = 0
 
     def step(self, number, node, other_node):
@@ -126,7 +127,7 @@ class Leaser(Worker):
             renewed = time.monotonic()
             lease = call(api.kv.GrantLease, ttl_ms=LEASE_MS).id
             try:
-                call(api.kv.Put, key=key, value=b'value', lease=lease)
+                assert call(api.kv.Put, key=key, value=b'value', lease=lease, **self.condition).written, key
                 time.sleep(LEASE_MS / 4000)
                 sent = time.monotonic()
                 call(other.kv.RenewLease, id=lease)
@@ -192,7 +193,7 @@ class EtcdWatcher(Watcher):
 class Version3Load:
     """The caller starts and ends the `workers`. It needs an eventual namespace `carts`."""
 
-    def __init__(self, test, cluster):
+    def __init__(self, test, cluster, version):
         self.test = test
         self.cluster = cluster
         self.rounds = itertools.count()
@@ -208,7 +209,7 @@ class Version3Load:
             wait_until(lambda: failure(api.etcd_leases.LeaseGrant, ID=LONG_LEASE, TTL=LONG_LEASE_S)[0] in ('OK', 'FAILED_PRECONDITION'),
                        'the lease exists')
             revision = retry(api.etcd.Put, key=b'long lease', value=b'value', lease=LONG_LEASE).header.revision
-        self.refresher, self.historian, self.leaser = Refresher(cluster), Historian(cluster), Leaser(cluster)
+        self.refresher, self.historian, self.leaser = Refresher(cluster), Historian(cluster), Leaser(cluster, version)
         self.watchers = [TokenWatcher(cluster, revision), EtcdWatcher(cluster, revision)]
         self.workers = [self.refresher, self.historian, self.leaser, *self.watchers]
 

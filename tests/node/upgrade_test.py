@@ -1,7 +1,8 @@
 #!/usr/bin/python3
 """A rolling upgrade of three nodes under load, with one node rolled back midway. No acknowledged write is lost, transactions
-stay atomic, locks exclude each other throughout, and the cluster version rises only after the last node. If the release supports
-cluster version 3, the load also has scripts, TTL refreshes, a history, watches and leases. `tools/dev upgrade` builds both programs.
+stay atomic, locks exclude each other throughout, and the cluster version rises only after the last node; if it does not rise, every
+node goes back at the end. If the release supports cluster version 3, the load also has scripts, TTL refreshes, a history, watches
+and leases. `tools/dev upgrade` builds both programs.
 
 usage: upgrade_test.py RELEASED_QUORATE_NODE QUORATE_NODE
 """
@@ -65,6 +66,8 @@ class Transactor(threading.Thread):
         self.steps = [self.increment, self.transfer, self.append, self.overwrite, self.set_group, self.delete_group, self.audit]
         if OLD_VERSION >= 3:
             self.steps += [self.increment_by_script, self.append_by_script]
+        if OLD_VERSION >= 4:
+            self.steps.append(self.share_entry)
         self.done = collections.Counter()  # by step
         self.sent = collections.defaultdict(dict)  # for each step, the outcome by token: 'applied', 'refused' or 'in doubt'
         self.failure = None
@@ -129,6 +132,11 @@ class Transactor(threading.Thread):
         assert self.send(('TTL', own)) > 0
         assert self.send(('SET', 'absent', token, 'XX')) is None
 
+    def share_entry(self, token):
+        """Dependent commands, which cluster version 4 puts into one log entry."""
+        own = f'shared:{token}'
+        assert self.send(('KV.PUT', own, 'old'), ('GET', own), ('KV.PUT', own, 1), ('INCR', own), ('GETDEL', own)) == b'2'
+
     def set_group(self, token):
         self.send(('MSET', *(word for key in self.GROUP for word in (key, token))))
 
@@ -166,7 +174,7 @@ class UpgradeTest(unittest.TestCase):
                         for namespace in ('default', 'carts', 'switching') for first in range(3)]
         self.lockers = [Locker(cluster, node) for node in cluster.ids]
         self.transactors = [Transactor(cluster, node) for node in cluster.ids]
-        self.version3_load = Version3Load(self, cluster) if OLD_VERSION >= 3 else None
+        self.version3_load = Version3Load(self, cluster, OLD_VERSION) if OLD_VERSION >= 3 else None
         self.threads = self.writers + self.lockers + self.transactors + (self.version3_load.workers if self.version3_load else [])
         self.modes = itertools.cycle(('strong', 'eventual'))
         for thread in self.threads:
@@ -329,7 +337,8 @@ class RollbackTest(unittest.TestCase):
         settings, written = cluster.settings, {}
         for step, (program, node) in enumerate(itertools.product((NEW, OLD), cluster.ids)):
             cluster.stop(node)
-            cluster.settings = {**settings, 'max_cluster_version': OLD_VERSION} if program is NEW and node == 1 else settings
+            needs_limit = program is NEW and NEW_VERSION > OLD_VERSION
+            cluster.settings = {**settings, 'max_cluster_version': OLD_VERSION} if needs_limit and node == 1 else settings
             cluster.start(program, node)
             with cluster.client(node) as client:
                 client.retry('SET', step, node)

@@ -29,8 +29,8 @@ run_cluster_bench() {
   for option in "$@"; do
     shift
     if [ "$option" = --with-release ]; then
-      build_released build-package --prefix=/usr
-      set -- "$@" --released-node "$root/${released_tree:?}/build-package/node/quorate-node"
+      released_node=$(released_packaged_node)
+      set -- "$@" --released-node "$released_node"
     else
       set -- "$@" "$option"
     fi

@@ -3,7 +3,7 @@
 : "${root:?}"
 
 # The commits of all releases, oldest first.
-releases='6523790 16656c2'
+releases='6523790 16656c2 b668f59'
 
 # shellcheck disable=SC2034  # read by need_packages
 packages_upgrade='python3-grpcio:python:grpc python3-protobuf:python:google.protobuf iproute2:command:ip'
@@ -15,6 +15,22 @@ select_release() {
 }
 select_release "${releases##* }"
 
+export_release() {
+  tree=$root/$released_tree
+  if ! git -C "$root" cat-file -e "$released_commit^{commit}" 2>/dev/null; then
+    echo "tools/dev upgrade: commit $released_commit is not in this checkout; run \"git fetch --unshallow\" or pass --released" >&2
+    return 69
+  fi
+  mkdir -p "$tree"
+  git -C "$root" archive "$released_commit" | tar -x -C "$tree"
+}
+
+# released_packaged_node — builds the selected release's node with its own scripts and profile, and prints the path.
+released_packaged_node() {
+  export_release && root=$tree sh -ec '. "$root/tools/lib/setup.sh"; . "$root/tools/lib/pgo.sh"
+    build_packaged_node >&2; echo "$packaged_node"'
+}
+
 # build_released DIRECTORY [OPTION...] — builds the selected release's node from the git history into $released_tree/DIRECTORY,
 # once. $released_target names another program.
 build_released() {
@@ -22,13 +38,8 @@ build_released() {
   released_build=$1
   shift
   if [ ! -f "$tree/$released_build/build.ninja" ]; then
-    if ! git -C "$root" cat-file -e "$released_commit^{commit}" 2>/dev/null; then
-      echo "tools/dev upgrade: commit $released_commit is not in this checkout; run \"git fetch --unshallow\" or pass --released" >&2
-      return 69
-    fi
+    export_release || return
     rm -rf "${tree:?}/$released_build"
-    mkdir -p "$tree"
-    git -C "$root" archive "$released_commit" | tar -x -C "$tree"
     if grep -qs "'tests'" "$tree/meson_options.txt"; then
       set -- "$@" -Dtests=disabled
     else
