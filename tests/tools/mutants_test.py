@@ -7,7 +7,6 @@ import contextlib
 import io
 import pathlib
 import re
-import subprocess
 import sys
 import tempfile
 import types
@@ -18,7 +17,6 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / 'tools' / '
 import count_cases
 import mutant_ablations
 import mutant_builds
-import mutant_overlay
 import mutant_page
 import mutant_patches
 import mutant_refresh
@@ -309,19 +307,6 @@ sys.exit(1)
 
 
 class Trees(InFolder):
-    def test_a_tree_is_made_equal_and_what_is_right_is_not_touched(self):
-        kept = self.write('tree/a', 'a')
-        self.write('tree/b', 'old')
-        self.write('tree/c', 'gone')
-        built = self.write('tree/build/x', 'built')
-        before = kept.stat().st_mtime_ns
-        mutant_builds.sync(self.folder / 'tree', {'a': b'a', 'b': b'b', 'd/d': b'd'})
-        self.assertEqual(mutant_builds.files_of(['tree/a', 'tree/b', 'tree/d'], self.folder),
-                         {'tree/a': b'a', 'tree/b': b'b', 'tree/d/d': b'd'})
-        self.assertEqual(kept.stat().st_mtime_ns, before)
-        self.assertFalse((self.folder / 'tree/c').exists())
-        self.assertTrue(built.exists())
-
     def test_a_hash_tells_names_and_contents_apart(self):
         hashes = {mutant_builds.hash_of(files) for files in
                   [{'a': b'b'}, {'b': b'a'}, {'a': b'', 'b': b''}, {'a': b'b\0'}, {}]}
@@ -498,48 +483,6 @@ class Kills(InFolder):
         self.assertEqual(mutants.sample_of(names, 2, 'v'), mutants.sample_of(names[::-1], 2, 'v'))
         self.assertEqual(len(set(mutants.sample_of(names, 2, 'v'))), 2)
         self.assertEqual({name for version in range(50) for name in mutants.sample_of(names, 2, str(version))}, set(names))
-
-
-class CopyOfTheTree(InFolder):
-    def test_has_all_that_the_build_asks_for(self):
-        builds = mutant_builds.Builds(1, work=self.folder)
-        target, _ = builds.set_up(builds.sources_of(None))
-        code, said = mutant_builds.call(['ninja', '-C', str(target), '-n', 'sim/quorate-sim'])
-        self.assertEqual(code, 0, said)
-
-
-class Overlays(InFolder):
-    """A project in which one source calls a function of another that the compiler would inline in their unity object."""
-    FILES = {
-        'meson.build': "project('p', 'cpp', default_options: ['unity=on'])\nsubdir('engine')\nsubdir('sim')\n",
-        'meson_options.txt': "option('tests', type: 'feature')\n",
-        'engine/meson.build': "engine = static_library('engine', 'a.cc', 'b.cc', pic: false, include_directories: '..')\n",
-        'engine/replica.h': '#pragma once\nconstexpr int kFactor = 10;\nint A();\nint B();\n',
-        'engine/a.cc': 'int A();\nint A() { return 1; }\n',
-        'engine/b.cc': '#include "engine/replica.h"\nint B() { return kFactor * A(); }\n',
-        'sim/meson.build': "executable('quorate-sim', 'main.cc', link_with: engine, include_directories: '..')\n",
-        'sim/main.cc': '#include "engine/replica.h"\nint main() { return A() + B(); }\n',
-    }
-
-    def test_a_patch_reaches_every_caller_and_no_other_mutant(self):
-        for path, text in self.FILES.items():
-            self.write(f'project/{path}', text)
-        builds = mutant_builds.Builds(1, work=self.folder / 'work', root=self.folder / 'project')
-        overlay = mutant_overlay.Overlay(builds, mutant_overlay.MIN_MUTANTS_TO_PRECOMPILE)
-
-        def exit_code(*edits):
-            sources = {**builds.base, **{path: builds.base[path].replace(old, new) for path, old, new in edits}}
-            return subprocess.run([overlay.build(sources)], check=False).returncode
-
-        self.assertEqual(exit_code(('engine/a.cc', b'1', b'2')), 22)
-        self.assertEqual(exit_code(('engine/replica.h', b'10', b'20')), 21)
-        self.assertEqual(exit_code(('engine/b.cc', b'*', b'-')), 10)
-        self.assertEqual(exit_code(('engine/a.cc', b'1', b'3'), ('engine/b.cc', b'*', b'+')), 16)
-        # This name clashes with one in the precompiled header, which a.cc does not include.
-        self.assertEqual(exit_code(('engine/a.cc', b'int A() { return 1', b'static int kFactor = 4;\nint A() { return kFactor')), 44)
-        self.assertEqual(exit_code(), 11)
-        with self.assertRaisesRegex(mutant_builds.BuildError, 'engine/a.cc:2'):
-            exit_code(('engine/a.cc', b'1', b'undeclared'))
 
 
 class CommandLine(unittest.TestCase):

@@ -1,37 +1,35 @@
-"""One tree in which one mutant after the other is built, and the programs that came out of it.
+"""Builds a mutant by compiling only what it patches, and linking that over the simulator of build/ (overlay.py).
 
-Model: build/mutants/tree is a copy of the sources, in which the control and the mutants that patch a header are built
-(for the others, see mutant_overlay.py). A program is kept under the hash of the sources it was made
-from: build/mutants/bin/HASH. One process at a time uses the tree (a lock file); any number use the programs.
+A patched source is compiled at -O0 and comes before its unpatched unity object on the link line, so the linker takes its
+definitions. That unity object is compiled once more, for all of its mutants, with semantic interposition, which keeps the
+compiler from inlining or analysing a function that the linker may replace. A patched header replaces the objects that include it.
+
+build/mutants/overlay/HASH is a copy of the sources and their objects, so that an edit does not reach a run that has begun.
+A program is kept under the hash of its sources: build/mutants/bin/HASH.
 """
 import contextlib
+import dataclasses
 import fcntl
 import hashlib
+import json
 import os
 import pathlib
 import shutil
-import subprocess
-import threading
+import tempfile
 
-from mutant_patches import ROOT, apply
+from mutant_patches import MAY_TOUCH, ROOT, apply
+from overlay import BuildError, Overlay, Unit
 
 WORK = ROOT / 'build' / 'mutants'
-# What the program is made from, and what `meson setup` wants to see besides.
+TARGET = 'sim/quorate-sim'
+# What the program is made from.
 ROOMS = ['engine', 'storage', 'net', 'sim']
 FILES = ['meson.build', 'meson_options.txt']
-ALSO = ['node', 'tools', 'tests', 'docs', 'scenarios', 'CHANGELOG.md', 'LICENSE', 'README.md', 'SECURITY.md']
-NOT = 'tests/mutants/'
 MOST_PROGRAMS = 400
-# The compiler flags of the gate's build: ccache then has every object of the control.
-OPTIONS = ['-Doptimization=1', '-Ddebug=false', '-Dwerror=true', '-Dtests=disabled']
-
-# Compilers that are running now, so that an interrupted run leaves none behind.
-running = set()
-stopping = threading.Event()
-
-
-class BuildError(Exception):
-    """The message is the compiler's."""
+MAX_COPIES = 2
+PRECOMPILED_HEADER = 'engine/replica.h'
+# Precompiling the header costs about as much as it saves in this many mutants.
+MIN_MUTANTS_TO_PRECOMPILE = 6
 
 
 def files_of(rooms, root=ROOT):
@@ -40,7 +38,7 @@ def files_of(rooms, root=ROOT):
     for room in rooms:
         for file in [root / room] if (root / room).is_file() else sorted((root / room).rglob('*')):
             path = file.relative_to(root).as_posix()
-            if file.is_file() and '__pycache__' not in file.parts and not path.startswith(NOT):
+            if file.is_file() and '__pycache__' not in file.parts:
                 found[path] = file.read_bytes()
     return found
 
@@ -72,41 +70,27 @@ def write_atomically(file, content):
     os.replace(draft, file)
 
 
-def sync(folder, wanted):
-    """Makes `folder` hold exactly `wanted` (beside its build folder), touching only what differs."""
-    folder.mkdir(parents=True, exist_ok=True)
-    for file in folder.rglob('*'):
-        path = file.relative_to(folder).as_posix()
-        if not path.startswith('build/') and path not in wanted and file.is_file():
-            file.unlink()
-    for path, content in wanted.items():
-        file = folder / path
-        if not file.is_file() or file.read_bytes() != content:
-            file.parent.mkdir(parents=True, exist_ok=True)
-            file.write_bytes(content)
+def write_files(folder: pathlib.Path, files: dict[str, bytes]) -> None:
+    for path, content in files.items():
+        (folder / path).parent.mkdir(parents=True, exist_ok=True)
+        (folder / path).write_bytes(content)
 
 
-def call(command, **options):
-    """Runs a command to its end; (code, everything it said)."""
-    if stopping.is_set():
-        return 1, 'interrupted'
-    with subprocess.Popen(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, **options) as process:
-        running.add(process)
-        try:
-            said, _ = process.communicate()
-        finally:
-            running.discard(process)
-    return process.returncode, said
+def oldest(folder: pathlib.Path, kept: int) -> list[pathlib.Path]:
+    """All entries but the `kept` newest."""
+    return sorted(folder.glob('*'), key=lambda path: -path.stat().st_mtime)[kept:]
 
 
 class Builds:
-    """The sources as they were when this was made, and the programs of this tree and of its mutants."""
+    """The sources as they were when this was made, and the programs of this tree and of its mutants. Threads may share it."""
 
-    def __init__(self, jobs, work=WORK, root=ROOT):
+    def __init__(self, jobs, mutant_count=1, root=ROOT):
         self.jobs = jobs
-        self.work = work
+        self.precompile = mutant_count >= MIN_MUTANTS_TO_PRECOMPILE
+        self.root = root
+        self.work = root / WORK.relative_to(ROOT)
         self.base = files_of(ROOMS + FILES, root)
-        self.beside = files_of(ALSO, root)
+        self.overlay = Overlay(self.work / 'overlay' / hash_of(self.base) / 'build')
 
     def sources_of(self, mutant):
         """{path: bytes}; mutant None is the control."""
@@ -119,47 +103,79 @@ class Builds:
     def build(self, sources):
         """The program made from `sources`, from the shelf if it is there. Raises BuildError."""
         program = self.program_of(sources)
-        if program.is_file():
+        if not program.is_file():
+            program.parent.mkdir(parents=True, exist_ok=True)
+            units = self.prepare()
+            with tempfile.TemporaryDirectory(dir=self.overlay.directory) as scratch:
+                self.link(units, {path: text for path, text in sources.items() if text != self.base[path]}, scratch)
+                os.utime(f'{scratch}/program')
+                os.replace(f'{scratch}/program', program)
+        with locked(self.work / 'bin.lock'):
             os.utime(program)
-            return program
-        with locked(self.work / 'tree.lock'):
-            self.compile(sources, program)
-        self.drop_old()
+            for old in oldest(program.parent, MOST_PROGRAMS):
+                old.unlink()
         return program
 
-    def set_up(self, sources):
-        """The build folder of a tree with `sources`, and the environment for it. Raises BuildError."""
-        tree = self.work / 'tree'
-        sync(tree, {**self.beside, **sources})
-        env = {**os.environ, 'CXX': f'ccache {os.environ.get("CXX", "g++")}', 'CXX_LD': 'lld', 'CCACHE_NOHASHDIR': '1',
-               'CCACHE_BASEDIR': str(tree)}
-        target = tree / 'build'
-        if not (target / 'build.ninja').is_file():
-            shutil.rmtree(target, ignore_errors=True)
-            code, said = call(['meson', 'setup', *OPTIONS, str(target), str(tree)], env=env)
-            if code != 0:
-                shutil.rmtree(target, ignore_errors=True)
-                raise BuildError(said[-4000:])
-        return target, env
+    def prepare(self) -> list[Unit]:
+        """Builds and copies the unpatched simulator, unless that has been done. Returns its objects."""
+        copy = self.overlay.directory
+        record = copy / 'units.json'
+        with locked(self.work / 'overlay.lock'):
+            if not record.is_file():
+                for old in [copy.parent, *oldest(self.work / 'overlay', MAX_COPIES - 1)]:
+                    shutil.rmtree(old, ignore_errors=True)
+                build = Overlay(self.root / 'build')
+                with build.locked():
+                    build.run('ninja', f'-j{self.jobs}', TARGET)
+                    if files_of(ROOMS + FILES, self.root) != self.base:
+                        raise BuildError('the sources changed during the build; run the command again')
+                    units = build.units(TARGET)
+                    for room in {unit.output.partition('/')[0] for unit in units}:
+                        shutil.copytree(build.directory / room, copy / room, ignore=shutil.ignore_patterns('*.gch', '*.pch'))
+                    shutil.copy(build.directory / 'build.ninja', copy)
+                write_files(copy.parent, self.base)
+                write_atomically(record, json.dumps([vars(unit) for unit in units]).encode())
+        return [Unit(**fields) for fields in json.loads(record.read_bytes())]
 
-    def compile(self, sources, program):
-        target, env = self.set_up(sources)
-        code, said = call(['ninja', '-C', str(target), f'-j{self.jobs}', 'sim/quorate-sim'], env=env)
-        if code != 0:
-            raise BuildError(said[-4000:])
-        program.parent.mkdir(parents=True, exist_ok=True)
-        draft = program.with_name(f'{program.name}.{os.getpid()}.draft')
-        code, said = call(['strip', '-g', '-o', str(draft), str(target / 'sim' / 'quorate-sim')])
-        if code != 0:
-            raise BuildError(said)
-        os.replace(draft, program)
-        return target
+    def compile_once(self, unit: Unit, sources: list[str], output: str, *flags: str) -> str:
+        with locked(self.overlay.directory / f'{output}.lock'):
+            if not (self.overlay.directory / output).is_file():
+                self.overlay.compile(unit, sources, output, *flags)
+        return output
 
-    def drop_old(self):
-        with locked(self.work / 'tree.lock'):
-            programs = sorted((self.work / 'bin').glob('*'), key=lambda file: file.stat().st_mtime)
-            for program in programs[:-MOST_PROGRAMS]:
-                program.unlink(missing_ok=True)
+    def compile_patched(self, unit: Unit, sources: list[str], output: str) -> str:
+        unit = dataclasses.replace(unit, compiler=[*(word for word in unit.compiler if word != 'ccache'), '-O0'])
+        if self.precompile and unit.output.startswith('engine/'):
+            self.compile_once(unit, [PRECOMPILED_HEADER], 'common.h.gch', '-x', 'c++-header')
+            # A name in the header may clash with one in a source that does not include it.
+            with contextlib.suppress(BuildError):
+                self.overlay.compile(unit, sources, output, '-include', 'common.h')
+                return output
+        self.overlay.compile(unit, sources, output)
+        return output
+
+    def link(self, units: list[Unit], patched: dict[str, bytes], scratch: str) -> None:
+        """Writes `scratch`/program."""
+        write_files(pathlib.Path(scratch), {path: f'#line 1 "../{path}"\n'.encode() + text for path, text in patched.items()})
+        copies = {f'../{path}': f'{scratch}/{path}' for path in patched}
+        untouched, overrides, replacements = [], [], {}
+        for unit in units:
+            output = f'{scratch}/{unit.output}'
+            touched = copies.keys() & {*unit.sources, *unit.dependencies}
+            if touched - set(unit.sources):
+                self.overlay.compile(unit, [copies.get(source, source) for source in unit.sources], output, '-iquote', scratch)
+                replacements[unit.output] = [output]
+            elif touched:
+                overrides += [self.compile_patched(unit, [copies[source] for source in sorted(touched)], output),
+                              self.compile_once(unit, unit.sources, f'{unit.output}.interposable.o', '-fPIC', '-fsemantic-interposition')]
+                replacements[unit.output] = []
+            elif unit.output.startswith(MAY_TOUCH):
+                untouched.append(unit.output)
+        if patched and not replacements:
+            raise BuildError(f'the simulator does not contain {", ".join(patched)}')
+        # The first definition wins. Untouched objects come first, to supply optimized copies of shared templates.
+        first = ['-Wl,--allow-multiple-definition', *untouched, *overrides] if overrides else []
+        self.overlay.link(TARGET, replacements, pathlib.Path(scratch, 'program'), first)
 
 
 def keep(folder, files):
@@ -167,9 +183,7 @@ def keep(folder, files):
     target = pathlib.Path(folder) / hash_of(files)
     if not target.is_dir():
         draft = target.with_name(f'{target.name}.{os.getpid()}.draft')
-        for path, content in files.items():
-            (draft / path).parent.mkdir(parents=True, exist_ok=True)
-            (draft / path).write_bytes(content)
+        write_files(draft, files)
         try:
             draft.rename(target)
         except OSError:  # somebody else was faster

@@ -20,7 +20,6 @@ from pathlib import Path
 from typing import Any, TypedDict
 
 import mutant_builds
-import mutant_overlay
 import mutant_page
 import mutant_patches
 import mutant_runs
@@ -88,9 +87,8 @@ def explain(program: Path, detection: Detection) -> str:
 class Measurement:
     def __init__(self, options: argparse.Namespace, mutant_count: int) -> None:
         self.options = options
-        self.builds = mutant_builds.Builds(options.jobs)
-        self.overlay = mutant_overlay.Overlay(self.builds, mutant_count)
-        self.control: Path = self.overlay.build(self.builds.base)
+        self.builds = mutant_builds.Builds(options.jobs, mutant_count)
+        self.control: Path = self.builds.build(self.builds.base)
         self.cache = mutant_runs.Verdicts(options.fresh)
         self.explanations: dict[str, str] = {}  # by mutant
         self.scenarios: str = mutant_builds.hash_of(mutant_builds.files_of(mutant_runs.SUITES))
@@ -109,7 +107,7 @@ class Measurement:
     def of(self, mutant: mutant_patches.Mutant) -> dict[str, Detection]:
         """By method; empty if the mutant could not be measured."""
         try:
-            program = self.overlay.build(self.builds.sources_of(mutant))
+            program = self.builds.build(self.builds.sources_of(mutant))
             detections = {method: self.detect(program, method) for method in self.options.methods}
         except (mutant_builds.BuildError, mutant_runs.RunError) as error:
             print(f'{mutant.name}: {error}', file=sys.stderr, flush=True)

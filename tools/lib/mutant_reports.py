@@ -16,7 +16,6 @@ import tempfile
 from pathlib import Path
 
 import mutant_builds
-import mutant_overlay
 import mutant_patches
 from mutants import sample_of
 
@@ -67,12 +66,11 @@ def main() -> int:
         parser.error(f'no mutant with a directed scenario: {" ".join(sorted(unknown))}')
     names = arguments.names or sample_of(list(known), arguments.count, arguments.sample)
     jobs = os.cpu_count() or 1
-    builds = mutant_builds.Builds(jobs)
-    overlay = mutant_overlay.Overlay(builds, len(names))
-    control = overlay.build(builds.sources_of(None))
+    builds = mutant_builds.Builds(jobs, len(names))
+    control = builds.build(builds.sources_of(None))
 
     def run(name: str) -> bool:
-        is_shown, text = judge(known[name], overlay.build(builds.sources_of(known[name])), control, arguments.shrink)
+        is_shown, text = judge(known[name], builds.build(builds.sources_of(known[name])), control, arguments.shrink)
         print(f'{name:50} {text}', flush=True)
         return is_shown
 

@@ -18,12 +18,12 @@ import sys
 
 import mutant_ablations
 import mutant_builds
-import mutant_overlay
 import mutant_page
 import mutant_patches
 import mutant_refresh
 import mutant_runs
 import mutant_tables
+import overlay
 from mutant_tables import Row
 
 CONTROL = 'control'
@@ -93,8 +93,7 @@ class Bench:
     def __init__(self, arguments, mutant_count=1):
         self.arguments = arguments
         self.work = mutant_builds.WORK
-        self.builds = mutant_builds.Builds(arguments.jobs)
-        self.overlay = mutant_overlay.Overlay(self.builds, mutant_count)
+        self.builds = mutant_builds.Builds(arguments.jobs, mutant_count)
         suite = {path: content for path, content in mutant_builds.files_of(
             [path for path in mutant_runs.SUITES if (mutant_builds.ROOT / path).is_dir()]).items()
             if path.endswith('.json')}
@@ -208,16 +207,16 @@ class Bench:
     def build(self, name, sources):
         if not self.builds.program_of(sources).is_file():
             say(f'{name}: building …')
-        return self.overlay.build(sources)
+        return self.builds.build(sources)
 
     def stop(self):
         """Ends what is running, and waits for it."""
         self.builder.shutdown(wait=False, cancel_futures=True)
-        mutant_builds.stopping.set()
-        for process in list(mutant_builds.running):
+        overlay.stopping.set()
+        for process in list(overlay.running):
             process.terminate()
         self.builder.shutdown()
-        mutant_builds.stopping.clear()
+        overlay.stopping.clear()
 
 
 def check(good, bad, program, seeds=None):
