@@ -16,6 +16,7 @@ import unittest
 import zlib
 
 import raw_http2 as h2
+from common import LARGE_WRITE_TIMEOUTS
 from etcd_cluster import NAMESPACE, Quorate, encoded, post
 from grpc_client import Api, message_type
 from grpc_main import main
@@ -44,8 +45,7 @@ def listing_of(response):
 class SizeCase(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cluster = Quorate(NODE, PORT, size=1)
-        cluster.nodes.settings['request_timeout_ms'] = 1000 * TIMEOUT_S
+        cluster = Quorate(NODE, PORT, {**LARGE_WRITE_TIMEOUTS, 'request_timeout_ms': 1000 * TIMEOUT_S}, size=1)
         cls.cluster = cls.enterClassContext(cluster)
         cls.endpoint = cluster.endpoints[1]
         cls.api = cls.enterClassContext(Api(cls.endpoint))
@@ -176,11 +176,12 @@ class LargeValuesTest(SizeCase):
             txn = {'compare': [{'key': min(values), 'target': 'VERSION', 'version': 0}],
                    'success': [{'request_put': {'key': key, 'value': value}} for key, value in values.items()],
                    'failure': [{'request_range': {'key': key}} for key in values]}
-            return values, [post(self.endpoint, 'kv/txn', txn) for _ in range(2)]
+            return values, [post(self.endpoint, 'kv/txn', txn, timeout=TIMEOUT_S) for _ in range(2)]
 
         with concurrent.futures.ThreadPoolExecutor(8) as pool:
             for values, ((_, first), (_, second)) in pool.map(write, range(8)):
                 self.assertEqual((first.get('succeeded'), second.get('succeeded')), (True, None), first)
+                self.assertIn('responses', second)
                 rows = [response['response_range']['kvs'][0] for response in second['responses']]
                 self.assertTrue({row['key']: row['value'] for row in rows} == values)
         status, reply = post(self.endpoint, 'kv/put', {'key': encoded('written/invalid'), 'value': '?' * 40_000})

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Disk, memory, bandwidth and leaders of three nodes with default settings, under loads that would exhaust an unbounded node.
+"""Disk, memory, bandwidth and leaders of three nodes with default limits, under loads that would exhaust an unbounded node.
 
 usage: resources_test.py QUORATE_NODE
 """
@@ -41,10 +41,10 @@ def write_all(client, commands, at_once):
                 client.retry(*command)
 
 
-class ResourcesTest(unittest.TestCase):
-    def setUp(self):
+class ResourcesCase(unittest.TestCase):
+    def start(self, directory, **settings):
         shell('ip link set lo up mtu 9000')
-        self.cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT))
+        self.cluster = self.enterContext(Cluster(self.enterContext(directory), PORT, **settings))
         self.cluster.create(NODE)
         self.admin = self.enterContext(self.cluster.client(1))
         for mode in MODES:
@@ -96,6 +96,12 @@ class ResourcesTest(unittest.TestCase):
             for thread in threads:
                 thread.join()
 
+
+class ResourcesTest(ResourcesCase):
+    def setUp(self):
+        # On a busy machine, a stall would otherwise cause elections, which restart transfers and delay rebalancing.
+        self.start(tempfile.TemporaryDirectory(), **common.LARGE_WRITE_TIMEOUTS)
+
     def test_a_short_restart_needs_no_snapshot(self):
         self.cluster.stop(3)
         for mode in MODES:
@@ -145,20 +151,6 @@ class ResourcesTest(unittest.TestCase):
                 wait_until(lambda: max(map(self.disk, self.cluster.ids)) < 100 * MIB, f'{removal[0][0]} frees space in {mode}')
                 print(f'{removal[0][0]}, {mode}: {self.disk(1) // MIB} MiB after {time.monotonic() - began:.0f} s')
 
-    def test_a_slow_link_causes_no_election_and_starves_no_namespace(self):
-        move_leader(self.cluster, 'default', 1)
-        terms = self.total(1, 'namespace_term')
-        self.limit_links(100)
-        small = self.client('default')
-        for node, mode, writers, copies in ((1, 'strong', 8, ()), (2, 'strong', 32, ()), (1, 'eventual', 8, ('W', 'quorum'))):
-            clients = [self.client(mode, node) for _ in range(writers)]
-            with self.load(clients, [('KV.PUT', 'large', os.urandom(MIB), *copies)]) as replies:
-                while replies.total() < 80:
-                    self.assertEqual(small('SET', 'small', 1), 'OK')
-                    time.sleep(0.05)
-            self.assertEqual(list(replies), ['OK'], (node, mode))
-        self.assertEqual(self.total(1, 'namespace_term'), terms)
-
     def test_a_thousand_namespaces_share_the_cache_and_the_leaders(self):
         names = [f'ns{number}' for number in range(990)]
         write_all(self.admin, [('NS.CREATE', name, MODES[number % 3 // 2]) for number, name in enumerate(names)], 1)
@@ -178,9 +170,28 @@ class ResourcesTest(unittest.TestCase):
         pinned = names[:30:3]
         for name in pinned:
             move_leader(self.cluster, name, 1)
-        wait_until(lambda: all(320 < self.total(node, 'namespace_is_leader') < 345 for node in self.cluster.ids), 'leaders are balanced')
+        # A node whose disk has stalled repeatedly gets no leaderships for up to ten minutes.
+        wait_until(lambda: all(320 < self.total(node, 'namespace_is_leader') < 345 for node in self.cluster.ids),
+                   'leaders are balanced', 660)
         leads = metrics(self.cluster, 1)
         self.assertEqual([leads[f'namespace_is_leader{{namespace="{name}"}}'] for name in pinned], [1] * len(pinned))
+
+
+class DefaultTimeoutsTest(ResourcesCase):
+    def test_a_slow_link_causes_no_election_and_starves_no_namespace(self):
+        self.start(common.memory_directory())
+        move_leader(self.cluster, 'default', 1)
+        terms = self.total(1, 'namespace_term')
+        self.limit_links(100)
+        small = self.client('default')
+        for node, mode, writers, copies in ((1, 'strong', 8, ()), (2, 'strong', 32, ()), (1, 'eventual', 8, ('W', 'quorum'))):
+            clients = [self.client(mode, node) for _ in range(writers)]
+            with self.load(clients, [('KV.PUT', 'large', os.urandom(MIB), *copies)]) as replies:
+                while replies.total() < 80:
+                    self.assertEqual(small('SET', 'small', 1), 'OK')
+                    time.sleep(0.05)
+            self.assertEqual(list(replies), ['OK'], (node, mode))
+        self.assertEqual(self.total(1, 'namespace_term'), terms)
 
 
 if __name__ == '__main__':

@@ -7,7 +7,6 @@ import os
 import pathlib
 import signal
 import sys
-import tempfile
 import time
 import unittest
 
@@ -24,7 +23,7 @@ UNAVAILABLE = 'namespace_write_unavailable_seconds_total{namespace="default"}'
 class RestartUnderLoadTest(unittest.TestCase):
     def start(self, **settings):
         # Long timeouts keep a busy machine from causing elections, which would rightly make nodes unready.
-        self.cluster = self.enterContext(Cluster(self.enterContext(tempfile.TemporaryDirectory()), PORT, election_timeout_min_ms=1500,
+        self.cluster = self.enterContext(Cluster(self.enterContext(common.memory_directory()), PORT, election_timeout_min_ms=1500,
                                                  election_timeout_max_ms=3000, **settings))
         self.cluster.create(NODE)
         with self.cluster.client(1) as client:
