@@ -484,6 +484,13 @@ class Kills(InFolder):
         self.assertEqual(len(set(mutants.sample_of(names, 2, 'v'))), 2)
         self.assertEqual({name for version in range(50) for name in mutants.sample_of(names, 2, str(version))}, set(names))
 
+    def test_mutants_of_changed_files_are_added_to_the_sample(self):
+        known = {name: unittest.mock.Mock(klass='H' if name == 'h' else 'E', files=[f'engine/{name}.cc']) for name in 'abcdefgh'}
+        chosen = mutants.choose(known, 3, 'v', {'engine/h.cc', 'tests/mutants/a.patch', 'README.md'})
+        self.assertEqual((set(chosen[:2]), len(set(chosen))), ({'a', 'h'}, 5))
+        self.assertEqual(len(mutants.choose(known, 2, 'v', {f'engine/{name}.cc' for name in known})), 4)
+        self.assertNotIn('h', mutants.choose(known, 8, 'v', set()))
+
 
 class CommandLine(unittest.TestCase):
     def refuses(self, words, reason):
@@ -500,6 +507,8 @@ class CommandLine(unittest.TestCase):
         self.refuses(['--first-seed', '-1'], 'must not be negative')
         self.refuses(['--ablate', 'everything'], "invalid choice: 'everything'")
         self.refuses(['--sample', '2', 'vote-not-persisted'], '--sample chooses the mutants itself')
+        self.refuses(['--changed', 'HEAD'], '--changed needs --sample')
+        self.refuses(['--sample', '2', '--changed', 'nowhere'], 'no commit "nowhere"')
         self.refuses(['--kill', 'control'], 'cannot be combined')
         self.refuses(['--markdown', 'x', 'vote-not-persisted'], '--markdown is for all mutants')
 

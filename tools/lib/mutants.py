@@ -14,6 +14,7 @@ import concurrent.futures
 import os
 import pathlib
 import signal
+import subprocess
 import sys
 
 import mutant_ablations
@@ -50,6 +51,14 @@ def positive(text):
     return int(text)
 
 
+def changed_files(commit: str) -> set[str]:
+    done = subprocess.run(['git', 'diff', '--name-only', '--end-of-options', commit, '--'], cwd=mutant_patches.ROOT, text=True,
+                          capture_output=True, check=False)
+    if done.returncode != 0:
+        raise Usage(f'--changed: no commit "{commit}" in this checkout')
+    return set(done.stdout.splitlines())
+
+
 def parse_arguments(argv):
     parser = Parser(prog='tools/dev mutants')
     parser.add_argument('names', nargs='*', metavar='NAME', help='mutants to run, or "control" (default: all)')
@@ -64,6 +73,8 @@ def parse_arguments(argv):
                         help='only check that each mutant fails: on its directed scenario, or else on the standard scenarios')
     parser.add_argument('--sample', type=positive, metavar='N',
                         help='--kill N mutants; the choice changes with the sources of the simulator')
+    parser.add_argument('--changed', metavar='COMMIT',
+                        help='with --sample: also up to N mutants whose patch or patched file has changed since COMMIT')
     parser.add_argument('--refresh', action='store_true',
                         help='rewrite the patches that no longer apply because the code has moved')
     parser.add_argument('--build', action='store_true', help='only build the programs')
@@ -78,6 +89,9 @@ def parse_arguments(argv):
     arguments = parser.parse_args(argv)
     if arguments.markdown and (arguments.names or arguments.sample or arguments.ablate):
         raise Usage('--markdown is for all mutants; it cannot be combined with names, --sample or --ablate')
+    if arguments.changed and not arguments.sample:
+        raise Usage('--changed needs --sample')
+    arguments.changed_files = changed_files(arguments.changed) if arguments.changed else set()
     if arguments.sample and arguments.names:
         raise Usage('--sample chooses the mutants itself; to name them, use --kill')
     if (arguments.kill or arguments.sample) and (arguments.ablate or CONTROL in arguments.names):
@@ -284,6 +298,16 @@ def sample_of(names, count, version):
     return sorted(names, key=lambda name: mutant_builds.hash_of({name: version.encode()}))[:count]
 
 
+def choose(mutants: dict[str, mutant_patches.Mutant], count: int, version: str, changed: set[str]) -> list[str]:
+    """Up to `count` mutants of the `changed` files, and `count` others."""
+    affected = sample_of([name for name, mutant in mutants.items() if changed & {f'tests/mutants/{name}.patch', *mutant.files}],
+                         count, version)
+    # A patched header recompiles many batches, and class H may need thousands of seeds.
+    cheap = [name for name, mutant in mutants.items()
+             if name not in affected and mutant.klass != 'H' and all(path.endswith('.cc') for path in mutant.files)]
+    return affected + sample_of(cheap, count, version)
+
+
 def run_kills(bench, mutants):
     """One line for each mutant. A mutant that cannot be built or run does not stop the others."""
     code = 0
@@ -317,10 +341,8 @@ def run_all(named, arguments):
     if arguments.kill or arguments.sample:
         mutants = {name: mutant for name, mutant in named if mutant}
         if arguments.sample:
-            # Left to --kill: a patched header recompiles everything, and class H may need thousands of seeds.
-            cheap = [name for name, mutant in mutants.items()
-                     if mutant.klass != 'H' and all(path.endswith('.cc') for path in mutant.files)]
-            mutants = {name: mutants[name] for name in sample_of(cheap, arguments.sample, mutant_builds.hash_of(bench.builds.base))}
+            chosen = choose(mutants, arguments.sample, mutant_builds.hash_of(bench.builds.base), arguments.changed_files)
+            mutants = {name: mutants[name] for name in chosen}
         return run_kills(bench, list(mutants.values()))
     if arguments.build:
         return 0 if bench.build_all(named) else SOFTWARE
