@@ -1,8 +1,11 @@
-# The tests mirror the tree. A test's suites decide its tier:
-#   unit, step, golden                                    `tools/dev test --quick`, unless the test is also in `slow`
-#   contract, property, fuzz, layers, node, tools, slow   `tools/dev test`
-#   package, operations, libraries, applications, long    `tools/dev test --full`
-# The gate runs the tests that are also in `asan` a second time, built with ASan and UBSan.
+# The tests mirror the tree. A test's suites decide its tier (tools/lib/tiers.sh); a later row overrides an earlier one:
+#   unit, step, golden, property, contract, layers                  `tools/dev test`
+#   sim, tools, fuzz, node, node-case                               `.ci/run`
+#   smoke                                                           `tools/dev test`
+#   long, node-long, package, operations, libraries, applications   `tools/dev test --full`
+#   fuzz-soak, operations-soak, applications-soak                   `tools/dev test --soak`
+# Further suites select second runs: `asan` under ASan and UBSan in `.ci/run`, and `tsan` under TSan in the full tier.
+# Unit tests in `slow` run under ASan in the soak tier, and the others in the full tier.
 py = find_program('python3')
 
 # What a test's own code needs is to compile quickly: without optimization it takes a third of the time under

@@ -18,7 +18,7 @@ foreach name : ['crashing', 'snapshots']
       dependencies: [cases_dep, gtest_dep, gtest_main_dep],
       override_options: test_options,
     ),
-    suite: 'unit',
+    suite: ['unit', 'sim'],
   )
 endforeach
 
@@ -46,7 +46,7 @@ test(
     dependencies: [cases_dep, gtest_dep, gtest_main_dep],
     override_options: test_options + 'unity=off',
   ),
-  suite: 'unit',
+  suite: ['unit', 'sim'],
 )
 
 # The cases that releases generated must still compile. They record a failure, so they are not run.

@@ -28,13 +28,13 @@ if redis_server.found()
     ),
     args: [redis_server.full_path()],
     env: ['RC_PARAMS=seed=1 max_success=2000 max_size=30'],
-    suite: 'property',
+    suite: 'tools',
     timeout: 120,
   )
 endif
 
 # Tests of real nodes. They mostly wait, so they run in parallel, each in a network namespace of its own (isolated.sh):
-# a new test may use any ports. Add it to one of the two tables, with the programs that it takes as arguments.
+# a new test may use any ports. Add it to one of the three tables, with the programs that it takes as arguments.
 mock_clock = shared_module('mock_clock', 'mock_clock.cc', override_options: ['b_sanitize=none', 'unity=off'])
 hung_disk = shared_module('hung_disk', 'hung_disk.cc', override_options: ['b_sanitize=none', 'unity=off'])
 stalled_recv = shared_module('stalled_recv', 'stalled_recv.cc', override_options: ['b_sanitize=none', 'unity=off'])
@@ -86,15 +86,24 @@ real_nodes = {
   'suite': 'node',
   'timeout': 400,
 }
-# The tests of RESP, gRPC and scripts, which the gate also runs under ASan and UBSan.
-with_asan = real_nodes + {'suite': ['node', 'asan']}
-resp_tests = ['abuse_test', 'client_tls_test', 'pipeline_test', 'refusals_test', 'scripts_cluster_test', 'transactions_test', 'wait_test', 'watch_test']
-foreach name, programs : shell_tests
-  test(name, isolated, args: [files(name + '.sh'), programs], kwargs: name in resp_tests ? with_asan : real_nodes)
-endforeach
-foreach name, programs : python_tests
-  test(name, isolated, args: [py.full_path(), files(name + '.py'), programs], kwargs: name in resp_tests ? with_asan : real_nodes)
-endforeach
+# The other suites of these tests; tests/meson.build explains them. Those in `asan` need no program but the node.
+members_of_suites = {
+  'smoke': ['cluster_test', 'grpc_native_test', 'protocols_test'],
+  'asan': ['grpc_access_test', 'grpc_native_test', 'grpc_transport_test', 'protocols_test', 'requests_test', 'scripts_cluster_test'],
+  'tsan': ['backup_test', 'cold_reads_test', 'grpc_access_test', 'hung_disk_test', 'names_test', 'protocols_test', 'scripts_cluster_test', 'scrub_test'],
+}
+# These mostly repeat what the simulator checks, or move much data. The gate runs the named case, and the full tier all of them.
+one_case = {
+  'availability_test': 'AvailabilityTest.test_a_removal_that_needs_a_dead_member_is_refused',
+  'clocks_and_settings_test': 'Cluster.test_wrong_wall_clocks_raise_an_alarm_and_change_no_ttl',
+  'etcd_size_test': 'LargeValuesTest.test_large_json_transactions',
+  'gray_disk_test': 'GrayDiskTest.test_a_leader_with_slow_syncs_hands_over',
+  'grpc_watch_parts_test': 'WatchPartsTest.test_parts',
+  'reclaim_test': 'ReclaimTest.test_drop',
+  'repair_test': 'RepairTest.test_a_deleted_store_raises_the_alarm_until_it_is_rebuilt',
+  'scripts_cluster_test': 'ScriptsTest.test_scripts_are_atomic_and_run_once_through_a_leader_kill',
+  'transactions_test': 'TransactionsTest.test_killing_the_leader_loses_and_repeats_no_transaction',
+}
 
 npm_install = find_program('npm_install.sh')
 clients_modules = meson.project_build_root() / 'node-clients'
@@ -106,7 +115,7 @@ if find_program('redis-cli', required: false).found()
     'clients_test',
     npm_install,
     args: [with_clients, files('clients_test.sh'), quorate, quorate_node, meson.current_source_dir(), meson.project_build_root()],
-    kwargs: with_asan,
+    kwargs: real_nodes,
   )
   test(
     'switches_test',
@@ -127,22 +136,31 @@ grpc_tests = {
   'grpc_watch_parts_test': [quorate_node],
   'history_test': [quorate, quorate_node],
   'peer_address_test': [quorate, quorate_node],
+  'protocols_test': [quorate_node],
   'requests_test': [quorate_node],
   'restore_test': [quorate, quorate_node],
   'secret_rotation_test': [quorate_node],
   'sentinel_test': [quorate, quorate_node],
 }
-# Much data and few kinds of requests: only the full tier runs these under the sanitizers.
-bulk_tests = ['etcd_size_test', 'grpc_watch_parts_test', 'restore_test']
-foreach name, programs : grpc_tests
-  test(name, isolated, args: [grpc_python.full_path(), files(name + '.py'), programs], kwargs: name in bulk_tests ? real_nodes : with_asan)
+foreach name, programs : shell_tests + python_tests + grpc_tests
+  python = name in grpc_tests ? grpc_python : py
+  command = name in shell_tests ? files(name + '.sh') : [python.full_path(), files(name + '.py')]
+  suites = ['node']
+  foreach suite, members : members_of_suites
+    suites += name in members ? [suite] : []
+  endforeach
+  if name in one_case
+    suites += 'node-long'
+    test(name + '_case', isolated, args: [command, programs, one_case[name]], kwargs: real_nodes + {'suite': 'node-case'})
+  endif
+  test(name, isolated, args: [command, programs], kwargs: real_nodes + {'suite': suites})
 endforeach
 test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes)
 
 # etcd's clients, and a comparison with etcd itself.
 if find_program('etcd', required: false).found() and find_program('etcdctl', required: false).found()
-  test('etcd_api_test', isolated, args: [grpc_python.full_path(), files('etcd_api_test.py'), quorate, quorate_node], kwargs: with_asan)
-  test('etcd_diff_test', isolated, args: [grpc_python.full_path(), files('etcd_diff_test.py'), quorate_node, '8'], kwargs: with_asan)
+  test('etcd_api_test', isolated, args: [grpc_python.full_path(), files('etcd_api_test.py'), quorate, quorate_node], kwargs: real_nodes)
+  test('etcd_diff_test', isolated, args: [grpc_python.full_path(), files('etcd_diff_test.py'), quorate_node, '8'], kwargs: real_nodes)
   foreach name : ['AccessTest', 'CopyTest', 'FollowTest', 'InterruptionTest']
     test('import_test_' + name, isolated, args: [grpc_python.full_path(), files('import_test.py'), quorate, quorate_node, name], kwargs: real_nodes)
   endforeach
@@ -150,7 +168,7 @@ if find_program('etcd', required: false).found() and find_program('etcdctl', req
     'etcd_clients_test',
     npm_install,
     args: [with_clients, grpc_python.full_path(), files('etcd_clients_test.py'), quorate_node, clients_modules],
-    kwargs: with_asan,
+    kwargs: real_nodes,
   )
 endif
 
@@ -174,7 +192,7 @@ foreach name, programs : operations_tests
   )
 endforeach
 
-# Much data: these belong to the same part of the full tier.
+# Much data: these belong to the same part of the full tier, or to that of the soak tier.
 test(
   'long_log_test',
   isolated,
@@ -189,7 +207,7 @@ test(
   isolated,
   args: [grpc_python.full_path(), files('etcd_size_test.py'), quorate_node],
   env: {'LARGE_DATA': '1'},
-  suite: 'operations',
+  suite: 'operations-soak',
   is_parallel: false,
   timeout: 900,
 )
@@ -197,7 +215,7 @@ test(
   'large_backup_test',
   isolated,
   args: [py.full_path(), files('backup_test.py'), quorate, quorate_node, '10000000', '-k', 'under_load'],
-  suite: 'operations',
+  suite: 'operations-soak',
   is_parallel: false,
   timeout: 3600,
 )

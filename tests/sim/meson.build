@@ -92,7 +92,7 @@ foreach name : sim_tests
     name,
     program,
     args: name,
-    suite: 'unit',
+    suite: ['unit', 'sim'],
     timeout: 120,
     env: {
       'QUORATE_ROOT': meson.project_source_root(),
@@ -108,7 +108,7 @@ foreach part : range(resolve_parts)
     'world_resolve_test_@0@'.format(part),
     program,
     args: 'world_resolve_test',
-    suite: part < 2 ? ['unit', 'slow'] : ['unit', 'slow', 'long'],
+    suite: part < 2 ? ['unit', 'sim', 'slow'] : ['unit', 'sim', 'slow', 'long'],
     timeout: 120,
     env: {
       'QUORATE_ROOT': meson.project_source_root(),
@@ -130,21 +130,21 @@ test(
   'cli_suite_test',
   find_program('cli_suite_test.sh'),
   args: [fake_quorate_sim, py.full_path(), meson.current_source_dir() / 'histories'],
-  suite: ['unit', 'slow'],
+  suite: ['unit', 'sim', 'slow'],
   timeout: 120,
 )
 test(
   'cli_shrink_test',
   find_program('cli_shrink_test.sh'),
   args: [fake_quorate_sim, py.full_path()],
-  suite: ['unit', 'slow'],
+  suite: ['unit', 'sim', 'slow'],
   timeout: 240,
 )
 test(
   'cli_shards_test',
   find_program('cli_shards_test.sh'),
   args: fake_quorate_sim,
-  suite: ['unit', 'slow'],
+  suite: ['unit', 'sim', 'slow'],
   timeout: 240,
 )
 
@@ -153,7 +153,7 @@ test(
   'marks_test',
   py,
   args: [files('marks_test.py'), meson.project_source_root(), quorate_sim],
-  suite: 'unit',
+  suite: ['unit', 'sim'],
 )
 
 # The real program as a newcomer uses it, in an empty directory.
@@ -161,24 +161,25 @@ test(
   'cli_first_minute_test',
   py,
   args: [files('cli_first_minute_test.py'), quorate_sim],
-  suite: ['unit', 'slow'],
+  suite: ['unit', 'sim', 'slow'],
   timeout: 120,
 )
 
 # Warnings, zones and the clients' figures.
-test('cli_verdicts_test', py, args: [files('cli_verdicts_test.py'), quorate_sim], suite: ['unit', 'slow'], timeout: 120)
+test('cli_verdicts_test', py, args: [files('cli_verdicts_test.py'), quorate_sim], suite: ['unit', 'sim', 'slow'], timeout: 120)
 
-test('cli_explore_test', py, args: [files('cli_explore_test.py'), quorate_sim], suite: ['unit', 'slow'], timeout: 180)
+test('cli_explore_test', py, args: [files('cli_explore_test.py'), quorate_sim], suite: ['unit', 'sim', 'slow'], timeout: 180)
 
 # What traces give to reports.
-test('cli_trace_test', py, args: [files('cli_trace_test.py'), quorate_sim], suite: 'unit')
+test('cli_trace_test', py, args: [files('cli_trace_test.py'), quorate_sim], suite: ['unit', 'sim'])
 
-# `quorate-sim test`. The examples need redis-py and ioredis. `tools/dev test --full applications` also shrinks the wrong ones.
+# `quorate-sim test`. The examples need redis-py and ioredis. The full and soak tiers also run the wrong ones.
 test('programs_test', isolated, args: [py.full_path(), files('programs_test.py'), quorate_sim], suite: 'tools', timeout: 300)
 if find_program('npm', required: false).found()
   foreach name, run : {
     'program_examples_test': [['1', '-k', 'right', '-k', 'guide'], 'tools', 300],
-    'long_program_examples_test': [['2000'], 'applications', 28800],
+    'all_program_examples_test': [['20', '-k', 'right', '-k', 'one_shrinks'], 'applications', 1800],
+    'long_program_examples_test': [['2000', '-k', 'right', '-k', 'and_shrinks'], 'applications-soak', 28800],
   }
     test(
       name,

@@ -17,6 +17,7 @@ MODULES = pathlib.Path(sys.argv.pop(2)).resolve() / 'node_modules'
 SIM = pathlib.Path(sys.argv.pop(1)).resolve()
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / 'scenarios' / 'programs'
+COMMIT_SEED = subprocess.run([ROOT / 'tools/ci/seed_of_commit.sh'], text=True, capture_output=True, check=False).stdout.strip() or '1'
 SCENARIOS = {'counter': 'application', 'lock': 'application', 'cart': 'application_eventual'}
 
 
@@ -25,7 +26,8 @@ class ExamplesTest(unittest.TestCase):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
 
     def report(self, words, code):
-        done = subprocess.run([SIM, 'test', '--first-seed', '1', '--json', 'report.json', '--program-timeout', '60', *words],
+        first_seed = COMMIT_SEED if code == 0 else '1'  # a right program must pass any seed
+        done = subprocess.run([SIM, 'test', '--first-seed', first_seed, '--json', 'report.json', '--program-timeout', '60', *words],
                               cwd=self.directory, env={**os.environ, 'NODE_PATH': str(MODULES)}, text=True, capture_output=True,
                               check=False)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
@@ -36,16 +38,23 @@ class ExamplesTest(unittest.TestCase):
         command = f'{sys.executable if program.suffix == ".py" else "node"} {program}'
         return self.report(['--example', scenario, '--client', command, '--check', f'{command} check', *words], code)
 
-    def test_each_wrong_one_fails_and_shrinks_to_three_faults_at_most(self):
+    def check_wrong_ones(self, to_shrink):
         programs = sorted(PROGRAMS.glob('*_wrong.*'))
         self.assertEqual(len(programs), 6)
         for program in programs:
             with self.subTest(program.name):
                 report = self.example(program, SCENARIOS[program.name.split('_')[0]], '--seeds', '200', '--fail-fast',
-                                      '--shrink', '300', code=1)
+                                      '--shrink', '300' if program.match(to_shrink) else '0', code=1)
                 self.assertEqual([finding['checker'] for finding in report['findings']], ['CHECK'])
                 self.assertRegex(report['findings'][0]['what'], 'were counted as|has lost')
-                self.assertIn(report['findings'][0]['shrunk']['faults'], (1, 2, 3))
+                if program.match(to_shrink):
+                    self.assertIn(report['findings'][0]['shrunk']['faults'], (1, 2, 3))
+
+    def test_each_wrong_one_fails_and_one_shrinks(self):
+        self.check_wrong_ones('counter_wrong.py')
+
+    def test_each_wrong_one_fails_and_shrinks_to_three_faults_at_most(self):
+        self.check_wrong_ones('*')
 
     def test_each_right_one_passes(self):
         programs = sorted(PROGRAMS.glob('*_right.*'))

@@ -27,6 +27,8 @@ stub() {
 expect 0 'usage: tools/dev' help
 expect 64 'unknown command "nonsense"' nonsense
 expect 64 'unknown part "nonsense"' test --full gate nonsense
+expect 64 'unknown part "nonsense"' test --soak nonsense
+expect 64 'usage: tools/dev try' try
 expect 64 'upgrade: expected no argument' upgrade --released nowhere
 expect 64 'case: needs a file' case
 expect 64 'nowhere.cc: no such file' case nowhere.cc

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The step runner and the parts of the full tier (tools/lib/gate.sh, status.sh, tiers.sh), with shell commands in place of real steps."""
+"""The step runner and the records of parts (tools/lib/gate.sh, status.sh), with shell commands in place of real steps."""
 import hashlib
 import json
 import pathlib
@@ -20,7 +20,7 @@ class GateTest(unittest.TestCase):
         self.root.mkdir()
 
     def shell(self, script):
-        prelude = f'set -eu; root={self.root}; XDG_STATE_HOME={self.directory}; '
+        prelude = f'set -eu; root={self.root}; XDG_STATE_HOME={self.directory}; announce() {{ :; }}; '
         prelude += ''.join(f'. "{ROOT}/tools/lib/{name}.sh"\n' for name in ('gate', 'status', 'tiers'))
         return subprocess.run(['sh', '-c', prelude + script], text=True, capture_output=True, check=False, timeout=60)
 
@@ -42,11 +42,11 @@ class GateTest(unittest.TestCase):
 
     def status_after(self, steps):
         """Runs the part `etcd` with these steps, and returns its row of --status."""
-        self.shell(f'part_etcd() {{ {steps}; }}; run_full etcd')
+        self.shell(f'part_etcd() {{ {steps}; }}; run_tier --full etcd')
         return self.status()
 
     def status(self):
-        return ' '.join(self.shell('run_full --status etcd').stdout.splitlines()[1].split())
+        return ' '.join(self.shell('run_tier --full --status etcd').stdout.splitlines()[1].split())
 
     def verdict(self, script):
         done = self.shell(script)
@@ -110,7 +110,7 @@ class GateTest(unittest.TestCase):
 
     def test_the_status_keeps_the_last_pass_and_shows_a_later_failure(self):
         first = self.commit()
-        self.assertRegex(self.shell('run_full --status').stdout, r'\netcd +not run +never\n')
+        self.assertRegex(self.shell('run_tier --full --status').stdout, r'\netcd +not run +never\n')
         self.assertRegex(self.status_after('step a true'), f'^etcd passed {first} \\(HEAD\\), ')
         second = self.commit()
         self.assertRegex(self.status_after('step a false; step b true'),
@@ -122,47 +122,35 @@ class GateTest(unittest.TestCase):
         self.assertEqual(self.status_after('step a true; step b exit 77'), 'etcd not run never')
         self.assertRegex(self.status_after('step a touch changed'), f'^etcd passed {commit}-dirty ')
 
-    def test_a_recorded_pass_is_shown_on_another_machine_until_a_later_run(self):
+    def test_record_prints_the_status_and_makes_no_commit(self):
         first = self.commit()
         self.status_after('step a true')
-        self.assertRegex(self.shell('run_full --record').stdout, f'^Full-Tier-Passed: etcd {first} [^\\n]*\n$')
-        self.assertEqual(self.shell('run_full --record').stdout, '')
-        shutil.rmtree(self.directory / 'quorate')
-        self.assertRegex(self.status(), f'^etcd passed {first} \\(HEAD\\), ')
-        second = self.commit()
-        self.assertRegex(self.status_after('step a false'), f'^etcd FAILED {first} \\(1 behind HEAD\\), .*; failed at {second}')
-        self.assertRegex(self.status_after('step a true'), f'^etcd passed {second} \\(HEAD\\)[^;]*$')
-
-    def test_only_a_clean_pass_in_this_history_without_a_later_failure_is_recorded(self):
-        first = self.commit()
-        self.commit()
-        self.status_after('step a true')
-        self.git('reset', '--hard', first)
-        self.assertEqual(self.shell('run_full --record').stdout, '')
-        self.status_after('step a true')
-        self.status_after('step a false')
-        self.assertEqual(self.shell('run_full --record').stdout, '')
-        self.status_after('step a touch changed')
-        self.assertEqual(self.shell('run_full --record').stdout, '')
+        self.assertRegex(self.shell('run_tier --full --record').stdout, f'\netcd +passed +{first}')
         self.assertEqual(self.git('rev-parse', '--short=12', 'HEAD'), first)
 
-    def test_a_later_record_of_an_older_or_unknown_commit_hides_no_pass(self):
-        first, second = self.commit(), self.commit()
-        for commit in (second, first, 'f' * 12):
-            self.git('commit', '--allow-empty', '-m', f'Record\n\nFull-Tier-Passed: etcd {commit} 2026-12-30 1 0')
-        self.assertRegex(self.status(), f'^etcd passed {second} \\(HEAD\\), ')
-
-    def test_recording_commits_no_staged_file(self):
-        first = self.commit()
+    def test_changes_count_from_the_last_pass(self):
+        for expected in ('HEAD', 'HEAD~1'):
+            passed = self.commit()
+            self.assertEqual(self.shell('last_checked_commit etcd').stdout.strip(), expected)
         self.status_after('step a true')
-        (self.root / 'staged').touch()
-        self.git('add', 'staged')
-        self.assertIn(first, self.shell('run_full --record').stdout)
-        self.assertEqual(self.git('status', '--porcelain'), 'A  staged')
+        self.commit()
+        self.assertEqual(self.shell('last_checked_commit etcd').stdout.strip(), passed)
+
+    def test_ci_runs_both_commands_and_ends_with_one_line(self):
+        for directory in ('.ci', 'tools/lib'):
+            shutil.copytree(ROOT / directory, self.root / directory)
+        dev = self.root / 'tools/dev'
+        for check, code, line in (('true', 0, '2 passed, 0 failed, 0 skipped'),
+                                  ('[ "$words" != test ]', 1, '1 passed, 1 failed, 0 skipped')):
+            dev.write_text(f'#!/bin/sh\nroot=$PWD words=$*; . tools/lib/gate.sh; all() {{ step "$words" {check}; }}; run_steps all\n')
+            dev.chmod(0o755)
+            done = subprocess.run([self.root / '.ci/run'], text=True, capture_output=True, check=False)
+            self.assertEqual((done.returncode, done.stdout.splitlines()[-1]), (code, line))
+            self.assertEqual(re.findall(r'\d+ passed, .*', done.stdout), [line])
 
     def test_each_part_has_its_own_result(self):
-        self.shell('part_etcd() { step a false; }; part_patroni() { step b true; }; run_full etcd patroni')
-        self.assertRegex(self.shell('run_full etcd patroni --status').stdout, r'\netcd +FAILED .*\npatroni +passed ')
+        self.shell('part_etcd() { step a false; }; part_patroni() { step b true; }; run_tier --full etcd patroni')
+        self.assertRegex(self.shell('run_tier --full etcd patroni --status').stdout, r'\netcd +FAILED .*\npatroni +passed ')
 
     def test_steps_side_by_side_overlap_and_both_count(self):
         self.assertEqual(self.verdict('''mkfifo "$root/meet"
@@ -176,17 +164,6 @@ class GateTest(unittest.TestCase):
         script = 'run_suites() { %s; }; all() { step nodes test_sanitized build; }; run_steps all'
         self.assertEqual(self.verdict(script % 'true'), (0, '1 passed, 0 failed, 0 skipped'))
         self.assertEqual(self.verdict(script % 'echo overflow >"${ASAN_OPTIONS#log_path=}.123"'), (1, '0 passed, 1 failed, 0 skipped'))
-
-    def test_the_full_tier_runs_the_named_parts_or_all_of_them(self):
-        fakes = 'need_packages() { :; }; run_parts() { for part in "$@"; do command -v "part_$(echo "$part" | tr - _)"; done; }; '
-        self.assertEqual(self.shell(fakes + 'run_full nodes-tsan gate').stdout.split(), ['part_nodes_tsan', 'part_gate'])
-        defined = re.findall(r'^(part_\w+)\(\)', (ROOT / 'tools/lib/tiers.sh').read_text(encoding='utf-8'), re.MULTILINE)
-        self.assertCountEqual(self.shell(fakes + 'run_full').stdout.split(), defined)
-
-    def test_the_nightly_workflow_has_every_part(self):
-        workflow = (ROOT / 'tools/ci/github-actions-full.yml').read_text(encoding='utf-8')
-        parts = [line.split()[0] for line in self.shell('echo "$full_parts"').stdout.splitlines()]
-        self.assertCountEqual(re.search(r'part: \[(.*)\]', workflow).group(1).split(', '), parts)
 
 
 if __name__ == '__main__':

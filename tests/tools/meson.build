@@ -3,6 +3,7 @@ test('mutants_test', py, args: [files('mutants_test.py'), fake_quorate_sim], sui
 test('overlay_test', py, args: files('overlay_test.py'), suite: 'tools', timeout: 120)
 test('dev_test', find_program('dev_test.sh'), suite: 'tools')
 test('gate_test', py, args: files('gate_test.py'), suite: 'tools')
+test('tiers_test', py, args: [files('tiers_test.py'), meson.project_build_root()], suite: 'tools')
 test('lint_test', py, args: files('lint_test.py'), suite: 'tools', timeout: 120)
 # The recipes of tools/ci, run with the fake simulator; explorations need the real one.
 test('ci_test', py, args: [files('ci_test.py'), fake_quorate_sim, quorate_sim], suite: 'tools')

@@ -1,7 +1,7 @@
-# A template for the gate and the full test tier on GitHub Actions. It does nothing until you copy it to
+# A template for the test tiers on GitHub Actions. It does nothing until you copy it to
 # .github/workflows/test.yml.
 #
-# A change then runs the gate. The scheduled run gives each part of `tools/dev test --full` a machine of its own.
+# A change then runs the gate. The nightly run gives each part of every tier, the soak tier included, a machine of its own.
 # The containers are privileged because tests create network namespaces and mounts; --init reaps the nodes that they kill.
 name: test
 on:
@@ -29,9 +29,9 @@ jobs:
           restore-keys: gate-
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          tools/dev test
+          .ci/run
 
-  full:
+  nightly:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     container:
@@ -40,15 +40,18 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [gate, simulations, package, operations, libraries, applications, etcd, kubernetes, patroni, slurm, upgrade, sanitizers, determinism, nodes-asan, nodes-tsan, non-unity, mutants]
+        part: [gate, nodes, simulations, package, operations, libraries, applications, etcd, kubernetes, patroni, slurm, upgrade,
+               sanitizers, determinism, nodes-asan, nodes-tsan, mutants,
+               simulations-soak, package-soak, operations-soak, applications-soak, etcd-soak, kubernetes-soak, sanitizers-soak,
+               nodes-tsan-soak, non-unity, mutants-soak]
     steps:
       - run: apt-get update -qq && apt-get install -qq -y git ca-certificates
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
-      - if: matrix.part == 'kubernetes'
+      - if: startsWith(matrix.part, 'kubernetes')
         run: apt-get install -qq -y bzip2
-      - if: matrix.part == 'kubernetes'
+      - if: startsWith(matrix.part, 'kubernetes')
         uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

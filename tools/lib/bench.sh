@@ -79,7 +79,7 @@ run_benches() {
       run_cluster_bench "$name" $options
       continue
     fi
-    configure_strict build-release --buildtype=release
+    configure_tests build-release --buildtype=release
     build_quietly build-release "tests/bench/${name}_bench"
     printf '\n== %s\n' "$name"
     # shellcheck disable=SC2086  # a list of words

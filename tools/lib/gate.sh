@@ -50,8 +50,10 @@ step() {
 # side_by_side FIRST SECOND — runs two functions at once; the output of SECOND follows that of FIRST.
 # A pipeline rather than `&`: background jobs ignore SIGINT, and so would the tests that they start.
 side_by_side() {
-  "$2" >"$gate_dir/second.log" 2>&1 | "$1"
-  cat "$gate_dir/second.log"
+  "$2" 2>&1 | {
+    "$1" </dev/null
+    cat
+  }
 }
 
 # run_suites DIRECTORY ARGUMENT... — `meson test`, counting GoogleTest's cases one by one. For use in a step.
@@ -73,14 +75,31 @@ totals() {
     END { print passed + 0, failed + 0, skips + 0 }' "$table"
 }
 
-# run_steps COMMAND... — calls functions that consist of steps, then prints the table. Fails if a step failed.
-# A COMMAND is a function's name, and any arguments after spaces.
-run_steps() {
+new_table() {
   mkdir -p "$gate_dir"
   table=$(mktemp "$gate_dir/table.XXXXXX") # its own: a test may call tools/dev while the gate runs
   trap 'rm -f "$table" "$table.skipped" "$table.failed"' EXIT
   steps_begun=$(date +%s)
+}
+
+# run_steps COMMAND... — calls functions that consist of steps, then prints the summary. Fails if a step failed.
+# A COMMAND is a function's name, and any arguments after spaces.
+# A caller that prints one summary for several runs names its table in QUORATE_TEST_TABLE.
+run_steps() {
+  callers_table=${QUORATE_TEST_TABLE-}
+  unset QUORATE_TEST_TABLE
+  table=$callers_table
+  [ -n "$table" ] || new_table
   for steps in "$@"; do $steps; done
+  if [ -z "$callers_table" ]; then
+    print_summary
+  elif grep -q '^FAILED' "$table"; then
+    return 1
+  fi
+}
+
+# Fails if a step failed.
+print_summary() {
   for list in skipped failed; do
     [ -s "$table.$list" ] || continue
     printf '\n== %s\n' "$list"

@@ -21,7 +21,7 @@ MAX_CACHE_ENTRIES = 5000
 MAX_BATCH_FILES = 32
 # The static analyzer follows calls into small functions only. Its deep mode takes up to ten times as long.
 SHALLOW_ANALYSIS = ['-Xclang', '-analyzer-config', '-Xclang', 'mode=shallow']
-# The gate also explores fewer paths of each function, which halves the time. The full tier sets the variable.
+# The gate also explores fewer paths of each function, which halves the time. The soak tier sets the variable.
 ALL_PATHS = bool(os.environ.get('LINT_ALL_PATHS'))
 PATH_LIMIT = [] if ALL_PATHS else ['-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=6000']
 
@@ -129,7 +129,9 @@ def check(root: pathlib.Path, selected: list[str], new: list[str]) -> bool:
     tidy = Tidy(root, {path for path in new if path.endswith('.h')})
     good = True
     with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        list(pool.map(tidy.try_batch, batches([path for path in sources if not tidy.record_of(path).exists()])))
+        pending = batches([path for path in sources if not tidy.record_of(path).exists()])
+        for number, _ in enumerate(pool.map(tidy.try_batch, pending), 1):
+            print(f'clang-tidy: batch {number} of {len(pending)}', flush=True)
         for findings in pool.map(tidy.findings, sources + [path for path in selected if path not in covered]):
             print(findings, end='', flush=True)
             good = good and not findings

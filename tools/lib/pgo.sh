@@ -6,8 +6,9 @@
 pgo_simulator=$root/build-pgo/sim/quorate-sim
 pgo_node=$root/build-pgo-node/node/quorate-node
 
-has_gcc() {
-  "${CXX:-g++}" --version | grep -q 'Free Software Foundation'
+# QUORATE_PGO=0 selects the plain -O2 builds, which take a third of the time.
+uses_profile() {
+  [ "${QUORATE_PGO-}" != 0 ] && "${CXX:-g++}" --version | grep -q 'Free Software Foundation'
 }
 
 # pgo_checksum PATH... — of these sources, and of those that both programs depend on.
@@ -66,7 +67,7 @@ pgo_warn() {
 
 # build_packaged_simulator — builds it, and sets $packaged_simulator. With other compilers than GCC it is the plain -O2 build.
 build_packaged_simulator() {
-  if ! has_gcc; then
+  if ! uses_profile; then
     configure_optimized
     build_quietly build-package sim/quorate-sim
     packaged_simulator=$root/build-package/sim/quorate-sim
@@ -86,7 +87,7 @@ pgo_train_node() {
 # shellcheck disable=SC2034  # read by the callers
 build_packaged_node() {
   configure_optimized
-  if ! has_gcc; then
+  if ! uses_profile; then
     build_quietly build-package node/quorate-node
     packaged_node=$root/build-package/node/quorate-node
     return

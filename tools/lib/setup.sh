@@ -17,6 +17,7 @@ packages_clients='redis-server:command:redis-server redis-tools:command:redis-cl
   etcd-server:command:etcd etcd-client:command:etcdctl python3-etcd3:python:etcd3
   python3-grpcio:python:grpc python3-protobuf:python:google.protobuf
   curl:command:curl'
+packages_core='python3-grpcio:python:grpc python3-protobuf:python:google.protobuf openssl:command:openssl iproute2:command:ip'
 packages_format='clang-format:command:clang-format'
 packages_lint='clang-tidy:command:clang-tidy flake8:command:flake8 mypy:command:mypy shellcheck:command:shellcheck'
 packages_sanitizers='clang:command:clang++ libclang-rt-dev:sanitizer:address llvm:command:llvm-symbolizer'
@@ -169,9 +170,19 @@ need_kubernetes() {
   exit 69
 }
 
+# Warnings are errors with the compilers of Debian 12 on x86-64, for which the tree has none. Other compilers may find new ones,
+# which must not stop a newcomer's build. QUORATE_WERROR=true or false overrides this.
+werror_option() {
+  if [ "$(uname -m)" = x86_64 ] && "${CXX:-g++}" --version | grep -qE '\(Debian 12\.2\.|^Debian clang version 14\.'; then
+    echo "-Dwerror=${QUORATE_WERROR:-true}"
+  else
+    echo "-Dwerror=${QUORATE_WERROR:-false}"
+  fi
+}
+
 # configure DIRECTORY [OPTION...] — sets up a build directory under $root, from scratch if its options changed. CXX names the
 # compiler (default g++). Without options it uses -O1 and no debug information, which compiles in less than half the time
-# of -O2 -g1; mutant_builds.py uses the same, to share objects. Tests and -Werror are off until configure_strict.
+# of -O2 -g1. Tests are off until configure_tests, which changes no compiler flag.
 # The lock is for concurrent calls in one checkout, since the directory may be deleted.
 configure() {
   flock 9 || true # a few file systems have no locks
@@ -185,14 +196,15 @@ configure() {
   rm -rf "$folder"
   mkdir -p "$folder"
   [ $# -ne 0 ] || set -- -Doptimization=1 -Ddebug=false
+  werror=$(werror_option)
   case $* in
-    *b_lto=true*) linker=bfd ;; # lld cannot read GCC's intermediate code
+    *b_lto=true*) linker=bfd werror=-Dwerror=false ;; # lld cannot read GCC's intermediate code; profiles cause warnings
     *-Doptimization=[01]*) linker=lld ;;
     # At -O2 GCC can emit an empty function part. lld 14 then drops the unwind entry of the next function, and an
     # exception that passes through it ends the program.
     *) linker=bfd ;;
   esac
-  if ! CXX="ccache $compiler" CXX_LD=$linker meson setup -Dtests=disabled "$@" "$folder" "$root" >"$folder/setup.log" 2>&1; then
+  if ! CXX="ccache $compiler" CXX_LD=$linker meson setup -Dtests=disabled "$werror" "$@" "$folder" "$root" >"$folder/setup.log" 2>&1; then
     cat "$folder/setup.log" >&2
     rm -f "$folder/build.ninja"
     return 1
@@ -200,16 +212,17 @@ configure() {
   printf '%s\n' "$wanted" >"$folder/dev-options"
 } 9<"$root/meson.build"
 
-# configure_strict DIRECTORY [OPTION...] — the same with tests and -Werror, which then stay on in that directory.
-configure_strict() {
+# configure_tests DIRECTORY [OPTION...] — the same with tests, which then stay on in that directory.
+configure_tests() {
   configure "$@" || return
-  grep -q -- '-Werror .*tests/' "$root/$1/compile_commands.json" || reconfigure_strict "$1"
+  grep -q name "$root/$1/meson-info/intro-tests.json" || reconfigure_tests "$1"
 }
 
-# reconfigure_strict DIRECTORY — also detects programs that were installed since, such as redis-server, and adds their tests.
-reconfigure_strict() {
+# reconfigure_tests DIRECTORY — also detects programs that were installed since, such as redis-server, and adds their tests.
+reconfigure_tests() {
   flock 9 || true
-  meson setup --reconfigure -Dtests=enabled -Dwerror=true "$root/$1" "$root" >"$root/$1/setup.log" 2>&1 && return
+  meson setup --reconfigure -Dtests=enabled ${QUORATE_WERROR:+"$(werror_option)"} "$root/$1" "$root" \
+    >"$root/$1/setup.log" 2>&1 && return
   cat "$root/$1/setup.log" >&2
   return 1
 } 9<"$root/meson.build"
@@ -219,7 +232,16 @@ configure_optimized() {
   configure build-package --prefix=/usr
 }
 
-# build_quietly FOLDER [TARGET...] — one line of progress on a terminal, else one for each ten targets; everything when it fails.
+# announce WHAT NAME... — says how long WHAT usually takes: the sum of these rows of durations.txt.
+announce() (
+  what=$1
+  shift
+  awk -v what="$what" -v names=" $* " 'NF && index(names, " " $1 " ") { cold += $2; warm += $3 }
+    END { printf "%s usually takes about %d min on two cores%s\n", what, cold, warm && warm < cold ? ", or " warm " min once built" : "" }
+  ' "$root/tools/lib/durations.txt" >&2
+)
+
+# build_quietly FOLDER [TARGET...] — one line of progress on a terminal, else one for each object; everything when it fails.
 build_quietly() {
   flock 9 || true
   folder=$root/$1
@@ -230,7 +252,7 @@ build_quietly() {
   fi
   rm -f "$folder/build.failed"
   { NINJA_STATUS='[%f/%t] ' ninja -C "$folder" "$@" 2>&1 || : >"$folder/build.failed"; } | tee "$folder/build.log" |
-    sed -u -n 's|^\[\([0-9][0-9]*0\)/\([0-9]*\)\].*|tools/dev: built \1 of \2|p' >&2
+    sed -u -n 's|^\[\([0-9]*\)/\([0-9]*\)\] Compiling.*|tools/dev: built \1 of \2|p' >&2
   [ -e "$folder/build.failed" ] || return 0
   cat "$folder/build.log" >&2
   return 1

@@ -1,26 +1,45 @@
 # shellcheck shell=sh
-# tools/lib/tiers.sh — what `tools/dev test` and `tools/dev test --full` run. Sourced by tools/dev after gate.sh and status.sh.
+# tools/lib/tiers.sh — what each test tier runs. Sourced by tools/dev after gate.sh and status.sh.
 : "${root:?}" "${gate_dir:?}" "${skipped:?}"
 
-# The parts of the full tier, in order. To add one, add a line here and to the matrix in tools/ci/github-actions-full.yml,
-# and write a function part_NAME (with _ for -). A part builds what it needs, so that it can run alone.
-full_parts='gate         everything that "tools/dev test" runs
-simulations  more seeds of every scenario directory, the long simulator tests, and longer fuzzing
-package      the -O2 build with -Werror; the Debian package installed, upgraded and removed (needs root)
-operations   the runbooks, alert rules under promtool, the status page in Chromium, the StatefulSet, restarts under load, a large backup
-libraries    lock, rate-limit, cache and session libraries for Redis, the Redis exporter, one lock through 30 leader faults, client failover
-applications the examples for "quorate-sim test": each wrong one fails and shrinks, each right one passes 2,000 seeds
-etcd         500 random sequences of calls give the same results as on etcd
-kubernetes   kube-apiserver through leader kills; a move from etcd and 50,000 objects; StatefulSet updates (needs micromamba or Kubernetes)
+# The parts of each tier, in order. To add one, add a line here, to durations.txt and to the matrix in
+# tools/ci/github-actions-full.yml, and write a function part_NAME (with _ for -). A part builds what it needs, so it can run alone.
+gate_parts='core         everything that "tools/dev test" runs
+ci           format, lint, types, the tests of the simulator and the tools, more real nodes and seeds, a mutant, ASan'
+
+full_parts='nodes        the long tests of real nodes, of which the gate runs one case each
+simulations  the long tests of the simulator, and the outages of record
+package      the -O2 build; a Debian package of it installed, upgraded and removed (needs root)
+operations   the runbooks, alert rules, the status page in Chromium, the StatefulSet, restarts under load, resource limits
+libraries    lock, rate-limit, cache and session libraries for Redis, the Redis exporter, leader faults, client failover
+applications the examples for "quorate-sim test": each wrong one fails, one shrinks, each right one passes 20 seeds
+etcd         50 random sequences of calls give the same results as on etcd
+kubernetes   kube-apiserver through leader kills; a move from etcd; StatefulSet updates (needs micromamba or Kubernetes)
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
 slurm        the Slurm recipe runs a sharded exploration on a private Slurm cluster (needs root)
 upgrade      a rolling upgrade from each release, built from git, under load
-sanitizers   unit, step, golden and fuzz tests and simulations under ASan and UBSan; longer static analysis
+sanitizers   the other unit, step, golden and fuzz tests and 200 simulations under ASan and UBSan
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
-nodes-asan   all tests of real nodes under ASan and UBSan
-nodes-tsan   all tests of real nodes under TSan
-non-unity    every source compiled on its own
-mutants      every mutant built and killed'
+nodes-asan   the other tests of real nodes under ASan and UBSan
+nodes-tsan   the tests of real nodes that use most threads, under TSan
+mutants      mutants of the changed files, and a share of the others that changes with the code'
+
+soak_parts='simulations-soak  16,000 seeds of the scenario directories, and longer fuzzing
+package-soak      the package with profile-guided builds; the one-definition rule (needs root)
+operations-soak   a backup of ten million keys, and the etcd API at the size of a large Kubernetes cluster
+applications-soak each wrong example shrinks, and each right one passes 2,000 seeds
+etcd-soak         500 random sequences of calls
+kubernetes-soak   the move from etcd with 50,000 objects
+sanitizers-soak   the slow tests of the simulator under ASan and UBSan; static analysis of more paths
+nodes-tsan-soak   all tests of real nodes under TSan
+non-unity         every source compiled on its own
+mutants-soak      every mutant is killed, and the reports of 40 show the cause'
+
+# describe_parts LIST — with their durations.
+describe_parts() {
+  printf '%s\n' "$1" | awk 'NR == FNR { cold[$1] = $2; warm[$1] = $3; next }
+    { name = $1; $1 = ""; printf "  %-17s %3d %3d %s\n", name, cold[name], warm[name], $0 }' "$root/tools/lib/durations.txt" -
+}
 
 # ---- formatting ------------------------------------------------------------------------------------------------------
 
@@ -53,45 +72,41 @@ check_scripts() {
 for path in sys.argv[1:]: ast.parse(open(path, encoding="utf-8").read(), path)' tools/lib/*.py tests/*/*.py
 }
 
-# Each build_NAME takes ninja targets; the default is everything.
-build_default() {
-  configure build
-  reconfigure_strict build
-  build_quietly build "$@"
+# configure_for_tests DIRECTORY — the sanitizers use Clang, so that both compilers see the tree.
+configure_for_tests() {
+  case $1 in
+    build) configure build ;;
+    build-package) configure_optimized ;;
+    build-asan) CXX=clang++ configure "$1" -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Ddebug=true ;;
+    build-tsan) CXX=clang++ configure "$1" -Db_sanitize=thread -Db_lundef=false -Doptimization=1 -Ddebug=true ;;
+    build-non-unity) configure "$1" -Dunity=off -Doptimization=0 -Ddebug=false ;;
+  esac
+  reconfigure_tests "$1"
 }
 
-build_optimized() {
-  configure_optimized
-  reconfigure_strict build-package
-  build_quietly build-package "$@"
+# build_targets DIRECTORY [TARGET...] — the default is everything.
+build_targets() {
+  configure_for_tests "$1"
+  build_quietly "$@"
 }
 
-# configure_sanitized DIRECTORY SANITIZERS — with Clang, so that both compilers see the tree with -Werror.
-configure_sanitized() {
-  CXX=clang++ configure "$1" "-Db_sanitize=$2" -Db_lundef=false -Doptimization=1 -Ddebug=true
-  reconfigure_strict "$1"
+# build_suites DIRECTORY [--suite NAME | --no-suite NAME]... — only the programs that those tests use.
+build_suites() {
+  configure_for_tests "$1"
+  targets=$(python3 tools/lib/meson_tests.py "$@")
+  # shellcheck disable=SC2086  # a list of words
+  build_quietly "$1" $targets
 }
 
-build_asan() {
-  configure_sanitized build-asan address,undefined
-  build_quietly build-asan "$@"
-}
-
-# build_sanitized_suite DIRECTORY SANITIZERS SUITE — only the programs that the tests of SUITE use.
-build_sanitized_suite() {
-  configure_sanitized "$1" "$2"
-  # Meson builds the dependencies of the selected tests, and then runs `true` in place of each test.
-  meson test -C "$1" --suite "$3" --wrapper true --quiet >"$1/build.log" 2>&1 || { cat "$1/build.log"; return 1; }
-}
-
-build_asan_for_gate() {
-  build_asan sim/quorate-sim
-  build_sanitized_suite build-asan address,undefined asan
-}
-
-build_non_unity() {
-  configure_strict build-non-unity -Dunity=off -Doptimization=0 -Ddebug=false
-  build_quietly build-non-unity
+# suite_steps NAME DIRECTORY [--suite NAME | --no-suite NAME]... — builds those tests and runs them.
+suite_steps() {
+  suite_name=$1
+  shift
+  step "build: $suite_name" build_suites "$@"
+  case $1 in
+    *san) step "tests: $suite_name" test_sanitized "$@" ;;
+    *) step "tests: $suite_name" test_plain "$@" ;;
+  esac
 }
 
 # The first seed of this commit's runs: the same commit repeats them, the next one tries others.
@@ -104,21 +119,9 @@ simulate() {
   build/sim/quorate-sim run "scenarios/$1" --seeds "$2" --first-seed "${3:-$(commit_seed)}" -j "$(nproc)"
 }
 
-# Some of these tests wait, hence the extra process.
-other_tests() {
-  step 'tests: all but real nodes' \
-    run_suites build --no-suite node --no-suite package --no-suite operations --no-suite libraries --no-suite long --no-suite applications \
-    --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
-}
-
-real_node_tests() {
-  step 'tests: real nodes' run_suites build --suite node --num-processes $(($(nproc) + 1))
-}
-
-# Real nodes have deadlines, but mostly wait. Only a build runs beside them: it has no deadline, and it stays in one session,
-# whereas Meson gives each test its own. Linux shares the processors among sessions first, and `nice` counts only within one.
-background_asan_build() {
-  niceness=19 step 'build: clang++ -O1, ASan, UBSan (beside them)' build_asan_for_gate
+# test_plain DIRECTORY MESON_ARGUMENT... — many tests wait, hence the extra process.
+test_plain() {
+  run_suites "$@" --num-processes $(($(nproc) + 1)) --timeout-multiplier 3
 }
 
 # with_sanitizers COMMAND... — the tests discard the output of nodes and expect some to die, so reports go to files, and
@@ -141,108 +144,128 @@ with_sanitizers() {
   return "$result"
 }
 
-# test_sanitized DIRECTORY MESON_ARGUMENT...
+# test_sanitized DIRECTORY MESON_ARGUMENT... — sanitized nodes compute more than they wait, so an extra process would only
+# starve them into elections.
 test_sanitized() {
-  with_sanitizers run_suites "$@" --timeout-multiplier 5
+  with_sanitizers run_suites "$@" --num-processes "$(nproc)" --timeout-multiplier 5
 }
 
-# simulate_sanitized SEEDS
-simulate_sanitized() {
-  with_sanitizers build-asan/sim/quorate-sim run scenarios/smoke --seeds "$1" --first-seed "$(commit_seed)" -j "$(nproc)"
+# compare_with_etcd SEQUENCES
+compare_with_etcd() {
+  need_packages build test clients
+  step 'build: node' build_targets build node/quorate-node
+  step "etcd: differential test, $1 sequences" \
+    tests/node/isolated.sh tests/node/etcd_diff_test.py build/node/quorate-node "$1" "$(commit_seed)"
 }
 
-# ---- the parts -------------------------------------------------------------------------------------------------------
+# move_kubernetes [OPTION...]
+move_kubernetes() {
+  need_packages build test clients
+  need_kubernetes
+  step 'build: programs' build_targets build node/quorate-node tools/cli/quorate
+  step 'Kubernetes: a move from etcd' \
+    tests/node/isolated.sh tests/node/kube_move_test.py build/tools/cli/quorate build/node/quorate-node "$@"
+}
 
-part_gate() {
+# ---- the gate --------------------------------------------------------------------------------------------------------
+
+part_core() {
+  need_packages build test core
+  set -- --suite unit --suite step --suite golden --suite property --suite contract --suite layers --no-suite sim
+  step 'build: programs and tests of the store' build_suites build "$@" --suite smoke
+  step 'tests: the store' test_plain build "$@"
+  step 'tests: real nodes, each protocol' test_plain build --suite smoke
+  step 'build: simulator' build_quietly build sim/quorate-sim
+  step 'simulation: smoke, 1,000 seeds of this commit' simulate smoke 1000
+}
+
+real_node_tests() {
+  step 'tests: real nodes' test_plain build --suite node --suite node-case --no-suite smoke --no-suite node-long
+}
+
+# Real nodes have deadlines, but mostly wait. Only compilers run beside them: they have no deadline, and they stay in one session,
+# whereas Meson gives each test its own. Linux shares the processors among sessions first, and `nice` counts only within one.
+background_compilers() {
+  niceness=19 step 'lint (beside real nodes)' python3 tools/lib/lint.py
+  niceness=19 step 'build: all other tests' build_quietly build
+  niceness=19 step 'build: node and fuzz targets, ASan, UBSan' build_suites build-asan --suite asan
+}
+
+part_ci() {
   need_packages build test clients format lint sanitizers
   step 'format' check_format
   step 'scripts' check_scripts
-  step 'build: g++ -O1' build_default
-  step 'lint' python3 tools/lib/lint.py
-  other_tests
-  side_by_side real_node_tests background_asan_build
-  step 'simulation: smoke, seeds of this commit' simulate smoke 1500
+  step 'build: programs' build_suites build --suite node
+  side_by_side real_node_tests background_compilers
+  step 'tests: simulator, tools and fuzzing' test_plain build --suite sim --suite tools --suite fuzz --no-suite long
   step 'simulation: nightly, seeds of this commit' simulate nightly 200
   step 'simulation: every regression' simulate regress 250 1
   step 'simulation: outages, seeds of this commit' simulate outages 400
   step 'mutants: patches apply, schedules run once' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim --seeds 1
   step 'mutants: a sample is killed' python3 tools/lib/mutants.py --sample 1 --fresh
-  # Sanitized nodes compute more than they wait, so an extra process would only starve them into elections.
-  step 'ASan, UBSan: protocols, scripts and fuzzing' test_sanitized build-asan --suite asan --num-processes "$(nproc)"
-  step 'ASan, UBSan: 200 simulations' simulate_sanitized 200
+  step 'ASan, UBSan: protocols, scripts and fuzzing' test_sanitized build-asan --suite asan
+}
+
+# ---- the full tier ---------------------------------------------------------------------------------------------------
+
+part_nodes() {
+  need_packages build test clients
+  suite_steps 'real nodes, long' build --suite node-long
 }
 
 part_simulations() {
   need_packages build test
-  step 'build: g++ -O1' build_default
-  step 'tests: long' run_suites build --suite long
-  step 'simulation: smoke, 10,000 seeds' simulate smoke 10000
-  step 'simulation: nightly, 1,000 seeds' simulate nightly 1000
-  step 'simulation: regressions, 1,000 seeds' simulate regress 1000 1
-  step 'simulation: outages, 4,000 seeds' simulate outages 4000
+  suite_steps 'simulator, long' build --suite long
 }
 
-# Only link-time optimisation sees two libraries define one type differently.
-check_one_definition_rule() {
-  ! grep -s -A 8 -e -Wodr build-pgo/build.log build-pgo-node/build.log
+test_package_without_profile() {
+  export QUORATE_PGO=0
+  run_suites build-package --suite package
 }
 
 part_package() {
   need_packages build test clients package install
-  step 'build: g++ -O2' build_optimized node/quorate-node tools/cli/quorate sim/quorate-sim
-  step 'build: simulator with a profile' build_packaged_simulator
-  step 'build: node with a profile' build_packaged_node
-  step 'one-definition rule' check_one_definition_rule
-  step 'tests: package' run_suites build-package --suite package
+  step 'build: g++ -O2' build_targets build-package node/quorate-node tools/cli/quorate sim/quorate-sim
+  step 'tests: package' test_package_without_profile
 }
 
 part_operations() {
   need_packages build test clients browser
   need_promtool
-  step 'build: programs' build_default node/quorate-node tools/cli/quorate sim/quorate-sim tests/node/libmock_clock.so
-  step 'tests: operations' run_suites build --suite operations
+  suite_steps operations build --suite operations
 }
 
 part_libraries() {
   need_packages build test clients libraries
   need_django
-  step 'build: programs' build_default node/quorate-node tools/cli/quorate
-  step 'tests: libraries' run_suites build --suite libraries
+  suite_steps libraries build --suite libraries
 }
 
 part_applications() {
   need_packages build test clients
-  step 'build: simulator' build_default sim/quorate-sim
-  step 'tests: applications' run_suites build --suite applications
+  suite_steps applications build --suite applications
 }
 
 part_etcd() {
-  need_packages build test clients
-  step 'build: node' build_default node/quorate-node
-  step 'etcd: differential test, 500 sequences' \
-    tests/node/isolated.sh tests/node/etcd_diff_test.py build/node/quorate-node 500 "$(commit_seed)"
+  compare_with_etcd 50
 }
 
 part_kubernetes() {
-  need_packages build test clients
-  need_kubernetes
-  step 'build: programs' build_default node/quorate-node tools/cli/quorate
+  move_kubernetes --objects 1000 --secrets 10 --max-gap 120 # the soak tier checks the speed of the move
   step 'kube-apiserver' tests/node/isolated.sh tests/node/kube_apiserver_test.py build/node/quorate-node
   step 'StatefulSet updates' tests/node/isolated.sh tests/node/kube_update_test.py build/tools/cli/quorate build/node/quorate-node
-  step 'a move from etcd, and 50,000 objects' \
-    tests/node/isolated.sh tests/node/kube_move_test.py build/tools/cli/quorate build/node/quorate-node
 }
 
 part_patroni() {
   need_packages build test clients patroni
-  step 'build: node' build_default node/quorate-node
+  step 'build: node' build_targets build node/quorate-node
   step 'Patroni' tests/node/isolated.sh tests/node/patroni_test.py build/node/quorate-node
 }
 
 part_slurm() {
   need_packages build test
   need_slurm
-  step 'build: simulator' build_default sim/quorate-sim
+  step 'build: simulator' build_targets build sim/quorate-sim
   step 'Slurm: a sharded exploration' tests/tools/slurm_test.py build/sim/quorate-sim
 }
 
@@ -252,65 +275,147 @@ part_upgrade() {
 }
 
 part_sanitizers() {
-  need_packages build test clients sanitizers lint
-  step 'lint: static analysis of more paths' env LINT_ALL_PATHS=1 tools/dev lint
-  step 'build: clang++ -O1, ASan, UBSan' build_asan
-  step 'ASan, UBSan: tests' test_sanitized build-asan --suite unit --suite step --suite golden --suite fuzz
-  step 'ASan, UBSan: 200 simulations' simulate_sanitized 200
+  need_packages build test clients sanitizers
+  step 'build: clang++ -O1, ASan, UBSan' build_targets build-asan
+  step 'ASan, UBSan: tests' test_sanitized build-asan --suite unit --suite step --suite golden --suite fuzz --no-suite asan --no-suite slow
+  step 'ASan, UBSan: 200 simulations' \
+    with_sanitizers build-asan/sim/quorate-sim run scenarios/smoke --seeds 200 --first-seed "$(commit_seed)" -j "$(nproc)"
 }
 
 part_determinism() {
   need_packages build test sanitizers
-  step 'build: simulator, g++ -O1' build_default sim/quorate-sim
-  step 'build: simulator, g++ -O2' build_optimized sim/quorate-sim
-  step 'build: simulator, clang++ -O1' build_asan sim/quorate-sim
+  step 'build: simulator, g++ -O1' build_targets build sim/quorate-sim
+  step 'build: simulator, g++ -O2' build_targets build-package sim/quorate-sim
+  step 'build: simulator, clang++ -O1' build_targets build-asan sim/quorate-sim
   step 'determinism: three builds' python3 tools/lib/compare_builds.py --seeds 64 --first-seed "$(commit_seed)" \
     build/sim/quorate-sim build-package/sim/quorate-sim build-asan/sim/quorate-sim
 }
 
 part_nodes_asan() {
   need_packages build test clients sanitizers
-  step 'build: programs, ASan, UBSan' build_sanitized_suite build-asan address,undefined node
-  step 'ASan, UBSan: real nodes' test_sanitized build-asan --suite node
+  suite_steps 'real nodes, ASan, UBSan' build-asan --suite node --no-suite asan
 }
 
 part_nodes_tsan() {
   need_packages build test clients sanitizers
-  step 'build: programs, TSan' build_sanitized_suite build-tsan thread node
-  step 'TSan: real nodes' test_sanitized build-tsan --suite node
-}
-
-part_non_unity() {
-  need_packages build test clients
-  step 'build: g++ -O0, non-unity' build_non_unity
+  suite_steps 'threads of real nodes, TSan' build-tsan --suite tsan
 }
 
 part_mutants() {
   need_packages build test
-  step 'build: simulator' build_default sim/quorate-sim
+  step 'build: simulator' build_targets build sim/quorate-sim
+  step 'mutants: of changed files, and a sample' \
+    python3 tools/lib/mutants.py --sample 15 --changed "$(last_checked_commit mutants)" --fresh
+}
+
+# ---- the soak tier ---------------------------------------------------------------------------------------------------
+
+part_simulations_soak() {
+  need_packages build test
+  suite_steps 'longer fuzzing' build --suite fuzz-soak
+  step 'build: simulator' build_targets build sim/quorate-sim
+  first_seed=$(($(commit_seed) + 1000)) # after those of the gate
+  step 'simulation: smoke, 10,000 seeds' simulate smoke 10000 "$first_seed"
+  step 'simulation: nightly, 1,000 seeds' simulate nightly 1000 "$first_seed"
+  step 'simulation: regressions, 1,000 seeds' simulate regress 1000 1
+  step 'simulation: outages, 4,000 seeds' simulate outages 4000 "$first_seed"
+}
+
+# Only link-time optimisation sees two libraries define one type differently.
+check_one_definition_rule() {
+  ! grep -s -A 8 -e -Wodr build-pgo/build.log build-pgo-node/build.log
+}
+
+part_package_soak() {
+  need_packages build test clients package install
+  step 'build: g++ -O2' build_targets build-package node/quorate-node tools/cli/quorate sim/quorate-sim
+  step 'build: simulator with a profile' build_packaged_simulator
+  step 'build: node with a profile' build_packaged_node
+  step 'one-definition rule' check_one_definition_rule
+  step 'tests: package with profiles' run_suites build-package --suite package
+}
+
+part_operations_soak() {
+  need_packages build test clients
+  suite_steps 'operations, large' build --suite operations-soak
+}
+
+part_applications_soak() {
+  need_packages build test clients
+  suite_steps 'applications, 2,000 seeds' build --suite applications-soak
+}
+
+part_etcd_soak() {
+  compare_with_etcd 500
+}
+
+part_kubernetes_soak() {
+  move_kubernetes
+}
+
+part_sanitizers_soak() {
+  need_packages build test clients sanitizers lint
+  step 'lint: static analysis of more paths' env LINT_ALL_PATHS=1 tools/dev lint
+  suite_steps 'simulator, slow, ASan, UBSan' build-asan --suite slow
+}
+
+part_nodes_tsan_soak() {
+  need_packages build test clients sanitizers
+  suite_steps 'all real nodes, TSan' build-tsan --suite node
+}
+
+part_non_unity() {
+  need_packages build test clients
+  step 'build: g++ -O0, non-unity' build_targets build-non-unity
+}
+
+part_mutants_soak() {
+  need_packages build test
+  step 'build: simulator' build_targets build sim/quorate-sim
   step 'mutants: schedules pass without a patch' python3 tools/lib/mutants.py --check --program build/sim/quorate-sim
   step 'mutants: all are killed' python3 tools/lib/mutants.py --kill --fresh
   step 'mutants: reports show the cause' python3 tools/lib/mutant_reports.py
 }
 
-# run_full [--status | --record] [PART...]
-run_full() {
-  known=$(printf '%s\n' "$full_parts" | cut -d ' ' -f 1)
-  action=run_parts
+# ---- the command line ------------------------------------------------------------------------------------------------
+
+# names_of LIST...
+names_of() {
+  printf '%s\n' "$@" | cut -d ' ' -f 1
+}
+
+is_part() {
+  names_of "$gate_parts" "$full_parts" "$soak_parts" | grep -qxF -- "$1"
+}
+
+# run_tier --full|--soak [--status] [PART...] — a part of any tier may be named.
+# shellcheck disable=SC2086  # lists of words
+run_tier() {
+  tier=$1 action=run_parts chosen=
+  shift
   for part in "$@"; do
-    shift
     if [ "$part" = --status ]; then
       action=print_status
     elif [ "$part" = --record ]; then
-      action=record_passes
-    elif printf '%s\n' "$known" | grep -qxF -- "$part"; then
-      set -- "$@" "$part"
+      echo "tools/dev: every run is recorded in ${status_dir:?}; --record makes no commit" >&2
+      action=print_status
+    elif [ "$part" = gate ]; then
+      chosen="$chosen $(names_of "$gate_parts")"
+    elif [ "$tier" = --soak ] && is_part "$part-soak"; then
+      chosen="$chosen $part-soak"
+    elif is_part "$part"; then
+      chosen="$chosen $part"
     else
-      printf 'tools/dev test --full: unknown part "%s"; the parts are:\n%s\n' "$part" "$full_parts" >&2
+      printf 'tools/dev test %s: unknown part "%s"; the parts are:\n' "$tier" "$part" >&2
+      printf '%s\n' "$gate_parts" "$full_parts" "$soak_parts" >&2
       exit 64
     fi
   done
-  # shellcheck disable=SC2086  # a list of words
-  [ $# -ne 0 ] || set -- $known
-  "$action" "$@"
+  case $tier:$action:$chosen in
+    --soak:*:) chosen=$(names_of "$soak_parts") ;;
+    *:run_parts:) chosen=$(names_of "$full_parts") ;;
+    *:) chosen=$(names_of "$gate_parts" "$full_parts") ;;
+  esac
+  [ "$action" != run_parts ] || announce 'tools/dev: this' $chosen
+  "$action" $chosen
 }
