@@ -1,7 +1,8 @@
 """Runs clang-tidy on C++ files.
 
-Most of its time goes to library headers, so the sources of a module are first checked together, in batches. The files
-of a batch that fails are then checked one by one, and only those findings are reported.
+Most of its time goes to library headers, so the sources of a module are first checked together, in batches. A batch
+that does not compile is halved. The files in which a batch has findings are then checked one by one, and only those findings
+are reported.
 
 A header is checked through a source that includes it, or alone if no selected source does. A file that passed is
 recorded in the user's cache directory, and is checked again only when it, a project header that it includes, the
@@ -18,7 +19,7 @@ import subprocess
 import tempfile
 
 MAX_CACHE_ENTRIES = 5000
-MAX_BATCH_FILES = 32
+MAX_BATCH_FILES = 100
 # The static analyzer follows calls into small functions only. Its deep mode takes up to ten times as long.
 SHALLOW_ANALYSIS = ['-Xclang', '-analyzer-config', '-Xclang', 'mode=shallow']
 # The gate also explores fewer paths of each function, which halves the time. The soak tier sets the variable.
@@ -81,17 +82,23 @@ class Tidy:
         return done.stdout or f'{path}: clang-tidy exited with {done.returncode}\n{done.stderr}'
 
     def try_batch(self, sources: list[str]) -> None:
-        """Records a pass for each of `sources` if they have no findings as one translation unit."""
+        """Records a pass for each of `sources` that has no findings when they are one translation unit."""
         records = [self.record_of(path) for path in sources]
         reported = {name for path in sources for name in included_by(self.root, path) & self.headers}
         with tempfile.TemporaryDirectory() as directory:
             # The static analyzer looks into included sources only if the main file has this name.
             batch = pathlib.Path(directory) / 'UnifiedSource.cc'
             batch.write_text(''.join(f'#include "{path}"  // NOLINT(bugprone-suspicious-include)\n' for path in sources), encoding='utf-8')
-            if self.run(str(batch), reported | set(sources)):
-                return
-        for record in records:
-            record.touch()
+            found = self.run(str(batch), reported | set(sources))
+        places = {os.path.relpath(self.root / path, self.root) for path in re.findall(r'^(.+?):\d+:\d+: error: ', found, re.MULTILINE)}
+        if found and (not places or not places <= reported | set(sources) or 'clang-diagnostic-' in found):
+            for half in (sources[:len(sources) // 2], sources[len(sources) // 2:]):
+                if len(half) > 1:
+                    self.try_batch(half)
+            return
+        for path, record in zip(sources, records):
+            if places.isdisjoint(included_by(self.root, path)):
+                record.touch()
 
     def findings(self, path: str) -> str:
         """Empty if the file passes."""
@@ -114,7 +121,7 @@ def batches(sources: list[str]) -> list[list[str]]:
         directories = pathlib.PurePath(path).parent.parts
         modules.setdefault(directories if path.startswith(('sim/', 'tests/', 'tools/')) else directories[:1], []).append(path)
     groups = [paths[at:at + MAX_BATCH_FILES] for paths in modules.values() for at in range(0, len(paths), MAX_BATCH_FILES)]
-    return [group for group in groups if len(group) > 1]
+    return sorted((group for group in groups if len(group) > 1), key=len, reverse=True)
 
 
 def check(root: pathlib.Path, selected: list[str], new: list[str]) -> bool:
