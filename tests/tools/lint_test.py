@@ -8,6 +8,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+import unittest.mock
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 GOOD_HEADER = '#pragma once\ninline int Half(int n) { return n / 2; }\n'
@@ -62,6 +63,7 @@ class LintTest(unittest.TestCase):
             self.lints(1, r'engine/a.h:2:.*bugprone-integer-division', *files)
 
     def test_a_batch_hides_no_finding_and_a_name_clash_is_none(self):
+        self.enterContext(unittest.mock.patch.dict(os.environ, LINT_ALL_PATHS='1'))
         self.write('engine/a.cc', 'int One() { return 1; }\n')
         for check, text in (('clang-analyzer-core.NullDereference', 'int Two() { int* none = nullptr; return *none; }\n'),
                             ('bugprone-integer-division', 'double Two(int n) { return 1.0 * (n / 2); }\n')):

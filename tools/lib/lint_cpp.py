@@ -22,9 +22,9 @@ MAX_CACHE_ENTRIES = 5000
 MAX_BATCH_FILES = 100
 # The static analyzer follows calls into small functions only. Its deep mode takes up to ten times as long.
 SHALLOW_ANALYSIS = ['-Xclang', '-analyzer-config', '-Xclang', 'mode=shallow']
-# The gate also explores fewer paths of each function, which halves the time. The soak tier sets the variable.
+# Even so it at least doubles the time, so it runs only if this variable is set, as in the full tier.
 ALL_PATHS = bool(os.environ.get('LINT_ALL_PATHS'))
-PATH_LIMIT = [] if ALL_PATHS else ['-Xclang', '-analyzer-config', '-Xclang', 'max-nodes=6000']
+CHECKS = [] if ALL_PATHS else ['--checks=-clang-analyzer-*']
 
 
 def compiler_flags(build: pathlib.Path) -> list[str]:
@@ -76,7 +76,8 @@ class Tidy:
         return self.cache / (digest.hexdigest() + ('.all-paths' if ALL_PATHS else ''))
 
     def run(self, path: str, reported: set[str]) -> str:
-        done = subprocess.run(self.command(path, reported) + PATH_LIMIT, cwd=self.root, text=True, capture_output=True, check=False)
+        program, *arguments = self.command(path, reported)
+        done = subprocess.run([program, *CHECKS, *arguments], cwd=self.root, text=True, capture_output=True, check=False)
         if done.returncode == 0:
             return ''
         return done.stdout or f'{path}: clang-tidy exited with {done.returncode}\n{done.stderr}'
@@ -106,7 +107,7 @@ class Tidy:
         found = '' if record.exists() else self.run(path, included_by(self.root, path) & self.headers)
         if not found:
             record.touch()
-            record.with_suffix('').touch()  # a pass on all paths is also a pass on fewer
+            record.with_suffix('').touch()  # a pass with the analyzer is also a pass without it
         return found
 
     def trim_cache(self) -> None:

@@ -18,7 +18,7 @@ kubernetes   kube-apiserver through leader kills; a move from etcd; StatefulSet 
 patroni      Patroni keeps its state in three nodes and fails PostgreSQL over
 slurm        the Slurm recipe runs a sharded exploration on a private Slurm cluster (needs root)
 upgrade      a rolling upgrade from each release, built from git, under load
-sanitizers   the other unit, step, golden and fuzz tests and 200 simulations under ASan and UBSan
+sanitizers   the other unit, step, golden and fuzz tests and 200 simulations under ASan and UBSan; static analysis
 determinism  g++ -O1, g++ -O2 and clang++ -O1 produce the same traces
 nodes-asan   the other tests of real nodes under ASan and UBSan
 nodes-tsan   the tests of real nodes that use most threads, under TSan
@@ -30,7 +30,7 @@ operations-soak   a backup of ten million keys, and the etcd API at the size of 
 applications-soak each wrong example shrinks, and each right one passes 2,000 seeds
 etcd-soak         500 random sequences of calls
 kubernetes-soak   the move from etcd with 50,000 objects
-sanitizers-soak   the slow tests of the simulator under ASan and UBSan; static analysis of more paths
+sanitizers-soak   the slow tests of the simulator under ASan and UBSan
 nodes-tsan-soak   all tests of real nodes under TSan
 non-unity         every source compiled on its own
 mutants-soak      every mutant is killed, and the reports of 40 show the cause'
@@ -275,7 +275,8 @@ part_upgrade() {
 }
 
 part_sanitizers() {
-  need_packages build test clients sanitizers
+  need_packages build test clients sanitizers lint
+  step 'lint: static analysis' env LINT_ALL_PATHS=1 tools/dev lint
   step 'build: clang++ -O1, ASan, UBSan' build_targets build-asan
   step 'ASan, UBSan: tests' test_sanitized build-asan --suite unit --suite step --suite golden --suite fuzz --no-suite asan --no-suite slow
   step 'ASan, UBSan: 200 simulations' \
@@ -354,8 +355,7 @@ part_kubernetes_soak() {
 }
 
 part_sanitizers_soak() {
-  need_packages build test clients sanitizers lint
-  step 'lint: static analysis of more paths' env LINT_ALL_PATHS=1 tools/dev lint
+  need_packages build test clients sanitizers
   suite_steps 'simulator, slow, ASan, UBSan' build-asan --suite slow
 }
 
