@@ -12,19 +12,6 @@ cases_dep = declare_dependency(
   dependencies: [engine_dep, net_dep],
 )
 
-# What the invariants say, from their documentation.
-invariant_texts = custom_target(
-  'invariant_texts',
-  input: '../docs/reference/invariants.md',
-  output: 'invariant_texts.h',
-  command: [
-    find_program('python3'),
-    files('../tools/lib/invariant_texts.py'),
-    '@INPUT@',
-    '@OUTPUT@',
-  ],
-)
-
 # The report page's files, as string constants.
 configure_file(
   input: 'report/page_files.h.in',
@@ -88,7 +75,6 @@ sim_batches = {
     'check/invariants_write.cc',
     'check/leases.cc',
     'check/leftovers.cc',
-    'check/meanings.cc',
     'check/membership.cc',
     'check/messages.cc',
     'check/over_budget.cc',
@@ -264,7 +250,7 @@ sim_parts = []
 foreach name, sources : sim_batches
   sim_parts += static_library(
     'sim_' + name,
-    [sources, invariant_texts],
+    sources,
     cpp_args: version_args,
     include_directories: root_inc,
     dependencies: [absl_deps, json_dep],

@@ -11,7 +11,7 @@
 #include "sim/cases/codec.h"
 #include "sim/cases/describe.h"
 #include "sim/cases/engine_replay.h"
-#include "sim/invariant_texts.h"
+#include "sim/check/ids.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -303,10 +303,8 @@ std::string Comment(const RecordedRun& run, const Chosen& chosen) {
 }
 
 std::string_view HoldsOf(std::string_view id) {
-  for (const auto& [known, text] : kInvariantTexts) {
-    if (id == known) return text;
-  }
-  return "";
+  const std::optional<Check> check = CheckOf(id);
+  return check ? MeaningOf(*check) : "";
 }
 
 std::string Verdict(const RecordedRun& run) {

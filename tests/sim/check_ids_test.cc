@@ -36,19 +36,6 @@ std::set<std::string> Listed() {
   return ids;
 }
 
-// What stands in the first column of a table, several ids separated by commas.
-std::set<std::string> Documented() {
-  std::set<std::string> ids;
-  std::istringstream lines(TextOf(Root() / "docs" / "reference/invariants.md"));
-  const std::regex row(R"(^\| ([A-Z]+-?[0-9a-z]*) \|.*)");
-  for (std::string line; std::getline(lines, line);) {
-    std::smatch found;
-    if (!std::regex_match(line, found, row)) continue;
-    EXPECT_TRUE(ids.insert(found[1]).second) << line;
-  }
-  return ids;
-}
-
 TEST(CheckIds, AreAllDifferentAndFoundAgain) {
   EXPECT_EQ(Listed().size(), kChecks);
   for (std::size_t i = 0; i < kChecks; ++i) {
@@ -68,8 +55,6 @@ TEST(CheckIds, MeanWhatTheDocumentationSays) {
   }
 }
 
-TEST(CheckIds, AreThoseOfTheDocumentation) { EXPECT_EQ(Documented(), Listed()); }
-
 // Somewhere outside of the list each check is named, and named by a test that makes it find something.
 TEST(CheckIds, AreUsedByTheCodeAndByTests) {
   std::string code;
@@ -82,16 +67,15 @@ TEST(CheckIds, AreUsedByTheCodeAndByTests) {
     if (entry.path().filename() == "check_ids_test.cc") continue;
     if (entry.is_regular_file()) tests += TextOf(entry.path());
   }
-  std::istringstream names(TextOf(Root() / "sim" / "check" / "ids.h"));
-  const std::regex row(R"(^  (k[A-Za-z]+), +// ([A-Z]+-?[0-9a-z]*)$)");
+  const std::string table = TextOf(Root() / "sim" / "check" / "ids.cc");
+  const std::regex row(R"re(\{Check::(\w+),\s+"([^"]+)")re");
   std::size_t count = 0;
-  for (std::string line; std::getline(names, line);) {
-    std::smatch found;
-    if (!std::regex_match(line, found, row)) continue;
+  for (std::sregex_iterator at(table.begin(), table.end(), row), end; at != end; ++at) {
+    const std::smatch& found = *at;
     ++count;
     const std::string name = found[1];
     const std::string id = found[2];
-    EXPECT_EQ(CheckOf(id).has_value(), true) << line;
+    EXPECT_EQ(CheckOf(id).has_value(), true) << id;
     EXPECT_NE(code.find("Check::" + name), std::string::npos) << "nobody reports " << id;
     EXPECT_NE(tests.find('"' + id + '"'), std::string::npos) << "no test makes " << id << " speak";
   }

@@ -148,6 +148,8 @@ test(
   timeout: 240,
 )
 
+test('invariants_page_test', py, args: [files('../../tools/lib/invariants_page.py'), '--check'], suite: 'unit')
+
 # Marks in the sources against the table of marks.
 test(
   'marks_test',

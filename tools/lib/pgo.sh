@@ -75,7 +75,7 @@ build_packaged_simulator() {
   fi
   packaged_simulator=$pgo_simulator
   pgo_build build-pgo sim/quorate-sim -fno-plt pgo_train_simulator \
-    "$(git -C "$root" rev-parse HEAD 2>/dev/null || true) $(pgo_checksum sim scenarios docs/reference/invariants.md)"
+    "$(git -C "$root" rev-parse HEAD 2>/dev/null || true) $(pgo_checksum sim scenarios)"
 }
 
 pgo_train_node() {
