@@ -88,7 +88,7 @@ void Eras::OnReply(NodeId id, RequestId request, const Outcome& outcome) {
   node.asked.erase(found);
   if (outcome.kind == OutcomeKind::kNotApplied) OnRefused(id, asked);
   if (outcome.kind != OutcomeKind::kDone) return;
-  // A later strong era served it. Invariants::OnReplyLeft checks its place in the log.
+  // A later strong era served it. RequestCheck checks its place in the log.
   if (outcome.token.empty() && outcome.serial != Index()) return;
   // A deferred read. The client's side checks that none reaches a client.
   if (asked.request.kind != RequestKind::kWrite && outcome.result.empty()) return;

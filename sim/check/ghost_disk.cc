@@ -28,11 +28,6 @@ std::optional<Term> GroupImage::TermAt(Index index) const {
   return entry->term;
 }
 
-std::optional<Index> GroupImage::LastConfiguration() const {
-  if (configurations_.empty()) return std::nullopt;
-  return configurations_.back();
-}
-
 void GroupImage::Append(const GhostEntry& entry) {
   entries_.push_back(entry);
   if (entry.configuration) configurations_.push_back(last());
@@ -159,10 +154,6 @@ void NodeDisk::Fold() {
 }
 
 void NodeDisk::SetDurable(PersistSeq upto) { durable_upto_ = std::max(durable_upto_, upto); }
-
-bool NodeDisk::HasPending(Kind kind) const {
-  return std::any_of(ops_.begin(), ops_.end(), [&](const Op& op) { return op.kind == kind; });
-}
 
 void NodeDisk::Restart() {
   if (!ops_.empty()) written_ = durable_;

@@ -41,6 +41,10 @@ struct GhostStart {
   Configuration configuration;
 };
 
+inline GhostStart GhostStartOf(const LogStart& start, std::uint64_t prefix) {
+  return {start.entry, prefix, start.generation, start.configuration_index, start.configuration};
+}
+
 class GroupImage {
  public:
   bool exists = false;
@@ -54,8 +58,6 @@ class GroupImage {
   // Of the log up to and with `index`; nullopt outside [start, last].
   std::optional<std::uint64_t> PrefixAt(Index index) const;
   std::optional<Term> TermAt(Index index) const;
-  // Of the last configuration entry in the log; nullopt: the start's counts.
-  std::optional<Index> LastConfiguration() const;
   const std::vector<Index>& configurations() const { return configurations_; }
 
   void Append(const GhostEntry& entry);  // at last + 1
@@ -93,7 +95,6 @@ class NodeDisk {
   // The images of the group in `slot`, made if need be.
   GroupImage& written(std::uint32_t slot) { return At(written_, slot); }
   GroupImage& durable(std::uint32_t slot) { return At(durable_, slot); }
-  std::size_t slots() const { return written_.size(); }
   PersistSeq durable_upto() const { return durable_upto_; }
   PersistSeq last_written() const { return last_written_; }
 
@@ -112,8 +113,6 @@ class NodeDisk {
   // Makes that operation durable. Requires: there is one.
   void Fold();
   void SetDurable(PersistSeq upto);
-  // An operation of this kind that is not durable yet.
-  bool HasPending(Kind kind) const;
   const std::deque<Op>& pending() const { return ops_; }
 
   // The written images are the durable ones from now on; write numbers begin anew.

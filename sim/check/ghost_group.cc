@@ -94,6 +94,22 @@ Index GroupGhost::CommittedBefore(Term term) const {
   return Index();
 }
 
+bool GroupGhost::MayBeCommitted(EntryId entry) const {
+  if (entry.index > committed_) return CommitIsUnseen(entry.index);
+  const GhostEntry* known = Committed(entry.index);
+  return known == nullptr || known->term == entry.term;
+}
+
+ConfigurationAtIndex GroupGhost::CommittedConfiguration(Index index) const {
+  for (auto at = placed.rbegin(); at != placed.rend(); ++at) {
+    const auto found = configurations.find(*at);
+    if (at->index <= index && found != configurations.end()) return {at->index, &found->second};
+  }
+  const auto first = configurations.begin();  // the group was created or adopted with it
+  if (first == configurations.end() || first->first.index > index) return {Index(), nullptr};
+  return {first->first.index, &first->second};
+}
+
 std::optional<Digest> GroupGhost::MachineAt(Index index) const {
   if (index < machine_base_) return std::nullopt;
   const std::uint64_t offset = index.value() - machine_base_.value();

@@ -1,7 +1,7 @@
 // sim/check/ghost_group.h — what is true of one Raft group in the whole cluster.
 //
-// Model: every entry that was ever made, by (index, term), with the digest of its whole prefix; who led in
-//   which term; the one sequence of committed entries and the term of the leader that committed each first;
+// Model: every entry that was ever made, by (index, term), with the digest of its whole prefix;
+//   the one sequence of committed entries and the term of the leader that committed each first;
 //   the digest of the state machine at each applied index.
 // Invariants: a committed entry never changes. Index 0, term 0, is known and committed from the beginning.
 // Cost: O(1) a look-up while logs agree, O(log n) where they do not.
@@ -17,6 +17,9 @@
 #include "sim/check/ghost_disk.h"
 
 namespace quorate::sim {
+
+// A configuration (nullptr if unknown) and the index of its entry.
+using ConfigurationAtIndex = std::pair<Index, const Configuration*>;
 
 class GroupGhost {
  public:
@@ -45,6 +48,10 @@ class GroupGhost {
   Index CommittedBy(std::int64_t then_ns) const;
   // The greatest index whose commitment was by a leader of a term below `term`.
   Index CommittedBefore(Term term) const;
+  // Whether a leader may have committed it unobserved, in the step in which it dropped the group.
+  bool CommitIsUnseen(Index index) const { return dropped && index > committed_; }
+  // Also true for a forgotten index, whose entry was compared when it was committed.
+  bool MayBeCommitted(EntryId entry) const;
 
   // Some node was told that the namespace is gone: nobody needs to hold anything of it any more.
   bool dropped = false;
@@ -52,13 +59,8 @@ class GroupGhost {
   // ---- configurations ---------------------------------------------------------------------------------
   std::map<EntryId, Configuration> configurations;  // that were ever appended
   std::vector<EntryId> placed;                      // those of them that were committed
-
-  // ---- snapshots --------------------------------------------------------------------------------------
-  // The bytes of each chunk of the state at an index, as first seen on the wire.
-  std::map<std::pair<Index, std::uint64_t>, Digest> chunks;
-
-  // ---- leaders ----------------------------------------------------------------------------------------
-  std::map<Term, NodeId> leaders;
+  // The last configuration in the committed log through `index`.
+  ConfigurationAtIndex CommittedConfiguration(Index index) const;
 
   // ---- state machines ---------------------------------------------------------------------------------
   // The digest first seen at this applied index; nullopt: none yet.

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "absl/strings/str_cat.h"
+#include "engine/replica.h"
 
 namespace quorate::sim {
 

@@ -10,9 +10,14 @@
 #include <optional>
 #include <utility>
 
-#include "engine/replica.h"
+#include "engine/effect.h"
 #include "sim/check/catalogue_check.h"
 #include "sim/check/violation.h"
+
+namespace quorate {
+class Raft;
+class Replica;
+}  // namespace quorate
 
 namespace quorate::sim {
 

@@ -6,6 +6,8 @@
 
 #include "engine/rows/meta.h"
 #include "engine/rows/row.h"
+#include "sim/check/dates.h"
+#include "sim/check/upgrade.h"
 #include "sim/machine/boot_options.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/foreign_hello.h"
@@ -98,7 +100,6 @@ void Machine::Refuse(const absl::Status& why) {
   const bool spoiled = deceived_ || shared_.budget.Is(shared_.EndpointOf(id_), Hurt::kDamaged);
   shared_.edges.OnStoreOpened(id_, spoiled, why);
   damaged_ = true;
-  shared_.Watch([&](Invariants& watch) { watch.OnStopped(id_); });
 }
 
 std::optional<RecoveredNode> Machine::Recover(MapStore& map) {
@@ -484,7 +485,6 @@ void Machine::OnStoppedByItself() {
   const StopReason reason = *process_->host.replica().stop_reason();
   Say(std::string("stops: ") + NameOf(reason));
   if (reason == StopReason::kStorageFailed) Mark(shared_, "storage.failed_and_stopped");
-  shared_.Watch([&](Invariants& watch) { watch.OnStopped(id_); });
   const std::size_t node = shared_.EndpointOf(id_);
   const bool may_be_damage = reason == StopReason::kDataLoss && disk_damage_.has_struck();
   // Peers serve no repair to a node that was removed.

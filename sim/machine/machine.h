@@ -22,6 +22,7 @@
 
 #include "engine/host.h"
 #include "net/peer/link_table.h"
+#include "sim/check/expiry.h"
 #include "sim/machine/disk_damage.h"
 #include "sim/machine/holders.h"
 #include "sim/machine/landmarks.h"

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "sim/cases/step_recorder.h"
+#include "sim/check/expiry.h"
 #include "sim/machine/adapter.h"
 #include "sim/machine/background_reads.h"
 #include "sim/machine/machine.h"

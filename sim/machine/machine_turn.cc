@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "engine/base/match.h"
+#include "sim/check/upgrade.h"
 #include "sim/history/reference_model.h"
 #include "sim/machine/divergence.h"
 #include "sim/machine/machine.h"
@@ -152,7 +153,7 @@ void Machine::AfterStep(const Input* input) {
     watch.OnClocks(
         shared_.now(), now().wall,
         replica.clock().verified() ? std::optional(replica.clock().DateAt(now())) : std::nullopt);
-    watch.OnDate(id_, replica.clock().DateAt(now()), now().mono);
+    watch.eras().OnDate(id_, replica.clock().DateAt(now()), now().mono);
     watch.OnStep(id_, replica, input, effects);
     // A replay after a loss may restore a healthy state that a majority no longer has.
     if (!watch.eras().HasLostMap(id_)) CheckDiscarded(shared_.verdicts, replica, disk_.map);
@@ -275,8 +276,8 @@ void Machine::LookAtMerged(GroupId group) {
   const StateMachine* machine = process_->host.machine(group);
   if (machine == nullptr || !shared_.config.checks.invariants) return;
   shared_.Watch([&](Invariants& watch) {
-    watch.OnMerged(id_, {group, machine->mode().era}, machine->merged(), machine->applied().index,
-                   machine->digest());
+    watch.eras().OnState(id_, {group, machine->mode().era}, machine->merged(),
+                         machine->applied().index, machine->digest());
   });
 }
 

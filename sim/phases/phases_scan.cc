@@ -20,7 +20,7 @@ void Phases::Scan() {
     for (const NodeId node : CoreMembers(group)) ScanMachine(At(node), group);
   }
   for (const NodeId node : core_) LookAtStores(At(node));
-  shared_.Watch([&](Invariants& watch) { watch.OnEnd(); });
+  shared_.Watch([&](Invariants& watch) { watch.eras().OnEnd(); });
   shared_.WatchConnections([](ConnectionCheck& check) { check.OnEnd(); });
 }
 
@@ -91,8 +91,8 @@ void Phases::ScanMachine(const Machine& machine, GroupId group) {
     count(*reply);
     if (machine.replica()->era(group) != nullptr) {
       shared_.Watch([&](Invariants& watch) {
-        watch.OnShown(machine.id(), {group, state->mode().era}, query, *reply, state->merged(),
-                      date_ms);
+        watch.eras().OnShown(machine.id(), {group, state->mode().era}, query, *reply,
+                             state->merged(), date_ms);
       });
       if (!reply->continuation) return;
       from = *reply->continuation;

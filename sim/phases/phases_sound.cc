@@ -144,7 +144,7 @@ void Phases::LookForStandstill(const Soundness& sound) {
     look.voters.push_back(bits);
   }
   // Whoever writes in an eventual era moves no log of the group's.
-  if (shared_.invariants.IsEventual(kDefaultNamespace)) return;
+  if (shared_.invariants.eras().IsEventual(kDefaultNamespace)) return;
   for (const std::unique_ptr<Machine>& machine : machines_) {
     const Endpoint at = shared_.EndpointOf(machine->id());
     StandstillWatch::Node& node = look.nodes[at];

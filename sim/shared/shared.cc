@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/check/dates.h"
 #include "sim/check/over_budget.h"
 
 namespace quorate::sim {

@@ -1,4 +1,5 @@
 // tests/sim/check_configuration_test.cc — checkers of who votes.
+#include "sim/check/ghost_group.h"
 #include "tests/sim/check_fixture.h"
 
 namespace quorate::sim::check_configuration_test {

@@ -11,7 +11,10 @@
 #include <utility>
 #include <vector>
 
+#include "engine/options.h"
+#include "sim/check/group_view.h"
 #include "sim/check/invariants.h"
+#include "sim/check/violation.h"
 
 namespace quorate::sim {
 
@@ -317,7 +320,7 @@ class Play {
     return verdicts_.found() ? verdicts_.first()->id : std::string("nothing");
   }
   std::string Why() const { return verdicts_.found() ? verdicts_.first()->what : std::string(); }
-  std::uint64_t Checked(Check check) const { return invariants_.checked(check); }
+  std::uint64_t Checked(Check check) const { return verdicts_.counts().of(check); }
 
  private:
   Verdicts verdicts_;

@@ -1,0 +1,115 @@
+#include "sim/check/invariants/ghost_cluster.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+
+namespace quorate::sim {
+
+GhostReplica& GhostReplica::Peer(NodeId id) const { return node.cluster.Node(id).ReplicaIn(slot); }
+
+std::optional<std::uint64_t> GhostReplica::PrefixOf(const GroupImage& image, Index index) const {
+  if (index >= image.start().entry.index) return image.PrefixAt(index);
+  const GhostEntry* committed = ghost.Committed(index);
+  if (committed == nullptr) return std::nullopt;
+  return committed->prefix;
+}
+
+ConfigurationAtIndex GhostReplica::ConfigurationAt(Index index) const {
+  const GroupImage& image = written();
+  const std::vector<Index>& placed = image.configurations();
+  for (auto at = placed.rbegin(); at != placed.rend(); ++at) {
+    if (*at > index) continue;
+    const auto found = ghost.configurations.find(EntryId{*at, *image.TermAt(*at)});
+    return {*at, found == ghost.configurations.end() ? nullptr : &found->second};
+  }
+  return {image.start().configuration_index, &image.start().configuration};
+}
+
+bool GhostReplica::HasWrittenCommitted(Index index) const {
+  const GhostEntry* committed = ghost.Committed(index);
+  return committed != nullptr && written().PrefixAt(index) == committed->prefix;
+}
+
+void GhostReplica::Drop(PersistSeq seq) {
+  ghost.dropped = dropped = true;
+  has_view = false;
+  node.disk.DropGroup(seq, slot);
+}
+
+void GhostReplica::Remember(const GroupView& view) {
+  last_view = view;
+  last_view.configuration = nullptr;  // the engine owns it
+  has_view = true;
+}
+
+GhostReplica& GhostNode::ReplicaOf(GroupId group) {
+  std::uint32_t slot = 0;
+  for (const GroupId known : cluster.groups_) {
+    if (known == group) return ReplicaIn(slot);
+    ++slot;
+  }
+  cluster.AddGroup(group);
+  return ReplicaIn(slot);
+}
+
+GhostReplica& GhostNode::ReplicaIn(std::uint32_t slot) {
+  while (slot >= replicas.size()) cluster.AddReplica(*this);
+  return *replicas[slot];
+}
+
+void GhostNode::Boot(const Identity& recovered, BootNumber number) {
+  identity = recovered;
+  boot = number;
+  ever_booted = true;
+  wiped = false;
+  for (const auto& replica : replicas) {
+    replica->has_view = false;
+    replica->dropped = false;  // a replayed catalogue creates the namespace and drops it again
+  }
+}
+
+void GhostNode::Crash() {
+  disk.Restart();
+  for (const auto& replica : replicas) replica->has_view = false;
+}
+
+std::optional<std::uint32_t> GhostCluster::FindSlot(GroupId group) const {
+  const auto found = std::ranges::find(groups_, group);
+  if (found == groups_.end()) return std::nullopt;
+  return static_cast<std::uint32_t>(found - groups_.begin());
+}
+
+void GhostCluster::ForgetCompacted(std::uint32_t slot) {
+  Index least(~std::uint64_t{0});
+  for (const auto& node : nodes_) {
+    if (!node->has_known_disk()) continue;
+    const GroupImage& durable = node->disk.durable(slot);
+    const GroupImage& written = node->disk.written(slot);
+    if (!durable.exists || !written.exists) return;  // it may still receive the first entries
+    least = std::min({least, durable.start().entry.index, written.start().entry.index});
+  }
+  ghosts_[slot].ForgetBelow(least);
+}
+
+void GhostCluster::AddNode() {
+  const NodeId id(static_cast<std::uint32_t>(nodes_.size()));
+  const Reporter reporter(verdicts_, absl::StrCat("n", id.value(), " "));
+  nodes_.push_back(std::make_unique<GhostNode>(GhostNode{reporter, *this, id, options_}));
+}
+
+void GhostCluster::AddGroup(GroupId group) {
+  groups_.push_back(group);
+  ghosts_.emplace_back();
+}
+
+void GhostCluster::AddReplica(GhostNode& node) {
+  const auto slot = static_cast<std::uint32_t>(node.replicas.size());
+  const GroupId group = groups_[slot];
+  const std::string name = group == kSystemGroup ? "sys" : absl::StrCat("g", group.value());
+  const Reporter reporter(verdicts_, absl::StrCat("n", node.id.value(), " ", name, ": "));
+  node.replicas.push_back(std::make_unique<GhostReplica>(
+      GhostReplica{reporter, node, ghosts_[slot], group, slot, replica_count_++}));
+}
+
+}  // namespace quorate::sim
