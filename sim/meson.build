@@ -22,6 +22,7 @@ configure_file(
 # The linearizability checker and the page that draws its result: all that `quorate verify` needs of the simulator.
 checker_lib = static_library(
   'sim_checker',
+  'history/call.cc',
   'history/cells.cc',
   'history/components.cc',
   'history/edn.cc',
@@ -32,6 +33,7 @@ checker_lib = static_library(
   'history/history.cc',
   'history/jepsen_etcd.cc',
   'history/jsonl.cc',
+  'history/old_commands.cc',
   'history/reference_txn.cc',
   'history/shrink.cc',
   'history/version_check.cc',

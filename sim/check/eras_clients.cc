@@ -6,15 +6,15 @@
 #include "engine/kv/v1/command_view.h"
 #include "sim/check/eras.h"
 #include "sim/check/eras_show.h"
+#include "sim/history/old_commands.h"
 
 namespace quorate::sim {
 
 std::optional<Eras::Asking> Eras::PutBy(NodeId node, const ClientRequest& request) {
   if (request.kind != RequestKind::kWrite) return std::nullopt;
-  const absl::StatusOr<Command> command = DecodeCommand(request.payload.bytes());
-  const Put* put = command.ok() ? std::get_if<Put>(&*command) : nullptr;
-  if (put == nullptr) return std::nullopt;
-  return Asking(node, put->key, put->value);
+  const std::optional<KeyTxn> txn = DecodeKeyTxn(request.payload.bytes());
+  if (!txn || txn->form != KeyTxn::Form::kPut) return std::nullopt;
+  return Asking(node, txn->writes.front().key, *txn->writes.front().value);
 }
 
 void Eras::OnRequest(NodeId node, const ClientRequest& request) {
@@ -164,17 +164,10 @@ void Eras::CheckWrite(Group& group, NodeId id, const Asked& asked, const KvReply
   const Version version{number.era, stamp.value(), dot.origin.value()};
   CheckTxnWrites(group, id, asked, reply, dot);
   // What was asked is what stands in the entry.
-  const absl::StatusOr<Command> command = DecodeCommand(asked.request.payload.bytes());
+  const KeyTxn command = DecodeKeyTxn(asked.request.payload.bytes()).value_or(KeyTxn{});
   std::map<std::string, std::pair<std::optional<std::string>, std::uint64_t>> wanted;
-  if (command.ok()) {
-    if (const auto* put = std::get_if<Put>(&*command))
-      wanted[put->key] = {put->value, put->expiry_ms};
-    if (const auto* gone = std::get_if<Delete>(&*command)) wanted[gone->key] = {std::nullopt, 0};
-    if (const auto* several = std::get_if<Batch>(&*command)) {
-      for (const BatchWrite& write : several->writes)
-        wanted[write.key] = {write.value, write.value ? write.expiry_ms : 0};
-    }
-  }
+  for (const auto& [key, value, expiry_ms] : command.writes)
+    wanted[key] = {value, value ? expiry_ms : 0};
   for (const auto& each : wanted) {
     const auto writes = group.writes.find(each.first);
     const bool stands =

@@ -5,8 +5,8 @@
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
-#include "engine/base/match.h"
 #include "engine/kv/v1/command_view.h"
+#include "sim/history/old_commands.h"
 #include "sim/history/reference_txn.h"
 
 namespace quorate::sim {
@@ -28,22 +28,10 @@ std::optional<WallTime> TimeToldBy(const Input& input) {
 }
 
 bool StartsTtl(const ClientRequest& request) {
-  const absl::StatusOr<Command> command = DecodeCommand(request.payload.bytes());
-  const auto expires = [](const auto& write) { return write.expiry_ms != 0; };
-  return command.ok() &&
-         std::visit(
-             Match{[](const Delete&) { return false; }, [](const Increment&) { return false; },
-                   [&](const Batch& batch) {
-                     return std::any_of(batch.writes.begin(), batch.writes.end(), expires);
-                   },
-                   [](const Transactions& transactions) {
-                     TxnBatch batch;
-                     return DecodeTxnBatch(transactions.batch, batch) &&
-                            std::any_of(batch.txns.begin(), batch.txns.end(),
-                                        [](const Txn& txn) { return ShapeOf(txn).sets_expiry; });
-                   },
-                   expires},
-             *command);
+  const KeyTxn write = DecodeKeyTxn(request.payload.bytes()).value_or(KeyTxn{});
+  TxnBatch batch;
+  if (!DecodeTxnBatch(write.encoded, batch)) return write.SetsExpiry();
+  return std::ranges::any_of(batch.txns, [](const Txn& txn) { return ShapeOf(txn).sets_expiry; });
 }
 
 // Every row that is present has a value here, if only an empty one.

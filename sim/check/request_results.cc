@@ -52,13 +52,13 @@ TxnClock StartOf(const service::Result& result) {
   return {result.started_ms, result.clock.offset_ms};
 }
 
-BatchWrite AsBatchWrite(const std::string& key, const std::optional<ModelRow>& row) {
-  return row ? BatchWrite{key, row->value, row->expiry_ms} : BatchWrite{key, std::nullopt};
+KeyWrite AsKeyWrite(const std::string& key, const std::optional<ModelRow>& row) {
+  return row ? KeyWrite{key, row->value, row->expiry_ms} : KeyWrite{key, std::nullopt};
 }
 
 // The earliest and the latest place at which a transaction with the writes `own` can end. Equal writes cannot be told
 // apart: every put of a key that has already expired is logged as the same delete.
-std::pair<std::size_t, std::size_t> PossiblePlaces(const std::vector<BatchWrite>& writes,
+std::pair<std::size_t, std::size_t> PossiblePlaces(const std::vector<KeyWrite>& writes,
                                                    const std::set<std::size_t>& own) {
   std::ptrdiff_t earliest = 0;
   std::ptrdiff_t latest = 0;
@@ -190,8 +190,9 @@ std::optional<SerialPoint> ResultCheck::StrongRead(const Case& c, const Referenc
   std::optional<SerialPoint> point = PointOfRevision(told.revision, told.revision);
   if (c.result.started_ms != 0) {  // it was part of a sequence
     point = MatchLogged(c, told);
-  } else if (ReplyToBatch({told}) !=
-             model.Answer(BatchOfOne(c.submitted.request.txn), c.result.outcome.serial)) {
+  } else if (ReplyToBatch({told}) != model.Answer({.form = Read::Form::kEncoded,
+                                                   .encoded = BatchOfOne(c.submitted.request.txn)},
+                                                  c.result.outcome.serial)) {
     point.reset();
   }
   Expect(Check::kResultOfModel, point.has_value(), c,
@@ -252,12 +253,10 @@ void ResultCheck::CheckShownVersion(const Case& c, const TxnResult& told) {
 std::optional<SerialPoint> ResultCheck::MatchLogged(const Case& c, const TxnResult& told) {
   const Index serial = c.result.outcome.serial;
   LoggedCommand* const logged = ledger_.Find(c.submitted.group, serial);
-  const auto* const transactions =
-      logged == nullptr ? nullptr : std::get_if<Transactions>(&logged->command);
   TxnBatch batch;
   std::vector<TxnResult> results;
-  if (transactions == nullptr || serial <= c.submitted.committed ||
-      !DecodeTxnBatch(transactions->batch, batch) ||
+  if (logged == nullptr || serial <= c.submitted.committed ||
+      !DecodeTxnBatch(logged->command.encoded, batch) ||
       !DecodeTxnResults(logged->reply.results, results))
     return std::nullopt;
   std::optional<SerialPoint> point;
@@ -297,14 +296,14 @@ std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const T
   const Index serial = c.result.outcome.serial;
   LoggedCommand* const logged = ledger_.Find(c.submitted.group, serial);
   if (logged == nullptr) return std::nullopt;
-  const std::vector<BatchWrite> writes = WritesOf(*logged);
+  const std::vector<KeyWrite> writes = WritesOf(*logged);
   if (writes.empty() || serial <= c.submitted.committed) return std::nullopt;
   const ModelRows rows = model.RowsFor(c.txn, Index(serial.value() - 1));
   ModelTxn expected = RunReferenceTxn(
       c.txn, rows,
       {.clock = StartOf(c.result), .version = {model.StrongEraAt(serial), serial.value(), 0}});
   expected.result.revision = logged->reply.revision;
-  if (std::ranges::none_of(writes, [](const BatchWrite& write) { return write.value.has_value(); }))
+  if (std::ranges::none_of(writes, [](const KeyWrite& write) { return write.value.has_value(); }))
     ForgetVersion(serial, expected.result);
   if (told != expected.result &&
       (!logged->results_were_evicted || told != WithoutEvicted(expected.result)))
@@ -312,20 +311,19 @@ std::optional<SerialPoint> ResultCheck::MatchOlderCommand(const Case& c, const T
   std::set<std::size_t> own;
   for (const auto& [key, row] : expected.writes) {
     std::size_t i = 0;
-    while (i < writes.size() && (writes[i] != AsBatchWrite(key, row) ||
-                                 (logged->claimed.contains(i) && !c.submitted.id)))
+    while (i < writes.size() &&
+           (writes[i] != AsKeyWrite(key, row) || (logged->claimed.contains(i) && !c.submitted.id)))
       ++i;
     if (i < writes.size()) own.insert(i);
     if (i == writes.size() && (row || rows.contains(key))) return std::nullopt;
   }
   // A batch without conditions holds the puts of several transactions, one write for each.
-  const auto* const batch = std::get_if<Batch>(&logged->command);
-  const bool is_shared = batch != nullptr && batch->conditions.empty();
+  const bool is_shared = !logged->command.has_one_key() && logged->command.compares.empty();
   std::set<std::string> keys;
-  for (const BatchWrite& write : writes) keys.insert(write.key);
+  for (const KeyWrite& write : writes) keys.insert(write.key);
   if (own.empty() || (!is_shared && own.size() != keys.size())) return std::nullopt;
   WriteFate fate{WriteFate::Kind::kOlderCommand};
-  for (const BatchWrite& write : writes) fate.keys.push_back(write.key);
+  for (const KeyWrite& write : writes) fate.keys.push_back(write.key);
   if (is_shared) fate.keys = c.shape.keys;
   const auto [earliest, latest] = PossiblePlaces(writes, own);
   SerialPoint point = PointOfRevision(logged->revision_before, logged->reply.revision, earliest);
@@ -364,7 +362,7 @@ bool ResultCheck::HasNoEffect(const Case& c, const TxnResult& told, const Refere
       logged != nullptr && logged->results_were_evicted && told == WithoutEvicted(expected.result);
   ForgetVersion(Next(serial), expected.result);
   // The refusal of an older batch leaves out a value above max_range_bytes, and so does not tell its length.
-  if (logged != nullptr && std::holds_alternative<Batch>(logged->command) &&
+  if (logged != nullptr && logged->command.form == KeyTxn::Form::kBatch &&
       logged->reply.status == ReplyStatus::kConditionFailed) {
     for (OpResult& op : expected.result.results) {
       if (!op.value && std::cmp_greater(op.number, limits_.max_range_bytes)) op.number = 0;

@@ -14,6 +14,7 @@
 #include "sim/history/chunk.h"
 #include "sim/history/connection_request.h"
 #include "sim/history/evidence.h"
+#include "sim/history/old_commands.h"
 #include "sim/history/reference_model.h"
 #include "sim/history/reference_txn.h"
 
@@ -37,7 +38,7 @@ struct Group {
     const auto found = asked.find(command);
     if (found == asked.end() || found->second != 1 || same_txn.contains(command)) return false;
     const auto deletes = delete_batches.find(command);
-    const auto is_translated = [this](const BatchWrite& write) {
+    const auto is_translated = [this](const KeyWrite& write) {
       return translated_keys.contains(write.key);
     };
     return deletes == delete_batches.end() || !std::ranges::all_of(deletes->second, is_translated);
@@ -51,7 +52,7 @@ struct Group {
   std::map<std::pair<SessionId, SessionSeq>, OpId> failed;
   absl::btree_map<Digest, std::uint64_t> asked;  // commands, by what they say
   // Of these, the batches that only delete.
-  std::map<Digest, std::vector<BatchWrite>> delete_batches;
+  std::map<Digest, std::vector<KeyWrite>> delete_batches;
   std::set<std::string> translated_keys;  // named by writes that a node may have translated
   absl::btree_map<Digest, Digest> commands_of_txns;
   // Commands that were sent as the same transaction as another, such as a delete and a batch with only that delete.
@@ -206,7 +207,7 @@ void SerialChecker::State::CheckRead(const Read& read, const Operation& op, cons
     ++counts.unchecked;
     return;
   }
-  const KvReply expected = group.model.Answer(read.query, serial);
+  const KvReply expected = group.model.Answer(read, serial);
   if (op.completion->reply == expected) return;
   verdicts.Report(
       CheckOfDifference(op.completion->reply, expected),
@@ -309,7 +310,7 @@ void SerialChecker::State::CheckOk(const Operation& op, const Open& open, Group&
   }
   CheckOver(op, group);
   std::visit(Match{
-                 [&](const Command&) { CheckCommand(op, open, group); },
+                 [&](const KeyTxn&) { CheckCommand(op, open, group); },
                  [&](const Read& read) { CheckRead(read, op, open, group); },
                  [&](const SessionOpening&) { CheckOpening(op, open, group); },
              },
@@ -319,7 +320,7 @@ void SerialChecker::State::CheckOk(const Operation& op, const Open& open, Group&
 }
 
 void SerialChecker::State::CheckFail(OpId id, const Operation& op, const Open& open, Group& group) {
-  if (!std::holds_alternative<Command>(op.call)) return;
+  if (!std::holds_alternative<KeyTxn>(op.call)) return;
   verdicts.Count(Check::kTruthfulFail);
   if (op.session != SessionId(0)) {
     group.failed.emplace(std::pair(op.session, op.seq), id);
@@ -462,9 +463,9 @@ void SerialChecker::OnChunk(NodeId node, GroupId id, const SnapshotChunk& chunk)
 void SerialChecker::Exempt(GroupId group) { state_->At(group).exempt = true; }
 
 void SerialChecker::OnUntraceable(const Operation& operation, std::string_view txn) {
-  const Command* const command = std::get_if<Command>(&operation.call);
+  const KeyTxn* const command = std::get_if<KeyTxn>(&operation.call);
   if (command == nullptr) return;
-  state_->effects.AddUntraceable(operation.group, DigestOf(EncodeCommand(*command)));
+  state_->effects.AddUntraceable(operation.group, ContentDigest(*command));
   if (operation.group == kSystemGroup) return;
   const std::vector<std::string> keys = ShapeOf(DecodedTxn(txn)).keys;
   state_->At(operation.group).translated_keys.insert(keys.begin(), keys.end());
@@ -474,15 +475,12 @@ void SerialChecker::OnInvoke(OpId id, const Operation& operation, std::string_vi
   if (operation.group == kSystemGroup) return;
   Group& group = state_->At(operation.group);
   Open open{group.shown, group.model.applied(), Digest{}, !txn.empty()};
-  if (const Command* command = std::get_if<Command>(&operation.call)) {
-    const Digest content = DigestOf(EncodeCommand(*command));
+  if (const KeyTxn* command = std::get_if<KeyTxn>(&operation.call)) {
+    const Digest content = ContentDigest(*command);
     ++group.asked[content];  // by a session, too: what it asks for may be the same words
     if (operation.session == SessionId(0)) open.command = content;
-    const auto has_value = [](const BatchWrite& write) { return write.value.has_value(); };
-    if (const Batch* const batch = std::get_if<Batch>(command);
-        batch != nullptr && !batch->writes.empty() &&
-        std::ranges::none_of(batch->writes, has_value))
-      group.delete_batches.try_emplace(content, batch->writes);
+    if (command->form == KeyTxn::Form::kBatch && !command->writes.empty() && !command->HasPuts())
+      group.delete_batches.try_emplace(content, command->writes);
     const Digest first = group.commands_of_txns.try_emplace(DigestOf(txn), content).first->second;
     if (open.is_txn && first != content) {
       for (const Digest ambiguous : {first, content}) {

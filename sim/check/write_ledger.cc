@@ -1,8 +1,8 @@
 #include "sim/check/write_ledger.h"
 
 #include "absl/strings/str_cat.h"
-#include "engine/base/match.h"
 #include "sim/history/connection_request.h"
+#include "sim/history/old_commands.h"
 #include "sim/history/reference_model.h"
 
 namespace quorate::sim {
@@ -22,23 +22,13 @@ bool IsLeaseExpiry(const Txn& txn) {
 
 }  // namespace
 
-std::vector<BatchWrite> WritesOf(const LoggedCommand& logged) {
-  using Writes = std::vector<BatchWrite>;
-  if (logged.reply.status != ReplyStatus::kOk) return {};
-  return std::visit(Match{[](const Batch& batch) { return batch.writes; },
-                          [](const Delete& erase) {
-                            return Writes{{erase.key, std::nullopt}};
-                          },
-                          [&](const Increment& increment) {
-                            const ReplyRow& row = logged.reply.rows.front();
-                            return Writes{{increment.key, row.value, row.expiry_ms}};
-                          },
-                          [](const SetExpiry&) { return Writes(); },  // the service never sends it
-                          [](const Transactions&) { return Writes(); },
-                          [](const auto& put) {
-                            return Writes{{put.key, put.value, put.expiry_ms}};
-                          }},
-                    logged.command);
+std::vector<KeyWrite> WritesOf(const LoggedCommand& logged) {
+  const KeyTxn::Form form = logged.command.form;
+  // The service never sends a kSetExpiry.
+  if (logged.reply.status != ReplyStatus::kOk || form == KeyTxn::Form::kSetExpiry) return {};
+  if (form != KeyTxn::Form::kIncrement) return logged.command.writes;
+  const ReplyRow& row = logged.reply.rows.front();
+  return {{row.key, row.value, row.expiry_ms}};
 }
 
 std::vector<WriteLedger::Content> WriteLedger::ContentsOf(GroupId group, const Txn& txn) {
@@ -64,12 +54,11 @@ void WriteLedger::OnCommitted(GroupId group, Index index, const Entry& entry) {
   Envelope envelope;
   if (effect->kind != EntryEffect::Kind::kApplied || !DecodeEnvelope(entry, envelope)) return;
   const LoggedCommand& logged = logged_[{group, index}] = {
-      *DecodeCommand(envelope.command), effect->reply, model->RevisionAt(Index(index.value() - 1))};
-  for (const BatchWrite& write : WritesOf(logged)) AddEffect({group, Form::kKey, write.key, ""});
-  const auto* const transactions = std::get_if<Transactions>(&logged.command);
+      *DecodeKeyTxn(envelope.command), effect->reply, model->RevisionAt(Index(index.value() - 1))};
+  for (const KeyWrite& write : WritesOf(logged)) AddEffect({group, Form::kKey, write.key, ""});
   TxnBatch batch;
   std::vector<TxnResult> results;
-  if (transactions == nullptr || !DecodeTxnBatch(transactions->batch, batch) ||
+  if (!DecodeTxnBatch(logged.command.encoded, batch) ||
       !DecodeTxnResults(logged.reply.results, results))
     return;
   Revision revision = logged.revision_before;

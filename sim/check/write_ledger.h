@@ -16,7 +16,6 @@
 #include <utility>
 #include <vector>
 
-#include "engine/kv/v1/command.h"
 #include "sim/check/eras.h"
 #include "sim/check/rounds.h"
 #include "sim/check/serial_check.h"
@@ -27,7 +26,7 @@ namespace quorate::sim {
 
 // A command that a strong era has applied, with the reference model's reply.
 struct LoggedCommand {
-  Command command;
+  KeyTxn command;
   KvReply reply;
   Revision revision_before;
   bool results_were_evicted = false;  // a retry was answered without them
@@ -37,7 +36,7 @@ struct LoggedCommand {
 };
 
 // What an older command has written; empty if it was refused.
-std::vector<BatchWrite> WritesOf(const LoggedCommand& logged);
+std::vector<KeyWrite> WritesOf(const LoggedCommand& logged);
 
 // What a write's result says became of it.
 struct WriteFate {

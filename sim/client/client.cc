@@ -32,9 +32,8 @@ Dist ThinkTimeOf(const WorkloadConfig& work) {
 }
 
 std::optional<Call> CallOf(const ScriptedOperation& step) {
-  if (const auto* const command = std::get_if<Command>(&step.what)) return *command;
-  if (const auto* const read = std::get_if<ScriptedRead>(&step.what))
-    return Read{read->query, read->stale};
+  if (const auto* const txn = std::get_if<KeyTxn>(&step.what)) return *txn;
+  if (const auto* const read = std::get_if<Read>(&step.what)) return *read;
   return std::nullopt;
 }
 
@@ -240,7 +239,7 @@ std::optional<ScriptedOperation> Client::DrawOperation() {
     return step;
   }
   // Some keep sending request IDs after a switch, although an eventual namespace takes no new one.
-  const bool is_write = std::holds_alternative<Command>(step.what);
+  const bool is_write = std::holds_alternative<KeyTxn>(step.what);
   const bool is_named = std::cmp_less(number_, shared_.config.workload.named_clients);
   step.in_session = is_write && has_session_ &&
                     (directory.StandingOf(step.name_space).mode == Mode::kStrong ||
@@ -259,7 +258,7 @@ void Client::Take(const ScriptedOperation& step, std::vector<ClientRequestItem>&
                          {group, TransferLeadership{group, transfer->target}});
   }
   // A session begins with its first write.
-  if (std::holds_alternative<ScriptedOpening>(step.what)) return;
+  if (std::holds_alternative<SessionOpening>(step.what)) return;
   if (!known || !std::holds_alternative<ScriptedCreation>(step.what)) Begin(step, std::nullopt);
 }
 
@@ -410,7 +409,7 @@ void Client::Begin(const ScriptedOperation& step, std::optional<Mode> mode) {
     return;
   }
   KeyRequestOptions options{number_, standing, is_serving(), std::nullopt};
-  if (std::holds_alternative<Command>(step.what)) {
+  if (std::holds_alternative<KeyTxn>(step.what)) {
     if (step.in_session)
       options.id = {SessionId(kFirstNamedSession.value() + number_),
                     last_seq_[group] = Next(last_seq_[group])};
@@ -587,7 +586,7 @@ void Client::Finish(OutcomeClass outcome, const service::Result* result, NodeId 
   if (result != nullptr && result->outcome.refusal == Refusal::kNoSuchNamespace)
     context_.directory.OnDropped(operation.name_space, group);
   const ClientStatistics::Request request{operation.name_space, operation.begun,
-                                          std::holds_alternative<Command>(*operation.call)};
+                                          std::holds_alternative<KeyTxn>(*operation.call)};
   if (outcome != OutcomeClass::kOk) shared_.client_statistics.OnFailure(request, shared_.now());
   if (outcome == OutcomeClass::kOk) {
     shared_.client_statistics.OnSuccess(request, shared_.now());

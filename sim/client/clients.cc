@@ -101,13 +101,13 @@ void Clients::Issue(std::size_t nth, const OperationAction& action, NodeId node)
   std::optional<Mode> mode;
   switch (action.op) {
     case ScheduledOp::kPut:
-      step.what = Command(Put{action.key, action.value});
+      step.what = KeyTxn::OnKey(KeyTxn::Form::kPut, {action.key, action.value});
       break;
     case ScheduledOp::kDelete:
-      step.what = Command(Delete{action.key});
+      step.what = KeyTxn::OnKey(KeyTxn::Form::kDelete, {action.key});
       break;
     case ScheduledOp::kGet:
-      step.what = ScriptedRead{Get{action.key}};
+      step.what = Read{.key = action.key};
       break;
     case ScheduledOp::kDropNamespace:
       step.what = ScriptedDrop{};

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "engine/base/match.h"
+#include "engine/base/check.h"
 #include "sim/history/connection_request.h"
 #include "sim/history/reference_txn.h"
 
@@ -17,64 +17,34 @@ Ttl TtlOf(std::uint64_t expiry_ms) {
   return {Ttl::Kind::kClusterTime, static_cast<std::int64_t>(expiry_ms)};
 }
 
-// A command that puts, or a batch, as conditions and writes; nullopt for any other.
-std::optional<Batch> AsBatch(const Command& command) {
-  const auto put_if = [](const auto& put, Condition condition) -> std::optional<Batch> {
-    return Batch{{std::move(condition)}, {{put.key, put.value, put.expiry_ms}}};
-  };
-  return std::visit(
-      Match{[](const Put& put) -> std::optional<Batch> {
-              return Batch{{}, {{put.key, put.value, put.expiry_ms}}};
-            },
-            [&](const PutIfAbsent& put) {
-              return put_if(put, {put.key, std::monostate()});
-            },
-            [&](const CasValue& cas) {
-              return put_if(cas, cas.expected ? Condition{cas.key, *cas.expected}
-                                              : Condition{cas.key, std::monostate()});
-            },
-            [&](const CasVersion& cas) {
-              return put_if(cas, {cas.key, cas.expected});
-            },
-            [](const Batch& batch) -> std::optional<Batch> { return batch; },
-            [](const auto& /*other*/) -> std::optional<Batch> { return std::nullopt; }},
-      command);
+// A put or a batch; nullptr for any other call.
+const KeyTxn* AsBatch(const Call& call) {
+  const KeyTxn* const txn = std::get_if<KeyTxn>(&call);
+  return txn != nullptr && (txn->is_put() || txn->form == KeyTxn::Form::kBatch) ? txn : nullptr;
 }
 
-bool HasPuts(const Batch& batch) {
-  return std::ranges::any_of(batch.writes,
-                             [](const BatchWrite& write) { return write.value.has_value(); });
-}
-
-bool SetsExpiry(const Batch& batch) {
-  return std::ranges::any_of(batch.writes,
-                             [](const BatchWrite& write) { return write.expiry_ms != 0; });
-}
-
-Command WithoutUndonePuts(Batch batch) {
+KeyTxn WithoutUndonePuts(KeyTxn batch) {
   std::map<std::string, bool> ends_deleted;
-  for (const BatchWrite& write : batch.writes) ends_deleted[write.key] = !write.value;
+  for (const KeyWrite& write : batch.writes) ends_deleted[write.key] = !write.value;
   std::erase_if(batch.writes,
-                [&](const BatchWrite& write) { return write.value && ends_deleted.at(write.key); });
+                [&](const KeyWrite& write) { return write.value && ends_deleted.at(write.key); });
   return batch;
 }
 
-std::string TxnOfBatch(const Batch& batch, bool returns_values) {
+std::string TxnOfBatch(const KeyTxn& batch, bool returns_values) {
   using Test = TxnCompare::Test;
   Txn txn;
-  for (const Condition& condition : batch.conditions) {
-    TxnCompare& compare = txn.compares.emplace_back(TxnCompare{condition.key});
-    if (const auto* const version = std::get_if<Version>(&condition.must_be))
-      compare = {.key = condition.key, .test = Test::kVersion, .version = *version};
-    if (const auto* const value = std::get_if<std::string>(&condition.must_be))
-      compare = {.key = condition.key, .test = Test::kValue, .value = *value};
-    txn.otherwise.emplace_back(GetOp{condition.key, returns_values});
+  for (const auto& [key, value, version] : batch.compares) {
+    TxnCompare& compare = txn.compares.emplace_back(TxnCompare{key});
+    if (version) compare = {.key = key, .test = Test::kVersion, .version = *version};
+    if (value) compare = {.key = key, .test = Test::kValue, .value = *value};
+    txn.otherwise.emplace_back(GetOp{key, returns_values});
   }
-  for (const BatchWrite& write : batch.writes) {
+  for (const KeyWrite& write : batch.writes) {
     txn.then.push_back(write.value ? TxnOp(PutOp{write.key, *write.value, TtlOf(write.expiry_ms)})
                                    : DeleteOp{write.key});
   }
-  if (HasPuts(batch) && !SetsExpiry(batch)) txn.then.emplace_back(VersionOp{});
+  if (batch.HasPuts() && !batch.SetsExpiry()) txn.then.emplace_back(VersionOp{});
   return EncodeTxn(txn);
 }
 
@@ -83,18 +53,18 @@ ReplyRow RowOf(const std::string& key, const OpResult& get) {
 }
 
 // A retry whose session has kept only the head of its reply has no rows.
-std::vector<ReplyRow> RowsOfBatch(const Batch& batch, const TxnResult& result) {
+std::vector<ReplyRow> RowsOfBatch(const KeyTxn& batch, const TxnResult& result) {
   std::vector<ReplyRow> rows;
   if (result.status != ReplyStatus::kOk) {
     for (std::size_t i = 0; i < result.results.size(); ++i) {
       if (result.results[i].status == OpStatus::kSkipped) return {};
-      rows.push_back(RowOf(batch.conditions.at(i).key, result.results[i]));
+      rows.push_back(RowOf(batch.compares.at(i).key, result.results[i]));
     }
     return rows;
   }
-  const Version version = HasPuts(batch) ? result.results.back().version : Version{};
-  if (HasPuts(batch) && version == Version{}) return rows;
-  for (const BatchWrite& write : batch.writes)
+  const Version version = batch.HasPuts() ? result.results.back().version : Version{};
+  if (batch.HasPuts() && version == Version{}) return rows;
+  for (const KeyWrite& write : batch.writes)
     rows.push_back({write.key, write.value ? version : Version{}, std::nullopt});
   return rows;
 }
@@ -102,48 +72,44 @@ std::vector<ReplyRow> RowsOfBatch(const Batch& batch, const TxnResult& result) {
 }  // namespace
 
 std::string TxnOf(const Call& call, bool returns_values) {
+  REQUIRE(!HasTransactions(call));
   if (const Read* const read = std::get_if<Read>(&call)) {
-    if (const Get* const get = std::get_if<Get>(&read->query)) return EncodedTxn({GetOp{get->key}});
-    const auto& range = std::get<Range>(read->query);
-    return EncodedTxn({RangeOp{range.from, range.to, range.limit}});
+    if (read->form == Read::Form::kGet) return EncodedTxn({GetOp{read->key}});
+    return EncodedTxn({RangeOp{read->key, read->to, read->limit}});
   }
-  const auto& command = std::get<Command>(call);
-  if (const std::optional<Batch> batch = AsBatch(command))
-    return TxnOfBatch(*batch, returns_values);
-  if (const auto* const erase = std::get_if<Delete>(&command))
-    return EncodedTxn({DeleteOp{erase->key}});
-  if (const auto* const add = std::get_if<Increment>(&command))
-    return EncodedTxn({IncrementOp{add->key, add->by}, VersionOp{}, GetOp{add->key}});
-  const auto& expire = std::get<SetExpiry>(command);
-  return EncodedTxn({ExpireOp{
-      .key = expire.key, .ttl = TtlOf(expire.expiry_ms), .if_expiring = expire.expiry_ms == 0}});
+  if (const KeyTxn* const batch = AsBatch(call)) return TxnOfBatch(*batch, returns_values);
+  const auto& txn = std::get<KeyTxn>(call);
+  const auto& [key, value, expiry_ms] = txn.writes.front();
+  if (txn.form == KeyTxn::Form::kDelete) return EncodedTxn({DeleteOp{key}});
+  if (txn.form == KeyTxn::Form::kIncrement)
+    return EncodedTxn({IncrementOp{key, txn.by}, VersionOp{}, GetOp{key}});
+  return EncodedTxn({ExpireOp{.key = key, .ttl = TtlOf(expiry_ms), .if_expiring = expiry_ms == 0}});
 }
 
 Call RecordedCallOf(const Call& call, const std::string& txn) {
-  const Command* const command = std::get_if<Command>(&call);
-  if (command == nullptr) return call;
-  const std::optional<Batch> batch = AsBatch(*command);
-  if (std::holds_alternative<SetExpiry>(*command) || (batch && SetsExpiry(*batch)))
-    return Command(BatchOfOne(txn));
+  using Form = KeyTxn::Form;
+  const KeyTxn* const write = std::get_if<KeyTxn>(&call);
+  if (write == nullptr) return call;
+  if (write->form == Form::kSetExpiry || write->SetsExpiry())
+    return KeyTxn::Encoded(BatchOfOne(txn));
   // A transaction whose puts are all undone changes nothing, whereas a batch with a put is a change.
-  if (const auto* const whole = std::get_if<Batch>(command)) return WithoutUndonePuts(*whole);
+  if (write->form == Form::kBatch) return WithoutUndonePuts(*write);
   // Its failure may not tell the value that it found.
-  if (const auto* const cas = std::get_if<CasValue>(command); cas != nullptr && !cas->expected)
-    return Command(PutIfAbsent{cas->key, cas->value});
+  if (write->form == Form::kCas && !write->compares.front().value)
+    return KeyTxn::OnKey(Form::kPutIfAbsent, write->writes.front());
   return call;
 }
 
 bool FitsCall(const Call& call, const TxnResult& result) {
   if (result.status > ReplyStatus::kConditionFailed || HasTransactions(call)) return true;
   const std::size_t count = result.results.size();
-  const Command* const command = std::get_if<Command>(&call);
-  if (command == nullptr) return count >= 1;
-  if (const std::optional<Batch> batch = AsBatch(*command)) {
-    if (result.status == ReplyStatus::kOk) return count >= 1 || !HasPuts(*batch);
+  if (const KeyTxn* const batch = AsBatch(call)) {
+    if (result.status == ReplyStatus::kOk) return count >= 1 || !batch->HasPuts();
     const auto skipped = std::ranges::find(result.results, OpStatus::kSkipped, &OpResult::status);
-    return static_cast<std::size_t>(skipped - result.results.begin()) <= batch->conditions.size();
+    return static_cast<std::size_t>(skipped - result.results.begin()) <= batch->compares.size();
   }
-  return count >= (std::holds_alternative<Increment>(*command) ? 3U : 1U);
+  const KeyTxn* const txn = std::get_if<KeyTxn>(&call);
+  return count >= (txn != nullptr && txn->form == KeyTxn::Form::kIncrement ? 3U : 1U);
 }
 
 KvReply ReplyOf(const Call& call, const TxnResult& result) {
@@ -151,42 +117,34 @@ KvReply ReplyOf(const Call& call, const TxnResult& result) {
       .status = result.status, .revision = result.revision, .rows = {}, .continuation = {}};
   if (result.status > ReplyStatus::kConditionFailed) return reply;
   if (HasTransactions(call)) return ReplyToBatch({result});
-  const Command* const command = std::get_if<Command>(&call);
-  if (const std::optional<Batch> batch = command == nullptr ? std::nullopt : AsBatch(*command)) {
+  if (const KeyTxn* const batch = AsBatch(call)) {
     reply.rows = RowsOfBatch(*batch, result);
     return reply;
   }
   const OpResult& first = result.results.at(0);
   if (first.status == OpStatus::kNotFound) reply.status = ReplyStatus::kNotFound;
-  if (command == nullptr) {
-    const Get* const get = std::get_if<Get>(&std::get<Read>(call).query);
-    reply.rows = get == nullptr ? first.rows : std::vector{RowOf(get->key, first)};
-    if (get == nullptr) reply.continuation = first.value;
-  } else if (const auto* const add = std::get_if<Increment>(command)) {
-    reply.rows = {RowOf(add->key, result.results.at(2))};
+  if (const Read* const read = std::get_if<Read>(&call)) {
+    const bool is_range = read->form == Read::Form::kRange;
+    reply.rows = is_range ? first.rows : std::vector{RowOf(read->key, first)};
+    if (is_range) reply.continuation = first.value;
+  } else if (const auto& txn = std::get<KeyTxn>(call); txn.form == KeyTxn::Form::kIncrement) {
+    reply.rows = {RowOf(txn.writes.front().key, result.results.at(2))};
     if (first.status == OpStatus::kOk) reply.rows[0].version = result.results.at(1).version;
     if (first.status != OpStatus::kOk) reply.status = ReplyStatus::kNotANumber;
   } else {
-    reply.rows = {{std::get<Delete>(*command).key, Version{}, std::nullopt}};
+    reply.rows = {{txn.writes.front().key, Version{}, std::nullopt}};
   }
   return reply;
 }
 
-const char* CounterOf(const Call& call) {
+std::string CounterOf(const Call& call) {
   if (const Read* read = std::get_if<Read>(&call)) {
-    if (!std::holds_alternative<Get>(read->query)) return "ok.range";
+    if (read->form != Read::Form::kGet) return "ok.range";
     return read->stale ? "ok.stale_get" : "ok.get";
   }
-  return std::visit(
-      Match{[](const Put& put) { return put.expiry_ms == 0 ? "ok.put" : "ok.expiring_put"; },
-            [](const PutIfAbsent&) { return "ok.put_if_absent"; },
-            [](const Delete&) { return "ok.delete"; }, [](const CasValue&) { return "ok.cas"; },
-            [](const CasVersion&) { return "ok.cas_version"; },
-            [](const Increment&) { return "ok.increment"; },
-            [](const SetExpiry&) { return "ok.set_expiry"; },
-            [](const Transactions&) { return "ok.transactions"; },
-            [](const Batch&) { return "ok.batch"; }},
-      std::get<Command>(call));
+  const auto& txn = std::get<KeyTxn>(call);
+  if (txn.form == KeyTxn::Form::kPut && txn.SetsExpiry()) return "ok.expiring_put";
+  return std::string("ok.") + NameOf(txn.form);
 }
 
 }  // namespace quorate::sim

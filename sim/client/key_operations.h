@@ -1,7 +1,6 @@
 // sim/client/key_operations.h — an operation of the history as a transaction, and its result as a reply.
 //
-// Model: a history (sim/history/history.h) names simple operations on keys, so that its checkers know nothing of
-//   transactions. A client sends each as the transaction that KV.GET, KV.PUT or the native API would build.
+// Model: a client sends each call (sim/history/call.h) as the transaction that KV.GET, KV.PUT or the native API would build.
 #pragma once
 #include <string>
 
@@ -11,7 +10,7 @@
 namespace quorate::sim {
 
 // Encoded. `returns_values`: a failed compare returns the value that it found, and not only its version.
-// Requires: it is a command other than Transactions, or a Get or a Range.
+// Requires: it is a read or a write whose form is not kEncoded.
 std::string TxnOf(const Call& call, bool returns_values);
 
 // The operation that the history records for it. One that sets an expiry time may delete its key instead, depending on
@@ -22,7 +21,7 @@ Call RecordedCallOf(const Call& call, const std::string& txn);
 KvReply ReplyOf(const Call& call, const TxnResult& result);
 
 // The counter of such operations that have succeeded; its ending is the key in `workload.ops`.
-const char* CounterOf(const Call& call);
+std::string CounterOf(const Call& call);
 
 // Whether `result` has the parts that `ReplyOf` reads.
 bool FitsCall(const Call& call, const TxnResult& result);

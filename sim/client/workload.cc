@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "engine/base/match.h"
-
 namespace quorate::sim {
 namespace {
 
@@ -83,20 +81,18 @@ bool Workload::IsOwnKey(const std::string& key) const {
   return names_.NumberOf(key).value_or(keys_.size()) < keys_.size();
 }
 
-Command Workload::MakeBatch(std::size_t name_space, WallTime date) {
-  Batch batch;
+KeyTxn Workload::MakeBatch(std::size_t name_space, WallTime date) {
+  KeyTxn batch;
   const std::uint64_t bits = detail_.Bits();
   if (Below(bits, 2) == 0) {
-    Condition condition;
-    condition.key = KeyName(PickKey());
-    const Sight& sight = SightOf(name_space, condition.key);
+    KeyCompare& compare = batch.compares.emplace_back(KeyCompare{KeyName(PickKey())});
+    const Sight& sight = SightOf(name_space, compare.key);
     const std::uint64_t form = Below(Mix(bits), 3);
     if (sight.seen && sight.version != Version{} && form == 0) {
-      condition.must_be = sight.version;
+      compare.version = sight.version;
     } else if (sight.seen && sight.value && form == 1) {
-      condition.must_be = *sight.value;
+      compare.value = sight.value;
     }
-    batch.conditions.push_back(std::move(condition));
   }
   const std::int64_t writes =
       detail_.Between(1, std::max<std::int64_t>(1, config_.workload.batch_size));
@@ -104,22 +100,22 @@ Command Workload::MakeBatch(std::size_t name_space, WallTime date) {
     const std::string key = KeyName(PickKey());
     const bool erase = detail_.Below(6) == 0;
     batch.writes.push_back(
-        BatchWrite{key, erase ? std::nullopt : std::optional<std::string>(NewValue())});
+        KeyWrite{key, erase ? std::nullopt : std::optional<std::string>(NewValue())});
     if (!erase && config_.workload.expiring_put > 0 && ttl_.Below(4) == 0)
       batch.writes.back().expiry_ms = NewExpiry(date);
   }
   return batch;
 }
 
-ScriptedRead Workload::MakeRange() {
-  Range range;
+Read Workload::MakeRange() {
+  Read range{Read::Form::kRange};
   const std::uint64_t a = PickKey();
   const std::uint64_t b = detail_.Below(keys_.size());
-  range.from = KeyName(std::min(a, b));
+  range.key = KeyName(std::min(a, b));
   if (detail_.Below(4) != 0) range.to = KeyName(std::max(a, b) + 1);
   const std::int64_t most = std::max<std::int64_t>(1, config_.workload.range_limit);
   range.limit = detail_.Below(8) == 0 ? 0 : static_cast<std::uint64_t>(detail_.Between(1, most));
-  return {range, false};
+  return range;
 }
 
 // What all keys would fill, or less; a quarter of them are no limit.
@@ -185,36 +181,36 @@ ScriptedOperation Workload::Next(std::optional<std::size_t> name_space, bool ser
           ? detail_.Below(12) != 0
           : may_meet_number && config_.workload.increment > 0 && detail_.Below(8) == 0;
   if (takes_number) key.replace(0, 1, "n");
+  using Form = KeyTxn::Form;
   switch (kind) {
     case Kind::kPut:
-      wanted.what = Command(Put{key, NewValue()});
+      wanted.what = KeyTxn::OnKey(Form::kPut, {key, NewValue()});
       break;
     case Kind::kGet:
-      wanted.what = ScriptedRead{Get{key}, false};
-      break;
     case Kind::kStaleGet:
-      wanted.what = ScriptedRead{Get{key}, true};
+      wanted.what = Read{.key = key, .stale = kind == Kind::kStaleGet};
       break;
     case Kind::kCas:
-      wanted.what = Command(CasValue{key, sight.value, NewValue()});
+      wanted.what = KeyTxn::OnKey(Form::kCas, {key, NewValue()}, sight.value);
       break;
     case Kind::kCasVersion:
-      wanted.what = Command(CasVersion{key, sight.version, NewValue()});
+      wanted.what = KeyTxn::OnKey(Form::kCasVersion, {key, NewValue()}, {}, sight.version);
       break;
     case Kind::kPutIfAbsent:
-      wanted.what = Command(PutIfAbsent{key, NewValue()});
+      wanted.what = KeyTxn::OnKey(Form::kPutIfAbsent, {key, NewValue()});
       break;
     case Kind::kExpiringPut:
-      wanted.what = Command(Put{key, NewValue(), NewExpiry(date)});
+      wanted.what = KeyTxn::OnKey(Form::kPut, {key, NewValue(), NewExpiry(date)});
       break;
     case Kind::kSetExpiry:
-      wanted.what = Command(SetExpiry{key, ttl_.Below(3) == 0 ? 0 : NewExpiry(date)});
+      wanted.what =
+          KeyTxn::OnKey(Form::kSetExpiry, {key, {}, ttl_.Below(3) == 0 ? 0 : NewExpiry(date)});
       break;
     case Kind::kIncrement:
-      wanted.what = Command(Increment{key, detail_.Between(-3, 9)});
+      wanted.what = KeyTxn{Form::kIncrement, {}, {{key}}, detail_.Between(-3, 9)};
       break;
     case Kind::kDelete:
-      wanted.what = Command(Delete{key});
+      wanted.what = KeyTxn::OnKey(Form::kDelete, {key});
       break;
     case Kind::kBatch:
     case Kind::kRange:
@@ -237,22 +233,10 @@ void Workload::Learn(std::size_t name_space, const Call& call, const KvReply& re
     sight.value = row.value;
   }
   // A write's reply does not repeat the value.
-  const Command* command = std::get_if<Command>(&call);
-  if (command == nullptr || reply.status != ReplyStatus::kOk) return;
-  const auto wrote = [&](const std::string& key, const std::string& value) {
-    SightOf(name_space, key).value = value;
-  };
-  std::visit(Match{[&](const Put& put) { wrote(put.key, put.value); },
-                   [&](const PutIfAbsent& put) { wrote(put.key, put.value); }, [](const Delete&) {},
-                   [&](const CasValue& cas) { wrote(cas.key, cas.value); },
-                   [&](const CasVersion& cas) { wrote(cas.key, cas.value); },
-                   [](const Increment&) {}, [](const SetExpiry&) {}, [](const Transactions&) {},
-                   [&](const Batch& batch) {
-                     for (const BatchWrite& write : batch.writes) {
-                       SightOf(name_space, write.key).value = write.value;
-                     }
-                   }},
-             *command);
+  const KeyTxn* txn = std::get_if<KeyTxn>(&call);
+  if (txn == nullptr || reply.status != ReplyStatus::kOk) return;
+  if (txn->has_one_key() && !txn->is_put()) return;
+  for (const KeyWrite& write : txn->writes) SightOf(name_space, write.key).value = write.value;
 }
 
 }  // namespace quorate::sim

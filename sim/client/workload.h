@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "engine/base/time.h"
-#include "engine/kv/v1/command.h"
 #include "engine/rows/quota.h"
 #include "sim/client/keys.h"
 #include "sim/client/pipeline_generator.h"
@@ -55,9 +54,9 @@ class Workload {
   bool IsOwnKey(const std::string& key) const;
   std::uint64_t PickKey() { return keys_.Pick(key_.Bits()); }
   Sight& SightOf(std::size_t name_space, const std::string& key);
-  Command MakeBatch(std::size_t name_space, WallTime date);
+  KeyTxn MakeBatch(std::size_t name_space, WallTime date);
   std::uint64_t NewExpiry(WallTime date);
-  ScriptedRead MakeRange();
+  Read MakeRange();
   Quota MakeQuota();
 
   const RunConfig& config_;

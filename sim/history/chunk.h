@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/kv/v1/command.h"
+#include "engine/kv/reply.h"
 
 namespace quorate::sim {
 

@@ -5,7 +5,6 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
-#include "engine/base/match.h"
 #include "sim/history/expiring.h"
 #include "sim/history/wgl.h"
 
@@ -18,30 +17,9 @@ struct Span {
   std::string to;  // empty = to the end
 };
 
-Span SpanOf(const Range& range, const KvReply& reply) {
+Span SpanOf(const Read& range, const KvReply& reply) {
   // Between the last row and the continuation there is nothing; behind it, nothing is said.
-  return {range.from, reply.continuation ? *reply.continuation : range.to};
-}
-
-std::vector<std::string> KeysOf(const Command& command) {
-  return std::visit(Match{
-                        [](const Put& c) { return std::vector{c.key}; },
-                        [](const PutIfAbsent& c) { return std::vector{c.key}; },
-                        [](const Delete& c) { return std::vector{c.key}; },
-                        [](const CasValue& c) { return std::vector{c.key}; },
-                        [](const CasVersion& c) { return std::vector{c.key}; },
-                        [](const Increment& c) { return std::vector{c.key}; },
-                        [](const Batch& c) {
-                          std::vector<std::string> keys;
-                          for (const Condition& condition : c.conditions)
-                            keys.push_back(condition.key);
-                          for (const BatchWrite& write : c.writes) keys.push_back(write.key);
-                          return keys;
-                        },
-                        [](const SetExpiry& c) { return std::vector{c.key}; },
-                        [](const Transactions&) { return std::vector<std::string>(); },
-                    },
-                    command);
+  return {range.key, reply.continuation ? *reply.continuation : range.to};
 }
 
 // What part an operation has in the search.
@@ -141,11 +119,11 @@ class Builder {
       out.claimed =
           2 * op.completion->serial.value() + (std::holds_alternative<Read>(op.call) ? 2 : 1);
     if (const Read* read = std::get_if<Read>(&op.call)) {
-      BuildRead(read->query, op.completion->reply, out);
+      BuildRead(*read, op.completion->reply, out);
       return out;
     }
-    BuildCommand(std::get<Command>(op.call), out);
-    if (told) Tell(std::get<Command>(op.call), op.completion->reply, out);
+    BuildWrite(std::get<KeyTxn>(op.call), out);
+    if (told) Tell(std::get<KeyTxn>(op.call), op.completion->reply, out);
     LoosenUntold(out);
     return out;
   }
@@ -154,84 +132,29 @@ class Builder {
   CellId CellOf(const std::string& key) const { return cells_.at(key); }
   ValueId ValueOf(const std::string& text) { return problem_.values.Intern(text); }
 
-  CellTest Test(const std::string& key, CellTest::Kind kind) const {
-    CellTest test;
-    test.cell = CellOf(key);
-    test.kind = kind;
-    return test;
-  }
-  CellTest ValueTest(const std::string& key, const std::string& value) {
-    CellTest test = Test(key, CellTest::Kind::kValueIs);
-    test.value = ValueOf(value);
-    return test;
-  }
-  CellTest VersionTest(const std::string& key, const Version& version) const {
-    if (version == Version{}) return Test(key, CellTest::Kind::kIsAbsent);
-    CellTest test = Test(key, CellTest::Kind::kVersionIs);
-    test.version = version;
-    return test;
-  }
-  CellWrite SetTo(const std::string& key, const std::string& value) {
-    CellWrite write;
-    write.cell = CellOf(key);
-    write.value = ValueOf(value);
-    return write;
-  }
-  CellWrite Erase(const std::string& key) const {
-    CellWrite write;
-    write.cell = CellOf(key);
-    write.kind = CellWrite::Kind::kErase;
-    return write;
+  CellTest TestOf(const KeyCompare& compare) {
+    using Kind = CellTest::Kind;
+    const CellId cell = CellOf(compare.key);
+    if (compare.value) return {cell, Kind::kValueIs, ValueOf(*compare.value), {}};
+    const Version version = compare.version.value_or(Version{});
+    return {cell, version == Version{} ? Kind::kIsAbsent : Kind::kVersionIs, kAbsent, version};
   }
 
-  void BuildCommand(const Command& command, SearchOp& out) {
-    std::visit(Match{
-                   [&](const Put& c) { out.writes.push_back(SetTo(c.key, c.value)); },
-                   [&](const PutIfAbsent& c) {
-                     out.tests.push_back(Test(c.key, CellTest::Kind::kIsAbsent));
-                     out.writes.push_back(SetTo(c.key, c.value));
-                   },
-                   [&](const Delete& c) {
-                     out.tests.push_back(Test(c.key, CellTest::Kind::kIsPresent));
-                     out.writes.push_back(Erase(c.key));
-                   },
-                   [&](const CasValue& c) {
-                     out.tests.push_back(c.expected ? ValueTest(c.key, *c.expected)
-                                                    : Test(c.key, CellTest::Kind::kIsAbsent));
-                     out.writes.push_back(SetTo(c.key, c.value));
-                   },
-                   [&](const CasVersion& c) {
-                     out.tests.push_back(VersionTest(c.key, c.expected));
-                     out.writes.push_back(SetTo(c.key, c.value));
-                   },
-                   [&](const Increment& c) {
-                     CellTest test = Test(c.key, CellTest::Kind::kCanAdd);
-                     test.by = c.by;
-                     out.tests.push_back(test);
-                     CellWrite write = Erase(c.key);
-                     write.kind = CellWrite::Kind::kAdd;
-                     write.by = c.by;
-                     out.writes.push_back(write);
-                   },
-                   [&](const Batch& c) { BuildBatch(c, out); },
-                   [](const SetExpiry&) {},     // its key is left out
-                   [](const Transactions&) {},  // so are theirs
-               },
-               command);
-  }
-
-  void BuildBatch(const Batch& batch, SearchOp& out) {
-    for (const Condition& condition : batch.conditions) {
-      out.tests.push_back(std::visit(
-          Match{
-              [&](std::monostate) { return Test(condition.key, CellTest::Kind::kIsAbsent); },
-              [&](const Version& version) { return VersionTest(condition.key, version); },
-              [&](const std::string& value) { return ValueTest(condition.key, value); },
-          },
-          condition.must_be));
-    }
-    for (const BatchWrite& write : batch.writes) {
-      out.writes.push_back(write.value ? SetTo(write.key, *write.value) : Erase(write.key));
+  // Requires: it changes no expiry time; `WithoutExpiring` has removed such writes.
+  void BuildWrite(const KeyTxn& txn, SearchOp& out) {
+    for (const KeyCompare& compare : txn.compares) out.tests.push_back(TestOf(compare));
+    for (const KeyWrite& write : txn.writes) {
+      CellWrite& built = out.writes.emplace_back();
+      built.cell = CellOf(write.key);
+      if (write.value) built.value = ValueOf(*write.value);
+      if (txn.Deletes(write)) built.kind = CellWrite::Kind::kErase;
+      if (txn.form == KeyTxn::Form::kDelete)
+        out.tests.push_back({built.cell, CellTest::Kind::kIsPresent, kAbsent, {}});
+      if (txn.form == KeyTxn::Form::kIncrement) {
+        out.tests.push_back({built.cell, CellTest::Kind::kCanAdd, kAbsent, {}, txn.by});
+        built.kind = CellWrite::Kind::kAdd;
+        built.by = txn.by;
+      }
     }
   }
 
@@ -248,7 +171,7 @@ class Builder {
   }
 
   // What the reply to a command adds: versions of what it wrote, or rows found instead.
-  void Tell(const Command& command, const KvReply& reply, SearchOp& out) {
+  void Tell(const KeyTxn& txn, const KvReply& reply, SearchOp& out) {
     if (out.outcome == SearchOp::Outcome::kRefused) {
       for (const ReplyRow& row : reply.rows) out.sights.push_back(Sight(row));
       return;
@@ -259,7 +182,7 @@ class Builder {
       if (out.writes[i].kind != CellWrite::Kind::kErase)
         out.writes[i].version = reply.rows[i].version;
     }
-    if (std::holds_alternative<Increment>(command) && reply.rows.front().value) {
+    if (txn.form == KeyTxn::Form::kIncrement && reply.rows.front().value) {
       CellSight sight = Sight(reply.rows.front());
       sight.after = true;
       out.sights.push_back(sight);
@@ -279,13 +202,13 @@ class Builder {
     out.ret = kForever;
   }
 
-  void BuildRead(const Query& query, const KvReply& reply, SearchOp& out) {
+  void BuildRead(const Read& read, const KvReply& reply, SearchOp& out) {
     out.outcome = SearchOp::Outcome::kDone;
-    if (std::holds_alternative<Get>(query)) {
+    if (read.form == Read::Form::kGet) {
       for (const ReplyRow& row : reply.rows) out.sights.push_back(Sight(row));
       return;
     }
-    const Span span = SpanOf(std::get<Range>(query), reply);
+    const Span span = SpanOf(read, reply);
     std::set<std::string> seen;
     for (const ReplyRow& row : reply.rows) {
       out.sights.push_back(Sight(row));
@@ -308,22 +231,22 @@ class Builder {
 // The keys that an operation touches or speaks of.
 std::vector<std::size_t> TouchedBy(const Operation& op, const Keys& keys) {
   std::vector<std::size_t> touched;
-  if (const Command* command = std::get_if<Command>(&op.call)) {
-    for (const std::string& key : KeysOf(*command)) touched.push_back(keys.IdOf(key));
+  if (const KeyTxn* txn = std::get_if<KeyTxn>(&op.call)) {
+    for (const std::string& key : txn->Keys()) touched.push_back(keys.IdOf(key));
     return touched;
   }
-  const Query& query = std::get<Read>(op.call).query;
-  if (const Get* get = std::get_if<Get>(&query)) return {keys.IdOf(get->key)};
-  touched = keys.Inside(SpanOf(std::get<Range>(query), op.completion->reply));
+  const Read& read = std::get<Read>(op.call);
+  if (read.form == Read::Form::kGet) return {keys.IdOf(read.key)};
+  touched = keys.Inside(SpanOf(read, op.completion->reply));
   for (const ReplyRow& row : op.completion->reply.rows) touched.push_back(keys.IdOf(row.key));
   return touched;
 }
 
 void AddKeys(const Operation& op, Keys& keys) {
-  if (const Command* command = std::get_if<Command>(&op.call)) {
-    for (const std::string& key : KeysOf(*command)) keys.Add(key);
-  } else if (const Get* get = std::get_if<Get>(&std::get<Read>(op.call).query)) {
-    keys.Add(get->key);
+  if (const KeyTxn* txn = std::get_if<KeyTxn>(&op.call)) {
+    for (const std::string& key : txn->Keys()) keys.Add(key);
+  } else if (const Read& read = std::get<Read>(op.call); read.form == Read::Form::kGet) {
+    keys.Add(read.key);
   }
   if (!op.ok()) return;
   for (const ReplyRow& row : op.completion->reply.rows) keys.Add(row.key);

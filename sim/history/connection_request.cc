@@ -16,10 +16,10 @@ std::string EncodedTxn(const TxnOps& ops) {
   return EncodeTxn({.compares = {}, .then = ops, .otherwise = {}});
 }
 
-Transactions BatchOfOne(std::string_view txn) {
+std::string BatchOfOne(std::string_view txn) {
   TxnBatchWriter batch({});
   batch.Add(DecodedTxn(txn));
-  return {std::move(batch).Finish().substr(1)};
+  return std::move(batch).Finish().substr(1);
 }
 
 const char* NameOf(ConnectionRequest::Kind kind) {

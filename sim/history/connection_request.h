@@ -8,7 +8,6 @@
 #include <string>
 
 #include "engine/kv/txn.h"
-#include "engine/kv/v1/command.h"
 #include "engine/mode/mode.h"
 
 namespace quorate::sim {
@@ -51,7 +50,7 @@ Txn DecodedTxn(std::string_view bytes);
 // The transaction of these operations.
 std::string EncodedTxn(const TxnOps& ops);
 // A batch of this transaction alone.
-Transactions BatchOfOne(std::string_view txn);
+std::string BatchOfOne(std::string_view txn);
 
 const char* NameOf(ConnectionRequest::Kind kind);
 std::string Render(const ConnectionRequest& request);

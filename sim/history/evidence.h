@@ -40,9 +40,9 @@ struct Evidence {
   Position position = 0;
   Kind kind = Kind::kSeen;
   std::size_t op = 0;
-  Version version;
-  std::optional<std::string> value;
-  std::optional<std::int64_t> added;  // kPut: the value is the one before plus this
+  Version version = {};
+  std::optional<std::string> value = {};
+  std::optional<std::int64_t> added = {};  // kPut: the value is the one before plus this
 
   bool writes() const { return kind == Kind::kPut || kind == Kind::kErased; }
 };
@@ -91,24 +91,16 @@ class EvidenceBook {
   const std::optional<VersionFinding>& found() const { return found_; }
 
  private:
-  void Excuse(const Command& command);
+  void Excuse(const KeyTxn& txn);
   void CollectKeys(std::size_t at);
   void Say(const std::string& key, Evidence evidence);
   void SayRow(std::size_t at, Position position, const ReplyRow& row);
   void SayAbsent(std::size_t at, Position position, const std::string& key);
-  void SaySome(std::size_t at, Position position, const std::string& key);
-  void SayValue(std::size_t at, Position position, const std::string& key,
-                const std::string& value);
-  void SayVersion(std::size_t at, Position position, const std::string& key,
-                  const Version& version);
   void CollectOne(std::size_t at);
   void CollectRead(std::size_t at, const Read& read);
-  void CollectScan(std::size_t at, const Range& range, Position position);
-  void CollectRefused(std::size_t at, const Command& command);
-  static bool Fails(const Condition& condition, const ReplyRow& row);
-  static bool HadReason(const Command& command, const ReplyRow& row);
-  void CollectWrite(std::size_t at, const Command& command);
-  void CollectBatch(std::size_t at, const Batch& batch);
+  void CollectScan(std::size_t at, const Read& range, Position position);
+  void CollectRefused(std::size_t at, const KeyTxn& txn);
+  void CollectWrite(std::size_t at, const KeyTxn& txn);
 
   const History& history_;
   VersionCheckCounts& counts_;

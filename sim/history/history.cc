@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/base/match.h"
+#include "sim/history/old_commands.h"
 
 namespace quorate::sim {
 namespace {
@@ -38,7 +39,7 @@ class Shown {
 };
 
 bool IsUnresolvedWrite(const Operation& op) {
-  if (!std::holds_alternative<Command>(op.call) || HasTransactions(op.call)) return false;
+  if (!std::holds_alternative<KeyTxn>(op.call) || HasTransactions(op.call)) return false;
   if (op.outcome() == OutcomeClass::kInfo) return true;
   return op.ok() && op.completion->reply.status == ReplyStatus::kSessionUnknown;
 }
@@ -46,7 +47,7 @@ bool IsUnresolvedWrite(const Operation& op) {
 using ContentKey = std::pair<GroupId, Digest>;
 
 ContentKey ContentOf(const Operation& op) {
-  return {op.group, DigestOf(EncodeCommand(std::get<Command>(op.call)))};
+  return {op.group, ContentDigest(std::get<KeyTxn>(op.call))};
 }
 
 enum class Fate : std::uint8_t { kUnknown, kNowhere, kSomewhere };
@@ -67,20 +68,13 @@ const char* NameOf(OutcomeClass outcome) {
 
 std::string Render(const Call& call) {
   return std::visit(Match{
-                        [](const Command& command) { return Render(command); },
+                        [](const KeyTxn& txn) { return Render(CommandOf(txn)); },
                         [](const Read& read) {
-                          return absl::StrCat(read.stale ? "stale " : "", Render(read.query));
+                          return absl::StrCat(read.stale ? "stale " : "", Render(QueryOf(read)));
                         },
                         [](const SessionOpening&) { return std::string("open-session"); },
                     },
                     call);
-}
-
-bool HasTransactions(const Call& call) {
-  if (const Read* const read = std::get_if<Read>(&call))
-    return std::holds_alternative<Transactions>(read->query);
-  const Command* const command = std::get_if<Command>(&call);
-  return command != nullptr && std::holds_alternative<Transactions>(*command);
 }
 
 std::string Render(const Operation& operation) {
@@ -145,7 +139,7 @@ History ResolveInfos(const History& history, const CommittedEffects& effects) {
   const Shown shown(history);
   absl::btree_map<ContentKey, std::uint64_t> asked;  // how often a command was asked for
   for (const Operation& op : history.operations) {
-    if (std::holds_alternative<Command>(op.call)) ++asked[ContentOf(op)];
+    if (std::holds_alternative<KeyTxn>(op.call)) ++asked[ContentOf(op)];
   }
 
   History resolved = history;

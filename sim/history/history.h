@@ -25,7 +25,8 @@
 #include "absl/container/btree_set.h"
 #include "engine/base/bytes.h"
 #include "engine/base/strong.h"
-#include "engine/kv/v1/command.h"
+#include "engine/kv/reply.h"
+#include "sim/history/call.h"
 
 namespace quorate::sim {
 
@@ -39,19 +40,7 @@ inline constexpr Place kNoPlace{~std::uint64_t{0}};
 enum class OutcomeClass : std::uint8_t { kOk, kFail, kInfo };
 const char* NameOf(OutcomeClass outcome);
 
-// The opening of a session. Its reply is an empty KvReply; the session's id is the serial index.
-struct SessionOpening {
-  friend bool operator==(const SessionOpening&, const SessionOpening&) = default;
-};
-// A query; `stale` = of whatever the node had applied: legal where it stands, but free in real time.
-struct Read {
-  Query query;
-  bool stale = false;
-  friend bool operator==(const Read&, const Read&) = default;
-};
-using Call = std::variant<Command, Read, SessionOpening>;
 std::string Render(const Call& call);
-bool HasTransactions(const Call& call);
 
 // What a client wants, as the world hands it to the recorder.
 struct Invocation {

@@ -7,12 +7,15 @@
 #include "absl/container/btree_map.h"
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "engine/base/match.h"
 
 namespace quorate::sim {
 namespace {
 
 using Json = nlohmann::json;
+
+// The values of "f", in the order of the forms.
+constexpr std::array kFormCodes = {"put",  "pia",    "cas",   "casv", "del",
+                                   "incr", "expire", "batch", "txn"};
 
 // ---- writing ------------------------------------------------------------------------------------------
 
@@ -54,15 +57,16 @@ std::string WrittenExpiry(std::uint64_t expiry_ms) {
   return expiry_ms == 0 ? std::string() : absl::StrCat(",\"until\":", expiry_ms);
 }
 
-std::string WrittenCondition(const Condition& condition) {
-  const std::string must_be = std::visit(
-      Match{
-          [](std::monostate) { return std::string("\"absent\":true"); },
-          [](const Version& version) { return absl::StrCat("\"ver\":", Written(version)); },
-          [](const std::string& value) { return absl::StrCat("\"v\":", Quoted(value)); },
-      },
-      condition.must_be);
-  return absl::StrCat("{\"k\":", Quoted(condition.key), ",", must_be, "}");
+std::string WrittenCompare(const KeyCompare& compare) {
+  std::string must_be = "\"absent\":true";
+  if (compare.version) must_be = "\"ver\":" + Written(*compare.version);
+  if (compare.value) must_be = "\"v\":" + Quoted(*compare.value);
+  return absl::StrCat("{\"k\":", Quoted(compare.key), ",", must_be, "}");
+}
+
+std::string WrittenWrite(const KeyWrite& write) {
+  return absl::StrCat("{\"k\":", Quoted(write.key), ",\"v\":", Written(write.value),
+                      WrittenExpiry(write.expiry_ms), "}");
 }
 
 template <class List, class Writer>
@@ -76,75 +80,37 @@ std::string WrittenList(const List& list, Writer writer) {
   return out;
 }
 
-std::string WrittenTransactions(const char* f, const Transactions& transactions) {
-  return absl::StrCat("\"f\":\"", f, "\",\"batch\":", Quoted(transactions.batch));
-}
-
 // "f" and the arguments.
-std::string WrittenCommand(const Command& command) {
-  return std::visit(
-      Match{
-          [](const Put& c) {
-            return absl::StrCat("\"f\":\"put\",\"k\":", Quoted(c.key), ",\"v\":", Quoted(c.value),
-                                WrittenExpiry(c.expiry_ms));
-          },
-          [](const PutIfAbsent& c) {
-            return absl::StrCat("\"f\":\"pia\",\"k\":", Quoted(c.key), ",\"v\":", Quoted(c.value),
-                                WrittenExpiry(c.expiry_ms));
-          },
-          [](const Delete& c) { return absl::StrCat("\"f\":\"del\",\"k\":", Quoted(c.key)); },
-          [](const CasValue& c) {
-            return absl::StrCat("\"f\":\"cas\",\"k\":", Quoted(c.key),
-                                ",\"exp\":", Written(c.expected), ",\"v\":", Quoted(c.value),
-                                WrittenExpiry(c.expiry_ms));
-          },
-          [](const CasVersion& c) {
-            return absl::StrCat("\"f\":\"casv\",\"k\":", Quoted(c.key),
-                                ",\"exp\":", Written(c.expected), ",\"v\":", Quoted(c.value),
-                                WrittenExpiry(c.expiry_ms));
-          },
-          [](const Increment& c) {
-            return absl::StrCat("\"f\":\"incr\",\"k\":", Quoted(c.key), ",\"by\":", c.by);
-          },
-          [](const Batch& c) {
-            return absl::StrCat(
-                "\"f\":\"batch\",\"if\":", WrittenList(c.conditions, WrittenCondition),
-                ",\"do\":", WrittenList(c.writes, [](const BatchWrite& write) {
-                  return absl::StrCat("{\"k\":", Quoted(write.key), ",\"v\":", Written(write.value),
-                                      WrittenExpiry(write.expiry_ms), "}");
-                }));
-          },
-          [](const Transactions& c) { return WrittenTransactions("txn", c); },
-          [](const SetExpiry& c) {
-            return absl::StrCat("\"f\":\"expire\",\"k\":", Quoted(c.key),
-                                WrittenExpiry(c.expiry_ms));
-          },
-      },
-      command);
+std::string WrittenTxn(const KeyTxn& txn) {
+  std::string out = "\"f\":" + Quoted(kFormCodes[static_cast<std::size_t>(txn.form)]);
+  if (txn.form == KeyTxn::Form::kEncoded) return out + ",\"batch\":" + Quoted(txn.encoded);
+  if (txn.form == KeyTxn::Form::kBatch) {
+    return absl::StrCat(out, ",\"if\":", WrittenList(txn.compares, WrittenCompare),
+                        ",\"do\":", WrittenList(txn.writes, WrittenWrite));
+  }
+  const KeyWrite& write = txn.writes.front();
+  out += ",\"k\":" + Quoted(write.key);
+  if (txn.form == KeyTxn::Form::kCas) out += ",\"exp\":" + Written(txn.compares.front().value);
+  if (txn.form == KeyTxn::Form::kCasVersion)
+    out += ",\"exp\":" + Written(*txn.compares.front().version);
+  if (txn.form == KeyTxn::Form::kIncrement) absl::StrAppend(&out, ",\"by\":", txn.by);
+  if (write.value) out += ",\"v\":" + Quoted(*write.value);
+  return out + WrittenExpiry(write.expiry_ms);
 }
 
 std::string WrittenRead(const Read& read) {
-  std::string out = std::visit(
-      Match{
-          [](const Get& q) { return absl::StrCat("\"f\":\"get\",\"k\":", Quoted(q.key)); },
-          [](const Transactions& q) { return WrittenTransactions("txn_read", q); },
-          [](const Range& q) {
-            return absl::StrCat("\"f\":\"scan\",\"from\":", Quoted(q.from),
-                                ",\"to\":", Quoted(q.to), ",\"limit\":", q.limit);
-          },
-      },
-      read.query);
-  if (read.stale) out.append(",\"stale\":true");
-  return out;
+  if (read.form == Read::Form::kGet) return "\"f\":\"get\",\"k\":" + Quoted(read.key);
+  if (read.form == Read::Form::kEncoded)
+    return "\"f\":\"txn_read\",\"batch\":" + Quoted(read.encoded);
+  return absl::StrCat("\"f\":\"scan\",\"from\":", Quoted(read.key), ",\"to\":", Quoted(read.to),
+                      ",\"limit\":", read.limit);
 }
 
 std::string WrittenCall(const Call& call) {
-  return std::visit(Match{
-                        [](const Command& command) { return WrittenCommand(command); },
-                        [](const Read& read) { return WrittenRead(read); },
-                        [](const SessionOpening&) { return std::string("\"f\":\"open\""); },
-                    },
-                    call);
+  if (const KeyTxn* txn = std::get_if<KeyTxn>(&call)) return WrittenTxn(*txn);
+  if (const Read* read = std::get_if<Read>(&call))
+    return WrittenRead(*read) + (read->stale ? ",\"stale\":true" : "");
+  return "\"f\":\"open\"";
 }
 
 void WriteInvocation(const Operation& op, std::string& out) {
@@ -195,60 +161,16 @@ std::string WrittenEras(const BasedEras& eras) {
 
 // Whether any operation of this kind is ever answered so.
 bool CanBe(const Call& call, ReplyStatus status) {
-  const auto one_of = [status](std::initializer_list<ReplyStatus> own) {
-    switch (status) {
-      case ReplyStatus::kTooBig:
-      case ReplyStatus::kMalformed:
-      case ReplyStatus::kSessionUnknown:
-      case ReplyStatus::kWrongEpoch:
-      case ReplyStatus::kOverQuota:
-      case ReplyStatus::kNoHistory:
-      case ReplyStatus::kLeaseNotFound:
-      case ReplyStatus::kLeaseFull:
-        return true;
-      case ReplyStatus::kOk:
-      case ReplyStatus::kNotFound:
-      case ReplyStatus::kConditionFailed:
-      case ReplyStatus::kNotANumber:
-        return std::find(own.begin(), own.end(), status) != own.end();
-    }
-    return false;
-  };
   using enum ReplyStatus;
-  if (HasTransactions(call)) return one_of({kOk, kConditionFailed});
-  return std::visit(Match{[&](const Command& command) {
-                            return std::visit(Match{[&](const Put&) { return one_of({kOk}); },
-                                                    [&](const PutIfAbsent&) {
-                                                      return one_of({kOk, kConditionFailed});
-                                                    },
-                                                    [&](const Delete&) {
-                                                      return one_of({kOk, kNotFound});
-                                                    },
-                                                    [&](const CasValue&) {
-                                                      return one_of({kOk, kConditionFailed});
-                                                    },
-                                                    [&](const CasVersion&) {
-                                                      return one_of({kOk, kConditionFailed});
-                                                    },
-                                                    [&](const Increment&) {
-                                                      return one_of({kOk, kNotANumber});
-                                                    },
-                                                    [&](const Batch&) {
-                                                      return one_of({kOk, kConditionFailed});
-                                                    },
-                                                    [](const Transactions&) { return false; },
-                                                    [&](const SetExpiry&) {
-                                                      return one_of({kOk, kNotFound});
-                                                    }},
-                                              command);
-                          },
-                          [&](const Read& read) {
-                            return std::holds_alternative<Get>(read.query)
-                                       ? one_of({kOk, kNotFound})
-                                       : one_of({kOk});
-                          },
-                          [&](const SessionOpening&) { return one_of({kOk}); }},
-                    call);
+  if (status == kOk || status >= kTooBig) return true;
+  if (HasTransactions(call)) return status == kConditionFailed;
+  if (const Read* read = std::get_if<Read>(&call))
+    return read->form == Read::Form::kGet && status == kNotFound;
+  const KeyTxn* txn = std::get_if<KeyTxn>(&call);
+  if (txn == nullptr || txn->form == KeyTxn::Form::kPut) return false;
+  if (txn->form == KeyTxn::Form::kDelete || txn->form == KeyTxn::Form::kSetExpiry)
+    return status == kNotFound;
+  return status == (txn->form == KeyTxn::Form::kIncrement ? kNotANumber : kConditionFailed);
 }
 
 // Fields of one object. The first one that is not what it should be is remembered; later ones are zero.
@@ -375,22 +297,19 @@ Json ParseOnce(std::string_view line, bool& twice) {
   return Json::parse(line.begin(), line.end(), see, false);
 }
 
-Batch ReadBatch(Fields& fields) {
-  Batch batch;
+KeyTxn ReadBatch(Fields& fields) {
+  KeyTxn batch;
   fields.Each("if", [&](Fields& item) {
-    Condition condition;
-    condition.key = item.Text("k");
+    KeyCompare& compare = batch.compares.emplace_back(KeyCompare{item.Text("k")});
     if (item.Has("absent") + item.Has("ver") + item.Has("v") != 1) {
       item.Fail("a condition needs exactly one of absent, ver and v");
     } else if (item.Has("absent")) {
-      condition.must_be = std::monostate{};
       if (!item.Flag("absent")) item.Fail("absent: must be true or omitted");
     } else if (item.Has("ver")) {
-      condition.must_be = item.VersionAt("ver");
+      compare.version = item.VersionAt("ver");
     } else {
-      condition.must_be = item.Text("v");
+      compare.value = item.Text("v");
     }
-    batch.conditions.push_back(std::move(condition));
   });
   fields.Each("do", [&](Fields& item) {
     batch.writes.push_back(
@@ -399,29 +318,35 @@ Batch ReadBatch(Fields& fields) {
   return batch;
 }
 
+KeyTxn ReadKeyTxn(KeyTxn::Form form, Fields& fields) {
+  if (form == KeyTxn::Form::kBatch) return ReadBatch(fields);
+  if (form == KeyTxn::Form::kEncoded) return KeyTxn::Encoded(fields.Text("batch"));
+  KeyTxn txn = KeyTxn::OnKey(form, {fields.Text("k")});
+  if (form == KeyTxn::Form::kCas) txn.compares.front().value = fields.TextOrNull("exp");
+  if (form == KeyTxn::Form::kCasVersion) txn.compares.front().version = fields.VersionAt("exp");
+  if (form == KeyTxn::Form::kIncrement) txn.by = fields.Signed("by");
+  if (txn.is_put()) txn.writes.front().value = fields.Text("v");
+  if (txn.is_put() || form == KeyTxn::Form::kSetExpiry)
+    txn.writes.front().expiry_ms = fields.Expiry();
+  return txn;
+}
+
 Call ReadCall(Fields& fields) {
   const std::string f = fields.Text("f");
   const bool stale = fields.Flag("stale");
-  if (f == "get") return Read{Get{fields.Text("k")}, stale};
-  if (f == "scan") {
-    return Read{Range{fields.Text("from"), fields.Text("to"), fields.Number("limit")}, stale};
-  }
-  if (f == "put") return Command(Put{fields.Text("k"), fields.Text("v"), fields.Expiry()});
-  if (f == "pia") return Command(PutIfAbsent{fields.Text("k"), fields.Text("v"), fields.Expiry()});
-  if (f == "del") return Command(Delete{fields.Text("k")});
-  if (f == "cas") {
-    return Command(
-        CasValue{fields.Text("k"), fields.TextOrNull("exp"), fields.Text("v"), fields.Expiry()});
-  }
-  if (f == "casv") {
-    return Command(
-        CasVersion{fields.Text("k"), fields.VersionAt("exp"), fields.Text("v"), fields.Expiry()});
-  }
-  if (f == "incr") return Command(Increment{fields.Text("k"), fields.Signed("by")});
-  if (f == "batch") return Command(ReadBatch(fields));
-  if (f == "expire") return Command(SetExpiry{fields.Text("k"), fields.Expiry()});
-  if (f == "txn") return Command(Transactions{fields.Text("batch")});
-  if (f == "txn_read") return Read{Transactions{fields.Text("batch")}, stale};
+  if (const auto code = std::find(kFormCodes.begin(), kFormCodes.end(), f);
+      code != kFormCodes.end())
+    return ReadKeyTxn(static_cast<KeyTxn::Form>(code - kFormCodes.begin()), fields);
+  if (f == "get") return Read{.key = fields.Text("k"), .stale = stale};
+  if (f == "scan")
+    return Read{Read::Form::kRange,
+                fields.Text("from"),
+                fields.Text("to"),
+                fields.Number("limit"),
+                "",
+                stale};
+  if (f == "txn_read")
+    return Read{.form = Read::Form::kEncoded, .encoded = fields.Text("batch"), .stale = stale};
   if (f == "open") return SessionOpening{};
   fields.Fail(absl::StrCat("unknown operation ", Quoted(f)));
   return SessionOpening{};

@@ -4,7 +4,6 @@
 #include <limits>
 
 #include "engine/base/check.h"
-#include "engine/base/match.h"
 #include "sim/history/evidence.h"
 #include "sim/history/reference_model.h"
 
@@ -17,6 +16,22 @@ std::optional<std::int64_t> Sum(std::int64_t a, std::int64_t b) {
   if (b > 0 && a > kMost - b) return std::nullopt;
   if (b < 0 && a < kLeast - b) return std::nullopt;
   return a + b;
+}
+
+bool ExceedsLimits(const KeyTxn& txn, const SizeLimits& limits) {
+  std::size_t total = 0;
+  for (const KeyCompare& compare : txn.compares) {
+    if (compare.key.size() > limits.max_key_bytes) return true;
+    total += compare.key.size() + (compare.value ? compare.value->size() : 0);
+  }
+  for (const KeyWrite& write : txn.writes) {
+    const std::size_t bytes = write.value ? write.value->size() : 0;
+    if (write.key.size() > limits.max_key_bytes || bytes > limits.max_value_bytes) return true;
+    total += write.key.size() + bytes;
+  }
+  if (txn.has_one_key()) return false;
+  return total > limits.max_batch_bytes ||
+         std::max(txn.compares.size(), txn.writes.size()) > limits.max_batch_operations;
 }
 
 // nullopt: it is no history request, or exceeds the limits.
@@ -59,90 +74,45 @@ KvReply ReferenceModel::Found(ReplyStatus status, const std::string& key) const 
   return reply;
 }
 
-KvReply ReferenceModel::WriteOne(Index index, const std::string& key, const std::string& value,
-                                 std::uint64_t expiry_ms) {
-  if (!size_.Admits({{key, value.size()}})) return Refuse(ReplyStatus::kOverQuota);
-  Write(index, key, value, expiry_ms);
-  revision_ = Next(revision_);
-  KvReply reply = Refuse(ReplyStatus::kOk);
-  reply.rows.push_back({key, Version{mode_.era, index.value(), 0}, std::nullopt});
+KvReply ReferenceModel::Execute(Index index, const KeyTxn& txn) {
+  using Form = KeyTxn::Form;
+  if (txn.form == Form::kEncoded) return ExecuteTransactions(index, txn.encoded);
+  if (ExceedsLimits(txn, sizes_)) return Refuse(ReplyStatus::kTooBig);
+  KvReply refused = Refuse(ReplyStatus::kConditionFailed);
+  std::size_t shown = 0;
+  for (const auto& [key, value, version] : txn.compares) {
+    const RowVersion& row = Current(key);
+    if (version ? row.version == version : row.value == value) continue;
+    if (row.value) shown += row.value->size();
+    const bool fits = txn.has_one_key() || shown <= limits_.max_range_bytes;
+    refused.rows.push_back({key, row.version, fits ? row.value : std::nullopt, row.expiry_ms});
+  }
+  if (!refused.rows.empty()) return refused;
+  if (txn.is_put() || txn.form == Form::kBatch) return ExecuteWrites(index, txn.writes);
+  KeyWrite write = txn.writes.front();
+  if (txn.form == Form::kIncrement) return ExecuteIncrement(index, write.key, txn.by);
+  if (!Current(write.key).value) return Found(ReplyStatus::kNotFound, write.key);
+  if (txn.form == Form::kSetExpiry) write.value = Current(write.key).value;
+  return ExecuteWrites(index, {write});
+}
+
+KvReply ReferenceModel::ExecuteIncrement(Index index, const std::string& key, std::int64_t by) {
+  const RowVersion& row = Current(key);
+  const auto number = NumberIn(row.value.value_or("0"));
+  const auto sum = number ? Sum(*number, by) : std::nullopt;
+  if (!sum) return Found(ReplyStatus::kNotANumber, key);
+  const KeyWrite write{key, std::to_string(*sum), row.expiry_ms};
+  if (write.value->size() > sizes_.max_value_bytes) return Refuse(ReplyStatus::kTooBig);
+  KvReply reply = ExecuteWrites(index, {write});
+  if (reply.status != ReplyStatus::kOk) return reply;
+  reply.rows.front().value = write.value;
+  reply.rows.front().expiry_ms = write.expiry_ms;
   return reply;
 }
 
-KvReply ReferenceModel::Execute(Index index, const Command& command) {
-  if (ExceedsLimits(command, sizes_)) return Refuse(ReplyStatus::kTooBig);
-  return std::visit(Match{
-                        [&](const Put& c) { return WriteOne(index, c.key, c.value, c.expiry_ms); },
-                        [&](const PutIfAbsent& c) {
-                          if (Current(c.key).value)
-                            return Found(ReplyStatus::kConditionFailed, c.key);
-                          return WriteOne(index, c.key, c.value, c.expiry_ms);
-                        },
-                        [&](const Delete& c) {
-                          if (!Current(c.key).value) return Found(ReplyStatus::kNotFound, c.key);
-                          Write(index, c.key, std::nullopt, 0);
-                          revision_ = Next(revision_);
-                          return Found(ReplyStatus::kOk, c.key);
-                        },
-                        [&](const CasValue& c) {
-                          if (Current(c.key).value != c.expected)
-                            return Found(ReplyStatus::kConditionFailed, c.key);
-                          return WriteOne(index, c.key, c.value, c.expiry_ms);
-                        },
-                        [&](const CasVersion& c) {
-                          if (Current(c.key).version != c.expected) {
-                            return Found(ReplyStatus::kConditionFailed, c.key);
-                          }
-                          return WriteOne(index, c.key, c.value, c.expiry_ms);
-                        },
-                        [&](const Increment& c) {
-                          const RowVersion& row = Current(c.key);
-                          const auto number =
-                              row.value ? NumberIn(*row.value) : std::optional<std::int64_t>(0);
-                          const auto sum = number ? Sum(*number, c.by) : std::nullopt;
-                          if (!sum) return Found(ReplyStatus::kNotANumber, c.key);
-                          const std::string value = std::to_string(*sum);
-                          if (value.size() > sizes_.max_value_bytes)
-                            return Refuse(ReplyStatus::kTooBig);
-                          const std::uint64_t expiry_ms = row.expiry_ms;
-                          KvReply reply = WriteOne(index, c.key, value, expiry_ms);
-                          if (reply.status != ReplyStatus::kOk) return reply;
-                          reply.rows.front().value = value;
-                          reply.rows.front().expiry_ms = expiry_ms;
-                          return reply;
-                        },
-                        [&](const Batch& c) { return ExecuteBatch(index, c); },
-                        [&](const Transactions& c) { return ExecuteTransactions(index, c); },
-                        [&](const SetExpiry& c) {
-                          const std::optional<std::string> value = Current(c.key).value;
-                          if (!value) return Found(ReplyStatus::kNotFound, c.key);
-                          return WriteOne(index, c.key, *value, c.expiry_ms);
-                        },
-                    },
-                    command);
-}
-
-KvReply ReferenceModel::ExecuteBatch(Index index, const Batch& batch) {
-  KvReply refused = Refuse(ReplyStatus::kConditionFailed);
-  std::size_t shown = 0;
-  for (const Condition& condition : batch.conditions) {
-    const RowVersion& row = Current(condition.key);
-    const bool holds =
-        std::visit(Match{
-                       [&](std::monostate) { return !row.value.has_value(); },
-                       [&](const Version& version) { return row.version == version; },
-                       [&](const std::string& value) { return row.value == value; },
-                   },
-                   condition.must_be);
-    if (holds) continue;
-    if (row.value) shown += row.value->size();
-    const bool fits = shown <= limits_.max_range_bytes;
-    refused.rows.push_back(
-        {condition.key, row.version, fits ? row.value : std::nullopt, row.expiry_ms});
-  }
-  if (!refused.rows.empty()) return refused;
+KvReply ReferenceModel::ExecuteWrites(Index index, const std::vector<KeyWrite>& writes) {
   std::map<std::string, std::optional<std::uint64_t>> sizes;
-  for (const BatchWrite& write : batch.writes) {
+  for (const KeyWrite& write : writes) {
     sizes[write.key] = std::nullopt;
     if (write.value) sizes[write.key] = write.value->size();
   }
@@ -150,7 +120,7 @@ KvReply ReferenceModel::ExecuteBatch(Index index, const Batch& batch) {
 
   bool changed = false;
   KvReply reply = Refuse(ReplyStatus::kOk);
-  for (const BatchWrite& write : batch.writes) {
+  for (const KeyWrite& write : writes) {
     const bool was_there = Current(write.key).value.has_value();
     if (write.value || was_there) {
       Write(index, write.key, write.value, write.value ? write.expiry_ms : 0);
@@ -195,9 +165,9 @@ bool ReferenceModel::StoreWrites(Index index, const ModelTxn& txn) {
   return true;
 }
 
-KvReply ReferenceModel::ExecuteTransactions(Index index, const Transactions& transactions) {
+KvReply ReferenceModel::ExecuteTransactions(Index index, std::string_view encoded) {
   TxnBatch batch;
-  if (!DecodeTxnBatch(transactions.batch, batch)) return Refuse(ReplyStatus::kMalformed);
+  if (!DecodeTxnBatch(encoded, batch)) return Refuse(ReplyStatus::kMalformed);
   TxnRules rules{batch.clock, Version{mode_.era, index.value(), 0}, sizes_, limits_.max_range_rows,
                  limits_.max_range_bytes};
   std::vector<TxnResult> results;
@@ -223,14 +193,13 @@ KvReply ReferenceModel::ExecuteTransactions(Index index, const Transactions& tra
   return ReplyToBatch(results);
 }
 
-KvReply ReferenceModel::AnswerTransactions(const Transactions& transactions, Index at) const {
+KvReply ReferenceModel::AnswerTransactions(std::string_view encoded, Index at) const {
   KvReply malformed;
   malformed.status = ReplyStatus::kMalformed;
   malformed.revision = RevisionAt(at);
   TxnBatch batch;
   const auto writes = [](const Txn& txn) { return ShapeOf(txn).writes; };
-  if (!DecodeTxnBatch(transactions.batch, batch) ||
-      std::any_of(batch.txns.begin(), batch.txns.end(), writes))
+  if (!DecodeTxnBatch(encoded, batch) || std::any_of(batch.txns.begin(), batch.txns.end(), writes))
     return malformed;
   TxnRules rules{batch.clock, Version{}, limits_.txn_sizes(), limits_.max_range_rows,
                  limits_.max_range_bytes};
@@ -299,42 +268,6 @@ void ReferenceModel::AdoptRowsIntoHistory(Index index, const std::set<std::strin
   for (const ReplyRow& row : RowsBetween(index, std::nullopt, std::nullopt))
     rows[row.key] = {row.value.value_or(""), row.version, row.expiry_ms};
   history_.Adopt(rows, written);
-}
-
-bool ExceedsLimits(const Command& command, const SizeLimits& limits) {
-  const auto one = [&](const std::string& key, const std::string& value) {
-    return key.size() > limits.max_key_bytes || value.size() > limits.max_value_bytes;
-  };
-  return std::visit(Match{
-                        [&](const Put& c) { return one(c.key, c.value); },
-                        [&](const PutIfAbsent& c) { return one(c.key, c.value); },
-                        [&](const Delete& c) { return one(c.key, {}); },
-                        [&](const CasValue& c) { return one(c.key, c.value); },
-                        [&](const CasVersion& c) { return one(c.key, c.value); },
-                        [&](const Increment& c) { return one(c.key, {}); },
-                        [&](const SetExpiry& c) { return one(c.key, {}); },
-                        [](const Transactions&) { return false; },  // each is checked by itself
-                        [&](const Batch& c) {
-                          if (c.conditions.size() > limits.max_batch_operations ||
-                              c.writes.size() > limits.max_batch_operations)
-                            return true;
-                          std::size_t total = 0;
-                          for (const Condition& condition : c.conditions) {
-                            if (condition.key.size() > limits.max_key_bytes) return true;
-                            total += condition.key.size();
-                            if (const auto* value = std::get_if<std::string>(&condition.must_be)) {
-                              total += value->size();
-                            }
-                          }
-                          for (const BatchWrite& write : c.writes) {
-                            const std::string value = write.value.value_or("");
-                            if (one(write.key, value)) return true;
-                            total += write.key.size() + value.size();
-                          }
-                          return total > limits.max_batch_bytes;
-                        },
-                    },
-                    command);
 }
 
 }  // namespace quorate::sim

@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "engine/base/check.h"
-#include "engine/base/match.h"
 #include "engine/eventual/collect.h"
 #include "engine/kv/envelope.h"
 #include "engine/kv/expire.h"
 #include "engine/mode/switch.h"
 #include "engine/rows/quota.h"
+#include "sim/history/old_commands.h"
 
 namespace quorate::sim {
 namespace {
@@ -340,9 +340,9 @@ EntryEffect ReferenceModel::DecideCommand(Index index, const Entry& entry) {
     } else if (too_late) {
       effect.kind = EntryEffect::Kind::kTooLate;
       effect.reply = Refuse(ReplyStatus::kWrongEpoch);
-    } else if (const auto command = DecodeCommand(envelope.command); command.ok()) {
+    } else if (const std::optional<KeyTxn> txn = DecodeKeyTxn(envelope.command)) {
       effect.kind = EntryEffect::Kind::kApplied;
-      effect.reply = Execute(index, *command);
+      effect.reply = Execute(index, *txn);
     }
   }
   const std::string bytes = EncodeReply(effect.reply);
@@ -437,41 +437,26 @@ void ReferenceModel::Forget(Index horizon) {
 
 // ---- questions ----------------------------------------------------------------------------------------
 
-KvReply ReferenceModel::Answer(const Query& query, Index at) const {
+KvReply ReferenceModel::Answer(const Read& read, Index at) const {
   REQUIRE(horizon_ <= at && at <= applied_);
-  return std::visit(Match{
-                        [&](const Get& get) {
-                          KvReply reply;
-                          reply.revision = RevisionAt(at);
-                          if (get.key.size() > limits_.max_key_bytes) {
-                            reply.status = ReplyStatus::kTooBig;
-                            return reply;
-                          }
-                          const auto row = rows_.find(get.key);
-                          const RowVersion* found =
-                              row == rows_.end() ? nullptr : VersionAt(row->second, at);
-                          reply.status = found ? ReplyStatus::kOk : ReplyStatus::kNotFound;
-                          reply.rows.push_back({get.key, Version{}, std::nullopt});
-                          if (found == nullptr) return reply;
-                          reply.rows.front().version = found->version;
-                          reply.rows.front().value = found->value;
-                          reply.rows.front().expiry_ms = found->expiry_ms;
-                          return reply;
-                        },
-                        [&](const Range& range) { return AnswerRange(range, at); },
-                        [&](const Transactions& batch) { return AnswerTransactions(batch, at); },
-                    },
-                    query);
+  if (read.form == Read::Form::kEncoded) return AnswerTransactions(read.encoded, at);
+  if (read.form == Read::Form::kRange) return AnswerRange(read, at);
+  const Revision revision = RevisionAt(at);
+  if (read.key.size() > limits_.max_key_bytes) return {ReplyStatus::kTooBig, revision, {}, {}};
+  const auto stored = rows_.find(read.key);
+  const RowVersion* row = stored == rows_.end() ? nullptr : VersionAt(stored->second, at);
+  if (row == nullptr) return {ReplyStatus::kNotFound, revision, {{read.key, {}, {}}}, {}};
+  return {ReplyStatus::kOk, revision, {{read.key, row->version, row->value, row->expiry_ms}}, {}};
 }
 
 // As many rows as fit: a row too many, in number or once the bytes are reached, is where to go on.
-KvReply ReferenceModel::AnswerRange(const Range& range, Index at) const {
+KvReply ReferenceModel::AnswerRange(const Read& range, Index at) const {
   KvReply reply;
   reply.revision = RevisionAt(at);
   const std::uint64_t most = std::max<std::uint64_t>(limits_.max_range_rows, 1);
   const std::uint64_t limit = range.limit == 0 ? most : std::min(range.limit, most);
   std::size_t bytes = 0;
-  for (auto row = rows_.lower_bound(range.from); row != rows_.end(); ++row) {
+  for (auto row = rows_.lower_bound(range.key); row != rows_.end(); ++row) {
     if (!range.to.empty() && row->first >= range.to) break;
     const RowVersion* found = VersionAt(row->second, at);
     if (found == nullptr) continue;

@@ -32,11 +32,11 @@
 #include <vector>
 
 #include "engine/kv/envelope.h"
-#include "engine/kv/v1/command.h"
 #include "engine/mode/mode.h"
 #include "engine/options.h"
 #include "engine/raft/types.h"
 #include "engine/rows/quota.h"
+#include "sim/history/call.h"
 #include "sim/history/reference_history.h"
 #include "sim/history/reference_txn.h"
 #include "sim/history/size_model.h"
@@ -69,9 +69,6 @@ struct EntryEffect {
   std::uint64_t date_ms = 0;  // likewise: rows that were to be over by then are
 };
 
-// Whether a key, a value or the batch is larger than the limits allow, in either mode.
-bool ExceedsLimits(const Command& command, const SizeLimits& limits);
-
 class ReferenceModel {
  public:
   // The namespace is empty as of `start`.
@@ -101,8 +98,8 @@ class ReferenceModel {
   const HistoryModel& history() const { return history_; }
   std::uint64_t evictions() const { return evictions_; }
 
-  // What `query` must be told as of `at`. Requires: horizon <= at <= applied.
-  KvReply Answer(const Query& query, Index at) const;
+  // What `read` must be told as of `at`. Requires: horizon <= at <= applied.
+  KvReply Answer(const Read& read, Index at) const;
   // The rows as of `at` that the transaction can reach. Requires: horizon <= at <= applied.
   ModelRows RowsFor(const Txn& txn, Index at) const;
   // The rows with behind < key <= last (nullopt: to the end; "" as `behind`: from the beginning), with their
@@ -163,15 +160,14 @@ class ReferenceModel {
   void AdoptRowsIntoHistory(Index index, const std::set<std::string>& written = {});
   ModelTxn ExecuteRequest(Index index, const history::Steps& steps, const TxnRules& rules);
   void EndSwitch();
-  KvReply Execute(Index index, const Command& command);
-  KvReply ExecuteBatch(Index index, const Batch& batch);
-  KvReply ExecuteTransactions(Index index, const Transactions& transactions);
+  KvReply Execute(Index index, const KeyTxn& txn);
+  KvReply ExecuteWrites(Index index, const std::vector<KeyWrite>& writes);
+  KvReply ExecuteTransactions(Index index, std::string_view encoded);
   // Returns whether the quota admits them.
   bool StoreWrites(Index index, const ModelTxn& txn);
   KvReply Refuse(ReplyStatus status) const;
   KvReply Found(ReplyStatus status, const std::string& key) const;
-  KvReply WriteOne(Index index, const std::string& key, const std::string& value,
-                   std::uint64_t expiry_ms);
+  KvReply ExecuteIncrement(Index index, const std::string& key, std::int64_t by);
 
   const RowVersion& Current(std::string_view key) const;
   static const RowVersion* VersionAt(const std::deque<RowVersion>& versions, Index at);
@@ -179,8 +175,8 @@ class ReferenceModel {
              std::uint64_t expiry_ms);
   void Store(Index index, const std::string& key, std::optional<std::string> value,
              std::uint64_t expiry_ms);
-  KvReply AnswerRange(const Range& range, Index at) const;
-  KvReply AnswerTransactions(const Transactions& transactions, Index at) const;
+  KvReply AnswerRange(const Read& range, Index at) const;
+  KvReply AnswerTransactions(std::string_view encoded, Index at) const;
 
   void OpenSession(SessionId id, Index index);
   void ReplaceImplicitSessions(const Nonce& opening, SessionId id);

@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/kv/v1/command.h"
+#include "engine/kv/reply.h"
 
 namespace quorate::sim {
 

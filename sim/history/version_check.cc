@@ -177,7 +177,7 @@ class GroupCheck {
       // A history skips one revision after each eventual era.
       if (WritesToHistory(op(at)) && !std::exchange(may_have_history, true))
         unknown.insert(unknown.end(), based_.size(), op(at).invoked);
-      const bool command = std::holds_alternative<Command>(op(at).call);
+      const bool command = std::holds_alternative<KeyTxn>(op(at).call);
       const bool may_change =
           command &&
           (op(at).outcome() == OutcomeClass::kInfo ||
@@ -357,7 +357,7 @@ class GroupCheck {
         const bool excused = context.room && context.excuses.erased;
         if (state.present && !excused) {
           const bool scans = std::holds_alternative<Read>(op(e.op).call) &&
-                             std::holds_alternative<Range>(std::get<Read>(op(e.op).call).query);
+                             std::get<Read>(op(e.op).call).form == Read::Form::kRange;
           return Contradict(scans ? "scan" : "absent", key, "an existing row was not seen", e,
                             state);
         }

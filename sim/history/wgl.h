@@ -21,7 +21,6 @@
 #include <vector>
 
 #include "absl/container/btree_map.h"
-#include "engine/kv/v1/command.h"
 #include "sim/history/history.h"
 
 namespace quorate::sim {

@@ -381,7 +381,7 @@ void Adapter::RecordWrite(const Socket& socket, GroupId group, const ConnectionR
   invocation.ns = shared_.now();
   invocation.client = kFirstConnectionInHistory + socket.reader->client;
   invocation.group = group;
-  invocation.call = Command(BatchOfOne(request.txn));
+  invocation.call = KeyTxn::Encoded(BatchOfOne(request.txn));
   Completion unknown;
   unknown.event = shared_.events;
   unknown.ns = shared_.now();

@@ -103,7 +103,7 @@ void Phases::ScanMachine(const Machine& machine, GroupId group) {
     invocation.ns = shared_.now();
     invocation.client = 9'000 + machine.id().value();
     invocation.group = group;
-    invocation.call = Read{query, true};
+    invocation.call = Read{.form = Read::Form::kRange, .key = from, .stale = true};
     const OpId id = shared_.recorder.Invoke(std::move(invocation));
     shared_.serial.OnInvoke(id, shared_.recorder.at(id));
     Completion completion;

@@ -17,8 +17,8 @@
 #include <vector>
 
 #include "engine/catalogue_command.h"
-#include "engine/kv/v1/command.h"
 #include "engine/rows/quota.h"
+#include "sim/history/call.h"
 #include "sim/history/connection_request.h"
 #include "sim/scenario/program_script.h"
 
@@ -114,14 +114,6 @@ struct ScriptedNode {
 std::int64_t ScriptedNode::*UsualTimeOf(NodeSite site);
 
 // ---- operations ----------------------------------------------------------------------------------------
-struct ScriptedRead {
-  Query query;
-  bool stale = false;
-  friend bool operator==(const ScriptedRead&, const ScriptedRead&) = default;
-};
-struct ScriptedOpening {  // of a session in the namespace
-  friend bool operator==(const ScriptedOpening&, const ScriptedOpening&) = default;
-};
 struct ScriptedTransfer {
   NodeId target;  // 0 = whoever is best
   friend bool operator==(const ScriptedTransfer&, const ScriptedTransfer&) = default;
@@ -196,9 +188,9 @@ struct ScriptedOperation {
   std::uint32_t client = 0;
   NodeId node;                 // of the first attempt
   std::size_t name_space = 0;  // place in the list of namespaces
-  std::variant<Command, ScriptedRead, ScriptedOpening, ScriptedTransfer, ScriptedCreation,
-               ScriptedDrop, ScriptedSwitch, ScriptedQuota, ScriptedMembers, ConnectionRequest,
-               ScriptedClose, ScriptedSlowReading, ScriptedWatch>
+  std::variant<KeyTxn, Read, SessionOpening, ScriptedTransfer, ScriptedCreation, ScriptedDrop,
+               ScriptedSwitch, ScriptedQuota, ScriptedMembers, ConnectionRequest, ScriptedClose,
+               ScriptedSlowReading, ScriptedWatch>
       what;
   bool in_session = false;  // of a command: under the client's session, if it has one
   bool may_retry = false;   // as many times as `retries` says, then at its last pace and node

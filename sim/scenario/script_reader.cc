@@ -411,63 +411,21 @@ class ScriptReader {
   absl::Status ReadWhat(const std::string& path, const std::string& word, const Json& json,
                         ScriptedOperation& out) {
     allowed_ = {"do"};
-    if (word == "put" || word == "put_if_absent") {
-      Put put;
-      absl::Status status = Take(path, json, "key", put.key);
-      if (status.ok()) status = Take(path, json, "value", put.value);
-      if (status.ok()) status = TakeExpiry(path, json, put.expiry_ms);
-      if (word == "put") {
-        out.what = Command(put);
-      } else {
-        out.what = Command(PutIfAbsent{put.key, put.value, put.expiry_ms});
-      }
-      return status;
-    }
-    if (word == "delete") {
-      Delete erase;
-      const absl::Status status = Take(path, json, "key", erase.key);
-      out.what = Command(erase);
-      return status;
-    }
-    if (word == "cas") {
-      CasValue cas;
-      absl::Status status = Take(path, json, "key", cas.key);
-      if (status.ok()) status = TakeOptional(path, json, "expected", cas.expected);
-      if (status.ok()) status = Take(path, json, "value", cas.value);
-      if (status.ok()) status = TakeExpiry(path, json, cas.expiry_ms);
-      out.what = Command(cas);
-      return status;
-    }
-    if (word == "cas_version") return ReadCasVersion(path, json, out);
-    if (word == "increment") {
-      Increment increment;
-      absl::Status status = Take(path, json, "key", increment.key);
-      allowed_.insert("by");
-      if (status.ok() && json.Find("by") != nullptr) {
-        status = ReadUnit(Unit::kCount, Under(path, "by"), *json.Find("by"), -kAnyNumber,
-                          kAnyNumber, increment.by);
-      }
-      out.what = Command(increment);
-      return status;
-    }
-    if (word == "batch") return ReadBatch(path, json, out);
-    if (word == "set_expiry") {
-      SetExpiry expiry;
-      absl::Status status = Take(path, json, "key", expiry.key);
-      if (status.ok()) status = TakeExpiry(path, json, expiry.expiry_ms);
-      out.what = Command(expiry);
-      return status;
+    for (std::size_t i = 0; i < kFormNames.size(); ++i) {
+      if (word == kFormNames[i])
+        return ReadKeyTxn(path, json, static_cast<KeyTxn::Form>(i), out.what.emplace<KeyTxn>());
     }
     if (word == "get") {
-      ScriptedRead read{Get{}, false};
-      absl::Status status = Take(path, json, "key", std::get<Get>(read.query).key);
-      if (status.ok()) status = ReadStale(path, json, read.stale);
-      out.what = read;
-      return status;
+      auto& read = out.what.emplace<sim::Read>();
+      const absl::Status status = Take(path, json, "key", read.key);
+      return status.ok() ? ReadStale(path, json, read.stale) : status;
     }
     if (word == "range") return ReadRange(path, json, out);
-    if (word == "transactions" || word == "read_transactions")
-      return ReadTransactions(path, word, json, out);
+    if (word == "read_transactions") {
+      auto& read = out.what.emplace<sim::Read>(sim::Read{sim::Read::Form::kEncoded});
+      const absl::Status status = ReadTransactions(path, json, read.encoded);
+      return status.ok() ? ReadStale(path, json, read.stale) : status;
+    }
     for (auto kind = ConnectionRequest::Kind::kExecute;
          kind <= ConnectionRequest::Kind::kProcedureWatched;
          kind = static_cast<ConnectionRequest::Kind>(static_cast<int>(kind) + 1)) {
@@ -497,7 +455,7 @@ class ScriptReader {
           });
     }
     if (word == "open_session") {
-      out.what = ScriptedOpening{};
+      out.what = SessionOpening{};
       return absl::OkStatus();
     }
     if (word == "create_namespace") {
@@ -551,21 +509,15 @@ class ScriptReader {
         "execute, execute_watched, watch, unwatch, wait, read, write, close, read_slowly");
   }
 
-  absl::Status ReadTransactions(const std::string& path, const std::string& word, const Json& json,
-                                ScriptedOperation& out) {
+  absl::Status ReadTransactions(const std::string& path, const Json& json, std::string& out) {
     std::string hex;
     const absl::Status status = Take(path, json, "batch", hex);
     if (!status.ok()) return status;
-    const Transactions transactions{DecodeHex(hex).value_or("")};
+    out = DecodeHex(hex).value_or("");
     TxnBatch batch;
-    if (absl::BytesToHexString(transactions.batch) != hex ||
-        !DecodeTxnBatch(transactions.batch, batch))
+    if (absl::BytesToHexString(out) != hex || !DecodeTxnBatch(out, batch))
       return Complaint(Under(path, "batch"),
                        "must be an encoded batch of transactions, in hexadecimal");
-    if (word == "read_transactions")
-      return ReadStale(path, json,
-                       out.what.emplace<ScriptedRead>(ScriptedRead{transactions}).stale);
-    out.what = Command(transactions);
     return absl::OkStatus();
   }
 
@@ -588,46 +540,55 @@ class ScriptReader {
   }
 
   absl::Status ReadRange(const std::string& path, const Json& json, ScriptedOperation& out) {
-    Range range;
-    absl::Status status = Take(path, json, "from", range.from);
+    auto& range = out.what.emplace<sim::Read>(sim::Read{sim::Read::Form::kRange});
+    absl::Status status = Take(path, json, "from", range.key);
     if (status.ok()) status = Take(path, json, "to", range.to);
     allowed_.insert("limit");
     if (const Json* const limit = json.Find("limit"); status.ok() && limit != nullptr)
       status = ReadCount(Under(path, "limit"), *limit, 0, kAnyNumber, range.limit);
-    bool stale = false;
-    if (status.ok()) status = ReadStale(path, json, stale);
-    out.what = ScriptedRead{range, stale};
-    return status;
+    return status.ok() ? ReadStale(path, json, range.stale) : status;
   }
 
-  absl::Status ReadCasVersion(const std::string& path, const Json& json, ScriptedOperation& out) {
-    CasVersion cas;
-    absl::Status status = Take(path, json, "key", cas.key);
-    if (status.ok()) status = Take(path, json, "value", cas.value);
-    if (status.ok()) status = TakeExpiry(path, json, cas.expiry_ms);
+  absl::Status ReadKeyTxn(const std::string& path, const Json& json, KeyTxn::Form form,
+                          KeyTxn& txn) {
+    using Form = KeyTxn::Form;
+    txn.form = form;
+    if (form == Form::kBatch) return ReadBatch(path, json, txn);
+    if (form == Form::kEncoded) return ReadTransactions(path, json, txn.encoded);
+    std::string key;
+    absl::Status status = Take(path, json, "key", key);
+    txn = KeyTxn::OnKey(form, {key});
+    KeyWrite& write = txn.writes.front();
+    if (status.ok() && form == Form::kCas)
+      status = TakeOptional(path, json, "expected", txn.compares.front().value);
+    if (status.ok() && txn.is_put()) status = Take(path, json, "value", write.value.emplace());
+    if (status.ok() && (txn.is_put() || form == Form::kSetExpiry))
+      status = TakeExpiry(path, json, write.expiry_ms);
+    if (const Json* const by = json.Find("by");
+        status.ok() && form == Form::kIncrement && by != nullptr) {
+      allowed_.insert("by");
+      return ReadUnit(Unit::kCount, Under(path, "by"), *by, -kAnyNumber, kAnyNumber, txn.by);
+    }
+    if (!status.ok() || form != Form::kCasVersion) return status;
     allowed_.insert("expected");
     const Json* const expected = json.Find("expected");
-    if (status.ok() && expected == nullptr)
+    if (expected == nullptr)
       return Complaint(Under(path, "expected"), "is missing: [era, ord, origin]");
-    if (status.ok()) status = TakeVersion(Under(path, "expected"), *expected, cas.expected);
-    out.what = Command(cas);
-    return status;
+    return TakeVersion(Under(path, "expected"), *expected, txn.compares.front().version.emplace());
   }
 
-  absl::Status ReadBatch(const std::string& path, const Json& json, ScriptedOperation& out) {
-    Batch batch;
+  absl::Status ReadBatch(const std::string& path, const Json& json, KeyTxn& batch) {
     absl::Status status;
     if (const Json* const conditions = json.Find("if")) {
       status =
           EachItem(Under(path, "if"), *conditions, [&](const std::string& at, const Json& item) {
-            Condition& condition = batch.conditions.emplace_back();
+            KeyCompare& compare = batch.compares.emplace_back();
             return EachKey(
                 at, item, [&](const std::string& key, const std::string& place, const Json& value) {
-                  if (key == "key") return ReadText(place, value, condition.key);
-                  if (key == "value")
-                    return ReadText(place, value, condition.must_be.emplace<std::string>());
-                  if (key == "version")
-                    return TakeVersion(place, value, condition.must_be.emplace<Version>());
+                  if (key == "key") return ReadText(place, value, compare.key);
+                  compare = {compare.key};  // if it has a value and a version, the later one counts
+                  if (key == "value") return ReadText(place, value, compare.value.emplace());
+                  if (key == "version") return TakeVersion(place, value, compare.version.emplace());
                   return UnknownKey(place);
                 });
           });
@@ -637,7 +598,7 @@ class ScriptReader {
     if (status.ok()) {
       status =
           EachItem(Under(path, "writes"), *writes, [&](const std::string& at, const Json& item) {
-            BatchWrite& write = batch.writes.emplace_back();
+            KeyWrite& write = batch.writes.emplace_back();
             absl::Status read = Take(at, item, "key", write.key);
             if (read.ok()) read = TakeOptional(at, item, "value", write.value);
             if (read.ok()) read = TakeExpiry(at, item, write.expiry_ms);
@@ -645,7 +606,6 @@ class ScriptReader {
           });
     }
     allowed_ = {"do", "if", "writes"};
-    out.what = Command(batch);
     return status;
   }
 

@@ -85,19 +85,17 @@ void WriteExpiry(std::uint64_t expiry_ms, Object& out) {
   out.AddIf(expiry_ms != 0, "until_ms", std::to_string(expiry_ms));
 }
 
-void WriteBatch(const Batch& batch, Object& out) {
+void WriteBatch(const KeyTxn& batch, Object& out) {
   std::vector<std::string> conditions;
-  for (const Condition& condition : batch.conditions) {
+  for (const auto& [key, value, version] : batch.compares) {
     Object object;
-    object.Add("key", QuoteJson(condition.key));
-    if (const Version* version = std::get_if<Version>(&condition.must_be))
-      object.Add("version", WriteVersion(*version));
-    if (const std::string* value = std::get_if<std::string>(&condition.must_be))
-      object.Add("value", QuoteJson(*value));
+    object.Add("key", QuoteJson(key));
+    if (version) object.Add("version", WriteVersion(*version));
+    if (value) object.Add("value", QuoteJson(*value));
     conditions.push_back(object.text());
   }
   std::vector<std::string> writes;
-  for (const BatchWrite& write : batch.writes) {
+  for (const KeyWrite& write : batch.writes) {
     Object object;
     object.Add("key", QuoteJson(write.key)).Add("value", WriteOptional(write.value));
     WriteExpiry(write.expiry_ms, object);
@@ -106,9 +104,8 @@ void WriteBatch(const Batch& batch, Object& out) {
   out.AddIf(!conditions.empty(), "if", JoinedLine(conditions)).Add("writes", JoinedLine(writes));
 }
 
-void WriteTransactions(const char* word, const Transactions& transactions, Object& out) {
-  out.Add("do", QuoteJson(word))
-      .Add("batch", QuoteJson(absl::BytesToHexString(transactions.batch)));
+void WriteTransactions(const std::string& encoded, Object& out) {
+  out.Add("batch", QuoteJson(absl::BytesToHexString(encoded)));
 }
 
 void WriteRequest(const ConnectionRequest& request, Object& out) {
@@ -123,52 +120,18 @@ void WriteRequest(const ConnectionRequest& request, Object& out) {
   out.AddIf(request.span_ns != 0, "span", DurationText(request.span_ns));
 }
 
-void WriteCommand(const Command& command, Object& out) {
-  std::visit(
-      Match{[&](const Put& put) {
-              out.Add("do", "\"put\"")
-                  .Add("key", QuoteJson(put.key))
-                  .Add("value", QuoteJson(put.value));
-              WriteExpiry(put.expiry_ms, out);
-            },
-            [&](const PutIfAbsent& put) {
-              out.Add("do", "\"put_if_absent\"")
-                  .Add("key", QuoteJson(put.key))
-                  .Add("value", QuoteJson(put.value));
-              WriteExpiry(put.expiry_ms, out);
-            },
-            [&](const Delete& erase) {
-              out.Add("do", "\"delete\"").Add("key", QuoteJson(erase.key));
-            },
-            [&](const CasValue& cas) {
-              out.Add("do", "\"cas\"")
-                  .Add("key", QuoteJson(cas.key))
-                  .Add("expected", WriteOptional(cas.expected))
-                  .Add("value", QuoteJson(cas.value));
-              WriteExpiry(cas.expiry_ms, out);
-            },
-            [&](const CasVersion& cas) {
-              out.Add("do", "\"cas_version\"")
-                  .Add("key", QuoteJson(cas.key))
-                  .Add("expected", WriteVersion(cas.expected))
-                  .Add("value", QuoteJson(cas.value));
-              WriteExpiry(cas.expiry_ms, out);
-            },
-            [&](const Increment& increment) {
-              out.Add("do", "\"increment\"")
-                  .Add("key", QuoteJson(increment.key))
-                  .Add("by", std::to_string(increment.by));
-            },
-            [&](const Batch& batch) {
-              out.Add("do", "\"batch\"");
-              WriteBatch(batch, out);
-            },
-            [&](const Transactions& batch) { WriteTransactions("transactions", batch, out); },
-            [&](const SetExpiry& expiry) {
-              out.Add("do", "\"set_expiry\"").Add("key", QuoteJson(expiry.key));
-              WriteExpiry(expiry.expiry_ms, out);
-            }},
-      command);
+void WriteKeyTxn(const KeyTxn& txn, Object& out) {
+  using Form = KeyTxn::Form;
+  out.Add("do", QuoteJson(NameOf(txn.form)));
+  if (txn.form == Form::kBatch) return WriteBatch(txn, out);
+  if (txn.form == Form::kEncoded) return WriteTransactions(txn.encoded, out);
+  const KeyWrite& write = txn.writes.front();
+  out.Add("key", QuoteJson(write.key));
+  if (txn.form == Form::kCas) out.Add("expected", WriteOptional(txn.compares[0].value));
+  if (txn.form == Form::kCasVersion) out.Add("expected", WriteVersion(*txn.compares[0].version));
+  if (txn.form == Form::kIncrement) out.Add("by", std::to_string(txn.by));
+  if (write.value) out.Add("value", QuoteJson(*write.value));
+  WriteExpiry(write.expiry_ms, out);
 }
 
 std::string WriteOperation(const ScriptedOperation& operation, const RunConfig& config) {
@@ -178,18 +141,17 @@ std::string WriteOperation(const ScriptedOperation& operation, const RunConfig& 
   if (operation.name_space != 0)
     out.Add("namespace", QuoteJson(config.namespaces[operation.name_space].name));
   std::visit(
-      Match{[&](const Command& command) { WriteCommand(command, out); },
-            [&](const ScriptedRead& read) {
-              if (const Get* get = std::get_if<Get>(&read.query)) {
-                out.Add("do", "\"get\"").Add("key", QuoteJson(get->key));
-              } else if (const auto* batch = std::get_if<Transactions>(&read.query)) {
-                WriteTransactions("read_transactions", *batch, out);
+      Match{[&](const KeyTxn& txn) { WriteKeyTxn(txn, out); },
+            [&](const Read& read) {
+              if (read.form == Read::Form::kGet) {
+                out.Add("do", "\"get\"").Add("key", QuoteJson(read.key));
+              } else if (read.form == Read::Form::kEncoded) {
+                WriteTransactions(read.encoded, out.Add("do", "\"read_transactions\""));
               } else {
-                const Range& range = std::get<Range>(read.query);
                 out.Add("do", "\"range\"")
-                    .Add("from", QuoteJson(range.from))
-                    .Add("to", QuoteJson(range.to))
-                    .AddIf(range.limit != 0, "limit", NumberText(range.limit));
+                    .Add("from", QuoteJson(read.key))
+                    .Add("to", QuoteJson(read.to))
+                    .AddIf(read.limit != 0, "limit", NumberText(read.limit));
               }
               out.AddIf(read.stale, "stale", "true");
             },
@@ -202,7 +164,7 @@ std::string WriteOperation(const ScriptedOperation& operation, const RunConfig& 
             [&](const ScriptedWatch& watch) {
               out.Add("do", QuoteJson(NameOf(watch.kind))).Add("watch", WriteWatch(watch));
             },
-            [&](const ScriptedOpening&) { out.Add("do", "\"open_session\""); },
+            [&](const SessionOpening&) { out.Add("do", "\"open_session\""); },
             [&](const ScriptedTransfer& transfer) {
               out.Add("do", "\"transfer\"");
               out.AddIf(transfer.target != NodeId(), "to", NumberText(transfer.target.value()));

@@ -4,7 +4,6 @@
 #include <string_view>
 #include <utility>
 
-#include "engine/base/match.h"
 #include "sim/history/reference_txn.h"
 #include "sim/shrink/edits.h"
 
@@ -14,35 +13,23 @@ namespace {
 // Each key that an operation names by itself. A range names none.
 template <class Visit>
 void EachKey(const ScriptedOperation& operation, const Visit& visit) {
-  if (const Command* command = std::get_if<Command>(&operation.what)) {
-    std::visit(
-        Match{[&](const Batch& batch) {
-                for (const Condition& condition : batch.conditions) visit(condition.key);
-                for (const BatchWrite& write : batch.writes) visit(write.key);
-              },
-              [&](const Put& it) { visit(it.key); }, [&](const PutIfAbsent& it) { visit(it.key); },
-              [&](const Delete& it) { visit(it.key); }, [&](const CasValue& it) { visit(it.key); },
-              [&](const CasVersion& it) { visit(it.key); },
-              [&](const Increment& it) { visit(it.key); },
-              [&](const SetExpiry& it) { visit(it.key); }, [](const Transactions&) {}},
-        *command);
+  if (const KeyTxn* txn = std::get_if<KeyTxn>(&operation.what)) {
+    for (const std::string& key : txn->Keys()) visit(key);
   }
   if (const auto* const request = std::get_if<ConnectionRequest>(&operation.what)) {
     for (const std::string& key : ShapeOf(DecodedTxn(request->txn)).keys) visit(key);
   }
-  if (const ScriptedRead* read = std::get_if<ScriptedRead>(&operation.what)) {
-    if (const Get* get = std::get_if<Get>(&read->query)) visit(get->key);
+  if (const Read* read = std::get_if<Read>(&operation.what)) {
+    if (read->form == Read::Form::kGet) visit(read->key);
   }
 }
 
 // Of a batch goes only what is about the key. False: nothing is left.
 bool Keeps(ScriptedOperation& operation, const std::set<std::string>& gone) {
-  Command* const command = std::get_if<Command>(&operation.what);
-  if (Batch* batch = command == nullptr ? nullptr : std::get_if<Batch>(command)) {
-    std::erase_if(batch->conditions, [&](const Condition& it) { return gone.contains(it.key); });
-    return std::erase_if(batch->writes,
-                         [&](const BatchWrite& it) { return gone.contains(it.key); }) == 0 ||
-           !batch->writes.empty();
+  if (KeyTxn* const txn = std::get_if<KeyTxn>(&operation.what)) {
+    const auto is_gone = [&](const auto& item) { return gone.contains(item.key); };
+    std::erase_if(txn->compares, is_gone);
+    return std::erase_if(txn->writes, is_gone) == 0 || !txn->writes.empty();
   }
   bool keeps = true;
   EachKey(operation, [&](const std::string& key) { keeps = keeps && !gone.contains(key); });

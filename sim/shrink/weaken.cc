@@ -3,7 +3,6 @@
 #include <set>
 #include <utility>
 
-#include "engine/base/match.h"
 #include "sim/scenario/fields.h"
 #include "sim/shrink/edits.h"
 #include "sim/shrink/settings.h"
@@ -254,25 +253,22 @@ std::vector<RunConfig> Simplified(const RunConfig& config, std::size_t place) {
     change(OperationOf(changed, place));
     Add(config, std::move(changed), out);
   };
-  const Command* command = std::get_if<Command>(&now.what);
-  const ScriptedRead* read = std::get_if<ScriptedRead>(&now.what);
-  if (command != nullptr && !std::holds_alternative<Put>(*command))
-    with([](ScriptedOperation& it) { it.what = Command(Put{"k", "v"}); });
-  if (read != nullptr && std::holds_alternative<Range>(read->query))
-    with([](ScriptedOperation& it) { it.what = ScriptedRead{Get{"k"}, false}; });
-  if (const Put* put = command == nullptr ? nullptr : std::get_if<Put>(command)) {
-    with([](ScriptedOperation& it) { std::get<Put>(std::get<Command>(it.what)).key = "k"; });
-    if (put->value.size() > 2) {
+  const KeyTxn* txn = std::get_if<KeyTxn>(&now.what);
+  const Read* read = std::get_if<Read>(&now.what);
+  if (txn != nullptr && txn->form != KeyTxn::Form::kPut) {
+    with([](ScriptedOperation& it) { it.what = KeyTxn::OnKey(KeyTxn::Form::kPut, {"k", "v"}); });
+  } else if (txn != nullptr) {
+    with([](ScriptedOperation& it) { std::get<KeyTxn>(it.what).writes.front().key = "k"; });
+    if (txn->writes.front().value->size() > 2) {
       with([place](ScriptedOperation& it) {
-        std::get<Put>(std::get<Command>(it.what)).value = "v" + std::to_string(place);
+        std::get<KeyTxn>(it.what).writes.front().value = "v" + std::to_string(place);
       });
     }
   }
-  if (const Get* get = read == nullptr ? nullptr : std::get_if<Get>(&read->query);
-      get != nullptr && get->key != "k")
-    with([](ScriptedOperation& it) {
-      std::get<Get>(std::get<ScriptedRead>(it.what).query).key = "k";
-    });
+  if (read != nullptr && read->form == Read::Form::kRange)
+    with([](ScriptedOperation& it) { it.what = Read{.key = "k"}; });
+  if (read != nullptr && read->form == Read::Form::kGet && read->key != "k")
+    with([](ScriptedOperation& it) { std::get<Read>(it.what).key = "k"; });
   if (const auto* const request = std::get_if<ConnectionRequest>(&now.what)) {
     for (const ConnectionRequest& smaller : SmallerRequests(*request))
       with([&smaller](ScriptedOperation& it) { it.what = smaller; });

@@ -100,6 +100,8 @@ BANNED = [
     ('net/*/*', OLD_COMMANDS, [], 'a data request is a transaction'),
     ('node/*', OLD_COMMANDS, [], 'a data request is a transaction'),
     ('tools/*', OLD_COMMANDS, [], 'a data request is a transaction'),
+    *((files, [*OLD_COMMANDS, 'sim/history/old_commands.h'], ['sim/history/old_commands.h'], 'use sim/history/call.h')
+      for files in ['sim/history/*.h', 'sim/scenario/*', 'sim/shrink/*', 'sim/client/*']),
     ('sim/*', HASH_ORDER, [], 'hash order differs from run to run'),
     ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*'], 'a run depends on its seed only'),
     ('sim/*', REAL_LEAVES, ['sim/cli/process_host.*', 'sim/cli/supervised_process.*'], 'the simulator replaces this leaf'),

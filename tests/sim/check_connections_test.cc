@@ -371,7 +371,7 @@ class EventualConnectionChecks : public ConnectionChecks {
     ClientRequest request;
     request.id = RequestId(seq);
     request.group = kCarts;
-    request.payload = Payload(EncodeCommand(BatchOfOne(EncodedTxn({DeleteOp{"k"}}))));
+    request.payload = Payload(EncodeCommand(Transactions{BatchOfOne(EncodedTxn({DeleteOp{"k"}}))}));
     eras_.OnRequest(kNode, request);
     Append(seq, {.key = "k", .value = std::nullopt, .expiry_ms = 0, .replaced = replaced});
     Result result = Seeing(seq, {.status = status});

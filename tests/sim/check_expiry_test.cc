@@ -92,7 +92,7 @@ TEST(SerialCheckOfExpiry, ARowThatTheLogHasEndedIsNotShown) {
     checker.OnCommitted(kCarts, Index(2), ExpireEntry(50));
     Recorder recorder;
     const OpId id = recorder.Invoke(
-        {.client = 1, .group = kCarts, .call = Read{Get{"k"}, false}, .session = {}, .seq = {}});
+        {.client = 1, .group = kCarts, .call = Read{.key = "k"}, .session = {}, .seq = {}});
     checker.OnInvoke(id, recorder.at(id));
     Completion completion;
     completion.outcome = OutcomeClass::kOk;
@@ -112,26 +112,26 @@ std::string RuleBroken(const HandHistory& script) {
 
 TEST(VersionCheckOfExpiry, AKeyWithAnExpiryIsLeftOutAndItsEndMakesOneRevision) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a", 50}), Wrote("k", 1, 1));
-  s.Alone(1, Command(Put{"other", "b"}), Wrote("other", 3, 3));
+  s.Alone(1, KeyTxnOf(Put{"k", "a", 50}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"other", "b"}), Wrote("other", 3, 3));
   s.Alone(2, ReadOf("k"), SawNothing("k", 3));
   EXPECT_EQ(RuleBroken(s), "none");
-  s.Alone(1, Command(Put{"other", "c"}), Wrote("other", 9, 5));
+  s.Alone(1, KeyTxnOf(Put{"other", "c"}), Wrote("other", 9, 5));
   EXPECT_EQ(RuleBroken(s), "revision");  // nobody can have made the fourth
 }
 
 TEST(VersionCheckOfExpiry, TheOtherKeysAreJudgedAsEver) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a", 50}), Wrote("k", 1, 1));
-  s.Alone(1, Command(Put{"other", "b"}), Wrote("other", 2, 2));
+  s.Alone(1, KeyTxnOf(Put{"k", "a", 50}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"other", "b"}), Wrote("other", 2, 2));
   s.Alone(2, ReadOf("other"), SawNothing("other", 2));
   EXPECT_EQ(RuleBroken(s), "absent");
 }
 
 TEST(SearchWithExpiry, AKeyWithAnExpiryIsLeftOutAndTheRestIsNot) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a", 50}), Wrote("k", 1, 1));
-  s.Alone(1, Command(Put{"other", "b"}), Wrote("other", 2, 2));
+  s.Alone(1, KeyTxnOf(Put{"k", "a", 50}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"other", "b"}), Wrote("other", 2, 2));
   s.Alone(2, ReadOf("k"), SawNothing("k", 3));
   s.Alone(2, ScanOf("", ""), Told(ReplyStatus::kOk, 3, {{"other", V(2), "b"}}));
   EXPECT_EQ(CheckLinearizable(ProblemsOf(s.history()), kDefaultBudget).verdict,

@@ -32,7 +32,7 @@ class HistoryChecks : public ::testing::Test {
     leases_.OnCommitted(kDefaultNamespace, now_ns);
   }
   void Commit(const history::Step& step, std::int64_t now_ns = 0) {
-    Commit(CommandEntry(0, 0, BatchOfOne(EncodedTxn({HistoryOpOf(step)}))), now_ns);
+    Commit(CommandEntry(0, 0, Transactions{BatchOfOne(EncodedTxn({HistoryOpOf(step)}))}), now_ns);
   }
   const HistoryModel& model() const { return serial_.model(kDefaultNamespace)->history(); }
 

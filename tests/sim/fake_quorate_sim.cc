@@ -48,7 +48,7 @@ RunConfig Resolved(const RunConfig& config) {
     operation.at_ns = 1'000'003 * (i + 1);
     operation.client = i % 4;
     operation.node = NodeId(1);
-    operation.what = Command(Put{"key" + std::to_string(i % 8), "v"});
+    operation.what = KeyTxn::OnKey(KeyTxn::Form::kPut, {"key" + std::to_string(i % 8), "v"});
   }
   resolved.schedule.push_back({AtTime{7'000'000}, CrashAction{NodeId(1)}, 1'000'000});
   if (config.cluster.nodes == 5) script.cores = {{NodeId(1), NodeId(2), NodeId(3)}};

@@ -29,11 +29,12 @@ class EraWithABase : public ::testing::Test {
              const std::string& key = "k") {
     const bool erases = std::holds_alternative<Delete>(command);
     const Version version = erases ? Version{} : At(++index_);
-    s.Alone(1, command, Told(ReplyStatus::kOk, ++revision_, {{key, version, std::move(told)}}));
+    s.Alone(1, KeyTxnOf(command),
+            Told(ReplyStatus::kOk, ++revision_, {{key, version, std::move(told)}}));
     return version;
   }
   void Refused(const Command& command, Version version, std::string value) {
-    s.Alone(1, command,
+    s.Alone(1, KeyTxnOf(command),
             Told(ReplyStatus::kConditionFailed, revision_, {{"k", version, std::move(value)}}));
   }
   void Saw(Version version, std::string value) {
@@ -118,7 +119,7 @@ TEST_F(EraWithABase, ConditionsTellWhatWasThere) {
 
 TEST_F(EraWithABase, AnUnknownOutcomeMayHaveWrittenWhatIsSeenFirst) {
   Begin();
-  s.Info(s.Invoke(2, Command(Put{"k", "u"})));
+  s.Info(s.Invoke(2, KeyTxnOf(Put{"k", "u"})));
   ++revision_;
   Saw(At(11), "u");
   ExpectLegal();

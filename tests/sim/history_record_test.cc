@@ -22,7 +22,7 @@ TEST(Recorder, PlacesAreOneTotalOrder) {
 
 TEST(Recorder, AfterAnInfoTheClientGoesOnAsAnotherProcess) {
   HandHistory s;
-  const OpId lost = s.Invoke(1, Command(Put{"k", "a"}));
+  const OpId lost = s.Invoke(1, KeyTxnOf(Put{"k", "a"}));
   s.Info(lost);
   const OpId next = s.Invoke(1, ReadOf("k"));
   s.Fail(next);
@@ -34,7 +34,7 @@ TEST(Recorder, AfterAnInfoTheClientGoesOnAsAnotherProcess) {
 
 TEST(Recorder, WhatIsStillOpenCountsAsInfo) {
   HandHistory s;
-  const OpId open = s.Invoke(1, Command(Put{"k", "a"}));
+  const OpId open = s.Invoke(1, KeyTxnOf(Put{"k", "a"}));
   EXPECT_EQ(s.at(open).outcome(), OutcomeClass::kInfo);
   EXPECT_EQ(s.at(open).completed, kNoPlace);
 }

@@ -25,8 +25,8 @@ class SerialCheck : public ::testing::Test {
     checker_.OnInvoke(id, script_.at(id));
     return id;
   }
-  OpId InvokeAsTxn(std::uint64_t client, Command command, const std::string& txn) {
-    const OpId id = script_.Invoke(client, std::move(command), 0, 0);
+  OpId InvokeAsTxn(std::uint64_t client, const Command& command, const std::string& txn) {
+    const OpId id = script_.Invoke(client, KeyTxnOf(command), 0, 0);
     checker_.OnInvoke(id, script_.at(id), txn);
     return id;
   }
@@ -55,7 +55,7 @@ class SerialCheck : public ::testing::Test {
 };
 
 TEST_F(SerialCheck, ReadOfTheCommittedStateIsAccepted) {
-  const OpId put = Invoke(1, Command(Put{"k", "a"}));
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "a"}));
   Commit(EntryOf(EntryKind::kBarrier));
   CommitPut(0, 0, "k", "a");
   Ok(put, Wrote("k", 2, 1), 2);
@@ -103,7 +103,7 @@ TEST_F(SerialCheck, WriteBehindWhatWasShownBeforeItsInvocationIsRefused) {
   CommitPut(0, 0, "k", "a");
   CommitPut(0, 0, "k", "b");
   ReadAlone("k", Saw("k", 2, "b", 2), 2);
-  Ok(Invoke(1, Command(Put{"k", "a"})), Wrote("k", 1, 1), 1);
+  Ok(Invoke(1, KeyTxnOf(Put{"k", "a"})), Wrote("k", 1, 1), 1);
   EXPECT_EQ(found(), "LIN-2");
 }
 
@@ -114,21 +114,21 @@ TEST_F(SerialCheck, ReadFromTheFutureIsRefused) {
 }
 
 TEST_F(SerialCheck, ReplyWithoutASerialPointIsRefused) {
-  const OpId put = Invoke(1, Command(Put{"k", "a"}));
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "a"}));
   CommitPut(0, 0, "k", "a");
   Ok(put, Wrote("k", 1, 1), 0);
   EXPECT_EQ(found(), "LIN-3");
 }
 
 TEST_F(SerialCheck, ReplyOfAnotherOperationsEntryIsRefused) {
-  const OpId put = Invoke(1, Command(Put{"k", "a"}));
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "a"}));
   CommitPut(0, 0, "k", "other");
   Ok(put, Wrote("k", 1, 1), 1);
   EXPECT_EQ(found(), "LIN-3");
 }
 
 TEST_F(SerialCheck, LateReplyIsJudgedAsOfItsIndex) {
-  const OpId put = Invoke(1, Command(Put{"k", "a"}));
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "a"}));
   const OpId read = Invoke(2, ReadOf("k"));
   CommitPut(0, 0, "k", "a");
   for (int i = 0; i < 10'000; ++i) CommitPut(0, 0, "k", "later");
@@ -146,7 +146,7 @@ TEST_F(SerialCheck, StaleReadOfAForgottenStateIsCountedAsUnchecked) {
 }
 
 TEST_F(SerialCheck, WrongVersionIsRefused) {
-  const OpId put = Invoke(1, Command(Put{"k", "a"}));
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "a"}));
   CommitPut(0, 0, "k", "a");
   Ok(put, Wrote("k", 7, 1), 1);
   EXPECT_EQ(found(), "I-54");
@@ -161,7 +161,7 @@ TEST_F(SerialCheck, RevisionThatGoesBackIsRefused) {
 
 TEST_F(SerialCheck, PhantomCompareAndSetIsRefused) {
   CommitPut(0, 0, "k", "a");
-  const OpId cas = Invoke(1, Command(CasValue{"k", "b", "c"}));
+  const OpId cas = Invoke(1, KeyTxnOf(CasValue{"k", "b", "c"}));
   Commit(CommandEntry(0, 0, CasValue{"k", "b", "c"}));
   Ok(cas, Wrote("k", 2, 2), 2);
   EXPECT_EQ(found(), "LIN-1");
@@ -169,7 +169,7 @@ TEST_F(SerialCheck, PhantomCompareAndSetIsRefused) {
 
 TEST_F(SerialCheck, RefusedCompareAndSetShowsWhatWasThere) {
   CommitPut(0, 0, "k", "a");
-  const OpId cas = Invoke(1, Command(CasValue{"k", "b", "c"}));
+  const OpId cas = Invoke(1, KeyTxnOf(CasValue{"k", "b", "c"}));
   Commit(CommandEntry(0, 0, CasValue{"k", "b", "c"}));
   Ok(cas, Found("k", 1, "a", 1), 2);
   EXPECT_EQ(found(), "nothing");
@@ -195,7 +195,7 @@ TEST_F(SerialCheck, ScanIsOfOneState) {
 
 TEST_F(SerialCheck, RetryIsAnsweredAtItsFirstIndex) {
   Commit(EntryOf(EntryKind::kOpenSession));
-  const OpId put = Invoke(1, Command(Put{"k", "a"}), 1, 1);
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "a"}), 1, 1);
   CommitPut(1, 1, "k", "a");
   CommitPut(1, 1, "k", "a");
   Ok(put, Wrote("k", 2, 1), 2);
@@ -205,7 +205,7 @@ TEST_F(SerialCheck, RetryIsAnsweredAtItsFirstIndex) {
 
 TEST_F(SerialCheck, DuplicateApplyIsRefused) {
   Commit(EntryOf(EntryKind::kOpenSession));
-  const OpId put = Invoke(1, Command(Put{"k", "a"}), 1, 1);
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "a"}), 1, 1);
   CommitPut(1, 1, "k", "a");
   CommitPut(1, 1, "k", "a");
   Ok(put, Wrote("k", 3, 2), 3);
@@ -249,14 +249,14 @@ TEST_F(SerialCheck, ReplicaThatAppliesWhatIsNotCommittedIsRefused) {
 }
 
 TEST_F(SerialCheck, SuccessInASessionNeverOpenedIsRefused) {
-  const OpId put = Invoke(1, Command(Put{"k", "a"}), 5, 1);
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "a"}), 5, 1);
   CommitPut(5, 1, "k", "a");
   Ok(put, Wrote("k", 1, 1), 1);
   EXPECT_EQ(found(), "I-51");
 }
 
 TEST_F(SerialCheck, CommandOfAnUnknownSessionChangesNothing) {
-  const OpId put = Invoke(1, Command(Put{"k", "a"}), 5, 1);
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "a"}), 5, 1);
   CommitPut(5, 1, "k", "a");
   Ok(put, Told(ReplyStatus::kSessionUnknown, 0, {}), 1);
   ReadAlone("k", SawNothing("k", 0), 1);
@@ -266,14 +266,14 @@ TEST_F(SerialCheck, CommandOfAnUnknownSessionChangesNothing) {
 
 TEST_F(SerialCheck, FailedOperationMustNotTakeEffectLater) {
   Commit(EntryOf(EntryKind::kOpenSession));
-  Fail(Invoke(1, Command(Put{"k", "a"}), 1, 1));
+  Fail(Invoke(1, KeyTxnOf(Put{"k", "a"}), 1, 1));
   EXPECT_EQ(found(), "nothing");
   CommitPut(1, 1, "k", "a");
   EXPECT_EQ(found(), "I-81");
 }
 
 TEST_F(SerialCheck, FailedOperationMustNotHaveTakenEffect) {
-  const OpId put = Invoke(1, Command(Put{"k", "unique"}));
+  const OpId put = Invoke(1, KeyTxnOf(Put{"k", "unique"}));
   CommitPut(0, 0, "k", "unique");
   Fail(put);
   EXPECT_EQ(found(), "I-81");
@@ -281,7 +281,7 @@ TEST_F(SerialCheck, FailedOperationMustNotHaveTakenEffect) {
 
 TEST_F(SerialCheck, FailedBatchOfDeletesMustNotTakeEffect) {
   const Batch deletes{{}, {{"k", std::nullopt}}};
-  Fail(Invoke(1, Command(deletes)));
+  Fail(Invoke(1, KeyTxnOf(deletes)));
   Commit(CommandEntry(0, 0, deletes));
   EXPECT_EQ(found(), "I-81");
 }
@@ -290,9 +290,9 @@ TEST_F(SerialCheck, FailedBatchOfDeletesMustNotTakeEffect) {
 TEST_F(SerialCheck, FailedBatchOfDeletesIsNotConfusedWithATranslatedWrite) {
   const Batch deletes{{}, {{"k", std::nullopt}}};
   const Batch put{{}, {{"k", "unique"}}};
-  Fail(Invoke(1, Command(deletes)));
-  Fail(Invoke(2, Command(put)));
-  checker_.OnUntraceable(script_.at(Invoke(3, Command(Put{"k", "expired"}))),
+  Fail(Invoke(1, KeyTxnOf(deletes)));
+  Fail(Invoke(2, KeyTxnOf(put)));
+  checker_.OnUntraceable(script_.at(Invoke(3, KeyTxnOf(Put{"k", "expired"}))),
                          EncodedTxn({PutOp{"k", "expired"}}));
   Commit(CommandEntry(0, 0, deletes));
   EXPECT_EQ(found(), "nothing");
@@ -302,8 +302,8 @@ TEST_F(SerialCheck, FailedBatchOfDeletesIsNotConfusedWithATranslatedWrite) {
 
 TEST_F(SerialCheck, TranslatedWriteDoesNotExcuseDeletesOfOtherKeys) {
   const Batch deletes{{}, {{"k", std::nullopt}, {"other", std::nullopt}}};
-  Fail(Invoke(1, Command(deletes)));
-  checker_.OnUntraceable(script_.at(Invoke(2, Command(Put{"k", "expired"}))),
+  Fail(Invoke(1, KeyTxnOf(deletes)));
+  checker_.OnUntraceable(script_.at(Invoke(2, KeyTxnOf(Put{"k", "expired"}))),
                          EncodedTxn({PutOp{"k", "expired"}}));
   Commit(CommandEntry(0, 0, deletes));
   EXPECT_EQ(found(), "I-81");
@@ -324,14 +324,14 @@ TEST_F(SerialCheck, DeleteMayFailAfterABatchWithTheSameTransactionWasApplied) {
   const std::string txn = EncodedTxn({DeleteOp{"k"}});
   const OpId refused = InvokeAsTxn(1, Delete{"k"}, txn);
   InvokeAsTxn(2, Batch{{}, {{"k", std::nullopt}}}, txn);
-  Commit(CommandEntry(0, 0, BatchOfOne(txn)));
+  Commit(CommandEntry(0, 0, Transactions{BatchOfOne(txn)}));
   Fail(refused);
   EXPECT_EQ(found(), "nothing");
 }
 
 TEST_F(SerialCheck, FailIsNotConfusedWithTheSameCommandOfSomebodyElse) {
-  const OpId mine = Invoke(1, Command(Delete{"k"}));
-  const OpId other = Invoke(2, Command(Delete{"k"}));
+  const OpId mine = Invoke(1, KeyTxnOf(Delete{"k"}));
+  const OpId other = Invoke(2, KeyTxnOf(Delete{"k"}));
   Fail(mine);
   Commit(CommandEntry(0, 0, Delete{"k"}));
   Ok(other, SawNothing("k", 0), 1);
@@ -339,7 +339,7 @@ TEST_F(SerialCheck, FailIsNotConfusedWithTheSameCommandOfSomebodyElse) {
 }
 
 TEST_F(SerialCheck, InfoWriteMayTakeEffectMuchLater) {
-  Info(Invoke(1, Command(Put{"k", "late"})));
+  Info(Invoke(1, KeyTxnOf(Put{"k", "late"})));
   CommitPut(0, 0, "k", "b");
   ReadAlone("k", Saw("k", 1, "b", 1), 1);
   CommitPut(0, 0, "k", "late");
@@ -349,8 +349,8 @@ TEST_F(SerialCheck, InfoWriteMayTakeEffectMuchLater) {
 
 TEST_F(SerialCheck, WriteOfUnknownOutcomeThatIsTooBigHasNoPlaceInAnyOrder) {
   const std::string big(limits_.max_value_bytes + 1, 'x');
-  Info(Invoke(1, Command(Put{"k", big})));
-  Info(Invoke(1, Command(Put{"k", "fits"})));
+  Info(Invoke(1, KeyTxnOf(Put{"k", big})));
+  Info(Invoke(1, KeyTxnOf(Put{"k", "fits"})));
   CommitPut(0, 0, "k", big);
   CommitPut(0, 0, "k", "fits");
   EXPECT_TRUE(checker_.effects().TooBig(kDefaultNamespace, Index(1)));

@@ -15,6 +15,7 @@
 #include "engine/kv/state_machine.h"
 #include "sim/check/serial_check.h"
 #include "sim/history/history.h"
+#include "sim/history/old_commands.h"
 #include "tests/engine/fake_map.h"
 
 namespace quorate::sim {
@@ -45,10 +46,10 @@ inline KvReply Found(const std::string& key, std::uint64_t ord, const std::strin
                      std::uint64_t revision) {
   return Told(ReplyStatus::kConditionFailed, revision, {{key, V(ord), value}});
 }
-inline Call ReadOf(const std::string& key) { return Read{Get{key}, false}; }
-inline Call StaleReadOf(const std::string& key) { return Read{Get{key}, true}; }
+inline Call ReadOf(const std::string& key) { return Read{.key = key}; }
+inline Call StaleReadOf(const std::string& key) { return Read{.key = key, .stale = true}; }
 inline Call ScanOf(const std::string& from, const std::string& to) {
-  return Read{Range{from, to, 0}, false};
+  return Read{Read::Form::kRange, from, to, 0};
 }
 
 class HandHistory {
@@ -165,26 +166,26 @@ class AtomicRun {
       case 0:
       case 1:
       case 2:
-        return Command(Put{Key(), NewValue()});
+        return KeyTxnOf(Put{Key(), NewValue()});
       case 3:
-        return Command(PutIfAbsent{Key(), NewValue()});
+        return KeyTxnOf(PutIfAbsent{Key(), NewValue()});
       case 4:
-        if (options_.deletes) return Command(Delete{Key()});
+        if (options_.deletes) return KeyTxnOf(Delete{Key()});
         return ReadOf(Key());
       case 5:
-        return Command(CasValue{Key(), SomeValue(), NewValue()});
+        return KeyTxnOf(CasValue{Key(), SomeValue(), NewValue()});
       case 6:
-        return Command(
+        return KeyTxnOf(
             CasVersion{Key(), V(machine_->applied().index.value() - Draw(3)), NewValue()});
       case 7:
         if (options_.numbers)
-          return Command(Increment{"n", static_cast<std::int64_t>(Draw(5)) - 1});
+          return KeyTxnOf(Increment{"n", static_cast<std::int64_t>(Draw(5)) - 1});
         return ReadOf(Key());
       case 8:
-        if (options_.batches) return Command(AnyBatch());
+        if (options_.batches) return KeyTxnOf(AnyBatch());
         return ReadOf(Key());
       case 9:
-        if (options_.scans) return Read{Range{Key(), "", Draw(3)}, false};
+        if (options_.scans) return Read{Read::Form::kRange, Key(), "", Draw(3)};
         return ReadOf(Key());
       default:
         return ReadOf(Chance(15) && options_.numbers ? "n" : Key());
@@ -238,7 +239,7 @@ class AtomicRun {
     invocation.call = AnyCall();
     if (client.stale && Chance(30)) invocation.call = client.stale->first;
     if (options_.sessions && client.session == 0) invocation.call = SessionOpening{};
-    if (std::holds_alternative<Command>(invocation.call) && client.session != 0) {
+    if (std::holds_alternative<KeyTxn>(invocation.call) && client.session != 0) {
       invocation.session = SessionId(client.session);
       invocation.seq = SessionSeq(++client.seq);
     }
@@ -251,11 +252,11 @@ class AtomicRun {
     const Operation& op = recorder_.at(client.op);
     client.completion = Completion{};
     client.completion.node = NodeId(1);
-    const Command* command = std::get_if<Command>(&op.call);
+    const KeyTxn* command = std::get_if<KeyTxn>(&op.call);
     if (Chance(options_.unknown_percent)) return GiveUp(client, command);
     client.completion.outcome = OutcomeClass::kOk;
     if (const Read* read = std::get_if<Read>(&op.call)) {
-      client.completion = read->stale ? client.stale->second : Answer(read->query);
+      client.completion = read->stale ? client.stale->second : Answer(*read);
     } else {
       const ApplyResult result =
           Commit(command == nullptr ? EntryOf(EntryKind::kOpenSession) : EntryFor(op, *command));
@@ -270,21 +271,21 @@ class AtomicRun {
     client.stage = Stage::kDone;
   }
 
-  static Entry EntryFor(const Operation& op, const Command& command) {
-    return CommandEntry(op.session.value(), op.seq.value(), command);
+  static Entry EntryFor(const Operation& op, const KeyTxn& txn) {
+    return CommandEntry(op.session.value(), op.seq.value(), CommandOf(txn));
   }
 
-  Completion Answer(const Query& query) {
+  Completion Answer(const Read& read) {
     Completion completion;
     completion.outcome = OutcomeClass::kOk;
-    completion.reply = *DecodeReply(machine_->Answer(EncodeQuery(query))->bytes());
+    completion.reply = *DecodeReply(machine_->Answer(EncodeQuery(QueryOf(read)))->bytes());
     completion.serial = machine_->applied().index;
     completion.node = NodeId(1);
     return completion;
   }
 
   // The outcome stays unknown (and the command may take effect now, later, or never), or is a proved fail.
-  void GiveUp(Client& client, const Command* command) {
+  void GiveUp(Client& client, const KeyTxn* command) {
     const Operation& op = recorder_.at(client.op);
     client.stage = Stage::kDone;
     if (command != nullptr && Chance(30)) {
@@ -302,8 +303,8 @@ class AtomicRun {
 
   void Finish(Client& client) {
     client.completion.event = ++event_;
-    const Read stale{Get{Key()}, true};
-    client.stale = {stale, Answer(stale.query)};
+    const Read stale{.key = Key(), .stale = true};
+    client.stale = {stale, Answer(stale)};
     recorder_.Complete(client.op, client.completion);
     checker_.OnComplete(client.op, recorder_.at(client.op));
     client.stage = Stage::kIdle;

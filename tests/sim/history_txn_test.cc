@@ -55,8 +55,8 @@ TEST(ReferenceTxn, ATransactionThatExceedsALimitWritesNothing) {
 TEST(ReferenceTxn, ALongReplyIsRecordedWithoutItsResults) {
   ReferenceModel model({.max_range_bytes = 8, .session_window_bytes = 8}, Index());
   model.Apply(Index(1), EntryOf(EntryKind::kOpenSession));
-  const Entry entry =
-      CommandEntry(1, 1, BatchOfOne(EncodeTxn(Then({PutOp{"k", "a long value"}, GetOp{"k"}}))));
+  const Entry entry = CommandEntry(
+      1, 1, Transactions{BatchOfOne(EncodeTxn(Then({PutOp{"k", "a long value"}, GetOp{"k"}})))});
   EXPECT_FALSE(model.Apply(Index(2), entry).reply.results.empty());
   const EntryEffect& retry = model.Apply(Index(3), entry);
   EXPECT_EQ(retry.took_effect, Index(2));
@@ -94,8 +94,9 @@ TEST(TxnText, AMistakeIsReportedWithItsPath) {
 // One client sends two transactions of unknown outcome, and another one puts and reads the key `k`.
 History WithTransactions(const Txn& txn, const KvReply& read) {
   HandHistory history;
-  for (int i = 0; i < 2; ++i) history.Info(history.Invoke(1, Command(BatchOfOne(EncodeTxn(txn)))));
-  history.Ok(history.Invoke(2, Command(Put{"k", "a"})), Wrote("k", 2, 3), 2);
+  for (int i = 0; i < 2; ++i)
+    history.Info(history.Invoke(1, KeyTxn::Encoded(BatchOfOne(EncodeTxn(txn)))));
+  history.Ok(history.Invoke(2, KeyTxnOf(Put{"k", "a"})), Wrote("k", 2, 3), 2);
   history.Ok(history.Invoke(2, ReadOf("k")), read, 2);
   return history.history();
 }
@@ -111,11 +112,33 @@ TEST(HistoryWithTransactions, TheyMakeRoomForRevisionsAndLeaveOtherKeysChecked) 
 
 TEST(HistoryWithTransactions, IsReadAsItWasWritten) {
   HandHistory history;
-  const Transactions batch = BatchOfOne(EncodeTxn(Then({GetOp{"\xff"}})));
+  const std::string batch = BatchOfOne(EncodeTxn(Then({GetOp{"\xff"}})));
   const KvReply reply = ReplyToBatch({{.results = {{.status = OpStatus::kNotFound}}}});
-  history.Ok(history.Invoke(1, Command(batch)), reply, 1);
-  history.Ok(history.Invoke(1, Read{batch, true}), reply, 1);
+  history.Ok(history.Invoke(1, KeyTxn::Encoded(batch)), reply, 1);
+  history.Ok(history.Invoke(1, Read{.form = Read::Form::kEncoded, .encoded = batch, .stale = true}),
+             reply, 1);
   EXPECT_EQ(ReadHistory(WriteHistory(history.history())).value(), history.history());
+}
+
+TEST(OldCommands, SurviveConversionAndAHistoryFile) {
+  const std::vector<Command> commands = {Put{"k", "v", 5},
+                                         PutIfAbsent{"k", "v", 5},
+                                         CasValue{"k", "old", "v", 5},
+                                         CasValue{"k", std::nullopt, "v"},
+                                         CasVersion{"k", V(3), "v", 5},
+                                         CasVersion{"k", {}, "v"},
+                                         Delete{"k"},
+                                         Increment{"k", -2},
+                                         SetExpiry{"k", 5},
+                                         Batch{{{"a", {}}, {"b", Version{}}, {"c", std::string()}},
+                                               {{"a", "v", 5}, {"b", std::nullopt}}},
+                                         Transactions{BatchOfOne(EncodedTxn({DeleteOp{"k"}}))}};
+  for (const Command& command : commands) {
+    HandHistory history;
+    history.Invoke(1, DecodeKeyTxn(EncodeCommand(command)).value());
+    const History read = ReadHistory(WriteHistory(history.history())).value();
+    EXPECT_EQ(CommandOf(std::get<KeyTxn>(read.operations.at(0).call)), command) << Render(command);
+  }
 }
 
 }  // namespace

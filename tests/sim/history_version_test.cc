@@ -16,22 +16,22 @@ std::string RuleBroken(const HandHistory& script) {
 TEST(VersionCheck, AcceptsAnOrderlyHistory) {
   HandHistory s;
   s.Alone(1, ReadOf("k"), SawNothing("k", 0));
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 2, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 2, 1));
   s.Alone(2, ReadOf("k"), Saw("k", 2, "a", 1));
-  s.Alone(1, Command(CasValue{"k", "a", "b"}), Wrote("k", 3, 2));
-  s.Alone(2, Command(CasValue{"k", "a", "c"}), Found("k", 3, "b", 2));
-  s.Alone(1, Command(CasVersion{"k", V(3), "c"}), Wrote("k", 5, 3));
-  s.Alone(2, Command(Delete{"k"}), Deleted("k", 4));
-  s.Alone(2, Command(Delete{"k"}), SawNothing("k", 4));
-  s.Alone(2, Command(PutIfAbsent{"k", "d"}), Wrote("k", 8, 5));
+  s.Alone(1, KeyTxnOf(CasValue{"k", "a", "b"}), Wrote("k", 3, 2));
+  s.Alone(2, KeyTxnOf(CasValue{"k", "a", "c"}), Found("k", 3, "b", 2));
+  s.Alone(1, KeyTxnOf(CasVersion{"k", V(3), "c"}), Wrote("k", 5, 3));
+  s.Alone(2, KeyTxnOf(Delete{"k"}), Deleted("k", 4));
+  s.Alone(2, KeyTxnOf(Delete{"k"}), SawNothing("k", 4));
+  s.Alone(2, KeyTxnOf(PutIfAbsent{"k", "d"}), Wrote("k", 8, 5));
   s.Alone(1, ScanOf("", ""), Told(ReplyStatus::kOk, 5, {{"k", V(8), "d"}}));
   EXPECT_EQ(RuleBroken(s), "none");
 }
 
 TEST(VersionCheck, RefusesAStaleReadAndNamesThePair) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  const OpId second = s.Invoke(1, Command(Put{"k", "b"}));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
+  const OpId second = s.Invoke(1, KeyTxnOf(Put{"k", "b"}));
   s.Ok(second, Wrote("k", 2, 2));
   const OpId stale = s.Invoke(2, ReadOf("k"));
   s.Ok(stale, Saw("k", 1, "a", 1));
@@ -44,17 +44,17 @@ TEST(VersionCheck, RefusesAStaleReadAndNamesThePair) {
 
 TEST(VersionCheck, AcceptsAnOlderReadThatOverlapsTheWrite) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
   const OpId read = s.Invoke(2, ReadOf("k"));
-  s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2));
+  s.Alone(1, KeyTxnOf(Put{"k", "b"}), Wrote("k", 2, 2));
   s.Ok(read, Saw("k", 1, "a", 1));
   EXPECT_EQ(RuleBroken(s), "none");
 }
 
 TEST(VersionCheck, AReadMarkedStaleIsFreeInTime) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "b"}), Wrote("k", 2, 2));
   s.Alone(2, StaleReadOf("k"), Saw("k", 1, "a", 1));
   EXPECT_EQ(RuleBroken(s), "none");
   s.Alone(2, StaleReadOf("k"), Saw("k", 1, "a", 2));
@@ -63,25 +63,25 @@ TEST(VersionCheck, AReadMarkedStaleIsFreeInTime) {
 
 TEST(VersionCheck, RefusesAStaleReadOnAnotherKeyByTheRevision) {
   HandHistory s;
-  s.Alone(1, Command(Put{"a", "1"}), Wrote("a", 1, 1));
-  s.Alone(1, Command(Put{"b", "2"}), Wrote("b", 2, 2));
+  s.Alone(1, KeyTxnOf(Put{"a", "1"}), Wrote("a", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"b", "2"}), Wrote("b", 2, 2));
   s.Alone(2, ReadOf("a"), Saw("a", 1, "1", 1));
   EXPECT_EQ(RuleBroken(s), "pair");
 }
 
 TEST(VersionCheck, RefusesAStaleRowUnderANewRevision) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "b"}), Wrote("k", 2, 2));
   s.Alone(2, ReadOf("k"), Saw("k", 1, "a", 2));
   EXPECT_EQ(RuleBroken(s), "version");
 }
 
 TEST(VersionCheck, RefusesALostUpdate) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  const OpId first = s.Invoke(1, Command(CasValue{"k", "a", "b"}));
-  const OpId second = s.Invoke(2, Command(CasValue{"k", "a", "c"}));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
+  const OpId first = s.Invoke(1, KeyTxnOf(CasValue{"k", "a", "b"}));
+  const OpId second = s.Invoke(2, KeyTxnOf(CasValue{"k", "a", "c"}));
   s.Ok(first, Wrote("k", 2, 2));
   s.Ok(second, Wrote("k", 3, 3));
   EXPECT_EQ(RuleBroken(s), "effect");
@@ -89,44 +89,44 @@ TEST(VersionCheck, RefusesALostUpdate) {
 
 TEST(VersionCheck, RefusesAPhantomCompareAndSet) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  s.Alone(1, Command(CasValue{"k", "never", "b"}), Wrote("k", 2, 2));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(CasValue{"k", "never", "b"}), Wrote("k", 2, 2));
   EXPECT_EQ(RuleBroken(s), "effect");
 }
 
 TEST(VersionCheck, RefusesACompareAndSetOfAnOldVersion) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2));
-  s.Alone(1, Command(CasVersion{"k", V(1), "c"}), Wrote("k", 3, 3));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "b"}), Wrote("k", 2, 2));
+  s.Alone(1, KeyTxnOf(CasVersion{"k", V(1), "c"}), Wrote("k", 3, 3));
   EXPECT_EQ(RuleBroken(s), "version");
 }
 
 TEST(VersionCheck, RefusesARefusalWithoutReason) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  s.Alone(1, Command(CasValue{"k", "a", "b"}), Found("k", 1, "a", 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(CasValue{"k", "a", "b"}), Found("k", 1, "a", 1));
   EXPECT_EQ(RuleBroken(s), "effect");
 }
 
 TEST(VersionCheck, RefusesTwoValuesOfOneVersion) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, ReadOf("k"), Saw("k", 1, "b", 1));
   EXPECT_EQ(RuleBroken(s), "value");
 }
 
 TEST(VersionCheck, RefusesTwoChangesOfOneRevision) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  s.Alone(1, Command(Put{"j", "b"}), Wrote("j", 2, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"j", "b"}), Wrote("j", 2, 1));
   EXPECT_EQ(RuleBroken(s), "revision");
 }
 
 TEST(VersionCheck, RefusesVersionsAgainstTheOrderOfRevisions) {
   HandHistory s;
-  const OpId a = s.Invoke(1, Command(Put{"k", "a"}));
-  const OpId b = s.Invoke(2, Command(Put{"j", "b"}));
+  const OpId a = s.Invoke(1, KeyTxnOf(Put{"k", "a"}));
+  const OpId b = s.Invoke(2, KeyTxnOf(Put{"j", "b"}));
   s.Ok(a, Wrote("k", 5, 1));
   s.Ok(b, Wrote("j", 4, 2));
   EXPECT_EQ(RuleBroken(s), "version");
@@ -135,47 +135,47 @@ TEST(VersionCheck, RefusesVersionsAgainstTheOrderOfRevisions) {
 TEST(VersionCheck, RefusesAReadFromTheFuture) {
   HandHistory s;
   s.Alone(2, ReadOf("k"), Saw("k", 1, "a", 1));
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
   EXPECT_EQ(RuleBroken(s), "pair");
 }
 
 TEST(VersionCheck, RefusesAWrittenRowThatIsNotThere) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
   s.Alone(1, ReadOf("k"), SawNothing("k", 1));
   EXPECT_EQ(RuleBroken(s), "absent");
 }
 
 TEST(VersionCheck, RefusesADeletedRowThatIsThere) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
-  s.Alone(1, Command(Delete{"k"}), Deleted("k", 2));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Delete{"k"}), Deleted("k", 2));
   s.Alone(1, ReadOf("k"), Saw("k", 1, "a", 2));
   EXPECT_EQ(RuleBroken(s), "version");
 }
 
 TEST(VersionCheck, RefusesADeleteOfNothing) {
   HandHistory s;
-  s.Alone(1, Command(Delete{"k"}), Deleted("k", 1));
+  s.Alone(1, KeyTxnOf(Delete{"k"}), Deleted("k", 1));
   EXPECT_EQ(RuleBroken(s), "absent");
 }
 
 TEST(VersionCheck, RefusesAScanThatMissesARow) {
   HandHistory s;
-  s.Alone(1, Command(Put{"a", "1"}), Wrote("a", 1, 1));
-  s.Alone(1, Command(Put{"b", "2"}), Wrote("b", 2, 2));
-  s.Alone(1, Command(Put{"c", "3"}), Wrote("c", 3, 3));
+  s.Alone(1, KeyTxnOf(Put{"a", "1"}), Wrote("a", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"b", "2"}), Wrote("b", 2, 2));
+  s.Alone(1, KeyTxnOf(Put{"c", "3"}), Wrote("c", 3, 3));
   s.Alone(1, ScanOf("a", "d"), Told(ReplyStatus::kOk, 3, {{"a", V(1), "1"}, {"c", V(3), "3"}}));
   EXPECT_EQ(RuleBroken(s), "scan");
 }
 
 TEST(VersionCheck, AcceptsAScanThatEndsAtItsContinuation) {
   HandHistory s;
-  s.Alone(1, Command(Put{"a", "1"}), Wrote("a", 1, 1));
-  s.Alone(1, Command(Put{"b", "2"}), Wrote("b", 2, 2));
+  s.Alone(1, KeyTxnOf(Put{"a", "1"}), Wrote("a", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"b", "2"}), Wrote("b", 2, 2));
   KvReply page = Told(ReplyStatus::kOk, 2, {{"a", V(1), "1"}});
   page.continuation = "b";
-  s.Alone(1, Read{Range{"a", "d", 1}, false}, page);
+  s.Alone(1, Read{Read::Form::kRange, "a", "d", 1}, page);
   EXPECT_EQ(RuleBroken(s), "none");
 }
 
@@ -183,9 +183,9 @@ TEST(VersionCheck, RefusesTornScansOfOneBatch) {
   HandHistory s;
   Batch batch;
   batch.writes = {{"a", "1"}, {"b", "1"}};
-  s.Alone(1, Command(batch), Told(ReplyStatus::kOk, 1, {{"a", V(1), {}}, {"b", V(1), {}}}));
+  s.Alone(1, KeyTxnOf(batch), Told(ReplyStatus::kOk, 1, {{"a", V(1), {}}, {"b", V(1), {}}}));
   batch.writes = {{"a", "2"}, {"b", "2"}};
-  s.Alone(1, Command(batch), Told(ReplyStatus::kOk, 2, {{"a", V(2), {}}, {"b", V(2), {}}}));
+  s.Alone(1, KeyTxnOf(batch), Told(ReplyStatus::kOk, 2, {{"a", V(2), {}}, {"b", V(2), {}}}));
   s.Alone(1, ScanOf("", ""), Told(ReplyStatus::kOk, 2, {{"a", V(2), "2"}, {"b", V(1), "1"}}));
   EXPECT_EQ(RuleBroken(s), "version");
 }
@@ -193,10 +193,10 @@ TEST(VersionCheck, RefusesTornScansOfOneBatch) {
 TEST(VersionCheck, RefusesABatchOfTwoVersions) {
   HandHistory s;
   const Command both = Batch{{}, {{"a", "1"}, {"b", "1"}}};
-  s.Alone(1, both,
+  s.Alone(1, KeyTxnOf(both),
           Told(ReplyStatus::kOk, 1, {{"a", V(2), std::nullopt}, {"b", V(2), std::nullopt}}));
   EXPECT_EQ(RuleBroken(s), "none");
-  s.Alone(1, both,
+  s.Alone(1, KeyTxnOf(both),
           Told(ReplyStatus::kOk, 2, {{"a", V(4), std::nullopt}, {"b", V(5), std::nullopt}}));
   EXPECT_EQ(RuleBroken(s), "version");
 }
@@ -204,8 +204,8 @@ TEST(VersionCheck, RefusesABatchOfTwoVersions) {
 TEST(VersionCheck, RefusesARowWithTheVersionOfAnotherKeysChange) {
   for (const std::uint64_t version : {1u, 2u}) {
     HandHistory s;
-    s.Invoke(3, Command(Put{"b", "z"}));
-    s.Alone(1, Command(Put{"a", "x"}), Wrote("a", 1, 1));
+    s.Invoke(3, KeyTxnOf(Put{"b", "z"}));
+    s.Alone(1, KeyTxnOf(Put{"a", "x"}), Wrote("a", 1, 1));
     s.Alone(2, ReadOf("b"), Saw("b", version, "z", 2));
     EXPECT_EQ(RuleBroken(s), version == 1 ? "version" : "none");
   }
@@ -213,40 +213,40 @@ TEST(VersionCheck, RefusesARowWithTheVersionOfAnotherKeysChange) {
 
 TEST(VersionCheck, RefusesASumThatIsNone) {
   HandHistory s;
-  s.Alone(1, Command(Increment{"n", 2}), Told(ReplyStatus::kOk, 1, {{"n", V(1), "2"}}));
-  s.Alone(1, Command(Increment{"n", 2}), Told(ReplyStatus::kOk, 2, {{"n", V(2), "3"}}));
+  s.Alone(1, KeyTxnOf(Increment{"n", 2}), Told(ReplyStatus::kOk, 1, {{"n", V(1), "2"}}));
+  s.Alone(1, KeyTxnOf(Increment{"n", 2}), Told(ReplyStatus::kOk, 2, {{"n", V(2), "3"}}));
   EXPECT_EQ(RuleBroken(s), "effect");
 }
 
 TEST(VersionCheck, RefusesAValueThatOnlyAFailedWriteHad) {
   HandHistory s;
-  s.Fail(s.Invoke(1, Command(Put{"k", "a"})));
+  s.Fail(s.Invoke(1, KeyTxnOf(Put{"k", "a"})));
   s.Alone(2, ReadOf("k"), Saw("k", 1, "a", 1));
   EXPECT_EQ(RuleBroken(s), "value");
 }
 
 TEST(VersionCheck, AcceptsAnInfoWriteThatTakesEffectLate) {
   HandHistory s;
-  s.Info(s.Invoke(1, Command(Put{"k", "late"})));
+  s.Info(s.Invoke(1, KeyTxnOf(Put{"k", "late"})));
   s.Alone(2, ReadOf("k"), SawNothing("k", 0));
-  s.Alone(2, Command(Put{"k", "b"}), Wrote("k", 4, 1));
+  s.Alone(2, KeyTxnOf(Put{"k", "b"}), Wrote("k", 4, 1));
   s.Alone(2, ReadOf("k"), Saw("k", 9, "late", 2));
   EXPECT_EQ(RuleBroken(s), "none");
 }
 
 TEST(VersionCheck, RefusesAnInfoWriteWhereNoRevisionIsLeftForIt) {
   HandHistory s;
-  s.Info(s.Invoke(1, Command(Put{"k", "late"})));
-  s.Alone(2, Command(Put{"k", "b"}), Wrote("k", 4, 1));
+  s.Info(s.Invoke(1, KeyTxnOf(Put{"k", "late"})));
+  s.Alone(2, KeyTxnOf(Put{"k", "b"}), Wrote("k", 4, 1));
   s.Alone(2, ReadOf("k"), Saw("k", 9, "late", 1));
   EXPECT_EQ(RuleBroken(s), "value");
 }
 
 TEST(VersionCheck, AcceptsAnInfoDeleteAndRefusesWithoutIt) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1));
   HandHistory without = s;
-  s.Info(s.Invoke(1, Command(Delete{"k"})));
+  s.Info(s.Invoke(1, KeyTxnOf(Delete{"k"})));
   s.Alone(2, ReadOf("k"), SawNothing("k", 2));
   EXPECT_EQ(RuleBroken(s), "none");
   without.Alone(2, ReadOf("k"), SawNothing("k", 2));
@@ -264,9 +264,9 @@ AtomicOptions RandomOptions(std::uint64_t seed) {
 TEST(VersionCheck, AcceptsAChangeWhoseRetryWasToldNoRows) {
   const auto after = [](const Command& change, const KvReply& seen) {
     HandHistory s;
-    s.Alone(1, Command(Put{"k", "1"}), Wrote("k", 1, 1));
-    s.Alone(1, change, Told(ReplyStatus::kOk, 2, {}));
-    s.Alone(1, Command(Put{"other", "x"}), Wrote("other", 3, 3));
+    s.Alone(1, KeyTxnOf(Put{"k", "1"}), Wrote("k", 1, 1));
+    s.Alone(1, KeyTxnOf(change), Told(ReplyStatus::kOk, 2, {}));
+    s.Alone(1, KeyTxnOf(Put{"other", "x"}), Wrote("other", 3, 3));
     s.Alone(2, ReadOf("k"), seen);
     return RuleBroken(s);
   };
@@ -277,8 +277,8 @@ TEST(VersionCheck, AcceptsAChangeWhoseRetryWasToldNoRows) {
   EXPECT_EQ(after(Put{"k", "2"}, SawNothing("k", 3)), "absent");
   // How it went is part of what was told.
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "1"}), Wrote("k", 1, 1));
-  s.Alone(1, Command(Put{"k", "2"}), Told(ReplyStatus::kOk, 1, {}));
+  s.Alone(1, KeyTxnOf(Put{"k", "1"}), Wrote("k", 1, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "2"}), Told(ReplyStatus::kOk, 1, {}));
   EXPECT_EQ(RuleBroken(s), "revision");
 }
 
@@ -305,7 +305,7 @@ struct Planted {
 
 bool IsPlainRead(const Operation& op) {
   const Read* read = std::get_if<Read>(&op.call);
-  return op.ok() && read != nullptr && !read->stale && std::holds_alternative<Get>(read->query);
+  return op.ok() && read != nullptr && !read->stale && read->form == Read::Form::kGet;
 }
 
 std::vector<Planted> PlantIn(const History& history, std::uint64_t seed) {
@@ -315,7 +315,7 @@ std::vector<Planted> PlantIn(const History& history, std::uint64_t seed) {
   for (std::size_t i = 0; i < history.operations.size(); ++i) {
     const Operation& op = history.operations[i];
     if (!IsPlainRead(op) || !chosen()) continue;
-    const std::string& key = std::get<Get>(std::get<Read>(op.call).query).key;
+    const std::string& key = std::get<Read>(op.call).key;
     Planted value{history, "a value nobody wrote"};
     Completion& bogus = *value.history.operations[i].completion;
     bogus.reply.status = ReplyStatus::kOk;
@@ -327,7 +327,7 @@ std::vector<Planted> PlantIn(const History& history, std::uint64_t seed) {
       if (!IsPlainRead(earlier) || !(earlier.call == op.call)) continue;
       const bool overtaken = std::any_of(
           history.operations.begin(), history.operations.end(), [&](const Operation& other) {
-            return other.ok() && std::holds_alternative<Command>(other.call) &&
+            return other.ok() && std::holds_alternative<KeyTxn>(other.call) &&
                    other.completed < op.invoked &&
                    other.completion->reply.revision > earlier.completion->reply.revision;
           });
@@ -368,7 +368,7 @@ TEST(VersionCheckOfRandomRuns, RefusesAWriteThatIsLost) {
     History history = run.history();
     for (Operation& op : history.operations) {
       const Read* read = std::get_if<Read>(&op.call);
-      if (!op.ok() || read == nullptr || !std::holds_alternative<Get>(read->query)) continue;
+      if (!op.ok() || read == nullptr || read->form != Read::Form::kGet) continue;
       if (op.completion->reply.status != ReplyStatus::kOk) continue;
       op.completion->reply.status = ReplyStatus::kNotFound;
       op.completion->reply.rows[0].version = Version{};

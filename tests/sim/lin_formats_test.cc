@@ -156,17 +156,17 @@ HandHistory EverythingOnce() {
   batch.conditions = {{"a", std::monostate{}}, {"b", V(3)}, {"c", std::string("x")}};
   batch.writes = {{"a", "1"}, {"b", std::nullopt}};
   s.Alone(1, SessionOpening{}, KvReply{}, 1);
-  s.Ok(s.Invoke(1, Command(Put{bytes, bytes}), 1, 1), Wrote(bytes, 2, 1), 2);
-  s.Alone(1, Command(PutIfAbsent{"k", "v"}), Wrote("k", 3, 2), 3);
-  s.Alone(1, Command(Delete{"k"}), Deleted("k", 3), 4);
-  s.Alone(1, Command(CasValue{"k", std::nullopt, "v"}), Wrote("k", 5, 4), 5);
-  s.Alone(1, Command(CasVersion{"k", V(5), "w"}), Wrote("k", 6, 5), 6);
-  s.Alone(1, Command(Increment{"n", -3}), Told(ReplyStatus::kOk, 6, {{"n", V(7), "-3"}}), 7);
-  s.Info(s.Invoke(1, Command(batch)));
-  s.Fail(s.Invoke(1, Command(Put{"k", "never"})));
+  s.Ok(s.Invoke(1, KeyTxnOf(Put{bytes, bytes}), 1, 1), Wrote(bytes, 2, 1), 2);
+  s.Alone(1, KeyTxnOf(PutIfAbsent{"k", "v"}), Wrote("k", 3, 2), 3);
+  s.Alone(1, KeyTxnOf(Delete{"k"}), Deleted("k", 3), 4);
+  s.Alone(1, KeyTxnOf(CasValue{"k", std::nullopt, "v"}), Wrote("k", 5, 4), 5);
+  s.Alone(1, KeyTxnOf(CasVersion{"k", V(5), "w"}), Wrote("k", 6, 5), 6);
+  s.Alone(1, KeyTxnOf(Increment{"n", -3}), Told(ReplyStatus::kOk, 6, {{"n", V(7), "-3"}}), 7);
+  s.Info(s.Invoke(1, KeyTxnOf(batch)));
+  s.Fail(s.Invoke(1, KeyTxnOf(Put{"k", "never"})));
   KvReply page = Told(ReplyStatus::kOk, 6, {{bytes, V(2), bytes}});
   page.continuation = "k";
-  s.Alone(2, Read{Range{"", "z", 1}, false}, page, 7);
+  s.Alone(2, Read{Read::Form::kRange, "", "z", 1}, page, 7);
   s.Alone(2, StaleReadOf("k"), Saw("k", 6, "w", 5), 6);
   s.Invoke(3, ReadOf("k"));
   return s;
@@ -202,8 +202,8 @@ TEST(OwnHistories, OfRandomRunsAreReadAsTheyWereWritten) {
 
 TEST(OwnHistories, AStaleReadIsFoundByItsVersions) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 1, 1), 1);
-  s.Alone(1, Command(Put{"k", "b"}), Wrote("k", 2, 2), 2);
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 1, 1), 1);
+  s.Alone(1, KeyTxnOf(Put{"k", "b"}), Wrote("k", 2, 2), 2);
   s.Alone(2, ReadOf("k"), Saw("k", 1, "a", 1), 1);
   const absl::StatusOr<CheckReport> report = CheckText(WriteHistory(s.history()));
   ASSERT_TRUE(report.ok());

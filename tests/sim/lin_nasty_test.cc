@@ -39,7 +39,7 @@ class Trial {
   }
   // A write that is committed and answered before anything else happens.
   void Write(std::uint64_t client, const Command& command, KvReply reply) {
-    const OpId id = Begin(client, command);
+    const OpId id = Begin(client, KeyTxnOf(command));
     const std::uint64_t at = Commit(command);
     End(id, std::move(reply), at);
   }
@@ -92,8 +92,8 @@ const Command kSecond = Put{"k", "b"};
 void TwoFirsts(Trial& trial, KvReply second) {
   const Command mine = CasVersion{"k", Version{}, "x"};
   const Command yours = CasVersion{"k", Version{}, "y"};
-  const OpId a = trial.Begin(1, mine);
-  const OpId b = trial.Begin(2, yours);
+  const OpId a = trial.Begin(1, KeyTxnOf(mine));
+  const OpId b = trial.Begin(2, KeyTxnOf(yours));
   trial.Commit(mine);
   trial.Commit(yours);
   trial.End(b, std::move(second), 2);
@@ -116,7 +116,7 @@ TEST(NastyHistories, TwoWinnersAreRefused) {
 TEST(NastyHistories, AWriteOfUnknownOutcomeMayTakeEffectLongAfterItWasGivenUp) {
   Trial trial;
   trial.Write(1, kFirst, Wrote("k", 1, 1));
-  trial.Unknown(trial.Begin(2, kSecond));
+  trial.Unknown(trial.Begin(2, KeyTxnOf(kSecond)));
   trial.See(3, ReadOf("k"), Saw("k", 1, "a", 1), 1);
   trial.Commit(kSecond);
   trial.See(3, ReadOf("k"), Saw("k", 2, "b", 2), 2);
@@ -125,7 +125,7 @@ TEST(NastyHistories, AWriteOfUnknownOutcomeMayTakeEffectLongAfterItWasGivenUp) {
 TEST(NastyHistories, AWriteOfUnknownOutcomeThatComesAndGoesIsRefused) {
   Trial trial;
   trial.Write(1, kFirst, Wrote("k", 1, 1));
-  trial.Unknown(trial.Begin(2, kSecond));
+  trial.Unknown(trial.Begin(2, KeyTxnOf(kSecond)));
   trial.Commit(kSecond);
   trial.See(3, ReadOf("k"), Saw("k", 2, "b", 2), 2);
   trial.See(3, ReadOf("k"), Saw("k", 1, "a", 1), 1);
@@ -136,7 +136,7 @@ TEST(NastyHistories, AWriteOfUnknownOutcomeThatNobodyAskedForBeforeItWasSeenIsRe
   trial.Write(1, kFirst, Wrote("k", 1, 1));
   const OpId early = trial.Begin(3, ReadOf("k"));
   trial.End(early, Saw("k", 2, "b", 2), 2);  // a value from the future
-  trial.Unknown(trial.Begin(2, kSecond));
+  trial.Unknown(trial.Begin(2, KeyTxnOf(kSecond)));
   trial.Commit(kSecond);
   EXPECT_EQ(trial.BySerialPoints(), "LIN-3");
   EXPECT_EQ(trial.BySearch(), SearchVerdict::kViolation);
@@ -146,8 +146,8 @@ TEST(NastyHistories, AWriteOfUnknownOutcomeThatNobodyAskedForBeforeItWasSeenIsRe
 
 void TwoIncrements(Trial& trial, const std::string& first, const std::string& second) {
   const Command more = Increment{"n", 1};
-  const OpId a = trial.Begin(1, more);
-  const OpId b = trial.Begin(2, more);
+  const OpId a = trial.Begin(1, KeyTxnOf(more));
+  const OpId b = trial.Begin(2, KeyTxnOf(more));
   trial.Commit(more);
   trial.Commit(more);
   trial.End(a, Rows(1, {{"n", V(1), first}}), 1);
@@ -203,7 +203,7 @@ TEST(NastyHistories, AScanThatTearsABatchIsRefused) {
 TEST(NastyHistories, TwoReadsThatTearABatchAreRefused) {
   Trial trial;
   trial.Write(1, kBoth, WroteBoth(1, 1));
-  const OpId batch = trial.Begin(1, kBothAgain);
+  const OpId batch = trial.Begin(1, KeyTxnOf(kBothAgain));
   trial.Commit(kBothAgain);
   trial.See(3, ReadOf("p"), Saw("p", 2, "2", 2), 2);
   trial.See(3, ReadOf("q"), Saw("q", 1, "1", 1), 1);
@@ -247,7 +247,7 @@ TEST(NastyHistories, AReadThatFindsWhatWasDeletedIsRefused) {
 TEST(NastyHistories, AnOldValueIsSeenByWhoAskedOneEventBeforeTheWriteWasOver) {
   Trial trial;
   trial.Write(1, kFirst, Wrote("k", 1, 1));
-  const OpId write = trial.Begin(1, kSecond);
+  const OpId write = trial.Begin(1, KeyTxnOf(kSecond));
   trial.Commit(kSecond);
   const OpId read = trial.Begin(3, ReadOf("k"));
   trial.End(write, Wrote("k", 2, 2), 2);
@@ -257,7 +257,7 @@ TEST(NastyHistories, AnOldValueIsSeenByWhoAskedOneEventBeforeTheWriteWasOver) {
 TEST(NastyHistories, AnOldValueIsRefusedForWhoAskedOneEventAfterTheWriteWasOver) {
   Trial trial;
   trial.Write(1, kFirst, Wrote("k", 1, 1));
-  const OpId write = trial.Begin(1, kSecond);
+  const OpId write = trial.Begin(1, KeyTxnOf(kSecond));
   trial.Commit(kSecond);
   trial.End(write, Wrote("k", 2, 2), 2);
   const OpId read = trial.Begin(3, ReadOf("k"));
@@ -270,7 +270,7 @@ TEST(NastyHistories, AnOldValueIsRefusedForWhoAskedOneEventAfterTheWriteWasOver)
 // A put is sent again after somebody else has overwritten it.
 void RetriedPut(Trial& trial, KvReply seen) {
   const std::uint64_t session = trial.OpenSession();  // 1
-  const OpId put = trial.Begin(1, kFirst, session, 1);
+  const OpId put = trial.Begin(1, KeyTxnOf(kFirst), session, 1);
   trial.Commit(kFirst, session, 1);  // 2: the answer is lost
   trial.Write(2, kSecond, Wrote("k", 3, 2));
   trial.Commit(kFirst, session, 1);  // 4: the retry
@@ -312,8 +312,8 @@ TEST(BlackBox, ReportsWhatOnlyTheSearchFinds) {
   for (const bool twice : {false, true}) {
     const Command elsewhere = Put{"j", "c"};
     Trial trial;
-    trial.Unknown(trial.Begin(2, kSecond));
-    trial.Unknown(trial.Begin(4, elsewhere));
+    trial.Unknown(trial.Begin(2, KeyTxnOf(kSecond)));
+    trial.Unknown(trial.Begin(4, KeyTxnOf(elsewhere)));
     trial.See(3, ReadOf("k"), Saw("k", 1, "b", 1), 1);
     trial.Write(1, kFirst, Wrote("k", 2, 2));
     if (twice) trial.See(3, ReadOf("k"), Saw("k", 3, "b", 3), 3);

@@ -34,25 +34,25 @@ KvReply Done(const std::string& key) { return Told(ReplyStatus::kOk, 0, {{key, V
 TEST(LinSearch, AcceptsAnOrderlyHistory) {
   HandHistory s;
   s.Alone(1, ReadOf("k"), Nothing("k"));
-  s.Alone(1, Command(Put{"k", "a"}), Done("k"));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Done("k"));
   s.Alone(2, ReadOf("k"), Value("k", "a"));
-  s.Alone(2, Command(CasValue{"k", "a", "b"}), Done("k"));
+  s.Alone(2, KeyTxnOf(CasValue{"k", "a", "b"}), Done("k"));
   s.Alone(1, ReadOf("k"), Value("k", "b"));
   EXPECT_TRUE(Accepts(s));
 }
 
 TEST(LinSearch, RefusesAStaleRead) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Done("k"));
-  s.Alone(1, Command(Put{"k", "b"}), Done("k"));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Done("k"));
+  s.Alone(1, KeyTxnOf(Put{"k", "b"}), Done("k"));
   s.Alone(2, ReadOf("k"), Value("k", "a"));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, AcceptsEitherOrderOfConcurrentWritesButNotBoth) {
   HandHistory s;
-  const OpId a = s.Invoke(1, Command(Put{"k", "a"}));
-  const OpId b = s.Invoke(2, Command(Put{"k", "b"}));
+  const OpId a = s.Invoke(1, KeyTxnOf(Put{"k", "a"}));
+  const OpId b = s.Invoke(2, KeyTxnOf(Put{"k", "b"}));
   s.Ok(a, Done("k"));
   s.Ok(b, Done("k"));
   s.Alone(3, ReadOf("k"), Value("k", "a"));
@@ -63,9 +63,9 @@ TEST(LinSearch, AcceptsEitherOrderOfConcurrentWritesButNotBoth) {
 
 TEST(LinSearch, RefusesALostUpdate) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Done("k"));
-  const OpId first = s.Invoke(1, Command(CasValue{"k", "a", "b"}));
-  const OpId second = s.Invoke(2, Command(CasValue{"k", "a", "c"}));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Done("k"));
+  const OpId first = s.Invoke(1, KeyTxnOf(CasValue{"k", "a", "b"}));
+  const OpId second = s.Invoke(2, KeyTxnOf(CasValue{"k", "a", "c"}));
   s.Ok(first, Done("k"));
   s.Ok(second, Done("k"));
   EXPECT_TRUE(Refuses(s));
@@ -73,14 +73,14 @@ TEST(LinSearch, RefusesALostUpdate) {
 
 TEST(LinSearch, RefusesAPhantomCompareAndSet) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Done("k"));
-  s.Alone(1, Command(CasValue{"k", "never", "b"}), Done("k"));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Done("k"));
+  s.Alone(1, KeyTxnOf(CasValue{"k", "never", "b"}), Done("k"));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, RefusesAWrongVersion) {
   HandHistory s;
-  s.Alone(1, Command(Put{"k", "a"}), Wrote("k", 3, 1));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Wrote("k", 3, 1));
   s.Alone(1, ReadOf("k"), Saw("k", 4, "a", 1));
   EXPECT_TRUE(Refuses(s));
 }
@@ -88,29 +88,29 @@ TEST(LinSearch, RefusesAWrongVersion) {
 TEST(LinSearch, RefusesAReadFromTheFuture) {
   HandHistory s;
   s.Alone(2, ReadOf("k"), Value("k", "a"));
-  s.Alone(1, Command(Put{"k", "a"}), Done("k"));
+  s.Alone(1, KeyTxnOf(Put{"k", "a"}), Done("k"));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, RefusesADuplicateApply) {
   HandHistory s;
-  s.Alone(1, Command(Increment{"n", 1}), Told(ReplyStatus::kOk, 0, {{"n", {}, "1"}}));
+  s.Alone(1, KeyTxnOf(Increment{"n", 1}), Told(ReplyStatus::kOk, 0, {{"n", {}, "1"}}));
   s.Alone(1, ReadOf("n"), Value("n", "2"));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, RefusesAScanThatMissesARow) {
   HandHistory s;
-  s.Alone(1, Command(Put{"a", "1"}), Done("a"));
-  s.Alone(1, Command(Put{"b", "2"}), Done("b"));
+  s.Alone(1, KeyTxnOf(Put{"a", "1"}), Done("a"));
+  s.Alone(1, KeyTxnOf(Put{"b", "2"}), Done("b"));
   s.Alone(1, ScanOf("a", "z"), Told(ReplyStatus::kOk, 0, {{"a", {}, "1"}}));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, RefusesTwoScansThatOrderTwoWritesDifferently) {
   HandHistory s;
-  const OpId a = s.Invoke(1, Command(Put{"a", "1"}));
-  const OpId b = s.Invoke(2, Command(Put{"b", "1"}));
+  const OpId a = s.Invoke(1, KeyTxnOf(Put{"a", "1"}));
+  const OpId b = s.Invoke(2, KeyTxnOf(Put{"b", "1"}));
   const OpId left = s.Invoke(3, ScanOf("", ""));
   const OpId right = s.Invoke(4, ScanOf("", ""));
   s.Ok(left, Told(ReplyStatus::kOk, 0, {{"a", {}, "1"}}));
@@ -129,7 +129,7 @@ TEST(LinSearch, RefusesATornBatch) {
   HandHistory s;
   Batch batch;
   batch.writes = {{"a", "1"}, {"b", "1"}};
-  const OpId write = s.Invoke(1, Command(batch));
+  const OpId write = s.Invoke(1, KeyTxnOf(batch));
   s.Alone(2, ReadOf("a"), Value("a", "1"));
   s.Alone(2, ReadOf("b"), Nothing("b"));
   s.Ok(write, Told(ReplyStatus::kOk, 0, {{"a", {}, {}}, {"b", {}, {}}}));
@@ -138,17 +138,17 @@ TEST(LinSearch, RefusesATornBatch) {
 
 TEST(LinSearch, AcceptsAnInfoWriteThatTakesEffectLate) {
   HandHistory s;
-  s.Info(s.Invoke(1, Command(Put{"k", "late"})));
+  s.Info(s.Invoke(1, KeyTxnOf(Put{"k", "late"})));
   s.Alone(2, ReadOf("k"), Nothing("k"));
-  s.Alone(2, Command(Put{"k", "b"}), Done("k"));
+  s.Alone(2, KeyTxnOf(Put{"k", "b"}), Done("k"));
   s.Alone(2, ReadOf("k"), Value("k", "late"));
   EXPECT_TRUE(Accepts(s));
 }
 
 TEST(LinSearch, RefusesAnInfoWriteThatComesAndGoes) {
   HandHistory s;
-  s.Alone(2, Command(Put{"k", "b"}), Done("k"));
-  s.Info(s.Invoke(1, Command(Put{"k", "late"})));
+  s.Alone(2, KeyTxnOf(Put{"k", "b"}), Done("k"));
+  s.Info(s.Invoke(1, KeyTxnOf(Put{"k", "late"})));
   s.Alone(2, ReadOf("k"), Value("k", "late"));
   s.Alone(2, ReadOf("k"), Value("k", "b"));
   EXPECT_TRUE(Refuses(s));
@@ -156,14 +156,14 @@ TEST(LinSearch, RefusesAnInfoWriteThatComesAndGoes) {
 
 TEST(LinSearch, RefusesTheValueOfAFailedWrite) {
   HandHistory s;
-  s.Fail(s.Invoke(1, Command(Put{"k", "a"})));
+  s.Fail(s.Invoke(1, KeyTxnOf(Put{"k", "a"})));
   s.Alone(2, ReadOf("k"), Value("k", "a"));
   EXPECT_TRUE(Refuses(s));
 }
 
 TEST(LinSearch, OutOfBudgetIsUnknown) {
   HandHistory s;
-  for (std::uint64_t i = 0; i < 50; ++i) s.Alone(1, Command(Put{"k", "a"}), Done("k"));
+  for (std::uint64_t i = 0; i < 50; ++i) s.Alone(1, KeyTxnOf(Put{"k", "a"}), Done("k"));
   const LinearizabilityResult result = CheckLinearizable(ProblemsOf(s.history()), 20);
   EXPECT_EQ(result.verdict, SearchVerdict::kUnknown);
   EXPECT_EQ(result.unknown_components, 1u);
@@ -171,9 +171,9 @@ TEST(LinSearch, OutOfBudgetIsUnknown) {
 
 TEST(LinSearch, KeysThatNobodyTouchesTogetherAreComponentsOfTheirOwn) {
   HandHistory s;
-  s.Alone(1, Command(Put{"a", "1"}), Done("a"));
-  s.Alone(1, Command(Put{"b", "1"}), Done("b"));
-  s.Alone(1, Command(Put{"c", "1"}), Done("c"));
+  s.Alone(1, KeyTxnOf(Put{"a", "1"}), Done("a"));
+  s.Alone(1, KeyTxnOf(Put{"b", "1"}), Done("b"));
+  s.Alone(1, KeyTxnOf(Put{"c", "1"}), Done("c"));
   EXPECT_EQ(ProblemsOf(s.history()).size(), 3u);
   s.Alone(1, ScanOf("b", "d"), Told(ReplyStatus::kOk, 0, {{"b", {}, "1"}, {"c", {}, "1"}}));
   EXPECT_EQ(ProblemsOf(s.history()).size(), 2u);
@@ -183,7 +183,7 @@ TEST(LinSearch, KeysThatNobodyTouchesTogetherAreComponentsOfTheirOwn) {
 
 TEST(ResolvedInfos, WriteThatTookEffectNowhereIsAFail) {
   HandHistory s;
-  s.Info(s.Invoke(1, Command(Put{"k", "lost"}), 7, 1));
+  s.Info(s.Invoke(1, KeyTxnOf(Put{"k", "lost"}), 7, 1));
   s.Alone(2, ReadOf("k"), Saw("k", 3, "lost", 1), 3);
   EXPECT_TRUE(Accepts(s));
   const History resolved = ResolveInfos(s.history(), CommittedEffects{});
@@ -193,8 +193,8 @@ TEST(ResolvedInfos, WriteThatTookEffectNowhereIsAFail) {
 
 TEST(ResolvedInfos, WriteThatTookEffectIsOverOnceSomebodySawItsIndex) {
   HandHistory s;
-  s.Info(s.Invoke(1, Command(Put{"k", "a"}), 7, 1));
-  s.Alone(2, Command(Put{"k", "b"}), Wrote("k", 5, 2), 5);
+  s.Info(s.Invoke(1, KeyTxnOf(Put{"k", "a"}), 7, 1));
+  s.Alone(2, KeyTxnOf(Put{"k", "b"}), Wrote("k", 5, 2), 5);
   s.Alone(2, ReadOf("k"), Value("k", "a"), 5);
   EXPECT_TRUE(Accepts(s));
   CommittedEffects effects;
@@ -204,7 +204,7 @@ TEST(ResolvedInfos, WriteThatTookEffectIsOverOnceSomebodySawItsIndex) {
   EXPECT_EQ(resolved.operations[0].outcome(), OutcomeClass::kInfo);
   // It was before "b" returned, so either is possible; before any operation saw index 4 it is not bounded.
   EXPECT_EQ(VerdictOn(resolved), SearchVerdict::kLinearizable);
-  s.Alone(2, Command(Put{"k", "c"}), Wrote("k", 6, 3), 6);
+  s.Alone(2, KeyTxnOf(Put{"k", "c"}), Wrote("k", 6, 3), 6);
   s.Alone(2, ReadOf("k"), Value("k", "a"), 6);
   EXPECT_EQ(VerdictOn(ResolveInfos(s.history(), effects)), SearchVerdict::kViolation);
 }
@@ -212,19 +212,19 @@ TEST(ResolvedInfos, WriteThatTookEffectIsOverOnceSomebodySawItsIndex) {
 TEST(ResolvedInfos, CommandWithoutASessionIsKnownByItsContentIfItIsTheOnlyOne) {
   HandHistory s;
   const Command put(Put{"k", "a"});
-  s.Info(s.Invoke(1, put));
+  s.Info(s.Invoke(1, KeyTxnOf(put)));
   EXPECT_EQ(ResolveInfos(s.history(), CommittedEffects{}).operations[0].outcome(),
             OutcomeClass::kFail);
-  s.Info(s.Invoke(1, put));
+  s.Info(s.Invoke(1, KeyTxnOf(put)));
   EXPECT_EQ(ResolveInfos(s.history(), CommittedEffects{}).operations[0].outcome(),
             OutcomeClass::kInfo);
 }
 
 TEST(ResolvedInfos, WriteThatWasRefusedForItsSizeIsAFail) {
   HandHistory s;
-  s.Info(s.Invoke(1, Command(Put{"k", "too big"}), 7, 1));
-  s.Info(s.Invoke(3, Command(Put{"k", "far too big"})));
-  s.Alone(2, Command(Put{"o", "b"}), Wrote("o", 5, 1), 5);
+  s.Info(s.Invoke(1, KeyTxnOf(Put{"k", "too big"}), 7, 1));
+  s.Info(s.Invoke(3, KeyTxnOf(Put{"k", "far too big"})));
+  s.Alone(2, KeyTxnOf(Put{"o", "b"}), Wrote("o", 5, 1), 5);
   s.Alone(2, ReadOf("k"), SawNothing("k", 1), 5);
   CommittedEffects effects;
   effects.Add({kDefaultNamespace, SessionId(7), SessionSeq(1)}, Index(3));
@@ -277,23 +277,22 @@ TEST(LinSearchOfRandomRuns, RefusesAPlantedStaleReadAndCutsItDown) {
     History history = run.history();
     // A read is given the value of a write that another write of the key had followed before it.
     const auto is_put = [](const Operation& op) {
-      return op.ok() && std::holds_alternative<Command>(op.call) &&
-             std::holds_alternative<Put>(std::get<Command>(op.call));
+      return op.ok() && std::holds_alternative<KeyTxn>(op.call) &&
+             std::get<KeyTxn>(op.call).form == KeyTxn::Form::kPut;
     };
     bool done = false;
     for (Operation& read : history.operations) {
       const Read* call = std::get_if<Read>(&read.call);
       if (done || !read.ok() || call == nullptr || call->stale) continue;
-      const std::string& key = std::get<Get>(call->query).key;
+      const std::string& key = call->key;
       for (const Operation& old : history.operations) {
-        if (done || !is_put(old) || std::get<Put>(std::get<Command>(old.call)).key != key) continue;
+        if (done || !is_put(old) || std::get<KeyTxn>(old.call).writes[0].key != key) continue;
         for (const Operation& newer : history.operations) {
-          if (done || !is_put(newer) || std::get<Put>(std::get<Command>(newer.call)).key != key)
-            continue;
+          if (done || !is_put(newer) || std::get<KeyTxn>(newer.call).writes[0].key != key) continue;
           if (old.completed >= newer.invoked || newer.completed >= read.invoked) continue;
-          read.completion->reply = Saw(key, old.completion->serial.value(),
-                                       std::get<Put>(std::get<Command>(old.call)).value,
-                                       read.completion->reply.revision.value());
+          read.completion->reply =
+              Saw(key, old.completion->serial.value(), *std::get<KeyTxn>(old.call).writes[0].value,
+                  read.completion->reply.revision.value());
           done = true;
         }
       }
@@ -319,7 +318,7 @@ TEST(LinShrink, LeavesTheContradictionAlone) {
   HandHistory s;
   for (int i = 0; i < 40; ++i) {
     const std::string value = "v" + std::to_string(i);
-    s.Alone(1, Command(Put{"k", value}), Done("k"));
+    s.Alone(1, KeyTxnOf(Put{"k", value}), Done("k"));
     s.Alone(2, ReadOf("k"), Value("k", i == 30 ? "v7" : value));
   }
   std::vector<Problem> problems = ProblemsOf(s.history());
@@ -418,18 +417,17 @@ bool Run(const Command& command, Rows& rows, std::string& result) {
 KvReply ReplyOf(const Call& call, Rows& rows) {
   KvReply reply;
   if (const Read* read = std::get_if<Read>(&call)) {
-    if (const Get* get = std::get_if<Get>(&read->query)) {
-      return rows.contains(get->key) ? Value(get->key, rows[get->key]) : Nothing(get->key);
+    if (read->form == Read::Form::kGet) {
+      return rows.contains(read->key) ? Value(read->key, rows[read->key]) : Nothing(read->key);
     }
-    const Range& range = std::get<Range>(read->query);
     for (const auto& [key, value] : rows) {
-      if (key >= range.from && (range.to.empty() || key < range.to))
+      if (key >= read->key && (read->to.empty() || key < read->to))
         reply.rows.push_back({key, {}, value});
     }
     return reply;
   }
   std::string sum;
-  const Command& command = std::get<Command>(call);
+  const Command command = CommandOf(std::get<KeyTxn>(call));
   const Batch* batch = std::get_if<Batch>(&command);
   const bool done = Run(command, rows, sum);
   if (batch != nullptr) {
@@ -498,22 +496,22 @@ History SmallHistory(std::uint64_t seed) {
     switch (draw(10)) {
       case 0:
       case 1:
-        return Command(Put{key(), value()});
+        return KeyTxnOf(Put{key(), value()});
       case 2:
-        return Command(PutIfAbsent{key(), value()});
+        return KeyTxnOf(PutIfAbsent{key(), value()});
       case 3:
-        return Command(Delete{key()});
+        return KeyTxnOf(Delete{key()});
       case 4:
-        return Command(
+        return KeyTxnOf(
             CasValue{key(), draw(4) == 0 ? std::nullopt : std::optional(value()), value()});
       case 5:
-        return Command(Increment{key(), 1});
+        return KeyTxnOf(Increment{key(), 1});
       case 6: {
         Batch batch;
         if (draw(2) == 0) batch.conditions.push_back({key(), value()});
         batch.writes.push_back({"a", value()});
         batch.writes.push_back({"b", draw(3) == 0 ? std::nullopt : std::optional(value())});
-        return Command(batch);
+        return KeyTxnOf(batch);
       }
       case 7:
         return ScanOf("", "");

@@ -5,6 +5,7 @@
 #include <functional>
 #include <set>
 
+#include "sim/history/old_commands.h"
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/script_text.h"
 #include "sim/shrink/elsewhere.h"
@@ -47,7 +48,7 @@ std::size_t Reads(const RunConfig& config) {
   const auto& operations = config.script->operations;
   return static_cast<std::size_t>(
       std::count_if(operations.begin(), operations.end(), [](const ScriptedOperation& operation) {
-        return std::holds_alternative<ScriptedRead>(operation.what);
+        return std::holds_alternative<Read>(operation.what);
       }));
 }
 bool HasDrop(const RunConfig& config) {
@@ -246,10 +247,10 @@ TEST(Pinning, OfARealRunFindsTheSameFailure) {
   EXPECT_TRUE(std::holds_alternative<AtTime>(least.schedule[0].when));
 }
 
-ScriptedOperation Operation(Command command) {
+ScriptedOperation Operation(const Command& command) {
   ScriptedOperation operation;
   operation.node = NodeId(1);
-  operation.what = std::move(command);
+  operation.what = KeyTxnOf(command);
   return operation;
 }
 
@@ -259,7 +260,7 @@ TEST(Keys, GoWithAllThatIsAboutThem) {
                                Operation(Batch{{}, {BatchWrite{"a", "1"}, BatchWrite{"b", "2"}}}),
                                Operation(Batch{{}, {BatchWrite{"b", "2"}}})};
   config.script->operations.push_back(Operation(Put{}));
-  config.script->operations.back().what = ScriptedRead{Range{"a", "z", 0}, false};
+  config.script->operations.back().what = Read{Read::Form::kRange, "a", "z", 0};
   EXPECT_EQ(KeysOf(config), (std::vector<std::string>{"a", "b", "c"}));
   const RunConfig without = WithoutKeys(config, 1, 2);
   ASSERT_EQ(without.script->operations.size(), 3u);

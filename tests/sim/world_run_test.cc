@@ -331,8 +331,8 @@ TEST(Workload, AClientWantsTheSameWhoeverElseIsThere) {
     const ScriptedOperation b = NextOf(without);
     ASSERT_EQ(a.name_space, b.name_space);
     ASSERT_EQ(a.what.index(), b.what.index());
-    if (const Command* command = std::get_if<Command>(&a.what)) {
-      ASSERT_EQ(*command, std::get<Command>(b.what));
+    if (const KeyTxn* command = std::get_if<KeyTxn>(&a.what)) {
+      ASSERT_EQ(*command, std::get<KeyTxn>(b.what));
     }
   }
 }
@@ -351,8 +351,8 @@ TEST(Workload, KeysThatAreNotItsOwnTeachItNothing) {
     const ScriptedOperation a = NextOf(taught);
     const ScriptedOperation b = NextOf(other);
     ASSERT_EQ(a.what.index(), b.what.index());
-    if (const Command* command = std::get_if<Command>(&a.what)) {
-      ASSERT_EQ(*command, std::get<Command>(b.what));
+    if (const KeyTxn* command = std::get_if<KeyTxn>(&a.what)) {
+      ASSERT_EQ(*command, std::get<KeyTxn>(b.what));
     }
   }
 }
@@ -365,11 +365,10 @@ TEST(Workload, ValuesAreUnique) {
     Workload workload(config, 4, client);
     for (int i = 0; i < 300; ++i) {
       const ScriptedOperation wanted = NextOf(workload);
-      const Command* command = std::get_if<Command>(&wanted.what);
-      if (command == nullptr) continue;
-      if (const Put* put = std::get_if<Put>(command)) {
-        EXPECT_TRUE(values.insert(put->value).second) << put->value;
-      }
+      const KeyTxn* command = std::get_if<KeyTxn>(&wanted.what);
+      if (command == nullptr || command->form != KeyTxn::Form::kPut) continue;
+      const std::string& value = *command->writes.front().value;
+      EXPECT_TRUE(values.insert(value).second) << value;
     }
   }
   EXPECT_GT(values.size(), 50u);

@@ -1,7 +1,7 @@
 // engine/kv/v1/command.h — the commands and queries of release 0.1.0.
 //
-// Clients' requests are transactions (kv/txn.h). These forms remain for the entries of old logs, for clusters that have
-// older members, and as the operations of recorded histories.
+// Clients' requests are transactions (kv/txn.h). These forms remain for the entries of old logs, and for clusters that
+// have older members.
 //
 // Model: `Command` changes rows and goes through the log; `Query` only reads. Each `Reply` carries the
 //   namespace's revision at which it was evaluated, and the version of each row it speaks of: of absent
