@@ -37,6 +37,21 @@ std::optional<Call> CallOf(const ScriptedOperation& step) {
   return std::nullopt;
 }
 
+// One request for each transaction of an encoded batch; empty for any other step. The service forms its own batches.
+std::vector<ScriptedOperation> UnpackBatch(const ScriptedOperation& step) {
+  const auto* const write = std::get_if<KeyTxn>(&step.what);
+  const auto* const read = std::get_if<Read>(&step.what);
+  TxnBatch batch;
+  if (write == nullptr && read == nullptr) return {};
+  if (!DecodeTxnBatch(write != nullptr ? write->encoded : read->encoded, batch)) return {};
+  std::vector<ScriptedOperation> steps;
+  for (const Txn& txn : batch.txns) {
+    steps.emplace_back(step).what =
+        ConnectionRequest{.txn = EncodeTxn(txn), .reads_stale = read != nullptr && read->stale};
+  }
+  return steps;
+}
+
 // Requires: the step manages the cluster or a namespace.
 service::Request ManagementOf(const ScriptedOperation& step, const RunConfig& config, GroupId group,
                               const service::SwitchNamespace& wanted) {
@@ -250,6 +265,10 @@ std::optional<ScriptedOperation> Client::DrawOperation() {
 
 void Client::Take(const ScriptedOperation& step, std::vector<ClientRequestItem>& pipeline) {
   if (IsOfConnection(step)) return AddToPipeline(step, pipeline);
+  if (const std::vector<ScriptedOperation> steps = UnpackBatch(step); !steps.empty()) {
+    for (const ScriptedOperation& one : steps) AddToPipeline(one, pipeline);
+    return;
+  }
   const std::optional<GroupId> known = context_.directory.GroupOf(step.name_space);
   const GroupId group = known.value_or(kDefaultNamespace);
   if (const auto* const transfer = std::get_if<ScriptedTransfer>(&step.what)) {

@@ -39,6 +39,14 @@ class TraceTest(unittest.TestCase):
         self.assertRegex(strong, r'with g1 entry \d+: txn \(put key="k" value="v"\)')
         self.assertIn('with g1 entry 1:1: put "k" "v"', self.trace({'operations': operations}, 'eventual'))
 
+    def test_a_script_may_send_encoded_transactions(self) -> None:
+        request = {'client': 0, 'node': 1}
+        puts, get = '0000' + '0606016a017500' + '0606016b017600', '0000' + '0402016b01'  # j = u and k = v; k
+        trace = self.trace({'operations': [request | {'at': '2s', 'do': 'transactions', 'batch': puts},
+                                           request | {'at': '3s', 'do': 'read_transactions', 'batch': get}]})
+        self.assertIn('put key="j" value="u"', trace)
+        self.assertRegex(trace, r'c0 takes done ok .* value="v"')
+
     def test_history_results_are_decoded_and_leases_are_traced(self) -> None:
         steps = [{'op': 'configure'}, {'op': 'grant', 'lease': 7, 'ttl_ms': 500}, {'op': 'renew', 'lease': 7},
                  {'op': 'renew', 'lease': 8}, {'op': 'write', 'key': 'k', 'value': 'v'}, {'op': 'read', 'key': 'k'}]
