@@ -242,7 +242,6 @@ bool ForkRepair::Republish(const Logs& logs, EraSlot& slot, const LogBatch& own)
   if (!is_done) return false;
   job.last_republished = last;
   job.next += own.size();
-  republished_entries_ += entries.size();
   return true;
 }
 

@@ -25,7 +25,6 @@ class ForkRepair {
   MonoTime NextWakeup() const { return wakeup_; }
   // It stays on for a while after the last detection, because a repair may take less time than any monitor needs to notice it.
   bool is_alarm_on() const { return wakeup_ != kNever; }
-  std::uint64_t republished_entries() const { return republished_entries_; }
 
  private:
   struct Job {
@@ -55,7 +54,6 @@ class ForkRepair {
   PortRequest reading_;  // 0: none
   MonoTime found_at_;
   MonoTime wakeup_ = kNever;
-  std::uint64_t republished_entries_ = 0;
 };
 
 }  // namespace quorate

@@ -189,7 +189,6 @@ void LogRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const Repa
 bool LogRepair::Rewrite(const Logs& logs, const LogId& log, Pass& pass, LogBatch batch) {
   const std::uint64_t count = logs.Rewrite(log, pass.next, std::move(batch));
   if (count == 0) return false;
-  rewritten_entries_ += count;
   ContinueAt(pass, pass.next + count);
   WakeReader(logs, log, pass);
   return true;

@@ -38,7 +38,6 @@ class LogRepair {
 
   MonoTime NextWakeup() const;
   bool is_active() const { return !passes_.empty(); }
-  std::uint64_t rewritten_entries() const { return rewritten_entries_; }
 
  private:
   struct Hole {
@@ -70,7 +69,6 @@ class LogRepair {
   PortRequest reading_;  // 0: none
   LogId last_read_;
   std::uint64_t read_from_ = 0;
-  std::uint64_t rewritten_entries_ = 0;
 };
 
 }  // namespace quorate

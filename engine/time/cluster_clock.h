@@ -57,7 +57,6 @@ class ClusterClock {
   // Not verified, but a majority is reachable, so it will be within seconds.
   bool starts_soon() const { return !verified_ && majority_since_ != kNever; }
   MonoTime started_at() const { return started_at_; }
-  Duration calendar_offset() const { return calendar_offset_; }
 
   // Wall clock minus cluster time: of this node, of a peer as last heard, and of the median as last computed.
   Duration OwnError(Now now) const { return {OwnWall(now).ns - DateAt(now).ns}; }

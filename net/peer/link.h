@@ -109,7 +109,6 @@ class Link {
   NodeId peer() const { return peer_; }
   bool up() const { return up_; }
   LinkSession session() const { return up_ ? last_session_ : LinkSession{}; }
-  LinkSession last_session() const { return last_session_; }
   const ConnNumber& conn() const { return conn_; }
   const std::optional<ConnNumber>& peer_conn() const { return peer_conn_; }
   // Requires: up.

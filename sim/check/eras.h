@@ -137,8 +137,6 @@ class Eras {
   // The run is over.
   void OnEnd();
 
-  std::uint64_t reads_judged() const { return reads_judged_; }
-
   // ---- for the checkers of connections
   struct Write {  // of a key
     OriginAt dot;
@@ -299,7 +297,6 @@ class Eras {
   std::set<GroupId> ever_spoiled_;
   std::set<GroupId> ever_lacked_;
   std::set<GroupId> passed_on_;
-  std::uint64_t reads_judged_ = 0;
 };
 
 }  // namespace quorate::sim

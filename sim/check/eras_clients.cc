@@ -363,7 +363,6 @@ const Eras::Write* Eras::Winner(const std::vector<Write>& writes, const VersionV
 void Eras::CheckRead(const Group& group, NodeId id, const Asked& asked, const KvReply& reply,
                      const VersionVector& seen) {
   if (IsSpoiled(id, asked.era.group)) return;
-  ++reads_judged_;
   const EraId number = asked.era;
   const auto where = [&] { return Where(id, number); };
   Token brought;

@@ -47,7 +47,6 @@ class Breaker {
     left_ = calls;
   }
   void Disarm() { armed_ = false; }
-  bool armed() const { return armed_; }
   void Pass(bool in_state_machine = false) {
     if (!armed_) return;
     if (left_ == 0) throw ProcessDied{in_state_machine};

@@ -81,7 +81,6 @@ class SimNet {
   bool IsCut(Endpoint from, Endpoint to) const { return At(from, to).is_cut(); }
   // What is sent from now on arrives not before `until`.
   void Clog(Endpoint from, Endpoint to, std::int64_t until);
-  void Unclog(Endpoint from, Endpoint to) { At(from, to).clogged_until = 0; }
   bool IsClogged(Endpoint from, Endpoint to, std::int64_t now) const {
     return At(from, to).clogged_until > now;
   }
