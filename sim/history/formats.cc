@@ -53,19 +53,6 @@ absl::StatusOr<ForeignHistory> ReadForeign(Family family, std::string_view text)
   return ForeignHistory{HistoryFormat::kJepsenEtcd, *std::move(problems)};
 }
 
-void Search(std::vector<Problem> problems, const SearchLimits& limits, CheckReport& report) {
-  LinearizabilityResult result = CheckLinearizable(std::move(problems), limits);
-  report.verdict = result.verdict;
-  report.steps = result.steps;
-  report.components = result.components;
-  report.undecided = std::move(result.undecided);
-  report.out_of_memory = result.out_of_memory;
-  if (result.verdict != SearchVerdict::kViolation) return;
-  report.found_by = "search";
-  report.counterexample = std::move(result.counterexample);
-  report.witness = std::move(result.witness);
-}
-
 absl::StatusOr<CheckReport> CheckOurs(std::string_view text, const SearchLimits& limits) {
   absl::StatusOr<History> history = ReadHistory(text);
   if (!history.ok()) return history.status();
@@ -88,7 +75,7 @@ absl::StatusOr<CheckReport> CheckOurs(std::string_view text, const SearchLimits&
     }
     return report;
   }
-  Search(ProblemsOf(*history), limits, report);
+  AddSearchResult(ProblemsOf(*history), limits, report);
   return report;
 }
 
@@ -98,45 +85,16 @@ absl::StatusOr<CheckReport> CheckAnyFormat(std::string_view text, const SearchLi
   const absl::StatusOr<Family> family = Recognise(text);
   if (!family.ok()) return family.status();
   if (*family == Family::kOurs) return CheckOurs(text, limits);
-  absl::StatusOr<ForeignHistory> history = ReadForeign(*family, text);
-  if (!history.ok()) return history.status();
-  CheckReport report;
-  report.format = history->format;
-  for (const Problem& problem : history->problems) {
-    report.operations += problem.ops.size();
-    for (const SearchOp& op : problem.ops) report.infos += op.must ? 0 : 1;
-  }
-  Search(std::move(history->problems), limits, report);
-  return report;
-}
-
-CheckReport TooLarge() {
-  CheckReport report;
-  report.out_of_memory = true;
-  return report;
+  return CheckForeign(ReadForeign(*family, text), limits);
 }
 
 }  // namespace
-
-const char* NameOf(HistoryFormat format) {
-  switch (format) {
-    case HistoryFormat::kOurs:
-      return "quorate";
-    case HistoryFormat::kJepsenEtcd:
-      return "jepsen-etcd";
-    case HistoryFormat::kPorcupineKv:
-      return "porcupine-kv";
-    case HistoryFormat::kJepsenEdn:
-      return "jepsen-edn";
-  }
-  UNREACHABLE("closed list");
-}
 
 absl::StatusOr<CheckReport> CheckText(std::string_view text, const SearchLimits& limits) {
   try {
     return CheckAnyFormat(text, limits);
   } catch (const std::bad_alloc&) {
-    return TooLarge();
+    return OutOfMemoryReport();
   }
 }
 
@@ -158,7 +116,7 @@ absl::StatusOr<CheckReport> CheckFile(const std::string& path, const SearchLimit
       if (is_binary) break;
     }
   } catch (const std::bad_alloc&) {
-    return TooLarge();
+    return OutOfMemoryReport();
   }
   absl::StatusOr<CheckReport> report = CheckText(content, limits);
   if (report.ok()) return report;

@@ -52,4 +52,12 @@ absl::StatusOr<std::vector<Problem>> ReadJepsenEtcd(std::string_view text);
 // Jepsen's registers, and Porcupine's key-value text.
 absl::StatusOr<ForeignHistory> ReadEdnHistory(std::string_view text);
 
+CheckReport OutOfMemoryReport();
+void AddSearchResult(std::vector<Problem> problems, const SearchLimits& limits,
+                     CheckReport& report);
+absl::StatusOr<CheckReport> CheckForeign(absl::StatusOr<ForeignHistory> history,
+                                         const SearchLimits& limits);
+// As `CheckText`, for a history in EDN.
+absl::StatusOr<CheckReport> CheckEdn(std::string_view text);
+
 }  // namespace quorate::sim

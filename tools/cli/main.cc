@@ -1,7 +1,6 @@
 // quorate: the command line.
 #include <algorithm>
 #include <cstdio>
-#include <nlohmann/json.hpp>
 
 #include "tools/cli/help.h"
 #include "tools/cli/verbs.h"
@@ -43,11 +42,7 @@ int Run(const std::string& verb, Args args, Form form) {
     return RunData(verb, std::move(args), form);
   if (verb != "version" && verb != "--version") throw Usage("unknown command \"" + verb + "\"");
   args.End();
-  if (form == Form::kJson) {
-    PrintJson({{"name", "quorate"}, {"version", QUORATE_VERSION}});
-  } else {
-    std::puts("quorate " QUORATE_VERSION);
-  }
+  PrintVersion(form);
   return kDone;
 }
 
@@ -56,12 +51,7 @@ int Tell(const Failure& failure, const std::vector<std::string>& words, Form for
   std::string text = failure.what();
   if (failure.code() == kUsage)
     text += "; see " + Quoted(topic == nullptr ? "help" : "help " + std::string(topic->name));
-  if (form == Form::kJson) {
-    PrintJson({{"error", text}, {"exit", failure.code()}});
-  } else {
-    std::fflush(stdout);
-    std::fprintf(stderr, "quorate: %s\n", text.c_str());
-  }
+  PrintError(text, failure.code(), form);
   return failure.code();
 }
 

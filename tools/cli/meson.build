@@ -42,6 +42,7 @@ cli_lib = static_library(
   'etcd_source.cc',
   'grpc_client.cc',
   'import_command.cc',
+  cpp_args: version_args,
   include_directories: root_inc,
   dependencies: [tcp_dep, json_dep, loop_dep, checker_dep, threads_dep, nghttp2_dep, proto_dep],
 )
@@ -53,7 +54,6 @@ cli_dep = declare_dependency(
 quorate = executable(
   'quorate',
   'main.cc',
-  cpp_args: version_args,
   include_directories: root_inc,
   dependencies: [cli_dep, json_dep],
   install: true,

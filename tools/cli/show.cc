@@ -113,6 +113,23 @@ std::string Printable(std::string_view text) {
 
 void PrintJson(const Json& value) { std::fputs(Dump(value, 2).c_str(), stdout); }
 
+void PrintVersion(Form form) {
+  if (form == Form::kJson) {
+    PrintJson({{"name", "quorate"}, {"version", QUORATE_VERSION}});
+  } else {
+    std::puts("quorate " QUORATE_VERSION);
+  }
+}
+
+void PrintError(const std::string& text, int exit_code, Form form) {
+  if (form == Form::kJson) {
+    PrintJson({{"error", text}, {"exit", exit_code}});
+  } else {
+    std::fflush(stdout);
+    std::fprintf(stderr, "quorate: %s\n", text.c_str());
+  }
+}
+
 void PrintJsonLine(const Json& value) {
   std::fputs(Dump(value, -1).c_str(), stdout);
   std::fflush(stdout);

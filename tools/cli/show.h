@@ -21,6 +21,8 @@ std::string Printable(std::string_view text);
 
 // The one value that a verb prints.
 void PrintJson(const nlohmann::ordered_json& value);
+void PrintVersion(Form form);
+void PrintError(const std::string& text, int exit_code, Form form);
 // One of many, a line each, at once.
 void PrintJsonLine(const nlohmann::ordered_json& value);
 

@@ -302,7 +302,7 @@ class Verification {
   std::uint64_t CheckHistory(const std::string& name, const std::string& history,
                              PhaseReport& seen) {
     if (history.empty()) return 0;
-    const absl::StatusOr<sim::CheckReport> report = sim::CheckText(history);
+    const absl::StatusOr<sim::CheckReport> report = sim::CheckEdn(history);
     if (report.ok() && report->verdict == sim::SearchVerdict::kLinearizable)
       return report->operations;
     const std::string path = absl::StrCat(cluster_.folder(), "/", name, ".edn");
