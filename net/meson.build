@@ -9,14 +9,9 @@ net_lib = static_library(
   'resp_codec/resp.cc',
   'resp_codec/resp_reply.cc',
   'peer/send_queue.cc',
-  include_directories: root_inc,
-  dependencies: [engine_dep, absl_deps],
+  dependencies: engine_dep,
 )
-net_dep = declare_dependency(
-  link_with: [net_lib, backup_lib],
-  include_directories: root_inc,
-  dependencies: [engine_dep, absl_deps],
-)
+net_dep = declare_dependency(link_with: [net_lib, backup_lib], dependencies: engine_dep)
 
 # Sockets: only real nodes and their clients have them.
 tcp_lib = static_library(
@@ -24,14 +19,9 @@ tcp_lib = static_library(
   'transport/secret_text.cc',
   'transport/tcp.cc',
   'transport/tls.cc',
-  include_directories: root_inc,
   dependencies: [net_dep, ssl_dep, crypto_dep],
 )
-tcp_dep = declare_dependency(
-  link_with: tcp_lib,
-  include_directories: root_inc,
-  dependencies: [net_dep, ssl_dep, crypto_dep],
-)
+tcp_dep = declare_dependency(link_with: tcp_lib, dependencies: [net_dep, ssl_dep, crypto_dep])
 
 # The management operations, the admin API and the Redis commands, without sockets: a node and the simulator both link them.
 subdir('script')
@@ -78,7 +68,6 @@ commands_lib = static_library(
   'resp/unsupported.cc',
   'resp/watch_sender.cc',
   cpp_args: version_args,
-  include_directories: root_inc,
   dependencies: [net_dep, tcp_dep, lua_headers_dep],
 )
 commands_dep = declare_dependency(link_with: [commands_lib, script_lib], dependencies: [net_dep, tcp_dep, threads_dep])

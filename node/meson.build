@@ -4,10 +4,9 @@ loop_lib = static_library(
   'quorate_loop',
   'poller.cc',
   'reply_json.cc',
-  include_directories: root_inc,
   dependencies: [engine_dep, tcp_dep, json_dep],
 )
-loop_dep = declare_dependency(link_with: loop_lib, include_directories: root_inc, dependencies: [engine_dep, tcp_dep])
+loop_dep = declare_dependency(link_with: loop_lib, dependencies: [engine_dep, tcp_dep])
 
 node_lib = static_library(
   'quorate_node',
@@ -50,7 +49,6 @@ node_lib = static_library(
   'monitor/resources.cc',
   'monitor/transfer_watch.cc',
   cpp_args: version_args,
-  include_directories: root_inc,
   dependencies: [commands_dep, rocks_dep, json_dep, loop_dep, crypto_dep, systemd_dep],
 )
 
@@ -65,15 +63,10 @@ ports_lib = static_library(
   cpp_args: version_args,
   dependencies: [grpc_dep, gnutls_dep, microhttpd_dep, loop_dep],
 )
-node_dep = declare_dependency(
-  link_with: [node_lib, ports_lib],
-  include_directories: root_inc,
-  dependencies: [grpc_dep, rocks_dep, microhttpd_dep, loop_dep, systemd_dep],
-)
+node_dep = declare_dependency(link_with: [node_lib, ports_lib], dependencies: [grpc_dep, rocks_dep, microhttpd_dep, loop_dep, systemd_dep])
 quorate_node = executable(
   'quorate-node',
   'main.cc',
-  include_directories: root_inc,
   dependencies: [malloc_dep, node_dep],
   install: true,
 )

@@ -3,14 +3,9 @@ cases_lib = static_library(
   'quorate_cases',
   'cases/codec.cc',
   'cases/engine_replay.cc',
-  include_directories: root_inc,
   dependencies: [engine_dep, net_dep],
 )
-cases_dep = declare_dependency(
-  link_with: cases_lib,
-  include_directories: root_inc,
-  dependencies: [engine_dep, net_dep],
-)
+cases_dep = declare_dependency(link_with: cases_lib, dependencies: [engine_dep, net_dep])
 
 # The report page's files, as string constants.
 configure_file(
@@ -38,7 +33,6 @@ checker_lib = static_library(
   'report/history_page.cc',
   'report/page_data.cc',
   'report/text.cc',
-  include_directories: root_inc,
   dependencies: [engine_dep, json_dep],
 )
 checker_dep = declare_dependency(link_with: checker_lib, dependencies: engine_dep)
@@ -266,15 +260,10 @@ foreach name, sources : sim_batches
     'sim_' + name,
     sources,
     cpp_args: version_args,
-    include_directories: root_inc,
-    dependencies: [absl_deps, json_dep],
+    dependencies: [engine_dep, json_dep],
   )
 endforeach
-sim_dep = declare_dependency(
-  link_with: sim_parts,
-  include_directories: root_inc,
-  dependencies: [cases_dep, checker_dep, engine_dep, storage_dep, commands_dep],
-)
+sim_dep = declare_dependency(link_with: sim_parts, dependencies: [cases_dep, checker_dep, engine_dep, storage_dep, commands_dep])
 
 scenario_dir = get_option('datadir') / 'quorate' / 'scenarios'
 install_subdir('../scenarios', install_dir: scenario_dir, strip_directory: true)
@@ -291,7 +280,6 @@ quorate_sim = executable(
   ['cli/main.cc', commit_header],
   override_options: ['unity=off'],
   cpp_args: '-DQUORATE_SCENARIOS="@0@"'.format(get_option('prefix') / scenario_dir),
-  include_directories: root_inc,
   dependencies: [malloc_dep, sim_dep],
   install: true,
 )

@@ -35,14 +35,9 @@ storage_lib = static_library(
   'state/row_cache.cc',
   'state/summary_cache.cc',
   'state/write_layer.cc',
-  include_directories: root_inc,
-  dependencies: [engine_dep, absl_deps],
+  dependencies: engine_dep,
 )
-storage_dep = declare_dependency(
-  link_with: storage_lib,
-  include_directories: root_inc,
-  dependencies: [engine_dep, absl_deps],
-)
+storage_dep = declare_dependency(link_with: storage_lib, dependencies: engine_dep)
 
 rocks_lib = static_library(
   'quorate_rocks',
@@ -59,14 +54,9 @@ rocks_lib = static_library(
   'state/rocks_scrubber.cc',
   'state/rocks_status.cc',
   'state/rocks_store.cc',
-  include_directories: root_inc,
   dependencies: [storage_dep, rocksdb_dep, threads_dep],
 )
-rocks_dep = declare_dependency(
-  link_with: rocks_lib,
-  include_directories: root_inc,
-  dependencies: [storage_dep, rocksdb_dep, threads_dep],
-)
+rocks_dep = declare_dependency(link_with: rocks_lib, dependencies: [storage_dep, rocksdb_dep, threads_dep])
 
 # Backups, which protocols and the CLI need without the stores.
 backup_lib = static_library('quorate_backup', 'backup/backup_records.cc', 'backup/backup_views.cc', dependencies: engine_dep)

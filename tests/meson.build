@@ -16,10 +16,7 @@ test_options = ['optimization=0', 'unity_size=40']
 # time, each in a namespace of its name.
 # Of a template's copies the linker keeps the first. Were that the test's, the libraries would run unoptimized code, at up to
 # three times the cost: so they stand before the tests, in `link_whole`.
-test_main_dep = declare_dependency(
-  link_with: static_library('test_main', 'main.cc', dependencies: gtest_dep, override_options: test_options),
-  dependencies: [gtest_dep, rapidcheck_dep],
-)
+test_main_dep = declare_dependency(link_with: static_library('test_main', 'main.cc', dependencies: gtest_dep, override_options: test_options), dependencies: [gtest_dep, rapidcheck_dep])
 storage_libs = [engine_lib, storage_lib]
 sim_libs = [storage_libs, net_lib, commands_lib, cases_lib, checker_lib, sim_parts]
 node_libs = [storage_libs, net_lib, commands_lib, node_lib]

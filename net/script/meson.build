@@ -31,7 +31,6 @@ script_lib = static_library(
   'sandbox.cc',
   'string_table.cc',
   'watchdog.cc',
-  include_directories: root_inc,
   link_with: lua_archives,
   dependencies: [engine_dep, net_dep, crypto_dep, lua_headers_dep],
 )

@@ -10,7 +10,6 @@ foreach program : benchmark_dep.found() ? bench_programs : []
   executable(
     program[0],
     program[0] + '.cc',
-    include_directories: root_inc,
     dependencies: [program[1], benchmark_dep],
     build_by_default: get_option('buildtype') == 'release',
   )
@@ -20,7 +19,6 @@ endforeach
 executable(
   'grpc_load',
   'grpc_load.cc',
-  include_directories: root_inc,
   dependencies: [engine_dep, dependency('libnghttp2')],
   build_by_default: false,
 )

@@ -30,7 +30,6 @@ planted = custom_target(
     executable(
       'case_maker',
       'case_maker.cc',
-      include_directories: root_inc,
       dependencies: sim_dep,
       override_options: test_options,
     ),

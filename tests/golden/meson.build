@@ -5,7 +5,6 @@ test(
     'golden_test',
     'golden_test.cc',
     cpp_args: '-DGOLDEN_DIR="' + meson.current_source_dir() + '"',
-    include_directories: root_inc,
     dependencies: [engine_dep, gtest_dep, gtest_main_dep],
     override_options: test_options,
   ),

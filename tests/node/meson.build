@@ -22,7 +22,6 @@ if redis_server.found()
     executable(
       'redis_diff_test',
       'redis_diff_test.cc',
-      include_directories: root_inc,
       dependencies: [node_dep, storage_dep, rapidcheck_dep, gtest_dep],
       override_options: test_options,
     ),

@@ -122,7 +122,6 @@ endforeach
 fake_quorate_sim = executable(
   'fake-quorate-sim',
   'fake_quorate_sim.cc',
-  include_directories: root_inc,
   dependencies: sim_dep,
   override_options: test_options,
 )

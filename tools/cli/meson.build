@@ -43,18 +43,12 @@ cli_lib = static_library(
   'grpc_client.cc',
   'import_command.cc',
   cpp_args: version_args,
-  include_directories: root_inc,
   dependencies: [tcp_dep, json_dep, loop_dep, checker_dep, threads_dep, nghttp2_dep, proto_dep],
 )
-cli_dep = declare_dependency(
-  link_with: cli_lib,
-  include_directories: root_inc,
-  dependencies: [engine_dep, net_dep, tcp_dep, checker_dep, threads_dep],
-)
+cli_dep = declare_dependency(link_with: cli_lib, dependencies: [engine_dep, net_dep, tcp_dep, checker_dep, threads_dep])
 quorate = executable(
   'quorate',
   'main.cc',
-  include_directories: root_inc,
   dependencies: [cli_dep, json_dep],
   install: true,
 )
