@@ -12,7 +12,7 @@ project(
     # Most of a source's time goes to headers and templates that its neighbours have too, so each library is compiled
     # as one file. The price: names in anonymous namespaces must differ within a module (tests/layers/check_names.py).
     'unity=on',
-    'unity_size=100',
+    'unity_size=200',
   ],
 )
 

@@ -10,9 +10,9 @@ py = find_program('python3')
 
 # What a test's own code needs is to compile quickly: without optimization it takes a third of the time under
 # the sanitizers, and the libraries, where the time of a run goes, keep theirs.
-test_options = ['optimization=0', 'unity_size=40']
+test_options = ['optimization=0', 'unity_size=50']
 
-# A folder's tests are one program, and each file of it is one test of Meson's (main.cc). They too are compiled forty at a
+# A folder's tests are one program, and each file of it is one test of Meson's (main.cc). They too are compiled fifty at a
 # time, each in a namespace of its name.
 # Of a template's copies the linker keeps the first. Were that the test's, the libraries would run unoptimized code, at up to
 # three times the cost: so they stand before the tests, in `link_whole`.
