@@ -204,7 +204,8 @@ TEST_F(Repair, AnyReaderOfTheHostsMapStartsTheRepair) {
   Write(kB, "k");
   DamageState(kB, kDefaultNamespace);
   const MapSpace damaged = *cluster_.map(kB).damaged;
-  EXPECT_FALSE(cluster_.host(kB)->map().Get(damaged, Table::kRow, "k").ok());
+  const MapPort& map = cluster_.host(kB)->machine(kDefaultNamespace)->stored().map;
+  EXPECT_FALSE(map.Get(damaged, Table::kRow, "k").ok());
   cluster_.Run(Seconds(3));
   EXPECT_NE(cluster_.host(kB)->machine(kDefaultNamespace)->space(), damaged);
   EXPECT_TRUE(Has(kB, "k"));

@@ -64,8 +64,8 @@ class Port final : public rpc::Protocol::Owner {
   }
   ~Port() override {
     Run();
-    REQUIRE(client_.node().context().service.requests_in_flight() == 0);
-    REQUIRE(client_.node().context().service.watches().watch_count() == 0);
+    REQUIRE(client_.node().service().requests_in_flight() == 0);
+    REQUIRE(client_.node().service().watches().watch_count() == 0);
   }
 
   void Touch() override {}
@@ -97,7 +97,7 @@ class Port final : public rpc::Protocol::Owner {
     constexpr int kTurns = 8;
     const service::ConnectionId connections[] = {service::ConnectionId(2),
                                                  service::ConnectionId(3)};
-    service::Service& service = client_.node().context().service;
+    service::Service& service = client_.node().service();
     for (int turn = 0; turn < kTurns; ++turn) {
       scheduler_.OnResults(connections);
       scheduler_.OnWatches(service.watches().TakeReady());

@@ -161,7 +161,7 @@ TEST(Scripts, ShareALogEntryAndSeeEachOther) {
   TestClient second(node);
   first.Send("SET n 0\n");
   const auto last_index = [&] {
-    return node.context().replica().group(kDefaultNamespace)->log().last().index.value();
+    return node.replica().group(kDefaultNamespace)->log().last().index.value();
   };
   const std::uint64_t before = last_index();
   first.Write(
