@@ -143,6 +143,14 @@ TEST(Commands, ClientsChooseTheirNamesAndMeetNobodyElse) {
     EXPECT_TRUE(talk.Say({"KV.PUT", "k", "1", "REQID", wrong}).starts_with("-ERR")) << wrong;
 }
 
+TEST(Commands, ARetryWithoutItsFailedConditionGetsTheFirstReply) {
+  TestClient talk;
+  talk.Send("SET k 1\r\n");
+  EXPECT_EQ(talk.Send("KV.PUT k 2 IFREV 0 REQID a:1\r\n"), "$-1\r\n");
+  EXPECT_EQ(talk.Send("KV.PUT k 2 REQID a:1\r\n"), "$-1\r\n");
+  EXPECT_EQ(talk.Send("GET k\r\n"), "$1\r\n1\r\n");
+}
+
 TEST(Commands, AnEventualNamespaceKnowsFormerRequestsAndTakesNoNewOnes) {
   TestClient talk;
   talk.Send("NS.CREATE n strong\r\nNS.USE n\r\n");

@@ -207,9 +207,7 @@ class DataCase(ArchiveCase):
 
     def answers_retries(self, client, api, name, namespace):
         for request in namespace['requests']:
-            # A failure that cluster version 4 has stored answers only a retry that has a condition too.
-            condition = ('IFREV', 0) if request['reply'] is None and self.archive.parent.name not in BEFORE_VERSION_4 else ()
-            reply = client.retry('KV.PUT', request['key'], 'applied twice', *condition, 'REQID', request['id'])
+            reply = client.retry('KV.PUT', request['key'], 'applied twice', 'REQID', request['id'])
             self.assertEqual(reply and reply.decode(), request['reply'], request)
         for call in namespace.get('calls', ()):
             self.assertEqual(state.repeat_call(api, name, call), call['response'], call)

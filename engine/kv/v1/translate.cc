@@ -153,8 +153,11 @@ std::optional<TxnResult> ResultFromReply(const Txn& txn, const KvReply& reply, R
   // The head of a batch's reply tells only whether all compares held and nothing was refused.
   const bool is_of_command = source == ReplySource::kCommand || !reply.rows.empty() ||
                              reply.status == ReplyStatus::kNotFound;
-  if (IsConditionalPut(txn) &&
-      (is_of_command || reply.status == ReplyStatus::kOk || !txn.compares.empty()))
+  // A retry need not repeat the condition of the first attempt.
+  const bool had_compare =
+      !txn.compares.empty() ||
+      (results.size() == 1 && results.front().status == ReplyStatus::kConditionFailed);
+  if (IsConditionalPut(txn) && (is_of_command || reply.status == ReplyStatus::kOk || had_compare))
     return ResultOfConditionalPut(txn, reply);
   if (!is_of_command || !CommandFor(txn, {})) return std::nullopt;
   return ResultOfKeyCommand(txn, reply);
