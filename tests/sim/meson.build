@@ -83,7 +83,8 @@ endforeach
 needs = [sim_dep, json_dep, test_main_dep]
 program = executable(
   'sim_tests',
-  link_whole: [sim_libs, static_library('sim_tests', sources, dependencies: needs, override_options: test_options)],
+  # With grpc_lib, the link fails if gRPC or etcd's translation needs anything of node/.
+  link_whole: [sim_libs, grpc_lib, static_library('sim_tests', sources, dependencies: needs, override_options: test_options)],
   dependencies: needs,
 )
 
