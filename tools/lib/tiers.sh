@@ -29,7 +29,7 @@ package-soak      the package with profile-guided builds; the one-definition rul
 operations-soak   a backup of ten million keys, and the etcd API at the size of a large Kubernetes cluster
 applications-soak each wrong example shrinks, and each right one passes 2,000 seeds
 etcd-soak         500 random sequences of calls
-kubernetes-soak   the move from etcd with 50,000 objects
+kubernetes-soak   the move from etcd with 50,000 objects; every case of StatefulSet updates
 sanitizers-soak   the slow tests of the simulator under ASan and UBSan
 nodes-tsan-soak   all tests of real nodes under TSan
 non-unity         every source compiled on its own
@@ -253,7 +253,8 @@ part_etcd() {
 part_kubernetes() {
   move_kubernetes --objects 1000 --secrets 10 --max-gap 120 # the soak tier checks the speed of the move
   step 'kube-apiserver' tests/node/isolated.sh tests/node/kube_apiserver_test.py build/node/quorate-node
-  step 'StatefulSet updates' tests/node/isolated.sh tests/node/kube_update_test.py build/tools/cli/quorate build/node/quorate-node
+  step 'StatefulSet updates' tests/node/isolated.sh tests/node/kube_update_test.py build/tools/cli/quorate build/node/quorate-node \
+    -k no_unready_pod -k bad_image
 }
 
 part_patroni() {
@@ -352,6 +353,7 @@ part_etcd_soak() {
 
 part_kubernetes_soak() {
   move_kubernetes
+  step 'StatefulSet updates, all' tests/node/isolated.sh tests/node/kube_update_test.py build/tools/cli/quorate build/node/quorate-node
 }
 
 part_sanitizers_soak() {
