@@ -106,6 +106,19 @@ class OverlayTest(unittest.TestCase):
         with self.assertRaisesRegex(mutant_builds.BuildError, 'engine/a.cc:2'):
             exit_code(('engine/a.cc', b'1', b'undeclared'))
 
+    def test_an_interposable_batch_is_overridden_unless_the_source_exports_a_variable(self):
+        self.edit('engine/meson.build', 'pic: false', "pic: true, cpp_args: ['-fsemantic-interposition', '-frecord-gcc-switches']")
+        self.edit('engine/b.cc', 'int B() { return kFactor', 'int factor = kFactor;\nint B() { return factor')
+        builds = mutant_builds.Builds(1, root=self.root)
+        self.assertEqual(subprocess.call([builds.build({**builds.base, 'engine/a.cc': b'int A() { return 3; }'})]), 133)
+        self.edit('engine/a.cc', '1', '2')
+        self.assertEqual(self.result(), 122)
+        self.assertEqual([*self.build.rglob('*.rest.o'), *self.build.rglob('*.interposable.o')], [])
+        subprocess.run(['ninja', '-C', self.build], stdout=subprocess.DEVNULL, check=True)
+        self.edit('engine/b.cc', '= kFactor', '= 5')
+        self.assertEqual(self.result(), 112)
+        self.assertEqual(len(list(self.build.rglob('*.rest.o'))), 1)
+
     def test_a_batch_with_a_precompiled_header(self):
         self.edit('engine/meson.build', 'pic:', "cpp_pch: 'pch/engine_pch.h', pic:")
         builds = mutant_builds.Builds(1, root=self.root)

@@ -1,8 +1,8 @@
 """Builds a mutant by compiling only what it patches, and linking that over the simulator of build/ (overlay.py).
 
 A patched source is compiled at -O0 and comes before its unpatched unity object on the link line, so the linker takes its
-definitions. That unity object is compiled once more, for all of its mutants, with semantic interposition, which keeps the
-compiler from inlining or analysing a function that the linker may replace. A patched header replaces the objects that include it.
+definitions. That unity object needs semantic interposition, which keeps the compiler from inlining or analysing a function
+that the linker may replace; if it lacks that, it is compiled once more. A patched header replaces the objects that include it.
 
 build/mutants/overlay/HASH is a copy of the sources and their objects, so that an edit does not reach a run that has begun.
 A program is kept under the hash of its sources: build/mutants/bin/HASH.
@@ -167,6 +167,7 @@ class Builds:
                 replacements[unit.output] = [output]
             elif touched:
                 overrides += [self.compile_patched(unit, [copies[source] for source in sorted(touched)], output),
+                              unit.output if self.overlay.is_interposable(unit) else
                               self.compile_once(unit, unit.sources, f'{unit.output}.interposable.o', '-fPIC', '-fsemantic-interposition')]
                 replacements[unit.output] = []
             elif unit.output.startswith(MAY_TOUCH):
@@ -174,7 +175,7 @@ class Builds:
         if patched and not replacements:
             raise BuildError(f'the simulator does not contain {", ".join(patched)}')
         # The first definition wins. Untouched objects come first, to supply optimized copies of shared templates.
-        first = ['-Wl,--allow-multiple-definition', *untouched, *overrides] if overrides else []
+        first = untouched + overrides if overrides else []
         self.overlay.link(TARGET, replacements, pathlib.Path(scratch, 'program'), first)
 
 

@@ -97,6 +97,10 @@ class Overlay:
                               sorted(self.dependencies(entry['output']))))
         return units
 
+    def is_interposable(self, unit: Unit) -> bool:
+        """Whether the object records that it was compiled so that the linker can replace each of its functions."""
+        return b' -fsemantic-interposition' in (self.directory / unit.output).read_bytes()
+
     def compile(self, unit: Unit, sources: Iterable[str], output: str, *flags: str) -> str:
         """Compiles `sources` as one file, with the unit's flags and then `flags`. Returns the compiler's warnings."""
         batch = self.directory / f'{output}.cc'
@@ -107,7 +111,10 @@ class Overlay:
         return warnings
 
     def link(self, program: str, replacements: Mapping[str, Sequence[str]], output: Path, first: Sequence[str] = ()) -> None:
-        """Links `program` as `output`. `replacements` maps objects to those that replace them; `first` starts the link line."""
+        """Links `program` as `output`. `replacements` maps objects to those that replace them.
+
+        The definitions of the objects in `first` override all others.
+        """
         linker, *words = shlex.split(self.run('ninja', '-t', 'commands', '-s', program))
         with tempfile.TemporaryDirectory(dir=self.directory) as scratch:
             draft = os.path.join(scratch, 'program')
@@ -121,7 +128,8 @@ class Overlay:
                     archive = os.path.join(scratch, f'{number}.a')
                     self.run('ar', 'csrDT', archive, *(str(self.directory / name) for name in objects))
                     substitutes[path] = [archive]
-            self.run(linker, *first, *(new for word in words for new in substitutes.get(word, [word])))
+            overriding = ['-Wl,--allow-multiple-definition', *first] if first else []
+            self.run(linker, *overriding, *(new for word in words for new in substitutes.get(word, [word])))
             # Older than its inputs, so that Ninja never takes it for up to date.
             os.utime(draft, (1, 1))
             os.replace(draft, output)

@@ -3,9 +3,10 @@
 
 usage: try_tests.py BUILD_DIRECTORY TEST... [OPTION_OF_MESON_TEST...]
 
-A unity batch in which only sources have changed is replaced by two unoptimized objects: the edited sources, and the others.
-The compiler cache supplies the second from the next edit on. Nothing of the old batch is linked, so a removed function or
-test case is gone. Ninja builds everything else, such as a batch with a changed header or a new file.
+If only sources of a unity batch have changed, they are compiled without optimization, and their functions override those of
+the old batch. That needs an interposable batch, as the engine's are. Otherwise the batch's other sources are compiled too, and
+nothing of the old batch is linked; the compiler cache supplies them from the next edit on.
+Ninja builds everything else, such as a batch with a changed header or a new file.
 
 Exit codes: that of `meson test`; 1 if the build fails; 64 wrong usage; 130 interrupted.
 """
@@ -13,6 +14,7 @@ import concurrent.futures
 import difflib
 import itertools
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Collection
@@ -41,40 +43,48 @@ def run_ninja(overlay: Overlay, targets: Collection[str]) -> None:
         raise BuildError('')
 
 
-def compile_split(overlay: Overlay, units: dict[str, Unit], edits: dict[str, list[str]]) -> dict[str, list[str]]:
-    """Returns the objects that replace each edited batch."""
-    replacements = {output: [f'try/{output}.edited.o', f'try/{output}.others.o'] for output in edits}
-    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        jobs = []
-        for output, edited in edits.items():
-            others = [source for source in units[output].sources if source not in edited]
-            say(f'compiling {" ".join(source.removeprefix("../") for source in edited)} (the first time, also the rest of the batch)')
-            jobs += [pool.submit(overlay.compile, units[output], sources, part, '-O0')
-                     for sources, part in zip((edited, others), replacements[output])]
-        for job in jobs:
-            sys.stderr.write(job.result())
-    return replacements
+def can_override(overlay: Overlay, unit: Unit, edited: list[str], compiled: str) -> bool:
+    """Not if the sources export variables or instances of templates: the old batch may have copied or may initialize those."""
+    return (overlay.is_interposable(unit)
+            and not re.search(r' [BDR] ', overlay.run('nm', '--defined-only', compiled))
+            and not any(re.search(rb'\ntemplate [^<]', (overlay.directory / source).read_bytes()) for source in edited))
+
+
+def compile_edits(overlay: Overlay, unit: Unit, edited: list[str]) -> tuple[list[str], list[str]]:
+    """Returns the objects that override the batch, and those that take its place."""
+    compiled, rest = f'try/{unit.output}.edited.o', f'try/{unit.output}.rest.o'
+    say(f'compiling {" ".join(source.removeprefix("../") for source in edited)}')
+    sys.stderr.write(overlay.compile(unit, edited, compiled, '-O0'))
+    if can_override(overlay, unit, edited, compiled):
+        return [compiled], [unit.output]
+    say('compiling the rest of the batch, which takes up to a minute the first time')
+    sys.stderr.write(overlay.compile(unit, [source for source in unit.sources if source not in edited], rest, '-O0'))
+    return [], [compiled, rest]
 
 
 def build(overlay: Overlay, targets: set[str]) -> None:
     units = {unit.output: unit for unit in overlay.units(*(target for target in targets if not target.endswith('.a')))}
     edits = {output: edited for output, unit in units.items() if (edited := edited_sources(overlay, unit))}
     for_ninja = {path for output in edits for path in overlay.inputs(output)}  # among them, generated headers
-    to_link = []
+    to_link = {}  # for each program, its edited batches
     for target in targets:
         files = overlay.linked_files(target)
         affected = [path for path, members in files.items() if not edits.keys().isdisjoint(members)]
         if affected and not target.endswith('.a'):
-            to_link.append(target)
+            to_link[target] = [member for path in affected for member in files[path] if member in edits]
             for_ninja |= files.keys() - affected
             for_ninja |= {member for path in affected for member in files[path] if member not in edits}
         else:
             for_ninja.add(target)
     run_ninja(overlay, for_ninja)
-    replacements = compile_split(overlay, units, edits)
-    for target in to_link:
+    overrides, replacements = {}, {}
+    with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        jobs = {output: pool.submit(compile_edits, overlay, units[output], edited) for output, edited in edits.items()}
+        for output, job in jobs.items():
+            overrides[output], replacements[output] = job.result()
+    for target, batches in to_link.items():
         # In place, because tests and the CLI find the programs by their paths.
-        overlay.link(target, replacements, overlay.directory / target)
+        overlay.link(target, replacements, overlay.directory / target, [path for batch in batches for path in overrides[batch]])
 
 
 def main(directory: str, *arguments: str) -> int:
