@@ -140,11 +140,17 @@ engine_batches = {
 # Objects of their own: they alone may ask the processor what it can, print and abort (tests/layers/engine_symbols.txt).
 base_lib = static_library('base', 'base/bytes.cc', 'base/check.cc', include_directories: root_inc, dependencies: absl_deps, override_options: ['unity=off'])
 
+# In the development build the linker can replace any function of a batch, so `tools/dev try` and the mutants compile only
+# the source that has changed (tools/lib/overlay.py).
+is_development = get_option('optimization') == '1' and cpp.get_id() == 'gcc'
+interposable = is_development ? ['-fPIC', '-fsemantic-interposition', '-frecord-gcc-switches'] : []
+
 engine_objects = [base_lib.extract_all_objects(recursive: false)]
 foreach name, sources : engine_batches
   engine_objects += static_library(
     'engine_' + name,
     sources,
+    cpp_args: interposable,
     override_options: get_option('split_engine') ? ['unity=off'] : [],
     include_directories: root_inc,
     dependencies: absl_deps,
