@@ -302,7 +302,7 @@ const CommandInfo* FindCommandOfPort(RespPort port, std::string_view name) {
   if (port.kind == RespPort::Kind::kClient || (port.is_of_namespace() && common != nullptr))
     return common;
   for (const CommandInfo& info : kSentinelCommands) {
-    if (Is(name, name) && (port.is_sentinel() || info.run == RunRole)) return &info;
+    if (Is(name, info.name) && (port.is_sentinel() || info.run == RunRole)) return &info;
   }
   const bool is_shared =
       common != nullptr &&

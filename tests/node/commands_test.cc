@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "net/resp/glob.h"
+#include "net/resp/sentinel.h"
 #include "net/resp/table.h"
 #include "tests/node/test_client.h"
 
@@ -141,6 +142,14 @@ TEST(Commands, ClientsChooseTheirNamesAndMeetNobodyElse) {
   }
   for (const char* wrong : {"", "7", "a", "a:", ":1", "a:-1", "a:b"})
     EXPECT_TRUE(talk.Say({"KV.PUT", "k", "1", "REQID", wrong}).starts_with("-ERR")) << wrong;
+}
+
+TEST(Commands, EachPortFindsItsOwnCommands) {
+  const RespPort sentinel{RespPort::Kind::kSentinel};
+  for (const CommandInfo& info : SentinelCommands())
+    EXPECT_EQ(FindCommandOfPort(sentinel, info.name), &info);
+  EXPECT_EQ(FindCommandOfPort(sentinel, "get"), nullptr);
+  EXPECT_EQ(FindCommandOfPort({RespPort::Kind::kNamespace}, "unknown"), nullptr);
 }
 
 TEST(Commands, ARetryWithoutItsFailedConditionGetsTheFirstReply) {
