@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include <map>
+#include "absl/container/btree_map.h"
 #include "engine/history/table.h"
 
 namespace quorate::history {
@@ -38,7 +39,7 @@ class KeyCounts {
 
  private:
   struct Call;
-  using Buckets = std::map<std::string, std::optional<std::int64_t>, std::less<>>;
+  using Buckets = absl::btree_map<std::string, std::optional<std::int64_t>, std::less<>>;
 
   void Reset(const StoredState& stored);
   // These return false if the call's work is spent first.
