@@ -1,6 +1,7 @@
 # Frames, codec and peer links: pure, without sockets. Knows the engine and nothing else.
 net_lib = static_library(
   'quorate_net',
+  backup_format,
   'peer/codec.cc',
   'transport/endpoint.cc',
   'peer/frame.cc',
@@ -11,7 +12,7 @@ net_lib = static_library(
   'peer/send_queue.cc',
   dependencies: engine_dep,
 )
-net_dep = declare_dependency(link_with: [net_lib, backup_lib], dependencies: engine_dep)
+net_dep = declare_dependency(link_with: net_lib, dependencies: engine_dep)
 
 # Sockets: only real nodes and their clients have them.
 tcp_lib = static_library(
@@ -27,6 +28,7 @@ tcp_dep = declare_dependency(link_with: tcp_lib, dependencies: [net_dep, ssl_dep
 subdir('script')
 commands_lib = static_library(
   'quorate_commands',
+  backup_views,
   'api/call.cc',
   'api/cluster.cc',
   'api/error.cc',

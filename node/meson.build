@@ -1,15 +1,10 @@
 # The node: real sockets, disks and clocks around the engine's host.
-# What the CLI uses too: the event loop, and replies as JSON.
-loop_lib = static_library(
-  'quorate_loop',
-  'poller.cc',
-  'reply_json.cc',
-  dependencies: [engine_dep, tcp_dep, json_dep],
-)
-loop_dep = declare_dependency(link_with: loop_lib, dependencies: [engine_dep, tcp_dep])
+# The CLI compiles these too, which is cheaper than a batch of their own.
+shared_with_cli = files('poller.cc', 'reply_json.cc')
 
 node_lib = static_library(
   'quorate_node',
+  shared_with_cli,
   'authenticator.cc',
   'certificates.cc',
   'client_memory.cc',
@@ -49,7 +44,7 @@ node_lib = static_library(
   'monitor/resources.cc',
   'monitor/transfer_watch.cc',
   cpp_args: version_args,
-  dependencies: [commands_dep, rocks_dep, json_dep, loop_dep, crypto_dep, systemd_dep],
+  dependencies: [commands_dep, rocks_dep, json_dep, crypto_dep, systemd_dep],
 )
 
 # The sockets of the client ports. They see only engine/api, so most changes of the engine do not rebuild them.
@@ -61,9 +56,9 @@ ports_lib = static_library(
   'http/admin_tls.cc',
   'resp/server.cc',
   cpp_args: version_args,
-  dependencies: [grpc_dep, gnutls_dep, microhttpd_dep, loop_dep],
+  dependencies: [grpc_dep, gnutls_dep, microhttpd_dep],
 )
-node_dep = declare_dependency(link_with: [node_lib, ports_lib], dependencies: [grpc_dep, rocks_dep, microhttpd_dep, loop_dep, systemd_dep])
+node_dep = declare_dependency(link_with: [node_lib, ports_lib], dependencies: [grpc_dep, rocks_dep, microhttpd_dep, systemd_dep])
 quorate_node = executable(
   'quorate-node',
   'main.cc',

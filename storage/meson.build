@@ -58,5 +58,6 @@ rocks_lib = static_library(
 )
 rocks_dep = declare_dependency(link_with: rocks_lib, dependencies: [storage_dep, rocksdb_dep, threads_dep])
 
-# Backups, which protocols and the CLI need without the stores.
-backup_lib = static_library('quorate_backup', 'backup/backup_records.cc', 'backup/backup_views.cc', dependencies: engine_dep)
+# Protocols and the CLI need backups without the stores, so these join batches of net/.
+backup_format = files('backup/backup_records.cc')
+backup_views = files('backup/backup_views.cc')

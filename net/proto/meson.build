@@ -12,15 +12,19 @@ subdir('grpc')
 subdir('quorate/v1')
 
 proto_headers = []
+parts = ''
 foreach generated : proto_targets
   proto_headers += generated[1]
+  source = generated[0].full_path().replace(meson.current_build_dir() + '/', '')
+  parts += '#define PART @0@\n#include <@1@>\n#undef PART\n'.format(proto_headers.length(), source)
 endforeach
 alias_target('protos', proto_targets)
 proto_inc = include_directories('.', is_system: true)
 proto_dep = declare_dependency(
   link_with: static_library(
     'quorate_proto',
-    proto_targets,
+    configure_file(input: 'messages.cc.in', output: 'messages.cc', configuration: {'PARTS': parts}),
+    proto_headers,
     cpp_args: '-w',
     include_directories: proto_inc,
     dependencies: protobuf_dep,

@@ -1,6 +1,7 @@
 # The command line of users and operators.
 cli_lib = static_library(
   'quorate_cli',
+  shared_with_cli,
   'args.cc',
   'asking.cc',
   'backup.cc',
@@ -43,7 +44,7 @@ cli_lib = static_library(
   'grpc_client.cc',
   'import_command.cc',
   cpp_args: version_args,
-  dependencies: [tcp_dep, json_dep, loop_dep, checker_dep, threads_dep, nghttp2_dep, proto_dep],
+  dependencies: [tcp_dep, json_dep, checker_dep, threads_dep, nghttp2_dep, proto_dep],
 )
 cli_dep = declare_dependency(link_with: cli_lib, dependencies: [engine_dep, net_dep, tcp_dep, checker_dep, threads_dep])
 quorate = executable(

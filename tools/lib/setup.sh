@@ -247,11 +247,11 @@ build_quietly() {
   folder=$root/$1
   shift
   if [ -t 2 ]; then
-    ninja -C "$folder" "$@" >&2
+    ninja -C "$folder" -j "$(nproc)" "$@" >&2
     return
   fi
   rm -f "$folder/build.failed"
-  { NINJA_STATUS='[%f/%t] ' ninja -C "$folder" "$@" 2>&1 || : >"$folder/build.failed"; } | tee "$folder/build.log" |
+  { NINJA_STATUS='[%f/%t] ' ninja -C "$folder" -j "$(nproc)" "$@" 2>&1 || : >"$folder/build.failed"; } | tee "$folder/build.log" |
     sed -u -n 's|^\[\([0-9]*\)/\([0-9]*\)\] Compiling.*|tools/dev: built \1 of \2|p' >&2
   [ -e "$folder/build.failed" ] || return 0
   cat "$folder/build.log" >&2
