@@ -99,7 +99,7 @@ class ResourcesCase(unittest.TestCase):
 
 class ResourcesTest(ResourcesCase):
     def setUp(self):
-        # On a busy machine, a stall would otherwise cause elections, which restart transfers and delay rebalancing.
+        # On a busy machine, a stall would otherwise cause elections, which restart transfers.
         self.start(tempfile.TemporaryDirectory(), **common.LARGE_WRITE_TIMEOUTS)
 
     def test_a_short_restart_needs_no_snapshot(self):
@@ -151,6 +151,11 @@ class ResourcesTest(ResourcesCase):
                 wait_until(lambda: max(map(self.disk, self.cluster.ids)) < 100 * MIB, f'{removal[0][0]} frees space in {mode}')
                 print(f'{removal[0][0]}, {mode}: {self.disk(1) // MIB} MiB after {time.monotonic() - began:.0f} s')
 
+
+class DefaultTimeoutsTest(ResourcesCase):
+    def setUp(self):
+        self.start(common.memory_directory())
+
     def test_a_thousand_namespaces_share_the_cache_and_the_leaders(self):
         names = [f'ns{number}' for number in range(990)]
         write_all(self.admin, [('NS.CREATE', name, MODES[number % 3 // 2]) for number, name in enumerate(names)], 1)
@@ -171,15 +176,13 @@ class ResourcesTest(ResourcesCase):
         for name in pinned:
             move_leader(self.cluster, name, 1)
         # A node whose disk has stalled repeatedly gets no leaderships for up to ten minutes.
+        has_stalled = any('disk_stalled' in log.read_text(errors='replace') for log in self.cluster.directory.glob('node*.log'))
         wait_until(lambda: all(320 < self.total(node, 'namespace_is_leader') < 345 for node in self.cluster.ids),
-                   'leaders are balanced', 660)
+                   'leaders are balanced', 660 if has_stalled else 60)
         leads = metrics(self.cluster, 1)
         self.assertEqual([leads[f'namespace_is_leader{{namespace="{name}"}}'] for name in pinned], [1] * len(pinned))
 
-
-class DefaultTimeoutsTest(ResourcesCase):
     def test_a_slow_link_causes_no_election_and_starves_no_namespace(self):
-        self.start(common.memory_directory())
         move_leader(self.cluster, 'default', 1)
         terms = self.total(1, 'namespace_term')
         self.limit_links(100)
