@@ -103,13 +103,13 @@ gtest_main_dep = dependency('gtest_main', include_type: 'system', required: get_
 rapidcheck_dep = cpp.find_library('rapidcheck', has_headers: 'rapidcheck.h', required: get_option('tests'))
 benchmark_dep = dependency('benchmark', include_type: 'system', required: get_option('tests'))
 
-# ---- the rooms, in the order in which they may know each other -----------------------------------
+# ---- the modules, each after those that it links -------------------------------------------------
 subdir('engine')
 subdir('storage')
 subdir('net')
-subdir('node')
 subdir('sim')
 subdir('tools/cli')
+subdir('node')  # Ninja starts jobs in this order, and the first build should end with a short one
 subdir('tools/package')
 install_subdir('docs', install_dir: doc_dir, strip_directory: true)
 if gtest_dep.found() and gtest_main_dep.found() and rapidcheck_dep.found() and benchmark_dep.found()

@@ -1,10 +1,8 @@
 # The node: real sockets, disks and clocks around the engine's host.
-# The CLI compiles these too, which is cheaper than a batch of their own.
-shared_with_cli = files('poller.cc', 'reply_json.cc')
-
 node_lib = static_library(
   'quorate_node',
-  shared_with_cli,
+  'poller.cc',
+  'reply_json.cc',
   'authenticator.cc',
   'certificates.cc',
   'client_memory.cc',

@@ -1,7 +1,7 @@
 # The command line of users and operators.
 cli_lib = static_library(
   'quorate_cli',
-  shared_with_cli,
+  files('../../node/poller.cc', '../../node/reply_json.cc'),  # cheaper to compile twice than as a batch of their own
   'args.cc',
   'asking.cc',
   'backup.cc',
