@@ -153,10 +153,8 @@ class ResourcesTest(ResourcesCase):
 
 
 class DefaultTimeoutsTest(ResourcesCase):
-    def setUp(self):
-        self.start(common.memory_directory())
-
     def test_a_thousand_namespaces_share_the_cache_and_the_leaders(self):
+        self.start(tempfile.TemporaryDirectory())
         names = [f'ns{number}' for number in range(990)]
         write_all(self.admin, [('NS.CREATE', name, MODES[number % 3 // 2]) for number, name in enumerate(names)], 1)
         client, value = self.client('default'), os.urandom(64 << 10)
@@ -183,6 +181,7 @@ class DefaultTimeoutsTest(ResourcesCase):
         self.assertEqual([leads[f'namespace_is_leader{{namespace="{name}"}}'] for name in pinned], [1] * len(pinned))
 
     def test_a_slow_link_causes_no_election_and_starves_no_namespace(self):
+        self.start(common.memory_directory())
         move_leader(self.cluster, 'default', 1)
         terms = self.total(1, 'namespace_term')
         self.limit_links(100)
