@@ -77,7 +77,7 @@ class TiersTest(unittest.TestCase):
         for version, setting, expected in (('12.2.0', '', 'true'), ('14.2.0', '', 'false'), ('14.2.0', 'true', 'true')):
             compiler.write_text(f'#!/bin/sh\necho "g++ (Debian {version}-1) {version}"\n')
             compiler.chmod(0o755)
-            script = f'uname() {{ echo x86_64; }}; CXX={compiler} QUORATE_WERROR={setting}; werror_option'
+            script = f'uname() {{ echo x86_64; }}; CXX={compiler} DEV_WERROR={setting}; werror_option'
             self.assertEqual(shell(script).strip(), f'-Dwerror={expected}', (version, setting))
 
 

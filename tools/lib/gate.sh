@@ -84,10 +84,10 @@ new_table() {
 
 # run_steps COMMAND... — calls functions that consist of steps, then prints the summary. Fails if a step failed.
 # A COMMAND is a function's name, and any arguments after spaces.
-# A caller that prints one summary for several runs names its table in QUORATE_TEST_TABLE.
+# A caller that prints one summary for several runs names its table in DEV_TEST_TABLE.
 run_steps() {
-  callers_table=${QUORATE_TEST_TABLE-}
-  unset QUORATE_TEST_TABLE
+  callers_table=${DEV_TEST_TABLE-}
+  unset DEV_TEST_TABLE
   table=$callers_table
   [ -n "$table" ] || new_table
   for steps in "$@"; do $steps; done

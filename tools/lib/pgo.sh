@@ -6,9 +6,9 @@
 pgo_simulator=$root/build-pgo/sim/quorate-sim
 pgo_node=$root/build-pgo-node/node/quorate-node
 
-# QUORATE_PGO=0 selects the plain -O2 builds, which take a third of the time.
+# DEV_PGO=0 selects the plain -O2 builds, which take a third of the time.
 uses_profile() {
-  [ "${QUORATE_PGO-}" != 0 ] && "${CXX:-g++}" --version | grep -q 'Free Software Foundation'
+  [ "${DEV_PGO-}" != 0 ] && "${CXX:-g++}" --version | grep -q 'Free Software Foundation'
 }
 
 # pgo_checksum PATH... — of these sources, and of those that both programs depend on.

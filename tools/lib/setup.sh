@@ -171,12 +171,12 @@ need_kubernetes() {
 }
 
 # Warnings are errors with the compilers of Debian 12 on x86-64, for which the tree has none. Other compilers may find new ones,
-# which must not stop a newcomer's build. QUORATE_WERROR=true or false overrides this.
+# which must not stop a newcomer's build. DEV_WERROR=true or false overrides this.
 werror_option() {
   if [ "$(uname -m)" = x86_64 ] && "${CXX:-g++}" --version | grep -qE '\(Debian 12\.2\.|^Debian clang version 14\.'; then
-    echo "-Dwerror=${QUORATE_WERROR:-true}"
+    echo "-Dwerror=${DEV_WERROR:-true}"
   else
-    echo "-Dwerror=${QUORATE_WERROR:-false}"
+    echo "-Dwerror=${DEV_WERROR:-false}"
   fi
 }
 
@@ -221,7 +221,7 @@ configure_tests() {
 # reconfigure_tests DIRECTORY — also detects programs that were installed since, such as redis-server, and adds their tests.
 reconfigure_tests() {
   flock 9 || true
-  meson setup --reconfigure -Dtests=enabled ${QUORATE_WERROR:+"$(werror_option)"} "$root/$1" "$root" \
+  meson setup --reconfigure -Dtests=enabled ${DEV_WERROR:+"$(werror_option)"} "$root/$1" "$root" \
     >"$root/$1/setup.log" 2>&1 && return
   cat "$root/$1/setup.log" >&2
   return 1

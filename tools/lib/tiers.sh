@@ -219,7 +219,7 @@ part_simulations() {
 }
 
 test_package_without_profile() {
-  export QUORATE_PGO=0
+  export DEV_PGO=0
   run_suites build-package --suite package
 }
 
