@@ -33,13 +33,6 @@ if cpp.get_id() == 'gcc'
   )
   # Fewer garbage collections in the compiler: about a fifth less time, for 250 MB more for each job.
   add_project_arguments('--param=ggc-min-heapsize=524288', language: 'cpp')
-  if get_option('optimization') == '1'
-    # The development build skips passes that cost more compile time than they save run time.
-    add_project_arguments(
-      cpp.get_supported_arguments('-fno-inline-functions-called-once', '-fno-ipa-modref', '-fno-thread-jumps', '-fno-tree-pta'),
-      language: 'cpp',
-    )
-  endif
 endif
 # Sources that are compiled together are included by their whole path, which is nothing for messages; and GCC takes them
 # for headers.
