@@ -319,6 +319,11 @@ struct ProgramsConfig {
   std::int64_t lost_reply_parts = 0;
   std::int64_t pause_parts = 0;
   Dist pause_ns;
+  std::int64_t max_ttl_ns = 0;
+  std::int64_t hold_parts = 0;
+  std::int64_t late_request_parts = 0;
+  std::int64_t kill_parts = 0;
+  Dist restart_ns;
   // Not from keys of the file:
   std::uint32_t clients = 0;
   std::uint64_t seed = 0;

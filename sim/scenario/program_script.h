@@ -1,10 +1,12 @@
 // sim/scenario/program_script.h — users' programs in a run (`quorate-sim test`): what they did, and what struck them.
 //
 // Model: with N clients, the programs 0 to N - 1 are the clients, N is the setup and N + 1 the check. Each has the
-//   network endpoint of the simulated client with its number.
+//   network endpoint of the simulated client with its number. A program has at most one Redis command in flight on each
+//   of its connections. A client that is killed starts again under its number.
 // Units: virtual nanoseconds.
 #pragma once
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,28 +21,87 @@ struct ProgramCommands {
   std::string check = {};
   std::uint32_t clients = 0;  // 0: the default
   std::uint64_t timeout_s = 10;
-  std::string directory = {};  // in which each run gets one of its own
+  bool kills = false;  // --kill: clients are killed even if the scenario has no programs.kill
+  bool is_concurrent = false;   // --concurrent: two runs of one seed may differ
+  bool is_paced = false;        // --real-time: every program is ProgramClock::kPaced
+  bool has_real_clock = false;  // --no-preload: no program gets the clock library
+  std::string directory = {};   // in which each run gets one of its own
 };
 
+// It strikes one command of a client: a Redis command that is no greeting, or the bytes that complete an etcd request.
 struct ProgramFault {
-  enum class Kind : std::uint8_t { kPause, kLostRequest, kLostReply };
+  enum class Kind : std::uint8_t {
+    kPause,        // the command runs; the client is frozen for `for_ns` before it sees the reply
+    kLostRequest,  // the connection is reset, and no node gets the command
+    kLostReply,    // the command runs, and the connection is reset
+    kPauseBefore,  // the client is frozen for `for_ns`, and only then the command leaves
+    kHold,         // the command arrives `for_ns` late, even if the client has given up by then
+    kLateRequest,  // the connection is reset at once, and the command still arrives `for_ns` later
+    kKillBefore,   // no node gets the command; the client dies, and starts again after `for_ns`
+    kKillAfter,    // likewise, but the command runs first
+  };
   std::uint32_t client = 0;
-  std::uint64_t nth = 0;  // its command, from 0, not counting those that open a connection
+  // Counts from 0, through restarts, the client's commands with the name `command`; all of them if that is empty.
+  std::uint64_t nth = 0;
   Kind kind = Kind::kPause;
-  std::int64_t for_ns = 0;  // of a pause, which begins when the command ends
+  std::int64_t for_ns = 0;
+  std::string command = {};  // in upper case
   friend bool operator==(const ProgramFault&, const ProgramFault&) = default;
 };
 
+// What a program's clocks, sleeps and timeouts follow.
+enum class ProgramClock : std::uint8_t {
+  kSimulated,  // the clock library applies to all its processes
+  kReal,  // it does not; simulated time stands still while the program sleeps, and its timeouts do not fire
+  kPaced,  // simulated time follows real time
+};
+
 struct ProgramStep {
-  enum class Kind : std::uint8_t { kCommand, kClose, kExit };
+  enum class Kind : std::uint8_t {
+    kCommand,  // of Redis, or SIM.*
+    kClose,    // the program has closed a connection
+    kExit,
+    kKill,       // by a fault. The program's later steps are those of a new process
+    kRunning,    // the program was still running when another one failed the run
+    kEtcdBytes,  // what it wrote to an etcd connection, in `arguments[0]`; only for replays
+    // A request in those bytes, decoded for people. `arguments`: the method, such as "KV.Put", and the request as text.
+    // A message of a stream that answers no request, such as a watch event, has only the method and a `reply`.
+    kEtcdCall,
+  };
+  static constexpr std::int64_t kNoTimeout = -1;
+
   std::uint32_t program = 0;
   Kind kind = Kind::kExit;
-  std::uint32_t connection = 0;  // from 0, in the order in which the program opened them
+  // From 0, in the order in which the program opened them, through restarts. A new number is a reconnect.
+  std::uint32_t connection = 0;
   std::vector<std::string> arguments = {};
-  std::string reply =
-      {};  // as shown to people; empty if the command opens a connection, or has not ended
+  // As shown to people; empty if the command opens a connection, or has not ended. It starts with "ok", "fail" or
+  // "info". If a node ran the command and the program never saw the result, it is "info WHY (the reply is lost: RESULT)",
+  // and WHY is "connection reset", "connection closed" (the program gave up first) or "killed".
+  std::string reply = {};
   int exit_code = 0;
-  std::string output = {};  // its end; only if the exit code is not 0
+  // Of kExit, kKill and kRunning: the end of what that process printed. Version 1 has it only if the exit code is not 0.
+  std::string output = {};
+
+  // ---- since version 2
+  std::int64_t at_ns = 0;  // when the simulator took the step
+  std::int64_t ended_ns =
+      0;  // when `reply` was known; the program sees it after the think time or a pause
+  // How many replies and resets the program had been given. A replay takes the step after as many, and not before `at_ns`.
+  std::uint64_t after = 0;
+  std::uint32_t node = 0;   // of a command or call: where it was sent; 0: nowhere
+  std::uint64_t group = 0;  // likewise: the ID of the namespace that its connection had selected
+  // Of a command: how long the program was prepared to wait, by the first timer that it set with it.
+  std::int64_t timeout_ns = kNoTimeout;
+  std::optional<ProgramFault::Kind> fault = {};  // that struck this command or call
+  bool overlaps = false;  // of a command: the program was also waiting on another connection
+  // Of kClose: a command was in flight, so the program has given up on it, usually after a timeout.
+  bool gives_up = false;
+  ProgramClock clock = ProgramClock::kSimulated;  // at this step; kReal throughout version 1
+  // Of kExit, kKill and kRunning: the process slept on the real clock while simulated time stood still.
+  bool has_really_slept = false;
+  std::uint32_t etcd_digest =
+      0;  // of kExit: of the replies to its etcd calls, which a replay compares
   friend bool operator==(const ProgramStep&, const ProgramStep&) = default;
 };
 
@@ -51,6 +112,23 @@ struct ProgramScript {
   std::vector<ProgramStep> steps = {};  // in the order in which the simulator took them
   friend bool operator==(const ProgramScript&, const ProgramScript&) = default;
 };
+
+// It follows from what the programs did. Only a run in lockstep has to repeat from its seed; all replay from their file.
+enum class ProgramMode : std::uint8_t {
+  kLockstep,    // each program had one command in flight at a time
+  kConcurrent,  // one had several, or used etcd
+  kPaced,       // one was paced by real time
+};
+
+inline ProgramMode ModeOf(const ProgramScript& programs) {
+  ProgramMode mode = ProgramMode::kLockstep;
+  for (const ProgramStep& step : programs.steps) {
+    if (step.clock == ProgramClock::kPaced) return ProgramMode::kPaced;
+    if (step.overlaps || step.kind == ProgramStep::Kind::kEtcdBytes)
+      mode = ProgramMode::kConcurrent;
+  }
+  return mode;
+}
 
 // "client 0", "the setup", "the check"
 inline std::string NameOfProgram(std::uint32_t program, std::uint32_t clients) {

@@ -1,6 +1,7 @@
 // sim/scenario/program_text.h — `script.programs` of a resolved scenario, and commands as text for people.
 //
 // Stored: in the strings of a step, "%" and each byte outside printable ASCII is written as "%XX".
+//   Versions 1 and 2 are read, and 2 is written.
 // Errors: a complaint with the path, as in reader.cc.
 #pragma once
 #include <string>
@@ -15,10 +16,12 @@ namespace quorate::sim {
 absl::Status ReadPrograms(const std::string& path, const Json& json, ProgramScript& out);
 std::string WritePrograms(const ProgramScript& programs);
 
-// "pause", "lost_request", "lost_reply"
+// "pause", "lost_request", "kill_before", …
 const char* NameOf(ProgramFault::Kind kind);
 // One line, with long arguments shortened: SET "lock" "3f2a" NX PX 1000
 std::string RenderCommand(const std::vector<std::string>& arguments);
+// Of a command or an etcd call.
+std::string RenderRequest(const ProgramStep& step);
 // "c0 loses the reply to its command #4, INCR "hits""
 std::string DescribeFault(const ProgramFault& fault, const ProgramScript& programs);
 
