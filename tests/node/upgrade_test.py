@@ -23,6 +23,7 @@ from grpc_client import GrpcCluster
 from grpc_main import main
 from local_cluster import Cluster, Error
 from namespace_state import ETCD_NAMESPACE, cluster_version, max_cluster_version, wait_for_cluster_version
+from upgrade_history import History
 from upgrade_load import TEMPORARY, Failed, Version3Load
 
 OLD, NEW = (pathlib.Path(path).resolve() for path in (sys.argv.pop(1), sys.argv.pop(1)))
@@ -295,6 +296,66 @@ class UpgradeTest(unittest.TestCase):
             for event in ('namespace.mismatch', 'namespace.diverged'):
                 self.assertEqual(self.cluster.events(node, event), [])
         print(f'{sum(writer.acknowledged for writer in self.writers)} acknowledged writes and {len(self.grants())} locks checked')
+
+
+@unittest.skipIf(OLD_VERSION < 3, 'the release has no histories')
+class HistoryTest(unittest.TestCase):
+    """A history has revisions from before and after the cluster version has risen."""
+
+    def setUp(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        settings = {'etcd_namespace': ETCD_NAMESPACE, 'snapshot_every': 300, 'log_keep': 10}
+        self.cluster = cluster = self.enterContext(GrpcCluster(directory, PORT, **settings))
+        cluster.create(OLD)
+        wait_for_cluster_version(cluster, OLD_VERSION)
+        self.history = history = History(self, cluster)
+        history.write(1, 3000)
+        history.compact(history.revision // 4)
+        for node in cluster.ids:
+            cluster.stop(node)
+            history.write(node % 3 + 1, 300)
+            self.before = history.revision  # the version rises after this revision
+            cluster.start(NEW, node)
+        wait_until(lambda: history.write(1, 1) or cluster_version(cluster, 1) == NEW_VERSION, 'the cluster version rises')
+        self.after = history.revision
+
+        history.write(2, 300)
+        cluster.kill(1)  # it replays its log
+        cluster.start(NEW, 1)
+        history.write(1, 6000)
+        cluster.stop(3)
+        snapshots = len(cluster.events(3, 'snapshot.completed'))
+        history.write(2, 6000)
+        cluster.start(NEW, 3)
+        wait_until(lambda: len(cluster.events(3, 'snapshot.completed')) > snapshots, 'node 3 receives the history in a snapshot')
+        history.check(self.before, self.after)
+
+    def shorten(self, first_way, second_way):
+        """One way stays before the rise of the version, and the other crosses it."""
+        history, cluster = self.history, self.cluster
+        first_way(self.before - 20)
+        history.check(self.before, self.after)
+        second_way(self.after + (history.revision - self.after) // 8)
+        history.write(3, 300)
+        cluster.kill()
+        cluster.start(NEW, *cluster.ids)
+        history.check()
+        history.compact(history.revision)
+        history.write(1, 300)
+        history.check()
+        for node in cluster.ids:
+            cluster.stop(node)
+            checked = cluster.run(NEW, 'check', f'node{node}')
+            self.assertEqual(checked.returncode, 0, checked.stderr)
+            for event in ('namespace.mismatch', 'namespace.diverged', 'storage.damaged'):
+                self.assertEqual(cluster.events(node, event), [])
+        print(f'{len(history.changes)} changes checked; the version rose between revisions {self.before} and {self.after}')
+
+    def test_a_compaction_crosses_the_upgrade(self):
+        self.shorten(self.history.retain_from, self.history.compact)
+
+    def test_the_retention_crosses_the_upgrade(self):
+        self.shorten(self.history.compact, self.history.retain_from)
 
 
 class RetryTest(unittest.TestCase):
