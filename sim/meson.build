@@ -149,6 +149,7 @@ sim_batches = {
     'client/client.cc',
     'client/clients.cc',
     'client/directory.cc',
+    'client/headline.cc',
     'client/history_workload.cc',
     'client/key_operations.cc',
     'client/operation.cc',

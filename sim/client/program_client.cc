@@ -5,6 +5,7 @@
 
 #include "net/resp/table.h"
 #include "net/resp_codec/resp_reply.h"
+#include "sim/client/headline.h"
 #include "sim/machine/adapter.h"
 #include "sim/machine/resp_adapter.h"
 #include "sim/machine/sim_clock.h"
@@ -28,20 +29,6 @@ std::string EncodeRequest(const Arguments& command) {
   std::string bytes;
   WriteRequest({command.begin(), command.end()}, bytes);
   return bytes;
-}
-
-// Node.js ends a stack trace with its version, after the error and its frames.
-std::string_view HeadlineOf(std::string_view output) {
-  std::string_view last;
-  std::string_view error;
-  while (!output.empty()) {
-    const std::string_view line = output.substr(0, output.find('\n'));
-    output.remove_prefix(std::min(line.size() + 1, output.size()));
-    if (line.empty() || line.front() == ' ' || line.front() == '\t') continue;
-    if (line.substr(0, line.find_first_of(" :")).ends_with("Error")) error = line;
-    last = line;
-  }
-  return last.starts_with("Node.js v") && !error.empty() ? error : last;
 }
 
 }  // namespace
@@ -143,7 +130,7 @@ void ProgramClient::Exit(const ProgramStep& step) {
   shared_.trace.FoldAll(number_, step.exit_code);
   if (commands_ > 0 || step.exit_code != 0) Trace(Cat("exits with code ", step.exit_code));
   if (step.exit_code == 0) return;
-  const std::string_view headline = HeadlineOf(step.output);
+  const std::string headline = HeadlineOf(step.output);
   Fail(Cat("exited with code ", step.exit_code, commands_ == 0 ? " before its first command" : "",
            headline.empty() ? "" : ": ", headline, "\n", step.output));
 }

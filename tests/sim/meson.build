@@ -77,6 +77,7 @@ sim_tests = [
   'protocols_test',
   'check_copies_test',
   'world_damage_test',
+  'headline_test',
 ]
 
 sources = []
