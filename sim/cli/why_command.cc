@@ -141,6 +141,15 @@ ExitCode Why(const WhyArgs& args, const CliWorld& world) {
     if (!output.empty()) status.Update(CheckWritable(output));
   }
   if (!status.ok()) return Refuse(std::string(status.message()));
+  if (scenario->script && scenario->script->programs.clients > 0) {
+    return Refuse(
+        Cat(scenario->file,
+            ": is a recording of programs, which `why` cannot branch: with other faults they would "
+            "send other "
+            "commands. Give it to `",
+            world.program,
+            " test` with the programs; its story.txt names the faults that the failure needs"));
+  }
   TracedRun run = RunTraced(*scenario, args.seed, world);
   if (!run.result.violation || !run.failure) {
     return Refuse(Cat(scenario->file, ": seed ", args.seed, " does not fail (",
