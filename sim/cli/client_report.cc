@@ -6,6 +6,7 @@
 
 #include "engine/base/wide.h"
 #include "sim/cli/report.h"
+#include "sim/report/text.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -28,6 +29,31 @@ std::string LatencyText(std::int64_t signed_ns) {
 
 std::string SuccessText(const ClientFigures& figures) {
   return FixedPoint(figures.successes * 10'000 / figures.requests, 2) + " %";
+}
+
+std::string ReasonText(std::string reason) {
+  if (reason == kUnknownOutcome) return "with an unknown outcome";
+  if (reason == "wrong-mode" || reason == "WRONGMODE")
+    return "not allowed in its mode, such as conditional writes in an eventual namespace";
+  if (reason[0] >= 'A' && reason[0] <= 'Z') return Cat("with the error ", reason);
+  std::ranges::replace(reason, '-', ' ');
+  return Cat("refused: ", reason);
+}
+
+// The most common reasons.
+std::string FailuresText(const ClientFigures& figures) {
+  constexpr std::size_t kMaxReasons = 2;
+  std::vector<std::pair<std::string, std::uint64_t>> reasons(figures.failures.begin(),
+                                                             figures.failures.end());
+  std::stable_sort(reasons.begin(), reasons.end(),
+                   [](const auto& a, const auto& b) { return a.second > b.second; });
+  std::string text;
+  std::uint64_t others = figures.requests - figures.successes;
+  for (std::size_t i = 0; i < std::min(reasons.size(), kMaxReasons); ++i) {
+    text += Cat("; ", Grouped(reasons[i].second), " ", ReasonText(reasons[i].first));
+    others -= std::min(others, reasons[i].second);
+  }
+  return text.empty() || others == 0 ? text : Cat(text, "; ", Counted(others, "other failure"));
 }
 
 // Empty if the bound is met.
@@ -68,7 +94,7 @@ std::vector<std::string> ClientLines(const FiguresByNamespace& clients) {
       line += Cat(", longest write gap ", LatencyText(figures.longest_write_gap_ns));
     if (figures.runs_with_writes > 1)
       line += Cat(" (mean ", LatencyText(figures.MeanWriteGap()), ")");
-    lines.push_back(std::move(line));
+    lines.push_back(line + Printable(FailuresText(figures)));
   }
   return lines;
 }
@@ -81,7 +107,8 @@ nlohmann::ordered_json ClientsJson(const FiguresByNamespace& clients) {
                   {"p50_ns", figures.Percentile(50)},
                   {"p99_ns", figures.Percentile(99)},
                   {"longest_write_gap_ns", figures.longest_write_gap_ns},
-                  {"mean_write_gap_ns", figures.MeanWriteGap()}};
+                  {"mean_write_gap_ns", figures.MeanWriteGap()},
+                  {"failures", figures.failures}};
   }
   return json;
 }

@@ -110,6 +110,7 @@ void AddCounters(SuiteTotals& sum, SuiteTotals& more) {
     AddCounters(file.marks, more.files[i].marks);
     AddCounters(file.faults, more.files[i].faults);
     AddCounters(file.warnings, more.files[i].warnings);
+    for (const auto& [kind, hazard] : more.files[i].hazards) file.hazards[kind].Add(hazard);
     for (const auto& [name, figures] : more.files[i].clients) file.clients[name].Add(figures);
   }
   sum.runs.insert(sum.runs.end(), more.runs.begin(), more.runs.end());

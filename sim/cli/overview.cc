@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "sim/cli/client_report.h"
+#include "sim/cli/injected_faults.h"
 #include "sim/cli/report.h"
 #include "sim/report/text.h"
 #include "sim/scenario/mark_table.h"
@@ -22,6 +24,19 @@ constexpr std::size_t kWrapWidth = 120;
 std::string Labelled(std::string label, std::string_view text) {
   label.resize(std::max(label.size(), kLabelWidth), ' ');
   return Cat(label, text, "\n");
+}
+
+bool HasPrograms(const Summary& summary) { return !summary.origin().programs.empty(); }
+
+std::string WrappedItems(const std::string& label, const std::vector<std::string>& items) {
+  std::string text;
+  std::string line;
+  for (const std::string& item : items) {
+    if (!line.empty() && kLabelWidth + line.size() + item.size() >= kWrapWidth)
+      text += Labelled(text.empty() ? label : "", std::exchange(line, "") + ";");
+    line += Cat(line.empty() ? "" : "; ", item);
+  }
+  return line.empty() ? "" : text + Labelled(text.empty() ? label : "", line);
 }
 
 std::uint64_t SumOf(const Counters& counters) {
@@ -76,10 +91,11 @@ std::string FigureLines(const FiguresByNamespace& clients, std::size_t max_lines
 
 std::string WarningLines(const Summary& summary) {
   std::vector<std::string> warnings = summary.Warnings();
-  if (warnings.size() > kMaxListedWarnings) {
-    warnings[kMaxListedWarnings - 1] +=
-        Cat("; and ", warnings.size() - kMaxListedWarnings, " more, which --verbose lists");
-    warnings.resize(kMaxListedWarnings);
+  const std::size_t listed =
+      kMaxListedWarnings + (summary.files().empty() ? 0 : summary.files()[0].hazards.size());
+  if (warnings.size() > listed) {
+    warnings[listed - 1] += Cat("; and ", warnings.size() - listed, " more, which --verbose lists");
+    warnings.resize(listed);
   }
   std::string text;
   for (const std::string& warning : warnings) text += WarningLine(warning);
@@ -87,15 +103,33 @@ std::string WarningLines(const Summary& summary) {
 }
 
 std::vector<std::string> StatisticsOf(const Summary& summary) {
-  return {Labelled("events", Cat(Grouped(summary.events()), " in ",
-                                 RenderSpan(summary.virtual_ns()), " of simulated time")),
-          Labelled("faults", Cat(Grouped(SumOf(summary.injected())), " of ",
-                                 NonZeroOf(summary.injected()), " kinds")),
-          Labelled("coverage",
-                   Cat(NonZeroOf(summary.checked()), " checks evaluated, ", summary.marks().size(),
-                       " of ", KnownMarks().size(), " marks reached; --verbose lists them")),
-          Labelled("run twice", Grouped(summary.twins())),
-          Labelled("digest", Render(summary.digest()))};
+  std::vector<std::string> lines = {
+      Labelled("events", Cat(Grouped(summary.events()), " in ", RenderSpan(summary.virtual_ns()),
+                             " of simulated time"))};
+  // The checks and marks are about Quorate, and the faults of programs have lines of their own.
+  if (!HasPrograms(summary)) {
+    const std::uint64_t faults = SumOf(summary.injected());
+    lines.push_back(Labelled("faults", faults == 0
+                                           ? "none"
+                                           : Cat(Grouped(faults), " of ",
+                                                 Counted(NonZeroOf(summary.injected()), "kind"))));
+    lines.push_back(Labelled(
+        "coverage", Cat(NonZeroOf(summary.checked()), " checks evaluated, ", summary.marks().size(),
+                        " of ", KnownMarks().size(), " marks reached; --verbose lists them")));
+  }
+  if (summary.twins() > 0) lines.push_back(Labelled("run twice", Grouped(summary.twins())));
+  lines.push_back(Labelled("digest", Render(summary.digest())));
+  return lines;
+}
+
+// What a pass of users' programs rests on.
+std::string ScopeLines(const Summary& summary) {
+  if (!HasPrograms(summary) || summary.failures() > 0 || summary.runs().empty()) return "";
+  const InjectedFaults faults = InjectedFaultsOf(summary);
+  return WrappedItems("injected", faults.injected.empty() ? std::vector<std::string>{"no fault"}
+                                                          : faults.injected) +
+         WrappedItems("not injected", faults.missing) +
+         WrappedItems("not possible", faults.impossible);
 }
 
 // The first failure of each kind, then the other failures, then unknown runs, then excused ones.
@@ -124,10 +158,14 @@ std::string FindingLines(const Summary& summary, Finding finding) {
 }
 
 std::string RenderResultLine(const Summary& summary) {
-  const std::string runs =
-      Cat(Grouped(summary.runs().size()), summary.runs().size() == 1 ? " run" : " runs");
+  const std::string runs = Counted(summary.runs().size(), "run");
   const ExitCode code = summary.exit_code();
-  if (code == ExitCode::kPass) return Labelled("result", Cat("PASS: no failure in ", runs));
+  if (code == ExitCode::kPass) {
+    const auto has_hazards = [](const FileSummary& file) { return !file.hazards.empty(); };
+    const bool warns = !summary.shard() && std::ranges::any_of(summary.files(), has_hazards);
+    return Labelled("result",
+                    Cat("PASS: no failure in ", runs, warns ? ", but see the warnings" : ""));
+  }
   const std::string why =
       summary.failures() > 0 ? Cat("FAIL: ", Grouped(summary.failures()), " of ", runs, " failed")
       : code == ExitCode::kGate ? "FAIL: no run failed, but the suite missed a requirement"
@@ -153,7 +191,8 @@ std::string RenderOverview(const Summary& summary, std::uint64_t first_seed) {
   };
   // Besides: the speed and leftovers; with failures, the start of shrinking, each kind, and the kinds beyond the limit.
   const std::size_t besides = 2 + (kinds == 0 ? 0 : 2 + std::min(kinds, kMaxShrunkKinds));
-  const std::size_t space = kSuiteLines - besides - lines_of(head) - lines_of(tail);
+  const std::size_t space =
+      kSuiteLines - std::min(besides + lines_of(head) + lines_of(tail), kSuiteLines - 2);
   const std::size_t listed =
       std::min({findings.size(), std::max(kinds, kMaxListedFindings), space - 1});
   const std::vector<std::string> statistics = StatisticsOf(summary);
@@ -165,14 +204,15 @@ std::string RenderOverview(const Summary& summary, std::uint64_t first_seed) {
   if (listed < findings.size())
     head += Cat("… and ", Grouped(findings.size() - listed), " more; ",
                 summary.failures() > 0 ? "--quiet prints every failure\n" : "--json lists all\n");
-  return head + tail;
+  return head + tail + ScopeLines(summary);
 }
 
 }  // namespace
 
 std::string RenderSuite(const Summary& summary, std::uint64_t first_seed, const RunArgs& args) {
   if (args.quiet) return RenderBrief(summary);
-  if (args.verbose) return RenderTable(summary, first_seed) + RenderResultLine(summary);
+  if (args.verbose)
+    return RenderTable(summary, first_seed) + RenderResultLine(summary) + ScopeLines(summary);
   return RenderOverview(summary, first_seed);
 }
 
@@ -196,7 +236,7 @@ std::string RenderActivity(const RunResult& result) {
   return text + IgnoredLines(result.ignored, WhyIgnored(result), 2) +
          FigureLines(result.clients, kMaxListedNamespaces) +
          CounterLines("faults", result.injected, 10) +
-         CounterLines("operations", result.operations, 4) +
+         CounterLines("operations", WithPlainOutcomes(result.operations), 4) +
          CounterLines("marks", result.marks, 17) +
          Labelled("checks",
                   Cat(NonZeroOf(result.checked), " evaluated; --verbose lists all counters"));

@@ -59,6 +59,7 @@ void Put(Encoder& out, const FiguresByNamespace& clients) {
     out.Varint(static_cast<std::uint64_t>(figures.longest_write_gap_ns));
     out.Varint(static_cast<std::uint64_t>(figures.write_gap_sum_ns));
     out.Varint(figures.runs_with_writes);
+    Put(out, figures.failures);
   }
 }
 
@@ -75,6 +76,7 @@ FiguresByNamespace TakeClientFigures(Decoder& in) {
     figures.longest_write_gap_ns = static_cast<std::int64_t>(in.Varint());
     figures.write_gap_sum_ns = static_cast<std::int64_t>(in.Varint());
     figures.runs_with_writes = in.Varint();
+    figures.failures = TakeCounters(in);
   }
   return clients;
 }
@@ -206,6 +208,11 @@ std::string EncodeRecord(const RunRecord& record) {
   Put(out, result.clients);
   out.Varint(result.warnings.size());
   for (const std::string& warning : result.warnings) out.Bytes(warning);
+  out.Varint(result.hazards.size());
+  for (const auto& [kind, example] : result.hazards) {
+    out.Bytes(kind);
+    out.Bytes(example);
+  }
   out.Varint(result.sightings.size());
   for (const Sighting& sighting : result.sightings) {
     out.U8(static_cast<std::uint8_t>(sighting.feature_class));
@@ -252,6 +259,10 @@ absl::StatusOr<RunRecord> DecodeRecord(std::string_view bytes) {
   result.clients = TakeClientFigures(in);
   for (std::uint64_t left = in.CountOf(1); left > 0 && in.ok(); --left)
     result.warnings.emplace_back(in.Bytes());
+  for (std::uint64_t left = in.CountOf(2); left > 0 && in.ok(); --left) {
+    const std::string kind(in.Bytes());
+    result.hazards[kind] = in.Bytes();
+  }
   for (std::uint64_t left = in.CountOf(17); left > 0 && in.ok(); --left) {
     result.sightings.push_back(
         {static_cast<FeatureClass>(in.U8()), in.U64(), static_cast<std::int64_t>(in.U64())});

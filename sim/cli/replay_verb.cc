@@ -73,8 +73,8 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
     return ExitCode::kNonDeterminism;
   }
   const ExitCode code = CodeOfRun(result);
-  return code == ExitCode::kPass && args.strict && !result.warnings.empty() ? ExitCode::kGate
-                                                                            : code;
+  const bool has_warnings = !result.warnings.empty() || !result.hazards.empty();
+  return code == ExitCode::kPass && args.strict && has_warnings ? ExitCode::kGate : code;
 }
 
 ExitCode Report(const ReportArgs& args, const CliWorld& world) {

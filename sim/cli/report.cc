@@ -8,6 +8,7 @@
 #include "sim/cli/not_reached.h"
 #include "sim/cli/shard_report.h"
 #include "sim/report/text.h"
+#include "sim/scenario/hazard_kinds.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -48,12 +49,11 @@ std::string ExploredLine(const std::vector<RunLine>& runs) {
 }
 
 std::string RenderCounters(std::string_view title, const Counters& counters) {
-  if (counters.empty()) return "";
-  std::string text = Cat("\n", title, "\n");
+  std::string text;
   for (const auto& [name, count] : counters) {
-    text += Cat("  ", Padded(name, 40), RightOf(Grouped(count), 16), "\n");
+    if (count > 0) text += Cat("  ", Padded(name, 40), RightOf(Grouped(count), 16), "\n");
   }
-  return text;
+  return text.empty() ? "" : Cat("\n", title, "\n", text);
 }
 
 constexpr std::string_view kDiskLostData =
@@ -192,6 +192,11 @@ std::string Grouped(std::uint64_t number) {
   return digits;
 }
 
+std::string Counted(std::uint64_t number, std::string_view noun, std::string_view plural) {
+  if (number == 1) return Cat("1 ", noun);
+  return Cat(Grouped(number), " ", plural.empty() ? Cat(noun, "s") : plural);
+}
+
 std::string RenderSpan(std::int64_t ns) {
   const std::int64_t seconds = ns / 1'000'000'000;
   if (seconds < 60) {
@@ -248,8 +253,9 @@ std::string RenderBrief(const Summary& summary) {
 
 std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
   const std::uint64_t runs = summary.runs().size();
-  std::string text = Cat("runs         ", Grouped(runs), " of ", summary.files().size(),
-                         " scenarios, seeds from ", first_seed, "\n");
+  std::string text =
+      Cat("runs         ", Grouped(runs), " of ", Counted(summary.files().size(), "scenario"),
+          ", seeds from ", first_seed, "\n");
   if (summary.origin().is_exploration) text += ExploredLine(summary.runs());
   if (const std::optional<Shard>& shard = summary.shard()) {
     text += Cat("shard        ", shard->index, "/", shard->of,
@@ -258,10 +264,14 @@ std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
   if (!summary.origin().options.empty()) {
     text += Cat("left out    ", OptionsText(summary.origin()), "\n");
   }
-  text += Cat("verdicts     pass ", summary.count(Severity::kPass), " · fail ", summary.failures(),
-              " · excused ", summary.count(Severity::kExcused), " · unknown ",
-              summary.count(Severity::kUnknown), "\n");
-  return text;
+  std::vector<std::string> verdicts;
+  for (const auto& [name, count] : {std::pair("pass ", summary.count(Severity::kPass)),
+                                    {"fail ", summary.failures()},
+                                    {"excused ", summary.count(Severity::kExcused)},
+                                    {"unknown ", summary.count(Severity::kUnknown)}}) {
+    if (count > 0) verdicts.push_back(Cat(name, count));
+  }
+  return verdicts.empty() ? text : Cat(text, "verdicts     ", JoinTexts(verdicts, " · "), "\n");
 }
 
 std::string RenderShrunk(const Finding& finding) {
@@ -282,6 +292,14 @@ std::string RenderEarlyEnd(const Summary& summary) {
   return Cat(text, summary.out_of_time() ? kOutOfTime : "");
 }
 
+Counters WithPlainOutcomes(Counters operations) {
+  for (const auto& [name, plain] :
+       {std::pair("info", "outcome unknown"), {"fail", "not applied"}}) {
+    if (const auto outcome = operations.extract(name)) operations[plain] = outcome.mapped();
+  }
+  return operations;
+}
+
 std::string WarningLine(const std::string& warning) {
   return Cat("warning: ", Printable(warning), "\n");
 }
@@ -289,6 +307,8 @@ std::string WarningLine(const std::string& warning) {
 std::string RenderWarnings(const RunResult& result) {
   std::string text;
   if (result.verdict == Verdict::kFail) return text;
+  for (const auto& [kind, example] : result.hazards)
+    text += WarningLine(Cat(MeaningOfHazard(kind), ": ", example));
   for (const std::string& warning : result.warnings) text += WarningLine(warning);
   return text;
 }
@@ -307,11 +327,11 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
   text += Cat("events       ", Grouped(summary.events()), " (",
               Grouped(runs == 0 ? 0 : summary.events() / runs), " a run)\n");
   text += Cat("simulated    ", RenderSpan(summary.virtual_ns()), "\n");
-  text += Cat("run twice    ", Grouped(summary.twins()), "\n");
+  if (summary.twins() > 0) text += Cat("run twice    ", Grouped(summary.twins()), "\n");
   text += Cat("digest       ", Render(summary.digest()), "\n");
   text += RenderCounters("injected", summary.injected());
   text += RenderCounters("checked", summary.checked());
-  text += RenderCounters("client operations", summary.operations());
+  text += RenderCounters("client operations", WithPlainOutcomes(summary.operations()));
   text += RenderClients(summary.Clients());
   text += RenderIgnored(summary.ignored(), WhyIgnored(summary));
   text += RenderMarks(summary);
@@ -349,7 +369,7 @@ std::string RenderResult(const RunResult& result) {
               RenderSpan(result.virtual_ns), "\ndigest       ", Render(result.digest), "\n");
   text += RenderCounters("injected", result.injected);
   text += RenderCounters("checked", result.checked);
-  text += RenderCounters("client operations", result.operations);
+  text += RenderCounters("client operations", WithPlainOutcomes(result.operations));
   text += RenderClients(result.clients);
   text += RenderIgnored(result.ignored, WhyIgnored(result));
   text += RenderCounters("marks reached", result.marks);
@@ -366,6 +386,12 @@ std::string RenderJson(const Summary& summary, std::uint64_t first_seed) {
                      {"verdicts", VerdictsJson(file.by_severity)},
                      {"marks", MarksJson(file.marks)},
                      {"clients", ClientsJson(file.clients)}});
+    for (const auto& [kind, hazard] : file.hazards) {
+      files.back()["program_warnings"][kind] = {{"runs", hazard.runs},
+                                                {"number", hazard.number},
+                                                {"seed", hazard.seed},
+                                                {"example", hazard.example}};
+    }
   }
   std::map<Severity, std::uint64_t> verdicts;
   nlohmann::ordered_json findings = nlohmann::ordered_json::array();

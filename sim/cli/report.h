@@ -5,6 +5,7 @@
 #pragma once
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "sim/cli/summary.h"
 
@@ -22,6 +23,8 @@ std::string RenderBrief(const Summary& summary);
 std::string RenderCounts(const Summary& summary, std::uint64_t first_seed);
 std::string RenderShrunk(const Finding& finding);
 std::string RenderEarlyEnd(const Summary& summary);
+// The counters of operations, without the words of a history.
+Counters WithPlainOutcomes(Counters operations);
 std::string WarningLine(const std::string& warning);
 // Those of a run that has not failed.
 std::string RenderWarnings(const RunResult& result);
@@ -43,6 +46,8 @@ std::uint64_t PerSecond(std::uint64_t count, std::uint64_t ms);
 std::string ShellWord(const std::string& word);
 // 1234567 → "1 234 567".
 std::string Grouped(std::uint64_t number);
+// "1 run", "2 runs". An empty `plural` adds "s".
+std::string Counted(std::uint64_t number, std::string_view noun, std::string_view plural = "");
 // 3723000000000 → "1 h 2 min 3 s".
 std::string RenderSpan(std::int64_t ns);
 

@@ -157,6 +157,7 @@ ClientFigures ClientFiguresOf(Reader& in, const ReportJson& json) {
   figures.longest_write_gap_ns = in.Signed(json, "longest_write_gap_ns");
   figures.write_gap_sum_ns = in.Signed(json, "write_gap_sum_ns");
   figures.runs_with_writes = in.Number(json, "runs_with_writes");
+  if (json.contains("failures")) figures.failures = CountersOf(in, json, "failures");
   if (figures.requests == 0 || figures.successes > figures.requests) in.Fail("clients");
   return figures;
 }
@@ -189,7 +190,8 @@ void WriteClientsAndWarnings(const FileSummary& file, nlohmann::ordered_json& js
                              {"latencies", latencies},
                              {"longest_write_gap_ns", figures.longest_write_gap_ns},
                              {"write_gap_sum_ns", figures.write_gap_sum_ns},
-                             {"runs_with_writes", figures.runs_with_writes}};
+                             {"runs_with_writes", figures.runs_with_writes},
+                             {"failures", figures.failures}};
   }
   for (const auto& [name, bounds] : file.client_bounds) {
     for (const auto& [key, bound] : bounds) json["client_bounds"][name][key] = bound;
@@ -212,6 +214,11 @@ std::vector<FileSummary> ReadFiles(Reader& in, const ReportJson& report, const R
       file.by_severity[SeverityNamed(in, name)] = in.NumberOf(count, "verdicts");
     }
     file.marks = MarksOf(in, json);
+    if (!json.contains("program_warnings")) continue;
+    for (const auto& [kind, hazard] : in.Object(json, "program_warnings").items()) {
+      file.hazards[kind] = {in.Number(hazard, "runs"), in.Number(hazard, "number"),
+                            in.Number(hazard, "seed"), in.Text(hazard, "example")};
+    }
   }
   const ReportJson& list = in.List(more, "files");
   if (files.empty() || list.size() != files.size()) {
@@ -443,6 +450,7 @@ void ReadInto(Reader& in, const ReportJson& report, const ReportJson& shard, Sha
   totals.seeds = in.Number(report, "seeds");
   totals.origin = {in.Text(shard, "program"), in.Text(report, "version"), in.Text(report, "commit"),
                    in.Texts(report, "left_out")};
+  if (shard.contains("programs")) totals.origin.programs = in.Texts(shard, "programs");
   totals.files = ReadFiles(in, report, shard);
   if (in.ok()) RunsOf(in, report, out);
   if (in.ok()) totals.findings = FindingsOf(in, report, out);
@@ -506,6 +514,7 @@ nlohmann::ordered_json ShardJson(const Summary& summary) {
           Cat(run.file, " ", run.seed, run.variation.empty() ? "" : " ", Render(run.variation)));
     }
   }
+  if (!totals.origin.programs.empty()) json["programs"] = totals.origin.programs;
   if (totals.meetings) json["features_met"] = MeetingRows(*totals.meetings);
   return json;
 }

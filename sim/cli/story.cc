@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <fstream>
+#include <map>
 #include <sstream>
 
 #include "sim/cli/outputs.h"
+#include "sim/cli/report.h"
 #include "sim/scenario/program_text.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
@@ -22,6 +24,23 @@ std::vector<std::string> ItemsOf(const std::string& scenario, std::string_view k
   for (std::string line; std::getline(in, line) && line.find('{') != std::string::npos;)
     items.push_back(line.substr(line.find('{'), line.rfind('}') - line.find('{') + 1));
   return items;
+}
+
+void DescribePrograms(const RunConfig& config, Conditions& conditions) {
+  const ProgramScript& programs = config.script.value().programs;
+  std::uint64_t commands = 0;
+  std::map<std::uint32_t, std::string> outputs;
+  for (const ProgramStep& step : programs.steps) {
+    commands += step.reply.empty() ? 0 : 1;
+    if (!step.output.empty()) outputs[step.program] += step.output;
+  }
+  for (auto& [program, text] : outputs) {
+    conditions.outputs.push_back(
+        {Cat(NameOfProgram(program, programs.clients), " (c", program, ")"), std::move(text)});
+  }
+  conditions.programs = Cat(Counted(programs.clients, "client"), ", ", Counted(commands, "command"),
+                            ", ", Counted(static_cast<std::uint64_t>(config.cluster.nodes), "node"),
+                            ", QUORATE_SEED=", programs.seed);
 }
 
 // `needed` is in the order of `Shrunk::needed`, and may be empty.
@@ -51,13 +70,10 @@ Conditions ConditionsOfScript(const RunConfig& config,
   for (const std::string& item : ItemsOf(written, "operations"))
     conditions.operations.push_back(DescribeEntry(item));
   if (config.has_programs()) {
-    const auto commands = std::ranges::count_if(
-        programs.steps, [](const ProgramStep& step) { return !step.reply.empty(); });
-    conditions.operations.push_back(
-        Cat(commands, " commands of the programs, with QUORATE_SEED=", programs.seed));
+    DescribePrograms(config, conditions);
+    return conditions;  // their settings are not shrunk
   }
   conditions.settings.push_back(Cat("cluster.nodes ", config.cluster.nodes));
-  if (config.has_programs()) return conditions;  // their settings are not shrunk
   for (ChangedSetting& setting : ChangedSettings(config)) {
     if (!next_is_needless()) conditions.settings.push_back(std::move(setting.text));
   }

@@ -265,9 +265,9 @@ class Suite {
     if (!args_.quiet) {
       const std::uint64_t ms = progress.Milliseconds();
       const std::uint64_t workers = std::min(JobsOf(args_), tasks.count);
-      std::fprintf(stderr, "%s runs in %s with %s %s: %s events a second\n", Grouped(*done).c_str(),
+      std::fprintf(stderr, "%s in %s with %s: %s events a second\n", Counted(*done, "run").c_str(),
                    RenderSpan(static_cast<std::int64_t>(ms) * 1'000'000).c_str(),
-                   Grouped(workers).c_str(), workers == 1 ? "worker" : "workers",
+                   Counted(workers, "worker").c_str(),
                    Grouped(PerSecond(summary_.events(), ms)).c_str());
     }
     return absl::OkStatus();

@@ -7,7 +7,9 @@
 
 #include "engine/base/wide.h"
 #include "sim/cli/client_report.h"
+#include "sim/cli/report.h"
 #include "sim/scenario/fields.h"
+#include "sim/scenario/hazard_kinds.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -105,6 +107,12 @@ Finding FindingOf(const RunRecord& record, Severity severity) {
 
 }  // namespace
 
+void HazardCount::Add(const HazardCount& more) {
+  const std::uint64_t sum = runs + more.runs;
+  if (runs == 0 || more.number < number) *this = more;
+  runs = sum;
+}
+
 std::string FingerprintOf(const Finding& finding) {
   std::string text =
       Cat(NameOf(finding.severity), finding.checker.empty() ? "" : "-", finding.checker);
@@ -163,6 +171,8 @@ void Summary::Add(const RunRecord& record) {
     file.faults[name].times += times;
   }
   for (const std::string& warning : result.warnings) ++file.warnings[warning];
+  for (const auto& [kind, example] : result.hazards)
+    file.hazards[kind].Add({1, record.number, record.seed, example});
   if (!totals_.origin.is_exploration) {
     for (const auto& [name, figures] : result.clients) file.clients[name].Add(figures);
   }
@@ -198,6 +208,14 @@ std::uint64_t Summary::failures() const {
 std::vector<std::string> Summary::Warnings() const {
   std::vector<std::string> warnings;
   if (totals_.shard) return warnings;
+  for (const FileSummary& file : totals_.files) {
+    for (const auto& [kind, hazard] : file.hazards) {
+      warnings.push_back(Cat(totals_.files.size() > 1 ? Cat(file.file, ": ") : "",
+                             MeaningOfHazard(kind), " (", hazard.runs, " of ",
+                             Counted(file.runs, "run"), "). With seed ", hazard.seed, ", ",
+                             hazard.example));
+    }
+  }
   for (const FileSummary& file : totals_.files) {
     for (const std::string& warning : WarningsOfFile(file))
       warnings.push_back(Cat(file.file, ": ", warning));

@@ -48,6 +48,16 @@ struct MarkCount {
   friend bool operator==(const MarkCount&, const MarkCount&) = default;
 };
 
+// One kind of mistake in users' programs (sim/scenario/hazard_kinds.h), with the first run that showed it.
+struct HazardCount {
+  std::uint64_t runs = 0;
+  std::uint64_t number = 0;
+  std::uint64_t seed = 0;
+  std::string example = {};
+
+  void Add(const HazardCount& more);
+};
+
 struct FileSummary {
   std::string file;  // as it was named on the command line
   std::string path;  // from the root, so that a line with it works anywhere
@@ -61,6 +71,7 @@ struct FileSummary {
   std::map<std::string, MarkCount> marks;
   std::map<std::string, MarkCount> faults;  // `runs`: in which it was configured
   Counters warnings;                        // the runs that gave each
+  std::map<std::string, HazardCount> hazards;
   FiguresByNamespace clients;
   ClientBounds client_bounds;
 };
@@ -148,7 +159,7 @@ class Summary {
   // Warnings count as missed gates.
   void set_strict() { is_strict_ = true; }
 
-  // Why the runs of a scenario may prove little, one line each. A shard has none.
+  // Mistakes of the programs, and then why the runs of a scenario may prove little; one line each. A shard has none.
   std::vector<std::string> Warnings() const;
   // Of all scenarios together.
   FiguresByNamespace Clients() const;

@@ -374,7 +374,8 @@ void Client::AddToPipeline(const ScriptedOperation& step,
   const bool is_judged = is_serving() && data.request.kind != ConnectionRequest::Kind::kWrite;
   const bool is_write = !data.request.txn.empty() && Summarize(DecodedTxn(data.request.txn)).writes;
   const std::size_t name_space = context_.directory.GroupOf(step.name_space) ? step.name_space : 0;
-  pipelined_.push_back({data.request.kind, is_judged, {name_space, shared_.now(), is_write}});
+  pipelined_.push_back(
+      {data.request.kind, is_judged, {name_space, shared_.now(), is_write, BitOf(node_)}});
   pipeline.push_back({group, std::move(data)});
 }
 
@@ -385,7 +386,7 @@ void Client::OnPipelinedResult(const service::Result& result) {
   if (result.is_done()) {
     shared_.client_statistics.OnSuccess(sent.request, shared_.now());
   } else {
-    shared_.client_statistics.OnFailure(sent.request, shared_.now());
+    shared_.client_statistics.OnFailure(sent.request, shared_.now(), ReasonOf(result));
   }
   if (result.is_done() && sent.kind == ConnectionRequest::Kind::kRead)
     Decode(service::TokenOf(result.outcome).bytes(), seen_[result.group]);
@@ -569,6 +570,7 @@ void Client::OnRefused(const service::Result& result, NodeId node) {
   ClientOperation& operation = *operation_;
   const Refusal refusal = result.outcome.refusal;
   ++operation.refused;
+  operation.last_refusal = ReasonOf(result);
   const bool is_busy = refusal == Refusal::kBusy;
   const bool by_design = IsRefusedByDesign(operation, result);
   // No other node would answer differently.
@@ -613,11 +615,8 @@ void Client::Finish(OutcomeClass outcome, const service::Result* result, NodeId 
                         .node = node};
   if (result != nullptr && result->outcome.refusal == Refusal::kNoSuchNamespace)
     context_.directory.OnDropped(operation.name_space, group);
-  const ClientStatistics::Request request{operation.name_space, operation.begun,
-                                          std::holds_alternative<KeyTxn>(*operation.call)};
-  if (outcome != OutcomeClass::kOk) shared_.client_statistics.OnFailure(request, shared_.now());
+  CountOutcome(operation, outcome, result);
   if (outcome == OutcomeClass::kOk) {
-    shared_.client_statistics.OnSuccess(request, shared_.now());
     completion.serial = result->outcome.serial;
     completion.eventual = !result->outcome.token.empty();
     completion.reply = ReplyOf(shared_.recorder.at(record).call, std::get<TxnResult>(result->body));
@@ -636,6 +635,19 @@ void Client::Finish(OutcomeClass outcome, const service::Result* result, NodeId 
   if (shared_.trace.textual())
     shared_.trace.Say(ClientName(number_) + " ends " + Render(shared_.recorder.at(record)));
   ScheduleTurn();
+}
+
+void Client::CountOutcome(const ClientOperation& operation, OutcomeClass outcome,
+                          const service::Result* result) {
+  ClientStatistics::Request request{operation.name_space, operation.begun,
+                                    std::holds_alternative<KeyTxn>(operation.call.value())};
+  for (const auto& attempt : operation.attempts) request.nodes |= BitOf(attempt->node);
+  if (outcome == OutcomeClass::kOk)
+    return shared_.client_statistics.OnSuccess(request, shared_.now());
+  const std::string_view reason = outcome == OutcomeClass::kInfo ? kUnknownOutcome
+                                  : result != nullptr            ? ReasonOf(*result)
+                                                                 : operation.last_refusal;
+  shared_.client_statistics.OnFailure(request, shared_.now(), reason);
 }
 
 void Client::FinishManagement(const ClientOperation& operation, const service::Result& result) {

@@ -115,6 +115,8 @@ class Client {
   void OnRefused(const service::Result& result, NodeId node);
   void Judge(EdgeChecks::Served::How how, Refusal refusal = Refusal::kNone);
   void Finish(OutcomeClass outcome, const service::Result* result, NodeId node);
+  void CountOutcome(const ClientOperation& operation, OutcomeClass outcome,
+                    const service::Result* result);
   void FinishManagement(const ClientOperation& operation, const service::Result& result);
   // Where the operation is written down; nullptr: nowhere.
   ScriptedOperation* Recorded() const;

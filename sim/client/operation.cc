@@ -6,6 +6,8 @@
 #include "sim/client/key_operations.h"
 #include "sim/history/reference_txn.h"
 
+#include "sim/shared/client_statistics.h"
+
 namespace quorate::sim {
 
 DataRequest RequestFor(const Call& call, const KeyRequestOptions& options) {
@@ -36,6 +38,18 @@ DataRequest RequestFor(const Call& call, const KeyRequestOptions& options) {
 bool IsFinalRefusal(const ClientOperation& operation, Refusal refusal) {
   return operation.data() != nullptr && operation.data()->id &&
          (refusal == Refusal::kWrongEpoch || refusal == Refusal::kWrongMode);
+}
+
+std::string_view ReasonOf(const service::Result& result) {
+  using service::Failure;
+  if (result.outcome.kind != OutcomeKind::kNotApplied) return kUnknownOutcome;
+  if (result.failure == Failure::kOptionsNeedMode) return NameOf(Refusal::kWrongMode);
+  if (result.failure == Failure::kContention) return "contention";
+  if (result.failure == Failure::kWatchFailed) return "watch-failed";
+  if (result.failure == Failure::kTooFewReachable) return "too-few-reachable";
+  if (result.failure == Failure::kNeedsUpgrade || result.failure == Failure::kNeedsVersion4)
+    return "needs-upgrade";
+  return result.outcome.refusal == Refusal::kNone ? "other" : NameOf(result.outcome.refusal);
 }
 
 bool IsRefusedByDesign(const ClientOperation& operation, const service::Result& result) {

@@ -27,7 +27,8 @@ struct ClientOperation {
   std::int64_t deadline = 0;
   std::vector<std::shared_ptr<Socket>> attempts = {};
   std::uint32_t refused = 0;  // attempts that were certainly not applied
-  std::uint32_t timers = 0;   // waits for an answer that were begun
+  std::string_view last_refusal = {};
+  std::uint32_t timers = 0;  // waits for an answer that were begun
   const ScriptedOperation* script = nullptr;
   std::optional<std::size_t> recorded_as = {};  // in the run's recording
 
@@ -43,6 +44,8 @@ struct KeyRequestOptions {
 };
 DataRequest RequestFor(const Call& call, const KeyRequestOptions& options);
 
+// Why a request has failed, for the clients' figures. Requires: it is not done.
+std::string_view ReasonOf(const service::Result& result);
 // Whether a healthy cluster may refuse the operation like this.
 bool IsRefusedByDesign(const ClientOperation& operation, const service::Result& result);
 // Whether the log has refused its request ID, so that no attempt was or will be applied.

@@ -6,7 +6,9 @@
 #include "net/resp/table.h"
 #include "net/resp_codec/resp_reply.h"
 #include "sim/client/headline.h"
+#include "sim/client/request_figures.h"
 #include "sim/machine/adapter.h"
+#include "sim/machine/program_monitor.h"
 #include "sim/machine/resp_adapter.h"
 #include "sim/machine/sim_clock.h"
 #include "sim/scenario/program_text.h"
@@ -262,6 +264,7 @@ void ProgramClient::OnAnswer(RespAnswer answer) {
   Call& call = call_.value();
   const ReplyView reply = ViewOfReply(answer.bytes);
   if (call.loses_reply) return OnReset(Cat("the reply is lost: ", reply.text), 0);
+  shared_.program_monitor->OnDelivered(*connections_.at(call.step.connection).socket);
   connections_.at(call.step.connection).group = answer.group;
   call.reply = std::move(answer.bytes);
   call.resets = answer.ends;
@@ -321,13 +324,11 @@ void ProgramClient::CountRequest(const ReplyView& reply) {
   shared_.operations.Add(is_unknown ? "info" : is_error ? "fail" : "ok");
   const CommandInfo* const info = FindCommand(call.step.arguments[0]);
   if (!is_client() || info == nullptr || info->access < Access::kRead) return;
-  for (std::size_t i = 0; i < config_.namespaces.size(); ++i) {
-    if (context_.clients.directory.GroupOf(i) != connections_.at(call.step.connection).group)
-      continue;
-    const ClientStatistics::Request request{i, call.begun_ns, info->access > Access::kRead};
-    is_unknown || is_error ? shared_.client_statistics.OnFailure(request, shared_.now())
-                           : shared_.client_statistics.OnSuccess(request, shared_.now());
-  }
+  const Connection& connection = connections_.at(call.step.connection);
+  CountProgramRequest(
+      shared_,
+      {connection.group, connection.socket.get(), call.begun_ns, info->access > Access::kRead},
+      reply);
 }
 
 std::optional<ProgramFault> ProgramClient::FaultAt(std::uint64_t nth, bool reaches_node) {

@@ -10,6 +10,7 @@
 #include "sim/machine/divergence.h"
 #include "sim/machine/machine.h"
 #include "sim/machine/machine_process.h"
+#include "sim/machine/program_monitor.h"
 #include "sim/machine/resp_adapter.h"
 #include "sim/machine/tell_step.h"
 
@@ -215,6 +216,8 @@ void Machine::LookAtEffects(const Effects& effects) {
   process_->system_appended.clear();
   for (const Effect& effect : effects) {
     if (const Apply* apply = std::get_if<Apply>(&effect)) NoteCommitted(shared_, *apply);
+    if (shared_.program_monitor != nullptr)
+      shared_.program_monitor->OnEffect(process_->host.replica(), effect);
     // A flush covers what was written when it began, however much is written until it ends.
     if (const Persist* persist = std::get_if<Persist>(&effect)) {
       MaybeAimCrash(*persist);

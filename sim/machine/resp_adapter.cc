@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "sim/machine/program_monitor.h"
+
 namespace quorate::sim {
 
 RespAdapter::RespAdapter(const Shared& shared, Wire& wire, const Process& process, Now now)
-    : wire_(wire),
+    : monitor_(*shared.program_monitor),
+      wire_(wire),
       links_(process.links),
       now_(now),
       view_(ViewOf(process.host, now_)),
@@ -73,13 +76,17 @@ std::optional<RespAnswer> RespAdapter::Advance(Connection& connection) {
         connection.out);
   }
   Session& session = connection.session.value();
-  if (!connection.request.empty()) session.Receive(std::exchange(connection.request, {}));
+  if (!connection.request.empty()) {
+    monitor_.OnCommand(connection.socket, session.connection().scope().group, connection.request);
+    session.Receive(std::exchange(connection.request, {}));
+  }
   do {
     connection.reply += std::exchange(connection.out, {});
     session.NoteUnsent(0, 0);
   } while (session.Resume());
   if (session.is_owed_a_reply() || session.waiting_bytes() > 0) return std::nullopt;
   connection.is_busy = false;
+  monitor_.OnReply(*connection.socket, connection.reply);
   const GroupId group = session.connection().scope().group;
   const std::optional<StateSummary> state = view_->StateOf(group);
   return RespAnswer{std::exchange(connection.reply, {}), group, session.is_ending(),

@@ -61,6 +61,7 @@ class RespAdapter {
   std::optional<RespAnswer> Advance(Connection& connection);
   std::size_t SendNotice(NodeId to, std::string bytes);
 
+  ProgramMonitor& monitor_;
   Wire& wire_;
   LinkTable& links_;
   ProtocolSettings settings_;

@@ -5,7 +5,6 @@
 
 #include "sim/check/ids.h"
 #include "sim/report/facts.h"
-#include "sim/report/program_slice.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -47,22 +46,18 @@ std::string RenderOpening(const FailureReport& report) {
                          CutText(finding.substr(0, finding.find('\n')), 2 * kMaxWidth), "\n\n");
   text +=
       RenderList(needed ? "Needed faults:" : "Faults:", conditions.faults, conditions.operations);
+  if (!conditions.programs.empty())
+    return Cat(text, PaddedTo("Run:", 19), conditions.programs, "\n");
   text += RenderList(needed ? "Needed operations:" : "Operations:", conditions.operations,
                      conditions.faults);
   text += Cat(PaddedTo(needed ? "Needed settings:" : "Settings:", 19),
-              CutText(JoinTexts(conditions.settings, "; "), 2 * kMaxWidth), "\n\n");
+              CutText(JoinTexts(conditions.settings, "; "), 2 * kMaxWidth), "\n");
   return text;
 }
 
 std::string RenderDetails(const FailureReport& report, const Timeline& timeline) {
   std::string text;
   std::string_view rest = report.finding;
-  if (report.is_of_program) {
-    rest.remove_prefix(std::min(rest.find('\n'), rest.size()));
-    return rest.size() <= 1
-               ? ""
-               : Cat("\nIts output ends with:", rest, rest.ends_with('\n') ? "" : "\n");
-  }
   for (std::size_t line = 0; !rest.empty() && line <= kMaxDetailLines; ++line) {
     const std::string_view one = rest.substr(0, rest.find('\n'));
     rest.remove_prefix(std::min(one.size() + 1, rest.size()));
@@ -77,6 +72,27 @@ std::string RenderDetails(const FailureReport& report, const Timeline& timeline)
     if (place.second == report.slice.group) text += Cat("  n", place.first, "  ", state, "\n");
   }
   return text;
+}
+
+// "the check (c4) exited with code 1: HEADLINE\nOUTPUT"
+FailureReport ExplainProgram(const Timeline& timeline, const Violation& violation,
+                             Conditions conditions) {
+  const std::string& what = violation.what;
+  const std::size_t end = std::min(what.find('\n'), what.size());
+  const std::string failed = what.substr(0, what.find(')') + 1);
+  std::vector<ProgramOutput>& outputs = conditions.outputs;
+  const auto is_of_failed = [&](const ProgramOutput& output) { return output.program == failed; };
+  if (std::ranges::none_of(outputs, is_of_failed) && end + 1 < what.size())
+    outputs.push_back({failed, what.substr(end + 1)});
+  std::stable_partition(outputs.begin(), outputs.end(), is_of_failed);
+  return {.property = Cat(violation.id, ": a program under test has failed."),
+          .finding = Cat(
+              timeline.steps.empty() ? "" : Cat("At ", SecondsText(timeline.steps.back().ns), ": "),
+              Printable(what.substr(0, end))),
+          .is_of_program = true,
+          .conditions = std::move(conditions),
+          .slice = SliceOfPrograms(timeline),
+          .likelihood = std::nullopt};
 }
 
 std::string DescribeFault(const FaultSpan& fault) {
@@ -100,40 +116,37 @@ Conditions ConditionsInTrace(const Timeline& timeline) {
 
 FailureReport ExplainFailure(const Timeline& timeline, const Violation& violation,
                              Conditions conditions) {
-  FailureReport report;
-  if (const std::optional<Check> check = CheckOf(violation.id)) {
-    const std::string_view meaning = MeaningOf(*check);
-    report.property =
-        Cat(violation.id, " is violated: ", meaning.substr(0, meaning.find(". ")), ".");
-  } else if (IsOfProgram(violation.id)) {
-    report.is_of_program = true;
-    report.property = Cat(violation.id, ": a program under test has failed.");
-  } else {
-    report.property =
-        Cat(violation.id, violation.id == "DETERMINISM" ? ": two runs of one seed differ."
-                                                        : ": the run did not finish.");
-  }
-  report.finding =
-      Cat(violation.event == 0 ? "" : Cat("At event ", violation.event, ": "),
-          PrintableLines(report.is_of_program
-                             ? violation.what
-                             : WithoutPadding(timeline.names.Substitute(violation.what))));
   for (const FaultSpan& fault : timeline.faults) {
     if (!fault.is_outside_core()) continue;
     const bool is_needless = conditions.needless_outsiders.contains(fault.nodes[0]);
     conditions.faults.push_back(DescribeFault(fault) + (is_needless ? " (not needed)" : ""));
   }
+  if (IsOfProgram(violation.id)) return ExplainProgram(timeline, violation, std::move(conditions));
+  FailureReport report;
+  if (const std::optional<Check> check = CheckOf(violation.id)) {
+    const std::string_view meaning = MeaningOf(*check);
+    report.property =
+        Cat(violation.id, " is violated: ", meaning.substr(0, meaning.find(". ")), ".");
+  } else {
+    report.property =
+        Cat(violation.id, violation.id == "DETERMINISM" ? ": two runs of one seed differ."
+                                                        : ": the run did not finish.");
+  }
+  report.finding = Cat(violation.event == 0 ? "" : Cat("At event ", violation.event, ": "),
+                       PrintableLines(WithoutPadding(timeline.names.Substitute(violation.what))));
   report.conditions = std::move(conditions);
   const std::string opening = RenderOpening(report);
   const auto lines = static_cast<std::size_t>(std::count(opening.begin(), opening.end(), '\n'));
-  const std::size_t max_steps = kOpeningLines - lines - 1;
-  report.slice = report.is_of_program ? SliceOfPrograms(timeline, max_steps)
-                                      : SliceOf(timeline, violation, max_steps);
+  report.slice = SliceOf(timeline, violation, kOpeningLines - lines - 2);
   return report;
 }
 
 std::string RenderFailure(const FailureReport& report, const Timeline& timeline) {
   std::string text = RenderOpening(report);
+  for (const std::string& warning : timeline.warnings)
+    text += Cat(PaddedTo("Warning:", 19), Printable(warning), "\n");
+  if (report.is_of_program) return text + RenderProgramStory(timeline, report.conditions.outputs);
+  text += "\n";
   const CausalSlice& slice = report.slice;
   if (slice.steps.empty()) return text + "There is no trace of this run.\n";
   text += Cat(

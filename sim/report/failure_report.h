@@ -1,6 +1,7 @@
 // sim/report/failure_report.h — a failure as text: the property, what it takes to violate it, and the steps.
 //
 // Model: the property, the conditions and the causal slice take the first 40 lines at most. Details follow, up to 52 lines.
+//   The failure of a user's program is told from the programs' side instead (program_story.h).
 // Errors: none.
 #pragma once
 #include <cstdint>
@@ -11,6 +12,7 @@
 
 #include "sim/check/violation.h"
 #include "sim/report/likelihood.h"
+#include "sim/report/program_story.h"
 #include "sim/report/slice.h"
 #include "sim/report/timeline.h"
 
@@ -23,15 +25,19 @@ struct Conditions {
   std::vector<std::string> operations;
   std::vector<std::string> settings;
   std::set<std::uint32_t> needless_outsiders = {};  // it also fails with one of these nodes healed
+  // Of a run with programs: its size and seed, and what they printed.
+  std::string programs = {};
+  std::vector<ProgramOutput> outputs = {};
 };
 
 // The faults and operations that the trace shows, except the faults of the heal phase.
 Conditions ConditionsInTrace(const Timeline& timeline);
 
 struct FailureReport {
-  std::string property;        // "I-1 is violated: a group has at most one leader per term."
-  std::string finding;         // "At event 9 (2.250 s): …"; may have several lines
-  bool is_of_program = false;  // then its output follows the first line
+  std::string property;  // "I-1 is violated: a group has at most one leader per term."
+  std::string finding;   // "At event 9 (2.250 s): …"; may have several lines
+  bool is_of_program =
+      false;  // then the finding is one line, and the first output is that program's
   Conditions conditions;
   CausalSlice slice;
   std::optional<Likelihood> likelihood;  // measured by `why`

@@ -1,6 +1,7 @@
 #include "sim/report/page.h"
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "sim/report/facts.h"
@@ -12,6 +13,7 @@ namespace quorate::sim {
 namespace {
 
 constexpr std::size_t kMaxListItems = 200;
+constexpr std::int64_t kClusterFlag = 32;  // of page.js: a step that programs do not see
 
 void AddFrames(const Timeline& timeline, const TraceStep& step, std::int64_t flags,
                PageData& data) {
@@ -31,28 +33,85 @@ void AddFrames(const Timeline& timeline, const TraceStep& step, std::int64_t fla
   }
 }
 
-// Returns the events of the slice.
+// What a step means to the programs.
+struct ProgramsText {
+  std::vector<std::string> told;
+  std::vector<std::string> folded;
+};
+using ProgramsTexts = std::map<std::size_t, ProgramsText>;  // by step
+
+// Adds their lanes, keys and warnings. Returns the texts of the steps.
+ProgramsTexts AddPrograms(const Timeline& timeline, const CausalSlice& slice,
+                          const std::vector<ProgramLine>& lines, PageData& data) {
+  ProgramsTexts texts;
+  for (const ProgramLine& line : lines) {
+    const bool is_folded = line.kind == ProgramLine::Kind::kFolded;
+    ProgramsText& text = texts[line.step];
+    (is_folded ? text.folded : text.told)
+        .push_back(line.Text(timeline.names, slice.group.empty() ? "g0" : slice.group));
+    if (is_folded || line.client.empty() || line.what == "exits with code 0" ||
+        line.what == "resumes" || line.what == "starts again")
+      continue;
+    const bool matters = line.kind == ProgramLine::Kind::kTrouble &&
+                         std::ranges::binary_search(slice.steps, line.step);
+    data.AddRow("operations", {line.begin_ns, line.end_ns, data.Text(line.client), line.node,
+                               matters ? kSliceFlag : 0, data.Text(line.what),
+                               data.Text(line.Outcome()), data.Text("")});
+  }
+  for (const KeyHistory& key : timeline.keys) {
+    const std::string name =
+        Cat(key.key, key.group == "g0" ? "" : Cat(" in ", timeline.names.Long(key.group)));
+    for (const KeyValue& value : key.values) {
+      data.AddRow("values",
+                  {data.Text(name), value.at_ns, value.expires_ns,
+                   value.is_notable ? kSliceFlag : 0, data.Text(value.writer),
+                   data.Text(value.value), data.Text(value.command), data.Text(value.remark)});
+    }
+  }
+  for (const std::string& warning : timeline.warnings)
+    data.AddRow("conditions", {data.Text("warnings"), data.Text(warning)});
+  return texts;
+}
+
+// A text of the page is short, so an output goes line by line.
+void AddOutputs(const std::vector<ProgramOutput>& outputs, PageData& data) {
+  for (const ProgramOutput& output : outputs) {
+    for (std::string_view rest = output.text; !rest.empty();) {
+      const std::string_view line = rest.substr(0, rest.find('\n'));
+      rest.remove_prefix(std::min(line.size() + 1, rest.size()));
+      data.AddRow("outputs", {data.Text(output.program), data.Text(Printable(line))});
+    }
+  }
+}
+
+// Returns the events of the slice. `programs`: empty, unless the page is about them.
 std::set<std::uint64_t> AddSteps(const Timeline& timeline, const CausalSlice& slice,
-                                 PageData& data) {
+                                 const ProgramsTexts& programs, PageData& data) {
   std::set<std::uint64_t> events;
   for (std::size_t i = 0; i < timeline.steps.size(); ++i) {
     const TraceStep& step = timeline.steps[i];
     const std::vector<Fact> facts = FactsOf(step);
     const bool in_slice = std::binary_search(slice.steps.begin(), slice.steps.end(), i);
     if (in_slice) events.insert(step.event);
-    const std::int64_t flags = (in_slice               ? kSliceFlag
-                                : AreAllRoutine(facts) ? kRoutineFlag
-                                                       : 0) |
-                               (i == slice.violating ? kViolationFlag : 0);
+    std::int64_t flags = in_slice ? kSliceFlag : AreAllRoutine(facts) ? kRoutineFlag : 0;
     std::set<std::string> groups;
-    for (const Fact& fact : facts) {
-      if (!fact.group.empty()) groups.insert(timeline.names.Short(fact.group));
+    std::string text;
+    if (const auto own = programs.find(i); own != programs.end()) {
+      const bool is_poll = own->second.told.empty();
+      flags = is_poll ? kRoutineFlag : flags & kSliceFlag;
+      text = JoinTexts(is_poll ? own->second.folded : own->second.told, "; ");
+    } else {
+      if (!programs.empty()) flags |= kClusterFlag;
+      for (const Fact& fact : facts) {
+        if (!fact.group.empty()) groups.insert(timeline.names.Short(fact.group));
+      }
+      text = DescribeFacts(facts, timeline.names, "") + DescribeContents(step, timeline.names, "");
     }
-    data.AddRow("steps", {static_cast<std::int64_t>(step.event), step.ns, step.node, flags,
-                          data.Text(DescribeFacts(facts, timeline.names, "") +
-                                    DescribeContents(step, timeline.names, "")),
-                          data.Text(JoinTexts({groups.begin(), groups.end()}, ","))});
-    AddFrames(timeline, step, flags, data);
+    if (i == slice.violating) flags |= kViolationFlag;
+    data.AddRow("steps",
+                {static_cast<std::int64_t>(step.event), step.ns, step.node, flags, data.Text(text),
+                 data.Text(JoinTexts({groups.begin(), groups.end()}, ","))});
+    AddFrames(timeline, step, programs.empty() ? flags : 0, data);
     for (const StateChange& change : step.changes) {
       data.AddRow("states",
                   {static_cast<std::int64_t>(i), step.node,
@@ -60,6 +119,19 @@ std::set<std::uint64_t> AddSteps(const Timeline& timeline, const CausalSlice& sl
     }
   }
   return events;
+}
+
+void AddOperations(const Timeline& timeline, const std::set<std::uint64_t>& slice_events,
+                   PageData& data) {
+  for (const ClientSpan& operation : timeline.operations) {
+    const bool in_slice = !operation.result.empty() && slice_events.contains(operation.end_event);
+    data.AddRow(
+        "operations",
+        {operation.begin_ns, operation.end_ns, data.Text(Cat("c", operation.client)),
+         operation.node, in_slice ? kSliceFlag : 0, data.Text(WithoutPadding(operation.request)),
+         data.Text(WithoutPadding(operation.result)),
+         data.Text(timeline.names.Short(operation.group))});
+  }
 }
 
 void AddLanes(const Timeline& timeline, PageData& data) {
@@ -87,6 +159,9 @@ void AddConditions(const Conditions& conditions, PageData& data) {
   add("faults", conditions.faults);
   add("operations", conditions.operations);
   add("settings", conditions.settings);
+  if (!conditions.programs.empty())
+    data.AddRow("conditions", {data.Text("run"), data.Text(conditions.programs)});
+  AddOutputs(conditions.outputs, data);
 }
 
 void AddLikelihood(const Likelihood& likelihood, PageData& data) {
@@ -120,21 +195,18 @@ std::string RenderRunPage(const Timeline& timeline, const std::optional<FailureR
   for (const auto& [place, state] : timeline.first_states)
     data.AddRow("states",
                 {0, place.first, data.Text(timeline.names.Short(place.second)), data.Text(state)});
-  const std::set<std::uint64_t> slice_events = AddSteps(timeline, slice, data);
+  ProgramsTexts programs;
+  if (failure ? failure->is_of_program : timeline.has_programs) {
+    data.Set("subject", "programs");
+    programs = AddPrograms(timeline, slice, ProgramLinesOf(timeline), data);
+  }
+  const std::set<std::uint64_t> slice_events = AddSteps(timeline, slice, programs, data);
+  if (programs.empty()) AddOperations(timeline, slice_events, data);
   for (const FaultSpan& fault : timeline.faults) {
     std::int64_t nodes = 0;
     for (const std::uint32_t node : fault.nodes) nodes |= std::int64_t{1} << std::min(node, 30u);
     data.AddRow("faults", {fault.begin_ns, fault.end_ns, static_cast<std::int64_t>(fault.kind),
                            nodes, data.Text(fault.text)});
-  }
-  for (const ClientSpan& operation : timeline.operations) {
-    const bool in_slice = !operation.result.empty() && slice_events.contains(operation.end_event);
-    data.AddRow(
-        "operations",
-        {operation.begin_ns, operation.end_ns, data.Text(Cat("c", operation.client)),
-         operation.node, in_slice ? kSliceFlag : 0, data.Text(WithoutPadding(operation.request)),
-         data.Text(WithoutPadding(operation.result)),
-         data.Text(timeline.names.Short(operation.group))});
   }
   AddLanes(timeline, data);
   return data.Page();

@@ -19,7 +19,7 @@ function table(name, columns) {
   return rows;
 }
 
-const ROUTINE = 1, SLICE = 2, VIOLATION = 4, LOST = 8, CONTEXT = 16;
+const ROUTINE = 1, SLICE = 2, VIOLATION = 4, LOST = 8, CONTEXT = 16, CLUSTER = 32;
 const FAULT_KINDS = ['network', 'down', 'paused', 'disk', 'clock', 'other'];
 const COLOURS = {
   leader: '#3fa66a', candidate: '#f2c94c', 'pre-candidate': '#f9e7ae', follower: '#bcd6f0', down: '#4b5563', paused: '#a3acb9',
@@ -27,9 +27,16 @@ const COLOURS = {
   watch: '#cfd4fb', lease: '#dbe8a6', ok: '#a9dcb8', fail: '#d4d9df', unknown: '#fbd9a5', slice: '#f59e0b', violation: '#d92d20',
 };
 const isRun = data.kind === 'run';
+// A page about users' programs puts them and their keys above the nodes, and shows Raft only on request.
+const isOfPrograms = data.subject === 'programs';
+const PROGRAM_COLOURS = {
+  ok: COLOURS.ok, error: COLOURS.fail, unknown: COLOURS.unknown, 'pause or kill': '#f5b5d5', other: '#eceff3',
+  value: '#cfd4fb', 'value with TTL': '#dbe8a6',
+};
 const frames = table('frames', ['from', 'to', 'sender', 'receiver', 'flags', '$text', '$groups']);
 const faults = table('faults', ['from', 'to', 'kind', 'nodes', '$text']);
 const operations = table('operations', ['from', 'to', '$client', 'node', 'flags', '$request', '$result', '$group']);
+if (isOfPrograms) operations.sort((a, b) => a.from - b.from);
 const steps = isRun ? table('steps', ['event', 'at', 'node', 'flags', '$text', '$groups'])
   : operations.map((op) => ({event: op.client, at: op.from, node: 0, flags: op.flags, text: op.request, groups: ''}));
 const lanes = table('lanes', ['from', 'to', 'kind', '$title', '$group']).map((lane) => ({...lane, kind: ['watch', 'lease'][lane.kind], events: []}));
@@ -46,6 +53,14 @@ const end = [...faults, ...operations].reduce((last, span) => Math.max(last, isR
 for (const span of [...faults, ...operations, ...lanes]) span.to = span.to < 0 ? end : Math.min(span.to, end);
 for (const fault of faults) fault.kind = FAULT_KINDS[fault.kind];
 for (const op of operations) op.text = op.result ? `${op.request} → ${op.result}` : op.request;
+const keys = new Map();  // by name: its values, each until it expires or the next one comes
+for (const value of table('values', ['$key', 'from', 'expires', 'flags', '$writer', '$value', '$command', '$remark'])) {
+  if (!keys.has(value.key)) keys.set(value.key, []);
+  const previous = keys.get(value.key).at(-1);
+  if (previous) previous.to = Math.min(previous.to, value.from);
+  value.to = Math.max(value.from, Math.min(value.expires || end, end));
+  keys.get(value.key).push(value);
+}
 
 // The number of leading items for which `test` holds.
 function countWhile(items, test) {
@@ -58,6 +73,7 @@ function countWhile(items, test) {
 }
 
 function timeText(at, digits = 6) {
+  if (isOfPrograms && digits === 3) at -= at % 1e6;  // as in the story
   return isRun ? `${(at / 1e9).toFixed(digits)} s` : String(Math.round(at));
 }
 
@@ -86,10 +102,12 @@ const timeOf = (position) => interpolate(position, 1, 0);
 
 function buildAxis() {
   const moments = isRun ? steps : operations.flatMap((op) => [{at: op.from, flags: op.flags}, {at: op.to, flags: op.flags}]);
-  const plain = (moment) => moment.flags & (ROUTINE | CONTEXT) ? 0.15 : 1;
+  const plain = (moment) => isOfPrograms && moment.flags & (CLUSTER | ROUTINE) ? 0.002 : moment.flags & (ROUTINE | CONTEXT) ? 0.15 : 1;
   const inSlice = moments.filter((moment) => moment.flags & SLICE).length;
   const sliceWeight = Math.max(2, moments.reduce((sum, moment) => sum + plain(moment), 0) / Math.max(inSlice, 1));
   const weights = new Map([[0, 0.15], [Math.max(end, 1), 0.15]]);
+  // A command of a program is drawn from its beginning, and needs space for its text.
+  for (const op of isOfPrograms ? operations : []) weights.set(op.from, 1);
   for (const moment of moments) {
     weights.set(moment.at, Math.max(weights.get(moment.at) || 0, moment.flags & SLICE ? sliceWeight : plain(moment)));
   }
@@ -97,7 +115,7 @@ function buildAxis() {
   knots = [...weights].sort((a, b) => a[0] - b[0]).map(([at, weight]) => [at, (position += weight) - weight / 2]);
   if ($('axis').value === 'time') knots = [[0, 0], [Math.max(end, 1), position]];
   for (const step of steps) step.x = positionOf(step.at);
-  for (const spans of [frames, faults, operations, lanes]) spans.forEach(place);
+  for (const spans of [frames, faults, operations, lanes, ...keys.values()]) spans.forEach(place);
 }
 
 function place(span) {
@@ -107,7 +125,8 @@ function place(span) {
 
 // ---- Lanes
 
-const LEFT = 54, AXIS = 22, STRIP = 12, ROLE = 20, GAP = !isRun ? 8 : nodeCount <= 3 ? 34 : nodeCount <= 5 ? 22 : 14, ROW = isRun ? 17 : 24;
+const LEFT = keys.size ? 90 : 54, AXIS = 22, STRIP = 12, ROLE = 20, ROW = isRun && !isOfPrograms ? 17 : 24;
+const gap = () => !isRun || (isOfPrograms && !$('show-frames').checked) ? 8 : nodeCount <= 3 ? 34 : nodeCount <= 5 ? 22 : 14;
 const strips = {};  // offsets within a node's lane
 let laneHeight = 0;
 for (const name of ['network', 'role', 'mode', 'disk', 'clock']) {
@@ -115,7 +134,8 @@ for (const name of ['network', 'role', 'mode', 'disk', 'clock']) {
   strips[name] = laneHeight;
   laneHeight += name === 'role' ? ROLE : STRIP;
 }
-const laneTop = (node) => AXIS + 16 + (node - 1) * (laneHeight + GAP);
+let nodesTop = AXIS + 16;
+const laneTop = (node) => nodesTop + (node - 1) * (laneHeight + gap());
 const laneMiddle = (node) => laneTop(node) + strips.role + ROLE / 2;
 
 // Each client gets rows of its own, one for each overlapping operation. Among many clients only those of the slice do.
@@ -123,13 +143,13 @@ const rows = [];
 {
   const clients = new Set(operations.map((op) => op.client));
   const named = new Set(operations.filter((op) => op.flags & SLICE).map((op) => op.client));
-  const ownsRows = (client) => (isRun && clients.size <= 12) || (named.has(client) && named.size <= 30);
+  const ownsRows = (client) => isOfPrograms || (isRun && clients.size <= 12) || (named.has(client) && named.size <= 30);
   const lanes = new Map();
   for (const op of operations) {
     const label = ownsRows(op.client) ? op.client : 'others';
     if (!lanes.has(label)) lanes.set(label, []);
     const lane = lanes.get(label);
-    let row = lane.find((one) => one.operations.at(-1).to < op.from);
+    let row = lane.find((one) => one.operations.at(-1).to < op.from || (isOfPrograms && one.operations.at(-1).to === op.from));
     if (!row && lane.length < (label === 'others' ? 8 : 4)) lane.push(row = {label: lane.length ? '' : label, operations: []});
     (row || lane.at(-1)).operations.push(op);
   }
@@ -274,6 +294,7 @@ function drawFrames() {
 function drawSteps() {
   const taken = new Set();
   let labelled = -Infinity;
+  if (isOfPrograms && !$('show-frames').checked) return;
   for (const step of selection.steps.filter((one) => one.node && one.x >= view.x0 && one.x <= view.x1)) {
     const [x, y] = [pixelOf(step.x), laneTop(step.node) + strips.role];
     const key = Math.floor(x / 2) * 64 + step.node;
@@ -297,6 +318,7 @@ function drawSteps() {
 
 function colourOf(op) {
   if (!isRun) return op.flags & VIOLATION ? '#fbb4ad' : op.flags & SLICE ? '#fcd98d' : '#eceff3';
+  if (isOfPrograms) return PROGRAM_COLOURS[op.result.split(/[ :]/)[0] || (op.request.startsWith('is ') ? 'pause or kill' : 'other')];
   return COLOURS[op.result.startsWith('ok') ? 'ok' : op.result.startsWith('fail') ? 'fail' : 'unknown'];
 }
 
@@ -329,6 +351,24 @@ function drawOperations(top) {
   });
 }
 
+function drawKeys(top) {
+  [...keys.values()].forEach((values, i) => {
+    const y = top + i * ROW;
+    let covered = -Infinity;
+    for (const value of values.filter((one) => one.value && isInView(one))) {
+      if (pixelOf(value.x1) < covered + 1 && !(value.flags & SLICE)) continue;
+      const expiry = value.expires ? `, expires at ${timeText(value.expires, 3)}` : '';
+      const tip = `${value.key} = ${value.value}${expiry}${value.writer && `; ${value.writer} ran ${value.command}`}${value.remark && `; ${value.remark}`}`;
+      const {x, width} = bar(value, y, ROW - 3, PROGRAM_COLOURS[value.expires ? 'value with TTL' : 'value'], tip);
+      covered = x + width;
+      pen.strokeStyle = value.flags & SLICE ? COLOURS.slice : '#fff';
+      pen.lineWidth = 1.25;
+      pen.strokeRect(x, y, width, ROW - 3);
+      label(width > 6.1 * (value.value.length + 5) || value.value.length > 8 ? `${value.writer} ${value.value}` : value.value, x + 3, y + ROW / 2 - 1, width - 2);
+    }
+  });
+}
+
 // A tick under the bar's text marks each event. Ticks that overlap share one tip.
 function drawLane(lane, y) {
   labelledBar(lane, y, STRIP, COLOURS[lane.kind]);
@@ -349,13 +389,16 @@ function drawLane(lane, y) {
 }
 
 function draw() {
-  const lanesTop = laneTop(nodeCount + 1) - GAP / 2;
   const showsClients = $('show-clients').checked;
   const shownLanes = showsClients ? laneRows : [];
+  const clientsHeight = showsClients ? (laneRows.length + rows.length + keys.size) * ROW : 0;
+  nodesTop = AXIS + 16 + (isOfPrograms ? clientsHeight + 8 : 0);
+  const nodesBottom = laneTop(nodeCount + 1) - gap() / 2;
+  const lanesTop = isOfPrograms ? AXIS + 12 : nodesBottom;
   const rowsTop = lanesTop + shownLanes.length * ROW;
   const scale = window.devicePixelRatio;
   view.width = canvas.clientWidth;
-  view.height = rowsTop + (showsClients ? rows.length * ROW : 0) + 6;
+  view.height = nodesBottom + (isOfPrograms ? 0 : clientsHeight) + 6;
   canvas.style.height = `${view.height}px`;
   [canvas.width, canvas.height] = [view.width * scale, view.height * scale];
   pen.scale(scale, scale);
@@ -367,10 +410,11 @@ function draw() {
   if ($('show-frames').checked) drawFrames();
   shownLanes.forEach((row, i) => row.lanes.filter(isInView).forEach((lane) => drawLane(lane, lanesTop + i * ROW)));
   if (showsClients) drawOperations(rowsTop);
+  if (showsClients) drawKeys(rowsTop + rows.length * ROW);
   if (isRun && data.verdict === 'fail') {
     const x = pixelOf(positionOf(violation ? violation.at : end));
     line(x, AXIS - 4, x, view.height, COLOURS.violation, 2);
-    label('violation', x - 59, AXIS + 2, 60, COLOURS.violation);
+    label(isOfPrograms ? '  failure' : 'violation', x - 59, AXIS + 2, 60, COLOURS.violation);
   }
   drawSteps();
   const cursor = steps[view.cursor];
@@ -383,7 +427,8 @@ function draw() {
   pen.fillRect(0, 0, LEFT, view.height);
   pen.font = 'bold 12px system-ui, sans-serif';
   for (let node = 1; node <= nodeCount; ++node) label(`n${node}`, 8, laneMiddle(node), LEFT);
-  if (showsClients) [...laneRows, ...rows].forEach((row, i) => label(row.label, 8, lanesTop + i * ROW + ROW / 2 - 1, LEFT));
+  const labels = [...[...laneRows, ...rows].map((row) => row.label), ...keys.keys()];
+  if (showsClients) labels.forEach((text, i) => label(text, 8, lanesTop + i * ROW + ROW / 2 - 1, keys.size ? LEFT - 16 : LEFT));
   canvas.dataset.span = timeOf(view.x1) - timeOf(view.x0);
 }
 
@@ -418,7 +463,9 @@ function select() {
   // A search covers all namespaces.
   const isInGroup = ({flags, groups}) => wanted || flags & SLICE || !groups || groups.split(',').includes(group);
   const passes = (item) => (showsRoutine || !(item.flags & ROUTINE)) && (item.flags & ROUTINE || isInGroup(item));
-  selection.steps = steps.filter((step) => passes(step) && (!wanted || matches(`${step.event} n${step.node} ${step.text}`)));
+  const showsCluster = !isOfPrograms || $('show-frames').checked;
+  $('cluster').hidden = !showsCluster;
+  selection.steps = steps.filter((step) => (showsCluster || !(step.flags & CLUSTER)) && passes(step) && (!wanted || matches(`${step.event} n${step.node} ${step.text}`)));
   selection.frames = frames.filter((frame) => passes(frame) && matches(frame.text));
   for (const op of operations) op.isSelected = isInGroup({flags: op.flags, groups: op.group}) && (!wanted || matches(`${op.client} ${op.text}`));
   selection.listed = $('list').value === 'slice' ? selection.steps.filter((step) => step.flags & SLICE) : selection.steps;
@@ -432,7 +479,7 @@ function showList() {
   $('steps').replaceChildren();
   selection.listed.slice(first, first + MAX_LISTED).forEach((step) => {
     const row = element('tr', '', $('steps'));
-    for (const text of [step.event, timeText(step.at), step.node ? `n${step.node}` : '', step.text]) element('td', text, row);
+    for (const text of [step.event, timeText(step.at, isOfPrograms ? 3 : 6), step.node ? `n${step.node}` : '', step.text]) element('td', text, row);
     const classes = {slice: step.flags & SLICE, violation: step.flags & VIOLATION, routine: step.flags & (ROUTINE | CONTEXT), current: step.index === view.cursor};
     row.className = Object.keys(classes).filter((name) => classes[name]).join(' ');
     row.onclick = () => moveCursor(step);
@@ -590,6 +637,43 @@ function drawLikelihood(points) {
   $('likelihood').hidden = false;
 }
 
+// ---- The keys and the output of programs
+
+function listValues(key, values) {
+  element('h2', `Values of ${key}`, $('keys'));
+  const scroller = element('div', '', $('keys'));
+  scroller.className = 'scroller';
+  const body = element('tbody', '', element('table', '', scroller));
+  const notable = values.findLastIndex((value) => value.flags & SLICE);
+  const first = Math.max(0, Math.min(notable < 0 ? Infinity : notable - MAX_LISTED / 2, values.length - MAX_LISTED));
+  for (const value of values.slice(first, first + MAX_LISTED)) {
+    const row = element('tr', '', body);
+    const notes = [value.expires && `expires at ${timeText(value.expires, 3)}`, value.remark].filter(Boolean).join('; ');
+    for (const text of [timeText(value.from, 3), value.writer, value.value || 'deleted', notes]) element('td', text, row);
+    row.title = value.command;
+    row.className = value.flags & SLICE ? 'slice' : '';
+    row.onclick = () => moveCursor(steps[Math.max(countWhile(steps, (step) => step.at <= value.from) - 1, 0)]);
+  }
+  scroller.scrollTop = (body.querySelector('.slice') || body.lastChild).offsetTop - 40;
+}
+
+function showPrograms() {
+  document.body.classList.add('programs');
+  $('show-frames').checked = false;
+  $('show-frames').nextElementSibling.textContent = 'Raft';
+  $('show-routine').nextElementSibling.textContent = 'polls and heartbeats';
+  $('fit-slice').textContent = $('list').options[0].text = 'Story';
+  for (const [key, values] of keys) listValues(key, values);
+  const outputs = new Map();
+  for (const {program, text} of table('outputs', ['$program', '$text'])) outputs.set(program, `${outputs.get(program) || ''}${text}\n`);
+  for (const [program, text] of outputs) {
+    const details = element('details', '', $('outputs'));
+    details.open = $('outputs').children.length <= 4;
+    element('summary', `Output of ${program}`, details);
+    element('pre', text, details);
+  }
+}
+
 // ---- Start
 
 document.title = data.title;
@@ -602,7 +686,9 @@ for (const [heading, texts] of conditions) {
   element('dd', texts.join(heading.endsWith('settings') ? '; ' : '\n'), $('conditions'));
 }
 if (data.likelihood) drawLikelihood(table('likelihood', ['at', 'percent', 'flags', '$text']));
-const legend = isRun ? Object.entries(COLOURS)
+if (isOfPrograms) showPrograms();
+const NODE_COLOURS = ['leader', 'follower', 'down', 'paused', 'network'].map((name) => [name, COLOURS[name]]);
+const legend = isOfPrograms ? [...Object.entries(PROGRAM_COLOURS), ...NODE_COLOURS] : isRun ? Object.entries(COLOURS)
   : [['in the counterexample', colourOf({flags: SLICE})], ['cannot be placed', colourOf({flags: VIOLATION})], ['concurrent', colourOf({flags: 0})]];
 for (const [name, colour] of legend) {
   const item = element('span', '', $('legend'));
@@ -612,7 +698,7 @@ for (const [name, colour] of legend) {
 for (const group of states.keys()) element('option', group, $('group')).selected = group === data.group;
 if (!isRun) [$('list').options[0].text, $('list').options[1].text] = ['Counterexample', 'All operations'];
 $('list').value = hasSlice ? 'slice' : 'all';
-$('axis').value = hasSlice ? 'steps' : 'time';
+$('axis').value = hasSlice || isOfPrograms ? 'steps' : 'time';
 $('list').options[0].disabled = $('fit-slice').disabled = !hasSlice;
 view.cursor = violation ? violation.index : steps.length - 1;
 buildAxis();

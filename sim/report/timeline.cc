@@ -187,6 +187,7 @@ void TimelineReader::AddLine(std::string_view line) {
     if (rest.size() > 2) timeline_.names.Add(label, rest.substr(1, rest.size() - 2));
     return;
   }
+  if (AddConclusion(who, rest)) return;
   if (IsNumbered(who, 'n')) {
     AddNodeLine(NumberOf(who), rest);
   } else if (IsNumbered(who, 'c')) {
@@ -198,6 +199,26 @@ void TimelineReader::AddLine(std::string_view line) {
   timeline_.steps.back().bytes += line.size() + kBytesPerLine;
   bytes_ += line.size() + kBytesPerLine;
   while (bytes_ > max_bytes_ && timeline_.steps.size() > 1) DropOldest();
+}
+
+bool TimelineReader::AddConclusion(std::string_view first, std::string_view rest) {
+  const auto take_field = [&rest] {
+    const std::string_view field = rest.substr(0, rest.find('\t'));
+    rest.remove_prefix(std::min(field.size() + 1, rest.size()));
+    return std::string(field);
+  };
+  if (first == "warning") {
+    timeline_.warnings.emplace_back(rest);
+  } else if (first == "key") {
+    timeline_.keys.push_back({std::string(TakeWord(rest)), std::string(rest)});
+  } else if (first == "value" && !timeline_.keys.empty()) {
+    timeline_.keys.back().values.push_back(
+        {ParseSeconds(TakeWord(rest)), ParseSeconds(TakeWord(rest)), TakeWord(rest) == "1",
+         take_field(), take_field(), take_field(), take_field()});
+  } else {
+    return false;
+  }
+  return true;
 }
 
 // Faults and phases have the number of the next event, so the time is compared too.
@@ -345,6 +366,7 @@ void TimelineReader::AddClientLine(std::uint32_t client, std::string_view rest) 
       node = operations[open.front() - dropped_operations_].node;
     EndOperation(client, ResultOfConnection(rest));
   } else if (TakePrefix(rest, "sends ")) {
+    timeline_.has_programs = true;
     const std::uint32_t to = NumberOf(TakeWord(rest));
     const std::string_view group = TakeWord(rest);
     ClientSpan& span = begin(rest);

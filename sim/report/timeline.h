@@ -73,6 +73,22 @@ struct ClientSpan {
   std::uint64_t end_event = 0;
 };
 
+// Of a run with users' programs (sim/machine/key_history.h).
+struct KeyValue {
+  std::int64_t at_ns = 0;
+  std::int64_t expires_ns = 0;  // 0: never
+  bool is_notable = false;
+  std::string writer = {};  // "c1", or "c1?" if that is a guess; empty: not known
+  std::string value = {};   // in quotes; empty: the key was deleted
+  std::string command = {};
+  std::string remark = {};
+};
+struct KeyHistory {
+  std::string group;
+  std::string key;  // in quotes
+  std::vector<KeyValue> values = {};
+};
+
 using NodeStates =
     std::map<std::pair<std::uint32_t, std::string>, std::string>;  // by node and group
 
@@ -83,8 +99,11 @@ struct Timeline {
   NodeStates last_states;
   std::deque<FaultSpan> faults;       // by their beginning
   std::deque<ClientSpan> operations;  // likewise
+  std::vector<KeyHistory> keys;       // that explain how a run of programs ended
+  std::vector<std::string> warnings;  // about those programs
   GroupNames names;
   std::uint32_t nodes = 0;
+  bool has_programs = false;
 };
 
 // The pairs of a state after its role: {"term", "2"}, {"commit", "7"}, …
@@ -107,6 +126,8 @@ class TimelineReader {
  private:
   TraceStep& StepOf(std::uint32_t node);
   void AddNodeLine(std::uint32_t node, std::string_view rest);
+  // false: it is no line of those that conclude a run of programs.
+  bool AddConclusion(std::string_view first, std::string_view rest);
   void AddWorldLine(std::string_view line);
   void AddClientLine(std::uint32_t client, std::string_view rest);
   void BeginFault(std::string name, std::string text, std::string_view nodes, std::int64_t end_ns);

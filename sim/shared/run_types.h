@@ -55,9 +55,11 @@ struct RunResult {
   std::optional<RunConfig> resolved;   // if asked for: the same run without a seed
   FiguresByNamespace clients;
   std::vector<std::string> warnings;  // sim/world/warnings.h
-  AbstractStates states;              // that the cluster was in
-  std::vector<Sighting> sightings;    // if asked for
-  absl::Status program_error;         // with kUnknown: why a program could not continue
+  // Of users' programs: an example of each kind (sim/machine/program_hazards.h).
+  std::map<std::string, std::string> hazards;
+  AbstractStates states;            // that the cluster was in
+  std::vector<Sighting> sightings;  // if asked for
+  absl::Status program_error;       // with kUnknown: why a program could not continue
 };
 
 class ProgramHost;

@@ -66,6 +66,8 @@ class Tally {
   Counters counts_;
 };
 
+class ProgramMonitor;
+
 // Of the new cluster.
 NodeSet FirstMembers(const RunConfig& config);
 service::Limits LimitsOf(const ServiceConfig& config);
@@ -138,6 +140,7 @@ struct Shared {
   std::map<GroupId, std::string> lost_groups;     // left out of the healing, each with its excuse
   std::map<GroupId, std::int64_t> split_vote_at;  // the last one since the healing
   Recording* recording = nullptr;  // where what is decided is written down; nullptr: nowhere
+  ProgramMonitor* program_monitor = nullptr;  // nullptr: the run has no programs
 };
 
 // Marks that the world sees and the engine cannot know of.

@@ -6,6 +6,7 @@
 
 #include "sim/cases/step_recorder.h"
 #include "sim/check/black_box.h"
+#include "sim/client/request_figures.h"
 #include "sim/history/jsonl.h"
 #include "sim/world/warnings.h"
 #include "sim/world/world.h"
@@ -99,6 +100,14 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
     result.violation = seen.violation;
   } else if (seen.violation) {
     result.violation->what += "; clients could see it (" + seen.violation->id + ")";
+  }
+  if (programs != nullptr) {
+    if (shared.recording != nullptr)
+      CountProgramSteps(config.programs.clients, shared.recording->programs.steps,
+                        result.operations);
+    const bool is_over = programs->clients_ended_ns() != INT64_MAX;
+    result.hazards =
+        shared.program_monitor->Conclude(is_over ? ClientsEnd::kExited : ClientsEnd::kCutShort);
   }
   if (result.violation) {
     result.verdict = Verdict::kFail;

@@ -95,6 +95,7 @@ World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& set
     shared_.recording = &*recording_;
     wire_.net().Record();
   }
+  if (config.has_programs()) shared_.program_monitor = &program_monitor_.emplace(shared_);
   if (settings.record_sightings) {
     sightings_.emplace(config.cluster.options.election_timeout_max.ns);
     shared_.marks.LogTo(sightings_->new_marks());
@@ -121,6 +122,7 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
   while (!shared_.verdicts.found() && !phases_.done() && !shared_.queue.empty() && !given_up() &&
          (programs == nullptr || programs->error().ok())) {
     PassBranches(event);
+    outages_.BeforeEvent();
     event = shared_.queue.Pop();
     const std::uint64_t number = shared_.events + 1;
     shared_.verdicts.set_event(number);

@@ -15,8 +15,10 @@
 #include "sim/faults/faults.h"
 #include "sim/machine/landmarks.h"
 #include "sim/machine/machine.h"
+#include "sim/machine/program_monitor.h"
 #include "sim/network/wire.h"
 #include "sim/phases/phases.h"
+#include "sim/phases/write_outages.h"
 #include "sim/shared/recording.h"
 #include "sim/shared/shared.h"
 #include "sim/world/coverage.h"
@@ -73,6 +75,8 @@ class World {
   Administrator administrator_;
   Phases phases_;
   Coverage coverage_;
+  WriteOutages outages_{shared_, wire_.net(), machines_};
+  std::optional<ProgramMonitor> program_monitor_;
   std::optional<SightingRecorder> sightings_;
   std::uint64_t retries_seen_ = 0;
   std::size_t next_branch_ = 0;

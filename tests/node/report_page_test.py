@@ -115,6 +115,26 @@ class ReportPageTest(unittest.TestCase):
             self.assertRegex(tips, tip)
         self.assertEqual(self.texts('img'), [])
 
+    def test_programs_come_first_with_their_keys_and_output_and_raft_is_folded(self) -> None:
+        (self.directory / 'quiet.json').write_text(json.dumps({'format': 1, 'about': 'No faults.'}))
+        (self.directory / 'client').write_text(f"""#!/bin/sh
+            for attempt in 1 2 3 4; do echo "SET lock '{MARKUP}' NX PX 5000"; done | redis-cli -u $QUORATE_URL
+            echo '{MARKUP}'; exit 1""")
+        (self.directory / 'client').chmod(0o755)
+        self.simulate('test quiet.json --client ./client --clients 1 --seeds 1 --first-seed 1 --program-timeout 60', code=1)
+        (self.directory / 'quorate-sim-failures/safety-CLIENT/report.html').rename(self.directory / 'page.html')
+        self.open_page('programs')
+        self.assertEqual(self.texts('img'), [])
+        self.assertIn(MARKUP, self.texts('#outputs pre')[0])
+        self.assertRegex(self.texts('#keys tr')[0], r'c0\t"</script>.*\texpires at')
+        self.assertTrue(self.browser.evaluate('laneTop(1) > AXIS + 2 * ROW'))
+        self.enter('list', 'all')
+        listed = self.texts('#steps tr')
+        self.assertEqual(len(listed), 3, listed)
+        self.assertIn('ok nil (3 times', listed[1])
+        self.browser.evaluate('$("show-frames").click()')
+        self.assertTrue(any('becomes leader' in row for row in self.texts('#steps tr')))
+
     def test_a_history_shows_its_counterexample_as_text(self) -> None:
         text = f'"{MARKUP}"'
         events = [('invoke', 'put', text), ('ok', 'put', text), ('invoke', 'get', 'nil'), ('ok', 'get', text),

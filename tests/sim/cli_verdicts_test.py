@@ -110,6 +110,21 @@ class VerdictsTest(unittest.TestCase):
                 self.assertGreater(report['clients']['default']['longest_write_gap_ns'], 1900 * MS)
                 self.assertEqual([gate.split(': ')[1] for gate in report['missed_gates']], ['checks.clients.default.write_gap'])
 
+    def test_the_write_gap_of_an_outage_is_the_same_at_any_rate(self):
+        gaps = []
+        for rate in ('1/s', '200/s'):
+            self.write(time={'warm_up': '2s', 'horizon': '9s'}, workload=WRITES | {'rate': rate, 'timeout': '4s'},
+                       schedule=[{'at': '3s', 'do': 'pause', 'node': '$leader', 'for': '5s'}])
+            gaps.append(self.report(seeds=6)['clients']['default']['mean_write_gap_ns'])
+        self.assertTrue(all(300 * MS < gap < 900 * MS for gap in gaps), gaps)
+
+    def test_requests_that_an_eventual_namespace_refuses_come_with_the_reason(self):
+        self.write(schedule=[{'at': '1s', 'do': 'switch_mode', 'node': 1, 'to': 'eventual'}], time={'warm_up': '2s', 'horizon': '5s'},
+                   workload={'ops': {'put': 3, 'cas': 1}})
+        self.assertRegex(self.simulate('run s.json --seeds 2 --first-seed 1'), r'% of \d+ ok.*; \d+ not allowed in its mode')
+        figures = self.report()['clients']['default']
+        self.assertEqual(figures['failures'], {'wrong-mode': figures['requests'] - figures['successes']})
+
     def test_zones_and_a_replacement_resolve_to_the_same_run(self):
         self.write(time={'horizon': '8s'}, cluster={'nodes': 4, 'spares': 1}, workload=WRITES | {'connections': {'clients': 2}},
                    zones=[ZONES[0] | {'clients': 1}, ZONES[1] | {'nodes': [3, 4]}],

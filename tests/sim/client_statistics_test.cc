@@ -72,6 +72,31 @@ TEST_F(ClientFiguresTest, AGapEndsWithTheChaosPhase) {
   EXPECT_EQ(Figures().longest_write_gap_ns, 600);
 }
 
+TEST_F(ClientFiguresTest, AnOutageCountsWithoutAWriteInIt) {
+  Write(100, 110);
+  statistics_.OnAvailability(0, {200, 300, 0b111, true});
+  statistics_.OnAvailability(0, {310, 450, 0b111, true});
+  statistics_.OnAvailability(0, {450, 500, 0, false});
+  statistics_.OnAvailability(0, {900, 5'000, 0b111, true});
+  EXPECT_EQ(Figures().longest_write_gap_ns, 250);
+}
+
+TEST_F(ClientFiguresTest, AWriteThatWaitsAtAnImpairedNodeIsNoGap) {
+  statistics_.OnAvailability(0, {200, 900, 0b001, false});
+  statistics_.OnFailure({0, 200, true, 0b001}, 800);
+  EXPECT_EQ(Figures().longest_write_gap_ns, 0);
+  statistics_.OnFailure({0, 700, true, 0b010}, 850);
+  EXPECT_EQ(Figures().longest_write_gap_ns, 150);
+}
+
+TEST_F(ClientFiguresTest, WritesThatTheModeRefusesAreNoGapAndAreNamed) {
+  statistics_.OnFailure({0, 200, true}, 210, "wrong-mode");
+  statistics_.OnFailure({0, 800, true}, 810, "wrong-mode");
+  EXPECT_EQ(Figures().longest_write_gap_ns, 0);
+  EXPECT_NE(ClientLines(statistics_.Figures())[0].find("; 2 not allowed in its mode"),
+            std::string::npos);
+}
+
 TEST_F(ClientFiguresTest, RunsAddUp) {
   Write(100, 110);
   ClientFigures sum = Figures();

@@ -178,6 +178,9 @@ test('cli_verdicts_test', py, args: [files('cli_verdicts_test.py'), quorate_sim]
 
 test('cli_explore_test', py, args: [files('cli_explore_test.py'), quorate_sim], suite: ['unit', 'sim', 'slow'], timeout: 180)
 
+# The story, the warnings and the summary of `quorate-sim test`.
+test('program_reports_test', isolated, args: [py.full_path(), files('program_reports_test.py'), quorate_sim], suite: 'tools', timeout: 300)
+
 # What traces give to reports.
 test('cli_trace_test', py, args: [files('cli_trace_test.py'), quorate_sim], suite: ['unit', 'sim'])
 

@@ -125,7 +125,7 @@ class ProgramsTest(unittest.TestCase):
         folder = self.directory / 'quorate-sim-failures' / 'safety-CHECK'
         story = (folder / 'story.txt').read_text()
         self.assertRegex(story, r'Needed faults: +c\d loses the reply to its command #\d+, INCR "hits"')
-        self.assertRegex(story, r'c\d ran INCR "hits" -> info connection reset \(the reply is lost: ok \d+\)')
+        self.assertRegex(story, r'c\d ran INCR "hits" -> unknown: connection reset \(the reply is lost: ok \d+\)')
         self.assertIn('Traceback (most recent call last)', story)
         page = (folder / 'report.html').read_text()
         self.assertIn('INCR', page)
@@ -262,7 +262,7 @@ class ProgramsTest(unittest.TestCase):
                 attempts += 1
             sys.exit(1 if 5 < attempts < 20 else 0)
             """, code=1)
-        self.assertIn('c0 waits 5000 ms, because it polls', (self.directory / 'quorate-sim-failures/safety-CLIENT/story.txt').read_text())
+        self.assertRegex((self.directory / 'quorate-sim-failures/safety-CLIENT/story.txt').read_text(), r'-> ok 0 \(1\d times, until ')
 
     def test_a_failure_replays_after_binary_output_and_a_setup_that_outlasts_the_horizon(self):
         self.suite("retry('GET', 'k'); os.write(1, b'caf\\xe9'); sys.exit(1)", '--setup', self.program("call('SIM.SLEEP', 61000)"), code=1)

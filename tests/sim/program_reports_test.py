@@ -1,0 +1,216 @@
+#!/usr/bin/env python3
+"""What `quorate-sim test` tells about a program: its story, warnings without a check, and the scope of a pass.
+
+usage: program_reports_test.py QUORATE_SIM
+"""
+import json
+import pathlib
+import subprocess
+import sys
+import tempfile
+import textwrap
+import unittest
+
+SIM = pathlib.Path(sys.argv.pop(1)).resolve()
+LOSSY = {'programs': {'lost_reply': 0.2}}
+LIBRARY = """
+import os, sys, _socket
+me = int(os.environ['QUORATE_CLIENT'])
+link = None
+greeting = ()
+
+def read():
+    global link
+    line = stream.readline()
+    if not line:
+        link = None
+    if line[:1] in b'-':
+        raise OSError(line)
+    if line[1:-2] == b'-1':
+        return None
+    if line[:1] == b'*':
+        return [read() for _ in range(int(line[1:]))]
+    return stream.read(int(line[1:]) + 2)[:-2].decode() if line[:1] == b'$' else int(line[1:]) if line[:1] == b':' else 'OK'
+
+def call(*words):
+    global link, stream
+    if link is None:
+        link = _socket.socket()
+        link.connect(('127.0.0.1', int(os.environ['QUORATE_URL'].rsplit(':', 1)[1])))
+        stream = open(link.fileno(), 'rb', closefd=False)
+        greeting and call(*greeting)
+    link.sendall((f'*{len(words)}\\r\\n' + ''.join(f'${len(str(word))}\\r\\n{word}\\r\\n' for word in words)).encode())
+    return read()
+
+def retry(*words):
+    while True:
+        try:
+            return call(*words)
+        except OSError:
+            pass
+
+def reconnect():
+    global link
+    link.close()
+    link = None
+
+def transact(*commands):
+    for command in [['MULTI'], *commands]:
+        call(*command)
+    return call('EXEC')
+"""
+COUNT = "for _ in range(8): retry('INCR', 'hits')"
+SLOW_HOLDER = """
+    call('SIM.SLEEP', 1 + 10 * me)
+    while not call('SET', 'lock', f'token{me}', 'NX', 'PX', 1000):
+        call('SIM.SLEEP', 50)
+    call('SIM.SLEEP', 1500)
+    """
+
+
+class ProgramReportsTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.programs = 0
+
+    def program(self, source):
+        self.programs += 1
+        (self.directory / f'p{self.programs}.py').write_text(LIBRARY + textwrap.dedent(source))
+        return f'{sys.executable} -IS p{self.programs}.py'
+
+    def sim(self, *words, code=0):
+        done = subprocess.run([SIM, *map(str, words)], cwd=self.directory, text=True, capture_output=True, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def suite(self, client, *words, scenario=None, clients=2, seeds=1, code=0):
+        (self.directory / 's.json').write_text(json.dumps({'format': 1, 'about': 'A test.', **(scenario or {})}))
+        return self.sim('test', 's.json', '--client', self.program(client), '--clients', clients, '--seeds', seeds, '--first-seed', 1,
+                        '--program-timeout', 60, '--json', 'r.json', *words, code=code)
+
+    def report(self):
+        return json.loads((self.directory / 'r.json').read_text())
+
+    def warnings(self, client, *words, **keys):
+        self.suite(client, *words, **keys)
+        return {kind: found['example'] for kind, found in self.report()['files'][0].get('program_warnings', {}).items()}
+
+    def story(self):
+        (path,) = self.directory.glob('quorate-sim-failures/*/story.txt')
+        return path.read_text()
+
+    def test_a_write_that_is_applied_twice(self):
+        script = "retry('EVAL', 'return redis.call(\"INCR\", KEYS[1])', 1, 'hits')"
+        transaction = """
+            for _ in range(8):
+                while True:
+                    try:
+                        transact(['INCR', 'hits'], ['EXPIRE', 'hits', 100])
+                        break
+                    except OSError:
+                        pass
+            """
+        for client in (COUNT, f'for _ in range(8): {script}', transaction):
+            found = self.warnings(client, scenario=LOSSY, seeds=2)
+            self.assertEqual(list(found), ['applied_twice'])
+            self.assertRegex(found['applied_twice'], r'^c\d at .* sent it again; "hits" became "\d+", and then "\d+"$')
+
+    def test_retries_that_do_no_harm_get_no_warning(self):
+        self.assertEqual(self.warnings("""
+            once = 'if redis.call("SETNX", KEYS[2], 1) == 1 then redis.call("INCR", KEYS[1]) end'
+            for n in range(8):
+                retry('SET', 'last', f'{me}-{n}')
+                retry('EVAL', once, 2, 'hits', f'seen:{me}:{n}')
+                retry('SET', f'user:{retry("INCR", "next-id")}', 'name')
+            """, scenario=LOSSY, clients=5, seeds=3), {})
+        self.assertGreater(self.report()['injected']['programs.lost_reply'], 20)
+
+    def test_clients_that_skip_a_failed_write_get_no_warning(self):
+        self.assertEqual(self.warnings("""
+            for _ in range(8):
+                try:
+                    call('INCR', 'hits')
+                except OSError:
+                    pass
+            """, scenario=LOSSY, seeds=4), {})
+
+    def test_a_delete_of_another_clients_token(self):
+        self.assertRegex(self.warnings(SLOW_HOLDER + "call('DEL', 'lock')")['foreign_delete'],
+                         r'^c0 at .* ran DEL "lock" while "lock" held "token1", set by c1 at')
+        release = 'if redis.call("GET", KEYS[1]) == ARGV[1] then redis.call("DEL", KEYS[1]) end'
+        self.assertEqual(self.warnings(SLOW_HOLDER + f"call('EVAL', {release!r}, 1, 'lock', f'token{{me}}')"), {})
+
+    def test_the_delete_of_a_cache_entry_or_of_a_value_that_was_read_gets_no_warning(self):
+        self.assertEqual(self.warnings("""
+            call('SIM.SLEEP', 1 + 200 * me)
+            call('GET', 'cache') or call('SET', 'cache', f'row{me}', 'NX', 'PX', 100)
+            call('SET', 'mail', f'from{me}', 'NX', 'PX', 100)
+            if me == 0:
+                call('SIM.SLEEP', 250)
+                assert call('DEL', 'cache') == 1 and call('GETDEL', 'mail') == 'from1'
+            """), {})
+
+    def test_a_key_that_loses_its_ttl(self):
+        session = "call('SET', 's', 1, 'PX', 500); "
+        eventual = ['--setup', self.program("call('NS.MODE', 'default', 'eventual'); call('SIM.SLEEP', 2000)")]
+        for words in ([], eventual):
+            self.assertRegex(self.warnings(session + "call('SET', 's', 2)", *words, clients=1)['lost_ttl'],
+                             r'ran SET "s" 2, which removed the TTL of "s"$')
+        self.assertRegex(self.warnings(session + "call('SIM.SLEEP', 1000); call('INCR', 's')", clients=1)['lost_ttl'],
+                         'created "s" again, and it never got a TTL')
+        self.assertEqual(self.warnings(session + """call('SET', 's', 2, 'KEEPTTL'); call('INCR', 's'); call('SET', 's', 4); \\
+            call('EXPIRE', 's', 9); call('PERSIST', 's'); call('SET', 's', 5)""", clients=1), {})
+
+    def test_exec_on_a_connection_that_lost_its_watch(self):
+        begin, end = "call('WATCH', 'n'); call('GET', 'n'); reconnect(); ", "transact(['SET', 'n', 1])"
+        self.assertRegex(self.warnings(begin + end, clients=1)['lost_watch'],
+                         r'sent WATCH "n", lost that connection, and at .* ran MULTI; SET "n" 1; EXEC on a new one')
+        self.assertEqual(self.warnings(begin + "call('WATCH', 'n'); " + end, clients=1), {})
+        self.assertEqual(self.warnings(begin + "transact(['INCR', 'errors'])", clients=1), {})
+
+    def test_warnings_are_printed_merged_and_fail_a_strict_suite(self):
+        said = self.suite(COUNT, '--strict', scenario=LOSSY, seeds=4, code=4)
+        self.assertRegex(said, r'warning: a write was applied twice after a lost reply \(\d of 4 runs\)\. With seed 1, c\d at')
+        words = ['test', 's.json', '--client', self.program(COUNT), '--seeds', 4, '--first-seed', 1]
+        whole = self.sim(*words, '--json', 'whole.json')
+        self.assertIn('PASS: no failure in 4 runs, but see the warnings', whole)
+        for shard in range(2):
+            self.sim(*words, '--shard', f'{shard}/2', '--json', f'{shard}.json')
+        merged = self.sim('merge', '1.json', '0.json', '--json', 'merged.json')
+        self.assertEqual((self.directory / 'merged.json').read_text(), (self.directory / 'whole.json').read_text())
+        self.assertIn(merged[merged.index('warning: '):], whole)
+
+    def test_a_pass_ends_with_what_was_injected_and_what_was_not(self):
+        said = self.suite("for n in range(20): retry('SET', 'k', n)", scenario=LOSSY)
+        self.assertRegex(said, rf'\ninjected +{self.report()["injected"]["programs.lost_reply"]} lost replies\n'
+                               r'not injected (.|\n )*client kills \(add --kill\)(.|\n )*\nnot possible .*clock on a client')
+        self.assertNotIn('injected', self.suite('sys.exit(1)', '--shrink', 0, code=1))
+
+    def test_the_story_folds_polls_and_shows_the_key_at_fault(self):
+        self.suite(SLOW_HOLDER + "assert call('GET', 'lock') == f'token{me}', 'stolen'", code=1)
+        story = self.story()
+        self.assertEqual(story.count('c1 ran SET "lock"'), 2, story)
+        self.assertRegex(story, r'c1 ran SET "lock" "token1" NX PX 1000 -> ok nil \(\d+ times, until \d\.\d+ s\)')
+        self.assertNotIn('SIM.SLEEP 50', story)
+        self.assertNotIn('term', story)
+        self.assertRegex(story, r'Values of "lock" in namespace default, with their writers:\n'
+                                r'.* c0  "token0"  expires at \d\.\d+ s\n.* c1  "token1"  expires at .*the value of c0 had expired\n')
+
+    def test_the_story_has_reconnects_and_the_warning_and_why_refuses_it(self):
+        self.suite(COUNT, '--check', self.program("assert call('GET', 'hits') == '16'"), scenario=LOSSY, code=1)
+        self.assertRegex(self.story(), r'(?s)Warning: +a write was applied twice.*c(\d) ran INCR "hits" -> unknown: connection reset'
+                                       r'.*c\1 reconnects to n\d.*Values of "hits".*the client did not learn the outcome')
+        self.assertIn('`why` cannot branch', self.sim('why', 'quorate-sim-failures/safety-CHECK/shrunk.json', code=64))
+
+    def test_a_namespace_of_the_setup_is_counted_and_named(self):
+        setup = ['--setup', self.program("call('NS.CREATE', 'carts', 'eventual')")]
+        client = "greeting = ('NS.USE', 'carts'); [retry('SET', 'cart', n) for n in range(3)]"
+        self.assertRegex(self.suite(client, *setup, '--strict'), r'requests +carts: 100.00 % of 6 ok')
+        self.suite(client + "; call('SELECT', 0); call('SET', 'other', 1); call('NS.USE', 'carts'); sys.exit(call('GET', 'cart'))",
+                   *setup, clients=1, code=1)
+        self.assertRegex(self.story(), r'(?s)did, in namespace carts unless \[named\].*c0 ran SET "cart" 2.*'
+                                       r'c0 ran \[default\] SET "other".*Values of "cart" in namespace carts')
+
+
+if __name__ == '__main__':
+    unittest.main()
