@@ -217,7 +217,7 @@ void AddClusterFields(std::vector<Field>& fields) {
   Add(fields, "cluster.old_release_until", InOut(Cluster, &ClusterConfig::old_release_until_ns),
       Span("\"0s\""),
       "Half of the boots before this time support only the cluster version of an older release: 3 "
-      "in a third of the runs, otherwise 1. Restarts then upgrade and downgrade nodes.");
+      "or 4 in a third of the runs, otherwise 1. Restarts then upgrade and downgrade nodes.");
   AddOptions(fields);
   AddServiceFields(fields);
   AddSpecial(
