@@ -41,6 +41,18 @@ bool TakeNotices(FrameReceived& frame, RespAdapter* resp) {
   return notices > 0 && frame.messages.empty();
 }
 
+// Short pauses of the process cannot be told from slow syncs, so they may make a disk seem slow, but never stalled. After a
+// pause, a false report lasts only until the step that brings the sync's result, so this runs after each step.
+void CheckFastDisk(Verdicts& verdicts, NodeId node, const Replica& replica, const SimDisk& disk) {
+  // The first sync begins before the disk is watched.
+  if (disk.sync_streak().syncs == 0 || disk.troubled_until() >= 0 ||
+      disk.StalledUntil(StorePart::kLog) > 0)
+    return;
+  verdicts.Expect(Check::kAlarmBlamesRightPart, !replica.disk_stalled(), [&] {
+    return absl::StrCat(NodeName(node), " reports a stalled log, although its disk is fast");
+  });
+}
+
 }  // namespace
 
 void Machine::ClientDoor::Answer(RequestId request, const Outcome& outcome) {
@@ -161,6 +173,7 @@ void Machine::AfterStep(const Input* input) {
     if (!watch.eras().HasLostMap(id_)) CheckDiscarded(shared_.verdicts, replica, disk_.map);
     if (std::holds_alternative<ClientRequests>(*input)) CheckNotServed(shared_.verdicts, replica);
     if (replica.stopped()) return;
+    CheckFastDisk(shared_.verdicts, id_, replica, disk_);
     watch.expiry().OnClock(id_, ReadClock(), *input);
     watch.expiry().OnEffects(id_, replica, effects);
     shared_.membership.OnStep(replica, *input, shared_.now());

@@ -48,7 +48,6 @@ void AvailabilityMonitor::OnLook(const Soundness& sound) {
   for (const GroupId group : shared_.members.groups()) LookAtGroup(group, sound);
   for (const auto& machine : machines_) {
     if (machine->serving() && !machine->paused()) LookAtAlarms(*machine);
-    if (machine->serving()) LookAtFastDisk(*machine);
     LookAtRemoved(*machine, sound);
   }
   last_look_ns_ = shared_.now();
@@ -295,19 +294,6 @@ void AvailabilityMonitor::LookAtAlarms(const Machine& machine) {
                           ", although there has been no fault for ", now - *whole_since_, " ns");
     });
   }
-}
-
-// Short pauses of the process cannot be told from slow syncs, so they may make a disk seem slow, but never stalled.
-void AvailabilityMonitor::LookAtFastDisk(const Machine& machine) {
-  const SimDisk& disk = machine.disk();
-  // The first sync begins before the disk is watched.
-  if (disk.sync_streak().syncs == 0 || disk.troubled_until() >= 0 ||
-      disk.StalledUntil(StorePart::kLog) > 0)
-    return;
-  shared_.verdicts.Expect(Check::kAlarmBlamesRightPart, !machine.replica()->disk_stalled(), [&] {
-    return absl::StrCat(NodeName(machine.id()),
-                        " reports a stalled log, although its disk is fast");
-  });
 }
 
 void AvailabilityMonitor::LookAtRemoved(const Machine& machine, const Soundness& sound) {

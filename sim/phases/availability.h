@@ -5,7 +5,7 @@
 //   while a replica of that majority works off a backlog or receives a snapshot, because that takes as long as there is data.
 //   A leader outside the majority excuses it, unless the leader's disk hangs: Raft cannot replace a leader that keeps a
 //   quorum over bad links.
-// Reported ids: LIVE-8 to LIVE-10, ALARM-1 to ALARM-3. It also tells sim/check/membership.h when a removed node must know.
+// Reported ids: LIVE-8 to LIVE-10, ALARM-1, ALARM-2. It also tells sim/check/membership.h when a removed node must know.
 // Units: virtual nanoseconds. Errors: violations go to `Verdicts`.
 #pragma once
 #include <cstdint>
@@ -60,7 +60,6 @@ class AvailabilityMonitor {
   void RecordTermStarts(GroupId group);
   void LookAtNewLeader(GroupId group);
   void LookAtAlarms(const Machine& machine);
-  void LookAtFastDisk(const Machine& machine);
   void LookAtRemoved(const Machine& machine, const Soundness& sound);
   const Machine* LeaderOf(GroupId group) const;
   // How long `holds` has been true at every look.
