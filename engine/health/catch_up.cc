@@ -191,6 +191,9 @@ void CatchUp::Examine(const Replica& replica, const Raft& raft, MonoTime now, Gr
     return has_ended;
   };
   if (group.round && group.round->configuration != raft.configuration_index()) group.round.reset();
+  // A leader's round waits for its barrier. Later leaders may have shorter logs, which never reach that index.
+  if (group.round && !raft.leads() && group.round->commit > std::max(raft.commit(), group.commit))
+    group.round.reset();
   if (group.round && !advance(*group.round)) return;
   group.round = NextRound(raft, era, group, now);
   if (advance(*group.round)) group.round.reset();
