@@ -113,12 +113,13 @@ class LossSearch {
     if (entry.log != kRaftLog) return false;
     const std::optional<Term> committed = context_.committed_term(Index(entry.number));
     if (committed) return committed != entry.term;
+    // If half of the voters lack it, the others are no majority.
     return std::ranges::all_of(context_.voter_sets, [&](const NodeSet& voters) {
       const auto lacks = [&](const DiskCopy& copy) {
         return Contains(voters, copy.node) && !Holds(copy, entry) &&
                copy.logs.at(kRaftLog).start < entry.number;
       };
-      return std::cmp_greater(2 * std::ranges::count_if(copies_, lacks), voters.size());
+      return std::cmp_greater_equal(2 * std::ranges::count_if(copies_, lacks), voters.size());
     });
   }
 

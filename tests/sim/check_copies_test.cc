@@ -17,6 +17,11 @@ class Copies : public testing::Test {
   }
   DiskCopy::Log& Log(std::size_t node) { return copies_[node].logs.at({}); }
   DiskCopy::State& State(std::size_t node) { return copies_[node].state.value(); }
+  void AddVoter() {
+    Insert(voters_, NodeId(4));
+    copies_.push_back(copies_.back());
+    copies_.back().node = NodeId(4);
+  }
   std::string Loss() const {
     const auto committed_term = [](Index index) {
       return index <= Index(10) ? std::optional(Term(1)) : std::nullopt;
@@ -68,6 +73,14 @@ TEST_F(Copies, AnEntryThatAMajorityLacksIsNotNeeded) {
   Log(0) = {0, 11, {11}};
   EXPECT_EQ(Loss(), "");
   Log(1) = Log(0);
+  EXPECT_EQ(Loss(), "entry 11");
+}
+
+TEST_F(Copies, AnEntryThatHalfOfTheVotersLackIsNotNeeded) {
+  AddVoter();
+  Log(0) = Log(1) = {0, 11, {11}};
+  EXPECT_EQ(Loss(), "");
+  Log(2) = Log(0);
   EXPECT_EQ(Loss(), "entry 11");
 }
 
