@@ -121,8 +121,11 @@ bool DiskMonitor::IsSlow(const StepContext& step) {
   outlier_since_ = IsOutlier(step, notice_.sync_time) ? std::min(outlier_since_, now) : kNever;
   // If all disks have slowed down together, the peers' next notices show it.
   const Duration until_confirmed = ClusterClock::kNoticeEvery + step.options.election_timeout_max;
+  // If all are backlogged, a node's verdict reverses those of its peers. Without a pause, they would flood each other with notices.
+  const bool may_be_slow = notice_.condition >= DiskCondition::kSlow ||
+                           now - fault_ended_at_ >= step.options.election_timeout_max;
   return outlier_since_ <= now - until_confirmed ||
-         (is_mostly_backlogged_ && AreMostPeersHealthy(step));
+         (may_be_slow && is_mostly_backlogged_ && AreMostPeersHealthy(step));
 }
 
 DiskCondition DiskMonitor::Judge(const StepContext& step) {
