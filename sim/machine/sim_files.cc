@@ -107,7 +107,11 @@ absl::Status SimFiles::Issue(Operation operation) {
     if (std::exchange(has_failed_, true)) return failure_;
     if (operation.kind == Kind::kCreate || operation.kind == Kind::kRemove) return failure_;
     if (operation.kind == Kind::kSync) operation.kind = Kind::kFailedSync;
-    for (char& byte : operation.bytes) byte = static_cast<char>(~byte);
+    // As in a power cut, records that a recovery writes again in place stay intact.
+    std::string_view old = Content(operation.id);
+    old.remove_prefix(std::min<std::size_t>(operation.at, old.size()));
+    std::for_each(std::ranges::mismatch(operation.bytes, old).in1, operation.bytes.end(),
+                  [](char& byte) { byte = static_cast<char>(~byte); });
   }
   in_flight_.push_back(std::move(operation));
   ++counts_.operations;
