@@ -59,7 +59,7 @@ ENGINE_LAYER_OF = {part: layer for layer, parts in enumerate(ENGINE_LAYERS) for 
 DIRECTORY_LAYERS = {
     'storage': ['.', 'backup', 'log', 'state', 'recovery'],
     'net': ['transport', 'peer', 'resp_codec', 'api', 'script', 'resp', 'http', 'grpc', 'etcd'],
-    'sim': ['history', 'check', 'scenario', 'cases', 'report', 'shrink', 'explore',
+    'sim': ['preload', 'history', 'check', 'scenario', 'cases', 'report', 'shrink', 'explore',
             'shared', 'network', 'protocols', 'machine', 'client', 'faults', 'phases', 'world', 'cli'],
 }
 
@@ -103,8 +103,8 @@ BANNED = [
     *((files, [*OLD_COMMANDS, 'sim/history/old_commands.h'], ['sim/history/old_commands.h'], 'use sim/history/call.h')
       for files in ['sim/history/*.h', 'sim/scenario/*', 'sim/shrink/*', 'sim/client/*']),
     ('sim/*', HASH_ORDER, [], 'hash order differs from run to run'),
-    ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*'], 'a run depends on its seed only'),
-    ('sim/*', REAL_LEAVES, ['sim/cli/process_host.*', 'sim/cli/supervised_process.*'], 'the simulator replaces this leaf'),
+    ('sim/*', CLOCKS + RANDOM + THREADS, ['sim/cli/*', 'sim/preload/*'], 'a run depends on its seed only'),
+    ('sim/*', REAL_LEAVES, ['sim/cli/process_*', 'sim/cli/supervised_process.*'], 'the simulator replaces this leaf'),
     ('storage/*', JSON + RANDOM, [], 'the stores only store'),
     ('storage/*', CLOCKS, ['storage/log/threaded_log*', 'storage/log/segment_files.cc', 'storage/trash*', 'storage/state/rocks_reclaimer*'],
      'the stores only store'),
@@ -119,8 +119,8 @@ BANNED = [
     ('*', ROCKSDB, ['storage/state/rocks_*.cc', 'tests/contract/faulty_env.cc', 'tests/contract/rocks_compaction_test.cc',
                     'tests/contract/rocks_damage_test.cc', 'tests/contract/rocks_errors_test.cc'],
      'RocksDB is known to storage/state/rocks_*.cc only, and to the files that its tests give it'),
-    ('*', SOCKETS, ['net/transport/tcp.cc', 'node/*', 'tests/*'], 'sockets are known to net/transport/tcp.cc only'),
-    ('*', POLLING, ['net/transport/tcp.cc', 'storage/log/threaded_log*', 'sim/cli/*', 'node/*', 'tests/*'],
+    ('*', SOCKETS, ['net/transport/tcp.cc', 'sim/preload/*', 'node/*', 'tests/*'], 'sockets are known to net/transport/tcp.cc only'),
+    ('*', POLLING, ['net/transport/tcp.cc', 'storage/log/threaded_log*', 'sim/cli/*', 'sim/preload/*', 'node/*', 'tests/*'],
      'nothing but a real leaf waits for the world'),
 ]
 
@@ -132,7 +132,7 @@ WORDS = [
     ('engine/*', r'\b(rand|srand|random|getenv|time)\s*\(', [], 'the engine is pure'),
     ('sim/*', r'\b(float|double)\b', ['sim/cli/*'], 'no floating point in a decision of the simulator'),
     ('sim/*', r'\bstd::(shuffle|random_device|\w+_distribution|hash)\b', [], 'random choices are keyed'),
-    ('sim/*', r'\b(system_clock|steady_clock|clock_gettime|gettimeofday)\b', ['sim/cli/*'],
+    ('sim/*', r'\b(system_clock|steady_clock|clock_gettime|gettimeofday)\b', ['sim/cli/*', 'sim/preload/*'],
      'a run depends on its seed only'),
 ]
 

@@ -1,0 +1,199 @@
+#include "sim/preload/timed_wait.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sched.h>
+#include <sys/mman.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <cstring>
+
+namespace quorate::preload {
+namespace {
+
+constexpr std::int64_t kMonotonicStartNs = 1'000 * kSecond;
+constexpr std::int64_t kEndlessSeconds = 100'000'000;
+constexpr timespec kCenturies = {.tv_sec = std::int64_t{1} << 33, .tv_nsec = 0};
+// As on a real system, a timer is a little late. Programs rely on that when they round.
+constexpr std::int64_t kTimerSlackNs = 37 * kMicrosecond;
+
+std::atomic<void (*)(int, siginfo_t*, void*)> handler_of_program = nullptr;
+
+sim::ClockPage* MapPage() {
+  const char* const path = std::getenv(sim::kClockPageVariable);
+  if (path == nullptr) return nullptr;
+  const int saved = errno;
+  const int fd = open(path, O_RDWR | O_CLOEXEC);
+  void* const page =
+      mmap(nullptr, sizeof(sim::ClockPage), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+  if (fd >= 0) close(fd);
+  errno = saved;
+  return page == MAP_FAILED ? nullptr : static_cast<sim::ClockPage*>(page);
+}
+
+bool IsValid(const timespec* time) {
+  return time != nullptr && time->tv_sec >= 0 && time->tv_nsec >= 0 && time->tv_nsec < kSecond;
+}
+
+sim::ClockTimer& ClaimTimer(sim::ClockPage& page) {
+  const pid_t thread = gettid();
+  for (;; sched_yield()) {
+    for (std::uint32_t i = 0; i < page.timers.size(); ++i) {
+      std::int32_t free = 0;
+      if (page.timers[i].thread != 0 ||
+          !page.timers[i].thread.compare_exchange_strong(free, thread))
+        continue;
+      for (std::uint32_t used = page.used_timers; used <= i;)
+        page.used_timers.compare_exchange_weak(used, i + 1);
+      return page.timers[i];
+    }
+  }
+}
+
+bool SetBlocked(int how) {
+  sigset_t one;
+  sigset_t before;
+  sigemptyset(&one);
+  sigaddset(&one, sim::kClockSignal);
+  pthread_sigmask(how, &one, &before);
+  return sigismember(&before, sim::kClockSignal) == 1;
+}
+
+// The simulator recognizes a process that has the library by the page among its mappings.
+[[gnu::constructor]] void MapPageAtStart() { Page(); }
+
+}  // namespace
+
+void* FindNext(const char* name) {
+  // Before glibc 2.36, dlsym finds the oldest version, which has another layout of the condition variable.
+  void* const versioned = std::strcmp(name, "pthread_cond_timedwait") == 0
+                              ? dlvsym(RTLD_NEXT, name, "GLIBC_2.3.2")
+                              : nullptr;
+  return versioned != nullptr ? versioned : dlsym(RTLD_NEXT, name);
+}
+
+sim::ClockPage* Page() {
+  static std::atomic<sim::ClockPage*> page;
+  static std::atomic<bool> is_known;
+  if (!is_known && environ != nullptr) {
+    page = MapPage();
+    is_known = true;
+  }
+  return page;
+}
+
+std::int64_t Now() { return Page()->now_ns; }
+
+std::int64_t StartOf(clockid_t clock) {
+  switch (clock) {
+    case CLOCK_REALTIME:
+    case CLOCK_REALTIME_COARSE:
+    case CLOCK_TAI:
+      return Page()->wall_start_ns;
+    case CLOCK_MONOTONIC:
+    case CLOCK_MONOTONIC_COARSE:
+    case CLOCK_MONOTONIC_RAW:
+    case CLOCK_BOOTTIME:
+      return kMonotonicStartNs;
+    default:
+      return -1;
+  }
+}
+
+std::int64_t DeadlineIn(std::int64_t ns) {
+  if (Page() == nullptr || ns <= 0 || ns / kSecond >= kEndlessSeconds) return kNoDeadline;
+  return Now() + ns + kTimerSlackNs;
+}
+
+std::int64_t DeadlineIn(const timespec* span) {
+  if (!IsValid(span) || span->tv_sec >= kEndlessSeconds) return kNoDeadline;
+  return DeadlineIn(span->tv_sec * kSecond + span->tv_nsec);
+}
+
+std::int64_t DeadlineAt(const timespec* time) {
+  if (Page() == nullptr || !IsValid(time) || time->tv_sec >= kCenturies.tv_sec) return kNoDeadline;
+  const std::int64_t ns = time->tv_sec * kSecond + time->tv_nsec;
+  const std::int64_t wall = StartOf(CLOCK_REALTIME);
+  const std::int64_t at = ns - (ns > wall / 2 ? wall : kMonotonicStartNs);
+  return at <= Now() ? Now() : at + kTimerSlackNs;
+}
+
+timespec TimespecOf(std::int64_t ns) { return {.tv_sec = ns / kSecond, .tv_nsec = ns % kSecond}; }
+
+timespec TimeLeft(std::int64_t deadline) {
+  return TimespecOf(std::max<std::int64_t>(deadline - kTimerSlackNs - Now(), 0));
+}
+
+bool SleepUntil(std::int64_t deadline) {
+  const int saved = errno;
+  TimedWait wait(deadline, TimedWait::Kind::kOther);
+  const int result =
+      wait.Run([&] { return QUORATE_NEXT(ppoll)(nullptr, 0, wait.timeout(), nullptr); });
+  errno = saved;
+  return result == 0;
+}
+
+TimedWait::State& TimedWait::StateOfThread() {
+  [[gnu::tls_model("initial-exec")]] static thread_local State state;
+  return state;
+}
+
+TimedWait::TimedWait(std::int64_t deadline, Kind kind)
+    : state_(StateOfThread()), outer_deadline_(state_.deadline), kind_(kind) {
+  // Each time, because the program may have replaced the handler.
+  struct sigaction action = {};
+  struct sigaction before = {};
+  action.sa_sigaction = OnSignal;
+  action.sa_flags = SA_SIGINFO | SA_RESTART | SA_ONSTACK;
+  sigaction(sim::kClockSignal, &action, &before);
+  if (before.sa_sigaction != OnSignal && before.sa_handler != SIG_IGN)
+    handler_of_program = before.sa_sigaction;
+  was_blocked_ = SetBlocked(SIG_UNBLOCK);
+  SetDeadline(deadline);
+}
+
+TimedWait::~TimedWait() {
+  const int saved = errno;
+  SetDeadline(outer_deadline_);
+  if (was_blocked_) SetBlocked(SIG_BLOCK);
+  errno = saved;
+}
+
+void TimedWait::SetDeadline(std::int64_t deadline) {
+  // After a fork, the timer is the parent's.
+  if (state_.timer != nullptr && state_.timer->thread == gettid()) {
+    state_.timer->deadline_ns = 0;
+    state_.timer->thread = 0;
+  }
+  state_.timer = nullptr;
+  state_.deadline = deadline;
+  state_.timeout = deadline > Now() ? kCenturies : timespec{};
+  if (state_.timeout.tv_sec == 0) return;
+  state_.timer = &ClaimTimer(*Page());
+  state_.timer->awaits_descriptor = kind_ == Kind::kDescriptor;
+  state_.timer->since_ns = Now();
+  state_.timer->deadline_ns = deadline;
+}
+
+const sigset_t* TimedWait::Unblocked(const sigset_t* mask) {
+  if (mask == nullptr) return nullptr;
+  mask_ = *mask;
+  sigdelset(&mask_, sim::kClockSignal);
+  return &mask_;
+}
+
+// The simulator queues its signal with the number of the thread as its value.
+void TimedWait::OnSignal(int number, siginfo_t* info, void* context) {
+  if (info->si_code != SI_QUEUE || info->si_value.sival_int != gettid()) {
+    if (const auto handler = handler_of_program.load()) handler(number, info, context);
+    return;
+  }
+  State& state = StateOfThread();
+  state.is_interrupted = true;
+  if (state.deadline <= Now()) state.timeout = {};
+}
+
+}  // namespace quorate::preload
