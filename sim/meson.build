@@ -156,6 +156,10 @@ sim_batches = {
     'client/pipeline_generator.cc',
     'client/program_client.cc',
     'client/program_commands.cc',
+    'client/program_etcd.cc',
+    'client/program_faults.cc',
+    'client/program_redis.cc',
+    'client/program_state.cc',
     'client/programs.cc',
     'client/request_figures.cc',
     'client/sim_commands.cc',
@@ -237,7 +241,11 @@ sim_batches = {
     'cli/outputs.cc',
     'cli/overview.cc',
     'cli/pool.cc',
+    'cli/process_clock.cc',
     'cli/process_host.cc',
+    'cli/process_program.cc',
+    'cli/process_sockets.cc',
+    'cli/process_tree.cc',
     'cli/program_runs.cc',
     'cli/record.cc',
     'cli/reference.cc',
@@ -286,12 +294,45 @@ sim_parts += static_library(
   'protocols/error_codes.cc',
   'protocols/etcd_call.cc',
   'protocols/etcd_messages.cc',
+  'protocols/etcd_server.cc',
+  'protocols/etcd_tap.cc',
   'protocols/etcd_watch.cc',
+  'protocols/http1_gateway.cc',
   'protocols/protocol_client.cc',
   'protocols/redis_commands.cc',
   'protocols/redis_connection.cc',
   'protocols/translation.cc',
-  dependencies: [engine_dep, proto_dep],
+  dependencies: [engine_dep, nghttp2_dep, proto_dep],
+)
+
+# `quorate-sim test` preloads it into users' programs. It is no library target, because it must not get this build's
+# sanitizers, profiling or C++ runtime.
+clock_library = custom_target(
+  'quorate-clock.so',
+  input: ['preload/alarms.cc', 'preload/clocks.cc', 'preload/descriptors.cc', 'preload/locks.cc', 'preload/timed_wait.cc'],
+  output: 'quorate-clock.so',
+  depend_files: ['preload/clock_page.h', 'preload/timed_wait.h'],
+  command: [
+    cpp.cmd_array(),
+    ['-std=c++20', '-O2', '-Wall', '-Wextra', '-U_FORTIFY_SOURCE', '-fno-exceptions', '-fno-rtti', '-fPIC', '-shared', '-s'],
+    ['-Wl,--as-needed', '-Wl,-z,defs', '-I@SOURCE_ROOT@', '@INPUT@', '-o', '@OUTPUT@'],
+  ],
+)
+application_examples = []
+foreach name : ['application', 'application_eventual', 'application_harsh', 'application_switch']
+  application_examples += files('../scenarios/examples' / name + '.json')
+endforeach
+sim_parts += static_library(
+  'sim_embedded',
+  custom_target(
+    'embedded_files.cc',
+    input: [clock_library, application_examples],
+    output: 'embedded_files.cc',
+    command: [find_program('embed_files.py'), '@OUTPUT@', '@INPUT@'],
+  ),
+  cpp_args: '-Wno-overlength-strings',
+  include_directories: root_inc,
+  override_options: ['unity=off'],
 )
 sim_dep = declare_dependency(link_with: sim_parts, dependencies: [cases_dep, checker_dep, engine_dep, storage_dep, grpc_dep])
 

@@ -158,6 +158,10 @@ RunArgs ParseTest(SubcommandReader& in) {
           {"--clients", &clients, 1, kMaxProgramClients},
           {"--setup", &args.programs.setup, kNotEmpty},
           {"--check", &args.programs.check, kNotEmpty},
+          {"--kill", &args.programs.kills},
+          {"--concurrent", &args.programs.is_concurrent},
+          {"--real-time", &args.programs.is_paced},
+          {"--no-preload", &args.programs.has_real_clock},
           {"--program-timeout", &args.programs.timeout_s, 1, kYearInSeconds}});
   ReadSuite(in, args);
   args.programs.clients = static_cast<std::uint32_t>(clients);

@@ -6,6 +6,7 @@
 #include <set>
 #include <sstream>
 
+#include "sim/cli/embedded_files.h"
 #include "sim/cli/outputs.h"
 #include "sim/cli/report.h"
 #include "sim/report/text.h"
@@ -39,8 +40,16 @@ absl::StatusOr<std::string> StandardSuitePath(const CliWorld& world) {
   return BundledDirectory(world, "smoke");
 }
 
-absl::StatusOr<std::string> ExamplePath(const CliWorld& world, const std::string& name) {
+absl::StatusOr<std::string> ExamplePath(const CliWorld& world, const std::string& name,
+                                        const std::string& scratch) {
   absl::StatusOr<std::string> directory = BundledDirectory(world, "examples");
+  const std::optional<std::string_view> embedded = EmbeddedFile(name + ".json");
+  if (!directory.ok() && embedded && !scratch.empty()) {
+    const std::string path = Cat(scratch, "/", name, ".json");
+    if (absl::Status written = WriteText(path, std::string(*embedded)); !written.ok())
+      return written;
+    return path;
+  }
   if (!directory.ok()) return directory;
   std::set<std::string> names;
   std::error_code error;
@@ -56,14 +65,18 @@ absl::StatusOr<std::string> ExamplePath(const CliWorld& world, const std::string
 
 ExitCode Init(const InitArgs& args, const CliWorld& world) {
   const absl::StatusOr<std::string> example = ExamplePath(world, args.example);
-  if (!example.ok()) return Refuse(std::string(example.status().message()));
+  const std::optional<std::string_view> embedded = EmbeddedFile(args.example + ".json");
+  if (!example.ok() && !embedded) return Refuse(std::string(example.status().message()));
   const std::string path = args.path.empty() ? args.example + ".json" : args.path;
   std::error_code error;
   if (std::filesystem::exists(std::filesystem::symlink_status(path, error)))
     return Refuse(Cat(path, ": already exists; give init another file name"));
   std::ostringstream text;
-  if (!(text << std::ifstream(*example, std::ios::binary).rdbuf()))
+  if (!example.ok()) {
+    text << embedded.value_or("");
+  } else if (!(text << std::ifstream(*example, std::ios::binary).rdbuf())) {
     return Refuse(Cat(*example, ": cannot be read"));
+  }
   const absl::Status written = WriteText(path, text.str());
   if (!written.ok()) return Refuse(std::string(written.message()));
   std::printf("wrote %s; run it with: %s run %s\n", path.c_str(), ShellWord(world.program).c_str(),

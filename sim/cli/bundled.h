@@ -13,6 +13,8 @@ namespace quorate::sim {
 // `configured`, where the build was told to install it.
 std::string FindBundledScenarios(const std::string& configured);
 absl::StatusOr<std::string> StandardSuitePath(const CliWorld& world);
-absl::StatusOr<std::string> ExamplePath(const CliWorld& world, const std::string& name);
+// If the examples are not installed, one for `test` is written to the directory `scratch`, unless that is empty.
+absl::StatusOr<std::string> ExamplePath(const CliWorld& world, const std::string& name,
+                                        const std::string& scratch = "");
 
 }  // namespace quorate::sim

@@ -124,7 +124,8 @@ absl::StatusOr<Candidates::Resolved> Candidates::Resolve(const RunConfig& config
     settings.trace = HasMarks(config.schedule);
     settings.trace_to = settings.trace ? &trace : nullptr;
     RunRecord record;
-    record.result = world_.simulate(task_.scenario, config, seed, settings);
+    const auto simulate = task_.recording.empty() ? world_.simulate : RunOnce;
+    record.result = simulate(task_.scenario, config, seed, settings);
     if (record.result.resolved)
       record.how = Cat(moments, "\n", WriteResolved("run", "x", *record.result.resolved));
     return record;
@@ -178,12 +179,16 @@ absl::StatusOr<RunConfig> Candidates::AsWritten(const RunConfig& config) const {
 absl::StatusOr<Candidates::Resolved> Candidates::First() {
   const milliseconds before = Spent();
   candidate_limit_ = deadline_;
-  absl::StatusOr<Resolved> first =
-      Resolve(Draw(task_.scenario, task_.seed), task_.seed, Until(deadline_, 1));
+  const absl::StatusOr<RunConfig> config =
+      task_.recording.empty() ? Draw(task_.scenario, task_.seed) : ReadResolved(task_.recording);
+  if (!config.ok()) return config.status();
+  absl::StatusOr<Resolved> first = Resolve(*config, task_.seed, Until(deadline_, 1));
   if (!first.ok()) return first;
   // None is larger than this one; what takes far longer goes in circles.
-  candidate_limit_ = std::min(5 * (Spent() - before) + milliseconds(1'000),
-                              std::max(kCandidateLimit, 2 * (Spent() - before)));
+  // A replay does not show how long programs take.
+  if (task_.recording.empty())
+    candidate_limit_ = std::min(5 * (Spent() - before) + milliseconds(1'000),
+                                std::max(kCandidateLimit, 2 * (Spent() - before)));
   wanted_ = first->fingerprint;
   progress_.size = SizeOf(first->config, first->failure.events);
   sized_ = true;

@@ -34,6 +34,8 @@ struct ShrinkTask {
   std::uint64_t rerun_limit_s = 0;
   // What is smallest so far, about once a second if it has changed; may be empty.
   std::function<void(const RunConfig&, const Failure&)> keep{};
+  // Not empty: the run as its programs made it, which they may not do again.
+  std::string recording{};
 };
 
 class Candidates {

@@ -35,25 +35,33 @@ run scenarios/smoke --seeds 10000 --first-seed 1 --shard 0/4 --junit smoke.xml -
 run my.json --seeds 500 --fail-fast
 run scenarios/smoke --seeds 500 --ignore-check I-41,I-42 --without process.crash)"},
     {"test", "[PATH...] --client COMMAND",
-     "run your own Redis client programs against a simulated cluster",
-     R"(Runs programs that use a Redis client against a simulated cluster with faults. Simulated time stands still while a
-program computes, so a failure repeats with its seed. A program that exits with a code other than 0 fails the run. The
-failure is shrunk, drawn, and written to files that replay without the programs.
+     "run your own Redis or etcd client programs against a simulated cluster",
+     R"(Runs programs that use a Redis or etcd client against a simulated cluster with faults. Their clocks, sleeps and
+timeouts follow simulated time, which stands still while a program computes, so a failure repeats with its seed. A
+program that exits with a code other than 0 fails the run. The failure is shrunk, drawn, and written to files that
+replay without the programs.
 
   --client COMMAND  the shell command of each client
   --clients N       how many run together (default 3)
   --setup COMMAND   runs first, before the faults
   --check COMMAND   runs last, when the clients have exited and the cluster has healed
+  --kill            kill clients just before or after a command, and start them again
+  --concurrent      a seed need not repeat; automatic for a run with etcd, or with commands in flight at once
+  --real-time       pace the run by real time, for Go and static programs; automatic if they use etcd
+  --no-preload      leave the programs' clocks and random bytes alone
   --program-timeout S   a program hangs after S seconds of real time without a command (default 10)
   --example NAME    a bundled scenario instead of PATH: application (default; leader changes, partitions, crashes,
-                    reset connections, lost replies and paused clients), application_eventual (the same in an eventual
-                    namespace) or application_switch (the same with mode switches)
+                    reset connections, lost replies, held commands and paused clients), application_eventual (the same
+                    in an eventual namespace), application_switch (with mode switches) or application_harsh (with
+                    kills, and commands that arrive after their connection was reset)
   --seeds N, --first-seed S, -j N, --shard I/N, --fail-fast, --strict, --time-limit S, --run-limit S, --json FILE,
   --junit FILE, --shrink S (default 60), --out DIR, --verbose, --quiet, --ignore-check ID[,ID...],
   --without PATH[,PATH...]   as for run
 
 environment of a program
   QUORATE_URL       redis://127.0.0.1:PORT
+  QUORATE_ETCD      http://127.0.0.1:PORT, with etcd's API on the same keys
+  QUORATE_RESTARTS  how often this client has been killed
   QUORATE_CLIENT    its number, from 0; QUORATE_CLIENTS is the number of clients
   QUORATE_SEED      the seed of the run, for the program's own random choices
   QUORATE_DIR       an empty directory that the programs of this run share
@@ -89,7 +97,7 @@ explore my.json --runs 20000 --first-seed 1 --shard 0/4 --json shard-0.json --ou
      R"(Writes a scenario to edit and run, by default starter.json. It does not overwrite a file.
 
   --example NAME    the bundled example to copy: starter (default), three_zones, two_zones, lying_disk, or one for
-                    test: application, application_eventual or application_switch)",
+                    test: application, application_eventual, application_switch or application_harsh)",
      R"(init my.json
 run my.json)"},
     {"replay", "FILE", "run one simulation, optionally with its trace",

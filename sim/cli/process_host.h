@@ -1,7 +1,4 @@
-// sim/cli/process_host.h — runs users' programs as processes, each with a loopback port of its own.
-//
-// Model: only the program that the simulator asks is read, so the order of commands does not depend on when bytes arrive.
-// Limits: `timeout_s` of real time for a step; open connections; unread replies; output, of which the end is kept.
+// sim/cli/process_host.h — runs users' programs as processes, each with loopback ports and a clock of its own.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -13,6 +10,8 @@
 
 namespace quorate::sim {
 
+class ProcessProgram;
+
 class ProcessHost final : public ProgramHost {
  public:
   // The references must outlive the host.
@@ -22,19 +21,26 @@ class ProcessHost final : public ProgramHost {
   ProcessHost(const ProcessHost&) = delete;
   ProcessHost& operator=(const ProcessHost&) = delete;
 
-  absl::StatusOr<ProgramStep> Next(std::uint32_t program) override;
-  void Reply(std::uint32_t program, std::string_view bytes) override;
-  void Reset(std::uint32_t program) override;
+  void BeginTurn(std::uint32_t program, std::int64_t now_ns) override;
+  void Deliver(std::uint32_t program, const ProgramInput& input) override;
+  absl::StatusOr<ProgramAction> Next(std::uint32_t program) override;
+  void Freeze(std::uint32_t program) override;
+  ProgramStep Kill(std::uint32_t program) override;
 
  private:
-  class Program;
+  struct Program {
+    std::unique_ptr<ProcessProgram> running;
+    std::uint32_t restarts = 0;
+    std::uint32_t connections = 0;  // before the last restart
+  };
 
-  absl::Status Start(std::uint32_t program, const std::string& command);
+  absl::Status Start(std::uint32_t number, const std::string& command);
 
   const ProgramCommands& commands_;
   const ProgramsConfig& config_;
   const std::string directory_;
-  std::map<std::uint32_t, std::unique_ptr<Program>> programs_;
+  std::map<std::uint32_t, Program> programs_;
+  std::int64_t now_ns_ = 0;
 };
 
 }  // namespace quorate::sim

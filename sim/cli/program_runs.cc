@@ -8,7 +8,10 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "sim/cli/process_host.h"
+#include "sim/report/text.h"
 #include "sim/scenario/program_text.h"
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
@@ -17,16 +20,63 @@
 namespace quorate::sim {
 namespace {
 
-// Without greetings and closes, whose place among the other steps depends on timing.
-ProgramScript RecordedStepsOf(const RunRecord& record) {
+ProgramScript ProgramsOfRecord(const RunRecord& record) {
   absl::StatusOr<Scenario> scenario = ParseScenario(record.how, "recording");
-  if (!scenario.ok() || !scenario->script) return {};
-  ProgramScript programs = std::move(scenario->script->programs);
+  return scenario.ok() && scenario->script ? std::move(scenario->script->programs)
+                                           : ProgramScript();
+}
+
+// Without greetings and closes, whose place among the other steps depends on timing.
+ProgramScript CommandsAndExitsOf(ProgramScript programs) {
   std::erase_if(programs.steps, [](const ProgramStep& step) {
-    return step.kind == ProgramStep::Kind::kClose ||
-           (step.kind == ProgramStep::Kind::kCommand && step.reply.empty());
+    return step.kind != ProgramStep::Kind::kExit &&
+           (step.kind != ProgramStep::Kind::kCommand || (step.reply.empty() && !step.fault));
   });
   return programs;
+}
+
+// The threads of a runtime such as the JVM set timers of their own, and race for them.
+bool DifferFirstInTimers(const ProgramScript& one, const ProgramScript& other) {
+  const auto [a,
+              b] = std::ranges::mismatch(one.steps, other.steps, [](const auto& x, const auto& y) {
+    const bool sleeps = !x.arguments.empty() && absl::EqualsIgnoreCase(x.arguments[0], "SIM.SLEEP");
+    return x.program == y.program && x.at_ns == y.at_ns && x.timeout_ns == y.timeout_ns &&
+           x.clock == y.clock && x.reply.substr(0, 2) == y.reply.substr(0, 2) &&
+           x.arguments.size() == y.arguments.size() &&
+           (x.arguments.empty() || x.arguments[0] == y.arguments[0]) &&
+           (!sleeps || x.arguments == y.arguments);
+  });
+  if (a == one.steps.end() || b == other.steps.end()) return false;
+  const bool has_timers =
+      a->clock == ProgramClock::kSimulated || b->clock == ProgramClock::kSimulated;
+  return has_timers && (a->program != b->program || a->at_ns != b->at_ns ||
+                        a->timeout_ns != b->timeout_ns || a->clock != b->clock);
+}
+
+// A recording's faults are tied to times and to the numbers of commands, so they can miss those of an edited program.
+std::optional<std::string> DeviationFrom(const ProgramScript& recorded, const ProgramScript& now) {
+  const auto requests_of = [](const ProgramScript& programs, std::uint32_t client) {
+    std::vector<std::string> names;
+    for (const ProgramStep& step : programs.steps) {
+      const bool is_request = step.kind == ProgramStep::Kind::kEtcdCall
+                                  ? step.arguments.size() > 1
+                                  : !step.reply.empty() || step.fault;
+      if (step.program == client && is_request && !step.arguments.empty())
+        names.push_back(absl::AsciiStrToUpper(step.arguments[0]));
+    }
+    return names;
+  };
+  if (ModeOf(recorded) != ProgramMode::kLockstep)
+    return "the file is of a concurrent run, which the programs need not repeat";
+  for (std::uint32_t client = 0; client < recorded.clients; ++client) {
+    const std::vector<std::string> before = requests_of(recorded, client);
+    const std::vector<std::string> after = requests_of(now, client);
+    const auto [a, b] = std::ranges::mismatch(before, after);
+    if (a != before.end())
+      return Cat("client ", client, " sent ", b == after.end() ? "nothing" : Printable(*b),
+                 " where the file has ", Printable(*a), " as its command #", a - before.begin());
+  }
+  return std::nullopt;
 }
 
 std::string DescribeProgramStep(const ProgramStep& step) {
@@ -95,6 +145,10 @@ std::vector<std::string> OptionsOf(const ProgramCommands& commands) {
   add("--check", commands.check);
   add("--program-timeout",
       commands.timeout_s == ProgramCommands().timeout_s ? "" : Cat(commands.timeout_s));
+  if (commands.kills) options.emplace_back("--kill");
+  if (commands.is_concurrent) options.emplace_back("--concurrent");
+  if (commands.is_paced) options.emplace_back("--real-time");
+  if (commands.has_real_clock) options.emplace_back("--no-preload");
   return options;
 }
 
@@ -111,6 +165,12 @@ RunRecord RecordPrograms(const Scenario& scenario, std::uint64_t seed) {
   settings.resolve = true;
   RunRecord record;
   record.result = RunWithPrograms(scenario, Draw(scenario, seed), seed, settings);
+  if (scenario.script && record.result.verdict == Verdict::kPass) {
+    const ProgramScript& now = record.result.resolved.value().script.value().programs;
+    if (const std::optional<std::string> how = DeviationFrom(scenario.script->programs, now))
+      record.result.warnings.push_back(
+          Cat(*how, ", so its faults may have missed; run new seeds too"));
+  }
   const absl::Status& error = record.result.program_error;
   if (error.ok()) {
     record.how = WriteResolved(scenario.name, Cat("Seed ", seed, ", with what its programs did."),
@@ -122,14 +182,21 @@ RunRecord RecordPrograms(const Scenario& scenario, std::uint64_t seed) {
   return record;
 }
 
+bool MustRepeat(const ProgramCommands& commands, const RunRecord& record) {
+  return !commands.is_concurrent && ModeOf(ProgramsOfRecord(record)) == ProgramMode::kLockstep;
+}
+
 std::optional<std::string> DifferenceOfPrograms(const RunRecord& first, const RunRecord& second) {
   constexpr const char* kAdvice =
-      "; seed its random choices with QUORATE_SEED, read the time with SIM.TIME, and keep files in "
-      "QUORATE_DIR";
+      "; seed its random choices with QUORATE_SEED and keep its files in QUORATE_DIR, or use "
+      "--concurrent, with which a seed need not repeat";
   if (second.end != RunEnd::kFinished)
     return Cat("a program is not deterministic: with the same seed, the second time ", second.how);
-  const ProgramScript one = RecordedStepsOf(first);
-  const ProgramScript other = RecordedStepsOf(second);
+  ProgramScript other = ProgramsOfRecord(second);
+  if (ModeOf(other) != ProgramMode::kLockstep) return std::nullopt;
+  other = CommandsAndExitsOf(std::move(other));
+  const ProgramScript one = CommandsAndExitsOf(ProgramsOfRecord(first));
+  if (DifferFirstInTimers(one, other)) return std::nullopt;
   auto [a, b] = std::ranges::mismatch(one.steps, other.steps, AreAlike);
   const auto differ = [&](auto in_one, auto in_other) {
     return in_one != one.steps.end() && in_other != other.steps.end() &&
@@ -145,9 +212,8 @@ std::optional<std::string> DifferenceOfPrograms(const RunRecord& first, const Ru
     b = found.in2;
   }
   if (!differ(a, b))
-    return Cat(
-        "two runs of one seed differ, although the programs sent the same commands: does one use "
-        "several connections at once?");
+    return Cat("two runs of one seed differ, although the programs sent the same commands",
+               kAdvice);
   return Cat(NameOfProgram(a->program, one.clients), " is not deterministic: it ",
              DescribeProgramStep(*a), ", and with the same seed it ", DescribeProgramStep(*b),
              kAdvice);

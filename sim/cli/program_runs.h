@@ -40,7 +40,9 @@ RunResult RunWithPrograms(const Scenario& scenario, const RunConfig& config, std
                           const RunSettings& settings);
 // In a worker. If the run finishes, `how` is its recording. A program that exceeds a limit ends it as out of time.
 RunRecord RecordPrograms(const Scenario& scenario, std::uint64_t seed);
-// Of two runs with one seed; nullopt: they are equal, but for values that may be random.
+// Whether the run was in lockstep, so that its seed has to give the same run again.
+bool MustRepeat(const ProgramCommands& commands, const RunRecord& record);
+// Of two runs with one seed; nullopt: they are equal, but for values that may be random and the timers of runtimes.
 std::optional<std::string> DifferenceOfPrograms(const RunRecord& first, const RunRecord& second);
 
 // Keeps, of each kind of failure, the recording with the fewest faults: it shrinks with the fewest runs.

@@ -166,11 +166,15 @@ class Suite {
     PoolWork work;
     work.run = [this](const Task& task) { return RunTask(task); };
     work.deliver = [&](const RunRecord& record) {
-      return records.emplace_back(record).end == RunEnd::kFinished ? Continue::kYes : Continue::kNo;
+      return records.emplace_back(record).end == RunEnd::kFinished &&
+                     MustRepeat(args_.programs, record)
+                 ? Continue::kYes
+                 : Continue::kNo;
     };
     work.progress = [](std::uint64_t) {};
-    const TaskList twice{TasksOf(args_) == 0 ? 0U : 2U,
-                         [this](std::uint64_t) { return TaskAt(0); }};
+    const TaskList twice{
+        TasksOf(args_) == 0 || args_.programs.is_paced || args_.programs.is_concurrent ? 0U : 2U,
+        [this](std::uint64_t) { return TaskAt(0); }};
     const absl::StatusOr<std::uint64_t> done = RunAll(twice, Limits(), work);
     if (!done.ok() || records.empty()) return done.status();
     const std::optional<std::string> difference =
@@ -300,7 +304,8 @@ class Suite {
                 Prf(first_seed_ + record.number, NameKey("determinism.twin"), record.file, 0));
     const bool finished = record.end == RunEnd::kFinished;
     last_end_ = record.end;
-    if (finished && (sampled || (failed && twins_of_failures_ < kMostTwinsOfFailures))) {
+    if (finished && (sampled || (failed && twins_of_failures_ < kMostTwinsOfFailures)) &&
+        (!has_programs() || MustRepeat(args_.programs, record))) {
       if (failed) ++twins_of_failures_;
       summary_.NoteTwin({record.number, sampled, failed});
       firsts_.push_back(record);
@@ -411,6 +416,7 @@ class Suite {
         ScenarioOf(simplest != nullptr ? simplest->file : finding.file, finding.variation);
     ShrinkTask task{scenario};
     task.seed = simplest != nullptr ? simplest->seed : finding.seed;
+    if (simplest != nullptr) task.recording = simplest->scenario;
     task.jobs = JobsOf(args_);
     task.deadline_s = args_.shrink_s;
     task.quiet = !ShowsShrinkProgress();
@@ -477,15 +483,6 @@ std::uint64_t Cores() {
 }
 
 ExitCode RunSuite(const RunArgs& args, const CliWorld& world) {
-  std::vector<std::string> paths = args.paths;
-  if (paths.empty()) {
-    const absl::StatusOr<std::string> bundled =
-        args.example.empty() ? StandardSuitePath(world) : ExamplePath(world, args.example);
-    if (!bundled.ok()) return Refuse(std::string(bundled.status().message()));
-    paths.push_back(*bundled);
-  }
-  const absl::StatusOr<std::vector<std::string>> files = FilesOf(paths);
-  if (!files.ok()) return Refuse(std::string(files.status().message()));
   std::optional<ProgramSandbox> sandbox;
   ProgramCommands programs = args.programs;
   if (!programs.client.empty()) {
@@ -493,6 +490,16 @@ ExitCode RunSuite(const RunArgs& args, const CliWorld& world) {
     if (programs.directory.empty())
       return Refuse("cannot create a temporary directory; set TMPDIR");
   }
+  std::vector<std::string> paths = args.paths;
+  if (paths.empty()) {
+    const absl::StatusOr<std::string> bundled =
+        args.example.empty() ? StandardSuitePath(world)
+                             : ExamplePath(world, args.example, programs.directory);
+    if (!bundled.ok()) return Refuse(std::string(bundled.status().message()));
+    paths.push_back(*bundled);
+  }
+  const absl::StatusOr<std::vector<std::string>> files = FilesOf(paths);
+  if (!files.ok()) return Refuse(std::string(files.status().message()));
   std::vector<Scenario> scenarios;
   for (const std::string& file : *files) {
     absl::StatusOr<Scenario> scenario = LoadScenario(file);

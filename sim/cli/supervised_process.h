@@ -29,6 +29,8 @@ class SupervisedProcess {
   SupervisedProcess(const SupervisedProcess&) = delete;
   SupervisedProcess& operator=(const SupervisedProcess&) = delete;
 
+  // All its processes descend from this one.
+  pid_t supervisor() const { return supervisor_; }
   // Reading these does not block. The second becomes readable when the command has exited.
   int output_fd() const { return output_.get(); }
   int exit_fd() const { return exit_.get(); }

@@ -24,7 +24,7 @@ struct ReplyView {
 };
 ReplyView ViewOfReply(std::string_view bytes);
 
-// Simulated time does not see a real sleep. A program that polls therefore waits longer for each reply without news, as if
+// A program may poll without a sleep, or with one on the real clock. It then waits longer for each reply without news, as if
 // it slept. Only the equality of keys and replies counts, so random values change nothing.
 class PollBackoff {
  public:

@@ -1,25 +1,46 @@
 // sim/client/program_host.h — runs the programs of one simulation (sim/scenario/program_script.h).
 //
-// Model: lockstep. The simulator asks for one step of one program, and simulated time stands still until it has it. It
-//   answers a command before it asks that program again, so a pipeline runs as a sequence of commands.
+// Model: the simulator gives one program a turn, in which simulated time stands still. It delivers what has arrived for
+//   the program, and takes its steps until the program waits. A Redis connection yields its next command only after
+//   the reply to the last one, so a pipeline runs as a sequence of commands.
+// Units: virtual nanoseconds.
 #pragma once
 #include <cstdint>
-#include <string_view>
+#include <optional>
+#include <string>
+#include <variant>
 
 #include "absl/status/statusor.h"
 #include "sim/scenario/program_script.h"
 
 namespace quorate::sim {
 
+// What arrives on one of a program's connections.
+struct ProgramInput {
+  std::uint32_t connection = 0;
+  std::string bytes = {};
+  bool resets = false;  // after the bytes
+};
+
+// The program does nothing more before its next input, or before that time.
+struct ProgramWait {
+  std::optional<std::int64_t> until_ns = {};
+};
+
+using ProgramAction = std::variant<ProgramStep, ProgramWait>;
+
 class ProgramHost {
  public:
   virtual ~ProgramHost() = default;
-  // The first call starts the program. An error ends the run, and its message continues the program's name.
+  virtual void BeginTurn(std::uint32_t program, std::int64_t now_ns) = 0;
+  virtual void Deliver(std::uint32_t program, const ProgramInput& input) = 0;
+  // Starts the program if it does not run. An error ends the run, and its message continues the program's name.
   // NotFound: it cannot start.
-  virtual absl::StatusOr<ProgramStep> Next(std::uint32_t program) = 0;
-  // These answer the program's last command.
-  virtual void Reply(std::uint32_t program, std::string_view bytes) = 0;
-  virtual void Reset(std::uint32_t program) = 0;
+  virtual absl::StatusOr<ProgramAction> Next(std::uint32_t program) = 0;
+  // It must not run before its next turn.
+  virtual void Freeze(std::uint32_t program) = 0;
+  // Kills it. The result has its output, and what is known about its clock.
+  virtual ProgramStep Kill(std::uint32_t program) = 0;
 };
 
 }  // namespace quorate::sim

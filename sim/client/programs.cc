@@ -1,35 +1,71 @@
 #include "sim/client/programs.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <utility>
+
+#include "sim/scenario/text.h"
 
 namespace quorate::sim {
 namespace {
 
-// Repeats what the programs did. ProgramClient compares the replies.
+// Repeats what the programs did. Their connections compare the replies.
 class RecordedPrograms final : public ProgramHost {
  public:
   explicit RecordedPrograms(const RunConfig& config) {
     if (!config.script) return;
-    for (const ProgramStep& step : config.script->programs.steps)
-      steps_[step.program].push_back(&step);
+    for (const ProgramStep& step : config.script->programs.steps) {
+      if (step.kind != ProgramStep::Kind::kEtcdCall) programs_[step.program].steps.push_back(&step);
+    }
   }
 
-  absl::StatusOr<ProgramStep> Next(std::uint32_t program) override {
-    std::deque<const ProgramStep*>& steps = steps_[program];
-    if (steps.empty())
-      return absl::FailedPreconditionError(
-          "has no further recorded step; run the programs again with quorate-sim test");
+  void BeginTurn(std::uint32_t /*program*/, std::int64_t now_ns) override { now_ns_ = now_ns; }
+  void Deliver(std::uint32_t program, const ProgramInput& /*input*/) override {
+    ++programs_[program].inputs;
+  }
+  void Freeze(std::uint32_t /*program*/) override {}
+
+  absl::StatusOr<ProgramAction> Next(std::uint32_t number) override {
+    // A step that is overdue by this much will not come.
+    constexpr Duration kPatience = Seconds(600);
+    Program& program = programs_[number];
+    const ProgramStep* const step = program.steps.empty() ? nullptr : program.steps.front();
+    const bool is_action = step != nullptr && !IsEnd(*step) && step->after <= program.inputs;
+    if (is_action && step->at_ns > now_ns_) return ProgramWait{step->at_ns};
+    if (is_action) {
+      program.steps.pop_front();
+      program.last_step_ns = now_ns_;
+      return *step;
+    }
+    const std::int64_t until =
+        std::max(program.last_step_ns, step == nullptr ? 0 : step->at_ns) + kPatience.ns;
+    if (now_ns_ < until) return ProgramWait{until};
+    return absl::FailedPreconditionError(
+        "has no further recorded step; run the programs again with quorate-sim test");
+  }
+
+  ProgramStep Kill(std::uint32_t program) override {
+    std::deque<const ProgramStep*>& steps = programs_[program].steps;
+    if (steps.empty() || !IsEnd(*steps.front())) return {};
     const ProgramStep* const step = steps.front();
     steps.pop_front();
     return *step;
   }
-  void Reply(std::uint32_t /*program*/, std::string_view /*bytes*/) override {}
-  void Reset(std::uint32_t /*program*/) override {}
 
  private:
-  std::map<std::uint32_t, std::deque<const ProgramStep*>> steps_;
+  struct Program {
+    std::deque<const ProgramStep*> steps;
+    std::uint64_t inputs = 0;
+    std::int64_t last_step_ns = 0;
+  };
+
+  static bool IsEnd(const ProgramStep& step) {
+    return step.kind == ProgramStep::Kind::kKill || step.kind == ProgramStep::Kind::kRunning;
+  }
+
+  std::map<std::uint32_t, Program> programs_;
+  std::int64_t now_ns_ = 0;
 };
 
 }  // namespace
@@ -38,8 +74,7 @@ Programs::Programs(ClientContext& clients, ProgramHost* host)
     : shared_(clients.shared),
       clients_(shared_.config.programs.clients),
       recorded_(std::make_unique<RecordedPrograms>(shared_.config)),
-      context_{clients, host != nullptr ? *host : *recorded_},
-      running_clients_(clients_) {
+      context_{clients, host != nullptr ? *host : *recorded_, host == nullptr} {
   for (std::uint32_t number = 0; number < clients_ + 2; ++number)
     programs_.emplace_back(context_, number);
 }
@@ -77,23 +112,35 @@ bool Programs::OnEvent(const Event& event) {
       return true;
     }
   }
-  const bool had_exited = program.has_exited();
-  const bool has_acted = program.OnEvent(event);
-  if (had_exited || !program.has_exited()) return has_acted;
-  for (std::uint32_t client = 0; event.node == clients_ && client < clients_; ++client)
-    programs_[client].StartAt(shared_.now() + shared_.config.programs.think_ns * client / clients_);
-  if (event.node < clients_ && --running_clients_ == 0) {
-    have_clients_just_ended_ = true;
-    clients_ended_ns_ = shared_.now();
-    shared_.client_statistics.EndAt(shared_.now());
+  return program.OnEvent(event);
+}
+
+bool Programs::AfterEvent() {
+  for (ProgramClient& program : programs_) program.NoticeResets();
+  if (!have_clients_started_ && programs_[clients_].has_ended()) {
+    have_clients_started_ = true;
+    for (std::uint32_t client = 0; client < clients_; ++client)
+      programs_[client].StartAt(shared_.now() +
+                                shared_.config.programs.think_ns * client / clients_);
   }
-  return has_acted;
+  if (clients_ended_ns_ != INT64_MAX ||
+      !std::all_of(programs_.begin(), programs_.begin() + clients_,
+                   std::mem_fn(&ProgramClient::has_ended)))
+    return false;
+  clients_ended_ns_ = shared_.now();
+  shared_.client_statistics.EndAt(shared_.now());
+  return true;
 }
 
-void Programs::NoticeResets() {
-  for (ProgramClient& program : programs_) program.NoticeReset();
+void Programs::Finish(std::vector<std::string>& warnings) {
+  for (ProgramClient& program : programs_) program.RecordIfRunning();
+  const auto slept = std::ranges::find_if(programs_, &ProgramClient::has_really_slept);
+  if (slept == programs_.end()) return;
+  const auto number = static_cast<std::uint32_t>(slept - programs_.begin());
+  warnings.push_back(
+      Cat(number < clients_ ? "a client" : NameOfProgram(number, clients_),
+          " slept on the real clock while simulated time stood still, so no TTL or timeout ran "
+          "out meanwhile; for Go and static programs, use --real-time"));
 }
-
-bool Programs::TakeClientsEnded() { return std::exchange(have_clients_just_ended_, false); }
 
 }  // namespace quorate::sim

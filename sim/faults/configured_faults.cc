@@ -155,6 +155,9 @@ std::vector<std::string> ConfiguredFaults(const RunConfig& config) {
     names.Add(config.programs.lost_request_parts > 0, "programs.lost_request");
     names.Add(config.programs.lost_reply_parts > 0, "programs.lost_reply");
     names.Add(config.programs.pause_parts > 0, "programs.pause");
+    names.Add(config.programs.hold_parts > 0, "programs.hold");
+    names.Add(config.programs.late_request_parts > 0, "programs.late_request");
+    names.Add(config.programs.kill_parts > 0, "programs.kill");
   }
   names.Add(config.workload.change_members_rate > 0 && config.cluster.nodes > 1, "members.change");
   AddSchedule(config.schedule, names);

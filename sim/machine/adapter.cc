@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "engine/rows/row.h"
 #include "engine/service/host_view.h"
 #include "sim/machine/resp_adapter.h"
 
@@ -82,6 +83,7 @@ Adapter::~Adapter() = default;
 
 void Adapter::Attach(const Host& host, const MapStore& map) {
   host_ = &host;
+  map_ = &map;
   service_.Attach(host);
   protocols_.view = ViewOf(host, protocols_.now);
   streams_.Attach(host, map);
@@ -97,7 +99,22 @@ std::uint64_t Adapter::ClusterTimeMs(Now now) const {
   return MillisOf(host_->replica().clock().DateAt(now));
 }
 
-void Adapter::Advance(Now now) {
+Duration Adapter::TtlOf(GroupId group, std::optional<std::string_view> key, Now now) const {
+  constexpr std::uint64_t kMaxMs = std::uint64_t{1} << 40;
+  const StateMachine* const state = host_->machine(group);
+  if (state == nullptr) return {};
+  std::uint64_t expiry_ms = state->next_expiry_ms();
+  if (key) {
+    const auto stored = map_->Get(state->space(), Table::kRow, *key);
+    RowView row;
+    if (!stored.ok() || !DecodeRow(stored->value_or(""), row) || row.tombstone()) return {};
+    expiry_ms = row.expiry_ms;
+  }
+  return Milliseconds(static_cast<std::int64_t>(
+      std::min(expiry_ms - std::min(expiry_ms, ClusterTimeMs(now)), kMaxMs)));
+}
+
+std::vector<service::ConnectionId> Adapter::Advance(Now now) {
   const std::uint64_t now_ms = ClusterTimeMs(now);
   for (const auto& [socket, link] : links_) {
     if (link.pending.empty()) continue;
@@ -108,10 +125,12 @@ void Adapter::Advance(Now now) {
   shared_.is_in_service = true;
   service_.Advance(now);
   shared_.is_in_service = false;
-  for (const service::ConnectionId id : service_.TakeReady()) {
+  std::vector<service::ConnectionId> ready = service_.TakeReady();
+  for (const service::ConnectionId id : ready) {
     for (auto& [socket, link] : links_)
       link.may_have_result |= link.translation->page_connection().value_or(link.id) == id;
   }
+  return ready;
 }
 
 // ---- connections ---------------------------------------------------------------------------------------
@@ -237,9 +256,9 @@ std::vector<ClientRequest> Adapter::Iterate(Now now) {
   has_stepped_ = false;
   protocols_.now = now;
   ContinueRound(now);
-  Advance(now);
+  const std::vector<service::ConnectionId> ready = Advance(now);
+  if (resp_) resp_->Iterate(now, ready, service_.watches().TakeReady());
   streams_.Iterate(now.mono);
-  if (resp_) resp_->Iterate(now);
   for (auto next = links_.begin(); next != links_.end();) {
     Link& link = (next++)->second;
     TakeResults(link, now);

@@ -38,6 +38,8 @@ class Adapter {
 
   // ---- the engine
   service::Service& service() { return service_; }
+  // What is left of the TTL of a key, or of the first to expire, by this replica; 0: none. It meets no fault.
+  Duration TtlOf(GroupId group, std::optional<std::string_view> key, Now now) const;
   // Any step may end a wait for replicas.
   void OnStep() { has_stepped_ = true; }
 
@@ -89,7 +91,8 @@ class Adapter {
   };
 
   std::uint64_t ClusterTimeMs(Now now) const;
-  void Advance(Now now);
+  // Returns the connections that have results.
+  std::vector<service::ConnectionId> Advance(Now now);
   void Close(std::uint32_t socket);
   static std::int64_t ReadsAt(const Link& link);
   bool IsFull(const Link& link) const;
@@ -107,6 +110,7 @@ class Adapter {
   const NodeId node_;
   const Options options_;
   const Host* host_ = nullptr;
+  const MapStore* map_ = nullptr;
   service::Service service_;
   ProtocolNode protocols_{shared_, options_};
   WatchStreams streams_{protocols_, service_.watches(), node_};

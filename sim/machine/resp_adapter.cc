@@ -42,6 +42,11 @@ std::size_t RespAdapter::SendNotice(NodeId to, std::string bytes) {
 }
 
 void RespAdapter::Receive(const std::shared_ptr<Socket>& socket, std::string request) {
+  if (socket->is_etcd) {
+    settings_.etcd_namespace = view_->NameOf(kDefaultNamespace);
+    if (!etcd_) etcd_ = EtcdServer::Make(context_, wire_);
+    return etcd_->Receive(socket, std::move(request));
+  }
   Connection& connection = connections_[socket->id];
   connection.socket = socket;
   connection.request = std::move(request);
@@ -55,7 +60,17 @@ std::optional<RespAnswer> RespAdapter::RunNow(const std::shared_ptr<Socket>& soc
   return Advance(connections_.at(socket->id));
 }
 
+void RespAdapter::Close(std::uint32_t socket) {
+  connections_.erase(socket);
+  if (etcd_) etcd_->Close(socket);
+}
+
+MonoTime RespAdapter::NextTimer() const {
+  return std::min(sessions_.caches.NextTimer(), etcd_ ? etcd_->NextTimer() : kNever);
+}
+
 void RespAdapter::ResetAll() {
+  if (etcd_) etcd_->ResetAll();
   for (const auto& [id, connection] : connections_) connection.socket->is_reset = true;
   connections_.clear();
 }
@@ -93,9 +108,11 @@ std::optional<RespAnswer> RespAdapter::Advance(Connection& connection) {
                     state ? state->revision : Revision()};
 }
 
-void RespAdapter::Iterate(Now now) {
+void RespAdapter::Iterate(Now now, std::span<const service::ConnectionId> results,
+                          std::span<const service::StreamId> watches) {
   now_ = now;
-  if (NextTimer() <= now.mono) sessions_.caches.OnTimer(now.mono);
+  if (etcd_) etcd_->Iterate(results, watches);
+  if (sessions_.caches.NextTimer() <= now.mono) sessions_.caches.OnTimer(now.mono);
   sessions_.woken.clear();
   for (const service::ConnectionId killed : std::exchange(sessions_.killed, {})) {
     std::erase_if(connections_, [&](const auto& one) {

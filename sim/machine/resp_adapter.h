@@ -1,7 +1,7 @@
-// sim/machine/resp_adapter.h — the client port of a simulated process: a node's real RESP sessions, without sockets.
+// sim/machine/resp_adapter.h — the ports of a simulated process for programs: a node's real RESP sessions, without sockets.
 //
 // Model: a connection has one command at a time, and its whole reply is one answer. Scripts and SCAN cursors reach the
-//   peers as notices, as on a real node.
+//   peers as notices, as on a real node. Connections for etcd go to sim/protocols/etcd_server.h.
 #pragma once
 #include <cstdint>
 #include <map>
@@ -14,6 +14,7 @@
 #include "net/peer/link_table.h"
 #include "net/resp/session.h"
 #include "sim/network/wire.h"
+#include "sim/protocols/etcd_server.h"
 
 namespace quorate::sim {
 
@@ -37,14 +38,16 @@ class RespAdapter {
   // Runs it now. nullopt: it has to wait, and is answered as above.
   std::optional<RespAnswer> RunNow(const std::shared_ptr<Socket>& socket, std::string request,
                                    Now now);
-  void Close(std::uint32_t socket) { connections_.erase(socket); }
+  void Close(std::uint32_t socket);
   void ResetAll();
   void OnNotice(NodeId from, std::string_view bytes) { sessions_.caches.OnNotice(from, bytes); }
 
   // `has_stepped`: the engine has, since the last iteration.
   bool HasWork(bool has_stepped) const;
-  MonoTime NextTimer() const { return sessions_.caches.NextTimer(); }
-  void Iterate(Now now);
+  MonoTime NextTimer() const;
+  // With what the service has ready.
+  void Iterate(Now now, std::span<const service::ConnectionId> results,
+               std::span<const service::StreamId> watches);
   std::vector<LeaderTransfer> TakeTransfers() { return std::exchange(context_.transfers, {}); }
 
  private:
@@ -71,6 +74,7 @@ class RespAdapter {
   NodeContext context_;
   Sessions sessions_;
   std::map<std::uint32_t, Connection> connections_;  // by socket
+  std::unique_ptr<EtcdServer> etcd_;                 // from the first connection on
 };
 
 }  // namespace quorate::sim

@@ -42,6 +42,7 @@ struct Socket {
   std::uint32_t calls_received = 0;
   std::uint32_t answers_sent = 0;
   std::uint32_t answers_received = 0;
+  bool is_etcd = false;  // a program's, to the gRPC port
 };
 
 struct DataRequest {
@@ -51,7 +52,7 @@ struct DataRequest {
   std::optional<OpId> recorded = {};  // its operation in the history
 };
 
-// One request of the Redis protocol, from a program.
+// From a program: one request of the Redis protocol, or any bytes if the socket is for etcd.
 struct RespRequest {
   std::string bytes;
 };

@@ -98,8 +98,24 @@ void AddProgramFields(std::vector<Field>& fields) {
       "Share of a client's commands after which it is paused.");
   Add(fields, "programs.pause_for", PerEvent{Into(Programs, &ProgramsConfig::pause_ns)},
       Span(R"({"dist":"log","min":"100ms","max":"15s"})"),
-      "Length of a pause. Half of the pauses instead just outlast the last TTL that the client has "
-      "set, if that is at most a minute.");
+      "Length of a pause or a hold. Half of them instead just outlast a TTL that the client has "
+      "set.");
+  Add(fields, "programs.max_ttl", PerRun{Into(Programs, &ProgramsConfig::max_ttl_ns)},
+      {Unit::kDuration, "\"1h\"", 0, 12 * kHour},
+      "The longest TTL that a pause outlasts on purpose.");
+  Add(fields, "programs.hold", PerRun{Into(Programs, &ProgramsConfig::hold_parts)}, Chance("0"),
+      "Share of a client's commands that arrive late, because the client is paused just before it "
+      "sends or because the network holds them, also beyond the client's own timeout.");
+  Add(fields, "programs.late_request", PerRun{Into(Programs, &ProgramsConfig::late_request_parts)},
+      Chance("0"),
+      "Share of a client's commands whose connection is reset at once, and that still arrive "
+      "later.");
+  Add(fields, "programs.kill", PerRun{Into(Programs, &ProgramsConfig::kill_parts)}, Chance("0"),
+      "Share of a client's commands just before or after which it is killed, at most five times. "
+      "Where this is 0, `--kill` makes it 0.05.");
+  Add(fields, "programs.restart_after", PerEvent{Into(Programs, &ProgramsConfig::restart_ns)},
+      Span(R"({"dist":"log","min":"10ms","max":"3s"})"),
+      "Time until a killed client starts again.");
 }
 
 }  // namespace

@@ -76,6 +76,7 @@ void AddPrograms(const Scenario& scenario, RunConfig& config) {
   } else if (!scenario.programs.client.empty()) {
     programs.clients = scenario.programs.clients == 0 ? kDefaultClients : scenario.programs.clients;
     programs.seed = config.seed;
+    if (scenario.programs.kills && programs.kill_parts == 0) programs.kill_parts = kWhole / 20;
   }
   if (!config.has_programs()) return;
   WorkloadConfig& work = config.workload;

@@ -83,7 +83,8 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   result.warnings = WarningsOfScenario(scenario);
   if (!config.checks.invariants)
     result.warnings.emplace_back("checks.invariants is false, so most checks are off");
-  const Programs* const programs = world.clients().programs();
+  Programs* const programs = world.clients().programs();
+  if (programs != nullptr) programs->Finish(result.warnings);
   if (!world.phases().is_in_chaos()) {
     ChaosOutcome outcome{world.phases().had_leader(), result.clients};
     if (programs != nullptr) outcome.programs_ended_ns = programs->clients_ended_ns();

@@ -139,10 +139,7 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
       Mark(shared_, "session.retry_answered_from_table");
     }
     if (shared_.trace.textual()) marks.Update(shared_);
-    if (programs != nullptr) {
-      programs->NoticeResets();
-      if (programs->TakeClientsEnded()) phases_.EndChaos();
-    }
+    if (programs != nullptr && programs->AfterEvent()) phases_.EndChaos();
     bursts_.OnEvent(event);
     faults_.OnMarks();
     coverage_.OnEvent(event);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`quorate-sim test`: lockstep, the SIM commands, recordings, and programs that misbehave.
+"""`quorate-sim test`: lockstep, the SIM commands, clocks, faults of clients, threads, etcd, recordings, and programs that misbehave.
 
 usage: programs_test.py QUORATE_SIM
 """
@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -166,7 +167,9 @@ class ProgramsTest(unittest.TestCase):
                 except OSError:
                     link = None
             """
-        self.assertEqual(self.digest(client.replace('PIECE', '1000'), '-j', 1), self.digest(client.replace('PIECE', '17'), '-j', 3))
+        whole = self.digest(client.replace('PIECE', '1000'), '--no-preload', '-j', 1)
+        self.assertEqual(whole, self.digest(client.replace('PIECE', '17'), '--no-preload', '-j', 3))
+        self.assertEqual(self.digest(client.replace('PIECE', '17'), '-j', 1), self.digest(client.replace('PIECE', '17'), '-j', 3))
 
     def test_shards_merge_unless_their_programs_differ(self):
         client = self.program(COUNT)
@@ -193,8 +196,7 @@ class ProgramsTest(unittest.TestCase):
         said = self.alone("""
             call('SET', 'k', 'v', 'PX', 30000)
             before = call('SIM.EVENT', 'went', 'to sleep')
-            time.sleep(0.05)
-            assert call('SIM.TIME') == before
+            assert call('SIM.TIME') == before == time.time_ns() // 1000000
             call('SIM.SLEEP', 31000)
             assert call('SIM.TIME') == before + 31000 and call('GET', 'k') is None
             assert call('SIM.EVENTS') == [[before, 0, b'went to sleep']]
@@ -299,19 +301,20 @@ class ProgramsTest(unittest.TestCase):
     def test_a_program_that_cannot_start_hangs_or_floods_ends_the_suite(self):
         self.assertRegex(self.sim('test', '--client', './absent', code=64), r'client 0 cannot start .*absent')
         self.assertRegex(self.suite(COUNT, '--check', './absent', code=64), r'the check cannot start')
-        for client, message in (("call('GET', 'k'); print('waiting', flush=True); time.sleep(600)",
+        for client, message in (("call('GET', 'k'); print('waiting', flush=True); read()",
                                  'client 0 hangs: .* 1 s of real time.*waiting'),
                                 ("while not retry('GET', 'never'): pass", r'client \d hangs: .* has repeated GET "never" -> ok nil'),
                                 ("while True: print('y' * 100000)", 'client 0 floods the simulator: it has printed more than 64 MiB'),
-                                ("links = [connect() or link for _ in range(300)]; time.sleep(600)", 'more than 200 open connections'),
+                                ("links = [connect() or link for _ in range(300)]; read()", 'more than 200 open connections'),
                                 ("while True: call('SIM.EVENT', 'x' * 100000)", 'floods the simulator: .* 20 MiB'),
                                 ("while True: call('PING')", 'floods the simulator: .* 100000 commands')):
-            said = self.suite(client, '--program-timeout', 1 if 'waiting' in client else 60, seeds=200, code=124)
+            said = self.suite(client, '--program-timeout', 1 if 'waiting' in client else 60, *['--no-preload'] * ('PING' in client),
+                              seeds=200, code=124)
             self.assertRegex(said, message)
             self.assertIn('1 of 1 run failed', said)
 
     def test_a_program_that_is_not_deterministic_is_named(self):
-        client = "for bit in os.urandom(40): retry('INCR' if me != 1 or bit % 2 else 'GET', 'n')"
+        client = "for bit in open('/dev/urandom', 'rb').read(40): retry('INCR' if me != 1 or bit % 2 else 'GET', 'n')"
         self.assertRegex(self.suite(client, seeds=200, code=3),
                          r'client 1 is not deterministic: it sent (INCR|GET) "n", and with the same seed it sent')
 
@@ -321,7 +324,7 @@ class ProgramsTest(unittest.TestCase):
         self.assertEqual(processes_with(mark), [])
         for sent in (signal.SIGINT, signal.SIGKILL):
             command = f'setsid sleep {mark} & touch started{sent}; sleep {mark}'
-            with subprocess.Popen([SIM, 'test', '--client', command, '--program-timeout', '600'], cwd=self.directory,
+            with subprocess.Popen([SIM, 'test', '--client', command, '--program-timeout', '600', '--no-preload'], cwd=self.directory,
                                   stdout=subprocess.DEVNULL, env={**os.environ, 'TMPDIR': str(self.directory)}) as simulator:
                 while not (self.directory / f'started{sent}').exists():
                     time.sleep(0.01)
@@ -330,6 +333,156 @@ class ProgramsTest(unittest.TestCase):
             while processes_with(mark) and time.monotonic() < deadline:
                 time.sleep(0.01)
             self.assertEqual(processes_with(mark), [])
+
+    def story(self, kind):
+        return (self.directory / f'quorate-sim-failures/safety-{kind}/story.txt').read_text()
+
+    def recorded(self, kind, name='shrunk'):
+        return json.loads((self.directory / f'quorate-sim-failures/safety-{kind}/{name}.json').read_text())['script']['programs']
+
+    def test_sleeps_and_timeouts_take_simulated_time(self):
+        self.alone("""
+            import select, signal, struct, subprocess, threading
+            def spin():
+                end = time.time() + 100
+                while time.time() < end:
+                    pass
+            def receive():
+                link.setsockopt(_socket.SOL_SOCKET, _socket.SO_RCVTIMEO, struct.pack('ll', 100, 0))
+                try:
+                    link.recv(1)
+                except BlockingIOError:
+                    link.setsockopt(_socket.SOL_SOCKET, _socket.SO_RCVTIMEO, bytes(16))
+            def alarm():
+                signal.signal(signal.SIGALRM, lambda *_: None)
+                signal.alarm(100)
+                signal.pause()
+            def fork():
+                os.waitpid(os.fork() or time.sleep(100) or os._exit(0), 0)
+            def thread():
+                timer = threading.Timer(100, int)
+                timer.start()
+                timer.join()
+            for wait in (lambda: time.sleep(100), lambda: select.select([link], [], [], 100), lambda: select.poll().poll(100000),
+                         lambda: select.epoll().poll(100), lambda: signal.sigtimedwait([signal.SIGUSR1], 100),
+                         lambda: subprocess.run('sleep 100', shell=True), spin, receive, alarm, fork, thread):
+                call('SET', 'short', 1, 'EX', 98)
+                call('SET', 'long', 1, 'EX', 105)
+                before = time.monotonic()
+                wait()
+                assert 100 <= time.monotonic() - before < 104 and call('MGET', 'short', 'long') == [None, b'1'], wait
+            """)
+
+    def test_random_bytes_follow_from_the_seed_and_never_repeat(self):
+        client = "os.waitpid(pid, 0) if (pid := os.fork()) else 0; open('bytes', 'a').write(os.urandom(8).hex() + ' ')"
+        self.suite(client, self.scenario(), '--concurrent', '-j', 1, seeds=2)
+        first = (self.directory / 'bytes').read_text().split()
+        self.suite(client, self.scenario(), '--concurrent', '-j', 1, seeds=2)
+        self.assertEqual((len(set(first)), (self.directory / 'bytes').read_text().split()), (12, first * 2))
+
+    def test_a_real_sleep_is_warned_about_unless_the_run_is_paced(self):
+        client = self.program("call('SET', 'lock', 1, 'PX', 100); time.sleep(0.3); assert call('GET', 'lock')")
+        words = ('test', self.scenario(), '--clients', 1, '--seeds', 1, '--shrink', 0, '--strict', '--client')
+        self.sim(*words, client, code=1)
+        self.assertIn('a client slept on the real clock', self.sim(*words, f'env -u LD_PRELOAD {client}', code=4))
+        self.sim(*words, f'env -u LD_PRELOAD {client}', '--real-time', code=1)
+
+    def test_think_time_and_pauses_fire_no_timeout(self):
+        self.suite("""
+            import select
+            connect()
+            for command in [('INCR', 'n'), ('SIM.SLEEP', 1000)] * 5:
+                link.sendall(encode(*command))
+                assert select.select([link], [], [], 0.1)[0] and read()
+            """, self.scenario(programs={'think': '500ms', 'pause': 0.3}), seeds=2)
+
+    def test_a_killed_client_starts_again_and_its_output_is_kept(self):
+        client = """
+            print('start', os.environ['QUORATE_RESTARTS'], flush=True)
+            for _ in range(5):
+                call('INCR', 'orders')
+                call('INCR', 'outbox')
+            """
+        words = (self.scenario(), '--clients', 1, '--check', self.program("assert call('GET', 'orders') == call('GET', 'outbox')"))
+        self.suite(client, *words)
+        self.suite(client, *words, '--kill', '--fail-fast', seeds=50, code=1)
+        self.assertRegex(self.story('CHECK'), r'c0 is killed just (after .* INCR "orders"|before .* INCR "outbox")')
+        self.assertEqual([step['output'] for step in self.recorded('CHECK')['steps'] if step['program'] == 0 and 'output' in step],
+                         ['start 0%0a', 'start 1%0a'])
+
+    def test_a_held_command_arrives_after_its_client_has_retried(self):
+        client = """
+            import select
+            for n in range(5):
+                while True:
+                    connect()
+                    link.sendall(encode('SET', 'k', n))
+                    if select.select([link], [], [], 1)[0] and link.recv(100):
+                        break
+            """
+        for fault in ('hold', 'late_request'):
+            self.suite(client, self.scenario(programs={fault: 0.3}), '--clients', 1, '--fail-fast',
+                       '--check', self.program("assert call('GET', 'k') == b'4'"), seeds=50, code=1)
+            self.assertEqual([one['do'] for one in self.recorded('CHECK')['faults']], [fault])
+            self.sim('replay', 'quorate-sim-failures/safety-CHECK/shrunk.json', code=1)
+
+    def test_a_pause_outlasts_a_long_ttl_that_a_script_sets(self):
+        self.suite("""
+            call('EVAL', 'return redis.call("SET", KEYS[1], 1, "NX", "PX", 5 * 60000)', 1, 'lock')
+            assert all(call('GET', 'lock') for _ in range(3))
+            """, self.scenario(programs={'pause': 0.5}), '--clients', 1, '--fail-fast', '--shrink', 0, seeds=20, code=1)
+
+    def test_threads_race_and_the_failure_replays(self):
+        client = """
+            import threading
+            def add():
+                own = _socket.socket()
+                own.connect(('127.0.0.1', int(os.environ['QUORATE_URL'].rsplit(':', 1)[1])))
+                own.sendall(encode('GET', 'n'))
+                own.sendall(encode('SET', 'n', max(int(own.recv(100).split()[-1].strip(b'$')), 0) + 1))
+                own.recv(100)
+            for thread in [threading.Thread(target=add) for _ in range(3)]:
+                thread.start()
+            """
+        self.suite(client, self.scenario(), '--clients', 1, '--check', self.program("assert call('GET', 'n') == b'3'"), seeds=2, code=1)
+        self.assertTrue(any(step.get('overlaps') for step in self.recorded('CHECK')['steps']))
+        self.sim('replay', 'quorate-sim-failures/safety-CHECK/shrunk.json', code=1)
+
+    def test_etcd_leases_and_watches_work_on_the_keys_of_redis_and_replay(self):
+        said = self.alone("""
+            import json
+            def post(path, **request):
+                own = _socket.socket()
+                own.connect(('127.0.0.1', int(os.environ['QUORATE_ETCD'].rsplit(':', 1)[1])))
+                body = json.dumps(request)
+                own.sendall(f'POST /v3/{path} HTTP/1.1\\r\\nContent-Length: {len(body)}\\r\\n\\r\\n{body}'.encode())
+                assert own.recv(1000).startswith(b'HTTP/1.1 200')
+                return own
+            post('lease/grant', ID=7, TTL=30)
+            post('kv/put', key='aw==', value='dg==', lease=7)
+            assert call('GET', 'k') == b'v'
+            before = time.time()
+            assert b'DELETE' in post('watch', create_request={'key': 'aw=='}).recv(1000) and 29 < time.time() - before < 33
+            sys.exit('all is well')
+            """, code=1)
+        self.assertIn('all is well', said)
+        self.assertIn('all is well', self.sim('replay', 'quorate-sim-failures/safety-CLIENT/shrunk.json', code=1))
+
+    def test_a_recording_of_version_2_replays(self):
+        self.assertIn('the outbox has lost', self.sim('replay', FIXTURE.with_name('recorded-programs-2.json'), code=1))
+
+    def test_the_faults_of_a_file_follow_their_commands_and_a_pass_says_that_they_may_miss(self):
+        words = ('--clients', 1, '--check', self.program("assert call('GET', 'hits') == b'1'"))
+        self.suite("retry('INCR', 'hits')", self.scenario(programs={'lost_reply': 0.3}), *words, '--fail-fast', seeds=50, code=1)
+        shutil.copy(self.directory / 'quorate-sim-failures/safety-CHECK/shrunk.json', self.directory)
+        self.suite("retry('GET', 'k'); retry('INCR', 'hits')", 'shrunk.json', *words, '--shrink', 0, seeds=1, code=1)
+        said = self.suite("retry('INCRBY', 'hits', 1)", 'shrunk.json', *words, seeds=1)
+        self.assertIn('client 0 sent INCRBY where the file has INCR', said)
+
+    def test_a_copy_of_the_simulator_has_its_scenario_and_its_clock(self):
+        (self.directory / 'a/b').mkdir(parents=True)
+        copy = shutil.copy(SIM, self.directory / 'a/b')
+        subprocess.run([copy, 'test', '--client', 'sleep 1000', '--seeds', '1'], cwd=self.directory, stdout=subprocess.DEVNULL, check=True)
 
     def test_wrong_usage(self):
         self.assertIn('needs --client', self.sim('test', code=64))

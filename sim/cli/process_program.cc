@@ -1,0 +1,233 @@
+#include "sim/cli/process_program.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <thread>
+#include <utility>
+
+#include "sim/report/text.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr std::size_t kKeptOutputBytes = 4'000;
+constexpr std::chrono::microseconds kFirstPollInterval{60};
+constexpr std::chrono::milliseconds kMaxPollInterval{5};
+// For further commands of a program whose threads the library does not control.
+constexpr std::chrono::milliseconds kMaxSettlingOnRealClock{20};
+// For a reply from something other than the simulator, before a timeout may fire.
+constexpr std::chrono::seconds kMaxWaitForOtherPeers{1};
+constexpr std::chrono::milliseconds kPaceTick{2};
+constexpr std::chrono::milliseconds kMaxPaceLag{20};
+// Without a step, a program may use this many times --program-timeout for its own timers.
+constexpr int kTimeoutsForTimers = 6;
+
+}  // namespace
+
+ProcessProgram::ProcessProgram(const ProgramCommands& commands, ProcessSockets sockets,
+                               std::unique_ptr<ProcessClock> clock,
+                               std::unique_ptr<SupervisedProcess> process)
+    : commands_(commands),
+      sockets_(std::move(sockets)),
+      first_connection_(sockets_.next_connection()),
+      clock_(std::move(clock)),
+      process_(std::move(process)),
+      tree_(process_->supervisor(), ProcessClock::kMapping),
+      has_real_clock_(clock_ == nullptr) {}
+
+ProgramClock ProcessProgram::clock() const {
+  if (pace_) return ProgramClock::kPaced;
+  return has_real_clock_ ? ProgramClock::kReal : ProgramClock::kSimulated;
+}
+
+void ProcessProgram::BeginTurn(std::int64_t now_ns) {
+  now_ns_ = now_ns;
+  is_settled_ = false;
+  if (commands_.is_paced && !pace_) StartPacing();
+  if (pace_) {
+    const Clock::time_point before = Clock::now();
+    const Clock::time_point due =
+        pace_->real + std::chrono::nanoseconds(now_ns - pace_->simulated_ns);
+    std::this_thread::sleep_until(due);
+    // Catching up would run the cluster's clocks faster than the program's.
+    if (before > due + kMaxPaceLag) pace_->real += before - due - kMaxPaceLag;
+    if (!is_stopped_ && !sockets_.is_busy()) time_without_step_ += kPaceTick;
+  }
+  if (clock_) clock_->SetTime(now_ns);
+  if (std::exchange(is_stopped_, false)) tree_.SignalAll(SIGCONT);
+}
+
+void ProcessProgram::Freeze() {
+  if (pace_ && !std::exchange(is_stopped_, true)) tree_.SignalAll(SIGSTOP);
+}
+
+void ProcessProgram::FollowClock(std::int64_t now_ns) {
+  if (!clock_) return;
+  clock_->SetTime(now_ns);
+  if (clock_->has_due_timer()) clock_->Fire(tree_.TakeLook());
+}
+
+void ProcessProgram::Deliver(const ProgramInput& input) {
+  sockets_.Deliver(input);
+  is_settled_ = false;
+}
+
+absl::StatusOr<ProgramAction> ProcessProgram::Next() {
+  const Clock::time_point begun = Clock::now();
+  last_active_ = begun;
+  poll_interval_ = kFirstPollInterval;
+  std::optional<ProgramAction> action;
+  while (!action) {
+    if (absl::Status limits = CheckLimits(Clock::now() - begun); !limits.ok()) return limits;
+    action = pace_ ? TryPaced() : TryNext(Clock::now() - begun);
+  }
+  const auto* const step = std::get_if<ProgramStep>(&*action);
+  time_without_step_ = step != nullptr || sockets_.is_busy()
+                           ? Clock::duration()
+                           : time_without_step_ + (Clock::now() - begun);
+  // As the shell reports a command that is not executable, or not found.
+  if (step != nullptr && (step->exit_code == 126 || step->exit_code == 127) &&
+      next_connection() == 0)
+    return absl::NotFoundError(Cat("cannot start (exit code ", step->exit_code, ")", OutputHint()));
+  return *std::move(action);
+}
+
+std::optional<ProgramAction> ProcessProgram::TryPaced() {
+  if (clock_ && clock_->has_due_timer()) clock_->Fire(tree_.TakeLook());
+  // All that it sent before its exit comes first.
+  const bool has_news = Poll({});
+  if (has_news && exit_code_) return std::nullopt;
+  if (std::optional<ProgramAction> step = TakeStep()) return step;
+  if (has_news) return std::nullopt;
+  return ProgramWait{now_ns_ + std::chrono::nanoseconds(kPaceTick).count()};
+}
+
+std::optional<ProgramAction> ProcessProgram::TryNext(Clock::duration waited) {
+  if (!is_settled_) is_settled_ = Settle(waited);
+  if (!is_settled_) return std::nullopt;
+  if (has_real_clock_ && sockets_.has_etcd()) {
+    StartPacing();
+    return std::nullopt;
+  }
+  if (std::optional<ProgramAction> step = TakeStep()) return step;
+  return TryWait(waited);
+}
+
+bool ProcessProgram::Settle(Clock::duration waited) {
+  const bool has_work = sockets_.has_request() || sockets_.is_busy();
+  if (Poll(has_work || exit_code_ ? Clock::duration() : poll_interval_)) {
+    poll_interval_ = kFirstPollInterval;
+    return false;
+  }
+  if (exit_code_ || (has_real_clock_ && has_work && sockets_.count() == 1)) return true;
+  const ProcessTree::Look look = tree_.TakeLook();
+  if (std::exchange(cpu_ns_, look.cpu_ns) != look.cpu_ns) last_active_ = Clock::now();
+  has_real_clock_ = !clock_ || look.has_real_clock || (has_real_clock_ && !look.is_idle);
+  if (look.is_idle) return !Poll({}) && !(clock_ && clock_->Fire(look));
+  if (has_real_clock_ && has_work && waited > kMaxSettlingOnRealClock) return true;
+  const bool has_timer = clock_ && clock_->timers().first_ns;
+  if (!has_real_clock_ && (has_work || has_timer) &&
+      waited > std::chrono::milliseconds(commands_.timeout_s * 500))
+    StartPacing();
+  if (has_work) Poll(poll_interval_);
+  poll_interval_ = std::min<Clock::duration>(poll_interval_ * 2, kMaxPollInterval);
+  return false;
+}
+
+std::optional<ProgramAction> ProcessProgram::TakeStep() {
+  // Otherwise it would depend on timing whether the command is still in flight.
+  const bool reports_at_once = clock() != ProgramClock::kReal;
+  std::optional<ProgramStep> step =
+      sockets_.TakeStep(reports_at_once && !exit_code_ ? ProcessSockets::Closes::kAtOnce
+                                                       : ProcessSockets::Closes::kAfterReply);
+  if (!step && exit_code_ && !sockets_.is_busy()) {
+    step = Summary();
+    step->exit_code = *exit_code_;
+    has_exited_ = true;
+  }
+  if (!step) return std::nullopt;
+  step->clock = clock();
+  const std::optional<std::int64_t> timer_ns =
+      clock() == ProgramClock::kSimulated ? clock_->timers().first_set_now_ns : std::nullopt;
+  if (timer_ns && !step->arguments.empty())
+    step->timeout_ns = std::max<std::int64_t>(*timer_ns - now_ns_, 1);
+  return *std::move(step);
+}
+
+std::optional<ProgramAction> ProcessProgram::TryWait(Clock::duration waited) {
+  const ProcessClock::Timers timers =
+      clock_ && !exit_code_ ? clock_->timers() : ProcessClock::Timers();
+  if (sockets_.is_busy()) return ProgramWait{timers.first_ns};
+  // What the simulator does not control gets the time that it would have.
+  const bool has_other_peers = clock_ && clock_->has_other_peers();
+  const std::chrono::nanoseconds distance(timers.first_ns.value_or(INT64_MAX) - now_ns_);
+  const Clock::duration quiet = Clock::now() - last_active_;
+  const bool awaits_real_time =
+      has_real_clock_ ? waited < distance
+                      : has_other_peers && (timers.awaits_descriptor || sockets_.has_etcd()) &&
+                            quiet < std::min<Clock::duration>(distance, kMaxWaitForOtherPeers);
+  if (!awaits_real_time && (timers.first_ns || sockets_.has_etcd()))
+    return ProgramWait{timers.first_ns};
+  has_really_slept_ |= quiet >= kMaxPollInterval && (has_real_clock_ || !has_other_peers);
+  Poll(std::min<Clock::duration>(distance, kMaxPollInterval));
+  is_settled_ = false;
+  return std::nullopt;
+}
+
+ProgramStep ProcessProgram::Summary() {
+  ReadOutput();
+  return {.output = output_, .clock = clock(), .has_really_slept = has_really_slept_ && !pace_};
+}
+
+absl::Status ProcessProgram::CheckLimits(Clock::duration waited) const {
+  std::optional<std::string> flood = sockets_.Flood();
+  if (output_bytes_ > kMaxProgramBufferMiB << 20)
+    flood = Cat("it has printed more than ", kMaxProgramBufferMiB, " MiB", OutputHint());
+  if (flood) return absl::ResourceExhaustedError("floods the simulator: " + *flood);
+  const std::chrono::seconds timeout(commands_.timeout_s);
+  if (waited < timeout && time_without_step_ < timeout * kTimeoutsForTimers)
+    return absl::OkStatus();
+  return absl::DeadlineExceededError(
+      Cat("hangs: it has neither sent a command nor exited for ",
+          (waited < timeout ? timeout * kTimeoutsForTimers : timeout).count(), " s of real time; ",
+          next_connection() == first_connection_
+              ? "it has not connected to QUORATE_URL or QUORATE_ETCD"
+              : "close its connections at the end, or raise --program-timeout",
+          OutputHint()));
+}
+
+bool ProcessProgram::Poll(Clock::duration timeout) {
+  std::vector<pollfd> polled = {{has_output_ ? process_->output_fd() : -1, POLLIN, 0},
+                                {exit_code_ ? -1 : process_->exit_fd(), POLLIN, 0}};
+  sockets_.AddPolled(polled);
+  const timespec span{0, std::chrono::nanoseconds(timeout).count()};
+  if (ppoll(polled.data(), polled.size(), &span, nullptr) <= 0) return false;
+  const bool has_sent = sockets_.OnPolled(std::span(polled).subspan(2));
+  if (polled[0].revents != 0) ReadOutput();
+  // After the exit, what it has left running can print for ever.
+  const bool had_exited = exit_code_.has_value();
+  if (polled[1].revents != 0) exit_code_ = process_->ReadExitCode();
+  return has_sent || !had_exited;
+}
+
+void ProcessProgram::ReadOutput() {
+  std::array<char, std::size_t{64} << 10> bytes;
+  const ssize_t got = read(process_->output_fd(), bytes.data(), bytes.size());
+  has_output_ = got != 0;
+  if (got <= 0) return;
+  output_bytes_ += static_cast<std::size_t>(got);
+  output_.append(bytes.data(), static_cast<std::size_t>(got));
+  output_.erase(0, output_.size() - std::min(output_.size(), kKeptOutputBytes));
+}
+
+std::string ProcessProgram::OutputHint() const {
+  const std::string_view text =
+      std::string_view(output_).substr(0, output_.find_last_not_of('\n') + 1);
+  return text.empty() ? ""
+                      : Cat("; its last output: ", CutText(text.substr(text.rfind('\n') + 1), 200));
+}
+
+}  // namespace quorate::sim

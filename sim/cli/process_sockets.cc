@@ -1,0 +1,164 @@
+#include "sim/cli/process_sockets.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+
+absl::StatusOr<ProcessSockets> ProcessSockets::Open(std::uint32_t first_connection) {
+  ProcessSockets sockets;
+  sockets.next_connection_ = first_connection;
+  for (Fd& listener : sockets.listeners_) {
+    absl::StatusOr<Fd> made = Listen({"127.0.0.1", 0});
+    if (!made.ok()) return made.status();
+    listener = *std::move(made);
+  }
+  return sockets;
+}
+
+void ProcessSockets::Connection::Parse() {
+  constexpr RespLimits kLimits{std::size_t{1} << 21, kMaxProgramBufferMiB << 20};
+  if (is_reset) {
+    request.clear();
+    arrived.clear();
+    return;
+  }
+  if (is_etcd) {
+    if (arrived.empty()) return;
+    request.resize(1);
+    request[0] += std::exchange(arrived, {});
+    return;
+  }
+  std::vector<std::string_view> words;
+  while (request.empty() && taken < arrived.size()) {
+    const absl::StatusOr<RespReader::Step> step =
+        reader.Read(std::string_view(arrived).substr(taken), kLimits, words);
+    if (!step.ok() && is_busy) {  // the error follows the reply
+      reader = {};
+      break;
+    }
+    if (!step.ok()) {
+      RespWriter(stream.out(), RespVersion::k2)
+          .Error(Cat("ERR ", std::string(step.status().message())));
+      is_reset = true;
+      return Flush();
+    }
+    if (step->used == 0) break;
+    taken += step->used;
+    if (step->found == RespReader::Found::kRequest) request.assign(words.begin(), words.end());
+  }
+  if (request.empty()) arrived.erase(0, std::exchange(taken, 0));
+}
+
+// Closing would also discard the replies that the program has not read yet, or not, depending on timing.
+void ProcessSockets::Connection::Flush() {
+  is_broken = is_broken || !stream.Flush();
+  if (is_reset && stream.queued() == 0) EndSending(stream.fd());
+}
+
+void ProcessSockets::AddPolled(std::vector<pollfd>& polled) const {
+  for (const auto& [number, connection] : connections_) {
+    const int events = (connection.has_ended ? 0 : POLLIN) |
+                       (connection.stream.is_blocked() && !connection.is_broken ? POLLOUT : 0);
+    polled.push_back(
+        {events == 0 ? -1 : connection.stream.fd().get(), static_cast<short>(events), 0});
+  }
+  for (const Fd& listener : listeners_) polled.push_back({listener.get(), POLLIN, 0});
+}
+
+bool ProcessSockets::OnPolled(std::span<const pollfd> polled) {
+  auto next = polled.begin();
+  for (auto& [number, connection] : connections_) {
+    if ((next++)->revents == 0) continue;
+    connection.Flush();
+    std::array<char, std::size_t{64} << 10> room;
+    const std::optional<std::string_view> got =
+        connection.has_ended ? std::nullopt : connection.stream.Read(room);
+    connection.has_ended = !got;
+    connection.arrived.append(got.value_or(""));
+    connection.Parse();
+  }
+  for (const Fd& listener : listeners_) {
+    if (std::optional<Fd> fd = (next++)->revents != 0 ? Accept(listener) : std::nullopt)
+      connections_.emplace(next_connection_++,
+                           Connection{Stream(*std::move(fd)), &listener == &listeners_[1]});
+  }
+  return std::ranges::any_of(polled, &pollfd::revents);
+}
+
+std::optional<ProgramStep> ProcessSockets::TakeStep(Closes closes) {
+  const auto request_of = [this](std::uint32_t number,
+                                 Connection& connection) -> std::optional<ProgramStep> {
+    if (connection.is_busy || connection.request.empty()) return std::nullopt;
+    current_ = number;
+    connection.is_busy = !connection.is_etcd;
+    ProgramStep step{
+        .kind = connection.is_etcd ? ProgramStep::Kind::kEtcdBytes : ProgramStep::Kind::kCommand,
+        .connection = number,
+        .arguments = std::exchange(connection.request, {})};
+    connection.Parse();
+    return step;
+  };
+  // A sequential program closes one connection before it uses the next, and timing decides when that one is seen.
+  for (auto& [number, connection] : connections_) {
+    if (closes == Closes::kAfterReply && connection.has_ended &&
+        (connection.is_busy || !connection.request.empty()))
+      return request_of(number, connection);
+  }
+  if (const auto last = connections_.find(current_); last != connections_.end()) {
+    if (std::optional<ProgramStep> step = request_of(current_, last->second)) return step;
+  }
+  for (auto& [number, connection] : connections_) {
+    if (std::optional<ProgramStep> step = request_of(number, connection)) return step;
+    const bool has_more = !connection.request.empty() ||
+                          (connection.is_busy && closes == Closes::kAfterReply) ||
+                          (!connection.is_broken && connection.stream.is_blocked());
+    if (!connection.has_ended || has_more) continue;
+    const ProgramStep step{.kind = ProgramStep::Kind::kClose, .connection = number};
+    connections_.erase(step.connection);
+    return step;
+  }
+  return std::nullopt;
+}
+
+void ProcessSockets::Deliver(const ProgramInput& input) {
+  const auto found = connections_.find(input.connection);
+  if (found == connections_.end()) return;
+  Connection& connection = found->second;
+  connection.stream.out().append(input.bytes);
+  connection.is_busy = false;
+  connection.is_reset |= input.resets;
+  connection.Flush();
+  connection.Parse();
+}
+
+std::optional<std::string> ProcessSockets::Flood() const {
+  constexpr std::size_t kMaxConnections = 200;
+  if (connections_.size() > kMaxConnections)
+    return Cat("it has more than ", kMaxConnections, " open connections");
+  std::size_t held = 0;
+  for (const auto& [number, connection] : connections_) {
+    held += connection.arrived.size() + connection.stream.queued();
+    if (connection.is_etcd && !connection.request.empty()) held += connection.request[0].size();
+  }
+  if (held <= kMaxProgramBufferMiB << 20) return std::nullopt;
+  return Cat("its unread replies and incomplete commands exceed ", kMaxProgramBufferMiB, " MiB");
+}
+
+bool ProcessSockets::has_request() const {
+  return std::ranges::any_of(connections_,
+                             [](const auto& one) { return !one.second.request.empty(); });
+}
+
+bool ProcessSockets::is_busy() const {
+  return std::ranges::any_of(connections_, [](const auto& one) { return one.second.is_busy; });
+}
+
+bool ProcessSockets::has_etcd() const {
+  return std::ranges::any_of(
+      connections_, [](const auto& one) { return one.second.is_etcd && !one.second.is_reset; });
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,52 @@
+// sim/cli/process_tree.h — the processes of one program, as /proc shows them.
+//
+// Model: the program is idle if each of its threads is found asleep, and none of its processes has used CPU time since
+//   before the first of them was looked at. A thread that another one wakes is runnable before the waker can sleep.
+#pragma once
+#include <sys/types.h>
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace quorate::sim {
+
+class ProcessTree {
+ public:
+  // The process of each thread.
+  using Threads = std::map<pid_t, pid_t>;
+  struct Look {
+    bool is_idle = false;
+    // A process reads its clock without the library. Unless it is idle, only Go and static programs are noticed.
+    bool has_real_clock = false;
+    std::int64_t cpu_ns = 0;
+    Threads threads = {};
+  };
+
+  // Whether this kernel lists the children of a process.
+  static bool IsSupported();
+
+  // `root`, the supervisor, is no part of the program. A process has the library if it has a mapping with that name.
+  ProcessTree(pid_t root, std::string mapping) : root_(root), mapping_(std::move(mapping)) {}
+
+  Look TakeLook();
+  void SignalAll(int signal);
+
+ private:
+  struct Executable {
+    std::string path;
+    bool bypasses_library = false;
+    bool is_mapping_known = false;
+  };
+
+  // Returns false if a process has gone meanwhile.
+  bool List(std::map<pid_t, std::int64_t>& cpu_ns, Threads& threads) const;
+  bool HasRealClock(pid_t process, bool is_idle);
+
+  const pid_t root_;
+  const std::string mapping_;
+  std::map<pid_t, Executable> executables_;
+};
+
+}  // namespace quorate::sim

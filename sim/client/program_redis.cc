@@ -1,0 +1,274 @@
+#include "sim/client/program_redis.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "net/resp/table.h"
+#include "net/resp_codec/resp_reply.h"
+#include "sim/client/request_figures.h"
+#include "sim/machine/adapter.h"
+#include "sim/machine/program_monitor.h"
+#include "sim/machine/resp_adapter.h"
+#include "sim/machine/sim_clock.h"
+#include "sim/scenario/program_text.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+constexpr Duration kMaxPollTime = Seconds(300);
+constexpr Duration kShownBackoff = Milliseconds(100);
+constexpr Duration kResetTime = Milliseconds(1);
+constexpr Duration kRefusedConnectionTime = Milliseconds(100);
+
+std::string EncodeRequest(const Arguments& command) {
+  std::string bytes;
+  WriteRequest({command.begin(), command.end()}, bytes);
+  return bytes;
+}
+
+}  // namespace
+
+void RedisLink::SetTimer(ProgramTimer timer, std::int64_t delay_ns) {
+  program_.SetTimer(timer, shared_.now() + delay_ns, number_, ++token_);
+}
+
+void RedisLink::MarkLong() {
+  call().is_long = true;
+  ++program_.long_calls;
+}
+
+bool RedisLink::OnTimer(ProgramTimer timer, std::uint32_t token) {
+  if (token != token_ || !call_) return false;
+  if (timer == ProgramTimer::kSend) {
+    Transmit();
+  } else if (timer == ProgramTimer::kDeliver) {
+    Deliver();
+  } else {
+    OnReset("no reply within programs.timeout", 0);
+  }
+  return true;
+}
+
+void RedisLink::NoticeReset() {
+  if (call_ && call_->stage == Call::Stage::kSent && socket_->is_reset)
+    OnReset("the node is gone, or has closed it", kResetTime.ns);
+}
+
+void RedisLink::Abandon(const char* why) {
+  if (abandoned_as_ == nullptr) abandoned_as_ = why;
+  if (!call_ || call_->stage == Call::Stage::kEnded) EndCall();
+}
+
+// ---- the beginning of a command ------------------------------------------------------------------------
+
+void RedisLink::Send(ProgramStep step, RecordedAs place) {
+  using enum ProgramFaults::Exposure;
+  if (call_) {
+    return program_.Stop(
+        absl::FailedPreconditionError("sends a command before the last one has ended; run the "
+                                      "programs again with quorate-sim test"));
+  }
+  call_.emplace(Call{std::move(step), place}).input.connection = number_;
+  const Arguments& command = call().step.arguments;
+  std::optional<SimCommands::Result> local = program_.context.sim_commands.Run(
+      program_.number, command, SimClock().At(shared_.now()).wall.ns / Milliseconds(1).ns);
+  if (local) {
+    call().fault = program_.FaultOf(call().step, place, local->sleep_ns > 0 ? kPause : kNone);
+    return RunSimCommand(*std::move(local));
+  }
+  if (!std::exchange(is_connected_, true)) socket_ = program_.Connect(number_);
+  const NodeId node = socket_ ? socket_->node : NodeId();
+  if (ProgramStep* const recorded = program_.Recorded(place)) {
+    recorded->node = node.value();
+    recorded->group = group_.value();
+  }
+  is_greeted_ |= !IsGreeting(command);
+  call().is_greeting = !is_greeted_;
+  if (call().is_greeting) return Greet();
+  program_.has_read_time = false;
+  call().fault = program_.FaultOf(call().step, place, kAll);
+  if (shared_.trace.textual())
+    program_.Trace(
+        Cat("sends ", NodeName(node), " g", group_.value(), ": ", RenderCommand(command)));
+  Dispatch();
+}
+
+void RedisLink::Greet() {
+  Machine* const machine = socket_ && !socket_->is_reset ? &program_.MachineOf(*socket_) : nullptr;
+  if (machine == nullptr || !machine->serving() || machine->paused()) return Transmit();
+  std::optional<RespAnswer> answer = machine->adapter().resp()->RunNow(
+      socket_, EncodeRequest(call().step.arguments), machine->now());
+  if (!answer) {
+    machine->ScheduleService();
+    return SetTimer(ProgramTimer::kTimeout, shared_.config.programs.timeout_ns);
+  }
+  group_ = answer->group;
+  call().input = {number_, std::move(answer->bytes), answer->ends};
+  Deliver();
+}
+
+void RedisLink::RunSimCommand(SimCommands::Result result) {
+  if (shared_.trace.textual()) program_.Trace(Cat("calls ", RenderCommand(call().step.arguments)));
+  call().input.bytes = std::move(result.reply);
+  NoteReply(ViewOfReply(call().input.bytes));
+  if (result.failed_assertion)
+    program_.Fail(Cat("failed SIM.ASSERT: ", result.failed_assertion->substr(0, 1'000)));
+  std::int64_t until = shared_.now();
+  if (result.sleep_ns > 0) {
+    MarkLong();
+    program_.backoff.Clear();
+    until = program_.EndOfSleep(until + result.sleep_ns);
+  }
+  // Otherwise a loop that waits for the clock would never end.
+  const bool reads_time = Is(call().step.arguments[0], "SIM.TIME");
+  if (std::exchange(program_.has_read_time, reads_time) && reads_time) until += Milliseconds(1).ns;
+  if (until == shared_.now()) return Deliver();
+  program_.timers_held_until_ns = std::max(program_.timers_held_until_ns, until);
+  DeliverAfter(until - shared_.now());
+}
+
+void RedisLink::Dispatch() {
+  using enum ProgramFault::Kind;
+  if (call().Meets(kLostRequest)) return OnReset("the request is lost", kResetTime.ns);
+  const std::int64_t for_ns = call().fault.value_or(ProgramFault()).for_ns;
+  if (call().Meets(kKillBefore)) {
+    program_.restart_after_ns = for_ns;
+    return NoteReply({ReplyView::Kind::kUnknown, "info killed (the request is lost)"});
+  }
+  if (!call().Meets(kPauseBefore) && !call().Meets(kHold) && !call().Meets(kLateRequest))
+    return Transmit();
+  call().stage = Call::Stage::kHeld;
+  MarkLong();
+  SetTimer(ProgramTimer::kSend, for_ns);
+  if (call().Meets(kPauseBefore)) return program_.Pause(0, for_ns);
+  program_.Trace(Cat("has its command held for ", for_ns / Milliseconds(1).ns, " ms"));
+  if (!call().Meets(kLateRequest)) return;
+  abandoned_as_ = "connection reset";
+  program_.inbox.push_back({.connection = number_, .resets = true});
+}
+
+void RedisLink::Transmit() {
+  call().stage = Call::Stage::kSent;
+  if (socket_ == nullptr) return OnReset("no node is running", kRefusedConnectionTime.ns);
+  if (socket_->is_reset) return OnReset("the node is gone, or has closed it", kResetTime.ns);
+  program_.context.clients.wire.Send(
+      ClientCall{socket_,
+                 socket_->calls_sent++,
+                 {{group_, RespRequest{EncodeRequest(call().step.arguments)}}}});
+  SetTimer(ProgramTimer::kTimeout, shared_.config.programs.timeout_ns);
+}
+
+// ---- the end of a command ------------------------------------------------------------------------------
+
+bool RedisLink::OnAnswer(ClientAnswer answer) {
+  if (!call_ || call_->stage != Call::Stage::kSent) return false;
+  const ReplyView reply = ViewOfReply(answer.resp.bytes);
+  const Arguments& command = call().step.arguments;
+  if (const CommandInfo* const info = FindCommand(command[0]); info && info->access > Access::kRead)
+    program_.faults.OnWritten(command, group_, socket_->node);
+  const char* const lost_as = abandoned_as_ != nullptr                       ? abandoned_as_
+                              : call().Meets(ProgramFault::Kind::kKillAfter) ? "killed"
+                              : call().Meets(ProgramFault::Kind::kLostReply) ? "connection reset"
+                                                                             : nullptr;
+  if (lost_as != nullptr) {
+    call().input.resets = true;
+    Finish({ReplyView::Kind::kUnknown,
+            Cat("info ", lost_as, " (the reply is lost: ", reply.text, ")")},
+           0);
+    return true;
+  }
+  shared_.program_monitor->OnDelivered(*socket_);
+  group_ = answer.resp.group;
+  call().input = {number_, std::move(answer.resp.bytes), answer.resp.ends};
+  Revision& seen = program_.revisions[group_];
+  call().has_data_changed = answer.resp.revision > seen;
+  seen = std::max(seen, answer.resp.revision);
+  Finish(reply, 0);
+  return true;
+}
+
+void RedisLink::OnReset(const std::string& why, std::int64_t delay_ns) {
+  call().input.resets = true;
+  Finish({ReplyView::Kind::kUnknown, Cat("info connection reset (", why, ")")}, delay_ns);
+}
+
+void RedisLink::Finish(const ReplyView& reply, std::int64_t delay_ns) {
+  call().stage = Call::Stage::kEnded;
+  if (!call().is_greeting) {
+    NoteReply(reply);
+    CountRequest(reply);
+  }
+  if (abandoned_as_ != nullptr) return EndCall();
+  if (call().Meets(ProgramFault::Kind::kKillAfter))
+    program_.restart_after_ns = call().fault.value().for_ns;
+  if (call().is_greeting) return DeliverAfter(delay_ns);
+  const std::int64_t backoff_ns = BackoffAfter(reply);
+  const std::int64_t added_ns = program_.DelayOfReply(call().step, backoff_ns);
+  if (const std::int64_t shown_ns = std::min(backoff_ns, added_ns); shown_ns >= kShownBackoff.ns)
+    program_.Trace(Cat("waits ", shown_ns / Milliseconds(1).ns, " ms, because it polls"));
+  DeliverAfter(delay_ns + added_ns);
+}
+
+std::int64_t RedisLink::BackoffAfter(const ReplyView& reply) {
+  const Arguments& command = call().step.arguments;
+  ++program_.replies_since_change;
+  if (call().has_data_changed) {
+    program_.replies_since_change = 0;
+    program_.data_changed_ns = shared_.now();
+  }
+  const std::int64_t backoff_ns =
+      program_.backoff.OnReply(command, reply, {call().has_data_changed, program_.IsPeerAway()});
+  if (std::min(program_.backoff.stalled_ns(), shared_.now() - program_.data_changed_ns) >
+      kMaxPollTime.ns)
+    program_.Stop(absl::DeadlineExceededError(
+        Cat("hangs: for five simulated minutes it has repeated ", RenderCommand(command), " -> ",
+            reply.text, "; if that is intended, sleep longer in between")));
+  return backoff_ns;
+}
+
+void RedisLink::NoteReply(const ReplyView& reply) {
+  call().stage = Call::Stage::kEnded;
+  const ProgramStep& step = call().step;
+  if (shared_.trace.textual())
+    program_.Trace(Cat("ran ", RenderCommand(step.arguments), " -> ", reply.text));
+  if (ProgramStep* const recorded = program_.Recorded(call().place)) {
+    recorded->reply = reply.text;
+    recorded->ended_ns = shared_.now();
+  }
+  if (step.reply.empty() || step.reply == reply.text) return;
+  program_.Stop(absl::FailedPreconditionError(
+      Cat("gets ", reply.text, " for ", RenderCommand(step.arguments), ", but was recorded with ",
+          step.reply, "; run the programs again with quorate-sim test")));
+}
+
+void RedisLink::CountRequest(const ReplyView& reply) {
+  const bool is_unknown = reply.kind == ReplyView::Kind::kUnknown;
+  const bool is_error = reply.kind == ReplyView::Kind::kError;
+  shared_.operations.Add(is_unknown ? "info" : is_error ? "fail" : "ok");
+  const CommandInfo* const info = FindCommand(call().step.arguments[0]);
+  if (!program_.is_client() || info == nullptr || info->access < Access::kRead) return;
+  CountProgramRequest(
+      shared_, {group_, socket_.get(), call().step.at_ns, info->access > Access::kRead}, reply);
+}
+
+void RedisLink::DeliverAfter(std::int64_t delay_ns) {
+  if (!call().Meets(ProgramFault::Kind::kPause)) return SetTimer(ProgramTimer::kDeliver, delay_ns);
+  const std::int64_t pause_ns = call().fault.value().for_ns;
+  SetTimer(ProgramTimer::kDeliver, delay_ns + pause_ns);
+  program_.Pause(delay_ns, pause_ns);
+}
+
+void RedisLink::Deliver() {
+  if (call().input.resets) abandoned_as_ = "connection reset";
+  program_.inbox.push_back(std::move(call().input));
+  EndCall();
+}
+
+void RedisLink::EndCall() {
+  if (call_ && call_->is_long) --program_.long_calls;
+  call_.reset();
+  if (abandoned_as_ != nullptr) program_.Disconnect(socket_.get());
+}
+
+}  // namespace quorate::sim

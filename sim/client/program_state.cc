@@ -1,0 +1,166 @@
+#include "sim/client/program_state.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/machine/adapter.h"
+#include "sim/scenario/program_text.h"
+#include "sim/scenario/text.h"
+
+namespace quorate::sim {
+namespace {
+
+// Of all programs of a run together. Within these, its recording can be read as a scenario.
+constexpr std::uint64_t kMaxProgramCommands = 100'000;
+constexpr std::uint64_t kMaxProgramMiB = 20;
+constexpr Duration kMaxProgramTime = Seconds(2 * 3'600);
+// At the start and the end of another client's pause.
+constexpr Duration kUnstretchedTime = Seconds(60);
+
+}  // namespace
+
+ProgramState::ProgramState(ProgramContext& of_run, std::uint32_t program)
+    : context(of_run),
+      shared(of_run.clients.shared),
+      config(shared.config),
+      number(program),
+      reader{program},
+      faults(of_run.clients, of_run.expiring_keys, program) {
+  context.programs.push_back(this);
+}
+
+void ProgramState::SetTimer(ProgramTimer timer, std::int64_t at, std::uint32_t connection,
+                            std::uint32_t token) {
+  Event event;
+  event.kind = timer == ProgramTimer::kTimeout ? EventKind::kClientTimeout : EventKind::kClientTurn;
+  event.node = static_cast<std::uint16_t>(number);
+  event.a = static_cast<std::uint64_t>(timer);
+  event.slot = connection;
+  event.life = token;
+  shared.queue.Push(at, event);
+}
+
+void ProgramState::Trace(const std::string& text) const {
+  if (shared.trace.textual()) shared.trace.Say(Cat(ClientName(number), " ", text));
+}
+
+void ProgramState::Stop(const absl::Status& why) {
+  context.error.Update({why.code(), Cat(NameOfProgram(number, config.programs.clients), " ",
+                                        std::string(why.message()))});
+}
+
+void ProgramState::Fail(const std::string& what) {
+  const std::uint32_t clients = config.programs.clients;
+  const char* const id = is_client() ? "CLIENT" : number == clients ? "SETUP" : "CHECK";
+  shared.verdicts.ReportProgram(
+      id, Cat(NameOfProgram(number, clients), " (", ClientName(number), ") ", what));
+}
+
+RecordedAs ProgramState::Record(const ProgramStep& step) {
+  if (shared.recording == nullptr) return std::nullopt;
+  std::vector<ProgramStep>& steps = shared.recording->programs.steps;
+  ProgramStep& recorded = steps.emplace_back(step);
+  recorded.program = number;
+  recorded.at_ns = shared.now();
+  // A replay finds these out again.
+  recorded.reply.clear();
+  recorded.ended_ns = 0;
+  recorded.fault.reset();
+  return steps.size() - 1;
+}
+
+ProgramStep* ProgramState::Recorded(RecordedAs place) const {
+  return place ? &shared.recording->programs.steps[*place] : nullptr;
+}
+
+bool ProgramState::Admit(const ProgramStep& step) {
+  for (const std::string& argument : step.arguments) context.bytes += argument.size() + 4;
+  const bool floods = ++context.commands > kMaxProgramCommands || context.bytes > kMaxProgramMiB
+                                                                                      << 20;
+  if (!floods && shared.now() <= latest_ns()) return true;
+  const std::string last =
+      step.kind == ProgramStep::Kind::kEtcdBytes ? "for etcd" : RenderRequest(step);
+  Stop(floods ? absl::ResourceExhaustedError(Cat(
+                    "floods the simulator: the programs of one run may send ", kMaxProgramCommands,
+                    " commands and ", kMaxProgramMiB, " MiB; its last command was ", last))
+              : absl::DeadlineExceededError(Cat("does not end: it still runs two simulated hours "
+                                                "after time.horizon; its last command was ",
+                                                last)));
+  return false;
+}
+
+std::optional<ProgramFault> ProgramState::FaultOf(const ProgramStep& step, RecordedAs place,
+                                                  ProgramFaults::Exposure exposure) {
+  shared.trace.FoldAll(number, faults.commands());
+  std::optional<ProgramFault> fault = faults.Next(step, exposure);
+  if (!fault) return fault;
+  context.longest_fault_ns = std::max(context.longest_fault_ns, fault->for_ns);
+  if (ProgramStep* const recorded = Recorded(place)) recorded->fault = fault->kind;
+  return fault;
+}
+
+std::int64_t ProgramState::latest_ns() const {
+  return config.time.horizon_ns + kMaxProgramTime.ns + context.longest_fault_ns;
+}
+
+std::shared_ptr<Socket> ProgramState::Connect(std::uint32_t connection) {
+  const std::vector<NodeId>& nodes = context.clients.directory.nodes();
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    const NodeId node = nodes[(number + connection + i) % nodes.size()];
+    const Machine& machine = *context.clients.machines[shared.EndpointOf(node)];
+    if (machine.serving() && !machine.paused() && shared.members.MayBeMember(kSystemGroup, node))
+      return std::make_shared<Socket>(Socket{&reader, ++context.clients.sockets, node});
+  }
+  return nullptr;
+}
+
+Machine& ProgramState::MachineOf(const Socket& socket) const {
+  return *context.clients.machines[shared.EndpointOf(socket.node)];
+}
+
+void ProgramState::Disconnect(Socket* socket) const {
+  if (socket == nullptr || std::exchange(socket->is_reset, true)) return;
+  Machine& machine = MachineOf(*socket);
+  if (!machine.serving()) return;
+  machine.adapter().Reset(*socket);
+  if (socket->is_etcd) machine.ScheduleService();  // a cancelled call may have to be undone
+}
+
+void ProgramState::Pause(std::int64_t delay_ns, std::int64_t for_ns) {
+  if (!std::exchange(is_paused, true)) {
+    Trace(Cat("is paused for ", for_ns / Milliseconds(1).ns, " ms"));
+    paused_since_ns = shared.now();
+    context.host.Freeze(number);
+  }
+  paused_until_ns = std::max(paused_until_ns, shared.now() + delay_ns + for_ns);
+  SetTimer(ProgramTimer::kResume, paused_until_ns, 0, 0);
+}
+
+std::int64_t ProgramState::DelayOfReply(const ProgramStep& command, std::int64_t extra_ns) const {
+  if (command.clock == ProgramClock::kPaced) return 0;
+  const bool thinks = is_client() && shared.now() < config.time.horizon_ns;
+  const std::int64_t delay_ns = extra_ns + (thinks ? config.programs.think_ns : 0);
+  if (command.timeout_ns == ProgramStep::kNoTimeout) return delay_ns;
+  return std::clamp<std::int64_t>((command.at_ns + command.timeout_ns - shared.now()) / 2, 0,
+                                  delay_ns);
+}
+
+bool ProgramState::IsPeerAway() const {
+  return std::ranges::any_of(context.programs, [this](const ProgramState* other) {
+    return other != this && (other->is_paused || other->is_idle || other->long_calls > 0);
+  });
+}
+
+std::int64_t ProgramState::EndOfSleep(std::int64_t at) const {
+  const std::int64_t now = shared.now();
+  std::int64_t latest = INT64_MAX;
+  for (const ProgramState* const other : context.programs) {
+    if (other == this || !other->is_paused) continue;
+    const std::int64_t paused_ns = now - other->paused_since_ns;
+    latest = std::min({latest, paused_ns < kUnstretchedTime.ns ? now : now + paused_ns / 16,
+                       other->paused_until_ns - kUnstretchedTime.ns});
+  }
+  return latest == INT64_MAX ? at : std::max(at, latest);
+}
+
+}  // namespace quorate::sim

@@ -1,0 +1,120 @@
+// sim/client/program_state.h — what a program's connections share with each other, and with the client that runs it.
+//
+// Model: a connection leaves its inputs, pauses and kills here, and ProgramClient acts on them after each event.
+// Units: virtual nanoseconds.
+#pragma once
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "sim/client/program_faults.h"
+#include "sim/client/program_host.h"
+#include "sim/client/sim_commands.h"
+
+namespace quorate::sim {
+
+struct ProgramState;
+
+// What the programs of a run share.
+struct ProgramContext {
+  ClientContext& clients;
+  ProgramHost& host;
+  bool is_replay = false;
+  SimCommands sim_commands = {};
+  ExpiringKeys expiring_keys = {};
+  std::vector<const ProgramState*> programs = {};
+  absl::Status error = {};  // ends the run
+  std::uint64_t commands = 0;
+  std::uint64_t bytes = 0;
+  std::int64_t longest_fault_ns = 0;
+};
+
+// The first three are of the program, the others of one of its connections.
+enum class ProgramTimer : std::uint8_t { kStart, kResume, kWake, kSend, kDeliver, kTimeout };
+
+// The place of a step in the run's recording; nullopt: it has none.
+using RecordedAs = std::optional<std::size_t>;
+
+struct ProgramState {
+  ProgramState(ProgramContext& of_run, std::uint32_t program);
+  ProgramState(const ProgramState&) = delete;
+  ProgramState& operator=(const ProgramState&) = delete;
+
+  bool is_client() const { return number < config.programs.clients; }
+  void SetTimer(ProgramTimer timer, std::int64_t at, std::uint32_t connection, std::uint32_t token);
+  void Trace(const std::string& text) const;
+  // End the run: without a verdict, or as the program's failure.
+  void Stop(const absl::Status& why);
+  void Fail(const std::string& what);
+
+  RecordedAs Record(const ProgramStep& step);
+  // nullptr: it is not recorded. Valid until the next step is.
+  ProgramStep* Recorded(RecordedAs place) const;
+  // Counts it against the limits of the run. false: it exceeds one.
+  bool Admit(const ProgramStep& step);
+  std::optional<ProgramFault> FaultOf(const ProgramStep& step, RecordedAs place,
+                                      ProgramFaults::Exposure exposure);
+  // After this the program "does not end".
+  std::int64_t latest_ns() const;
+
+  // Connection k of program p goes to node (p + k) mod n, or the next one that runs. nullptr: none runs.
+  std::shared_ptr<Socket> Connect(std::uint32_t connection);
+  Machine& MachineOf(const Socket& socket) const;
+  // `socket` may be nullptr.
+  void Disconnect(Socket* socket) const;
+
+  // It gets no turn from now until `delay_ns` + `for_ns` have passed.
+  void Pause(std::int64_t delay_ns, std::int64_t for_ns);
+  // The think time and `extra_ns`, as far as they cannot make the command time out.
+  std::int64_t DelayOfReply(const ProgramStep& command, std::int64_t extra_ns) const;
+  // Whether another program is paused, asleep or about to restart, and may be what this one awaits.
+  bool IsPeerAway() const;
+  // While another client is paused for minutes, a sleep ends later and later, or polling would flood the run.
+  std::int64_t EndOfSleep(std::int64_t at) const;
+
+  ProgramContext& context;
+  Shared& shared;
+  const RunConfig& config;
+  const std::uint32_t number;
+  Reader reader;
+  ProgramFaults faults;
+  PollBackoff backoff;
+  std::map<GroupId, Revision> revisions;  // the highest that came with a reply
+  std::int64_t data_changed_ns = 0;       // when a reply last had a higher one
+  std::uint64_t replies_since_change = 0;
+  bool has_read_time = false;  // with its last command
+  std::uint32_t etcd_digest = 0;
+
+  std::deque<ProgramInput> inbox;
+  std::optional<std::int64_t> restart_after_ns;  // it is to be killed
+  bool is_paused = false;
+  std::int64_t paused_since_ns = 0;
+  std::int64_t paused_until_ns = 0;
+  std::int64_t timers_held_until_ns = 0;  // by SIM.SLEEP
+  bool is_idle = false;                   // it sleeps, or is about to restart
+  std::uint32_t long_calls = 0;           // SIM.SLEEP, and held commands
+};
+
+// One connection of a program.
+class ProgramLink {
+ public:
+  virtual ~ProgramLink() = default;
+  virtual void Send(ProgramStep step, RecordedAs place) = 0;
+  // These return false if the event was overtaken.
+  virtual bool OnAnswer(ClientAnswer answer) = 0;
+  virtual bool OnTimer(ProgramTimer timer, std::uint32_t token) = 0;
+  // After every event: the node may have reset the connection.
+  virtual void NoticeReset() = 0;
+  // The program reads no more, but what it has sent still arrives. `why`: "connection closed" or "killed".
+  virtual void Abandon(const char* why) = 0;
+
+  virtual const Socket* socket() const = 0;
+  // The program awaits a reply.
+  virtual bool is_busy() const = 0;
+  virtual bool is_over() const = 0;
+};
+
+}  // namespace quorate::sim
