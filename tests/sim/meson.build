@@ -189,8 +189,8 @@ test('programs_test', isolated, args: [py.full_path(), files('programs_test.py')
 if find_program('npm', required: false).found()
   foreach name, run : {
     'program_examples_test': [['1', '-k', 'right', '-k', 'guide'], 'tools', 300],
-    'all_program_examples_test': [['20', '-k', 'right', '-k', 'one_shrinks'], 'applications', 1800],
-    'long_program_examples_test': [['2000', '-k', 'right', '-k', 'and_shrinks'], 'applications-soak', 28800],
+    'all_program_examples_test': [['20', '-k', 'right', '-k', 'the_other', '-k', 'one_shrinks'], 'applications', 1800],
+    'long_program_examples_test': [['2000', '-k', 'right', '-k', 'other_correct', '-k', 'and_shrinks'], 'applications-soak', 28800],
   }
     test(
       name,

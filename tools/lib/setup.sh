@@ -38,6 +38,8 @@ packages_libraries='prometheus-redis-exporter:command:prometheus-redis-exporter 
   php-illuminate-redis:phplib:Illuminate/Redis ruby-redis:ruby:redis ruby-rack-attack:ruby:rack/attack
   ruby-activesupport:ruby:active_support php-predis:phpfile:Predis/Autoloader.php
   libredis-perl:perl:Redis libredis-fast-perl:perl:Redis::Fast'
+packages_applications='golang-go:command:go golang-etcd-server-dev:gopackage:go.etcd.io/etcd/clientv3 python3-pytest:python:pytest
+  php-cli:command:php php-redis:php:redis ruby-redis:ruby:redis'
 packages_package='dpkg-dev:command:dpkg-shlibdeps make:command:make' # GCC needs make for link-time optimisation in parallel
 packages_install='systemd-standalone-sysusers:command:systemd-sysusers' # the package depends on it
 
@@ -52,6 +54,7 @@ is_installed() {
     php) php --ri "$2" ;;
     phplib) php -r "require '$2/autoload.php';" ;;
     phpfile) php -r "require '$2';" ;;
+    gopackage) [ -d "/usr/share/gocode/src/$2" ] ;;
     perl) perl "-M$2" -e 1 ;;
     ruby) ruby -e "require '$2'" ;;
     sanitizer) echo 'int main() {}' | clang++ "-fsanitize=$2" -xc++ -o /dev/null - ;;

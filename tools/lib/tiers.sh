@@ -246,7 +246,7 @@ part_libraries() {
 }
 
 part_applications() {
-  need_packages build test clients
+  need_packages build test clients applications
   suite_steps applications build --suite applications
 }
 
@@ -353,7 +353,7 @@ part_operations_soak() {
 }
 
 part_applications_soak() {
-  need_packages build test clients
+  need_packages build test clients applications
   suite_steps 'applications, 2,000 seeds' build --suite applications-soak
 }
 
