@@ -135,7 +135,7 @@ bool Programs::AfterEvent() {
 void Programs::Finish(std::vector<std::string>& warnings) {
   for (ProgramClient& program : programs_) program.RecordIfRunning();
   const auto slept = std::ranges::find_if(programs_, &ProgramClient::has_really_slept);
-  if (slept == programs_.end()) return;
+  if (slept == programs_.end() || !context_.error.ok()) return;
   const auto number = static_cast<std::uint32_t>(slept - programs_.begin());
   warnings.push_back(
       Cat(number < clients_ ? "a client" : NameOfProgram(number, clients_),
