@@ -31,6 +31,10 @@ def send(client, *words):
     return reply
 
 
+def is_temporary(error):
+    return error.code() in state.TEMPORARY_CODES or (error.code() == grpc.StatusCode.UNKNOWN and error.details().startswith('INDOUBT'))
+
+
 class Worker(threading.Thread):
     """Repeats `step(number, node, other_node)`, each time at the next node. A step may fail temporarily."""
 
@@ -50,7 +54,7 @@ class Worker(threading.Thread):
                 self.step(number, node, other_node)
                 self.completed[node] += 1
             except Exception as error:
-                if not (isinstance(error, (OSError, Failed)) or isinstance(error, grpc.RpcError) and error.code() in state.TEMPORARY_CODES):
+                if not (isinstance(error, (OSError, Failed)) or isinstance(error, grpc.RpcError) and is_temporary(error)):
                     self.failure = error
                     raise
             time.sleep(0.01)
