@@ -14,8 +14,8 @@ std::int64_t RoundedLatency(std::int64_t ns) {
 
 // Whether the same request could have succeeded at another time.
 bool IsOutage(std::string_view reason) {
-  constexpr std::string_view kOfTheRequest[] = {"wrong-mode", "too-big", "too-few-replicas",
-                                                "malformed", "no-such-namespace"};
+  constexpr std::string_view kOfTheRequest[] = {
+      "wrong-mode", "wrong-epoch", "too-big", "too-few-replicas", "malformed", "no-such-namespace"};
   constexpr std::string_view kRedisOutages[] = {
       "BUSY", "CLOCKSKEWED", "CLUSTERDOWN", "LOADING", "NOSPACE", "STOPPED", "TIMEOUT", "TRYAGAIN"};
   const bool is_redis_error = !reason.empty() && reason[0] >= 'A' && reason[0] <= 'Z';

@@ -123,7 +123,8 @@ class VerdictsTest(unittest.TestCase):
                    workload={'ops': {'put': 3, 'cas': 1}})
         self.assertRegex(self.simulate('run s.json --seeds 2 --first-seed 1'), r'% of \d+ ok.*; \d+ not allowed in its mode')
         figures = self.report()['clients']['default']
-        self.assertEqual(figures['failures'], {'wrong-mode': figures['requests'] - figures['successes']})
+        self.assertEqual(sum(figures['failures'].values()), figures['requests'] - figures['successes'])
+        self.assertLess(figures['longest_write_gap_ns'], 100 * MS)
 
     def test_zones_and_a_replacement_resolve_to_the_same_run(self):
         self.write(time={'horizon': '8s'}, cluster={'nodes': 4, 'spares': 1}, workload=WRITES | {'connections': {'clients': 2}},
