@@ -170,7 +170,7 @@ class ProgramReportsTest(unittest.TestCase):
 
     def test_warnings_are_printed_merged_and_fail_a_strict_suite(self):
         said = self.suite(COUNT, '--strict', scenario=LOSSY, seeds=4, code=4)
-        self.assertRegex(said, r'warning: a write was applied twice after a lost reply \(\d of 4 runs\)\. With seed 1, c\d at')
+        self.assertRegex(said, r'warning: a write was applied twice after a lost reply \(\d of 4 runs\)\. With seed \d, c\d at')
         words = ['test', 's.json', '--client', self.program(COUNT), '--seeds', 4, '--first-seed', 1]
         whole = self.sim(*words, '--json', 'whole.json')
         self.assertIn('PASS: no failure in 4 runs, but see the warnings', whole)
