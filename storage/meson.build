@@ -34,6 +34,7 @@ storage_lib = static_library(
   'state/gap_cache.cc',
   'state/lost_ranges.cc',
   'state/map_store.cc',
+  'state/read_ahead.cc',
   'state/readable_scan.cc',
   'state/row_cache.cc',
   'state/summary_cache.cc',

@@ -7,6 +7,7 @@
 #include <set>
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "storage/state/read_ahead.h"
 
 namespace quorate::sim {
 namespace {
@@ -53,6 +54,7 @@ absl::StatusOr<std::optional<std::string>> CheckedKv::Get(std::string_view key) 
 absl::StatusOr<RowOrSummary> CheckedKv::GetOrSummary(std::string_view key) const {
   if (reference_.corrupt_keys().contains(std::string(key))) return AsRow(Get(key));
   absl::StatusOr<RowOrSummary> row = backend().GetOrSummary(key);
+  if (NeedsDisk(row.status())) return row;
   std::optional<std::string> expected = *reference_.Get(key);
   if (row.ok() && row->is_summary && expected) {
     SOMETIMES(true, "buffer.summary_read");
@@ -81,6 +83,7 @@ absl::StatusOr<std::unique_ptr<KvReader>> CheckedKv::Pin(std::string_view from,
 absl::StatusOr<std::optional<std::string>> CheckedKv::GetBoth(const Readers& readers,
                                                               std::string_view key) const {
   absl::StatusOr<std::optional<std::string>> value = readers.backend.Get(key);
+  if (NeedsDisk(value.status())) return value;
   const std::optional<std::string> expected = *readers.reference.Get(key);
   if (value.ok() && value->has_value() && readers.corrupt_keys.contains(std::string(key)))
     *value = expected;
@@ -96,6 +99,7 @@ absl::StatusOr<KvPage> CheckedKv::ScanBoth(const Readers& readers, std::string_v
                                            std::optional<std::string_view> to,
                                            KvLimit limit) const {
   absl::StatusOr<KvPage> page = readers.backend.Scan(from, to, limit);
+  if (NeedsDisk(page.status())) return page;
   const KvPage expected = *readers.reference.Scan(from, to, limit);
   if (page.ok()) {
     for (KvRow& row : page->rows) {

@@ -7,6 +7,7 @@
 #include "sim/machine/real_backends.h"
 #include "sim/shared/quiet.h"
 #include "storage/keys.h"
+#include "storage/state/read_ahead.h"
 
 namespace quorate::sim {
 namespace {
@@ -578,6 +579,7 @@ auto SimMap::ReadRow(const MapSpace& space, Table table, std::string_view key,
   if (absl::Status failed = disk_.ReadState(space, table, key); !failed.ok())
     return decltype(read())(std::move(failed));
   auto row = read();
+  if (NeedsDisk(row.status())) return row;
   shared_.Watch([&](Invariants& watch) {
     const auto& spoiled = disk_.map.corrupt_keys();
     TellMapRead(shared_, watch, node_,
@@ -613,6 +615,7 @@ absl::StatusOr<MapPage> SimMap::Scan(const MapSpace& space, Table table, std::st
   }
   if (absl::Status failed = disk_.ReadState(space, table, from); !failed.ok()) return failed;
   absl::StatusOr<MapPage> page = store_.Scan(space, table, from, to, limit);
+  if (NeedsDisk(page.status())) return page;
   shared_.Watch([&](Invariants& watch) {
     TellMapRead(shared_, watch, node_, Damaged(space, table, page), page.ok());
   });

@@ -9,6 +9,7 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kMaxPrefetchBytes = std::size_t{4} << 20;
+constexpr std::size_t kMaxReadAheadBytes = std::size_t{16} << 20;
 
 std::optional<std::string> CopyOfValue(const PackedRow& row) {
   const OptionalBytes value = row.value();
@@ -18,7 +19,10 @@ std::optional<std::string> CopyOfValue(const PackedRow& row) {
 }  // namespace
 
 BufferedKv::BufferedKv(Kv& disk, std::size_t cache_bytes)
-    : disk_(disk), cache_(cache_bytes), open_(std::make_shared<WriteLayer>(1)) {}
+    : disk_(disk),
+      read_ahead_(disk, std::min(4 * cache_bytes, kMaxReadAheadBytes)),
+      cache_(cache_bytes),
+      open_(std::make_shared<WriteLayer>(1)) {}
 
 BufferedKv::~BufferedKv() { Sync().IgnoreError(); }
 
@@ -26,7 +30,7 @@ BufferedKv::~BufferedKv() { Sync().IgnoreError(); }
 
 template <class T>
 absl::StatusOr<T> BufferedKv::Noted(absl::StatusOr<T> read) const {
-  if (read.ok() || absl::IsAborted(read.status())) return read;
+  if (read.ok() || absl::IsAborted(read.status()) || NeedsDisk(read.status())) return read;
   const std::lock_guard<std::mutex> lock(mutex_);
   read_failure_ = read.status();
   return read;
@@ -81,7 +85,7 @@ absl::StatusOr<std::optional<std::string>> BufferedKv::GetUncached(std::string_v
     if (IsDropped(key)) return std::nullopt;
     AdoptSynced();
   }
-  absl::StatusOr<std::optional<std::string>> value = Noted(disk_.Get(key));
+  absl::StatusOr<std::optional<std::string>> value = Noted(read_ahead().Get(key));
   if (!value.ok() || !value->has_value()) return value;
   if (on_miss_) on_miss_(key, need);
   cache_.AddRead(key, **value);
@@ -98,9 +102,9 @@ void BufferedKv::Prefetch(std::span<const std::string_view> keys, ReadNeed need)
     std::erase_if(missing, [this](std::string_view key) { return IsDropped(key); });
     AdoptSynced();
   }
-  disk_.GetMany(missing, max_prefetch_bytes(), [&](std::string_view key, OptionalBytes value) {
-    AddPrefetched(key, value, need);
-  });
+  read_ahead().GetMany(
+      missing, max_prefetch_bytes(),
+      [&](std::string_view key, OptionalBytes value) { AddPrefetched(key, value, need); });
   cache_.Evict();
 }
 
@@ -136,7 +140,8 @@ WriteLayers BufferedKv::LayersNow() const {
 
 absl::StatusOr<KvPage> BufferedKv::Scan(std::string_view from, std::optional<std::string_view> to,
                                         KvLimit limit) const {
-  return Noted(ScanThrough(LayersNow(), disk_, from, to, limit));
+  const WriteLayers layers = LayersNow();
+  return Noted(ScanThrough(layers, read_ahead_.Under(layers.back()->number()), from, to, limit));
 }
 
 absl::StatusOr<std::unique_ptr<KvReader>> BufferedKv::Pin(

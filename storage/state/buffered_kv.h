@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "storage/kv.h"
+#include "storage/state/read_ahead.h"
 #include "storage/state/row_cache.h"
 #include "storage/state/write_layer.h"
 
@@ -46,6 +47,8 @@ class BufferedKv final : public Kv {
   // For those that read the disk on other threads, and then add to the cache on the owner's (cache_loader.h, cache_warmer.h).
   const Kv& disk() const { return disk_; }
   RowCache& cache() { return cache_; }
+  // The disk as the owner reads it. Takes the lock.
+  ReadAhead& read_ahead() const { return read_ahead_.Under(FirstUnsyncedLayer()); }
   // How many bytes may be read ahead of their use, so that they are still cached then.
   std::size_t max_prefetch_bytes() const;
   // To be taken before such a read begins.
@@ -90,7 +93,8 @@ class BufferedKv final : public Kv {
   void AdoptSynced() const;
 
   Kv& disk_;
-  // These three are the owner's alone.
+  // These are the owner's alone.
+  mutable ReadAhead read_ahead_;
   mutable RowCache cache_;
   MissListener on_miss_;
   std::uint32_t last_dropping_layer_ = 0;  // the newest that has a range delete
