@@ -145,7 +145,8 @@ Payload Refused(ReplyStatus status, Revision revision) {
 }  // namespace
 
 absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
-                                 std::vector<ApplyResult>& results, history::Feed* feed) {
+                                 std::vector<ApplyResult>& results, history::Feed* feed,
+                                 StagedBatch* staged) {
   if (entries.empty()) return absl::OkStatus();
   REQUIRE(map_ != nullptr);
   REQUIRE(first == Next(meta_.applied.index));
@@ -203,10 +204,17 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
   sessions_.TakeHeaders(round.changes);
   round.meta.session_digest = sessions_.digest();
   round.changes.push_back({Table::kMeta, std::string(kMetaKey), EncodeMeta(round.meta)});
-  if (absl::Status written = WriteAndFollow(round.changes, round.meta.mode.mode); !written.ok())
+  StagedBatch batch{std::move(round.changes), std::move(round.meta)};
+  if (staged == nullptr) return Commit(batch);
+  *staged = std::move(batch);
+  return absl::OkStatus();
+}
+
+absl::Status StateMachine::Commit(StagedBatch& staged) {
+  if (absl::Status written = WriteAndFollow(staged.changes, staged.meta.mode.mode); !written.ok())
     return written;
-  INVARIANT(round.meta.revision >= meta_.revision);
-  meta_ = round.meta;
+  INVARIANT(staged.meta.revision >= meta_.revision);
+  meta_ = std::move(staged.meta);
   return absl::OkStatus();
 }
 

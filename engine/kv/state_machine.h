@@ -81,8 +81,14 @@ class StateMachine {
   // Applies entries first, first + 1, … in one batch; results of commands and openings are appended.
   // A command that was refused by its session, or is none, took effect nowhere: `took_effect` is its index.
   // Requires: first = applied + 1; terms do not fall. No entries: no effect.
+  // With `staged` it stops before the write. Reads then see the former state until `Commit`, and nothing else may change it.
+  struct StagedBatch {
+    std::vector<MapChange> changes;
+    KvMeta meta;
+  };
   absl::Status Apply(Index first, std::span<const Entry> entries, std::vector<ApplyResult>& results,
-                     history::Feed* feed = nullptr);
+                     history::Feed* feed = nullptr, StagedBatch* staged = nullptr);
+  absl::Status Commit(StagedBatch& staged);
   // Reads again what it keeps in memory of the map: the sessions and the next expiry.
   absl::Status Reload();
   // The encoded reply to an encoded query, of the state as applied. Malformed: a reply that says so. In eventual eras
