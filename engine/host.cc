@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <tuple>
 #include <utility>
 
 #include "engine/base/match.h"
@@ -71,6 +70,7 @@ void Host::Start(Now now) {
   CarryStep(replica_.Start(now));
   if (needs_restart_) Feed(now, StorageFailure());
   if (data_lost_) Feed(now, Answered{.id = {}, .group = {}, .at = {}, .answers = {}, .ok = false});
+  waiting_.Release(now.mono);
 }
 
 void Host::Handle(Now now, const Input& input) {
@@ -90,6 +90,7 @@ void Host::Handle(Now now, const Input& input) {
     Feed(now, input);
   }
   Release();
+  waiting_.Release(now.mono);
 }
 
 void Host::Feed(Now now, const Input& input) {
@@ -117,8 +118,7 @@ void Host::OnMapFlushed(Now now, PortRequest id, bool ok) {
 }
 
 void Host::EndTurn() {
-  for (PendingFrame& pending : frames_) ports_.wire.Send(std::move(pending.frame));
-  frames_.clear();
+  outbox_.Flush(ports_.wire);
   if (stopped()) return;
   ports_.log.Sync();
   health_.store().unreadable_since = retries_.Groups();
@@ -131,6 +131,8 @@ void Host::RunWork(Now now) {
   if (HasFaultToHandle()) {
     last_answer_ = HandleReadErrors(now.mono);
   } else {
+    waiting_.Release(now.mono);
+    if (work_.empty()) return;  // a break has begun
     const Work work = std::move(work_.front());
     work_.pop_front();
     if (const auto* const chunk = std::get_if<InstallChunk>(&work))
@@ -149,6 +151,7 @@ void Host::RunWork(Now now) {
   if (!last_answer_) return;
   Feed(now, *last_answer_);
   Release();
+  waiting_.Release(now.mono);
 }
 
 // During a switch two states are in use. Both are discarded, because the new one would have to continue the work of the old.
@@ -182,8 +185,9 @@ const StateMachine* Host::machine(GroupId group) const {
 }
 
 Host::HeldSize Host::held() const {
-  return {
-      .sends = held_sends_.size(), .applies = held_work_.size(), .replies = held_replies_.size()};
+  return {.sends = outbox_.held(),
+          .applies = held_work_.size() + waiting_.size(),
+          .replies = held_replies_.size()};
 }
 
 // ---- carrying out ------------------------------------------------------------------------------------------
@@ -192,11 +196,11 @@ void Host::Carry(const Effects& effects) {
   for (const Effect& effect : effects) {
     std::visit(
         Match{
-            [&](const Persist& e) { ports_.log.Append(e.seq, e.records); },
-            [&](const Send& e) {
-              if (e.after <= durable_ && held_sends_.empty()) return AddToFrame(e);
-              held_sends_.push_back(e);
+            [&](const Persist& e) {
+              ports_.log.Append(e.seq, e.records);
+              StartLoads(e);
             },
+            [&](const Send& e) { outbox_.Add(e, durable_); },
             [&](const Reply& e) {
               // What a node says of a namespace never falls: an older answer goes first.
               if (e.after <= durable_ && held_replies_.empty())
@@ -228,8 +232,8 @@ void Host::Carry(const Effects& effects) {
                 opening_.erase(opening);
               Queue(e.group, e.after, e);
             },
-            // Never held back: what came in after the write was stamped is not to be found by it.
-            [&](const Prepare& e) { QueueNow(e.group, e); },
+            // It waits for no sync: what came in after the write was stamped is not to be found by it.
+            [&](const Prepare& e) { QueuePrepare(e); },
             [&](const MergeEntries& e) { Queue(e.group, e.after, e); },
             [&](const ReadOrigin& e) { ports_.log.Read(e); },
             [&](const FindWaste& e) { QueueNow(e.group, e); },
@@ -239,6 +243,15 @@ void Host::Carry(const Effects& effects) {
         effect);
   }
   Release();
+}
+
+void Host::StartLoads(const Persist& persist) {
+  for (const LogRecord& record : persist.records) {
+    if (const auto* const append = std::get_if<AppendEntries>(&record))
+      loads_.OnAppended(Usable(append->group), *append);
+    if (const auto* const append = std::get_if<AppendOrigin>(&record))
+      loads_.OnAppended(Usable(append->group), *append);
+  }
 }
 
 void Host::StartFlush(PortRequest id) {
@@ -256,11 +269,11 @@ void Host::StartFlush(PortRequest id) {
 
 // Nothing that was held may ever leave: what it rests on will not be durable.
 void Host::Stopped() {
-  held_sends_.clear();
+  outbox_.Clear();
   held_work_.clear();
   opening_.clear();
   work_.clear();
-  frames_.clear();
+  waiting_.Clear();
   // The reason for a refusal and the namespace status rest on the lost write as much as a result does.
   for (const Reply& reply : held_replies_) {
     const bool refused = reply.outcome.kind == OutcomeKind::kNotApplied;
@@ -274,10 +287,15 @@ void Host::Stopped() {
 }
 
 void Host::Queue(GroupId group, PersistSeq after, Work work) {
+  std::uint64_t load = RowLoader::kNoLoad;
+  if (const auto* const apply = std::get_if<Apply>(&work))
+    load = loads_.LoadFor(Usable(group), *apply);
+  if (const auto* const merge = std::get_if<MergeEntries>(&work))
+    load = loads_.LoadFor(Usable(group), *merge);
   if (after <= durable_ && held_work_.empty()) {
-    work_.push_back(std::move(work));
+    waiting_.Add(group, load, std::move(work));
   } else {
-    held_work_.push_back({group, after, std::move(work)});
+    held_work_.push_back({group, after, load, std::move(work)});
   }
 }
 
@@ -288,6 +306,11 @@ void Host::QueueNow(GroupId group, Work work) {
   } else {
     opening->second.waits.push_back(std::move(work));
   }
+}
+
+void Host::QueuePrepare(const Prepare& prepare) {
+  if (opening_.contains(prepare.group)) return QueueNow(prepare.group, prepare);
+  waiting_.Add(prepare.group, loads_.LoadFor(Usable(prepare.group), prepare), prepare);
 }
 
 void Host::OpenedFully(GroupId group) {
@@ -308,36 +331,15 @@ void Host::OpenedFully(GroupId group) {
   opening_.erase(opening);
 }
 
-// Lets go of what has become durable. Something that still waits holds back only what follows it to the same
-// receiver in the same group. Heartbeats and their answers are of every group and hold back nothing: each of
-// their items stands for itself, and what a group says in them never rests on less than what it said before.
+// Lets go of what has become durable. Work that still waits holds back only the later work of its group.
 void Host::Release() {
-  if (!held_sends_.empty()) {
-    absl::InlinedVector<std::tuple<NodeId, GroupId, bool>, 8> blocked;
-    std::erase_if(held_sends_, [&](const Send& send) {
-      // What replicas of an era tell each other is no business of the group's log, and takes none of its time.
-      const bool of_the_log = !std::holds_alternative<EraGossip>(send.message.message);
-      const std::tuple key{send.to, send.message.group, of_the_log};
-      // A client's request promises nothing, so it need not wait for the sync that an acknowledgement waits for.
-      const bool ordered = send.message.group != kEveryGroup &&
-                           !std::holds_alternative<Forward>(send.message.message) &&
-                           !std::holds_alternative<ReadIndexRequest>(send.message.message);
-      const bool behind =
-          ordered && std::find(blocked.begin(), blocked.end(), key) != blocked.end();
-      if (!behind && send.after <= durable_) {
-        AddToFrame(send);
-        return true;
-      }
-      if (ordered && !behind) blocked.push_back(key);
-      return false;
-    });
-  }
+  outbox_.Release(durable_);
   if (!held_work_.empty()) {
     absl::InlinedVector<GroupId, 8> blocked;
     std::erase_if(held_work_, [&](HeldWork& held) {
       const bool behind = std::find(blocked.begin(), blocked.end(), held.group) != blocked.end();
       if (!behind && held.after <= durable_) {
-        work_.push_back(std::move(held.work));
+        waiting_.Add(held.group, held.load, std::move(held.work));
         return true;
       }
       if (!behind) blocked.push_back(held.group);
@@ -349,21 +351,6 @@ void Host::Release() {
     ports_.clients.Answer(reply.request, reply.outcome);
     return true;
   });
-}
-
-// What leaves for one peer in a turn is one frame per distinct write that it rests on.
-void Host::AddToFrame(const Send& send) {
-  for (PendingFrame& pending : frames_) {
-    if (pending.frame.to != send.to || pending.after != send.after ||
-        pending.frame.session != send.session) {
-      continue;
-    }
-    pending.frame.messages.push_back(send.message);
-    return;
-  }
-  frames_.push_back(
-      {.after = send.after,
-       .frame = {.to = send.to, .session = send.session, .messages = {send.message}}});
 }
 
 // ---- the work of state machines ----------------------------------------------------------------------------
@@ -378,14 +365,59 @@ std::optional<Input> Host::Do(const Apply& apply) {
   history::Feed* const feed = ports_.clients.FeedOf(apply.group);
   const std::int64_t feed_head = feed == nullptr ? 0 : feed->head();
   const Reload reload{machine.space(), machine.applied().index};
+  const auto staged = MayStage(machine, apply) ? std::make_shared<StagedApply>() : nullptr;
   applied.ok =
-      map_.Check(machine.space(), machine.Apply(apply.first, apply.entries, applied.results, feed));
+      map_.Check(machine.space(), machine.Apply(apply.first, apply.entries, applied.results, feed,
+                                                staged == nullptr ? nullptr : &staged->batch));
   if (!applied.ok && IsInterrupted(machine.space())) {
     if (feed != nullptr) feed->TruncateTo(feed_head);
     Postpone(apply);
     return Postpone(reload);
   }
-  ports_.clients.OnStateChanged(apply.group);
+  if (!applied.ok || staged == nullptr) return Conclude(machine, std::move(applied), reload);
+  SOMETIMES(true, "host.entry_staged");
+  staged->apply = apply;
+  staged->results = std::move(applied.results);
+  waiting_.AddAfterBreak(apply.group, staged);
+  return std::nullopt;
+}
+
+bool Host::HasFeed(const StateMachine& machine) const {
+  return machine.history() == nullptr && ports_.clients.FeedOf(machine.space().group) != nullptr;
+}
+
+// Only queries may run between the two pieces.
+bool Host::MayStage(const StateMachine& machine, const Apply& apply) const {
+  if (apply.entries.size() != 1 || CostOf(apply.entries.front()) <= options_.max_apply_bytes)
+    return false;
+  const EntryKind kind = apply.entries.front().kind;
+  return (kind == EntryKind::kCommand || kind == EntryKind::kSizedCommand) &&
+         machine.mode().mode == Mode::kStrong && !HasFeed(machine) &&
+         std::ranges::all_of(
+             work_, [](const Work& piece) { return std::holds_alternative<RunQuery>(piece); });
+}
+
+std::optional<Input> Host::Do(const std::shared_ptr<StagedApply>& staged) {
+  const Apply& apply = staged->apply;
+  StateMachine* const machine = Usable(apply.group);
+  if (machine == nullptr) return std::nullopt;
+  INVARIANT(machine->space().generation == apply.generation);
+  const Reload reload{machine->space(), machine->applied().index};
+  if (HasFeed(*machine)) {  // a watch has begun during the break
+    Postpone(apply);
+    return Postpone(reload);
+  }
+  Applied applied{.group = apply.group,
+                  .generation = apply.generation,
+                  .upto = {},
+                  .results = std::move(staged->results)};
+  applied.ok = map_.Check(machine->space(), machine->Commit(staged->batch));
+  return Conclude(*machine, std::move(applied), reload);
+}
+
+std::optional<Input> Host::Conclude(const StateMachine& machine, Applied applied,
+                                    const Reload& reload) {
+  ports_.clients.OnStateChanged(applied.group);
   applied.upto = machine.applied();
   applied.mode = machine.mode();
   applied.rows = machine.compared_digest();
@@ -393,6 +425,21 @@ std::optional<Input> Host::Do(const Apply& apply) {
   applied.has_history = machine.history() != nullptr;
   if (!IsInterrupted(machine.space())) return applied;
   return Postpone(Reload{reload.space, reload.known_applied, std::move(applied)});
+}
+
+std::optional<absl::StatusOr<Payload>> Host::Evaluate(const StateMachine& machine,
+                                                      const QueryItem& item,
+                                                      std::uint64_t date_ms) {
+  if (!ports_.clients.HasRoomFor(item.request)) return std::nullopt;
+  if (ports_.loader == nullptr || !ports_.clients.MayAwaitLoad(item.request))
+    return machine.Answer(item.query.bytes(), date_ms);
+  std::optional<absl::StatusOr<Payload>> reply;
+  if (ports_.loader->TryWithoutDisk(
+          [&] { reply.emplace(machine.Answer(item.query.bytes(), date_ms)); }))
+    return reply;
+  SOMETIMES(true, "host.query_needed_the_disk");
+  ports_.clients.AwaitLoad(item.request, ports_.loader->LoadMissing());
+  return std::nullopt;
 }
 
 std::optional<Input> Host::Do(const RunQuery& query) {
@@ -407,11 +454,12 @@ std::optional<Input> Host::Do(const RunQuery& query) {
                     .answers = {},
                     .merged = machine.merged()};
   for (const QueryItem& item : query.items) {
-    if (!ports_.clients.HasRoomFor(item.request)) {
+    std::optional<absl::StatusOr<Payload>> evaluated = Evaluate(machine, item, query.date_ms);
+    if (!evaluated) {
       answered.answers.push_back({item.request, Payload()});
       continue;
     }
-    absl::StatusOr<Payload> reply = machine.Answer(item.query.bytes(), query.date_ms);
+    absl::StatusOr<Payload>& reply = *evaluated;
     if (IsInterrupted(machine.space())) return Postpone(query);
     if (!map_.Check(machine.space(), reply.status())) {
       answered.ok = false;
@@ -523,6 +571,7 @@ std::optional<Input> Host::Do(const SwitchGeneration& to) {
   switched.rows = machine->compared_digest();
   switched.next_expiry_ms = machine->next_expiry_ms();
   machines_.insert_or_assign(to.group, *std::move(machine));
+  loads_.Forget(to.group);
   ports_.clients.OnStateChanged(to.group);
   OpenedFully(to.group);
   return switched;
@@ -631,6 +680,7 @@ std::optional<Input> Host::Do(const DropGeneration& drop) {
     ports_.clients.OnStateChanged(drop.group);
   }
   discarded_.erase({drop.group, drop.generation});
+  if (machine(drop.group) == nullptr) loads_.Forget(drop.group);
   if (DropState({drop.group, drop.generation}).ok()) return std::nullopt;
   return Answered{
       .id = {}, .group = drop.group, .at = {}, .answers = {}, .ok = false};  // the map failed

@@ -6,6 +6,8 @@
 //   piece at a time by `RunWork`, whose answers go back into the engine as inputs.
 // Invariants: nothing leaves before the write it rests on is durable; order is kept within (receiver,
 //   group), but for heartbeats, which are of every group; a state machine never applies an entry that is not durable here.
+// Disk reads: a write waits until its rows are loaded (host/entry_loads.h), and a query that needs the disk is handed back.
+//   An entry of more than `max_apply_bytes` is evaluated in one piece of work and written in another, with a break between.
 // Damage: a state in which any reader finds damage is *discarded*: the engine is told, and no more work is done on it.
 //   After a read error no work is done at all, until read_retries.h has decided. The interrupted piece then runs again.
 // Threads: one.
@@ -20,6 +22,9 @@
 #include <map>
 #include <set>
 #include "engine/health/health_monitor.h"
+#include "engine/host/entry_loads.h"
+#include "engine/host/peer_outbox.h"
+#include "engine/host/waiting_work.h"
 #include "engine/kv/state_machine.h"
 #include "engine/ports.h"
 #include "engine/read_retries.h"
@@ -34,7 +39,8 @@ struct HostPorts {
   MapPort& map;
   WirePort& wire;
   ClientsPort& clients;
-  StepWatch* watch = nullptr;  // nullptr: nobody looks on
+  StepWatch* watch = nullptr;   // nullptr: nobody looks on
+  RowLoader* loader = nullptr;  // of `map`; nullptr: work waits for the disk
 };
 
 // What the state store has found in the background, by its scrub and its compactions.
@@ -63,13 +69,16 @@ class Host {
 
   // State-machine work that is released and waits to be done. The driver decides when. While the state store's backlog
   // is full or its reads fail, the only work is to deal with its faults.
-  bool HasWork() const { return HasFaultToHandle() || (!work_.empty() && !is_paused_); }
+  bool HasWork() const {
+    return HasFaultToHandle() || ((!work_.empty() || waiting_.IsDue()) && !is_paused_);
+  }
   bool is_backlogged() const { return is_backlogged_; }
   // Does the first piece and feeds its answer to the engine. Requires: HasWork().
   void RunWork(Now now);
 
   MonoTime NextWakeup() const {
-    return std::min(replica_.NextWakeup(), is_retry_due_ ? kNever : retries_.NextRetry());
+    return std::min({replica_.NextWakeup(), is_retry_due_ ? kNever : retries_.NextRetry(),
+                     waiting_.NextWakeup()});
   }
   const Replica& replica() const { return replica_; }
   const HealthMonitor& health() const { return health_; }
@@ -81,6 +90,14 @@ class Host {
   PersistSeq durable() const { return durable_; }
   // nullptr if the group has none here.
   const StateMachine* machine(GroupId group) const;
+  RowLoader* loader() const { return ports_.loader; }
+  // A view for another thread. That thread reports a failed read with `OnReadFailed`, while the host does not run.
+  absl::StatusOr<std::unique_ptr<MapReader>> Pin(const MapSpace& space) const {
+    return ports_.map.Pin(space);
+  }
+  void OnReadFailed(const MapSpace& space, const absl::Status& status) const {
+    map_.Check(space, status);
+  }
 
   // What the last Handle, RunWork, OnMapFlushed or Start made the engine ask for (for checkers, traces).
   const Effects& last_effects() const { return replica_.last_effects(); }
@@ -106,12 +123,19 @@ class Host {
     std::optional<Applied> applied = {};  // the answer that waits for it, if the batch was written
     std::optional<Merged> merged = {};
   };
-  using Work = std::variant<Apply, RunQuery, OpenSnapshot, ReadChunk, CloseSnapshot, InstallChunk,
-                            SwitchGeneration, DropGeneration, Prepare, MergeEntries, FindWaste,
-                            CheckState, GenerationSwitched, Reload, RebuildStep>;
+  struct StagedApply {  // evaluated, and not written yet
+    Apply apply;
+    std::vector<ApplyResult> results;
+    StateMachine::StagedBatch batch;
+  };
+  using Work =
+      std::variant<Apply, RunQuery, OpenSnapshot, ReadChunk, CloseSnapshot, InstallChunk,
+                   SwitchGeneration, DropGeneration, Prepare, MergeEntries, FindWaste, CheckState,
+                   GenerationSwitched, Reload, RebuildStep, std::shared_ptr<StagedApply>>;
   struct HeldWork {  // waits for its write, and for the group's work before it
     GroupId group;
     PersistSeq after;
+    std::uint64_t load;
     Work work;
   };
   struct View {  // the pinned state of one group, and where its chunks begin
@@ -123,19 +147,16 @@ class Host {
     PortRequest id;
     std::vector<FlushedGroup> groups;  // as they were when it began
   };
-  struct PendingFrame {
-    PersistSeq after;
-    Outgoing frame;
-  };
 
   void Carry(const Effects& effects);
   void Feed(Now now, const Input& input);
   void CarryStep(const Effects& effects);
   void Release();
-  void AddToFrame(const Send& send);
+  void StartLoads(const Persist& persist);
   void Queue(GroupId group, PersistSeq after, Work work);
   // What is never held back, but for a state machine that is not there yet.
   void QueueNow(GroupId group, Work work);
+  void QueuePrepare(const Prepare& prepare);
   void OpenedFully(GroupId group);
   void Stopped();
   // nullptr: the group has none, or a discarded one.
@@ -158,7 +179,16 @@ class Host {
   absl::Status DropState(const MapSpace& space);
   bool DropFormerStates(const MapSpace& current);
 
+  // The feed that would show the machine's changes before they are written, or miss them.
+  bool HasFeed(const StateMachine& machine) const;
+  bool MayStage(const StateMachine& machine, const Apply& apply) const;
+  std::optional<Input> Conclude(const StateMachine& machine, Applied applied, const Reload& reload);
+  // nullopt: the read is handed back to the clients' port.
+  std::optional<absl::StatusOr<Payload>> Evaluate(const StateMachine& machine,
+                                                  const QueryItem& item, std::uint64_t date_ms);
+
   std::optional<Input> Do(const Apply& apply);
+  std::optional<Input> Do(const std::shared_ptr<StagedApply>& staged);
   std::optional<Input> Do(const RunQuery& query);
   std::optional<Input> Do(const OpenSnapshot& open);
   std::optional<Input> Do(const ReadChunk& read);
@@ -186,11 +216,13 @@ class Host {
   bool is_retry_due_ = false;
   bool is_paused_ = false;  // as the engine was told
   bool needs_restart_ = false;
-  std::deque<Send> held_sends_;
+  PeerOutbox outbox_;
   std::deque<Reply> held_replies_;
   std::deque<HeldWork> held_work_;
   std::deque<Work> work_;
-  std::vector<PendingFrame> frames_;  // of this turn
+  EntryLoads loads_{ports_.loader, ports_.clients, options_.kv};
+  WaitingWork<Work> waiting_{ports_.loader, options_.election_timeout_max,
+                             work_};  // after `held_work_`, before `work_`
   std::map<GroupId, StateMachine> machines_;
   // State machines that are about to be opened: of namespaces just born, once the birth is durable, and of received states,
   // once they are this node's and hold what the one before had shown. What is asked of them meanwhile comes first then,

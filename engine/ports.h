@@ -9,6 +9,7 @@
 
 #include "engine/effect.h"
 #include "engine/map_port.h"
+#include "engine/row_loader.h"
 
 namespace quorate {
 
@@ -51,6 +52,9 @@ class ClientsPort {
   virtual bool HasRoomFor(RequestId /*read*/) { return true; }
   // After it was: its answer will have so many bytes.
   virtual void Expect(RequestId /*read*/, std::size_t /*bytes*/) {}
+  // Whether the read may get such an empty result instead of waiting for the disk. If it does, `load` reads what was missing.
+  virtual bool MayAwaitLoad(RequestId /*read*/) { return false; }
+  virtual void AwaitLoad(RequestId /*read*/, std::uint64_t /*load*/) {}
   // For watches: where the group's next changes are to be appended; nullptr: nowhere.
   virtual history::Feed* FeedOf(GroupId /*group*/) { return nullptr; }
   // The group's state machine has changed, was replaced, or is gone.

@@ -15,11 +15,11 @@ namespace quorate {
 
 class BackgroundReads {
  public:
-  // `buffer` must outlive it. `wake_fd`: the event loop's eventfd.
-  BackgroundReads(BufferedKv& buffer, int wake_fd)
-      : loader_(buffer), warmer_(buffer), loading_(wake_fd), warming_(wake_fd) {}
+  // `buffer` and `gaps` must outlive it. `wake_fd`: the event loop's eventfd.
+  BackgroundReads(BufferedKv& buffer, GapCache& gaps, int wake_fd)
+      : loader_(buffer, &gaps), warmer_(buffer), loading_(wake_fd), warming_(wake_fd) {}
 
-  service::RowLoader& loader() { return loader_; }
+  RowLoader& loader() { return loader_; }
 
   // Caches what has been read, and starts the reads that are due.
   void Advance() {

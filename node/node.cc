@@ -137,7 +137,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
              std::move(ports.peers)),
       service_(EngineOptions(settings_), {}, &counters_),
       host_(boot_from_, EngineOptions(settings_),
-            HostPorts{log_, *stores_.map, peers_, service_, &monitor_}),
+            HostPorts{log_, *stores_.map, peers_, service_, &monitor_, &reads_.loader()}),
       context_{settings_, members_.places(), now_, service_, *view_, users_ ? &*users_ : nullptr},
       clients_(poller_, client_memory_, context_, counters_, std::move(ports.clients)),
       grpc_(poller_, client_memory_, context_, std::move(ports.grpc), trust_.token_secret,
@@ -256,6 +256,7 @@ void Node::Turn() {
   flusher_.StartIfDue();
   peers_.Flush();
   AnswerClients();
+  reads_.Advance();
   if (std::exchange(has_sent_notice_, false)) peers_.Flush();
   UpdateLinks();
   LogClusterChanges();

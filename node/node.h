@@ -115,7 +115,7 @@ class Node {
   MapFlusher flusher_;
   FlushTrigger flush_trigger_;
   HistoryFlushTrigger history_flush_trigger_;
-  BackgroundReads reads_{*stores_.map_kv, poller_.wake_fd()};
+  BackgroundReads reads_{*stores_.map_kv, *stores_.map_gaps, poller_.wake_fd()};
   StateDamageWatch state_damage_{settings_.data, stores_, journal_};
   StateReadWatch state_reads_{settings_, stores_, journal_, poller_.wake_fd()};
   Scrubber scrubber_{settings_, journal_, now_, {log_, *stores_.map_disk}, poller_.wake_fd()};

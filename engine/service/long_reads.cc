@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/kv/needed_rows.h"
+
 namespace quorate::service {
 namespace {
 
@@ -56,12 +58,13 @@ void LongReads::Close(ConnectionId connection) {
 
 void LongReads::Advance(const Context& context) {
   if (reads_.empty()) return;
+  loader_ = context.host.loader();
   const std::size_t limit = context.limits.max_long_read_bytes;
   for (; bytes_ > limit && reads_.size() > 1; reads_.pop_back()) {
     bytes_ -= reads_.back().bytes();
     context.Finish(reads_.back().ticket, NotApplied(Refusal::kBusy));
   }
-  for (int i = 0; i < kLongReadPagesAtOnce && !reads_.empty(); ++i) {
+  for (int i = 0; i < kLongReadPagesAtOnce && !reads_.empty() && !MustWait(context.now.mono); ++i) {
     LongRead read = std::move(reads_.front());
     reads_.pop_front();
     bytes_ -= read.bytes();
@@ -71,18 +74,54 @@ void LongReads::Advance(const Context& context) {
     }
     // When memory is short, one read finishes before the next goes on.
     bytes_ += read.bytes();
-    const bool stays_first = read.bytes() > limit / 8 || bytes_ > limit / 2;
+    const bool stays_first = read.loads > 0 || read.bytes() > limit / 8 || bytes_ > limit / 2;
     reads_.insert(stays_first ? reads_.begin() : reads_.end(), std::move(read));
   }
   LimitCounts(context);
 }
 
+bool LongReads::MustWait(MonoTime now) {
+  if (load_ != RowLoader::kNoLoad && !timer_.MustWait(*loader_, load_, now))
+    load_ = RowLoader::kNoLoad;
+  return load_ != RowLoader::kNoLoad;
+}
+
+// Loading the predicted rows first spares an evaluation that would fail halfway.
+LongReads::PageOutcome LongReads::TryPage(const Context& context, const StateMachine& machine,
+                                          LongRead& read) {
+  const KvLimits& kv = context.options.kv;
+  if (!read.pages) return PageOutcome::kUnreadable;
+  history::PagedRead& pages = *read.pages;
+  bool is_read = false;
+  const auto read_page = [&] {
+    is_read = ReadPage(machine, {kv.max_range_rows, kv.max_range_bytes}, pages, read.count);
+  };
+  const auto await = [&](std::uint64_t load) {
+    SOMETIMES(true, "history.long_read_waited_for_load");
+    load_ = load;
+    read.loads = MustWait(context.now.mono) ? read.loads + 1 : RowLoader::kMaxTries;
+    return PageOutcome::kLoading;
+  };
+  const history::Read next = pages.Next();
+  if (loader_ == nullptr || next.count_only || read.loads >= RowLoader::kMaxTries) {
+    read_page();
+  } else {
+    NeededRows rows(kv);
+    if (read.loads == 0) rows.AddRangeOf(next);
+    if (const std::uint64_t load = rows.Load(*loader_, machine.space()); load != RowLoader::kNoLoad)
+      return await(load);
+    if (!loader_->TryWithoutDisk(read_page) && !is_read) return await(loader_->LoadMissing());
+  }
+  read.loads = 0;
+  return is_read ? PageOutcome::kRead : PageOutcome::kUnreadable;
+}
+
 std::optional<Result> LongReads::Continue(const Context& context, LongRead& read) {
   const StateMachine* const machine = context.host.machine(read.group);
-  const KvLimits& kv = context.options.kv;
-  if (machine == nullptr || !read.pages ||
-      !ReadPage(*machine, {kv.max_range_rows, kv.max_range_bytes}, *read.pages, read.count))
-    return NotApplied(Refusal::kBehind);
+  if (machine == nullptr) return NotApplied(Refusal::kBehind);
+  const PageOutcome page = TryPage(context, *machine, read);
+  if (page == PageOutcome::kLoading) return std::nullopt;
+  if (page == PageOutcome::kUnreadable || !read.pages) return NotApplied(Refusal::kBehind);
   const std::size_t limit = context.limits.max_long_read_bytes;
   if (read.bytes() > (read.so_far.steps.size() == 1 ? limit : limit / 2))
     return NotApplied(Refusal::kTooBig);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/kv/needed_rows.h"
 #include "engine/kv/txn_batch.h"
 
 namespace quorate::service {
@@ -23,15 +24,18 @@ std::uint64_t Reads::StartLoad(const Context& context, const std::deque<PendingR
   const StateMachine* const machine = context.host.machine(first.options.scope.group);
   if (machine == nullptr) return RowLoader::kNoLoad;
   absl::InlinedVector<std::string_view, 64> keys;
+  NeededRows ranges(context.options.kv);
   std::size_t count = 0;
   for (const PendingRead& read : reads) {
     if (read.options != first.options) break;
     const TxnSummary summary = Summarize(*read.txn);
     keys.insert(keys.end(), summary.keys.begin(), summary.keys.end());
+    if (summary.has_range) ranges.AddRangesOf(*read.txn);
     if (++count >= max_count || count >= context.limits.max_batch_txns || !read.is_batchable())
       break;
   }
-  return loader_->Load(machine->space(), keys);
+  const std::uint64_t load = loader_->Load(machine->space(), keys, ReadNeed::kValue);
+  return std::max(load, ranges.Load(*loader_, machine->space()));
 }
 
 std::size_t Reads::Add(const Context& context, const std::deque<PendingRead>& reads,
@@ -94,10 +98,22 @@ void Reads::Send(const Context& context, ReadBatch batch) {
   request.read_level = batch.options.level;
   request.max_lag = batch.options.max_lag;
   request.require_mode = batch.options.required_mode;
-  request.payload = Payload(std::move(batch.query).Finish());
+  if (request.payload.empty()) request.payload = Payload(std::move(batch.query).Finish());
+  if (loader_ != nullptr && batch.load > loader_->last_finished()) batch.tries_left = 0;
   const Ticket ticket = batch.tickets.front();
   context.engine.Send(Part::kReads, ticket, request, batch.closed_at);
   sent_.emplace(ticket, std::move(batch));
+}
+
+bool Reads::MayAwaitLoad(Ticket batch) const {
+  return loader_ != nullptr && sent_.at(batch).tries_left > 0;
+}
+
+void Reads::AwaitLoad(Ticket batch, std::uint64_t load) {
+  ReadBatch& sent = sent_.at(batch);
+  sent.load = load;
+  sent.awaits_load = true;
+  --sent.tries_left;
 }
 
 void Reads::OnWakeup(const Context& context, Ticket batch) {
@@ -107,6 +123,9 @@ void Reads::OnWakeup(const Context& context, Ticket batch) {
 void Reads::OnOutcome(const Context& context, Ticket batch, const Outcome& outcome) {
   const auto sent = sent_.find(batch);
   REQUIRE(sent != sent_.end());
+  if (std::exchange(sent->second.awaits_load, false) && outcome.kind == OutcomeKind::kDone &&
+      outcome.result.empty())
+    return Close(context, std::move(sent_.extract(sent).mapped()));
   if (const auto at = sent->second.retries.Next(context, sent->second.options.scope, outcome))
     return context.engine.Sleep(Part::kReads, batch, *at);
   Finish(context, sent->second, outcome);

@@ -5,7 +5,8 @@
 //   state. A few bytes of a read can ask for megabytes, so the state machine stops after a limit (txn_batch.h). The
 //   remaining reads are *deferred*: their connections send them again once they have buffer space.
 //   Reads of rows that are not cached form batches of their own, which are sent once a load (row_loader.h) has cached the rows.
-//   To the engine they are merely later requests, so the disk delays no other connection.
+//   To the engine they are merely later requests, so the disk delays no other connection. If the host finds that a batch
+//   needs further rows from the disk, the batch waits for their load and is sent again, a few times at most.
 // Limits: if no load finishes for `election_timeout_max`, the waiting batches read the disk from the event loop. So a node whose
 //   reads hang stops responding, and its peers replace it as leader and raise the alarm.
 #pragma once
@@ -16,8 +17,8 @@
 #include <vector>
 
 #include <map>
+#include "engine/row_loader.h"
 #include "engine/service/context.h"
-#include "engine/service/row_loader.h"
 
 namespace quorate::service {
 
@@ -57,6 +58,10 @@ class Reads {
   MonoTime NextWakeup() const { return loading_.empty() ? kNever : hung_at_; }
   std::size_t loading_batches() const { return loading_.size(); }
 
+  // As in `ClientsPort`.
+  bool MayAwaitLoad(Ticket batch) const;
+  void AwaitLoad(Ticket batch, std::uint64_t load);
+
   void OnOutcome(const Context& context, Ticket batch, const Outcome& outcome);
   void OnWakeup(const Context& context, Ticket batch);
 
@@ -71,6 +76,8 @@ class Reads {
     std::size_t expected_bytes = 0;
     ClientRequest request = {};
     SwitchRetries retries = {};
+    int tries_left = RowLoader::kMaxTries;  // without the disk
+    bool awaits_load = false;               // once its empty result has arrived
   };
 
   static bool HasRoom(const Context& context, const ReadBatch& batch, const PendingRead& read);

@@ -64,14 +64,44 @@ ReplicaView::ReplicaView(const Host& host, GroupId group)
 }
 
 void ReplicaView::Pin() {
-  absl::StatusOr<std::unique_ptr<MapReader>> rows =
-      host_->machine(group())->stored().map.Pin(space_);
+  absl::StatusOr<std::unique_ptr<MapReader>> rows = host_->Pin(space_);
+  host_->OnReadFailed(space_, rows.status());
   if (rows.ok()) pinned_ = std::make_unique<PinnedMap>(*std::move(rows));
 }
 
-absl::StatusOr<OpResult> ReplicaView::Read(const TxnOp& op, const TxnContext& context) {
-  SOMETIMES(pinned_ != nullptr, "procedure.read_pinned_state");
-  if (pinned_ != nullptr) return ReadState({*pinned_, space_, meta_}, op, context, date_ms_);
+absl::StatusOr<OpResult> ReplicaView::Read(const TxnOp& op, const TxnContext& context,
+                                           RoundEnvironment& environment) {
+  RowLoader* const loader = host_->loader();
+  std::unique_ptr<DirectLoad> load;
+  for (int tries = 0; !reads_pinned_; ++tries) {
+    if (!environment.LockHost()) return absl::UnavailableError("the node is stopping");
+    if (load != nullptr) std::exchange(load, nullptr)->Finish();
+    reads_pinned_ = pinned_ != nullptr;
+    absl::StatusOr<OpResult> result;
+    const auto read = [&] {
+      if (!reads_pinned_) result = ReadLive(op, context);
+    };
+    if (loader == nullptr || tries == RowLoader::kMaxTries) {
+      read();
+    } else if (!loader->TryWithoutDisk(read)) {
+      load = loader->TakeMissing();
+    }
+    environment.UnlockHost();
+    if (reads_pinned_) break;
+    if (load == nullptr) return result;
+    SOMETIMES(true, "procedure.loaded_rows");
+    load->Read();
+  }
+  SOMETIMES(true, "procedure.read_pinned_state");
+  absl::StatusOr<OpResult> result = ReadState({*pinned_, space_, meta_}, op, context, date_ms_);
+  if (absl::IsDataLoss(result.status()) && environment.LockHost()) {
+    host_->OnReadFailed(space_, result.status());
+    environment.UnlockHost();
+  }
+  return result;
+}
+
+absl::StatusOr<OpResult> ReplicaView::ReadLive(const TxnOp& op, const TxnContext& context) {
   const StateMachine* const machine = host_->machine(group());
   if (machine == nullptr) return absl::UnavailableError("no replica");
   is_consistent_ &= machine->space() == space_ && machine->applied() == meta_.applied &&

@@ -2,7 +2,7 @@
 //
 // Model: it stands for the state at its creation. Until it is pinned it reads the live state, and notes if that has
 //   changed. Pinning is not free, so most views are never pinned.
-// Threads: `Pin`, `Unpin` and `Read` use the host.
+// Threads: `Pin` and `Unpin` use the host. `Read` locks it, but not while it waits for the disk.
 #pragma once
 #include <cstdint>
 #include <memory>
@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "engine/host.h"
 #include "engine/kv/txn.h"
+#include "engine/service/round_environment.h"
 
 namespace quorate::service {
 
@@ -22,7 +23,8 @@ class ReplicaView {
   void Pin();
   void Unpin() { pinned_.reset(); }
   // A get or a range. Errors: ResourceExhausted beyond a limit; Aborted for a row that is newer than the view; the store's.
-  absl::StatusOr<OpResult> Read(const TxnOp& op, const TxnContext& context);
+  absl::StatusOr<OpResult> Read(const TxnOp& op, const TxnContext& context,
+                                RoundEnvironment& environment);
 
   GroupId group() const { return space_.group; }
   const KvMeta& meta() const { return meta_; }
@@ -31,6 +33,8 @@ class ReplicaView {
   bool is_consistent() const { return is_consistent_; }
 
  private:
+  // Requires: the host is locked.
+  absl::StatusOr<OpResult> ReadLive(const TxnOp& op, const TxnContext& context);
   bool HasNewerRow(const OpResult& result) const;
 
   const Host* host_;
@@ -38,6 +42,7 @@ class ReplicaView {
   KvMeta meta_;
   std::uint64_t date_ms_ = 0;  // by which an eventual era hides expired keys
   std::unique_ptr<MapPort> pinned_;
+  bool reads_pinned_ = false;  // only for the thread that reads
   bool is_consistent_ = true;
 };
 

@@ -253,6 +253,16 @@ bool Service::HasRoomFor(RequestId read) {
          (sender->part != Part::kReads || evaluated_bytes_ < limits_.max_evaluated_bytes);
 }
 
+bool Service::MayAwaitLoad(RequestId read) {
+  const Sender* const sender = engine_.Find(read);
+  return sender != nullptr && sender->part == Part::kReads &&
+         parts_.reads.MayAwaitLoad(sender->ticket);
+}
+
+void Service::AwaitLoad(RequestId read, std::uint64_t load) {
+  parts_.reads.AwaitLoad(engine_.Find(read)->ticket, load);
+}
+
 void Service::OnStateChanged(GroupId group) {
   if (host_ == nullptr) return;  // `Attach` looks at every group
   watches_.OnStateChanged(group);

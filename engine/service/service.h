@@ -61,14 +61,14 @@ class Service final : public ServiceApi, public ClientsPort, private ResultSink 
   // Whether `TakeRequests`, `Advance` or `TakeReady` has something to do now.
   bool HasWork() const {
     return !startable_.empty() || engine_.has_requests() || !outcomes_.empty() || !ready_.empty() ||
-           !long_reads_.empty() || watches_.HasWork() || keeper_.HasWork() ||
+           long_reads_.HasWork() || watches_.HasWork() || keeper_.HasWork() ||
            parts_.procedures.HasWork() || parts_.reads.HasWork();
   }
   // When the next iteration is due at the latest.
   MonoTime NextWakeup() const {
     return std::min({engine_.NextWakeup(), parts_.waits.NextWakeup(), watches_.NextWakeup(),
                      keeper_.NextWakeup(), parts_.procedures.NextWakeup(),
-                     parts_.reads.NextWakeup(), claimed_until_});
+                     parts_.reads.NextWakeup(), long_reads_.NextWakeup(), claimed_until_});
   }
   // Engine requests that are unanswered, or that wait to be sent. Procedures count as one.
   std::size_t requests_in_flight() const {
@@ -79,6 +79,8 @@ class Service final : public ServiceApi, public ClientsPort, private ResultSink 
   void Answer(RequestId request, const Outcome& outcome) override;
   bool HasRoomFor(RequestId read) override;
   void Expect(RequestId read, std::size_t bytes) override;
+  bool MayAwaitLoad(RequestId read) override;
+  void AwaitLoad(RequestId read, std::uint64_t load) override;
   history::Feed* FeedOf(GroupId group) override { return watches_.FeedOf(group); }
   void OnStateChanged(GroupId group) override;
 
@@ -111,7 +113,7 @@ class Service final : public ServiceApi, public ClientsPort, private ResultSink 
   WriteBudget budget_;
   SharedParts parts_;
   Acknowledged acknowledged_;
-  LongReads long_reads_;
+  LongReads long_reads_{options_.election_timeout_max};
   WatchHub watches_{limits_, acknowledged_};
   HistoryKeeper keeper_;
   ConnectionId last_connection_;

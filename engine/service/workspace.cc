@@ -158,7 +158,7 @@ std::optional<OpResult> Workspace::ReadReplica(const TxnOp& op) {
     Fail(Fault::kTooBig);
   CheckTime();
   absl::StatusOr<OpResult> result;
-  if (!has_failed()) WithLoopPaused([&] { result = view_.Read(op, context_); });
+  if (!has_failed()) result = view_.Read(op, context_, *environment_);
   if (result.ok()) return *std::move(result);
   if (absl::IsResourceExhausted(result.status())) Fail(Fault::kTooBig);
   Fail(absl::IsAborted(result.status()) ? Fault::kOutdated : Fault::kUnreadable);

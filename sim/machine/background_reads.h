@@ -23,6 +23,7 @@ class SimBackgroundReads {
  public:
   struct Store {
     BufferedKv& buffer;
+    GapCache& gaps;
     const Kv& checked;                  // compares each read of the buffer with the reference store
     std::function<void()> begin_flush;  // finishes the previous one
   };
@@ -32,10 +33,10 @@ class SimBackgroundReads {
       : shared_(shared),
         choices_(choices),
         store_(std::move(store)),
-        loader_(store_.buffer),
+        loader_(store_.buffer, &store_.gaps),
         warmer_(std::in_place, store_.buffer, kWarming) {}
 
-  service::RowLoader& loader() { return loader_; }
+  RowLoader& loader() { return loader_; }
 
   // Finishes the jobs that are due, and begins others.
   void Advance() {

@@ -88,6 +88,10 @@ class Machine::ClientDoor final : public ClientsPort {
   void Expect(RequestId read, std::size_t bytes) override {
     if (IsOpen(read)) adapter_.service().Expect(read, bytes);
   }
+  bool MayAwaitLoad(RequestId read) override { return adapter_.service().MayAwaitLoad(read); }
+  void AwaitLoad(RequestId read, std::uint64_t load) override {
+    adapter_.service().AwaitLoad(read, load);
+  }
   history::Feed* FeedOf(GroupId group) override { return adapter_.service().FeedOf(group); }
   void OnStateChanged(GroupId group) override { adapter_.service().OnStateChanged(group); }
 
@@ -146,12 +150,17 @@ struct Machine::Process {
         recorder(shared.steps == nullptr ? nullptr
                                          : std::make_unique<StepRecorder>(
                                                *shared.steps, shared.verdicts, recovered, options)),
-        host(recovered, options, HostPorts{log, map, peers, clients, recorder.get()}) {
+        host(recovered, options,
+             HostPorts{log, map, peers, clients, recorder.get(), LoaderOf(machine.disk_)}) {
     adapter.Attach(host, map.store());
-    if (SimBackgroundReads* const reads = machine.disk_.background_reads())
-      adapter.service().SetLoader(reads->loader());
+    if (host.loader() != nullptr) adapter.service().SetLoader(*host.loader());
     if (shared.config.has_programs()) adapter.OpenResp(links, machine.now());
     shared.leases.OnBoot(machine.clock_.drift_ppm());
+  }
+
+  static RowLoader* LoaderOf(const SimDisk& disk) {
+    SimBackgroundReads* const reads = disk.background_reads();
+    return reads == nullptr ? nullptr : &reads->loader();
   }
 
   SimLog log;

@@ -445,6 +445,9 @@ void Machine::ScheduleService() {
   if (SimBackgroundReads* const reads = disk_.background_reads()) {
     reads->Advance();
     due = std::min(due, reads->NextDue());
+    // A load that has finished may have released a write.
+    if (process_->host.HasWork() && !std::exchange(process_->work_scheduled, true))
+      Push(EventKind::kWork, disk_.WorkEnd());
   }
   if (const MonoTime wanted = adapter.NextWakeup(); wanted != kNever)
     due = std::min(due, clock_.Due(wanted, shared_.now()));

@@ -254,7 +254,8 @@ void BufferBackend::Open() {
   gaps_ = std::make_unique<GapCache>(
       *buffer_, [] { return MonoTime(); }, Duration());
   reads_ = std::make_unique<SimBackgroundReads>(
-      shared_, read_choices_, SimBackgroundReads::Store{*buffer_, *this, [this] { BeginFlush(); }});
+      shared_, read_choices_,
+      SimBackgroundReads::Store{*buffer_, *gaps_, *this, [this] { BeginFlush(); }});
   flush_bytes_ = kBufferFlushBytes[boots_.Below(kBufferFlushBytes.size())];
   flushed_upto_ = reference().written();
 }

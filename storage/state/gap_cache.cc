@@ -22,7 +22,9 @@ absl::StatusOr<KvPage> GapCache::Scan(std::string_view from, std::optional<std::
   }
   const MonoTime start = clock_();
   absl::StatusOr<KvPage> page = kv_.Scan(is_known ? gap->second.to : from, to, limit);
-  if (!page.ok() || (!is_known && clock_() - start < slow_scan_)) return page;
+  if (!page.ok()) return page;
+  const bool was_slow = !slow_starts_.empty() && slow_starts_.erase(std::string(from)) > 0;
+  if (!is_known && !was_slow && !IsSlow(start)) return page;
   std::string gap_from(is_known ? gap->first : from);
   if (!page->rows.empty()) {
     Remember(std::move(gap_from), page->rows.front().key);
@@ -30,6 +32,16 @@ absl::StatusOr<KvPage> GapCache::Scan(std::string_view from, std::optional<std::
     Remember(std::move(gap_from), std::string(*to));
   }
   return page;
+}
+
+std::string GapCache::SkipGap(std::string_view from) const {
+  const auto gap = Containing(from);
+  return gap == gaps_.end() ? std::string(from) : gap->second.to;
+}
+
+void GapCache::NoteSlowScan(std::string from) {
+  if (slow_starts_.size() == kMaxGaps) slow_starts_.clear();
+  slow_starts_.insert(std::move(from));
 }
 
 // Requires: no earlier gap contains `from`.

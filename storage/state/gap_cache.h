@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -55,6 +56,14 @@ class GapCache final : public Kv {
 
   const Counts& counts() const { return counts_; }
 
+  // For scans that read ahead on another thread (cache_loader.h). The first two may be called there.
+  MonoTime now() const { return clock_(); }
+  bool IsSlow(MonoTime start) const { return clock_() - start >= slow_scan_; }
+  // Where a scan from this key would begin to read.
+  std::string SkipGap(std::string_view from) const;
+  // The next scan from this key counts as slow.
+  void NoteSlowScan(std::string from);
+
  private:
   struct Gap {
     std::string to;  // exclusive
@@ -69,6 +78,7 @@ class GapCache final : public Kv {
   const std::function<MonoTime()> clock_;
   const Duration slow_scan_;
   mutable Gaps gaps_;
+  mutable std::set<std::string, std::less<>> slow_starts_;
   mutable std::uint64_t uses_ = 0;
   mutable Counts counts_;
 };

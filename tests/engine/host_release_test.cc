@@ -6,6 +6,7 @@
 #include "engine/kv/v1/command.h"
 #include "tests/cluster/fake_log.h"
 #include "tests/engine/fake_map.h"
+#include "tests/engine/manual_loader.h"
 
 namespace quorate::host_release_test {
 namespace {
@@ -17,6 +18,7 @@ Options TestOptions() {
   options.heartbeat = Milliseconds(50);
   options.election_timeout_min = Milliseconds(150);
   options.election_timeout_max = Milliseconds(300);
+  options.max_apply_bytes = 64 << 10;
   return options;
 }
 
@@ -43,7 +45,8 @@ class Bench final : public WirePort, public ClientsPort {
     }
     frames.clear();
     answers.clear();
-    host = std::make_unique<Host>(recovered, TestOptions(), HostPorts{log, map, *this, *this});
+    host = std::make_unique<Host>(recovered, TestOptions(),
+                                  HostPorts{log, map, *this, *this, nullptr, &loader});
     host->Start(now);
     host->EndTurn();
   }
@@ -139,6 +142,7 @@ class Bench final : public WirePort, public ClientsPort {
   Now now{.mono = {1'000'000'000}, .wall = {}};
   FakeLog log;
   FakeMap map;
+  ManualLoader loader;
   std::vector<Outgoing> frames;
   std::map<RequestId, Outcome> answers;
   std::vector<RequestId> answered;  // in this order, by every process
@@ -488,6 +492,87 @@ TEST(HostRelease, AWriteThatSurvivedUnansweredIsAppliedOnce) {
   const KvReply reply = *DecodeReply(now->bytes());
   EXPECT_EQ(reply.rows[0].value, "2");
   EXPECT_EQ(reply.revision, Revision(2));
+}
+
+RequestId PutKey(Bench& b, std::string key, std::string value = "v") {
+  return b.Ask(RequestKind::kWrite, EncodeCommand(Put{std::move(key), std::move(value)}));
+}
+
+void Settle(Bench& b) {
+  for (int i = 0; i < 3; ++i) {
+    b.Sync();
+    b.Work();
+  }
+}
+
+std::uint64_t RevisionOf(const Bench& b) { return b.host->machine(kGroup)->revision().value(); }
+
+// Its first write has opened a session.
+void LeadAndWrite(Bench& b) {
+  b.Lead();
+  PutKey(b, "hot");
+  Settle(b);
+  ASSERT_EQ(RevisionOf(b), 1u);
+}
+
+TEST(HostLoads, AnEntryIsLoadedBeforeItsSyncAndAppliedAfterItsLoad) {
+  Bench b(1);
+  LeadAndWrite(b);
+  const std::size_t examined = b.loader.examined_keys;
+  PutKey(b, "cold");
+  EXPECT_EQ(b.loader.examined_keys, examined + 1);
+  Settle(b);
+  EXPECT_EQ(RevisionOf(b), 1u);
+  ++b.loader.finished;
+  b.Work();
+  EXPECT_EQ(RevisionOf(b), 2u);
+  EXPECT_EQ(b.loader.examined_keys, examined + 1);
+}
+
+TEST(HostLoads, AHungLoadIsWaitedForOnlyOnce) {
+  Bench b(1);
+  LeadAndWrite(b);
+  PutKey(b, "cold");
+  Settle(b);
+  EXPECT_EQ(RevisionOf(b), 1u);
+  b.now.mono = b.now.mono + TestOptions().election_timeout_max;
+  b.Handle(Wakeup{});
+  b.Work();
+  EXPECT_EQ(RevisionOf(b), 2u);
+  PutKey(b, "cold");
+  Settle(b);
+  EXPECT_EQ(RevisionOf(b), 3u);
+}
+
+TEST(HostLoads, EntriesOfACachedNamespaceAreNotExaminedUntilTheNextMiss) {
+  Bench b(1);
+  LeadAndWrite(b);
+  for (int i = 0; i < 400; ++i) {
+    PutKey(b, "hot");
+    Settle(b);
+  }
+  const std::size_t examined = b.loader.examined_keys;
+  EXPECT_LT(examined, 300u);
+  ++b.loader.misses;
+  PutKey(b, "hot");
+  EXPECT_EQ(b.loader.examined_keys, examined + 1);
+}
+
+TEST(HostLoads, ALargeEntryShowsNothingDuringItsBreak) {
+  Bench b(1);
+  LeadAndWrite(b);
+  const MapSpace space = b.host->machine(kGroup)->space();
+  PutKey(b, "large", std::string(TestOptions().max_apply_bytes, 'v'));
+  Settle(b);
+  EXPECT_EQ(b.host->held().applies, 1u);
+  EXPECT_EQ(RevisionOf(b), 1u);
+  EXPECT_FALSE(b.map.Get(space, Table::kRow, "large")->has_value());
+  EXPECT_LE((b.host->NextWakeup() - b.now.mono).ns, Milliseconds(1).ns);
+  b.now.mono = b.now.mono + Milliseconds(1);
+  b.Handle(Wakeup{});
+  b.Work();
+  EXPECT_EQ(RevisionOf(b), 2u);
+  EXPECT_TRUE(b.map.Get(space, Table::kRow, "large")->has_value());
 }
 
 }  // namespace

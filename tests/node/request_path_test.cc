@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <deque>
 
+#include "tests/engine/manual_loader.h"
 #include "tests/node/test_client.h"
 
 namespace quorate::request_path_test {
@@ -35,17 +36,6 @@ std::deque<TestClient> ClientsOf(TestNode& node, int count) {
   for (int i = 0; i < count; ++i) clients.emplace_back(node);
   return clients;
 }
-
-// Only the key "cold" is not cached.
-class ManualLoader final : public service::RowLoader {
- public:
-  std::uint64_t Load(const MapSpace& /*space*/, std::span<const std::string_view> keys) override {
-    return std::ranges::count(keys, "cold") > 0 ? finished + 1 : kNoLoad;
-  }
-  std::uint64_t last_finished() const override { return finished; }
-
-  std::uint64_t finished = 0;
-};
 
 TEST(RequestPath, AColdReadDelaysOnlyItsOwnConnection) {
   ManualLoader loader;

@@ -129,7 +129,17 @@ class RandomCalls {
   void Load() {
     const std::string key = Key();
     const std::string_view rest = std::string_view(key).substr(TablePrefixOf(key).size());
-    loader_.Load(kSpace, {&rest, 1});
+    if (Draw(2) == 0) {
+      loader_.Load(kSpace, {&rest, 1}, Draw(2) == 0 ? ReadNeed::kValue : ReadNeed::kSummary);
+      return;
+    }
+    loader_.LoadRange(kSpace, {rest, {}, {1 + Draw(10), Draw(5000)}});
+    const std::string to = Key();
+    loader_.TryWithoutDisk([&] {
+      kv_.Get(to).IgnoreError();
+      kv_.Scan(key, to, {1 + Draw(30), 5000}).IgnoreError();
+    });
+    loader_.LoadMissing();
   }
   void Warm() {
     // A warmer makes each pass only once.
@@ -261,12 +271,30 @@ class ColdCache : public testing::Test {
   static std::string StoredKey(std::uint64_t number) {
     return TablePrefix(kSpace, Table::kRow) + NumberedKey(number);
   }
-  std::uint64_t Load(std::string_view key) { return loader_.Load(kSpace, {&key, 1}); }
+  std::uint64_t Load(std::string_view key) {
+    return loader_.Load(kSpace, {&key, 1}, ReadNeed::kValue);
+  }
   CacheLoader::Job ReadAhead(std::string_view key) {
     EXPECT_NE(Load(key), CacheLoader::kNoLoad);
     CacheLoader::Job job = loader_.Begin().value_or(CacheLoader::Job());
     loader_.Read(job);
     return job;
+  }
+  void RunLoads() {
+    while (std::optional<CacheLoader::Job> job = loader_.Begin()) {
+      loader_.Read(*job);
+      loader_.Finish(*job);
+    }
+  }
+  // nullopt: it needs the disk.
+  std::optional<KvPage> TryScan(std::size_t rows) {
+    const std::string prefix = TablePrefix(kSpace, Table::kRow);
+    absl::StatusOr<KvPage> page;
+    const bool is_read = loader_.TryWithoutDisk([&] {
+      page = kv_.Scan(prefix, AfterPrefix(prefix), {rows, kMiB});
+    });
+    EXPECT_EQ(is_read, page.ok());
+    return page.ok() ? std::optional(*page) : std::nullopt;
   }
   // Returns the number of pages.
   int Warm() {
@@ -287,7 +315,8 @@ class ColdCache : public testing::Test {
 
 TEST_F(ColdCache, ALoadedKeyNeedsNoFurtherRead) {
   for (const std::string_view key : {"key:1", "key:10000"}) {
-    EXPECT_TRUE(loader_.Finish(ReadAhead(key)));
+    CacheLoader::Job job = ReadAhead(key);
+    EXPECT_TRUE(loader_.Finish(job));
     EXPECT_EQ(Load(key), CacheLoader::kNoLoad);
   }
   EXPECT_EQ(*kv_.Get(StoredKey(1)), std::string(300, 'v'));
@@ -297,14 +326,14 @@ TEST_F(ColdCache, ALoadedKeyNeedsNoFurtherRead) {
 }
 
 TEST_F(ColdCache, ALoadDoesNotReplaceALaterWrite) {
-  const CacheLoader::Job job = ReadAhead("key:1");
+  CacheLoader::Job job = ReadAhead("key:1");
   ASSERT_TRUE(kv_.Write({KvPut{StoredKey(1), "new"}}).ok());
   EXPECT_TRUE(loader_.Finish(job));
   EXPECT_EQ(*kv_.Get(StoredKey(1)), "new");
 }
 
 TEST_F(ColdCache, ALoadIsDiscardedIfALaterWriteWasEvicted) {
-  const CacheLoader::Job job = ReadAhead("key:1");
+  CacheLoader::Job job = ReadAhead("key:1");
   ASSERT_TRUE(kv_.Write({KvPut{StoredKey(1), "new"}}).ok());
   ASSERT_TRUE(kv_.Sync().ok());
   for (std::uint64_t i = 2; i < kKeys; ++i) ASSERT_TRUE(kv_.Get(StoredKey(i)).ok());
@@ -313,11 +342,51 @@ TEST_F(ColdCache, ALoadIsDiscardedIfALaterWriteWasEvicted) {
 }
 
 TEST_F(ColdCache, ALoadIsDiscardedAfterARangeDelete) {
-  const CacheLoader::Job job = ReadAhead("key:1");
+  CacheLoader::Job job = ReadAhead("key:1");
   ASSERT_TRUE(kv_.Write({KvDeleteRange{StoredKey(1), StoredKey(2)}}).ok());
   ASSERT_TRUE(kv_.Sync().ok());
   EXPECT_FALSE(loader_.Finish(job));
   EXPECT_EQ(*kv_.Get(StoredKey(1)), std::nullopt);
+}
+
+TEST_F(ColdCache, ALoadedRangeIsScannedWithoutTheDiskAndShowsLaterWrites) {
+  const RangeToLoad range{{}, {}, {12, kMiB}};
+  EXPECT_FALSE(TryScan(10));
+  EXPECT_TRUE(kv_.read_failure().ok());
+  EXPECT_NE(loader_.LoadRange(kSpace, range), CacheLoader::kNoLoad);
+  RunLoads();
+  EXPECT_EQ(loader_.LoadRange(kSpace, range), CacheLoader::kNoLoad);
+  ASSERT_TRUE(kv_.Write({KvPut{StoredKey(0), "new"}}).ok());
+  const KvPage page = TryScan(10).value_or(KvPage());
+  ASSERT_EQ(page.rows.size(), 10u);
+  EXPECT_EQ(page.rows[0].value, "new");
+  ASSERT_TRUE(kv_.Sync().ok());
+  EXPECT_FALSE(TryScan(10));
+}
+
+TEST_F(ColdCache, ARangeThatWasReadBeforeASyncIsDiscarded) {
+  loader_.LoadRange(kSpace, {{}, {}, {12, kMiB}});
+  CacheLoader::Job job = loader_.Begin().value_or(CacheLoader::Job());
+  loader_.Read(job);
+  ASSERT_TRUE(kv_.Write({KvPut{StoredKey(0), "new"}}).ok());
+  ASSERT_TRUE(kv_.Sync().ok());
+  loader_.Finish(job);
+  EXPECT_FALSE(TryScan(10));
+}
+
+TEST_F(ColdCache, AScanThatPassesManyDeletedRowsNeedsFewLoads) {
+  for (std::uint64_t i = 0; i < kKeys; ++i) {
+    if (StoredKey(i) < StoredKey(2)) {
+      ASSERT_TRUE(kv_.Write({KvDelete{StoredKey(i)}}).ok());
+    }
+  }
+  int loads = 0;
+  for (; loads < 100 && !TryScan(1); ++loads) {
+    loader_.LoadMissing();
+    RunLoads();
+  }
+  EXPECT_GT(loads, 1);
+  EXPECT_LT(loads, RowLoader::kMaxTries);
 }
 
 TEST_F(ColdCache, WarmingSparesMostOverwritesARead) {
