@@ -13,10 +13,18 @@
 
 namespace quorate {
 
-inline std::uint64_t LiveBytesOf(const Host& host) {
-  std::uint64_t bytes = 0;
+struct LiveBytes {
+  std::uint64_t rows = 0;  // of all keys and values
+  std::uint64_t histories = 0;
+};
+
+inline LiveBytes LiveBytesOf(const Host& host) {
+  LiveBytes bytes;
   for (const auto& [group, raft] : host.replica().groups()) {
-    if (const StateMachine* const machine = host.machine(group)) bytes += machine->size().bytes;
+    const StateMachine* const machine = host.machine(group);
+    if (machine == nullptr) continue;
+    bytes.rows += machine->size().bytes;
+    if (const history::State* const history = machine->history()) bytes.histories += history->bytes;
   }
   return bytes;
 }
@@ -25,19 +33,25 @@ class FlushTrigger {
  public:
   MonoTime NextTimer() const { return next_; }
 
-  // Whether to flush now. `bytes`: of all keys and values.
-  bool OnTimer(MonoTime now, const GapCache::Counts& counts, std::uint64_t bytes) {
+  // Whether to flush now.
+  bool OnTimer(MonoTime now, const GapCache::Counts& counts, LiveBytes live) {
     next_ = now + kInterval;
+    // Histories at their retention shrink by a twentieth again and again, which is no reason to flush.
+    peak_history_bytes_ = std::max(peak_history_bytes_, live.histories);
+    const bool has_lost_history =
+        peak_history_bytes_ - live.histories >= std::max(kMinFreedBytes, peak_history_bytes_ / 8);
+    const std::uint64_t bytes = live.rows;
     const bool is_deleting = counts.deletes != last_deletes_ || bytes < last_bytes_;
     last_deletes_ = counts.deletes;
     last_bytes_ = bytes;
     peak_bytes_ = std::max(peak_bytes_, bytes);
     if (counts.deletes - flushed_.deletes >= kMinDeletes || peak_bytes_ - bytes >= kMinFreedBytes ||
-        counts.range_deletes != flushed_.range_deletes)
+        counts.range_deletes != flushed_.range_deletes || has_lost_history)
       deadline_ = std::min(deadline_, is_deleting ? now + kMaxDelay : now);
     if (now < deadline_ && counts.pins - flushed_.pins < kMaxPins) return false;
     flushed_ = counts;
     peak_bytes_ = bytes;
+    peak_history_bytes_ = live.histories;
     deadline_ = kNever;
     return true;
   }
@@ -53,6 +67,7 @@ class FlushTrigger {
   MonoTime deadline_ = kNever;
   GapCache::Counts flushed_;      // at the last flush that it asked for
   std::uint64_t peak_bytes_ = 0;  // since then
+  std::uint64_t peak_history_bytes_ = 0;
   std::uint64_t last_deletes_ = 0;
   std::uint64_t last_bytes_ = 0;
 };

@@ -31,6 +31,8 @@ class HistoryFlushTrigger {
     due_at_ = latest_at_ = kNever;
     return true;
   }
+  // A flush has begun, for any reason, after the last call of `IsDue`. It serves this purpose too.
+  void OnFlush() { due_at_ = latest_at_ = kNever; }
   MonoTime NextTimer() const { return due_at_; }
 
  private:

@@ -15,10 +15,10 @@ MapFlusher::~MapFlusher() {
   if (thread_.joinable()) thread_.join();
 }
 
-void MapFlusher::StartIfDue() {
-  if (thread_.joinable() || !failure_.ok()) return;
+bool MapFlusher::StartIfDue() {
+  if (thread_.joinable() || !failure_.ok()) return false;
   if (!is_requested_ && map_.pending_flushes().empty() && map_.unflushed_bytes() < buffer_bytes_)
-    return;
+    return false;
   is_requested_ = false;
   under_way_ = map_.TakePendingFlushes();
   ended_ = false;
@@ -28,6 +28,7 @@ void MapFlusher::StartIfDue() {
     const std::uint64_t one = 1;
     [[maybe_unused]] const ssize_t size = write(wake_fd_, &one, sizeof(one));
   });
+  return true;
 }
 
 // After a failure whoever writes is to hear of it.

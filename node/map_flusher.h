@@ -24,8 +24,8 @@ class MapFlusher {
   MapFlusher(const MapFlusher&) = delete;
   MapFlusher& operator=(const MapFlusher&) = delete;
 
-  // Begins one if the map was asked for any, or holds so much that is not on the disk.
-  void StartIfDue();
+  // Begins one if the map was asked for any, or holds so much that is not on the disk. Returns whether it did.
+  bool StartIfDue();
   // Makes a flush due, however little is in memory.
   void Request() { is_requested_ = true; }
   // The disk does not keep up: nothing is to be written to the map until a flush has ended.

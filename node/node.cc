@@ -253,7 +253,7 @@ void Node::Turn() {
   host_.EndTurn();
   if (history_flush_trigger_.IsDue(now_.mono, EtcdRevisionOf(settings_, *view_)))
     flusher_.Request();
-  flusher_.StartIfDue();
+  if (flusher_.StartIfDue()) history_flush_trigger_.OnFlush();
   peers_.Flush();
   AnswerClients();
   reads_.Advance();

@@ -87,10 +87,10 @@ void LogBudget::TrimLogs(ReplicaContext& context, EraTable& eras) {
       MeasureLogs(context.groups, eras, [](const auto& log) { return log.bytes(); });
   const std::uint64_t total = SumOf(sizes);
   const bool is_due = step.now.mono >= trim_at_;
-  const bool is_large = total > budget / 32;
+  const bool is_large = total > budget / 4;
   const bool is_idle = is_due && written_since_timer_ <= budget / 1024;
   const bool lacks_space = step.space != Space::kEnough;
-  const bool is_urgent = is_large && (lacks_space || total > budget / 4 * 3);
+  const bool is_urgent = total > (lacks_space ? budget / 32 : budget / 4 * 3);
   if (is_due || trim_at_ == kNever) {
     trim_at_ = total > budget / 512 ? step.now.mono + step.options.era.collect_every : kNever;
     written_since_timer_ = 0;

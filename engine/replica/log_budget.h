@@ -2,10 +2,11 @@
 //
 // Model: a sweep adds up the Raft logs and origin logs, and limits the largest ones to an equal share.
 //     caches above 3/4 of their budget  are trimmed to that at once
-//     logs above 1/32 of the budget     lose what every member has, after `EraOptions::collect_every`
+//     logs above 1/4 of the budget      lose what every member has, after `EraOptions::collect_every`
 //     logs above 3/4 of the budget      lose that at once, and what lagging members lack beyond 1/2 of the budget
 //   So do much smaller logs of an idle node, which lets the store give back its spare files.
-//   While the disk is short of space, nothing waits, and lagging members get 1/8 of the budget.
+//   Trimming a log needs a flush of the state store, and small flushes make its compactions write more.
+//   While the disk is short of space, logs above 1/32 of the budget do not wait, and lagging members get 1/8 of the budget.
 //   A sweep runs whenever the node has written a small fraction of a budget.
 // Limits: entries stay, beyond the budget, while no majority has them, while they are not applied, and while they follow a
 //   snapshot that is being transferred (engine/raft/retention.h).

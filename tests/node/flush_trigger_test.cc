@@ -16,13 +16,14 @@ class Deletions : public testing::Test {
   int FlushesIn(Duration span) {
     int flushes = 0;
     for (const MonoTime end = trigger_.NextTimer() + span; trigger_.NextTimer() < end;)
-      flushes += trigger_.OnTimer(trigger_.NextTimer(), counts_, bytes_) ? 1 : 0;
+      flushes += trigger_.OnTimer(trigger_.NextTimer(), counts_, {bytes_, history_bytes_}) ? 1 : 0;
     return flushes;
   }
 
   FlushTrigger trigger_;
   GapCache::Counts counts_;
   std::uint64_t bytes_ = 1024 * kMiB;
+  std::uint64_t history_bytes_ = 0;
 };
 
 TEST_F(Deletions, EachBurstIsFlushedOnce) {
@@ -49,6 +50,15 @@ TEST_F(Deletions, ADropOrAFewLargeDeletesAreFlushed) {
   EXPECT_EQ(FlushesIn(Seconds(1)), 1);
   bytes_ -= 100 * kMiB;
   EXPECT_EQ(FlushesIn(Seconds(1)), 1);
+}
+
+TEST_F(Deletions, AHistoryIsFlushedAfterACompactionButNotAtItsRetention) {
+  for (int span = 0; span < 20; ++span) {
+    history_bytes_ = (span % 2 == 0 ? 272 : 259) * kMiB;
+    EXPECT_EQ(FlushesIn(Seconds(10)), 0);
+  }
+  history_bytes_ = 100 * kMiB;
+  EXPECT_EQ(FlushesIn(Seconds(10)), 1);
 }
 
 }  // namespace
