@@ -22,8 +22,12 @@ enum class Table : std::uint8_t {
   kExpiry = 6,     // where the rows are that will be over one day, by that day
   kLost =
       7,  // values that were lost in conflicts, as this node saw it, by version: no part of the state
-  kHistory = 8,  // past rows, changes and leases (history/table.h)
+  // The last three hold a history (history/table.h).
+  kHistory = 8,       // leases, spans, and the changes from before cluster version 5
+  kChanges = 9,       // written and deleted in key order
+  kChangeIndex = 10,  // finds them by key
 };
+inline bool IsHistoryTable(Table table) { return table >= Table::kHistory; }
 
 // One group's derived state in one filling. Generations of a group never share rows.
 struct MapSpace {
@@ -40,6 +44,8 @@ struct MapChange {
   Table table;
   std::string key;
   std::optional<std::string> value;  // nullopt = delete
+  // Not empty: it deletes all keys from `key` up to this one. Such changes come first in their batch.
+  std::string end = {};
 };
 struct MapLimit {
   std::size_t rows = 0;  // at most so many; >= 1

@@ -2,11 +2,13 @@
 # Each unity batch holds whole directories that instantiate the same templates.
 engine_batches = {
   'kv': [
+    'history/change_store.cc',
     'history/changes.cc',
     'history/evaluator.cc',
     'history/key_counts.cc',
     'history/leases.cc',
     'history/paged_read.cc',
+    'history/past_rows.cc',
     'history/range_rows.cc',
     'history/recorder.cc',
     'history/request.cc',

@@ -13,17 +13,6 @@ namespace {
 Duration WaitBeforeRebuild(const Options& options) { return options.election_timeout_max * 8; }
 Duration PauseBetweenProbes(const Options& options) { return options.election_timeout_max * 4; }
 
-KvDeleteRange KeysOf(const MapSpace& space) {
-  std::string prefix = SpacePrefix(space);
-  std::string end = AfterPrefix(prefix);
-  return {std::move(prefix), std::move(end)};
-}
-
-bool Overlaps(const LostRanges& ranges, const MapSpace& space) {
-  const KvDeleteRange keys = KeysOf(space);
-  return ranges.FirstIn(keys.from, keys.to) != nullptr;
-}
-
 // Whether usable or not.
 std::vector<MapSpace> SpacesInUse(const Host& host) {
   std::vector<MapSpace> spaces;
@@ -38,10 +27,10 @@ std::vector<MapSpace> SpacesInUse(const Host& host) {
 
 // The states whose rows a rebuild of the store must not leave out: the usable ones, those that are about to become
 // usable, and damaged ones, whose readable rows may be needed to rebuild them.
-std::vector<MapSpace> SpacesToKeep(const Host& host, const LostRanges& lost) {
+std::vector<MapSpace> SpacesToKeep(const Host& host, const MapStore& map, const LostRanges& lost) {
   std::vector<MapSpace> spaces = host.LiveSpaces();
   for (const MapSpace& space : SpacesInUse(host)) {
-    if (Overlaps(lost, space)) spaces.push_back(space);
+    if (map.Overlaps(lost, space)) spaces.push_back(space);
   }
   for (const auto& [group, raft] : host.replica().groups()) {
     const std::optional<Incoming>& incoming = raft.incoming();
@@ -74,8 +63,9 @@ StateReadWatch::Findings StateReadWatch::Look(const Host& host, MonoTime now) {
   FollowSetAside(host, health, now);
   if (health.unreadable != nullptr) {
     findings.faults.unreadable = SpacesInUse(host);
-    std::erase_if(findings.faults.unreadable,
-                  [&](const MapSpace& space) { return !Overlaps(*health.unreadable, space); });
+    std::erase_if(findings.faults.unreadable, [&](const MapSpace& space) {
+      return !stores_.map->Overlaps(*health.unreadable, space);
+    });
   }
   findings.faults.read_error = std::string(health.read_error.message());
   if (health.read_error.ok() && !awaited_.empty())
@@ -107,9 +97,9 @@ bool StateReadWatch::FollowReadErrors(const Host& host, const RocksStore::Health
   if (health.unreadable == nullptr || now - failing_since_ < WaitBeforeRebuild(settings_.engine))
     return false;
   std::vector<KvDeleteRange> needed;
-  for (const MapSpace& space : SpacesToKeep(host, *store.lost_ranges())) {
-    if (Overlaps(*health.unreadable, space)) return false;
-    needed.push_back(KeysOf(space));
+  for (const MapSpace& space : SpacesToKeep(host, *stores_.map, *store.lost_ranges())) {
+    if (stores_.map->Overlaps(*health.unreadable, space)) return false;
+    for (KvDeleteRange& keys : stores_.map->RangesOf(space)) needed.push_back(std::move(keys));
   }
   store.AllowRebuild(std::move(needed));
   return true;
@@ -133,7 +123,7 @@ void StateReadWatch::FollowSetAside(const Host& host, const RocksStore::Health& 
   if (!has_set_aside_) return;
   const std::shared_ptr<const LostRanges> lost = stores_.map_disk->lost_ranges();
   std::erase_if(awaited_, [&](const MapSpace& space) {
-    return is_repaired(space) && !Overlaps(*lost, space);
+    return is_repaired(space) && !stores_.map->Overlaps(*lost, space);
   });
   // An empty state that is about to replay its log looks healthy too, but may yet meet an entry that no member has.
   const auto is_replaced = [&](const MapSpace& space) {

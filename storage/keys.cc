@@ -118,6 +118,7 @@ std::string SpacePrefix(const MapSpace& space) {
 
 std::string TablePrefix(const MapSpace& space, Table table) {
   std::string prefix = SpacePrefix(space);
+  if (table == Table::kChanges) prefix.front() = static_cast<char>(MapTag::kChange);
   prefix.push_back(static_cast<char>(table));
   return prefix;
 }
@@ -131,7 +132,7 @@ std::string AfterPrefix(std::string prefix) {
 
 std::optional<MapSpace> ParseMapSpace(std::string_view key) {
   Decoder in(key);
-  const bool is_row = in.U8() == static_cast<std::uint8_t>(MapTag::kRow);
+  const bool is_row = in.U8() == static_cast<std::uint8_t>(MapTag::kRow) || IsChangeKey(key);
   const GroupId group = ReadGroup(in);
   const Generation generation(ReadNumber(in));
   if (!is_row || !in.ok()) return std::nullopt;
@@ -139,11 +140,25 @@ std::optional<MapSpace> ParseMapSpace(std::string_view key) {
 }
 
 std::string_view TablePrefixOf(std::string_view key) {
-  if (key.empty() || key.front() != static_cast<char>(MapTag::kRow)) return {};
+  if (!key.starts_with(static_cast<char>(MapTag::kRow)) && !IsChangeKey(key)) return {};
   std::size_t table_at = 1;
   for (int number = 0; number < 2 && table_at < key.size(); ++number)
     table_at += std::size_t{1} + static_cast<unsigned char>(key[table_at]);
   return table_at < key.size() ? key.substr(0, table_at + 1) : std::string_view();
+}
+
+std::string_view ChangeRunOf(std::string_view key) {
+  const std::size_t table = IsChangeKey(key) ? TablePrefixOf(key).size() : 0;
+  return table == 0 || table == key.size() ? std::string_view() : key.substr(0, table + 1);
+}
+
+bool IsSpanKey(std::string_view key) {
+  return IsChangeKey(key) || TablePrefixOf(key).ends_with(static_cast<char>(Table::kChangeIndex));
+}
+
+bool IsSpanRange(std::string_view from, std::string_view to) {
+  const std::string_view table = TablePrefixOf(from);
+  return IsSpanKey(table) && to <= AfterPrefix(std::string(table));
 }
 
 }  // namespace quorate

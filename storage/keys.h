@@ -6,7 +6,7 @@
 //
 //     log:  01              identity and format       map:  01                          identity and format
 //           02              last boot                       10 group generation table key   row
-//           03              list of groups
+//           03              list of groups                  11 group generation table key   row of Table::kChanges
 //           04              time floor (format 3)
 //           05              removed from the cluster (format 4)
 //           10 group        hard state
@@ -54,6 +54,8 @@ enum class LogTag : std::uint8_t {  // stored: do not renumber
 enum class MapTag : std::uint8_t {  // stored: do not renumber
   kIdentity = 0x01,
   kRow = 0x10,
+  kChange =
+      0x11,  // from cluster version 5; after all other rows, so that its files overlap none of theirs
 };
 
 std::string StoreKey(LogTag tag);  // kIdentity, kBoot, kGroups
@@ -77,7 +79,7 @@ struct LogKey {
 std::optional<LogKey> ParseLogKey(std::string_view key);
 
 std::string MapIdentityKey();
-// What every key of the space (of the table) begins with.
+// What the keys of the space begin with, except those of Table::kChanges.
 std::string SpacePrefix(const MapSpace& space);
 std::string TablePrefix(const MapSpace& space, Table table);
 // The least key that is greater than every key with this prefix. Requires: a prefix that is not all 0xff.
@@ -85,5 +87,15 @@ std::string AfterPrefix(std::string prefix);
 std::optional<MapSpace> ParseMapSpace(std::string_view key);
 // The start of the key that names its table. Empty: the key is not a row's.
 std::string_view TablePrefixOf(std::string_view key);
+
+inline bool IsChangeKey(std::string_view key) {
+  return key.starts_with(static_cast<char>(MapTag::kChange));
+}
+// In Table::kChanges, the keys with the same first byte form a *run*. This is what they begin with; empty for other keys.
+std::string_view ChangeRunOf(std::string_view key);
+// Whether it belongs to a history's spans. Such rows are written once, read rarely, and deleted by range.
+bool IsSpanKey(std::string_view key);
+// Whether that is true of all keys from `from` up to `to`.
+bool IsSpanRange(std::string_view from, std::string_view to);
 
 }  // namespace quorate

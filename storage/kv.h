@@ -46,6 +46,19 @@ using KvChange = std::variant<KvPut, KvDelete, KvDeleteRange>;
 // In order: a later change of the same key wins.
 using KvBatch = std::vector<KvChange>;
 
+inline std::string_view FirstKeyOf(const KvChange& change) {
+  if (const auto* const put = std::get_if<KvPut>(&change)) return put->key;
+  if (const auto* const erase = std::get_if<KvDelete>(&change)) return erase->key;
+  return std::get<KvDeleteRange>(change).from;
+}
+
+// A put or a delete whose bytes the caller keeps.
+struct KvRowView {
+  std::string_view key;
+  std::optional<std::string_view> value;  // nullopt: a delete
+  std::string_view suffix = {};           // is stored as the end of the value
+};
+
 struct KvRow {
   std::string key;
   std::string value;
@@ -87,6 +100,19 @@ class Kv : public KvReader {
  public:
   // Applies the whole batch, or nothing. Readers see it at once; it is durable only after a `Sync`.
   virtual absl::Status Write(KvBatch batch) = 0;
+  // The same for a batch of these ranges and then these rows. A store that keeps rows in memory copies each only once.
+  virtual absl::Status WriteRows(std::span<const KvDeleteRange> ranges,
+                                 std::span<const KvRowView> rows) {
+    KvBatch batch(ranges.begin(), ranges.end());
+    for (const KvRowView& row : rows) {
+      if (row.value) {
+        batch.emplace_back(KvPut{std::string(row.key), std::string(*row.value).append(row.suffix)});
+      } else {
+        batch.emplace_back(KvDelete{std::string(row.key)});
+      }
+    }
+    return Write(std::move(batch));
+  }
   // Everything written so far is durable when this returns OK.
   virtual absl::Status Sync() = 0;
   // Lets a store with a cache keep the summary of a row whose value it evicts.

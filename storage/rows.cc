@@ -8,20 +8,17 @@
 #include "storage/keys.h"
 
 namespace quorate {
-namespace {
 
-std::uint32_t CrcOf(std::string_view key, std::string_view content, std::uint32_t seed) {
+std::uint32_t SealFor(std::string_view key, std::string_view content, std::uint32_t seed) {
   return Crc32c(content, Crc32c(key, seed));
 }
-
-}  // namespace
 
 std::uint32_t SeedOf(const Identity& identity) {
   return Crc32c(EncodeIdentity(identity), kIdentitySeed);
 }
 
 std::string Seal(std::string_view key, std::string content, std::uint32_t seed) {
-  const std::uint32_t crc = CrcOf(key, content, seed);
+  const std::uint32_t crc = SealFor(key, content, seed);
   Encoder(content).U32(crc);
   return content;
 }
@@ -30,7 +27,7 @@ std::optional<std::string_view> Unseal(std::string_view key, std::string_view va
                                        std::uint32_t seed) {
   if (value.size() < kSealBytes) return std::nullopt;
   const std::string_view content = value.substr(0, value.size() - kSealBytes);
-  if (SealOf(value) != CrcOf(key, content, seed)) return std::nullopt;
+  if (SealOf(value) != SealFor(key, content, seed)) return std::nullopt;
   return content;
 }
 
@@ -104,7 +101,7 @@ std::uint32_t AnchorOf(GroupId group, const LogStart& start, std::uint32_t seed)
   std::string content;
   Encoder out(content);
   EncodeLogStart(start, out);
-  return CrcOf(GroupKey(LogTag::kStart, group), content, seed);
+  return SealFor(GroupKey(LogTag::kStart, group), content, seed);
 }
 
 std::string EncodeTailRow(const TailRow& row) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "engine/history/merged_cursor.h"
+#include "engine/history/change_store.h"
 #include "engine/history/view.h"
 
 namespace quorate::history {
@@ -55,11 +55,10 @@ Change LoadChange(const ChangeRow& stored, Interest interest, const View& view,
     table.Expect(change.row.modified == stored.revision);
   }
   if (interest != Interest::kRowAndPrevious) return change;
-  const std::optional<std::string> past = table.Get(PastKey(stored.key, stored.revision));
+  const std::string past = ReplacedRow(stored, table);
   RowView row;
-  if (past && !past->empty() && table.Expect(DecodeRow(*past, row)))
+  if (!past.empty() && table.Expect(DecodeRow(past, row)))
     change.previous = KeyValueOf(stored.key, row, state);
-  table.Expect(past.has_value());
   return change;
 }
 
@@ -69,14 +68,12 @@ absl::StatusOr<ChangePage> ReadChanges(const StoredState& stored, const ChangeQu
   const State state = stored.meta.history.value_or(State{});
   const RowOverlay rows(stored.map, stored.space, stored.meta.expired_before);
   const StagedTable table(stored.map, stored.space);
-  const View view(rows, table);
+  const View view(rows, table, state.spans);
   PageBuilder page(query);
-  TableCursor cursor(table, ChangeKey(query.to + 1, 0));
+  ChangeCursor cursor(table, state.spans, ChangeKey(query.to + 1, 0));
   for (bool has_row = cursor.Seek(ChangeKey(query.from, 0)); has_row; has_row = cursor.Next()) {
-    ChangeRow change;
-    if (!table.Expect(Decode(cursor.key(), cursor.value(), change)) ||
-        !page.Reaches(change.revision))
-      break;
+    const ChangeRow& change = cursor.change();
+    if (!page.Reaches(change.revision)) break;
     if (const Interest interest = query.interest(change.key); interest != Interest::kNone)
       page.Add(std::make_shared<const Change>(LoadChange(change, interest, view, table, state)));
   }

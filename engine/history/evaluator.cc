@@ -65,7 +65,7 @@ class KeySteps {
            const KvMeta& meta, Writer* writer)
       : context_(context),
         table_(table),
-        view_(rows, table),
+        view_(rows, table, meta.history ? meta.history->spans : Spans{}),
         state_(meta.history.value_or(State{})),
         revision_(Signed(meta.revision)),
         writer_(writer) {}
@@ -360,6 +360,10 @@ Status ApplyLoneStep(const Step& step, const TxnContext& context, Recorder& reco
     return Run(*compact, revision, state);
   if (const auto* const trim = std::get_if<Trim>(&step)) {
     result.number = Run(*trim, revision, recorder.table(), state);
+    return Status::kOk;
+  }
+  if (const auto* const start = std::get_if<StartSpans>(&step)) {
+    Run(*start, revision, state);
     return Status::kOk;
   }
   return ReadLeases(step, recorder.rows(), recorder.table(), result);

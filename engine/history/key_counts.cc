@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "engine/history/merged_cursor.h"
+#include "engine/history/change_store.h"
 #include "engine/history/view.h"
 
 namespace quorate::history {
@@ -10,30 +10,14 @@ namespace {
 
 constexpr std::size_t kBucketsPerCall = 32;
 constexpr std::size_t kBytesPerBucket = 64;  // besides its key
-constexpr std::size_t kChangesPerRow = 4;    // a change row has no value, so it is cheaper to read
+constexpr std::size_t kChangesPerRow = 4;  // a change has no large value, so it is cheaper to read
 
 std::int64_t KeysAddedBy(const ChangeRow& change) {
   if (change.is_delete) return -1;
-  const bool was_absent =
-      change.previous_value_bytes == 0 &&
-      change.previous_digest ==
-          DigestOfMapRow(Table::kHistory, PastKey(change.key, change.revision), "");
-  return was_absent ? 1 : 0;
-}
-
-// Moves `from` on. Returns whether it has reached `to`.
-bool VisitChanges(const StagedTable& table, std::string& from, std::string_view to,
-                  std::size_t max_changes, absl::FunctionRef<void(const ChangeRow&)> visit) {
-  TableCursor cursor(table, to);
-  for (bool has_row = cursor.Seek(from); has_row; has_row = cursor.Next()) {
-    ChangeRow change;
-    if (max_changes-- == 0 || !table.Expect(Decode(cursor.key(), cursor.value(), change))) {
-      from = cursor.key();
-      return false;
-    }
-    visit(change);
-  }
-  return true;
+  if (change.previous_value_bytes != 0) return 0;
+  if (change.previous_place == PreviousPlace::kInline) return change.previous.empty() ? 1 : 0;
+  const std::string past = PastKey(kPastPrefix, change.key, change.revision);
+  return change.previous_digest == DigestOfRow(past, "") ? 1 : 0;
 }
 
 }  // namespace
@@ -42,8 +26,23 @@ struct KeyCounts::Call {
   const StoredState& stored;
   const MapLimit work;
   const StagedTable table{stored.map, stored.space};
+  const Spans spans = stored.meta.history.value_or(State{}).spans;
   MapLimit spent{.rows = 0, .bytes = 0};
 
+  // Moves `from` on. Returns whether it has reached `to`.
+  bool VisitChanges(std::string& from, std::string_view to,
+                    absl::FunctionRef<void(const ChangeRow&)> visit) const {
+    std::size_t max_changes = kChangesPerRow * work.rows;
+    ChangeCursor cursor(table, spans, to);
+    for (bool has_row = cursor.Seek(from); has_row; has_row = cursor.Next()) {
+      if (max_changes-- == 0) {
+        from = cursor.position();
+        return false;
+      }
+      visit(cursor.change());
+    }
+    return true;
+  }
   bool is_spent() const { return spent.rows >= work.rows || spent.bytes >= work.bytes; }
 };
 
@@ -72,8 +71,8 @@ absl::StatusOr<std::optional<std::int64_t>> KeyCounts::Count(const StoredState& 
     SOMETIMES(true, "history.count_of_the_past");
     if (keys.Contains(change.key)) progress.sum = progress.sum.value_or(0) - KeysAddedBy(change);
   };
-  const bool is_done = progress.sum && VisitChanges(call.table, progress.undo_from,
-                                                    progress.undo_to, max_changes, undo);
+  const bool is_done =
+      progress.sum && call.VisitChanges(progress.undo_from, progress.undo_to, undo);
   if (call.table.status().ok()) return is_done ? progress.sum : std::nullopt;
   Reset(stored);
   return call.table.status();
@@ -99,9 +98,7 @@ bool KeyCounts::FollowTo(Call& call, std::int64_t revision) {
     if (std::optional<std::int64_t>& keys = BucketOf(change.key)->second)
       *keys += KeysAddedBy(change);
   };
-  if (!VisitChanges(call.table, follow_from_, ChangeKey(revision + 1, 0),
-                    kChangesPerRow * call.work.rows, count))
-    return false;
+  if (!call.VisitChanges(follow_from_, ChangeKey(revision + 1, 0), count)) return false;
   follow_from_.clear();
   revision_ = revision;
   return true;
@@ -156,7 +153,7 @@ bool KeyCounts::Scan(Call& call, std::string from, const std::string& to) {
   const KvMeta& meta = call.stored.meta;
   const RowOverlay rows(call.stored.map, call.stored.space, meta.expired_before);
   bool is_complete = true;
-  View(rows, call.table)
+  View(rows, call.table, call.spans)
       .ForEach(keys, revision_ == Signed(meta.revision) ? kCurrent : revision_,
                [&](std::string_view key, const RowView* row) {
                  if (size.rows * kBucketsPerCall >= call.work.rows ||

@@ -16,12 +16,15 @@ namespace quorate::history {
 // Clang 14 rejects `<` between strings inside this template.
 inline bool IsBefore(std::string_view a, std::string_view b) { return a < b; }
 
+inline constexpr std::size_t kFirstPageRows = 4;
+
 template <class Source>
 class MergedCursor {
  public:
   // `to` is excluded; empty: no upper bound.
-  MergedCursor(const Source& source, std::string to, const StagedTable& errors)
-      : source_(source), errors_(errors), to_(std::move(to)) {}
+  MergedCursor(const Source& source, std::string to, const StagedTable& errors,
+               std::size_t first_page_rows = kFirstPageRows)
+      : source_(source), errors_(errors), to_(std::move(to)), page_rows_(first_page_rows) {}
 
   // Moves to the first row at or after `key`, and returns whether there is one. Requires: it does not move backwards.
   bool Seek(std::string_view key) {
@@ -78,15 +81,16 @@ class MergedCursor {
   std::string from_;
   MapPage page_{.rows = {}, .more = true};
   std::size_t at_ = 0;
-  std::size_t page_rows_ = 4;
+  std::size_t page_rows_;
   std::string_view key_;
   std::string_view value_;
 };
 
 class TableCursor : public MergedCursor<StagedTable> {
  public:
-  TableCursor(const StagedTable& table, std::string_view to)
-      : MergedCursor(table, std::string(to), table) {}
+  TableCursor(const StagedTable& table, std::string_view to,
+              std::size_t first_page_rows = kFirstPageRows)
+      : MergedCursor(table, std::string(to), table, first_page_rows) {}
 };
 
 }  // namespace quorate::history

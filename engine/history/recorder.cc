@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "engine/history/change_store.h"
+
 namespace quorate::history {
 namespace {
 
@@ -29,8 +31,7 @@ void Recorder::PutWithLease(std::string_view key, RowOverlay::Slot& slot, RowVie
 }
 
 void Recorder::Rollback() {
-  const std::vector<RowOverlay::Undo> changed = rows_.EndTracking();
-  for (const RowOverlay::Undo& one : changed) {
+  for (const RowOverlay::Undo& one : rows_.EndTracking()) {
     if (one.stored.empty()) {
       rows_.Delete(one.key, *one.slot);
     } else {
@@ -41,14 +42,13 @@ void Recorder::Rollback() {
 }
 
 void Recorder::Record(bool has_events) {
-  std::vector<RowOverlay::Undo> changed = rows_.EndTracking();
+  const std::span<RowOverlay::Undo> changed = rows_.EndTracking();
   if (changed.empty()) return;
   if (State* const history = state()) return RecordHistory(changed, *history, has_events);
   if (feed_ != nullptr) RecordFeed(changed);
 }
 
-void Recorder::RecordHistory(std::vector<RowOverlay::Undo>& changed, State& state,
-                             bool has_events) {
+void Recorder::RecordHistory(std::span<RowOverlay::Undo> changed, State& state, bool has_events) {
   const std::int64_t revision = Signed(meta_.revision);
   std::uint32_t position = 0;
   for (RowOverlay::Undo& one : changed) {
@@ -69,13 +69,8 @@ void Recorder::RecordHistory(std::vector<RowOverlay::Undo>& changed, State& stat
       SetAttachment(before.revisions.lease, one.key, std::nullopt, state);
     SetAttachment(after.revisions.lease, one.key, bytes, state);
     if (!has_events) continue;
-    ChangeRow change{
-        .key = one.key, .is_delete = !is_present, .previous_value_bytes = before.value.size()};
-    const std::uint64_t digest = state.digest;
-    table_.Insert(PastKey(one.key, revision), one.was_present ? std::move(one.stored) : "", state);
-    change.previous_digest = state.digest - digest;
-    table_.Insert(ChangeKey(revision, position++), Encode(change), state);
-    state.bytes += change.counted_bytes();
+    const ChangeRow change{revision, position++, one.key, !is_present, before.value.size()};
+    StoreChange(change, one.was_present ? std::move(one.stored) : "", table_, state);
   }
 }
 
@@ -99,7 +94,7 @@ void Recorder::SetAttachment(std::int64_t lease, std::string_view key,
 }
 
 // An expired key is reported when it is removed, unless the feed has done so before.
-void Recorder::RecordFeed(const std::vector<RowOverlay::Undo>& changed) {
+void Recorder::RecordFeed(std::span<const RowOverlay::Undo> changed) {
   std::vector<Change> changes;
   for (const RowOverlay::Undo& one : changed) {
     const RowOverlay::Slot& slot = *one.slot;

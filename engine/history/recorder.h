@@ -4,7 +4,7 @@
 //   here. A namespace that has neither a history nor a feed pays one branch for each write.
 // Errors: kept in the table's status.
 #pragma once
-#include <vector>
+#include <span>
 
 #include "engine/history/changes.h"
 #include "engine/history/table.h"
@@ -46,10 +46,10 @@ class Recorder {
  private:
   bool IsRecording() const { return feed_ != nullptr || state() != nullptr; }
   void Record(bool has_events);
-  void RecordHistory(std::vector<RowOverlay::Undo>& changed, State& state, bool has_events);
+  void RecordHistory(std::span<RowOverlay::Undo> changed, State& state, bool has_events);
   void SetAttachment(std::int64_t lease, std::string_view key, std::optional<std::uint64_t> bytes,
                      State& state);
-  void RecordFeed(const std::vector<RowOverlay::Undo>& changed);
+  void RecordFeed(std::span<const RowOverlay::Undo> changed);
 
   RowOverlay& rows_;
   KvMeta& meta_;

@@ -192,7 +192,9 @@ struct Compact {
   static void Fields(auto& self, auto&& field) { field("revision", self.revision); }
 };
 
-// Compacts as far as the retention demands, and removes the oldest compacted changes. `number`: how many.
+// Drops the oldest spans, at most `max_changes` of them, if they are compacted or the retention holds without them. If that
+// removes no change, it compacts as far as the retention demands, and removes compacted changes from the oldest span. The
+// changes from before the first span go first, and only in the second way. `number`: how many changes it removed.
 struct Trim {
   static constexpr const char* kName = "trim";
   std::uint64_t max_changes = 0;
@@ -263,8 +265,17 @@ struct ListLeases {
   static void Fields(auto& /*self*/, auto&& /*field*/) {}
 };
 
+// The changes after the current revision are stored in spans (table.h). It does nothing if they already are. Logged from
+// cluster version 5 on.
+struct StartSpans {
+  static constexpr const char* kName = "start_spans";
+  std::uint64_t min_changes = 0;  // of a span of less than 1 MiB
+
+  static void Fields(auto& self, auto&& field) { field("min_changes", self.min_changes); }
+};
+
 using Step = std::variant<If, Compare, Read, Write, Erase, Import, Configure, Compact, Trim, Grant,
-                          Renew, Revoke, Age, InspectLease, ListLeases>;
+                          Renew, Revoke, Age, InspectLease, ListLeases, StartSpans>;
 using Steps = std::vector<Step>;
 
 // Whether the steps form one request. Any others are refused as kMalformed.

@@ -1,12 +1,20 @@
-// engine/history/table.h — the rows of Table::kHistory, and the changes to them within one batch of entries.
+// engine/history/table.h — the rows of a history, and the changes to them within one batch of entries.
 //
-// Model: a key's first byte says what it is. Numbers in keys are big-endian.
-//     'c' revision, position → `ChangeRow`      the changes in order, for watches and for trimming
-//     'p' key, revision      → a stored row     what that revision replaced; empty: the key was absent
-//     'l' lease              → `Lease`
-//     'k' lease, key         → size             the keys attached to a lease
-//     's' serial             → lease            grants and renewals in order, for the nodes' timers
-//   A key's value at revision R is its first 'p' row above R, or else its current row. So each value is stored once.
+// Model: a key's first byte says what it is, and so which table holds it. Numbers in keys are big-endian.
+//   Table::kChanges, which the store keeps in files that it drops whole
+//     'e' revision, position  → `ChangeRow`     the changes in order, each with the row that it replaced
+//     'v' revision, position  → a stored row    that row, if it is large
+//   Table::kChangeIndex
+//     'i' span, key, revision → position        a span is named by its first revision
+//   Table::kHistory
+//     'r' end                 → `Span`          a closed span; `end` is the first revision of the next
+//     'l' lease               → `Lease`
+//     'k' lease, key          → size            the keys attached to a lease
+//     's' serial              → lease           grants and renewals in order, for the nodes' timers
+//   and, for the changes that are stored *singly* because they are older than cluster version 5,
+//     'c' revision, position  → `ChangeRow`
+//     'p' key, revision       → a stored row    what that revision replaced; empty: the key was absent
+//   A key's value at revision R is what its first change above R replaced, or else its current row. So each value is stored once.
 // Stored: do not change the layouts. Errors: the first one is kept in `status`, and reads then find nothing.
 #pragma once
 #include <cstdint>
@@ -32,27 +40,47 @@ struct StoredState {
   const KvMeta& meta;
 };
 
+// Where a change keeps the row that it replaced: in a 'p' row, in its own, or in a 'v' row.
+enum class PreviousPlace : std::uint8_t { kPastRow, kInline, kLargeRow };
+
 struct ChangeRow {
-  std::int64_t revision = 0;  // from its key
+  std::int64_t revision = 0;  // these two are from its key
+  std::uint32_t position = 0;
   std::string_view key;
   bool is_delete = false;
-  // Of its 'p' row, so that trimming need not read that.
-  std::uint64_t previous_digest = 0;
   std::uint64_t previous_value_bytes = 0;
+  PreviousPlace previous_place = PreviousPlace::kPastRow;
+  std::string_view previous = {};  // of kInline; empty: the key was absent
+  std::uint64_t previous_digest =
+      0;  // of the other places' row, so that trimming need not read that
 
   std::uint64_t counted_bytes() const {
     return key.size() + previous_value_bytes + kBytesPerChange;
   }
 };
+inline constexpr char kSpanChange = 'e';
 std::string ChangeKey(std::int64_t revision, std::uint32_t position);
-inline constexpr std::string_view kChangesEnd = "d";
+std::string SpanChangeKey(std::int64_t revision, std::uint32_t position);
+std::string LargeRowKey(std::int64_t revision, std::uint32_t position);
+// In the layout that `previous_place` belongs to.
 std::string Encode(const ChangeRow& change);
 bool Decode(std::string_view key, std::string_view value, ChangeRow& change);
 
-// These sort by key, then by revision.
-std::string PastKey(std::string_view key, std::int64_t revision);
-inline constexpr std::string_view kPastEnd = "q";
+// The keys of 'p' rows and of a span's index differ only in their prefix. They sort by key, then by revision.
+inline constexpr std::string_view kPastPrefix = "p";
+std::string IndexPrefix(std::int64_t span);
+std::string PastKey(std::string_view prefix, std::string_view key, std::int64_t revision);
+// Greater than all of them.
+std::string PastEnd(std::string_view prefix);
+// `bytes`: what follows the prefix.
 bool DecodePastKey(std::string_view bytes, std::string& key, std::int64_t& revision);
+std::string EncodePosition(std::uint32_t position);
+bool DecodePosition(std::string_view bytes, std::uint32_t& position);
+
+std::string SpanKey(std::int64_t end);
+inline constexpr std::string_view kSpansEnd = "s";
+std::string Encode(const Span& span);
+bool Decode(std::string_view bytes, Span& span);
 
 struct Lease {
   std::uint64_t ttl_ms = 0;
@@ -65,7 +93,6 @@ struct Lease {
 std::string Encode(const Lease& lease);
 bool Decode(std::string_view bytes, Lease& lease);
 
-// `kind` is 'l', 'k' or 's'.
 std::string NumberedKey(char kind, std::uint64_t number);
 inline std::string LeaseKey(std::int64_t lease) {
   return NumberedKey('l', static_cast<std::uint64_t>(lease));
@@ -77,7 +104,11 @@ inline constexpr std::size_t kNumberedKeyBytes = 9;
 // The number in such a key, or in the value of an 's' row.
 std::uint64_t NumberIn(std::string_view key);
 
-bool IsHistoryRow(std::string_view key, std::string_view value);
+Table TableOf(std::string_view key);
+inline std::uint64_t DigestOfRow(std::string_view key, std::string_view value) {
+  return DigestOfMapRow(TableOf(key), key, value);
+}
+bool IsHistoryRow(Table table, std::string_view key, std::string_view value);
 
 // The revisions of a present row.
 RowRevisions RevisionsOf(const RowView& row, const State& state);
@@ -96,6 +127,8 @@ class StagedTable {
   void Remove(std::string key, std::uint64_t digest, State& state);
   // Whether the key is present or not. nullopt removes it.
   void Set(std::string key, std::optional<std::string> value, State& state);
+  // Removes all rows of the key's kind that sort before it. The caller keeps the digest.
+  void RemoveBefore(std::string end);
   void Flush(std::vector<MapChange>& changes);
 
   const absl::Status& status() const { return status_; }
@@ -103,17 +136,22 @@ class StagedTable {
   // Returns `holds`. If that is false, the stored state is corrupt.
   bool Expect(bool holds) const;
 
-  // For MergedCursor.
+  // For MergedCursor. Requires: the range holds rows of one kind.
   absl::StatusOr<MapPage> ScanStored(std::string_view from, std::optional<std::string_view> to,
-                                     MapLimit limit) const {
-    return map_.Scan(space_, Table::kHistory, from, to, limit);
-  }
+                                     MapLimit limit) const;
   std::optional<PendingRow> FirstPending(std::string_view from) const;
 
  private:
+  // The key itself, or the first after it that `RemoveBefore` has left.
+  std::string_view SkipRemoved(std::string_view key) const;
+  void Sort() const;
+
   const MapPort& map_;
   const MapSpace& space_;
-  absl::btree_map<std::string, std::optional<std::string>, std::less<>> staged_;
+  mutable absl::btree_map<std::string, std::optional<std::string>, std::less<>> staged_;
+  // New rows of spans. Most batches do not read them, so they join `staged_` only before a read.
+  mutable std::vector<MapChange> unsorted_;
+  std::vector<std::string> removed_before_;  // at most one key of each kind
   mutable absl::Status status_;
 };
 

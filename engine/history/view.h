@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "absl/functional/function_ref.h"
+#include "engine/history/past_rows.h"
 #include "engine/history/table.h"
 #include "engine/rows/overlay.h"
 
@@ -15,7 +16,9 @@ inline constexpr std::int64_t kCurrent = 0;
 
 class View {
  public:
-  View(const RowOverlay& rows, const StagedTable& table) : rows_(rows), table_(table) {}
+  // Only reads of the past need the history's `spans`.
+  View(const RowOverlay& rows, const StagedTable& table, const Spans& spans = {})
+      : rows_(rows), table_(table), past_(table, spans) {}
 
   // `row` is nullptr for a key that costs time to pass but is absent. Returns whether to continue.
   using Visitor = absl::FunctionRef<bool(std::string_view key, const RowView* row)>;
@@ -29,6 +32,7 @@ class View {
 
   const RowOverlay& rows_;
   const StagedTable& table_;
+  const PastRows past_;
 };
 
 }  // namespace quorate::history

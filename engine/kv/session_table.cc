@@ -205,6 +205,8 @@ bool SessionTable::IsRow(Table table, std::string_view key, std::string_view val
     case Table::kExpiry:
     case Table::kLost:
     case Table::kHistory:
+    case Table::kChanges:
+    case Table::kChangeIndex:
       break;
   }
   UNREACHABLE("not a table of sessions");

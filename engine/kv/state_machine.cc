@@ -47,8 +47,9 @@ absl::StatusOr<StateMachine> StateMachine::Open(MapPort& map, MapSpace space,
   const absl::StatusOr<std::optional<std::string>> meta = map.Get(space, Table::kMeta, kMetaKey);
   if (!meta.ok()) return meta.status();
   if (!meta->has_value()) {
-    for (const Table table : {Table::kRow, Table::kTombstone, Table::kExpiry, Table::kHistory,
-                              Table::kSession, Table::kSessionReply}) {
+    for (const Table table :
+         {Table::kRow, Table::kTombstone, Table::kExpiry, Table::kHistory, Table::kChanges,
+          Table::kChangeIndex, Table::kSession, Table::kSessionReply}) {
       const absl::StatusOr<MapPage> page =
           map.Scan(space, table, {}, std::nullopt, {.rows = 1, .bytes = 1});
       if (!page.ok()) return page.status();
@@ -614,7 +615,8 @@ absl::StatusOr<WasteEnd> StateMachine::FindWaste(Stamp upto, std::size_t most) {
 absl::StatusOr<Digest> StateMachine::RecomputeDigest() const {
   REQUIRE(map_ != nullptr);
   std::uint64_t sum = 0;
-  for (const Table table : {Table::kRow, Table::kHistory, Table::kSession, Table::kSessionReply}) {
+  for (const Table table : {Table::kRow, Table::kHistory, Table::kChanges, Table::kChangeIndex,
+                            Table::kSession, Table::kSessionReply}) {
     const auto add = [&](const MapRow& row) -> absl::StatusOr<ScanStep> {
       sum += DigestOfMapRow(table, row.key, row.value);
       return ScanStep::kGoOn;

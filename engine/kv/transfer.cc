@@ -18,9 +18,9 @@ namespace quorate {
 namespace {
 
 // Meta last: until then the space cannot be opened.
-constexpr std::array kOrder = {Table::kRow,     Table::kTombstone, Table::kExpiry,
-                               Table::kHistory, Table::kSession,   Table::kSessionReply,
-                               Table::kMeta};
+constexpr std::array kOrder = {Table::kRow,     Table::kTombstone,    Table::kExpiry,
+                               Table::kHistory, Table::kChanges,      Table::kChangeIndex,
+                               Table::kSession, Table::kSessionReply, Table::kMeta};
 constexpr std::uint8_t kFooter = 0;  // stands where a row's table would
 constexpr std::size_t kCrcBytes = 4;
 constexpr std::size_t kMostChunkBytes = std::size_t{1} << 30;
@@ -35,7 +35,7 @@ struct SentTally {
 
   void Add(Table table, const MapRow& row, std::uint64_t digest) {
     if (table == Table::kSession || table == Table::kSessionReply) session_digest += digest;
-    if (table == Table::kHistory) history_digest += digest;
+    if (IsHistoryTable(table)) history_digest += digest;
     if (table == Table::kTombstone || table == Table::kExpiry) --unindexed;
     RowView view;
     if (table != Table::kRow || !DecodeRow(row.value, view)) return;
@@ -132,7 +132,9 @@ bool IsRowOf(Table table, std::string_view key, std::string_view value) {
       return value.empty() && DecodeExpiryKey(key, row.expiry_ms, expiring);
     }
     case Table::kHistory:
-      return history::IsHistoryRow(key, value);
+    case Table::kChanges:
+    case Table::kChangeIndex:
+      return history::IsHistoryRow(table, key, value);
     case Table::kLost:
       return false;  // each node keeps its own
     case Table::kSession:
@@ -200,7 +202,7 @@ absl::StatusOr<bool> StateCheck::GoOn(const MapPort& map, std::size_t bytes) {
         if (!stored.tombstone()) sums_.size += SizeOfRow(row.key, stored.value);
       }
       if (table == Table::kSession || table == Table::kSessionReply) sums_.sessions += digest;
-      if (table == Table::kHistory) sums_.history += digest;
+      if (IsHistoryTable(table)) sums_.history += digest;
       return ScanStep::kGoOn;
     };
     const std::string from = std::exchange(from_, {});

@@ -14,7 +14,8 @@ constexpr std::size_t kMaxBytesVerifiedAtOnce = std::size_t{512} << 10;
 
 // The tables that the digests of a meta row cover.
 std::vector<RowRange> DigestedTables() {
-  return {{Table::kRow}, {Table::kHistory}, {Table::kSession}, {Table::kSessionReply}};
+  return {{Table::kRow},         {Table::kHistory}, {Table::kChanges},
+          {Table::kChangeIndex}, {Table::kSession}, {Table::kSessionReply}};
 }
 
 // Ranges and pages are sent to peers: do not change their layouts.
@@ -105,7 +106,7 @@ StateBuilder::Sums StateBuilder::Sums::Of(const KvMeta& meta) {
 
 void StateBuilder::Sums::Add(Table table, const MapRow& row, int sign) {
   const auto factor = static_cast<std::uint64_t>(sign);  // all sums are modulo 2^64
-  std::uint64_t& sum = table == Table::kRow ? rows : table == Table::kHistory ? history : sessions;
+  std::uint64_t& sum = table == Table::kRow ? rows : IsHistoryTable(table) ? history : sessions;
   sum += factor * DigestOfMapRow(table, row.key, row.value);
   RowView view;
   if (table != Table::kRow || !DecodeRow(row.value, view)) return;
@@ -320,7 +321,7 @@ absl::Status StateBuilder::WriteMeta(const KvMeta& meta) {
 bool StateBuilder::Matches(Table table) const {
   const Sums target = Sums::Of(meta_);
   if (table == Table::kRow) return sums_.rows == target.rows && sums_.row_count == target.row_count;
-  if (table == Table::kHistory) return sums_.history == target.history;
+  if (IsHistoryTable(table)) return sums_.history == target.history;
   return sums_.sessions == target.sessions;
 }
 

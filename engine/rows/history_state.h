@@ -52,6 +52,29 @@ inline std::int64_t DecodeRestartTime(std::string_view payload) {
   return payload.empty() ? 0 : static_cast<std::int64_t>(Decoder(payload).U64());
 }
 
+// A run of revisions whose changes are dropped together (history/table.h).
+struct Span {
+  std::int64_t first = 0;
+  std::uint64_t changes = 0;     // that are still stored
+  std::uint64_t large_rows = 0;  // of those, how many keep the replaced row apart
+  std::uint64_t bytes = 0;       // what they count towards `State::bytes`
+  std::uint64_t indexed =
+      0;  // all changes that it has had; their index rows stay as long as the span
+  std::uint64_t digest = 0;  // of all these rows
+  friend bool operator==(const Span&, const Span&) = default;
+};
+
+// From cluster version 5 on.
+struct Spans {
+  std::int64_t from = 0;           // the changes before this revision are stored singly; 0: all are
+  std::uint64_t single_bytes = 0;  // what those still count towards `State::bytes`
+  std::uint64_t min_changes = 0;   // of a span of less than 1 MiB
+  Span open = {};
+  friend bool operator==(const Spans&, const Spans&) = default;
+
+  bool is_on() const { return from != 0; }
+};
+
 struct State {
   // The retention; 0: no limit. The changes of the current revision are always kept.
   std::uint64_t max_revisions = 1'000'000;
@@ -63,7 +86,8 @@ struct State {
   std::uint64_t bytes = 0;
   std::uint64_t leases = 0;
   std::uint64_t lease_serial = 0;  // of the last grant or renewal
-  std::uint64_t digest = 0;        // sum over Table::kHistory, mod 2^64
+  std::uint64_t digest = 0;        // sum over the history's tables, mod 2^64
+  Spans spans = {};
   friend bool operator==(const State&, const State&) = default;
 
   // The changes from this revision on are all still stored.
@@ -87,21 +111,47 @@ struct State {
   }
 };
 
+inline void Encode(const Span& span, Encoder& out) {
+  for (const std::uint64_t number : {static_cast<std::uint64_t>(span.first), span.changes,
+                                     span.large_rows, span.bytes, span.indexed})
+    out.Varint(number);
+  out.U64(span.digest);
+}
+
+inline Span DecodeSpan(Decoder& in) {
+  return {static_cast<std::int64_t>(in.Varint()),
+          in.Varint(),
+          in.Varint(),
+          in.Varint(),
+          in.Varint(),
+          in.U64()};
+}
+
 inline void Encode(const State& state, Encoder& out) {
   for (const std::int64_t revision : {state.base, state.floor, state.swept})
     out.U64(static_cast<std::uint64_t>(revision));
   for (const std::uint64_t number : {state.max_revisions, state.max_bytes, state.bytes,
                                      state.leases, state.lease_serial, state.digest})
     out.U64(number);
+  const Spans& spans = state.spans;
+  if (!spans.is_on()) return;
+  for (const std::uint64_t number :
+       {static_cast<std::uint64_t>(spans.from), spans.single_bytes, spans.min_changes})
+    out.Varint(number);
+  Encode(spans.open, out);
 }
 
-inline State DecodeState(Decoder& in) {
+inline State DecodeState(Decoder& in, bool has_spans) {
   State state;
   for (std::int64_t* const revision : {&state.base, &state.floor, &state.swept})
     *revision = static_cast<std::int64_t>(in.U64());
   for (std::uint64_t* const number : {&state.max_revisions, &state.max_bytes, &state.bytes,
                                       &state.leases, &state.lease_serial, &state.digest})
     *number = in.U64();
+  if (has_spans)
+    state.spans = {static_cast<std::int64_t>(in.Varint()), in.Varint(), in.Varint(),
+                   DecodeSpan(in)};
+  if (has_spans != state.spans.is_on()) in.Fail();
   return state;
 }
 

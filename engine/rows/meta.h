@@ -38,12 +38,18 @@ struct KvMeta {
 
 inline constexpr std::uint8_t kMetaFormat = 5;
 inline constexpr std::uint8_t kMetaFormatWithHistory = 6;
+inline constexpr std::uint8_t kMetaFormatWithSpans = 7;
+
+inline std::uint8_t MetaFormatOf(const KvMeta& meta) {
+  if (!meta.history) return kMetaFormat;
+  return meta.history->spans.is_on() ? kMetaFormatWithSpans : kMetaFormatWithHistory;
+}
 
 inline std::string EncodeMeta(const KvMeta& meta) {
   std::string out;
-  out.reserve(98);
+  out.reserve(meta.history ? 224 : 98);
   Encoder encoder(out);
-  encoder.U8(meta.history ? kMetaFormatWithHistory : kMetaFormat);
+  encoder.U8(MetaFormatOf(meta));
   encoder.U64(meta.applied.index.value());
   encoder.U64(meta.applied.term.value());
   encoder.U64(meta.revision.value());
@@ -76,8 +82,9 @@ inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
   meta.size.bytes = decoder.U64();
   meta.quota = DecodeQuotaState(decoder);
   meta.history.reset();
-  if (format == kMetaFormatWithHistory) meta.history = history::DecodeState(decoder);
-  return decoder.done() && (format == kMetaFormat || format == kMetaFormatWithHistory);
+  if (format != kMetaFormat)
+    meta.history = history::DecodeState(decoder, format == kMetaFormatWithSpans);
+  return decoder.done() && format == MetaFormatOf(meta);
 }
 
 }  // namespace quorate

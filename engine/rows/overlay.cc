@@ -112,10 +112,10 @@ absl::StatusOr<const RowOverlay::Slot*> RowOverlay::Peek(std::string_view key,
   return &scratch;
 }
 
-std::vector<RowOverlay::Undo> RowOverlay::EndTracking() {
-  is_tracking_ = false;
+std::span<RowOverlay::Undo> RowOverlay::EndTracking() {
+  if (!std::exchange(is_tracking_, false)) return {};
   for (const Undo& one : undo_) one.slot->has_undo_ = false;
-  return std::exchange(undo_, {});
+  return undo_;
 }
 
 void RowOverlay::ForgetUnchanged() {
@@ -136,12 +136,17 @@ void RowOverlay::Take(const RowView& row, Slot& slot) const {
   slot.value_bytes_ = row.value.size();
 }
 
-// The map's own row leaves the digest only once, however often the batch writes it.
+// It may take the slot's bytes.
 void RowOverlay::BeforeChange(std::string_view key, Slot& slot) {
-  if (is_tracking_ && !std::exchange(slot.has_undo_, true))
-    undo_.push_back({key, &slot, slot.stored(), slot.present()});
+  const bool needs_undo = is_tracking_ && !std::exchange(slot.has_undo_, true);
+  REQUIRE(!needs_undo || !slot.is_summary_);
   growth_ -= slot.SizeUnder(key);
-  if (slot.changed_) return;
+  if (!slot.changed_) BeforeFirstChange(key, slot);
+  if (needs_undo) undo_.push_back({key, &slot, std::exchange(slot.stored_, {}), slot.present()});
+}
+
+// The map's own row leaves the digest only once, however often the batch writes it.
+void RowOverlay::BeforeFirstChange(std::string_view key, Slot& slot) {
   slot.changed_ = true;
   if (ordered_) ordered_->emplace(key, &slot);
   slot.was_stored_ = slot.kind_ != Slot::Kind::kNone;
@@ -158,8 +163,9 @@ void RowOverlay::Put(std::string_view key, Slot& slot, const Version& version,
 }
 
 void RowOverlay::Store(std::string_view key, Slot& slot, const RowView& row) {
+  std::string stored = EncodeRow(row);  // `row` may point into the slot
   BeforeChange(key, slot);
-  slot.stored_ = EncodeRow(row);
+  slot.stored_ = std::move(stored);
   Take(row, slot);
   growth_ += slot.SizeUnder(key);
 }

@@ -11,8 +11,10 @@
 #include <cstdint>
 #include <list>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/container/btree_map.h"
@@ -126,10 +128,12 @@ class RowOverlay {
     std::string stored;
     bool was_present = false;
   };
-  void Track(bool is_tracking) { is_tracking_ = is_tracking; }
+  void Track(bool is_tracking) {
+    if (!std::exchange(is_tracking_, is_tracking)) undo_.clear();
+  }
   bool is_tracking() const { return is_tracking_; }
-  // In the order of the first changes.
-  std::vector<Undo> EndTracking();
+  // In the order of the first changes. Valid until the next `Track`.
+  std::span<Undo> EndTracking();
 
   // Frees the rows that were only read.
   void ForgetUnchanged();
@@ -171,6 +175,7 @@ class RowOverlay {
   absl::Status Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) const;
   void Take(const RowView& row, Slot& slot) const;
   void BeforeChange(std::string_view key, Slot& slot);
+  void BeforeFirstChange(std::string_view key, Slot& slot);
   const absl::btree_map<std::string_view, const Slot*>& Ordered() const;
 
   const MapPort& map_;

@@ -9,7 +9,8 @@ std::string EncodeRow(const RowView& row) {
   REQUIRE(!row.tombstone() || (row.value.empty() && row.expiry_ms == 0));
   std::string out;
   constexpr std::size_t kHeaderBytes = 8;  // as long as indexes are small
-  if (row.value.size() + kHeaderBytes > out.capacity()) out.reserve(row.value.size() + 24);
+  if (row.value.size() + kHeaderBytes > out.capacity())
+    out.reserve(row.value.size() + (row.flags == 0 ? 24 : 56));
   Encoder encoder(out);
   EncodeVersion(row.version, encoder);
   encoder.Varint(row.expiry_ms);

@@ -169,8 +169,12 @@ void HistoryKeeper::Look(const Context& context, GroupId group) {
 
 void HistoryKeeper::Send(const Context& context, const StateMachine& machine, Kept& kept) {
   history::Steps steps = kept.leases.TakeDue(context, machine, context.limits.max_batch_txns);
-  if (machine.history()->NeedsTrim(history::Signed(machine.revision())))
-    steps.emplace_back(history::Trim{kTrimPages * context.options.kv.max_range_rows});
+  const history::State& state = *machine.history();
+  const std::uint64_t trimmed_at_once = kTrimPages * context.options.kv.max_range_rows;
+  if (!state.spans.is_on() && context.replica().cluster_version() >= kClusterVersion5)
+    steps.emplace_back(history::StartSpans{trimmed_at_once});
+  if (state.NeedsTrim(history::Signed(machine.revision())))
+    steps.emplace_back(history::Trim{trimmed_at_once});
   if (steps.empty()) return;
   TxnBatchWriter command(context.clock);
   for (const history::Step& step : steps) command.Add(HistoryOpOf(step));

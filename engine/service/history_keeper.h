@@ -1,4 +1,4 @@
-// engine/service/history_keeper.h — expires leases, and trims histories.
+// engine/service/history_keeper.h — expires leases, trims histories, and starts their spans.
 //
 // Model: every node times each lease on its monotonic clock, from the moment at which it sees the last grant or renewal
 //   in its applied state. That is after the client sent it, so no lease ends early, whatever the wall clocks do. The leader

@@ -25,9 +25,8 @@ std::optional<DiskCopy::State> ReadStoredState(const DiskRows& disk, const MapSp
        !DecodeMeta(UnsealedRow(disk.map, meta_key, disk.seed), meta)))
     return std::nullopt;
   DiskCopy::State state{meta.applied.index, meta.mode.era, meta.merged};
-  const std::string prefix = SpacePrefix(space);
   for (const std::string& key : disk.bad_map_keys) {
-    if (key.starts_with(prefix)) state.bad_rows.insert(key.substr(prefix.size()));
+    if (ParseMapSpace(key) == space) state.bad_rows.insert(key.substr(SpacePrefix(space).size()));
   }
   return state;
 }
@@ -202,8 +201,9 @@ std::optional<DiskCopy> ReadCopy(NodeId node, const DiskRows& disk, GroupId grou
 // Damage flips one bit of a row, and two rows with valid checksums differ in more than two.
 bool HasIdenticalRow(const DiskRows& disk, const MapSpace& space, const std::string& key,
                      const DiskRows& other, const MapSpace& other_space) {
-  const std::string own_key = SpacePrefix(space) + key;
-  const std::string other_key = SpacePrefix(other_space) + key;
+  const auto table = static_cast<Table>(key.front());
+  const std::string own_key = TablePrefix(space, table) + key.substr(1);
+  const std::string other_key = TablePrefix(other_space, table) + key.substr(1);
   if (!disk.map.contains(own_key) || !other.map.contains(other_key) ||
       other.bad_map_keys.contains(other_key))
     return false;

@@ -22,6 +22,13 @@ bool ReportsFullDisk(const Message& message) {
          has_flag(std::get_if<HeartbeatReply>(&message));
 }
 
+bool StartsSpans(const Txn& txn) {
+  const history::Steps* const steps = HistoryRequestOf(txn);
+  return steps != nullptr && std::ranges::any_of(*steps, [](const history::Step& step) {
+           return std::holds_alternative<history::StartSpans>(step);
+         });
+}
+
 }  // namespace
 
 void UpgradeCheck::OnBoot(NodeId node, BootNumber boot, ClusterVersion supported) {
@@ -81,9 +88,12 @@ void UpgradeCheck::CheckEntry(const Replica& replica, GroupId group, const Entry
     ExpectRaised(replica, kClusterVersion3, "transaction");
     TxnBatch batch;
     const auto is_new = [](const Txn& txn) { return ShapeOf(txn).needs_version4; };
-    if (committed_ < kClusterVersion4 && DecodeTxnBatch(envelope.command.substr(1), batch) &&
-        std::ranges::any_of(batch.txns, is_new))
-      ExpectRaised(replica, kClusterVersion4, "new kind of operation");
+    if (committed_ < kClusterVersion5 && DecodeTxnBatch(envelope.command.substr(1), batch)) {
+      if (std::ranges::any_of(batch.txns, is_new))
+        ExpectRaised(replica, kClusterVersion4, "new kind of operation");
+      if (std::ranges::any_of(batch.txns, StartsSpans))
+        ExpectRaised(replica, kClusterVersion5, "history with spans");
+    }
   }
   Nonce nonce;
   std::string_view tag;

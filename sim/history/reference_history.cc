@@ -1,6 +1,7 @@
 #include "sim/history/reference_history.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "engine/base/check.h"
 
@@ -93,6 +94,11 @@ HistoryStatus HistoryModel::RunLone(const history::Step& step, const TxnRules& r
     now_.floor = compact->revision;
   } else if (const auto* const trim = std::get_if<history::Trim>(&step)) {
     result.number = Trim(trim->max_changes);
+  } else if (const auto* const start = std::get_if<history::StartSpans>(&step)) {
+    if (span_starts_.empty()) {
+      span_starts_ = {now_.revision + 1};
+      min_span_changes_ = start->min_changes;
+    }
   } else if (const auto* const grant = std::get_if<history::Grant>(&step)) {
     return Grant(*grant, rules.clock, result);
   } else if (const auto* const renew = std::get_if<history::Renew>(&step)) {
@@ -150,11 +156,58 @@ void HistoryModel::Adopt(const ModelRows& rows, const std::set<std::string>& wri
   SetRows(std::move(adopted));
 }
 
+std::uint64_t HistoryModel::BytesFrom(std::int64_t revision) const {
+  std::uint64_t bytes = 0;
+  for (const StoredChange& change : stored_)
+    bytes += change.revision >= revision ? change.bytes : 0;
+  return bytes;
+}
+
+void HistoryModel::CloseSpanIfFull(std::int64_t revision) {
+  constexpr std::uint64_t kMiB = 1 << 20;
+  if (span_starts_.empty() || open_span_changes_ == 0) return;
+  const std::int64_t start = span_starts_.back();
+  const std::uint64_t bytes = BytesFrom(start);
+  const std::uint64_t all_bytes =
+      max_bytes_ == 0 ? std::max(stored_bytes_, 256 * kMiB) : max_bytes_;
+  const bool is_long =
+      max_revisions_ != 0 && std::cmp_greater_equal(revision - start, max_revisions_ / 20);
+  if ((open_span_changes_ >= min_span_changes_ || bytes >= kMiB) &&
+      (start < now_.floor || is_long || bytes >= all_bytes / 20)) {
+    span_starts_.push_back(revision);
+    open_span_changes_ = 0;
+  }
+}
+
+std::int64_t HistoryModel::DropSpans(std::uint64_t max_spans) {
+  const std::int64_t before = std::ssize(stored_);
+  for (; max_spans > 0 && span_starts_.size() > 1; --max_spans) {
+    const std::int64_t next = span_starts_[1];
+    const bool leaves_enough =
+        (max_revisions_ != 0 && std::cmp_greater_equal(now_.revision - next + 1, max_revisions_)) ||
+        (max_bytes_ != 0 && BytesFrom(next) >= max_bytes_);
+    if (next > now_.floor && !leaves_enough) break;
+    span_starts_.pop_front();
+    std::erase_if(stored_, [next](const StoredChange& change) { return change.revision < next; });
+    stored_bytes_ = BytesFrom(next);
+    now_.floor = std::max(now_.floor, next);
+  }
+  return before - std::ssize(stored_);
+}
+
 std::int64_t HistoryModel::Trim(std::uint64_t max_changes) {
+  std::int64_t end = now_.revision + 1;  // of the changes that it may remove one by one
+  if (!span_starts_.empty() && !stored_.empty() &&
+      stored_.front().revision < span_starts_.front()) {
+    end = span_starts_.front();
+  } else {
+    if (const std::int64_t dropped = DropSpans(max_changes); dropped > 0) return dropped;
+    if (span_starts_.size() > 1) end = span_starts_[1];
+  }
   const std::int64_t first_retained = now_.revision + 1 - static_cast<std::int64_t>(max_revisions_);
   if (max_revisions_ != 0 && first_retained > 1) now_.floor = std::max(now_.floor, first_retained);
   std::uint64_t removed = 0;
-  for (; removed < max_changes && !stored_.empty(); ++removed) {
+  for (; removed < max_changes && !stored_.empty() && stored_.front().revision < end; ++removed) {
     const StoredChange oldest = stored_.front();
     if (max_bytes_ != 0 && stored_bytes_ > max_bytes_)
       now_.floor = std::clamp(oldest.revision + 1, now_.floor, now_.revision);
@@ -244,6 +297,8 @@ void HistoryModel::AddRevision(const KeyWrites& writes, bool is_ordered) {
     if (row) rows[key] = *row;
     if (row && now_.leases.contains(row->lease))
       now_.leases.at(row->lease).attached[key] = key.size() + row->value.size();
+    if (added.changes.empty()) CloseSpanIfFull(revision);
+    if (!span_starts_.empty()) ++open_span_changes_;
     stored_.push_back({revision, key.size() + previous.value.size() + history::kBytesPerChange});
     stored_bytes_ += stored_.back().bytes;
     added.changes.push_back(std::move(change));

@@ -107,6 +107,9 @@ class HistoryModel {
   history::Status RunLone(const history::Step& step, const TxnRules& rules, ModelRequest& done);
   void Configure(const history::Configure& configure, std::int64_t revision);
   std::int64_t Trim(std::uint64_t max_changes);
+  std::int64_t DropSpans(std::uint64_t max_spans);
+  void CloseSpanIfFull(std::int64_t revision);
+  std::uint64_t BytesFrom(std::int64_t revision) const;
   history::Status Grant(const history::Grant& grant, const TxnClock& clock,
                         history::StepResult& result);
   void Renew(std::int64_t lease, const TxnClock& clock);
@@ -122,6 +125,9 @@ class HistoryModel {
   std::uint64_t lease_serial_ = 0;
   std::deque<StoredChange> stored_;
   std::uint64_t stored_bytes_ = 0;
+  std::deque<std::int64_t> span_starts_;  // the last span is open; empty: spans have not started
+  std::uint64_t open_span_changes_ = 0;   // removed ones too
+  std::uint64_t min_span_changes_ = 0;
   std::map<std::string, std::optional<ModelRow>> staged_;
   std::map<std::string, std::int64_t> staged_leases_;
   std::map<std::int64_t, ModelRevision> revisions_;

@@ -44,6 +44,7 @@ std::vector<RestoredEra> RestoreOrigins(Shared& shared, const Identity& identity
     CopyRows(old.log, disk.log, GroupKey(LogTag::kOrigins, group));
     CopyRows(old.log, disk.log, GroupKey(LogTag::kOriginEntry, group));
     CopyRows(old.map, disk.map, SpacePrefix({group, then->generation}));
+    CopyRows(old.map, disk.map, TablePrefix({group, then->generation}, Table::kChanges));
     restored.push_back({*era});
     for (const OriginRow& row : then->origins.origins) {
       restored.back().held.Raise(row.origin, row.last.seq);

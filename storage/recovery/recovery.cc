@@ -98,8 +98,9 @@ absl::Status ReadState(MapStore& map, RecoveredGroup& group, const KvLimits& lim
 template <class Take>
 absl::Status ForEachPageOfState(const MapPort& map, const MapSpace& space, const Take& take) {
   constexpr MapLimit kStatePage{.rows = 4096, .bytes = std::size_t{1} << 20};
-  for (const Table table : {Table::kRow, Table::kSession, Table::kSessionReply, Table::kTombstone,
-                            Table::kExpiry, Table::kLost, Table::kHistory, Table::kMeta}) {
+  for (const Table table :
+       {Table::kRow, Table::kSession, Table::kSessionReply, Table::kTombstone, Table::kExpiry,
+        Table::kLost, Table::kHistory, Table::kChanges, Table::kChangeIndex, Table::kMeta}) {
     std::string from;
     for (bool more = true; more;) {
       absl::StatusOr<MapPage> page = map.Scan(space, table, from, std::nullopt, kStatePage);
@@ -144,10 +145,9 @@ absl::StatusOr<TakenBack> TakeBackStates(const LogStore& log, MapStore& set_asid
     if (!status.ok()) return status;
     RecoveredGroup former = group;
     status = ReadState(set_aside, former, limits, /*may_rebuild=*/true, expired_before_ms);
-    const std::string prefix = SpacePrefix(space);
     const bool is_better = former.applied != EntryId() && !IsStateLost(former) &&
                            (IsStateLost(current) || current.applied.index < former.applied.index ||
-                            lost.FirstIn(prefix, AfterPrefix(prefix)) != nullptr);
+                            map.Overlaps(lost, space));
     if (status.ok() && is_better) status = ReadWholeState(set_aside, space);
     if (IsReadError(status)) taken.unreadable.push_back(space);
     if (!status.ok() || !is_better) continue;

@@ -14,7 +14,7 @@ namespace quorate {
 namespace {
 
 constexpr std::array kRowTables = {Table::kRow};
-constexpr std::array kHistoryTables = {Table::kHistory};
+constexpr std::array kHistoryTables = {Table::kHistory, Table::kChanges, Table::kChangeIndex};
 constexpr std::array kSessionTables = {Table::kSession, Table::kSessionReply};
 
 // 0 if the meta row is unreadable.

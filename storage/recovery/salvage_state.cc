@@ -178,7 +178,9 @@ absl::Status StateSalvage::Recount(const MapSpace& space, History choice, KvMeta
   absl::Status status;
   for (const Table table : {Table::kTombstone, Table::kExpiry}) status.Update(Clear(space, table));
   const bool drops_history = choice == History::kGiveUp;
-  if (drops_history) status.Update(Clear(space, Table::kHistory));
+  for (const Table table : {Table::kHistory, Table::kChanges, Table::kChangeIndex}) {
+    if (drops_history) status.Update(Clear(space, table));
+  }
   meta.row_count = meta.row_digest = 0;
   meta.size = {};
   const std::string prefix = TablePrefix(space, Table::kRow);
@@ -217,6 +219,7 @@ absl::Status StateSalvage::Recount(const MapSpace& space, History choice, KvMeta
     history::State& state = *meta.history;
     state.floor = state.swept = history::Signed(meta.revision);
     state.bytes = state.leases = state.digest = 0;
+    state.spans = {};
     losses.emplace_back("its history and leases");
   }
   return status;

@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "engine/base/match.h"
+#include "storage/keys.h"
 
 namespace quorate {
 namespace {
@@ -14,6 +15,15 @@ constexpr std::size_t kMaxReadAheadBytes = std::size_t{16} << 20;
 std::optional<std::string> CopyOfValue(const PackedRow& row) {
   const OptionalBytes value = row.value();
   return value ? std::optional<std::string>(std::in_place, *value) : std::nullopt;
+}
+
+absl::StatusOr<std::optional<std::string>> GetThrough(const WriteLayers& layers,
+                                                      const KvReader& disk, std::string_view key) {
+  for (const auto& layer : layers) {
+    if (const PackedRow* const row = layer->Find(key)) return CopyOfValue(*row);
+    if (layer->Drops(key)) return std::nullopt;
+  }
+  return disk.Get(key);
 }
 
 }  // namespace
@@ -47,11 +57,7 @@ class BufferedKv::PinnedLayers final : public KvReader {
       : owner_(owner), layers_(std::move(layers)), disk_(std::move(disk)) {}
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
-    for (const auto& layer : layers_) {
-      if (const PackedRow* const row = layer->Find(key)) return CopyOfValue(*row);
-      if (layer->Drops(key)) return std::nullopt;
-    }
-    return owner_.Noted(disk_->Get(key));
+    return owner_.Noted(GetThrough(layers_, *disk_, key));
   }
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override {
@@ -77,9 +83,13 @@ absl::StatusOr<RowOrSummary> BufferedKv::GetOrSummary(std::string_view key) cons
   return AsRow(GetUncached(key, ReadNeed::kSummary));
 }
 
-// No layer has a row of the key, so a sync that runs meanwhile does not change what the disk has under it.
+// If the cache has no row of a key, neither has a layer, so a sync that runs meanwhile does not change what the disk has under it.
 absl::StatusOr<std::optional<std::string>> BufferedKv::GetUncached(std::string_view key,
                                                                    ReadNeed need) const {
+  if (IsSpanKey(key)) {
+    const WriteLayers layers = LayersNow();
+    return Noted(GetThrough(layers, read_ahead_.Under(layers.back()->number()), key));
+  }
   {
     const std::lock_guard<std::mutex> lock(mutex_);
     if (IsDropped(key)) return std::nullopt;
@@ -109,6 +119,7 @@ void BufferedKv::Prefetch(std::span<const std::string_view> keys, ReadNeed need)
 }
 
 void BufferedKv::AddPrefetched(std::string_view key, OptionalBytes value, ReadNeed need) const {
+  if (IsSpanKey(key)) return;
   if (value && on_miss_) on_miss_(key, need);
   cache_.AddRead(key, value).is_prefetched = true;
 }
@@ -160,34 +171,53 @@ absl::StatusOr<std::unique_ptr<KvReader>> BufferedKv::Pin(
 
 // ---- writing --------------------------------------------------------------------------------------------
 
-absl::Status BufferedKv::Write(KvBatch batch) {
+absl::Status BufferedKv::WriteBatch(absl::FunctionRef<void()> write) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (!failed_.ok()) return failed_;
   AdoptSynced();
   cache_.Sweep();
-  for (KvChange& change : batch) {
-    std::visit(Match{[this](const KvPut& put) { Set(put.key, put.value); },
-                     [this](const KvDelete& erase) { Set(erase.key, std::nullopt); },
-                     [this](KvDeleteRange& range) { Drop(std::move(range)); }},
-               change);
-  }
+  write();
   cache_.Evict();
   return absl::OkStatus();
 }
 
-void BufferedKv::Set(std::string_view key, OptionalBytes value) {
-  const std::uint32_t hash = HashOfKey(key);
-  if (PackedRow* const row = open_->Set(key, hash, value, cache_.Find(key, hash)))
+absl::Status BufferedKv::Write(KvBatch batch) {
+  const Match write{[this](const KvPut& put) {
+                      Set({put.key, put.value});
+                    },
+                    [this](const KvDelete& erase) {
+                      Set({erase.key, std::nullopt});
+                    },
+                    [this](KvDeleteRange& range) { Drop(std::move(range)); }};
+  return WriteBatch([&] {
+    for (KvChange& change : batch) std::visit(write, change);
+  });
+}
+
+absl::Status BufferedKv::WriteRows(std::span<const KvDeleteRange> ranges,
+                                   std::span<const KvRowView> rows) {
+  return WriteBatch([&] {
+    for (const KvDeleteRange& range : ranges) Drop(range);
+    for (const KvRowView& row : rows) Set(row);
+  });
+}
+
+void BufferedKv::Set(const KvRowView& write) {
+  if (IsSpanKey(write.key)) return open_->SetUncached(write);
+  const std::uint32_t hash = HashOfKey(write.key);
+  if (PackedRow* const row = open_->Set(write, hash, cache_.Find(write.key, hash)))
     cache_.AddWritten(*row);
 }
 
 void BufferedKv::Drop(KvDeleteRange range) {
   if (range.to <= range.from) return;
-  std::vector<RowChunkPtr> unsynced = open_->chunks();
-  for (const auto& layer : ended_)
-    unsynced.insert(unsynced.end(), layer->chunks().begin(), layer->chunks().end());
-  cache_.EraseRange(range, unsynced);
-  last_dropping_layer_ = open_->number();
+  if (!IsSpanRange(range.from, range.to)) {
+    std::vector<RowChunkPtr> unsynced = open_->chunks();
+    for (const auto& layer : ended_)
+      unsynced.insert(unsynced.end(), layer->chunks().begin(), layer->chunks().end());
+    cache_.EraseRange(range, unsynced);
+    last_dropping_layer_ = open_->number();
+  }
   open_->Drop(std::move(range));
 }
 

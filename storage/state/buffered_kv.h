@@ -2,7 +2,7 @@
 //
 // Model: writes gather in a *layer* in memory. `Sync` ends it, writes it to the disk as one sorted batch and syncs the disk,
 //   so a row that is written a thousand times between two syncs costs the disk one write. The cache finds the rows of all
-//   layers, and others that were used recently, with one hash lookup.
+//   layers, and others that were used recently, with one hash lookup. The rows of a history's spans (keys.h) bypass it.
 // Invariants: the newest layer that has a key is right, else the disk. A layer that has ended never changes. The disk gets
 //   layers whole and in order, so after a crash it is as it was after some write at or after the last finished `Sync`.
 // Errors: the disk's. After a failed sync, every later `Write` and `Sync` fails with it; a failed read changes nothing.
@@ -37,6 +37,8 @@ class BufferedKv final : public Kv {
   void Prefetch(std::span<const std::string_view> keys, ReadNeed need) const override;
   void SetSummarizer(const Summarizer& summarizer) override { cache_.SetSummarizer(summarizer); }
   absl::Status Write(KvBatch batch) override;
+  absl::Status WriteRows(std::span<const KvDeleteRange> ranges,
+                         std::span<const KvRowView> rows) override;
   absl::Status Sync() override;
   absl::StatusOr<std::unique_ptr<KvReader>> Pin(std::string_view from,
                                                 std::optional<std::string_view> to) const override;
@@ -85,9 +87,10 @@ class BufferedKv final : public Kv {
   absl::StatusOr<T> Noted(absl::StatusOr<T> read) const;
   absl::StatusOr<std::optional<std::string>> GetUncached(std::string_view key, ReadNeed need) const;
   WriteLayers LayersNow() const;
+  absl::Status WriteBatch(absl::FunctionRef<void()> write);
   // All need the lock.
   bool IsDropped(std::string_view key) const;
-  void Set(std::string_view key, OptionalBytes value);
+  void Set(const KvRowView& write);
   void Drop(KvDeleteRange range);
   void EndLayer() const;
   void AdoptSynced() const;
@@ -97,7 +100,7 @@ class BufferedKv final : public Kv {
   mutable ReadAhead read_ahead_;
   mutable RowCache cache_;
   MissListener on_miss_;
-  std::uint32_t last_dropping_layer_ = 0;  // the newest that has a range delete
+  std::uint32_t last_dropping_layer_ = 0;  // the newest that has a range delete of cached keys
 
   mutable std::mutex mutex_;  // guards what follows
   mutable std::shared_ptr<WriteLayer> open_;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "storage/keys.h"
+
 namespace quorate {
 
 GapCache::Gaps::iterator GapCache::Containing(std::string_view key) const {
@@ -58,22 +60,40 @@ void GapCache::Remember(std::string from, std::string to) const {
   }));
 }
 
+void GapCache::OnRow(std::string_view key, bool is_delete) {
+  if (is_delete) {
+    if (TablePrefixOf(key).ends_with(static_cast<char>(Table::kRow))) ++counts_.deletes;
+    return;
+  }
+  const auto gap = Containing(key);
+  if (gap == gaps_.end()) return;
+  if (gap->first == key) {
+    gaps_.erase(gap);
+  } else {
+    gap->second.to = key;
+  }
+}
+
+void GapCache::OnRange(const KvDeleteRange& range) {
+  if (!IsSpanRange(range.from, range.to)) ++counts_.range_deletes;
+}
+
 absl::Status GapCache::Write(KvBatch batch) {
   for (const KvChange& change : batch) {
-    const auto* const put = std::get_if<KvPut>(&change);
-    if (put == nullptr) {
-      ++(std::holds_alternative<KvDelete>(change) ? counts_.deletes : counts_.range_deletes);
-      continue;
-    }
-    const auto gap = Containing(put->key);
-    if (gap == gaps_.end()) continue;
-    if (gap->first == put->key) {
-      gaps_.erase(gap);
+    if (const auto* const range = std::get_if<KvDeleteRange>(&change)) {
+      OnRange(*range);
     } else {
-      gap->second.to = put->key;
+      OnRow(FirstKeyOf(change), std::holds_alternative<KvDelete>(change));
     }
   }
   return kv_.Write(std::move(batch));
+}
+
+absl::Status GapCache::WriteRows(std::span<const KvDeleteRange> ranges,
+                                 std::span<const KvRowView> rows) {
+  for (const KvDeleteRange& range : ranges) OnRange(range);
+  for (const KvRowView& row : rows) OnRow(row.key, !row.value);
+  return kv_.WriteRows(ranges, rows);
 }
 
 }  // namespace quorate

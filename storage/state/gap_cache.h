@@ -22,8 +22,8 @@ class GapCache final : public Kv {
  public:
   static constexpr std::size_t kMaxGaps = 1024;
   struct Counts {
-    std::uint64_t deletes = 0;
-    std::uint64_t range_deletes = 0;
+    std::uint64_t deletes = 0;        // of users' rows
+    std::uint64_t range_deletes = 0;  // other than of a history's spans
     std::uint64_t pins = 0;
   };
 
@@ -35,6 +35,8 @@ class GapCache final : public Kv {
   absl::StatusOr<KvPage> Scan(std::string_view from, std::optional<std::string_view> to,
                               KvLimit limit) const override;
   absl::Status Write(KvBatch batch) override;
+  absl::Status WriteRows(std::span<const KvDeleteRange> ranges,
+                         std::span<const KvRowView> rows) override;
 
   absl::StatusOr<std::optional<std::string>> Get(std::string_view key) const override {
     return kv_.Get(key);
@@ -72,6 +74,8 @@ class GapCache final : public Kv {
   using Gaps = std::map<std::string, Gap, std::less<>>;  // by their first key
 
   Gaps::iterator Containing(std::string_view key) const;
+  void OnRow(std::string_view key, bool is_delete);
+  void OnRange(const KvDeleteRange& range);
   void Remember(std::string from, std::string to) const;
 
   Kv& kv_;

@@ -1,11 +1,13 @@
 #include "storage/state/map_store.h"
 
 #include <algorithm>
+#include <map>
 #include <string>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "engine/rows/meta.h"
 #include "engine/rows/row.h"
 #include "storage/keys.h"
 #include "storage/rows.h"
@@ -35,11 +37,14 @@ absl::StatusOr<std::optional<std::string>> GetRow(const KvReader& kv, std::uint3
   return value;
 }
 
-// A corrupt row has no summary, so the next write reads it and fails.
+KvDeleteRange KeysWithPrefix(const std::string& prefix) { return {prefix, AfterPrefix(prefix)}; }
+
+// A corrupt row has no summary, so the next write reads it and fails. Nor has a row of a history, whose writes need the value.
 bool SummarizeSealed(std::string_view key, std::string_view value, std::uint32_t seed,
                      std::string& summary) {
   const std::string_view prefix = TablePrefixOf(key);
   if (prefix.empty() || prefix.back() != static_cast<char>(Table::kRow)) return false;
+  if (RowView view; DecodeRow(value, view) && (view.flags & kRowRevisions) != 0) return false;
   const std::optional<std::string_view> row = Unseal(key, value, seed);
   return row && AppendRowSummary(key.substr(prefix.size()), *row, summary);
 }
@@ -148,6 +153,7 @@ std::string_view MapStore::KeyOf(const MapSpace& space, Table table, std::string
     space_bytes_ = key_.size();
   }
   key_.resize(space_bytes_);
+  key_.front() = static_cast<char>(table == Table::kChanges ? MapTag::kChange : MapTag::kRow);
   key_.push_back(static_cast<char>(table));
   return key_.append(key);
 }
@@ -238,39 +244,68 @@ absl::StatusOr<ReadablePage> MapStore::ScanReadable(const MapSpace& space, Table
 
 absl::Status MapStore::Write(const MapSpace& space, std::span<const MapChange> changes) {
   if (used_spaces_) used_spaces_->insert(space);
-  KvBatch batch;
-  batch.reserve(changes.size());
-  for (const MapChange& change : changes) {
-    std::string key(KeyOf(space, change.table, change.key));
-    if (change.value.has_value()) {
-      std::string value;
-      value.reserve(change.value->size() + kSealBytes);
-      value = Seal(key, std::move(value.append(*change.value)), seed_);
-      batch.push_back(KvPut{std::move(key), std::move(value)});
-    } else {
-      batch.push_back(KvDelete{std::move(key)});
-    }
+  std::vector<KvDeleteRange> ranges;
+  for (; !changes.empty() && !changes.front().end.empty(); changes = changes.subspan(1)) {
+    const std::string prefix = TablePrefix(space, changes.front().table);
+    ranges.push_back({prefix + changes.front().key, prefix + changes.front().end});
   }
-  return kv_->Write(std::move(batch));
+  const std::size_t overhead = KeyOf(space, Table::kRow, {}).size() + kSealBytes;
+  std::size_t bytes = 0;
+  for (const MapChange& change : changes) bytes += overhead + change.key.size();
+  std::string keys_and_seals;  // `rows` points into it, so it must not grow
+  keys_and_seals.reserve(bytes);
+  const auto appended_since = [&](std::size_t size) {
+    return std::string_view(keys_and_seals).substr(size);
+  };
+  std::vector<KvRowView> rows;
+  rows.reserve(changes.size());
+  for (const MapChange& change : changes) {
+    REQUIRE(change.end.empty());
+    const std::size_t at = keys_and_seals.size();
+    keys_and_seals.append(KeyOf(space, change.table, change.key));
+    KvRowView& row = rows.emplace_back(KvRowView{appended_since(at), change.value});
+    if (!row.value) continue;
+    Encoder(keys_and_seals).U32(SealFor(row.key, *row.value, seed_));
+    row.suffix = appended_since(at + row.key.size());
+  }
+  return kv_->WriteRows(ranges, rows);
 }
 
 absl::Status MapStore::Drop(const MapSpace& space) {
   if (used_spaces_) used_spaces_->erase(space);
-  const std::string prefix = SpacePrefix(space);
-  return kv_->Write({KvDeleteRange{prefix, AfterPrefix(prefix)}});
+  return kv_->Write(
+      {KeysWithPrefix(SpacePrefix(space)), KeysWithPrefix(TablePrefix(space, Table::kChanges))});
+}
+
+// Damage at the end of the other rows reaches into the range of changes, and must not count against every space.
+std::vector<KvDeleteRange> MapStore::RangesOf(const MapSpace& space) const {
+  std::vector<KvDeleteRange> ranges{KeysWithPrefix(SpacePrefix(space))};
+  const std::optional<std::string> row = Get(space, Table::kMeta, kMetaKey).value_or(std::nullopt);
+  KvMeta meta;
+  if (!row || !DecodeMeta(*row, meta) || (meta.history && meta.history->spans.is_on()))
+    ranges.push_back(KeysWithPrefix(TablePrefix(space, Table::kChanges)));
+  return ranges;
+}
+
+bool MapStore::Overlaps(const LostRanges& lost, const MapSpace& space) const {
+  return !lost.empty() && std::ranges::any_of(RangesOf(space), [&](const KvDeleteRange& keys) {
+    return lost.FirstIn(keys.from, keys.to) != nullptr;
+  });
 }
 
 absl::StatusOr<std::vector<MapSpace>> MapStore::Spaces() const {
-  std::vector<MapSpace> spaces;
-  // One row of each space is read: the next search starts behind all rows of the last one found.
+  std::set<MapSpace> spaces;
+  // One row of each of a space's ranges is read: the next search starts behind all rows of the last one found.
   for (ReadableScan scan(*kv_, MapIdentityKey() + '\0');;) {
     const absl::StatusOr<std::vector<KvRow>> rows = scan.Next(KvLimit{1, 1});
     if (!rows.ok()) return rows.status();
-    if (rows->empty()) return spaces;
+    if (rows->empty()) return std::vector(spaces.begin(), spaces.end());
     const std::optional<MapSpace> space = ParseMapSpace(rows->front().key);
     if (!space.has_value()) return RowLoss(rows->front().key);
-    spaces.push_back(*space);
-    scan.SkipTo(AfterPrefix(SpacePrefix(*space)));
+    spaces.insert(*space);
+    std::string prefix = SpacePrefix(*space);
+    prefix.front() = rows->front().key.front();
+    scan.SkipTo(AfterPrefix(prefix));
   }
 }
 
@@ -294,13 +329,20 @@ absl::StatusOr<MapStore::Loss> MapStore::ConfineLoss(const LostRanges& lost) {
     return part;
   };
   Loss loss;
+  std::map<std::string, std::string> used;
+  for (const MapSpace& space : *used_spaces_) {
+    bool is_damaged = false;
+    for (const KvDeleteRange& keys : RangesOf(space)) {
+      used[keys.from] = keys.to;
+      is_damaged = is_damaged || still_lost(keys.from, keys.to);
+    }
+    if (is_damaged) loss.damaged.push_back(space);
+  }
   std::optional<KvDeleteRange> unused;
   std::string gap_from = MapIdentityKey();
-  for (const MapSpace& space : *used_spaces_) {
-    const std::string prefix = SpacePrefix(space);
-    if (!unused) unused = still_lost(gap_from, prefix);
-    gap_from = AfterPrefix(prefix);
-    if (still_lost(prefix, gap_from)) loss.damaged.push_back(space);
+  for (const auto& [from, to] : used) {
+    if (!unused) unused = still_lost(gap_from, from);
+    gap_from = to;
   }
   if (!unused) unused = still_lost(gap_from, "\xff");
   if (!unused) return loss;

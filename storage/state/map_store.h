@@ -53,6 +53,10 @@ class MapStore final : public MapPort {
   // Everything written so far is durable when this returns OK.
   absl::Status Flush() { return kv_->Sync(); }
 
+  // The key ranges that hold the space's rows: that of its changes too, unless its meta row shows that it has none.
+  std::vector<KvDeleteRange> RangesOf(const MapSpace& space) const;
+  bool Overlaps(const LostRanges& lost, const MapSpace& space) const;
+
   // Starts to track which spaces are in use: the `live` ones, and each that is written later, until it is dropped.
   void TrackUsedSpaces(std::span<const MapSpace> live);
   struct Loss {

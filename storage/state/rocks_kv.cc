@@ -10,7 +10,6 @@
 #include <rocksdb/options.h>
 #include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_reader.h>
-#include <rocksdb/sst_file_writer.h>
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
 
@@ -23,7 +22,9 @@
 #include "engine/base/match.h"
 #include "storage/state/compaction_shape.h"
 #include "storage/state/rocks_background_errors.h"
+#include "storage/state/rocks_change_files.h"
 #include "storage/state/rocks_files.h"
+#include "storage/state/rocks_ingest.h"
 #include "storage/state/rocks_levels.h"
 #include "storage/state/rocks_open.h"
 #include "storage/state/rocks_parallel_reads.h"
@@ -37,8 +38,6 @@ namespace {
 
 // From so many rows on a sorted batch becomes a file of its own.
 constexpr std::size_t kFileRows = 8;
-// Files are written back one piece at a time, so that the log's syncs do not queue behind a whole file.
-constexpr std::uint64_t kWritebackBytes = std::uint64_t{1} << 20;
 
 absl::StatusOr<rocksdb::CompressionType> CompressionOf(std::string_view name) {
   constexpr std::pair<std::string_view, rocksdb::CompressionType> kNames[] = {
@@ -57,36 +56,13 @@ absl::StatusOr<rocksdb::CompressionType> CompressionOf(std::string_view name) {
       absl::StrCat("\"", std::string(name), "\": not supported; choose one of ", names));
 }
 
-std::string_view KeyOf(const KvChange& change) {
-  return std::visit(Match{[](const KvPut& put) { return std::string_view(put.key); },
-                          [](const KvDelete& erase) { return std::string_view(erase.key); },
-                          [](const KvDeleteRange& range) { return std::string_view(range.from); }},
-                    change);
-}
-
 std::size_t BytesOf(const KvBatch& batch) {
   std::size_t bytes = 0;
   for (const KvChange& change : batch) {
     const auto* const put = std::get_if<KvPut>(&change);
-    bytes += KeyOf(change).size() + (put == nullptr ? 0 : put->value.size());
+    bytes += FirstKeyOf(change).size() + (put == nullptr ? 0 : put->value.size());
   }
   return bytes;
-}
-
-// Ranges first, then each key once, ascending.
-bool IsSorted(const KvBatch& batch) {
-  const auto is_range = [](const KvChange& change) {
-    return std::holds_alternative<KvDeleteRange>(change);
-  };
-  const auto is_empty = [](const KvChange& change) {
-    const auto* const range = std::get_if<KvDeleteRange>(&change);
-    return range != nullptr && range->to <= range->from;
-  };
-  const auto rows = std::find_if_not(batch.begin(), batch.end(), is_range);
-  return std::none_of(batch.begin(), rows, is_empty) && std::none_of(rows, batch.end(), is_range) &&
-         std::adjacent_find(rows, batch.end(), [](const KvChange& a, const KvChange& b) {
-           return KeyOf(a) >= KeyOf(b);
-         }) == batch.end();
 }
 
 // If the sync of its manifest fails, RocksDB deletes the file that it was to take. The manifest may name that file all the
@@ -155,7 +131,7 @@ class RocksKv final : public RocksDatabase {
         spare_reads_(*db_),
         scrubber_(*db_, errors_.reads->WatchedFiles()),
         min_file_bytes_(options.min_file_bytes),
-        next_file_(std::move(path) + kIngestedFile) {}
+        path_(std::move(path)) {}
   ~RocksKv() override { errors_.reads->StopWaiting(); }
   RocksKv(const RocksKv&) = delete;
   RocksKv& operator=(const RocksKv&) = delete;
@@ -202,13 +178,14 @@ class RocksKv final : public RocksDatabase {
   }
 
   absl::Status WaitForRoomInLevel0();
-  absl::Status TakeAsFile(const KvBatch& batch);
+  absl::Status WriteFilesOrMemtable(const KvBatch& batch);
 
   const ErrorWatches errors_;
   const std::unique_ptr<rocksdb::Env> env_;
   const std::unique_ptr<rocksdb::DB> db_;
   LevelTuner levels_;  // it outlives the reclaimer, whose compactions it could end
   const std::unique_ptr<Reclaimer> reclaimer_;  // may be nullptr
+  ChangeFileDeleter change_files_;              // is used only with a reclaimer
   const DamageListener on_damage_;
   const RocksReader reader_;
   mutable std::mutex reads_mutex_;
@@ -217,45 +194,10 @@ class RocksKv final : public RocksDatabase {
   mutable ParallelReads spare_reads_;
   RocksScrubber scrubber_;
   const std::size_t min_file_bytes_;
-  const std::string next_file_;
+  const std::string path_;
   mutable std::mutex mutex_;  // over failed_: a flush may run beside the writer
   absl::Status failed_;
 };
-
-// Saves the way through the memtable. A range leaves the rows of its own file alone, so ranges may go first. What was written
-// before is made durable first: no later write may outlive it.
-absl::Status RocksKv::TakeAsFile(const KvBatch& batch) {
-  levels_.WaitForCompactions();  // RocksDB does not delay ingested files
-  rocksdb::FlushOptions flush;
-  flush.allow_write_stall = true;
-  rocksdb::Status status = db_->Flush(flush);
-  // A crash may leave the last one behind, which is a file of the database by another name: it must not be written over.
-  if (status.ok()) status = db_->GetFileSystem()->DeleteFile(next_file_, {}, nullptr);
-  if (status.IsPathNotFound()) status = rocksdb::Status::OK();
-  rocksdb::EnvOptions writing;
-  writing.bytes_per_sync = kWritebackBytes;
-  writing.strict_bytes_per_sync = true;
-  // It stays in the page cache: its rows are the most recent ones, and a compaction reads them soon.
-  rocksdb::SstFileWriter file(writing, db_->GetOptions(), nullptr,
-                              /*invalidate_page_cache=*/false);
-  if (status.ok()) status = file.Open(next_file_);
-  for (const KvChange& change : batch) {
-    if (!status.ok()) break;
-    status = std::visit(
-        Match{[&](const KvPut& put) { return file.Put(put.key, put.value); },
-              [&](const KvDelete& erase) { return file.Delete(erase.key); },
-              [&](const KvDeleteRange& range) { return file.DeleteRange(range.from, range.to); }},
-        change);
-  }
-  if (status.ok()) status = file.Finish();
-  rocksdb::IngestExternalFileOptions options;
-  options.move_files = true;
-  // While a snapshot exists, the file gets a sequence number above 0; see `LeaveSequenceZero`.
-  std::optional<rocksdb::ManagedSnapshot> snapshot;
-  if (db_->GetLatestSequenceNumber() == 0) snapshot.emplace(db_.get());
-  if (status.ok()) status = db_->IngestExternalFile({next_file_}, options);
-  return StatusOf(status, "ingest file");
-}
 
 absl::Status RocksKv::WaitForRoomInLevel0() {
   constexpr int kPollMicroseconds = 2000;
@@ -278,10 +220,17 @@ absl::Status RocksKv::Apply(const KvBatch& batch) {
     // It may have turned compactions on again.
     if (absl::Status room = WaitForRoomInLevel0(); !room.ok()) return room;
   }
-  if (batch.size() >= kFileRows && BytesOf(batch) >= min_file_bytes_ && IsSorted(batch)) {
+  absl::Status written = WriteFilesOrMemtable(batch);
+  if (written.ok() && reclaimer_ != nullptr) change_files_.AfterWrite(batch);
+  return written;
+}
+
+absl::Status RocksKv::WriteFilesOrMemtable(const KvBatch& batch) {
+  if (batch.size() >= kFileRows && BytesOf(batch) >= min_file_bytes_ && IsSortedBatch(batch)) {
+    levels_.WaitForCompactions();  // RocksDB does not delay ingested files
     // An ingestion reads the new file and those that it overlaps, and changes nothing if that fails. The memtable reads none.
     const std::uint64_t failed_reads = errors_.reads->failures();
-    absl::Status taken = TakeAsFile(batch);
+    absl::Status taken = IngestBatch(*db_, path_, batch);
     if (taken.ok() || errors_.reads->failures() == failed_reads) return Note(std::move(taken));
   }
   rocksdb::WriteBatch changes;
@@ -308,7 +257,10 @@ absl::Status RocksKv::Sync() {
   options.allow_write_stall = true;
   absl::Status flushed = Note(StatusOf(db_->Flush(options), "flush"));
   if (!flushed.ok()) return flushed;
-  if (reclaimer_ != nullptr) reclaimer_->AfterSync();
+  if (reclaimer_ != nullptr) {
+    if (absl::Status deleted = Note(change_files_.AfterSync(*db_)); !deleted.ok()) return deleted;
+    reclaimer_->AfterSync();
+  }
   // A merge may have done its work.
   if (!compaction_error().ok() && !levels_.NeedsCompaction())
     errors_.background->SetCompactionError(absl::OkStatus());
@@ -409,6 +361,7 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   options.level0_slowdown_writes_trigger = kSlowdownLevel0Files;
   options.level0_stop_writes_trigger = kStopLevel0Files;
   options.compression = *compression;
+  options.sst_partitioner_factory = NewRunPartitioner();
   rocksdb::BlockBasedTableOptions table;
   table.format_version = 5;
   // Rows are looked up one by one, many of them in vain.

@@ -1,6 +1,6 @@
 // storage/state/rocks_kv.h — the ordered map on RocksDB.
 //
-// Model: one database, without a write-ahead log: a batch of many rows becomes a file of its own, others go through the
+// Model: one database, without a write-ahead log: a batch of many rows becomes files of its own, others go through the
 //   memtable, and `Sync` flushes that, so that after a crash the map is as of some batch at or after it.
 // Errors: DataLoss for corruption and for an SST file that is missing or truncated; no space =
 //   ResourceExhausted. Unavailable for a read that meets an I/O error, and for a write while compactions fail and level 0 is

@@ -6,6 +6,7 @@
 #include <rocksdb/env.h>
 #include <rocksdb/metadata.h>
 
+#include <limits>
 #include <string>
 #include <utility>
 #include <vector>
@@ -51,6 +52,20 @@ std::uint64_t NumericProperty(rocksdb::DB& db, const std::string& name) {
 }
 
 }  // namespace
+
+std::uint64_t ApproximateBytes(rocksdb::DB& db, const std::string& from, const std::string& to) {
+  const rocksdb::Range range(from, to);
+  std::uint64_t bytes = 0;
+  return from < to && db.GetApproximateSizes(&range, 1, &bytes).ok() ? bytes : 0;
+}
+
+std::uint64_t OldestSnapshotSequence(rocksdb::DB& db) {
+  std::uint64_t count = 0;
+  std::uint64_t sequence = std::numeric_limits<std::uint64_t>::max();
+  if (db.GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &count) && count > 0)
+    db.GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &sequence);
+  return sequence;
+}
 
 // Enabling deletions makes RocksDB look for such files. A merge that has disabled them does so when it ends.
 void DeleteObsoleteFiles(rocksdb::DB& db) {

@@ -5,6 +5,8 @@
 // Threads: the one that syncs the store, the one that writes to it, and one of its own while it merges files.
 #pragma once
 #include <atomic>
+#include <cstdint>
+#include <string>
 #include <thread>
 
 #include "absl/status/status.h"
@@ -41,6 +43,11 @@ class LevelTuner {
   absl::Status merge_error_;  // belongs to `merger_` while `is_merging_`
   std::jthread merger_;
 };
+
+// Of the SST files, between these keys.
+std::uint64_t ApproximateBytes(rocksdb::DB& db, const std::string& from, const std::string& to);
+// The greatest number if there is no snapshot.
+std::uint64_t OldestSnapshotSequence(rocksdb::DB& db);
 
 // If a lookup is in flight when a compaction ends, RocksDB keeps the compaction's input files until the next flush. This deletes
 // them earlier. Threads: any.

@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <atomic>
 #include <future>
-#include <limits>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -15,6 +14,7 @@
 
 #include "storage/keys.h"
 #include "storage/state/compaction_shape.h"
+#include "storage/state/rocks_change_files.h"
 #include "storage/state/rocks_levels.h"
 
 namespace quorate {
@@ -26,8 +26,6 @@ using SstFiles = std::vector<rocksdb::LiveFileMetaData>;
 constexpr std::size_t kSamples = 16;  // of the deletes, and of the puts, of one table in a batch
 // Scans step over each tombstone, so it counts for more than its size.
 constexpr std::int64_t kTombstoneWeight = 128;
-// Less in a history, where most scans start after the tombstones: about the size of a key.
-constexpr std::uint8_t kHistoryRowWeight = 32;
 constexpr std::uint64_t kMinGarbage = std::uint64_t{256} << 10;
 // A compaction is profitable if it reads at most so many times the bytes that it frees.
 constexpr std::uint64_t kMaxReadRatio = 4;
@@ -37,32 +35,25 @@ constexpr std::uint64_t kMinDenseGarbage = std::uint64_t{4} << 20;
 constexpr std::uint64_t kLargeDenseGarbage = std::uint64_t{64} << 20;
 constexpr int kLowPriorityPause = 10;  // times the duration of the last compaction
 constexpr std::size_t kMaxRanges = 4096;
+constexpr int kMaxTidiedAtOnce = 16;
+constexpr const char* kFirstRow = "\x10";                         // `MapTag::kRow`
+constexpr const char* kRowsEnd = "\x12";                          // after `MapTag::kChange`
 constexpr std::uint64_t kMinFreeBytes = std::uint64_t{64} << 20;  // are left for the log
 constexpr const char* kSuspected = "\xff";                        // no table has this prefix
 constexpr std::chrono::milliseconds kFreeSpacePoll(10);
 constexpr std::chrono::milliseconds kRecheck(250);
 constexpr std::chrono::seconds kRetry(10);
 
-// Every write deletes an old reply from the session tables, which are small and rarely scanned.
+// Every write deletes an old reply from the session tables, which are small and rarely scanned. Spans are deleted by range.
 bool IsWatched(std::string_view table_prefix) {
-  if (table_prefix.empty()) return false;
+  if (table_prefix.empty() || IsSpanKey(table_prefix)) return false;
   const auto table = static_cast<Table>(table_prefix.back());
   return table != Table::kMeta && table != Table::kSession && table != Table::kSessionReply;
-}
-
-bool IsHistory(std::string_view table_prefix) {
-  return table_prefix.ends_with(static_cast<char>(Table::kHistory));
 }
 
 bool HasSstFiles(rocksdb::DB& db) {
   std::uint64_t bytes = 0;
   return !db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes) || bytes > 0;
-}
-
-std::uint64_t StoredBytes(rocksdb::DB& db, const std::string& from, const std::string& to) {
-  const rocksdb::Range range(from, to);
-  std::uint64_t bytes = 0;
-  return from < to && db.GetApproximateSizes(&range, 1, &bytes).ok() ? bytes : 0;
 }
 
 // What a compaction of the range reads. A file of level 0 usually spans all tables, and takes what it overlaps in the base level
@@ -104,7 +95,7 @@ std::optional<std::string> FirstLiveKey(rocksdb::DB& db, const std::string& from
 // A sample can miss a few large rows, but the stored size up to the first live row is known.
 Garbage RefineEstimate(rocksdb::DB& db, Garbage garbage) {
   const std::string first = FirstLiveKey(db, garbage.from, garbage.to).value_or(garbage.from);
-  garbage.bytes = std::max(garbage.bytes, StoredBytes(db, garbage.from, first));
+  garbage.bytes = std::max(garbage.bytes, ApproximateBytes(db, garbage.from, first));
   return garbage;
 }
 
@@ -135,21 +126,6 @@ Garbage EstimateGarbage(rocksdb::DB& db, const std::vector<RowChange>& changes,
           static_cast<std::uint64_t>(mean) * changes.size()};
 }
 
-// A history at its retention deletes as much as it adds. Like an overwrite, that is left to the automatic compactions.
-Garbage EstimateHistoryGarbage(rocksdb::DB& db, const TableChanges& changes) {
-  Garbage garbage = EstimateGarbage(db, changes.deletes, kHistoryRowWeight);
-  for (const RowChange& put : changes.puts) garbage.offset += put.value_bytes + kHistoryRowWeight;
-  return garbage;
-}
-
-std::uint64_t OldestSnapshot(rocksdb::DB& db) {
-  std::uint64_t count = 0;
-  std::uint64_t sequence = std::numeric_limits<std::uint64_t>::max();
-  if (db.GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &count) && count > 0)
-    db.GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &sequence);
-  return sequence;
-}
-
 std::uint64_t FreeDiskBytes(rocksdb::DB& db) {
   std::uint64_t bytes = 0;
   return db.GetEnv()->GetFreeSpace(db.GetName(), &bytes).ok() ? bytes : kMinFreeBytes;
@@ -171,8 +147,8 @@ std::string LastKeyToCompact(rocksdb::DB& db, const Garbage& garbage) {
 }  // namespace
 
 void Reclaimer::Garbage::Add(const Garbage& other) {
-  offset += other.offset;
   if (other.bytes == 0) return;
+  is_routine = other.is_routine && (bytes == 0 || is_routine);
   if (bytes == 0 || other.from < from) from = other.from;
   if (bytes == 0 || other.to > to) to = other.to;
   bytes += other.bytes;
@@ -233,20 +209,18 @@ void Reclaimer::BeforeWrite(const KvBatch& batch) {
     } else {
       const auto& range = std::get<KvDeleteRange>(change);
       // At least 1: its rows may still be in the memtable, and are then measured after the sync.
-      written_[range.from].Add({range.from, range.to, 1 + StoredBytes(db_, range.from, range.to)});
+      written_[range.from].Add({.from = range.from,
+                                .to = range.to,
+                                .bytes = 1 + ApproximateBytes(db_, range.from, range.to),
+                                .is_routine = IsSpanRange(range.from, range.to)});
     }
   }
-  if (!GateAutoCompactions(put_bytes)) {
-    const std::string rows(1, static_cast<char>(MapTag::kRow));
-    written_[kSuspected].Add({rows, AfterPrefix(rows), put_bytes});
-  }
+  if (!GateAutoCompactions(put_bytes)) written_[kSuspected].Add({kFirstRow, kRowsEnd, put_bytes});
   for (const auto& [prefix, changes] : tables) {
-    if (IsHistory(prefix)) {
-      written_[prefix].Add(EstimateHistoryGarbage(db_, changes));
-    } else if (IsWatched(prefix)) {
-      written_[prefix].Add(EstimateGarbage(db_, changes.deletes, kTombstoneWeight));
-      written_[prefix].Add(EstimateGarbage(db_, changes.puts, 0));
-    }
+    has_written_changes_ = has_written_changes_ || IsChangeKey(prefix);
+    if (!IsWatched(prefix)) continue;
+    written_[prefix].Add(EstimateGarbage(db_, changes.deletes, kTombstoneWeight));
+    written_[prefix].Add(EstimateGarbage(db_, changes.puts, 0));
   }
 }
 
@@ -255,9 +229,10 @@ void Reclaimer::AfterSync() {
   const std::lock_guard<std::mutex> lock(mutex_);
   for (auto& [prefix, garbage] : std::exchange(written_, {})) {
     garbage.sequence = sequence;
-    if (garbage.bytes > 0 || garbage.offset > 0) synced_[prefix].Add(garbage);
+    if (garbage.bytes > 0) synced_[prefix].Add(garbage);
   }
-  if (!synced_.empty()) wakeup_.notify_one();
+  has_synced_changes_ = std::exchange(has_written_changes_, false) || has_synced_changes_;
+  if (!synced_.empty() || has_synced_changes_) wakeup_.notify_one();
 }
 
 // ---- the reclaimer's thread -----------------------------------------------------------------------------
@@ -267,7 +242,9 @@ void Reclaimer::Run() {
     const bool has_more = CompactNext();
     if (!has_more) DeleteObsoleteFiles(db_);
     std::unique_lock<std::mutex> lock(mutex_);
-    const auto is_woken = [this] { return is_stopping_ || !synced_.empty(); };
+    const auto is_woken = [this] {
+      return is_stopping_ || !synced_.empty() || has_synced_changes_;
+    };
     if (has_more) {
       wakeup_.wait_for(lock, kRecheck, is_woken);
     } else {
@@ -275,21 +252,22 @@ void Reclaimer::Run() {
     }
     if (is_stopping_) return;
     const GarbageByTable added = std::exchange(synced_, {});
+    const bool has_new_files = std::exchange(has_synced_changes_, false) || !added.empty();
     lock.unlock();
     Absorb(added);
+    if (has_new_files) TidyChangeFiles();
   }
 }
 
 // Whatever is stored between the end of one table and the first live row of the next is garbage.
 void Reclaimer::Survey() {
-  std::string from(1, static_cast<char>(MapTag::kRow));
-  const std::string end = AfterPrefix(from);
-  for (;;) {
-    const std::optional<std::string> first = FirstLiveKey(db_, from, end);
+  for (std::string from = kFirstRow;;) {
+    const std::optional<std::string> first = FirstLiveKey(db_, from, kRowsEnd);
     if (!first) return;
-    if (const std::uint64_t bytes = StoredBytes(db_, from, *first); bytes > 0)
-      known_[from] = {from, *first, bytes};
-    const std::string table(TablePrefixOf(*first));
+    if (const std::uint64_t bytes = ApproximateBytes(db_, from, *first); bytes > 0)
+      known_[from] = {from, *first, bytes, 0,
+                      IsSpanKey(*first) && ParseMapSpace(from) == ParseMapSpace(*first)};
+    const std::string table(IsChangeKey(*first) ? ChangeRunOf(*first) : TablePrefixOf(*first));
     if (table.empty()) return;
     from = AfterPrefix(table);
   }
@@ -298,15 +276,8 @@ void Reclaimer::Survey() {
 void Reclaimer::Absorb(const GarbageByTable& added) {
   for (const auto& [prefix, more] : added) {
     Garbage& garbage = known_[prefix];
-    if (IsHistory(prefix)) {
-      // Only the new range is measured: the known one includes rows that were already offset.
-      garbage.Add(more.offset > 0 ? more : RefineEstimate(db_, more));
-      garbage.bytes -= std::min(garbage.bytes, std::exchange(garbage.offset, 0));
-      if (garbage.bytes == 0) known_.erase(prefix);
-    } else {
-      garbage.Add(more);
-      garbage = RefineEstimate(db_, garbage);
-    }
+    garbage.Add(more);
+    if (!garbage.is_routine) garbage = RefineEstimate(db_, garbage);
   }
   if (known_.size() <= kMaxRanges) return;
   Garbage all;
@@ -314,8 +285,20 @@ void Reclaimer::Absorb(const GarbageByTable& added) {
   known_ = {{"", all}};
 }
 
+void Reclaimer::TidyChangeFiles() {
+  for (int i = 0; i < kMaxTidiedAtOnce && Clock::now() >= retry_at_; ++i) {
+    const std::optional<KvDeleteRange> keys = FindUntidyFiles(db_);
+    if (!keys || !CompactKeys(keys->from, keys->to)) return;
+  }
+}
+
 bool Reclaimer::CompactNext() {
   if (Clock::now() < retry_at_) return true;
+  // Routine garbage mostly goes without a compaction of ours, so it is measured again.
+  for (auto& [prefix, garbage] : known_) {
+    if (garbage.is_routine) garbage.bytes = ApproximateBytes(db_, garbage.from, garbage.to);
+  }
+  std::erase_if(known_, [](const auto& known) { return known.second.bytes == 0; });
   std::vector<Garbage> candidates;
   Garbage all;  // many small ranges may be profitable together
   for (const auto& [prefix, garbage] : known_) {
@@ -335,12 +318,13 @@ bool Reclaimer::CompactNext() {
   for (const Garbage& garbage : candidates) {
     const bool is_profitable = garbage.bytes * kMaxReadRatio >=
                                CompactionInputBytes(files, static_cast<int>(base_level), garbage);
-    const bool is_dense = garbage.bytes >= kMinDenseGarbage &&
-                          garbage.bytes * 2 >= StoredBytes(db_, garbage.from, garbage.to);
+    const bool is_dense = !garbage.is_routine && garbage.bytes >= kMinDenseGarbage &&
+                          garbage.bytes * 2 >= ApproximateBytes(db_, garbage.from, garbage.to);
     if (!is_profitable && !is_dense) continue;
     is_deferred = true;
     const bool is_urgent = is_profitable || garbage.bytes >= kLargeDenseGarbage;
-    if (garbage.sequence > OldestSnapshot(db_) || (!is_urgent && Clock::now() < low_priority_at_))
+    if (garbage.sequence > OldestSnapshotSequence(db_) ||
+        (!is_urgent && Clock::now() < low_priority_at_))
       continue;
     Compact(garbage);
     return true;
@@ -348,10 +332,8 @@ bool Reclaimer::CompactNext() {
   return is_deferred;
 }
 
-void Reclaimer::Compact(const Garbage& garbage) {
-  const Clock::time_point start = Clock::now();
-  const std::string last = LastKeyToCompact(db_, garbage);
-  const rocksdb::Slice begin(garbage.from);
+bool Reclaimer::CompactKeys(const std::string& first, const std::string& last) {
+  const rocksdb::Slice begin(first);
   const rocksdb::Slice end(last);
   std::atomic<bool> canceled = false;
   rocksdb::CompactRangeOptions options;
@@ -369,14 +351,20 @@ void Reclaimer::Compact(const Garbage& garbage) {
   while (result.wait_for(kFreeSpacePoll) != std::future_status::ready) {
     if (FreeDiskBytes(db_) < min_free) canceled = true;
   }
+  return result.get().ok();
+}
+
+void Reclaimer::Compact(const Garbage& garbage) {
+  const Clock::time_point start = Clock::now();
+  const bool is_compacted = CompactKeys(garbage.from, LastKeyToCompact(db_, garbage));
   const Clock::time_point now = Clock::now();
   low_priority_at_ = now + kLowPriorityPause * (now - start);
-  if (!result.get().ok()) {
+  if (!is_compacted) {
     // Garbage that was only suspected is not tried again, and does not delay the rest.
     if (known_.erase(kSuspected) == 0) retry_at_ = std::max(now + kRetry, low_priority_at_);
     return;
   }
-  const std::uint64_t oldest_snapshot = OldestSnapshot(db_);
+  const std::uint64_t oldest_snapshot = OldestSnapshotSequence(db_);
   std::erase_if(known_, [&](const auto& known) {
     return known.second.from >= garbage.from && known.second.to <= garbage.to &&
            known.second.sequence <= oldest_snapshot;

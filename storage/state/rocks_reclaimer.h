@@ -4,6 +4,7 @@
 //   reclaimer estimates the garbage that each batch leaves in each table, and compacts a range once that is worth the
 //   rewriting. Estimates only decide when to compact: a wrong one costs time or space, never data. They are kept in
 //   memory; after a restart, dropped namespaces and the deleted beginnings of tables are found again.
+//   It also tidies the files that hold the changes of histories (rocks_change_files.h).
 //   RocksDB's own compactions cannot be cancelled, so they are disabled while the disk may be too small for one. The
 //   reclaimer then suspects that every write leaves garbage.
 // Errors: none. A compaction that fails makes RocksDB refuse the next flush. One that would fill the disk is cancelled
@@ -46,7 +47,8 @@ class Reclaimer {
     std::string to;  // exclusive
     std::uint64_t bytes = 0;
     std::uint64_t sequence = 0;  // RocksDB keeps the rows for any snapshot older than this
-    std::uint64_t offset = 0;    // bytes of new rows, to be subtracted from the table's garbage
+    bool is_routine =
+        false;  // old spans of a history, which no scan steps over; it is compacted only if that is profitable
 
     void Add(const Garbage& other);
   };
@@ -60,17 +62,22 @@ class Reclaimer {
   void Run();
   void Survey();
   void Absorb(const GarbageByTable& added);
+  void TidyChangeFiles();
   // Runs at most one compaction. false: nothing is due until more garbage is added.
   bool CompactNext();
   void Compact(const Garbage& garbage);
+  // Both are included. false: it failed or was cancelled.
+  bool CompactKeys(const std::string& first, const std::string& last);
 
   rocksdb::DB& db_;
   // The writer's.
   GarbageByTable written_;
+  bool has_written_changes_ = false;
   bool compacts_automatically_ = true;
 
-  std::mutex mutex_;  // guards the next two
+  std::mutex mutex_;  // guards the next three
   GarbageByTable synced_;
+  bool has_synced_changes_ = false;
   bool is_stopping_ = false;
   std::condition_variable wakeup_;
 

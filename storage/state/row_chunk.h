@@ -43,11 +43,14 @@ class PackedRow {
   std::uint32_t hash() const { return hash_; }
   std::size_t footprint() const { return footprint_; }
 
-  // false: the value does not fit, and nothing has changed.
-  bool Assign(OptionalBytes value) {
-    if (value && sizeof(PackedRow) + key_bytes_ + value->size() > footprint_) return false;
-    value_bytes_ = value ? static_cast<std::uint32_t>(value->size()) : kAbsent;
-    if (value) std::copy(value->begin(), value->end(), bytes() + key_bytes_);
+  // `suffix` is appended to the value. false: they do not fit, and nothing has changed.
+  bool Assign(OptionalBytes value, std::string_view suffix = {}) {
+    const std::size_t size = value ? value->size() + suffix.size() : 0;
+    if (sizeof(PackedRow) + key_bytes_ + size > footprint_) return false;
+    value_bytes_ = value ? static_cast<std::uint32_t>(size) : kAbsent;
+    if (value)
+      std::copy(suffix.begin(), suffix.end(),
+                std::copy(value->begin(), value->end(), bytes() + key_bytes_));
     return true;
   }
 
@@ -82,7 +85,7 @@ class RowChunk {
 
   // Requires: the chunk has space for `footprint`, and that is enough for the key and the value.
   PackedRow& Append(std::string_view key, std::uint32_t hash, OptionalBytes value,
-                    std::size_t footprint) {
+                    std::size_t footprint, std::string_view suffix = {}) {
     REQUIRE(HasSpaceFor(footprint) && footprint < PackedRow::kAbsent);
     PackedRow& row = *new (memory_.get() + used_) PackedRow;
     used_ += footprint;
@@ -90,7 +93,7 @@ class RowChunk {
     row.footprint_ = static_cast<std::uint32_t>(footprint);
     row.key_bytes_ = static_cast<std::uint32_t>(key.size());
     std::copy(key.begin(), key.end(), row.bytes());
-    const bool fits = row.Assign(value);
+    const bool fits = row.Assign(value, suffix);
     REQUIRE(fits);
     return row;
   }

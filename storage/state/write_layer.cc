@@ -16,13 +16,18 @@ constexpr std::size_t kMaxUnsortedRows = 256 << 10;
 // Of the disk, once more than was asked for is needed: rows may be hidden.
 constexpr KvLimit kNextPage{.rows = 256, .bytes = 64 << 10};
 
-// Partitions sort as their keys do. A key outside all tables is a partition of its own. The history has one for each kind of row,
-// so that watches and trimming, which scan its changes, do not have to sort its past values.
+// Partitions sort as their keys do. A key outside all tables is a partition of its own. A history has one for each kind of row
+// and for each span's index, so that reading or dropping one does not sort the others.
 std::string_view PartitionOf(std::string_view key) {
   const std::string_view table = TablePrefixOf(key);
   if (table.empty()) return key;
-  return table.ends_with(static_cast<char>(Table::kHistory)) ? key.substr(0, table.size() + 1)
-                                                             : table;
+  const auto kind = static_cast<Table>(table.back());
+  if (kind == Table::kChangeIndex) return key.substr(0, table.size() + 1 + sizeof(std::uint64_t));
+  return IsHistoryTable(kind) ? key.substr(0, table.size() + 1) : table;
+}
+
+std::size_t SizeOfWrite(const KvRowView& write) {
+  return write.key.size() + (write.value ? write.value->size() + write.suffix.size() : 0);
 }
 
 // A number that sorts as the first eight bytes do.
@@ -176,7 +181,7 @@ WriteLayer::SortedRows& WriteLayer::Table::Sorted() {
     if (!row->is_superseded)
       items.push_back({SortKeyOf(row->key().substr(shared_bytes)), row->key(), row});
   }
-  std::sort(items.begin(), items.end(), [](const Item& a, const Item& b) {
+  std::stable_sort(items.begin(), items.end(), [](const Item& a, const Item& b) {
     return a.sort_key != b.sort_key ? a.sort_key < b.sort_key : a.key < b.key;
   });
   constexpr std::size_t kAhead = 8;
@@ -196,40 +201,61 @@ WriteLayer::Table& WriteLayer::TableOf(std::string_view key) {
 
 // ---- writing --------------------------------------------------------------------------------------------
 
-RowChunk& WriteLayer::ChunkFor(std::size_t footprint) {
-  if (filling_ != nullptr && filling_->HasSpaceFor(footprint)) return *filling_;
-  const std::size_t usual_bytes = std::clamp(bytes_, kMinChunkBytes, kMaxChunkBytes);
+RowChunk& WriteLayer::Chunks::ChunkFor(std::size_t footprint) {
+  if (filling != nullptr && filling->HasSpaceFor(footprint)) return *filling;
+  const std::size_t usual_bytes = std::clamp(bytes, kMinChunkBytes, kMaxChunkBytes);
   const bool is_large = footprint > usual_bytes / 8;
-  chunks_.push_back(std::make_shared<RowChunk>(is_large ? footprint : usual_bytes));
-  if (!is_large) filling_ = chunks_.back().get();
-  return *chunks_.back();
+  chunks.push_back(std::make_shared<RowChunk>(is_large ? footprint : usual_bytes));
+  if (!is_large) filling = chunks.back().get();
+  return *chunks.back();
 }
 
-PackedRow* WriteLayer::Set(std::string_view key, std::uint32_t hash, OptionalBytes value,
-                           PackedRow* last) {
-  std::size_t bytes = key.size() + (value ? value->size() : 0);
-  if (last != nullptr && last->layer == number_) {
-    if (last->Assign(value)) return nullptr;
-    last->is_superseded = true;
-    bytes += bytes / 4;  // a value that keeps growing must not fill the layer with its copies
-  }
-  const std::size_t footprint = PackedRow::FootprintOf(bytes);
-  PackedRow& row = ChunkFor(footprint).Append(key, hash, value, footprint);
+PackedRow& WriteLayer::Append(Chunks& chunks, const KvRowView& write, std::uint32_t hash,
+                              std::size_t spare_bytes) {
+  const std::size_t footprint = PackedRow::FootprintOf(SizeOfWrite(write) + spare_bytes);
+  PackedRow& row =
+      chunks.ChunkFor(footprint).Append(write.key, hash, write.value, footprint, write.suffix);
   row.layer = number_;
-  TableOf(key).Add(row);
-  bytes_ += footprint + kSortedRowBytes;
+  chunks.bytes += footprint + kSortedRowBytes;
   ++rows_;
+  return row;
+}
+
+PackedRow* WriteLayer::Set(const KvRowView& write, std::uint32_t hash, PackedRow* last) {
+  std::size_t spare_bytes = 0;
+  if (last != nullptr && last->layer == number_) {
+    if (last->Assign(write.value, write.suffix)) return nullptr;
+    last->is_superseded = true;
+    spare_bytes = SizeOfWrite(write) /
+                  4;  // a value that keeps growing must not fill the layer with its copies
+  }
+  PackedRow& row = Append(cached_, write, hash, spare_bytes);
+  TableOf(write.key).Add(row);
   return &row;
 }
 
+// An earlier row of the key is not marked as superseded, so the later one must be sorted after it.
+void WriteLayer::SetUncached(const KvRowView& write) {
+  Table& table = TableOf(write.key);
+  if (table.unsorted.size() == kMaxUnsortedRows) table.Sorted();
+  table.Add(Append(uncached_, write, 0, 0));
+}
+
 void WriteLayer::Drop(KvDeleteRange range) {
+  last_table_ = nullptr;
   for (auto table = tables_.lower_bound(PartitionOf(range.from));
-       table != tables_.end() && table->first < range.to; ++table) {
-    const bool covers_table = range.from <= table->first && !range.to.starts_with(table->first);
-    if (covers_table) table->second.unsorted.clear();
-    SortedRows& rows = table->second.Sorted();
+       table != tables_.end() && table->first < range.to;) {
+    if (range.from <= table->first && !range.to.starts_with(table->first)) {
+      table = tables_.erase(table);
+      continue;
+    }
+    SortedRows& rows = table++->second.Sorted();
     rows.erase(rows.lower_bound(range.from), rows.lower_bound(range.to));
   }
+  // A history drops the same range again and again, each time a little further.
+  std::erase_if(dropped_, [&range](const KvDeleteRange& earlier) {
+    return range.from <= earlier.from && earlier.to <= range.to;
+  });
   dropped_.push_back(std::move(range));
 }
 

@@ -31,7 +31,9 @@ class WriteLayer {
   explicit WriteLayer(std::uint32_t number) : number_(number) {}
 
   // `last`: the key's latest row in any layer, or nullptr. Returns the new row; nullptr if `last` took the value.
-  PackedRow* Set(std::string_view key, std::uint32_t hash, OptionalBytes value, PackedRow* last);
+  PackedRow* Set(const KvRowView& write, std::uint32_t hash, PackedRow* last);
+  // For a key that is never cached. Its row is in none of the `chunks`.
+  void SetUncached(const KvRowView& write);
   void Drop(KvDeleteRange range);
 
   // Whether it hides what older layers have under the key.
@@ -42,11 +44,11 @@ class WriteLayer {
   KvBatch ToBatch() const;
 
   std::uint32_t number() const { return number_; }
-  bool empty() const { return chunks_.empty() && dropped_.empty(); }
+  bool empty() const { return rows_ == 0 && dropped_.empty(); }
   // Of memory.
-  std::size_t bytes() const { return bytes_; }
+  std::size_t bytes() const { return cached_.bytes + uncached_.bytes; }
   const std::vector<KvDeleteRange>& dropped() const { return dropped_; }
-  const std::vector<RowChunkPtr>& chunks() const { return chunks_; }
+  const std::vector<RowChunkPtr>& chunks() const { return cached_.chunks; }
 
   // Walks over the rows with from <= key < to. Valid until the layer changes.
   class Cursor {
@@ -78,14 +80,22 @@ class WriteLayer {
     SortedRows& Sorted();
   };
 
-  RowChunk& ChunkFor(std::size_t footprint);
+  struct Chunks {
+    std::vector<RowChunkPtr> chunks;
+    RowChunk* filling = nullptr;  // one of them
+    std::size_t bytes = 0;
+
+    RowChunk& ChunkFor(std::size_t footprint);
+  };
+
+  PackedRow& Append(Chunks& chunks, const KvRowView& write, std::uint32_t hash,
+                    std::size_t spare_bytes);
   Table& TableOf(std::string_view key);
 
   const std::uint32_t number_;
   std::vector<KvDeleteRange> dropped_;
-  std::vector<RowChunkPtr> chunks_;
-  RowChunk* filling_ = nullptr;  // one of them
-  std::size_t bytes_ = 0;
+  Chunks cached_;
+  Chunks uncached_;
   std::size_t rows_ = 0;  // ever added
   mutable Tables tables_;
   Tables::value_type* last_table_ = nullptr;

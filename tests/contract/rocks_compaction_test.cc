@@ -211,30 +211,19 @@ TEST_F(RocksCompaction, TheFirstLargeFlushesEndUpInOneLevel) {
   EXPECT_TRUE(Eventually([this] { return Files().size() == 1; }));
 }
 
-TEST_F(RocksCompaction, AHistoryIsReclaimedOnlyOnceItShrinks) {
-  constexpr std::uint64_t kStep = kRows / 20;
-  Flush(AllRows(Table::kHistory));
+TEST_F(RocksCompaction, TheIndexOfAHistoryIsReclaimedOnlyWhereThatIsProfitable) {
+  KvBatch batch = AllRows();
+  std::ranges::move(AllRows(Table::kChangeIndex), std::back_inserter(batch));
+  Flush(std::move(batch));
   const FileNames data = Files();
-  std::uint64_t oldest = 0;
-  const auto trim = [&oldest] {
-    KvBatch batch;
-    for (const std::uint64_t end = oldest + kStep; oldest < end; ++oldest)
-      batch.emplace_back(KvDelete{KeyOf(oldest, Table::kHistory)});
-    return batch;
+  const auto drop_before = [](std::uint64_t row) {
+    return KvBatch{KvDeleteRange{KeyOf(0, Table::kChangeIndex), KeyOf(row, Table::kChangeIndex)}};
   };
-  for (std::uint64_t next = kRows; oldest < kRows / 2;) {
-    KvBatch batch = trim();
-    const std::uint64_t shortfall = oldest / kStep % 2 * kStep;  // every other batch only deletes
-    while (next < kRows + oldest - shortfall)
-      batch.emplace_back(KvPut{KeyOf(next++, Table::kHistory), std::string(kValueBytes, 'v')});
-    Flush(std::move(batch));
-    // Lets the reclaimer see each batch alone, and finish a compaction that it should not have started.
-    std::this_thread::sleep_for(std::chrono::milliseconds(150));
-  }
+  Flush(drop_before(kRows / 4));
+  // Lets the reclaimer finish a compaction that it should not have started.
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));
   EXPECT_TRUE(Keeps(data));
-  KvBatch rest;
-  while (oldest < kRows + kRows / 4) std::ranges::move(trim(), std::back_inserter(rest));
-  Flush(std::move(rest));
+  Flush(drop_before(kRows));
   EXPECT_TRUE(Eventually([&] { return !Keeps(data); }));
 }
 

@@ -58,7 +58,10 @@ class FakeMap : public MapPort {
     if (fail_writes) return absl::UnavailableError("told to fail");
     Tables& tables = spaces_[space];
     for (const MapChange& change : changes) {
-      if (change.value.has_value()) {
+      if (!change.end.empty()) {
+        auto& rows = tables[change.table];
+        rows.erase(rows.lower_bound(change.key), rows.lower_bound(change.end));
+      } else if (change.value.has_value()) {
         tables[change.table][change.key] = *change.value;
       } else {
         tables[change.table].erase(change.key);

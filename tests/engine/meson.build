@@ -47,6 +47,7 @@ engine_tests = [
   'shared_faults_test',
   'state_rebuild_test',
   'fork_test',
+  'history_spans_test',
   'history_test',
 ]
 

@@ -457,16 +457,36 @@ TEST(BufferedKv, AScanReadsOneRowBeyondItsPage) {
   }
 }
 
+TEST(BufferedKv, SpansBypassTheCacheAndTheirRangeDeletesLeaveItAlone) {
+  MemKv disk;
+  BufferedKv kv(disk, 1 << 20);
+  const std::uint32_t layer = kv.FirstUnsyncedLayer();
+  for (const Table table : {Table::kChanges, Table::kChangeIndex}) {
+    const std::string run = TablePrefix({GroupId(1), Generation(0)}, table) + "xxxxxxxxx";
+    ASSERT_TRUE(
+        kv.Write({KvPut{run + "c", "old"}, KvPut{run + "a", "1"}, KvPut{run + "b", "2"}}).ok());
+    ASSERT_TRUE(kv.Write({KvDelete{run + "b"}, KvPut{run + "c", "3"}}).ok());
+    EXPECT_EQ(kv.Get(run + "b").value(), std::nullopt);
+    EXPECT_EQ(kv.Get(run + "c").value(), "3");
+    ASSERT_TRUE(kv.Sync().ok());
+    ASSERT_TRUE(kv.Write({KvDeleteRange{run, run + "c"}}).ok());
+    EXPECT_EQ(kv.Get(run + "a").value(), std::nullopt);
+    EXPECT_EQ(kv.Get(run + "c").value(), "3");
+    EXPECT_EQ(kv.cache().Peek(run + "c", HashOfKey(run + "c")), nullptr);
+  }
+  EXPECT_TRUE(kv.CachesChangesSince(layer));
+}
+
 TEST(BufferedKv, ALayerOfVeryManyRowsIsScannedInOrder) {
   constexpr std::uint64_t kRows = 270'000;
   const std::string prefix = TablePrefix({GroupId(1), Generation(0)}, Table::kRow);
   const auto key = [&](std::uint64_t i) { return absl::StrCat(prefix, 1'000'000 + i); };
   WriteLayer layer(1);
-  layer.Set(key(kRows - 1), 0, "", nullptr);  // so that the others arrive out of order
-  PackedRow* const early = layer.Set(key(0), 0, "old", nullptr);
-  for (std::uint64_t i = 1; i < kRows - 1; ++i) layer.Set(key(i), 0, "", nullptr);
+  layer.Set({key(kRows - 1), ""}, 0, nullptr);  // so that the others arrive out of order
+  PackedRow* const early = layer.Set({key(0), "old"}, 0, nullptr);
+  for (std::uint64_t i = 1; i < kRows - 1; ++i) layer.Set({key(i), ""}, 0, nullptr);
   const std::string longer(100, 'n');
-  layer.Set(key(0), 0, longer, early);
+  layer.Set({key(0), longer}, 0, early);
   std::uint64_t rows = 0;
   for (WriteLayer::Cursor at(layer, "", std::nullopt); at.row() != nullptr; at.Next())
     ASSERT_EQ(at.row()->key(), key(rows++));

@@ -1,0 +1,205 @@
+#include "storage/state/rocks_change_files.h"
+
+#include <rocksdb/convenience.h>
+#include <rocksdb/db.h>
+#include <rocksdb/metadata.h>
+#include <rocksdb/sst_partitioner.h>
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+#include <utility>
+
+#include "storage/keys.h"
+#include "storage/state/rocks_levels.h"
+#include "storage/state/rocks_status.h"
+
+namespace quorate {
+namespace {
+
+using LiveFile = rocksdb::LiveFileMetaData;
+
+constexpr std::uint64_t kMinRunFileBytes = std::uint64_t{256} << 10;
+// A range delete usually ends inside a file, whose rest is then rewritten.
+constexpr std::uint64_t kMaxRunFileBytes = std::uint64_t{8} << 20;
+constexpr std::uint64_t kSmallFileBytes = std::uint64_t{2} << 20;
+constexpr std::size_t kSmallFilesToMerge = 16;
+constexpr std::uint64_t kMaxTidiedBytes = std::uint64_t{64} << 20;
+
+class RunPartitioner final : public rocksdb::SstPartitioner {
+ public:
+  const char* Name() const override { return "RunPartitioner"; }
+  rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest& request) override {
+    const std::string_view run = ChangeRunOf(request.current_user_key->ToStringView());
+    if (run.empty()) return rocksdb::kNotRequired;
+    const bool continues = request.prev_user_key->ToStringView().starts_with(run);
+    return request.current_output_file_size >= (continues ? kMaxRunFileBytes : kMinRunFileBytes)
+               ? rocksdb::kRequired
+               : rocksdb::kNotRequired;
+  }
+  bool CanDoTrivialMove(const rocksdb::Slice& /*first*/, const rocksdb::Slice& /*last*/) override {
+    return true;
+  }
+};
+
+class RunPartitionerFactory final : public rocksdb::SstPartitionerFactory {
+ public:
+  const char* Name() const override { return "RunPartitionerFactory"; }
+  std::unique_ptr<rocksdb::SstPartitioner> CreatePartitioner(
+      const rocksdb::SstPartitioner::Context& /*context*/) const override {
+    return std::make_unique<RunPartitioner>();
+  }
+};
+
+// Adds the boundaries for rows that come in key order.
+class RunCutter {
+ public:
+  explicit RunCutter(std::set<std::string>& boundaries) : boundaries_(boundaries) {}
+
+  void Add(std::string_view key, std::size_t bytes) {
+    if (run_.empty() || !key.starts_with(run_)) {
+      EndRun();
+      run_ = ChangeRunOf(key);
+      first_ = key;
+    }
+    if (run_.empty()) return;
+    if (run_bytes_ - cut_at_ >= kMaxRunFileBytes) {
+      boundaries_.emplace(key);
+      cut_at_ = run_bytes_;
+    }
+    run_bytes_ += key.size() + bytes;
+  }
+  void EndRun() {
+    if (run_bytes_ >= kMinRunFileBytes)
+      boundaries_.insert({std::string(first_), AfterPrefix(std::string(run_))});
+    run_bytes_ = cut_at_ = 0;
+  }
+
+ private:
+  std::set<std::string>& boundaries_;
+  std::string_view run_;
+  std::string_view first_;
+  std::uint64_t run_bytes_ = 0;
+  std::uint64_t cut_at_ = 0;
+};
+
+bool IsInOneRun(std::string_view first, std::string_view last) {
+  const std::string_view run = ChangeRunOf(first);
+  return !run.empty() && last.starts_with(run);
+}
+
+bool HasKeysIn(const LiveFile& file, std::string_view first, std::string_view last) {
+  return file.smallestkey <= last && file.largestkey >= first;
+}
+
+// RocksDB deletes the files within the range from every level but 0. Above the last level, such a file may hold a part of the
+// range delete, and rows under it would reappear. A running compaction may produce one.
+bool MayDeleteFiles(const std::vector<LiveFile>& files, const std::string& from,
+                    const std::string& to, int last_level) {
+  return std::ranges::none_of(files, [&](const LiveFile& file) {
+    const bool is_within = file.smallestkey >= from && file.largestkey < to;
+    return (is_within && file.level != 0 && file.level != last_level) ||
+           (file.being_compacted && HasKeysIn(file, from, to));
+  });
+}
+
+}  // namespace
+
+std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const KvBatch& batch) {
+  std::set<std::string> boundaries;
+  RunCutter cutter(boundaries);
+  std::vector<const KvDeleteRange*> ranges;
+  for (const KvChange& change : batch) {
+    if (const auto* const put = std::get_if<KvPut>(&change))
+      cutter.Add(put->key, put->value.size());
+    if (const auto* const range = std::get_if<KvDeleteRange>(&change)) ranges.push_back(range);
+  }
+  cutter.EndRun();
+  // In a file with other rows, it would draw the changes between them into their compactions.
+  for (const KvDeleteRange* const range : ranges) {
+    if (IsInOneRun(range->from, range->to) &&
+        ApproximateBytes(db, range->from, range->to) >= kMinRunFileBytes)
+      boundaries.insert({range->from, range->to});
+  }
+  for (const KvDeleteRange* const range : ranges)
+    boundaries.erase(boundaries.upper_bound(range->from), boundaries.lower_bound(range->to));
+  return {boundaries.begin(), boundaries.end()};
+}
+
+std::shared_ptr<rocksdb::SstPartitionerFactory> NewRunPartitioner() {
+  return std::make_shared<RunPartitionerFactory>();
+}
+
+std::optional<KvDeleteRange> FindUntidyFiles(rocksdb::DB& db) {
+  const std::uint64_t oldest_snapshot = OldestSnapshotSequence(db);
+  std::vector<LiveFile> files;
+  db.GetLiveFilesMetaData(&files);
+  std::ranges::sort(files, {},
+                    [](const LiveFile& file) { return std::tie(file.level, file.smallestkey); });
+  // Any file with other rows is left to the automatic compactions, and so is what it overlaps in a deeper level.
+  const auto is_cheap = [&](const LiveFile& first, const LiveFile& last) {
+    std::uint64_t bytes = 0;
+    for (const LiveFile& file : files) {
+      if (!HasKeysIn(file, first.smallestkey, last.largestkey)) continue;
+      const bool draws_in_others =
+          file.level < db.NumberLevels() - 1 && !IsInOneRun(file.smallestkey, file.largestkey);
+      if (draws_in_others || file.being_compacted || file.largest_seqno > oldest_snapshot)
+        return false;
+      bytes += file.size;
+    }
+    return bytes <= kMaxTidiedBytes;
+  };
+  std::size_t small = 0;  // in a row, up to this one
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    const LiveFile& file = files[i];
+    const bool is_of_a_run = IsInOneRun(file.smallestkey, file.largestkey);
+    const bool is_last_level = file.level == db.NumberLevels() - 1;
+    if (small > 0 && !IsInOneRun(files[i - small].smallestkey, file.largestkey)) small = 0;
+    small = is_of_a_run && is_last_level && file.size < kSmallFileBytes ? small + 1 : 0;
+    const auto is_below = [&file](const LiveFile& other) {
+      return other.level > file.level && HasKeysIn(other, file.smallestkey, file.largestkey);
+    };
+    const bool lies_above =
+        is_of_a_run && !is_last_level && (file.level == 0 || std::ranges::any_of(files, is_below));
+    if (!lies_above && small < kSmallFilesToMerge) continue;
+    const LiveFile& first = lies_above ? file : files[i + 1 - std::exchange(small, 0)];
+    if (is_cheap(first, file)) return KvDeleteRange{first.smallestkey, file.largestkey};
+  }
+  return std::nullopt;
+}
+
+void ChangeFileDeleter::AfterWrite(const KvBatch& batch) {
+  for (const KvChange& change : batch) {
+    if (const auto* const range = std::get_if<KvDeleteRange>(&change)) {
+      const std::string table(TablePrefixOf(range->from));
+      if (IsChangeKey(table) && range->from < range->to && range->to <= AfterPrefix(table))
+        emptied_[range->from] = range->to;
+    }
+    const auto* const put = std::get_if<KvPut>(&change);
+    if (put == nullptr || !IsChangeKey(put->key)) continue;
+    // A space that was dropped may be filled again.
+    for (auto at = emptied_.lower_bound(std::string(TablePrefixOf(put->key)));
+         at != emptied_.end() && at->first <= put->key;)
+      at = put->key < at->second ? emptied_.erase(at) : std::next(at);
+  }
+}
+
+absl::Status ChangeFileDeleter::AfterSync(rocksdb::DB& db) {
+  const std::map<std::string, std::string> emptied = std::exchange(emptied_, {});
+  // The deletion ignores snapshots.
+  if (emptied.empty() || OldestSnapshotSequence(db) < db.GetLatestSequenceNumber())
+    return absl::OkStatus();
+  std::vector<LiveFile> files;
+  db.GetLiveFilesMetaData(&files);
+  for (const auto& [from, to] : emptied) {
+    if (!MayDeleteFiles(files, from, to, db.NumberLevels() - 1)) continue;
+    const rocksdb::Slice begin(from);
+    const rocksdb::Slice end(to);
+    const rocksdb::Status deleted = rocksdb::DeleteFilesInRange(
+        &db, db.DefaultColumnFamily(), &begin, &end, /*include_end=*/false);
+    if (!deleted.ok()) return StatusOf(deleted, "delete files");
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace quorate

@@ -1,0 +1,48 @@
+// storage/state/rocks_change_files.h — keeps the changes of histories in SST files of their own, and deletes those whole.
+//
+// Model: changes sort after all other rows, in *runs* (keys.h) that grow at one end and are deleted from the other. A file with
+//   only the new rows of one run overlaps nothing, so RocksDB puts it into the last level and never rewrites it. A range delete
+//   hides old changes, and the files under it are then deleted without being read. Nothing here decides what a read returns.
+// Limits: less than 256 KiB of a run shares a file with other rows, and is compacted with them.
+#pragma once
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "storage/kv.h"
+
+namespace rocksdb {
+class DB;
+class SstPartitionerFactory;
+}  // namespace rocksdb
+
+namespace quorate {
+
+// The keys at which a new file should begin, in order. No range delete spans one.
+// Requires: the batch has its range deletes first, and then its rows in key order.
+std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const KvBatch& batch);
+// Makes compactions cut their output in the same way.
+std::shared_ptr<rocksdb::SstPartitionerFactory> NewRunPartitioner();
+
+// Keys of one run that are cheap to compact, and should be: many small files, or a file that lies above others.
+std::optional<KvDeleteRange> FindUntidyFiles(rocksdb::DB& db);
+
+// Threads: the store's writer.
+class ChangeFileDeleter {
+ public:
+  // The database has taken the batch.
+  void AfterWrite(const KvBatch& batch);
+  // Deletes the files that those batches have emptied, except while a view may still read them. They then stay until the next
+  // range delete of their run, or a compaction. Requires: the batches are durable.
+  absl::Status AfterSync(rocksdb::DB& db);
+
+ private:
+  std::map<std::string, std::string>
+      emptied_;  // from the first key to the end, each within one table
+};
+
+}  // namespace quorate

@@ -1,0 +1,115 @@
+#include "storage/state/rocks_ingest.h"
+
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
+#include <rocksdb/snapshot.h>
+#include <rocksdb/sst_file_writer.h>
+
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "engine/base/match.h"
+#include "storage/state/rocks_change_files.h"
+#include "storage/state/rocks_files.h"
+#include "storage/state/rocks_status.h"
+
+namespace quorate {
+namespace {
+
+struct FileContent {
+  std::vector<const KvChange*> ranges;
+  std::span<const KvChange> rows;
+};
+
+bool IsRange(const KvChange& change) { return std::holds_alternative<KvDeleteRange>(change); }
+
+std::vector<FileContent> SplitBatch(const KvBatch& batch,
+                                    const std::vector<std::string>& boundaries) {
+  std::vector<FileContent> files(boundaries.size() + 1);
+  auto change = batch.begin();
+  for (; change != batch.end() && IsRange(*change); ++change) {
+    const auto after = std::upper_bound(boundaries.begin(), boundaries.end(), FirstKeyOf(*change));
+    files[static_cast<std::size_t>(after - boundaries.begin())].ranges.push_back(&*change);
+  }
+  for (std::size_t i = 0; i < files.size(); ++i) {
+    const auto end = std::partition_point(change, batch.end(), [&](const KvChange& row) {
+      return i == boundaries.size() || FirstKeyOf(row) < boundaries[i];
+    });
+    files[i].rows = {change, end};
+    change = end;
+  }
+  std::erase_if(files,
+                [](const FileContent& file) { return file.ranges.empty() && file.rows.empty(); });
+  return files;
+}
+
+// A range delete leaves the rows of its own file alone.
+rocksdb::Status WriteSstFile(rocksdb::DB& db, const std::string& path, const FileContent& content) {
+  rocksdb::EnvOptions writing;
+  writing.bytes_per_sync = kWritebackBytes;
+  writing.strict_bytes_per_sync = true;
+  // It stays in the page cache: its rows are the most recent ones.
+  rocksdb::SstFileWriter file(writing, db.GetOptions(), nullptr, /*invalidate_page_cache=*/false);
+  const Match add{
+      [&](const KvPut& put) { return file.Put(put.key, put.value); },
+      [&](const KvDelete& erase) { return file.Delete(erase.key); },
+      [&](const KvDeleteRange& range) { return file.DeleteRange(range.from, range.to); }};
+  rocksdb::Status status = file.Open(path);
+  for (std::size_t i = 0; i < content.ranges.size() && status.ok(); ++i)
+    status = std::visit(add, *content.ranges[i]);
+  for (std::size_t i = 0; i < content.rows.size() && status.ok(); ++i)
+    status = std::visit(add, content.rows[i]);
+  return status.ok() ? file.Finish() : status;
+}
+
+// What a crash has left behind may be a file of the database by another name, so it must not be written over.
+rocksdb::Status DeleteLeftovers(rocksdb::DB& db, const std::string& directory) {
+  std::vector<std::string> names;
+  rocksdb::Status status = db.GetEnv()->GetChildren(directory, &names);
+  for (const std::string& name : names) {
+    if (status.ok() && name.ends_with(kIngestedFile))
+      status = db.GetFileSystem()->DeleteFile(absl::StrCat(directory, "/", name), {}, nullptr);
+  }
+  return status;
+}
+
+}  // namespace
+
+bool IsSortedBatch(const KvBatch& batch) {
+  const auto is_empty = [](const KvChange& change) {
+    return std::get<KvDeleteRange>(change).to <= FirstKeyOf(change);
+  };
+  const auto rows = std::find_if_not(batch.begin(), batch.end(), IsRange);
+  return std::none_of(batch.begin(), rows, is_empty) && std::none_of(rows, batch.end(), IsRange) &&
+         std::adjacent_find(rows, batch.end(), [](const KvChange& a, const KvChange& b) {
+           return FirstKeyOf(a) >= FirstKeyOf(b);
+         }) == batch.end();
+}
+
+// What was written before is made durable first: no later write may outlive it.
+absl::Status IngestBatch(rocksdb::DB& db, const std::string& directory, const KvBatch& batch) {
+  rocksdb::FlushOptions flush;
+  flush.allow_write_stall = true;
+  rocksdb::Status status = db.Flush(flush);
+  if (status.ok()) status = DeleteLeftovers(db, directory);
+  std::vector<std::string> paths;
+  for (const FileContent& content : SplitBatch(batch, ChooseFileBoundaries(db, batch))) {
+    if (!status.ok()) break;
+    const std::string part = paths.empty() ? "" : absl::StrCat("part", paths.size(), "-");
+    paths.push_back(absl::StrCat(directory, "/", part, kIngestedFile));
+    status = WriteSstFile(db, paths.back(), content);
+  }
+  rocksdb::IngestExternalFileOptions options;
+  options.move_files = true;
+  // While a snapshot exists, the files get sequence numbers above 0; see `LeaveSequenceZero` in rocks_kv.cc.
+  std::optional<rocksdb::ManagedSnapshot> snapshot;
+  if (db.GetLatestSequenceNumber() == 0) snapshot.emplace(&db);
+  if (status.ok()) status = db.IngestExternalFile(paths, options);
+  return StatusOf(status, "ingest file");
+}
+
+}  // namespace quorate

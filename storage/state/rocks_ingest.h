@@ -1,0 +1,19 @@
+// storage/state/rocks_ingest.h — adds a sorted batch to a RocksDB database as SST files, past the memtable.
+#pragma once
+#include <string>
+
+#include "absl/status/status.h"
+#include "storage/kv.h"
+
+namespace rocksdb {
+class DB;
+}
+
+namespace quorate {
+
+// Range deletes first, then each key once, in order.
+bool IsSortedBatch(const KvBatch& batch);
+// All of it or nothing, durably. `directory` is the database's. Requires: `IsSortedBatch`.
+absl::Status IngestBatch(rocksdb::DB& db, const std::string& directory, const KvBatch& batch);
+
+}  // namespace quorate

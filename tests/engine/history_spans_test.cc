@@ -1,0 +1,181 @@
+// A history in spans answers as plain copies of its keys do: with large values, both layouts, and trims inside a batch.
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "engine/history/changes.h"
+#include "engine/history/key_counts.h"
+#include "engine/history/request.h"
+#include "tests/engine/kv_testing.h"
+
+namespace quorate::history::history_spans_test {
+namespace {
+
+using Keys = std::map<std::string, std::string>;
+
+Entry EntryOf(const Steps& steps) {
+  TxnBatchWriter batch({});
+  batch.Add(HistoryOpOf(steps));
+  return CommandEntry(CommandOf(std::move(batch)));
+}
+
+class HistorySpans : public ::testing::Test {
+ protected:
+  void Do(const Step& step) { bed_.ApplyOne(EntryOf({step})); }
+  const State& state() const { return *bed_.machine.history(); }
+  std::int64_t revision() const { return Signed(bed_.machine.revision()); }
+  std::size_t Stored(Table table) const {
+    return bed_.map.Scan(kTestSpace, table, "", std::nullopt, {SIZE_MAX, SIZE_MAX})->rows.size();
+  }
+
+  Keys KeysAt(const KeyRange& range, std::int64_t at) const {
+    const Txn read{.compares = {}, .then = {HistoryOpOf(Read{range, at})}, .otherwise = {}};
+    Result result;
+    EXPECT_TRUE(Decode(bed_.machine.Answer(read)->results.at(0).value.value_or(""), result));
+    Keys keys;
+    for (const KeyValue& row : result.steps.at(0).rows) keys[row.key] = row.value;
+    return keys;
+  }
+
+  // One revision, of one or two keys.
+  Entry AnyWrite() {
+    Keys keys = copies_.rbegin()->second;
+    const std::string first = KeyOf(dice_.Roll(kKeys));
+    const std::string second = KeyOf(dice_.Roll(kKeys));
+    const std::string value = dice_.Text(dice_.OneIn(3) ? 1'200 : 4);
+    Steps steps{If{.then_steps = 1}, Write{first, value}};
+    keys[first] = value;
+    if (second != first && dice_.OneIn(2)) {
+      steps = {If{.then_steps = 2}, Write{first, value}, Erase{{second}}};
+      keys.erase(second);
+    }
+    copies_[copies_.rbegin()->first + 1] = std::move(keys);
+    return EntryOf(steps);
+  }
+
+  void ExpectReadsAt(std::int64_t at) {
+    const Keys& expected = copies_.at(at);
+    ASSERT_EQ(KeysAt({"k", kNoUpperBound}, at), expected) << at;
+    for (std::uint64_t number = 0; number < kKeys; ++number) {
+      const std::string key = KeyOf(number);
+      ASSERT_EQ(KeysAt({key}, at),
+                expected.contains(key) ? (Keys{{key, expected.at(key)}}) : Keys())
+          << at;
+    }
+    KeyCounts::Progress progress;
+    std::optional<std::int64_t> count;
+    while (!count)
+      count = counts_.Count(bed_.machine.stored(), {"k", "l"}, at, {3, 5'000}, progress).value();
+    ASSERT_EQ(count, std::ssize(expected)) << at;
+  }
+
+  // Replaying them leads from one copy to the last.
+  void ExpectChangesAfter(std::int64_t at) {
+    Keys keys = copies_.at(at);
+    const auto all = [](std::string_view /*key*/) { return Interest::kRowAndPrevious; };
+    for (std::int64_t from = at + 1; from <= revision();) {
+      const ChangePage page =
+          ReadChanges(bed_.machine.stored(), {from, revision(), {7, 5'000}, all}).value();
+      for (const SharedChange& change : page.changes) {
+        const auto before = keys.extract(change->row.key);
+        ASSERT_EQ(change->previous.has_value(), !before.empty());
+        ASSERT_EQ(change->previous.value_or(KeyValue{}).value,
+                  before.empty() ? "" : before.mapped());
+        if (!change->is_delete) keys[change->row.key] = change->row.value;
+      }
+      from = page.next;
+      ASSERT_EQ(keys, copies_.at(from - 1));
+    }
+  }
+
+  void ExpectASnapshotCarriesIt() {
+    const std::unique_ptr<MapReader> pinned = bed_.map.Pin(kTestSpace).value();
+    FakeMap copy;
+    for (StateMachine::Chunk chunk; !chunk.last;) {
+      chunk = StateMachine::ReadChunk(*pinned, chunk.next, 3'000).value();
+      auto check = StateMachine::WriteChunk(copy, kTestSpace, bed_.machine.applied(),
+                                            chunk.rows.bytes(), chunk.last);
+      ASSERT_EQ(check.status(), absl::OkStatus());
+      if (std::optional<StateCheck>& last = *check) {
+        ASSERT_TRUE(last->GoOn(copy, SIZE_MAX).value());
+      }
+    }
+  }
+
+  static std::string KeyOf(std::uint64_t number) {
+    return "k" + std::string(number % 3, '\0') + std::to_string(number / 3);
+  }
+
+  static constexpr std::uint64_t kKeys = 24;
+  Bed bed_;
+  Dice dice_{1};
+  KeyCounts counts_{1 << 20};
+  std::map<std::int64_t, Keys> copies_{{1, {}}};
+};
+
+TEST_F(HistorySpans, ReadsWatchesAndCountsMatchCopiesOfTheKeys) {
+  Do(Configure{.max_revisions = 120, .max_bytes = 0});
+  for (int round = 0; round < 400; ++round) {
+    std::vector<Entry> batch;
+    for (std::uint64_t writes = dice_.Roll(6); writes > 0; --writes) {
+      batch.push_back(AnyWrite());
+      if (dice_.OneIn(6)) batch.push_back(EntryOf({Trim{1 + dice_.Roll(12)}}));
+    }
+    if (round == 25) batch.push_back(EntryOf({StartSpans{3}}));
+    if (round == 200)
+      batch.push_back(EntryOf({Configure{.max_revisions = 0, .max_bytes = 30'000}}));
+    if (round > 100 && dice_.OneIn(30))
+      batch.push_back(EntryOf({Compact{revision() - static_cast<std::int64_t>(dice_.Roll(40))}}));
+    bed_.ApplyAll(batch);
+    if (dice_.OneIn(10)) bed_.Reopen();
+    ASSERT_EQ(revision(), copies_.rbegin()->first);
+    ASSERT_NO_FATAL_FAILURE(bed_.ExpectDigestFromScratch());
+    const std::int64_t oldest = std::max<std::int64_t>(state().floor, 1);
+    const auto kept = static_cast<std::uint64_t>(revision() + 1 - oldest);
+    for (const std::int64_t at : {oldest, oldest + static_cast<std::int64_t>(dice_.Roll(kept))}) {
+      ASSERT_NO_FATAL_FAILURE(ExpectReadsAt(at));
+      ASSERT_NO_FATAL_FAILURE(ExpectChangesAfter(at));
+    }
+    if (round % 20 == 6) {
+      ASSERT_NO_FATAL_FAILURE(ExpectASnapshotCarriesIt());
+    }
+  }
+  EXPECT_EQ(state().spans.single_bytes, 0U);
+  EXPECT_GT(state().spans.open.first, 900);
+}
+
+TEST_F(HistorySpans, AtItsRetentionAHistoryLosesOnlyWholeSpans) {
+  Do(Configure{.max_revisions = 400, .max_bytes = 0});
+  Do(StartSpans{1});
+  int trims = 0;
+  for (int write = 0; write < 1'000; ++write) {
+    bed_.ApplyOne(AnyWrite());
+    if (!state().NeedsTrim(revision())) continue;
+    Do(Trim{5});  // too few to remove a span's changes one by one
+    ++trims;
+    ASSERT_FALSE(state().NeedsTrim(revision()));
+    ASSERT_GE(revision() + 1 - state().floor, 400);
+    ASSERT_EQ(Stored(Table::kHistory), 20U);
+  }
+  EXPECT_EQ(trims, 29);
+}
+
+TEST_F(HistorySpans, ACompactionFreesTheIndexOfAnUnlimitedHistory) {
+  Do(Configure{.max_revisions = 0, .max_bytes = 0});
+  Do(StartSpans{10});
+  for (int write = 0; write < 600; ++write) {
+    Do(Write{"k", std::string(write % 2 == 0 ? 1 : 1'000, 'v')});
+    if (write % 20 != 19) continue;
+    Do(Compact{revision()});
+    while (state().NeedsTrim(revision())) Do(Trim{4});
+    ASSERT_EQ(Stored(Table::kChanges), 1U);
+    ASSERT_EQ(state().bytes, 2 + kBytesPerChange);
+    ASSERT_LE(Stored(Table::kChangeIndex), 20U);
+  }
+  bed_.ExpectDigestFromScratch();
+}
+
+}  // namespace
+}  // namespace quorate::history::history_spans_test
