@@ -64,10 +64,50 @@ constexpr std::array<std::array<std::uint32_t, 256>, 8> MakeCrcTables() {
 constexpr auto kCrcTables = MakeCrcTables();
 
 #ifdef __x86_64__
+// The product of two polynomials modulo that of the CRC. The highest bit is the coefficient of x^0.
+constexpr std::uint32_t MultiplyCrcs(std::uint32_t a, std::uint32_t b) {
+  std::uint32_t product = 0;
+  for (; a != 0; a <<= 1) {
+    if ((a >> 31) != 0) product ^= b;
+    b = (b >> 1) ^ ((b & 1u) != 0 ? 0x82f63b78u : 0u);
+  }
+  return product;
+}
+
+constexpr std::size_t kCrcLaneBytes = 4096;
+// Multiplying by this has the effect of a lane of zeros.
+constexpr std::uint32_t kCrcLaneShift = [] {
+  std::uint32_t power = std::uint32_t{1} << (31 - 8);  // x^8, for one byte
+  for (std::size_t bytes = 1; bytes < kCrcLaneBytes; bytes *= 2) power = MultiplyCrcs(power, power);
+  return power;
+}();
+
+// Of three lanes. The instruction takes three cycles, but an independent one can start in each.
+__attribute__((target("sse4.2"))) std::uint32_t CrcOfLanes(const char* at, std::uint64_t first) {
+  std::uint64_t second = 0;
+  std::uint64_t third = 0;
+#pragma GCC unroll 8
+  for (std::size_t i = 0; i < kCrcLaneBytes; i += 8) {
+    first = _mm_crc32_u64(first, LoadLittle(at + i));
+    second = _mm_crc32_u64(second, LoadLittle(at + kCrcLaneBytes + i));
+    third = _mm_crc32_u64(third, LoadLittle(at + 2 * kCrcLaneBytes + i));
+  }
+  second ^= MultiplyCrcs(kCrcLaneShift, static_cast<std::uint32_t>(first));
+  third ^= MultiplyCrcs(kCrcLaneShift, static_cast<std::uint32_t>(second));
+  return static_cast<std::uint32_t>(third);
+}
+
 // Processors since 2008 have an instruction for this very polynomial: a tenth of the tables' time.
 __attribute__((target("sse4.2"))) std::uint32_t CrcByProcessor(std::string_view bytes,
                                                                std::uint32_t crc) {
   std::uint64_t wide = ~crc;
+  for (; bytes.size() >= 3 * kCrcLaneBytes; bytes.remove_prefix(3 * kCrcLaneBytes))
+    wide = CrcOfLanes(bytes.data(), wide);
+  for (; bytes.size() >= 64; bytes.remove_prefix(64)) {
+#pragma GCC unroll 8
+    for (std::size_t i = 0; i < 64; i += 8)
+      wide = _mm_crc32_u64(wide, LoadLittle(bytes.data() + i));
+  }
   while (bytes.size() >= 8) {
     wide = _mm_crc32_u64(wide, LoadLittle(bytes.data()));
     bytes.remove_prefix(8);
@@ -138,35 +178,14 @@ void Encoder::BigU32(std::uint32_t v) { Fixed(__builtin_bswap32(v), 4); }
 
 void Encoder::BigU64(std::uint64_t v) { Fixed(__builtin_bswap64(v), 8); }
 
-void Encoder::Varint(std::uint64_t v) {
-  if (v < 0x80) return U8(static_cast<std::uint8_t>(v));
-  if (v < 0x4000) {
-    U8(static_cast<std::uint8_t>(v | 0x80u));
-    return U8(static_cast<std::uint8_t>(v >> 7));
-  }
-  char bytes[10];
-  std::size_t size = 0;
-  while (v >= 0x80) {
-    bytes[size++] = static_cast<char>((v & 0x7fu) | 0x80u);
-    v >>= 7;
-  }
-  bytes[size++] = static_cast<char>(v);
-  out_.append(bytes, size);
+void Encoder::LongVarint(std::uint64_t v) {
+  for (; v >= 0x80; v >>= 7) U8(static_cast<std::uint8_t>(v | 0x80u));
+  U8(static_cast<std::uint8_t>(v));
 }
 
 std::uint64_t Decoder::Fixed(std::size_t width) {
   const std::string_view raw = Raw(width);
   return ok_ ? LoadLittle(raw.data(), width) : 0;
-}
-
-std::uint8_t Decoder::U8() {
-  if (rest_.empty()) {
-    Fail();
-    return 0;
-  }
-  const auto v = static_cast<std::uint8_t>(rest_.front());
-  rest_.remove_prefix(1);
-  return v;
 }
 
 std::uint32_t Decoder::BigU32() {
@@ -179,8 +198,12 @@ std::uint64_t Decoder::BigU64() {
   return __builtin_bswap64(v);
 }
 
-std::uint64_t Decoder::Varint() {
-  if (!rest_.empty() && static_cast<std::uint8_t>(rest_.front()) < 0x80) return U8();
+std::uint64_t Decoder::LongVarint() {
+  // Most have two bytes.
+  if (rest_.size() >= 2 && static_cast<std::uint8_t>(rest_[1] - 1) < 0x7f) {
+    const std::uint64_t low = TakeByte() & 0x7fu;
+    return low | std::uint64_t{TakeByte()} << 7;
+  }
   std::uint64_t v = 0;
   for (std::size_t i = 0, shift = 0; i < rest_.size() && shift < 64; ++i, shift += 7) {
     const auto byte = static_cast<std::uint8_t>(rest_[i]);

@@ -36,7 +36,9 @@ class Encoder {
   void U64(std::uint64_t v) { Fixed(v, 8); }
   void BigU32(std::uint32_t v);  // big-endian: sorts as the number does
   void BigU64(std::uint64_t v);
-  void Varint(std::uint64_t v);
+  void Varint(std::uint64_t v) {
+    return v < 0x80 ? U8(static_cast<std::uint8_t>(v)) : LongVarint(v);
+  }
   void Bytes(std::string_view bytes) {  // length, then content
     Varint(bytes.size());
     out_.append(bytes);
@@ -45,18 +47,29 @@ class Encoder {
 
  private:
   void Fixed(std::uint64_t v, std::size_t width);
+  void LongVarint(std::uint64_t v);
   std::string& out_;
 };
 
 class Decoder {
  public:
   explicit Decoder(std::string_view bytes) : rest_(bytes) {}
-  std::uint8_t U8();
+  std::uint8_t U8() {
+    if (rest_.empty()) {
+      ok_ = false;
+      return 0;
+    }
+    return TakeByte();
+  }
   std::uint32_t U32() { return static_cast<std::uint32_t>(Fixed(4)); }
   std::uint64_t U64() { return Fixed(8); }
   std::uint32_t BigU32();
   std::uint64_t BigU64();
-  std::uint64_t Varint();  // malformed: more than ten bytes, or not the shortest form
+  // Malformed: more than ten bytes, or not the shortest form.
+  std::uint64_t Varint() {
+    return !rest_.empty() && static_cast<std::uint8_t>(rest_.front()) < 0x80 ? TakeByte()
+                                                                             : LongVarint();
+  }
   std::string_view Bytes();
   std::string_view Raw(std::size_t size);
   std::string_view Rest();  // everything that is left
@@ -73,6 +86,13 @@ class Decoder {
 
  private:
   std::uint64_t Fixed(std::size_t width);
+  std::uint64_t LongVarint();
+  std::uint8_t TakeByte() {
+    const auto byte = static_cast<std::uint8_t>(rest_.front());
+    rest_.remove_prefix(1);
+    return byte;
+  }
+
   std::string_view rest_;
   bool ok_ = true;
 };
