@@ -151,7 +151,16 @@ engine_batches = {
 }
 
 # Objects of their own: they alone may ask the processor what it can, print and abort (tests/layers/engine_symbols.txt).
-base_lib = static_library('base', 'base/bytes.cc', 'base/check.cc', include_directories: root_inc, dependencies: absl_deps, override_options: ['unity=off'])
+base_lib = static_library(
+  'base',
+  'base/block_pool.cc',
+  'base/bytes.cc',
+  'base/check.cc',
+  'base/payload.cc',
+  include_directories: root_inc,
+  dependencies: absl_deps,
+  override_options: ['unity=off'],
+)
 
 # In the development build the linker can replace any function of a batch, so `tools/dev try` and the mutants compile only
 # the source that has changed (tools/lib/overlay.py).

@@ -2,9 +2,11 @@
 //
 // Model: a value. Copies share the bytes. The engine's decisions depend on size and digest only.
 // Invariants: bytes and digest never change after construction; the empty payload owns nothing.
-// Threads: copies may live in several threads; the bytes are never written again.
+// Threads: copies may live in several threads; the bytes are never written again. A payload from `AfterSpace` or `WithPrefix`
+//   computes its digest when that is first needed, so only one thread may call its `digest` or `WithPrefix`.
 #pragma once
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -16,29 +18,29 @@ namespace quorate {
 class Payload {
  public:
   Payload() = default;
-  explicit Payload(std::string bytes) {
-    if (bytes.empty()) return;
-    const Digest digest = DigestOf(bytes);
-    held_ = std::make_shared<const Held>(Held{std::move(bytes), digest});
-  }
+  explicit Payload(std::string bytes);
+  // The bytes from `space` on. The first `WithPrefix` that fits into the space before them copies only its prefix.
+  static Payload AfterSpace(std::string bytes, std::size_t space);
+  Payload WithPrefix(std::string_view prefix) const;
 
-  std::string_view bytes() const {
-    return held_ ? std::string_view(held_->bytes) : std::string_view();
-  }
+  std::string_view bytes() const { return held_ ? held_->bytes : std::string_view(); }
   std::size_t size() const { return held_ ? held_->bytes.size() : 0; }
   bool empty() const { return !held_; }
-  Digest digest() const { return held_ ? held_->digest : Digest{}; }
+  Digest digest() const;
 
   friend bool operator==(const Payload& a, const Payload& b) {
-    return a.held_ == b.held_ || (a.digest() == b.digest() && a.bytes() == b.bytes());
+    return a.held_ == b.held_ || a.bytes() == b.bytes();
   }
 
  private:
   struct Held {
-    std::string bytes;
-    Digest digest;
+    std::string_view bytes;  // in `buffer`, or in that of `owner`
+    std::optional<Digest> digest;
+    std::string buffer;
+    std::size_t space = 0;  // unused, at the start of `buffer`
+    std::shared_ptr<Held> owner;
   };
-  std::shared_ptr<const Held> held_;
+  std::shared_ptr<Held> held_;
 };
 
 }  // namespace quorate

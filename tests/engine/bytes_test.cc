@@ -3,7 +3,13 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string>
+#include <utility>
+#include <vector>
+
+#include "engine/base/block_pool.h"
+#include "engine/base/payload.h"
 
 namespace quorate::bytes_test {
 namespace {
@@ -34,6 +40,59 @@ TEST(Crc32c, GoesOnWhereItStopped) {
     EXPECT_EQ(Crc32c(tail, Crc32c(head)), Crc32c(bytes)) << cut;
     EXPECT_EQ(Crc32cByTables(tail, Crc32c(head)), Crc32c(bytes)) << cut;
   }
+}
+
+TEST(Crc32c, OfLongTextsIsThatOfTheTables) {
+  std::string bytes;
+  for (std::size_t i = 0; i < 40'000; ++i) bytes.push_back(static_cast<char>(i * i / 7));
+  for (const std::size_t size :
+       {63U, 64U, 65U, 333U, 12'287U, 12'288U, 12'289U, 24'576U, 39'999U}) {
+    const std::string_view text = std::string_view(bytes).substr(1, size);
+    EXPECT_EQ(Crc32c(text, 77), Crc32cByTables(text, 77)) << size;
+  }
+}
+
+TEST(Payload, TakesOnePrefixInPlaceAndCopiesForOthers) {
+  const Payload body = Payload::AfterSpace("....body", 4);
+  const Payload too_long = body.WithPrefix("12345");
+  const Payload first = body.WithPrefix("ab");
+  const Payload second = body.WithPrefix("x");
+  EXPECT_EQ(first.bytes().data() + 2, body.bytes().data());
+  for (const auto& [payload, text] :
+       {std::pair(body, "body"), std::pair(too_long, "12345body"), std::pair(first, "abbody"),
+        std::pair(second, "xbody"), std::pair(first.WithPrefix("y"), "yabbody"),
+        std::pair(Payload().WithPrefix("z"), "z")}) {
+    EXPECT_EQ(payload.bytes(), text);
+    EXPECT_EQ(payload.digest(), DigestOf(text));
+  }
+  EXPECT_TRUE(Payload::AfterSpace("....", 4).empty());
+}
+
+TEST(BlockPool, KeepsBlocksApartAndWithinItsLimit) {
+  BlockPool pool;
+  for (int round = 0; round < 2; ++round) {
+    std::vector<std::pair<char*, std::size_t>> blocks;
+    for (std::size_t i = 0; i < 10'000; ++i) {
+      const std::size_t bytes = i * 7 % 2100;
+      blocks.emplace_back(static_cast<char*>(pool.Allocate(bytes)), bytes);
+      std::fill_n(blocks.back().first, bytes, static_cast<char>(bytes));
+    }
+    for (const auto& [block, bytes] : blocks) {
+      ASSERT_EQ(std::string_view(block, bytes), std::string(bytes, static_cast<char>(bytes)));
+      pool.Free(block, bytes);
+      ASSERT_LE(pool.kept_bytes(), BlockPool::kMaxKeptBytes);
+    }
+  }
+}
+
+TEST(BlockPool, ResizesATaggedBlockWithItsContent) {
+  BlockPool pool;
+  char* block = static_cast<char*>(pool.ResizeTagged(nullptr, 5));
+  std::copy_n("hello", 5, block);
+  block = static_cast<char*>(pool.ResizeTagged(block, 5000));
+  block = static_cast<char*>(pool.ResizeTagged(block, 4));
+  EXPECT_EQ(std::string_view(block, 4), "hell");
+  BlockPool::FreeTagged(block);
 }
 
 TEST(DigestOf, IsTheStoredOneAtEveryLength) {
