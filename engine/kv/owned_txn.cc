@@ -1,6 +1,7 @@
 #include "engine/kv/owned_txn.h"
 
 #include <algorithm>
+#include <new>
 #include <utility>
 
 namespace quorate {
@@ -13,7 +14,7 @@ struct OwnedTxn::Copier {
   }
   void operator()(const char* /*name*/, std::vector<history::Step>& steps,
                   FieldRole /*role*/) const {
-    owner.held_bytes_ += steps.size() * sizeof(history::Step);
+    owner.body_->held_bytes += steps.size() * sizeof(history::Step);
     for (history::Step& step : steps)
       std::visit([this](auto& one) { one.Fields(one, *this); }, step);
   }
@@ -31,39 +32,64 @@ OwnedTxn::OwnedTxn(const Txn& txn) {
   for (const TxnOp& op : txn.otherwise) AddOtherwise(op);
 }
 
-OwnedTxn::OwnedTxn(OwnedTxn&& other) noexcept = default;
-OwnedTxn& OwnedTxn::operator=(OwnedTxn&& other) noexcept = default;
-OwnedTxn::~OwnedTxn() = default;
+OwnedTxn OwnedTxn::OfHistory(std::span<const history::Step> steps) {
+  OwnedTxn txn;
+  txn.Reserve(history::EncodedSize(steps));
+  txn.Add(HistoryOpOf(steps));
+  return txn;
+}
+
+const Txn& OwnedTxn::Empty() {
+  static const Txn empty{};
+  return empty;
+}
+
+void OwnedTxn::Destroy() {
+  body_->~Body();
+  ::operator delete(body_);
+}
+
+OwnedTxn::Body& OwnedTxn::body() {
+  constexpr std::size_t kTypicalBytes = 64;
+  if (body_ == nullptr) Reserve(kTypicalBytes);
+  return *body_;
+}
 
 void OwnedTxn::Reserve(std::size_t bytes) {
-  const std::size_t free = blocks_.empty() ? 0 : blocks_.back().capacity() - blocks_.back().size();
-  if (bytes <= free) return;
-  // Blocks grow with the transaction, so that many short strings need few of them.
-  constexpr std::size_t kMinBlockBytes = 128;
-  blocks_.emplace_back().reserve(std::max({bytes, kMinBlockBytes, held_bytes_ / 8}));
+  if (body_ == nullptr) {
+    char* const memory = static_cast<char*>(::operator new(sizeof(Body) + bytes));
+    body_ = new (memory) Body;
+    body_->free = {memory + sizeof(Body), bytes};
+  } else if (bytes > body_->free.size()) {
+    // Blocks grow with the transaction, so that many short strings need few of them.
+    constexpr std::size_t kMinBlockBytes = 128;
+    body_->free =
+        body_->later_blocks.emplace_back(std::max({bytes, kMinBlockBytes, body_->held_bytes / 8}));
+  }
 }
 
 std::string_view OwnedTxn::Copy(std::string_view bytes) {
   if (bytes.empty()) return "";
-  Reserve(bytes.size());
-  std::vector<char>& block = blocks_.back();
-  block.insert(block.end(), bytes.begin(), bytes.end());
-  held_bytes_ += bytes.size();
-  return {block.data() + block.size() - bytes.size(), bytes.size()};
+  if (bytes.size() > body_->free.size()) Reserve(bytes.size());
+  char* const copy = body_->free.data();
+  bytes.copy(copy, bytes.size());
+  body_->free = body_->free.subspan(bytes.size());
+  body_->held_bytes += bytes.size();
+  return {copy, bytes.size()};
 }
 
 void OwnedTxn::Adopt(TxnOp& op) {
   std::visit([this](auto& one) { one.Fields(one, Copier{*this}); }, op);
-  held_bytes_ += sizeof(op);
+  body_->held_bytes += sizeof(op);
 }
 
 void OwnedTxn::AddCompare(const TxnCompare& compare) {
-  TxnCompare::Fields(txn_.compares.emplace_back(compare), Copier{*this});
-  held_bytes_ += sizeof(compare);
+  TxnCompare::Fields(body().txn.compares.emplace_back(compare), Copier{*this});
+  body_->held_bytes += sizeof(compare);
 }
 
-void OwnedTxn::Add(TxnOp op) { Adopt(txn_.then.emplace_back(std::move(op))); }
+void OwnedTxn::Add(TxnOp op) { Adopt(body().txn.then.emplace_back(std::move(op))); }
 
-void OwnedTxn::AddOtherwise(TxnOp op) { Adopt(txn_.otherwise.emplace_back(std::move(op))); }
+void OwnedTxn::AddOtherwise(TxnOp op) { Adopt(body().txn.otherwise.emplace_back(std::move(op))); }
 
 }  // namespace quorate
