@@ -311,6 +311,19 @@ class TxnEvaluator {
 
 }  // namespace
 
+TxnWrite& TxnWrites::operator[](std::string_view key) {
+  if (spare_.empty() || !empty()) return map::operator[](key);
+  spare_.key() = key;
+  return insert(end(), std::move(spare_))->second;
+}
+
+void TxnWrites::clear() {
+  if (empty()) return;
+  spare_ = extract(begin());
+  spare_.mapped() = {};
+  map::clear();
+}
+
 absl::Status TxnSource::ForEach(std::string_view from, std::string_view to, std::size_t /*rows*/,
                                 Visitor visit) {
   for (std::string next(from); to.empty() || next < to;) {

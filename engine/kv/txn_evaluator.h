@@ -12,11 +12,11 @@
 #pragma once
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 
-#include "absl/container/btree_map.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "engine/kv/txn.h"
@@ -74,7 +74,18 @@ struct TxnWrite {
     return computed ? std::optional<std::string_view>(*computed) : given;
   }
 };
-using TxnWrites = absl::btree_map<std::string_view, TxnWrite>;
+
+// By key. Most transactions write one key, so `clear` keeps the memory for one.
+class TxnWrites : private std::map<std::string_view, TxnWrite> {
+ public:
+  using map::begin, map::end, map::empty, map::size, map::find, map::contains, map::lower_bound;
+
+  TxnWrite& operator[](std::string_view key);
+  void clear();
+
+ private:
+  node_type spare_;
+};
 
 struct TxnEffect {
   TxnResult result;  // without its revision
