@@ -149,7 +149,14 @@ const char* NameOf(Status status) {
 }
 
 std::string Encode(const Result& result) {
+  constexpr std::size_t kTypicalNumberBytes = 48;
+  std::size_t row_bytes = 0;
+  for (const StepResult& step : result.steps) {
+    for (const KeyValue& row : step.rows)
+      row_bytes += row.key.size() + row.value.size() + kTypicalNumberBytes;
+  }
   std::string out;
+  if (row_bytes > 0) out.reserve(row_bytes);
   FieldEncoder encoder{Encoder(out)};
   encoder.Write(std::ranges::any_of(result.steps, [](auto& step) { return !step.rest.empty(); }));
   encoder.Write(result.status);

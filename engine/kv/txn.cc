@@ -7,6 +7,7 @@
 
 #include <charconv>
 #include "absl/strings/str_cat.h"
+#include "engine/base/check.h"
 
 namespace quorate {
 namespace {
@@ -147,6 +148,24 @@ struct FieldSummarizer {
     }
   }
 };
+
+template <class Wanted, class... Kinds>
+constexpr std::size_t IndexIn(const std::variant<Kinds...>* /*variant*/) {
+  constexpr bool kMatches[] = {std::is_same_v<Wanted, Kinds>...};
+  return static_cast<std::size_t>(std::ranges::find(kMatches, true) - kMatches);
+}
+
+// By its first bytes: not if it begins with another operation, or with a `Write`, which has no other steps.
+bool MayHaveHistoryRange(std::string_view txn) {
+  constexpr std::size_t kHistoryTag =
+      kFirstOpTag + IndexIn<HistoryWriteOp>(static_cast<TxnOp*>(nullptr));
+  constexpr std::size_t kWriteTag = IndexIn<history::Write>(static_cast<history::Step*>(nullptr));
+  Decoder in(txn);
+  const std::uint8_t tag = in.U8();
+  if (tag != kHistoryTag) return tag == kCompareTag;
+  Decoder request(in.Bytes());
+  return request.U8() != kWriteTag || in.left() > 0;
+}
 
 // Fields at their defaults are left out.
 struct FieldRenderer {
@@ -302,17 +321,20 @@ TxnSummary Summarize(const Txn& txn) {
 
 TxnBatchWriter::TxnBatchWriter(const TxnClock& clock, std::size_t bytes) {
   constexpr std::size_t kHeadBytes = 32;
-  bytes_.reserve(kHeadBytes + bytes);
+  bytes_.reserve(kEnvelopeBytes + kHeadBytes + bytes);
+  bytes_.resize(kEnvelopeBytes);
   FieldEncoder encoder{Encoder(bytes_)};
   encoder.out.U8(kTxnBatchTag);
   encoder.Write(clock.now_ms);
   encoder.Write(clock.offset_ms);
 }
 
-void TxnBatchWriter::Add(const Txn& txn) {
+void TxnBatchWriter::Add(const Txn& txn, std::size_t encoded_size) {
   TxnWriter<Encoder> writer{{Encoder(bytes_)}};
-  writer.out.Varint(EncodedSize(txn));
+  writer.out.Varint(encoded_size);
+  const std::size_t end = bytes_.size() + encoded_size;
   writer.Add(txn);
+  REQUIRE(bytes_.size() == end);
 }
 
 bool DecodeTxnBatch(std::string_view bytes, TxnBatch& batch) {
@@ -329,6 +351,21 @@ bool DecodeTxnBatch(std::string_view bytes, TxnBatch& batch) {
     if (!DecodeTxn(decoder.in.Bytes(), batch.txns.emplace_back())) return false;
   }
   return decoder.in.done() && !batch.txns.empty();
+}
+
+bool HasHistoryRange(std::string_view batch) {
+  FieldDecoder decoder{Decoder(batch)};
+  TxnClock clock;
+  decoder.Read(clock.now_ms);
+  decoder.Read(clock.offset_ms);
+  Txn txn;
+  while (decoder.in.left() > 0) {
+    const std::string_view bytes = decoder.in.Bytes();
+    if (MayHaveHistoryRange(bytes) && DecodeTxn(bytes, txn) && txn.then.size() == 1 &&
+        std::holds_alternative<HistoryWriteOp>(txn.then.front()) && Summarize(txn).has_range)
+      return true;
+  }
+  return false;
 }
 
 std::string Render(const Txn& txn) {

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "absl/container/inlined_vector.h"
+#include "engine/base/payload.h"
 #include "engine/history/request.h"
 #include "engine/kv/reply.h"
 #include "engine/options.h"
@@ -339,12 +340,17 @@ class TxnBatchWriter {
  public:
   // `bytes`: the expected size of the transactions.
   explicit TxnBatchWriter(const TxnClock& clock, std::size_t bytes = 0);
-  void Add(const Txn& txn);
+  void Add(const Txn& txn) { Add(txn, EncodedSize(txn)); }
+  void Add(const Txn& txn, std::size_t encoded_size);
   void Add(const TxnOp& op) { Add(Txn{.compares = {}, .then = {op}, .otherwise = {}}); }
-  std::size_t size() const { return bytes_.size(); }
-  std::string Finish() && { return std::move(bytes_); }
+  std::size_t size() const { return bytes_.size() - kEnvelopeBytes; }
+  std::string Finish() && { return std::move(bytes_.erase(0, kEnvelopeBytes)); }
+  // With space in front for its envelope (envelope.h), so that it becomes a log entry without a copy.
+  Payload FinishPayload() && { return Payload::AfterSpace(std::move(bytes_), kEnvelopeBytes); }
 
  private:
+  static constexpr std::size_t kEnvelopeBytes = 48;
+
   std::string bytes_;
 };
 
@@ -354,6 +360,8 @@ inline std::optional<std::string_view> TxnBatchOf(std::string_view bytes) {
   return bytes.substr(1);
 }
 bool DecodeTxnBatch(std::string_view bytes, TxnBatch& batch);
+// Whether such a batch has a request that writes to a history and names a range. Faster than decoding it.
+bool HasHistoryRange(std::string_view batch);
 std::string Render(const Txn& txn);
 
 // ---- results -------------------------------------------------------------------------------------------

@@ -11,15 +11,9 @@ namespace quorate {
 namespace {
 
 // A range of a history has to be deleted in one revision, however large it is.
-bool HasHistoryRange(const ClientRequest& request) {
-  const std::optional<std::string_view> bytes = TxnBatchOf(request.payload.bytes());
-  TxnBatch batch;
-  if (request.require_mode != Mode::kStrong || !bytes || !DecodeTxnBatch(*bytes, batch))
-    return false;
-  return std::ranges::any_of(batch.txns, [](const Txn& txn) {
-    return txn.then.size() == 1 && std::holds_alternative<HistoryWriteOp>(txn.then.front()) &&
-           Summarize(txn).has_range;
-  });
+bool NeedsLargeRanges(const ClientRequest& request) {
+  const std::optional<std::string_view> batch = TxnBatchOf(request.payload.bytes());
+  return request.require_mode == Mode::kStrong && batch && HasHistoryRange(*batch);
 }
 
 void Enclose(const ReplicaContext& context, PendingRequest& pending, SessionId session,
@@ -28,11 +22,11 @@ void Enclose(const ReplicaContext& context, PendingRequest& pending, SessionId s
   std::optional<SizeLimits> sizes;
   if (context.catalogue.version() >= kClusterVersion2) sizes = context.step.options.kv.sizes();
   if (TxnBatchOf(pending.request.payload.bytes())) sizes = context.step.options.kv.txn_sizes();
-  if (sizes && context.catalogue.version() >= kClusterVersion4 && HasHistoryRange(pending.request))
+  if (sizes && context.catalogue.version() >= kClusterVersion4 && NeedsLargeRanges(pending.request))
     sizes->max_batch_operations *= history::kRangeKeysFactor;
   pending.kind = sizes ? EntryKind::kSizedCommand : EntryKind::kCommand;
-  pending.payload = Payload(EncodeEnvelope(session, seq, pending.request.payload.bytes(),
-                                           raft.mode().era, raft.commit(), sizes));
+  pending.payload = pending.request.payload.WithPrefix(
+      EncodeEnvelope(session, seq, {}, raft.mode().era, raft.commit(), sizes));
   pending.stage = RequestStage::kReady;
 }
 

@@ -13,6 +13,7 @@
 
 #include <map>
 #include "engine/api/service.h"
+#include "engine/base/block_pool.h"
 #include "engine/service/calls.h"
 #include "engine/service/key_locks.h"
 #include "engine/service/procedures.h"
@@ -36,7 +37,13 @@ struct SharedParts {
 
 class Connection final : public ConnectionView {
  public:
-  Connection(ConnectionId id, const Limits& limits) : id_(id), limits_(limits) {}
+  Connection(ConnectionId id, const Limits& limits, BlockPool& pool)
+      : id_(id),
+        limits_(limits),
+        slots_(PoolAllocator<Slot>(pool)),
+        reads_(PoolAllocator<PendingRead>(pool)) {}
+
+  ConnectionId id() const { return id_; }
 
   const Scope& scope() const override { return scope_; }
   bool is_full() const override;
@@ -116,7 +123,7 @@ class Connection final : public ConnectionView {
   std::optional<Duration> wait_limit_;
   RestoreId restore_;
   MonoTime awaits_restore_until_ = kNever;
-  std::deque<Slot> slots_;
+  std::deque<Slot, PoolAllocator<Slot>> slots_;
   std::uint64_t first_ = 0;         // the number of slots_.front()
   std::uint64_t next_ = 0;          // of the first request that has not started
   std::uint64_t finished_ = 0;      // how many have a result
@@ -130,7 +137,7 @@ class Connection final : public ConnectionView {
   std::optional<Scope> queuing_in_;          // these are procedures of the scope
   MonoTime claimed_until_ = kNever;
   KeyLocks locks_;
-  std::deque<PendingRead> reads_;  // that have started; the first `reads_in_flight_` are in a batch
+  PendingReads reads_;  // that have started; the first `reads_in_flight_` are in a batch
   std::size_t reads_in_flight_ = 0;
   std::size_t typical_read_bytes_ = 1024;  // of a large recent result
   Watches watches_;

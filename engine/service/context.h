@@ -99,10 +99,11 @@ struct Context {
   const Acknowledged& acknowledged;
 
   const Replica& replica() const { return host.replica(); }
-  void Finish(Ticket ticket, Result result) const {
+  void Finish(Ticket ticket, Result&& result) const {
     result.clock = clock;
     sink.Finish(ticket, std::move(result));
   }
+  void Finish(Ticket ticket, const Result& result) const { Finish(ticket, Result(result)); }
 };
 
 TxnClock ClockOf(const Replica& replica, Now now);

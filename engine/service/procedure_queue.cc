@@ -300,7 +300,8 @@ void ProcedureQueue::SendRead(const Context& context, const Outlets& outlets, Pu
   purpose_ = purpose;
   phase_ = Phase::kSent;
   read_after_ = last_arrival_;
-  std::deque<PendingRead> reads;
+  BlockPool pool;
+  PendingReads reads{PoolAllocator<PendingRead>(pool)};
   reads.push_back({{kProcedureConnection, id_}, options, std::move(txn)});
   outlets.reads.Add(context, reads, 1, token_, 0);
 }

@@ -13,11 +13,11 @@ bool Reads::HasRoom(const Context& context, const ReadBatch& batch, const Pendin
   return read.is_batchable() && read.options == batch.options &&
          batch.tickets.size() < context.limits.max_batch_txns &&
          batch.expected_bytes < QueryBudget(kv.max_range_bytes) &&
-         batch.query.size() + EncodedSize(*read.txn) <=
+         batch.query.size() + read.bytes <=
              std::min(context.limits.max_batch_bytes, kv.max_txn_bytes);
 }
 
-std::uint64_t Reads::StartLoad(const Context& context, const std::deque<PendingRead>& reads,
+std::uint64_t Reads::StartLoad(const Context& context, const PendingReads& reads,
                                std::size_t max_count) {
   if (loader_ == nullptr) return RowLoader::kNoLoad;
   const PendingRead& first = reads.front();
@@ -38,8 +38,8 @@ std::uint64_t Reads::StartLoad(const Context& context, const std::deque<PendingR
   return std::max(load, ranges.Load(*loader_, machine->space()));
 }
 
-std::size_t Reads::Add(const Context& context, const std::deque<PendingRead>& reads,
-                       std::size_t max_count, const Payload& token, std::size_t result_bytes) {
+std::size_t Reads::Add(const Context& context, const PendingReads& reads, std::size_t max_count,
+                       const Payload& token, std::size_t result_bytes) {
   const PendingRead& first = reads.front();
   const std::uint64_t load = StartLoad(context, reads, max_count);
   auto open = std::find_if(open_.begin(), open_.end(), [&](const ReadBatch& batch) {
@@ -59,7 +59,7 @@ std::size_t Reads::Add(const Context& context, const std::deque<PendingRead>& re
     if (count > 0 &&
         (count >= max_count || !first.is_batchable() || !HasRoom(context, batch, read)))
       break;
-    batch.query.Add(*read.txn);
+    batch.query.Add(*read.txn, read.bytes);
     batch.tickets.push_back(read.ticket);
     batch.expected_bytes += result_bytes;
     ++count;
@@ -98,7 +98,7 @@ void Reads::Send(const Context& context, ReadBatch batch) {
   request.read_level = batch.options.level;
   request.max_lag = batch.options.max_lag;
   request.require_mode = batch.options.required_mode;
-  if (request.payload.empty()) request.payload = Payload(std::move(batch.query).Finish());
+  if (request.payload.empty()) request.payload = std::move(batch.query).FinishPayload();
   if (loader_ != nullptr && batch.load > loader_->last_finished()) batch.tries_left = 0;
   const Ticket ticket = batch.tickets.front();
   context.engine.Send(Part::kReads, ticket, request, batch.closed_at);

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include <map>
+#include "engine/base/block_pool.h"
 #include "engine/row_loader.h"
 #include "engine/service/context.h"
 
@@ -37,16 +38,18 @@ struct PendingRead {
   OwnedTxn txn;
   Payload at_least = {};   // a token that the client brought, which this node may not have reached
   bool has_range = false;  // which can take long without returning much
+  std::size_t bytes = EncodedSize(*txn);
 
   bool is_batchable() const { return !has_range && at_least.empty(); }
 };
+using PendingReads = std::deque<PendingRead, PoolAllocator<PendingRead>>;
 
 class Reads {
  public:
   // Puts the first reads of one connection into one batch, and returns how many: at least one, and at most `max_count`.
   // `token`: what the connection has seen. `result_bytes`: the expected size of each result.
-  std::size_t Add(const Context& context, const std::deque<PendingRead>& reads,
-                  std::size_t max_count, const Payload& token, std::size_t result_bytes);
+  std::size_t Add(const Context& context, const PendingReads& reads, std::size_t max_count,
+                  const Payload& token, std::size_t result_bytes);
   // Closes the open batches, and sends all that need not wait for a load.
   void Flush(const Context& context);
 
@@ -81,8 +84,7 @@ class Reads {
   };
 
   static bool HasRoom(const Context& context, const ReadBatch& batch, const PendingRead& read);
-  std::uint64_t StartLoad(const Context& context, const std::deque<PendingRead>& reads,
-                          std::size_t max_count);
+  std::uint64_t StartLoad(const Context& context, const PendingReads& reads, std::size_t max_count);
   void Close(const Context& context, ReadBatch batch);
   void Send(const Context& context, ReadBatch batch);
   static void Finish(const Context& context, const ReadBatch& batch, const Outcome& outcome);

@@ -28,8 +28,10 @@ void Service::Attach(const Host& host) {
 }
 
 Service::Tracked* Service::Find(ConnectionId id) const {
+  Tracked*& last = found_[id.value() % found_.size()];
+  if (last != nullptr && last->connection.id() == id) return last;
   const auto found = PositionOf(connections_, id);
-  return found == connections_.end() || found->first != id ? nullptr : found->second.get();
+  return last = found == connections_.end() || found->first != id ? nullptr : found->second.get();
 }
 
 Service::Tracked& Service::At(ConnectionId id) const {
@@ -47,12 +49,14 @@ void Service::MarkStartable(ConnectionId id, Tracked& tracked) {
 
 ConnectionId Service::Open() {
   last_connection_ = Next(last_connection_);
-  connections_.emplace_back(last_connection_, std::make_unique<Tracked>(last_connection_, limits_));
+  connections_.emplace_back(last_connection_,
+                            std::make_unique<Tracked>(last_connection_, limits_, pool_));
   return last_connection_;
 }
 
 void Service::Close(ConnectionId id) {
   SOMETIMES(!At(id).connection.is_idle(), "service.closed_with_requests");
+  found_[id.value() % found_.size()] = nullptr;
   connections_.erase(PositionOf(connections_, id));
   parts_.waits.Shorten(id, MonoTime());
   parts_.procedures.Close(id);

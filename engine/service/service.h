@@ -9,6 +9,7 @@
 //     3. calls `Advance`, and lets adapters take the results of the connections that `TakeReady` names.
 // Threads: one.
 #pragma once
+#include <array>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -86,7 +87,8 @@ class Service final : public ServiceApi, public ClientsPort, private ResultSink 
 
  private:
   struct Tracked {
-    Tracked(ConnectionId id, const Limits& limits) : connection(id, limits) {}
+    Tracked(ConnectionId id, const Limits& limits, BlockPool& pool)
+        : connection(id, limits, pool) {}
     Connection connection;
     bool is_startable = false;
     bool is_ready = false;
@@ -116,8 +118,11 @@ class Service final : public ServiceApi, public ClientsPort, private ResultSink 
   LongReads long_reads_{options_.election_timeout_max};
   WatchHub watches_{limits_, acknowledged_};
   HistoryKeeper keeper_;
+  BlockPool pool_;  // for the connections' requests
   ConnectionId last_connection_;
   std::vector<std::pair<ConnectionId, std::unique_ptr<Tracked>>> connections_;  // by ID
+  mutable std::array<Tracked*, 1024> found_ =
+      {};  // the last result of `Find`, by the ID's remainder
   std::vector<ConnectionId> startable_;
   std::vector<ConnectionId> ready_;
   std::set<ConnectionId> claimed_;  // their next write waits for a claim

@@ -156,10 +156,10 @@ void Writes::SendNow(const Context& context, WriteBatch batch) {
   TxnBatchWriter command(context.clock, batch.bytes);
   for (const PendingWrite& write : batch.writes) {
     if (write.starts_version) command.Add(BatchOp{.starts_version = true});
-    command.Add(*write.txn);
+    command.Add(*write.txn, write.bytes);
   }
-  ClientRequest request =
-      RequestIn(batch.options.scope, RequestKind::kWrite, std::move(command).Finish());
+  ClientRequest request = RequestIn(batch.options.scope, RequestKind::kWrite, {});
+  request.payload = std::move(command).FinishPayload();
   // Eventual namespaces take any transaction at every cluster version: they replicate the resulting writes.
   const ClusterVersion needed = batch.needs_version4 ? kClusterVersion4 : kClusterVersion3;
   if (context.replica().cluster_version() < needed) request.require_mode = Mode::kEventual;
