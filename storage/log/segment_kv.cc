@@ -43,7 +43,7 @@ absl::StatusOr<std::unique_ptr<SegmentKv>> SegmentKv::Load(std::shared_ptr<Segme
 
 void SegmentKv::Close() {
   // The empty record shows that the last batch was synced.
-  if (log_.is_resumed() && Sync().ok() && Append({}).ok()) Sync().IgnoreError();
+  if (log_.is_resumed() && Sync().ok() && Append(SegmentDraft()).ok()) Sync().IgnoreError();
   Abandon();
 }
 
@@ -107,21 +107,22 @@ absl::StatusOr<std::unique_ptr<KvReader>> SegmentKv::Pin(std::string_view from,
 // ---- writing -------------------------------------------------------------------------------------
 
 absl::Status SegmentKv::Write(KvBatch batch) {
-  const std::string payload = EncodeSegmentBatch(batch, log_.newest());
+  SegmentDraft draft = EncodeSegmentBatch(batch, log_.newest());
+  const std::size_t bytes = draft.payload().size();
   const std::size_t live_before = index_.live_bytes();
-  if (absl::Status status = Append(payload); !status.ok()) return status;
+  if (absl::Status status = Append(std::move(draft)); !status.ok()) return status;
   // A write that frees much may be the last one, so it cleans enough to give the files back.
   const std::size_t freed = live_before - std::min(live_before, index_.live_bytes());
   const absl::StatusOr<std::size_t> cleaned =
-      Clean(Cleaning::kForSpace, std::max({kMinCleanedBytes, 2 * payload.size(), freed / 8}));
+      Clean(Cleaning::kForSpace, std::max({kMinCleanedBytes, 2 * bytes, freed / 8}));
   if (!cleaned.ok() && !drops_unreadable_rows_) return log_.Fail(cleaned.status());
   return log_.has_surplus_files() ? log_.BeginSegment(0) : log_.failure();
 }
 
-absl::Status SegmentKv::Append(std::string_view payload) {
-  const absl::StatusOr<SegmentPosition> at = log_.Append(payload);
+absl::Status SegmentKv::Append(SegmentDraft draft) {
+  const absl::StatusOr<SegmentPosition> at = log_.Append(draft);
   if (!at.ok()) return at.status();
-  const bool applied = index_.Apply(payload, *at);
+  const bool applied = index_.Apply(draft.payload(), *at);
   REQUIRE(applied);
   RetireEmptySegments();
   return absl::OkStatus();

@@ -73,7 +73,7 @@ class SegmentKv final : public Kv {
   SegmentKv(SegmentLog log, SegmentIndex index) : log_(std::move(log)), index_(std::move(index)) {}
 
   absl::StatusOr<std::string> ValueOf(std::string_view key, const SegmentIndex::Place& place) const;
-  absl::Status Append(std::string_view payload);
+  absl::Status Append(SegmentDraft draft);
   void RetireEmptySegments();
   bool ShouldCleanOldest(Cleaning purpose) const;
   absl::StatusOr<std::size_t> Clean(Cleaning purpose, std::size_t max_bytes);

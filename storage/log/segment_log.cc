@@ -53,17 +53,17 @@ absl::Status SegmentLog::WriteAt(SegmentPosition at, std::string_view bytes) {
   return status;
 }
 
-absl::StatusOr<SegmentPosition> SegmentLog::Append(std::string_view payload) {
+absl::StatusOr<SegmentPosition> SegmentLog::Append(SegmentDraft& draft) {
   if (!failure_.ok()) return failure_;
   REQUIRE(is_resumed_);
-  const std::size_t bytes = RecordBytes(payload.size());
+  const std::size_t bytes = RecordBytes(draft.payload().size());
   const std::size_t with_link = bytes + kRecordHeaderBytes;
   for (bool is_retry = false;; is_retry = true) {
     if (!IsHealthy(newest()) || end().at + with_link > segment(newest()).file.size) {
       if (absl::Status status = BeginSegment(with_link); !status.ok()) return status;
     }
     const SegmentPosition at = end();
-    const std::string record = EncodeSegmentRecord(at, synced_, payload);
+    const std::string_view record = draft.Seal(at, synced_);
     absl::Status status = WriteAt(at, record);
     if (absl::IsDataLoss(status) && !is_retry) continue;
     if (!status.ok()) return Fail(std::move(status));

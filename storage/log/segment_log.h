@@ -30,7 +30,7 @@ class SegmentLog {
   // Makes the recovered records durable. Must precede every other change; later calls do nothing.
   absl::Status Resume();
   // Returns the position of the payload.
-  absl::StatusOr<SegmentPosition> Append(std::string_view payload);
+  absl::StatusOr<SegmentPosition> Append(SegmentDraft& draft);
   absl::Status Sync();
   // Syncs, and starts a segment with space for at least `record_bytes`.
   absl::Status BeginSegment(std::size_t record_bytes);

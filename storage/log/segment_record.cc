@@ -5,23 +5,34 @@
 
 namespace quorate {
 
-std::string EncodeSegmentRecord(SegmentPosition at, SegmentPosition synced,
-                                std::string_view payload) {
-  std::string record;
-  record.reserve(RecordBytes(payload.size()));
-  Encoder out(record);
-  out.U32(0);
-  out.U32(static_cast<std::uint32_t>(payload.size()));
+SegmentDraft::SegmentDraft(std::size_t payload_bytes) {
+  bytes_.reserve(RecordBytes(payload_bytes));
+  bytes_.resize(kRecordHeaderBytes);
+}
+
+std::string_view SegmentDraft::Seal(SegmentPosition at, SegmentPosition synced) {
+  const std::string_view content = payload();
+  std::string fields;
+  Encoder out(fields);
+  out.U32(static_cast<std::uint32_t>(content.size()));
   out.U32(at.segment);
   out.U32(at.at);
   out.U32(synced.segment);
   out.U32(synced.at);
-  out.Raw(payload);
   std::string crc;
-  Encoder(crc).U32(Crc32c(std::string_view(record).substr(4)));
-  record.replace(0, crc.size(), crc);
-  record.resize(RecordBytes(payload.size()));
-  return record;
+  Encoder(crc).U32(Crc32c(content, Crc32c(fields)));
+  crc.copy(bytes_.data(), crc.size());
+  fields.copy(bytes_.data() + crc.size(), fields.size());
+  padding_ = RecordBytes(content.size()) - kRecordHeaderBytes - content.size();
+  bytes_.resize(RecordBytes(content.size()));
+  return bytes_;
+}
+
+std::string EncodeSegmentRecord(SegmentPosition at, SegmentPosition synced,
+                                std::string_view payload) {
+  SegmentDraft draft(payload.size());
+  draft.encoder().Raw(payload);
+  return std::string(draft.Seal(at, synced));
 }
 
 std::optional<SegmentRecord> DecodeSegmentRecord(std::string_view bytes, SegmentPosition at) {
@@ -74,7 +85,7 @@ std::optional<SegmentHeader> DecodeSegmentHeader(std::string_view payload) {
 
 // The batch ends with an empty range that holds the segment number. A torn record in a reused file ends with old bytes,
 // and its CRC cannot tell two values apart that each end with their own CRC; it does notice another number.
-std::string EncodeSegmentBatch(const KvBatch& batch, std::uint32_t segment) {
+SegmentDraft EncodeSegmentBatch(const KvBatch& batch, std::uint32_t segment) {
   std::size_t bytes = 16;
   for (const KvChange& change : batch) {
     bytes += std::visit(
@@ -83,9 +94,8 @@ std::string EncodeSegmentBatch(const KvBatch& batch, std::uint32_t segment) {
               [](const KvDeleteRange& range) { return 16 + range.from.size() + range.to.size(); }},
         change);
   }
-  std::string payload;
-  payload.reserve(bytes);
-  Encoder out(payload);
+  SegmentDraft draft(bytes);
+  Encoder out = draft.encoder();
   for (const KvChange& change : batch) {
     std::visit(Match{[&](const KvPut& put) {
                        out.U8(static_cast<std::uint8_t>(ChangeTag::kPut));
@@ -108,7 +118,7 @@ std::string EncodeSegmentBatch(const KvBatch& batch, std::uint32_t segment) {
   out.U8(static_cast<std::uint8_t>(ChangeTag::kDeleteRange));
   out.Bytes(number);
   out.Bytes("");
-  return payload;
+  return draft;
 }
 
 std::optional<EncodedChange> DecodeSegmentChange(Decoder& in) {

@@ -65,6 +65,26 @@ struct SegmentCheckpoint {
   friend bool operator==(const SegmentCheckpoint&, const SegmentCheckpoint&) = default;
 };
 
+// A record whose position is not known yet. It has space for its header, so that its payload is not copied.
+class SegmentDraft {
+ public:
+  // `payload_bytes`: an estimate.
+  explicit SegmentDraft(std::size_t payload_bytes = 0);
+
+  // Appends to the payload. Requires: it is not sealed.
+  Encoder encoder() { return Encoder(bytes_); }
+  std::string_view payload() const {
+    return std::string_view(bytes_).substr(kRecordHeaderBytes,
+                                           bytes_.size() - kRecordHeaderBytes - padding_);
+  }
+  // The whole record. It may be sealed again for another position.
+  std::string_view Seal(SegmentPosition at, SegmentPosition synced);
+
+ private:
+  std::string bytes_;
+  std::size_t padding_ = 0;
+};
+
 std::string EncodeSegmentRecord(SegmentPosition at, SegmentPosition synced,
                                 std::string_view payload);
 // `bytes` start at `at`. nullopt: no intact record of that position starts there.
@@ -83,7 +103,7 @@ struct EncodedChange {
   std::string_view key;
   std::string_view argument;  // the value, or the end of the range
 };
-std::string EncodeSegmentBatch(const KvBatch& batch, std::uint32_t segment);
+SegmentDraft EncodeSegmentBatch(const KvBatch& batch, std::uint32_t segment);
 // The next change of a batch. nullopt: malformed.
 std::optional<EncodedChange> DecodeSegmentChange(Decoder& in);
 
