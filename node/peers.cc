@@ -114,19 +114,23 @@ class Peers::Carrier final : public Waiter {
     SendQueue::Piece piece = queue_.Pop(peers_.may_split_);
     Outgoing outgoing{peer_, queue_.session(), std::move(piece.messages)};
     if (piece.count == 1) return Encode(std::move(outgoing), stream_.out());
-    if (piece.index == 0) {
-      split_frame_.clear();
-      Encode(std::move(outgoing), split_frame_);
-    }
-    if (!split_frame_.empty())
-      EncodeFragment(split_frame_, piece.index, piece.count, stream_.out());
-    if (piece.index + 1 == piece.count) std::string().swap(split_frame_);
+    if (piece.index == 0) split_frame_ = Split(std::move(outgoing));
+    if (split_frame_) split_frame_->AppendFragment(piece.index, piece.count, stream_.out());
+    if (piece.index + 1 == piece.count) split_frame_.reset();
+  }
+  std::optional<SplitFrame> Split(Outgoing outgoing) {
+    const std::optional<BatchFrame> batch = peers_.links_.Pack(std::move(outgoing));
+    if (!batch) return std::nullopt;
+    SplitFrame frame(*batch);
+    if (frame.size() <= FrameLimits{}.max_bytes) return frame;
+    ++peers_.lost_frames_;
+    return std::nullopt;
   }
 
   Peers& peers_;
   Stream stream_;
   SendQueue queue_;
-  std::string split_frame_;
+  std::optional<SplitFrame> split_frame_;
   bool open_ = true;
   bool blocked_ = false;
 };

@@ -50,9 +50,13 @@ EntryId DecodeEntryId(Decoder& in) {
   return in.ok() ? EntryId{index, term} : EntryId{};
 }
 
-void EncodeEntry(const Entry& entry, Encoder& out) {
+void EncodeEntryHead(const Entry& entry, Encoder& out) {
   out.Varint(entry.term.value());
   out.U8(static_cast<std::uint8_t>(entry.kind));
+}
+
+void EncodeEntry(const Entry& entry, Encoder& out) {
+  EncodeEntryHead(entry, out);
   out.Bytes(entry.payload.bytes());
 }
 

@@ -17,6 +17,7 @@ EntryId DecodeEntryId(Decoder& in);
 
 // Fails on a kind that is not known.
 void EncodeEntry(const Entry& entry, Encoder& out);
+void EncodeEntryHead(const Entry& entry, Encoder& out);  // without its payload
 Entry DecodeEntry(Decoder& in);
 // An encoded entry takes at least so many bytes: for Decoder::CountOf.
 inline constexpr std::size_t kLeastEntryBytes = 3;

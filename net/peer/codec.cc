@@ -59,17 +59,35 @@ enum class EraTag : std::uint8_t {
   kHaveWithTips = 6,
 };
 
+class WireEncoder : public Encoder {
+ public:
+  // `left_out` may be nullptr.
+  WireEncoder(std::string& out, std::vector<LeftOutPayload>* left_out)
+      : Encoder(out), bytes_(out), left_out_(left_out) {}
+
+  void Add(const Payload& payload) {
+    constexpr std::size_t kMaxCopiedBytes = 4096;
+    if (left_out_ == nullptr || payload.size() <= kMaxCopiedBytes) return Bytes(payload.bytes());
+    Varint(payload.size());
+    left_out_->push_back({bytes_.size(), payload});
+  }
+
+ private:
+  const std::string& bytes_;
+  std::vector<LeftOutPayload>* const left_out_;
+};
+
 // ---- the parts that messages are made of ------------------------------------------------------------
 
 template <class Tag, class Rep>
-void Put(Encoder& out, Strong<Tag, Rep> number) {
+void Put(WireEncoder& out, Strong<Tag, Rep> number) {
   out.Varint(number.value());
 }
-void Put(Encoder& out, bool flag) { out.U8(flag ? 1 : 0); }
-void Put(Encoder& out, const Payload& payload) { out.Bytes(payload.bytes()); }
+void Put(WireEncoder& out, bool flag) { out.U8(flag ? 1 : 0); }
+void Put(WireEncoder& out, const Payload& payload) { out.Add(payload); }
 template <class Enum>
 requires std::is_enum_v<Enum>
-void Put(Encoder& out, Enum value) { out.U8(static_cast<std::uint8_t>(value)); }
+void Put(WireEncoder& out, Enum value) { out.U8(static_cast<std::uint8_t>(value)); }
 
 template <class Tag, class Rep>
 void Get(Decoder& in, Strong<Tag, Rep>& number) {
@@ -98,7 +116,7 @@ void Get(Decoder& in, StateStatus& status) { GetEnum(in, status, StateStatus::kN
 void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kRetireOrigin); }
 
 // 0 = no reason. A reason's place in the list is on the wire: new ones go to its end.
-void Put(Encoder& out, DropReason reason) {
+void Put(WireEncoder& out, DropReason reason) {
   const bool none = reason == DropReason::kCount_;
   out.U8(none ? std::uint8_t{0} : static_cast<std::uint8_t>(static_cast<std::uint8_t>(reason) + 1));
 }
@@ -108,16 +126,16 @@ void Get(Decoder& in, DropReason& reason) {
   reason = number == 0 ? DropReason::kCount_ : static_cast<DropReason>(number - 1);
 }
 
-void Put(Encoder& out, std::uint64_t number) { out.Varint(number); }
+void Put(WireEncoder& out, std::uint64_t number) { out.Varint(number); }
 void Get(Decoder& in, std::uint64_t& number) { number = in.Varint(); }
-void Put(Encoder& out, Digest digest) { out.U64(digest.value); }
+void Put(WireEncoder& out, Digest digest) { out.U64(digest.value); }
 void Get(Decoder& in, Digest& digest) { digest.value = in.U64(); }
-void Put(Encoder& out, const VersionVector& vector) { Encode(vector, out); }
+void Put(WireEncoder& out, const VersionVector& vector) { Encode(vector, out); }
 void Get(Decoder& in, VersionVector& vector) { vector = DecodeVector(in); }
 
 // Defines `Put` and `Get` for a type that is encoded as these fields of `m`, in this order.
 #define QUORATE_WIRE_FIELDS(Type, ...)                                       \
-  void Put(Encoder& out, const Type& m) {                                    \
+  void Put(WireEncoder& out, const Type& m) {                                \
     [&out](const auto&... fields) { (Put(out, fields), ...); }(__VA_ARGS__); \
   }                                                                          \
   void Get(Decoder& in, Type& m) {                                           \
@@ -129,7 +147,10 @@ QUORATE_WIRE_FIELDS(SnapshotName, m.entry, m.generation, m.boot, m.merged)
 
 // ---- what messages hold lists of ---------------------------------------------------------------------
 
-void Put(Encoder& out, const Entry& entry) { EncodeEntry(entry, out); }
+void Put(WireEncoder& out, const Entry& entry) {
+  EncodeEntryHead(entry, out);
+  out.Add(entry.payload);
+}
 void Get(Decoder& in, Entry& entry) {
   entry = DecodeEntry(in);
   if (entry.kind == EntryKind::kCollect && !DecodeCollect(entry.payload.bytes())) in.Fail();
@@ -146,7 +167,7 @@ void Get(Decoder& in, Entry& entry) {
   if (!configuration.ok() || !configuration->IsValid()) in.Fail();
 }
 // Two flags in the byte of a boolean. The second may be set from cluster version 3 on.
-void PutFlags(Encoder& out, bool first, bool second) {
+void PutFlags(WireEncoder& out, bool first, bool second) {
   out.U8(static_cast<std::uint8_t>((first ? 1 : 0) | (second ? 2 : 0)));
 }
 void GetFlags(Decoder& in, bool& first, bool& second) {
@@ -155,7 +176,7 @@ void GetFlags(Decoder& in, bool& first, bool& second) {
   first = (flags & 1) != 0;
   second = (flags & 2) != 0;
 }
-void Put(Encoder& out, const HeartbeatItem& item) {
+void Put(WireEncoder& out, const HeartbeatItem& item) {
   Put(out, item.group);
   Put(out, item.term);
   Put(out, item.counter);
@@ -169,7 +190,7 @@ void Get(Decoder& in, HeartbeatItem& item) {
   Get(in, item.commit);
   GetFlags(in, item.sleeps, item.lacks_space);
 }
-void Put(Encoder& out, const HeartbeatReplyItem& item) {
+void Put(WireEncoder& out, const HeartbeatReplyItem& item) {
   Put(out, item.group);
   Put(out, item.term);
   Put(out, item.counter);
@@ -188,7 +209,7 @@ QUORATE_WIRE_FIELDS(ForwardedOutcome, m.id, m.verdict, m.index, m.result)
 QUORATE_WIRE_FIELDS(OriginPlace, m.seq, m.stamp, m.chain)
 QUORATE_WIRE_FIELDS(OriginEntry, m.stamp, m.payload)
 
-void Put(Encoder& out, const RemovalNotice::Held& held) {
+void Put(WireEncoder& out, const RemovalNotice::Held& held) {
   Put(out, held.group);
   out.U32(held.era);
   Put(out, held.writes);
@@ -200,7 +221,7 @@ void Get(Decoder& in, RemovalNotice::Held& held) {
 }
 
 template <class List>
-void PutList(Encoder& out, const List& list) {
+void PutList(WireEncoder& out, const List& list) {
   out.Varint(list.size());
   for (const auto& item : list) Put(out, item);
 }
@@ -218,7 +239,7 @@ void GetList(Decoder& in, List& list, std::size_t least_bytes) {
 QUORATE_WIRE_FIELDS(VoteRequest, m.term, m.kind, m.proposed, m.campaign, m.last)
 QUORATE_WIRE_FIELDS(VoteReply, m.term, m.kind, m.proposed, m.campaign, m.granted, m.reason)
 
-void Put(Encoder& out, const AppendRequest& m) {
+void Put(WireEncoder& out, const AppendRequest& m) {
   Put(out, m.term);
   Put(out, m.prev);
   Put(out, m.commit);
@@ -234,7 +255,7 @@ void Get(Decoder& in, AppendRequest& m) {
 QUORATE_WIRE_FIELDS(AppendReply, m.term, m.verdict, m.match, m.prev, m.hint)
 QUORATE_WIRE_FIELDS(CommitNotice, m.term, m.entry)
 
-void Put(Encoder& out, const Heartbeat& m) {
+void Put(WireEncoder& out, const Heartbeat& m) {
   PutList(out, m.items);
   out.Varint(m.asleep);
 }
@@ -243,7 +264,7 @@ void Get(Decoder& in, Heartbeat& m) {
   m.asleep = in.Varint();
 }
 
-void Put(Encoder& out, const HeartbeatReply& m) {
+void Put(WireEncoder& out, const HeartbeatReply& m) {
   PutList(out, m.items);
   out.Varint(m.asleep);
   Put(out, m.agrees);
@@ -254,7 +275,7 @@ void Get(Decoder& in, HeartbeatReply& m) {
   Get(in, m.agrees);
 }
 
-void Put(Encoder& out, const SnapshotChunk& m) {
+void Put(WireEncoder& out, const SnapshotChunk& m) {
   Put(out, m.term);
   Put(out, m.name);
   out.Varint(m.number);
@@ -284,7 +305,7 @@ QUORATE_WIRE_FIELDS(ReadIndexRequest, m.term, m.id)
 QUORATE_WIRE_FIELDS(ReadIndexReply, m.term, m.id, m.confirmed, m.index)
 QUORATE_WIRE_FIELDS(DigestReport, m.index, m.digest, m.witness, m.wants_reply)
 
-void Put(Encoder& out, const DiskNotice& m) {
+void Put(WireEncoder& out, const DiskNotice& m) {
   Put(out, m.condition);
   out.Varint(static_cast<std::uint64_t>(m.sync_time.ns));
 }
@@ -296,14 +317,14 @@ void Get(Decoder& in, DiskNotice& m) {
   m.sync_time.ns = static_cast<std::int64_t>(ns);
 }
 
-void Put(Encoder& out, const RemovalNotice& m) { PutList(out, m.held); }
+void Put(WireEncoder& out, const RemovalNotice& m) { PutList(out, m.held); }
 void Get(Decoder& in, RemovalNotice& m) { GetList(in, m.held, 6); }
 
 QUORATE_WIRE_FIELDS(InspectRequest, m.id)
 QUORATE_WIRE_FIELDS(AdapterNotice, m.bytes)
 QUORATE_WIRE_FIELDS(VersionNotice, m.supported)
 QUORATE_WIRE_FIELDS(TransferRequest, m.target)
-void Put(Encoder& out, const InspectReply& m) {
+void Put(WireEncoder& out, const InspectReply& m) {
   Put(out, m.id);
   Put(out, m.inspection);
 }
@@ -313,7 +334,7 @@ void Get(Decoder& in, InspectReply& m) {
   if (!m.inspection.empty() && !DecodeInspection(m.inspection.bytes())) in.Fail();
 }
 
-void Put(Encoder& out, const Forward& m) {
+void Put(WireEncoder& out, const Forward& m) {
   Put(out, m.term);
   PutList(out, m.requests);
 }
@@ -322,7 +343,7 @@ void Get(Decoder& in, Forward& m) {
   GetList(in, m.requests, 3);
 }
 
-void Put(Encoder& out, const ForwardReply& m) {
+void Put(WireEncoder& out, const ForwardReply& m) {
   Put(out, m.term);
   PutList(out, m.outcomes);
 }
@@ -333,7 +354,7 @@ void Get(Decoder& in, ForwardReply& m) {
 
 // ---- what replicas of an eventual era say -----------------------------------------------------------
 
-void Put(Encoder& out, const LogPosition& at) {
+void Put(WireEncoder& out, const LogPosition& at) {
   out.U32(at.era);
   Put(out, at.origin);
   out.Varint(at.number);
@@ -349,7 +370,7 @@ QUORATE_WIRE_FIELDS(RepairRequest, m.wanted)
 QUORATE_WIRE_FIELDS(OriginRequest, m.retired)
 QUORATE_WIRE_FIELDS(RowsRequest, m.id, m.range)
 QUORATE_WIRE_FIELDS(RowsReply, m.id, m.status, m.witness, m.bytes)
-void Put(Encoder& out, const RepairReply& m) {
+void Put(WireEncoder& out, const RepairReply& m) {
   Put(out, m.wanted);
   Put(out, m.verdict);
   Put(out, m.sender_term);
@@ -368,7 +389,7 @@ void Get(Decoder& in, RepairReply& m) {
   GetList(in, m.batch.origin_entries, 2);
 }
 
-void Put(Encoder& out, const EraEntries& m) {
+void Put(WireEncoder& out, const EraEntries& m) {
   Put(out, m.origin);
   Put(out, m.before);
   PutList(out, m.entries);
@@ -384,7 +405,7 @@ EraTag TagOf(const EraHave& m) {
   if (m.adoptions != 0 || !m.tips.empty()) return EraTag::kHaveWithTips;
   return m.refresh_floor ? EraTag::kHaveWithFloor : EraTag::kHave;
 }
-void Put(Encoder& out, const EraHave& m) {
+void Put(WireEncoder& out, const EraHave& m) {
   Encode(m.have, out);
   Put(out, m.gap);
   out.Varint(m.round);
@@ -437,7 +458,7 @@ void Get(Decoder& in, EraHave& m) {
 QUORATE_WIRE_FIELDS(EraPull, m.have)
 QUORATE_WIRE_FIELDS(EraAsk, m.round)
 
-void Put(Encoder& out, const EraGossip& m) {
+void Put(WireEncoder& out, const EraGossip& m) {
   out.Varint(m.era);
   const auto tagged = [&](EraTag tag, const auto& message) {
     Put(out, tag);
@@ -475,13 +496,13 @@ void Get(Decoder& in, EraGossip& m) {
   in.Fail();
 }
 
-void Put(Encoder& out, WallTime wall) { out.U64(static_cast<std::uint64_t>(wall.ns)); }
+void Put(WireEncoder& out, WallTime wall) { out.U64(static_cast<std::uint64_t>(wall.ns)); }
 void Get(Decoder& in, WallTime& wall) {
   wall.ns = static_cast<std::int64_t>(in.U64());
   constexpr std::int64_t kMost = std::int64_t{1} << 62;  // so that times can be subtracted
   if (wall.ns > kMost || wall.ns < -kMost) in.Fail();
 }
-void Put(Encoder& out, const ClockNotice& m) {
+void Put(WireEncoder& out, const ClockNotice& m) {
   Put(out, m.wall);
   Put(out, m.agreed.has_value());
   if (m.agreed) Put(out, *m.agreed);
@@ -534,7 +555,7 @@ absl::Status Read(Decoder& in, PeerMessage& message) {
 }
 
 // In here `Put` is the functions above, and not the command.
-void Write(Encoder& out, const PeerMessage& message) {
+void Write(WireEncoder& out, const PeerMessage& message) {
   const bool is_version = std::holds_alternative<VersionNotice>(message.message);
   Put(out, is_version ? kVersionNoticeGroup : message.group);
   const auto put = [&out]<class M>(const M& m) {
@@ -554,8 +575,9 @@ std::size_t PayloadBytes(const List& list) {
 
 }  // namespace
 
-void EncodePeerMessage(const PeerMessage& message, std::string& out) {
-  Encoder encoder(out);
+void EncodePeerMessage(const PeerMessage& message, std::string& out,
+                       std::vector<LeftOutPayload>* left_out) {
+  WireEncoder encoder(out, left_out);
   Write(encoder, message);
 }
 

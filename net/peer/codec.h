@@ -25,8 +25,15 @@ namespace quorate {
 // the wire. Stored: a smaller number would refuse what older releases send.
 inline constexpr std::size_t kMaxMessagesInList = 16'384;
 
-// Appends one message to `out`.
-void EncodePeerMessage(const PeerMessage& message, std::string& out);
+// A payload that belongs before byte `at` of an encoding.
+struct LeftOutPayload {
+  std::size_t at = 0;
+  Payload payload;
+};
+
+// Appends one message to `out`. With `left_out`, large payloads are listed there instead of being copied.
+void EncodePeerMessage(const PeerMessage& message, std::string& out,
+                       std::vector<LeftOutPayload>* left_out = nullptr);
 // The message that `bytes` are, all of them.
 absl::StatusOr<PeerMessage> DecodePeerMessage(std::string_view bytes);
 

@@ -1,5 +1,6 @@
 #include "net/peer/frame.h"
 
+#include <algorithm>
 #include <limits>
 #include <span>
 #include <utility>
@@ -288,15 +289,46 @@ std::size_t EncodeBatch(const BatchFrame& batch, const FrameLimits& limits, std:
   return left_out;
 }
 
-void EncodeFragment(std::string_view frame, std::size_t index, std::size_t count,
-                    std::string& out) {
+SplitFrame::SplitFrame(const BatchFrame& batch) {
+  REQUIRE(batch.messages.size() <= kMaxMessagesInList);
+  BeginFrame(FrameKind::kBatch, bytes_);
+  PutBatchHead(batch, bytes_);
+  for (const PeerMessage& message : batch.messages) EncodePeerMessage(message, bytes_, &payloads_);
+  std::vector<std::string_view> pieces = Pieces();
+  for (const std::string_view piece : pieces) size_ += piece.size();
+  REQUIRE(size_ - kContentAt <= std::numeric_limits<std::uint32_t>::max());
+  PatchU32(bytes_, 0, static_cast<std::uint32_t>(size_ - kContentAt));
+  std::uint32_t crc = FrameCrc(pieces.front());
+  for (const std::string_view piece : std::span(pieces).subspan(1)) crc = Crc32c(piece, crc);
+  PatchU32(bytes_, kCrcAt, crc);
+}
+
+std::vector<std::string_view> SplitFrame::Pieces() const {
+  std::vector<std::string_view> pieces;
+  std::size_t begin = 0;
+  for (const auto& [at, payload] : payloads_) {
+    pieces.push_back(std::string_view(bytes_).substr(begin, at - begin));
+    pieces.push_back(payload.bytes());
+    begin = at;
+  }
+  pieces.push_back(std::string_view(bytes_).substr(begin));
+  return pieces;
+}
+
+void SplitFrame::AppendFragment(std::size_t index, std::size_t count, std::string& out) const {
   REQUIRE(index < count);
-  const std::size_t from = frame.size() * index / count;
-  const std::size_t to = frame.size() * (index + 1) / count;
+  std::size_t skipped = size_ * index / count;
+  std::size_t wanted = size_ * (index + 1) / count - skipped;
   const std::size_t begin = BeginFrame(FrameKind::kFragment, out);
   out.push_back(static_cast<char>((index == 0 ? kFirstFragment : 0) |
                                   (index + 1 == count ? kLastFragment : 0)));
-  out.append(frame.substr(from, to - from));
+  for (const std::string_view piece : Pieces()) {
+    const std::size_t from = std::min(skipped, piece.size());
+    const std::string_view part = piece.substr(from, wanted);
+    out.append(part);
+    skipped -= from;
+    wanted -= part.size();
+  }
   EndFrame(begin, out);
 }
 

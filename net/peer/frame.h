@@ -21,6 +21,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "engine/raft/message.h"
+#include "net/peer/codec.h"
 
 namespace quorate {
 
@@ -104,9 +105,25 @@ absl::StatusOr<Frame> DecodeFrame(std::string_view bytes, const FrameLimits& lim
 // without messages is one frame.
 std::size_t EncodeBatch(const BatchFrame& batch, const FrameLimits& limits, std::string& out);
 
-// Appends part `index` of `count` of an encoded frame to `out`. Whole frames may be sent between its parts, but no parts of
-// another frame. Requires: index < count.
-void EncodeFragment(std::string_view frame, std::size_t index, std::size_t count, std::string& out);
+// A batch that is sent in fragments. Its large payloads are copied only into these.
+class SplitFrame {
+ public:
+  // Requires: as for `EncodeFrame`.
+  explicit SplitFrame(const BatchFrame& batch);
+
+  std::size_t size() const { return size_; }
+  // Appends part `index` of `count` to `out`. Whole frames may be sent between its parts, but no parts of another frame.
+  // Requires: index < count.
+  void AppendFragment(std::size_t index, std::size_t count, std::string& out) const;
+
+ private:
+  // The frame is their concatenation.
+  std::vector<std::string_view> Pieces() const;
+
+  std::string bytes_;
+  std::vector<LeftOutPayload> payloads_;
+  std::size_t size_ = 0;
+};
 
 // Finds frames in a stream of bytes, and reassembles those that come in fragments.
 class FrameParser {

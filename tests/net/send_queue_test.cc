@@ -81,12 +81,12 @@ Frame BatchOf(const PeerMessage& message) {
 }
 
 TEST(Fragments, AreReassembledAroundWholeFrames) {
-  const std::string large = EncodeFrame(BatchOf(AppendOf(1, 5000)));
+  const SplitFrame large(std::get<BatchFrame>(BatchOf(AppendOf(1, 5000))));
   std::string stream;
-  EncodeFragment(large, 0, 2, stream);  // given up
+  large.AppendFragment(0, 2, stream);  // given up
   for (std::size_t index = 0; index < 3; ++index) {
     stream += EncodeFrame(BatchOf(Beat()));
-    EncodeFragment(large, index, 3, stream);
+    large.AppendFragment(index, 3, stream);
   }
   FrameParser parser;
   std::vector<Frame> frames;
@@ -99,11 +99,26 @@ TEST(Fragments, AreReassembledAroundWholeFrames) {
   EXPECT_EQ(parser.buffered(), 0u);
 }
 
+TEST(Fragments, AddUpToTheFrameWhereverTheyCutItsPayloads) {
+  BatchFrame batch = std::get<BatchFrame>(BatchOf(AppendOf(1, 5000)));
+  batch.messages.insert(batch.messages.end(), {AppendOf(2, 10), AppendOf(3, 4097), Beat()});
+  const SplitFrame split(batch);
+  for (const std::size_t count : {std::size_t{1}, std::size_t{2}, std::size_t{7}, split.size()}) {
+    std::string joined;
+    for (std::size_t index = 0; index < count; ++index) {
+      std::string fragment;
+      split.AppendFragment(index, count, fragment);
+      joined += fragment.substr(kFrameHeaderBytes + 1);
+    }
+    EXPECT_EQ(joined, EncodeFrame(batch)) << count;
+  }
+}
+
 TEST(Fragments, ThatAreDamagedOrTooManyBreakTheStream) {
-  const std::string large = EncodeFrame(BatchOf(AppendOf(1, 5000)));
+  const SplitFrame large(std::get<BatchFrame>(BatchOf(AppendOf(1, 5000))));
   const auto code_of = [&](const std::vector<std::size_t>& parts, std::size_t limit, bool flip) {
     std::string stream;
-    for (const std::size_t index : parts) EncodeFragment(large, index, 3, stream);
+    for (const std::size_t index : parts) large.AppendFragment(index, 3, stream);
     if (flip) stream[20] = static_cast<char>(stream[20] ^ 1);
     FrameParser parser(FrameLimits{.max_bytes = limit});
     parser.Feed(stream);
