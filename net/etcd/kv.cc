@@ -180,8 +180,10 @@ void ServeCompact(Rpc& rpc, const pb::CompactionRequest& request) {
 }  // namespace etcd
 
 std::vector<Method> EtcdKvMethods() {
-  return {MethodOf<etcd::ServeRange>("etcdserverpb.KV.Range", Access::kRead),
-          MethodOf<etcd::ServePut>("etcdserverpb.KV.Put", Access::kWrite),
+  Method range = MethodOf<etcd::ServeRange>("etcdserverpb.KV.Range", Access::kRead);
+  Method put = MethodOf<etcd::ServePut>("etcdserverpb.KV.Put", Access::kWrite);
+  range.reuses_requests = put.reuses_requests = true;
+  return {range, put,
           MethodOf<etcd::ServeDeleteRange>("etcdserverpb.KV.DeleteRange", Access::kWrite),
           MethodOf<etcd::ServeTxn>("etcdserverpb.KV.Txn", Access::kRead),
           MethodOf<etcd::ServeCompact>("etcdserverpb.KV.Compact", Access::kWrite)};

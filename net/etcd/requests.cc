@@ -107,6 +107,12 @@ Status StatusOf(const Rpc& rpc, history::Status status) {
   UNREACHABLE("a status was checked when it was decoded");
 }
 
+std::optional<history::Result> TakeDecided(Rpc& rpc, service::Result& result, bool writes) {
+  std::optional<history::Result> decided = TakeHistoryResult(result);
+  if (!decided) rpc.Finish(StatusOfFailure(rpc, result, writes));
+  return decided;
+}
+
 void Ask(Rpc& rpc, std::span<const history::Step> steps, bool is_serializable, OnDecided then,
          bool returns_page) {
   if (const std::optional<GroupId> group = FindBoundGroup(rpc))
@@ -115,11 +121,10 @@ void Ask(Rpc& rpc, std::span<const history::Step> steps, bool is_serializable, O
 
 void AskGroup(Rpc& rpc, const service::Scope& scope, std::span<const history::Step> steps,
               OnDecided then, bool returns_page) {
-  rpc.Ask(scope, service::Execute{.txn = {HistoryOpOf(steps)}, .returns_page = returns_page},
+  rpc.Ask(scope, service::Execute{.txn = OwnedTxn::OfHistory(steps), .returns_page = returns_page},
           [&rpc, writes = history::Writes(steps), then = std::move(then)](service::Result& result) {
-            if (std::optional<history::Result> decided = TakeHistoryResult(result))
-              return then(*decided, result);
-            rpc.Finish(StatusOfFailure(rpc, result, writes));
+            if (std::optional<history::Result> decided = TakeDecided(rpc, result, writes))
+              then(*decided, result);
           });
 }
 

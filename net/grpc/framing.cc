@@ -49,6 +49,17 @@ bool HasTooManyFields(std::string_view bytes, const google::protobuf::Descriptor
   return count > kMaxFields;
 }
 
+// Returns the new bytes, which are zero.
+std::uint8_t* Extend(PooledBytes& out, std::size_t bytes) {
+  out.append(bytes, '\0');
+  return reinterpret_cast<std::uint8_t*>(out.data() + out.size() - bytes);
+}
+
+void WritePrefix(std::size_t bytes, std::uint8_t* zeros) {
+  for (std::size_t i = kPrefixBytes - 1; i > 0; --i, bytes >>= 8)
+    zeros[i] = static_cast<std::uint8_t>(bytes);
+}
+
 }  // namespace
 
 ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
@@ -80,18 +91,19 @@ ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
   return {.used = kPrefixBytes + size};
 }
 
-void AppendMessagePrefix(std::size_t bytes, std::string& out) {
-  out.push_back('\0');
-  Encoder(out).BigU32(static_cast<std::uint32_t>(bytes));
+void AppendMessagePrefix(std::size_t bytes, PooledBytes& out) {
+  WritePrefix(bytes, Extend(out, kPrefixBytes));
 }
 
-void AppendMessage(const google::protobuf::Message& message, std::string& out) {
+void AppendMessage(const google::protobuf::Message& message, PooledBytes& out) {
   const std::size_t size = message.ByteSizeLong();
-  const std::size_t at = out.size() + kPrefixBytes;
-  if (out.empty()) out.reserve(at + size);
-  AppendMessagePrefix(size, out);
-  out.resize(at + size);
-  message.SerializeWithCachedSizesToArray(reinterpret_cast<std::uint8_t*>(out.data() + at));
+  std::uint8_t* const at = Extend(out, kPrefixBytes + size);
+  WritePrefix(size, at);
+  message.SerializeWithCachedSizesToArray(at + kPrefixBytes);
+}
+
+void AppendMessagePart(const google::protobuf::Message& part, PooledBytes& out) {
+  part.SerializeWithCachedSizesToArray(Extend(out, part.ByteSizeLong()));
 }
 
 std::optional<Duration> ParseTimeout(std::string_view text) {

@@ -9,10 +9,13 @@
 #include <string>
 #include <string_view>
 
+#include "engine/base/block_pool.h"
 #include "engine/base/time.h"
 #include "net/grpc/status.h"
 
 namespace quorate::rpc {
+
+using PooledBytes = std::basic_string<char, std::char_traits<char>, PoolAllocator<char>>;
 
 struct ParsedMessage {
   Status status = {};
@@ -21,8 +24,10 @@ struct ParsedMessage {
 // Parses the first message of `bytes`. An oversized one is refused as soon as its prefix is there.
 ParsedMessage ParseMessage(std::string_view bytes, std::size_t max_bytes,
                            google::protobuf::Message& message);
-void AppendMessagePrefix(std::size_t bytes, std::string& out);
-void AppendMessage(const google::protobuf::Message& message, std::string& out);
+void AppendMessagePrefix(std::size_t bytes, PooledBytes& out);
+void AppendMessage(const google::protobuf::Message& message, PooledBytes& out);
+// Without a prefix.
+void AppendMessagePart(const google::protobuf::Message& part, PooledBytes& out);
 
 // The value of grpc-timeout, at most a year.
 std::optional<Duration> ParseTimeout(std::string_view text);

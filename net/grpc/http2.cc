@@ -3,6 +3,7 @@
 #include <nghttp2/nghttp2.h>
 
 #include <cstdint>
+#include <cstring>
 #include <unordered_map>
 #include <utility>
 
@@ -31,7 +32,8 @@ std::string_view TextOf(const std::uint8_t* bytes, std::size_t size) {
 void AddHeader(std::string_view name, std::string_view value, RequestHead& head) {
   Metadata& metadata = head.metadata;
   if (name == ":path") {
-    metadata.path = value;
+    metadata.method = GatewayCall::Serves(value) ? nullptr : FindMethod(value);
+    metadata.path = metadata.method == nullptr ? value : "";
   } else if (name == ":method") {
     head.method = value;
   } else if (name == "content-type") {
@@ -59,9 +61,27 @@ std::uint32_t AnnouncedStreams(const ProtocolSettings& settings) {
   return static_cast<std::uint32_t>(limit == 0 || limit > INT32_MAX ? INT32_MAX : limit);
 }
 
+// The library allocates a dozen blocks for each call.
+nghttp2_mem AllocatorOf(BlockPool& blocks) {
+  return {.mem_user_data = &blocks,
+          .malloc = [](std::size_t bytes,
+                       void* pool) { return static_cast<BlockPool*>(pool)->AllocateTagged(bytes); },
+          .free = [](void* block, void* /*pool*/) { BlockPool::FreeTagged(block); },
+          .calloc =
+              [](std::size_t count, std::size_t bytes, void* pool) {
+                return std::memset(static_cast<BlockPool*>(pool)->AllocateTagged(count * bytes), 0,
+                                   count * bytes);
+              },
+          .realloc =
+              [](void* block, std::size_t bytes, void* pool) {
+                return static_cast<BlockPool*>(pool)->ResizeTagged(block, bytes);
+              }};
+}
+
 class Http2 final : public Protocol {
  public:
-  Http2(Scheduler& scheduler, Peer& peer, Owner& owner) : link_{scheduler, peer, owner} {
+  Http2(Scheduler& scheduler, Peer& peer, Owner& owner)
+      : link_{scheduler, peer, owner}, calls_(Calls::allocator_type(scheduler.pool())) {
     const ProtocolSettings& limits = scheduler.node().settings;
     nghttp2_session_callbacks* callbacks = nullptr;
     nghttp2_option* options = nullptr;
@@ -79,7 +99,8 @@ class Http2 final : public Protocol {
     // A client may cancel all of its calls at once, and gRPC clients reset each stream whose deadline passes.
     nghttp2_option_set_stream_reset_rate_limit(options, 2 * AffordableStreams(limits),
                                                kResetsPerSecond);
-    REQUIRE(nghttp2_session_server_new2(&link_.session, callbacks, this, options) == 0);
+    nghttp2_mem allocator = AllocatorOf(scheduler.pool());
+    REQUIRE(nghttp2_session_server_new3(&link_.session, callbacks, this, options, &allocator) == 0);
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(options);
     const nghttp2_settings_entry settings[] = {
@@ -135,6 +156,10 @@ class Http2 final : public Protocol {
   }
 
  private:
+  using Calls = std::unordered_map<
+      std::int32_t, std::unique_ptr<Http2Stream>, std::hash<std::int32_t>, std::equal_to<>,
+      PoolAllocator<std::pair<const std::int32_t, std::unique_ptr<Http2Stream>>>>;
+
   // Only the GOAWAY is sent from now on.
   void Terminate(std::uint32_t error) {
     is_aborted_ = true;
@@ -144,7 +169,7 @@ class Http2 final : public Protocol {
   void StartStream(std::int32_t id) {
     const bool is_json = !head_.is_grpc && GatewayCall::Serves(head_.metadata.path);
     const auto& stream = calls_[id] =
-        (is_json ? StartGatewayStream : StartGrpcStream)(link_, id, std::exchange(head_, {}));
+        (is_json ? StartGatewayStream : StartGrpcStream)(link_, id, std::move(head_));
     nghttp2_session_set_stream_user_data(link_.session, id, stream.get());
     const std::size_t limit = AffordableStreams(link_.scheduler.node().settings);
     if (calls_.size() <= limit) return;
@@ -211,7 +236,7 @@ class Http2 final : public Protocol {
   }
 
   Http2Link link_;
-  std::unordered_map<std::int32_t, std::unique_ptr<Http2Stream>> calls_;
+  Calls calls_;
   RequestHead head_;  // that is arriving
   std::size_t header_bytes_ = 0;
   bool is_aborted_ = false;

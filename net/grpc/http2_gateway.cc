@@ -30,7 +30,8 @@ class GatewayStream final : public Http2Stream {
     const std::optional<unsigned> status = call_.http_status();
     if (status && !std::exchange(has_responded_, true)) {
       const std::string number = std::to_string(*status);
-      SubmitResponse({HeaderOf(":status", number), HeaderOf("content-type", call_.content_type())});
+      SubmitResponse(
+          Headers{HeaderOf(":status", number), HeaderOf("content-type", call_.content_type())});
     }
     Resume();
     SetWeight(call_.weight());
@@ -58,8 +59,9 @@ class GatewayStream final : public Http2Stream {
 }  // namespace
 
 std::unique_ptr<Http2Stream> StartGatewayStream(Http2Link& link, std::int32_t id,
-                                                RequestHead head) {
-  return std::make_unique<GatewayStream>(link, id, std::move(head));
+                                                RequestHead&& head) {
+  return std::unique_ptr<Http2Stream>(new (link.scheduler.pool())
+                                          GatewayStream(link, id, std::move(head)));
 }
 
 }  // namespace quorate::rpc

@@ -1,5 +1,6 @@
 // A gRPC call on an HTTP/2 stream.
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <utility>
 
@@ -14,12 +15,16 @@ constexpr std::size_t kMaxUnsentBytes = std::size_t{64} << 10;  // of a stream t
 class GrpcStream final : public Http2Stream, public Rpc {
  public:
   GrpcStream(Http2Link& link, std::int32_t id)
-      : Http2Stream(link, id), Rpc(link.scheduler, link.peer) {}
+      : Http2Stream(link, id),
+        Rpc(link.scheduler, link.peer),
+        in_(PoolAllocator<char>(link.scheduler.pool())),
+        out_(in_.get_allocator()) {}
 
-  void Begin(RequestHead head) {
+  void Begin(RequestHead&& head) {
     mutable_metadata() = std::move(head.metadata);
-    if (head.method == "POST" && head.is_grpc) return Start();
-    http_status_ = head.method == "POST" ? "415" : "405";
+    const bool is_post = head.method == std::string_view("POST");
+    if (is_post && head.is_grpc) return Start();
+    http_status_ = is_post ? "415" : "405";
     Fail(Code::kInternal, GenericError("expected a gRPC call, or JSON under /v3/"));
   }
 
@@ -51,7 +56,7 @@ class GrpcStream final : public Http2Stream, public Rpc {
     Weigh();
     if (out_.empty() && status_) {
       flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
-      SubmitStatus(*status_, {});
+      SubmitTrailers(*status_);
     } else if (count == 0) {
       return Defer();
     }
@@ -65,10 +70,7 @@ class GrpcStream final : public Http2Stream, public Rpc {
     if (is_finished()) return Input::kEnd;
     bytes = parsed.used;
     taken_ += parsed.used;
-    if (taken_ == in_.size()) {
-      std::string().swap(in_);
-      taken_ = 0;
-    }
+    if (taken_ == in_.size()) DropInput();
     if (parsed.used > 0) return Input::kMessage;
     in_.erase(0, std::exchange(taken_, 0));
     if (has_ended_ && !in_.empty())
@@ -86,7 +88,7 @@ class GrpcStream final : public Http2Stream, public Rpc {
   bool needs_size_of_parts() const override { return true; }
   void AnnounceParts(std::size_t bytes) override { AppendMessagePrefix(bytes, out_); }
   void SendPart(const Message& part) override {
-    part.AppendToString(&out_);
+    AppendMessagePart(part, out_);
     OnOutput();
   }
 
@@ -96,13 +98,13 @@ class GrpcStream final : public Http2Stream, public Rpc {
   }
 
   void SendStatus(const Status& status) override {
-    std::string().swap(in_);
-    taken_ = 0;
+    DropInput();
     if (has_responded_) {
       status_ = status;
       Resume();
     } else {
-      SubmitStatus(status, ResponseHeaders());
+      const auto headers = ResponseHeaders();
+      SubmitStatus(status, Headers(headers.begin(), headers.end()));
     }
     OnRun();
   }
@@ -113,8 +115,21 @@ class GrpcStream final : public Http2Stream, public Rpc {
     link().owner.Touch();
   }
 
-  Headers ResponseHeaders() const {
-    return {HeaderOf(":status", http_status_), HeaderOf("content-type", "application/grpc")};
+  void DropInput() {
+    in_.clear();
+    in_.shrink_to_fit();
+    taken_ = 0;
+  }
+
+  std::array<nghttp2_nv, 2> ResponseHeaders() const {
+    return {ConstantHeaderOf(":status", http_status_),
+            ConstantHeaderOf("content-type", "application/grpc")};
+  }
+
+  void SubmitTrailers(const Status& status) {
+    if (!status.ok()) return SubmitStatus(status, {});
+    const nghttp2_nv success = ConstantHeaderOf("grpc-status", "0");
+    nghttp2_submit_trailer(link().session, id(), &success, 1);
   }
 
   // As trailers, or together with `headers` if there was no message.
@@ -139,12 +154,12 @@ class GrpcStream final : public Http2Stream, public Rpc {
 
   void Weigh() { SetWeight(held_bytes() + in_.size() + out_.size()); }
 
-  const char* http_status_ = "200";
-  std::string in_;
+  std::string_view http_status_ = "200";
+  PooledBytes in_;
   std::size_t taken_ = 0;       // of `in_`
   std::size_t unconsumed_ = 0;  // not yet added to the client's window again
   bool has_ended_ = false;
-  std::string out_;
+  PooledBytes out_;
   std::size_t sent_ = 0;  // of `out_`
   bool has_responded_ = false;
   std::optional<Status> status_;
@@ -152,8 +167,8 @@ class GrpcStream final : public Http2Stream, public Rpc {
 
 }  // namespace
 
-std::unique_ptr<Http2Stream> StartGrpcStream(Http2Link& link, std::int32_t id, RequestHead head) {
-  auto stream = std::make_unique<GrpcStream>(link, id);
+std::unique_ptr<Http2Stream> StartGrpcStream(Http2Link& link, std::int32_t id, RequestHead&& head) {
+  std::unique_ptr<GrpcStream> stream(new (link.scheduler.pool()) GrpcStream(link, id));
   stream->Begin(std::move(head));
   return stream;
 }

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -22,6 +23,13 @@ inline nghttp2_nv HeaderOf(std::string_view name, std::string_view value) {
     return reinterpret_cast<std::uint8_t*>(const_cast<char*>(text.data()));
   };
   return {bytes(name), bytes(value), name.size(), value.size(), NGHTTP2_NV_FLAG_NONE};
+}
+
+// For string literals in lower case, which the library need not copy.
+inline nghttp2_nv ConstantHeaderOf(std::string_view name, std::string_view value) {
+  nghttp2_nv header = HeaderOf(name, value);
+  header.flags = NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE;
+  return header;
 }
 
 // What the streams of a connection share.
@@ -47,6 +55,13 @@ class Http2Stream {
   Http2Stream(const Http2Stream&) = delete;
   Http2Stream& operator=(const Http2Stream&) = delete;
 
+  // A stream is made only in a pool.
+  static void* operator new(std::size_t bytes, BlockPool& pool) {
+    return pool.AllocateTagged(bytes);
+  }
+  static void operator delete(void* stream, BlockPool& /*pool*/) { BlockPool::FreeTagged(stream); }
+  static void operator delete(void* stream) { BlockPool::FreeTagged(stream); }
+
   virtual void OnData(std::string_view bytes) = 0;
   virtual void OnInputEnd() = 0;
   virtual Rpc& call() = 0;
@@ -56,7 +71,7 @@ class Http2Stream {
   virtual ssize_t Read(std::uint8_t* buffer, std::size_t size, std::uint32_t& flags) = 0;
 
   // The body comes from `Read`.
-  void SubmitResponse(const Headers& headers) {
+  void SubmitResponse(std::span<const nghttp2_nv> headers) {
     const auto read = [](nghttp2_session* /*session*/, std::int32_t /*id*/, std::uint8_t* buffer,
                          std::size_t size, std::uint32_t* flags, nghttp2_data_source* source,
                          void* /*connection*/) {
@@ -86,7 +101,8 @@ class Http2Stream {
 };
 
 // `link` must outlive the result.
-std::unique_ptr<Http2Stream> StartGrpcStream(Http2Link& link, std::int32_t id, RequestHead head);
-std::unique_ptr<Http2Stream> StartGatewayStream(Http2Link& link, std::int32_t id, RequestHead head);
+std::unique_ptr<Http2Stream> StartGrpcStream(Http2Link& link, std::int32_t id, RequestHead&& head);
+std::unique_ptr<Http2Stream> StartGatewayStream(Http2Link& link, std::int32_t id,
+                                                RequestHead&& head);
 
 }  // namespace quorate::rpc

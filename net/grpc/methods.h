@@ -22,6 +22,7 @@ struct Method {
   Access access = Access::kAdmin;
   const Message* request = nullptr;
   void (*handle)(Rpc&, const Message&) = nullptr;
+  bool reuses_requests = false;  // see `Scheduler::NewRequest`. Its request must not nest messages.
   // From its descriptor:
   bool is_etcd = false;
   bool streams_requests = false;

@@ -45,11 +45,13 @@ void AskOrFail(Rpc& rpc, const service::Scope& scope, service::Request request,
 }
 
 std::optional<history::Result> TakeHistoryResult(service::Result& result) {
+  std::optional<history::Result> decoded;
   auto* const txn = std::get_if<TxnResult>(&result.body);
-  if (!result.is_done() || txn == nullptr || txn->results.size() != 1) return std::nullopt;
-  history::Result decoded;
-  const bool is_result = Decode(std::exchange(txn->results[0].value, {}).value_or(""), decoded);
+  if (!result.is_done() || txn == nullptr || txn->results.size() != 1) return decoded;
+  std::optional<std::string>& encoded = txn->results[0].value;
+  const bool is_result = encoded && Decode(*encoded, decoded.emplace());
   REQUIRE(is_result);
+  encoded.reset();
   return decoded;
 }
 
@@ -58,7 +60,7 @@ void AskHistory(Rpc& rpc, std::span<const history::Step> steps, bool reads_stale
   const std::optional<GroupId> group = FindGroup(rpc);
   if (!group) return;
   rpc.Ask(
-      {*group, Mode::kStrong, reads_stale}, service::Execute{{HistoryOpOf(steps)}},
+      {*group, Mode::kStrong, reads_stale}, service::Execute{OwnedTxn::OfHistory(steps)},
       [&rpc, then = std::move(then)](service::Result& result) {
         std::optional<history::Result> done = TakeHistoryResult(result);
         const Refusal refusal = result.outcome.refusal;

@@ -49,6 +49,7 @@ Rpc::~Rpc() {
   constexpr int kCancelled = 1;
   if (!is_finished_) ReportEnd(kCancelled);
   Release();
+  DropRequest();
   if (woken_at_) scheduler_.Unwake(*woken_at_);
 }
 
@@ -75,12 +76,16 @@ void Rpc::Release() {
   asked_bytes_ = 0;
 }
 
+void Rpc::DropRequest() {
+  if (request_ != nullptr) scheduler_.Recycle(*method_, std::move(request_), request_bytes_);
+}
+
 // ---- starting, and permissions -------------------------------------------------------------------------
 
 void Rpc::Start() {
   const ProtocolSettings& settings = node().settings;
   started_at_ = node().now.mono;
-  method_ = FindMethod(metadata_.path);
+  method_ = metadata_.method != nullptr ? metadata_.method : FindMethod(metadata_.path);
   if (method_ == nullptr)
     return Fail(Code::kUnimplemented, GenericError(WhyUnimplemented(metadata_.path)));
   if (method_->is_etcd && settings.etcd_namespace.empty()) {
@@ -211,7 +216,7 @@ void Rpc::FireTimers() {
 void Rpc::TakeRequests() {
   while (may_receive_ && !is_finished_ && !has_input_ended_ && has_space() &&
          asked_.size() < kMaxAskedAtOnce && !(watch_ && node().service.watches().IsFull(*watch_))) {
-    std::unique_ptr<Message> request(method_->request->New());
+    std::unique_ptr<Message> request = scheduler_.NewRequest(*method_);
     const Input input = Receive(*request, request_bytes_);
     if (input == Input::kIncomplete || is_finished_) return;
     has_input_ended_ = input == Input::kEnd || !method_->streams_requests;
@@ -231,7 +236,7 @@ void Rpc::HandleRequest() {
   method_->handle(*this, *request_);
   may_repeat_ = may_receive_ && access_ == Access::kRead && !method_->streams_responses &&
                 asked_.size() == 1 && !reservation_;
-  if (may_receive_ && !may_repeat_) request_.reset();
+  if (may_receive_ && !may_repeat_) DropRequest();
 }
 
 bool Rpc::TryHold(std::size_t bytes) {
@@ -318,7 +323,7 @@ void Rpc::Finish(Status status) {
   SendStatus(status);
 }
 
-void Rpc::Ask(const service::Scope& scope, service::Request request,
+void Rpc::Ask(const service::Scope& scope, service::Request&& request,
               std::function<void(service::Result&)> then) {
   if (is_finished_) return;
   if (!connection_) connection_ = scheduler_.Borrow(*this);

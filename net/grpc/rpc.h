@@ -23,6 +23,7 @@
 namespace quorate::rpc {
 
 struct Metadata {
+  const Method* method = nullptr;  // if the transport has found it; otherwise:
   std::string path = {};
   std::string credentials = {};
   bool requires_leader = false;
@@ -67,7 +68,7 @@ class Rpc {
   bool is_finished() const { return is_finished_; }
 
   // Results arrive in the order of the requests.
-  void Ask(const service::Scope& scope, service::Request request,
+  void Ask(const service::Scope& scope, service::Request&& request,
            std::function<void(service::Result&)> then);
   // For a call that may wait for ever: the request is submitted once if the call fails or is cancelled. When the node shuts
   // down, such a call fails after this request has ended.
@@ -144,6 +145,7 @@ class Rpc {
   void SetTimer();
   void ReportEnd(int code) const;
   void Release();
+  void DropRequest();
 
   Scheduler& scheduler_;
   Peer& peer_;
@@ -165,7 +167,7 @@ class Rpc {
   std::optional<std::size_t> woken_at_;
 
   std::optional<service::ConnectionId> connection_;
-  std::list<Asked> asked_;
+  std::list<Asked, PoolAllocator<Asked>> asked_{PoolAllocator<Asked>(scheduler_.pool())};
   std::unique_ptr<Message> request_;  // that is being handled
   std::size_t request_bytes_ = 0;
   std::size_t asked_bytes_ = 0;

@@ -10,9 +10,11 @@ namespace quorate::rpc {
 namespace {
 
 constexpr std::size_t kMaxIdleServiceConnections = 1024;
+constexpr std::size_t kMaxSpareRequests = 512;  // of one method
+constexpr std::size_t kMaxSpareRequestBytes = 1024;
 constexpr Duration kLeaderCheckInterval = Milliseconds(250);
 
-void WakeOwners(const std::unordered_map<std::uint64_t, Rpc*>& owners, const auto& ids) {
+void WakeOwners(const auto& owners, const auto& ids) {
   for (const auto id : ids) {
     if (const auto found = owners.find(id.value()); found != owners.end()) found->second->Wake();
   }
@@ -70,6 +72,21 @@ MonoTime Scheduler::NextTimer() const {
   if (!woken_.empty()) return {};
   return std::min({budget_.NextTimer(), timers_.empty() ? kNever : timers_.begin()->first,
                    needing_leader_.empty() ? kNever : check_leader_at_});
+}
+
+std::unique_ptr<Message> Scheduler::NewRequest(const Method& method) {
+  const auto spare = spare_requests_.find(&method);
+  if (spare == spare_requests_.end() || spare->second.empty())
+    return std::unique_ptr<Message>(method.request->New());
+  std::unique_ptr<Message> request = std::move(spare->second.back());
+  spare->second.pop_back();
+  return request;
+}
+
+void Scheduler::Recycle(const Method& method, std::unique_ptr<Message> request, std::size_t bytes) {
+  if (!method.reuses_requests || bytes > kMaxSpareRequestBytes) return;
+  std::vector<std::unique_ptr<Message>>& spare = spare_requests_[&method];
+  if (spare.size() < kMaxSpareRequests) spare.push_back(std::move(request));
 }
 
 std::size_t Scheduler::Wake(Rpc& rpc) {

@@ -6,12 +6,15 @@
 #pragma once
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <set>
 #include <span>
 #include <unordered_map>
 #include <vector>
 
+#include "engine/base/block_pool.h"
 #include "net/grpc/credentials.h"
+#include "net/grpc/methods.h"
 #include "net/grpc/response_budget.h"
 #include "net/grpc/status.h"
 
@@ -21,7 +24,8 @@ class Rpc;
 
 class Scheduler {
  public:
-  using Timers = std::multimap<MonoTime, Rpc*>;
+  using Timers =
+      std::multimap<MonoTime, Rpc*, std::less<>, PoolAllocator<std::pair<const MonoTime, Rpc*>>>;
 
   Scheduler(NodeContext& node, std::string token_secret, std::string alternate_token_secret = {})
       : node_(node),
@@ -41,6 +45,13 @@ class Scheduler {
   NodeContext& node() const { return node_; }
   Credentials& credentials() { return credentials_; }
   std::uint64_t users_edition() const { return users_edition_; }
+
+  // For all memory that lasts as long as a call.
+  BlockPool& pool() { return pool_; }
+  // A message to parse a request into. It may be one that `Recycle` has kept, with the memory of its strings.
+  std::unique_ptr<Message> NewRequest(const Method& method);
+  // `bytes`: the size of what was parsed into it.
+  void Recycle(const Method& method, std::unique_ptr<Message> request, std::size_t bytes);
 
   // Returns its position, for `Unwake`.
   std::size_t Wake(Rpc& rpc);
@@ -63,18 +74,24 @@ class Scheduler {
   const std::map<Code, std::uint64_t>& finished() const { return finished_; }
 
  private:
+  using Owner = std::pair<const std::uint64_t, Rpc*>;
+  using Owners = std::unordered_map<std::uint64_t, Rpc*, std::hash<std::uint64_t>, std::equal_to<>,
+                                    PoolAllocator<Owner>>;
+
   void CheckLeader();
 
+  BlockPool pool_;
   NodeContext& node_;
   Credentials credentials_;
   ResponseBudget budget_;
   std::uint64_t users_edition_ = 0;
   std::vector<Rpc*> woken_;
-  std::unordered_map<std::uint64_t, Rpc*> borrowers_;
+  std::map<const Method*, std::vector<std::unique_ptr<Message>>> spare_requests_;
+  Owners borrowers_{PoolAllocator<Owner>(pool_)};
   std::vector<service::ConnectionId> idle_;
   std::set<service::ConnectionId> detached_;
-  std::unordered_map<std::uint64_t, Rpc*> watchers_;
-  Timers timers_;
+  Owners watchers_{PoolAllocator<Owner>(pool_)};
+  Timers timers_{Timers::allocator_type(pool_)};
   std::set<Rpc*> awaiting_login_;
   std::set<Rpc*> needing_leader_;
   MonoTime check_leader_at_;
