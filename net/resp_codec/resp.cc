@@ -30,22 +30,24 @@ struct Reader {
   std::string_view bytes;
   std::size_t at = 0;
 
+  // Nearly all lengths have a few digits. false: something else is at `at`, which then stays.
+  bool TakeShortLength(char mark, std::size_t& length) {
+    constexpr std::size_t kMaxDigits = 8;
+    if (bytes.size() - at < 1 + kLineEnd.size() || bytes[at] != mark) return false;
+    const std::size_t last = std::min(bytes.size() - kLineEnd.size(), at + 1 + kMaxDigits);
+    std::size_t end = at + 1;
+    std::size_t value = 0;
+    for (; end < last && bytes[end] >= '0' && bytes[end] <= '9'; ++end)
+      value = value * 10 + static_cast<std::size_t>(bytes[end] - '0');
+    if (end == at + 1 || bytes[end] != '\r' || bytes[end + 1] != '\n') return false;
+    at = end + kLineEnd.size();
+    length = value;
+    return true;
+  }
+
   // The number behind the mark at `at`, which ends its line. nullopt: it has not arrived in full.
   absl::StatusOr<std::optional<std::int64_t>> Number(std::string_view what) {
     const std::string_view rest = bytes.substr(at + 1);
-    // Nearly all are a few digits.
-    constexpr std::size_t kShortDigits = 9;
-    std::int64_t value = 0;
-    std::size_t digits = 0;
-    for (;
-         digits < std::min(rest.size(), kShortDigits) && rest[digits] >= '0' && rest[digits] <= '9';
-         ++digits)
-      value = value * 10 + (rest[digits] - '0');
-    if (digits > 0 && digits + 1 < rest.size() && rest[digits] == '\r' &&
-        rest[digits + 1] == '\n') {
-      at += 1 + digits + kLineEnd.size();
-      return value;
-    }
     const std::size_t end = rest.substr(0, kMaxHeaderBytes).find(kLineEnd);
     if (end == std::string_view::npos) {
       if (rest.size() < kMaxHeaderBytes) return std::nullopt;
@@ -162,11 +164,13 @@ absl::StatusOr<RespReader::Step> RespReader::ReadArray(std::string_view bytes,
                                                        const RespLimits& limits) {
   Reader reader{bytes, at_};
   if (at_ == 0) {
-    const absl::StatusOr<std::optional<std::int64_t>> count = reader.Number("multibulk");
-    if (!count.ok()) return count.status();
-    if (!count->has_value()) return Step{};
-    if (**count <= 0) return Step{reader.at};
-    missing_words_ = static_cast<std::size_t>(**count);
+    if (!reader.TakeShortLength('*', missing_words_)) {
+      const absl::StatusOr<std::optional<std::int64_t>> count = reader.Number("multibulk");
+      if (!count.ok()) return count.status();
+      if (!count->has_value()) return Step{};
+      missing_words_ = static_cast<std::size_t>(std::max<std::int64_t>(count->value_or(0), 0));
+    }
+    if (missing_words_ == 0) return Step{reader.at};
     if (missing_words_ > (limits.skips_oversized ? kMaxSkippedWords : limits.words))
       return Broken(absl::StrCat("invalid multibulk length: ", missing_words_,
                                  " arguments, the limit is ", limits.words));
@@ -175,17 +179,20 @@ absl::StatusOr<RespReader::Step> RespReader::ReadArray(std::string_view bytes,
   for (; missing_words_ > 0; --missing_words_) {
     // The command's name is read even so, because the caller may need it.
     if (!spans_.empty() && spans_.size() + missing_words_ > limits.words) break;
-    const absl::StatusOr<std::optional<std::int64_t>> length = reader.BulkLength();
-    if (!length.ok()) return length.status();
-    if (!length->has_value()) return Step{};
-    const auto size = static_cast<std::size_t>(**length);
+    std::size_t size = 0;
+    if (!reader.TakeShortLength('$', size)) {
+      const absl::StatusOr<std::optional<std::int64_t>> length = reader.BulkLength();
+      if (!length.ok()) return length.status();
+      if (!length->has_value()) return Step{};
+      size = static_cast<std::size_t>(**length);
+    }
     if (total_bytes_ + size > limits.bytes) {
       if (limits.skips_oversized) break;
       return Broken(
           absl::StrCat("invalid bulk length: a request is limited to ", limits.bytes, " bytes"));
     }
     if (bytes.size() - reader.at < size + kLineEnd.size()) return Step{};
-    if (bytes.substr(reader.at + size, kLineEnd.size()) != kLineEnd)
+    if (bytes[reader.at + size] != '\r' || bytes[reader.at + size + 1] != '\n')
       return Broken("expected CRLF at the end of a bulk string");
     spans_.push_back({reader.at, size});
     total_bytes_ += size;
