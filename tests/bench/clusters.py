@@ -1,6 +1,9 @@
 """Three nodes on loopback, of Quorate, etcd or Redis, for the benchmarks of whole clusters. Each syncs before it answers."""
 import argparse
+import concurrent.futures
 import contextlib
+import dataclasses
+import http.client
 import json
 import os
 import pathlib
@@ -9,8 +12,11 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import urllib.request
+from collections.abc import Callable, Iterator
+from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path.append(str(ROOT / 'tests' / 'node'))
@@ -22,6 +28,26 @@ RANDOM_PERCENT = 50  # of each value: it compresses to about half
 ADMIN_PORTS_AHEAD = 200  # of the client ports, in `quorate dev`
 GRPC_PORTS_AHEAD = 300
 LARGE_CACHE_MB = 1152  # holds the large set, in about the memory that Redis needs for it
+# Quorate's defaults, which a scaled-down run shrinks together with the data.
+SCALED_SETTINGS = {'cache_mb': 256, 'map_buffer_mb': 64, 'log_budget_mb': 512}
+RETAINED_REVISIONS = 1_000_000
+RETAINED_BYTES = 256 << 20
+COMPACTION_SECONDS = 60  # between two compactions of etcd
+RECONNECT_SECONDS = 120
+WRITING_WORKLOADS = ('set', 'cas', 'ycsb-a', 'ycsb-b')
+
+
+@dataclasses.dataclass(frozen=True)
+class Shape:
+    """Of a cluster's data, besides the number of keys."""
+    value_bytes: int = VALUE_BYTES
+    histories: int = 1  # namespaces with a history that are written at once
+    scale: float = 1  # of the retention
+    scales_memory: bool = False  # and of SCALED_SETTINGS
+
+    def retained_revisions(self) -> int:
+        """An upper bound: Quorate's limit on bytes counts more than the values."""
+        return round(self.scale * min(RETAINED_REVISIONS, RETAINED_BYTES / self.value_bytes))
 
 
 def options(about, paths=None, helps=None, **numbers):
@@ -68,10 +94,26 @@ def cpu_us(process):
     return (int(fields[11]) + int(fields[12])) * 1e6 / os.sysconf('SC_CLK_TCK')
 
 
+def fetch(place: str, path: str, body: Any = None) -> str:
+    data = None if body is None else json.dumps(body).encode()
+    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f'http://{place}{path}', data, timeout=30) as page:
+        return page.read().decode()
+
+
 def metric(place, name):
     """The values of a Prometheus metric at one server, by their labels."""
-    with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(f'http://{place}/metrics', timeout=30) as page:
-        return {labels: float(value) for labels, value in re.findall(rf'^{name}(\{{.*\}})? (\S+)$', page.read().decode(), re.MULTILINE)}
+    return {labels: float(value) for labels, value in re.findall(rf'^{name}(\{{.*\}})? (\S+)$', fetch(place, '/metrics'), re.MULTILINE)}
+
+
+def holds_within(seconds: float, holds: Callable[[], object]) -> bool:
+    """A server that does not answer yet is asked again."""
+    until = time.monotonic() + seconds
+    while time.monotonic() < until:
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            if holds():
+                return True
+        time.sleep(0.1)
+    return False
 
 
 def generate(*words):
@@ -83,8 +125,9 @@ def generate(*words):
 class Cluster(contextlib.ExitStack):
     """Up inside a `with`, and gone after it."""
 
-    def __init__(self, given, keys=KEYS):
+    def __init__(self, given, keys=KEYS, shape=Shape()):
         super().__init__()
+        self.shape = shape
         self.given = given
         self.keys = keys
         self.places = [f'127.0.0.1:{given.port + i}' for i in range(3)]
@@ -112,7 +155,7 @@ class Cluster(contextlib.ExitStack):
         return run(self.cli(), *words, **how)
 
     def data_flags(self):
-        return ['--keys', self.keys, '--size', VALUE_BYTES, '--random-percent', RANDOM_PERCENT]
+        return ['--keys', self.keys, '--size', self.shape.value_bytes, '--random-percent', RANDOM_PERCENT]
 
     def load_flags(self, load, seconds):
         """What both load generators take."""
@@ -128,6 +171,9 @@ class Cluster(contextlib.ExitStack):
 
     def grpc_load(self, places, *words):
         return generate(self.given.build / 'tests/bench/grpc_load', *words, '--at', ','.join(places))
+
+    def history_flags(self) -> list[Any]:
+        return ['--connections', self.given.connections, '--revisions', self.shape.retained_revisions() // 2]
 
     def grpc_preload(self, place):
         return self.grpc_load([place], 'preload', '--clients', 16, *self.data_flags())
@@ -145,6 +191,10 @@ class Cluster(contextlib.ExitStack):
 
     def prepare(self, load):
         """Does what the load needs first, but is not to be measured."""
+
+    def stored_bytes(self) -> int:
+        """Of all servers."""
+        return int(run('du', '--summarize', '--block-size=1', self.folder, may_fail=True).split()[0])
 
     def active(self):
         """A context for using this cluster while others are up. Outside it, the cluster may be suspended."""
@@ -185,7 +235,10 @@ class Quorate(Cluster):
         return self.given.node or os.environ.get('PACKAGED_NODE') or self.given.build / 'node/quorate-node'
 
     def dev(self, *words, **how):
-        settings = {f'QUORATE_{name.upper()}': str(value) for name, value in self.settings.items()}
+        chosen = self.settings
+        if self.shape.scales_memory and self.shape.scale != 1:
+            chosen = {name: max(1, round(value * self.shape.scale)) for name, value in (SCALED_SETTINGS | chosen).items()}
+        settings = {f'QUORATE_{name.upper()}': str(value) for name, value in chosen.items()}
         return self.quorate('dev', *words, '--dir', self.folder / 'cluster', env=os.environ | settings, **how)
 
     def restart(self):
@@ -242,6 +295,13 @@ class LargeCacheQuorate(Quorate):
 class GrpcQuorate(Quorate):
     """Loaded through etcd's API, in the namespace `etcd`, which keeps a history as etcd does."""
 
+    def other_histories(self) -> list[str]:
+        return [f'history{number}' for number in range(1, self.shape.histories)]
+
+    def keep_history(self, name: str) -> None:
+        limits = ['REVISIONS', round(RETAINED_REVISIONS * self.shape.scale), 'BYTES', round(RETAINED_BYTES * self.shape.scale)]
+        wait_until(lambda: not ask(self.places[0], 'NS.HISTORY', name, 'ON', *limits).startswith('-'), f'`{name}` has a history')
+
     def grpc_leader(self):
         groups = json.loads(self.quorate('status', '--json', '--at', self.places[0]))['groups']
         leader = next((group['leader'] for group in groups if group['name'] == 'etcd'), None)
@@ -249,24 +309,45 @@ class GrpcQuorate(Quorate):
 
     def preload(self):
         wait_until(self.grpc_leader, 'the namespace `etcd` has a leader')
+        for name in self.other_histories():
+            self.quorate('ns', 'create', name, 'strong', '--at', self.places[0])
+        for name in ('etcd', *self.other_histories()):
+            self.keep_history(name)
         return self.grpc_preload(self.grpc_leader())
 
     def load(self, load, seconds):
         wait_until(self.grpc_leader, 'the namespace `etcd` has a leader')
         everywhere = [f'127.0.0.1:{self.given.port + GRPC_PORTS_AHEAD + i}' for i in range(3)]
-        return self.grpc_load(everywhere if load.spread else [self.grpc_leader()], *self.load_flags(load, seconds),
-                              '--connections', self.given.connections)
+        flags = self.load_flags(load, seconds)
+        with concurrent.futures.ThreadPoolExecutor(self.shape.histories) as pool:
+            others = [pool.submit(self.resp_load, self.places[:1], *flags, '--ns', name)
+                      for name in self.other_histories() if load.workload == 'set']
+            result = self.grpc_load(everywhere if load.spread else [self.grpc_leader()], *flags, *self.history_flags())
+        for other in (future.result() for future in others):
+            if 'error' in other or other['errors']:
+                return other
+            result['sent_to_others'] = result.get('sent_to_others', 0) + other['sent']
+        return result
+
+
+class ReleasedGrpcQuorate(ReleasedQuorate, GrpcQuorate):
+    pass
 
 
 class Etcd(Cluster):
+    compacted = 1  # the revision
+
+    def program(self) -> Any:
+        return self.given.etcd or 'etcd'
+
     def start(self):
         peers = [f'http://127.0.0.1:{self.given.port + 100 + i}' for i in range(3)]
         members = ','.join(f'n{i}={peer}' for i, peer in enumerate(peers))
         for i, (place, peer) in enumerate(zip(self.places, peers)):
-            self.spawn('etcd', f'--name=n{i}', f'--data-dir={self.folder}/{i}', f'--initial-cluster={members}',
+            self.spawn(self.program(), f'--name=n{i}', f'--data-dir={self.folder}/{i}', f'--initial-cluster={members}',
                        f'--listen-client-urls=http://{place}', f'--advertise-client-urls=http://{place}',
                        f'--listen-peer-urls={peer}', f'--initial-advertise-peer-urls={peer}',
-                       f'--quota-backend-bytes={8 << 30}', '--auto-compaction-mode=periodic', '--auto-compaction-retention=5m')
+                       f'--quota-backend-bytes={8 << 30}')
         wait_until(self.leader, 'etcd has a leader', seconds=300)
 
     def leader(self):
@@ -277,14 +358,18 @@ class Etcd(Cluster):
         return None
 
     def version(self):
-        return run('etcd', '--version').split()[2]
+        return run(self.program(), '--version').split()[2]
 
     @contextlib.contextmanager
     def active(self):
         """An idle etcd collects garbage and compacts on timers, so it is suspended. Raft counts ticks, so no election follows."""
         self.signal_all(signal.SIGCONT)
         try:
-            wait_until(self.is_whole, 'all etcd members are connected')
+            if not holds_within(RECONNECT_SECONDS, self.is_whole):
+                progress(f'warning: the etcd members have not reconnected in {RECONNECT_SECONDS} s; restarting them')
+                self.start_again()
+                if not holds_within(RECONNECT_SECONDS, self.is_whole):
+                    raise TimeoutError('the etcd members do not connect to each other')
             yield
         finally:
             self.signal_all(signal.SIGSTOP)
@@ -294,7 +379,32 @@ class Etcd(Cluster):
             os.kill(process, number)
 
     def is_whole(self):
-        return self.leader() and all(sum(metric(place, 'etcd_network_active_peers').values()) == 2 for place in self.places)
+        """The leader reaches both followers, and each member serves a linearizable read."""
+        leader = self.leader()
+        return leader and sum(metric(leader, 'etcd_network_active_peers').values()) >= 2 and all(map(self.revision, self.places))
+
+    def revision(self, place: str) -> int:
+        return int(json.loads(fetch(place, '/v3/kv/range', {'key': 'AA=='}))['header']['revision'])
+
+    @contextlib.contextmanager
+    def compacting(self) -> Iterator[None]:
+        """Compacts to Quorate's retention now and periodically. etcd's own timers would also run while it is suspended."""
+        def compact(leader: str) -> None:
+            while True:
+                if (revision := self.revision(leader) - self.shape.retained_revisions()) > self.compacted:
+                    self.compacted = revision
+                    fetch(leader, '/v3/kv/compaction', {'revision': revision})
+                if has_ended.wait(COMPACTION_SECONDS + 1):  # a load takes a moment more than its measured seconds
+                    return
+
+        has_ended = threading.Event()
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            compactor = pool.submit(compact, self.leader())
+            try:
+                yield
+            finally:
+                has_ended.set()
+        compactor.result()
 
     def elections(self):
         return round(max(metric(place, 'etcd_server_leader_changes_seen_total')[''] for place in self.places))
@@ -305,8 +415,11 @@ class Etcd(Cluster):
     def restart(self):
         """The preload's transactions also enlarge a buffer that never shrinks and that every read copies."""
         wait_until(lambda: all(metric(place, 'etcd_debugging_mvcc_keys_total')[''] == self.keys for place in self.places),
-                   'all etcd members hold all keys')
+                   'all etcd members hold all keys', seconds=300)
         time.sleep(1)  # etcd commits its backend every 100 ms; what is not committed would be applied again
+        self.start_again()
+
+    def start_again(self) -> None:
         self.signal_all(signal.SIGKILL)
         for process in self.processes:
             os.waitid(os.P_PID, process, os.WEXITED | os.WNOWAIT)  # `spawn` has arranged to reap it
@@ -314,8 +427,10 @@ class Etcd(Cluster):
         self.start()
 
     def load(self, load, seconds):
-        return self.grpc_load(self.places if load.spread else [self.leader()], *self.load_flags(load, seconds),
-                              '--connections', self.given.connections, *(['--stale'] if load.consistency == 'stale' else []))
+        wait_until(self.leader, 'etcd has a leader')
+        with self.compacting() if load.workload in WRITING_WORKLOADS else contextlib.nullcontext():
+            return self.grpc_load(self.places if load.spread else [self.leader()], *self.load_flags(load, seconds),
+                                  *self.history_flags(), *(['--stale'] if load.consistency == 'stale' else []))
 
 
 class Redis(Cluster):

@@ -20,6 +20,8 @@ constexpr std::int64_t kWarmUp = kSecond / 2;
 constexpr std::int64_t kTimeout = 30 * kSecond;   // without any reply
 constexpr std::size_t kPutsPerTransaction = 128;  // etcd's default --max-txn-ops
 constexpr std::string_view kPut = "/etcdserverpb.KV/Put";
+constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
+constexpr std::string_view kWatch = "/etcdserverpb.Watch/Watch";
 constexpr std::string_view kTxn = "/etcdserverpb.KV/Txn";
 
 std::int64_t NowUs() {
@@ -80,6 +82,7 @@ class Load {
   }
 
   void RunClosedLoop() {
+    if (reads_past()) ReadRevision();
     StartClock();
     for (std::size_t id = 0; id < options_.clients; ++id) {
       Client& client = clients_.emplace_back(Client{.call = {}, .id = id, .key = id});
@@ -97,7 +100,7 @@ class Load {
       Call& call = clients_.emplace_back().call;
       call.is_stream = true;
       call.on_message = [this](std::string_view response) { OnWatchResponse(response); };
-      ChannelOf(id).Start(call, "/etcdserverpb.Watch/Watch", Bytes(1, Bytes(1, Key(id % keys))));
+      ChannelOf(id).Start(call, kWatch, Bytes(1, Bytes(1, Key(id % keys))));
       ++pending_;
     }
     while (pending_ > 0) Poll(kSecond);
@@ -121,6 +124,25 @@ class Load {
     while (pending_ > 0) Poll(kSecond);
   }
 
+  // The latency is that of a whole catch-up. Nothing else may write meanwhile.
+  void RunCatchUps() {
+    ReadRevision();
+    start_ = NowUs();
+    end_ = INT64_MAX;
+    while (NowUs() < start_ + static_cast<std::int64_t>(options_.seconds) * kSecond) {
+      const std::int64_t begun = NowUs();
+      Client& client = clients_.emplace_back();
+      client.revision = revision_ - options_.revisions;
+      client.call.is_stream = true;
+      client.call.on_message = [this, &client](std::string_view events) {
+        CheckEvents(client, events);
+      };
+      ChannelOf(0).Start(client.call, kWatch, Bytes(1, AllKeys() + Number(3, client.revision + 1)));
+      while (client.revision < revision_) Poll(kSecond);
+      latencies_.push_back(NowUs() - begun);
+    }
+  }
+
   // `sent` includes the warm-up. A preload's rate counts keys, and a watch load counts events.
   void Print() {
     if (latencies_.empty()) Fail("no operation completed");
@@ -129,7 +151,8 @@ class Load {
       return latencies_[latencies_.size() * permille / 1000];
     };
     const double seconds = static_cast<double>(std::min(end_, NowUs()) - start_) / kSecond;
-    const std::size_t done = is_preload() ? sent_ : latencies_.size();
+    const bool counts_sent = is_preload() || options_.workload == Workload::kCatchUp;
+    const std::size_t done = counts_sent ? sent_ : latencies_.size();
     std::printf(R"({"seconds": %.3f, "a_second": %.0f, "p50_us": %)" PRId64
                 R"(, "p99_us": %)" PRId64 R"(, "p999_us": %)" PRId64 R"(, "most_us": %)" PRId64
                 R"(, "sent": %zu, "misses": %zu})"
@@ -145,10 +168,13 @@ class Load {
     std::size_t key = 0;  // of `cas`, where client N uses the keys N, N + clients, and so on
     bool is_get = false;
     std::int64_t sent_at = 0;
-    std::uint64_t revision = 0;  // of its last write
+    std::uint64_t revision = 0;  // of its last write or event
   };
 
   bool is_preload() const { return options_.workload == Workload::kPreload; }
+  bool reads_past() const {
+    return options_.workload == Workload::kPast || options_.workload == Workload::kCount;
+  }
   Channel& Connect(const Server& server) {
     return channels_.emplace_back(server.host, server.port);
   }
@@ -156,6 +182,27 @@ class Load {
   std::string Key(std::size_t key) const { return prefix_ + std::to_string(key); }
   std::string Put(std::size_t key) { return Bytes(1, Key(key)) + Bytes(2, data_.NextValue()); }
   std::string PutOnSuccess(std::size_t key) { return Bytes(2, Bytes(2, Put(key))); }
+  // The first two fields of a range, and of a watch.
+  static std::string AllKeys() { return Bytes(1, "key:") + Bytes(2, "key;"); }
+
+  void ReadRevision() {
+    Call call;
+    call.on_message = [this](std::string_view reply) {
+      revision_ = Find(Find(reply, 1).bytes, 3).number;
+    };
+    call.on_success = [this] { --pending_; };
+    ChannelOf(0).Start(call, kRange, Bytes(1, Key(0)));
+    for (++pending_; pending_ > 0;) Poll(kSecond);
+    if (revision_ <= options_.revisions) Fail("the history is shorter than --revisions");
+  }
+
+  std::string NextRange() {
+    std::string range = options_.workload == Workload::kCount ? AllKeys() + Number(9, 1)
+                                                              : Bytes(1, Key(data_.NextKey()));
+    if (reads_past())
+      range += Number(4, revision_ - Mix(options_.data.seed + sent_) % options_.revisions);
+    return options_.reads_stale ? range + Number(7, 1) : range;
+  }
 
   void StartClock() {
     start_ = NowUs() + (is_preload() ? 0 : kWarmUp);
@@ -185,11 +232,14 @@ class Load {
           Bytes(1, unchanged) + PutOnSuccess(client.key) + Bytes(3, Bytes(1, Bytes(1, key))));
     }
     if (!client.is_get) return channel.Start(client.call, kPut, Put(data_.NextKey()));
-    channel.Start(client.call, "/etcdserverpb.KV/Range",
-                  Bytes(1, Key(data_.NextKey())) + (options_.reads_stale ? Number(7, 1) : ""));
+    channel.Start(client.call, kRange, NextRange());
   }
 
   void Check(Client& client, std::string_view reply) {
+    if (options_.workload == Workload::kCount) {
+      if (Find(reply, 4).number != options_.data.keys) Fail("a count is wrong");
+      return;
+    }
     if (client.is_get) {
       if (Find(Find(reply, 2).bytes, 5).bytes.size() != options_.data.value_bytes) ++misses_;
       return;
@@ -227,6 +277,17 @@ class Load {
     }
   }
 
+  void CheckEvents(Client& client, std::string_view response) {
+    if (Find(response, 4).number != 0) Fail("a watch was canceled");
+    for (Field event = Next(response, 11); !event.bytes.empty(); event = Next(response, 11)) {
+      const std::string_view row = Find(event.bytes, 2).bytes;
+      if (Find(row, 3).number != ++client.revision ||
+          Find(row, 5).bytes.size() != options_.data.value_bytes)
+        Fail("a watch got an unexpected event");
+      ++sent_;
+    }
+  }
+
   void Poll(std::int64_t timeout_us) {
     polled_.clear();
     for (Channel& channel : channels_) {
@@ -256,6 +317,7 @@ class Load {
   std::size_t pending_ = 0;  // replies and events
   std::size_t sent_ = 0;
   std::size_t misses_ = 0;
+  std::uint64_t revision_ = 0;  // when the run began
   std::int64_t start_ = 0;
   std::int64_t end_ = 0;
   std::int64_t progress_at_ = NowUs();
@@ -270,6 +332,12 @@ int main(int argc, char** argv) {
       quorate::bench::ParseLoadOptions(std::vector<std::string>(argv + 1, argv + argc));
   if (!options) quorate::bench::Fail(std::string(quorate::bench::kUsage));
   quorate::bench::Load load(*options);
-  options->workload == Workload::kWatch ? load.RunWatchers() : load.RunClosedLoop();
+  if (options->workload == Workload::kWatch) {
+    load.RunWatchers();
+  } else if (options->workload == Workload::kCatchUp) {
+    load.RunCatchUps();
+  } else {
+    load.RunClosedLoop();
+  }
   load.Print();
 }

@@ -17,14 +17,26 @@
 namespace quorate::bench {
 
 inline constexpr std::string_view kUsage =
-    "usage: grpc_load set|get|preload|ycsb-a|ycsb-b|cas|watch --at HOST:PORT,... [--clients N]\n"
+    "usage: grpc_load WORKLOAD --at HOST:PORT,... [--clients N]\n"
     "  [--connections N] [--seconds N] [--keys N] [--size BYTES] [--random-percent N]\n"
-    "  [--distribution uniform|zipfian] [--stale] [--puts-per-second N]\n"
+    "  [--distribution uniform|zipfian] [--stale] [--puts-per-second N] [--revisions N]\n"
+    "set, get, ycsb-a, ycsb-b  as in quorate bench\n"
     "preload  writes every key once, in transactions\n"
     "cas      puts if the key's revision is unchanged; it needs a key for each client\n"
-    "watch    each client watches one key; the clients must be a multiple of the keys";
+    "watch    each client watches one key; the clients must be a multiple of the keys\n"
+    "past     gets a key at one of the last --revisions\n"
+    "count    counts all keys at one of the last --revisions\n"
+    "catch-up watches all keys from --revisions ago until the present, repeatedly";
 
-enum class Workload : std::uint8_t { kGetsAndPuts, kPreload, kCompareAndPut, kWatch };
+enum class Workload : std::uint8_t {
+  kGetsAndPuts,
+  kPreload,
+  kCompareAndPut,
+  kWatch,
+  kPast,
+  kCount,
+  kCatchUp
+};
 
 struct Server {
   std::string host;
@@ -39,6 +51,7 @@ struct LoadOptions {
   std::size_t connections = 16;
   std::size_t seconds = 5;
   std::size_t puts_per_second = 1000;  // of `watch`
+  std::size_t revisions = 1;           // how far `past`, `count` and `catch-up` look back
   bool reads_stale = false;
   cli::BenchDataOptions data;
 };
@@ -67,9 +80,10 @@ inline bool ParseFlag(const std::string& flag, const std::string& value, LoadOpt
     return absl::SimpleAtoi(value, &options.data.random_percent) &&
            options.data.random_percent <= 100;
   const std::map<std::string, std::size_t*> counts = {
-      {"--clients", &options.clients}, {"--connections", &options.connections},
-      {"--seconds", &options.seconds}, {"--puts-per-second", &options.puts_per_second},
-      {"--keys", &options.data.keys},  {"--size", &options.data.value_bytes}};
+      {"--clients", &options.clients},    {"--connections", &options.connections},
+      {"--seconds", &options.seconds},    {"--puts-per-second", &options.puts_per_second},
+      {"--keys", &options.data.keys},     {"--size", &options.data.value_bytes},
+      {"--revisions", &options.revisions}};
   const auto count = counts.find(flag);
   return count != counts.end() && absl::SimpleAtoi(value, count->second) && *count->second > 0;
 }
@@ -83,7 +97,10 @@ inline std::optional<LoadOptions> ParseLoadOptions(std::span<const std::string> 
       {"ycsb-b", {Workload::kGetsAndPuts, cli::kYcsbBReadPercent}},
       {"preload", {Workload::kPreload, 0}},
       {"cas", {Workload::kCompareAndPut, 0}},
-      {"watch", {Workload::kWatch, 0}}};
+      {"watch", {Workload::kWatch, 0}},
+      {"past", {Workload::kPast, 100}},
+      {"count", {Workload::kCount, 100}},
+      {"catch-up", {Workload::kCatchUp, 0}}};
   if (arguments.empty() || !workloads.contains(arguments[0])) return std::nullopt;
   LoadOptions options;
   std::tie(options.workload, options.get_percent) = workloads.at(arguments[0]);

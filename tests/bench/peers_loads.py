@@ -4,9 +4,16 @@ import dataclasses
 QUORATE = 'Quorate'
 RELEASED = 'Quorate, released'
 OVER_GRPC = 'Quorate over gRPC'
+RELEASED_OVER_GRPC = 'Quorate over gRPC, released'
 LARGE_CACHE = 'Quorate with a large cache'
 ETCD = 'etcd'
 REDIS = 'Redis'
+SYSTEM_NAMES = {'resp': QUORATE, 'grpc': OVER_GRPC, 'large-cache': LARGE_CACHE, 'etcd': ETCD, 'redis': REDIS}  # for --systems
+RELEASE_OF = {QUORATE: RELEASED, OVER_GRPC: RELEASED_OVER_GRPC}
+WITH_HISTORY = (OVER_GRPC, RELEASED_OVER_GRPC, ETCD)
+# These data sets have the keys of the small one.
+LONG_VALUES = '4 KiB'
+MANY_HISTORIES = '4 KiB, 4 histories'
 
 
 @dataclasses.dataclass(frozen=True)
@@ -15,7 +22,7 @@ class Load:
     title: str
     workload: str  # of `quorate bench`
     peers: tuple[str, ...]  # that have an equivalent
-    data: str = 'small'  # or 'large'
+    data: str = 'small'  # or 'large', LONG_VALUES or MANY_HISTORIES
     consistency: str = 'strong'  # or 'stale' or 'eventual'
     clients: int = 256
     depth: int = 1
@@ -27,6 +34,7 @@ class Load:
     system: str = QUORATE  # the set-up that always runs it
     at_follower: bool = False  # clients connect to one follower
     flags: tuple[tuple[str, int], ...] = ()  # of the load generator; they override those of the data set
+    steady: bool = False  # a system with a history first fills it to its retention with puts
     baseline: tuple[str, str] | None = None  # in a suite: the load and the system that it is compared with
     target: float = 0  # the lowest acceptable ratio to the baseline's throughput
 
@@ -57,10 +65,19 @@ def on_one_key(workloads: list[str], route: str, target: float) -> list[Load]:
 
 
 def over_grpc(name: str, workload: str, *flags: tuple[str, int]) -> list[Load]:
-    return [Load(name, name, workload, (ETCD,), system=OVER_GRPC, flags=(('--random-percent', 0), *flags), baseline=(name, ETCD))]
+    return [Load(name, name, workload, (ETCD,), system=OVER_GRPC, flags=(('--random-percent', 0), *flags), baseline=(name, ETCD),
+                 steady=workload in ('set', 'cas'))]
 
 
-PUT = Load('put', 'Strong put', 'set', (ETCD, REDIS))
+def on_history(data: str) -> list[Load]:
+    """etcd has only one history."""
+    peers = () if data == MANY_HISTORIES else (ETCD,)
+    return [Load(name, name, workload, peers, data, clients=clients, system=OVER_GRPC, steady=True, baseline=(name, ETCD))
+            for name, workload, clients in (('put', 'set', 64), ('watch catch-up', 'catch-up', 1), ('get of the past', 'past', 64),
+                                            ('count of the past', 'count', 4))]
+
+
+PUT = Load('put', 'Strong put', 'set', (ETCD, REDIS), steady=True)
 GET = Load('get', 'Linearizable get', 'get', (ETCD,))
 PIPELINED_PUT = pipelined('pipelined-put', 'Strong put', 'set', (REDIS,))
 PIPELINED_GET = pipelined('pipelined-get', 'Linearizable get', 'get', ())
@@ -96,6 +113,7 @@ SUITES = {
     'grpc': [over_grpc('put', 'set'), over_grpc('compare-and-put', 'cas'), over_grpc('linearizable get', 'get'),
              over_grpc('watch, a key each, 1,000 puts/s', 'watch', ('--clients', 1000), ('--keys', 1000), ('--puts-per-second', 1000)),
              over_grpc('watch, one key, 10 puts/s', 'watch', ('--clients', 1000), ('--keys', 1), ('--puts-per-second', 10))],
+    'history': [on_history(data) for data in ('small', LONG_VALUES, MANY_HISTORIES)],
 }
 
 
@@ -109,3 +127,11 @@ def select(wanted: str) -> list[list[Load]]:
         raise SystemExit(f'--loads: no load {", ".join(sorted(unknown))}; choose from {", ".join(NAMES)}')
     groups = [[load for load in group if matches(load) & words] for group in GROUPS]
     return [group for group in groups if group]
+
+
+def select_systems(wanted: str) -> set[str]:
+    """From `all`, or a comma-separated list of SYSTEM_NAMES."""
+    names = set(SYSTEM_NAMES if wanted == 'all' else wanted.split(','))
+    if unknown := names - SYSTEM_NAMES.keys():
+        raise SystemExit(f'--systems: no system {", ".join(sorted(unknown))}; choose from {", ".join(SYSTEM_NAMES)}')
+    return {SYSTEM_NAMES[name] for name in names}

@@ -5,7 +5,7 @@ import time
 from typing import Any
 
 import clusters
-from peers_loads import Load
+from peers_loads import PUT, Load
 
 IDLE_CORES = 0.15  # servers that use less count as idle
 POLL_SECONDS = 0.3
@@ -69,6 +69,24 @@ def warm_up(cluster: clusters.Cluster, load: Load) -> None:
     clusters.progress('warning: the rate is still rising after the warm-up')
 
 
+def fill_history(cluster: clusters.Cluster, seconds: int) -> None:
+    """Puts until the history is at its retention, and holds nothing of the preload.
+
+    A last round leaves etcd as much to compact at the start of a load of `seconds` as that load would.
+    """
+    def put(duration: int) -> int:
+        result = cluster.load(PUT, duration)
+        if failure := failure_of(result):
+            raise SystemExit(f'filling the history failed: {failure}')
+        return int(result['sent'])
+
+    with cluster.active():
+        missing = cluster.shape.retained_revisions()
+        while missing > 0:
+            missing -= put(WARM_UP_SECONDS)
+        put(min(seconds, clusters.COMPACTION_SECONDS))
+
+
 def run_watching_tables(cluster: clusters.Cluster, load: Load, seconds: int) -> tuple[dict[str, Any], dict[str, int]]:
     """Also counts RocksDB's table files: flushes and compactions create them, and only compactions remove them."""
     before = cluster.table_files()
@@ -105,9 +123,11 @@ def measure(cluster: clusters.Cluster, others: list[clusters.Cluster], load: Loa
                     clusters.progress(line)
         if failure:
             return {'failure': f'{failure} ({elections} elections)' if elections else failure}
+        sent = result['sent'] + result.get('sent_to_others', 0)
         return {'requests_per_second': result['a_second'], 'p50_ms': result['p50_us'] / 1e3, 'p99_ms': result['p99_us'] / 1e3,
                 'p999_ms': result['p999_us'] / 1e3, 'max_ms': result['most_us'] / 1e3,
-                'cpu_us': round((cpu_seconds([cluster]) - cpu) * 1e6 / result['sent'], 2),
-                'client_cpu_us': round(client_cpu * 1e6 / result['sent'], 2),
-                'disk_bytes': round((cluster.written_bytes() - written) / result['sent']), 'rss_mb': round(resident_kb / 1024),
+                'cpu_us': round((cpu_seconds([cluster]) - cpu) * 1e6 / sent, 2),
+                'client_cpu_us': round(client_cpu * 1e6 / sent, 2),
+                'disk_bytes': round((cluster.written_bytes() - written) / sent), 'rss_mb': round(resident_kb / 1024),
+                'stored_mb': round(cluster.stored_bytes() / len(cluster.processes) / 2**20),
                 'elections': elections, 'other_cores': round(other_cores, 3), **tables}

@@ -8,11 +8,11 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, NullFormatter
 
-from peers_loads import ETCD, QUORATE, REDIS
+from peers_loads import ETCD, OVER_GRPC, QUORATE, REDIS
 from peers_results import Record, Results, label
 
 # The markers tell the systems apart without colour.
-STYLES = {QUORATE: ('#0072b2', 'o'), ETCD: ('#e69f00', 's'), REDIS: ('#cc3311', '^')}
+STYLES = {QUORATE: ('#0072b2', 'o'), OVER_GRPC: ('#009e73', 'D'), ETCD: ('#e69f00', 's'), REDIS: ('#cc3311', '^')}
 PANELS = {'requests_per_second': 'Requests per second (higher is better)', 'p99_ms': 'p99 latency, ms (lower is better)'}
 
 

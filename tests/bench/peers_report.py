@@ -7,8 +7,8 @@ import statistics
 import subprocess
 import sys
 
-from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS, RELEASED, SUITES
-from peers_results import Record, Results, headline_ratios, label
+from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS, RELEASE_OF, RELEASED_OVER_GRPC, SUITES
+from peers_results import Ratio, Record, Results, headline_ratios, label
 
 HERE = pathlib.Path(__file__).resolve().parent
 PAGE = HERE.parents[1] / 'docs/operate/cluster-performance.md'
@@ -43,7 +43,8 @@ def side_by_side(results: Results, load: Record, *names: str) -> list[str]:
 def setup(results: Results) -> str:
     record, settings = results.record, results.record['settings']
     flags = ''.join(f' --{name.replace("_", "-")} {settings[name]}' for name in record['changed_settings'])
-    versions = [f'{system} {version}' for system, version in record['versions'].items() if system not in (OVER_GRPC, LARGE_CACHE)]
+    names = {OVER_GRPC: QUORATE, LARGE_CACHE: QUORATE, RELEASED_OVER_GRPC: RELEASE_OF[QUORATE]}
+    versions = dict.fromkeys(f'{names.get(system, system)} {version}' for system, version in record['versions'].items())
     preloads = [f'{one["system"]} {one["seconds"]:.0f} s' for one in record['preloads'] if one['data'] == 'large']
     other_cores = max((run.get('other_cores', 0) for run in record['runs']), default=0)
     warning = '**These figures are from a scaled-down or modified run, not from the default benchmark.**\n\n' if flags else ''
@@ -55,6 +56,25 @@ def setup(results: Results) -> str:
                  f'values of {record["value_bytes"]} bytes, {record["random_percent"]}% of them random'],
         ['Preloading the large set', ', '.join(preloads) or NONE],
         ['CPU use of the idle clusters', f'at most {other_cores:.0%} of a core during a load']])
+
+
+def range_of(ratio: Ratio) -> str:
+    return f'{number(min(ratio.rounds))} to {number(max(ratio.rounds))}' if len(ratio.rounds) > 1 else NONE
+
+
+def same_client(results: Results) -> str:
+    rows = []
+    for load in results.loads():
+        if OVER_GRPC not in load.get('variants', ()):
+            continue
+        ours, theirs = ((load['name'], load['data'], system) for system in (OVER_GRPC, ETCD))
+        measures = {'requests_per_second': 'Requests/s', 'p99_ms': 'p99 ms', 'cpu_us': 'CPU µs',
+                    **({} if load['workload'] == 'get' else {'disk_bytes': 'Disk bytes'}), 'rss_mb': 'RSS MB'}
+        for position, (name, title) in enumerate(measures.items()):
+            ratio = results.ratio(ours, theirs, name)
+            rows.append([*(['', ''] if position else [label(load), load['data']]), title, number(results.median(ours, name)),
+                         number(results.median(theirs, name)), number(ratio.value), range_of(ratio)])
+    return table(['Load', 'Set', 'Measure', QUORATE, ETCD, 'Ratio', 'Range of rounds'], rows)
 
 
 def throughput(results: Results) -> str:
@@ -81,9 +101,9 @@ def resources(results: Results) -> str:
 
 def variants(results: Results) -> str:
     names = ('requests_per_second', 'p99_ms', 'cpu_us', 'rss_mb')
-    return table(['Set-up', *LOAD_HEADS, 'Requests/s', 'p99 ms', 'CPU µs', 'RSS MB'],
-                 [[system, *load_cells(load), *(number(results.median((load['name'], load['data'], system), name)) for name in names)]
-                  for system in (OVER_GRPC, LARGE_CACHE) for load in results.loads() if system in load.get('variants', ())])
+    return table([*LOAD_HEADS, 'Requests/s', 'p99 ms', 'CPU µs', 'RSS MB'],
+                 [[*load_cells(load), *(number(results.median((load['name'], load['data'], LARGE_CACHE), name)) for name in names)]
+                  for load in results.loads() if LARGE_CACHE in load.get('variants', ())])
 
 
 def compaction(results: Results) -> str:
@@ -95,44 +115,51 @@ def compaction(results: Results) -> str:
 
 def release(results: Results) -> str:
     """The current node's results divided by the released node's."""
-    names = ('requests_per_second', 'p50_ms', 'p99_ms', 'cpu_us', 'rss_mb')
+    measures = {'requests_per_second': 'Requests/s', 'p50_ms': 'p50', 'p99_ms': 'p99', 'p999_ms': 'p99.9', 'cpu_us': 'CPU',
+                'rss_mb': 'RSS', 'disk_bytes': 'Disk bytes', 'stored_mb': 'Disk space'}
     rows, compared = [], []
     for load in results.loads():
-        ratios = [results.ratios((load['name'], load['data'], QUORATE), (load['name'], load['data'], RELEASED), name) for name in names]
-        if all(ratios):
-            compared.append([statistics.median(values) for values in ratios])
-            rows.append([*load_cells(load), *(f'{ratio:.2f}' for ratio in compared[-1]), f'{min(ratios[0]):.2f} to {max(ratios[0]):.2f}'])
+        for system, released in RELEASE_OF.items():
+            ratios = [results.ratio((load['name'], load['data'], system), (load['name'], load['data'], released), name)
+                      for name in measures]
+            if ratios[0].value is not None:
+                compared.append([ratio.value for ratio in ratios])
+                rows.append([system, *load_cells(load), *map(number, compared[-1]), range_of(ratios[0])])
     if compared:
-        rows.append(['Geometric mean', '', '', *(f'{statistics.geometric_mean(column):.2f}' for column in zip(*compared)), ''])
-    return table(['Current / released', *LOAD_HEADS[1:], 'Requests/s', 'p50', 'p99', 'CPU', 'RSS', 'Requests/s, all rounds'], rows)
+        columns = [[value for value in column if value] for column in zip(*compared)]
+        rows.append(['Geometric mean', '', '', '', *(number(statistics.geometric_mean(one)) if one else NONE for one in columns), ''])
+    return table(['Current / released', *LOAD_HEADS, *measures.values(), 'Requests/s, all rounds'], rows)
 
 
 def ratio_table(results: Results) -> str:
-    return table(['Measure', 'Ratio', 'Range of rounds'], [
-        [title, number(statistics.median(values) if values else None),
-         f'{number(min(values))} to {number(max(values))}' if len(values) > 1 else NONE]
-        for title, values in headline_ratios(results).items()])
+    return table(['Measure', 'Ratio', 'Range of rounds'],
+                 [[title, number(ratio.value), range_of(ratio)] for title, ratio in headline_ratios(results).items()])
 
 
 def suite_table(results: Results) -> str:
     """Each figure is followed by its ratio to the load's baseline."""
     def cell(name: str) -> str:
-        return number(results.median(series, name)) + (f' ({statistics.median(ratios[name]):.2f})' if ratios[name] else '')
+        return number(results.median(series, name)) + ('' if ratios[name] is None else f' ({ratios[name]:.2f})')
 
-    names, rows = ('requests_per_second', 'p50_ms', 'p99_ms', 'cpu_us', 'client_cpu_us'), []
+    names, rows = ('requests_per_second', 'p50_ms', 'p99_ms', 'cpu_us', 'client_cpu_us', 'stored_mb'), []
     for load in results.record['loads']:
         for system in results.record['versions']:
             series, baseline = (load['name'], load['data'], system), (load['baseline'][0], load['data'], load['baseline'][1])
-            ratios = {name: results.ratios(series, baseline, name) for name in names}
-            verdict = 'met' if statistics.median(ratios[names[0]] or [0]) >= load['target'] else 'MISSED'
-            rows.append([load['name'], system, *map(cell, names), f'{load["target"]:.2f}, {verdict}' if load['target'] else NONE])
-    return table(['Load', 'System', 'Requests or events/s (ratio)', 'p50 ms', 'p99 ms', 'Server CPU µs', 'Client CPU µs', 'Target'], rows)
+            if not results.rounds(series, names[0]):
+                continue
+            ratios = {name: results.ratio(series, baseline, name).value for name in names}
+            verdict = 'met' if (ratios[names[0]] or 0) >= load['target'] else 'MISSED'
+            rows.append([load['data'], load['name'], system, *map(cell, names),
+                         f'{load["target"]:.2f}, {verdict}' if load['target'] else NONE])
+    return table(['Set', 'Load', 'System', 'Requests or events/s (ratio)', 'p50 ms', 'p99 ms', 'Server CPU µs', 'Client CPU µs',
+                  'Disk MB per node', 'Target'], rows)
 
 
 def sections(results: Results) -> dict[str, str]:
     """By the names of their markers in the page."""
-    return {'setup': setup(results), 'throughput': throughput(results), 'latency': latency(results), 'resources': resources(results),
-            'variants': variants(results), 'compaction': compaction(results), 'ratios': ratio_table(results)}
+    return {'same_client': same_client(results), 'setup': setup(results), 'throughput': throughput(results),
+            'latency': latency(results), 'resources': resources(results), 'variants': variants(results),
+            'compaction': compaction(results), 'ratios': ratio_table(results)}
 
 
 def fill(page: str, results: Results) -> str:
@@ -148,8 +175,9 @@ def fill(page: str, results: Results) -> str:
 def report(results: Results, *, publish: bool) -> None:
     """Exits with an error, and publishes nothing, if a load has failed."""
     is_suite = results.record['settings']['loads'] in SUITES
-    *texts, last = [suite_table(results)] if is_suite else sections(results).values()
-    print('', *texts, *([release(results)] if RELEASED in results.record['versions'] else []), last, sep='\n\n', flush=True)
+    texts = [suite_table(results)] if is_suite else sections(results).values()
+    has_release = any(system in results.record['versions'] for system in RELEASE_OF.values())
+    print('', *texts, *([release(results)] if has_release else []), sep='\n\n', flush=True)
     if failures := results.failures():
         sys.exit('\n'.join(['', 'These loads FAILED and are left out above:', *failures]))
     if publish and is_suite:

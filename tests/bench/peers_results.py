@@ -1,13 +1,20 @@
 """The JSON results of peers_bench.py, and the ratios that sum them up."""
+import dataclasses
 import json
 import pathlib
 import statistics
 from typing import Any
 
-from peers_loads import ETCD, LARGE_CACHE, OVER_GRPC, QUORATE, REDIS
+from peers_loads import ETCD, LARGE_CACHE, QUORATE, REDIS
 
 Record = dict[str, Any]
 Series = tuple[str, str, str]  # load, data set, system
+
+
+@dataclasses.dataclass(frozen=True)
+class Ratio:
+    value: float | None  # of the medians, so that it agrees with the figures in the tables; None if a load was left out or failed
+    rounds: list[float]
 
 
 class Results:
@@ -26,7 +33,9 @@ class Results:
             return json.dumps(value)
 
         fields = ',\n'.join(f' "{name}": {encode(value)}' for name, value in self.record.items())
-        path.write_text(f'{{\n{fields}\n}}\n', encoding='utf-8')
+        unfinished = path.with_name(f'{path.name}.new')
+        unfinished.write_text(f'{{\n{fields}\n}}\n', encoding='utf-8')
+        unfinished.replace(path)
 
     def loads(self) -> list[Record]:
         """In the order of tables and plots: by data set, then puts, gets and mixes."""
@@ -47,10 +56,11 @@ class Results:
         values = self.rounds(series, statistic).values()
         return statistics.median(values) if values else None
 
-    def ratios(self, above: Series, below: Series, statistic: str = 'requests_per_second') -> list[float]:
-        """Round by round, because the speed of the machine drifts."""
-        divisors = self.rounds(below, statistic)
-        return [value / divisors[number] for number, value in self.rounds(above, statistic).items() if divisors.get(number)]
+    def ratio(self, above: Series, below: Series, statistic: str = 'requests_per_second', below_statistic: str = '') -> Ratio:
+        dividend, divisor = self.median(above, statistic), self.median(below, below_statistic or statistic)
+        divisors = self.rounds(below, below_statistic or statistic)
+        return Ratio(dividend / divisor if dividend is not None and divisor else None,
+                     [value / divisors[number] for number, value in self.rounds(above, statistic).items() if divisors.get(number)])
 
 
 def label(load: Record) -> str:
@@ -58,23 +68,22 @@ def label(load: Record) -> str:
                       *(['all nodes'] if load['spread'] else [])])
 
 
-def headline_ratios(results: Results) -> dict[str, list[float]]:
-    """By title, one value per round; none if a load was left out or failed."""
-    def to_peer(load: str, data: str, peer: str) -> list[float]:
-        return results.ratios((load, data, QUORATE), (load, data, peer))
+def headline_ratios(results: Results) -> dict[str, Ratio]:
+    """By title."""
+    def to_peer(load: str, data: str, peer: str) -> Ratio:
+        return results.ratio((load, data, QUORATE), (load, data, peer))
 
-    def to_small(load: str) -> list[float]:
-        return results.ratios((load, 'large', QUORATE), (load, 'small', QUORATE))
+    def to_small(load: str) -> Ratio:
+        return results.ratio((load, 'large', QUORATE), (load, 'small', QUORATE))
 
-    def tail_to_median(load: str) -> list[float]:
-        tails, medians = (results.rounds((load, 'large', QUORATE), name).values() for name in ('p999_ms', 'p50_ms'))
-        return [tail / median for tail, median in zip(tails, medians)]
+    def tail_to_median(load: str) -> Ratio:
+        return results.ratio((load, 'large', QUORATE), (load, 'large', QUORATE), 'p999_ms', 'p50_ms')
 
     sets = ('small', 'large')
     return {
         'Sustained pipelined puts, large set / small set': to_small('sustained-put'),
         'The same right after a restart, with a cold cache':
-            results.ratios(('cold-put', 'large', QUORATE), ('sustained-put', 'small', QUORATE)),
+            results.ratio(('cold-put', 'large', QUORATE), ('sustained-put', 'small', QUORATE)),
         'Sustained pipelined puts, large set, p99.9 / p50': tail_to_median('sustained-put'),
         'Pipelined eventual puts, large set, p99.9 / p50': tail_to_median('eventual-put'),
         'Pipelined linearizable gets, large set / small set': to_small('pipelined-get'),
@@ -82,27 +91,19 @@ def headline_ratios(results: Results) -> dict[str, list[float]]:
         **{f'Linearizable gets, 256 clients, {data} set, Quorate (RESP) / etcd (gRPC)': to_peer('get', data, ETCD) for data in sets},
         **{f'Pipelined eventual puts, {data} set, Quorate / Redis': to_peer('eventual-put', data, REDIS) for data in sets},
         'Pipelined puts, small set, eventual / strong':
-            results.ratios(('eventual-put', 'small', QUORATE), ('pipelined-put', 'small', QUORATE)),
+            results.ratio(('eventual-put', 'small', QUORATE), ('pipelined-put', 'small', QUORATE)),
         **{f'Pipelined stale gets, {data} set, Quorate / Redis': to_peer('stale-get', data, REDIS) for data in sets},
         **variant_ratios(results),
     }
 
 
-def variant_ratios(results: Results) -> dict[str, list[float]]:
-    """Those of the other set-ups of Quorate, if the run had them."""
+def variant_ratios(results: Results) -> dict[str, Ratio]:
+    """Those of Quorate with a large cache, if the run had it."""
     found = {}
-    if OVER_GRPC in results.record['versions']:
-        for load, title in (('put', 'Strong puts'), ('get', 'Linearizable gets')):
-            for data in ('small', 'large'):
-                ours, theirs = (load, data, OVER_GRPC), (load, data, ETCD)
-                found[f'{title}, same gRPC client, {data} set, Quorate / etcd'] = results.ratios(ours, theirs)
-                found[f'CPU time of those {load}s, {data} set, Quorate / etcd'] = results.ratios(ours, theirs, 'cpu_us')
-        found['Disk bytes per put, same gRPC client, large set, Quorate / etcd'] = results.ratios(
-            ('put', 'large', OVER_GRPC), ('put', 'large', ETCD), 'disk_bytes')
     if LARGE_CACHE in results.record['versions']:
         ours, theirs = ('eventual-put', 'large', LARGE_CACHE), ('eventual-put', 'large', REDIS)
-        found['Pipelined linearizable gets, large set with a large cache / small set'] = results.ratios(
+        found['Pipelined linearizable gets, large set with a large cache / small set'] = results.ratio(
             ('pipelined-get', 'large', LARGE_CACHE), ('pipelined-get', 'small', QUORATE))
-        found['Pipelined eventual puts, large set, Quorate with a large cache / Redis'] = results.ratios(ours, theirs)
-        found['RSS during those puts, Quorate with a large cache / Redis'] = results.ratios(ours, theirs, 'rss_mb')
+        found['Pipelined eventual puts, large set, Quorate with a large cache / Redis'] = results.ratio(ours, theirs)
+        found['RSS during those puts, Quorate with a large cache / Redis'] = results.ratio(ours, theirs, 'rss_mb')
     return found

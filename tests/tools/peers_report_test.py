@@ -1,13 +1,17 @@
 #!/usr/bin/env python3
 """The comparison with etcd and Redis sums up its results correctly, and its page shows the results that are committed."""
+import argparse
 import contextlib
 import dataclasses
 import io
 import pathlib
 import sys
+import tempfile
 import unittest
+from unittest import mock
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'bench'))
+import peers_bench  # noqa: E402
 import peers_loads  # noqa: E402
 import peers_measure  # noqa: E402
 import peers_report  # noqa: E402
@@ -39,11 +43,26 @@ class PeersReportTest(unittest.TestCase):
         with self.assertRaisesRegex(SystemExit, 'markers'):
             peers_report.fill('# Title\n', PUBLISHED)
 
-    def test_a_ratio_is_taken_within_each_round(self) -> None:
+    def test_a_ratio_agrees_with_the_median_rates(self) -> None:
         title = 'Strong puts, 256 clients, small set'
         results = results_of(*puts('Quorate', 70, 140, 100), *puts('etcd', 10, 20, 50))
-        self.assertEqual(ratio_cells(results, title), ['7', '2 to 7'])
+        self.assertEqual(ratio_cells(results, title), ['5', '2 to 7'])
         self.assertEqual(ratio_cells(results_of(*puts('Quorate', 70)), title), ['–', '–'])
+
+    def test_the_same_client_has_its_ratio_beside_its_rates(self) -> None:
+        results = results_of(*puts('Quorate over gRPC', 30, 90, 60), *puts('etcd', 10, 20, 40))
+        self.assertIn('| Strong put | small | Requests/s | 60 | 20 | 3 | 1.50 to 4.50 |', peers_report.same_client(results))
+
+    def test_a_broken_cluster_is_tried_again_and_loses_no_result(self) -> None:
+        outcomes = [TimeoutError('slow'), {'requests_per_second': 7}, SystemExit('exit 1'), AssertionError('no leader'), SystemExit(143)]
+        with tempfile.TemporaryDirectory() as directory, contextlib.redirect_stderr(io.StringIO()):
+            given = argparse.Namespace(**peers_bench.DEFAULTS | {'systems': 'etcd'}, dir=directory, node=None, released_node=None)
+            out = pathlib.Path(directory) / 'peers.json'
+            with mock.patch.object(peers_bench.Comparison, 'measure', side_effect=outcomes), self.assertRaisesRegex(SystemExit, '143'):
+                peers_bench.Comparison(given, out).run(peers_loads.select('put:small'))
+            saved = Results.read(out)
+        self.assertEqual(saved.rounds(('put', 'small', 'etcd'), 'requests_per_second'), {1: 7})
+        self.assertEqual(saved.failures(), ['put:small, etcd: the cluster failed: no leader'])
 
     def test_a_suite_is_compared_with_its_baseline(self) -> None:
         loads = peers_loads.SUITES['scripts'][0]

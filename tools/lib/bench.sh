@@ -12,10 +12,18 @@ run_cluster_bench() {
   shift
   configure_optimized
   [ "$bench" != peers ] || need_packages try peers plot package
-  [ "$bench" != grpc ] || need_packages etcd
-  if [ "$bench" = peers ] || [ "$bench" = grpc ]; then
-    build_quietly build-package tests/bench/grpc_load
-  fi
+  case $bench in
+    grpc | history | peers)
+      build_quietly build-package tests/bench/grpc_load
+      case " $*" in
+        *' --etcd'*) ;;
+        *)
+          need_newest_etcd
+          set -- --etcd "${newest_etcd:?}" "$@"
+          ;;
+      esac
+      ;;
+  esac
   [ "$bench" != failover ] || build_quietly build-package sim/quorate-sim
   build_quietly build-package tools/cli/quorate
   case "$bench $*" in
@@ -37,7 +45,7 @@ run_cluster_bench() {
   done
   printf '\n== %s\n' "$bench"
   case $bench in
-    contention | grpc | scripts) set -- --loads "$bench" "$@" && bench=peers ;;
+    contention | grpc | history | scripts) set -- --loads "$bench" "$@" && bench=peers ;;
   esac
   python3 "$root/tests/bench/${bench}_bench.py" "$@"
 }
@@ -49,7 +57,7 @@ run_benches() {
   previous=''
   for word in "$@"; do
     case $previous:$word in
-      --loads:* | --node:* | --out:* | "$previous":-* | "$previous":[0-9./]*) options="$options $word" ;;
+      --loads:* | --systems:* | --node:* | --released-node:* | --etcd:* | --out:* | "$previous":-* | "$previous":[0-9./]*) options="$options $word" ;;
       *) names="$names $word" ;;
     esac
     previous=$word
@@ -58,7 +66,7 @@ run_benches() {
   for file in "$root"/tests/bench/*_bench.cc; do
     [ ! -f "$file" ] || known="$known $(basename "$file" _bench.cc)"
   done
-  of_clusters=' contention failover grpc peers pipeline scale scripts scrub seeds soak stalls' # minutes each: only when named
+  of_clusters=' contention failover grpc history peers pipeline scale scripts scrub seeds soak stalls' # minutes each: only when named
   for name in $names; do
     case "$known$of_clusters " in
       *" $name "*) ;;

@@ -25,7 +25,7 @@ packages_models='spin:command:spin gcc:command:gcc'
 packages_browser='chromium:command:chromium'
 packages_docs='mkdocs:python:mkdocs mkdocs-material:theme:material python3-pymdownx:python:pymdownx'
 packages_try='redis-tools:command:redis-cli'
-packages_peers='etcd-server:command:etcd redis-server:command:redis-server'
+packages_peers='redis-server:command:redis-server'
 packages_etcd='etcd-server:command:etcd etcd-client:command:etcdctl'
 packages_patroni='patroni:command:patroni python3-etcd:python:etcd postgresql:command:pg_ctlcluster'
 packages_rabbitmq='rabbitmq-server:command:/usr/lib/rabbitmq/bin/rabbitmq-server'
@@ -138,25 +138,43 @@ need_promtool() {
   }
 }
 
+# unpack_from_suite SUITE PACKAGE DIRECTORY — unpacks a package of another Debian suite, with package lists of its own. The
+# machine's sources stay as they are.
+unpack_from_suite() (
+  suite=$1 package=$2 into=$3
+  echo "tools/dev: unpacking $package from $suite"
+  mkdir -p "$into/lists/partial"
+  set -- -qq -o "Dir::Etc::SourceList=$into/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$into/lists" \
+    -o "Dir::Cache=$into" -o "APT::Sandbox::User=$(id -un)"
+  # shellcheck disable=SC2016  # a variable of apt
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | head -n 1)
+  cd "$into" && echo "deb $mirror $suite main" >sources.list && apt-get "$@" update &&
+    apt-get "$@" download "$package/$suite" && dpkg-deb -x "$package"_*.deb . && rm "$package"_*.deb
+) >&2
+
 # need_django — puts Django 4 or later, the first with a Redis cache of its own, on PYTHONPATH. Debian 12 has it only in its
-# backports, so it is unpacked into build-tools/, with package lists of its own. The machine's sources stay as they are.
+# backports.
 need_django() {
   django=$root/build-tools/django
   export PYTHONPATH="$django/usr/lib/python3/dist-packages${PYTHONPATH:+:$PYTHONPATH}"
   ! is_installed python django.core.cache.backends.redis || return 0
-  echo 'tools/dev: unpacking python3-django from bookworm-backports' >&2
-  mkdir -p "$django/lists/partial"
-  set -- -qq -o "Dir::Etc::SourceList=$django/sources.list" -o Dir::Etc::SourceParts=- -o "Dir::State::Lists=$django/lists" \
-    -o "Dir::Cache=$django" -o "APT::Sandbox::User=$(id -un)"
-  (
-    # shellcheck disable=SC2016  # a variable of apt
-    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Codename: bookworm' | head -n 1)
-    cd "$django" && echo "deb $mirror bookworm-backports main" >sources.list && apt-get "$@" update &&
-      apt-get "$@" download python3-django/bookworm-backports && dpkg-deb -x python3-django_*.deb . && rm python3-django_*.deb
-  ) >&2 || {
+  unpack_from_suite bookworm-backports python3-django "$django" || {
     echo 'tools/dev: could not fetch Django 4; install it for /usr/bin/python3, then run the command again' >&2
     exit 69
   }
+}
+
+# need_newest_etcd — sets $newest_etcd to the server of the newest Debian suite whose package runs on this machine.
+need_newest_etcd() {
+  newest_etcd=$root/build-tools/etcd/usr/bin/etcd
+  ! "$newest_etcd" --version >/dev/null 2>&1 || return 0
+  for etcd_suite in sid trixie; do
+    if unpack_from_suite "$etcd_suite" etcd-server "$root/build-tools/etcd" && "$newest_etcd" --version >/dev/null; then
+      return 0
+    fi
+  done
+  echo 'tools/dev: could not fetch etcd 3.5 or later; pass one with --etcd FILE' >&2
+  exit 69
 }
 
 # need_kubernetes — puts kube-apiserver, kube-controller-manager, kube-scheduler, kubeadm and kubectl on PATH. Debian has only
