@@ -8,7 +8,7 @@ namespace {
 
 constexpr std::size_t kMaxMissingRequests = 1024;
 // A reader that has reached the end of a page probably needs much more.
-constexpr KvLimit kFirstMissingPage{.rows = 128, .bytes = std::size_t{256} << 10};
+constexpr KvLimit kFirstMissingPage{.rows = 32, .bytes = std::size_t{256} << 10};
 constexpr KvLimit kNextMissingPage{.rows = 4096, .bytes = std::size_t{2} << 20};
 constexpr std::size_t kPageGrowth = 8;
 
@@ -58,7 +58,8 @@ void ReadAhead::NoteMissing(Request request) const {
 absl::StatusOr<std::optional<std::string>> ReadAhead::Get(std::string_view key) const {
   const Page* const page = Covering(key);
   if (page == nullptr && avoids_disk_) {
-    if (!std::exchange(has_failed_, true)) NoteMissing(LookupOf(key));
+    has_failed_ = true;
+    NoteMissing(LookupOf(key));
     return DiskNeeded();
   }
   absl::StatusOr<std::optional<std::string>> value =
@@ -67,7 +68,7 @@ absl::StatusOr<std::optional<std::string>> ReadAhead::Get(std::string_view key) 
   return value;
 }
 
-// A key that is left out fails nothing, but is loaded together with the first one that does.
+// A key that is left out fails nothing, but is loaded together with those that do.
 void ReadAhead::GetMany(std::span<const std::string_view> keys, std::size_t max_bytes,
                         TakeRow take) const {
   std::vector<std::string_view> uncovered;
@@ -115,7 +116,8 @@ absl::StatusOr<KvPage> ReadAhead::Scan(std::string_view from, std::optional<std:
     wanted = {std::min(kPageGrowth * last_rows, kNextMissingPage.rows), kNextMissingPage.bytes};
   }
   wanted = {std::max(wanted.rows, limit.rows), std::max(wanted.bytes, limit.bytes)};
-  if (!std::exchange(has_failed_, true)) NoteMissing({std::string(from), std::string(*to), wanted});
+  has_failed_ = true;
+  NoteMissing({std::string(from), std::string(*to), wanted});
   return DiskNeeded();
 }
 
