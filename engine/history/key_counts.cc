@@ -40,8 +40,9 @@ struct KeyCounts::Call {
         return false;
       }
       visit(cursor.change());
+      from = ChangeKey(cursor.change().revision, cursor.change().position + 1);
     }
-    return true;
+    return table.status().ok();
   }
   bool is_spent() const { return spent.rows >= work.rows || spent.bytes >= work.bytes; }
 };
@@ -74,7 +75,8 @@ absl::StatusOr<std::optional<std::int64_t>> KeyCounts::Count(const StoredState& 
   const bool is_done =
       progress.sum && call.VisitChanges(progress.undo_from, progress.undo_to, undo);
   if (call.table.status().ok()) return is_done ? progress.sum : std::nullopt;
-  Reset(stored);
+  // After a read that was refused because it needs the disk (row_loader.h), the next call continues from there.
+  if (!absl::IsCancelled(call.table.status())) Reset(stored);
   return call.table.status();
 }
 
@@ -168,9 +170,10 @@ bool KeyCounts::Scan(Call& call, std::string from, const std::string& to) {
                  count += row == nullptr ? 0 : 1;
                  return true;
                });
+  is_complete &= call.table.status().ok();
   if (is_complete) cut(to);
   if (!buckets_.contains(from)) Set(from, rest);
-  return is_complete && call.table.status().ok();
+  return is_complete;
 }
 
 void KeyCounts::Set(std::string_view key, std::optional<std::int64_t> count) {

@@ -103,11 +103,11 @@ LongReads::PageOutcome LongReads::TryPage(const Context& context, const StateMac
     return PageOutcome::kLoading;
   };
   const history::Read next = pages.Next();
-  if (loader_ == nullptr || next.count_only || read.loads >= RowLoader::kMaxTries) {
+  if (loader_ == nullptr || read.loads >= RowLoader::kMaxTries) {
     read_page();
   } else {
     NeededRows rows(kv);
-    if (read.loads == 0) rows.AddRangeOf(next);
+    if (read.loads == 0 && !next.count_only) rows.AddRangeOf(next);
     if (const std::uint64_t load = rows.Load(*loader_, machine.space()); load != RowLoader::kNoLoad)
       return await(load);
     if (!loader_->TryWithoutDisk(read_page) && !is_read) return await(loader_->LoadMissing());
