@@ -13,6 +13,9 @@ constexpr std::size_t kMinChunkBytes = 512;
 constexpr std::size_t kSortedRowBytes = 32;  // of a row in its table
 // Of one table. It bounds how long the first scan of a large layer takes.
 constexpr std::size_t kMaxUnsortedRows = 256 << 10;
+// Many deletes are often followed by a scan, which would have to sort the whole table first.
+constexpr std::size_t kTombstonesBeforeSorting = 8192;
+constexpr std::size_t kRowsSortedPerTombstone = 4;
 // Of the disk, once more than was asked for is needed: rows may be hidden.
 constexpr KvLimit kNextPage{.rows = 256, .bytes = 64 << 10};
 
@@ -166,6 +169,22 @@ void WriteLayer::Table::Add(const PackedRow& row) {
   unsorted.push_back(&row);
 }
 
+// Requires: superseded rows are marked.
+void WriteLayer::Table::SortSome() {
+  for (std::size_t i = 0; i < kRowsSortedPerTombstone && !unsorted.empty(); ++i) {
+    const PackedRow* const row = unsorted.back();
+    unsorted.pop_back();
+    if (!row->is_superseded) sorted.insert_or_assign(row->key(), row);
+  }
+}
+
+void WriteLayer::OnTombstone(std::string_view table_prefix) {
+  if (++tombstones_ < kTombstonesBeforeSorting) return;
+  std::string rows(table_prefix);
+  rows.back() = static_cast<char>(quorate::Table::kRow);
+  if (const auto table = tables_.find(rows); table != tables_.end()) table->second.SortSome();
+}
+
 // The rows are scattered over megabytes, so the comparisons avoid reading them.
 WriteLayer::SortedRows& WriteLayer::Table::Sorted() {
   const std::lock_guard<std::mutex> lock(mutex);
@@ -231,6 +250,10 @@ PackedRow* WriteLayer::Set(const KvRowView& write, std::uint32_t hash, PackedRow
   }
   PackedRow& row = Append(cached_, write, hash, spare_bytes);
   TableOf(write.key).Add(row);
+  const std::string& partition = last_table_->first;
+  if (write.value && partition.ends_with(static_cast<char>(quorate::Table::kTombstone)) &&
+      partition == TablePrefixOf(write.key))
+    OnTombstone(partition);
   return &row;
 }
 

@@ -77,6 +77,7 @@ class WriteLayer {
     std::size_t shared_bytes = 0;  // at the start of all keys in `unsorted`
 
     void Add(const PackedRow& row);
+    void SortSome();
     SortedRows& Sorted();
   };
 
@@ -91,12 +92,14 @@ class WriteLayer {
   PackedRow& Append(Chunks& chunks, const KvRowView& write, std::uint32_t hash,
                     std::size_t spare_bytes);
   Table& TableOf(std::string_view key);
+  void OnTombstone(std::string_view table_prefix);
 
   const std::uint32_t number_;
   std::vector<KvDeleteRange> dropped_;
   Chunks cached_;
   Chunks uncached_;
-  std::size_t rows_ = 0;  // ever added
+  std::size_t rows_ = 0;        // ever added
+  std::size_t tombstones_ = 0;  // likewise
   mutable Tables tables_;
   Tables::value_type* last_table_ = nullptr;
 };
