@@ -286,8 +286,12 @@ void Era::CheckWaiting(EraContext& context) {
 }
 
 // One entry at a time is under way, so that reads and writes get in between: only now is it the next part's turn.
+// The pause leaves most of the event loop's time to clients.
 void Era::OnLogApplied(const EraContext& context) {
-  if (rest_ && fence_ == Index()) collect_at_ = context.now;
+  constexpr Duration kPausePerRow = Microseconds(6);
+  const auto rows = static_cast<std::int64_t>(context.options.collect_most);
+  if (rest_ && fence_ == Index())
+    collect_at_ = std::min(collect_at_, context.now + kPausePerRow * rows);
 }
 
 }  // namespace quorate
