@@ -80,10 +80,10 @@ class LayerMerge {
   absl::Status FillPage() {
     while (at_ == page_.rows.size() && has_more_) {
       OptionalBytes end = to_;
-      absl::StatusOr<KvPage> page = disk_.Scan(next_page_, end, page_limit_);
-      // Damage on the disk does not matter in a range that a layer has dropped.
-      if (absl::IsDataLoss(page.status()) && NarrowToUndropped(end))
-        page = end && *end <= next_page_ ? KvPage() : disk_.Scan(next_page_, end, page_limit_);
+      // A range that a layer has dropped may still be large on the disk, or damaged.
+      NarrowToUndropped(end);
+      absl::StatusOr<KvPage> page =
+          end && *end <= next_page_ ? KvPage() : disk_.Scan(next_page_, end, page_limit_);
       if (!page.ok()) return page.status();
       page_ = *std::move(page);
       at_ = 0;
@@ -98,8 +98,8 @@ class LayerMerge {
     return absl::OkStatus();
   }
 
-  // Moves `next_page_` past dropped ranges, and `end` back to the next one. false: neither has moved.
-  bool NarrowToUndropped(OptionalBytes& end) {
+  // Moves `next_page_` past dropped ranges, and `end` back to the next one.
+  void NarrowToUndropped(OptionalBytes& end) {
     std::vector<const KvDeleteRange*> dropped;
     for (const auto& layer : layers_) {
       for (const KvDeleteRange& range : layer->dropped()) {
@@ -114,7 +114,6 @@ class LayerMerge {
       }
       next_page_ = std::max(next_page_, range->to);
     }
-    return !dropped.empty();
   }
 
   // Whether one of the `newer` newest layers has dropped what older ones have.

@@ -477,6 +477,17 @@ TEST(BufferedKv, SpansBypassTheCacheAndTheirRangeDeletesLeaveItAlone) {
   EXPECT_TRUE(kv.CachesChangesSince(layer));
 }
 
+TEST(BufferedKv, AScanDoesNotReadWhatALayerHasDropped) {
+  CountingDisk disk;
+  BufferedKv kv(disk, kMiB);
+  for (std::uint64_t i = 1'000; i < 2'000; ++i)
+    ASSERT_TRUE(kv.Write({KvPut{NumberedKey(i), ""}}).ok());
+  ASSERT_TRUE(kv.Sync().ok());
+  ASSERT_TRUE(kv.Write({KvDeleteRange{NumberedKey(1'001), NumberedKey(1'999)}}).ok());
+  EXPECT_EQ(kv.Scan("", std::nullopt, kAll)->rows.size(), 2U);
+  EXPECT_EQ(disk.scanned_rows, 2U);
+}
+
 TEST(BufferedKv, ALayerOfVeryManyRowsIsScannedInOrder) {
   constexpr std::uint64_t kRows = 270'000;
   const std::string prefix = TablePrefix({GroupId(1), Generation(0)}, Table::kRow);
