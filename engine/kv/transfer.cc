@@ -170,6 +170,7 @@ bool ParseChunk(std::string_view bytes, Parsed& parsed) {
     const Table table = kOrder[*place];
     const bool in_order = first || std::pair(last_place, last_key) < std::pair(*place, key);
     if (!in_order || !IsRowOf(table, key, value)) return false;
+    SOMETIMES(table == Table::kChanges, "history.spans_in_snapshot");
     parsed.changes.push_back({table, std::string(key), std::string(value)});
     last_place = *place;
     last_key = key;

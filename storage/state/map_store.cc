@@ -354,8 +354,8 @@ absl::StatusOr<MapStore::Loss> MapStore::ConfineLoss(const LostRanges& lost) {
 }
 
 absl::StatusOr<std::unique_ptr<MapReader>> MapStore::Pin(const MapSpace& space) const {
-  const std::string prefix = SpacePrefix(space);
-  absl::StatusOr<std::unique_ptr<KvReader>> rows = kv_->Pin(prefix, AfterPrefix(prefix));
+  absl::StatusOr<std::unique_ptr<KvReader>> rows =
+      kv_->Pin(SpacePrefix(space), AfterPrefix(TablePrefix(space, Table::kChanges)));
   if (!rows.ok()) return rows.status();
   return std::unique_ptr<MapReader>(new PinnedSpace(*std::move(rows), seed_, space));
 }

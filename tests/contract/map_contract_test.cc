@@ -57,6 +57,24 @@ TEST_P(MapContract, TablesAndSpacesDoNotShareRows) {
   EXPECT_EQ(map().Spaces().value(), (std::vector<MapSpace>{kOne, kTwo, kOther}));
 }
 
+TEST_P(MapContract, ChangesArePinnedListedAndDroppedWithTheirSpace) {
+  const std::vector<MapChange> changes = {{Table::kChanges, "e1", "1"},
+                                          {Table::kChanges, "e2", "2"}};
+  ASSERT_TRUE(map().Write(kOne, changes).ok());
+  ASSERT_TRUE(map().Write(kTwo, changes).ok());
+  Put(kTwo, "k", "of two");
+  EXPECT_EQ(map().Spaces().value(), (std::vector<MapSpace>{kOne, kTwo}));
+  const std::unique_ptr<MapReader> pinned = map().Pin(kTwo).value();
+  const std::vector<MapChange> trim = {{Table::kChanges, "e", std::nullopt, "e2"},
+                                       {Table::kChanges, "e3", "3"}};
+  ASSERT_TRUE(map().Write(kTwo, trim).ok());
+  ASSERT_TRUE(map().Drop(kOne).ok());
+  EXPECT_EQ(RowsOf(kTwo, Table::kChanges), (std::vector<MapRow>{{"e2", "2"}, {"e3", "3"}}));
+  EXPECT_EQ(pinned->Scan(Table::kChanges, "", std::nullopt, kAll).value().rows,
+            (std::vector<MapRow>{{"e1", "1"}, {"e2", "2"}}));
+  EXPECT_EQ(map().Spaces().value(), (std::vector<MapSpace>{kTwo}));
+}
+
 TEST_P(MapContract, AnyBytesAreAKeyAndTheyKeepTheirOrder) {
   const std::vector<std::string> keys = {
       "", std::string("\0", 1), std::string("\0\xff", 2), "a", "\xff", "\xff\xff"};
