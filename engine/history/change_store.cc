@@ -6,8 +6,6 @@
 namespace quorate::history {
 namespace {
 
-// A larger row is stored apart from its change, so that watches and counts need not read it.
-constexpr std::size_t kMaxInlineRowBytes = 512;
 // A history may exceed its retention by a sixteenth, so by then its oldest span is beyond it.
 constexpr std::uint64_t kSpansPerRetention = 20;
 constexpr std::uint64_t kMinSpanBytes = std::uint64_t{1} << 20;
@@ -34,11 +32,12 @@ void StoreInSpan(ChangeRow change, std::string replaced, StagedTable& table, Sta
     open = {.first = change.revision};
   }
   const std::uint64_t digest = state.digest;
-  if (replaced.size() > kMaxInlineRowBytes) {
+  if (replaced.size() > state.spans.max_inline_bytes) {
     table.Insert(LargeRowKey(change.revision, change.position), std::move(replaced), state);
     change.previous_place = PreviousPlace::kLargeRow;
     change.previous_digest = state.digest - digest;
     ++open.large_rows;
+    SOMETIMES(true, "history.large_row_kept_apart");
   } else {
     change.previous_place = PreviousPlace::kInline;
     change.previous = replaced;

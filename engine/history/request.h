@@ -270,8 +270,13 @@ struct ListLeases {
 struct StartSpans {
   static constexpr const char* kName = "start_spans";
   std::uint64_t min_changes = 0;  // of a span of less than 1 MiB
+  // A larger row is stored apart from the change that replaces it, so that watches and counts need not read it.
+  std::uint64_t max_inline_bytes = 512;
 
-  static void Fields(auto& self, auto&& field) { field("min_changes", self.min_changes); }
+  static void Fields(auto& self, auto&& field) {
+    field("min_changes", self.min_changes);
+    field("max_inline_bytes", self.max_inline_bytes);
+  }
 };
 
 using Step = std::variant<If, Compare, Read, Write, Erase, Import, Configure, Compact, Trim, Grant,

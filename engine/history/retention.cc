@@ -124,7 +124,11 @@ Status Run(const Compact& compact, std::int64_t revision, State& state) {
 void Run(const StartSpans& start, std::int64_t revision, State& state) {
   if (state.spans.is_on()) return;
   SOMETIMES(state.bytes > 0, "history.in_both_layouts");
-  state.spans = {revision + 1, state.bytes, start.min_changes, {.first = revision + 1}};
+  state.spans = {revision + 1,
+                 state.bytes,
+                 start.min_changes,
+                 start.max_inline_bytes,
+                 {.first = revision + 1}};
 }
 
 std::int64_t Run(const Trim& trim, std::int64_t revision, StagedTable& table, State& state) {

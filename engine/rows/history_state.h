@@ -69,6 +69,7 @@ struct Spans {
   std::int64_t from = 0;           // the changes before this revision are stored singly; 0: all are
   std::uint64_t single_bytes = 0;  // what those still count towards `State::bytes`
   std::uint64_t min_changes = 0;   // of a span of less than 1 MiB
+  std::uint64_t max_inline_bytes = 0;  // a larger replaced row is stored apart from its change
   Span open = {};
   friend bool operator==(const Spans&, const Spans&) = default;
 
@@ -135,8 +136,8 @@ inline void Encode(const State& state, Encoder& out) {
     out.U64(number);
   const Spans& spans = state.spans;
   if (!spans.is_on()) return;
-  for (const std::uint64_t number :
-       {static_cast<std::uint64_t>(spans.from), spans.single_bytes, spans.min_changes})
+  for (const std::uint64_t number : {static_cast<std::uint64_t>(spans.from), spans.single_bytes,
+                                     spans.min_changes, spans.max_inline_bytes})
     out.Varint(number);
   Encode(spans.open, out);
 }
@@ -149,7 +150,7 @@ inline State DecodeState(Decoder& in, bool has_spans) {
                                       &state.leases, &state.lease_serial, &state.digest})
     *number = in.U64();
   if (has_spans)
-    state.spans = {static_cast<std::int64_t>(in.Varint()), in.Varint(), in.Varint(),
+    state.spans = {static_cast<std::int64_t>(in.Varint()), in.Varint(), in.Varint(), in.Varint(),
                    DecodeSpan(in)};
   if (has_spans != state.spans.is_on()) in.Fail();
   return state;

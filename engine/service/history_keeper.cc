@@ -171,8 +171,13 @@ void HistoryKeeper::Send(const Context& context, const StateMachine& machine, Ke
   history::Steps steps = kept.leases.TakeDue(context, machine, context.limits.max_batch_txns);
   const history::State& state = *machine.history();
   const std::uint64_t trimmed_at_once = kTrimPages * context.options.kv.max_range_rows;
-  if (!state.spans.is_on() && context.replica().cluster_version() >= kClusterVersion5)
-    steps.emplace_back(history::StartSpans{trimmed_at_once});
+  if (!state.spans.is_on() && context.replica().cluster_version() >= kClusterVersion5) {
+    history::StartSpans start{trimmed_at_once};
+    // Several changes must fit into a page.
+    start.max_inline_bytes =
+        std::min<std::uint64_t>(start.max_inline_bytes, context.options.kv.max_range_bytes / 8);
+    steps.emplace_back(start);
+  }
   if (state.NeedsTrim(history::Signed(machine.revision())))
     steps.emplace_back(history::Trim{trimmed_at_once});
   if (steps.empty()) return;
