@@ -172,8 +172,9 @@ class Cluster(contextlib.ExitStack):
     def grpc_load(self, places, *words):
         return generate(self.given.build / 'tests/bench/grpc_load', *words, '--at', ','.join(places))
 
-    def history_flags(self) -> list[Any]:
-        return ['--connections', self.given.connections, '--revisions', self.shape.retained_revisions() // 2]
+    def grpc_flags(self, load: Any, seconds: int) -> list[Any]:
+        workload, *flags = self.load_flags(load, seconds)
+        return [workload, '--connections', self.given.connections, '--revisions', self.shape.retained_revisions() // 2, *flags]
 
     def grpc_preload(self, place):
         return self.grpc_load([place], 'preload', '--clients', 16, *self.data_flags())
@@ -318,11 +319,10 @@ class GrpcQuorate(Quorate):
     def load(self, load, seconds):
         wait_until(self.grpc_leader, 'the namespace `etcd` has a leader')
         everywhere = [f'127.0.0.1:{self.given.port + GRPC_PORTS_AHEAD + i}' for i in range(3)]
-        flags = self.load_flags(load, seconds)
         with concurrent.futures.ThreadPoolExecutor(self.shape.histories) as pool:
-            others = [pool.submit(self.resp_load, self.places[:1], *flags, '--ns', name)
+            others = [pool.submit(self.resp_load, self.places[:1], *self.load_flags(load, seconds), '--ns', name)
                       for name in self.other_histories() if load.workload == 'set']
-            result = self.grpc_load(everywhere if load.spread else [self.grpc_leader()], *flags, *self.history_flags())
+            result = self.grpc_load(everywhere if load.spread else [self.grpc_leader()], *self.grpc_flags(load, seconds))
         for other in (future.result() for future in others):
             if 'error' in other or other['errors']:
                 return other
@@ -429,8 +429,8 @@ class Etcd(Cluster):
     def load(self, load, seconds):
         wait_until(self.leader, 'etcd has a leader')
         with self.compacting() if load.workload in WRITING_WORKLOADS else contextlib.nullcontext():
-            return self.grpc_load(self.places if load.spread else [self.leader()], *self.load_flags(load, seconds),
-                                  *self.history_flags(), *(['--stale'] if load.consistency == 'stale' else []))
+            return self.grpc_load(self.places if load.spread else [self.leader()], *self.grpc_flags(load, seconds),
+                                  *(['--stale'] if load.consistency == 'stale' else []))
 
 
 class Redis(Cluster):

@@ -72,9 +72,12 @@ def over_grpc(name: str, workload: str, *flags: tuple[str, int]) -> list[Load]:
 def on_history(data: str) -> list[Load]:
     """etcd has only one history."""
     peers = () if data == MANY_HISTORIES else (ETCD,)
-    return [Load(name, name, workload, peers, data, clients=clients, system=OVER_GRPC, steady=True, baseline=(name, ETCD))
-            for name, workload, clients in (('put', 'set', 64), ('watch catch-up', 'catch-up', 1), ('get of the past', 'past', 64),
-                                            ('count of the past', 'count', 4))]
+
+    def load(name: str, workload: str, clients: int, *flags: tuple[str, int]) -> Load:
+        return Load(name, name, workload, peers, data, clients=clients, system=OVER_GRPC, flags=flags, steady=True, baseline=(name, ETCD))
+
+    return [load('put', 'set', 64), load('watch catch-up', 'catch-up', 1), load('get of the past', 'past', 64),
+            load('count', 'count', 4, ('--revisions', 1)), load('count of the past', 'count', 4)]
 
 
 PUT = Load('put', 'Strong put', 'set', (ETCD, REDIS), steady=True)
