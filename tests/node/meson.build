@@ -105,6 +105,7 @@ members_of_suites = {
 one_case = {
   'availability_test': 'AvailabilityTest.test_a_removal_that_needs_a_dead_member_is_refused',
   'clocks_and_settings_test': 'Cluster.test_wrong_wall_clocks_raise_an_alarm_and_change_no_ttl',
+  'history_spans_test': 'SpansTest.test_the_stored_data_directory',
   'etcd_size_test': 'LargeValuesTest.test_large_json_transactions',
   'gray_disk_test': 'GrayDiskTest.test_a_leader_with_slow_syncs_hands_over',
   'grpc_watch_parts_test': 'WatchPartsTest.test_parts',
@@ -147,6 +148,7 @@ grpc_tests = {
   'grpc_native_test': [quorate_node],
   'grpc_transport_test': [quorate_node],
   'grpc_watch_parts_test': [quorate_node],
+  'history_spans_test': [quorate_node],
   'history_test': [quorate, quorate_node],
   'peer_address_test': [quorate, quorate_node],
   'protocols_test': [quorate_node],
