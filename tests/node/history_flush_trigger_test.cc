@@ -38,6 +38,16 @@ TEST_F(HistoryFlushes, ASteadyLoadIsFlushedRarelyAndAtItsEnd) {
   EXPECT_EQ(Idle(Milliseconds(110)), 1);
 }
 
+TEST_F(HistoryFlushes, AHeavyLoadWithPausesIsLeftToTheBuffer) {
+  EXPECT_TRUE(trigger_.IsDue(now_, revision_ = Revision(1)));
+  for (int burst = 1; burst <= 200; ++burst) {
+    revision_ = Revision(revision_.value() + 5'000);
+    EXPECT_EQ(Idle(Seconds(1)), 0);
+    if (burst % 20 == 10) trigger_.OnFlush();
+  }
+  EXPECT_EQ(Idle(Milliseconds(1'100)), 1);
+}
+
 TEST_F(HistoryFlushes, SparseWritesAreFlushedAtALimitedRate) {
   EXPECT_EQ(Run(Seconds(2), Milliseconds(200)), 10);
   Run(Seconds(60), Milliseconds(200));
