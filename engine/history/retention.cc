@@ -27,9 +27,11 @@ class Trimmer {
   std::int64_t Drop(const ClosedSpan& closed) {
     SOMETIMES(true, "history.span_dropped");
     table_.Set(SpanKey(closed.end), std::nullopt, state_);
-    table_.RemoveBefore(SpanChangeKey(closed.end, 0));
+    // These ends sort before the next span's first keys, so the deletes touch none of its files.
+    const auto end = static_cast<std::uint64_t>(closed.end);
+    table_.RemoveBefore(NumberedKey(kSpanChange, end));
     table_.RemoveBefore(IndexPrefix(closed.end));
-    if (closed.span.large_rows > 0) table_.RemoveBefore(LargeRowKey(closed.end, 0));
+    if (closed.span.large_rows > 0) table_.RemoveBefore(NumberedKey('v', end));
     state_.digest -= closed.span.digest;
     state_.bytes -= closed.span.bytes;
     state_.floor = std::max(state_.floor, closed.end);

@@ -20,11 +20,12 @@ namespace {
 using LiveFile = rocksdb::LiveFileMetaData;
 
 constexpr std::uint64_t kMinRunFileBytes = std::uint64_t{256} << 10;
-// A range delete usually ends inside a file, whose rest is then rewritten.
+constexpr std::uint64_t kMinSpanFileBytes = std::uint64_t{64} << 10;
+// If a range delete ends inside a file, its rest is rewritten.
 constexpr std::uint64_t kMaxRunFileBytes = std::uint64_t{8} << 20;
 constexpr std::uint64_t kSmallFileBytes = std::uint64_t{2} << 20;
-constexpr std::size_t kSmallFilesToMerge = 16;
-constexpr std::uint64_t kMaxTidiedBytes = std::uint64_t{64} << 20;
+constexpr std::size_t kSmallFilesToMerge = 64;
+constexpr std::uint64_t kMaxTidiedBytes = kSmallFilesToMerge * kSmallFileBytes;
 
 class RunPartitioner final : public rocksdb::SstPartitioner {
  public:
@@ -61,9 +62,12 @@ class RunCutter {
       EndRun();
       run_ = ChangeRunOf(key);
       first_ = key;
+      if (run_.empty()) return NoteSpan(key);
+      next_span_ = SpanAfter(key);
     }
-    if (run_.empty()) return;
-    if (run_bytes_ - cut_at_ >= kMaxRunFileBytes) {
+    const bool begins_span = key >= next_span_;
+    if (begins_span) next_span_ = SpanAfter(key);
+    if (run_bytes_ - cut_at_ >= (begins_span ? kMinSpanFileBytes : kMaxRunFileBytes)) {
       boundaries_.emplace(key);
       cut_at_ = run_bytes_;
     }
@@ -76,9 +80,31 @@ class RunCutter {
   }
 
  private:
+  // An index row starts with a byte for its kind and its span's first revision, and a change with its kind and revision. Files that
+  // end with a span are deleted with it, and leave no rest to rewrite.
+  void NoteSpan(std::string_view key) {
+    if (!IsSpanKey(key)) return;
+    const std::string_view table = TablePrefixOf(key);
+    const std::string_view span = key.substr(0, table.size() + 1 + sizeof(std::uint64_t));
+    if (span.size() > table.size() && std::exchange(last_span_, span) != span)
+      span_starts_[SpaceOf(table)].push_back(span.substr(table.size() + 1));
+  }
+  // Where the span after that of this change begins.
+  std::string SpanAfter(std::string_view key) {
+    const std::vector<std::string_view>& starts = span_starts_[SpaceOf(TablePrefixOf(key))];
+    const auto next = std::ranges::upper_bound(starts, key.substr(run_.size()));
+    return next == starts.end() ? AfterPrefix(std::string(run_)) : std::string(run_).append(*next);
+  }
+  static std::string_view SpaceOf(std::string_view table) {
+    return table.substr(1, table.size() - 2);
+  }
+
   std::set<std::string>& boundaries_;
+  std::map<std::string_view, std::vector<std::string_view>> span_starts_;  // by space
+  std::string_view last_span_;
   std::string_view run_;
   std::string_view first_;
+  std::string next_span_;
   std::uint64_t run_bytes_ = 0;
   std::uint64_t cut_at_ = 0;
 };

@@ -52,7 +52,7 @@ class RocksChangeFiles : public testing::Test {
                     std::uint64_t changes = kChangesPerFlush) {
     KvBatch batch;
     for (std::uint32_t group = 1; group <= histories && keep_from > 0; ++group)
-      batch.emplace_back(KvDeleteRange{RunOf(group), ChangeKeyOf(group, keep_from)});
+      batch.emplace_back(KvDeleteRange{RunOf(group), ChangeKeyOf(group, keep_from - 1) + "."});
     const std::string rows = TablePrefix({GroupId(1), Generation(0)}, Table::kRow);
     for (int row = 0; row < 10; ++row) batch.emplace_back(KvPut{absl::StrCat(rows, row), "v"});
     for (std::uint32_t group = 1; group <= histories; ++group) {
@@ -105,6 +105,18 @@ TEST_F(RocksChangeFiles, EachHistoryKeepsItsFilesUntilTheirChangesAreDeleted) {
   EXPECT_EQ(CountIn(*kv_, 2), (kKeptFlushes + 1) * kChangesPerFlush);
 }
 
+TEST_F(RocksChangeFiles, ASpanBeginsANewFile) {
+  KvBatch batch = NextBatch(1, 0);
+  const std::string index = TablePrefix({GroupId(1), Generation(0)}, Table::kChangeIndex) + "i";
+  batch.insert(batch.begin() + 10,
+               {KvPut{index + "10000000k", ""}, KvPut{index + "10001000k", ""}});
+  const FileNames files = Flush(std::move(batch));
+  ASSERT_EQ(files.size(), 2U);
+  Flush(NextBatch(1, 1'000));
+  EXPECT_TRUE(Eventually([&] { return !Keeps({*files.begin()}); }));
+  EXPECT_TRUE(Keeps({*files.rbegin()}));
+}
+
 TEST_F(RocksChangeFiles, APinnedViewKeepsItsChanges) {
   const FileNames first = Flush(NextBatch(1, 0));
   {
@@ -142,7 +154,7 @@ TEST_F(RocksChangeFiles, FilesThatAKillHasLeftAreFreedAfterTheRestart) {
 }
 
 TEST_F(RocksChangeFiles, TheSmallFilesOfASlowHistoryAreMerged) {
-  for (int flush = 0; flush < 60; ++flush) Flush(NextBatch(1, 0, 300));
+  for (int flush = 0; flush < 80; ++flush) Flush(NextBatch(1, 0, 300));
   EXPECT_TRUE(Eventually([&] { return LargeFiles().size() <= 24; }));
   EXPECT_EQ(CountIn(*kv_, 1), next_);
 }
