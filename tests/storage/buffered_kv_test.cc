@@ -258,6 +258,20 @@ TEST_F(LargerThanTheCache, ARangeDeleteHidesRowsAndSummariesDuringAndAfterItsSwe
   }
 }
 
+TEST(BufferedKv, RowsThatAreSortedDuringManyDeletesKeepTheirLastValue) {
+  MemKv disk;
+  MemKv model;
+  BufferedKv kv(disk, kMiB);
+  for (std::uint64_t i = 0; i < 30'000; ++i) {
+    const std::string key = NumberedKey(i * 7919 % 9000);
+    KvBatch batch{KvPut{TablePrefix(kSpace, Table::kRow) + key, std::string(i / 1000, 'v')}};
+    if (i >= 20'000)
+      batch.emplace_back(KvPut{TablePrefix(kSpace, Table::kTombstone) + NumberedKey(i), ""});
+    ASSERT_TRUE(kv.Write(batch).ok() && model.Write(batch).ok());
+  }
+  EXPECT_EQ(kv.Scan("", std::nullopt, kAll)->rows, model.Scan("", std::nullopt, kAll)->rows);
+}
+
 class ColdCache : public testing::Test {
  protected:
   static constexpr std::uint64_t kKeys = 10'000;  // three times the cache
