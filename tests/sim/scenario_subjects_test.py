@@ -41,7 +41,7 @@ SUBJECTS = [
     (WRITES | PROCEDURES, 'history procedures watches'),
     (COMMANDS, 'connections connections_upgrade slow_applies swarm'),
     (PROCEDURES, 'connections slow_procedures swarm'),
-    (HISTORY, 'busy_watches history long_reads swarm'),
+    (HISTORY, 'busy_watches cold_requests history long_reads swarm'),
     (LEASES, 'history lease_outages long_timers swarm'),
     (STREAMS, 'busy_watches history long_timers watches swarm'),
     (named(SINGLE, 'transfer'), 'careless_operator deaf_leaders transfers'),
