@@ -97,10 +97,8 @@ class HungReadTest(unittest.TestCase):
         self.link = directory / 'hang'
         sanitizer = os.environ.get('ASAN_OPTIONS', '') + ':verify_asan_link_order=0'
         self.enterContext(mock.patch.dict(os.environ, LD_PRELOAD=str(HUNG_DISK), HUNG_READS=str(self.link), ASAN_OPTIONS=sanitizer))
-        # A request waits in the background for one election timeout.
-        self.cluster = self.enterContext(Cluster(directory, PORT, size=1, scrub_rate_mb=0,
-                                                 election_timeout_max_ms=10_000, request_timeout_ms=30_000, etcd_namespace='data',
-                                                 grpc_listen=ETCD_ENDPOINT))
+        self.cluster = self.enterContext(Cluster(directory, PORT, size=1, scrub_rate_mb=0, request_timeout_ms=30_000,
+                                                 etcd_namespace='data', grpc_listen=ETCD_ENDPOINT))
         self.cluster.create(NODE)
         with self.cluster.client(1) as client:
             client.retry('NS.CREATE', 'data', mode)
@@ -109,6 +107,7 @@ class HungReadTest(unittest.TestCase):
         with self.cluster.client(1, 'data') as client:
             client.retry('MSET', *(word for row in self.VALUES.items() for word in row))
         self.cluster.stop(1)
+        self.cluster.settings['election_timeout_max_ms'] = 4000  # a request waits in the background for so long
         self.cluster.start(NODE, 1)
         self.cold, self.hot = self.enterContext(self.cluster.client(1, 'data')), self.enterContext(self.cluster.client(1))
         self.hot.retry('SET', 'hot', 1)
