@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <new>
+#include <type_traits>
 #include <utility>
 
 namespace quorate {
@@ -33,8 +34,14 @@ OwnedTxn::OwnedTxn(const Txn& txn) {
 }
 
 OwnedTxn OwnedTxn::OfHistory(std::span<const history::Step> steps) {
+  std::size_t bytes = 0;
+  const auto count = [&bytes]<class Field>(const char* /*name*/, const Field& field) {
+    if constexpr (std::is_same_v<Field, std::string_view>) bytes += field.size();
+  };
+  for (const history::Step& step : steps)
+    std::visit([&count](const auto& one) { one.Fields(one, count); }, step);
   OwnedTxn txn;
-  txn.Reserve(history::EncodedSize(steps));
+  txn.Reserve(bytes);
   txn.Add(HistoryOpOf(steps));
   return txn;
 }

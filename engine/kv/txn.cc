@@ -31,8 +31,13 @@ template <class Out>
 struct TxnWriter : FieldWriter<Out> {
   using FieldWriter<Out>::operator();
   void operator()(const char* /*name*/, const HistorySteps& steps, FieldRole /*role*/) {
-    this->out.Varint(history::EncodedSize(steps));
-    history::WriteSteps(steps, *this);
+    const std::size_t size = history::EncodedSize(steps);
+    this->out.Varint(size);
+    if constexpr (std::is_same_v<Out, ByteCounter>) {
+      this->out.bytes += size;
+    } else {
+      history::WriteSteps(steps, *this);
+    }
   }
 
   void Add(const TxnOp& op) {

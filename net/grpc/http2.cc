@@ -29,11 +29,30 @@ std::string_view TextOf(const std::uint8_t* bytes, std::size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
 }
 
-void AddHeader(std::string_view name, std::string_view value, RequestHead& head) {
+// A connection usually calls one method many times in a row.
+class MethodCache {
+ public:
+  // nullptr: there is none, or the JSON gateway may serve the path.
+  const Method* Find(std::string_view path) {
+    if (path == path_) return method_;
+    const Method* const method = GatewayCall::Serves(path) ? nullptr : FindMethod(path);
+    if (method == nullptr) return nullptr;
+    path_ = path;
+    return method_ = method;
+  }
+
+ private:
+  std::string path_;
+  const Method* method_ = nullptr;
+};
+
+void AddHeader(std::string_view name, std::string_view value, MethodCache& methods,
+               RequestHead& head) {
   Metadata& metadata = head.metadata;
   if (name == ":path") {
-    metadata.method = GatewayCall::Serves(value) ? nullptr : FindMethod(value);
-    metadata.path = metadata.method == nullptr ? value : "";
+    metadata.method = methods.Find(value);
+    metadata.path.clear();
+    if (metadata.method == nullptr) metadata.path = value;
   } else if (name == ":method") {
     head.method = value;
   } else if (name == "content-type") {
@@ -203,7 +222,7 @@ class Http2 final : public Protocol {
     Http2& self = *static_cast<Http2*>(user);
     self.header_bytes_ += name_size + value_size + kHeaderOverheadBytes;
     if (self.header_bytes_ > kMaxHeaderListBytes) return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    AddHeader(TextOf(name, name_size), TextOf(value, value_size), self.head_);
+    AddHeader(TextOf(name, name_size), TextOf(value, value_size), self.methods_, self.head_);
     return 0;
   }
 
@@ -237,6 +256,7 @@ class Http2 final : public Protocol {
 
   Http2Link link_;
   Calls calls_;
+  MethodCache methods_;
   RequestHead head_;  // that is arriving
   std::size_t header_bytes_ = 0;
   bool is_aborted_ = false;
