@@ -10,6 +10,8 @@ namespace quorate {
 namespace {
 
 constexpr std::size_t kMaxPrefetchBytes = std::size_t{4} << 20;
+// A larger cached value is cheaper to summarize than to copy.
+constexpr std::size_t kMinSummarizedBytes = 1024;
 constexpr std::size_t kMaxReadAheadBytes = std::size_t{16} << 20;
 
 std::optional<std::string> CopyOfValue(const PackedRow& row) {
@@ -76,8 +78,13 @@ absl::StatusOr<std::optional<std::string>> BufferedKv::Get(std::string_view key)
 }
 
 absl::StatusOr<RowOrSummary> BufferedKv::GetOrSummary(std::string_view key) const {
-  if (const PackedRow* const row = cache_.Find(key, HashOfKey(key)))
+  if (const PackedRow* const row = cache_.Find(key, HashOfKey(key))) {
+    const std::string_view value = row->value().value_or("");
+    if (std::string summary; value.size() >= kMinSummarizedBytes && cache_.summarizer() &&
+                             cache_.summarizer()(key, value, summary))
+      return RowOrSummary{.bytes = std::move(summary), .is_summary = true};
     return RowOrSummary{CopyOfValue(*row)};
+  }
   if (const OptionalBytes summary = cache_.FindSummary(key))
     return RowOrSummary{.bytes = std::string(*summary), .is_summary = true};
   return AsRow(GetUncached(key, ReadNeed::kSummary));
