@@ -8,6 +8,10 @@
 namespace quorate::service {
 namespace {
 
+// Parsing such a write has held the event loop, and encoding it will. Other clients are served in between.
+constexpr std::size_t kMinBytesForBreak = std::size_t{4} << 20;
+constexpr Duration kBreakBeforeLargeWrite = Milliseconds(1);
+
 std::size_t BytesOf(const std::vector<ReplyRow>& rows) {
   std::size_t bytes = 0;
   for (const ReplyRow& row : rows)
@@ -230,6 +234,10 @@ bool Connection::TryStart(const Context& context, SharedParts& parts, Slot& slot
     if (std::optional<Result> result = ResultWithoutEngine(context, slot)) {
       context.Finish({id_, next_}, *std::move(result));
       return true;
+    }
+    if (slot.summary.writes && slot.request_bytes >= kMinBytesForBreak) {
+      claimed_until_ = context.now.mono + kBreakBeforeLargeWrite;
+      return false;
     }
   }
   if (slot.summary.writes) return TryStartWrite(context, parts, slot);

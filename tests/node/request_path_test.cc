@@ -186,6 +186,10 @@ TEST(RequestPath, LargeWritesQueueForTheNodesBudgetAndSmallOnesDoNot) {
   WriteRequest({large.begin(), large.end()}, bytes);
   for (std::size_t i = 0; i < 4; ++i) clients[i].Write(bytes);
   const std::uint64_t before = LastIndex(node);
+  node.Turn();
+  EXPECT_EQ(LastIndex(node), before) << "a large write starts after a break";
+  node.Run(Milliseconds(1));
+  node.Turn();
   EXPECT_EQ(clients[4].Send("INCR small\n"), ":1\r\n");
   EXPECT_EQ(LastIndex(node), before + 2);
   for (std::size_t i = 0; i < 4; ++i) EXPECT_EQ(clients[i].Read(), "+OK\r\n");
