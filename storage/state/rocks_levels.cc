@@ -13,6 +13,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "storage/keys.h"
 #include "storage/state/rocks_status.h"
 
 namespace quorate {
@@ -112,7 +113,10 @@ absl::Status LevelTuner::AfterSync() {
   LevelSizes sizes;
   std::vector<std::string> names;
   for (const rocksdb::SstFileMetaData& file : stored.levels.front().files) {  // the newest first
-    if (file.being_compacted) break;
+    // Merged with other rows, a range delete of changes would draw the files before it into their compaction.
+    const bool has_only_changes = IsChangeKey(file.smallestkey);
+    if (has_only_changes && names.empty()) continue;
+    if (has_only_changes || file.being_compacted) break;
     sizes.level0_files.push_back(file.size);
     sizes.level0_tombstones += file.num_deletions;
     names.push_back(file.name);

@@ -41,7 +41,11 @@ bool Eventually(absl::FunctionRef<bool()> holds) {
 
 class RocksChangeFiles : public testing::Test {
  protected:
-  void SetUp() override { Reopen(); }
+  // RocksDB rewrites the files that are ingested into an empty database, because that happens under a snapshot.
+  void SetUp() override {
+    Reopen();
+    Flush({KvPut{MapIdentityKey(), "v"}});
+  }
   void Reopen(bool reclaims_space = true) {
     kv_.reset();
     kv_ = OpenRocksKv(folder_ / "map", {.reclaims_space = reclaims_space}).value();
