@@ -193,7 +193,7 @@ TEST(StateBuilder, RefusesMalformedRangesAndPages) {
   };
   const auto bytes = [](std::initializer_list<char> list) { return Payload(std::string(list)); };
   EXPECT_TRUE(run(rebuild::ReadRows{bytes({2, 1, 'a', 0})}).ok);
-  EXPECT_FALSE(run(rebuild::ReadRows{bytes({9, 1, 'a', 0})}).ok);  // no such table
+  EXPECT_FALSE(run(rebuild::ReadRows{bytes({11, 1, 'a', 0})}).ok);  // no such table
   EXPECT_FALSE(
       run(rebuild::ReadRows{bytes({2, 1, 'b', 1, 1, 'a'})}).ok);  // it ends before it begins
   KvMeta meta;
