@@ -6,10 +6,10 @@ quorate=$(realpath "$1")
 work=$(mktemp -d)
 cd "$work"
 "$quorate" verify --phases 3 --seconds 5 --port 17501 >out || { cat out quorate-verify/*.log; exit 1; }
-grep ' [1-9][0-9][0-9]* transactions, .* [1-9][0-9][0-9]* multi-key commands, .* [1-9][0-9]* lock grants' out || { cat out; exit 1; }
+grep ' [1-9][0-9][0-9]* transactions, .* [1-9][0-9][0-9]* multi-key commands, .* [1-9][0-9]* lock grants\?,' out || { cat out; exit 1; }
 
 "$quorate" verify --damage --phases 1 --seconds 8 --port 17501 >out || { cat out quorate-verify/*.log; exit 1; }
-grep ' [1-9][0-9]* files were damaged, none lost' out || { cat out; exit 1; }
+grep ' [1-9][0-9]* \(file was\|files were\) damaged, none lost' out || { cat out; exit 1; }
 
 "$quorate" verify --port 17501 >out 2>&1 &
 verify=$!

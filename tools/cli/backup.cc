@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tools/cli/interrupt.h"
+#include "tools/cli/show.h"
 #include "tools/cli/verbs.h"
 
 namespace quorate::cli {
@@ -66,9 +67,11 @@ void BackupProgress::Update(const BackupNamespace& space, std::uint64_t total_ke
 
 void BackupProgress::Print(const BackupNamespace& space, std::uint64_t total_keys) {
   printed_ = std::chrono::steady_clock::now();
-  const std::string line = absl::StrCat(action_, " ", Printable(space.name), ": ", space.keys,
-                                        total_keys == 0 ? "" : absl::StrCat(" of ", total_keys),
-                                        " keys, ", space.bytes >> 20, " MiB\n");
+  const std::string keys = total_keys == 0
+                               ? Counted(space.keys, "key")
+                               : absl::StrCat(space.keys, " of ", Counted(total_keys, "key"));
+  const std::string line = absl::StrCat(action_, " ", Printable(space.name), ": ", keys, ", ",
+                                        space.bytes >> 20, " MiB\n");
   std::fputs(line.c_str(), stderr);
 }
 
@@ -129,8 +132,9 @@ void PrintBackup(const std::string& path, const BackupSummary& summary, const ch
                       {"keys", summary.keys()},
                       {"namespaces", spaces}});
   }
-  const std::string text = absl::StrCat(Table(rows), Printable(path), " ", outcome, ": ",
-                                        summary.keys(), " keys, backed up at ", started, "\n");
+  const std::string text =
+      absl::StrCat(Table(rows), Printable(path), " ", outcome, ": ", Counted(summary.keys(), "key"),
+                   ", backed up at ", started, "\n");
   std::fputs(text.c_str(), stdout);
 }
 

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "tools/cli/asking.h"
 #include "tools/cli/bench.h"
+#include "tools/cli/show.h"
 #include "tools/cli/status_text.h"
 #include "tools/cli/verbs.h"
 
@@ -156,18 +157,17 @@ int RunBenchmark(Args args, Form form) {
     const std::string how = settings.rate > 0 ? absl::StrCat("target rate ", settings.rate, "/s")
                                               : absl::StrCat("pipeline depth ", settings.depth);
     const auto ms = [](std::int64_t us) { return static_cast<double>(us) / 1e3; };
-    std::printf(
-        "%s, %lld clients, %s: %.0f ops/s; p50 %.2f ms, p99 %.2f ms, p99.9 %.2f ms, max %.2f ms\n",
-        settings.what.c_str(), static_cast<long long>(settings.clients), how.c_str(), a_second,
-        ms(result.p50), ms(result.p99), ms(result.p999), ms(result.most));
+    std::printf("%s, %s, %s: %.0f ops/s; p50 %.2f ms, p99 %.2f ms, p99.9 %.2f ms, max %.2f ms\n",
+                settings.what.c_str(), Counted(settings.clients, "client").c_str(), how.c_str(),
+                a_second, ms(result.p50), ms(result.p99), ms(result.p999), ms(result.most));
     if (result.misses > 0) {
-      std::printf("%s requests found no key; `bench preload` writes all keys\n",
-                  absl::StrCat(result.misses, " of ", result.done).c_str());
+      std::printf("%s found no key; `bench preload` writes all keys\n",
+                  absl::StrCat(result.misses, " of ", Counted(result.done, "request")).c_str());
     }
   }
   if (result.errors > 0 && form == Form::kPeople) {
-    throw Failure(kRefused, absl::StrCat(result.errors,
-                                         " requests failed; first error: ", result.first_error));
+    throw Failure(kRefused, absl::StrCat(Counted(result.errors, "request"),
+                                         " failed; first error: ", result.first_error));
   }
   return result.errors == 0 ? kDone : kRefused;
 }

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "tools/cli/failure.h"
 #include "tools/cli/interrupt.h"
+#include "tools/cli/show.h"
 
 namespace quorate::cli {
 namespace {
@@ -245,8 +246,8 @@ int RunLoad(const DevCluster& cluster, const LoadSettings& settings, Form form) 
                    {"only_at_silent_nodes", findings.waiting},
                    {"longest_gap_ms", gap}});
     if (form == Form::kJson) continue;
-    std::printf("%-8s %zu writes acknowledged, %s; longest gap between acknowledgements: %lld ms\n",
-                writer->space().c_str(), writer->acknowledged(),
+    std::printf("%-8s %s acknowledged, %s; longest gap between acknowledgements: %lld ms\n",
+                writer->space().c_str(), Counted(writer->acknowledged(), "write").c_str(),
                 DescribeWriter(*writer, findings).c_str(), gap);
   }
   if (form == Form::kJson) PrintJson(all);

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "net/transport/tcp.h"
+#include "tools/cli/show.h"
 
 namespace quorate::cli {
 namespace {
@@ -88,8 +89,9 @@ class LagReport {
   void ShowLag(const char* state) {
     const std::int64_t copied = source_.watched_revision();
     const std::int64_t latest = std::max(copied, source_.ReadRevision());
-    Show(absl::StrFormat("copied revision %d of %d; lag %d revisions, %.1f s; %s", copied, latest,
-                         latest - copied, std::chrono::duration<double>(lag_).count(), state));
+    Show(absl::StrFormat("copied revision %d of %d; lag %s, %.1f s; %s", copied, latest,
+                         Counted(latest - copied, "revision"),
+                         std::chrono::duration<double>(lag_).count(), state));
   }
 
   void Show(const std::string& line) {
@@ -121,9 +123,10 @@ bool TryCutOver(EtcdSource& source, EtcdImport& import) {
     import.ApplyChanges(kFollowWaitMs);
   import.CatchUp(source.ReadRevision());
   if (is_quiet() && unread > 0) {
-    const std::string warning =
-        absl::StrCat("warning: etcd is too slow to report the remaining time of all leases; the ",
-                     unread, " newest keep their whole TTL\n");
+    const std::string warning = absl::StrCat(
+        "warning: etcd is too slow to report the remaining time of all leases; the whole TTL is "
+        "kept for the newest ",
+        Counted(unread, "lease"), "\n");
     std::fputs(warning.c_str(), stderr);
   }
   return is_quiet();

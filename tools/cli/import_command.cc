@@ -10,6 +10,7 @@
 #include "tools/cli/etcd_follow.h"
 #include "tools/cli/etcd_import.h"
 #include "tools/cli/interrupt.h"
+#include "tools/cli/show.h"
 #include "tools/cli/verbs.h"
 
 namespace quorate::cli {
@@ -70,9 +71,10 @@ void PrintImport(const BackupNamespace& imported, std::int64_t source_revision, 
                       {"etcd_revision", source_revision},
                       {"revision", revision}});
   }
-  const std::string text = absl::StrCat(
-      "imported ", imported.keys, " keys and ", imported.leases, " leases as of etcd's revision ",
-      source_revision, "; namespace ", imported.name, " serves them, from revision ", revision);
+  const std::string text =
+      absl::StrCat("imported ", Counted(imported.keys, "key"), " and ",
+                   Counted(imported.leases, "lease"), " as of etcd's revision ", source_revision,
+                   "; namespace ", imported.name, " serves them, from revision ", revision);
   std::puts(text.c_str());
 }
 

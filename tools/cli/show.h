@@ -1,5 +1,6 @@
 // tools/cli/show.h — replies as people read them, and as programs do.
 #pragma once
+#include <concepts>
 #include <nlohmann/json_fwd.hpp>
 #include <string>
 #include <string_view>
@@ -22,6 +23,12 @@ std::string Table(const std::vector<std::vector<std::string>>& rows);
 std::string SparseTable(const std::vector<std::vector<std::string>>& rows);
 // On one line, whatever is in it: other bytes than those of printable UTF-8 as \xNN.
 std::string Printable(std::string_view text);
+// "1 key", "2 keys". An empty `plural` adds "s".
+template <std::integral Integer>
+std::string Counted(Integer number, const std::string& noun, const std::string& plural = "") {
+  if (number == 1) return "1 " + noun;
+  return std::to_string(number) + " " + (plural.empty() ? noun + "s" : plural);
+}
 
 // The one value that a verb prints.
 void PrintJson(const nlohmann::ordered_json& value);

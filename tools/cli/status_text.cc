@@ -62,8 +62,9 @@ std::string LeaderText(const RespReply& group) {
   return IntegerAt(group, "leader") == 0 ? "none" : "node " + TextAt(group, "leader");
 }
 
-std::string LimitText(const RespReply& map, const char* name) {
-  return IntegerAt(map, name) == 0 ? "unlimited" : TextAt(map, name);
+std::string LimitText(const RespReply& map, const char* name, const std::string& unit) {
+  const std::int64_t limit = IntegerAt(map, name);
+  return limit == 0 ? "unlimited " + unit + "s" : Counted(limit, unit);
 }
 
 std::string MemberStateText(const std::string& standing) {
@@ -173,9 +174,9 @@ std::string HistoryStatusText(const RespReply& history) {
   if (!is_on) return Table(rows);
   if (IntegerAt(history, "compacted_revision") > 0)
     rows.push_back({"oldest revision", TextAt(history, "compacted_revision")});
-  rows.push_back({"size", TextAt(history, "bytes") + " bytes"});
-  rows.push_back({"retention", absl::StrCat(LimitText(history, "max_revisions"), " revisions, ",
-                                            LimitText(history, "max_bytes"), " bytes")});
+  rows.push_back({"size", Counted(IntegerAt(history, "bytes"), "byte")});
+  rows.push_back({"retention", absl::StrCat(LimitText(history, "max_revisions", "revision"), ", ",
+                                            LimitText(history, "max_bytes", "byte"))});
   if (IntegerAt(history, "leases") > 0) rows.push_back({"leases", TextAt(history, "leases")});
   return Table(rows);
 }

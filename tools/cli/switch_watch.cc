@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tools/cli/processes.h"
+#include "tools/cli/show.h"
 #include "tools/cli/status_text.h"
 #include "tools/cli/write_probes.h"
 
@@ -74,11 +75,13 @@ std::string ExpectedPause(const Outlook& outlook) {
   if (outlook.round_trips == 0 && outlook.mode == "eventual" && outlook.phase == "steady")
     return "the write pause cannot be estimated without a leader";
   if (outlook.round_trips == 0) return "the switch needs only one log entry";
-  return absl::StrCat("writes would pause for ", outlook.round_trips,
-                      " round trips between the nodes, each with a disk sync",
-                      outlook.to_fetch == 0
-                          ? ""
-                          : absl::StrCat(", and until ", outlook.to_fetch, " entries are fetched"));
+  return absl::StrCat(
+      "writes would pause for ", outlook.round_trips,
+      " round trips between the nodes, each with a disk sync",
+      outlook.to_fetch == 0
+          ? ""
+          : absl::StrCat(", and while members fetch ",
+                         Counted(outlook.to_fetch, "missing entry", "missing entries")));
 }
 
 std::string Meaning(const Outlook& outlook, const std::string& mode) {
@@ -187,8 +190,8 @@ void PrintPause(const WriteProbes::Seen& seen) {
   if (seen.taken == 0) {
     std::printf("the write pause was not measured: %s\n", seen.refusal.c_str());
   } else if (seen.refused == 0) {
-    std::printf("no write was rejected; %llu test writes were sent during the switch\n",
-                static_cast<unsigned long long>(seen.taken));
+    std::printf("no write was rejected; %s sent during the switch\n",
+                Counted(seen.taken, "test write was", "test writes were").c_str());
   } else {
     std::printf("writes paused for %.1f ms, measured with test writes at every node\n",
                 seen.pause_ms);

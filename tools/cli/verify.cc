@@ -12,6 +12,7 @@
 #include "sim/history/formats.h"
 #include "sim/report/history_page.h"
 #include "tools/cli/interrupt.h"
+#include "tools/cli/show.h"
 #include "tools/cli/verify_clients.h"
 #include "tools/cli/verify_faults.h"
 #include "tools/cli/verify_workloads.h"
@@ -65,29 +66,30 @@ void PrintPhase(const PhaseReport& report, Form form) {
                           {"lock_grants", workloads.lock_grants},
                           {"broken", report.broken}});
   }
-  std::printf(
-      "%-8s  %4.1f s to switch; %d kills, %d pauses, %d partitions; %lld writes to per-client keys",
-      report.mode, static_cast<double>(report.switched_ms) / 1'000, report.kills, report.pauses,
-      report.cuts, static_cast<long long>(report.own_writes));
-  if (report.damaged_files > 0) std::printf(" while %d files were damaged", report.damaged_files);
+  std::printf("%-8s  %4.1f s to switch; %s, %s, %s; %s to per-client keys", report.mode,
+              static_cast<double>(report.switched_ms) / 1'000,
+              Counted(report.kills, "kill").c_str(), Counted(report.pauses, "pause").c_str(),
+              Counted(report.cuts, "partition").c_str(),
+              Counted(report.own_writes, "write").c_str());
+  if (report.damaged_files > 0)
+    std::printf(" while %s damaged",
+                Counted(report.damaged_files, "file was", "files were").c_str());
   if (report.broken.empty()) {
     std::printf(", none lost, converged after %lld ms",
                 static_cast<long long>(report.converged_ms));
     if (report.shared_operations > 0) {
-      std::printf("; %llu operations on shared keys, linearizable",
-                  static_cast<unsigned long long>(report.shared_operations));
+      std::printf("; %s on shared keys, linearizable",
+                  Counted(report.shared_operations, "operation").c_str());
     }
     if (report.workloads) {
-      std::printf(
-          "\n          %lld transactions, strictly serializable; %lld multi-key commands, atomic; "
-          "%lld lock grants, exclusive",
-          static_cast<long long>(workloads.transactions),
-          static_cast<long long>(workloads.multi_key_operations),
-          static_cast<long long>(workloads.lock_grants));
+      std::printf("\n          %s, strictly serializable; %s, atomic; %s, exclusive",
+                  Counted(workloads.transactions, "transaction").c_str(),
+                  Counted(workloads.multi_key_operations, "multi-key command").c_str(),
+                  Counted(workloads.lock_grants, "lock grant").c_str());
     }
     if (report.carried_operations > 0) {
-      std::printf("\nacross all switches: %llu operations, linearizable",
-                  static_cast<unsigned long long>(report.carried_operations));
+      std::printf("\nacross all switches: %s, linearizable",
+                  Counted(report.carried_operations, "operation").c_str());
     }
   }
   for (const std::string& broken : report.broken) std::printf("; %s", broken.c_str());

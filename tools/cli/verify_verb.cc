@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "tools/cli/bring_up.h"
 #include "tools/cli/interrupt.h"
+#include "tools/cli/show.h"
 #include "tools/cli/verbs.h"
 #include "tools/cli/verify.h"
 
@@ -48,7 +49,7 @@ int RunVerify(Args args, Form form) {
   } else if (*broken == 0) {
     std::puts("all checks passed");
   } else {
-    std::printf("%d checks failed; data and logs are kept in %s\n", *broken,
+    std::printf("%s failed; data and logs are kept in %s\n", Counted(*broken, "check").c_str(),
                 cluster.folder().c_str());
   }
   return *broken == 0 ? kDone : kRefused;
