@@ -219,7 +219,7 @@ class CopyTest(ImportTestCase):
         self.target.etcd.Put(key=b'own', value=b'kept')
         rows = rows_of(self.target)
         self.source.etcd.Put(key=b'other')
-        self.assertIn('already holds 1 keys', self.run_import(code=REFUSED))
+        self.assertIn('already holds 1 key;', self.run_import(code=REFUSED))
         self.assertEqual(rows_of(self.target), rows)
 
     def test_the_revision_of_an_emptied_namespace_does_not_fall(self):

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/rows/history_state.h"
+#include "tools/cli/show.h"
 
 namespace quorate::cli {
 namespace {
@@ -175,7 +176,8 @@ void EtcdImport::VerifyKeyCount() {
   const std::optional<std::int64_t> expected = source_.CountKeys(source_.watched_revision());
   const std::int64_t keys = target_.client().Ask({"DBSIZE"}).integer;
   if (expected && keys != *expected)
-    throw Failure(kRefused, absl::StrCat("the copy has ", keys, " keys, but etcd has ", *expected));
+    throw Failure(kRefused, absl::StrCat("the copy has ", Counted(keys, "key"), ", but etcd has ",
+                                         *expected));
 }
 
 bool EtcdImport::Compare(std::int64_t revision) {

@@ -5,6 +5,7 @@
 #include <random>
 
 #include "absl/strings/str_cat.h"
+#include "tools/cli/show.h"
 
 namespace quorate::cli {
 namespace {
@@ -113,8 +114,8 @@ void RestoreTarget::RequireEmpty(const std::string& name) {
   const RespReply size = client_.Ask({"DBSIZE"});
   if (size.integer == 0) return;
   throw Failure(kRefused,
-                absl::StrCat("namespace ", name, " already holds ", size.integer, " keys; ",
-                             command_, " to a new cluster, or empty the namespace"));
+                absl::StrCat("namespace ", name, " already holds ", Counted(size.integer, "key"),
+                             "; ", command_, " to a new cluster, or empty the namespace"));
 }
 
 std::uint64_t RestoreTarget::Prepare(const std::string& name, std::uint64_t wanted_id) {
