@@ -392,10 +392,10 @@ void Candidates::Show(bool at_once) {
   if (shown_ && !at_once && now - *shown_ < pause) return;
   shown_ = now;
   std::fprintf(
-      stderr, "%sshrink: %s%s (%s; %s runs, %lld of %s s)%s", terminal ? "\r" : "",
+      stderr, "%sshrink: %s%s (%s; %s, %lld of %s s)%s", terminal ? "\r" : "",
       sized_ ? Render(progress_.size).c_str() : "seed ",
       sized_ ? "" : std::to_string(task_.seed).c_str(), progress_.pass.c_str(),
-      Grouped(runs_).c_str(),
+      Counted(runs_, "run").c_str(),
       static_cast<long long>(std::chrono::duration_cast<std::chrono::seconds>(now).count()),
       std::to_string(task_.deadline_s).c_str(), terminal ? " \x1b[K" : "\n");
 }

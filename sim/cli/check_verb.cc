@@ -29,9 +29,9 @@ std::string RenderCheck(const std::string& path, const CheckReport& report, cons
   const bool was_read = report.verdict != SearchVerdict::kUnknown || !report.undecided.empty();
   std::string text = Cat(path, ": ", NameOf(report.verdict));
   if (was_read) {
-    text += Cat(" (", NameOf(report.format), ", ", Grouped(report.operations), " operations, ",
-                Grouped(report.infos), " unknown, ", Grouped(report.components), " components, ",
-                Grouped(report.steps), " steps)");
+    text += Cat(" (", NameOf(report.format), ", ", Counted(report.operations, "operation"), ", ",
+                Grouped(report.infos), " unknown, ", Counted(report.components, "key group"), ", ",
+                Counted(report.steps, "search step"), ")");
   }
   if (report.verdict == SearchVerdict::kViolation)
     return Cat(text, "\nfound by ", report.found_by, ":\n", PrintableLines(report.counterexample),
@@ -48,8 +48,9 @@ std::string WarningOn(const CheckReport& report) {
     return "";
   if (report.operations == 0) return "the history has no operations";
   if (2 * report.infos <= report.operations) return "";
-  return Cat(Grouped(report.infos), " of ", Grouped(report.operations),
-             " operations have an unknown outcome, so the verdict says little");
+  return Cat(Grouped(report.infos), " of ",
+             Counted(report.operations, "operation has", "operations have"),
+             " an unknown outcome, so the verdict says little");
 }
 
 }  // namespace

@@ -26,19 +26,19 @@ std::string NameOf(const Shard& shard) { return Cat(shard.index, "/", shard.of);
 std::string Difference(const ShardReport& one, const ShardReport& other) {
   const SuiteTotals& a = one.totals;
   const SuiteTotals& b = other.totals;
-  if (b.shard->of != a.shard->of) return Cat(b.shard->of, " shards, not ", a.shard->of);
+  if (b.shard->of != a.shard->of) return Cat(Counted(b.shard->of, "shard"), ", not ", a.shard->of);
   if (other.first_seed != one.first_seed)
     return Cat("the first seed is ", other.first_seed, ", not ", one.first_seed);
   if (b.origin.is_exploration != a.origin.is_exploration)
     return "only one of them is an exploration";
-  if (b.seeds != a.seeds) return Cat(b.seeds, " seeds, not ", a.seeds);
+  if (b.seeds != a.seeds) return Cat(Counted(b.seeds, "seed"), ", not ", Grouped(a.seeds));
   if (b.origin.version != a.origin.version)
     return Cat("version ", b.origin.version, ", not ", a.origin.version);
   if (b.origin.commit != a.origin.commit)
     return Cat("commit ", b.origin.commit, ", not ", a.origin.commit);
   if (b.origin.options != a.origin.options) return "different checks or faults are disabled";
   if (b.files.size() != a.files.size())
-    return Cat(b.files.size(), " scenarios, not ", a.files.size());
+    return Cat(Counted(b.files.size(), "scenario"), ", not ", a.files.size());
   for (std::size_t i = 0; i < a.files.size(); ++i) {
     const bool same = b.files[i].hash == a.files[i].hash &&
                       b.files[i].required_marks == a.files[i].required_marks &&

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "sim/check/ids.h"
+#include "sim/cli/report.h"
 #include "sim/report/timeline.h"
 #include "sim/scenario/text.h"
 
@@ -83,14 +84,14 @@ class Narrator {
   std::string Text() const {
     std::string text;
     for (const std::string& line : first_) text += line;
-    if (left_out_ > 0) text += Cat("              … ", left_out_, " lines omitted\n");
+    if (left_out_ > 0) text += Cat("              … ", Counted(left_out_, "line"), " omitted\n");
     for (const std::string& line : last_) text += line;
     const std::uint64_t ok = ended_.at("ok");
     const std::uint64_t fail = ended_.at("fail");
     const std::uint64_t info = ended_.at("info");
-    text += Cat("\nclients      ", begun_, " operations: ", ok, " ok, ", fail,
-                " certainly not applied, ", info, " unknown, ", begun_ - ok - fail - info,
-                " open at the end");
+    text += Cat("\nclients      ", Counted(begun_, "operation"), ": ", Grouped(ok), " ok, ",
+                Grouped(fail), " certainly not applied, ", Grouped(info), " unknown, ",
+                Grouped(begun_ - ok - fail - info), " open at the end");
     if (longest_ns_ > 0)
       text += Cat("; the longest took ", SecondsText(longest_ns_), ": ", longest_);
     return text + "\n";

@@ -99,7 +99,8 @@ std::string RenderNotReached(const Summary& summary) {
     }
     AddLines("pair", pairs, text);
     if (missing.size() > pairs.size())
-      text += Cat("  … and ", missing.size() - pairs.size(), " more pairs; --json has them all\n");
+      text += Cat("  … and ", Counted(missing.size() - pairs.size(), "more pair"),
+                  "; --json has them all\n");
   }
   return text.empty() ? "" : "\nnot reached\n" + text;
 }

@@ -114,8 +114,9 @@ std::vector<std::string> StatisticsOf(const Summary& summary) {
                                            : Cat(Grouped(faults), " of ",
                                                  Counted(NonZeroOf(summary.injected()), "kind"))));
     lines.push_back(Labelled(
-        "coverage", Cat(NonZeroOf(summary.checked()), " checks evaluated, ", summary.marks().size(),
-                        " of ", KnownMarks().size(), " marks reached; --verbose lists them")));
+        "coverage",
+        Cat(Counted(NonZeroOf(summary.checked()), "check"), " evaluated, ", summary.marks().size(),
+            " of ", KnownMarks().size(), " marks reached; --verbose lists them")));
   }
   if (summary.twins() > 0) lines.push_back(Labelled("run twice", Grouped(summary.twins())));
   lines.push_back(Labelled("digest", Render(summary.digest())));
@@ -168,10 +169,10 @@ std::string RenderResultLine(const Summary& summary) {
   }
   const std::string why =
       summary.failures() > 0 ? Cat("FAIL: ", Grouped(summary.failures()), " of ", runs, " failed")
-      : code == ExitCode::kGate ? "FAIL: no run failed, but the suite missed a requirement"
-      : code == ExitCode::kUnknown
-          ? Cat("UNKNOWN: ", summary.count(Severity::kUnknown), " of ", runs, " are undecided")
-          : Cat("INCOMPLETE: no failure in ", runs);
+      : code == ExitCode::kGate    ? "FAIL: no run failed, but the suite missed a requirement"
+      : code == ExitCode::kUnknown ? Cat("UNKNOWN: ", Grouped(summary.count(Severity::kUnknown)),
+                                         " of ", runs, " could not be decided")
+                                   : Cat("INCOMPLETE: no failure in ", runs);
   return Labelled("result", Cat(why, " (exit code ", static_cast<int>(code), ")"));
 }
 

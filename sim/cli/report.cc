@@ -44,8 +44,9 @@ std::string ExploredLine(const std::vector<RunLine>& runs) {
   for (const RunLine& run : runs) {
     if (!run.variation.empty()) ++(run.variation.branches.empty() ? redrawn : branched);
   }
-  return Cat("explored     ", Grouped(runs.size() - branched - redrawn), " plain seeds, ",
-             Grouped(branched), " branches, ", Grouped(redrawn), " with redrawn settings\n");
+  return Cat("explored     ", Counted(runs.size() - branched - redrawn, "plain seed"), ", ",
+             Counted(branched, "branch", "branches"), ", ", Grouped(redrawn),
+             " with redrawn settings\n");
 }
 
 std::string RenderCounters(std::string_view title, const Counters& counters) {
@@ -285,8 +286,8 @@ std::string RenderEarlyEnd(const Summary& summary) {
   if (summary.interrupted()) {
     const std::uint64_t runs = summary.runs().size();
     const std::uint64_t asked = AskedFor(summary);
-    text = summary.origin().is_exploration ? Cat("INTERRUPTED: after ", Grouped(runs), " runs\n")
-           : runs < asked ? Cat("INTERRUPTED: ", Grouped(runs), " of ", Grouped(asked), " runs\n")
+    text = summary.origin().is_exploration ? Cat("INTERRUPTED: after ", Counted(runs, "run"), "\n")
+           : runs < asked ? Cat("INTERRUPTED: ", Grouped(runs), " of ", Counted(asked, "run"), "\n")
                           : "INTERRUPTED: all runs finished, but not all determinism reruns\n";
   }
   return Cat(text, summary.out_of_time() ? kOutOfTime : "");

@@ -117,7 +117,8 @@ std::string TellStory(const Shrunk& shrunk, const Scenario& scenario) {
     text += Cat("        via ", Render(shrunk.elsewhere->size), " (seed ", shrunk.elsewhere->seed,
                 " with tighter limits, which fails the same way)\n");
   }
-  return text + Cat("         to ", Render(shrunk.size), "\n       with ", shrunk.tried, " runs; ",
+  return text + Cat("         to ", Render(shrunk.size), "\n       with ",
+                    Counted(shrunk.tried, "run"), "; ",
                     shrunk.finished ? "nothing smaller is known"
                                     : "the deadline passed before everything was tried",
                     scenario.ignored.any() ? Cat(". Run with", OptionsOfShrunk(scenario)) : "",

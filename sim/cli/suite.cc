@@ -87,8 +87,9 @@ class Progress {
     if (!shown_) return;
     std::uint64_t left = done == 0 ? 0 : Milliseconds() * ((total_ - done) / done) / 1'000;
     if (is_timed_) left = time_limit_s_ - std::min(time_limit_s_, Milliseconds() / 1'000);
-    std::fprintf(stderr, "\r%s%s runs, %s failed, %s events a second, about %s left \x1b[K",
-                 Grouped(done).c_str(), is_timed_ ? "" : Cat(" of ", Grouped(total_)).c_str(),
+    const std::string runs =
+        is_timed_ ? Counted(done, "run") : Cat(Grouped(done), " of ", Counted(total_, "run"));
+    std::fprintf(stderr, "\r%s, %s failed, %s events a second, about %s left \x1b[K", runs.c_str(),
                  Grouped(summary.failures()).c_str(),
                  Grouped(PerSecond(summary.events(), Milliseconds())).c_str(),
                  done == 0 ? "?" : SpanOf(left).c_str());
@@ -397,9 +398,9 @@ class Suite {
       if (!status.ok()) return status;
     }
     if (left > 0) {
-      std::fprintf(stderr,
-                   "quorate-sim: %zu more kinds of failures were not shrunk; the limit is %zu\n",
-                   left, kMaxShrunkKinds);
+      std::fprintf(stderr, "quorate-sim: %s not shrunk; the limit is %zu\n",
+                   Counted(left, "more kind of failure was", "more kinds of failures were").c_str(),
+                   kMaxShrunkKinds);
     }
     return absl::OkStatus();
   }

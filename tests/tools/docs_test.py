@@ -64,7 +64,7 @@ class DocsTest(unittest.TestCase):
             said = run(['run', 'first.json', '--seeds', '1', '--first-seed', '1'], folder).stdout
             self.assertRegex(said, r'n\d leads namespace default in term \d')
             self.assertRegex(said, r'network\.partition.* begins')
-            self.assertRegex(said, r'clients +\d+ operations: \d+ ok')
+            self.assertRegex(said, r'clients +[\d ]+ operations: [\d ]+ ok')
 
     def runs(self, words, folder, code=0):
         done = run([path for word in words for path in sorted(glob.glob(word, root_dir=folder)) or [word]], folder)
