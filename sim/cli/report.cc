@@ -255,7 +255,7 @@ std::string RenderBrief(const Summary& summary) {
 std::string RenderCounts(const Summary& summary, std::uint64_t first_seed) {
   const std::uint64_t runs = summary.runs().size();
   std::string text =
-      Cat("runs         ", Grouped(runs), " of ", Counted(summary.files().size(), "scenario"),
+      Cat("runs         ", Grouped(runs), " in ", Counted(summary.files().size(), "scenario"),
           ", seeds from ", first_seed, "\n");
   if (summary.origin().is_exploration) text += ExploredLine(summary.runs());
   if (const std::optional<Shard>& shard = summary.shard()) {

@@ -151,7 +151,7 @@ kill -KILL $pid
 wait $pid 2>/dev/null
 says out 'FAIL safety I-7'
 interrupted 'while a suite shrinks' 1 run never.json --seeds 2 --first-seed 1 --out failures --shrink 3600 -j1
-says out 'INTERRUPTED: not every failure was traced and shrunk'; says out 'runs         2 of'
+says out 'INTERRUPTED: not every failure was traced and shrunk'; says out 'runs         2 in'
 ! grep -q 'INTERRUPTED: 2 of' out || fail 'all runs were made'
 # Of what another run left.
 echo '{"format":1,"about":"Passes.","checks":{"determinism":0}}' >passes.json

@@ -169,7 +169,7 @@ expect 1 quoted run 'with space.json' --seeds 1 --first-seed 13; says out "repla
 (cd / && eval "$(sed -n 's/^FAIL .* | //p' "$work/out")" >"$work/again" 2>&1); says again 'I-7'
 expect 1 quiet run scenarios/one.json --seeds 20 --first-seed 1 -q
 [ "$(grep -c . out)" -eq 2 ] || fail 'quiet tells failures only'
-expect 1 'fail fast' run scenarios/one.json --seeds 100 --first-seed 1 --fail-fast -j3; says out 'runs         13 of'
+expect 1 'fail fast' run scenarios/one.json --seeds 100 --first-seed 1 --fail-fast -j3; says out 'runs         13 in'
 
 # ---- results do not depend on -j
 # One of the runs never ends; the others have to within the limit, on a busy machine too.

@@ -87,7 +87,7 @@ class DocsTest(unittest.TestCase):
                 text = ' '.join(shard).replace('0/8', f'{index}/8').replace('shard-0', f'shard-{index}')
                 self.assertEqual((index == 0), text == ' '.join(shard))
                 self.runs(text.split(), folder)
-            self.assertIn(f'runs         {SEEDS} of ', self.runs(merge, folder).stdout)
+            self.assertIn(f'runs         {SEEDS} in ', self.runs(merge, folder).stdout)
 
     def test_the_commands_about_shrinking_are_those_of_the_program(self):
         with tempfile.TemporaryDirectory() as folder:
