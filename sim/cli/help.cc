@@ -25,7 +25,7 @@ failures. The result does not depend on -j.
                     (report.html), the smallest failing scenario (shrunk.json), traces, histories and test cases
                     (default: quorate-sim-failures, unless --shrink is 0)
   --verbose         also print every fault, check and mark, and the coverage
-  --quiet, -q       print only failures and missed marks
+  --quiet, -q       print only failures and missed requirements (GATE)
   --ignore-check ID[,ID...]   count violations of these checks without failing; an ASSERT still ends its run
   --without PATH[,PATH...]    disable these faults in every run. PATH is a scenario key or group, such as
                     network.loss, process.crash, clocks or workload.ops.transfer; cluster.options restores the
@@ -190,7 +190,7 @@ duplicate shards and inconsistent reports are refused.
   --strict          exit with code 4 if there is a warning
   --junit FILE      write every simulation as a JUnit test case
   --verbose         also print every fault, check and mark, and the coverage
-  --quiet, -q       print only failures and missed marks)",
+  --quiet, -q       print only failures and missed requirements (GATE))",
      R"(merge shard-0.json shard-1.json shard-2.json shard-3.json --junit smoke.xml)"},
     {"schema", "[--markdown]", "print the JSON Schema of scenario files",
      R"(Prints the JSON Schema (draft 2020-12) of scenario files, with each key's unit, default and meaning.

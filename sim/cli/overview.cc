@@ -181,9 +181,7 @@ std::string RenderOverview(const Summary& summary, std::uint64_t first_seed) {
   head += IgnoredLines(summary.ignored(), WhyIgnored(summary), 1);
   std::string tail;
   const std::vector<std::string> gates = summary.MissedGates();
-  if (!gates.empty())
-    tail = Cat("GATE ", Printable(gates[0]),
-               gates.size() > 1 ? Cat(" (and ", gates.size() - 1, " more)") : "", "\n");
+  if (!gates.empty()) tail = GateLine(gates[0], gates.size() - 1);
   tail += WarningLines(summary) + RenderEarlyEnd(summary);
   std::size_t kinds = 0;
   const std::vector<const Finding*> findings = ByImportance(summary, kinds);

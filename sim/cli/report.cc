@@ -247,7 +247,7 @@ std::string RenderBrief(const Summary& summary) {
   for (const Finding& finding : summary.findings()) {
     if (IsFailure(finding.severity)) text += Render(summary, finding) + "\n";
   }
-  for (const std::string& gate : summary.MissedGates()) text += Cat("GATE ", gate, "\n");
+  for (const std::string& gate : summary.MissedGates()) text += GateLine(gate);
   if (summary.out_of_time()) text += kOutOfTime;
   return text;
 }
@@ -305,6 +305,11 @@ std::string WarningLine(const std::string& warning) {
   return Cat("warning: ", Printable(warning), "\n");
 }
 
+std::string GateLine(const std::string& gate, std::size_t others) {
+  return Cat("GATE ", Printable(gate), " (a missed requirement of the suite",
+             others == 0 ? "" : Cat("; and ", others, " more"), ")\n");
+}
+
 std::string RenderWarnings(const RunResult& result) {
   std::string text;
   if (result.verdict == Verdict::kFail) return text;
@@ -352,7 +357,7 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed) {
     text += Cat(shown++ == 0 ? "\n" : "", Render(summary, finding), "\n");
     text += RenderShrunk(finding);
   }
-  for (const std::string& gate : summary.MissedGates()) text += Cat("\nGATE ", gate, "\n");
+  for (const std::string& gate : summary.MissedGates()) text += "\n" + GateLine(gate);
   text += "\n";
   for (const std::string& warning : summary.Warnings()) text += WarningLine(warning);
   return text + RenderEarlyEnd(summary);

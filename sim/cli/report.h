@@ -3,6 +3,7 @@
 // Model: pure functions of a summary; nothing in them depends on real time or on how many workers
 //   there were.
 #pragma once
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -26,6 +27,8 @@ std::string RenderEarlyEnd(const Summary& summary);
 // The counters of operations, without the words of a history.
 Counters WithPlainOutcomes(Counters operations);
 std::string WarningLine(const std::string& warning);
+// A missed gate, with what that word means. `others`: how many more were missed and are not shown.
+std::string GateLine(const std::string& gate, std::size_t others = 0);
 // Those of a run that has not failed.
 std::string RenderWarnings(const RunResult& result);
 // Why violations were ignored.

@@ -276,7 +276,8 @@ TEST(Brief, TimeThatWasOutIsSaid) {
 TEST(Brief, MissedMarksAreSaidAmongTheFailures) {
   EXPECT_EQ(RenderBrief(Calm(80, true, std::nullopt)), "");
   EXPECT_EQ(RenderBrief(Calm(80, false, std::nullopt)),
-            "GATE two.json: no run of 40 reached the mark \"figure8.shape\"\n");
+            "GATE two.json: no run of 40 reached the mark \"figure8.shape\" (a missed requirement "
+            "of the suite)\n");
   EXPECT_EQ(RenderBrief(Calm(80, false, Shard{0, 2})), "") << "a shard is not judged by them";
   const std::string both = RenderBrief(SummaryOf(150));
   EXPECT_EQ(both.rfind("FAIL safety I-7", 0), 0u) << both;

@@ -86,7 +86,7 @@ for i in 0 1 2 3; do [ "$(cat shard-$i.code)" -eq 0 ] || fail "shard $i judges a
 says merged.txt 'GATE scenarios/two.json: no run of 26 reached the mark "figure8.shape"'
 "$sim" merge shard-*.json -q >quiet.txt 2>err
 [ $? -eq 4 ] || fail 'a merge that misses a mark, quietly'
-[ "$(cat quiet.txt)" = 'GATE scenarios/two.json: no run of 26 reached the mark "figure8.shape"' ] || fail 'it is said'
+[ "$(cat quiet.txt)" = 'GATE scenarios/two.json: no run of 26 reached the mark "figure8.shape" (a missed requirement of the suite)' ] || fail 'it is said'
 
 # ---- refused
 good=$(printf 'shard-%d.json ' 0 1 2 3)
