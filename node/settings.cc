@@ -151,7 +151,7 @@ const Field kFields[] = {
      [](Settings& s) { return Place(&s.map_buffer_mb); }},
     {"map_compression",
      "compression of the state store's files: none, lz4, zstd or snappy; a change applies to files "
-     "written afterwards",
+     "written afterwards; auto is lz4 for a new store, and otherwise what the store last used",
      [](Settings& s) { return Place(&s.map_compression); }},
     {"log_budget_mb",
      "size in MiB of the logs of all namespaces together; a member that lags by more than about "

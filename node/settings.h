@@ -40,7 +40,7 @@ struct Settings : ProtocolSettings {
   std::uint64_t log_budget_mb = Options().log_budget_bytes >> 20;
   std::uint64_t log_cache_mb = Options().log_cache_budget_bytes >> 20;
   bool balance_leaders = true;
-  std::string map_compression = "none";
+  std::string map_compression = "auto";
   Duration slow_request = Milliseconds(500);  // 0: none is logged
   std::uint64_t max_cluster_version = kLatestClusterVersion.value();
 };

@@ -50,6 +50,7 @@ rocks_lib = static_library(
   'log/threaded_log.cc',
   'state/rocks_background_errors.cc',
   'state/rocks_change_files.cc',
+  'state/rocks_compression.cc',
   'state/rocks_directory.cc',
   'state/rocks_files.cc',
   'state/rocks_ingest.cc',

@@ -23,6 +23,7 @@
 #include "storage/state/compaction_shape.h"
 #include "storage/state/rocks_background_errors.h"
 #include "storage/state/rocks_change_files.h"
+#include "storage/state/rocks_compression.h"
 #include "storage/state/rocks_files.h"
 #include "storage/state/rocks_ingest.h"
 #include "storage/state/rocks_levels.h"
@@ -38,23 +39,6 @@ namespace {
 
 // From so many rows on a sorted batch becomes a file of its own.
 constexpr std::size_t kFileRows = 8;
-
-absl::StatusOr<rocksdb::CompressionType> CompressionOf(std::string_view name) {
-  constexpr std::pair<std::string_view, rocksdb::CompressionType> kNames[] = {
-      {"none", rocksdb::kNoCompression},
-      {"lz4", rocksdb::kLZ4Compression},
-      {"zstd", rocksdb::kZSTD},
-      {"snappy", rocksdb::kSnappyCompression}};
-  const std::vector<rocksdb::CompressionType> supported = rocksdb::GetSupportedCompressions();
-  std::string names;
-  for (const auto& [known, type] : kNames) {
-    if (std::find(supported.begin(), supported.end(), type) == supported.end()) continue;
-    if (known == name) return type;
-    absl::StrAppend(&names, names.empty() ? "" : ", ", std::string(known));
-  }
-  return absl::InvalidArgumentError(
-      absl::StrCat("\"", std::string(name), "\": not supported; choose one of ", names));
-}
 
 std::size_t BytesOf(const KvBatch& batch) {
   std::size_t bytes = 0;
@@ -311,7 +295,9 @@ std::optional<std::string> FindCorruptFile(const rocksdb::Options& options, cons
 
 }  // namespace
 
-absl::Status CheckCompression(std::string_view name) { return CompressionOf(name).status(); }
+absl::Status CheckCompression(std::string_view name) {
+  return name == kAutoCompression ? absl::OkStatus() : CompressionOf(name).status();
+}
 
 absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
                                                 const RocksOptions& wanted) {
@@ -320,7 +306,8 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenRocksKv(const std::string& path,
 
 absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::string& path,
                                                                  const RocksOptions& wanted) {
-  const absl::StatusOr<rocksdb::CompressionType> compression = CompressionOf(wanted.compression);
+  const absl::StatusOr<rocksdb::CompressionType> compression =
+      CompressionOf(ResolveCompression(wanted.compression, path));
   if (!compression.ok()) return compression.status();
   rocksdb::Env* const env = wanted.env == nullptr ? rocksdb::Env::Default() : wanted.env;
   const ErrorWatches errors{

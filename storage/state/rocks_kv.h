@@ -25,7 +25,7 @@ namespace quorate {
 
 struct RocksOptions {
   std::size_t cache_bytes = std::size_t{32} << 20;  // for blocks that were read
-  // none, lz4, zstd or snappy: of files that are written from now on; those that are there are read whatever theirs is.
+  // Of the files that are written from now on (rocks_compression.h). Existing files are read whatever theirs is.
   std::string compression = "none";
   bool read_only = false;           // the folder stays as it is; every write is refused
   std::size_t max_open_files = 16;  // of the SST files; at least 1
@@ -50,7 +50,7 @@ class RocksDatabase : public Kv {
   virtual absl::Status compaction_error() const = 0;
 };
 
-// InvalidArgument: it is none of these, or the linked RocksDB does not have it.
+// InvalidArgument: the name is unknown, or the linked RocksDB lacks that compression.
 absl::Status CheckCompression(std::string_view name);
 
 // Opens, or makes, the database in folder `path`, which only one process can have open.

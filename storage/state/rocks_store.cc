@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "storage/state/readable_scan.h"
+#include "storage/state/rocks_compression.h"
 
 namespace quorate {
 namespace {
@@ -126,6 +127,9 @@ absl::StatusOr<std::unique_ptr<RocksStore>> RocksStore::Open(const std::string& 
   if (!store->options_.read_only) {
     if (absl::Status clean = store->directory_.CleanUp(); !clean.ok()) return clean;
   }
+  // A rebuild writes a new database, which keeps the compression of this one.
+  store->options_.compression =
+      ResolveCompression(store->options_.compression, store->directory_.current());
   absl::StatusOr<std::unique_ptr<RocksDatabase>> database =
       OpenRocksDatabase(store->directory_.current(), store->options_);
   if (!database.ok()) return database.status();

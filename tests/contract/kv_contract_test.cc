@@ -226,6 +226,23 @@ TEST(MapLeaf, ReadsWhatWasWrittenWithAnotherCompression) {
   EXPECT_TRUE(absl::IsInvalidArgument(OpenRocksKv("x", {.compression = "gzip"}).status()));
 }
 
+TEST(MapLeaf, AutoCompressesANewStoreAndKeepsTheCompressionOfAnExistingOne) {
+  const std::string value(10'000, 'x');
+  const auto is_compressed_after = [&value](const std::vector<std::string>& earlier) {
+    TemporaryFolder folder;
+    const std::string path = folder / "store";
+    for (const std::string& name : earlier)
+      EXPECT_TRUE(OpenRocksKv(path, {.compression = name}).ok());
+    EXPECT_TRUE(OpenRocksKv(path, {.compression = "auto"}).value()->Write(ManyRows(value)).ok());
+    return SizeOfFiles(path) < 10 * value.size();
+  };
+  EXPECT_TRUE(is_compressed_after({}));
+  EXPECT_TRUE(is_compressed_after({"auto"}));
+  EXPECT_TRUE(is_compressed_after({"none", "lz4"}));
+  EXPECT_FALSE(is_compressed_after({"none"}));
+  EXPECT_FALSE(is_compressed_after({"none", "auto"}));
+}
+
 TEST(SegmentLeaf, OneProcessAtATimeHasItOpen) {
   TemporaryFolder folder;
   const absl::StatusOr<std::unique_ptr<Kv>> first = OpenSegmentKv(folder / "store");
