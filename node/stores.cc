@@ -123,7 +123,8 @@ absl::Status OpenMap(const Settings& settings, Stores& stores) {
                                        .compression = settings.map_compression,
                                        .max_open_files = BudgetDescriptors().state_files,
                                        .min_file_bytes = kMinSstBytes,
-                                       .reclaims_space = true});
+                                       .reclaims_space = true,
+                                       .compaction_stagger = settings.node.value() - 1u});
   if (!map.ok()) return In(data, map.status());
   // The first start creates the state store, and log compaction relies on it.
   if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;

@@ -1,6 +1,7 @@
 #include "storage/state/compaction_shape.h"
 
 #include <algorithm>
+#include <array>
 #include <numeric>
 
 namespace quorate {
@@ -14,6 +15,13 @@ constexpr std::size_t kFilesToStartMerge = kMaxLevel0Files - 4;
 constexpr std::size_t kMinMergedFiles = 4;
 // Scans step over tombstones, and merges keep them. With this many, merges no longer postpone the compaction that removes them.
 constexpr std::uint64_t kMaxMergedTombstones = 500'000;
+
+// Neighbours are far apart, because most clusters have three nodes.
+constexpr std::array<std::uint64_t, 5> kStaggeredPercent = {100, 80, 90, 95, 85};
+
+std::uint64_t Staggered(const LevelSizes& sizes, std::uint64_t limit) {
+  return limit - limit * (100 - kStaggeredPercent[sizes.stagger % kStaggeredPercent.size()]) / 100;
+}
 
 struct LevelSummary {
   std::uint64_t data_bytes = 0;    // of the largest level
@@ -46,9 +54,9 @@ std::uint64_t Level0Headroom(const LevelSizes& sizes) {
   const std::uint64_t needed =
       std::min(data, kLargestCompactionBytes) + kReserveBytes + 6 * NewestFileBytes(sizes);
   // A compaction needs as much free space as its input takes, so level 0 counts twice.
-  const std::uint64_t allowed =
-      std::min(is_one_level ? data / 8 * 7 - std::min(deeper, data / 8 * 3) : data / 2,
-               (sizes.spare - std::min(sizes.spare, needed)) / 2);
+  const std::uint64_t allowed = std::min(
+      Staggered(sizes, is_one_level ? data / 8 * 7 - std::min(deeper, data / 8 * 3) : data / 2),
+      (sizes.spare - std::min(sizes.spare, needed)) / 2);
   const std::uint64_t used =
       std::accumulate(sizes.level0_files.begin(), sizes.level0_files.end(), std::uint64_t{0});
   return allowed - std::min(allowed, used);
@@ -60,15 +68,17 @@ CompactionShape ChooseCompactionShape(const LevelSizes& sizes) {
   CompactionShape shape;
   if (Level0Headroom(sizes) < NewestFileBytes(sizes)) shape.level0_files = kMinLevel0Files;
   if (const LevelSummary summary = SummarizeLevels(sizes); !summary.is_one_level)
-    shape.base_level_bytes = std::clamp(summary.data_bytes / 4 / kLevelStepBytes * kLevelStepBytes,
-                                        kLevelStepBytes, kMaxBaseLevelBytes);
+    shape.base_level_bytes =
+        Staggered(sizes, std::clamp(summary.data_bytes / 4 / kLevelStepBytes * kLevelStepBytes,
+                                    kLevelStepBytes, kMaxBaseLevelBytes));
   return shape;
 }
 
 // An older file joins only if the result is at least twice as large, so that a row is merged only a few times.
 std::size_t ChooseFilesToMerge(const LevelSizes& sizes) {
   const std::vector<std::uint64_t>& files = sizes.level0_files;
-  if (files.size() < kFilesToStartMerge || sizes.level0_tombstones >= kMaxMergedTombstones ||
+  if (files.size() < Staggered(sizes, kFilesToStartMerge) ||
+      sizes.level0_tombstones >= kMaxMergedTombstones ||
       SummarizeLevels(sizes).data_bytes < kMinBytesForMerges)
     return 0;
   const std::uint64_t headroom = Level0Headroom(sizes);

@@ -4,6 +4,7 @@
 //   RocksDB's defaults rewrite each row of a gigabyte about seven times. Here a store of up to `kMaxBaseLevelBytes` stays in
 //   the base level, and level 0 may grow almost as large before it is compacted, which rewrites a row about twice.
 //   Small flushes would reach the limit on files long before that, so they are *merged* into larger files of level 0.
+//   The nodes of a cluster flush the same writes, so their limits differ a little. Otherwise all would compact at once.
 // Limits: level 0, the other levels and the output of a compaction together stay below three times the data. On a disk with little
 //   space level 0 stays small, because compactions are disabled once the disk may be too small for one (rocks_reclaimer.h).
 #pragma once
@@ -23,12 +24,14 @@ inline constexpr int kSlowdownLevel0Files = 2 * kMaxLevel0Files;  // RocksDB the
 inline constexpr int kStopLevel0Files = 3 * kMaxLevel0Files;
 inline constexpr int kHoldBackLevel0Files = kStopLevel0Files - 8;
 
-// In bytes, except for the tombstones.
+// In bytes, except for the last two.
 struct LevelSizes {
   std::vector<std::uint64_t> level0_files;  // that no compaction has taken; the newest first
   std::vector<std::uint64_t> levels;        // from level 1 on
   std::uint64_t spare = 0;                  // free on the disk, or in level 0
   std::uint64_t level0_tombstones = 0;
+  std::size_t stagger =
+      0;  // five consecutive numbers give five different limits; 0 gives the highest
 };
 
 struct CompactionShape {

@@ -107,7 +107,7 @@ class RocksKv final : public RocksDatabase {
       : errors_(std::move(errors)),
         env_(std::move(env)),
         db_(std::move(db)),
-        levels_(*db_),
+        levels_(*db_, options.compaction_stagger),
         reclaimer_(options.reclaims_space ? std::make_unique<Reclaimer>(*db_) : nullptr),
         on_damage_(options.on_damage),
         reader_(*db_, nullptr, on_damage_),

@@ -27,10 +27,11 @@ struct RocksOptions {
   std::size_t cache_bytes = std::size_t{32} << 20;  // for blocks that were read
   // Of the files that are written from now on (rocks_compression.h). Existing files are read whatever theirs is.
   std::string compression = "none";
-  bool read_only = false;           // the folder stays as it is; every write is refused
-  std::size_t max_open_files = 16;  // of the SST files; at least 1
-  std::size_t min_file_bytes = 0;   // a smaller batch goes through the memtable
-  bool reclaims_space = false;      // compacts after deletions (rocks_reclaimer.h)
+  bool read_only = false;              // the folder stays as it is; every write is refused
+  std::size_t max_open_files = 16;     // of the SST files; at least 1
+  std::size_t min_file_bytes = 0;      // a smaller batch goes through the memtable
+  bool reclaims_space = false;         // compacts after deletions (rocks_reclaimer.h)
+  std::size_t compaction_stagger = 0;  // see compaction_shape.h
   rocksdb::Env* env =
       nullptr;  // with other files than the system's, for tests; must outlive the map
   // Called for the damage that reads, compactions and the scrub find.

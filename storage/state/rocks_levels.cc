@@ -111,6 +111,7 @@ absl::Status LevelTuner::AfterSync() {
   rocksdb::ColumnFamilyMetaData stored;
   db_.GetColumnFamilyMetaData(&stored);
   LevelSizes sizes;
+  sizes.stagger = stagger_;
   std::vector<std::string> names;
   for (const rocksdb::SstFileMetaData& file : stored.levels.front().files) {  // the newest first
     // Merged with other rows, a range delete of changes would draw the files before it into their compaction.

@@ -21,7 +21,7 @@ namespace quorate {
 class LevelTuner {
  public:
   // `db` must outlive it, and have been opened with the default `CompactionShape`.
-  explicit LevelTuner(rocksdb::DB& db) : db_(db) {}
+  LevelTuner(rocksdb::DB& db, std::size_t stagger) : db_(db), stagger_(stagger) {}
   // Cancels the merge in flight. After that, `db` may run no more compactions.
   ~LevelTuner();
   LevelTuner(const LevelTuner&) = delete;
@@ -38,6 +38,7 @@ class LevelTuner {
   void SetShape(const CompactionShape& shape);
 
   rocksdb::DB& db_;
+  const std::size_t stagger_;
   CompactionShape shape_;
   std::atomic<bool> is_merging_ = false;
   absl::Status merge_error_;  // belongs to `merger_` while `is_merging_`

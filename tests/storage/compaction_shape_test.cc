@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <numeric>
+#include <set>
 #include <span>
 #include <utility>
 
@@ -57,6 +58,21 @@ TEST(CompactionShape, Level0GrowsWithTheData) {
   EXPECT_EQ(flushes(1024, 0), 14U);
   EXPECT_EQ(flushes(0, 1024), 14U);
   EXPECT_EQ(flushes(200, 1024), 8U);
+}
+
+TEST(CompactionShape, NodesWithTheSameWritesCompactAtDifferentTimes) {
+  std::set<std::uint64_t> flushes;
+  std::set<std::uint64_t> base_bytes;
+  for (std::size_t stagger = 7; stagger < 12; ++stagger) {
+    LevelSizes one_level = StoreOf({1024});
+    LevelSizes two_levels = StoreOf({1000, 100'000});
+    one_level.stagger = two_levels.stagger = stagger;
+    flushes.insert(RunCycle(one_level, 16 * kMiB).flushes);
+    base_bytes.insert(ChooseCompactionShape(two_levels).base_level_bytes);
+  }
+  EXPECT_EQ(flushes.size(), 5U);
+  EXPECT_EQ(base_bytes.size(), 5U);
+  EXPECT_EQ(*base_bytes.rbegin(), kMaxBaseLevelBytes);
 }
 
 TEST(CompactionShape, TheBaseLevelShrinksOnceTheDataHasOutgrownIt) {
