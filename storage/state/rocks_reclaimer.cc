@@ -56,20 +56,27 @@ bool HasSstFiles(rocksdb::DB& db) {
   return !db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes) || bytes > 0;
 }
 
+bool FileOverlaps(const rocksdb::LiveFileMetaData& file, const Garbage& range) {
+  return file.smallestkey < range.to && file.largestkey >= range.from;
+}
+
+bool IsBeingCompacted(const SstFiles& files, const Garbage& garbage) {
+  return std::ranges::any_of(files, [&garbage](const rocksdb::LiveFileMetaData& file) {
+    return file.being_compacted && FileOverlaps(file, garbage);
+  });
+}
+
 // What a compaction of the range reads. A file of level 0 usually spans all tables, and takes what it overlaps in the base level
 // with it.
 std::uint64_t CompactionInputBytes(const SstFiles& files, int base_level, const Garbage& garbage) {
-  const auto overlaps = [](const rocksdb::LiveFileMetaData& file, const Garbage& range) {
-    return file.smallestkey < range.to && file.largestkey >= range.from;
-  };
   Garbage widened = garbage;
   for (const rocksdb::LiveFileMetaData& file : files) {
-    if (file.level == 0 && overlaps(file, garbage))
+    if (file.level == 0 && FileOverlaps(file, garbage))
       widened.Add({file.smallestkey, file.largestkey + '\0', file.size});
   }
   std::uint64_t bytes = 0;
   for (const rocksdb::LiveFileMetaData& file : files) {
-    if (overlaps(file, file.level <= base_level ? widened : garbage)) bytes += file.size;
+    if (FileOverlaps(file, file.level <= base_level ? widened : garbage)) bytes += file.size;
   }
   return bytes;
 }
@@ -322,6 +329,8 @@ bool Reclaimer::CompactNext() {
                           garbage.bytes * 2 >= ApproximateBytes(db_, garbage.from, garbage.to);
     if (!is_profitable && !is_dense) continue;
     is_deferred = true;
+    // Ours would follow that compaction, and rewrite its output although the garbage is gone.
+    if (garbage.is_routine && IsBeingCompacted(files, garbage)) continue;
     const bool is_urgent = is_profitable || garbage.bytes >= kLargeDenseGarbage;
     if (garbage.sequence > OldestSnapshotSequence(db_) ||
         (!is_urgent && Clock::now() < low_priority_at_))
