@@ -49,8 +49,8 @@ Change LoadChange(const ChangeRow& stored, Interest interest, const View& view,
   if (stored.is_delete) {
     change.row.modified = stored.revision;
   } else {
-    // A watch is usually up to date, and a lookup of the current row is much cheaper than a scan of the past.
-    view.ForEach({stored.key}, kCurrent, take);
+    // A watch is usually up to date. Without spans, a read of the past does not try the current row first.
+    if (!state.spans.is_on()) view.ForEach({stored.key}, kCurrent, take);
     if (change.row.modified != stored.revision) view.ForEach({stored.key}, stored.revision, take);
     table.Expect(change.row.modified == stored.revision);
   }

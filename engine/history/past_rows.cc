@@ -13,10 +13,23 @@ constexpr std::int64_t kAfterEveryRevision = std::numeric_limits<std::int64_t>::
 // Index rows are small, and a scan costs as much as reading dozens of them.
 constexpr std::size_t kFirstIndexPageRows = 32;
 
-// 0 for a row that was written without a history.
-std::int64_t ModifiedAt(std::string_view stored) {
+// A lookup of a change costs less than half as much as a search of an index.
+constexpr int kMaxFollowedChanges = 8;
+constexpr std::int64_t kFewChanges = 3;
+// Two indexes nearly always have a key that changes often.
+constexpr std::size_t kIndexesBeforeFollowing = 2;
+
+// Zeros for a row that was written without a history.
+RowRevisions RevisionsIn(std::string_view stored) {
   RowView row;
-  return DecodeRow(stored, row) ? row.revisions.modified : 0;
+  return DecodeRow(stored, row) ? row.revisions : RowRevisions{};
+}
+
+// An estimate, from the mean distance between the key's writes.
+bool HasFewChangesSince(const RowRevisions& last, std::int64_t revision) {
+  if (last.writes <= 1 || last.created < 0 || last.created > last.modified) return false;
+  const std::int64_t distance = (last.modified - last.created) / (last.writes - 1);
+  return (last.modified - revision) / kFewChanges <= distance;
 }
 
 }  // namespace
@@ -25,30 +38,39 @@ std::optional<std::string> PastRows::Find(std::string_view key, std::int64_t rev
                                           std::string_view current) const {
   // Older releases always search, and replicas must agree even on imported rows, which have no change.
   const bool knows_last_change = spans_.is_on() && !current.empty();
-  const std::int64_t last_change = knows_last_change ? ModifiedAt(current) : 0;
-  if (knows_last_change && last_change <= revision) return std::nullopt;
-  bool tries_last_change = knows_last_change;
-  // A key that changes often is in the first index. Most others have changed only once.
+  const RowRevisions last = knows_last_change ? RevisionsIn(current) : RowRevisions{};
+  if (knows_last_change && last.modified <= revision) return std::nullopt;
+  const bool follows_first = HasFewChangesSince(last, revision);
+  if (follows_first) {
+    if (std::optional<std::string> row = FollowChanges(key, revision, last.modified)) return row;
+  }
+  std::size_t searched = 0;
   for (const std::string& prefix : IndexesAfter(revision)) {
+    // If the read only lacks a page from the disk, each further search would have one more loaded.
+    if (!table_.status().ok()) break;
     TableCursor index(table_, PastKey(prefix, key, kAfterEveryRevision), 1);
     if (index.Seek(PastKey(prefix, key, revision + 1))) return Resolve(index.key(), index.value());
-    if (!std::exchange(tries_last_change, false)) continue;
-    if (std::optional<std::string> row = FindIfChangedOnce(key, revision, last_change)) return row;
+    if (++searched != kIndexesBeforeFollowing || follows_first || last.writes <= 1) continue;
+    if (std::optional<std::string> row = FollowChanges(key, revision, last.modified)) return row;
   }
   return std::nullopt;
 }
 
-// It looks only at the first change of that revision, which is usually the only one.
-std::optional<std::string> PastRows::FindIfChangedOnce(std::string_view key, std::int64_t revision,
-                                                       std::int64_t last_change) const {
-  const std::string name = SpanChangeKey(last_change, 0);
-  const std::optional<std::string> stored = table_.Get(name);
-  ChangeRow change;
-  if (!stored || !table_.Expect(Decode(name, *stored, change)) || change.key != key)
-    return std::nullopt;
-  std::string row = ReplacedRow(change, table_);
-  if (row.empty() || ModifiedAt(row) > revision) return std::nullopt;
-  return row;
+// It looks only at the first change of each revision, which is usually the only one.
+std::optional<std::string> PastRows::FollowChanges(std::string_view key, std::int64_t revision,
+                                                   std::int64_t last_change) const {
+  for (int followed = 0; followed < kMaxFollowedChanges && table_.status().ok(); ++followed) {
+    const std::string name = SpanChangeKey(last_change, 0);
+    const std::optional<std::string> stored = table_.Get(name);
+    ChangeRow change;
+    if (!stored || !table_.Expect(Decode(name, *stored, change)) || change.key != key) break;
+    std::string row = ReplacedRow(change, table_);
+    if (row.empty()) break;
+    SOMETIMES(followed > 0, "history.changes_followed");
+    last_change = RevisionsIn(row).modified;
+    if (last_change <= revision) return row;
+  }
+  return std::nullopt;
 }
 
 std::vector<std::string> PastRows::IndexesAfter(std::int64_t revision) const {

@@ -1,7 +1,8 @@
 // engine/history/past_rows.h — finds what the first change of a key after a revision replaced.
 //
 // Model: each span has an index by key, and the 'p' rows of single changes serve as the oldest such index. A search goes
-//   through those that hold later revisions, from the oldest to the newest.
+//   through those that hold later revisions, from the oldest to the newest. A key that rarely changes would be missing
+//   from most of them. Each of its rows names the change that wrote it, so those are followed instead.
 // Errors: reported to the table.
 #pragma once
 #include <cstdint>
@@ -31,8 +32,9 @@ class PastRows {
   std::vector<std::string> IndexesAfter(std::int64_t revision) const;
   // What the change that a row of an index names has replaced.
   std::string Resolve(std::string_view index_key, std::string_view index_value) const;
-  std::optional<std::string> FindIfChangedOnce(std::string_view key, std::int64_t revision,
-                                               std::int64_t last_change) const;
+  // Goes back from change to change. nullopt: it has given up.
+  std::optional<std::string> FollowChanges(std::string_view key, std::int64_t revision,
+                                           std::int64_t last_change) const;
 
   const StagedTable& table_;
   const Spans spans_;

@@ -122,6 +122,7 @@ const std::vector<KnownMark>& KnownMarks() {
       {"group.woken_by_difference",
        "two nodes disagreed about their quiesced groups, and woke them"},
       {"group.woken_by_silence", "quiesced groups woke because a peer fell silent"},
+      {"history.changes_followed", "a read of the past went back over several changes of its key"},
       {"history.count_of_the_past", "a cached count of keys was moved back to an earlier revision"},
       {"history.counts_followed", "the cached counts of keys were moved to a later revision"},
       {"history.in_both_layouts", "a history that had changes started to store them in spans"},
