@@ -130,7 +130,9 @@ absl::Status OpenMap(const Settings& settings, Stores& stores) {
   if (absl::Status synced = SyncDirectoryAndParents(data); !synced.ok()) return synced;
   stores.map_disk = *std::move(map);
   stores.map_kv = std::make_unique<BufferedKv>(*stores.map_disk, cache - cache / 8);
-  stores.map_gaps = std::make_unique<GapCache>(*stores.map_kv, [] { return ReadClocks().mono; });
+  const auto clock = [] { return ReadClocks().mono; };
+  stores.map_kv->read_ahead().SetClock(clock);
+  stores.map_gaps = std::make_unique<GapCache>(*stores.map_kv, clock);
   absl::StatusOr<MapStore> opened = MapStore::Open(*stores.map_gaps, IdentityOf(settings));
   if (!opened.ok()) return In(data + "/map", opened.status());
   stores.map = std::make_unique<MapStore>(*std::move(opened));

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "storage/keys.h"
+
 namespace quorate {
 namespace {
 
@@ -11,6 +13,8 @@ constexpr std::size_t kMaxMissingRequests = 1024;
 constexpr KvLimit kFirstMissingPage{.rows = 32, .bytes = std::size_t{256} << 10};
 constexpr KvLimit kNextMissingPage{.rows = 4096, .bytes = std::size_t{2} << 20};
 constexpr std::size_t kPageGrowth = 8;
+constexpr Duration kQuickRead = Microseconds(500);
+constexpr std::uint64_t kQuickReadsInARow = 16;
 
 absl::Status DiskNeeded() { return absl::CancelledError(""); }
 
@@ -51,19 +55,37 @@ const ReadAhead::Page* ReadAhead::Covering(std::string_view key) const {
   return &*page;
 }
 
+bool ReadAhead::MayReadDisk(std::string_view key) const {
+  return !avoids_disk_ || (quick_reads_ >= kQuickReadsInARow && IsSpanKey(key));
+}
+
+template <class DiskRead>
+auto ReadAhead::Timed(std::string_view key, DiskRead read) const {
+  if (!clock_ || !IsSpanKey(key)) return read();
+  const MonoTime start = clock_();
+  auto result = read();
+  if (result.ok() && clock_() - start < kQuickRead) {
+    ++quick_reads_;
+  } else {
+    quick_reads_ = 0;
+  }
+  return result;
+}
+
 void ReadAhead::NoteMissing(Request request) const {
   if (missing_.size() < kMaxMissingRequests) missing_.push_back(std::move(request));
 }
 
 absl::StatusOr<std::optional<std::string>> ReadAhead::Get(std::string_view key) const {
   const Page* const page = Covering(key);
-  if (page == nullptr && avoids_disk_) {
+  if (page == nullptr && !MayReadDisk(key)) {
     has_failed_ = true;
     NoteMissing(LookupOf(key));
     return DiskNeeded();
   }
   absl::StatusOr<std::optional<std::string>> value =
-      page == nullptr ? disk_.Get(key) : std::optional<std::string>(ValueIn(*page, key));
+      page == nullptr ? Timed(key, [&] { return disk_.Get(key); })
+                      : std::optional<std::string>(ValueIn(*page, key));
   if (value.ok() && value->has_value()) ++rows_found_;
   return value;
 }
@@ -108,7 +130,7 @@ absl::StatusOr<KvPage> ReadAhead::Scan(std::string_view from, std::optional<std:
     if (found.more) return found;
   }
   if (from >= *to) return found;
-  if (!avoids_disk_) return disk_.Scan(from, to, limit);
+  if (MayReadDisk(from)) return Timed(from, [&] { return disk_.Scan(from, to, limit); });
   KvLimit wanted = kFirstMissingPage;
   const auto next = by_from_.lower_bound(from);
   if (next != by_from_.begin() && std::prev(next)->second->to == from) {
@@ -148,14 +170,15 @@ std::optional<ReadAhead::Request> ReadAhead::Uncovered(std::string from, std::st
 std::optional<ReadAhead::Page> ReadAhead::Read(const Request& request) const {
   Page page{request.from, request.to};
   if (request.limit) {
+    const KvLimit limit{request.limit->rows, std::min(request.limit->bytes, max_read_bytes())};
     absl::StatusOr<KvPage> read =
-        disk_.Scan(request.from, request.to,
-                   {request.limit->rows, std::min(request.limit->bytes, max_read_bytes())});
+        Timed(request.from, [&] { return disk_.Scan(request.from, request.to, limit); });
     if (!read.ok()) return std::nullopt;
     if (read->more) page.to = read->rows.back().key + '\0';
     page.rows = std::move(read->rows);
   } else {
-    absl::StatusOr<std::optional<std::string>> read = disk_.Get(request.from);
+    absl::StatusOr<std::optional<std::string>> read =
+        Timed(request.from, [&] { return disk_.Get(request.from); });
     if (!read.ok()) return std::nullopt;
     if (std::optional<std::string>& value = *read)
       page.rows.push_back({request.from, *std::move(value)});

@@ -2,13 +2,17 @@
 //
 // Model: the write buffer reads its disk through this. A *page* has all rows of the disk in a key range. A read that no page
 //   covers goes to the disk, except during `TryWithoutDisk`, where it fails and is recorded as a request for a page.
+//   A read of the past needs several rows of a history's spans, one after the other, and each failed try costs more than a read from
+//   the page cache. So tries read those from the disk for as long as that has been quick.
 // Invariants: pages are dropped when a write layer has been synced. Until then the buffer has every layer that the disk may
 //   have received since a page was read. No page contains another.
 // Limits: `max_bytes`; the least recently used page is dropped. With 0, every read goes to the disk.
 // Threads: the buffer's owner; `Read` on any.
 #pragma once
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <map>
 #include <optional>
@@ -18,6 +22,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/base/time.h"
 #include "storage/kv.h"
 
 namespace quorate {
@@ -42,6 +47,8 @@ class ReadAhead final : public KvReader {
   // `disk` must outlive it.
   ReadAhead(const Kv& disk, std::size_t max_bytes) : disk_(disk), max_bytes_(max_bytes) {}
 
+  // It times the reads of spans, on any thread. Without one, none counts as quick.
+  void SetClock(std::function<MonoTime()> clock) { clock_ = std::move(clock); }
   // To be called before each use, with the oldest layer that the buffer will put over what it reads here.
   ReadAhead& Under(std::uint32_t first_unsynced_layer);
 
@@ -72,6 +79,9 @@ class ReadAhead final : public KvReader {
 
   // Marks it as used. nullptr: there is none.
   const Page* Covering(std::string_view key) const;
+  bool MayReadDisk(std::string_view key) const;
+  template <class DiskRead>
+  auto Timed(std::string_view key, DiskRead read) const;
   void NoteMissing(Request request) const;
   void Erase(Pages::iterator page);
 
@@ -81,6 +91,8 @@ class ReadAhead final : public KvReader {
   mutable Pages pages_;
   std::map<std::string_view, Pages::iterator> by_from_;
   std::size_t bytes_ = 0;
+  std::function<MonoTime()> clock_;
+  mutable std::atomic<std::uint64_t> quick_reads_ = 0;  // of spans, since the last slow one
   bool avoids_disk_ = false;
   mutable bool has_failed_ = false;
   mutable std::vector<Request> missing_;

@@ -491,6 +491,30 @@ TEST(BufferedKv, SpansBypassTheCacheAndTheirRangeDeletesLeaveItAlone) {
   EXPECT_TRUE(kv.CachesChangesSince(layer));
 }
 
+TEST(BufferedKv, ATryReadsSpansFromTheDiskOnlyWhileThatIsQuick) {
+  CountingDisk disk;
+  BufferedKv kv(disk, kMiB);
+  MonoTime now;
+  Duration read_time = Microseconds(20);
+  kv.read_ahead().SetClock([&] { return now = now + read_time; });
+  const auto tries = [&kv](Table table) {
+    return kv.read_ahead().TryWithoutDisk(
+        [&] { kv.Get(TablePrefix(kSpace, table) + "e").IgnoreError(); });
+  };
+  const auto read_directly = [&kv](int times) {
+    for (int i = 0; i < times; ++i) EXPECT_TRUE(kv.Get(TablePrefix(kSpace, Table::kChanges)).ok());
+  };
+  EXPECT_FALSE(tries(Table::kChanges));
+  read_directly(16);
+  EXPECT_TRUE(tries(Table::kChanges));
+  EXPECT_FALSE(tries(Table::kRow));
+  read_time = Milliseconds(5);
+  EXPECT_TRUE(tries(Table::kChanges));
+  EXPECT_FALSE(tries(Table::kChanges));
+  read_directly(16);
+  EXPECT_FALSE(tries(Table::kChanges));
+}
+
 TEST(BufferedKv, AScanDoesNotReadWhatALayerHasDropped) {
   CountingDisk disk;
   BufferedKv kv(disk, kMiB);
