@@ -233,7 +233,7 @@ class Quorate(Cluster):
         self.eventual_namespace = 'carts'
 
     def program(self):
-        return self.given.node or os.environ.get('PACKAGED_NODE') or self.given.build / 'node/quorate-node'
+        return self.given.node or self.given.build / 'node/quorate-node'
 
     def dev(self, *words, **how):
         chosen = self.settings

@@ -5,13 +5,13 @@
 # shellcheck disable=SC2034  # read by need_packages
 packages_plot='python3-matplotlib:python:matplotlib'
 
-# run_cluster_bench NAME [--OPTION...] — runs on -O2 programs, and `peers` on the package's node. --with-release builds the last
-# release's node as it was packaged, and becomes --released-node.
+# run_cluster_bench NAME [--OPTION...] — runs on -O2 programs. --with-release builds the last release's node in the same way, and
+# becomes --released-node.
 run_cluster_bench() {
   bench=$1
   shift
   configure_optimized
-  [ "$bench" != peers ] || need_packages try peers plot package
+  [ "$bench" != peers ] || need_packages try peers plot
   case $bench in
     grpc | history | peers)
       build_quietly build-package tests/bench/grpc_load
@@ -26,19 +26,15 @@ run_cluster_bench() {
   esac
   [ "$bench" != failover ] || build_quietly build-package sim/quorate-sim
   build_quietly build-package tools/cli/quorate
-  case "$bench $*" in
+  case " $*" in
     *' --node'*) ;;
-    peers*)
-      build_packaged_node
-      export PACKAGED_NODE="${packaged_node:?}"
-      ;;
     *) build_quietly build-package node/quorate-node ;;
   esac
   for option in "$@"; do
     shift
     if [ "$option" = --with-release ]; then
-      released_node=$(released_packaged_node)
-      set -- "$@" --released-node "$released_node"
+      build_released build-package --prefix=/usr
+      set -- "$@" --released-node "$root/${released_tree:?}/build-package/node/quorate-node"
     else
       set -- "$@" "$option"
     fi

@@ -25,12 +25,6 @@ export_release() {
   git -C "$root" archive "$released_commit" | tar -x -C "$tree"
 }
 
-# released_packaged_node — builds the selected release's node with its own scripts and profile, and prints the path.
-released_packaged_node() {
-  export_release && root=$tree sh -ec '. "$root/tools/lib/setup.sh"; . "$root/tools/lib/pgo.sh"
-    build_packaged_node >&2; echo "$packaged_node"'
-}
-
 # build_released DIRECTORY [OPTION...] — builds the selected release's node from the git history into $released_tree/DIRECTORY,
 # once. $released_target names another program.
 build_released() {
