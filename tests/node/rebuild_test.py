@@ -25,7 +25,8 @@ COMPACTING = {'snapshot_every': 10, 'log_keep': 2}
 class RebuildTest(unittest.TestCase):
     def start(self, namespace=None, **settings):
         directory = self.enterContext(tempfile.TemporaryDirectory())
-        self.cluster = self.enterContext(Cluster(directory, PORT, scrub_rate_mb=0, **settings))
+        # Uncompressed, so that a key's value can be found in the files.
+        self.cluster = self.enterContext(Cluster(directory, PORT, scrub_rate_mb=0, map_compression='none', **settings))
         self.cluster.create(NODE)
         self.namespace = namespace
         for node in self.cluster.ids:

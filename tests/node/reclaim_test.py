@@ -3,6 +3,7 @@
 
 usage: reclaim_test.py QUORATE_NODE
 """
+import os
 import pathlib
 import sys
 import tempfile
@@ -28,17 +29,17 @@ class ReclaimTest(unittest.TestCase):
         except FileNotFoundError:  # a compaction has just ended
             return self.stored_bytes()
 
-    def fill(self, mode='strong', count=200, size=60_000):
-        """Returns a client of the namespace `bulk` and its keys, which are in SST files."""
+    def fill(self, mode='strong', count=200, value=os.urandom(30_000).hex()):
+        """Returns a client of the namespace `bulk` and its keys, which are in SST files. LZ4 cannot shorten the usual value."""
         keys = [f'key{number:06}' for number in range(count)]
         with self.cluster.client(1) as client:
             client.retry('NS.CREATE', 'bulk', mode)
             client.retry('MSET', *(word for row in KEPT.items() for word in row))
         with self.cluster.client(1, 'bulk') as client:
             for part in self.parts(keys):
-                client.retry('MSET', *(word for key in part for word in (key, 'v' * size)))
+                client.retry('MSET', *(word for key in part for word in (key, value)))
         self.cluster.stop(1)
-        self.assertGreater(self.stored_bytes(), count * (size + 10))
+        self.assertGreater(self.stored_bytes(), count * (len(value) + 10))
         self.cluster.start(NODE, 1)
         return self.enterContext(self.cluster.client(1, 'bulk')), keys
 
@@ -78,7 +79,10 @@ class ReclaimTest(unittest.TestCase):
         self.expect_at_most(7 * MIB)
 
     def test_the_tombstones_of_a_queue_are_removed(self):
-        client, keys = self.fill(count=10_000, size=3)
+        self.cluster.stop(1)
+        self.cluster.settings['map_compression'] = 'none'  # compressed, the rows would be hardly larger than the limit below
+        self.cluster.start(NODE, 1)
+        client, keys = self.fill(count=10_000, value='vvv')
         client.pipeline([('DEL', *part) for part in self.parts(keys[:-1])])
         for _ in range(2):
             self.assertEqual(client('KV.RANGE', '', '', 'LIMIT', 1), [[keys[-1].encode(), b'vvv'], None])

@@ -4,6 +4,7 @@
 usage: scrub_test.py QUORATE QUORATE_NODE
 """
 import json
+import os
 import pathlib
 import re
 import subprocess
@@ -18,7 +19,7 @@ from local_cluster import Cluster
 NODE = pathlib.Path(sys.argv.pop(2)).resolve()
 QUORATE = pathlib.Path(sys.argv.pop(1)).resolve()
 PORT = 16500
-ROWS = {f'key{row}': 'v' * 1000 for row in range(1000)}
+ROWS = {f'key{row}': os.urandom(500).hex() for row in range(1000)}  # LZ4 cannot shorten these
 
 
 def flip_bit(file):
