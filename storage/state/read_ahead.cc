@@ -59,16 +59,18 @@ bool ReadAhead::MayReadDisk(std::string_view key) const {
   return !avoids_disk_ || (quick_reads_ >= kQuickReadsInARow && IsSpanKey(key));
 }
 
+bool ReadAhead::IsQuick(MonoTime start) const { return clock_ && now() - start < kQuickRead; }
+
+void ReadAhead::CountRead(std::string_view key, bool was_quick) const {
+  if (IsSpanKey(key)) quick_reads_ = was_quick ? quick_reads_ + 1 : 0;
+}
+
 template <class DiskRead>
 auto ReadAhead::Timed(std::string_view key, DiskRead read) const {
-  if (!clock_ || !IsSpanKey(key)) return read();
-  const MonoTime start = clock_();
+  if (!IsSpanKey(key)) return read();
+  const MonoTime start = now();
   auto result = read();
-  if (result.ok() && clock_() - start < kQuickRead) {
-    ++quick_reads_;
-  } else {
-    quick_reads_ = 0;
-  }
+  CountRead(key, result.ok() && IsQuick(start));
   return result;
 }
 
@@ -169,25 +171,26 @@ std::optional<ReadAhead::Request> ReadAhead::Uncovered(std::string from, std::st
 
 std::optional<ReadAhead::Page> ReadAhead::Read(const Request& request) const {
   Page page{request.from, request.to};
+  const MonoTime start = now();
   if (request.limit) {
     const KvLimit limit{request.limit->rows, std::min(request.limit->bytes, max_read_bytes())};
-    absl::StatusOr<KvPage> read =
-        Timed(request.from, [&] { return disk_.Scan(request.from, request.to, limit); });
+    absl::StatusOr<KvPage> read = disk_.Scan(request.from, request.to, limit);
     if (!read.ok()) return std::nullopt;
     if (read->more) page.to = read->rows.back().key + '\0';
     page.rows = std::move(read->rows);
   } else {
-    absl::StatusOr<std::optional<std::string>> read =
-        Timed(request.from, [&] { return disk_.Get(request.from); });
+    absl::StatusOr<std::optional<std::string>> read = disk_.Get(request.from);
     if (!read.ok()) return std::nullopt;
     if (std::optional<std::string>& value = *read)
       page.rows.push_back({request.from, *std::move(value)});
   }
+  page.was_quick = IsQuick(start);
   for (const KvRow& row : page.rows) page.row_bytes += row.key.size() + row.value.size();
   return page;
 }
 
 void ReadAhead::Add(Page page, std::uint32_t first_unsynced_layer) {
+  CountRead(page.from, page.was_quick);
   if (first_unsynced_layer != layer_) return;
   if (const Page* const other = Covering(page.from); other != nullptr && other->to >= page.to)
     return;

@@ -9,7 +9,6 @@
 // Limits: `max_bytes`; the least recently used page is dropped. With 0, every read goes to the disk.
 // Threads: the buffer's owner; `Read` on any.
 #pragma once
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -42,6 +41,7 @@ class ReadAhead final : public KvReader {
     std::string to;
     std::vector<KvRow> rows = {};
     std::size_t row_bytes = 0;  // of keys and values
+    bool was_quick = false;
   };
 
   // `disk` must outlive it.
@@ -80,6 +80,9 @@ class ReadAhead final : public KvReader {
   // Marks it as used. nullptr: there is none.
   const Page* Covering(std::string_view key) const;
   bool MayReadDisk(std::string_view key) const;
+  MonoTime now() const { return clock_ ? clock_() : MonoTime(); }
+  bool IsQuick(MonoTime start) const;
+  void CountRead(std::string_view key, bool was_quick) const;
   template <class DiskRead>
   auto Timed(std::string_view key, DiskRead read) const;
   void NoteMissing(Request request) const;
@@ -92,7 +95,7 @@ class ReadAhead final : public KvReader {
   std::map<std::string_view, Pages::iterator> by_from_;
   std::size_t bytes_ = 0;
   std::function<MonoTime()> clock_;
-  mutable std::atomic<std::uint64_t> quick_reads_ = 0;  // of spans, since the last slow one
+  mutable std::uint64_t quick_reads_ = 0;  // of spans, since the last slow one
   bool avoids_disk_ = false;
   mutable bool has_failed_ = false;
   mutable std::vector<Request> missing_;

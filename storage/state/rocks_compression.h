@@ -1,11 +1,13 @@
 // storage/state/rocks_compression.h — the compression of the state store's files, by the names of the setting `map_compression`.
 #pragma once
-#include <rocksdb/compression_type.h>
-
 #include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
+
+namespace rocksdb {
+enum CompressionType : unsigned char;
+}
 
 namespace quorate {
 
