@@ -35,6 +35,7 @@ endif
 # Tests of real nodes. They mostly wait, so they run in parallel, each in a network namespace of its own (isolated.sh):
 # a new test may use any ports. Add it to one of the three tables, with the programs that it takes as arguments.
 mock_clock = shared_module('mock_clock', 'mock_clock.cc', override_options: ['b_sanitize=none', 'unity=off'])
+faulty_disk = shared_module('faulty_disk', 'faulty_disk.cc', override_options: ['b_sanitize=none', 'unity=off'])
 hung_disk = shared_module('hung_disk', 'hung_disk.cc', override_options: ['b_sanitize=none', 'unity=off'])
 stalled_recv = shared_module('stalled_recv', 'stalled_recv.cc', override_options: ['b_sanitize=none', 'unity=off'])
 shell_tests = {
