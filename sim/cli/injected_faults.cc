@@ -8,7 +8,7 @@
 namespace quorate::sim {
 namespace {
 
-struct FaultClass {
+struct FaultGroup {
   std::string_view one;
   std::string_view many;
   std::vector<std::string_view> counters;
@@ -17,8 +17,8 @@ struct FaultClass {
 };
 
 // The counters of a fault's variants and consequences are left out, so that each fault counts once.
-const std::vector<FaultClass>& FaultClasses() {
-  static const std::vector<FaultClass> kClasses = {
+const std::vector<FaultGroup>& FaultClasses() {
+  static const std::vector<FaultGroup> kClasses = {
       {"lost reply", "lost replies", {"programs.lost_reply"}, true},
       {"lost request", "lost requests", {"programs.lost_request"}, true},
       {"delayed request", "delayed requests", {"programs.hold", "programs.late_request"}, true},
@@ -70,7 +70,7 @@ InjectedFaults InjectedFaultsOf(const Summary& summary) {
   };
   const Counters& operations = summary.operations();
   InjectedFaults faults;
-  for (const FaultClass& kind : FaultClasses()) {
+  for (const FaultGroup& kind : FaultClasses()) {
     std::uint64_t count = 0;
     for (const std::string_view counter : kind.counters)
       count += CountIn(summary.injected(), counter);

@@ -86,12 +86,14 @@ std::string ActionTable() {
   std::string text = "| do | keys | meaning |\n|---|---|---|\n";
   for (const ActionSpec& action : ScheduleActions()) {
     std::string keys;
-    for (const ActionKey& key : action.keys)
-      keys += Cat(keys.empty() ? "" : ", ", key.required ? "`" : "(`", key.name,
-                  key.required ? "`" : "`)");
-    if (TakesZone(action)) keys.insert(keys.find("`node`") + 6, " or `zone`");
-    if (action.lasts) keys += Cat(keys.empty() ? "" : ", ", "`for`");
-    text += Cat("| `", action.name, "` | ", keys, " | ", Cell(action.help), " |\n");
+    for (const ActionKey& key : action.keys) {
+      const std::string name = Cat("`", key.name, "`");
+      keys += Cat(keys.empty() ? "" : ", ", key.presence.if_missing ? name : Cat("(", name, ")"));
+      if (key.presence.alternative) keys += Cat(" or `", key.presence.alternative, "`");
+    }
+    if (action.takes_for()) keys += Cat(keys.empty() ? "" : ", ", "`for`");
+    text +=
+        Cat("| `", action.name, "` | ", keys, " | ", Cell(TraitsOf(action.prototype).help), " |\n");
   }
   return text;
 }

@@ -116,10 +116,10 @@ std::vector<std::pair<std::string_view, std::string_view>> FieldsOfState(std::st
 }
 
 std::string DescribeLinks(std::string_view links) {
-  using Ends = std::set<std::string>;
-  const auto joined = [](const Ends& ends) { return JoinTexts({ends.begin(), ends.end()}, " "); };
-  std::map<std::string, Ends> receivers;  // by sender
-  Ends all;
+  using EndSet = std::set<std::string>;
+  const auto joined = [](const EndSet& ends) { return JoinTexts({ends.begin(), ends.end()}, " "); };
+  std::map<std::string, EndSet> receivers;  // by sender
+  EndSet all;
   while (!links.empty()) {
     const std::string_view link = TakeWord(links);
     const std::size_t arrow = link.find('>');
@@ -129,7 +129,7 @@ std::string DescribeLinks(std::string_view links) {
     receivers[from].insert(to);
     all.insert({from, to});
   }
-  std::map<Ends, Ends> senders;  // by the ends that do not hear them
+  std::map<EndSet, EndSet> senders;  // by the ends that do not hear them
   for (const auto& [from, to] : receivers) senders[to].insert(from);
   bool has_sides = receivers.size() == all.size();
   for (const auto& [to, from] : senders) has_sides &= to.size() + from.size() == all.size();

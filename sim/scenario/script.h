@@ -21,6 +21,7 @@
 #include "sim/history/call.h"
 #include "sim/history/connection_request.h"
 #include "sim/scenario/program_script.h"
+#include "sim/scenario/record_fields.h"
 
 namespace quorate::sim {
 
@@ -37,13 +38,17 @@ struct LinkName {  // "n1>n2", "c3>n1": one direction
 };
 std::string NameOf(const LinkName& link);
 
+inline constexpr std::uint64_t kKeepAll = 1'000'000'000;
 // How many of the batches that were not synced a crash leaves; more than there are: all.
 struct Kept {
   std::uint64_t log = 0;
   std::uint64_t map = 0;
+  static void Fields(auto& self, auto&& field) {
+    field("log", self.log, OmitIf(self.log >= kKeepAll), AsCount(0, kKeepAll));
+    field("map", self.map, OmitIf(self.map >= kKeepAll), AsCount(0, kKeepAll));
+  }
   friend bool operator==(const Kept&, const Kept&) = default;
 };
-inline constexpr std::uint64_t kKeepAll = 1'000'000'000;
 
 // ---- frames --------------------------------------------------------------------------------------------
 struct FrameArrival {

@@ -4,7 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "engine/base/match.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -68,89 +67,40 @@ class NodeRemoval {
   }
   bool Touches(const LinkName& link) const { return Is(link.from) || Is(link.to); }
   LinkName Map(const LinkName& link) const { return {Map(link.from), Map(link.to)}; }
-  void Apply(std::vector<LinkName>& links) const {
-    EraseIf(links, [this](const LinkName& link) { return Touches(link); });
-    for (LinkName& link : links) link = Map(link);
-  }
-  void Apply(std::vector<NodeId>& nodes) const {
-    EraseIf(nodes, [this](NodeId id) { return Is(id); });
-    for (NodeId& id : nodes) id = Map(id);
-  }
-  // False: the action has nothing left to do.
-  bool Apply(Action& action) const {
-    const auto on = [this](auto& it) {
-      if (NodeId* id = std::get_if<NodeId>(&it.node)) {
-        if (Is(*id)) return false;
-        *id = Map(*id);
-      }
-      return true;
+
+  // Each renumbers the nodes in a value. False: the value makes no sense without the removed node.
+  bool Apply(NodeId& id) const { return !Is(std::exchange(id, Map(id))); }
+  bool Apply(LinkName& link) const { return !Touches(std::exchange(link, Map(link))); }
+  template <class T>
+  bool Apply(T& value) const {
+    bool remains = true;
+    const auto field = [&](const char* /*key*/, auto& member, const auto&... /*format*/) {
+      remains = this->Apply(member) && remains;
     };
-    return std::visit(Match{[this](PartitionAction& it) {
-                              for (std::vector<NodeId>& group : it.groups) Apply(group);
-                              EraseIf(it.groups, [](const auto& group) { return group.empty(); });
-                              return !it.groups.empty();
-                            },
-                            [&](IsolateAction& it) { return on(it); },
-                            [this](CutAction& it) {
-                              Apply(it.links);
-                              return !it.links.empty();
-                            },
-                            [this](ClogAction& it) {
-                              Apply(it.links);
-                              return !it.links.empty();
-                            },
-                            [this](SwizzleAction& it) {
-                              EraseIf(it.steps,
-                                      [this](const SwizzleStep& step) { return Is(step.node); });
-                              for (SwizzleStep& step : it.steps) step.node = Map(step.node);
-                              return !it.steps.empty();
-                            },
-                            [this](DisconnectAction& it) {
-                              if (Is(it.node) || Is(it.peer)) return false;
-                              it = {Map(it.node), Map(it.peer)};
-                              return true;
-                            },
-                            [](HealAction&) { return true; },
-                            [&](CrashAction& it) { return on(it); },
-                            [&](WipeAction& it) { return on(it); },
-                            [&](RestartAction& it) { return on(it); },
-                            [&](PauseAction& it) { return on(it); },
-                            [&](ClockStepAction& it) { return on(it); },
-                            [&](ClockFreezeAction& it) { return on(it); },
-                            [&](DiskStallAction& it) { return on(it); },
-                            [&](ForeignHelloAction& it) { return on(it); },
-                            [&](DiskSlowAction& it) { return on(it); },
-                            [&](DiskFullAction& it) { return on(it); },
-                            [&](SyncErrorAction& it) { return on(it); },
-                            [&](WriteErrorAction& it) { return on(it); },
-                            [&](MapErrorAction& it) { return on(it); },
-                            [&](CorruptAction& it) { return on(it); },
-                            [&](DamageAction& it) { return on(it); },
-                            [&](ReadErrorsAction& it) { return on(it); },
-                            [&](WriteErrorsAction& it) { return on(it); },
-                            [&](DropLargeAction& it) { return on(it); },
-                            [&](ImageAction& it) { return on(it); },
-                            [&](OldImageAction& it) { return on(it); },
-                            [&](LyingSyncAction& it) { return on(it); },
-                            [this](TransferAction& it) {
-                              it.target = Is(it.target) ? NodeId() : Map(it.target);
-                              return true;
-                            },
-                            [&](ChangeMembersAction& it) {
-                              const bool leaves = IsToLeave(it);
-                              for (auto* list : {&it.voters, &it.learners, &it.removed})
-                                Apply(*list);
-                              return on(it) && IsToLeave(it) == leaves;
-                            },
-                            [this](OperationAction& it) {
-                              if (NodeId* id = std::get_if<NodeId>(&it.node)) *id = Map(*id);
-                              if (it.op != ScheduledOp::kReplaceMember) return true;
-                              if (Is(it.members.add) || Is(it.members.remove)) return false;
-                              it.members.add = Map(it.members.add);
-                              it.members.remove = Map(it.members.remove);
-                              return true;
-                            }},
-                      action);
+    if constexpr (kIsA<T, std::variant>) {
+      remains = std::visit([this](auto& one) { return this->Apply(one); }, value);
+    } else if constexpr (kIsA<T, std::optional>) {
+      remains = !value || Apply(*value);
+    } else if constexpr (kIsA<T, std::vector>) {
+      EraseIf(value, [this](auto& item) { return !this->Apply(item); });
+      remains = !value.empty();
+    } else if constexpr (requires { T::Fields(value, field); }) {
+      T::Fields(value, field);
+    }
+    return remains;
+  }
+  bool Apply(TransferAction& transfer) const {
+    if (!Apply(transfer.target)) transfer.target = NodeId();
+    return true;
+  }
+  bool Apply(ChangeMembersAction& change) const {
+    const bool leaves = IsToLeave(change);
+    for (auto* list : {&change.voters, &change.learners, &change.removed}) Apply(*list);
+    return Apply(change.node) && IsToLeave(change) == leaves;
+  }
+  bool Apply(OperationAction& operation) const {
+    Apply(operation.node);  // a neighbour gets the request
+    return Apply(operation.members.add) && Apply(operation.members.remove);
   }
 
  private:
@@ -182,12 +132,9 @@ bool SeesAllOrNothing(const Script& script, const ScriptedOutsider& outsider) {
 
 void RemoveFromScript(Script& script, const NodeRemoval& removal, NodeId id) {
   script.nodes.erase(script.nodes.begin() + static_cast<std::ptrdiff_t>(id.value() - 1));
-  EraseIf(script.links, [&](const ScriptedLink& line) { return removal.Touches(line.link); });
-  for (ScriptedLink& line : script.links) line.link = removal.Map(line.link);
-  EraseIf(script.frames, [&](const FrameDeviation& frame) { return removal.Touches(frame.link); });
-  for (FrameDeviation& frame : script.frames) frame.link = removal.Map(frame.link);
-  EraseIf(script.node_deviations, [&](const NodeDeviation& line) { return line.node == id; });
-  for (NodeDeviation& line : script.node_deviations) line.node = removal.Map(line.node);
+  EraseIf(script.links, [&](ScriptedLink& line) { return !removal.Apply(line.link); });
+  EraseIf(script.frames, [&](FrameDeviation& frame) { return !removal.Apply(frame.link); });
+  EraseIf(script.node_deviations, [&](NodeDeviation& line) { return !removal.Apply(line.node); });
   for (ScriptedOperation& operation : script.operations) {
     operation.node = removal.Map(operation.node);
     for (ScriptedRetry& retry : operation.retries) retry.node = removal.Map(retry.node);
@@ -384,17 +331,12 @@ RunConfig WithoutNamespace(RunConfig config, std::size_t name_space) {
     const auto of_gone = [&](const auto& it) {
       if constexpr (requires { std::get_if<LeaderOf>(&it.node); }) {
         const LeaderOf* leader = std::get_if<LeaderOf>(&it.node);
-        return leader != nullptr && leader->name_space == gone;
+        if (leader != nullptr && leader->name_space == gone) return true;
       }
+      if constexpr (requires { it.name_space; }) return it.name_space == gone;
       return false;
     };
-    if (std::visit(of_gone, entry.action)) return true;
-    if (const TransferAction* it = std::get_if<TransferAction>(&entry.action))
-      return it->name_space == gone;
-    if (const ChangeMembersAction* it = std::get_if<ChangeMembersAction>(&entry.action))
-      return it->name_space == gone;
-    const OperationAction* it = std::get_if<OperationAction>(&entry.action);
-    return it != nullptr && it->name_space == gone;
+    return std::visit(of_gone, entry.action);
   });
   EraseIf(config.checks.linearizable, [&](const std::string& name) { return name == gone; });
   return config;
