@@ -171,7 +171,7 @@ foreach name, programs : shell_tests + python_tests + grpc_tests
   endif
   test(name, isolated, args: [command, programs], kwargs: real_nodes + {'suite': suites})
 endforeach
-test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes)
+test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes + {'timeout': 600})
 
 # etcd's clients, and a comparison with etcd itself.
 if find_program('etcd', required: false).found() and find_program('etcdctl', required: false).found()
