@@ -1,7 +1,6 @@
 #include "storage/state/rocks_files.h"
 
 #include <rocksdb/file_system.h>
-#include <rocksdb/system_clock.h>
 
 #include <list>
 #include <mutex>
@@ -74,16 +73,9 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
   rocksdb::IOStatus Read(std::uint64_t offset, std::size_t size, const rocksdb::IOOptions& options,
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
-    constexpr int kPauseMicroseconds = 50'000;
-    const auto read = [&] {
-      FileHandle handle;
-      const rocksdb::IOStatus opened = Open(handle);
-      return opened.ok() ? handle->Read(offset, size, options, result, scratch, debug) : opened;
-    };
-    rocksdb::IOStatus status = read();
-    for (; must_not_fail_ && status.IsIOError() && !status.IsPathNotFound(); status = read())
-      rocksdb::SystemClock::Default()->SleepForMicroseconds(kPauseMicroseconds);
-    if (status.ok() && name_.ends_with(kIngestedFile)) must_not_fail_ = true;
+    FileHandle handle;
+    rocksdb::IOStatus status = Open(handle);
+    if (status.ok()) status = handle->Read(offset, size, options, result, scratch, debug);
     if (status.ok()) return CheckReadLength(name_, size_, offset, size, result->size());
     return status.IsPathNotFound() ? rocksdb::IOStatus::Corruption(status.ToString()) : status;
   }
@@ -105,7 +97,6 @@ class ReopeningFile final : public rocksdb::FSRandomAccessFile {
   const std::uint64_t size_;
   const rocksdb::FileOptions options_;
   mutable HandleCache::Slot slot_;
-  mutable bool must_not_fail_ = false;  // only ever set for a file that one thread reads
 };
 
 class LimitedFiles final : public rocksdb::FileSystemWrapper {
@@ -132,7 +123,19 @@ class LimitedFiles final : public rocksdb::FileSystemWrapper {
   HandleCache cache_;
 };
 
+class SilentLogger final : public rocksdb::Logger {
+ public:
+  using rocksdb::Logger::Logv;
+  void Logv(const char* /*format*/, va_list /*values*/) override {}
+};
+
 }  // namespace
+
+std::shared_ptr<rocksdb::Logger> NewSilentLogger() {
+  auto logger = std::make_shared<SilentLogger>();
+  logger->SetInfoLogLevel(rocksdb::InfoLogLevel::HEADER_LEVEL);
+  return logger;
+}
 
 std::shared_ptr<rocksdb::FileSystem> LimitOpenFiles(
     const std::shared_ptr<rocksdb::FileSystem>& files, std::size_t max_open) {

@@ -12,17 +12,17 @@
 
 namespace rocksdb {
 class FileSystem;
-}
+class Logger;
+}  // namespace rocksdb
 
 namespace quorate {
 
-// How the name of a file that is being ingested ends. RocksDB 7.8 does not check its reads of the first and the last row: it would
-// crash, or record a wrong key range and so hide rows. Once a read of this file has worked, later ones wait until they do.
-inline constexpr const char* kIngestedFile = "next.sst";
 // Files are written back one piece at a time, so that the log's syncs do not queue behind a whole file.
 inline constexpr std::uint64_t kWritebackBytes = std::uint64_t{1} << 20;
 
 std::shared_ptr<rocksdb::FileSystem> LimitOpenFiles(
     const std::shared_ptr<rocksdb::FileSystem>& files, std::size_t max_open);
+// Takes the place of the file LOG. After one failed write to that, RocksDB 7.8 fails an assertion in the next.
+std::shared_ptr<rocksdb::Logger> NewSilentLogger();
 
 }  // namespace quorate

@@ -15,6 +15,7 @@
 #include "engine/base/match.h"
 #include "storage/state/rocks_change_files.h"
 #include "storage/state/rocks_files.h"
+#include "storage/state/rocks_ingest_guard.h"
 #include "storage/state/rocks_status.h"
 
 namespace quorate {

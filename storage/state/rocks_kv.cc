@@ -26,7 +26,9 @@
 #include "storage/state/rocks_compression.h"
 #include "storage/state/rocks_files.h"
 #include "storage/state/rocks_ingest.h"
+#include "storage/state/rocks_ingest_guard.h"
 #include "storage/state/rocks_levels.h"
+#include "storage/state/rocks_manifest.h"
 #include "storage/state/rocks_open.h"
 #include "storage/state/rocks_parallel_reads.h"
 #include "storage/state/rocks_reads.h"
@@ -87,12 +89,6 @@ class EnvWithFiles final : public rocksdb::EnvWrapper {
     file_system_ = std::move(files);
     system_clock_ = env->GetSystemClock();
   }
-};
-
-class Silence final : public rocksdb::Logger {
- public:
-  using rocksdb::Logger::Logv;
-  void Logv(const char* /*format*/, va_list /*values*/) override {}
 };
 
 struct ErrorWatches {
@@ -256,7 +252,7 @@ absl::Status RocksKv::Sync() {
 absl::StatusOr<bool> HasStaticLevels(rocksdb::Env& env, const std::string& path) {
   rocksdb::Options options;
   options.env = &env;
-  options.info_log = std::make_shared<Silence>();
+  options.info_log = NewSilentLogger();
   options.max_open_files = 20;  // so that it opens few of them
   options.skip_stats_update_on_db_open = true;
   OpenedDb<rocksdb::DB> opened = nullptr;
@@ -293,6 +289,32 @@ std::optional<std::string> FindCorruptFile(const rocksdb::Options& options, cons
   return std::nullopt;
 }
 
+// RocksDB then gets the very bytes that were checked.
+std::shared_ptr<rocksdb::FileSystem> CheckManifestReads(
+    const std::shared_ptr<rocksdb::FileSystem>& files, const RocksOptions& wanted) {
+  return SubstituteFiles(
+      files, [files, on_bad = wanted.read_only ? nullptr : wanted.on_bad_manifest](
+                 const std::string& name, std::optional<std::string>& content) mutable {
+        if (!name.substr(name.rfind('/') + 1).starts_with("MANIFEST-"))
+          return rocksdb::IOStatus::OK();
+        std::string& bytes = content.emplace();
+        rocksdb::IOStatus read = ReadEntireFile(*files, name, bytes);
+        if (!read.ok() || !on_bad || !FindBadManifestRecord(bytes)) return read;
+        if (const absl::Status handled = on_bad(); !handled.ok())
+          return rocksdb::IOStatus::IOError(name, std::string(handled.message()));
+        on_bad = nullptr;
+        return read;
+      });
+}
+
+// If RocksDB cannot access CURRENT, it would create a database in the place of this one, and delete those files.
+bool HasNoTableFiles(rocksdb::Env& env, const std::string& path) {
+  std::vector<std::string> names;
+  return env.CreateDirIfMissing(path).ok() && env.GetChildren(path, &names).ok() &&
+         std::ranges::none_of(names,
+                              [](const std::string& name) { return name.ends_with(".sst"); });
+}
+
 }  // namespace
 
 absl::Status CheckCompression(std::string_view name) {
@@ -313,14 +335,15 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   const ErrorWatches errors{
       std::make_shared<ReadWatch>(env->GetFileSystem(), wanted.media_errors, wanted.is_stopping),
       std::make_shared<BackgroundErrors>(wanted.on_damage)};
-  const auto files = std::make_shared<KeptFiles>(
-      LimitOpenFiles(errors.reads->WatchedFiles(), wanted.max_open_files));
+  const auto files = std::make_shared<KeptFiles>(CheckManifestReads(
+      GuardIngestedFiles(LimitOpenFiles(errors.reads->WatchedFiles(), wanted.max_open_files)),
+      wanted));
   auto env_with_files = std::make_unique<EnvWithFiles>(env, files);
   rocksdb::Options options;
   options.env = env_with_files.get();
   options.listeners = {files, errors.background->Listener()};
-  options.create_if_missing = !wanted.read_only;
-  if (wanted.read_only) options.info_log = std::make_shared<Silence>();  // else it is a file there
+  options.create_if_missing = !wanted.read_only && HasNoTableFiles(*env, path);
+  options.info_log = NewSilentLogger();
   options.paranoid_checks = true;
   // All files are opened, and their indexes read, up front: a scan can fail only on a data block.
   options.max_open_files = -1;
@@ -331,8 +354,6 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   options.avoid_unnecessary_blocking_io = true;
   options.delete_obsolete_files_period_micros = 0;  // else a cancelled compaction leaves its output
   options.allow_fallocate = false;  // else each new file takes 70 MiB of a nearly full disk at once
-  options.info_log_level = rocksdb::InfoLogLevel::WARN_LEVEL;
-  options.keep_log_file_num = 4;
   options.max_background_jobs = 2;
   options.bytes_per_sync = kWritebackBytes;
   options.strict_bytes_per_sync = true;

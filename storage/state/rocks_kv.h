@@ -9,6 +9,7 @@
 // Threads: any number of readers beside one writer; `Sync` beside readers and the writer.
 #pragma once
 #include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -39,6 +40,9 @@ struct RocksOptions {
   MediaErrors media_errors = MediaErrors::kMayPass;
   // Ends a flush that waits for reads to work. It must outlive the map.
   const std::atomic<bool>* is_stopping = nullptr;
+  // RocksDB takes a bad end of the MANIFEST for a torn write, and deletes the files that only this end names. This is called
+  // before that, and an error ends the opening.
+  std::function<absl::Status()> on_bad_manifest = [] { return absl::OkStatus(); };
 };
 
 class RocksDatabase : public Kv {

@@ -14,18 +14,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "engine/base/bytes.h"
+#include "storage/state/rocks_manifest.h"
 #include "storage/state/rocks_status.h"
 
 namespace quorate {
 namespace {
 
 constexpr std::size_t kScrubReadBytes = std::size_t{256} << 10;
-// The MANIFEST has RocksDB's log format: blocks of records, each `masked crc u32 · length u16 · type u8 · payload`. The
-// checksum covers type and payload. No record crosses a block, and a rest too short for a header is padding.
-constexpr std::size_t kManifestBlockBytes = 32768;
-constexpr std::size_t kManifestHeaderBytes = 7;
-constexpr std::uint32_t kCrcMaskDelta = 0xa282ead8U;
 
 struct alignas(4096) AlignedBlock {
   std::array<char, kManifestBlockBytes> bytes;
@@ -44,20 +39,6 @@ LiveManifest FindManifest(rocksdb::DB& db) {
     if (name.starts_with("/MANIFEST-")) manifest.name = name.substr(1);
   }
   return manifest;
-}
-
-// The offset of the first record that is corrupt or incomplete; nullopt if there is none.
-std::optional<std::size_t> FindBadManifestRecord(std::string_view block) {
-  for (std::size_t at = 0; at + kManifestHeaderBytes <= block.size();) {
-    Decoder in(block.substr(at));
-    const std::uint32_t stored = in.U32();
-    std::size_t length = in.U8();
-    length |= std::size_t{in.U8()} << 8;
-    const std::uint32_t crc = Crc32c(in.Raw(1 + length));
-    if (!in.ok() || ((crc >> 15) | (crc << 17)) + kCrcMaskDelta != stored) return at;
-    at += kManifestHeaderBytes + length;
-  }
-  return std::nullopt;
 }
 
 absl::Status ScrubStatusOf(const rocksdb::Status& status, const std::string& path) {

@@ -1,0 +1,22 @@
+// storage/state/rocks_ingest_guard.h — makes sure that RocksDB reads a file that it ingests as it was written.
+//
+// Model: RocksDB 7.8 does not check its reads of the file's first and last row. After an error or wrong bytes it would crash,
+//   or record a wrong key range and so hide rows. Each read is therefore compared with checksums from when the file was
+//   written. The first one may fail, which ends the ingestion; later ones are repeated until they work.
+// Threads: the store's writer, for these files.
+#pragma once
+#include <memory>
+
+namespace rocksdb {
+class FileSystem;
+}
+
+namespace quorate {
+
+// How the name of a file that is being ingested ends.
+inline constexpr const char* kIngestedFile = "next.sst";
+
+std::shared_ptr<rocksdb::FileSystem> GuardIngestedFiles(
+    const std::shared_ptr<rocksdb::FileSystem>& files);
+
+}  // namespace quorate
