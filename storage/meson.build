@@ -56,6 +56,7 @@ rocks_lib = static_library(
   'state/rocks_ingest.cc',
   'state/rocks_ingest_guard.cc',
   'state/rocks_kv.cc',
+  'state/rocks_lenient.cc',
   'state/rocks_levels.cc',
   'state/rocks_manifest.cc',
   'state/rocks_parallel_reads.cc',

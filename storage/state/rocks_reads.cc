@@ -61,21 +61,20 @@ absl::Status FindReadError(rocksdb::DB& db, const rocksdb::ReadOptions& failed,
       absl::StrCat("rocksdb: scan: reads in ", db.GetName(), " fail intermittently"));
 }
 
-absl::StatusOr<KvPage> UnguardedScan(rocksdb::DB& db, const rocksdb::ReadOptions& options,
-                                     std::string_view from, KvLimit limit) {
-  KvPage page;
-  const std::unique_ptr<rocksdb::Iterator> at(db.NewIterator(options));
+}  // namespace
+
+absl::Status AppendRows(rocksdb::Iterator& rows, std::string_view from, KvLimit limit,
+                        KvPage& page) {
   std::size_t bytes = 0;
-  for (at->Seek(from); at->Valid(); at->Next()) {
+  for (rows.Seek(from); rows.Valid(); rows.Next()) {
     if (page.rows.size() == limit.rows || (!page.rows.empty() && bytes >= limit.bytes)) {
       page.more = true;
       break;
     }
-    bytes += at->key().size() + at->value().size();
-    page.rows.push_back(KvRow{at->key().ToString(), at->value().ToString()});
+    bytes += rows.key().size() + rows.value().size();
+    page.rows.push_back(KvRow{rows.key().ToString(), rows.value().ToString()});
   }
-  if (!at->status().ok()) return ReadStatusOf(at->status(), "scan");
-  return page;
+  return ReadStatusOf(rows.status(), "scan");
 }
 
 absl::StatusOr<KvPage> GuardedScan(rocksdb::DB& db, const rocksdb::ReadOptions& options,
@@ -83,16 +82,18 @@ absl::StatusOr<KvPage> GuardedScan(rocksdb::DB& db, const rocksdb::ReadOptions& 
   // The second attempt spares the search if the error was transient.
   for (int attempt = 0; attempt < 2; ++attempt) {
     FailedBlockReads::OfThisThread() = 0;
-    absl::StatusOr<KvPage> page = UnguardedScan(db, options, from, limit);
-    if (!page.ok() || FailedBlockReads::OfThisThread() == 0) return page;
+    KvPage page;
+    const std::unique_ptr<rocksdb::Iterator> rows(db.NewIterator(options));
+    if (absl::Status read = AppendRows(*rows, from, limit, page); !read.ok()) return read;
+    if (FailedBlockReads::OfThisThread() == 0) return page;
   }
   return FindReadError(db, options, from);
 }
 
-// A seek reads a block of the next file of each level, however far beyond the upper bound that file begins. Without this
-// filter, a bad first block would make the keys before its file unreadable too. A filter sees only a file's properties, so
-// files are recognized by the address of those.
-void SkipFilesFrom(rocksdb::DB& db, std::string_view key, rocksdb::ReadOptions& options) {
+// A filter sees only a file's properties, so files are recognized by the address of those.
+void SkipFiles(rocksdb::DB& db,
+               absl::FunctionRef<bool(const rocksdb::LiveFileMetaData&)> is_skipped,
+               rocksdb::ReadOptions& options) {
   rocksdb::TablePropertiesCollection properties;
   if (!db.GetPropertiesOfAllTables(&properties).ok()) return;
   std::vector<rocksdb::LiveFileMetaData> files;
@@ -101,7 +102,7 @@ void SkipFilesFrom(rocksdb::DB& db, std::string_view key, rocksdb::ReadOptions& 
   std::set<const rocksdb::TableProperties*> skipped;
   for (const rocksdb::LiveFileMetaData& file : files) {
     const auto found = properties.find(file.db_path + file.name);
-    if (found == properties.end() || file.smallestkey < key) continue;
+    if (found == properties.end() || !is_skipped(file)) continue;
     owned.insert(found->second);
     skipped.insert(found->second.get());
   }
@@ -111,8 +112,6 @@ void SkipFilesFrom(rocksdb::DB& db, std::string_view key, rocksdb::ReadOptions& 
     return !skipped.contains(&table);
   };
 }
-
-}  // namespace
 
 std::shared_ptr<rocksdb::Statistics> NewReadErrorDetector() {
   return kIteratorsLoseErrors ? std::make_shared<FailedBlockReads>() : nullptr;
@@ -145,7 +144,14 @@ absl::StatusOr<KvPage> RocksReader::Scan(std::string_view from, std::optional<st
   absl::StatusOr<KvPage> page = GuardedScan(db_, options, from, limit);
   if (absl::IsDataLoss(page.status())) on_damage_(page.status());
   if (page.ok() || !to.has_value()) return page;
-  SkipFilesFrom(db_, *to, options);
+  // In files without first keys in their index (rocks_blocks.h), a seek reads a block of the next file of each level, however
+  // far beyond the upper bound that file begins. A bad first block would make the keys before its file unreadable too.
+  SkipFiles(
+      db_,
+      [&end](const rocksdb::LiveFileMetaData& file) {
+        return file.smallestkey >= end.ToStringView();
+      },
+      options);
   page = GuardedScan(db_, options, from, limit);
   if (absl::IsDataLoss(page.status())) on_damage_(page.status());
   return page;

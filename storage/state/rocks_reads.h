@@ -10,6 +10,9 @@
 
 namespace rocksdb {
 class DB;
+class Iterator;
+struct LiveFileMetaData;
+struct ReadOptions;
 class Snapshot;
 class Statistics;
 }  // namespace rocksdb
@@ -18,6 +21,17 @@ namespace quorate {
 
 // The statistics that the database must be opened with; nullptr if the linked release needs none.
 std::shared_ptr<rocksdb::Statistics> NewReadErrorDetector();
+
+// Seeks to `from` and fills the page. The rows before an error stay in it.
+absl::Status AppendRows(rocksdb::Iterator& rows, std::string_view from, KvLimit limit,
+                        KvPage& page);
+// A scan that also reports the errors which the iterator has lost.
+absl::StatusOr<KvPage> GuardedScan(rocksdb::DB& db, const rocksdb::ReadOptions& options,
+                                   std::string_view from, KvLimit limit);
+// Makes scans with `options` ignore the rows of some files. Their range deletes still count.
+void SkipFiles(rocksdb::DB& db,
+               absl::FunctionRef<bool(const rocksdb::LiveFileMetaData&)> is_skipped,
+               rocksdb::ReadOptions& options);
 
 class RocksReader final : public KvReader {
  public:
