@@ -28,6 +28,8 @@ node_lib = static_library(
   'round_runner.cc',
   'scrub_pacer.cc',
   'scrubber.cc',
+  'set_aside.cc',
+  'set_aside_watch.cc',
   'settings.cc',
   'shutdown_timer.cc',
   'state_damage_watch.cc',

@@ -181,7 +181,7 @@ int Node::Run(ShutdownTimer& shutdown) {
   grpc_.Open();
   FollowMembers();
   while (shutdown.signal() == 0 && !host_.stopped() && !peers_.links().is_disk_outdated() &&
-         !state_reads_.needs_restart())
+         !set_aside_.needs_restart())
     Turn();
   if (peers_.links().is_disk_outdated()) {
     shutdown.Start(kDataLost);
@@ -191,7 +191,7 @@ int Node::Run(ShutdownTimer& shutdown) {
                                    "boot of this node; replace this member"}});
     return kDataLost;
   }
-  if (host_.needs_restart() || state_reads_.needs_restart()) {
+  if (host_.needs_restart() || set_aside_.needs_restart()) {
     journal_.Say("node.restarts", {{"why", "to take back a state that it could not read"}});
     return kRestart;
   }
@@ -387,7 +387,17 @@ void Node::TakeFromStores() {
   const bool is_repairing = host_.replica().log_repair().is_active();
   if (!std::exchange(is_repairing_log_, is_repairing) && is_repairing) scrubber_.RequestPass();
   for (const Input& input : log_.Poll()) Feed(input);
-  for (const MapStore::FinishedFlush& flush : flusher_.Poll())
+  ReportFlushes();
+}
+
+void Node::ReportFlushes() {
+  for (const MapStore::FinishedFlush& flush : flusher_.Poll()) unreported_flushes_.push_back(flush);
+  // The host hears only of the flushes that it has asked for, and not of those by size or timer.
+  if (!flusher_.failure().ok() && !host_.stopped()) Feed(PersistFailed{});
+  // A flush lets the engine compact its logs. If it has rebuilt the store, the host must first discard the states that lost
+  // rows: their copies in the old files are of use only with those logs.
+  if (unreported_flushes_.empty() || state_damage_.HasLostRowsOf(host_.LiveSpaces())) return;
+  for (const MapStore::FinishedFlush& flush : std::exchange(unreported_flushes_, {}))
     host_.OnMapFlushed(now_, flush.id, flush.ok);
 }
 
@@ -397,6 +407,9 @@ void Node::LookAtStateStore() {
   for (const MapSpace& space : findings.damaged) Feed(StateDamaged{space.group, space.generation});
   StateReadWatch::Findings reads = state_reads_.Look(host_, now_.mono);
   if (reads.needs_flush) flusher_.Request();
+  set_aside_.Look(host_, now_.mono);
+  if (reads.faults.read_error.empty())
+    reads.faults.read_error = std::string(set_aside_.read_error().message());
   host_.OnStoreFaults(now_, std::move(reads.faults));
 }
 

@@ -35,6 +35,7 @@
 #include "node/resp/server.h"
 #include "node/round_runner.h"
 #include "node/scrubber.h"
+#include "node/set_aside_watch.h"
 #include "node/settings.h"
 #include "node/shutdown_timer.h"
 #include "node/state_damage_watch.h"
@@ -82,6 +83,7 @@ class Node {
   void TakeFromStores();
   void LookAtStateStore();
   void UpdateLinks();
+  void ReportFlushes();
   void TakeFromPeers();
   void OnFrame(FrameReceived frame);
   // Returns how many peers it was sent to.
@@ -113,11 +115,13 @@ class Node {
   DiskWatch disk_;
   ThreadedLog log_;
   MapFlusher flusher_;
+  std::vector<MapStore::FinishedFlush> unreported_flushes_;
   FlushTrigger flush_trigger_;
   HistoryFlushTrigger history_flush_trigger_;
   BackgroundReads reads_{*stores_.map_kv, *stores_.map_gaps, poller_.wake_fd()};
-  StateDamageWatch state_damage_{settings_.data, stores_, journal_};
+  StateDamageWatch state_damage_{stores_, journal_};
   StateReadWatch state_reads_{settings_, stores_, journal_, poller_.wake_fd()};
+  SetAsideWatch set_aside_{settings_, stores_, journal_, poller_.wake_fd()};
   Scrubber scrubber_{settings_, journal_, now_, {log_, *stores_.map_disk}, poller_.wake_fd()};
   Peers peers_;
   Counters counters_;

@@ -1,19 +1,18 @@
 #include "node/state_damage_watch.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
-#include "storage/state/rocks_directory.h"
-
 namespace quorate {
 
-StateDamageWatch::StateDamageWatch(const std::string& data, Stores& stores, Journal& journal)
+StateDamageWatch::StateDamageWatch(Stores& stores, Journal& journal)
     : stores_(stores), journal_(journal) {
   if (stores.map_damage.ok()) return;
   ++damage_count_;
   journal_.Say("storage.damaged",
                {{"store", "state"}, {"why", std::string(stores.map_damage.message())}});
-  journal_.Say("storage.set_aside", {{"directory", RocksDirectory(data + "/map").damaged()}});
+  journal_.Say("storage.set_aside", {{"directory", stores.map_set_aside_as}});
 }
 
 StateDamageWatch::Findings StateDamageWatch::Look() {
@@ -29,6 +28,12 @@ StateDamageWatch::Findings StateDamageWatch::Look() {
   return findings;
 }
 
+bool StateDamageWatch::HasLostRowsOf(const std::vector<MapSpace>& spaces) const {
+  const std::shared_ptr<const LostRanges> lost = stores_.map_disk->lost_ranges();
+  return std::ranges::any_of(
+      spaces, [&](const MapSpace& space) { return stores_.map->Overlaps(*lost, space); });
+}
+
 bool StateDamageWatch::LogEvents() {
   const std::uint64_t before = damage_count_;
   for (const StoreEvent& event : stores_.map_disk->TakeEvents()) {
@@ -39,6 +44,9 @@ bool StateDamageWatch::LogEvents() {
         break;
       case StoreEvent::Kind::kRebuildDeferred:
         journal_.Say("storage.rebuild_deferred", {{"why", event.why}});
+        break;
+      case StoreEvent::Kind::kSetAside:
+        journal_.Say("storage.set_aside", {{"directory", event.why}});
         break;
       case StoreEvent::Kind::kRebuilt:
         journal_.Say("storage.rebuilt",

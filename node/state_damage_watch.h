@@ -14,8 +14,8 @@ namespace quorate {
 
 class StateDamageWatch {
  public:
-  // All but `data` must outlive the watch.
-  StateDamageWatch(const std::string& data, Stores& stores, Journal& journal);
+  // Both must outlive the watch.
+  StateDamageWatch(Stores& stores, Journal& journal);
 
   struct Findings {
     bool needs_flush = false;
@@ -23,6 +23,8 @@ class StateDamageWatch {
   };
   // Call it a few times a second.
   Findings Look();
+  // Whether a rebuild has left out rows of one of these.
+  bool HasLostRowsOf(const std::vector<MapSpace>& spaces) const;
   // Logs what the store has reported. true: it has found damage.
   bool LogEvents();
 

@@ -12,6 +12,7 @@
 #include "node/files.h"
 #include "storage/log/segment_kv.h"
 #include "storage/mem_kv.h"
+#include "storage/recovery/take_back.h"
 #include "storage/rows.h"
 #include "storage/state/buffered_kv.h"
 #include "storage/state/rocks_directory.h"
@@ -67,26 +68,19 @@ absl::StatusOr<UntouchedMap> OpenUntouched(const std::string& data, const std::s
   return map;
 }
 
-struct SetAsideMap {
-  UntouchedMap files;
-  MapStore map;
-};
-
-absl::StatusOr<SetAsideMap> OpenSetAside(const Settings& settings) {
-  constexpr std::size_t kOpenFiles = 4;
-  absl::StatusOr<UntouchedMap> files =
-      OpenUntouched(settings.data, RocksDirectory(settings.data + "/map").damaged(),
-                    {.max_open_files = kOpenFiles});
-  if (!files.ok()) return files.status();
-  absl::StatusOr<MapStore> map = MapStore::Open(*files->kv, IdentityOf(settings));
-  if (!map.ok()) return map.status();
-  return SetAsideMap{*std::move(files), *std::move(map)};
-}
-
 struct MapCheck {
   absl::Status opens;
   absl::Status fits_log = {};
+  absl::Status has_own_states = {};  // those that no other voter can send
 };
+
+bool FitsLogExceptForLostStates(const LogStore& log, MapStore& map, const KvLimits& limits) {
+  return log.damage().ok() &&
+         std::ranges::all_of(log.recovered().groups, [&](RecoveredGroup group) {
+           return group.group == kSystemGroup ||
+                  ReadGroupState(map, group, limits, LostState::kRebuildFromPeers).ok();
+         });
+}
 
 // Opened for writing, RocksDB deletes the files that a damaged manifest does not name: what is refused is to stay as it is.
 MapCheck CheckMap(const Settings& settings, const LogStore& log) {
@@ -102,6 +96,8 @@ MapCheck CheckMap(const Settings& settings, const LogStore& log) {
   const absl::Status read =
       In(settings.data,
          ReadNode(log, *map, settings.engine.kv, LostState::kRebuildFromPeers).status());
+  if (absl::IsDataLoss(read) && FitsLogExceptForLostStates(log, *map, settings.engine.kv))
+    return {.opens = {}, .has_own_states = read};
   return IsReadError(read) ? MapCheck{read} : MapCheck{absl::OkStatus(), read};
 }
 
@@ -155,22 +151,36 @@ absl::Status ClearUnusedLoss(const Recovered& recovered, Stores& stores) {
   return absl::OkStatus();
 }
 
-absl::Status TakeBackSetAside(const Settings& settings, const LogStore& log, Stores& stores) {
-  stores.awaited_states.clear();
-  if (!RocksDirectory(settings.data + "/map").HasDamaged()) return absl::OkStatus();
-  absl::StatusOr<SetAsideMap> former = OpenSetAside(settings);
-  if (!former.ok()) {
-    for (const RecoveredGroup& group : log.recovered().groups) {
-      if (IsReadError(former.status()) && group.group != kSystemGroup)
-        stores.awaited_states.push_back({group.group, group.start.generation});
-    }
-    return absl::OkStatus();
+bool IsWholeDespiteDamage(const Settings& settings, const LogStore& log) {
+  const RocksDirectory directory(settings.data + "/map");
+  absl::StatusOr<LenientMap> store = LenientMap::Open(directory.current(), IdentityOf(settings));
+  return store.ok() && log.damage().ok() &&
+         directory.CheckCanCopy(RocksStore::kRebuildSpareBytes).ok() &&
+         HasAllStates(log, store->map, settings.engine.kv);
+}
+
+// `cause` is OK, unless the state store must be set aside first.
+absl::Status OpenMapAndTakeBack(const Settings& settings, const LogStore& log, absl::Status cause,
+                                Stores& stores) {
+  const RocksDirectory directory(settings.data + "/map");
+  const std::string name = directory.NextSetAsideName().value_or("");
+  const auto note_set_aside = [&] {
+    stores.map_damage.Update(cause);
+    if (!cause.ok()) stores.map_set_aside_as = name;
+  };
+  note_set_aside();
+  absl::Status status = cause.ok() ? cause : directory.SetAside();
+  if (status.ok()) status = OpenMap(settings, stores);
+  if (!status.ok()) return status;
+  absl::StatusOr<SetAsideReport> report =
+      TakeBackSetAside(settings, log, *stores.map, *stores.map_disk);
+  if (!report.ok()) return In(settings.data, report.status());
+  stores.set_aside = *std::move(report);
+  // Opening sets the files aside if the MANIFEST has a bad end. That was no torn write if a state was missing without it.
+  if (!stores.set_aside.taken_back.empty() && directory.NextSetAsideName().value_or("") != name) {
+    cause = stores.set_aside.damage;
+    note_set_aside();
   }
-  absl::StatusOr<TakenBack> taken = TakeBackStates(
-      log, former->map, *stores.map, *stores.map_disk->lost_ranges(), settings.engine.kv);
-  if (!taken.ok()) return In(settings.data, taken.status());
-  stores.taken_back = std::move(taken->groups);
-  stores.awaited_states = std::move(taken->unreadable);
   return absl::OkStatus();
 }
 
@@ -203,15 +213,14 @@ absl::Status Recover(const Settings& settings, MonoTime give_up_at, Stores& stor
   // A state that is ahead of the log shows that the log has forgotten promises.
   if (!check.fits_log.ok()) return check.fits_log;
   absl::Status status = check.opens;
-  // Only one store is kept, and an unreadable one must not be deleted.
+  if (!directory.HasDamaged()) status.Update(check.has_own_states);
+  // If the store that replaced an unreadable one is unreadable too, a third would not help.
   const bool gives_up =
       IsReadError(status) && ReadClocks().mono >= give_up_at && !directory.HasDamaged();
-  if ((absl::IsDataLoss(status) || gives_up) && HasOtherVotersEverywhere(log->recovered())) {
-    stores.map_damage = status;
-    status = directory.SetAside();
-  }
-  if (status.ok()) status = OpenMap(settings, stores);
-  if (status.ok()) status = TakeBackSetAside(settings, *log, stores);
+  const bool sets_aside = HasOtherVotersEverywhere(log->recovered())
+                              ? absl::IsDataLoss(status) || gives_up
+                              : absl::IsDataLoss(status) && IsWholeDespiteDamage(settings, *log);
+  if (status.ok() || sets_aside) status = OpenMapAndTakeBack(settings, *log, status, stores);
   if (!status.ok()) return status;
   absl::StatusOr<RecoveredNode> node =
       RecoverNode(*std::move(log), *stores.map, settings.engine.kv);
@@ -228,16 +237,6 @@ absl::StatusOr<UntouchedMap> OpenUntouchedMap(const std::string& data) {
   return OpenUntouched(
       data, RocksDirectory(data + "/map").current(),
       {.max_open_files = BudgetDescriptors().state_files, .media_errors = MediaErrors::kAreDamage});
-}
-
-std::vector<MapSpace> FindReadableSetAside(const Settings& settings,
-                                           std::span<const MapSpace> spaces) {
-  const absl::StatusOr<SetAsideMap> former = OpenSetAside(settings);
-  std::vector<MapSpace> readable;
-  for (const MapSpace& space : spaces) {
-    if (former.ok() && !IsReadError(ReadWholeState(former->map, space))) readable.push_back(space);
-  }
-  return readable;
 }
 
 absl::Status CheckNotRefused(const std::string& data) {

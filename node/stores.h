@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "node/set_aside.h"
 #include "node/settings.h"
 #include "storage/recovery/recovery.h"
 #include "storage/state/buffered_kv.h"
@@ -26,24 +27,21 @@ struct Stores {
   std::unique_ptr<GapCache> map_gaps;  // over `map_kv`
   std::unique_ptr<MapStore> map;
   std::optional<RecoveredNode> node;
-  absl::Status log_damage;               // that opening the log has skipped
-  absl::Status map_damage;               // for which the state store was set aside
-  std::vector<GroupId> taken_back;       // from a store that was set aside
-  std::vector<MapSpace> awaited_states;  // that could not be read there
+  absl::Status log_damage;  // that opening the log has skipped
+  absl::Status map_damage;  // for which the state store was set aside
+  std::string map_set_aside_as;
+  SetAsideReport set_aside;
 };
 
 absl::Status InitStores(const Settings& settings);
 // For a cluster that is there: it begins once a member asks it in.
 absl::Status InitNewcomer(const Settings& settings);
 // A state store that cannot be opened, or does not fit the log, is set aside and replaced with an empty one if every
-// namespace has another voter. Otherwise it is refused and stays as it is. After a read error, opening is first repeated for
+// namespace has another voter, or is whole despite the damage. Otherwise it is refused and stays as it is. After a read error, opening is first repeated for
 // 32 election timeouts, or for ever if the store may not be set aside. `wait` is called between the attempts, and returns
 // false to end them. Lost states are taken back from a store that was set aside, as far as it can be read.
 absl::StatusOr<Stores> OpenStores(const Settings& settings,
                                   const std::function<bool(const absl::Status&)>& wait);
-// Those of `spaces` that have no read error in the store that was set aside. Threads: any.
-std::vector<MapSpace> FindReadableSetAside(const Settings& settings,
-                                           std::span<const MapSpace> spaces);
 // This data has forgotten promises: it is not to be opened again.
 void RefuseFromNowOn(const Settings& settings);
 absl::Status CheckNotRefused(const std::string& data);

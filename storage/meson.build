@@ -27,6 +27,7 @@ storage_lib = static_library(
   'recovery/salvage_merge.cc',
   'recovery/salvage_state.cc',
   'recovery/verify.cc',
+  'recovery/take_back.cc',
   'state/buffered_kv.cc',
   'state/cache_loader.cc',
   'state/cache_warmer.cc',

@@ -94,67 +94,12 @@ absl::Status ReadState(MapStore& map, RecoveredGroup& group, const KvLimits& lim
   return FindMerged(*machine, group, may_rebuild);
 }
 
-// The meta row comes last: without it, the others are no state.
-template <class Take>
-absl::Status ForEachPageOfState(const MapPort& map, const MapSpace& space, const Take& take) {
-  constexpr MapLimit kStatePage{.rows = 4096, .bytes = std::size_t{1} << 20};
-  for (const Table table :
-       {Table::kRow, Table::kSession, Table::kSessionReply, Table::kTombstone, Table::kExpiry,
-        Table::kLost, Table::kHistory, Table::kChanges, Table::kChangeIndex, Table::kMeta}) {
-    std::string from;
-    for (bool more = true; more;) {
-      absl::StatusOr<MapPage> page = map.Scan(space, table, from, std::nullopt, kStatePage);
-      if (!page.ok()) return page.status();
-      more = page->more;
-      if (more) from = page->rows.back().key + '\0';
-      if (absl::Status taken = take(table, page->rows); !taken.ok()) return taken;
-    }
-  }
-  return absl::OkStatus();
-}
-
-absl::Status CopyWholeState(const MapStore& from, MapStore& to, const MapSpace& space) {
-  constexpr std::size_t kFlushBytes = std::size_t{32} << 20;
-  absl::Status status = to.Drop(space);
-  if (!status.ok()) return status;
-  status = ForEachPageOfState(from, space, [&](Table table, std::vector<MapRow>& rows) {
-    std::vector<MapChange> changes;
-    for (MapRow& row : rows) changes.push_back({table, std::move(row.key), std::move(row.value)});
-    const absl::Status written = to.Write(space, changes);
-    return written.ok() && to.unflushed_bytes() >= kFlushBytes ? to.Flush() : written;
-  });
-  return status.ok() ? to.Flush() : status;
-}
-
 }  // namespace
 
-absl::Status ReadWholeState(const MapPort& map, const MapSpace& space) {
-  return ForEachPageOfState(map, space,
-                            [](Table, const std::vector<MapRow>&) { return absl::OkStatus(); });
-}
-
-absl::StatusOr<TakenBack> TakeBackStates(const LogStore& log, MapStore& set_aside, MapStore& map,
-                                         const LostRanges& lost, const KvLimits& limits) {
-  TakenBack taken;
-  for (const RecoveredGroup& group : log.recovered().groups) {
-    if (group.group == kSystemGroup) continue;
-    const MapSpace space{group.group, group.start.generation};
-    std::uint64_t expired_before_ms = 0;
-    RecoveredGroup current = group;
-    absl::Status status = ReadState(map, current, limits, /*may_rebuild=*/true, expired_before_ms);
-    if (!status.ok()) return status;
-    RecoveredGroup former = group;
-    status = ReadState(set_aside, former, limits, /*may_rebuild=*/true, expired_before_ms);
-    const bool is_better = former.applied != EntryId() && !IsStateLost(former) &&
-                           (IsStateLost(current) || current.applied.index < former.applied.index ||
-                            map.Overlaps(lost, space));
-    if (status.ok() && is_better) status = ReadWholeState(set_aside, space);
-    if (IsReadError(status)) taken.unreadable.push_back(space);
-    if (!status.ok() || !is_better) continue;
-    if (absl::Status copied = CopyWholeState(set_aside, map, space); !copied.ok()) return copied;
-    taken.groups.push_back(group.group);
-  }
-  return taken;
+absl::Status ReadGroupState(MapStore& map, RecoveredGroup& group, const KvLimits& limits,
+                            LostState lost) {
+  std::uint64_t expired_before_ms = 0;
+  return ReadState(map, group, limits, lost == LostState::kRebuildFromPeers, expired_before_ms);
 }
 
 absl::Status Bootstrap(Kv& log, const Identity& identity, const Configuration& members) {

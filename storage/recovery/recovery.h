@@ -28,18 +28,9 @@ enum class LostState : std::uint8_t { kRefuse, kRebuildFromPeers };
 // What both stores hold, if they fit each other. Changes nothing.
 absl::StatusOr<Recovered> ReadNode(const LogStore& log, MapStore& map, const KvLimits& limits,
                                    LostState lost = LostState::kRefuse);
-
-// Reads every row of the state. Errors: the first that it meets.
-absl::Status ReadWholeState(const MapPort& map, const MapSpace& space);
-
-struct TakenBack {
-  std::vector<GroupId> groups;
-  std::vector<MapSpace> unreadable;  // in the store that was set aside
-};
-// Copies into `map` each state that is whole in `set_aside` and fits the log, if `map` has lost it, wholly or in part, or has
-// an older one. The copies are durable on return. A crash leaves a state that is still lost.
-absl::StatusOr<TakenBack> TakeBackStates(const LogStore& log, MapStore& set_aside, MapStore& map,
-                                         const LostRanges& lost, const KvLimits& limits);
+// The same for one namespace, but with `kRebuildFromPeers` it needs no other voter. It fills in what `map` holds.
+absl::Status ReadGroupState(MapStore& map, RecoveredGroup& group, const KvLimits& limits,
+                            LostState lost);
 
 struct RecoveredNode {
   LogStore log;

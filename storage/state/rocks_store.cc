@@ -45,8 +45,18 @@ void PauseBeforeRetry() {
   rocksdb::SystemClock::Default()->SleepForMicroseconds(kMicroseconds);
 }
 
-absl::Status StillSetAside(const RocksDirectory& directory) {
-  return absl::UnavailableError(directory.damaged() + " is kept until every namespace is repaired");
+// false: a part of the range is still unreadable.
+absl::StatusOr<bool> CopyIfReadable(const KvReader& source, const LostRange& range, Kv& copy) {
+  for (std::string from = range.from;;) {
+    absl::StatusOr<KvPage> page = source.Scan(from, range.to, {SIZE_MAX, kRebuildFileBytes});
+    if (!page.ok()) return false;
+    if (page->more) from = page->rows.back().key + '\0';
+    KvBatch batch;
+    for (KvRow& row : page->rows)
+      batch.emplace_back(KvPut{std::move(row.key), std::move(row.value)});
+    if (absl::Status written = copy.Write(std::move(batch)); !written.ok()) return written;
+    if (!page->more) return true;
+  }
 }
 
 // Makes a `ReadableScan` step over read errors too.
@@ -131,7 +141,7 @@ absl::StatusOr<std::unique_ptr<RocksStore>> RocksStore::Open(const std::string& 
   store->options_.compression =
       ResolveCompression(store->options_.compression, store->directory_.current());
   absl::StatusOr<std::unique_ptr<RocksDatabase>> database =
-      OpenRocksDatabase(store->directory_.current(), store->options_);
+      store->OpenCurrent([directory = store->directory_] { return directory.SetLinksAside(); });
   if (!database.ok()) return database.status();
   const absl::StatusOr<std::optional<std::string>> record = (*database)->Get(kLostRangesKey);
   if (!record.ok()) return record.status();
@@ -140,6 +150,13 @@ absl::StatusOr<std::unique_ptr<RocksStore>> RocksStore::Open(const std::string& 
   if (!lost) return absl::DataLossError(path + ": the record of lost key ranges is malformed");
   store->Serve(*std::move(database), std::make_shared<LostRanges>(*std::move(lost)));
   return store;
+}
+
+absl::StatusOr<std::unique_ptr<RocksDatabase>> RocksStore::OpenCurrent(
+    std::function<absl::Status()> on_bad_manifest) const {
+  RocksOptions options = options_;
+  options.on_bad_manifest = std::move(on_bad_manifest);
+  return OpenRocksDatabase(directory_.current(), options);
 }
 
 // ---- reading --------------------------------------------------------------------------------------------
@@ -241,6 +258,12 @@ void RocksStore::AllowRebuild(std::vector<KvDeleteRange> needed) {
   if (unreadable_ != nullptr) needed_ = std::move(needed);
 }
 
+absl::Status RocksStore::RemoveSetAside(std::uint64_t set_aside_count) {
+  const std::lock_guard<std::mutex> maintenance(maintenance_mutex_);
+  const bool is_unchanged = health().set_aside_count == set_aside_count && lost_ranges()->empty();
+  return is_unchanged ? directory_.RemoveDamaged() : absl::OkStatus();
+}
+
 // ---- writing --------------------------------------------------------------------------------------------
 
 absl::Status RocksStore::Write(KvBatch batch) {
@@ -305,20 +328,19 @@ void RocksStore::NoteDeferred(const absl::Status& why) {
 
 absl::StatusOr<bool> RocksStore::RebuildIfDamaged() {
   NeededKeys needed;
-  bool leaves_out_rows = false;
   {
     const std::lock_guard<std::mutex> lock(events_mutex_);
     needed = std::exchange(needed_, std::nullopt);
     if ((damage_.empty() && !needed) || options_.read_only || is_stopping_) return false;
-    leaves_out_rows = needed && !unreadable_->empty();
-  }
-  absl::Status can = directory_.CheckCanCopy(spare_bytes_);
-  if (can.ok() && leaves_out_rows && directory_.HasDamaged()) can = StillSetAside(directory_);
-  if (!can.ok()) {
-    NoteDeferred(can);
-    return absl::IsUnavailable(can) ? absl::StatusOr<bool>(can) : false;
   }
   const std::lock_guard<std::mutex> maintenance(maintenance_mutex_);
+  const absl::StatusOr<std::string> set_aside_name = directory_.NextSetAsideName();
+  absl::Status can = directory_.CheckCanCopy(spare_bytes_);
+  can.Update(set_aside_name.status());
+  if (!can.ok()) {
+    NoteDeferred(can);
+    return false;
+  }
   sets_aside_ = false;
   absl::StatusOr<LostRanges> lost = WriteCopy(needed);
   const bool is_copied = lost.ok();
@@ -334,8 +356,11 @@ absl::StatusOr<bool> RocksStore::RebuildIfDamaged() {
   if (!status.ok()) return status;
   is_deferred_ = false;
   const std::lock_guard<std::mutex> lock(events_mutex_);
+  if (sets_aside_) {
+    ++set_aside_count_;
+    events_.push_back({StoreEvent::Kind::kSetAside, *set_aside_name});
+  }
   events_.push_back({StoreEvent::Kind::kRebuilt, ""});
-  if (sets_aside_) ++set_aside_count_;
   return true;
 }
 
@@ -366,30 +391,39 @@ absl::StatusOr<LostRanges> RocksStore::WriteCopy(const NeededKeys& needed) {
     bytes = 0;
   }
   LostRanges lost = *lost_;
-  for (const LostRange& range : scan.lost().ranges()) lost.Add(range);
+  LostRanges left_out;
+  // A short fault may have ended during the copy.
+  if (!scan.lost().empty()) EvictFromPageCache(directory_.current());
+  for (const LostRange& range : scan.lost().ranges()) {
+    const absl::StatusOr<bool> is_copied = CopyIfReadable(*database_, range, **copy);
+    if (!is_copied.ok()) return is_copied.status();
+    if (*is_copied) continue;
+    left_out.Add(range);
+    lost.Add(range);
+  }
   if (!lost.empty()) batch.emplace_back(KvPut{std::string(kLostRangesKey), lost.Encode()});
   absl::Status status = (*copy)->Write(std::exchange(batch, {}));
   status.Update((*copy)->Sync());
-  if (status.ok() && needed) status = PrepareToLeaveOut(scan.lost(), needed);
+  sets_aside_ = !left_out.empty();
+  if (status.ok() && sets_aside_ && needed) status = CheckMayLeaveOut(left_out, *needed);
+  if (status.ok() && sets_aside_) status = directory_.KeepWhenReplaced();
   if (!status.ok()) return status;
   return lost;
 }
 
-absl::Status RocksStore::PrepareToLeaveOut(const LostRanges& unreadable, const NeededKeys& needed) {
-  if (unreadable.empty()) return absl::OkStatus();
+absl::Status RocksStore::CheckMayLeaveOut(const LostRanges& unreadable,
+                                          const std::vector<KvDeleteRange>& needed) {
   if (database_->read_watch().RepeatFailedReads()) {
     SetUnreadable(nullptr);
     return absl::UnavailableError("reads that had failed work again");
   }
-  for (const KvDeleteRange& keys : needed.value()) {
+  for (const KvDeleteRange& keys : needed) {
     if (const LostRange* const range = unreadable.FirstIn(keys.from, keys.to)) {
       SetUnreadable(std::make_shared<LostRanges>(unreadable));
       return absl::UnavailableError("rows that are in use are unreadable: " + range->cause);
     }
   }
-  if (directory_.HasDamaged()) return StillSetAside(directory_);
-  sets_aside_ = true;
-  return directory_.KeepWhenReplaced();
+  return absl::OkStatus();
 }
 
 // RocksDB opens and deletes files by path, so a database must be closed while it is renamed. Closing and opening can take
@@ -408,11 +442,13 @@ absl::Status RocksStore::SwitchToCopy(const std::shared_ptr<const LostRanges>& l
     needed_.reset();
   }
   if (absl::Status installed = directory_.InstallCopy(); !installed.ok()) return installed;
-  database = OpenRocksDatabase(directory_.current(), options_);
+  // The copy was closed properly, so its MANIFEST has no torn end.
+  const auto refuse = [] { return absl::InternalError("checksum mismatch in the rebuilt store"); };
+  database = OpenCurrent(refuse);
   while (absl::IsUnavailable(database.status())) {
     if (is_stopping_) return absl::CancelledError("the node is stopping");
     PauseBeforeRetry();
-    database = OpenRocksDatabase(directory_.current(), options_);
+    database = OpenCurrent(refuse);
   }
   if (!database.ok()) return database.status();
   Serve(*std::move(database), lost);

@@ -5,7 +5,8 @@
 //   the old one (rocks_directory.h). Reads continue meanwhile. The key ranges that could not be copied are *lost*: a read that
 //   touches one fails with DataLoss, also after a restart, until range deletes have covered it. A put does not.
 //   A read error is no damage, and by itself causes no rebuild. If it lasts, the owner names the keys that it still needs,
-//   and a rebuild leaves out the unreadable rest. The old database is then set aside instead of deleted.
+//   and a rebuild leaves out the unreadable rest.
+//   Whatever the error was, a rebuild that leaves anything out sets the old database aside instead of deleting it.
 // Stored: the lost ranges, while there are any, are one row before the identity row. Releases 0.1.0 and 0.2.0 require the
 //   identity to come first, so they refuse the store exactly as long as it has lost ranges.
 // Limits: keys from "\x01" up to "\xff", exclusive. If the copy would not fit on the disk, the rebuild is deferred to a later
@@ -35,10 +36,11 @@ struct StoreEvent {
   enum class Kind : std::uint8_t {
     kDamageFound,  // once for each error, and for at most 16 between two rebuilds
     kRebuildDeferred,
+    kSetAside,
     kRebuilt,
   };
   Kind kind;
-  std::string why;  // empty for kRebuilt
+  std::string why;  // the directory for kSetAside; empty for kRebuilt
 };
 
 class RocksStore final : public Kv {
@@ -81,6 +83,9 @@ class RocksStore final : public Kv {
   // for one attempt.
   void AllowRebuild(std::vector<KvDeleteRange> needed);
 
+  // Deletes the databases that were set aside, unless there has been another since `Health` had this count.
+  absl::Status RemoveSetAside(std::uint64_t set_aside_count);
+
   // For a shutdown: cancels the copy in flight, starts no other, and fails the writes that wait.
   void StopRebuilding() { is_stopping_ = true; }
 
@@ -91,6 +96,8 @@ class RocksStore final : public Kv {
 
   RocksStore(const std::string& path, RocksOptions options, std::uint64_t spare_bytes);
 
+  absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenCurrent(
+      std::function<absl::Status()> on_bad_manifest) const;
   void OnDamage(const absl::Status& damage);
   // Writes the batch together with the lost ranges that it leaves. `batch` is unchanged afterwards.
   absl::Status Apply(KvBatch& batch);
@@ -100,7 +107,8 @@ class RocksStore final : public Kv {
   absl::StatusOr<bool> RebuildIfDamaged();
   void NoteDeferred(const absl::Status& why);
   absl::StatusOr<LostRanges> WriteCopy(const NeededKeys& needed);
-  absl::Status PrepareToLeaveOut(const LostRanges& unreadable, const NeededKeys& needed);
+  absl::Status CheckMayLeaveOut(const LostRanges& unreadable,
+                                const std::vector<KvDeleteRange>& needed);
   void SetUnreadable(std::shared_ptr<const LostRanges> unreadable);
   absl::Status SwitchToCopy(const std::shared_ptr<const LostRanges>& lost);
   // Ends all views, and closes the previous database.

@@ -4,6 +4,7 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
@@ -77,7 +78,8 @@ bool Eventually(absl::FunctionRef<bool()> holds) {
 // Real files, of which no byte is ever changed.
 class ErrorFiles final : public rocksdb::FileSystemWrapper {
  public:
-  // Returns an errno, or 0.
+  static constexpr int kZeros = -1;  // the read succeeds, with wrong bytes
+  // Returns an errno, `kZeros`, or 0.
   using ReadRule = std::function<int(const std::string& file, std::uint64_t offset)>;
 
   ErrorFiles() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
@@ -124,6 +126,7 @@ class ErrorFiles final : public rocksdb::FileSystemWrapper {
  private:
   static rocksdb::IOStatus ErrorOf(int code, const std::string& name) {
     if (code == 0) return rocksdb::IOStatus::OK();
+    if (code == kZeros) return rocksdb::IOStatus::Corruption();
     const std::string text = std::generic_category().message(code);
     return code == ENOSPC ? rocksdb::IOStatus::NoSpace(name, text)
                           : rocksdb::IOStatus::IOError(name, text);
@@ -143,6 +146,11 @@ class ErrorFiles final : public rocksdb::FileSystemWrapper {
                            const rocksdb::IOOptions& options, rocksdb::Slice* result, char* scratch,
                            rocksdb::IODebugContext* debug) const override {
       const rocksdb::IOStatus error = files_.BeforeRead(name_, offset);
+      if (error.IsCorruption()) {
+        std::fill_n(scratch, size, '\0');
+        *result = {scratch, size};
+        return rocksdb::IOStatus::OK();
+      }
       return error.ok() ? target()->Read(offset, size, options, result, scratch, debug) : error;
     }
 
@@ -313,6 +321,41 @@ TEST_F(RocksErrors, AnIngestionSurvivesAnErrorAtEachOfItsReads) {
     ASSERT_TRUE(RowsOf(store()).value() == model()) << first;
   }
   EXPECT_GT(files().failed_reads(), 10U);
+}
+
+TEST_F(RocksErrors, AnIngestionSurvivesWrongBytesAtEachOfItsReads) {
+  for (std::uint64_t first = 0, failed = 1; failed > 0; ++first) {
+    files().FailReads([first, writer = std::this_thread::get_id(), reads = std::uint64_t{0}](
+                          const std::string& file, std::uint64_t) mutable {
+      const bool is_ingested = std::this_thread::get_id() == writer && file.ends_with("next.sst");
+      return is_ingested && reads++ == first ? ErrorFiles::kZeros : 0;
+    });
+    KvBatch batch = AllRows();
+    for (KvChange& change : batch) absl::StrAppend(&std::get<KvPut>(change).value, first);
+    const std::uint64_t before = files().failed_reads();
+    ASSERT_EQ(Flush(batch), absl::OkStatus()) << first;
+    failed = files().failed_reads() - before;
+    ASSERT_EQ(store().Get(KeyOf(1)).value(), model().at(KeyOf(1))) << first;
+  }
+  EXPECT_GT(files().failed_reads(), 4U);
+}
+
+// Whenever the fault ends, all rows are in the new files or in the old ones.
+TEST_F(RocksErrors, ARebuildDuringWrongReadsDestroysNothing) {
+  for (int count = 1; store().lost_ranges()->empty(); count *= 3) {
+    ASSERT_TRUE(RowsOf(store()).value() == model()) << count;
+    ASSERT_EQ(Open(), absl::OkStatus());
+    files().FailReads([this, left = count](const std::string& file, std::uint64_t) mutable {
+      const bool is_old =
+          file.starts_with(path() + "/") && !std::filesystem::exists(path() + ".old");
+      return is_old && left-- > 0 ? ErrorFiles::kZeros : 0;
+    });
+    ASSERT_TRUE(absl::IsDataLoss(store().Get(KeyOf(0)).status()));
+    ASSERT_EQ(store().Sync(), absl::OkStatus());
+    files().Heal();
+  }
+  EXPECT_TRUE(RowsOf(*OpenRocksKv(path() + ".damaged", {.read_only = true}).value()).value() ==
+              model());
 }
 
 TEST_F(RocksErrors, AFlushWaitsForTheEndOfAnOutage) {

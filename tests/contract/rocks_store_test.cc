@@ -144,7 +144,7 @@ TEST_F(RocksStoreTest, ARebuildLosesOnlyTheBadBlocksAndShowsNoOlderVersion) {
   const std::vector<StoreEvent> events = store().TakeEvents();
   EXPECT_NE(events.front().why.find(file + " offset"), std::string::npos) << events.front().why;
   EXPECT_EQ(events.back().kind, StoreEvent::Kind::kRebuilt);
-  EXPECT_EQ(Directories(), Names{"map"});
+  EXPECT_EQ(Directories(), (Names{"map", "map.damaged"}));
   for (int boot = 0; boot < 2; ++boot, Reopen()) {
     const std::vector<int> lost = LostRows("new");
     EXPECT_EQ(std::ranges::count(lost, 50) + std::ranges::count(lost, 150), 2);
@@ -267,6 +267,20 @@ TEST_F(RocksStoreTest, AMissingOrTruncatedFileLosesOnlyItsOwnKeys) {
   EXPECT_EQ(LostRows("v").size(), 40U);
 }
 
+TEST_F(RocksStoreTest, OldFilesStayWhileARangeIsLostOrAnotherRebuildWasNotSeen) {
+  WriteRows("v");
+  for (const int row : {50, 150}) {
+    Damage("v" + KeyOf(row));
+    ScrubAndRebuild();
+  }
+  ASSERT_EQ(store().RemoveSetAside(2), absl::OkStatus());
+  ASSERT_TRUE(store().Write({KvDeleteRange{"k", "l"}}).ok());
+  ASSERT_EQ(store().RemoveSetAside(1), absl::OkStatus());
+  EXPECT_EQ(Directories(), (Names{"map", "map.damaged", "map.damaged.2"}));
+  ASSERT_EQ(store().RemoveSetAside(2), absl::OkStatus());
+  EXPECT_EQ(Directories(), Names{"map"});
+}
+
 TEST_F(RocksStoreTest, ARebuildWaitsForDiskSpace) {
   WriteRows("v");
   Reopen(std::uint64_t{1} << 60);
@@ -376,6 +390,7 @@ TEST_F(RocksStoreTest, EachCrashDuringARebuildLeavesOneDatabase) {
 TEST_F(RocksStoreTest, ADatabaseThatCannotBeOpenedIsSetAside) {
   const RocksDirectory directory(path());
   for (const char* const name : {"MANIFEST-", "CURRENT", "footer", "missing"}) {
+    WriteRows("other", kRows, kRows + 1);
     WriteRows(name);
     Close();
     const fs::path table = FileWith(name);
@@ -394,12 +409,17 @@ TEST_F(RocksStoreTest, ADatabaseThatCannotBeOpenedIsSetAside) {
     EXPECT_EQ(Directories(), (Names{"map", "map.damaged"}));
     ASSERT_TRUE(directory.RemoveDamaged().ok());
   }
-  for (const bool has_place : {true, true, false}) {
-    Close();
-    EXPECT_EQ(directory.SetAside().ok(), has_place);
+  Close();
+  ASSERT_EQ(directory.SetAside(), absl::OkStatus());
+  EXPECT_FALSE(directory.HasDamaged());  // it had no rows
+  for (std::size_t kept = 0; kept <= 8; ++kept) {
     Reopen();
+    WriteRows("v", 0, 1);
+    Close();
+    EXPECT_EQ(directory.SetAsideStores().size(), kept);
+    EXPECT_EQ(directory.SetAside().ok(), kept < 8);
   }
-  EXPECT_EQ(Directories(), (Names{"map", "map.damaged", "map.damaged.2"}));
+  EXPECT_EQ(Directories().back(), "map.damaged.8");
   ASSERT_TRUE(directory.RemoveDamaged().ok());
   EXPECT_EQ(Directories(), Names{"map"});
 }

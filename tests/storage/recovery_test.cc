@@ -9,6 +9,7 @@
 #include "engine/kv/v1/command.h"
 #include "storage/keys.h"
 #include "storage/mem_kv.h"
+#include "storage/recovery/take_back.h"
 #include "tests/storage/log_model.h"
 
 namespace quorate::recovery_test {
@@ -106,7 +107,8 @@ TEST_F(Recovery, ALostStateIsTakenBackFromTheStoreThatWasSetAsideIfItFitsTheLog)
   const auto take_back = [this](MemKv& files) {
     MapStore set_aside = MapStore::Open(files, TestIdentity()).value();
     MapStore map = Map();
-    return TakeBackStates(LogStore::Open(log_, TestIdentity()).value(), set_aside, map, {}, {})
+    return TakeBackStates(LogStore::Open(log_, TestIdentity()).value(), set_aside,
+                          {map, LostRanges()}, {})
         .value()
         .groups;
   };
@@ -123,6 +125,35 @@ TEST_F(Recovery, ALostStateIsTakenBackFromTheStoreThatWasSetAsideIfItFitsTheLog)
   map_.Crash(0);
   EXPECT_EQ(map_.rows(), fitting.rows());
   EXPECT_TRUE(take_back(fitting).empty());
+}
+
+TEST_F(Recovery, AStateIsTakenBackOnlyIfItIsWholeAndFitsOnTheDisk) {
+  const MapSpace space{kG, Generation{1}};
+  Apply(3);
+  const auto whole = map_.rows();
+  map_.Replace({});
+  Write({DropPrefix{kG, StartAt(1, 2, 1)}});
+  const auto take_back = [&](const MapChange& change, std::uint64_t free_bytes) {
+    MemKv files(whole);
+    MapStore source = MapStore::Open(files, TestIdentity()).value();
+    EXPECT_TRUE(source.Write(space, {&change, 1}).ok());
+    MapStore map = Map();
+    return TakeBackStates(LogStore::Open(log_, TestIdentity()).value(), source,
+                          {map, LostRanges(), free_bytes}, {})
+        .value();
+  };
+  const std::vector<MapChange> defects = {{Table::kRow, "a", std::nullopt},
+                                          {Table::kMeta, std::string(kMetaKey), std::nullopt},
+                                          {Table::kSession, "deleted", "v"},
+                                          {Table::kChanges, "deleted", "v"}};
+  for (const MapChange& defect : defects) {
+    EXPECT_EQ(take_back(defect, UINT64_MAX).awaited, std::vector{space}) << defect.key;
+    ExpectLostState();
+  }
+  const MapChange stale_index{Table::kExpiry, ExpiryKey(5, "a"), ""};
+  EXPECT_EQ(take_back(stale_index, 10).awaited, std::vector{space});
+  EXPECT_EQ(take_back(stale_index, UINT64_MAX).groups, std::vector{kG});
+  EXPECT_EQ(map_.rows(), whole);
 }
 
 TEST_F(Recovery, ALostMapIsRefusedWithoutAnotherVoter) {
