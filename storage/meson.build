@@ -50,6 +50,7 @@ rocks_lib = static_library(
   'log/segment_files.cc',
   'log/threaded_log.cc',
   'state/rocks_background_errors.cc',
+  'state/rocks_blocks.cc',
   'state/rocks_change_files.cc',
   'state/rocks_compression.cc',
   'state/rocks_directory.cc',

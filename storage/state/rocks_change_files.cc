@@ -26,12 +26,25 @@ constexpr std::uint64_t kMaxRunFileBytes = std::uint64_t{8} << 20;
 constexpr std::uint64_t kSmallFileBytes = std::uint64_t{2} << 20;
 constexpr std::size_t kSmallFilesToMerge = 64;
 constexpr std::uint64_t kMaxTidiedBytes = kSmallFilesToMerge * kSmallFileBytes;
+// Each file costs a sync, so beyond this many in one compaction, small namespaces share files.
+constexpr std::size_t kMaxSmallOutputs = 32;
+
+// It differs between the rows and the changes of a space.
+std::string_view SpacePrefixOf(std::string_view key) {
+  const std::string_view table = TablePrefixOf(key);
+  return table.substr(0, table.size() - 1);
+}
 
 class RunPartitioner final : public rocksdb::SstPartitioner {
  public:
   const char* Name() const override { return "RunPartitioner"; }
   rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest& request) override {
-    const std::string_view run = ChangeRunOf(request.current_user_key->ToStringView());
+    const std::string_view key = request.current_user_key->ToStringView();
+    if (SpacePrefixOf(key) != SpacePrefixOf(request.prev_user_key->ToStringView())) {
+      const bool is_small = request.current_output_file_size < kMinRunFileBytes;
+      if (!is_small || ++small_files_ <= kMaxSmallOutputs) return rocksdb::kRequired;
+    }
+    const std::string_view run = ChangeRunOf(key);
     if (run.empty()) return rocksdb::kNotRequired;
     const bool continues = request.prev_user_key->ToStringView().starts_with(run);
     return request.current_output_file_size >= (continues ? kMaxRunFileBytes : kMinRunFileBytes)
@@ -41,6 +54,9 @@ class RunPartitioner final : public rocksdb::SstPartitioner {
   bool CanDoTrivialMove(const rocksdb::Slice& /*first*/, const rocksdb::Slice& /*last*/) override {
     return true;
   }
+
+ private:
+  std::size_t small_files_ = 0;
 };
 
 class RunPartitionerFactory final : public rocksdb::SstPartitionerFactory {

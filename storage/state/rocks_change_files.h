@@ -25,7 +25,7 @@ namespace quorate {
 // The keys at which a new file should begin, in order. No range delete spans one.
 // Requires: the batch has its range deletes first, and then its rows in key order.
 std::vector<std::string> ChooseFileBoundaries(rocksdb::DB& db, const KvBatch& batch);
-// Makes compactions cut their output in the same way.
+// Makes compactions cut their output in the same way, and between namespaces.
 std::shared_ptr<rocksdb::SstPartitionerFactory> NewRunPartitioner();
 
 // Keys of one run that are cheap to compact, and should be: many small files, or a file that lies above others.

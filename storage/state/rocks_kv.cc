@@ -22,6 +22,7 @@
 #include "engine/base/match.h"
 #include "storage/state/compaction_shape.h"
 #include "storage/state/rocks_background_errors.h"
+#include "storage/state/rocks_blocks.h"
 #include "storage/state/rocks_change_files.h"
 #include "storage/state/rocks_compression.h"
 #include "storage/state/rocks_files.h"
@@ -372,6 +373,7 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   options.sst_partitioner_factory = NewRunPartitioner();
   rocksdb::BlockBasedTableOptions table;
   table.format_version = 5;
+  SeparateTablesIntoBlocks(table);
   // Rows are looked up one by one, many of them in vain.
   table.block_cache = rocksdb::NewLRUCache(wanted.cache_bytes);
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));

@@ -467,7 +467,8 @@ TEST_F(RocksStoreTest, LossIsConfinedToTheSpacesInUse) {
     Stack stack(store());
     for (const MapSpace& space : live) stack.Fill(space, space.group < GroupId(5) ? 1 : 30);
   }
-  Damage("group3");  // one block has the identity, groups 1 and 3, and the start of group 5
+  FlipBit(FileWith("group1"), 0);  // the identity
+  for (const char* const first_row : {"group1", "group3", "group5"}) Damage(first_row);
   Reopen();
   EXPECT_EQ(Stack(store()).map.Spaces().value(), (Spaces{SpaceOf(5), SpaceOf(7)}));
   Reopen();

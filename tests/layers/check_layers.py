@@ -117,7 +117,7 @@ BANNED = [
     ('net/*', CLOCKS + RANDOM + THREADS + FILES, ['net/transport/tcp*', *TIMED_COMMANDS], 'codec, link and commands are pure'),
     ('net/*', REAL_LEAVES, ['net/transport/*'], 'protocols run without sockets'),
     ('*', ROCKSDB, ['storage/state/rocks_*.cc', 'tests/contract/faulty_env.cc', 'tests/contract/rocks_compaction_test.cc',
-                    'tests/contract/rocks_damage_test.cc', 'tests/contract/rocks_errors_test.cc'],
+                    'tests/contract/rocks_damage_test.cc', 'tests/contract/rocks_errors_test.cc', 'tests/contract/rocks_lenient_test.cc'],
      'RocksDB is known to storage/state/rocks_*.cc only, and to the files that its tests give it'),
     ('*', SOCKETS, ['net/transport/tcp.cc', 'sim/preload/*', 'node/*', 'tests/*'], 'sockets are known to net/transport/tcp.cc only'),
     ('*', POLLING, ['net/transport/tcp.cc', 'storage/log/threaded_log*', 'sim/cli/*', 'sim/preload/*', 'node/*', 'tests/*'],
