@@ -4,6 +4,7 @@
 #pragma once
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -42,8 +43,9 @@ struct RecoveredSegments {
   // that may not be durable, and zeros over the records of a torn tail.
   std::uint32_t rewrite_at = 0;
   std::string rewrite;
-  std::uint32_t previous_end = 0;  // from the newest header
-  absl::Status damage;             // the first that recovery skipped
+  // Where the segment before the newest ends, unless its link there is known to be durable.
+  std::optional<std::uint32_t> previous_end;
+  absl::Status damage;  // the first that recovery skipped
 };
 
 }  // namespace quorate

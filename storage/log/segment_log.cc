@@ -34,14 +34,15 @@ absl::Status SegmentLog::Resume() {
   if (!status.ok()) return Fail(std::move(status));
   if (!IsHealthy(newest())) return BeginSegment(0);
   // A crash may have come between the newest header and the link to it.
-  if (first() < newest()) status = WriteLink({newest() - 1, previous_end_});
+  if (first() < newest() && previous_end_) status = WriteLink({newest() - 1, *previous_end_});
   return Fail(status.ok() ? RemoveDiscardedFiles() : status);
 }
 
 absl::Status SegmentLog::RewriteTail() {
   const std::string bytes = std::exchange(rewrite_, {});
-  if (bytes.empty()) return absl::OkStatus();
-  absl::Status status = WriteAt({newest(), rewrite_at_}, bytes);
+  if (bytes.empty() && !IsHealthy(newest())) return absl::OkStatus();
+  // Synced even if nothing is written: the file may be a fresh copy.
+  absl::Status status = bytes.empty() ? absl::OkStatus() : WriteAt({newest(), rewrite_at_}, bytes);
   if (absl::IsDataLoss(status)) return absl::OkStatus();
   return status.ok() ? files_->Sync(segment(newest()).file.id) : status;
 }

@@ -92,7 +92,7 @@ class SegmentLog {
   SegmentLayout layout_;
   std::uint32_t rewrite_at_;  // these three as in `RecoveredSegments`, until `Resume`
   std::string rewrite_;
-  std::uint32_t previous_end_;
+  std::optional<std::uint32_t> previous_end_;
   std::uint32_t oldest_;
   std::uint32_t newest_damaged_ = 0;
   SegmentPosition synced_;

@@ -49,6 +49,8 @@ class SegmentReplay {
   RecoveredSegments result_;
   std::uint32_t number_ = 0;  // of the segment being replayed
   FileImage image_;           // of its file
+  SegmentPosition durable_;   // the greatest that a replayed record names as synced
+  bool has_link_ = false;     // the last full segment that was replayed
   bool is_backup_stale_ = false;
   bool contradicts_backup_ = false;
 };
@@ -65,7 +67,10 @@ absl::StatusOr<RecoveredSegments> SegmentReplay::Run(const SegmentBackup* backup
     number_ = result_.layout.first + static_cast<std::uint32_t>(i);
     if (absl::Status status = ReplaySegment(); !status.ok()) return status;
   }
-  if (headers_.contains(number_)) result_.previous_end = headers_[number_].previous_end;
+  // The link is synced before the first batch of the next segment is written.
+  const bool is_linked = has_link_ && result_.layout.last_record_at != 0;
+  if (headers_.contains(number_) && !is_linked)
+    result_.previous_end = headers_[number_].previous_end;
   return std::move(result_);
 }
 
@@ -82,6 +87,7 @@ absl::Status SegmentReplay::ReplaySegment() {
   if (const auto next = headers_.find(number_ + 1); next != headers_.end()) {
     end = next->second.previous_end;
     const std::optional<SegmentRecord> link = RecordAt(*end);
+    has_link_ = link && link->is_link();
     segment().end = link ? link->end() : *end;
   }
   if (number_ > covered().segment) return ReplayFrom(0, end);
@@ -148,12 +154,14 @@ absl::Status SegmentReplay::CheckTail(std::uint32_t end) {
     torn_end = at + kRecordHeaderBytes;
   }
   segment().end = end;
-  // After a kill or a failed sync, the records may be in the page cache only. A torn tail is
-  // erased so that it cannot follow new records; a damaged segment gets no new records.
+  // After a failed sync, the last records may be in the page cache only, and marked as clean there,
+  // so those that are not known to be durable are written again. A torn tail is erased so that it
+  // cannot follow new records; a damaged segment gets no new records.
   const bool is_damaged = segment().health >= SegmentHealth::kDamaged;
-  if (is_damaged && number_ == covered().segment) result_.rewrite_at = covered().at;
+  const SegmentPosition durable = std::max(durable_, covered());
+  if (durable.segment == number_) result_.rewrite_at = std::min(durable.at, end);
   result_.rewrite = BytesFrom(result_.rewrite_at).substr(0, end - result_.rewrite_at);
-  if (!is_damaged) result_.rewrite.resize(torn_end, '\0');
+  if (!is_damaged) result_.rewrite.resize(torn_end - result_.rewrite_at, '\0');
   return absl::OkStatus();
 }
 
@@ -165,6 +173,7 @@ bool SegmentReplay::IsCutShort(std::uint32_t end) const {
 }
 
 bool SegmentReplay::Apply(const SegmentRecord& record) {
+  durable_ = std::max(durable_, record.synced);
   result_.layout.last_record_at = record.position.at;
   result_.layout.last_record_crc = record.crc;
   return record.position.at == 0 || index_.Apply(record.payload, record.payload_position());
