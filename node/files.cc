@@ -71,6 +71,7 @@ absl::Status SyncDirectoryAndParents(const std::string& directory) {
     return failed(directory);
   std::error_code error;
   std::filesystem::path path = std::filesystem::canonical(directory, error);
+  if (error && MayPass(error.value())) return StatusOfPath(directory, error);
   while (path.has_relative_path()) {
     path = path.parent_path();
     const Fd parent(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -97,6 +98,8 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
 }
 
 absl::StatusOr<Json> ParseObject(std::string_view text, const std::string& path) {
+  if (!text.empty() && text.find_first_not_of('\0') == std::string_view::npos)
+    return absl::InternalError(path + ": the file reads as zeros; check the disk");
   NamesOnce names;
   const auto look = [&names](int /*depth*/, Json::parse_event_t event, const Json& parsed) {
     names.Take(event, parsed);

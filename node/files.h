@@ -1,6 +1,6 @@
 // node/files.h — files that operators write, and the small ones that a node keeps beside its stores.
 //
-// Errors: InvalidArgument, naming the file and what is wrong with it. Threads: none.
+// Errors: InvalidArgument, naming the file and what is wrong with it; Internal for a fault that may pass. Threads: none.
 #pragma once
 #include <nlohmann/json_fwd.hpp>
 #include <string>

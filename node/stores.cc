@@ -241,7 +241,7 @@ absl::StatusOr<UntouchedMap> OpenUntouchedMap(const std::string& data) {
 
 absl::Status CheckNotRefused(const std::string& data) {
   if (std::error_code error; !std::filesystem::exists(data + kRefused, error))
-    return absl::OkStatus();
+    return error ? StatusOfPath(data + kRefused, error) : absl::OkStatus();
   return absl::DataLossError(data +
                              ": the data directory is an old copy: a peer has seen a later boot of "
                              "this node; replace this member");
@@ -282,13 +282,16 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings,
   stores.log_damage = stores.log_kv->damage();
   if (std::error_code error; std::filesystem::exists(data + kRestored, error)) {
     MarkGroupsRestored(stores.node->recovered, *stores.map, settings.engine.kv);
+  } else if (error) {
+    return StatusOfPath(data + kRestored, error);
   }
   return stores;
 }
 
 absl::Status MarkRestored(const std::string& data) {
   if (std::ofstream(data + kRestored)) return absl::OkStatus();
-  return absl::FailedPreconditionError(data + kRestored + ": cannot create the file");
+  const std::error_code error = LastSystemError();
+  return StatusOfPath(data + kRestored, error);
 }
 
 void UnmarkRestored(const std::string& data) {

@@ -49,8 +49,18 @@ absl::Status LoadPeerSecrets(const Settings& settings, Trust& trust) {
   return absl::OkStatus();
 }
 
-absl::Status LoadPeerTls(const TlsFiles& files, Trust& trust) {
+// OpenSSL does not tell a failed read from a wrong file, so the files are read once more.
+absl::StatusOr<std::shared_ptr<TlsContext>> LoadTlsContext(const TlsFiles& files) {
   absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithCertificate(files);
+  if (context.ok()) return context;
+  for (const std::string& path : {files.certificate, files.key, files.authority}) {
+    if (absl::Status read = ReadFile(path).status(); absl::IsInternal(read)) return read;
+  }
+  return TlsContext::WithCertificate(files);
+}
+
+absl::Status LoadPeerTls(const TlsFiles& files, Trust& trust) {
+  absl::StatusOr<std::shared_ptr<TlsContext>> context = LoadTlsContext(files);
   if (!context.ok()) return context.status();
   trust.peers = *std::move(context);
   NoteDefect(CheckCertificates(*trust.peers, files, CertificateUse::kPeer, ReadClocks().wall),
@@ -59,7 +69,7 @@ absl::Status LoadPeerTls(const TlsFiles& files, Trust& trust) {
 }
 
 absl::Status LoadClientTls(const TlsFiles& files, Trust& trust) {
-  absl::StatusOr<std::shared_ptr<TlsContext>> context = TlsContext::WithCertificate(files);
+  absl::StatusOr<std::shared_ptr<TlsContext>> context = LoadTlsContext(files);
   if (!context.ok()) return context.status();
   absl::StatusOr<std::shared_ptr<const AdminTls>> admin = AdminTls::Load(files);
   if (!admin.ok()) return admin.status();

@@ -10,16 +10,21 @@
 
 namespace quorate {
 
+// Only a wrong path or wrong permissions need an operator. A file system also turns read-only by itself, after an error.
 inline bool MayPass(int code) {
-  constexpr std::array kCodes = {EIO,    EBADMSG,   EUCLEAN,  EMFILE, ENFILE, ENOMEM,
-                                 ESTALE, ETIMEDOUT, ENOTCONN, ENOSPC, EDQUOT};
-  return std::ranges::find(kCodes, code) != kCodes.end();
+  constexpr std::array kMisconfigured = {EACCES, EPERM,  ENOENT, ENOTDIR,
+                                         EISDIR, EEXIST, ELOOP,  ENAMETOOLONG};
+  return std::ranges::find(kMisconfigured, code) == kMisconfigured.end();
 }
 
-// Internal, after which a supervisor starts the node again, if the error may pass. Otherwise FailedPrecondition.
+// FailedPrecondition if the error needs an operator. Otherwise ResourceExhausted for a full disk, or Internal; after both,
+// a supervisor starts the node again.
 inline absl::Status StatusOfPath(const std::string& path, const std::error_code& error) {
   const std::string text = path + ": " + error.message();
+  if (error.value() == ENOSPC || error.value() == EDQUOT) return absl::ResourceExhaustedError(text);
   return MayPass(error.value()) ? absl::InternalError(text) : absl::FailedPreconditionError(text);
 }
+
+inline std::error_code LastSystemError() { return {errno, std::generic_category()}; }
 
 }  // namespace quorate

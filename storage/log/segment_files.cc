@@ -9,7 +9,6 @@
 #include <array>
 #include <cerrno>
 #include <charconv>
-#include <cstring>
 #include <ctime>
 #include <filesystem>
 #include <memory>
@@ -39,12 +38,8 @@ constexpr const char* kMirrorDirectory = "/mirror";
 constexpr std::size_t kDirectIoAlignment = 4096;
 
 absl::Status Failed(const std::string& path, std::string_view doing) {
-  const int error = errno;
-  const std::string text = absl::StrCat(path, ": ", std::string(doing), ": ", std::strerror(error));
-  if (error == EACCES || error == EPERM || error == EROFS)
-    return absl::FailedPreconditionError(text);
-  return error == ENOSPC || error == EDQUOT ? absl::ResourceExhaustedError(text)
-                                            : absl::InternalError(text);
+  const std::error_code error = LastSystemError();
+  return StatusOfPath(absl::StrCat(path, ": ", std::string(doing)), error);
 }
 
 // A missing file is damage, but a lack of descriptors or permissions is not.
@@ -419,9 +414,11 @@ absl::StatusOr<std::unique_ptr<SegmentFiles>> OpenSegmentFiles(const std::string
   // A copy may have been made without it.
   const bool none = reads && lock.get() < 0 && errno == ENOENT;
   if (lock.get() < 0 && !none) return Failed(path, "open");
-  if (!none && flock(lock.get(), (reads ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0)
+  if (!none && flock(lock.get(), (reads ? LOCK_SH : LOCK_EX) | LOCK_NB) != 0) {
+    if (errno != EWOULDBLOCK) return Failed(path, "lock");
     return absl::UnavailableError(absl::StrCat(
         folder, ": locked by another process; check whether a node is already running on it"));
+  }
   auto files = std::make_unique<Folder>(folder, std::move(lock), reads ? O_RDONLY : O_RDWR);
   if (reads) return std::make_unique<Draft>(std::move(files));
   Trash::DeleteLeftovers(folder);
