@@ -20,6 +20,7 @@ storage_lib = static_library(
   'log/segment_recovery.cc',
   'log/segment_survey.cc',
   'log/segment_verifier.cc',
+  'log/set_aside_entries.cc',
   'recovery/alone.cc',
   'recovery/recovery.cc',
   'recovery/salvage.cc',

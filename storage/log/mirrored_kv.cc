@@ -44,7 +44,8 @@ absl::StatusOr<std::unique_ptr<MirroredKv>> MirroredKv::Open(std::unique_ptr<Seg
   if ((*store)->log().empty() && !copy->damage().ok())
     return WithLocation("no segment is left, and the mirror is damaged", copy->damage());
   std::unique_ptr<MirroredKv> kv(new MirroredKv(*std::move(store), *std::move(copy), options.name));
-  if (kv->damage().ok()) {
+  // Files that read as zeros look like a new store, and must stay as they are.
+  if (kv->damage().ok() && !kv->main_->log().empty()) {
     if (absl::Status status = kv->main_->log().Resume(); !status.ok()) return status;
   }
   return kv;

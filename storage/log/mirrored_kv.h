@@ -4,7 +4,7 @@
 //   written to a mirror (storage/log/log_mirror.h), which is synced later by `SyncMirror`. Damage before
 //   that position costs only entry rows, which may then be missing or stale. The layer above
 //   verifies them and fetches them from peers.
-// Invariants: the mirror is never ahead of what is durable in the main log. Opening damaged files
+// Invariants: the mirror is never ahead of what is durable in the main log. Opening damaged or empty files
 //   changes none of them; the first `Write`, `Sync` or `Scrub` repairs them. The mirror is durable
 //   before a repair relies on it, and current and durable before the first write.
 // Errors: DataLoss from `Open` for damage to synced data that the mirror does not cover. A failed

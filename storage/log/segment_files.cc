@@ -9,9 +9,11 @@
 #include <array>
 #include <cerrno>
 #include <charconv>
+#include <cstdio>
 #include <ctime>
 #include <filesystem>
 #include <memory>
+#include <numeric>
 #include <utility>
 
 #include <map>
@@ -23,6 +25,7 @@
 #include "storage/log/segment_kv.h"
 #include "storage/log/segment_owner.h"
 #include "storage/log/segment_survey.h"
+#include "storage/log/set_aside_entries.h"
 #include "storage/system_error.h"
 #include "storage/trash.h"
 
@@ -35,6 +38,8 @@ constexpr std::size_t kZeros = 16 << 10;
 constexpr std::size_t kMaxOpenSegments = 6;
 constexpr std::size_t kMaxOpenMirrorSegments = 2;
 constexpr const char* kMirrorDirectory = "/mirror";
+constexpr const char* kSetAsideDirectory = "/damaged";
+constexpr std::uint32_t kMaxSetAsideFiles = 128;
 constexpr std::size_t kDirectIoAlignment = 4096;
 
 absl::Status Failed(const std::string& path, std::string_view doing) {
@@ -96,6 +101,7 @@ class Folder final : public SegmentFiles {
   absl::StatusOr<std::vector<File>> List() override;
   absl::Status Create(const File& file, bool filled) override;
   absl::Status Remove(std::uint32_t id) override;
+  absl::Status SetAside(std::uint32_t id) override;
   absl::Status Write(std::uint32_t id, std::uint64_t at, std::string_view bytes) override;
   absl::StatusOr<std::string> Read(std::uint32_t id, std::uint64_t at, std::size_t size) override;
   absl::Status Sync(std::uint32_t id) override;
@@ -108,6 +114,7 @@ class Folder final : public SegmentFiles {
 
  private:
   absl::Status Make(const File& file, bool filled);
+  absl::Status ReadEndedAt(std::uint32_t id, std::uint64_t at);
   absl::Status SyncFolder() const { return SyncSegmentDirectory(path_); }
   // -1, with errno set, if the file cannot be opened.
   int DescriptorOf(std::uint32_t id, int extra_flags = 0);
@@ -209,6 +216,23 @@ absl::Status Folder::Remove(std::uint32_t id) {
   return absl::OkStatus();
 }
 
+// The mirror holds nothing that the log lacks. File IDs are reused, so the kept files get new ones.
+absl::Status Folder::SetAside(std::uint32_t id) {
+  if (!parent_.empty()) return Remove(id);
+  open_.erase(id);
+  const std::string directory = path_ + kSetAsideDirectory;
+  if (mkdir(directory.c_str(), 0777) != 0 && errno != EEXIST) return Failed(directory, "create");
+  if (absl::Status status = SyncFolder(); !status.ok()) return status;
+  for (std::uint32_t number = 1; number <= kMaxSetAsideFiles; ++number) {
+    const std::string kept = absl::StrCat(directory, "/segment-", number);
+    if (access(kept.c_str(), F_OK) == 0) continue;
+    if (errno != ENOENT) return Failed(kept, "stat");
+    if (std::rename(PathOf(id).c_str(), kept.c_str()) == 0) return SyncSegmentDirectory(directory);
+    return errno == ENOENT ? absl::OkStatus() : Failed(PathOf(id), "rename");
+  }
+  return Remove(id);
+}
+
 absl::Status Folder::Write(std::uint32_t id, std::uint64_t at, std::string_view bytes) {
   const int fd = DescriptorOf(id);
   if (fd < 0) return OpenFailed(PathOf(id));
@@ -231,10 +255,19 @@ absl::StatusOr<std::string> Folder::Read(std::uint32_t id, std::uint64_t at, std
     const ssize_t read = pread(fd, bytes.data() + done, size - done, static_cast<off_t>(at + done));
     if (read < 0 && errno == EINTR) continue;
     if (read < 0) return ReadFailed(PathOf(id), flags_);
-    if (read == 0) return absl::DataLossError(absl::StrCat(PathOf(id), ": the file was truncated"));
+    if (read == 0) return ReadEndedAt(id, at + done);
     done += static_cast<std::size_t>(read);
   }
   return bytes;
+}
+
+absl::Status Folder::ReadEndedAt(std::uint32_t id, std::uint64_t at) {
+  struct stat status = {};
+  if (fstat(DescriptorOf(id), &status) != 0) return ReadFailed(PathOf(id), flags_);
+  if (static_cast<std::uint64_t>(status.st_size) <= at)
+    return absl::DataLossError(PathOf(id) + ": the file was truncated");
+  return {flags_ == O_RDWR ? absl::StatusCode::kUnavailable : absl::StatusCode::kInternal,
+          absl::StrCat(PathOf(id), ": a read ended early, at byte ", at)};
 }
 
 // Direct I/O leaves the page cache as it is, so it does not slow down later writes and reads.
@@ -283,7 +316,7 @@ absl::Status Folder::Sync(std::uint32_t id) {
 
 class DiskOfFolder final : public PatientFiles::Disk {
  public:
-  explicit DiskOfFolder(const std::string& folder) : probe_(folder + "/segment-probe") {}
+  explicit DiskOfFolder(const Folder& files) : files_(files) {}
 
   MonoTime Now() override {
     timespec time = {};
@@ -294,26 +327,17 @@ class DiskOfFolder final : public PatientFiles::Disk {
     constexpr useconds_t kMicroseconds = 200'000;
     usleep(kMicroseconds);
   }
-  // Past the page cache, where the file system allows that.
-  bool ReadsNewFile() override {
-    alignas(kDirectIoAlignment) std::array<char, kDirectIoAlignment> block{};
-    constexpr int kFlags = O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC;
-    Descriptor file(open(probe_.c_str(), kFlags | O_DIRECT, 0600));
-    if (file.get() < 0 && errno == EINVAL) file = Descriptor(open(probe_.c_str(), kFlags, 0600));
-    const bool reads = file.get() >= 0 &&
-                       pwrite(file.get(), block.data(), block.size(), 0) == std::ssize(block) &&
-                       pread(file.get(), block.data(), block.size(), 0) == std::ssize(block);
-    unlink(probe_.c_str());
-    return reads;
-  }
+  bool ReadsNewFile() override { return ReadsNewSegment(files_.path()); }
+  std::string PathOf(std::uint32_t id) const override { return files_.PathOf(id); }
 
  private:
-  const std::string probe_;
+  const Folder& files_;
 };
 
-std::unique_ptr<SegmentFiles> WithPatience(std::unique_ptr<Folder> files) {
-  auto disk = std::make_unique<DiskOfFolder>(files->path());
-  return std::make_unique<PatientFiles>(std::move(files), std::move(disk));
+std::unique_ptr<SegmentFiles> WithPatience(std::unique_ptr<Folder> files,
+                                           const ReadFaultPolicy& faults) {
+  auto disk = std::make_unique<DiskOfFolder>(*files);
+  return std::make_unique<PatientFiles>(std::move(files), std::move(disk), faults);
 }
 
 // Files of which none is changed: one that is written to is in memory from then on.
@@ -384,8 +408,10 @@ absl::StatusOr<bool> HasSegmentFile(const std::string& folder) {
   return false;
 }
 
-std::unique_ptr<SegmentFiles> OpenMirrorFiles(const std::string& folder, FolderAccess access) {
-  if (access == FolderAccess::kWrite) return WithPatience(std::make_unique<Folder>(folder, O_RDWR));
+std::unique_ptr<SegmentFiles> OpenMirrorFiles(const std::string& folder, FolderAccess access,
+                                              const ReadFaultPolicy& faults) {
+  if (access == FolderAccess::kWrite)
+    return WithPatience(std::make_unique<Folder>(folder, O_RDWR), faults);
   return std::make_unique<Draft>(std::make_unique<Folder>(folder, O_RDONLY));
 }
 
@@ -400,7 +426,8 @@ absl::StatusOr<bool> HoldsSegments(const std::string& folder) {
 }
 
 absl::StatusOr<std::unique_ptr<SegmentFiles>> OpenSegmentFiles(const std::string& folder,
-                                                               FolderAccess access) {
+                                                               FolderAccess access,
+                                                               const ReadFaultPolicy& faults) {
   if (HoldsFormer(folder)) {
     return absl::FailedPreconditionError(absl::StrCat(
         folder, ": written by an earlier release in a format that this release cannot read"));
@@ -422,7 +449,7 @@ absl::StatusOr<std::unique_ptr<SegmentFiles>> OpenSegmentFiles(const std::string
   auto files = std::make_unique<Folder>(folder, std::move(lock), reads ? O_RDONLY : O_RDWR);
   if (reads) return std::make_unique<Draft>(std::move(files));
   Trash::DeleteLeftovers(folder);
-  return WithPatience(std::move(files));
+  return WithPatience(std::move(files), faults);
 }
 
 // If no file is this node's, the settings are more likely wrong, and opening the log says whose it is.
@@ -448,14 +475,42 @@ absl::Status CheckNoForeignSegments(const std::string& folder, std::uint32_t see
       "from its peers whatever they have overwritten"));
 }
 
-absl::StatusOr<std::unique_ptr<Kv>> OpenSegmentKv(const std::string& folder, FolderAccess access) {
-  absl::StatusOr<std::unique_ptr<SegmentFiles>> files = OpenSegmentFiles(folder, access);
+bool ReadsNewSegment(const std::string& folder) {
+  const std::string probe = folder + "/segment-probe";
+  alignas(kDirectIoAlignment) std::array<unsigned char, kDirectIoAlignment> written{};
+  alignas(kDirectIoAlignment) std::array<unsigned char, kDirectIoAlignment> read{};
+  std::iota(written.begin(), written.end(), std::uint8_t{1});
+  constexpr int kFlags = O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC;
+  Descriptor file(open(probe.c_str(), kFlags | O_DIRECT, 0600));
+  if (file.get() < 0 && errno == EINVAL) file = Descriptor(open(probe.c_str(), kFlags, 0600));
+  const bool reads = file.get() >= 0 &&
+                     pwrite(file.get(), written.data(), written.size(), 0) == std::ssize(written) &&
+                     pread(file.get(), read.data(), read.size(), 0) == std::ssize(read);
+  unlink(probe.c_str());
+  return reads && read == written;
+}
+
+void RemoveSetAsideSegments(const std::string& folder) {
+  std::error_code error;  // the next boot tries again
+  if (std::filesystem::exists(folder + kSetAsideDirectory, error))
+    std::filesystem::remove_all(folder + kSetAsideDirectory, error);
+}
+
+absl::StatusOr<std::unique_ptr<Kv>> OpenSegmentKv(const std::string& folder, FolderAccess access,
+                                                  const ReadFaultPolicy& faults) {
+  absl::StatusOr<std::unique_ptr<SegmentFiles>> files = OpenSegmentFiles(folder, access, faults);
   if (!files.ok()) return files.status();
-  absl::StatusOr<std::unique_ptr<MirroredKv>> kv =
-      MirroredKv::Open(*std::move(files), OpenMirrorFiles(folder, access), {.name = folder});
+  absl::StatusOr<std::unique_ptr<MirroredKv>> kv = MirroredKv::Open(
+      *std::move(files), OpenMirrorFiles(folder, access, faults), {.name = folder});
   if (!kv.ok())
     return absl::Status(kv.status().code(),
                         absl::StrCat(folder, ": ", std::string(kv.status().message())));
+  // A write would begin the repair of new damage, which the caller may first want to confirm.
+  const bool may_write = access == FolderAccess::kReadOnly || (*kv)->damage().ok();
+  Folder set_aside(folder + kSetAsideDirectory, Descriptor(), O_RDONLY);
+  if (std::error_code error; may_write && std::filesystem::exists(set_aside.path(), error)) {
+    if (absl::Status status = TakeBackEntries(set_aside, **kv); !status.ok()) return status;
+  }
   return std::unique_ptr<Kv>(*std::move(kv));
 }
 

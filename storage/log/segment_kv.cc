@@ -57,9 +57,12 @@ absl::StatusOr<std::string> SegmentKv::ValueOf(std::string_view key,
                                                const SegmentIndex::Place& place) const {
   if (const std::string* const resident = index_.ResidentValue(key)) return *resident;
   const std::uint32_t file = log_.segment(place.begin.segment).file.id;
-  absl::StatusOr<std::string> value = log_.files().Read(file, place.begin.at, place.size);
-  if (value.ok() ? Crc32c(*value) == place.crc : !absl::IsDataLoss(value.status())) return value;
-  const std::string_view what = value.ok() ? "checksum mismatch" : "read error";
+  absl::StatusOr<std::string> value = log_.files().ReadVerified(
+      {file, place.begin.at, place.size}, SegmentFiles::Cache::kUse,
+      [&place](std::string_view bytes) { return Crc32c(bytes) == place.crc; });
+  if (!absl::IsDataLoss(value.status())) return value;
+  const std::string_view what =
+      value.status().message() == SegmentFiles::kMismatch ? SegmentFiles::kMismatch : "read error";
   log_.NoteDamage(place.begin, what);
   return SegmentFileLoss(file, place.begin, what);
 }

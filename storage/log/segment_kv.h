@@ -89,6 +89,7 @@ class SegmentKv final : public Kv {
 // The log in a directory, with its mirror (storage/log/mirrored_kv.h). Defined in segment_files.cc,
 // which the simulator does not link.
 absl::StatusOr<std::unique_ptr<Kv>> OpenSegmentKv(const std::string& folder,
-                                                  FolderAccess access = FolderAccess::kWrite);
+                                                  FolderAccess access = FolderAccess::kWrite,
+                                                  const ReadFaultPolicy& faults = {});
 
 }  // namespace quorate

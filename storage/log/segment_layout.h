@@ -32,6 +32,7 @@ struct SegmentLayout {
   std::deque<Segment> segments;  // that the newest header lists as live; empty for a new store
   std::vector<SegmentFiles::File> spares;
   std::vector<std::uint32_t> discarded;  // files to remove
+  std::vector<std::uint32_t> damaged;    // files to set aside
   std::uint32_t last_file = 0;           // the greatest file ID in use
   std::uint32_t last_record_at = 0;      // in the newest segment
   std::uint32_t last_record_crc = 0;

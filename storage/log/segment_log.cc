@@ -154,7 +154,8 @@ absl::Status SegmentLog::ReleaseRetiredFiles() {
     if (retired.health == SegmentHealth::kHealthy) {
       layout_.spares.push_back(retired.file);
     } else if (retired.health != SegmentHealth::kMissing) {
-      layout_.discarded.push_back(retired.file.id);
+      (retired.health == SegmentHealth::kDamaged ? layout_.damaged : layout_.discarded)
+          .push_back(retired.file.id);
     }
     layout_.segments.pop_front();
   }
@@ -164,6 +165,9 @@ absl::Status SegmentLog::ReleaseRetiredFiles() {
 }
 
 absl::Status SegmentLog::RemoveDiscardedFiles() {
+  for (const std::uint32_t id : std::exchange(layout_.damaged, {})) {
+    if (absl::Status status = files_->SetAside(id); !status.ok()) return status;
+  }
   for (const std::uint32_t id : std::exchange(layout_.discarded, {})) {
     if (absl::Status status = files_->Remove(id); !status.ok()) return status;
   }

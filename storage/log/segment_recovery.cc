@@ -23,6 +23,7 @@ class SegmentReplay {
   absl::Status Salvage(std::uint32_t limit);
   absl::Status ReplayFrom(std::uint32_t at, std::optional<std::uint32_t> end);
   absl::Status CheckTail(std::uint32_t end);
+  absl::Status ReadEndAgain(std::uint32_t end);
   bool IsCutShort(std::uint32_t end) const;
   bool Apply(const SegmentRecord& record);
   void NoteDamage(std::uint32_t at);
@@ -153,6 +154,7 @@ absl::Status SegmentReplay::CheckTail(std::uint32_t end) {
       return SegmentLoss(position, "corrupt record in data that had been synced");
     torn_end = at + kRecordHeaderBytes;
   }
+  if (absl::Status status = ReadEndAgain(end); !status.ok()) return status;
   segment().end = end;
   // After a failed sync, the last records may be in the page cache only, and marked as clean there,
   // so those that are not known to be durable are written again. A torn tail is erased so that it
@@ -163,6 +165,15 @@ absl::Status SegmentReplay::CheckTail(std::uint32_t end) {
   result_.rewrite = BytesFrom(result_.rewrite_at).substr(0, end - result_.rewrite_at);
   if (!is_damaged) result_.rewrite.resize(torn_end - result_.rewrite_at, '\0');
   return absl::OkStatus();
+}
+
+// No checksum shows that the log ends here, and one wrong read must not cut it short.
+absl::Status SegmentReplay::ReadEndAgain(std::uint32_t end) {
+  const std::string_view first = BytesFrom(end).substr(0, StatedEnd(end) - end);
+  if (first.empty() || IsCutShort(end)) return absl::OkStatus();
+  const absl::StatusOr<std::string> second = files_.Read(segment().file.id, end, first.size());
+  if (!second.ok() || *second == first) return second.status();
+  return SegmentLoss({number_, end}, "corrupt read: a second one returned other bytes");
 }
 
 // Whether truncation or a read error hides what follows the last intact record.

@@ -199,7 +199,9 @@ absl::Status Surveyor::CheckSizes() {
 void Surveyor::SortOutSpares() {
   for (const Candidate& candidate : candidates_) {
     if (candidate.is_assigned) continue;
-    if (survey_.damage.ok() && candidate.is_readable && candidate.file.size >= segment_bytes_) {
+    if (!survey_.damage.ok()) {
+      survey_.layout.damaged.push_back(candidate.file.id);
+    } else if (candidate.is_readable && candidate.file.size >= segment_bytes_) {
       survey_.layout.spares.push_back(candidate.file);
     } else {
       survey_.layout.discarded.push_back(candidate.file.id);

@@ -20,7 +20,9 @@ absl::StatusOr<std::size_t> SegmentVerifier::Step(SegmentLog& log, std::size_t m
     if (bytes > 0 && bytes >= max_bytes) return bytes;
     const absl::StatusOr<std::size_t> read = VerifyRecords(log, max_bytes - bytes);
     if (absl::IsDataLoss(read.status())) {
-      log.NoteDamage(next_, "read error at or after this byte");
+      const bool is_mismatch = read.status().message() == SegmentFiles::kMismatch;
+      log.NoteDamage(next_,
+                     is_mismatch ? SegmentFiles::kMismatch : "read error at or after this byte");
     } else if (!read.ok()) {
       return read.status();
     }
@@ -37,13 +39,20 @@ absl::StatusOr<std::size_t> SegmentVerifier::VerifyRecords(SegmentLog& log, std:
   // Recovery also has to read the place of the next record.
   const auto available = static_cast<std::size_t>(
       std::min<std::uint64_t>(segment.end + kRecordHeaderBytes, segment.file.size) - begin);
-  const auto read = [&](std::size_t size) {
-    return log.files().ReadUncached(segment.file.id, begin, std::min(size, available));
+  const auto read = [&](std::size_t size, SegmentFiles::IsIntact is_intact) {
+    return log.files().ReadVerified({segment.file.id, begin, std::min(size, available)},
+                                    SegmentFiles::Cache::kBypass, is_intact);
   };
-  absl::StatusOr<std::string> bytes = read(std::max<std::size_t>(max_bytes, kRecordHeaderBytes));
-  if (!bytes.ok()) return bytes.status();
-  const std::size_t first_bytes = StatedRecordBytes(*bytes, next_).value_or(0);
-  if (first_bytes > bytes->size() && first_bytes <= available) bytes = read(first_bytes);
+  const auto has_record = [this](std::string_view bytes) {
+    return DecodeSegmentRecord(bytes, next_).has_value();
+  };
+  std::size_t first_bytes = 0;
+  absl::StatusOr<std::string> bytes =
+      read(std::max<std::size_t>(max_bytes, kRecordHeaderBytes), [&](std::string_view start) {
+        first_bytes = StatedRecordBytes(start, next_).value_or(0);
+        return (first_bytes > start.size() && first_bytes <= available) || has_record(start);
+      });
+  if (bytes.ok() && first_bytes > bytes->size()) bytes = read(first_bytes, has_record);
   if (!bytes.ok()) return bytes.status();
   while (next_.at < segment.end && next_.at - begin < bytes->size()) {
     const std::optional<SegmentRecord> record =
@@ -52,7 +61,6 @@ absl::StatusOr<std::size_t> SegmentVerifier::VerifyRecords(SegmentLog& log, std:
     next_.at = record->end();
   }
   // A later record may just be incomplete in this buffer. It is the first one of the next read.
-  if (next_.at == begin) log.NoteDamage(next_, "checksum mismatch");
   return bytes->size();
 }
 
