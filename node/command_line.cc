@@ -98,11 +98,13 @@ int Password() {
 }
 
 int RunNode(const Settings& settings, Journal& journal) {
-  for (;;) {
+  for (DamageProof proof(settings);;) {
     ShutdownTimer shutdown;
+    if (proof.is_pending()) sleep(1);
+    proof.BeginAttempt();
     absl::StatusOr<std::unique_ptr<Node>> node = Node::Start(settings, journal, shutdown);
     if (!node.ok()) return FailToRun(journal, node.status());
-    const int code = (*node)->Run(shutdown);
+    const int code = (*node)->Run(shutdown, proof);
     shutdown.Start(code == Node::kRestart ? kIoError : code);
     node->reset();  // waits for the threads that use the disk
     if (code == Node::kRestart && shutdown.signal() == 0) continue;

@@ -8,6 +8,7 @@ node_lib = static_library(
   'client_memory.cc',
   'command_line.cc',
   'credential_watch.cc',
+  'damage_proof.cc',
   'descriptors.cc',
   'dial_plan.cc',
   'background_worker.cc',

@@ -14,6 +14,7 @@
 #include "node/lives.h"
 #include "node/monitor/monitor_metrics.h"
 #include "node/version1_limits.h"
+#include "storage/log/segment_files.h"
 
 namespace quorate {
 namespace {
@@ -71,6 +72,38 @@ Revision EtcdRevisionOf(const Settings& settings, const NodeView& view) {
   return state && state->history() != nullptr ? state->revision : Revision();
 }
 
+absl::Status PinLimits(const Settings& settings, Damage damage, Journal& journal, Stores& stores) {
+  absl::StatusOr<SizeLimits> pinned = PinVersion1Limits(settings.data, settings.engine.kv.sizes());
+  if (absl::IsDataLoss(pinned.status()) && damage == Damage::kProven &&
+      IsPastVersion1(*stores.log_kv)) {
+    journal.Say("limits.replaced", {{"file", settings.data + "/limits"}});
+    pinned = ReplaceVersion1Limits(settings.data, settings.engine.kv.sizes());
+  }
+  if (pinned.ok()) stores.version1_sizes = *pinned;
+  return pinned.status();
+}
+
+absl::StatusOr<Stores> OpenUntilProven(const Settings& settings, Journal& journal,
+                                       const ShutdownTimer& shutdown) {
+  const auto wait = [&](const absl::Status& error) {
+    journal.Say("storage.unreadable", {{"why", std::string(error.message())}});
+    sleep(1);
+    return shutdown.signal() == 0;
+  };
+  for (DamageProof proof(settings);;) {
+    proof.BeginAttempt();
+    const Damage damage = proof.verdict();
+    if (absl::Status own = CheckDataDirectory(settings); !own.ok()) return own;
+    absl::StatusOr<Stores> stores = OpenStores(settings, damage, wait);
+    absl::Status status = stores.status();
+    if (status.ok()) status = PinLimits(settings, damage, journal, *stores);
+    if (status.ok()) return stores;
+    if (damage == Damage::kProven || !absl::IsDataLoss(status)) return status;
+    proof.Suspect();
+    if (!wait(status)) return absl::InternalError(status.message());
+  }
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Journal& journal,
@@ -90,22 +123,12 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(const Settings& settings, Jour
   if (!grpc.ok()) return grpc.status();
   absl::StatusOr<Trust> trust = LoadTrust(settings);
   if (!trust.ok()) return trust.status();
-  absl::StatusOr<Stores> stores = OpenStores(settings, [&](const absl::Status& error) {
-    journal.Say("storage.unreadable", {{"why", std::string(error.message())}});
-    sleep(1);
-    return shutdown.signal() == 0;
-  });
+  absl::StatusOr<Stores> stores = OpenUntilProven(settings, journal, shutdown);
   if (!stores.ok()) return stores.status();
-  absl::StatusOr<SizeLimits> pinned = PinVersion1Limits(settings.data, settings.engine.kv.sizes());
-  if (absl::IsDataLoss(pinned.status()) && IsPastVersion1(*stores->log_kv)) {
-    journal.Say("limits.replaced", {{"file", settings.data + "/limits"}});
-    pinned = ReplaceVersion1Limits(settings.data, settings.engine.kv.sizes());
-  }
-  if (!pinned.ok()) return pinned.status();
   Settings effective = settings;
   const std::size_t extra_listeners = settings.sentinel_listen.empty() ? 0 : clients->size();
   effective.max_clients = FitMaxClients(settings.max_clients, extra_listeners, journal);
-  effective.engine.kv.version1_sizes = *pinned;
+  effective.engine.kv.version1_sizes = stores->version1_sizes;
   Ports ports{*std::move(peers), *std::move(clients), *std::move(operators), *std::move(grpc)};
   std::unique_ptr<Node> node(new Node(effective, journal, *std::move(poller), *std::move(stores),
                                       *std::move(trust), ports));
@@ -161,7 +184,7 @@ Node::Node(const Settings& settings, Journal& journal, Poller poller, Stores sto
   };
 }
 
-int Node::Run(ShutdownTimer& shutdown) {
+int Node::Run(ShutdownTimer& shutdown, DamageProof& proof) {
   shutdown.Attach(poller_);
   journal_.Say("node.started", {{"node", settings_.node.value()},
                                 {"boot", host_.replica().boot().value()},
@@ -181,8 +204,10 @@ int Node::Run(ShutdownTimer& shutdown) {
   grpc_.Open();
   FollowMembers();
   while (shutdown.signal() == 0 && !host_.stopped() && !peers_.links().is_disk_outdated() &&
-         !set_aside_.needs_restart())
+         !set_aside_.needs_restart()) {
+    if (proof.is_pending()) FollowSuspicion(proof);
     Turn();
+  }
   if (peers_.links().is_disk_outdated()) {
     shutdown.Start(kDataLost);
     RefuseFromNowOn(settings_);
@@ -197,16 +222,41 @@ int Node::Run(ShutdownTimer& shutdown) {
   }
   if (!host_.stopped()) HandOver(shutdown.signal());
   state_damage_.LogEvents();
-  if (!host_.stopped()) return 0;
-  const StopReason reason = *host_.replica().stop_reason();
+  return host_.stopped() ? ReportStop(proof) : 0;
+}
+
+int Node::ReportStop(DamageProof& proof) {
+  StopReason reason = *host_.replica().stop_reason();
   absl::Status failure = log_.failure();
   failure.Update(flusher_.failure());
+  // A store whose write has failed may refuse reads too.
+  if (!failure.ok() && !absl::IsDataLoss(failure)) reason = StopReason::kStorageFailed;
   failure.Update(stores_.map_kv->read_failure());
-  journal_.Say(
-      "node.stopped",
-      {{"why", failure.ok() ? NameOf(reason)
-                            : absl::StrCat(NameOf(reason), ": ", std::string(failure.message()))}});
+  failure.Update(stores_.log_faults->last());
+  const std::string why = failure.ok()
+                              ? NameOf(reason)
+                              : absl::StrCat(NameOf(reason), ": ", std::string(failure.message()));
+  // Otherwise the protocol has found that this node has forgotten a promise, and it must not vote again.
+  const bool may_be_misread = !failure.ok() || state_damage_.damage_count() > 0 ||
+                              host_.replica().log_repair().is_active() || proof.is_pending();
+  if (reason == StopReason::kDataLoss && proof.verdict() == Damage::kSuspected && may_be_misread) {
+    proof.Suspect();
+    journal_.Say("node.restarts", {{"why", "to see whether this lasts: " + why}});
+    return kRestart;
+  }
+  journal_.Say("node.stopped", {{"why", why}});
   return reason == StopReason::kDataLoss ? kDataLost : kStorageFailed;
+}
+
+// A suspicion ends with a scrub of both stores that finds nothing.
+void Node::FollowSuspicion(DamageProof& proof) {
+  const ScrubReport& log = scrubber_.log_report();
+  const ScrubReport& state = scrubber_.state_report();
+  if (log.is_running || state.is_running || host_.replica().log_repair().is_active()) return;
+  if (scrub_again_at_ && log.errors + state.errors == 0) return proof.Clear();
+  if (scrub_again_at_ && now_.mono < *scrub_again_at_) return;
+  scrub_again_at_ = now_.mono + settings_.damage_confirm;
+  scrubber_.RequestPass();
 }
 
 MonoTime Node::NextTimer() const {
@@ -383,9 +433,7 @@ void Node::TakeFromStores() {
     LookAtStateStore();
   }
   if (scrubber_.Turn()) Feed(LogDamaged{});
-  // The engine restores the entries, and the scrub replaces the files that held them.
-  const bool is_repairing = host_.replica().log_repair().is_active();
-  if (!std::exchange(is_repairing_log_, is_repairing) && is_repairing) scrubber_.RequestPass();
+  FollowLogRepair();
   for (const Input& input : log_.Poll()) Feed(input);
   ReportFlushes();
 }
@@ -399,6 +447,21 @@ void Node::ReportFlushes() {
   if (unreported_flushes_.empty() || state_damage_.HasLostRowsOf(host_.LiveSpaces())) return;
   for (const MapStore::FinishedFlush& flush : std::exchange(unreported_flushes_, {}))
     host_.OnMapFlushed(now_, flush.id, flush.ok);
+}
+
+// The engine restores the entries, and the scrub replaces the files that held them. Those are deleted when both are done.
+void Node::FollowLogRepair() {
+  const bool is_repairing = host_.replica().log_repair().is_active();
+  if (!std::exchange(is_repairing_log_, is_repairing) && is_repairing) {
+    scrubber_.RequestPass();
+    may_have_damaged_segments_ = true;
+  }
+  if (is_repairing || !is_known_ || host_.stopped() || scrubber_.log_report().is_running) return;
+  if (!std::exchange(may_have_damaged_segments_, false)) return;
+  file_worker_.Post("damaged segments", [log = settings_.data + "/log"] {
+    RemoveSetAsideSegments(log);
+    return BackgroundWorker::Completion();
+  });
 }
 
 void Node::LookAtStateStore() {

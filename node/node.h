@@ -54,8 +54,8 @@ class Node {
   static absl::StatusOr<std::unique_ptr<Node>> Start(const Settings& settings, Journal& journal,
                                                      const ShutdownTimer& shutdown);
   // Serves until a signal comes or the disk fails. Returns the process's exit code, or `kRestart`.
-  int Run(ShutdownTimer& shutdown);
-  // A new node in its place would find states that this one cannot use.
+  int Run(ShutdownTimer& shutdown, DamageProof& proof);
+  // A new node in its place would find states that this one cannot use, or may read right what this one has read wrong.
   static constexpr int kRestart = -1;
   // Cancels a rebuild of the state store and the writes that it holds back, which the stores' threads would wait for.
   ~Node() { stores_.map_disk->StopRebuilding(); }
@@ -71,6 +71,10 @@ class Node {
        Ports& ports);
 
   void Turn();
+  // Logs why the host has stopped, and returns the result of `Run`.
+  int ReportStop(DamageProof& proof);
+  void FollowSuspicion(DamageProof& proof);
+  void FollowLogRepair();
   // Everything that the engine hears of goes through here.
   void Feed(const Input& input);
   std::string Metrics();
@@ -141,9 +145,11 @@ class Node {
   rpc::Server grpc_;
   Supervisor supervisor_;
   AlarmLog alarm_log_{journal_};
+  std::optional<MonoTime> scrub_again_at_;  // set by the first scrub for a suspicion
   ClusterVersion logged_version_ = kClusterVersion1;
   bool logged_skew_ = false;
   bool is_repairing_log_ = false;
+  bool may_have_damaged_segments_ = true;
   bool has_sent_notice_ = false;  // in this iteration
   bool is_restored_ = false;      // the data directory is marked so
   bool is_known_ = false;         // the boot record is durable, and peers may hear of this node

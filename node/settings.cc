@@ -173,6 +173,10 @@ const Field kFields[] = {
      [](Settings& s) { return Place(&s.scrub_rate_mb); }},
     {"scrub_pause_ms", "pause between two passes of the background scrub",
      [](Settings& s) { return Place(&s.scrub_pause); }},
+    {"damage_confirm_ms",
+     "how long data must keep reading wrong before the node repairs its log or exits with code 65; "
+     "0 takes the first wrong read for damage",
+     [](Settings& s) { return Place(&s.damage_confirm); }},
     {"script_timeout_ms", "processor time that one Lua script may use",
      [](Settings& s) { return Place(&s.script_timeout); }},
     {"script_memory_mb", "memory in MiB that one Lua script may use",

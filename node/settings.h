@@ -35,6 +35,7 @@ struct Settings : ProtocolSettings {
   std::uint64_t disk_reserve_mb = 256;
   std::uint64_t scrub_rate_mb = 4;  // per second and store; 0: no background scrub
   Duration scrub_pause = Seconds(3600);
+  Duration damage_confirm = Seconds(15);
   std::uint64_t cache_mb = 256;
   std::uint64_t map_buffer_mb = 64;
   std::uint64_t log_budget_mb = Options().log_budget_bytes >> 20;

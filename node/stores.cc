@@ -192,6 +192,26 @@ void CloseMap(Stores& stores) {
   stores.map_disk.reset();
 }
 
+absl::Status OpenLogFiles(const Settings& settings, Damage damage, Stores& stores) {
+  const auto report = [faults = stores.log_faults](const absl::Status& fault) {
+    faults->Report(fault);
+  };
+  absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(
+      settings.data + "/log", FolderAccess::kWrite, {settings.damage_confirm, report});
+  if (!log.ok()) return log.status();
+  stores.log_kv = *std::move(log);
+  if (damage == Damage::kSuspected && !stores.log_kv->damage().ok()) return stores.log_kv->damage();
+  const absl::StatusOr<KvPage> first =
+      stores.log_kv->Scan("", std::nullopt, {.rows = 1, .bytes = 1});
+  if (!first.ok() || !first->rows.empty()) return first.status();
+  const std::string why = settings.data + "/log: no intact row was read from the log or its mirror";
+  if (damage == Damage::kSuspected) return absl::DataLossError(why);
+  // Either `init` has failed, which opening the log reports, or the disk is away: damage hardly erases both copies whole.
+  std::error_code error;
+  const bool has_run = std::filesystem::exists(settings.data + "/map", error) || error;
+  return has_run ? absl::InternalError(why + "; check the disk") : absl::OkStatus();
+}
+
 absl::StatusOr<LogStore> OpenLog(const Settings& settings, Kv& kv) {
   absl::StatusOr<LogStore> store = LogStore::Open(kv, IdentityOf(settings));
   if (absl::IsFailedPrecondition(store.status())) {
@@ -250,8 +270,7 @@ absl::Status CheckNotRefused(const std::string& data) {
 absl::Status InitStores(const Settings& settings) { return Init(settings, false); }
 absl::Status InitNewcomer(const Settings& settings) { return Init(settings, true); }
 
-absl::StatusOr<Stores> OpenStores(const Settings& settings,
-                                  const std::function<bool(const absl::Status&)>& wait) {
+absl::Status CheckDataDirectory(const Settings& settings) {
   const std::string& data = settings.data;
   const absl::StatusOr<bool> holds = HoldsSegments(data + "/log");
   if (!holds.ok()) return holds.status();
@@ -264,13 +283,14 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings,
                      "`quorate-node join` with a new ID and replace the old member"));
   }
   if (absl::Status admitted = CheckNotRefused(data); !admitted.ok()) return admitted;
-  if (absl::Status own = CheckNoForeignSegments(data + "/log", SeedOf(IdentityOf(settings)));
-      !own.ok())
-    return own;
+  return CheckNoForeignSegments(data + "/log", SeedOf(IdentityOf(settings)));
+}
+
+absl::StatusOr<Stores> OpenStores(const Settings& settings, Damage damage,
+                                  const std::function<bool(const absl::Status&)>& wait) {
+  const std::string& data = settings.data;
   Stores stores;
-  absl::StatusOr<std::unique_ptr<Kv>> log = OpenSegmentKv(data + "/log");
-  if (!log.ok()) return log.status();
-  stores.log_kv = *std::move(log);
+  if (absl::Status opened = OpenLogFiles(settings, damage, stores); !opened.ok()) return opened;
   const MonoTime give_up_at = ReadClocks().mono + settings.engine.election_timeout_max * 32;
   absl::Status status = Recover(settings, give_up_at, stores);
   while (IsReadError(status)) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "node/damage_proof.h"
 #include "node/set_aside.h"
 #include "node/settings.h"
 #include "storage/recovery/recovery.h"
@@ -21,12 +22,14 @@
 namespace quorate {
 
 struct Stores {
+  std::shared_ptr<LogReadFaults> log_faults = std::make_shared<LogReadFaults>();
   std::unique_ptr<Kv> log_kv;
   std::unique_ptr<RocksStore> map_disk;
   std::unique_ptr<BufferedKv> map_kv;  // over `map_disk`
   std::unique_ptr<GapCache> map_gaps;  // over `map_kv`
   std::unique_ptr<MapStore> map;
   std::optional<RecoveredNode> node;
+  SizeLimits version1_sizes;
   absl::Status log_damage;  // that opening the log has skipped
   absl::Status map_damage;  // for which the state store was set aside
   std::string map_set_aside_as;
@@ -36,11 +39,14 @@ struct Stores {
 absl::Status InitStores(const Settings& settings);
 // For a cluster that is there: it begins once a member asks it in.
 absl::Status InitNewcomer(const Settings& settings);
+// Refuses a directory that is empty, is an old copy, or has files of another node. No wrong read can feign these.
+absl::Status CheckDataDirectory(const Settings& settings);
+// While damage is only suspected, that of the log is refused too, and stays as it is.
 // A state store that cannot be opened, or does not fit the log, is set aside and replaced with an empty one if every
 // namespace has another voter, or is whole despite the damage. Otherwise it is refused and stays as it is. After a read error, opening is first repeated for
 // 32 election timeouts, or for ever if the store may not be set aside. `wait` is called between the attempts, and returns
 // false to end them. Lost states are taken back from a store that was set aside, as far as it can be read.
-absl::StatusOr<Stores> OpenStores(const Settings& settings,
+absl::StatusOr<Stores> OpenStores(const Settings& settings, Damage damage,
                                   const std::function<bool(const absl::Status&)>& wait);
 // This data has forgotten promises: it is not to be opened again.
 void RefuseFromNowOn(const Settings& settings);

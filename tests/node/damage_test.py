@@ -43,11 +43,13 @@ class DamageTest(unittest.TestCase):
         self.assertNotEqual(self.cluster.run(NODE, 'run', *new).returncode, 0)
 
     def test_a_scan_stops_the_node(self):
+        self.cluster.settings['damage_confirm_ms'] = 1000
         self.cluster.start(NODE, 1)
         with self.cluster.client(1) as client, self.assertRaises(ConnectionError):
             client.rows()
         code = self.cluster.processes[1].wait(60)
-        self.names_the_file(code, self.cluster.events(1, 'node.stopped')[-1]['why'])
+        self.names_the_file(code, self.cluster.events(1)[-1]['why'])
+        self.assertTrue(self.cluster.events(1, 'node.restarts'))
 
 
 if __name__ == '__main__':

@@ -238,6 +238,7 @@ class MirrorCase(ArchiveCase):
     """A node rebuilds a mirror that it cannot read, so only damage to its log shows whether it can."""
 
     def test_the_mirror_replaces_damaged_metadata(self):
+        self.cluster.settings['damage_confirm_ms'] = 0
         with min((self.cluster.data(1) / 'log').glob('segment-*')).open('r+b') as segment:
             segment.write(b'\xff' * 4096)
         shutil.copytree(self.cluster.data(1), self.directory / 'copy', ignore=shutil.ignore_patterns('mirror'))

@@ -112,7 +112,7 @@ class SalvageTest(unittest.TestCase):
     def test_a_hole_in_the_raft_log(self):
         self.fill()
         self.damage_log('key0500')
-        self.assertEqual(self.cluster.run(NODE, 'run', *self.cluster.arguments(1)).returncode, 65)
+        self.assertEqual(self.cluster.run(NODE, 'run', *self.cluster.arguments(1, damage_confirm_ms=0)).returncode, 65)
         report, rows = self.salvage()
         self.assertRegex(report, r'^lost in namespace 0: entry \d+ of the Raft log\n$')
         self.assertEqual(ROWS.keys() - rows.keys(), {f'key{row:04}' for row in range(500, 520)})

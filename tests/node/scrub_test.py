@@ -109,6 +109,7 @@ class ScrubTest(unittest.TestCase):
         limits = self.cluster.data(3) / 'limits'
         intact = limits.read_bytes()
         flip_bit(limits)
+        self.cluster.settings['damage_confirm_ms'] = 1
         self.cluster.start(NODE, 3)
         self.wait_for_event('limits.replaced')
         self.admin('/livez')  # the node logs the event before it writes the file, and replies after that

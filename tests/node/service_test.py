@@ -136,7 +136,7 @@ class ServiceTest(unittest.TestCase):
                     os.truncate(file, size) if size else file.unlink()
                 before = sorted(copy.glob('map/*'))
                 self.assertIn(named, self.ends(DAMAGED, 'check', 'copy'))
-                self.assertIn(named, self.ends(DAMAGED, 'run', *self.settings(data='copy')))
+                self.assertIn(named, self.ends(DAMAGED, 'run', *self.settings(data='copy'), '--damage-confirm-ms', '1'))
                 self.assertEqual(sorted(copy.glob('map/*')), before)
         self.ends(0, 'check', 'data1')
         (self.folder / 'data1/members').write_text('junk', encoding='utf-8')
