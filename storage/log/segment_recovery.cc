@@ -1,6 +1,7 @@
 #include "storage/log/segment_recovery.h"
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include <map>
@@ -147,7 +148,11 @@ absl::Status SegmentReplay::CheckTail(std::uint32_t end) {
   if (IsCutShort(end) && (backup_ == nullptr || is_backup_stale_))
     return SegmentLoss(position, FaultAt(end));
   std::size_t torn_end = end;
-  for (std::size_t at = end; at < image_.bytes.size(); at += kRecordAlignment) {
+  for (std::size_t at = end; at + kRecordHeaderBytes <= image_.bytes.size();
+       at += kRecordAlignment) {
+    std::uint64_t stated_position = 0;  // is zero all through a new file
+    std::memcpy(&stated_position, image_.bytes.data() + at + 8, sizeof(stated_position));
+    if (stated_position == 0) continue;
     const std::optional<SegmentRecord> record = RecordAt(static_cast<std::uint32_t>(at));
     if (!record) continue;
     if (record->synced > position)
