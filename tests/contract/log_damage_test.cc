@@ -100,6 +100,24 @@ TEST_F(LogOnFiles, ADamagedMirrorIsReportedButAMissingOneIsNot) {
   EXPECT_TRUE(fs::exists(log_ + "/mirror/segment-1"));
 }
 
+TEST_F(LogOnFiles, OpeningAnIntactLogWritesNothing) {
+  kv_.reset();
+  const fs::file_time_type past = fs::last_write_time(log_ + "/segment-1") - std::chrono::hours{1};
+  fs::last_write_time(log_ + "/segment-1", past);
+  Open();
+  EXPECT_TRUE(kv_->Sync().ok());
+  EXPECT_TRUE(fs::last_write_time(log_ + "/segment-1") == past);
+}
+
+TEST_F(LogOnFiles, ADamagedSegmentIsKeptUntilItIsReleased) {
+  CorruptFirstBatch("/segment-1");
+  EXPECT_NE(Scrub(), "");
+  ExpectCleanAfterReopening();
+  EXPECT_TRUE(fs::exists(log_ + "/damaged/segment-1"));
+  RemoveSetAsideSegments(log_);
+  EXPECT_FALSE(fs::exists(log_ + "/damaged"));
+}
+
 TEST_F(LogOnFiles, TheScrubFindsACorruptRecord) {
   EXPECT_EQ(Scrub(), "");
   CorruptFirstBatch("/segment-1");

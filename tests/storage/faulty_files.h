@@ -49,6 +49,13 @@ class FaultyDisk {
   void FailWrites(absl::Status status) { fail_writes_ = std::move(status); }
   void FailSyncs(absl::Status status) { fail_syncs_ = std::move(status); }
   void FailCreates(absl::Status status) { fail_creates_ = std::move(status); }
+  // The read with this number from now on, counted from 0, returns zeros from offset `from` of its file on.
+  void MisreadOnce(int read, std::size_t from) {
+    reads_before_misread_ = read;
+    misread_from_ = from;
+  }
+  bool has_misread() const { return reads_before_misread_ < 0; }
+  std::size_t bytes_written() const { return bytes_written_; }
   std::map<std::uint32_t, Content>& files() { return files_; }
 
  private:
@@ -56,6 +63,9 @@ class FaultyDisk {
 
   std::map<std::uint32_t, Content> files_;
   std::uint64_t life_ = 0;
+  std::size_t bytes_written_ = 0;
+  std::int64_t reads_before_misread_ = -1;
+  std::size_t misread_from_ = 0;
   absl::Status fail_writes_;
   absl::Status fail_syncs_;
   absl::Status fail_creates_;
@@ -85,6 +95,7 @@ class FaultyDisk::View final : public SegmentFiles {
     if (absl::Status status = Check(disk_.fail_writes_); !status.ok()) return status;
     Content& file = disk_.files_.at(id);
     REQUIRE(at + bytes.size() <= file.now.size());
+    disk_.bytes_written_ += bytes.size();
     file.now.replace(static_cast<std::size_t>(at), bytes.size(), bytes);
     for (std::size_t sector = static_cast<std::size_t>(at) / kSector;
          sector * kSector < at + bytes.size(); ++sector)
@@ -94,7 +105,10 @@ class FaultyDisk::View final : public SegmentFiles {
   absl::StatusOr<std::string> Read(std::uint32_t id, std::uint64_t at, std::size_t size) override {
     const std::string& now = disk_.files_.at(id).now;
     REQUIRE(at + size <= now.size());
-    return now.substr(static_cast<std::size_t>(at), size);
+    if (disk_.reads_before_misread_-- != 0) return now.substr(static_cast<std::size_t>(at), size);
+    std::string wrong = now.substr(0, disk_.misread_from_);
+    wrong.resize(now.size());
+    return wrong.substr(static_cast<std::size_t>(at), size);
   }
   absl::Status Sync(std::uint32_t id) override {
     Content& file = disk_.files_.at(id);

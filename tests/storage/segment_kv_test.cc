@@ -208,6 +208,39 @@ TEST(SegmentKvDamage, OfTheNewestFileIsNoTornEnd) {
       "FAILED_PRECONDITION: segment 2: format 2 is not supported; this release reads format 1");
 }
 
+// Several segments, the newest of which ends with a short synced batch. Returns the rows.
+Model FillAndKill(FaultyDisk& disk) {
+  const std::unique_ptr<SegmentKv> kv = Opened(disk);
+  for (int n = 0; n <= 20; ++n) {
+    EXPECT_TRUE(kv->Write({KvPut{std::to_string(n), std::string(n < 20 ? 500 : 1, 'v')}}).ok());
+    EXPECT_TRUE(kv->Sync().ok());
+  }
+  disk.Kill();
+  return RowsOf(*kv);
+}
+
+TEST(SegmentKvStart, RewritesOnlyTheRecordThatIsNotKnownToBeSynced) {
+  FaultyDisk disk;
+  FillAndKill(disk);
+  const std::size_t before = disk.bytes_written();
+  const std::unique_ptr<SegmentKv> kv = Opened(disk);
+  const SegmentCheckpoint end = kv->log().checkpoint();
+  EXPECT_EQ(disk.bytes_written() - before, end.durable.at - end.last_record_at);
+}
+
+TEST(SegmentKvStart, OneWrongReadLosesNoRow) {
+  for (std::size_t from = 0; from < kSmall; from += 100) {
+    for (int read = 0;; ++read) {
+      FaultyDisk disk;
+      const Model rows = FillAndKill(disk);
+      disk.MisreadOnce(read, from);
+      const absl::Status opened = SegmentKv::Open(disk.Attach(), kSmall).status();
+      if (!disk.has_misread()) break;
+      ASSERT_EQ(RowsOf(*Opened(disk)), rows) << "read " << read << " from " << from << ": " << opened;
+    }
+  }
+}
+
 TEST(SegmentKvFailure, OfASyncIsTheEndOfWriting) {
   FaultyDisk disk;
   std::unique_ptr<SegmentKv> kv = Opened(disk);
