@@ -3,6 +3,7 @@
 #   sim, tools, fuzz, node, node-case                               `.ci/run`
 #   smoke                                                           `tools/dev test`
 #   long, node-long, package, operations, libraries, applications   `tools/dev test --full`
+#   disk-faults                                                     `tools/dev test --full`
 #   fuzz-soak, operations-soak, applications-soak                   `tools/dev test --soak`
 # Further suites select second runs: `asan` under ASan and UBSan in `.ci/run`, and `tsan` under TSan in the full tier.
 # Unit tests in `slow` run under ASan in the soak tier, and the others in the full tier.

@@ -6,7 +6,7 @@ from faulty_cluster import WRONG_READS
 
 # Kinds of files: patterns for fnmatch(3), which follow the path of the data directory.
 FILES = {
-    'segment': '/log/segment-+([0-9])',
+    'segment': '/log/?(damaged/)segment-+([0-9])',
     'mirror': '/log/mirror/segment-+([0-9])',
     'table': '/map/*.sst*',
     'manifest': '/map/MANIFEST-*',
@@ -18,12 +18,12 @@ FILES = {
     'limits': '/limits*',
     'lives': '/lives*',
     'members': '/members*',
-    'marker': '/@(REFUSED|RESTORED|log/CURRENT|log/damaged*|map.*)',
+    'marker': '/@(REFUSED|RESTORED|log/CURRENT|log/damaged|map.*)',
     'datadir': '',
     'logdir': '/log?(/mirror)',
     'mapdir': '/map?(/|/archive)',
 }
-FILE_GROUPS = {'segments': '/log/?(mirror/)segment-+([0-9])', 'log': '/log*', 'map': '/map*', 'everything': '?(/*)'}
+FILE_GROUPS = {'segments': '/log/?(*/)segment-+([0-9])', 'log': '/log*', 'map': '/map*', 'everything': '?(/*)'}
 CALL_GROUPS = {
     'change': '@(create|openrw|write|sync|resize|rename|link|remove)',
     'grow': '@(create|write|resize|link)',
@@ -106,6 +106,8 @@ class Flip(collections.namedtuple('Flip', 'file place scope')):
 def all_cases(namespaces):
     cases = [Fault(phase, call, file, *rest) for phase, files in CALLS.items() for file, calls in files.items() for call in calls.split()
              for rest in itertools.product(FAULTS[call], ['once', 'seconds'], SCOPES)]
+    # These outlast `damage_confirm_ms`.
+    cases += itertools.starmap(Fault, itertools.product(CALLS, ['read'], ['segment', 'table', *FILE_GROUPS], ['zeros'], ['long'], SCOPES))
     files = ['segment', 'mirror', 'table', 'manifest', 'current', 'options', 'identity', 'limits', 'lives']
     cases += itertools.starmap(Flip, itertools.product(files, ['head', 'middle', 'tail'], SCOPES))
     cases += itertools.starmap(Flip, itertools.product(['segment', 'table'], namespaces, SCOPES))

@@ -278,11 +278,11 @@ def inject(case, trial, template):
     def has_passed():
         # Each node has its own period: one that is down may keep the others from making the call.
         for node in disks.keys() - spared():
-            if time.monotonic() >= ends.setdefault(node, time.monotonic() + (0 if case.duration == 'once' else OPTIONS.seconds)):
+            if time.monotonic() >= ends.setdefault(node, time.monotonic() + seconds):
                 disks[node].is_armed = 0
         return not any(disk.is_armed for disk in disks.values())
 
-    ends = {}
+    ends, seconds = {}, OPTIONS.seconds * {'once': 0, 'seconds': 1, 'long': 2}[case.duration]
     if case.phase == 'run':
         cluster.up()
         trial.wait(trial.is_ready, 'the nodes are ready')
@@ -310,11 +310,18 @@ def inject(case, trial, template):
 
 def run_fault(case, trial, template):
     cluster = trial.cluster
+    # A fault that lasts, and spares a new file in the log's directory, counts as damage. Even so, it may cost only a manual start.
+    counts_as_damage = case.duration == 'long' and case.file not in ('log', 'everything')
+    trial.allowed_codes = {65, 74} if counts_as_damage else {74}
+    if case.duration == 'long':
+        cluster.settings['damage_confirm_ms'] = 500 if counts_as_damage else 2000
     inject(case, trial, template)
-    trial.wait(trial.is_whole, 'everything is served')
+    trial.wait(lambda: any(code == 65 for _, code, _ in cluster.exits) or trial.is_whole(), 'everything is served')
     cluster.down()
     cluster.up()
     trial.wait(trial.is_whole, 'everything is served after a crash')
+    if counts_as_damage:
+        return
     is_error = case.fault not in WRONG_READS
     cause = os.strerror(getattr(errno, case.fault)) if is_error else WRONG_READ_CAUSE
     for node, _, event in cluster.exits:
@@ -360,6 +367,7 @@ def check_salvage(case, trial):
 def run_flip(case, trial, template):
     """Peers repair the bit. If no intact copy is left, nothing more is destroyed: all is served once the bit flips back."""
     cluster = trial.cluster
+    cluster.settings['damage_confirm_ms'] = 500
     bits = []
     for node in victims_of(case, cluster):
         path, at = choose_bit(case, template, node)

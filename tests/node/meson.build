@@ -173,6 +173,11 @@ foreach name, programs : shell_tests + python_tests + grpc_tests
 endforeach
 test('fixtures_test', isolated, args: [grpc_python.full_path(), files('fixtures_test.py'), quorate, quorate_node, quorate_sim], kwargs: real_nodes + {'timeout': 600})
 
+# The gate runs a sample that changes with the commit, and `tools/dev test --full disk-faults` every case.
+sweep = [py.full_path(), files('disk_fault_sweep_test.py'), quorate_node, faulty_disk]
+test('disk_fault_sample_test', isolated, args: [sweep, '--sample', '12'], kwargs: real_nodes + {'suite': 'node-case'})
+test('disk_fault_sweep_test', isolated, args: [sweep, '--jobs', '10'], kwargs: real_nodes + {'suite': 'disk-faults', 'timeout': 10800})
+
 # etcd's clients, and a comparison with etcd itself.
 if find_program('etcd', required: false).found() and find_program('etcdctl', required: false).found()
   test('etcd_api_test', isolated, args: [grpc_python.full_path(), files('etcd_api_test.py'), quorate, quorate_node], kwargs: real_nodes + {'suite': ['node', 'asan']})

@@ -40,7 +40,8 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [gate, nodes, simulations, package, operations, libraries, applications, etcd, kubernetes, patroni, rabbitmq, slurm,
+        part: [gate, nodes, disk-faults,
+               simulations, package, operations, libraries, applications, etcd, kubernetes, patroni, rabbitmq, slurm,
                upgrade, sanitizers, determinism, nodes-asan, nodes-tsan, mutants,
                simulations-soak, package-soak, operations-soak, applications-soak, etcd-soak, kubernetes-soak, sanitizers-soak,
                nodes-tsan-soak, models-soak, non-unity, mutants-soak]

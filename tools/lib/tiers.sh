@@ -8,6 +8,7 @@ gate_parts='core         everything that "tools/dev test" runs
 ci           format, lint, types, the tests of the simulator and the tools, more real nodes and seeds, models, a mutant, ASan'
 
 full_parts='nodes        the long tests of real nodes, of which the gate runs one case each
+disk-faults  every error and wrong read of each kind of file on real nodes, of which the gate runs a sample
 simulations  the long tests of the simulator, and the outages of record
 package      the -O2 build; a Debian package of it installed, upgraded and removed (needs root)
 operations   the runbooks, alert rules, the status page in Chromium, the StatefulSet, restarts under load, resource limits
@@ -215,6 +216,11 @@ part_ci() {
 part_nodes() {
   need_packages build test clients
   suite_steps 'real nodes, long' build --suite node-long
+}
+
+part_disk_faults() {
+  need_packages build test
+  suite_steps 'disk faults' build --suite disk-faults
 }
 
 part_simulations() {
