@@ -47,8 +47,9 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'pending requests, for at most 8 seconds.', ''),
         'node.ended': ('The shutdown is complete. The exit code is 0. With `why`, the disk hung and the node did not wait for it.', ''),
         'node.restarts': (
-            'A state that the node had given up can be read again, and no peer has replaced it. The node closes its connections and '
-            'starts again in the same process.', 'See [I/O errors](../operate/storage.md#io-errors).'),
+            'A state that the node had given up can be read again, and no peer has replaced it; or the node is [confirming '
+            'damage](../operate/operations.md#confirming-damage). It closes its connections and starts again in the same process.',
+            'See [I/O errors](../operate/storage.md#io-errors).'),
         'node.stopped': (
             'A fatal error stopped the node: corrupt data or an old copy of the data directory (exit code 65), or a failed disk '
             'operation (74).',
@@ -178,7 +179,7 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             '`directory` keeps the old files until every namespace is repaired.', 'Check the disk.'),
         'storage.taken_back': ('The state of this namespace was copied back from the files that had been set aside.', ''),
         'storage.unreadable': (
-            'Reads of the state store have begun to fail with an I/O error. The node keeps trying. While that prevents its start, it '
+            'Reads fail with an I/O error, or return wrong bytes. The node keeps trying. For the log, and while it cannot start, it '
             'logs this once a second.', 'Check the disk. See [I/O errors](../operate/storage.md#io-errors).'),
         'storage.compaction_failed': (
             'Compactions of the state store have begun to fail. The node keeps trying, and holds writes back if too many files gather.',
