@@ -37,8 +37,9 @@ void DamageProof::BeginAttempt() {
 }
 
 Damage DamageProof::verdict() const {
-  const bool has_lasted = is_pending() && attempt_at_ - since_ >= period_;
-  return has_lasted || period_ == Duration() ? Damage::kProven : Damage::kSuspected;
+  const Duration lasted = attempt_at_ - std::min(since_, attempt_at_);
+  if (lasted >= period_) return Damage::kProven;
+  return lasted * 5 >= period_ ? Damage::kLikely : Damage::kSuspected;
 }
 
 void DamageProof::Suspect() { since_ = std::min(since_, ReadClocks().mono); }

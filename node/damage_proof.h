@@ -4,6 +4,7 @@
 //   `damage_confirm_ms` later; all that time, a new file in the data directory must have read back right.
 // Threads: one, except for `LogReadFaults`.
 #pragma once
+#include <cstdint>
 #include <mutex>
 #include <string>
 
@@ -14,7 +15,11 @@
 
 namespace quorate {
 
-enum class Damage : bool { kSuspected, kProven };
+enum class Damage : std::uint8_t {
+  kSuspected,
+  kLikely,  // after a fifth of the time: enough for a costly step that can be undone
+  kProven,
+};
 
 class DamageProof {
  public:

@@ -239,7 +239,7 @@ int Node::ReportStop(DamageProof& proof) {
   // Otherwise the protocol has found that this node has forgotten a promise, and it must not vote again.
   const bool may_be_misread = !failure.ok() || state_damage_.damage_count() > 0 ||
                               host_.replica().log_repair().is_active() || proof.is_pending();
-  if (reason == StopReason::kDataLoss && proof.verdict() == Damage::kSuspected && may_be_misread) {
+  if (reason == StopReason::kDataLoss && proof.verdict() != Damage::kProven && may_be_misread) {
     proof.Suspect();
     journal_.Say("node.restarts", {{"why", "to see whether this lasts: " + why}});
     return kRestart;

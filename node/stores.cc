@@ -200,12 +200,12 @@ absl::Status OpenLogFiles(const Settings& settings, Damage damage, Stores& store
       settings.data + "/log", FolderAccess::kWrite, {settings.damage_confirm, report});
   if (!log.ok()) return log.status();
   stores.log_kv = *std::move(log);
-  if (damage == Damage::kSuspected && !stores.log_kv->damage().ok()) return stores.log_kv->damage();
+  if (damage != Damage::kProven && !stores.log_kv->damage().ok()) return stores.log_kv->damage();
   const absl::StatusOr<KvPage> first =
       stores.log_kv->Scan("", std::nullopt, {.rows = 1, .bytes = 1});
   if (!first.ok() || !first->rows.empty()) return first.status();
   const std::string why = settings.data + "/log: no intact row was read from the log or its mirror";
-  if (damage == Damage::kSuspected) return absl::DataLossError(why);
+  if (damage != Damage::kProven) return absl::DataLossError(why);
   // Either `init` has failed, which opening the log reports, or the disk is away: damage hardly erases both copies whole.
   std::error_code error;
   const bool has_run = std::filesystem::exists(settings.data + "/map", error) || error;
@@ -224,7 +224,7 @@ absl::StatusOr<LogStore> OpenLog(const Settings& settings, Kv& kv) {
 }
 
 // From `give_up_at` on, a read error too makes it set the state store aside.
-absl::Status Recover(const Settings& settings, MonoTime give_up_at, Stores& stores) {
+absl::Status Recover(const Settings& settings, Damage damage, MonoTime give_up_at, Stores& stores) {
   const std::string& data = settings.data;
   const RocksDirectory directory(data + "/map");
   absl::StatusOr<LogStore> log = OpenLog(settings, *stores.log_kv);
@@ -232,6 +232,7 @@ absl::Status Recover(const Settings& settings, MonoTime give_up_at, Stores& stor
   const MapCheck check = CheckMap(settings, *log);
   // A state that is ahead of the log shows that the log has forgotten promises.
   if (!check.fits_log.ok()) return check.fits_log;
+  if (absl::IsDataLoss(check.opens) && damage == Damage::kSuspected) return check.opens;
   absl::Status status = check.opens;
   if (!directory.HasDamaged()) status.Update(check.has_own_states);
   // If the store that replaced an unreadable one is unreadable too, a third would not help.
@@ -292,11 +293,11 @@ absl::StatusOr<Stores> OpenStores(const Settings& settings, Damage damage,
   Stores stores;
   if (absl::Status opened = OpenLogFiles(settings, damage, stores); !opened.ok()) return opened;
   const MonoTime give_up_at = ReadClocks().mono + settings.engine.election_timeout_max * 32;
-  absl::Status status = Recover(settings, give_up_at, stores);
+  absl::Status status = Recover(settings, damage, give_up_at, stores);
   while (IsReadError(status)) {
     CloseMap(stores);
     if (!wait(status)) return absl::InternalError(status.message());
-    status = Recover(settings, give_up_at, stores);
+    status = Recover(settings, damage, give_up_at, stores);
   }
   if (!status.ok()) return status;
   stores.log_damage = stores.log_kv->damage();

@@ -41,7 +41,7 @@ absl::Status InitStores(const Settings& settings);
 absl::Status InitNewcomer(const Settings& settings);
 // Refuses a directory that is empty, is an old copy, or has files of another node. No wrong read can feign these.
 absl::Status CheckDataDirectory(const Settings& settings);
-// While damage is only suspected, that of the log is refused too, and stays as it is.
+// Damaged files are refused and stay as they are: the log until its damage is proven, the state store until it is likely.
 // A state store that cannot be opened, or does not fit the log, is set aside and replaced with an empty one if every
 // namespace has another voter, or is whole despite the damage. Otherwise it is refused and stays as it is. After a read error, opening is first repeated for
 // 32 election timeouts, or for ever if the store may not be set aside. `wait` is called between the attempts, and returns
