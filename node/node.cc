@@ -229,6 +229,7 @@ int Node::ReportStop(DamageProof& proof) {
   StopReason reason = *host_.replica().stop_reason();
   absl::Status failure = log_.failure();
   failure.Update(flusher_.failure());
+  failure.Update(stores_.map_kv->Write({}));  // a flush that has only just failed
   // A store whose write has failed may refuse reads too.
   if (!failure.ok() && !absl::IsDataLoss(failure)) reason = StopReason::kStorageFailed;
   failure.Update(stores_.map_kv->read_failure());
