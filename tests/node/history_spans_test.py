@@ -6,6 +6,7 @@ usage: history_spans_test.py QUORATE_NODE
 import contextlib
 import pathlib
 import random
+import re
 import sys
 import tarfile
 import tempfile
@@ -22,6 +23,8 @@ FIXTURE = pathlib.Path(__file__).resolve().parents[1] / 'fixtures' / 'history-sp
 MIB = 1 << 20
 KEYS = 499
 RETENTION = 24 * MIB
+# A table file begins with three lengths and its first key. That of a change is a table's prefix, a letter and the revision.
+FIRST_CHANGE = re.compile(rb'(?:[\x80-\xff]*[\x00-\x7f]){3}(\x11.{2,6}?\x09)[ev]\0{5}', re.DOTALL)
 
 
 def write_at(revision):
@@ -61,6 +64,17 @@ class SpansTest(unittest.TestCase):
                 sizes.append(file.stat().st_size)
         return sum(sizes)
 
+    def last_revisions_of_change_files(self):
+        """A file's index has the last key of each block in full."""
+        revisions = []
+        for file in (self.cluster.data(1) / 'map').glob('*.sst'):
+            with contextlib.suppress(FileNotFoundError):
+                content = file.read_bytes()
+                if first := FIRST_CHANGE.match(content):
+                    found = re.findall(re.escape(first[1]) + rb'[ev](\0{5}...)', content, re.DOTALL)
+                    revisions.append(int.from_bytes(max(found), 'big'))
+        return revisions
+
     def assert_whole(self, node=1):
         """Every retained revision is there, for reads and for a watch."""
         wait_until(lambda: self.history()['bytes'] <= RETENTION + RETENTION // 16, 'the history is trimmed')
@@ -95,7 +109,9 @@ class SpansTest(unittest.TestCase):
             killer.join()
             self.cluster.start(NODE, 1)
         self.assert_whole()
-        wait_until(lambda: self.stored_bytes() < 1.5 * RETENTION, 'old files are deleted')
+        history = self.history()
+        wait_until(lambda: min(self.last_revisions_of_change_files()) >= history['compacted_revision'], 'no file has only dropped changes')
+        self.assertLess(self.stored_bytes(), 3 * RETENTION)  # the disk space that the manual asks for
         self.assert_verifies()
 
     def test_an_open_backup_keeps_the_files_until_it_ends(self):
