@@ -309,10 +309,12 @@ std::shared_ptr<rocksdb::FileSystem> CheckManifestReads(
 }
 
 // If RocksDB cannot access CURRENT, it would create a database in the place of this one, and delete those files.
-bool HasNoTableFiles(rocksdb::Env& env, const std::string& path) {
+absl::StatusOr<bool> HasNoTableFiles(rocksdb::FileSystem& files, const std::string& path) {
   std::vector<std::string> names;
-  return env.CreateDirIfMissing(path).ok() && env.GetChildren(path, &names).ok() &&
-         std::ranges::none_of(names,
+  rocksdb::IOStatus status = files.CreateDirIfMissing(path, {}, nullptr);
+  if (status.ok()) status = files.GetChildren(path, {}, &names, nullptr);
+  if (!status.ok()) return StatusOf(status, "open " + path);
+  return std::ranges::none_of(names,
                               [](const std::string& name) { return name.ends_with(".sst"); });
 }
 
@@ -343,7 +345,9 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
   rocksdb::Options options;
   options.env = env_with_files.get();
   options.listeners = {files, errors.background->Listener()};
-  options.create_if_missing = !wanted.read_only && HasNoTableFiles(*env, path);
+  const absl::StatusOr<bool> may_create = wanted.read_only ? false : HasNoTableFiles(*files, path);
+  if (!may_create.ok()) return may_create.status();
+  options.create_if_missing = *may_create;
   options.info_log = NewSilentLogger();
   options.paranoid_checks = true;
   // All files are opened, and their indexes read, up front: a scan can fail only on a data block.
@@ -388,7 +392,7 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
       return absl::UnavailableError(absl::StrCat("rocksdb: open: ", unread.message()));
     if (IsMediaError(status)) return ReadStatusOf(status, "open " + path);
     if (errors.reads->failures() > 0)
-      return absl::InternalError(absl::StrCat("rocksdb: open ", path, ": ", status.ToString()));
+      return absl::InternalError(absl::StrCat("rocksdb: open: ", errors.reads->last_failure()));
   }
   // One of its files names another that is gone: starting again will not help.
   const bool lacks_file = status.IsPathNotFound() && env->FileExists(path + "/CURRENT").ok();

@@ -30,6 +30,8 @@ auto ReadWatch::Run(const Attempt& attempt, const Where& where) {
     }
     if (!MayWait()) {
       ++failures_;
+      const std::lock_guard<std::mutex> lock(mutex_);
+      last_failure_ = status.ToString();
       break;
     }
     rocksdb::SystemClock::Default()->SleepForMicroseconds(kMicrosecondsBetweenReads);
@@ -73,6 +75,21 @@ class ReadWatch::Files final : public rocksdb::FileSystemWrapper {
     if (status.ok()) *result = std::make_unique<File>(std::move(file), name, *watch_);
     return status;
   }
+  rocksdb::IOStatus GetFileSize(const std::string& name, const rocksdb::IOOptions& options,
+                                std::uint64_t* size, rocksdb::IODebugContext* debug) override {
+    return watch_->Run([&] { return target()->GetFileSize(name, options, size, debug); },
+                       [&] { return Place{name}; });
+  }
+  // RocksDB reports any failed `stat` of an existing directory as "not a directory".
+  rocksdb::IOStatus CreateDirIfMissing(const std::string& name, const rocksdb::IOOptions& options,
+                                       rocksdb::IODebugContext* debug) override {
+    rocksdb::IOStatus status = target()->CreateDirIfMissing(name, options, debug);
+    if (status.ok()) return status;
+    std::uint64_t size = 0;
+    const rocksdb::IOStatus found = GetFileSize(name, options, &size, debug);
+    if (found.ok()) return target()->CreateDirIfMissing(name, options, debug);
+    return found.IsPathNotFound() ? status : found;
+  }
 
  private:
   const std::shared_ptr<ReadWatch> watch_;
@@ -86,6 +103,11 @@ void ReadWatch::WaitOnThisThread() { waits_for_reads = true; }
 
 bool ReadWatch::MayWait() const {
   return waits_for_reads && !is_closing_ && (is_stopping_ == nullptr || !*is_stopping_);
+}
+
+std::string ReadWatch::last_failure() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return last_failure_;
 }
 
 absl::Status ReadWatch::error() const {

@@ -33,7 +33,7 @@ class ReadWatch : public std::enable_shared_from_this<ReadWatch> {
             const std::atomic<bool>* is_stopping)
       : files_(std::move(files)), meaning_(meaning), is_stopping_(is_stopping) {}
 
-  // The same files, with their random reads watched.
+  // The same files, with their random reads and the lookups of their sizes watched.
   std::shared_ptr<rocksdb::FileSystem> WatchedFiles();
   // From now on, the calling thread's reads wait until they work.
   static void WaitOnThisThread();
@@ -41,6 +41,7 @@ class ReadWatch : public std::enable_shared_from_this<ReadWatch> {
 
   // Of any kind. RocksDB ignores some, and reports others as corruption.
   std::uint64_t failures() const { return failures_; }
+  std::string last_failure() const;
   // Unavailable, with the name of a file, while a place is remembered.
   absl::Status error() const;
   // Forgets the places that can be read again, or whose file is gone. Returns whether there were any.
@@ -69,6 +70,7 @@ class ReadWatch : public std::enable_shared_from_this<ReadWatch> {
   std::atomic<std::uint64_t> failures_ = 0;
   mutable std::mutex mutex_;
   std::map<Place, std::string> failed_;  // with the error
+  std::string last_failure_;
 };
 
 }  // namespace quorate
