@@ -54,12 +54,16 @@ class DamageTrap final : public MapPort {
   }
   void Report(const MapSpace& space) { damaged_.insert(space); }
 
+  // For readers that expect faults, and deal with them on their own.
+  MapPort& unchecked() { return store_; }
+
   bool has_damage() const { return !damaged_.empty(); }
   // Returns a damaged space, and forgets it.
   std::optional<MapSpace> Take();
 
   bool has_failed_reads() const { return !failed_reads_.empty(); }
   bool HasFailedRead(const MapSpace& space) const { return failed_reads_.contains(space); }
+  const std::map<MapSpace, FailedRead>& failed_reads() const { return failed_reads_; }
   std::map<MapSpace, FailedRead> TakeFailedReads() { return std::exchange(failed_reads_, {}); }
 
  private:

@@ -154,8 +154,6 @@ def engine_part(path):
     if rest:
         return 'core' if first in ENGINE_CORE or rest == ['message.h'] else first
     stem = first.split('.')[0]
-    if stem in {'host_read_errors', 'read_retries'}:
-        return 'host'
     return stem if stem in {'replica', 'host'} else 'core'
 
 
