@@ -51,8 +51,7 @@ bool StillFails(const MapPort& store, const MapSpace& space, const ReadFault& fa
 std::optional<StopReason> FaultHandler::OnBootFailure(const RecoveredGroup& group,
                                                       const absl::Status& status) {
   needs_restart_ = IsReadError(status);
-  if (needs_restart_) return StopReason::kStorageFailed;
-  if (!absl::IsDataLoss(status)) return StopReason::kDataLoss;
+  if (!absl::IsDataLoss(status)) return StopReason::kStorageFailed;
   if (IsStateLost(group)) {  // the replica knows that already
     states_.Discard(group.group);
     return std::nullopt;

@@ -61,10 +61,18 @@ std::optional<Input> SnapshotWorker::Install(const InstallChunk& install) {
   const MapSpace space{install.group, install.generation};
   ChunkInstalled installed{
       .id = install.id, .group = install.group, .number = install.number, .ok = false};
-  if (install.number == 0 && !store_.Drop(space).ok()) return installed;
+  // Bad bytes only restart the transfer.
+  const auto failure = [&installed](const absl::Status& status) {
+    const bool is_bad =
+        absl::IsDataLoss(status) || status.code() == absl::StatusCode::kInvalidArgument;
+    return is_bad ? Input(installed) : StopInput(StopReason::kStorageFailed);
+  };
+  if (install.number == 0) {
+    if (const absl::Status dropped = store_.Drop(space); !dropped.ok()) return failure(dropped);
+  }
   const absl::StatusOr<std::optional<StateCheck>> check =
       StateMachine::WriteChunk(store_, space, install.entry, install.rows.bytes(), install.last);
-  if (!check.ok()) return installed;
+  if (!check.ok()) return failure(check.status());
   if (*check) return Check({installed, space, **check});
   installed.ok = true;
   return installed;

@@ -38,6 +38,15 @@ Applied AppliedAnswer(const StateMachine& machine, const BatchAttempt& batch,
           .has_history = machine.history() != nullptr};
 }
 
+// Whether the replica would stop for data loss. It ignores a failed switch to a state that it has discarded.
+bool ReportsDataLoss(const Input& answer, StateTable& states) {
+  if (const auto* const applied = std::get_if<Applied>(&answer)) return !applied->ok;
+  if (const auto* const answered = std::get_if<Answered>(&answer)) return !answered->ok;
+  const auto* const switched = std::get_if<GenerationSwitched>(&answer);
+  return switched != nullptr && !switched->ok &&
+         !states.Find({switched->group, switched->generation})->is_discarded();
+}
+
 }  // namespace
 
 struct Worker::Attempt {
@@ -61,6 +70,9 @@ std::optional<Input> Worker::Run(Work work) {
   Attempt attempt = std::visit([&](auto& piece) { return Try(piece); }, work);
   if (!HasReadFailed()) {
     Finish(work, attempt);
+    // A failure without damage, such as that of a write, leaves the stored data intact.
+    if (attempt.answer && ReportsDataLoss(*attempt.answer, states_) && !store_.has_damage())
+      return StopInput(StopReason::kStorageFailed);
     return std::move(attempt.answer);
   }
   if (attempt.batch && attempt.batch->is_written) {
@@ -334,7 +346,7 @@ Worker::Attempt Worker::Try(const DropGeneration& drop) {
 
 bool Worker::DeleteState(const MapSpace& space) {
   states_.Erase(space);
-  return store_.Drop(space).ok();
+  return store_.Check(space, store_.Drop(space));
 }
 
 Worker::Attempt Worker::Try(const DeferredAnswer& deferred) { return {deferred.answer}; }

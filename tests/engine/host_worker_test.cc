@@ -13,7 +13,7 @@ constexpr GroupId kGroup = kDefaultNamespace;
 constexpr MapSpace kSpace{kGroup, Generation(1)};
 constexpr MapSpace kNextSpace{kGroup, Generation(2)};
 
-// Fails one read, through a view too.
+// Fails one write or one read, through a view too.
 class FlakyMap final : public FakeMap {
  public:
   absl::StatusOr<std::optional<std::string>> Get(const MapSpace& space, Table table,
@@ -29,7 +29,15 @@ class FlakyMap final : public FakeMap {
   absl::StatusOr<std::unique_ptr<MapReader>> Pin(const MapSpace& space) const override {
     return std::make_unique<View>(*this, space);
   }
+  absl::Status Write(const MapSpace& space, std::span<const MapChange> changes) override {
+    return ++writes == failing_write ? error : FakeMap::Write(space, changes);
+  }
+  absl::Status Drop(const MapSpace& space) override {
+    return ++writes == failing_write ? error : FakeMap::Drop(space);
+  }
 
+  int writes = 0;
+  int failing_write = 0;
   mutable int reads = 0;
   int failing_read = 0;
   absl::Status error = absl::UnavailableError("I/O error");
@@ -158,6 +166,47 @@ TEST(HostWorker, DamageInAnyReadDiscardsTheStateOnce) {
     EXPECT_EQ(std::ranges::count_if(parts.RunFor(1), is_damage), 1);
     EXPECT_TRUE(parts.states.SpacesInUse().empty());
   });
+}
+
+// Feeds the answers to the replica until it stops.
+std::optional<StopReason> RunUntilStopped(Parts& parts) {
+  parts.replica.Start({});
+  while (parts.queue.HasWork() && !parts.replica.stopped()) {
+    if (const std::optional<Input> answer = parts.worker.Run(parts.queue.Pop()))
+      parts.replica.Step({}, *answer);
+  }
+  return parts.replica.stop_reason();
+}
+
+TEST(HostWorker, AnyFailedWriteOrDeletionStopsTheNodeAsAStorageFailure) {
+  Bed source;
+  source.Do(Put{"k", "v"});
+  const auto chunk = StateMachine::ReadChunk(**source.map.Pin(kTestSpace), {}, 1 << 20);
+  ASSERT_TRUE(chunk.ok());
+  constexpr int kWrites = 5;  // a batch, a switch, two for the chunk, and the deletion
+  for (const Mode mode : {Mode::kStrong, Mode::kEventual}) {
+    for (int write = 1; write <= kWrites + 1; ++write) {
+      Parts parts(mode);
+      parts.map.failing_write = write;
+      parts.QueueEachKindOfRead();
+      parts.queue.PushBack(InstallChunk{PortRequest(4), kGroup, Generation(3),
+                                        source.machine.applied(), 0, chunk->last, chunk->rows});
+      parts.queue.PushBack(DropGeneration{kGroup, Generation(3), {}});
+      const auto expected =
+          write <= kWrites ? std::optional(StopReason::kStorageFailed) : std::nullopt;
+      EXPECT_EQ(RunUntilStopped(parts), expected) << NameOf(mode) << ", write " << write;
+    }
+  }
+}
+
+TEST(HostWorker, NoOtherFailureOfAReadCountsAsDataLoss) {
+  ForEachFailingRead([](Parts& parts, const std::vector<Input>& /*answers*/) {
+    parts.map.error = absl::InternalError("the store has failed");
+    EXPECT_NE(RunUntilStopped(parts), StopReason::kDataLoss);
+  });
+  Parts booting(Mode::kStrong);
+  EXPECT_EQ(booting.faults.OnBootFailure({}, absl::InternalError("the store has failed")),
+            StopReason::kStorageFailed);
 }
 
 TEST(HostFaults, ALastingErrorDiscardsTheStateAndItsEndRestartsTheNode) {
