@@ -64,7 +64,7 @@ CALLS = {
         'current': 'open create read write sync rename stat close',
         'options': 'open create read write sync rename remove stat close',
         'identity': 'open read stat',
-        'wal': 'open create sync resize remove stat close',
+        'wal': 'open create resize remove stat close',
         'lock': 'create lock',
         'limits': 'open read stat',
         'lives': 'open create read write rename stat close',

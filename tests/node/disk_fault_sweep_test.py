@@ -323,14 +323,15 @@ def run_fault(case, trial, template):
     if counts_as_damage:
         return
     is_error = case.fault not in WRONG_READS
-    cause = os.strerror(getattr(errno, case.fault)) if is_error else WRONG_READ_CAUSE
+    code = getattr(errno, case.fault, None)
+    cause = rf'{os.strerror(code)}|error\({code}\)' if is_error else WRONG_READ_CAUSE  # RocksDB may give only the number
     for node, _, event in cluster.exits:
         assert node in victims_of(case, cluster) and re.search(cause, event), f'node {node} exited without naming the cause: {event}'
     for node in victims_of(case, cluster):
         for event in cluster.events(node, 'storage.damaged'):
             assert not is_error and event['store'] == 'state', f'node {node} took the fault for damage: {event}'
     if is_error and case.duration == 'seconds' and case.call in VITAL_CALLS and case.file in VITAL_FILES:
-        assert any(cause in cluster.log(node) for node in cluster.ids), 'no log names the cause'
+        assert any(re.search(cause, cluster.log(node)) for node in cluster.ids), 'no log names the cause'
 
 
 def flip_bit(path, at):
