@@ -24,7 +24,8 @@ def row_of(message):
 class History:
     """It must be the only writer of its namespace."""
 
-    def __init__(self, test, cluster):
+    def __init__(self, test, cluster, starts_in_spans):
+        self.starts_in_spans = starts_in_spans
         self.test = test
         self.cluster = cluster
         self.random = random.Random(1)
@@ -102,10 +103,15 @@ class History:
 
     def retain_from(self, revision):
         """Has the nodes compact by themselves. They do so only if the history exceeds its retention by more than a sixteenth."""
+        retention = self.revision + 1 - revision
+        least = revision - retention // 16 if self.starts_in_spans else revision  # dropping whole spans may be enough
         with self.cluster.client(1) as client:
-            client.retry('NS.HISTORY', ETCD_NAMESPACE, 'ON', 'REVISIONS', self.revision + 1 - revision)
-            self.wait_until_trimmed(revision)
+            client.retry('NS.HISTORY', ETCD_NAMESPACE, 'ON', 'REVISIONS', retention)
+            wait_until(lambda: self.status(1)['compacted_revision'] >= least, f'the history is compacted to revision {least}')
             client.retry('NS.HISTORY', ETCD_NAMESPACE, 'ON', 'REVISIONS', 0)
+        compacted = self.status(1)['compacted_revision']
+        self.test.assertLessEqual(compacted, revision)
+        self.wait_until_trimmed(compacted)
 
     def wait_until_trimmed(self, revision):
         """Until the history's size is that of the changes from this revision on."""

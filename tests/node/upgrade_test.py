@@ -308,7 +308,7 @@ class HistoryTest(unittest.TestCase):
         self.cluster = cluster = self.enterContext(GrpcCluster(directory, PORT, **settings))
         cluster.create(OLD)
         wait_for_cluster_version(cluster, OLD_VERSION)
-        self.history = history = History(self, cluster)
+        self.history = history = History(self, cluster, starts_in_spans=OLD_VERSION >= 5)
         history.write(1, 3000)
         history.compact(history.revision // 4)
         for node in cluster.ids:
