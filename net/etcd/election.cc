@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "net/etcd/queued_call.h"
 #include "net/etcd/wait_queue.h"
 
 namespace quorate::rpc {

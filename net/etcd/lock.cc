@@ -1,6 +1,7 @@
 // etcd's Lock service.
 #include <etcd/lock.pb.h>
 
+#include "net/etcd/queued_call.h"
 #include "net/etcd/wait_queue.h"
 
 namespace quorate::rpc {
@@ -11,8 +12,7 @@ void ServeLock(Rpc& rpc, const v3lockpb::LockRequest& request) {
   AwaitTurn(rpc, {request.name(), request.lease()}, {Code::kUnknown, "mutex: session is expired"},
             [&rpc](const Turn& turn) {
               v3lockpb::LockResponse response;
-              FillHeader(rpc, turn.waited_until.value_or(turn.joined_at),
-                         *response.mutable_header());
+              FillHeader(rpc, turn.first_at, *response.mutable_header());
               response.set_key(turn.key);
               rpc.Reply(response);
             });

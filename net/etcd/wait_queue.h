@@ -1,8 +1,7 @@
 // net/etcd/wait_queue.h — the keys behind etcd's Lock and Election services.
 //
 // Model: as in the recipes of etcd's Go client, which may share them. Each contender for NAME has the key NAME/LEASE on its
-//   lease, and the oldest key holds the lock or leads. A waiting call watches the key just before its own.
-// Invariants: a call succeeds only after one read has shown its key, and no older one.
+//   lease, and the oldest key holds the lock or leads. A waiting call (queued_call.h) watches one older key.
 #pragma once
 #include <cstdint>
 #include <functional>
@@ -20,8 +19,7 @@ class WaitQueue {
   // These point into the object.
   history::KeyRange keys() const { return {prefix_, end_}; }
   history::Read ReadFirst() const;
-  // The newest key that is older than `created`.
-  history::Read ReadBefore(std::int64_t created) const;
+  history::Read ListOldest(std::int64_t limit) const;
 
   std::string KeyOf(std::int64_t lease) const;
 
@@ -39,6 +37,8 @@ class KeyFollower {
   // Ends the watch.
   void Read(std::span<const history::Step> steps, bool is_serializable,
             std::function<void(history::Result&)> then);
+  // Runs `read` after a pause.
+  void ReadLater();
   // `then` gets each change with the revision of its message, until the watch ends.
   void Watch(service::AddWatch watch,
              std::function<void(const history::Change&, std::int64_t)> then);
@@ -54,26 +54,8 @@ class KeyFollower {
   std::int64_t watch_id_ = 1;  // of the present watch, or else of the next
 };
 
-struct Contender {
-  std::string name;
-  std::int64_t lease = 0;
-  // Replaces the value of a key that exists already. nullopt: that stays, and a new one is empty.
-  std::optional<std::string> value = {};
-};
-
-struct Turn {
-  std::string key;
-  std::int64_t lease = 0;
-  std::int64_t created = 0;
-  std::int64_t joined_at = 0;                     // the revision when the call took its place
-  std::optional<std::int64_t> waited_until = {};  // the revision when its wait ended
-};
-
-// Calls `then` once the contender is first. The call fails with `if_lost` if its key is gone by then. A call that fails or is
-// cancelled while it waits deletes its key.
-void AwaitTurn(Rpc& rpc, Contender contender, Status if_lost,
-               std::function<void(const Turn&)> then);
-
+// Whether the request has failed for a reason that may pass, such as an election.
+bool MayPass(const service::Result& result);
 // Calls `then` with the lease, or with a new one if it is 0.
 void WithLease(Rpc& rpc, GroupId group, std::int64_t lease, std::function<void(std::int64_t)> then);
 // As `AskGroup`, but `then` gets only results that are kOk.

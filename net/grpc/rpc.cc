@@ -60,8 +60,8 @@ void Rpc::ReportEnd(int code) const {
 }
 
 void Rpc::Release() {
-  if (const std::unique_ptr<Undo> undo = std::move(undo_))
-    scheduler_.SubmitDetached(undo->scope, std::move(undo->request));
+  if (const std::unique_ptr<KeyCleanup> cleanup = std::move(cleanup_))
+    scheduler_.CleanUp(std::move(*cleanup), connection_);
   if (connection_) scheduler_.Return(*connection_);
   if (watch_) scheduler_.CloseWatch(*watch_);
   if (timer_) scheduler_.timers().erase(*timer_);
@@ -170,7 +170,7 @@ std::size_t Rpc::max_message_bytes() const {
 std::size_t Rpc::held_bytes() const {
   service::ServiceApi& service = node().service;
   return sizeof(Rpc) + metadata_.path.size() + metadata_.credentials.size() + asked_bytes_ +
-         (is_postponed_ || undo_ ? request_bytes_ : 0) +
+         (is_postponed_ || cleanup_ ? request_bytes_ : 0) +
          (watch_ ? service.watches().HeldBytes(*watch_) : 0);
 }
 
@@ -197,7 +197,7 @@ void Rpc::Run() {
   if (on_writable_ && has_space()) std::exchange(on_writable_, nullptr)();
   TakeRequests();
   TakeWatchMessages();
-  if (is_shut_ && undo_) UndoAndFail();
+  if (is_shut_ && cleanup_ && !cleanup_->awaits_write) CleanUpAndFail();
   const bool has_callback = !asked_.empty() || watch_ || on_alarm_ || login_ || on_writable_;
   if (has_input_ended_ && !has_callback && !is_postponed_) Finish({});
   OnRun();
@@ -284,17 +284,17 @@ void Rpc::SetTimer() {
 
 void Rpc::Shut() {
   is_shut_ = true;
-  if (undo_) Wake();
+  if (cleanup_) Wake();
   if (method_ != nullptr && method_->streams_responses) Fail(ShuttingDown());
 }
 
-// In this order, because the client may repeat the call at another node at once.
-void Rpc::UndoAndFail() {
+// In this order, because the node stops once it has no calls.
+void Rpc::CleanUpAndFail() {
   for (Asked& asked : asked_) asked.then = [](service::Result& /*result*/) {};
   on_watch_ = [](service::WatchMessage& /*message*/) {};
   if (on_alarm_) on_alarm_ = [] {};
-  const std::unique_ptr<Undo> undo = std::move(undo_);
-  Ask(undo->scope, std::move(undo->request),
+  const std::unique_ptr<KeyCleanup> cleanup = std::move(cleanup_);
+  Ask(cleanup->scope(), cleanup->Request(),
       [this](service::Result& /*result*/) { Fail(ShuttingDown()); });
 }
 
@@ -316,7 +316,7 @@ void Rpc::Finish(Status status) {
       (status.code == Code::kDeadlineExceeded ||
        (status.code == Code::kUnauthenticated && !method_->streams_responses)))
     status = etcd::TimedOut(ErrorOutcome::kUnknown);
-  if (status.ok()) undo_.reset();
+  if (status.ok()) cleanup_.reset();
   Release();
   scheduler_.Count(status.code);
   ReportEnd(static_cast<int>(status.code));
@@ -338,8 +338,8 @@ void Rpc::Ask(const service::Scope& scope, service::Request&& request,
   asked_bytes_ += request_bytes_;
 }
 
-void Rpc::SetUndo(const service::Scope& scope, service::Request request) {
-  if (!is_finished_) undo_ = std::make_unique<Undo>(Undo{scope, std::move(request)});
+void Rpc::SetCleanup(KeyCleanup cleanup) {
+  cleanup_ = std::make_unique<KeyCleanup>(std::move(cleanup));
 }
 
 bool Rpc::AwaitCatalogue() {

@@ -70,9 +70,12 @@ class Rpc {
   // Results arrive in the order of the requests.
   void Ask(const service::Scope& scope, service::Request&& request,
            std::function<void(service::Result&)> then);
-  // For a call that may wait for ever: the request is submitted once if the call fails or is cancelled. When the node shuts
-  // down, such a call fails after this request has ended.
-  void SetUndo(const service::Scope& scope, service::Request request);
+  // For a call that may wait for ever: the cleanup runs if the call fails or is cancelled. When the node shuts down, such a call
+  // fails after one attempt at it.
+  void SetCleanup(KeyCleanup cleanup);
+  bool may_set_cleanup() const { return !scheduler_.cleanups().is_full(); }
+  // Requires: it was set, and the call has not finished.
+  KeyCleanup& cleanup() { return *cleanup_; }
   // As `Call::AwaitCatalogue`, once per call. The handler runs again with the same message.
   bool AwaitCatalogue();
   // These replace an earlier callback of their kind.
@@ -92,6 +95,12 @@ class Rpc {
   State& state() {
     if (!state_.has_value()) state_.emplace<State>();
     return std::any_cast<State&>(state_);
+  }
+  // What the calls of the port share. All must use the same type.
+  template <class State>
+  State& shared_state() {
+    std::any& shared = scheduler_.shared_state();
+    return shared.has_value() ? std::any_cast<State&>(shared) : shared.emplace<State>();
   }
 
   // ---- for the transport and the scheduler
@@ -127,11 +136,6 @@ class Rpc {
     std::size_t bytes = 0;
   };
 
-  struct Undo {
-    service::Scope scope;
-    service::Request request;
-  };
-
   void OnLoggedIn(const Login& login);
   void CheckUserAgain();
   void FireTimers();
@@ -141,7 +145,7 @@ class Rpc {
   void TakeResults();
   bool Postpone(const service::Result& result);
   void TakeWatchMessages();
-  void UndoAndFail();
+  void CleanUpAndFail();
   void SetTimer();
   void ReportEnd(int code) const;
   void Release();
@@ -171,7 +175,7 @@ class Rpc {
   std::unique_ptr<Message> request_;  // that is being handled
   std::size_t request_bytes_ = 0;
   std::size_t asked_bytes_ = 0;
-  std::unique_ptr<Undo> undo_;
+  std::unique_ptr<KeyCleanup> cleanup_;
   std::optional<service::StreamId> watch_;
   std::function<void(service::WatchMessage&)> on_watch_;
   PartSize watch_part_size_;

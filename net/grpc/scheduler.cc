@@ -24,9 +24,7 @@ void WakeOwners(const auto& owners, const auto& ids) {
 
 void Scheduler::OnResults(std::span<const service::ConnectionId> ready) {
   WakeOwners(borrowers_, ready);
-  for (const service::ConnectionId id : ready) {
-    if (detached_.erase(id) > 0) node_.service.Close(id);
-  }
+  cleanups_.OnResults(ready);
 }
 
 void Scheduler::OnWatches(std::span<const service::StreamId> ready) {
@@ -41,6 +39,7 @@ void Scheduler::OnUsersChanged() {
 
 void Scheduler::Poll() {
   budget_.Grant(node_.now.mono);
+  cleanups_.SubmitDue();
   for (auto due = timers_.begin(); due != timers_.end() && due->first <= node_.now.mono; ++due)
     due->second->Wake();
   for (Rpc* const rpc : awaiting_login_) {
@@ -70,7 +69,8 @@ void Scheduler::RunWoken() {
 
 MonoTime Scheduler::NextTimer() const {
   if (!woken_.empty()) return {};
-  return std::min({budget_.NextTimer(), timers_.empty() ? kNever : timers_.begin()->first,
+  return std::min({budget_.NextTimer(), cleanups_.NextTimer(),
+                   timers_.empty() ? kNever : timers_.begin()->first,
                    needing_leader_.empty() ? kNever : check_leader_at_});
 }
 
@@ -109,11 +109,11 @@ void Scheduler::Return(service::ConnectionId id) {
   node_.service.Close(id);
 }
 
-void Scheduler::SubmitDetached(const service::Scope& scope, service::Request request) {
-  const service::ConnectionId id = node_.service.Open();
-  detached_.insert(id);
-  node_.service.SetScope(id, scope);
-  node_.service.Submit(id, std::move(request));
+void Scheduler::CleanUp(KeyCleanup cleanup, std::optional<service::ConnectionId>& connection) {
+  if (!cleanup.awaits_write || !connection) return cleanups_.Add(std::move(cleanup));
+  borrowers_.erase(connection->value());
+  cleanups_.AddAfterWrite(std::move(cleanup), *connection);
+  connection.reset();
 }
 
 service::StreamId Scheduler::OpenWatch(Rpc& rpc, GroupId group, bool needs_leader) {

@@ -4,9 +4,11 @@
 //   a result borrows a service connection of its own.
 // Threads: one.
 #pragma once
+#include <any>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <unordered_map>
@@ -14,6 +16,7 @@
 
 #include "engine/base/block_pool.h"
 #include "net/grpc/credentials.h"
+#include "net/grpc/key_cleanups.h"
 #include "net/grpc/methods.h"
 #include "net/grpc/response_budget.h"
 #include "net/grpc/status.h"
@@ -58,8 +61,10 @@ class Scheduler {
   void Unwake(std::size_t position) { woken_[position] = nullptr; }
   service::ConnectionId Borrow(Rpc& rpc);
   void Return(service::ConnectionId id);
-  // For a request whose call has ended. Its result is dropped.
-  void SubmitDetached(const service::Scope& scope, service::Request request);
+  // `connection`: the one that the call has borrowed. It is reset if the cleanup takes it over.
+  void CleanUp(KeyCleanup cleanup, std::optional<service::ConnectionId>& connection);
+  const KeyCleanups& cleanups() const { return cleanups_; }
+  std::any& shared_state() { return shared_state_; }
   service::StreamId OpenWatch(Rpc& rpc, GroupId group, bool needs_leader);
   void CloseWatch(service::StreamId id);
   Timers& timers() { return timers_; }
@@ -89,7 +94,8 @@ class Scheduler {
   std::map<const Method*, std::vector<std::unique_ptr<Message>>> spare_requests_;
   Owners borrowers_{PoolAllocator<Owner>(pool_)};
   std::vector<service::ConnectionId> idle_;
-  std::set<service::ConnectionId> detached_;
+  KeyCleanups cleanups_{node_};
+  std::any shared_state_;
   Owners watchers_{PoolAllocator<Owner>(pool_)};
   Timers timers_{Timers::allocator_type(pool_)};
   std::set<Rpc*> awaiting_login_;

@@ -491,6 +491,10 @@ class DiffTest(unittest.TestCase):
         key, queue = b'%s/%x' % (request.name, request.lease), self.queue(request.name)
         if request.lease not in self.requests.leases or not queue or queue[0].key == key:
             self.call(request)
+            if queue and queue[0].key == key and self.queue(request.name)[0] == queue[0]:
+                # A documented difference: in Quorate, a repeated call always writes its key.
+                written = self.reference.call(pb.PutRequest(key=key, ignore_value=True, ignore_lease=True))
+                self.requests.revision = int(written['header']['revision'])
         elif key not in waiting:
             self.note(f'{type(request).__name__} that waits', request)
             waiting[key] = (request, [endpoint.start(request) for endpoint in (self.reference, self.rng.choice(self.nodes))])

@@ -135,6 +135,45 @@ class LockTest(LockCase):
             self.assertEqual([(call.code(), call.details()) for call in calls[:2]],
                              [(grpc.StatusCode.UNKNOWN, text) for text in ('mutex: session is expired', 'election: not leader')])
 
+    @unittest.skipIf(SERVER == 'etcd', 'the cancelled call can delete the key of its repeat')
+    def test_a_call_that_is_repeated_at_once_succeeds(self):
+        holder, lease = self.one.lease(), self.one.lease()
+        for client in [self.one, self.two, self.three] * 5:
+            held = self.one.locks.Lock(name=b'again', lease=holder)
+            self.wait(self.two.locks.Lock, name=b'again', lease=lease).cancel()
+            repeat = client.locks.Lock(future=True, name=b'again', lease=lease)
+            self.one.locks.Unlock(key=held.key)
+            key = repeat.result().key
+            wait_until(lambda: self.cluster.watch_count() == 0, 'the cancelled call has ended')
+            self.assertEqual(self.one.queue(b'again'), [lease])
+            self.one.locks.Unlock(key=key)
+
+    @unittest.skipIf(SERVER == 'etcd', '3.4 does not notice')
+    def test_a_call_whose_key_a_client_deletes_fails(self):
+        held, lease = self.one.locks.Lock(name=b'evicted', lease=self.one.lease()), self.one.lease()
+        call = self.wait(self.two.locks.Lock, name=b'evicted', lease=lease)
+        for key in (b'evicted/%x' % lease, held.key):
+            self.one.locks.Unlock(key=key)
+        self.assertEqual((call.details(), self.one.queue(b'evicted')), ('mutex: session is expired', []))
+
+    @unittest.skipIf(SERVER == 'etcd', 'it gets two holders')
+    def test_a_paused_node_does_not_delete_the_key_of_a_repeat(self):
+        leader = self.cluster.leader()
+        clients, process = (self.one, self.two, self.three), self.cluster.processes[leader % 3 + 1]
+        client, paused = clients[leader - 1], clients[leader % 3]
+        holder, repeated, abandoned = (client.lease() for _ in range(3))
+        held = client.locks.Lock(name=b'paused', lease=holder)
+        calls = [self.wait(paused.locks.Lock, name=b'paused', lease=lease) for lease in (repeated, abandoned)]
+        process.send_signal(signal.SIGSTOP)
+        self.addCleanup(process.send_signal, signal.SIGCONT)
+        for call in calls:
+            call.cancel()
+        client.locks.Unlock(key=held.key)
+        client.locks.Lock(name=b'paused', lease=repeated)
+        process.send_signal(signal.SIGCONT)
+        wait_until(lambda: abandoned not in client.queue(b'paused'), 'the node has cleaned up')
+        self.assertEqual(client.queue(b'paused'), [repeated])
+
     def test_a_lock_without_a_lease_gets_one(self):
         key = self.one.locks.Lock(name=b'unleased').key
         lease = self.one.etcd_leases.LeaseTimeToLive(ID=self.one.queue(b'unleased')[0], keys=True)
@@ -192,6 +231,23 @@ class OutageTest(LockCase):
         self.assertFalse(call.done())
         self.retry(client.locks.Unlock, key=held.key)
         self.assertEqual([call.result().key], [b'outage/%x' % lease for lease in self.retry(client.queue, name=b'outage')])
+
+    @unittest.skipIf(SERVER == 'etcd', 'it tries once')
+    def test_a_call_that_ends_without_a_quorum_gives_up_its_place_later(self):
+        leader = self.cluster.leader()
+        survivor, other = (node for node in self.cluster.ids if node != leader)
+        client = self.clients[survivor]
+        holder = self.retry(client.lease)
+        self.retry(client.locks.Lock, name=b'outage', lease=holder)
+        call = self.lock(client)
+        for node in (leader, other):
+            self.cluster.kill(node)
+        wait_until(lambda: 'leader' not in (self.cluster.ask(survivor, 'maintenance/status', {}) or ['leader']), 'there is no leader')
+        call.cancel()
+        wait_until(lambda: self.cluster.watch_count() == 0, 'the call has ended')
+        self.assertRaises(grpc.RpcError, client.etcd.Put, key=b'after the first attempt')
+        self.cluster.start(other)
+        wait_until(lambda: self.retry(client.queue, name=b'outage') == [holder], 'the key is deleted')
 
     def test_a_node_that_stops_gives_up_the_places_of_its_calls(self):
         stopping = self.cluster.leader() % 3 + 1
