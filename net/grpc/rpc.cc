@@ -142,10 +142,10 @@ bool Rpc::Require(Access access) {
   return false;
 }
 
-// A single response is sent whatever happens to its user: the write may have been applied.
+// A write gets its response whatever happens to its user, because it may have been applied. A wait for a lock can be undone.
 void Rpc::CheckUserAgain() {
+  if (has_request_ && !method_->streams_responses && access_ >= Access::kWrite && !cleanup_) return;
   if (std::exchange(users_edition_, scheduler_.users_edition()) == users_edition_ || !user_) return;
-  if (has_request_ && !method_->streams_responses) return;
   user_ = node().users->Again(*user_);
   if (user_ == nullptr && method_->is_etcd && access_ != Access::kStranger)
     return Finish(etcd::InvalidToken());
@@ -311,10 +311,10 @@ void Rpc::Finish(Status status) {
   const bool awaits_catalogue = request_ != nullptr && !may_receive_;
   if (has_written_ || (asked_.size() > (awaits_catalogue ? 1 : 0) && access_ >= Access::kWrite))
     status.outcome = ErrorOutcome::kUnknown;
-  // etcd's Go client sends a write again after either code.
+  // etcd's Go client sends a write again after either code. A call that waits for a lock may be repeated.
   if (status.outcome == ErrorOutcome::kUnknown && method_ != nullptr && method_->is_etcd &&
       (status.code == Code::kDeadlineExceeded ||
-       (status.code == Code::kUnauthenticated && !method_->streams_responses)))
+       (status.code == Code::kUnauthenticated && !method_->streams_responses && !cleanup_)))
     status = etcd::TimedOut(ErrorOutcome::kUnknown);
   if (status.ok()) cleanup_.reset();
   Release();

@@ -177,6 +177,33 @@ class AccessTest(unittest.TestCase):
             for watch in watches:
                 self.assertEqual(next(response for response in watch if response.events).events[0].kv.value, b'%d' % number)
 
+    def test_a_reload_ends_the_waiting_calls_that_are_no_longer_allowed(self):
+        self.start()
+        admin, writer = self.api('admin'), self.api('writer')
+        wait_until(lambda: failure(admin.namespaces.SetHistory, namespace='default')[0] == 'OK', 'the history is on')
+        admin.etcd.Put(key=b'q/holder')
+        allowed = Stub(admin, 'v3lockpb.Lock').Lock(future=True, name=b'q')
+        locks, elections = Stub(writer, 'v3lockpb.Lock'), Stub(writer, 'v3electionpb.Election')
+
+        def contenders():
+            return admin.etcd.Range(key=b'q/', range_end=b'q0').count
+
+        for users, code, may_read in (({}, 'UNAUTHENTICATED', False), ({'writer': {}}, 'PERMISSION_DENIED', False),
+                                      ({'writer': {'default': 'read'}}, 'PERMISSION_DENIED', True)):
+            with self.subTest(users):
+                self.reload_users(USERS)
+                calls = [method(future=True, name=b'q') for method in (locks.Lock, elections.Campaign)]
+                observer = elections.Observe(name=b'q')
+                next(observer)
+                wait_until(lambda: contenders() == 4, 'the calls wait')
+                self.reload_users({'admin': USERS['admin'], **users})
+                self.assertEqual([call.code().name for call in calls], [code] * 2)
+                wait_until(lambda: contenders() == 2, 'their keys are deleted')
+                admin.etcd.Put(key=b'q/holder', value=b'new')
+                self.assertEqual(next(observer).kv.value if may_read else observer.code().name, b'new' if may_read else code)
+        admin.etcd.DeleteRange(key=b'q/holder')
+        self.assertEqual(allowed.code().name, 'OK')
+
     def issue(self, name, authority, common_name=None):
         """Writes NAME.key and NAME.crt. Without an authority it is one itself."""
         signed = ['-CA', f'{authority}.crt', '-CAkey', f'{authority}.key', '-addext', 'basicConstraints=CA:FALSE',
