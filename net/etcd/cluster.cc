@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "net/api/errors.h"
 #include "net/etcd/requests.h"
 
 namespace quorate::rpc {
@@ -105,6 +106,7 @@ void ServeStatus(Rpc& rpc, const pb::StatusRequest& /*request*/) {
   response.set_islearner(!Contains(raft->configuration.incoming, node.settings.node));
   if (raft->leader == NodeId()) response.add_errors(NoLeader().message);
   if (history == nullptr) response.add_errors(NoHistory(rpc).message);
+  if (node.view.IsRestoring(*group)) response.add_errors(RestoringError().message());
   for (const pb::AlarmType type : AlarmsOfNode(node, *group))
     response.add_errors("alarm:" + pb::AlarmType_Name(type));
   rpc.Reply(response);

@@ -23,9 +23,10 @@ std::vector<HealthCheck> ChecksOfReadyz(const NodeContext& node) {
                           !raft->configuration.IsVoter(node.view.self());
   const std::vector<ReadinessCheck> readiness = CheckReadiness(node);
   const auto failed = std::ranges::find_if(readiness, &ReadinessCheck::problem);
+  const char* const unserved = WhyEtcdIsNotServed(node);
   return {{"data_corruption", is_damaged ? "the replica is being repaired" : nullptr},
-          {"serializable_read", !raft || raft->is_loading ? "the replica is loading" : nullptr},
-          {"linearizable_read", failed == readiness.end() ? nullptr : failed->problem},
+          {"serializable_read", !raft || raft->is_loading ? "the replica is loading" : unserved},
+          {"linearizable_read", failed == readiness.end() ? unserved : failed->problem},
           {"non_learner", is_learner ? "this node does not vote yet" : nullptr}};
 }
 
@@ -34,6 +35,17 @@ bool HasParameter(std::string_view query, const std::string& start) {
 }
 
 }  // namespace
+
+const char* WhyEtcdIsNotServed(const NodeContext& node) {
+  if (node.settings.etcd_namespace.empty()) return nullptr;
+  const std::optional<GroupId> group = node.view.FindNamespace(node.settings.etcd_namespace);
+  if (!group) return "the etcd namespace does not exist";
+  if (node.view.IsRestoring(*group)) return "the etcd namespace is being imported or restored";
+  if (node.view.ModeOf(*group) != Mode::kStrong) return "the etcd namespace is eventual";
+  const std::optional<StateSummary> state = node.view.StateOf(*group);
+  if (!state) return "this node has no replica of the etcd namespace";
+  return state->history() == nullptr ? "the etcd namespace has no history" : nullptr;
+}
 
 bool IsHealthPath(std::string_view path) {
   const std::string_view root = path.substr(0, path.find('/', 1));
@@ -44,7 +56,8 @@ std::optional<HealthPage> HealthPageAt(const NodeContext& node, std::string_view
                                        std::string_view query) {
   if (!IsHealthPath(path)) return std::nullopt;
   if (path == "/health") {
-    const bool is_healthy = HasParameter(query, "serializable=true&") || IsReady(node);
+    const bool is_healthy = HasParameter(query, "serializable=true&") ||
+                            (IsReady(node) && WhyEtcdIsNotServed(node) == nullptr);
     return HealthPage{is_healthy, is_healthy ? R"({"health":"true"})" : R"({"health":"false"})",
                       true};
   }

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "net/api/readiness.h"
+#include "net/grpc/health_pages.h"
 #include "net/grpc/rpc.h"
 
 namespace quorate::rpc {
@@ -21,8 +22,11 @@ health::HealthCheckResponse HealthOfService(const NodeContext& node, const std::
   if (!service.empty() && std::ranges::count(ServiceNames(node.settings), service) == 0) {
     response.set_status(health::HealthCheckResponse::SERVICE_UNKNOWN);
   } else {
-    response.set_status(IsReady(node) ? health::HealthCheckResponse::SERVING
-                                      : health::HealthCheckResponse::NOT_SERVING);
+    // The empty name stands for all services.
+    const bool needs_etcd = !service.starts_with("quorate.") && !service.starts_with("grpc.");
+    const bool serves = IsReady(node) && (!needs_etcd || WhyEtcdIsNotServed(node) == nullptr);
+    response.set_status(serves ? health::HealthCheckResponse::SERVING
+                               : health::HealthCheckResponse::NOT_SERVING);
   }
   return response;
 }

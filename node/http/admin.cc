@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "net/api/errors.h"
 #include "net/api/readiness.h"
+#include "net/grpc/health_pages.h"
 #include "net/http/json_call.h"
 #include "net/http/routes.h"
 #include "net/http/status_page.h"
@@ -92,18 +93,19 @@ std::string Argument(MHD_Connection* connection, const char* name) {
 }
 
 // Nothing here has that name, or it is there for something else.
-Answer Nothing(std::string_view path) {
+Answer Nothing(const NodeContext& node, std::string_view path) {
   std::string allow;
   for (const char* const method : {"GET", "PUT", "POST", "DELETE"}) {
     if (FindRoute(method, path)) absl::StrAppend(&allow, allow.empty() ? "" : ", ", method);
   }
-  for (const std::string_view page : {"/", "/livez", "/readyz", "/metrics", "/version"}) {
+  for (const std::string_view page : {"/", "/metrics", "/version"}) {
     if (path == page) allow = "GET";
   }
+  if (rpc::HealthPageAt(node, path, "")) allow = "GET";
   if (allow.empty())
     return {MHD_HTTP_NOT_FOUND,
             ErrorJson("unknown path; the admin API serves /, /livez, /readyz, /metrics, /version, "
-                      "/api/status, /api/health, /api/members and /api/namespaces")};
+                      "/health, /api/status, /api/health, /api/members and /api/namespaces")};
   return {MHD_HTTP_METHOD_NOT_ALLOWED, ErrorJson("method not allowed for this path; use " + allow),
           "application/json", allow};
 }
@@ -124,6 +126,21 @@ Answer Readyz(const NodeContext& node, bool verbose) {
           : is_ready ? "ok\n"
                      : "not ready\n",
           "text/plain"};
+}
+
+// nullopt: etcd has no probe at that path.
+std::optional<Answer> EtcdProbe(const NodeContext& node, MHD_Connection* connection,
+                                std::string_view path) {
+  std::string query;
+  const auto append = [](void* text, MHD_ValueKind /*kind*/, const char* name, const char* value) {
+    absl::StrAppend(static_cast<std::string*>(text), name, "=", value == nullptr ? "" : value, "&");
+    return MHD_YES;
+  };
+  MHD_get_connection_values(connection, MHD_GET_ARGUMENT_KIND, append, &query);
+  std::optional<rpc::HealthPage> page = rpc::HealthPageAt(node, path, query);
+  if (!page) return std::nullopt;
+  return Answer{page->is_healthy ? unsigned{MHD_HTTP_OK} : unsigned{MHD_HTTP_SERVICE_UNAVAILABLE},
+                std::move(page->text), page->is_json ? "application/json" : "text/plain"};
 }
 
 // The checks name the namespaces, so they need a login. A probe that asks for them without
@@ -312,6 +329,11 @@ class AdminCalls {
     const bool is_readyz = reads && asked.path == "/readyz";
     if (is_readyz && !WantsReadinessChecks(self.node_, connection))
       return request.Respond(connection, Readyz(self.node_, /*verbose=*/false));
+    // /readyz stays the node's own: a new cluster has to be ready before its etcd namespace can be created.
+    if (reads && !is_readyz) {
+      if (const std::optional<Answer> probe = EtcdProbe(self.node_, connection, asked.path))
+        return request.Respond(connection, *probe);
+    }
     const Login::State login = LogIn(self.node_, request, connection);
     if (login == Login::State::kPending) {
       // The library calls again. The connection is not suspended, so it can still be closed to make room for another.
@@ -336,7 +358,7 @@ class AdminCalls {
           connection,
           {MHD_HTTP_OK, "{\"name\": \"quorate\", \"version\": \"" QUORATE_VERSION "\"}\n"});
     const std::optional<AdminRoute> route = FindRoute(asked.method, asked.path);
-    if (!route) return request.Respond(connection, Nothing(asked.path));
+    if (!route) return request.Respond(connection, Nothing(self.node_, asked.path));
     const auto asks = [](const auto& other) { return other->call.is_waiting(); };
     if (std::count_if(self.requests_.begin(), self.requests_.end(), asks) >= kMostQuestions)
       return request.Respond(

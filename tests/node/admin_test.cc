@@ -71,6 +71,7 @@ TEST(AdminDoor, SaysWhatCanBeDoneAtAPath) {
   DoorForOperators door;
   for (const auto& [asked, allowed] : std::initializer_list<std::pair<const char*, const char*>>{
            {"POST /livez", "GET"},
+           {"POST /health", "GET"},
            {"DELETE /metrics", "GET"},
            {"BREW /api/status", "GET"},
            {"GET /api/members/3", "PUT, DELETE"},

@@ -13,17 +13,19 @@ import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 import unittest
 import urllib.parse
 
 import grpc
 
+import admin_api
 import history_example as example
 import raw_http2 as h2
 from common import wait_until
 from etcd_cluster import NAMESPACE, READER_PASSWORD, ROOT_PASSWORD, Quorate, encoded, post
-from grpc_client import Api, GrpcCluster, Stub, message_type
+from grpc_client import Api, GrpcCluster, Stub, failure, message_type
 from grpc_main import main
 from raw_http2 import call, field, message
 
@@ -440,6 +442,43 @@ class OutageTest(unittest.TestCase):
     def check_request_timeout(self):
         """Without a deadline, the node's own timeout ends a write."""
         self.assertEqual(raw_call(self.endpoint, PUT, field(1, b'late/unlimited'))[0][0], UNAVAILABLE)
+
+
+class ProbeTest(unittest.TestCase):
+    def check(self, serves):
+        wait_until(lambda: admin_api.is_ready(self.cluster, 1), 'the node is ready')
+        wait_until(lambda: (failure(self.api.etcd.Range, key=b'a')[0] == 'OK') == serves, 'the change has taken effect')
+        status = 200 if serves else 503
+        expected = {**dict.fromkeys(('/health', '/readyz/linearizable_read', '/readyz/serializable_read?verbose'), status),
+                    **dict.fromkeys(('/livez', '/livez/serializable_read', '/health?exclude=NOSPACE&serializable=true',
+                                     '/readyz/data_corruption', '/readyz/non_learner'), 200), '/readyz/unknown': 404}
+
+        def statuses(port, paths):
+            found = {}
+            for path in paths:
+                with contextlib.closing(http.client.HTTPConnection('127.0.0.1', port, timeout=60)) as connection:
+                    connection.request('GET', path)
+                    found[path] = connection.getresponse().status
+            return found
+
+        for port, pages in ((PORT + 21, {**expected, '/readyz': 200}), (PORT + 31, {**expected, '/readyz': status})):
+            wait_until(lambda: statuses(port, pages) == pages, f'port {port} answers {pages}')
+        for service, is_serving in (('', serves), ('etcdserverpb.KV', serves), ('v3lockpb.Lock', serves), ('quorate.v1.KV', True)):
+            wait_until(lambda: self.api.health.Check(service=service).status == (1 if is_serving else 2), f'the health of "{service}"')
+
+    def test_probes_succeed_only_while_calls_are_served(self):
+        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cluster = self.enterContext(GrpcCluster(directory, PORT, 1, etcd_namespace=NAMESPACE))
+        self.cluster.create(NODE)
+        admin_api.wait_until_version(self.cluster, 4, 1)
+        self.api, client = self.enterContext(self.cluster.api(1)), self.enterContext(self.cluster.client(1))
+        self.check(serves=False)
+        for command, arguments, serves in (('NS.CREATE', ['strong'], False), ('NS.HISTORY', ['ON'], True),
+                                           ('NS.RESTORE', ['BEGIN', 7], False), ('NS.RESTORE', ['END', 7], True),
+                                           ('NS.MODE', ['eventual'], False), ('NS.MODE', ['strong'], True), ('NS.DROP', [], False)):
+            with self.subTest(command, arguments=arguments):
+                client.retry(command, NAMESPACE, *arguments)
+                self.check(serves)
 
 
 class CrashTest(unittest.TestCase):
