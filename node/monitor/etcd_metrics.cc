@@ -4,6 +4,7 @@
 #include <array>
 #include <optional>
 
+#include "absl/numeric/int128.h"
 #include "node/monitor/monitor.h"
 
 namespace quorate {
@@ -62,14 +63,20 @@ void WriteEtcdSizes(const NodeContext& node, const Gauges& gauges, Page& page) {
   std::optional<std::uint64_t> size;
   std::optional<std::uint64_t> limit;
   if (state) {
-    // The history counts in the size, as in Maintenance.Status, but not against the quota.
-    const std::uint64_t history = state->history() == nullptr ? 0 : state->history()->bytes;
-    size = state->size.bytes + history;
+    // etcd's alerts divide the size by the limit. The history fills the disk, but does not count against a quota.
+    const Quota& quota = state->quota;
+    const bool counts_history = quota.bytes == 0 && state->history() != nullptr;
+    const std::uint64_t bytes = state->size.bytes + (counts_history ? state->history()->bytes : 0);
+    size = bytes;
+    const auto limit_to = [&limit](std::uint64_t most) {
+      limit = std::min(limit.value_or(most), most);
+    };
     if (const ResourceUsage::Figure free = gauges.disk.file_system.free)
-      limit = *size + *free - std::min(*free, gauges.disk_reserve_bytes);
-    if (state->quota.bytes != 0) {
-      const std::uint64_t quota = std::min(state->quota.bytes, UINT64_MAX - history) + history;
-      limit = std::min(limit.value_or(quota), quota);
+      limit_to(bytes + *free - std::min(*free, gauges.disk_reserve_bytes));
+    if (quota.bytes != 0) limit_to(quota.bytes);
+    if (quota.rows != 0 && state->size.rows != 0) {
+      const absl::uint128 when_full = absl::uint128(bytes) * quota.rows / state->size.rows;
+      if (absl::Uint128High64(when_full) == 0) limit_to(absl::Uint128Low64(when_full));
     }
   }
   const auto add = [&page](const char* name, std::optional<std::uint64_t> value, const char* help) {
@@ -77,11 +84,12 @@ void WriteEtcdSizes(const NodeContext& node, const Gauges& gauges, Page& page) {
     if (value) page.Add("", *value);
   };
   add("etcd_mvcc_db_total_size_in_bytes", size,
-      "Size of the keys, values and history of the etcd namespace, before compression.");
+      "Size of the keys and values of the etcd namespace, before compression. It includes the "
+      "history unless the namespace has a byte quota.");
   add("etcd_mvcc_db_total_size_in_use_in_bytes", size,
       "The same size, because the state store needs no defragmentation.");
   add("etcd_server_quota_backend_bytes", limit,
-      "That size when writes will be rejected: at the byte quota of the namespace, or when the "
+      "That size when writes will be rejected: at the quota of the namespace, or when the "
       "disk is down to its reserve.");
 }
 

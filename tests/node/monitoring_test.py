@@ -112,9 +112,18 @@ class MonitoringTest(unittest.TestCase):
         wait_until(lambda: post('kv/put', key='YQ==', value='Yg=='), 'a put succeeds')
         self.assertIsNone(post('kv/put', key='YQ==', value='QUFB' * 500))
         self.assertEqual((calls('OK'), calls('ResourceExhausted')), (1, 1))
+
+        def space_with_quota(rows, size):
+            with cluster.client(1) as client:
+                client.retry('NS.QUOTA', 'etcd', rows, size)
+            seen = metrics(cluster, 1)
+            return seen['etcd_mvcc_db_total_size_in_bytes'], seen['etcd_server_quota_backend_bytes']
+
+        self.assertEqual(space_with_quota(0, 1000), (len('ab'), 1000))
+        self.assertEqual(space_with_quota(10, 1000), (len('ab'), 10 * len('ab')))
         status, seen = post('maintenance/status'), metrics(cluster, 1)
-        self.assertEqual(seen['etcd_mvcc_db_total_size_in_bytes'], int(status['dbSize']))
-        self.assertEqual(seen['etcd_server_quota_backend_bytes'] - seen['etcd_mvcc_db_total_size_in_bytes'], 1000 - len('ab'))
+        self.assertGreater(int(status['dbSize']), len('ab'))
+        self.assertEqual(space_with_quota(0, 0)[0], int(status['dbSize']))
         self.assertGreaterEqual(seen['etcd_server_proposals_committed_total'], int(status['raftIndex']))
         for name in ('has_leader', 'is_leader', 'leader_changes_seen_total'):
             self.assertEqual(seen[f'etcd_server_{name}'], seen[f'namespace_{name.replace("_seen", "")}{{namespace="etcd"}}'])
@@ -213,6 +222,8 @@ class MonitoringTest(unittest.TestCase):
         wait_until_ready(cluster, 1)
         for path, login in (('/readyz', None), ('/readyz', 'viewer:wrong'), ('/readyz?verbose', None), ('/readyz?verbose=1', None)):
             self.assertEqual(get(cluster, 1, path, login)[:2], (200, 'ok\n'))
+        for path in ('/health', '/livez/serializable_read', '/readyz/linearizable_read?verbose'):
+            self.assertEqual(get(cluster, 1, path).status, 200, path)
         refused = get(cluster, 1, '/readyz?verbose', 'viewer:wrong')
         self.assertEqual(refused.status, 401)
         self.assertNotIn('default', refused.text)
