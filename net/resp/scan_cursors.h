@@ -2,7 +2,7 @@
 //
 // Model: a cursor is a number, but a scan continues from a key, so the key is kept under that number in a cache that all
 //   nodes share. A scan has two entries: its last cursor, and the one before, in case the reply was lost.
-//   Numbers stay below 2^53, for clients whose numbers are floating-point.
+//   Numbers have at most 14 digits, because Lua's `tostring` and cjson round longer ones.
 // Threads: one, but for `NextNumber`.
 #pragma once
 #include <atomic>
@@ -34,7 +34,7 @@ class ScanCursors {
     return entry.substr(sizeof(std::uint64_t));
   }
 
-  std::uint64_t NextNumber() { return ++last_; }
+  std::uint64_t NextNumber() { return ++last_ % kMaxNumber + 1; }
   // Lets `cursor` stand for the position `next`, and returns it. `from`: the cursor that the client had sent.
   static std::uint64_t Keep(SharedCache& cache, GroupId group, std::uint64_t from,
                             std::uint64_t cursor, std::string_view next) {
@@ -47,6 +47,8 @@ class ScanCursors {
   }
 
  private:
+  static constexpr std::uint64_t kMaxNumber = 99'999'999'999'999;
+
   std::atomic<std::uint64_t> last_;
 };
 

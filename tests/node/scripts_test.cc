@@ -233,6 +233,20 @@ TEST(Keyspace, AnEventualNamespaceRefreshesExpiryTimes) {
   EXPECT_EQ(client.Send("PERSIST k\nGET k\n"), ":0\r\n$-1\r\n");
 }
 
+TEST(Keyspace, ACursorSurvivesAsALuaNumber) {
+  TestClient client;
+  client.Say({"MSET", "a", "1", "b", "2", "c", "3"});
+  for (const std::string print : {"tostring", "cjson.encode"}) {
+    EXPECT_EQ(
+        Eval(client, "local cursor, keys = 0, 0 repeat local page = redis.call('SCAN', " + print +
+                         "(cursor), 'COUNT', 1) cursor = tonumber(page[1]) keys = keys + #page[2] "
+                         "until cursor == 0 return keys"),
+        ":3\r\n");
+  }
+  for (std::int64_t boot = 0; boot < 1000; ++boot)
+    ASSERT_LE(std::to_string(ScanCursors(NodeId(1), WallTime{boot}).NextNumber()).size(), 14U);
+}
+
 TEST(Keyspace, AScriptScansInPagesAndItsCursorsOutliveIt) {
   TestClient client;
   for (int i = 10; i < 35; ++i) client.Say({"SET", "job:" + std::to_string(i), "v"});
