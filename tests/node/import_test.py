@@ -294,6 +294,27 @@ class FollowTest(ImportTestCase):
         self.finish(process)
         self.assert_copied()
 
+    def test_a_silent_member_is_reported_as_lag_and_left_for_another(self):
+        self.etcd = self.enterContext(Etcd(ETCD_PORT))
+        leader = self.etcd.leader()
+        silent = leader % 3 + 1
+        self.source = self.enterContext(Api(self.etcd.endpoints[leader]))
+        self.start_quorate()
+        process = self.follow(source=f'{self.etcd.endpoints[silent]},{self.etcd.endpoints[leader]}')
+        self.etcd.processes[silent].send_signal(signal.SIGSTOP)
+        revision = self.source.etcd.Put(key=b'unseen').header.revision
+
+        def since_the_silence():
+            return self.log.read_text().partition('waiting for a reply from etcd')[2]
+
+        self.wait_for(process, lambda: 'ready for the cut-over' in since_the_silence(), 'the import has caught up')
+        self.assertRegex(self.log.read_text(), r'lag up to [1-9]\d*\.\d s')
+        ready = next(line for line in since_the_silence().splitlines() if 'ready for' in line)
+        self.assertIn(f'copied revision {revision} of {revision};', ready)
+        process.send_signal(signal.SIGUSR1)
+        self.finish(process)
+        self.assert_copied()
+
     def test_changes_that_etcd_has_compacted_fail_the_import(self):
         self.start_both()
         process = self.follow()

@@ -7,6 +7,8 @@
 #include <atomic>
 #include <chrono>
 #include <cstdio>
+#include <deque>
+#include <optional>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -26,6 +28,7 @@ constexpr std::chrono::milliseconds kSettleTime{200};
 constexpr std::chrono::milliseconds kMaxLeaseReadTime{3200};
 constexpr std::chrono::seconds kMaxCaughtUpLag{1};
 constexpr std::chrono::milliseconds kLagProbeInterval{250};
+constexpr std::size_t kMaxLagProbes = 4096;
 constexpr std::chrono::seconds kReportInterval{2};
 constexpr std::chrono::seconds kCaughtUpReportInterval{10};
 
@@ -39,75 +42,91 @@ bool HasInputLine(Fd& input) {
   return byte == '\n';
 }
 
-// The lag is how long the copy takes to reach a revision that etcd has reported.
+// The lag is the time since the copy was last known to be complete: since it asked etcd for a revision that it now has.
+// So the lag grows wherever the import waits.
 class LagReport {
  public:
-  explicit LagReport(EtcdSource& source) : source_(source) { Probe(); }
+  explicit LagReport(EtcdSource& source) : source_(source) {
+    source_.WhileWaiting([this] { ShowSilence(); });
+  }
+  ~LagReport() { source_.WhileWaiting(nullptr); }
+  LagReport(const LagReport&) = delete;
+  LagReport& operator=(const LagReport&) = delete;
 
-  // After changes were applied.
-  void Measure() {
-    const FollowClock::duration waited = FollowClock::now() - probed_at_;
-    if (is_reached_) {
-      if (waited >= kLagProbeInterval) Probe();
-      return;
-    }
-    is_reached_ = source_.watched_revision() >= probed_revision_;
-    lag_ = is_reached_ ? waited : std::max(lag_, waited);
-    is_caught_up_ = lag_ < kMaxCaughtUpLag && (is_reached_ || is_caught_up_);
+  // After changes were applied. false: it is too early for another measurement.
+  bool Measure() {
+    const FollowClock::time_point now = FollowClock::now();
+    if (now < probe_at_) return false;
+    latest_ = source_.ReadRevision();
+    probe_at_ = FollowClock::now() + kLagProbeInterval;
+    if (probes_.size() == kMaxLagProbes) probes_.pop_back();
+    probes_.push_back({now, latest_});
+    for (; !probes_.empty() && probes_.front().revision <= source_.watched_revision();
+         probes_.pop_front())
+      complete_at_ = probes_.front().sent_at;
+    return true;
   }
 
   void ShowProgress() {
-    if (is_caught_up_ && !has_advised_) {
+    const bool is_ready = IsCaughtUp();
+    if (is_ready && !has_advised_) {
       has_advised_ = true;
       Show(absl::StrCat("following etcd; stop its clients now, then press Enter or send SIGUSR1 ",
                         "to process ", getpid(), " to cut over"));
-    } else if (IsDue(is_caught_up_ && was_caught_up_ ? kCaughtUpReportInterval : kReportInterval)) {
-      ShowLag(is_caught_up_ ? "ready for the cut-over" : "catching up, so the cut-over would wait");
+    } else if (IsDue(is_ready && was_caught_up_ ? kCaughtUpReportInterval : kReportInterval)) {
+      ShowLag(is_ready ? "ready for the cut-over" : "catching up, so the cut-over would wait");
     }
   }
 
   void ShowWaiting() {
     if (!IsDue(kReportInterval)) return;
-    ShowLag(is_caught_up_ ? "etcd is still being written, so the cut-over waits"
-                          : "catching up, so the cut-over waits");
+    ShowLag(IsCaughtUp() ? "etcd is still being written, so the cut-over waits"
+                         : "catching up, so the cut-over waits");
   }
 
  private:
-  void Probe() {
-    probed_revision_ = source_.ReadRevision();
-    probed_at_ = FollowClock::now();
-    is_reached_ = source_.watched_revision() >= probed_revision_;
-    if (!is_reached_) return;
-    lag_ = {};
-    is_caught_up_ = true;
-  }
+  struct Probe {
+    FollowClock::time_point sent_at;
+    std::int64_t revision = 0;
+  };
 
+  std::chrono::duration<double> Lag() const {
+    return FollowClock::now() - complete_at_.value_or(started_at_);
+  }
+  bool IsCaughtUp() const { return complete_at_ && Lag() < kMaxCaughtUpLag; }
   bool IsDue(FollowClock::duration interval) const {
     return FollowClock::now() - shown_at_ >= interval;
   }
 
+  void ShowSilence() {
+    if (IsCaughtUp() || !IsDue(kReportInterval)) return;
+    Show(
+        absl::StrFormat("copied revision %d; lag up to %.1f s; waiting for a reply from etcd, so a "
+                        "cut-over would wait",
+                        source_.watched_revision(), Lag().count()));
+  }
+
   void ShowLag(const char* state) {
     const std::int64_t copied = source_.watched_revision();
-    const std::int64_t latest = std::max(copied, source_.ReadRevision());
+    const std::int64_t latest = std::max(copied, latest_);
     Show(absl::StrFormat("copied revision %d of %d; lag %s, %.1f s; %s", copied, latest,
-                         Counted(latest - copied, "revision"),
-                         std::chrono::duration<double>(lag_).count(), state));
+                         Counted(latest - copied, "revision"), Lag().count(), state));
   }
 
   void Show(const std::string& line) {
     std::fputs((line + "\n").c_str(), stderr);
     shown_at_ = FollowClock::now();
-    was_caught_up_ = is_caught_up_;
+    was_caught_up_ = IsCaughtUp();
   }
 
   EtcdSource& source_;
-  std::int64_t probed_revision_ = 0;
-  FollowClock::time_point probed_at_;
-  bool is_reached_ = false;
-  FollowClock::duration lag_ = {};
-  bool is_caught_up_ = false;
+  const FollowClock::time_point started_at_ = FollowClock::now();
+  FollowClock::time_point probe_at_ = started_at_;
+  std::deque<Probe> probes_;  // whose revision the copy lacks
+  std::int64_t latest_ = 0;
+  std::optional<FollowClock::time_point> complete_at_;
   bool has_advised_ = false;
-  FollowClock::time_point shown_at_ = FollowClock::now();
+  FollowClock::time_point shown_at_ = started_at_;
   bool was_caught_up_ = false;  // then
 };
 
@@ -145,14 +164,12 @@ void FollowUntilCutOver(EtcdSource& source, EtcdImport& import) {
   LagReport lag(source);
   do {
     import.ApplyChanges(kFollowWaitMs);
-    lag.Measure();
-    lag.ShowProgress();
+    if (lag.Measure()) lag.ShowProgress();
   } while (!is_cut_over_signalled && !HasInputLine(input));
   const FollowClock::time_point requested_at = FollowClock::now();
   while (!TryCutOver(source, import)) {
     import.ApplyChanges(kFollowWaitMs);
-    lag.Measure();
-    if (import.written_at() - requested_at >= kQuietTime) lag.ShowWaiting();
+    if (lag.Measure() && import.written_at() - requested_at >= kQuietTime) lag.ShowWaiting();
   }
 }
 

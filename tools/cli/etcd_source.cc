@@ -18,7 +18,6 @@ namespace pb = ::etcdserverpb;
 
 constexpr std::chrono::seconds kSourceRetriesFor{30};
 constexpr std::chrono::milliseconds kSourceRetryPause{200};
-constexpr int kResponseWaits = 100;
 constexpr int kResponseWaitMs = 200;
 constexpr std::int64_t kSourcePageBytes = 4 << 20;
 constexpr std::int64_t kMaxSourcePageKeys = 10'000;
@@ -75,7 +74,8 @@ absl::Status EtcdSource::Reconnect() {
   pb::StatusResponse unused;
   absl::Status status =
       as_.user.empty()
-          ? Await(client_->Start("/etcdserverpb.Maintenance/Status", pb::StatusRequest()), unused)
+          ? AwaitCheap(client_->Start("/etcdserverpb.Maintenance/Status", pb::StatusRequest()),
+                       unused)
           : LogIn();
   if (!status.ok()) client_.reset();
   return status;
@@ -93,10 +93,12 @@ absl::Status EtcdSource::LogIn() {
   return status;
 }
 
-absl::Status EtcdSource::AwaitNext(GrpcClient::CallId call, GrpcClient::Message& response) {
+absl::Status EtcdSource::AwaitNext(GrpcClient::CallId call, GrpcClient::Message& response,
+                                   int timeout_ms) {
   absl::Status status = client_->Read(call, response, kResponseWaitMs);
-  for (int i = 1; i < kResponseWaits && absl::IsDeadlineExceeded(status); ++i) {
+  for (int i = 1; i < timeout_ms / kResponseWaitMs && absl::IsDeadlineExceeded(status); ++i) {
     ThrowIfInterrupted();
+    if (while_waiting_) while_waiting_();
     status = client_->Read(call, response, kResponseWaitMs);
   }
   return status;
@@ -105,6 +107,15 @@ absl::Status EtcdSource::AwaitNext(GrpcClient::CallId call, GrpcClient::Message&
 absl::Status EtcdSource::Await(GrpcClient::CallId call, GrpcClient::Message& response) {
   absl::Status status = AwaitNext(call, response);
   client_->Close(call);
+  return status;
+}
+
+absl::Status EtcdSource::AwaitCheap(GrpcClient::CallId call, GrpcClient::Message& response) {
+  if (endpoints_.size() == 1) return Await(call, response);
+  absl::Status status = AwaitNext(call, response, cheap_timeout_ms_);
+  client_->Close(call);
+  if (absl::IsDeadlineExceeded(status))
+    cheap_timeout_ms_ = std::min(2 * cheap_timeout_ms_, kResponseTimeoutMs);
   return status;
 }
 
@@ -121,6 +132,7 @@ absl::Status EtcdSource::WithRetries(const std::function<absl::Status()>& attemp
     const bool is_lost = absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status);
     if ((!is_lost && !needs_token) || std::chrono::steady_clock::now() >= until) return status;
     if (is_lost) client_.reset();
+    if (while_waiting_) while_waiting_();
     if (is_lost || had_new_token) std::this_thread::sleep_for(kSourceRetryPause);
   }
 }
@@ -151,7 +163,8 @@ std::int64_t EtcdSource::ReadRevision() {
   request.set_key(kLowestKey);
   request.set_count_only(true);
   pb::RangeResponse response;
-  CheckSource(Call("KV/Range", request, response));
+  CheckSource(WithRetries(
+      [&] { return AwaitCheap(client_->Start("/etcdserverpb.KV/Range", request), response); }));
   return response.header().revision();
 }
 

@@ -13,6 +13,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tools/cli/grpc_client.h"
@@ -30,6 +31,9 @@ class EtcdSource {
  public:
   // Connects, without retries.
   EtcdSource(std::vector<Endpoint> endpoints, Credentials as);
+
+  // `notify` is called a few times a second while a request is unanswered or is being retried.
+  void WhileWaiting(std::function<void()> notify) { while_waiting_ = std::move(notify); }
 
   struct Size {
     std::int64_t revision = 0;
@@ -54,12 +58,17 @@ class EtcdSource {
   bool is_within_revision() const { return is_within_revision_; }
 
  private:
+  static constexpr int kResponseTimeoutMs = 20'000;
+
   absl::Status Reconnect();
   absl::Status LogIn();
   absl::Status OpenWatch();
-  absl::Status AwaitNext(GrpcClient::CallId call, GrpcClient::Message& response);
+  absl::Status AwaitNext(GrpcClient::CallId call, GrpcClient::Message& response,
+                         int timeout_ms = kResponseTimeoutMs);
   // Also closes the call.
   absl::Status Await(GrpcClient::CallId call, GrpcClient::Message& response);
+  // The same for a request that costs etcd little, so that it soon leaves a silent member for another.
+  absl::Status AwaitCheap(GrpcClient::CallId call, GrpcClient::Message& response);
   // Returns an error that is not temporary.
   absl::Status WithRetries(const std::function<absl::Status()>& attempt);
   absl::Status Call(const char* method, const GrpcClient::Message& request,
@@ -73,6 +82,8 @@ class EtcdSource {
   std::int64_t watched_ = 0;
   bool is_within_revision_ = false;
   std::int64_t page_keys_ = 16;
+  int cheap_timeout_ms_ = 3000;  // doubles when it passes, in case all members are that slow
+  std::function<void()> while_waiting_;
 };
 
 }  // namespace quorate::cli
