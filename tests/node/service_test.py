@@ -136,6 +136,11 @@ class ServiceTest(unittest.TestCase):
                     os.truncate(file, size) if size else file.unlink()
                 before = sorted(copy.glob('map/*'))
                 self.assertIn(named, self.ends(DAMAGED, 'check', 'copy'))
+                if named == 'CURRENT':  # every state is whole without it
+                    self.start(*self.settings(data='copy'), '--damage-confirm-ms', '1')
+                    wait_until(lambda: writes(PLACES[1]), 'it serves')
+                    self.assertEqual(ask(PLACES[1], 'GET', 0), '$1\r\n1\r\n')
+                    continue
                 self.assertIn(named, self.ends(DAMAGED, 'run', *self.settings(data='copy'), '--damage-confirm-ms', '1'))
                 self.assertEqual(sorted(copy.glob('map/*')), before)
         self.ends(0, 'check', 'data1')
