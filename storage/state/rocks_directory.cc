@@ -181,6 +181,12 @@ absl::Status RocksDirectory::SetAside() const {
 }
 
 absl::Status RocksDirectory::SetLinksAside() const {
+  // An earlier start has done so, and failed before it replaced the MANIFEST and CURRENT.
+  for (const std::string& kept : SetAsideStores()) {
+    std::error_code absent;
+    if (std::filesystem::equivalent(kept + "/CURRENT", path_ + "/CURRENT", absent))
+      return absl::OkStatus();
+  }
   const std::error_code error = LinkDatabaseFiles(path_, links());
   if (error == std::errc::cross_device_link || error == std::errc::operation_not_permitted ||
       error == std::errc::operation_not_supported)

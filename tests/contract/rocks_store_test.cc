@@ -424,6 +424,13 @@ TEST_F(RocksStoreTest, ADatabaseThatCannotBeOpenedIsSetAside) {
   EXPECT_EQ(Directories(), Names{"map"});
 }
 
+TEST_F(RocksStoreTest, StartsThatKeepFailingSetTheSameFilesAsideOnce) {
+  Close();
+  for (int start = 0; start < 10; ++start)
+    ASSERT_EQ(RocksDirectory(path()).SetLinksAside(), absl::OkStatus());
+  EXPECT_EQ(Directories(), (Names{"map", "map.damaged"}));
+}
+
 // ---- the layers above -----------------------------------------------------------------------------------
 
 MapSpace SpaceOf(std::uint32_t group, std::uint64_t generation = 1) {
