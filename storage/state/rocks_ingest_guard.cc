@@ -15,7 +15,7 @@
 namespace quorate {
 namespace {
 
-constexpr std::size_t kCheckedPageBytes = 16384;
+constexpr std::size_t kCheckedPageBytes = 65536;
 
 struct PageChecksums {
   std::vector<std::uint32_t> pages;
@@ -64,37 +64,38 @@ class ComparingFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
     std::size_t done = 0;
     std::string page;
     while (done < size && offset + done < written_.file_size) {
-      rocksdb::IOStatus status = ReadPage((offset + done) / kCheckedPageBytes, page);
-      if (status.ok()) {
+      if (ReadPage((offset + done) / kCheckedPageBytes, page).ok()) {
         done += page.copy(scratch + done, size - done, (offset + done) % kCheckedPageBytes);
-      } else if (has_read_) {
-        rocksdb::SystemClock::Default()->SleepForMicroseconds(kPauseMicroseconds);
       } else {
-        return status;
+        rocksdb::SystemClock::Default()->SleepForMicroseconds(kPauseMicroseconds);
       }
     }
-    has_read_ = true;
     *result = {scratch, done};
     return rocksdb::IOStatus::OK();
+  }
+
+  rocksdb::IOStatus Verify() const {
+    rocksdb::IOStatus status;
+    std::string page;
+    for (std::size_t i = 0; i < written_.pages.size() && status.ok(); ++i)
+      status = ReadPage(i, page);
+    return status;
   }
 
  private:
   rocksdb::IOStatus ReadPage(std::uint64_t number, std::string& page) const {
     const std::uint64_t offset = number * kCheckedPageBytes;
-    std::string buffer(std::min<std::uint64_t>(kCheckedPageBytes, written_.file_size - offset), 0);
+    page.resize(std::min<std::uint64_t>(kCheckedPageBytes, written_.file_size - offset));
     rocksdb::Slice read;
-    rocksdb::IOStatus status =
-        target()->Read(offset, buffer.size(), {}, &read, buffer.data(), nullptr);
-    if (!status.ok()) return status;
-    page = read.ToString();
-    if (page.size() == buffer.size() && Crc32c(page) == written_.pages[number]) return status;
+    rocksdb::IOStatus status = target()->Read(offset, page.size(), {}, &read, page.data(), nullptr);
+    if (!status.ok() || (read.size() == page.size() && Crc32c(page) == written_.pages[number]))
+      return status;
     return rocksdb::IOStatus::Corruption(name_,
                                          absl::StrCat("checksum mismatch at offset ", offset));
   }
 
   const std::string name_;
   const PageChecksums& written_;
-  mutable bool has_read_ = false;
 };
 
 class GuardedFiles final : public rocksdb::FileSystemWrapper {
@@ -115,8 +116,10 @@ class GuardedFiles final : public rocksdb::FileSystemWrapper {
                                         std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                         rocksdb::IODebugContext* debug) override {
     rocksdb::IOStatus status = target()->NewRandomAccessFile(name, options, file, debug);
-    if (status.ok() && name.ends_with(kIngestedFile) && written_.contains(name))
-      *file = std::make_unique<ComparingFile>(std::move(*file), name, written_[name]);
+    if (!status.ok() || !name.ends_with(kIngestedFile) || !written_.contains(name)) return status;
+    auto comparing = std::make_unique<ComparingFile>(std::move(*file), name, written_[name]);
+    status = comparing->Verify();
+    if (status.ok()) *file = std::move(comparing);
     return status;
   }
 

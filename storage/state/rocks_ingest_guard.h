@@ -2,7 +2,7 @@
 //
 // Model: RocksDB 7.8 does not check its reads of the file's first and last row. After an error or wrong bytes it would crash,
 //   or record a wrong key range and so hide rows. Each read is therefore compared with checksums from when the file was
-//   written. The first one may fail, which ends the ingestion; later ones are repeated until they work.
+//   written. Opening reads the whole file, and may fail, which ends the ingestion. Later reads are repeated until they work.
 // Threads: the store's writer, for these files.
 #pragma once
 #include <memory>
