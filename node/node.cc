@@ -473,7 +473,7 @@ void Node::LookAtStateStore() {
   if (reads.needs_flush) flusher_.Request();
   set_aside_.Look(host_, now_.mono);
   if (reads.faults.read_error.empty())
-    reads.faults.read_error = std::string(set_aside_.read_error().message());
+    reads.faults.read_error = std::string(set_aside_.obstacle().message());
   host_.OnStoreFaults(now_, std::move(reads.faults));
 }
 

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "engine/rows/meta.h"
 #include "storage/keys.h"
 #include "storage/recovery/take_back.h"
@@ -54,8 +55,9 @@ absl::StatusOr<SetAsideReport> TakeBackSetAside(const Settings& settings, const 
       states.push_back(ReadSetAsideState(directory, source->map, space));
     }
     const std::shared_ptr<const LostRanges> lost = disk.lost_ranges();
-    const absl::StatusOr<TakenBack> taken = TakeBackStates(
-        log, source->map, {map, *lost, SpaceToTakeBack(directory)}, settings.engine.kv);
+    const absl::StatusOr<TakenBack> taken =
+        TakeBackStates(log, {source->map, *source->files}, {map, *lost, SpaceToTakeBack(directory)},
+                       settings.engine.kv);
     if (!taken.ok()) return taken.status();
     report.taken_back.insert(report.taken_back.end(), taken->groups.begin(), taken->groups.end());
     report.damage.Update(source->files->damage());
@@ -74,7 +76,7 @@ SetAsideProbe ProbeSetAside(const Settings& settings, std::span<const WantedStat
   SetAsideProbe probe;
   for (const std::string& directory : RocksDirectory(settings.data + "/map").SetAsideStores()) {
     const absl::StatusOr<LenientMap> source = LenientMap::Open(directory, IdentityOf(settings));
-    if (IsReadError(source.status())) probe.read_error = source.status();
+    if (IsReadError(source.status())) probe.obstacle = source.status();
     if (!source.ok()) continue;
     for (const auto& [space, log_start] : wanted) {
       const SetAsideState state = ReadSetAsideState(directory, source->map, space);
@@ -83,9 +85,15 @@ SetAsideProbe ProbeSetAside(const Settings& settings, std::span<const WantedStat
           meta.applied.index < log_start)
         continue;
       const absl::StatusOr<std::uint64_t> bytes = MeasureWholeState(source->map, space);
-      if (bytes.ok() && *bytes <= SpaceToTakeBack(directory)) probe.available.push_back(space);
+      if (bytes.ok() && *bytes <= SpaceToTakeBack(directory)) {
+        probe.available.push_back(space);
+      } else if (bytes.ok()) {
+        probe.obstacle = absl::ResourceExhaustedError(
+            absl::StrCat(directory, " has a lost state of ", *bytes,
+                         " bytes; free that much disk space to take it back"));
+      }
     }
-    if (IsReadError(source->files->damage())) probe.read_error = source->files->damage();
+    if (IsReadError(source->files->damage())) probe.obstacle = source->files->damage();
   }
   return probe;
 }

@@ -49,7 +49,7 @@ struct WantedState {
 };
 struct SetAsideProbe {
   std::vector<MapSpace> available;
-  absl::Status read_error;
+  absl::Status obstacle;  // an I/O error, or a lack of disk space
 };
 // Looks for states that a restart may take back.
 SetAsideProbe ProbeSetAside(const Settings& settings, std::span<const WantedState> wanted,

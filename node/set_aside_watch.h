@@ -24,8 +24,8 @@ class SetAsideWatch {
   // Call it a few times a second.
   void Look(const Host& host, MonoTime now);
   bool needs_restart() const { return needs_restart_; }
-  // The I/O error that keeps the node from a state that it needs; otherwise OK.
-  const absl::Status& read_error() const { return probe_.read_error; }
+  // The I/O error or lack of space that keeps the node from a state that it needs; otherwise OK.
+  const absl::Status& obstacle() const { return probe_.obstacle; }
 
  private:
   std::vector<WantedState> FindWantedStates(const Replica& replica);

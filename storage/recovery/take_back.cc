@@ -68,11 +68,20 @@ absl::StatusOr<bool> CopyWholeState(const MapStore& from, MapStore& to, const Ma
   return copied.ok();
 }
 
-// The index that the state has applied. DataLoss also if the log cannot continue from there.
-absl::StatusOr<Index> FindUsableState(MapStore& map, RecoveredGroup group, const KvLimits& limits) {
+// DataLoss also if the log cannot continue from the state.
+absl::StatusOr<RecoveredGroup> FindUsableState(MapStore& map, RecoveredGroup group,
+                                               const KvLimits& limits) {
   absl::Status status = ReadGroupState(map, group, limits, LostState::kRefuse);
   if (!status.ok()) return status;
-  return group.applied.index;
+  return group;
+}
+
+// A replay from this state may meet an eventual era whose origin logs are deleted. Eras alternate, and are deleted in order.
+bool MayNeedDeletedEra(const RecoveredGroup& state) {
+  return state.applied.index < state.acted &&
+         std::ranges::none_of(state.origins, [&state](const RecoveredOrigin& origin) {
+           return origin.era <= state.mode.era + 1;
+         });
 }
 
 }  // namespace
@@ -89,29 +98,36 @@ absl::StatusOr<std::uint64_t> MeasureWholeState(const MapPort& source, const Map
 
 bool HasAllStates(const LogStore& log, MapStore& source, const KvLimits& limits) {
   return std::ranges::all_of(log.recovered().groups, [&](const RecoveredGroup& group) {
-    return group.group == kSystemGroup ||
-           (FindUsableState(source, group, limits).ok() &&
-            MeasureWholeState(source, {group.group, group.start.generation}).ok());
+    if (group.group == kSystemGroup) return true;
+    const absl::StatusOr<RecoveredGroup> state = FindUsableState(source, group, limits);
+    return state.ok() && !MayNeedDeletedEra(*state) &&
+           MeasureWholeState(source, {group.group, group.start.generation}).ok();
   });
 }
 
-absl::StatusOr<TakenBack> TakeBackStates(const LogStore& log, MapStore& source,
+absl::StatusOr<TakenBack> TakeBackStates(const LogStore& log, TakeBackSource source,
                                          TakeBackTarget target, const KvLimits& limits) {
+  const absl::StatusOr<std::vector<MapSpace>> with_rows = target.map.Spaces();
+  if (!with_rows.ok()) return with_rows.status();
   TakenBack taken;
   for (const RecoveredGroup& group : log.recovered().groups) {
     if (group.group == kSystemGroup) continue;
     const MapSpace space{group.group, group.start.generation};
-    const absl::StatusOr<Index> current = FindUsableState(target.map, group, limits);
+    const absl::StatusOr<RecoveredGroup> current = FindUsableState(target.map, group, limits);
     if (!current.ok() && !absl::IsDataLoss(current.status())) return current.status();
     const bool is_lost = !current.ok() || target.map.Overlaps(target.lost, space);
-    const absl::StatusOr<Index> former = FindUsableState(source, group, limits);
-    if (former.ok() && !is_lost && *former <= *current) continue;
-    const absl::StatusOr<std::uint64_t> bytes = MeasureWholeState(source, space);
+    const absl::StatusOr<RecoveredGroup> former = FindUsableState(source.map, group, limits);
+    if (former.ok() && !is_lost && former->applied.index <= current->applied.index) continue;
+    const absl::StatusOr<std::uint64_t> bytes = MeasureWholeState(source.map, space);
     if (bytes.ok() && absl::IsDataLoss(former.status())) continue;  // it does not fit the log
+    // Damage may have uncovered a much older state. The rows that it would replace may still help the members to rebuild one.
+    if (bytes.ok() && former.ok() && is_lost && MayNeedDeletedEra(*former) &&
+        !source.files.damage().ok() && std::ranges::count(*with_rows, space) > 0)
+      continue;
     absl::StatusOr<bool> is_copied = false;
     if (former.ok() && bytes.ok() && *bytes <= target.free_bytes) {
       target.free_bytes -= *bytes;
-      is_copied = CopyWholeState(source, target.map, space);
+      is_copied = CopyWholeState(source.map, target.map, space);
     }
     if (!is_copied.ok()) return is_copied.status();
     if (!*is_copied) taken.awaited.push_back(space);

@@ -18,6 +18,10 @@ absl::StatusOr<std::uint64_t> MeasureWholeState(const MapPort& source, const Map
 // Whether the node could serve all its namespaces from `source` and the log.
 bool HasAllStates(const LogStore& log, MapStore& source, const KvLimits& limits);
 
+struct TakeBackSource {
+  MapStore& map;
+  const Kv& files;  // under `map`; its `damage` is set once a read has skipped anything
+};
 struct TakeBackTarget {
   MapStore& map;
   const LostRanges& lost;
@@ -28,7 +32,7 @@ struct TakenBack {
   std::vector<MapSpace> awaited;  // would be of use, but are not whole in the source, or too large
 };
 // Copies each state that the target has lost, wholly or in part, or of which it has an older version.
-absl::StatusOr<TakenBack> TakeBackStates(const LogStore& log, MapStore& source,
+absl::StatusOr<TakenBack> TakeBackStates(const LogStore& log, TakeBackSource source,
                                          TakeBackTarget target, const KvLimits& limits);
 
 }  // namespace quorate

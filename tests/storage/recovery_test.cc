@@ -107,7 +107,7 @@ TEST_F(Recovery, ALostStateIsTakenBackFromTheStoreThatWasSetAsideIfItFitsTheLog)
   const auto take_back = [this](MemKv& files) {
     MapStore set_aside = MapStore::Open(files, TestIdentity()).value();
     MapStore map = Map();
-    return TakeBackStates(LogStore::Open(log_, TestIdentity()).value(), set_aside,
+    return TakeBackStates(LogStore::Open(log_, TestIdentity()).value(), {set_aside, files},
                           {map, LostRanges()}, {})
         .value()
         .groups;
@@ -138,7 +138,7 @@ TEST_F(Recovery, AStateIsTakenBackOnlyIfItIsWholeAndFitsOnTheDisk) {
     MapStore source = MapStore::Open(files, TestIdentity()).value();
     EXPECT_TRUE(source.Write(space, {&change, 1}).ok());
     MapStore map = Map();
-    return TakeBackStates(LogStore::Open(log_, TestIdentity()).value(), source,
+    return TakeBackStates(LogStore::Open(log_, TestIdentity()).value(), {source, files},
                           {map, LostRanges(), free_bytes}, {})
         .value();
   };
