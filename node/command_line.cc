@@ -38,8 +38,8 @@ constexpr HelpTopic kSubcommands[] = {
     {"alone", "DIR... SETTINGS",
      "force a new cluster from the data in DIR after a majority is permanently\n"
      "lost; SETTINGS must give a new cluster name and an empty data directory;\n"
-     "--salvage copies what is intact of damaged data, and lists what is lost;\n"
-     "it takes lost rows from any further DIR, the data of other members"},
+     "--salvage merges what is intact in every DIR, the data directories of the\n"
+     "surviving members, and lists what is lost"},
     {"options", "[--markdown]", "list the settings"},
     {"commands", "", "print the command reference as Markdown"},
     {"--version", "", "print the version"},

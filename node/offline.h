@@ -16,7 +16,7 @@ absl::StatusOr<std::string> CheckData(const std::string& folder);
 // What is left of a cluster whose majority is gone for good becomes a cluster of its own, by another name (storage/recovery/alone.h).
 // `settings` are those of the new one, whose data folder must be empty; the old folder stays as it is.
 absl::Status BeginAlone(const std::string& from, const Settings& settings);
-// The same for damaged data (storage/recovery/salvage.h). Lost rows are taken from the data directories `others`.
+// The same for the data directories of several members, in any order, which may be damaged (storage/recovery/salvage.h).
 // Returns a list of what is given up, for people.
 absl::StatusOr<std::string> SalvageAlone(const std::string& from,
                                          const std::vector<std::string>& others,

@@ -1,151 +1,236 @@
 #include "storage/recovery/salvage_log.h"
 
-#include <set>
+#include <algorithm>
+#include <map>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "engine/kv/envelope.h"
 #include "storage/keys.h"
-#include "storage/log/log_outline.h"
 #include "storage/rows.h"
 
 namespace quorate {
 namespace {
 
-// One line for each run of consecutive numbers.
-void ListLostEntries(const std::set<std::uint64_t>& numbers, const std::string& log,
-                     std::vector<std::string>& losses) {
-  for (auto at = numbers.begin(); at != numbers.end();) {
-    const std::uint64_t first = *at;
-    std::uint64_t last = first;
-    while (++at != numbers.end() && *at == last + 1) ++last;
-    losses.push_back(first == last ? absl::StrCat("entry ", first, " of ", log)
-                                   : absl::StrCat("entries ", first, " to ", last, " of ", log));
-  }
+// Empty if it is unreadable.
+std::string ReadLogRow(const Survivor& survivor, const std::string& key) {
+  const std::string row = survivor.log->Get(key).value_or(std::nullopt).value_or("");
+  return std::string(Unseal(key, row, SeedOf(survivor.node.identity)).value_or(""));
+}
+
+EntryId EntryInLog(const RecoveredGroup& group, Index index) {
+  return {index, TermInLog(group, index).value_or(Term())};
+}
+
+bool IsClientRequest(EntryKind kind) {
+  return IsCommand(kind) || kind == EntryKind::kSwitchMode || kind == EntryKind::kSetQuota;
 }
 
 }  // namespace
 
-LogSalvage::LogSalvage(Kv& log, const Identity& identity, const RecoveredGroup& group)
-    : log_(log), seed_(SeedOf(identity)), group_(group) {}
-
-std::optional<std::string> LogSalvage::ReadRow(const std::string& key) const {
-  const std::optional<std::string> row = log_.Get(key).value_or(std::nullopt);
-  const std::optional<std::string_view> content = row ? Unseal(key, *row, seed_) : std::nullopt;
-  return content ? std::optional<std::string>(*content) : std::nullopt;
+std::optional<Term> TermInLog(const RecoveredGroup& group, Index index) {
+  if (index < group.start.entry.index || index > group.last) return std::nullopt;
+  const auto after = std::ranges::upper_bound(group.terms, index, {}, &TermRun::first);
+  return after == group.terms.begin() ? group.start.entry.term : std::prev(after)->term;
 }
 
-absl::Status LogSalvage::WriteRow(const std::string& key, std::string content) {
-  return log_.Write({KvPut{key, Seal(key, std::move(content), seed_)}});
+const Configuration& ConfigurationInLog(const RecoveredGroup& group, Index index) {
+  const Configuration* found = &group.start.configuration;
+  for (const PlacedConfiguration& placed : group.configurations) {
+    if (placed.index <= index) found = &placed.configuration;
+  }
+  return *found;
 }
 
-Term LogSalvage::TermAt(Index index) const { return LogOutline{group_.terms, {}}.TermAt(index); }
+std::string NameOfEntries(std::uint64_t first, std::uint64_t last) {
+  return first == last ? absl::StrCat("entry ", first)
+                       : absl::StrCat("entries ", first, " to ", last);
+}
 
-std::optional<Entry> LogSalvage::ReadEntry(Index index) const {
-  const auto content = ReadRow(EntryKey(group_.group, group_.start.generation, index));
-  std::optional<EntryRow> row = content ? DecodeEntryRow(*content) : std::nullopt;
-  if (!row || row->entry.term != TermAt(index)) return std::nullopt;
+std::optional<Entry> SurvivingLog::Read(Index index) const {
+  if (index <= group->start.entry.index || index > group->last) return std::nullopt;
+  std::optional<EntryRow> row =
+      DecodeEntryRow(ReadLogRow(*survivor, EntryKey(group->group, group->start.generation, index)));
+  if (!row || row->entry.term != TermInLog(*group, index)) return std::nullopt;
   return std::move(row->entry);
 }
 
-std::optional<OriginEntry> LogSalvage::ReadEntry(const RecoveredOrigin& origin,
-                                                 OriginSeq seq) const {
-  const auto content = ReadRow(OriginEntryKey(group_.group, origin.era, origin.origin, seq));
-  std::optional<OriginEntryRow> row = content ? DecodeOriginEntry(*content) : std::nullopt;
+std::optional<OriginEntry> SurvivingLog::Read(std::uint32_t era, OriginAt at) const {
+  const RecoveredOrigin* origin = Find(era, at.origin);
+  if (origin == nullptr || at.seq <= origin->dropped.seq || at.seq > origin->last.seq)
+    return std::nullopt;
+  std::optional<OriginEntryRow> row = DecodeOriginEntry(
+      ReadLogRow(*survivor, OriginEntryKey(group->group, era, at.origin, at.seq)));
   if (!row) return std::nullopt;
   return std::move(row->entry);
 }
 
-LogSurvey LogSalvage::Survey() const {
-  LogSurvey survey{.last = group_.start.entry};
-  bool has_hole = false;
-  for (Index at = Next(survey.last.index); at <= group_.last; at = Next(at)) {
-    const std::optional<Entry> entry = ReadEntry(at);
-    survey.last = {at, TermAt(at)};
-    has_hole = has_hole || !entry;
-    const bool may_be_switch =
-        entry ? entry->kind == EntryKind::kSwitchMode || entry->kind == EntryKind::kSwitchStep
-              : at <= group_.acted;
-    survey.may_switch_mode = survey.may_switch_mode || may_be_switch;
+std::optional<Stamp> SurvivingLog::StampOf(std::uint32_t era, OriginAt at) const {
+  const RecoveredOrigin* origin = Find(era, at.origin);
+  if (origin == nullptr) return std::nullopt;
+  for (const OriginPlace& place : {OriginPlace(), origin->dropped, origin->last}) {
+    if (place.seq == at.seq) return place.stamp;
   }
-  for (const RecoveredOrigin& origin : group_.origins) {
-    has_hole = has_hole || origin.dropped.seq > OriginSeq();
-    for (OriginSeq at = Next(origin.dropped.seq); at <= origin.last.seq && !has_hole; at = Next(at))
-      has_hole = !ReadEntry(origin, at);
-  }
-  // The origin logs of an era are deleted when it ends.
-  survey.is_complete = group_.start.entry.index == Index() && !has_hole && !survey.may_switch_mode;
-  return survey;
+  const std::optional<OriginEntry> entry = Read(era, at);
+  return entry ? std::optional(entry->stamp) : std::nullopt;
 }
 
-absl::Status LogSalvage::FillHoles(const SalvagedState& state, std::vector<std::string>& losses) {
-  absl::Status status = FillRaftLog(state, losses);
-  for (const RecoveredOrigin& origin : group_.origins) {
-    OriginSeq in_state = origin.era < state.mode.era ? origin.last.seq : OriginSeq();
-    if (origin.era == state.mode.era) in_state = state.merged.Of(origin.origin);
-    if (status.ok()) status = FillOriginLog(origin, in_state, losses);
+const RecoveredOrigin* SurvivingLog::Find(std::uint32_t era, OriginId origin) const {
+  for (const RecoveredOrigin& one : group->origins) {
+    if (one.era == era && one.origin == origin) return &one;
   }
-  return status;
+  return nullptr;
 }
 
-absl::Status LogSalvage::FillRaftLog(const SalvagedState& state, std::vector<std::string>& losses) {
-  std::set<std::uint64_t> lost;
-  std::set<std::pair<SessionId, SessionSeq>> detached;
-  for (Index at = Next(group_.start.entry.index); at <= group_.last; at = Next(at)) {
-    const std::optional<Entry> entry = ReadEntry(at);
-    Entry replacement{TermAt(at), EntryKind::kBarrier, Payload()};
-    if (!entry) {
-      if (at > state.applied) lost.insert(at.value());
-    } else {
-      Envelope command;
-      if (at <= state.applied || !IsCommand(entry->kind) || !DecodeEnvelope(*entry, command))
-        continue;
-      // The ID of a session is the index of the entry that opened it.
-      const bool was_in_state =
-          IsNamed(command.session) || command.session.value() <= state.applied.value();
-      const bool is_orphan = was_in_state
-                                 ? state.has_lost_sessions && command.session != SessionId()
-                                 : lost.contains(command.session.value());
-      if (!is_orphan) continue;
-      if (detached.emplace(command.session, command.seq).second) {
-        replacement.kind = entry->kind;
-        replacement.payload = Payload(EncodeEnvelope(
-            {}, {}, command.command, static_cast<std::uint32_t>(command.era), {}, command.sizes));
-      }
+std::vector<SurvivingLog> LogsOfGroup(std::span<const Survivor> survivors, GroupId group) {
+  std::vector<SurvivingLog> logs;
+  for (const Survivor& survivor : survivors) {
+    for (const RecoveredGroup& one : survivor.node.groups) {
+      if (one.group == group) logs.push_back({&survivor, &one});
     }
-    absl::Status written = WriteRow(EntryKey(group_.group, group_.start.generation, at),
-                                    EncodeEntryRow(0, replacement));
-    if (!written.ok()) return written;
   }
-  ListLostEntries(lost, "the Raft log", losses);
-  if (!lost.empty() && Index(*lost.begin()) <= group_.acted)
-    losses.emplace_back("if a lost entry was part of a mode switch, all writes after that switch");
-  return absl::OkStatus();
+  return logs;
 }
 
-// From the first hole on, every entry gets a new chain digest.
-absl::Status LogSalvage::FillOriginLog(const RecoveredOrigin& origin, OriginSeq in_state,
-                                       std::vector<std::string>& losses) {
-  std::set<std::uint64_t> lost;
-  bool has_hole = false;
-  for (OriginPlace at = origin.dropped; at.seq < origin.last.seq;) {
-    at.seq = Next(at.seq);
-    const std::optional<OriginEntry> found = ReadEntry(origin, at.seq);
-    if (!found && at.seq > in_state) lost.insert(at.seq.value());
-    has_hole = has_hole || !found;
-    // The last stamp is kept, because the node's next write must have a later one.
-    const Stamp filler = at.seq == origin.last.seq ? origin.last.stamp : Next(at.stamp);
-    const OriginEntry entry = found.value_or(OriginEntry{filler, Payload()});
-    at.stamp = entry.stamp;
-    at.chain = ChainOf(at.chain, at.seq, entry);
-    if (!has_hole) continue;
-    absl::Status written = WriteRow(OriginEntryKey(group_.group, origin.era, origin.origin, at.seq),
-                                    EncodeOriginEntry({at.chain, entry}));
-    if (!written.ok()) return written;
+absl::StatusOr<MergedLog> MergedLog::Open(std::vector<SurvivingLog> logs,
+                                          std::vector<EntryId> committed) {
+  REQUIRE(!logs.empty());
+  MergedLog merged;
+  for (const SurvivingLog& log : logs) {
+    const RecoveredGroup& group = *log.group;
+    committed.push_back(EntryInLog(group, std::max(group.acted, group.start.entry.index)));
+    merged.highest_term_ = std::max(merged.highest_term_, group.hard.term);
   }
-  ListLostEntries(lost, absl::StrCat("origin ", origin.origin.value(), " in era ", origin.era),
-                  losses);
-  return absl::OkStatus();
+  const EntryId latest = *std::ranges::max_element(committed);
+  const auto rank = [&](const SurvivingLog& log) {
+    const EntryId last = EntryInLog(*log.group, log.group->last);
+    return std::tuple(TermInLog(*log.group, latest.index) == latest.term, last.term, last.index);
+  };
+  std::iter_swap(logs.begin(), std::ranges::max_element(logs, {}, rank));
+  const RecoveredGroup& best = *logs.front().group;
+  const bool has_latest = std::get<bool>(rank(logs.front()));
+  for (const EntryId& entry : committed) {
+    const auto is_out_of_order = [&](const EntryId& other) {
+      return other.index <= entry.index && other.term > entry.term;
+    };
+    if (std::ranges::any_of(committed, is_out_of_order) ||
+        (has_latest && TermInLog(best, entry.index).value_or(entry.term) != entry.term)) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("the directories have committed different entries by index ",
+                       entry.index.value(), ", as after a restore; salvage them separately"));
+    }
+  }
+  if (has_latest) committed.push_back(EntryInLog(best, best.last));
+  merged.committed_ = latest.index;
+  merged.last_ = has_latest ? best.last : latest.index;
+  merged.highest_term_ = std::max(merged.highest_term_, latest.term);
+  merged.logs_ = std::move(logs);
+  merged.FindAgreement(committed);
+  return merged;
+}
+
+// One leader wrote all entries of a term, so those before a known entry of that term are known too.
+void MergedLog::FindAgreement(const std::vector<EntryId>& known) {
+  std::map<Term, Index> ends;
+  const auto add = [&](EntryId id) { ends[id.term] = std::max(ends[id.term], id.index); };
+  for (const EntryId& entry : known) add(entry);
+  for (std::size_t round = 0; round <= logs_.size(); ++round) {
+    for (SurvivingLog& log : logs_) {
+      add(log.group->start.entry);
+      Index end = log.group->last;
+      for (auto run = log.group->terms.rbegin(); run != log.group->terms.rend(); ++run) {
+        if (log.agrees_to >= end) add({end, run->term});
+        if (ends[run->term] >= run->first)
+          log.agrees_to = std::max(log.agrees_to, std::min(end, ends[run->term]));
+        end = Before(run->first);
+      }
+      log.agrees_to = std::max(log.agrees_to, end);
+    }
+  }
+}
+
+std::optional<Entry> MergedLog::Read(Index index) const {
+  for (const SurvivingLog& log : logs_) {
+    if (index > log.agrees_to) continue;
+    if (std::optional<Entry> entry = log.Read(index)) return entry;
+  }
+  return std::nullopt;
+}
+
+std::optional<OriginEntry> MergedLog::Read(std::uint32_t era, OriginAt at) const {
+  for (const SurvivingLog& log : logs_) {
+    if (std::optional<OriginEntry> entry = log.Read(era, at)) return entry;
+  }
+  return std::nullopt;
+}
+
+Index MergedLog::NextKept(Index index, Index limit) const {
+  for (const SurvivingLog& log : logs_) {
+    if (log.agrees_to > index)
+      limit = std::min(limit, Next(std::max(index, log.group->start.entry.index)));
+  }
+  return limit;
+}
+
+OriginSeq MergedLog::NextKept(std::uint32_t era, OriginAt at, OriginSeq limit) const {
+  for (const SurvivingLog& log : logs_) {
+    const RecoveredOrigin* origin = log.Find(era, at.origin);
+    if (origin != nullptr && origin->last.seq > at.seq)
+      limit = std::min(limit, Next(std::max(at.seq, origin->dropped.seq)));
+  }
+  return limit;
+}
+
+std::optional<Stamp> MergedLog::StampOf(std::uint32_t era, OriginAt at) const {
+  if (at.seq == OriginSeq()) return Stamp();
+  for (const SurvivingLog& log : logs_) {
+    if (const std::optional<Stamp> stamp = log.StampOf(era, at)) return stamp;
+  }
+  return std::nullopt;
+}
+
+bool MergedLog::HasFork(std::uint32_t era, OriginId origin) const {
+  for (const SurvivingLog& one : logs_) {
+    const RecoveredOrigin* shorter = one.Find(era, origin);
+    if (shorter == nullptr) continue;
+    if (shorter->is_adopted && shorter->skipped) return true;  // its state is of the other branch
+    for (const SurvivingLog& other : logs_) {
+      const RecoveredOrigin* longer = other.Find(era, origin);
+      if (longer == nullptr) continue;
+      const OriginPlace& tip = shorter->last;
+      if (other.StampOf(era, {origin, tip.seq}).value_or(tip.stamp) != tip.stamp ||
+          (tip.seq < longer->dropped.seq && tip.stamp >= longer->dropped.stamp))
+        return true;
+    }
+  }
+  return false;
+}
+
+void MergedLog::ListReplaced(std::vector<std::string>& losses) const {
+  for (const SurvivingLog& log : logs_) {
+    if (log.agrees_to < committed_) continue;
+    for (Index at = Next(log.agrees_to); at <= log.group->last; at = Next(at)) {
+      const std::optional<Entry> entry = log.Read(at);
+      if (entry && !IsClientRequest(entry->kind)) continue;
+      losses.push_back(absl::StrCat(NameOfEntries(at.value(), log.group->last.value()),
+                                    " of the Raft log of node ",
+                                    log.survivor->node.identity.node.value(),
+                                    ", replaced by a later leader and probably not acknowledged"));
+      break;
+    }
+  }
+}
+
+void MergedLog::ListLeftBehind(std::uint32_t era, std::vector<std::string>& losses) const {
+  for (const SurvivingLog& log : logs_) {
+    const NodeId node = log.survivor->node.identity.node;
+    const std::vector<RecoveredOrigin>& origins = log.group->origins;
+    if (origins.empty() || origins.back().era >= era ||
+        ConfigurationInLog(best(), last_).IsMember(node))
+      continue;
+    losses.push_back(absl::StrCat("any writes of era ", origins.back().era, " that only node ",
+                                  node.value(), " held when it was removed"));
+  }
 }
 
 }  // namespace quorate

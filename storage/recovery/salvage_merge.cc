@@ -1,11 +1,11 @@
 #include "storage/recovery/salvage_merge.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "engine/eventual/entry.h"
 #include "engine/rows/row.h"
 #include "engine/rows/scan.h"
 #include "storage/keys.h"
@@ -13,155 +13,171 @@
 namespace quorate {
 namespace {
 
-constexpr std::array kRowTables = {Table::kRow};
-constexpr std::array kHistoryTables = {Table::kHistory, Table::kChanges, Table::kChangeIndex};
-constexpr std::array kSessionTables = {Table::kSession, Table::kSessionReply};
-
-// 0 if the meta row is unreadable.
-Index AppliedIndexOf(const OtherState& state) {
-  const std::optional<std::string> row =
-      state.map->Get(state.space, Table::kMeta, kMetaKey).value_or(std::nullopt);
-  KvMeta meta;
-  return row && DecodeMeta(*row, meta) ? meta.applied.index : Index();
+RowRank RankOfStored(std::string_view stored) {
+  RowView row;
+  return DecodeRow(stored, row) ? RowRank{row.version, row.refreshed} : RowRank{};
 }
 
-bool IsLaterRow(std::string_view row, std::string_view other) {
-  RowView one;
-  RowView two;
-  return !DecodeRow(other, two) || (DecodeRow(row, one) && one.version > two.version);
-}
+// The least and the greatest of some keys.
+struct KeySpread {
+  std::optional<std::string> first;
+  std::string last;
+
+  void Add(const std::string& key) {
+    if (!first || key < *first) first = key;
+    last = std::max(last, key);
+  }
+  void List(const char* origin, std::vector<std::string>& doubts) const {
+    if (!first) return;
+    doubts.push_back(absl::StrCat("possibly some writes to the keys from \"",
+                                  absl::CHexEscape(*first), "\" to \"", absl::CHexEscape(last),
+                                  "\", which were taken from ", origin));
+  }
+};
 
 }  // namespace
 
-absl::StatusOr<bool> StateMerge::Run(std::vector<OtherState> others, const KvMeta* meta,
-                                     std::vector<std::string>& losses) {
-  std::ranges::stable_sort(others, {}, AppliedIndexOf);
-  const std::vector<Gap> gaps = GapsIn(kRowTables);
-  absl::StatusOr<bool> has_rows = false;
-  absl::StatusOr<bool> has_sessions = false;
-  absl::StatusOr<bool> has_history = false;
-  if (meta != nullptr) {
-    has_rows = FillExactly(kRowTables, meta->row_digest, others);
-    has_sessions = FillExactly(kSessionTables, meta->session_digest, others);
-    has_history = FillExactly(kHistoryTables, meta->history ? meta->history->digest : 0, others);
+bool StateMerge::FillExactly(std::span<const Table> tables, std::uint64_t digest) {
+  const std::uint64_t missing = digest - DigestOfTables(tables);
+  if (missing == 0) return true;
+  std::vector<Gap> gaps;
+  for (const Table table : tables) {
+    for (Gap& gap : GapsIn(table)) gaps.push_back(std::move(gap));
   }
-  for (const absl::StatusOr<bool>* result : {&has_rows, &has_sessions, &has_history}) {
-    if (!result->ok()) return result->status();
-  }
-  if (*has_rows) return *has_sessions && *has_history;
-  // A strong delete leaves no tombstone, so there the replica that has applied most decides.
-  const bool is_eventual = meta != nullptr && meta->mode.mode == Mode::kEventual;
-  for (const Gap& gap : gaps) {
-    for (const OtherState& other : others) {
-      absl::Status filled = Fill(gap, other, is_eventual ? Winner::kLaterVersion : Winner::kOther);
-      if (!filled.ok()) return filled;
+  // A copy leaves alone what it cannot read. In the last turn, each one's rows therefore meet those of all others.
+  for (const bool may_be_stale : {true, false, false}) {
+    for (const StateCopy& other : others_) {
+      if (other.may_be_stale != may_be_stale) continue;
+      for (const Gap& gap : gaps) Replace(gap, other);
+      if (DigestOfGaps(gaps) == missing) return true;
     }
-    absl::StatusOr<std::string> keys = Describe(gap);
-    if (!keys.ok()) return keys.status();
-    if (!keys->empty()) losses.push_back(*std::move(keys));
   }
+  for (const Gap& gap : gaps) status_.Update(store_.kv->Write({KeysOf(gap)}));
   return false;
 }
 
-std::vector<StateMerge::Gap> StateMerge::GapsIn(std::span<const Table> tables) const {
-  std::vector<Gap> gaps;
-  for (const Table table : tables) {
-    const std::string prefix = TablePrefix(space_, table);
-    const std::string end = AfterPrefix(prefix);
-    for (const LostRange* range = lost_.FirstIn(prefix, end); range != nullptr;
-         range = lost_.FirstIn(range->to, end)) {
-      Gap& gap = gaps.emplace_back(Gap{table, {}, std::nullopt});
-      if (range->from > prefix) gap.from = range->from.substr(prefix.size());
-      if (range->to < end) gap.to = range->to.substr(prefix.size());
+std::vector<std::string> StateMerge::FillRows(Mode mode) {
+  std::vector<std::string> doubts;
+  for (const Gap& gap : GapsIn(Table::kRow)) FillRowsOf(gap, mode, doubts);
+  return doubts;
+}
+
+void StateMerge::FillRowsOf(const Gap& gap, Mode mode, std::vector<std::string>& doubts) {
+  const std::string prefix = TablePrefix(space_, Table::kRow);
+  const auto own = [&](const MapRow& row) {
+    const auto stored = store_.map.Get(space_, Table::kRow, row.key);
+    status_.Update(stored.status());
+    return RankOfStored(stored.value_or(std::nullopt).value_or(""));
+  };
+  const auto is_later = [&](const MapRow& row) { return RankOfStored(row.value) > own(row); };
+  // A strong delete leaves no tombstone, so there the copy that has applied most decides.
+  std::vector<std::pair<Gap, Version>> decided;
+  for (const StateCopy& other : others_) {
+    if (other.may_be_stale) continue;
+    if (mode == Mode::kStrong) Replace(gap, other);
+    for (const Gap& part : ReadableParts(gap, other)) {
+      if (mode == Mode::kEventual) Copy(part, other, is_later);
+      decided.emplace_back(part, Version{other.meta.mode.era, other.meta.applied.index.value()});
     }
+  }
+  KeySpread replicated;
+  const auto note = [&](const MapRow& row) { return replicated.Add(row.key), ScanStep::kGoOn; };
+  status_.Update(ScanRows(store_.map, space_, {gap.table, gap.from, gap.to, kScanPage}, note));
+
+  KeySpread stale;
+  const auto is_news = [&](const MapRow& row) {
+    const auto has_seen = [&](const std::pair<Gap, Version>& one) {
+      return one.first.from <= row.key && (!one.first.to || row.key < *one.first.to) &&
+             RankOfStored(row.value).version <= one.second;
+    };
+    if (!is_later(row) || std::ranges::any_of(decided, has_seen)) return false;
+    stale.Add(row.key);
+    return true;
+  };
+  for (const StateCopy& other : others_) {
+    if (other.may_be_stale) Copy(gap, other, is_news);
+  }
+  replicated.List("replicas at other log positions", doubts);
+  stale.List("older files or the log, and may be stale or missing", doubts);
+  if (stale.first) store_.lost.Remove(prefix + *stale.first, prefix + stale.last + '\0');
+  if (!replicated.first) return;
+  for (const auto& [part, position] : decided) {
+    const std::string from = prefix + std::max(part.from, *replicated.first);
+    const std::string to = std::min(KeysOf(part).to, prefix + replicated.last + '\0');
+    if (from < to) store_.lost.Remove(from, to);
+  }
+}
+
+std::vector<StateMerge::Gap> StateMerge::GapsIn(Table table) const {
+  std::vector<Gap> gaps;
+  const std::string prefix = TablePrefix(space_, table);
+  const std::string end = AfterPrefix(prefix);
+  for (const LostRange* range = store_.lost.FirstIn(prefix, end); range != nullptr;
+       range = store_.lost.FirstIn(range->to, end)) {
+    Gap& gap = gaps.emplace_back(Gap{table, {}, std::nullopt});
+    if (range->from > prefix) gap.from = range->from.substr(prefix.size());
+    if (range->to < end) gap.to = range->to.substr(prefix.size());
   }
   return gaps;
 }
 
-// A replica leaves alone what it cannot read. In the second turn, each one's rows therefore meet those of all others.
-// If no choice is exact, the gaps are left empty.
-absl::StatusOr<bool> StateMerge::FillExactly(std::span<const Table> tables, std::uint64_t digest,
-                                             std::span<const OtherState> others) {
-  const std::vector<Gap> gaps = GapsIn(tables);
-  const LostRanges before = lost_;
-  absl::Status status;
-  for (std::size_t turn = 0; turn < 2 * others.size() && status.ok(); ++turn) {
-    for (const Gap& gap : gaps)
-      status.Update(Fill(gap, others[turn % others.size()], Winner::kOther));
-    std::uint64_t sum = 0;
-    for (const Table table : tables) {
-      const auto add = [&](const MapRow& row) {
-        sum += DigestOfMapRow(table, row.key, row.value);
-        return ScanStep::kGoOn;
-      };
-      status.Update(ScanRows(map_, space_, {table, {}, std::nullopt, kScanPage}, add));
+std::vector<StateMerge::Gap> StateMerge::ReadableParts(const Gap& gap, const StateCopy& other) {
+  std::vector<Gap> parts;
+  const std::string prefix = TablePrefix(other.space, gap.table);
+  const std::string end = gap.to ? prefix + *gap.to : AfterPrefix(prefix);
+  for (std::string from = prefix + gap.from; from < end;) {
+    const LostRange* range = other.store->lost.FirstIn(from, end);
+    if (range == nullptr) {
+      parts.push_back({gap.table, from.substr(prefix.size()), gap.to});
+      break;
     }
-    if (status.ok() && sum == digest) {
-      for (const Table table : tables)
-        lost_.Remove(TablePrefix(space_, table), AfterPrefix(TablePrefix(space_, table)));
-      return true;
-    }
-    if (gaps.empty()) break;
+    if (range->from > from)
+      parts.push_back({gap.table, from.substr(prefix.size()), range->from.substr(prefix.size())});
+    from = range->to;
   }
-  lost_ = before;
-  for (const Gap& gap : gaps) status.Update(Clear(gap));
-  if (!status.ok()) return status;
-  return false;
+  return parts;
 }
 
-absl::Status StateMerge::Fill(const Gap& gap, const OtherState& other, Winner winner) {
-  const std::string prefix = TablePrefix(space_, gap.table);
-  for (std::optional<std::string> from = gap.from; from;) {
-    absl::StatusOr<ReadablePage> page =
-        other.map->ScanReadable(other.space, gap.table, *from, gap.to, kScanPage);
-    if (!page.ok()) return page.status();
-    const Gap read{gap.table, *from, page->end ? page->end : gap.to};
-    absl::Status status = winner == Winner::kOther ? Clear(read) : absl::OkStatus();
-    std::vector<MapChange> changes;
-    for (MapRow& row : page->rows) {
-      const std::optional<std::string> own =
-          map_.Get(space_, gap.table, row.key).value_or(std::nullopt);
-      if (!own || IsLaterRow(row.value, *own))
-        changes.push_back({gap.table, std::move(row.key), std::move(row.value)});
-    }
-    if (!changes.empty()) status.Update(map_.Write(space_, changes));
-    if (!status.ok()) return status;
-    lost_.Remove(prefix + read.from, read.to ? prefix + *read.to : AfterPrefix(prefix));
-    from = std::move(page->next);
-  }
-  return absl::OkStatus();
-}
-
-absl::Status StateMerge::Clear(const Gap& gap) {
-  std::vector<MapChange> changes;
-  const auto erase = [&](const MapRow& row) {
-    changes.push_back({gap.table, row.key, std::nullopt});
+void StateMerge::Copy(const Gap& gap, const StateCopy& other,
+                      absl::FunctionRef<bool(const MapRow&)> accepts) {
+  const auto copy = [&](MapRow& row) {
+    if (!accepts(row)) return ScanStep::kGoOn;
+    const MapChange change{gap.table, std::move(row.key), std::move(row.value)};
+    status_.Update(store_.map.Write(space_, {&change, 1}));
     return ScanStep::kGoOn;
   };
-  absl::Status status = ScanRows(map_, space_, {gap.table, gap.from, gap.to, kScanPage}, erase);
-  if (!changes.empty()) status.Update(map_.Write(space_, changes));
-  return status;
+  status_.Update(
+      ScanRows(other.store->map, other.space, {gap.table, gap.from, gap.to, kScanPage}, copy));
 }
 
-// Empty if nothing was found, and the gap will be listed as lost.
-absl::StatusOr<std::string> StateMerge::Describe(const Gap& gap) const {
-  std::optional<std::string> first;
-  std::string last;
-  const auto note = [&](const MapRow& row) {
-    if (!first) first = row.key;
-    last = row.key;
-    return ScanStep::kGoOn;
-  };
-  absl::Status scanned = ScanRows(map_, space_, {gap.table, gap.from, gap.to, kScanPage}, note);
-  if (!scanned.ok()) return scanned;
+void StateMerge::Replace(const Gap& gap, const StateCopy& other) {
+  for (const Gap& part : ReadableParts(gap, other)) {
+    status_.Update(store_.kv->Write({KeysOf(part)}));
+    Copy(part, other, [](const MapRow&) { return true; });
+  }
+}
+
+KvDeleteRange StateMerge::KeysOf(const Gap& gap) const {
   const std::string prefix = TablePrefix(space_, gap.table);
-  if (!first &&
-      lost_.FirstIn(prefix + gap.from, gap.to ? prefix + *gap.to : AfterPrefix(prefix)) != nullptr)
-    return std::string();
-  if (!first) return "possibly some keys of a damaged range, in which the other replicas have none";
-  return absl::StrCat("possibly some writes to the keys from \"", absl::CHexEscape(*first),
-                      "\" to \"", absl::CHexEscape(last),
-                      "\", which were taken from replicas at other log positions");
+  return {prefix + gap.from, gap.to ? prefix + *gap.to : AfterPrefix(prefix)};
+}
+
+std::uint64_t StateMerge::DigestOfTables(std::span<const Table> tables) {
+  std::vector<Gap> whole;
+  for (const Table table : tables) whole.push_back({table, {}, std::nullopt});
+  return DigestOfGaps(whole);
+}
+
+std::uint64_t StateMerge::DigestOfGaps(std::span<const Gap> gaps) {
+  std::uint64_t sum = 0;
+  for (const Gap& gap : gaps) {
+    const auto add = [&](const MapRow& row) {
+      sum += DigestOfMapRow(gap.table, row.key, row.value);
+      return ScanStep::kGoOn;
+    };
+    status_.Update(ScanRows(store_.map, space_, {gap.table, gap.from, gap.to, kScanPage}, add));
+  }
+  return sum;
 }
 
 }  // namespace quorate

@@ -1,38 +1,30 @@
-// storage/recovery/salvage_merge.h — fills the lost ranges of a damaged state with the rows of other replicas.
+// storage/recovery/salvage_merge.h — fills the lost ranges of a damaged state with the rows of other copies.
 //
-// Model: a table is *exact* again if some choice of replicas makes it match its digest in the state's meta row. Otherwise
-//   the replicas differ in those keys, and each key gets its latest readable version. Sessions and history are of use only
-//   if they are exact.
-// Errors: the stores', except DataLoss.
+// Model: a table is *exact* again if some choice of copies makes it match its digest in the state's meta row. Otherwise each
+//   key gets its latest readable version, which may be stale. Sessions and history are of use only if they are exact.
+// Errors: the stores'; the first is kept in `status`.
 #pragma once
 #include <optional>
 #include <span>
 #include <string>
 #include <vector>
 
-#include "absl/status/statusor.h"
-#include "engine/rows/meta.h"
-#include "storage/state/lost_ranges.h"
-#include "storage/state/map_store.h"
+#include "storage/recovery/salvage_source.h"
 
 namespace quorate {
 
-// Another node's state of the namespace, which may be damaged too.
-struct OtherState {
-  const MapStore* map;
-  MapSpace space;
-};
-
 class StateMerge {
  public:
-  // All must outlive the merge. The ranges of `lost` are empty in `map`.
-  StateMerge(MapStore& map, const MapSpace& space, LostRanges& lost)
-      : map_(map), space_(space), lost_(lost) {}
+  // Both must outlive the merge. `others` are in the order of their positions.
+  StateMerge(OverlaidStore& store, const MapSpace& space, std::span<const StateCopy> others)
+      : store_(store), space_(space), others_(others) {}
 
-  // Removes from `lost` the keys that a replica could read, and lists those that may differ from the lost ones.
-  // `meta` is nullptr if it is lost. true: rows, sessions and history are all exact.
-  absl::StatusOr<bool> Run(std::vector<OtherState> others, const KvMeta* meta,
-                           std::vector<std::string>& losses);
+  // Whether the tables now add up to `digest`. If not, they are unchanged.
+  bool FillExactly(std::span<const Table> tables, std::uint64_t digest);
+  // Lists the keys that it has filled in, and removes them from the store's lost ranges.
+  std::vector<std::string> FillRows(Mode mode);
+  std::uint64_t DigestOfTables(std::span<const Table> tables);
+  const absl::Status& status() const { return status_; }
 
  private:
   struct Gap {
@@ -40,18 +32,20 @@ class StateMerge {
     std::string from;
     std::optional<std::string> to;
   };
-  enum class Winner : std::uint8_t { kOther, kLaterVersion };
 
-  std::vector<Gap> GapsIn(std::span<const Table> tables) const;
-  absl::StatusOr<bool> FillExactly(std::span<const Table> tables, std::uint64_t digest,
-                                   std::span<const OtherState> others);
-  absl::Status Fill(const Gap& gap, const OtherState& other, Winner winner);
-  absl::Status Clear(const Gap& gap);
-  absl::StatusOr<std::string> Describe(const Gap& gap) const;
+  std::vector<Gap> GapsIn(Table table) const;
+  static std::vector<Gap> ReadableParts(const Gap& gap, const StateCopy& other);
+  // Writes the rows of `other` that `accepts`.
+  void Copy(const Gap& gap, const StateCopy& other, absl::FunctionRef<bool(const MapRow&)> accepts);
+  void Replace(const Gap& gap, const StateCopy& other);
+  void FillRowsOf(const Gap& gap, Mode mode, std::vector<std::string>& doubts);
+  KvDeleteRange KeysOf(const Gap& gap) const;
+  std::uint64_t DigestOfGaps(std::span<const Gap> gaps);
 
-  MapStore& map_;
+  OverlaidStore& store_;
   const MapSpace space_;
-  LostRanges& lost_;
+  std::span<const StateCopy> others_;
+  absl::Status status_;
 };
 
 }  // namespace quorate

@@ -10,7 +10,6 @@
 #include "engine/rows/scan.h"
 
 namespace quorate {
-namespace {
 
 // Reads the state as if to send it as a snapshot, which verifies it.
 absl::Status VerifyState(const MapStore& map, const MapSpace& space) {
@@ -26,8 +25,6 @@ absl::Status VerifyState(const MapStore& map, const MapSpace& space) {
   return ScanRows(map, space, {Table::kLost, {}, std::nullopt, kScanPage},
                   [](const MapRow& /*row*/) { return ScanStep::kGoOn; });
 }
-
-}  // namespace
 
 absl::Status VerifyStates(const MapStore& map, const Recovered& node) {
   for (const RecoveredGroup& group : node.groups) {

@@ -10,6 +10,7 @@
 
 namespace quorate {
 
+absl::Status VerifyState(const MapStore& map, const MapSpace& space);
 // Verifies the state of each namespace of `node`, as `ReadNode` returned it.
 absl::Status VerifyStates(const MapStore& map, const Recovered& node);
 

@@ -147,7 +147,7 @@ class RebuildTest(unittest.TestCase):
         self.wait_for_rows()
 
     def test_salvage_takes_older_rows_and_says_so(self):
-        self.start(**COMPACTING)
+        self.start(log_budget_mb=1, **COMPACTING)
         self.fill()
         with self.cluster.client(1) as client:
             client.retry('SET', 'key0300', 'older')
@@ -155,8 +155,10 @@ class RebuildTest(unittest.TestCase):
             self.assertEqual(client.retry('GET', 'key0300'), b'older')
         self.cluster.stop(3)
         with self.cluster.client(1) as client:
-            for _ in range(30):
-                client.retry('SET', 'key0300', ROWS['key0300'])
+            client.retry('SET', 'key0300', ROWS['key0300'])
+            for _ in range(40):  # more than the others keep for node 3
+                client.retry('SET', 'filler', 'x' * 100_000)
+            client.retry('DEL', 'filler')
         self.wait_for_rows()
         self.stop()
         self.damage({1: 'key0300', 2: 'key0300'})
@@ -180,6 +182,21 @@ class RebuildTest(unittest.TestCase):
         self.assertIn(f'{len(ROWS) - len(rows)} of 1000 keys in all', report)
         self.assertLessEqual(rows.items(), ROWS.items())
         self.assertTrue(900 < len(rows) < 1000)
+
+    def test_an_unrepairable_namespace_is_dropped_and_restored(self):
+        self.start('orders', **COMPACTING)
+        self.fill()
+        backup = self.cluster.directory / 'backup'
+        self.assertEqual(self.quorate('backup', backup).returncode, 0)
+        self.damage(dict.fromkeys([1, 2, 3], self.distant_keys()[1]))
+        self.restart_and_scrub()
+        wait_until(lambda: 'unrepairable' in self.quorate('status').stdout, 'the members have given up')
+        with self.cluster.client(1) as client:
+            client.retry('SET', 'other namespaces', 'serve')
+            client.retry('NS.DROP', 'orders')
+        restored = self.quorate('restore', backup, '--ns', 'orders')
+        self.assertEqual(restored.returncode, 0, restored.stderr)
+        self.wait_for_rows()
 
 
 if __name__ == '__main__':

@@ -65,6 +65,7 @@ sim_tests = [
   'world_queue_test',
   'world_quiet_test',
   'world_run_test',
+  'world_salvage_test',
   'world_schedule_test',
   'check_watches_test',
   'world_history_test',
