@@ -18,9 +18,10 @@ RUNBOOKS = {
         'A node that refuses eventual writes': 'runbooks_test.py:a_node_that_refuses_eventual_writes',
     },
     'disaster-recovery.md': {
-        'Forcing a new cluster': 'runbooks_test.py:copy_a_directory',
-        'Every replica has lost its state': 'rebuild_test.py:the_same_key_of_compacted_logs',
-        'Salvage': 'salvage_test.py rebuild_test.py:salvage',
+        'Forcing a new cluster': 'runbooks_test.py:copy_a_directory runbooks_test.py:compare_survivors',
+        'Starting from a backup file': 'runbooks_test.py:start_from_a_backup_file',
+        'Every replica has lost its state': 'rebuild_test.py:the_same_key_of_compacted_logs rebuild_test.py:an_unrepairable',
+        'Salvage': 'salvage_test.py rebuild_test.py:salvage runbooks_test.py:compare_survivors',
     },
     'kubernetes.md': {
         **dict.fromkeys(['Founding a cluster', 'Replacing a lost volume'], 'kubernetes_test.py:founding'),
@@ -83,7 +84,7 @@ RUNBOOKS = {
 REFERENCE_PAGES = ['admin-api.md', 'cluster-performance.md', 'production.md']
 REFERENCE_SECTIONS = {
     'clocks.md': ['Clocks'],
-    'disaster-recovery.md': ['Disaster recovery'],
+    'disaster-recovery.md': ['Disaster recovery', 'The report', 'What damage costs', 'Limits'],
     'kubernetes.md': ['Kubernetes'],
     'members.md': ['How it works', 'Eventual namespaces', 'Host names and unreachable peers'],
     'operations.md': ['Operations', 'Authentication and TLS', 'Readiness', 'Log', 'Exit codes'],

@@ -211,6 +211,50 @@ class StorageTest(Runbook):
         self.shell(documented('storage.md', 'quorate restore'), {'new1:7001': self.cluster.place(1)})
         self.assert_serve(1)
 
+    def found_anew(self, start, replacements=None, code=0):
+        """Runs a command of disaster-recovery.md that creates node 1 of a new cluster, and starts that node."""
+        places = {'db1:7100': peer(1), 'EMPTY-DIRECTORY': 'new', '/etc/quorate/node.json': 'node1.json'}
+        output = self.shell(documented('disaster-recovery.md', start), {**places, **(replacements or {})}, code)
+        if code == 0:
+            shutil.rmtree(self.cluster.data(1))
+            (self.directory / 'new').rename(self.cluster.data(1))
+            self.cluster.settings.update(cluster='NEW-NAME', members={1: peer(1)})
+            self.cluster.start(NODE, 1)
+        return output
+
+    def test_start_from_a_backup_file(self):
+        self.create()
+        self.shell(documented('storage.md', 'quorate backup monday'), {'db1:7001': self.cluster.place(1)})
+        self.cluster.kill()
+        self.assertIn('quorate restore', self.found_anew('quorate-node alone OLD', {'OLD-DIRECTORY': 'monday.backup'}, code=78))
+        self.assertIn('quorate backup --verify', self.shell('quorate-node check monday.backup', code=78))
+        self.found_anew('quorate-node init')
+        self.shell(documented('disaster-recovery.md', 'quorate restore'), {'db1:7001': self.cluster.place(1)})
+        self.assert_serve(1)
+
+    def test_compare_survivors_and_salvage_them_together(self):
+        def last_entry(node):
+            report = self.shell(documented('disaster-recovery.md', 'quorate-node check'), {'OLD-DIRECTORY': f'node{node}'})
+            self.assertRegex(report, r'catalogue: last entry: term \d+, index \d+')
+            return tuple(map(int, re.search(r'namespace 0: .*; last entry: term (\d+), index (\d+)', report).groups()))
+
+        self.create()
+        self.cluster.stop(1)
+        with self.cluster.client(2) as client:
+            client.retry('SET', 'without node 1', 1)
+        self.cluster.stop(2)
+        self.cluster.kill()
+        self.assertLess(last_entry(1), last_entry(2))
+        for line in self.found_anew('quorate-node alone DATA1', {' DATA3': '', 'DATA': 'node'}).splitlines():
+            documented('disaster-recovery.md', line)
+        for node in (4, 5):
+            self.join(node)
+            self.change_members('Add node 4', {'4 ' + peer(4): f'{node} {peer(node)}'})
+        self.cluster.stop(1)
+        self.assert_serve(4, 5)
+        with self.cluster.client(4) as client:
+            self.assertEqual(client.retry('GET', 'without node 1'), b'1')
+
     def test_copy_a_directory_and_force_a_new_cluster_from_it(self):
         self.create()
         stop, copy, start = documented('storage.md', 'systemctl stop').split(' && ')
@@ -227,8 +271,8 @@ class StorageTest(Runbook):
         self.cluster.kill()
         shutil.rmtree(self.cluster.data(1))
         old = dict(self.cluster.settings)
-        self.shell(documented('disaster-recovery.md', 'quorate-node alone BACKUP'),
-                   {'db1:7100': peer(1), 'EMPTY-DIRECTORY': 'node1', '/etc/quorate/node.json': 'node1.json'})
+        self.shell(documented('disaster-recovery.md', 'quorate-node alone OLD-DIRECTORY'),
+                   {'OLD-DIRECTORY': 'BACKUP', 'db1:7100': peer(1), 'EMPTY-DIRECTORY': 'node1', '/etc/quorate/node.json': 'node1.json'})
         new = self.cluster.settings = {**old, 'cluster': 'NEW-NAME', 'members': {1: peer(1)}}
         self.cluster.start(NODE, 1)
         self.assert_serve(1)
