@@ -186,9 +186,10 @@ TEST_P(RocksLenient, AWrongBitInTheManifestOrInCurrentCostsNothing) {
 TEST_P(RocksLenient, OpeningKeepsTheFilesThatOnlyABadEndOfTheManifestNames) {
   const fs::path manifest = NewestFile("MANIFEST");
   const std::string intact = ContentOf(manifest);
-  const std::size_t last_record =
-      FindBadManifestRecord(intact.substr(0, intact.size() - 1)).value_or(0);
-  fs::resize_file(manifest, last_record);
+  std::size_t end = intact.size();
+  for (int record = 0; record < 2; ++record)  // of the last flush
+    end = FindBadManifestRecord(intact.substr(0, end - 1)).value_or(0);
+  fs::resize_file(manifest, end);
   fs::resize_file(manifest, intact.size());  // zeros
   ASSERT_NE(RowsOf(*RocksStore::Open(path(), {}).value()), rows());
   std::ofstream((path() + ".damaged") / manifest.filename(), std::ios::binary) << intact;
