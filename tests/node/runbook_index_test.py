@@ -49,6 +49,7 @@ RUNBOOKS = {
         **dict.fromkeys(['Damage that cannot be repaired', 'Offline check'], 'runbooks_test.py:replace_a_corrupt_member'),
         'Damage on several nodes': 'rebuild_test.py',
         'State store rebuild': 'scrub_test.py:a_manifest scrub_test.py:the_background_scrub',
+        'Old files': 'disk_fault_sweep_test.py io_errors_test.py:stores_that_were_set_aside',
         'Scrub': 'scrub_test.py:the_command',
         'Lost state store': 'repair_test.py:a_deleted_store repair_test.py:an_old_copy',
         'Replica divergence': 'repair_test.py:a_divergence runbooks_test.py:choose_among_replicas',
