@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/functional/function_ref.h"
+#include "absl/strings/str_cat.h"
 #include "engine/mode/mode.h"
 #include "engine/raft/configuration.h"
 #include "sim/scenario/record_fields.h"
@@ -34,6 +35,7 @@ struct JsonInput {
   std::string path;
   absl::Status& status;
 
+  bool Has(std::string_view key) const { return json.Find(key) != nullptr; }
   // Its value is null if there is no such member.
   JsonInput Member(std::string_view key) const;
   JsonInput Item(std::size_t index) const {
@@ -42,6 +44,11 @@ struct JsonInput {
   void Fail(std::string_view reason) const;
   // Returns `condition`.
   bool Check(bool condition, std::string_view reason) const;
+  template <class T>
+  void Assign(T& value, absl::StatusOr<T> result) const {
+    status.Update(result.status());
+    if (result.ok()) value = *std::move(result);
+  }
   // Requires a list. Stops after an error.
   void EachItem(absl::FunctionRef<void(const JsonInput&)> read) const;
   // The position of the value in `words`.
@@ -74,6 +81,7 @@ class MemberReader {
   std::size_t rank_ = 0;  // of `error_`; the lowest is reported
 };
 
+struct AsHex {};  // 64 bits as sixteen digits
 // The format of a list or object with one item on each line. `indent` is that of the closing bracket.
 struct AsLines {
   std::size_t indent;
@@ -167,10 +175,18 @@ class JsonCodec {
   }
 
   template <class T>
-  std::vector<std::string> PrintEach(const std::vector<T>& list, const auto&... format) {
+  void Parse(const JsonInput& in, std::vector<T>& list, const AsLines&) {
+    Parse(in, list);
+  }
+  template <class T>
+  std::string Print(const std::vector<T>& list, const AsLines& lines) {
+    return JoinJson("[]", PrintEach(list), lines);
+  }
+
+  std::vector<std::string> PrintEach(const auto& list, const auto&... format) {
     std::vector<std::string> items;
     items.reserve(list.size());
-    for (const T& item : list) items.push_back(derived().Print(item, format...));
+    for (const auto& item : list) items.push_back(derived().Print(item, format...));
     return items;
   }
 
@@ -181,6 +197,13 @@ class JsonCodec {
     in.Fail(value.ok() ? Dialect::OutOfRange(*value, format)
                        : std::string(value.status().message()));
     return 0;
+  }
+  static std::uint64_t ParseNumber(const JsonInput& in, AsHex) {
+    const std::string& text = in.json.text;
+    const bool is_hex = in.json.kind == JsonKind::kText && text.size() == 16 &&
+                        text.find_first_not_of("0123456789abcdef") == std::string::npos;
+    return in.Check(is_hex, "must be sixteen hexadecimal digits") ? std::stoull(text, nullptr, 16)
+                                                                  : 0;
   }
 
   static void Validate(const JsonInput& in, const auto& record) {
@@ -201,6 +224,9 @@ class JsonCodec {
     }
   }
 
+  static std::string PrintNumber(auto bits, AsHex) {
+    return QuoteJson(absl::StrCat(absl::Hex(bits, absl::kZeroPad16)));
+  }
   static std::string PrintNumber(auto value, const NumberFormat& format) {
     if (format.unit == Unit::kCount) return std::to_string(value);
     return Render(format.unit, static_cast<std::int64_t>(value));

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <optional>
-#include <span>
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_format.h"
@@ -11,138 +10,140 @@
 #include "engine/base/check.h"
 #include "engine/base/hex.h"
 #include "engine/rows/field_codec.h"
-#include "sim/scenario/json_fields.h"
+#include "sim/scenario/json_codec.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
+
+constexpr auto JsonWords(ProgramFault::Kind) {
+  return std::array{"pause", "lost_request", "lost_reply",  "pause_before",
+                    "hold",  "late_request", "kill_before", "kill_after"};
+}
+constexpr auto JsonWords(ProgramClock) { return std::array{"simulated", "real", "paced"}; }
+
 namespace {
 
-constexpr std::int64_t kMaxProgramNumber = 1'000'000'000;  // of a command or connection
-constexpr std::int64_t kMaxProgramNs = 1'000'000'000'000'000;
 constexpr std::int64_t kProgramsVersion = 2;  // stored: docs/reference/formats.md
 constexpr std::size_t kMaxShownCommandBytes = 160;
 
-std::string EncodeProgramBytes(std::string_view bytes) {
-  std::string text;
-  for (const char c : bytes) {
-    if (c >= ' ' && c <= '~' && c != '%') {
-      text += c;
-    } else {
-      absl::StrAppendFormat(&text, "%%%02x", static_cast<unsigned char>(c));
+class ProgramCodec : public JsonCodec<ProgramCodec> {
+ public:
+  using JsonCodec::Parse, JsonCodec::Print;
+  struct AsOnlyItem {};
+  static constexpr NumberFormat kAsNanoseconds = AsCount(0, 1'000'000'000'000'000);
+  // By ProgramStep::Kind. A step has exactly one of these keys.
+  static constexpr std::array kStepKeys = {"send",    "close",      "exit", "killed",
+                                           "running", "etcd_bytes", "etcd"};
+
+  explicit ProgramCodec(std::int64_t version) : version_(version) {}
+  std::int64_t version() const { return version_; }
+  static std::string ExpectedWords(WordList words) {
+    return "must be one of " + ListWords(words, "", ", ");
+  }
+
+  void Fields(MaybeConst<ProgramScript> auto& self, auto& field) {
+    field("version", version_, kAlwaysWritten, AsCount(1, kProgramsVersion));
+    field("clients", self.clients, kRequired, AsCount(1, kMaxProgramClients));
+    field.EndLeadingKeys();
+    clients_ = self.clients;
+    field("seed", self.seed, kAlwaysWritten, AsHex{});
+    field("faults", self.faults, kAlwaysWritten, AsLines{6});
+    field("steps", self.steps, kAlwaysWritten, AsLines{6});
+  }
+
+  void Fields(MaybeConst<ProgramFault> auto& self, auto& field) {
+    field("client", self.client, kRequired, AsCount(0, clients_ - 1));
+    field("command", self.command, kOptional);
+    field("nth", self.nth, kRequired, AsCount());
+    field("do", self.kind, kRequired);
+    field.EndLeadingKeys();
+    field("for", self.for_ns, kOptional, AsDuration());
+  }
+
+  void Fields(MaybeConst<ProgramStep> auto& self, auto& field) {
+    using Kind = ProgramStep::Kind;
+    const auto of_kind = [&](Kind kind, auto&& value, auto... format) {
+      field(kStepKeys.at(static_cast<std::size_t>(kind)), value, OmitIf(self.kind != kind),
+            format...);
+    };
+    const bool sends = self.kind == Kind::kCommand || self.kind >= Kind::kEtcdBytes;
+    field("program", self.program, kAlwaysWritten, AsCount(0, clients_ + 1));
+    field("connection", self.connection, OmitIf(!sends), AsCount());
+    of_kind(Kind::kCommand, self.arguments);
+    of_kind(Kind::kClose, self.connection, AsCount());
+    of_kind(Kind::kExit, self.exit_code, AsCount(0, 255));
+    of_kind(Kind::kKill, std::true_type());
+    of_kind(Kind::kRunning, std::true_type());
+    of_kind(Kind::kEtcdBytes, self.arguments, AsOnlyItem{});
+    of_kind(Kind::kEtcdCall, self.arguments);
+    field("reply", self.reply, kOptional);
+    field("output", self.output, kOptional);
+    field("fault", self.fault, kOptional);
+    field("at_ns", self.at_ns, kOptional, kAsNanoseconds);
+    field("ended_ns", self.ended_ns, kOptional, kAsNanoseconds);
+    field("after", self.after, kOptional, AsCount());
+    field("node", self.node, kOptional, AsCount());
+    field("group", self.group, kOptional, AsCount());
+    field("timeout_ns", self.timeout_ns, OmitIf(self.timeout_ns == ProgramStep::kNoTimeout),
+          kAsNanoseconds);
+    field("overlaps", self.overlaps, kOptional);
+    field("gives_up", self.gives_up, kOptional);
+    field("clock", self.clock, kOptional);
+    field("really_slept", self.has_really_slept, kOptional);
+    field("etcd_digest", self.etcd_digest, kOptional, AsCount(0, UINT32_MAX));
+  }
+  void Parse(const JsonInput& in, ProgramStep& step) {
+    JsonCodec::Parse(in, step);
+    const auto is_given = [&in](const char* key) { return in.Has(key); };
+    in.Check(
+        std::ranges::count_if(kStepKeys, is_given) == 1,
+        R"(needs one of "send", "close", "exit", "killed", "running", "etcd" and "etcd_bytes")");
+    step.kind = static_cast<ProgramStep::Kind>(std::ranges::find_if(kStepKeys, is_given) -
+                                               kStepKeys.begin());
+  }
+
+  void Parse(const JsonInput& in, std::true_type&) { in.Check(in.json.flag, "must be true"); }
+  std::string Print(std::true_type) { return "true"; }
+
+  void Parse(const JsonInput& in, std::vector<std::string>& arguments) {
+    JsonCodec::Parse(in, arguments);
+    in.Check(!in.json.items.empty(), "must not be empty");
+  }
+  void Parse(const JsonInput& in, std::vector<std::string>& list, AsOnlyItem) {
+    Parse(in, list.emplace_back());
+  }
+  std::string Print(const std::vector<std::string>& list, AsOnlyItem) { return Print(list.at(0)); }
+
+  void Parse(const JsonInput& in, std::string& bytes) {
+    in.Check(in.json.kind == JsonKind::kText, "must be a string");
+    for (std::string_view rest = in.json.text; !rest.empty();) {
+      if (rest.front() != '%') {
+        bytes += rest.front();
+        rest.remove_prefix(1);
+        continue;
+      }
+      const std::string byte = DecodeHex(rest.substr(1, 2)).value_or("");
+      if (byte.size() != 1) return in.Fail("\"%\" must be followed by two hexadecimal digits");
+      bytes += byte;
+      rest.remove_prefix(3);
     }
   }
-  return QuoteJson(text);
-}
-
-absl::Status ReadProgramBytes(const std::string& path, const Json& json, std::string& out) {
-  if (json.kind != JsonKind::kText) return Complaint(path, "must be a string");
-  for (std::string_view rest = json.text; !rest.empty();) {
-    if (rest.front() != '%') {
-      out += rest.front();
-      rest.remove_prefix(1);
-      continue;
+  std::string Print(const std::string& bytes) {
+    std::string text;
+    for (const char c : bytes) {
+      if (c >= ' ' && c <= '~' && c != '%') {
+        text += c;
+      } else {
+        absl::StrAppendFormat(&text, "%%%02x", static_cast<unsigned char>(c));
+      }
     }
-    const std::optional<std::string> byte = DecodeHex(rest.substr(1, 2));
-    if (!byte || byte->size() != 1)
-      return Complaint(path, "\"%\" must be followed by two hexadecimal digits");
-    out += *byte;
-    rest.remove_prefix(3);
+    return QuoteJson(text);
   }
-  return absl::OkStatus();
-}
 
-// By the values of their enums. Stored.
-constexpr std::array kProgramFaultNames = {"pause", "lost_request", "lost_reply",  "pause_before",
-                                           "hold",  "late_request", "kill_before", "kill_after"};
-constexpr std::array kProgramClockNames = {"simulated", "real", "paced"};
-
-template <class Enum>
-absl::Status ReadProgramWord(const std::string& path, const Json& json,
-                             std::span<const char* const> names, Enum& out) {
-  const auto found = std::ranges::find(names, json.text);
-  if (found == names.end()) return Complaint(path, "must be one of " + absl::StrJoin(names, ", "));
-  out = static_cast<Enum>(found - names.begin());
-  return absl::OkStatus();
-}
-
-absl::Status ReadProgramFault(const std::string& path, const Json& json, ProgramScript& programs) {
-  for (const char* key : {"client", "nth", "do"}) {
-    if (json.Find(key) == nullptr) return Complaint(Under(path, key), "is missing");
-  }
-  ProgramFault& fault = programs.faults.emplace_back();
-  return EachKey(path, json, [&](const std::string& key, const std::string& at, const Json& value) {
-    if (key == "client") return ReadCount(at, value, 0, programs.clients - 1, fault.client);
-    if (key == "nth") return ReadCount(at, value, 0, kMaxProgramNumber, fault.nth);
-    if (key == "for") return ReadSpan(at, value, fault.for_ns);
-    if (key == "command") return ReadProgramBytes(at, value, fault.command);
-    return key == "do" ? ReadProgramWord(at, value, kProgramFaultNames, fault.kind)
-                       : UnknownKey(at);
-  });
-}
-
-// The keys that say what kind of step it is. nullopt: it is another key.
-std::optional<absl::Status> ReadProgramAction(const std::string& key, const std::string& at,
-                                              const Json& value, ProgramStep& step) {
-  using enum ProgramStep::Kind;
-  if (key == "close") {
-    step.kind = kClose;
-    return ReadCount(at, value, 0, kMaxProgramNumber, step.connection);
-  }
-  if (key == "exit") {
-    step.kind = kExit;
-    return ReadCount(at, value, 0, 255, step.exit_code);
-  }
-  if (key == "killed" || key == "running") {
-    step.kind = key == "killed" ? kKill : kRunning;
-    return value.flag ? absl::OkStatus() : Complaint(at, "must be true");
-  }
-  if (key == "etcd_bytes") {
-    step.kind = kEtcdBytes;
-    return ReadProgramBytes(at, value, step.arguments.emplace_back());
-  }
-  if (key != "send" && key != "etcd") return std::nullopt;
-  step.kind = key == "send" ? kCommand : kEtcdCall;
-  if (value.kind == JsonKind::kArray && value.items.empty())
-    return Complaint(at, "must not be empty");
-  return EachItem(at, value, [&](const std::string& place, const Json& item) {
-    return ReadProgramBytes(place, item, step.arguments.emplace_back());
-  });
-}
-
-absl::Status ReadProgramDetail(const std::string& key, const std::string& at, const Json& value,
-                               ProgramStep& step) {
-  if (key == "connection") return ReadCount(at, value, 0, kMaxProgramNumber, step.connection);
-  if (key == "reply") return ReadProgramBytes(at, value, step.reply);
-  if (key == "output") return ReadProgramBytes(at, value, step.output);
-  if (key == "at_ns") return ReadCount(at, value, 0, kMaxProgramNs, step.at_ns);
-  if (key == "ended_ns") return ReadCount(at, value, 0, kMaxProgramNs, step.ended_ns);
-  if (key == "timeout_ns") return ReadCount(at, value, 0, kMaxProgramNs, step.timeout_ns);
-  if (key == "after") return ReadCount(at, value, 0, kMaxProgramNumber, step.after);
-  if (key == "node") return ReadCount(at, value, 0, kMaxProgramNumber, step.node);
-  if (key == "group") return ReadCount(at, value, 0, kMaxProgramNumber, step.group);
-  if (key == "etcd_digest") return ReadCount(at, value, 0, UINT32_MAX, step.etcd_digest);
-  if (key == "fault") return ReadProgramWord(at, value, kProgramFaultNames, step.fault.emplace());
-  if (key == "clock") return ReadProgramWord(at, value, kProgramClockNames, step.clock);
-  if (key == "overlaps") return ReadFlag(at, value, step.overlaps);
-  if (key == "gives_up") return ReadFlag(at, value, step.gives_up);
-  return key == "really_slept" ? ReadFlag(at, value, step.has_really_slept) : UnknownKey(at);
-}
-
-absl::Status ReadProgramStep(const std::string& path, const Json& json, ProgramScript& programs) {
-  ProgramStep& step = programs.steps.emplace_back();
-  int actions = 0;
-  absl::Status status =
-      EachKey(path, json, [&](const std::string& key, const std::string& at, const Json& value) {
-        if (key == "program") return ReadCount(at, value, 0, programs.clients + 1, step.program);
-        const std::optional<absl::Status> action = ReadProgramAction(key, at, value, step);
-        actions += action ? 1 : 0;
-        return action ? *action : ReadProgramDetail(key, at, value, step);
-      });
-  if (!status.ok() || actions == 1) return status;
-  return Complaint(
-      path,
-      R"(needs one of "send", "close", "exit", "killed", "running", "etcd" and "etcd_bytes")");
-}
+ private:
+  std::int64_t version_;
+  std::int64_t clients_ = 0;
+};
 
 // In version 1, a program has had the reply to each command before its next step.
 void UpgradeProgramSteps(ProgramScript& programs) {
@@ -154,103 +155,22 @@ void UpgradeProgramSteps(ProgramScript& programs) {
   }
 }
 
-std::string WriteProgramFault(const ProgramFault& fault) {
-  return Cat(
-      R"({"client": )", fault.client,
-      fault.command.empty() ? "" : Cat(R"(, "command": )", EncodeProgramBytes(fault.command)),
-      R"(, "nth": )", fault.nth, R"(, "do": )", QuoteJson(NameOf(fault.kind)),
-      fault.for_ns > 0 ? Cat(R"(, "for": )", Render(Unit::kDuration, fault.for_ns)) : "", "}");
-}
-
-std::string WriteProgramAction(const ProgramStep& step) {
-  const auto encode = [](std::string* out, const std::string& one) {
-    *out += EncodeProgramBytes(one);
-  };
-  const std::string on = Cat(R"("connection": )", step.connection, ", ");
-  const std::string arguments = absl::StrJoin(step.arguments, ", ", encode);
-  switch (step.kind) {
-    case ProgramStep::Kind::kCommand:
-      return Cat(on, R"("send": [)", arguments, "]");
-    case ProgramStep::Kind::kEtcdCall:
-      return Cat(on, R"("etcd": [)", arguments, "]");
-    case ProgramStep::Kind::kEtcdBytes:
-      return Cat(on, R"("etcd_bytes": )", arguments);
-    case ProgramStep::Kind::kClose:
-      return Cat(R"("close": )", step.connection);
-    case ProgramStep::Kind::kExit:
-      return Cat(R"("exit": )", step.exit_code);
-    case ProgramStep::Kind::kKill:
-      return R"("killed": true)";
-    case ProgramStep::Kind::kRunning:
-      return R"("running": true)";
-  }
-  UNREACHABLE("closed list");
-}
-
-std::string WriteProgramStep(const ProgramStep& step) {
-  std::string text = Cat(R"({"program": )", step.program, ", ", WriteProgramAction(step));
-  const auto add = [&text](bool is_set, const char* key, const auto& value) {
-    if (is_set) text += Cat(", \"", key, "\": ", value);
-  };
-  add(!step.reply.empty(), "reply", EncodeProgramBytes(step.reply));
-  add(!step.output.empty(), "output", EncodeProgramBytes(step.output));
-  if (step.fault) add(true, "fault", QuoteJson(NameOf(*step.fault)));
-  add(step.at_ns != 0, "at_ns", step.at_ns);
-  add(step.ended_ns != 0, "ended_ns", step.ended_ns);
-  add(step.after != 0, "after", step.after);
-  add(step.node != 0, "node", step.node);
-  add(step.group != 0, "group", step.group);
-  add(step.timeout_ns != ProgramStep::kNoTimeout, "timeout_ns", step.timeout_ns);
-  add(step.overlaps, "overlaps", "true");
-  add(step.gives_up, "gives_up", "true");
-  add(step.clock != ProgramClock::kSimulated, "clock",
-      QuoteJson(kProgramClockNames.at(static_cast<std::size_t>(step.clock))));
-  add(step.has_really_slept, "really_slept", "true");
-  add(step.etcd_digest != 0, "etcd_digest", step.etcd_digest);
-  return text + "}";
-}
-
-template <class Item>
-std::string WriteProgramList(const std::vector<Item>& items, std::string (*write)(const Item&)) {
-  std::string text;
-  for (const Item& item : items) text += Cat(text.empty() ? "\n" : ",\n", "        ", write(item));
-  return Cat("[", text, text.empty() ? "]" : "\n      ]");
-}
-
 }  // namespace
 
 absl::Status ReadPrograms(const std::string& path, const Json& json, ProgramScript& out) {
-  const Json* const clients = json.Find("clients");
-  if (clients == nullptr) return Complaint(Under(path, "clients"), "is missing");
-  absl::Status status =
-      ReadCount(Under(path, "clients"), *clients, 1, kMaxProgramClients, out.clients);
-  std::int64_t version = 1;
-  if (const Json* const given = json.Find("version"))
-    status.Update(ReadCount(Under(path, "version"), *given, 1, kProgramsVersion, version));
-  if (!status.ok()) return status;
-  status =
-      EachKey(path, json, [&](const std::string& key, const std::string& at, const Json& value) {
-        if (key == "clients" || key == "version") return absl::OkStatus();
-        if (key == "seed") return ReadHex(at, value, out.seed);
-        if (key != "faults" && key != "steps") return UnknownKey(at);
-        return EachItem(at, value, [&](const std::string& place, const Json& item) {
-          return key == "faults" ? ReadProgramFault(place, item, out)
-                                 : ReadProgramStep(place, item, out);
-        });
-      });
-  if (status.ok() && version == 1) UpgradeProgramSteps(out);
+  absl::Status status;
+  ProgramCodec codec(1);  // which has no key `version`
+  codec.Parse({json, path, status}, out);
+  if (status.ok() && codec.version() == 1) UpgradeProgramSteps(out);
   return status;
 }
 
 std::string WritePrograms(const ProgramScript& programs) {
-  return Cat("{\n      \"version\": ", kProgramsVersion, ",\n      \"clients\": ", programs.clients,
-             ",\n      \"seed\": ", absl::StrFormat("\"%016x\"", programs.seed),
-             ",\n      \"faults\": ", WriteProgramList(programs.faults, WriteProgramFault),
-             ",\n      \"steps\": ", WriteProgramList(programs.steps, WriteProgramStep), "\n    }");
+  return ProgramCodec(kProgramsVersion).Print(programs, AsLines{4});
 }
 
 const char* NameOf(ProgramFault::Kind kind) {
-  return kProgramFaultNames.at(static_cast<std::size_t>(kind));
+  return JsonWords(kind).at(static_cast<std::size_t>(kind));
 }
 
 std::string RenderCommand(const std::vector<std::string>& arguments) {

@@ -48,13 +48,12 @@ class EntryCodec : public JsonCodec<EntryCodec> {
     in.Check(in.json.kind == JsonKind::kObject, "must be an object");
     const ActionSpec* const spec = FindAction(in.Member("do"));
     if (spec == nullptr) return;
-    const auto has = [&in](const char* key) { return in.json.Find(key) != nullptr; };
-    if (has("off")) scope_.fewest_nodes = scope_.most_nodes;
+    if (in.Has("off")) scope_.fewest_nodes = scope_.most_nodes;
     FieldReader field = ReaderOf(in);
     field.Skip("do");
-    if (has("at")) field("at", entry.when.emplace<AtTime>(), kRequired);
-    if (has("on")) field("on", entry.when.emplace<OnMark>(), kRequired);
-    field.Check(has("at") != has("on"), R"(needs either "at" or "on")");
+    if (in.Has("at")) field("at", entry.when.emplace<AtTime>(), kRequired);
+    if (in.Has("on")) field("on", entry.when.emplace<OnMark>(), kRequired);
+    field.Check(in.Has("at") != in.Has("on"), R"(needs either "at" or "on")");
     field.Take("off", kOptional, [&](const JsonInput& off) {
       off.Check(!scope_.resolved, "is not allowed: a resolved scenario draws nothing");
       entry.off_parts = ParseNumber(off, {Unit::kProbability, 0, kWhole});
@@ -62,12 +61,12 @@ class EntryCodec : public JsonCodec<EntryCodec> {
     if (spec->takes_for()) field("for", entry.for_ns, kOptional, AsDuration(1));
     if (spec->takes_zone())
       field.Take("zone", kOptional, [&](const JsonInput& zone) { entry.zone = ParseZone(zone); });
-    field.Check(!has("zone") || !has("node"), R"(needs either "node" or "zone")");
+    field.Check(!in.Has("zone") || !in.Has("node"), R"(needs either "node" or "zone")");
     entry.action = spec->prototype;
     std::visit([&](auto& action) { action.Fields(action, field); }, entry.action);
     field.Finish(Cat("unknown key of \"", spec->name, "\""));
     std::visit([&](auto& action) { this->Complete(in, action); }, entry.action);
-    if (has("off")) entry.needs_nodes = highest_node_;
+    if (in.Has("off")) entry.needs_nodes = highest_node_;
   }
   std::string Print(const ScheduleEntry& entry) {
     FieldWriter field = NewWriter();
@@ -167,9 +166,7 @@ class EntryCodec : public JsonCodec<EntryCodec> {
     });
   }
   void Parse(const JsonInput& in, LinkName& link) {
-    const absl::StatusOr<LinkName> read = ReadLinkName(in.path, in.json, scope_);
-    in.status.Update(read.status());
-    link = read.value_or(LinkName());
+    in.Assign(link, ReadLinkName(in.path, in.json, scope_));
     for (const LinkEnd& end : {link.from, link.to}) {
       if (!end.is_client) highest_node_ = std::max(highest_node_, end.number);
     }
@@ -182,7 +179,7 @@ class EntryCodec : public JsonCodec<EntryCodec> {
   void Complete(const JsonInput& in, T& action) {
     Validate(in, action);
     if constexpr (requires { action.node = LeaderOf{action.name_space}; }) {
-      if (in.json.Find("node") == nullptr) action.node = LeaderOf{action.name_space};
+      if (!in.Has("node")) action.node = LeaderOf{action.name_space};
     }
     if constexpr (std::same_as<T, ChangeMembersAction>) {
       for (const auto& [key, list] : in.json.members) {

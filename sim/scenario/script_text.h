@@ -4,7 +4,6 @@
 //   file; the reader of scenarios reads the same configuration from it.
 // Errors: a complaint with the path, as in reader.cc.
 #pragma once
-#include <array>
 #include <string>
 #include <string_view>
 
@@ -17,10 +16,6 @@ namespace quorate::sim {
 // The version that this program writes, and the only one that it reads. Stored: raise it when a meaning changes.
 inline constexpr int kResolvedVersion = 1;
 
-// By ConnectionRequest::Level.
-inline constexpr std::array<std::string_view, 4> kLevelWords = {"default", "linearizable", "quorum",
-                                                                "local"};
-
 struct ReadScriptResult {
   std::uint64_t engine_seed = 0;
   Script script;
@@ -30,7 +25,8 @@ absl::StatusOr<ReadScriptResult> ReadScript(std::string_view path, const Json& j
                                             const ScheduleScope& scope);
 std::string ScriptSchema();
 
-// The whole file. Requires: config.script.
+// The value of `script`, and the whole file. Both require config.script.
+std::string WriteScript(const RunConfig& config);
 std::string WriteResolved(std::string_view name, std::string_view about, const RunConfig& config);
 
 }  // namespace quorate::sim

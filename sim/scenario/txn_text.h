@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "sim/scenario/json.h"
+#include "sim/scenario/json_codec.h"
 #include "sim/scenario/script.h"
 
 namespace quorate::sim {
@@ -19,6 +19,6 @@ absl::StatusOr<std::string> ReadTxn(const std::string& path, const Json& json);
 
 // The fields of a watch command, in the same form.
 std::string WriteWatch(const ScriptedWatch& watch);
-absl::Status ReadWatch(const std::string& path, const Json& json, ScriptedWatch& watch);
+void ReadWatch(const JsonInput& in, ScriptedWatch& watch);
 
 }  // namespace quorate::sim
