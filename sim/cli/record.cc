@@ -3,124 +3,95 @@
 #include <utility>
 
 #include "engine/base/bytes.h"
+#include "sim/scenario/record_fields.h"
 
 namespace quorate::sim {
 namespace {
 
-void Put(Encoder& out, const Counters& counters) {
-  out.Varint(counters.size());
-  for (const auto& [name, count] : counters) {
-    out.Bytes(name);
-    out.Varint(count);
+// What a worker sends of each type. Both ends are the same program, so the layout may change.
+template <class T>
+void WorkerFields(T& self, auto& fields) {
+  if constexpr (MaybeConst<T, RunRecord>) {
+    fields(self.number, self.file, self.seed, self.end, self.how, self.result, self.variation);
+  } else if constexpr (MaybeConst<T, RunResult>) {
+    fields(self.verdict, self.violation, self.excuse, self.certificate, self.events,
+           self.virtual_ns, self.digest.value, self.injected, self.checked, self.marks,
+           self.operations, self.ignored, self.states.clusters, self.states.nodes, self.clients,
+           self.warnings, self.hazards, self.sightings);
+  } else if constexpr (MaybeConst<T, Violation>) {
+    fields(self.id, self.what, self.event);
+  } else if constexpr (MaybeConst<T, Excuse>) {
+    fields(self.groups, self.voters, self.quorum, self.lost, self.since_event, self.since_ns);
+  } else if constexpr (MaybeConst<T, Damage>) {
+    fields(self.node, self.fault, self.event, self.at_ns);
+  } else if constexpr (MaybeConst<T, ClientFigures>) {
+    fields(self.requests, self.successes, self.latencies, self.longest_write_gap_ns,
+           self.write_gap_sum_ns, self.runs_with_writes, self.failures);
+  } else if constexpr (MaybeConst<T, Sighting>) {
+    fields(self.feature_class, self.key, self.at_ns);
+  } else if constexpr (MaybeConst<T, Variation>) {
+    fields(self.redraws, self.branches, self.end_ns);
+  } else if constexpr (MaybeConst<T, Branch>) {
+    fields(self.kind, self.at_ns, self.salt);
+  } else {
+    fields(self.first, self.second);
   }
 }
 
-Counters TakeCounters(Decoder& in) {
-  Counters counters;
-  for (std::uint64_t left = in.CountOf(2); left > 0 && in.ok(); --left) {
-    std::string name(in.Bytes());
-    counters[std::move(name)] = in.Varint();
-  }
-  return counters;
-}
+struct WorkerEncoder {
+  Encoder out;
 
-// Numbers of states are all over 64 bits, so they go as they are.
-void Put(Encoder& out, const AbstractStates& states) {
-  out.Varint(states.clusters.size());
-  for (const std::uint64_t cluster : states.clusters) out.U64(cluster);
-  out.Varint(states.nodes.size());
-  for (const NodeCode node : states.nodes) out.Varint(node);
-}
-
-AbstractStates TakeStates(Decoder& in) {
-  AbstractStates states;
-  const std::uint64_t clusters = in.CountOf(8);
-  states.clusters.reserve(static_cast<std::size_t>(clusters));
-  for (std::uint64_t left = clusters; left > 0 && in.ok(); --left) {
-    states.clusters.push_back(in.U64());
-  }
-  for (std::uint64_t left = in.CountOf(1); left > 0 && in.ok(); --left) {
-    states.nodes.push_back(static_cast<NodeCode>(in.Varint()));
-  }
-  return states;
-}
-
-void Put(Encoder& out, const FiguresByNamespace& clients) {
-  out.Varint(clients.size());
-  for (const auto& [name, figures] : clients) {
-    out.Bytes(name);
-    out.Varint(figures.requests);
-    out.Varint(figures.successes);
-    out.Varint(figures.latencies.size());
-    for (const auto& [latency, count] : figures.latencies) {
-      out.Varint(static_cast<std::uint64_t>(latency));
-      out.Varint(count);
+  void operator()(const auto&... values) { (Put(values), ...); }
+  template <class T>
+  void Put(const T& value) {
+    if constexpr (std::is_scalar_v<T>) {
+      out.Varint(static_cast<std::uint64_t>(value));
+    } else if constexpr (kIsA<T, Strong>) {
+      out.Varint(value.value());
+    } else if constexpr (std::same_as<T, std::string>) {
+      out.Bytes(value);
+    } else if constexpr (kIsA<T, std::optional>) {
+      Put(value.has_value());
+      if (value) Put(*value);
+    } else if constexpr (kIsA<T, std::vector> || kIsA<T, std::map>) {
+      Put(value.size());
+      for (const auto& item : value) Put(item);
+    } else {
+      WorkerFields(value, *this);
     }
-    out.Varint(static_cast<std::uint64_t>(figures.longest_write_gap_ns));
-    out.Varint(static_cast<std::uint64_t>(figures.write_gap_sum_ns));
-    out.Varint(figures.runs_with_writes);
-    Put(out, figures.failures);
   }
-}
+};
 
-FiguresByNamespace TakeClientFigures(Decoder& in) {
-  FiguresByNamespace clients;
-  for (std::uint64_t left = in.CountOf(7); left > 0 && in.ok(); --left) {
-    ClientFigures& figures = clients[std::string(in.Bytes())];
-    figures.requests = in.Varint();
-    figures.successes = in.Varint();
-    for (std::uint64_t buckets = in.CountOf(2); buckets > 0 && in.ok(); --buckets) {
-      const auto latency = static_cast<std::int64_t>(in.Varint());
-      figures.latencies[latency] = in.Varint();
+struct WorkerDecoder {
+  Decoder in;
+
+  template <class... Ts>
+  void operator()(Ts&... values) {
+    ((values = Take<Ts>()), ...);
+  }
+  template <class T>
+  T Take() {
+    T value{};
+    if constexpr (std::is_scalar_v<T>) {
+      value = static_cast<T>(in.Varint());
+    } else if constexpr (kIsA<T, Strong>) {
+      value = T(Take<typename T::rep>());
+    } else if constexpr (std::same_as<T, std::string>) {
+      value = in.Bytes();
+    } else if constexpr (kIsA<T, std::optional>) {
+      if (Take<bool>()) value = Take<typename T::value_type>();
+    } else if constexpr (kIsA<T, std::vector>) {
+      for (std::uint64_t left = in.CountOf(1); left > 0 && in.ok(); --left)
+        value.push_back(Take<typename T::value_type>());
+    } else if constexpr (kIsA<T, std::map>) {
+      for (std::uint64_t left = in.CountOf(2); left > 0 && in.ok(); --left)
+        value.insert(Take<std::pair<typename T::key_type, typename T::mapped_type>>());
+    } else {
+      WorkerFields(value, *this);
     }
-    figures.longest_write_gap_ns = static_cast<std::int64_t>(in.Varint());
-    figures.write_gap_sum_ns = static_cast<std::int64_t>(in.Varint());
-    figures.runs_with_writes = in.Varint();
-    figures.failures = TakeCounters(in);
+    return value;
   }
-  return clients;
-}
-
-void Put(Encoder& out, const Excuse& excuse) {
-  out.Varint(excuse.groups.size());
-  for (const GroupId group : excuse.groups) out.Varint(group.value());
-  out.Varint(excuse.voters.size());
-  for (const NodeId voter : excuse.voters) out.Varint(voter.value());
-  out.Varint(excuse.quorum);
-  out.Varint(excuse.lost.size());
-  for (const Damage& damage : excuse.lost) {
-    out.Varint(damage.node.value());
-    out.Bytes(damage.fault);
-    out.Varint(damage.event);
-    out.U64(static_cast<std::uint64_t>(damage.at_ns));
-  }
-  out.Varint(excuse.since_event);
-  out.U64(static_cast<std::uint64_t>(excuse.since_ns));
-}
-
-NodeId TakeNode(Decoder& in) { return NodeId(static_cast<std::uint32_t>(in.Varint())); }
-
-Excuse TakeExcuse(Decoder& in) {
-  Excuse excuse;
-  for (std::uint64_t left = in.CountOf(1); left > 0 && in.ok(); --left) {
-    excuse.groups.emplace_back(static_cast<GroupId::rep>(in.Varint()));
-  }
-  for (std::uint64_t left = in.CountOf(1); left > 0 && in.ok(); --left) {
-    excuse.voters.push_back(TakeNode(in));
-  }
-  excuse.quorum = in.Varint();
-  for (std::uint64_t left = in.CountOf(11); left > 0 && in.ok(); --left) {
-    Damage damage;
-    damage.node = TakeNode(in);
-    damage.fault = in.Bytes();
-    damage.event = in.Varint();
-    damage.at_ns = static_cast<std::int64_t>(in.U64());
-    excuse.lost.push_back(std::move(damage));
-  }
-  excuse.since_event = in.Varint();
-  excuse.since_ns = static_cast<std::int64_t>(in.U64());
-  return excuse;
-}
+};
 
 }  // namespace
 
@@ -180,96 +151,16 @@ bool IsLiveness(std::string_view checker) {
 
 std::string EncodeRecord(const RunRecord& record) {
   std::string bytes;
-  Encoder out(bytes);
-  out.Varint(record.number);
-  out.Varint(record.file);
-  out.U64(record.seed);
-  out.U8(static_cast<std::uint8_t>(record.end));
-  out.Bytes(record.how);
-  const RunResult& result = record.result;
-  out.U8(static_cast<std::uint8_t>(result.verdict));
-  out.U8(result.violation ? 1 : 0);
-  if (result.violation) {
-    out.Bytes(result.violation->id);
-    out.Bytes(result.violation->what);
-    out.Varint(result.violation->event);
-  }
-  out.Bytes(result.excuse);
-  out.U8(result.certificate ? 1 : 0);
-  if (result.certificate) Put(out, *result.certificate);
-  out.Varint(result.events);
-  out.U64(static_cast<std::uint64_t>(result.virtual_ns));
-  out.U64(result.digest.value);
-  for (const Counters* counters :
-       {&result.injected, &result.checked, &result.marks, &result.operations, &result.ignored}) {
-    Put(out, *counters);
-  }
-  Put(out, result.states);
-  Put(out, result.clients);
-  out.Varint(result.warnings.size());
-  for (const std::string& warning : result.warnings) out.Bytes(warning);
-  out.Varint(result.hazards.size());
-  for (const auto& [kind, example] : result.hazards) {
-    out.Bytes(kind);
-    out.Bytes(example);
-  }
-  out.Varint(result.sightings.size());
-  for (const Sighting& sighting : result.sightings) {
-    out.U8(static_cast<std::uint8_t>(sighting.feature_class));
-    out.U64(sighting.key);
-    out.U64(static_cast<std::uint64_t>(sighting.at_ns));
-  }
-  out.Bytes(Render(record.variation));
+  WorkerEncoder{Encoder(bytes)}.Put(record);
   return bytes;
 }
 
 absl::StatusOr<RunRecord> DecodeRecord(std::string_view bytes) {
-  Decoder in(bytes);
-  RunRecord record;
-  record.number = in.Varint();
-  record.file = in.Varint();
-  record.seed = in.U64();
-  const std::uint8_t end = in.U8();
-  record.how = in.Bytes();
-  RunResult& result = record.result;
-  const std::uint8_t verdict = in.U8();
-  if (end > static_cast<std::uint8_t>(RunEnd::kNotStarted) ||
-      verdict > static_cast<std::uint8_t>(Verdict::kUnknown)) {
-    in.Fail();
-  }
-  record.end = static_cast<RunEnd>(end);
-  result.verdict = static_cast<Verdict>(verdict);
-  if (in.U8() != 0) {
-    Violation violation;
-    violation.id = in.Bytes();
-    violation.what = in.Bytes();
-    violation.event = in.Varint();
-    result.violation = std::move(violation);
-  }
-  result.excuse = in.Bytes();
-  if (in.U8() != 0) result.certificate = TakeExcuse(in);
-  result.events = in.Varint();
-  result.virtual_ns = static_cast<std::int64_t>(in.U64());
-  result.digest.value = in.U64();
-  for (Counters* counters :
-       {&result.injected, &result.checked, &result.marks, &result.operations, &result.ignored}) {
-    *counters = TakeCounters(in);
-  }
-  result.states = TakeStates(in);
-  result.clients = TakeClientFigures(in);
-  for (std::uint64_t left = in.CountOf(1); left > 0 && in.ok(); --left)
-    result.warnings.emplace_back(in.Bytes());
-  for (std::uint64_t left = in.CountOf(2); left > 0 && in.ok(); --left) {
-    const std::string kind(in.Bytes());
-    result.hazards[kind] = in.Bytes();
-  }
-  for (std::uint64_t left = in.CountOf(17); left > 0 && in.ok(); --left) {
-    result.sightings.push_back(
-        {static_cast<FeatureClass>(in.U8()), in.U64(), static_cast<std::int64_t>(in.U64())});
-  }
-  const absl::StatusOr<Variation> variation = ParseVariation(in.Bytes());
-  if (!in.done() || !variation.ok()) return absl::DataLossError("malformed result from a worker");
-  record.variation = *variation;
+  WorkerDecoder decoder{Decoder(bytes)};
+  auto record = decoder.Take<RunRecord>();
+  if (!decoder.in.done() || record.end > RunEnd::kNotStarted ||
+      record.result.verdict > Verdict::kUnknown)
+    return absl::DataLossError("malformed result from a worker");
   return record;
 }
 
