@@ -1,12 +1,10 @@
 #include "sim/cli/report.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
 #include "sim/cli/args.h"
 #include "sim/cli/client_report.h"
 #include "sim/cli/not_reached.h"
-#include "sim/cli/shard_report.h"
 #include "sim/report/text.h"
 #include "sim/scenario/hazard_kinds.h"
 #include "sim/scenario/text.h"
@@ -84,43 +82,6 @@ std::string RenderMarks(const Summary& summary) {
                 RightOf(Grouped(count.times), 11), "\n");
   }
   return text;
-}
-
-nlohmann::ordered_json CountersJson(const Counters& counters) {
-  nlohmann::ordered_json json = nlohmann::ordered_json::object();
-  for (const auto& [name, count] : counters) json[name] = count;
-  return json;
-}
-
-nlohmann::ordered_json MarksJson(const std::map<std::string, MarkCount>& marks) {
-  nlohmann::ordered_json json = nlohmann::ordered_json::object();
-  for (const auto& [name, count] : marks)
-    json[name] = {{"runs", count.runs}, {"times", count.times}};
-  return json;
-}
-
-nlohmann::ordered_json VerdictsJson(const std::map<Severity, std::uint64_t>& counts) {
-  nlohmann::ordered_json json = nlohmann::ordered_json::object();
-  for (const auto& [severity, count] : counts) json[NameOf(severity)] = count;
-  return json;
-}
-
-nlohmann::ordered_json ExcuseJson(const Excuse& excuse) {
-  nlohmann::ordered_json json = {{"groups", nlohmann::ordered_json::array()},
-                                 {"voters", nlohmann::ordered_json::array()},
-                                 {"quorum", excuse.quorum},
-                                 {"lost", nlohmann::ordered_json::array()},
-                                 {"since_event", excuse.since_event},
-                                 {"since_ns", excuse.since_ns}};
-  for (const GroupId group : excuse.groups) json["groups"].push_back(group.value());
-  for (const NodeId voter : excuse.voters) json["voters"].push_back(voter.value());
-  for (const Damage& damage : excuse.lost) {
-    json["lost"].push_back({{"node", damage.node.value()},
-                            {"fault", damage.fault},
-                            {"event", damage.event},
-                            {"at_ns", damage.at_ns}});
-  }
-  return json;
 }
 
 // XML 1.0 knows no other control characters than these three, even escaped.
@@ -380,81 +341,6 @@ std::string RenderResult(const RunResult& result) {
   text += RenderIgnored(result.ignored, WhyIgnored(result));
   text += RenderCounters("marks reached", result.marks);
   return text + RenderWarnings(result);
-}
-
-std::string RenderJson(const Summary& summary, std::uint64_t first_seed) {
-  nlohmann::ordered_json files = nlohmann::ordered_json::array();
-  for (const FileSummary& file : summary.files()) {
-    files.push_back({{"file", file.file},
-                     {"hash", Render(file.hash)},
-                     {"runs", file.runs},
-                     {"events", file.events},
-                     {"verdicts", VerdictsJson(file.by_severity)},
-                     {"marks", MarksJson(file.marks)},
-                     {"clients", ClientsJson(file.clients)}});
-    for (const auto& [kind, hazard] : file.hazards) {
-      files.back()["program_warnings"][kind] = {{"runs", hazard.runs},
-                                                {"number", hazard.number},
-                                                {"seed", hazard.seed},
-                                                {"example", hazard.example}};
-    }
-  }
-  std::map<Severity, std::uint64_t> verdicts;
-  nlohmann::ordered_json findings = nlohmann::ordered_json::array();
-  for (const Finding& finding : summary.findings()) {
-    nlohmann::ordered_json json = {{"verdict", NameOf(finding.severity)},
-                                   {"checker", finding.checker},
-                                   {"what", finding.what},
-                                   {"event", finding.event},
-                                   {"file", summary.files()[finding.file].file},
-                                   {"scenario", Render(summary.files()[finding.file].hash)},
-                                   {"seed", finding.seed},
-                                   {"number", finding.number},
-                                   {"fingerprint", FingerprintOf(finding)},
-                                   {"replay", ReplayLine(summary, finding)}};
-    if (!finding.variation.empty()) json["variation"] = Render(finding.variation);
-    if (finding.shrunk) {
-      json["shrunk"] = {{"nodes", finding.shrunk->nodes},
-                        {"operations", finding.shrunk->operations},
-                        {"faults", finding.shrunk->faults},
-                        {"events", finding.shrunk->events}};
-    }
-    if (finding.certificate) json["certificate"] = ExcuseJson(*finding.certificate);
-    findings.push_back(std::move(json));
-  }
-  for (const FileSummary& file : summary.files()) {
-    for (const auto& [severity, count] : file.by_severity) verdicts[severity] += count;
-  }
-  nlohmann::ordered_json json = {{"quorate_sim", 1},
-                                 {"version", summary.origin().version},
-                                 {"commit", summary.origin().commit},
-                                 {"exit_code", static_cast<int>(summary.exit_code())},
-                                 {"first_seed", first_seed},
-                                 {"seeds", summary.runs_asked_for()},
-                                 {"runs", summary.runs().size()},
-                                 {"run_twice", summary.twins()},
-                                 {"out_of_time", summary.out_of_time()},
-                                 {"interrupted", summary.interrupted()},
-                                 {"events", summary.events()},
-                                 {"simulated_ns", summary.virtual_ns()},
-                                 {"digest", Render(summary.digest())},
-                                 {"verdicts", VerdictsJson(verdicts)},
-                                 {"injected", CountersJson(summary.injected())},
-                                 {"checked", CountersJson(summary.checked())},
-                                 {"operations", CountersJson(summary.operations())},
-                                 {"left_out", summary.origin().options},
-                                 {"ignored", CountersJson(summary.ignored())},
-                                 {"marks", MarksJson(summary.marks())},
-                                 {"missed_gates", summary.MissedGates()},
-                                 {"warnings", summary.Warnings()},
-                                 {"clients", ClientsJson(summary.Clients())},
-                                 {"coverage", CoverageJson(summary)},
-                                 {"not_reached", NotReachedJson(summary)},
-                                 {"feature_pairs", FeaturePairsJson(summary)},
-                                 {"files", files},
-                                 {"findings", findings}};
-  if (summary.shard()) json["shard"] = ShardJson(summary);
-  return json.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
 }
 
 std::string RenderJUnit(const Summary& summary) {

@@ -39,6 +39,7 @@ std::string RenderTable(const Summary& summary, std::uint64_t first_seed);
 // Everything of one run, for `replay --verbose`.
 std::string RenderResult(const RunResult& result);
 
+// In shard_report.cc, with its reader.
 std::string RenderJson(const Summary& summary, std::uint64_t first_seed);
 std::string RenderJUnit(const Summary& summary);
 

@@ -13,6 +13,10 @@
 #include <utility>
 
 #include "sim/cli/args.h"
+#include "sim/cli/client_report.h"
+#include "sim/cli/not_reached.h"
+#include "sim/cli/report.h"
+#include "sim/scenario/record_fields.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -24,351 +28,378 @@ constexpr std::uint64_t kFormat = 1;              // of reports
 constexpr std::size_t kDigits = 16;               // of a number of 64 bits in hexadecimal
 constexpr std::uint64_t kMostRuns = 100'000'000;  // of one shard: weeks of a machine's time
 
-// Reads members by name and remembers the first one that is not as it should be.
-class Reader {
- public:
-  bool ok() const { return wrong_.empty(); }
-  const std::string& wrong() const { return wrong_; }
-  void Fail(std::string_view what) {
-    if (ok()) wrong_ = what;
-  }
+// ---- the keys ---------------------------------------------------------------------------------------------
+// `field.Derived(key, make)` is written for people, and not read. `make` gets the summary.
 
-  const ReportJson& Member(const ReportJson& from, const char* name) {
-    if (from.is_object()) {
-      const auto found = from.find(name);
-      if (found != from.end()) return *found;
-    }
-    Fail(name);
-    return nothing_;
-  }
-  std::uint64_t NumberOf(const ReportJson& json, std::string_view name) {
-    if (json.is_number_unsigned()) return json.get<std::uint64_t>();
-    Fail(name);
-    return 0;
-  }
-  std::uint64_t Number(const ReportJson& from, const char* name) {
-    return NumberOf(Member(from, name), name);
-  }
-  std::int64_t Signed(const ReportJson& from, const char* name) {
-    const ReportJson& json = Member(from, name);
-    if (json.is_number_integer()) return json.get<std::int64_t>();
-    Fail(name);
-    return 0;
-  }
-  std::string TextOf(const ReportJson& json, std::string_view name) {
-    if (json.is_string()) return json.get<std::string>();
-    Fail(name);
-    return "";
-  }
-  std::string Text(const ReportJson& from, const char* name) {
-    return TextOf(Member(from, name), name);
-  }
-  bool Flag(const ReportJson& from, const char* name) {
-    const ReportJson& json = Member(from, name);
-    if (json.is_boolean()) return json.get<bool>();
-    Fail(name);
-    return false;
-  }
-  std::uint64_t HexOf(std::string_view text, std::string_view name) {
-    std::uint64_t value = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, 16);
-    if (text.size() != kDigits || error != std::errc() || end != text.data() + text.size())
-      Fail(name);
-    return value;
-  }
-  std::uint64_t Hex(const ReportJson& from, const char* name) {
-    return HexOf(Text(from, name), name);
-  }
-  const ReportJson& List(const ReportJson& from, const char* name) {
-    const ReportJson& json = Member(from, name);
-    if (!json.is_array()) Fail(name);
-    return json.is_array() ? json : empty_;
-  }
-  const ReportJson& Object(const ReportJson& from, const char* name) {
-    const ReportJson& json = Member(from, name);
-    if (!json.is_object()) Fail(name);
-    return json.is_object() ? json : nothing_;
-  }
-  std::vector<std::string> Texts(const ReportJson& from, const char* name) {
-    std::vector<std::string> texts;
-    for (const ReportJson& one : List(from, name)) texts.push_back(TextOf(one, name));
-    return texts;
-  }
-
- private:
-  std::string wrong_;
-  const ReportJson nothing_ = ReportJson::object();
-  const ReportJson empty_ = ReportJson::array();
+// What a report holds in another form than `SuiteTotals`.
+struct ReportExtras {
+  std::uint64_t first_seed = 0;
+  std::uint64_t runs = 0;
+  // Only of a shard:
+  std::vector<FeatureSet> features_with = {};
+  std::map<CoverageTally::Step, std::string> states = {};  // concatenated, in hexadecimal
+  // "FILE SEED" or "FILE SEED VARIATION" for each run, with the file's position in the list.
+  std::optional<std::vector<std::string>> explored = {};
+  // One row for each feature, in the order of names: '1' for each that it met.
+  std::optional<std::map<std::string, std::string>> features_met = {};
 };
 
-Counters CountersOf(Reader& in, const ReportJson& from, const char* name) {
-  Counters counters;
-  for (const auto& [key, count] : in.Object(from, name).items()) {
-    counters[key] = in.NumberOf(count, name);
+using LatencyBucket = std::pair<std::int64_t, std::uint64_t>;
+
+template <class T>
+void ReportFields(T& self, auto& field) {
+  if constexpr (MaybeConst<T, FileSummary>) {
+    field("file", self.file);
+    field("hash", self.hash);
+    field("runs", self.runs);
+    field("events", self.events);
+    field("verdicts", self.by_severity);
+    field("marks", self.marks);
+    field.Derived("clients", [&](auto&) { return ClientsJson(self.clients); });
+    field("program_warnings", self.hazards, OmitIf(self.hazards.empty()));
+  } else if constexpr (MaybeConst<T, Finding>) {
+    field("verdict", self.severity);
+    field("checker", self.checker);
+    field("what", self.what);
+    field("event", self.event);
+    field.Derived("file", [&](auto& suite) { return suite.files()[self.file].file; });
+    field.Derived("scenario", [&](auto& suite) { return suite.files()[self.file].hash; });
+    field("seed", self.seed);
+    field("number", self.number);
+    field.Derived("fingerprint", [&](auto&) { return FingerprintOf(self); });
+    field("replay", self.replay);  // empty unless it was read, so the next line replaces it
+    field.Derived("replay", [&](auto& suite) { return ReplayLine(suite, self); });
+    if (!self.variation.empty())
+      field.Derived("variation", [&](auto&) { return Render(self.variation); });
+    field("shrunk", self.shrunk, OmitIf(!self.shrunk));
+    field("certificate", self.certificate, OmitIf(!self.certificate));
+  } else if constexpr (MaybeConst<T, RunSize>) {
+    field("nodes", self.nodes);
+    field("operations", self.operations);
+    field("faults", self.faults);
+    field("events", self.events);
+  } else if constexpr (MaybeConst<T, Excuse>) {
+    field("groups", self.groups);
+    field("voters", self.voters);
+    field("quorum", self.quorum);
+    field("lost", self.lost);
+    field("since_event", self.since_event);
+    field("since_ns", self.since_ns);
+  } else if constexpr (MaybeConst<T, Damage>) {
+    field("node", self.node);
+    field("fault", self.fault);
+    field("event", self.event);
+    field("at_ns", self.at_ns);
+  } else if constexpr (MaybeConst<T, MarkCount>) {
+    field("runs", self.runs);
+    field("times", self.times);
+  } else if constexpr (MaybeConst<T, HazardCount>) {
+    field("runs", self.runs);
+    field("number", self.number);
+    field("seed", self.seed);
+    field("example", self.example);
+  } else if constexpr (MaybeConst<T, TwinRun>) {
+    field("number", self.number);
+    field("sampled", self.sampled);
+    field("failed", self.failed);
+  } else if constexpr (MaybeConst<T, ClientFigures>) {
+    field("requests", self.requests);
+    field("latencies", self.latencies);
+    field("longest_write_gap_ns", self.longest_write_gap_ns);
+    field("write_gap_sum_ns", self.write_gap_sum_ns);
+    field("runs_with_writes", self.runs_with_writes);
+    field("failures", self.failures, kAlwaysWritten);
+  } else {
+    static_assert(MaybeConst<T, LatencyBucket>);
+    field("ns", self.first);
+    field("count", self.second);
   }
-  return counters;
 }
 
-std::map<std::string, MarkCount> MarksOf(Reader& in, const ReportJson& from,
-                                         const char* name = "marks") {
-  std::map<std::string, MarkCount> marks;
-  for (const auto& [key, count] : in.Object(from, name).items()) {
-    marks[key] = {in.Number(count, "runs"), in.Number(count, "times")};
+std::map<Severity, std::uint64_t> VerdictsOfSuite(const Summary& summary) {
+  std::map<Severity, std::uint64_t> verdicts;
+  for (const FileSummary& file : summary.files()) {
+    for (const auto& [severity, count] : file.by_severity) verdicts[severity] += count;
   }
-  return marks;
+  return verdicts;
 }
 
-Severity SeverityNamed(Reader& in, const std::string& name) {
-  for (auto severity = Severity::kSafety; severity != Severity::kPass;
-       severity = static_cast<Severity>(static_cast<int>(severity) + 1)) {
-    if (name == NameOf(severity)) return severity;
-  }
-  if (name != NameOf(Severity::kPass)) in.Fail("verdicts");
-  return Severity::kPass;
+void SuiteFields(auto& totals, auto& extras, auto& field) {
+  field("version", totals.origin.version);
+  field("commit", totals.origin.commit);
+  field.Derived("exit_code", [](auto& suite) { return static_cast<int>(suite.exit_code()); });
+  field("first_seed", extras.first_seed);
+  field("seeds", totals.seeds);
+  field("runs", extras.runs);
+  field("run_twice", totals.twins);
+  field("out_of_time", totals.out_of_time);
+  field("interrupted", totals.interrupted);
+  field("events", totals.events);
+  field("simulated_ns", totals.virtual_ns);
+  field("digest", totals.digest);
+  field.Derived("verdicts", VerdictsOfSuite);
+  field("injected", totals.injected);
+  field("checked", totals.checked);
+  field("operations", totals.operations);
+  field("left_out", totals.origin.options);
+  field("ignored", totals.ignored);
+  field("marks", totals.marks);
+  field.Derived("missed_gates", [](auto& suite) { return suite.MissedGates(); });
+  field.Derived("warnings", [](auto& suite) { return suite.Warnings(); });
+  field.Derived("clients", [](auto& suite) { return ClientsJson(suite.Clients()); });
+  field.Derived("coverage", CoverageJson);
+  field.Derived("not_reached", NotReachedJson);
+  field.Derived("feature_pairs", FeaturePairsJson);
+  field("files", totals.files);
+  field("findings", totals.findings);
 }
 
-Excuse ExcuseOf(Reader& in, const ReportJson& json) {
-  const auto node = [](std::uint64_t number) { return NodeId(static_cast<std::uint32_t>(number)); };
-  Excuse excuse;
-  for (const ReportJson& group : in.List(json, "groups")) {
-    excuse.groups.emplace_back(static_cast<GroupId::rep>(in.NumberOf(group, "groups")));
-  }
-  for (const ReportJson& voter : in.List(json, "voters")) {
-    excuse.voters.push_back(node(in.NumberOf(voter, "voters")));
-  }
-  excuse.quorum = in.Number(json, "quorum");
-  for (const ReportJson& lost : in.List(json, "lost")) {
-    excuse.lost.push_back({node(in.Number(lost, "node")), in.Text(lost, "fault"),
-                           in.Number(lost, "event"), in.Signed(lost, "at_ns")});
-  }
-  excuse.since_event = in.Number(json, "since_event");
-  excuse.since_ns = in.Signed(json, "since_ns");
-  return excuse;
+// The member "shard". `field.Extend` is a list with further keys for each item of an earlier one.
+void ShardFields(auto& totals, auto& extras, auto& field) {
+  field("index", totals.shard->index);
+  field("of", totals.shard->of);
+  field("program", totals.origin.program);
+  field.Extend("files", totals.files, [](auto& file, auto& more) {
+    more("path", file.path);
+    more("required_marks", file.required_marks);
+    more("marks_after_runs", file.marks_after_runs);
+    more("clients", file.clients, kAlwaysWritten);
+    if (!more.object.contains("clients")) return;  // as in the reports of earlier releases
+    more("client_bounds", file.client_bounds);
+    more("faults", file.faults);
+    more("warnings", file.warnings);
+    more("mark_shares", file.mark_shares);
+  });
+  field("run_twice", totals.twin_runs);
+  field("features_with", extras.features_with);
+  field("states", extras.states);
+  field("explored", extras.explored, OmitIf(!extras.explored));
+  field("programs", totals.origin.programs, OmitIf(totals.origin.programs.empty()));
+  field("features_met", extras.features_met, OmitIf(!extras.features_met));
 }
 
-ClientFigures ClientFiguresOf(Reader& in, const ReportJson& json) {
-  ClientFigures figures;
-  figures.requests = in.Number(json, "requests");
-  for (const ReportJson& bucket : in.List(json, "latencies")) {
-    const std::uint64_t count = in.Number(bucket, "count");
-    figures.latencies[in.Signed(bucket, "ns")] += count;
-    figures.successes += count;
-  }
-  figures.longest_write_gap_ns = in.Signed(json, "longest_write_gap_ns");
-  figures.write_gap_sum_ns = in.Signed(json, "write_gap_sum_ns");
-  figures.runs_with_writes = in.Number(json, "runs_with_writes");
-  if (json.contains("failures")) figures.failures = CountersOf(in, json, "failures");
-  if (figures.requests == 0 || figures.successes > figures.requests) in.Fail("clients");
-  return figures;
-}
+// ---- writing ----------------------------------------------------------------------------------------------
 
-// The reports of earlier releases have none of these members.
-void ReadClientsAndWarnings(Reader& in, const ReportJson& json, FileSummary& file) {
-  if (!json.contains("clients")) return;
-  for (const auto& [name, figures] : in.Object(json, "clients").items())
-    file.clients[name] = ClientFiguresOf(in, figures);
-  for (const auto& [name, bounds] : in.Object(json, "client_bounds").items()) {
-    if (!bounds.is_object()) return in.Fail("client_bounds");
-    for (const auto& [key, bound] : bounds.items())
-      file.client_bounds[name][key] = in.Signed(bounds, key.c_str());
-  }
-  const ReportJson& shares = in.Object(json, "mark_shares");
-  for (const auto& [mark, share] : shares.items())
-    file.mark_shares[mark] = in.Signed(shares, mark.c_str());
-  file.faults = MarksOf(in, json, "faults");
-  file.warnings = CountersOf(in, json, "warnings");
-}
+struct ReportWriter {
+  using Value = nlohmann::ordered_json;
+  const Summary& summary;
+  Value object = Value::object();
 
-void WriteClientsAndWarnings(const FileSummary& file, nlohmann::ordered_json& json) {
-  for (const char* key : {"clients", "client_bounds", "faults", "warnings"})
-    json[key] = nlohmann::ordered_json::object();
-  for (const auto& [name, figures] : file.clients) {
-    nlohmann::ordered_json latencies = nlohmann::ordered_json::array();
-    for (const auto& [ns, count] : figures.latencies)
-      latencies.push_back({{"ns", ns}, {"count", count}});
-    json["clients"][name] = {{"requests", figures.requests},
-                             {"latencies", latencies},
-                             {"longest_write_gap_ns", figures.longest_write_gap_ns},
-                             {"write_gap_sum_ns", figures.write_gap_sum_ns},
-                             {"runs_with_writes", figures.runs_with_writes},
-                             {"failures", figures.failures}};
+  void operator()(const char* key, const auto& value, const KeyPresence& presence = kRequired) {
+    if (presence.written != KeyPresence::Written::kNever) object[key] = Write(value);
   }
-  for (const auto& [name, bounds] : file.client_bounds) {
-    for (const auto& [key, bound] : bounds) json["client_bounds"][name][key] = bound;
-  }
-  for (const auto& [name, count] : file.faults)
-    json["faults"][name] = {{"runs", count.runs}, {"times", count.times}};
-  json["mark_shares"] = file.mark_shares;
-  for (const auto& [warning, runs] : file.warnings) json["warnings"][warning] = runs;
-}
-
-std::vector<FileSummary> ReadFiles(Reader& in, const ReportJson& report, const ReportJson& more) {
-  std::vector<FileSummary> files;
-  for (const ReportJson& json : in.List(report, "files")) {
-    FileSummary& file = files.emplace_back();
-    file.file = in.Text(json, "file");
-    file.hash = Digest{in.Hex(json, "hash")};
-    file.runs = in.Number(json, "runs");
-    file.events = in.Number(json, "events");
-    for (const auto& [name, count] : in.Object(json, "verdicts").items()) {
-      file.by_severity[SeverityNamed(in, name)] = in.NumberOf(count, "verdicts");
+  void Derived(const char* key, const auto& make) { object[key] = Write(make(summary)); }
+  void Extend(const char* key, const auto& list, const auto& fields) {
+    for (const auto& item : list) {
+      ReportWriter more{summary};
+      fields(item, more);
+      object[key].push_back(std::move(more.object));
     }
-    file.marks = MarksOf(in, json);
-    if (!json.contains("program_warnings")) continue;
-    for (const auto& [kind, hazard] : in.Object(json, "program_warnings").items()) {
-      file.hazards[kind] = {in.Number(hazard, "runs"), in.Number(hazard, "number"),
-                            in.Number(hazard, "seed"), in.Text(hazard, "example")};
+  }
+
+  template <class T>
+  Value Write(const T& value) const {
+    if constexpr (std::integral<T> || std::same_as<T, std::string> || std::same_as<T, Value>) {
+      return value;
+    } else if constexpr (kIsA<T, Strong> || kIsA<T, std::optional>) {
+      return Write(value.value());
+    } else if constexpr (kIsA<T, std::vector>) {
+      Value list = Value::array();
+      for (const auto& item : value) list.push_back(Write(item));
+      return list;
+    } else if constexpr (kIsA<T, std::map>) {
+      Value map = Value::object();
+      for (const auto& [key, item] : value) map[KeyText(key)] = Write(item);
+      return map;
+    } else {
+      ReportWriter field{summary};
+      ReportFields(value, field);
+      return std::move(field.object);
     }
   }
-  const ReportJson& list = in.List(more, "files");
-  if (files.empty() || list.size() != files.size()) {
-    in.Fail("files");
-    return files;
+  Value Write(Digest digest) const { return Render(digest); }
+  Value Write(Severity severity) const { return NameOf(severity); }
+  Value Write(const std::map<std::int64_t, std::uint64_t>& latencies) const {
+    return Write(std::vector<LatencyBucket>(latencies.begin(), latencies.end()));
   }
-  for (std::size_t i = 0; i < files.size(); ++i) {
-    files[i].path = in.Text(list[i], "path");
-    files[i].required_marks = in.Texts(list[i], "required_marks");
-    files[i].marks_after_runs = in.Number(list[i], "marks_after_runs");
-    ReadClientsAndWarnings(in, list[i], files[i]);
+  static std::string KeyText(Severity severity) { return NameOf(severity); }
+  static std::string KeyText(const auto& key) { return Cat(key); }
+};
+
+void AddShardExtras(const SuiteTotals& totals, ReportExtras& extras) {
+  for (const auto& [state, step] : totals.coverage.states())
+    extras.states[step] += Render(Digest{state});
+  for (std::size_t feature = 0; feature < kFeatures; ++feature)
+    extras.features_with.push_back(totals.coverage.pairs().With(feature));
+  if (totals.origin.is_exploration) {
+    extras.explored.emplace();
+    for (const RunLine& run : totals.runs)
+      extras.explored->push_back(
+          Cat(run.file, " ", run.seed, run.variation.empty() ? "" : " ", Render(run.variation)));
   }
-  return files;
+  if (!totals.meetings) return;
+  auto& rows = extras.features_met.emplace();
+  const std::vector<std::string> names = totals.meetings->Features();
+  for (const std::string& a : names) {
+    for (const std::string& b : names) rows[a] += totals.meetings->Met(a, b) ? '1' : '0';
+  }
 }
+
+// ---- reading ----------------------------------------------------------------------------------------------
+
+bool ParseReportNumber(std::string_view text, auto& number, int base) {
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  return error == std::errc() && end == text.data() + text.size();
+}
+
+// Ignores unknown keys. `Read` returns false for a value of the wrong type.
+struct ReportReader {
+  const ReportJson& object;
+  std::string& wrong;  // the first key that is missing or invalid
+
+  // Returns whether all is valid so far.
+  bool Check(bool is_valid, std::string_view key) {
+    if (!is_valid && wrong.empty()) wrong = key;
+    return wrong.empty();
+  }
+  void operator()(const char* key, auto& value, const KeyPresence& presence = kRequired) {
+    Check(object.contains(key) ? Read(object[key], value) : presence.if_missing == nullptr, key);
+  }
+  void Derived(const char* /*key*/, const auto& /*make*/) {}
+  void Extend(const char* key, auto& list, const auto& fields) {
+    const bool is_list = object.contains(key) && object[key].is_array();
+    if (!Check(is_list && !list.empty() && object[key].size() == list.size(), key)) return;
+    for (std::size_t i = 0; i < list.size(); ++i) {
+      ReportReader more{object[key][i], wrong};
+      fields(list[i], more);
+    }
+  }
+
+  template <class T>
+  bool Read(const ReportJson& json, T& value) {
+    if constexpr (std::integral<T> || std::same_as<T, std::string>) {
+      const bool is_valid =
+          std::is_signed_v<T> ? json.is_number_integer() : json.type() == ReportJson(T()).type();
+      if (is_valid) json.get_to(value);
+      return is_valid;
+    } else if constexpr (kIsA<T, Strong>) {
+      if (json.is_number_unsigned()) value = T(json.get<typename T::rep>());
+      return json.is_number_unsigned();
+    } else if constexpr (kIsA<T, std::optional>) {
+      return Read(json, value.emplace());
+    } else if constexpr (kIsA<T, std::vector>) {
+      if (!json.is_array()) return false;
+      for (const ReportJson& item : json) {
+        if (!Read(item, value.emplace_back())) return false;
+      }
+    } else if constexpr (kIsA<T, std::map>) {
+      if (!json.is_object()) return false;
+      for (const auto& [name, item] : json.items()) {
+        typename T::key_type key{};
+        if (Read(ReportJson(name), key) && Read(item, value[key])) continue;
+        // A bound or a share is reported by its own name.
+        if (std::is_signed_v<typename T::mapped_type>) Check(false, name);
+        return false;
+      }
+    } else {
+      if (std::same_as<T, RunSize> && !json.is_object()) return false;
+      ReportReader field{json, wrong};
+      if constexpr (std::same_as<T, Finding>) field("number", value.number);
+      ReportFields(value, field);
+    }
+    return true;
+  }
+  bool Read(const ReportJson& json, Digest& digest) {
+    std::string text;
+    return Read(json, text) && text.size() == kDigits && ParseReportNumber(text, digest.value, 16);
+  }
+  bool Read(const ReportJson& key, CoverageTally::Step& step) {
+    return ParseReportNumber(key.get<std::string>(), step, 10) && step <= 64;
+  }
+  bool Read(const ReportJson& json, Severity& severity) {
+    severity = Severity::kSafety;
+    while (severity != Severity::kPass && json != NameOf(severity))
+      severity = static_cast<Severity>(static_cast<int>(severity) + 1);
+    return json.is_string() && Check(json == NameOf(severity), "verdicts");
+  }
+  bool Read(const ReportJson& json, std::map<std::int64_t, std::uint64_t>& latencies) {
+    std::vector<LatencyBucket> buckets;
+    const bool is_valid = Read(json, buckets);
+    for (const auto& [ns, count] : buckets) latencies[ns] += count;
+    return is_valid;
+  }
+  bool Read(const ReportJson& json, ClientFigures& figures) {
+    Read<ClientFigures>(json, figures);
+    for (const auto& [ns, count] : figures.latencies) figures.successes += count;
+    return figures.requests > 0 && figures.successes <= figures.requests;
+  }
+};
 
 bool IsOwnRun(const SuiteTotals& totals, std::uint64_t number) {
   return number % totals.shard->of == totals.shard->index &&
          number / totals.shard->of < totals.runs.size();
 }
 
-std::vector<Finding> FindingsOf(Reader& in, const ReportJson& report, const ShardReport& of) {
-  std::vector<Finding> findings;
-  for (const ReportJson& json : in.List(report, "findings")) {
-    Finding& finding = findings.emplace_back();
-    finding.number = in.Number(json, "number");
-    finding.seed = in.Number(json, "seed");
-    if (!in.ok() || !IsOwnRun(of.totals, finding.number)) {
-      in.Fail("findings");
-      break;
-    }
-    const RunLine& run = of.totals.runs[finding.number / of.totals.shard->of];
-    finding.file = run.file;
-    finding.variation = run.variation;
-    finding.severity = SeverityNamed(in, in.Text(json, "verdict"));
-    finding.checker = in.Text(json, "checker");
-    finding.what = in.Text(json, "what");
-    finding.event = in.Number(json, "event");
-    finding.replay = in.Text(json, "replay");
-    if (json.contains("certificate")) finding.certificate = ExcuseOf(in, json["certificate"]);
-    if (json.contains("shrunk")) {
-      const ReportJson& size = in.Object(json, "shrunk");
-      finding.shrunk = RunSize{in.Signed(size, "nodes"), in.Number(size, "operations"),
-                               in.Number(size, "faults"), in.Number(size, "events")};
-    }
-    if (finding.seed != run.seed || finding.severity == Severity::kPass) in.Fail("findings");
-  }
-  return findings;
-}
-
-// "FILE SEED" or "FILE SEED VARIATION", with the file's position in the list.
-RunLine ExploredRunOf(Reader& in, const ReportJson& json, std::uint64_t number, std::size_t files) {
-  RunLine run{number};
-  std::istringstream words(in.TextOf(json, "explored"));
-  if (!(words >> run.file >> run.seed) || run.file >= files) in.Fail("explored");
-  std::string text;
-  words >> text;
-  const absl::StatusOr<Variation> variation = ParseVariation(text);
-  if (!variation.ok()) in.Fail("explored");
-  run.variation = variation.value_or(Variation());
-  return run;
-}
-
 // The runs of a shard are its first ones, in order: only their number need be known. An exploration lists them.
-void RunsOf(Reader& in, const ReportJson& report, ShardReport& of) {
-  SuiteTotals& totals = of.totals;
+void RestoreRuns(ReportReader& in, const ReportExtras& extras, SuiteTotals& totals) {
   const Shard& shard = *totals.shard;
-  const std::uint64_t runs = in.Number(report, "runs");
   const std::uint64_t most =
       shard.index < totals.seeds ? (totals.seeds - shard.index - 1) / shard.of + 1 : 0;
   std::uint64_t by_file = 0;
   for (const FileSummary& file : totals.files) by_file += file.runs;
-  if (runs > most || by_file != runs || runs > kMostRuns) in.Fail("runs");
-  totals.origin.is_exploration = report["shard"].contains("explored");
-  if (totals.origin.is_exploration && in.List(report["shard"], "explored").size() != runs)
-    in.Fail("explored");
-  if (!in.ok()) return;
-  for (std::uint64_t place = 0; place < runs; ++place) {
+  in.Check(extras.runs <= std::min(most, kMostRuns) && by_file == extras.runs, "runs");
+  if (!in.Check(!extras.explored || extras.explored->size() == extras.runs, "explored")) return;
+  totals.origin.is_exploration = extras.explored.has_value();
+  for (std::uint64_t place = 0; place < extras.runs; ++place) {
     const std::uint64_t number = shard.index + place * shard.of;
-    const std::size_t files = totals.files.size();
-    totals.runs.push_back(totals.origin.is_exploration
-                              ? ExploredRunOf(in, report["shard"]["explored"][place], number, files)
-                              : RunLine{number, number % files, of.first_seed + number});
+    totals.runs.push_back({number, number % totals.files.size(), extras.first_seed + number});
+    if (!extras.explored) continue;
+    RunLine& run = totals.runs.back();
+    std::istringstream words((*extras.explored)[place]);
+    in.Check(words >> run.file >> run.seed && run.file < totals.files.size(), "explored");
+    std::string text;
+    words >> text;
+    const absl::StatusOr<Variation> variation = ParseVariation(text);
+    if (in.Check(variation.ok(), "explored")) run.variation = *variation;
+  }
+  for (Finding& finding : totals.findings) {
+    if (!in.Check(IsOwnRun(totals, finding.number), "findings")) return;
+    const RunLine& run = totals.runs[finding.number / shard.of];
+    finding.file = run.file;
+    finding.variation = run.variation;
+    in.Check(finding.seed == run.seed && finding.severity != Severity::kPass, "findings");
   }
 }
 
-CoverageTally CoverageOf(Reader& in, const ReportJson& shard) {
-  CoverageTally tally;
-  for (const auto& [name, json] : in.Object(shard, "states").items()) {
-    const std::string numbers = in.TextOf(json, "states");
-    std::uint64_t step = 0;
-    const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), step);
-    if (error != std::errc() || end != name.data() + name.size() || step > 64 ||
-        numbers.size() % kDigits != 0)
-      in.Fail("states");
-    for (std::size_t at = 0; in.ok() && at < numbers.size(); at += kDigits) {
-      tally.AddState(in.HexOf(std::string_view(numbers).substr(at, kDigits), "states"),
-                     static_cast<CoverageTally::Step>(step));
+void RestoreCoverage(ReportReader& in, const ReportExtras& extras, CoverageTally& tally) {
+  for (const auto& [step, numbers] : extras.states) {
+    for (std::size_t at = 0; at < numbers.size(); at += kDigits) {
+      Digest state;
+      in.Check(in.Read(numbers.substr(at, kDigits), state), "states");
+      tally.AddState(state.value, step);
     }
   }
+  if (!in.Check(extras.features_with.size() == kFeatures, "features_with")) return;
   FeaturePairs pairs;
-  const ReportJson& with = in.List(shard, "features_with");
-  if (with.size() != kFeatures) in.Fail("features_with");
-  for (std::size_t feature = 0; in.ok() && feature < kFeatures; ++feature) {
-    pairs.SetWith(feature, static_cast<FeatureSet>(in.NumberOf(with[feature], "features_with")));
-  }
+  for (std::size_t i = 0; i < kFeatures; ++i) pairs.SetWith(i, extras.features_with[i]);
   tally.AddPairs(pairs);
-  return tally;
 }
 
-// An object with one row for each feature, in the order of names: '1' for each that it met.
-std::optional<FeatureMeetings> MeetingsOf(Reader& in, const ReportJson& shard) {
-  constexpr const char* kKey = "features_met";
-  if (!shard.contains(kKey)) return std::nullopt;
-  std::vector<std::string> names;
-  std::vector<std::string> rows;
-  for (const auto& [name, row] : in.Object(shard, kKey).items()) {
-    names.push_back(name);
-    rows.push_back(in.TextOf(row, kKey));
-  }
-  for (const std::string& row : rows) {
-    if (row.size() != names.size() || row.find_first_not_of("01") != std::string::npos)
-      in.Fail(kKey);
-  }
+std::optional<FeatureMeetings> MeetingsOf(ReportReader& in, const ReportExtras& extras) {
+  if (!extras.features_met) return std::nullopt;
+  const std::vector<std::pair<std::string, std::string>> rows(extras.features_met->begin(),
+                                                              extras.features_met->end());
   FeatureMeetings meetings;
-  for (std::size_t a = 0; in.ok() && a < names.size(); ++a) {
-    for (std::size_t b = a; b < names.size(); ++b) {
-      if (rows[a][b] != rows[b][a] || rows[a][a] != '1') in.Fail(kKey);
-      if (rows[a][b] == '1') meetings.AddRun({names[a], names[b]});
+  for (std::size_t a = 0; a < rows.size(); ++a) {
+    const auto& [name, row] = rows[a];
+    const bool is_row = row.size() == rows.size() && row.find_first_not_of("01") == row.npos;
+    if (!in.Check(is_row && row[a] == '1', "features_met")) break;
+    for (std::size_t b = 0; b <= a; ++b) {
+      in.Check(row[b] == rows[b].second[a], "features_met");
+      if (row[b] == '1') meetings.AddRun({rows[b].first, name});
     }
   }
   return meetings;
-}
-
-nlohmann::ordered_json MeetingRows(const FeatureMeetings& meetings) {
-  nlohmann::ordered_json rows = nlohmann::ordered_json::object();
-  const std::vector<std::string> names = meetings.Features();
-  for (const std::string& a : names) {
-    std::string row;
-    for (const std::string& b : names) row += meetings.Met(a, b) ? '1' : '0';
-    rows[a] = row;
-  }
-  return rows;
-}
-
-std::vector<TwinRun> TwinsOf(Reader& in, const ReportJson& shard) {
-  std::vector<TwinRun> twins;
-  for (const ReportJson& json : in.List(shard, "run_twice")) {
-    twins.push_back({in.Number(json, "number"), in.Flag(json, "sampled"), in.Flag(json, "failed")});
-  }
-  return twins;
 }
 
 // ---- what is told twice must agree ------------------------------------------------------------------------
@@ -435,40 +466,22 @@ bool TwinsAgree(const SuiteTotals& totals) {
   return totals.twins <= totals.twin_runs.size();
 }
 
-void CheckSums(Reader& in, const SuiteTotals& totals) {
-  if (!VerdictsAgree(totals)) in.Fail("verdicts");
-  if (!EventsAgree(totals)) in.Fail("events");
-  if (!MarksAgree(totals)) in.Fail("marks");
-  if (!TwinsAgree(totals)) in.Fail("run_twice");
-}
-
-void ReadInto(Reader& in, const ReportJson& report, const ReportJson& shard, ShardReport& out) {
+void ReadInto(ReportReader& in, ShardReport& out) {
   SuiteTotals& totals = out.totals;
-  totals.shard = Shard{in.Number(shard, "index"), in.Number(shard, "of")};
-  if (in.ok() && totals.shard->index >= totals.shard->of) in.Fail("shard");
-  out.first_seed = in.Number(report, "first_seed");
-  totals.seeds = in.Number(report, "seeds");
-  totals.origin = {in.Text(shard, "program"), in.Text(report, "version"), in.Text(report, "commit"),
-                   in.Texts(report, "left_out")};
-  if (shard.contains("programs")) totals.origin.programs = in.Texts(shard, "programs");
-  totals.files = ReadFiles(in, report, shard);
-  if (in.ok()) RunsOf(in, report, out);
-  if (in.ok()) totals.findings = FindingsOf(in, report, out);
-  totals.events = in.Number(report, "events");
-  totals.virtual_ns = in.Signed(report, "simulated_ns");
-  totals.twins = in.Number(report, "run_twice");
-  totals.twin_runs = TwinsOf(in, shard);
-  totals.out_of_time = in.Flag(report, "out_of_time");
-  totals.interrupted = in.Flag(report, "interrupted");
-  totals.injected = CountersOf(in, report, "injected");
-  totals.checked = CountersOf(in, report, "checked");
-  totals.operations = CountersOf(in, report, "operations");
-  totals.ignored = CountersOf(in, report, "ignored");
-  totals.marks = MarksOf(in, report);
-  totals.coverage = CoverageOf(in, shard);
-  totals.meetings = MeetingsOf(in, shard);
-  totals.digest = Digest{in.Hex(report, "digest")};
-  if (in.ok()) CheckSums(in, totals);
+  totals.shard.emplace();
+  ReportExtras extras;
+  SuiteFields(totals, extras, in);
+  ReportReader shard{in.object["shard"], in.wrong};
+  ShardFields(totals, extras, shard);
+  if (!in.Check(totals.shard->index < totals.shard->of, "shard")) return;
+  out.first_seed = extras.first_seed;
+  RestoreRuns(in, extras, totals);
+  RestoreCoverage(in, extras, totals.coverage);
+  totals.meetings = MeetingsOf(in, extras);
+  in.Check(VerdictsAgree(totals), "verdicts");
+  in.Check(EventsAgree(totals), "events");
+  in.Check(MarksAgree(totals), "marks");
+  in.Check(TwinsAgree(totals), "run_twice");
 }
 
 absl::Status WrongReport(const std::string& path, std::string_view why) {
@@ -477,46 +490,18 @@ absl::Status WrongReport(const std::string& path, std::string_view why) {
 
 }  // namespace
 
-nlohmann::ordered_json ShardJson(const Summary& summary) {
-  const SuiteTotals& totals = summary.totals();
-  nlohmann::ordered_json files = nlohmann::ordered_json::array();
-  for (const FileSummary& file : totals.files) {
-    files.push_back({{"path", file.path},
-                     {"required_marks", file.required_marks},
-                     {"marks_after_runs", file.marks_after_runs}});
-    WriteClientsAndWarnings(file, files.back());
+std::string RenderJson(const Summary& summary, std::uint64_t first_seed) {
+  ReportExtras extras{first_seed, summary.runs().size()};
+  ReportWriter report{summary};
+  report("quorate_sim", kFormat);
+  SuiteFields(summary.totals(), extras, report);
+  if (summary.shard()) {
+    AddShardExtras(summary.totals(), extras);
+    ReportWriter shard{summary};
+    ShardFields(summary.totals(), extras, shard);
+    report.object["shard"] = std::move(shard.object);
   }
-  nlohmann::ordered_json twins = nlohmann::ordered_json::array();
-  for (const TwinRun& run : totals.twin_runs) {
-    twins.push_back({{"number", run.number}, {"sampled", run.sampled}, {"failed", run.failed}});
-  }
-  std::map<CoverageTally::Step, std::string> by_step;
-  for (const auto& [state, step] : totals.coverage.states()) {
-    by_step[step] += Render(Digest{state});
-  }
-  nlohmann::ordered_json states = nlohmann::ordered_json::object();
-  for (const auto& [step, numbers] : by_step) states[std::to_string(step)] = numbers;
-  nlohmann::ordered_json with = nlohmann::ordered_json::array();
-  for (std::size_t feature = 0; feature < kFeatures; ++feature) {
-    with.push_back(totals.coverage.pairs().With(feature));
-  }
-  nlohmann::ordered_json json = {{"index", totals.shard->index},
-                                 {"of", totals.shard->of},
-                                 {"program", totals.origin.program},
-                                 {"files", files},
-                                 {"run_twice", twins},
-                                 {"features_with", with},
-                                 {"states", states}};
-  if (totals.origin.is_exploration) {
-    json["explored"] = nlohmann::ordered_json::array();
-    for (const RunLine& run : totals.runs) {
-      json["explored"].push_back(
-          Cat(run.file, " ", run.seed, run.variation.empty() ? "" : " ", Render(run.variation)));
-    }
-  }
-  if (!totals.origin.programs.empty()) json["programs"] = totals.origin.programs;
-  if (totals.meetings) json["features_met"] = MeetingRows(*totals.meetings);
-  return json;
+  return report.object.dump(2, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
 }
 
 absl::StatusOr<ShardReport> ParseShardReport(const std::string& path, const std::string& text) {
@@ -528,11 +513,12 @@ absl::StatusOr<ShardReport> ParseShardReport(const std::string& path, const std:
     return WrongReport(path, Cat("is not in report format ", kFormat));
   if (!report.contains("shard"))
     return WrongReport(path, "is the report of a whole suite, not of a shard (run --shard I/N)");
-  Reader in;
+  std::string wrong;
+  ReportReader in{report, wrong};
   ShardReport out;
   out.path = path;
-  ReadInto(in, report, report["shard"], out);
-  if (!in.ok()) return WrongReport(path, Cat("is a corrupt report: \"", in.wrong(), "\""));
+  ReadInto(in, out);
+  if (!wrong.empty()) return WrongReport(path, Cat("is a corrupt report: \"", wrong, "\""));
   return out;
 }
 

@@ -9,7 +9,6 @@
 //   each other.
 #pragma once
 #include <cstdint>
-#include <nlohmann/json_fwd.hpp>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -22,9 +21,6 @@ struct ShardReport {
   std::uint64_t first_seed = 0;
   SuiteTotals totals;  // with a shard
 };
-
-// Requires: the summary is that of a shard.
-nlohmann::ordered_json ShardJson(const Summary& summary);
 
 absl::StatusOr<ShardReport> ReadShardReport(const std::string& path);
 // The same from its text.
