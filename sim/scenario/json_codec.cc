@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sim/scenario/draw.h"
+
 namespace quorate::sim {
 
 std::string ListWords(WordList words, std::string_view quote, std::string_view last) {
@@ -29,6 +31,24 @@ bool JsonInput::Check(bool condition, std::string_view reason) const {
 void JsonInput::EachItem(absl::FunctionRef<void(const JsonInput&)> read) const {
   Check(json.kind == JsonKind::kArray, "must be a list");
   for (std::size_t i = 0; i < json.items.size() && status.ok(); ++i) read(Item(i));
+}
+
+void JsonInput::EachMember(
+    absl::FunctionRef<void(const std::string&, const JsonInput&)> read) const {
+  Check(json.kind == JsonKind::kObject, "must be an object");
+  for (const auto& [key, value] : json.members) {
+    if (status.ok()) read(key, {value, Under(path, key), status});
+  }
+}
+
+std::int64_t JsonInput::Number(Unit unit) const {
+  const absl::StatusOr<std::int64_t> value = ParseScalar(unit, json);
+  return Check(value.ok(), std::string(value.status().message())) ? *value : 0;
+}
+
+std::int64_t JsonInput::Probability() const {
+  const std::int64_t parts = Number(Unit::kProbability);
+  return Check(parts >= 0 && parts <= kWhole, "must be between 0 and 1") ? parts : 0;
 }
 
 std::optional<std::size_t> JsonInput::FindWord(WordList words) const {

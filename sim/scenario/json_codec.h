@@ -51,6 +51,14 @@ struct JsonInput {
   }
   // Requires a list. Stops after an error.
   void EachItem(absl::FunctionRef<void(const JsonInput&)> read) const;
+  // Likewise for an object.
+  void EachMember(absl::FunctionRef<void(const std::string& key, const JsonInput&)> read) const;
+  // These return false or 0 after an error.
+  bool Flag() const {
+    return Check(json.kind == JsonKind::kBool, "must be true or false") && json.flag;
+  }
+  std::int64_t Number(Unit unit) const;
+  std::int64_t Probability() const;
   // The position of the value in `words`.
   std::optional<std::size_t> FindWord(WordList words) const;
 };
@@ -131,7 +139,7 @@ class JsonCodec {
   template <class T>
   void Parse(const JsonInput& in, T& value, const auto&... format) {
     if constexpr (std::same_as<T, bool>) {
-      if (in.Check(in.json.kind == JsonKind::kBool, "must be true or false")) value = in.json.flag;
+      value = in.Flag();
     } else if constexpr (std::same_as<T, std::string>) {
       if (in.Check(in.json.kind == JsonKind::kText, "must be a string")) value = in.json.text;
     } else if constexpr (std::integral<T>) {
@@ -192,10 +200,9 @@ class JsonCodec {
 
   // Returns 0 after an error.
   static std::int64_t ParseNumber(const JsonInput& in, const NumberFormat& format) {
-    const absl::StatusOr<std::int64_t> value = ParseScalar(format.unit, in.json);
-    if (value.ok() && *value >= format.low && *value <= format.high) return *value;
-    in.Fail(value.ok() ? Dialect::OutOfRange(*value, format)
-                       : std::string(value.status().message()));
+    const std::int64_t value = in.Number(format.unit);
+    if (value >= format.low && value <= format.high) return value;
+    in.Fail(Dialect::OutOfRange(value, format));
     return 0;
   }
   static std::uint64_t ParseNumber(const JsonInput& in, AsHex) {

@@ -11,6 +11,7 @@
 #include "engine/base/match.h"
 #include "sim/scenario/clock_bound.h"
 #include "sim/scenario/field_groups.h"
+#include "sim/scenario/json_codec.h"
 #include "sim/scenario/mark_table.h"
 #include "sim/scenario/nearest.h"
 #include "sim/scenario/scenario.h"
@@ -69,11 +70,13 @@ class ScenarioReader {
     const Json* const resolved = json.Find("resolved");
     resolved_ = resolved != nullptr && resolved->text == std::to_string(kResolvedVersion);
     // Of another version every other complaint would be beside the point.
-    absl::Status status = ReadSpecial("format", *format);
-    if (status.ok() && resolved != nullptr) status = ReadSpecial("resolved", *resolved);
-    if (status.ok()) status = ReadGroup("$", json);
+    absl::Status status;
+    const JsonInput in{json, "$", status};
+    ReadSpecial(in.Member("format"));
+    if (resolved != nullptr) ReadSpecial(in.Member("resolved"));
+    ReadGroup(in);
     if (status.ok() && resolved_) status = CheckResolved();
-    if (status.ok()) status = ReadLater(json);
+    if (status.ok()) ReadLater(in);
     if (status.ok()) status = CheckWhole();
     if (!status.ok()) return status;
     if (scenario_.about.empty())
@@ -87,174 +90,123 @@ class ScenarioReader {
   }
 
  private:
-  absl::Status ReadGroup(const std::string& path, const Json& json) {
-    for (const auto& [key, value] : json.members) {
-      const std::string at = Under(path, key);
-      const int place = FindField(at);
-      absl::Status status;
-      if (place >= 0) {
-        status = ReadField(static_cast<std::size_t>(place), at, value);
-      } else if (IsGroup(at)) {
-        status = EnterGroup(at, value);
-      } else {
-        status = Complaint(at, UnknownKeyText(path, key));
-      }
-      if (!status.ok()) return status;
-    }
-    return absl::OkStatus();
+  void ReadGroup(const JsonInput& in) {
+    in.EachMember([&](const std::string& key, const JsonInput& value) {
+      const int place = FindField(value.path);
+      if (place >= 0) return ReadField(static_cast<std::size_t>(place), value);
+      if (IsGroup(value.path)) return EnterGroup(value);
+      value.Fail(UnknownKeyText(in.path, key));
+    });
   }
 
-  absl::Status EnterGroup(const std::string& path, const Json& json) {
-    const int gate = GateOf(path);
-    const bool zero = json.kind == JsonKind::kNumber && json.text == "0";
-    if (gate >= 0 && zero) return absl::OkStatus();  // "full": 0 says never
-    if (json.kind != JsonKind::kObject) {
-      return Complaint(path, gate >= 0 ? "must be an object, or 0 for never" : "must be an object");
-    }
-    const absl::Status status = ReadGroup(path, json);
-    if (!status.ok()) return status;
-    if (gate >= 0 && !named_[static_cast<std::size_t>(gate)]) {
-      return Complaint(Fields()[static_cast<std::size_t>(gate)].path,
-                       "is missing: without it this fault never happens");
-    }
-    return absl::OkStatus();
+  void EnterGroup(const JsonInput& in) {
+    if (GateOf(in.path) < 0) return ReadGroup(in);
+    if (in.json.kind == JsonKind::kNumber && in.json.text == "0") return;  // "full": 0 says never
+    in.Check(in.json.kind == JsonKind::kObject, "must be an object, or 0 for never");
+    ReadGroup(in);
+    if (const auto gate = static_cast<std::size_t>(GateOf(in.path)); !named_[gate])
+      in.status.Update(
+          Complaint(Fields()[gate].path, "is missing: without it this fault never happens"));
   }
 
-  absl::Status ReadField(std::size_t place, const std::string& path, const Json& json) {
+  void ReadField(std::size_t place, const JsonInput& in) {
     const Field& field = Fields()[place];
     named_[place] = true;
-    if (std::holds_alternative<Special>(field.target)) return ReadSpecial(path, json);
-    absl::StatusOr<Setting> setting = ReadSetting(field, path, json);
-    if (!setting.ok()) return setting.status();
-    if (!field.unsupported.empty() && *setting != DefaultOf(field))
-      return Complaint(path, field.unsupported);
-    scenario_.settings[place] = *std::move(setting);
-    return absl::OkStatus();
+    if (std::holds_alternative<Special>(field.target)) return ReadSpecial(in);
+    Setting& setting = scenario_.settings[place];
+    in.Assign(setting, ReadSetting(field, in.path, in.json));
+    in.Check(field.unsupported.empty() || setting == DefaultOf(field), field.unsupported);
   }
 
-  absl::Status ReadSpecial(const std::string& path, const Json& json) {
+  void ReadSpecial(const JsonInput& in) {
+    const std::string& path = in.path;
+    if (path == "name") return ReadText(in, 100, scenario_.name);
+    if (path == "about") return ReadText(in, 1000, scenario_.about);
+    if (path == "cluster.namespaces") return ReadNamespaces(in);
+    if (path == "marks.require") return ReadMarks(in);
+    if (path == "marks.min_share") return ReadMarkShares(in);
     if (path == "format") {
-      const bool one = json.kind == JsonKind::kNumber && json.text == "1";
-      return one ? absl::OkStatus() : Complaint(path, "must be 1");
+      in.Check(in.json.kind == JsonKind::kNumber && in.json.text == "1", "must be 1");
+    } else if (path == "resolved") {
+      in.Check(in.json.kind == JsonKind::kNumber && (in.json.text == "0" || resolved_),
+               Cat("must be ", kResolvedVersion,
+                   ", the version of resolved scenarios that this program reads (or 0)"));
+    } else if (path == "expect") {
+      in.Check(in.json.text == "pass", "must be \"pass\"; others are not supported yet");
+    } else {
+      // They speak of nodes and namespaces, which may stand further down.
+      REQUIRE(path == "script" || path == "schedule" || path == "checks.linearizable" ||
+              path == "checks.converges" || path == "checks.clients" || path == "zones");
     }
-    if (path == "resolved") {
-      if (json.kind == JsonKind::kNumber && (json.text == "0" || resolved_))
-        return absl::OkStatus();
-      return Complaint(path,
-                       Cat("must be ", kResolvedVersion,
-                           ", the version of resolved scenarios that this program reads (or 0)"));
-    }
-    if (path == "expect") {
-      return json.text == "pass"
-                 ? absl::OkStatus()
-                 : Complaint(path, "must be \"pass\"; others are not supported yet");
-    }
-    if (path == "name") return ReadText(path, json, 100, scenario_.name);
-    if (path == "about") return ReadText(path, json, 1000, scenario_.about);
-    if (path == "cluster.namespaces") return ReadNamespaces(path, json);
-    if (path == "marks.require") return ReadMarks(path, json);
-    if (path == "marks.min_share") return ReadMarkShares(path, json);
-    // They speak of nodes and namespaces, which may stand further down.
-    if (path == "script" || path == "schedule" || path == "checks.linearizable" ||
-        path == "checks.converges" || path == "checks.clients" || path == "zones")
-      return absl::OkStatus();
-    UNREACHABLE("a special field without a reader");
   }
 
-  static absl::Status ReadText(const std::string& path, const Json& json, std::size_t most,
-                               std::string& out) {
-    if (json.kind != JsonKind::kText) return Complaint(path, "must be a string");
-    if (json.text.empty()) return Complaint(path, "must not be empty");
-    if (json.text.size() > most) return Complaint(path, Cat("is longer than ", most, " bytes"));
+  static void ReadText(const JsonInput& in, std::size_t most, std::string& out) {
+    out = in.json.text;
+    in.Check(in.json.kind == JsonKind::kText, "must be a string");
+    in.Check(!out.empty(), "must not be empty");
+    in.Check(out.size() <= most, Cat("is longer than ", most, " bytes"));
     // It is printed as it is.
-    const bool plain = std::none_of(json.text.begin(), json.text.end(), [](char c) {
+    const bool plain = std::none_of(out.begin(), out.end(), [](char c) {
       return (static_cast<unsigned char>(c) < 0x20 && c != '\n' && c != '\t') || c == 0x7f;
     });
-    if (!plain) return Complaint(path, "has control characters");
-    out = json.text;
-    return absl::OkStatus();
+    in.Check(plain, "has control characters");
   }
 
-  static absl::Status ReadList(const std::string& path, const Json& json,
-                               std::vector<std::string>& out) {
-    if (json.kind != JsonKind::kArray) return Complaint(path, "must be a list");
+  static void ReadList(const JsonInput& in, std::vector<std::string>& out) {
     out.clear();
-    for (std::size_t i = 0; i < json.items.size(); ++i) {
-      std::string text;
-      const absl::Status status = ReadText(Under(path, i), json.items[i], 100, text);
-      if (!status.ok()) return status;
-      if (std::find(out.begin(), out.end(), text) != out.end())
-        return Complaint(Under(path, i), "is given twice");
-      out.push_back(std::move(text));
-    }
-    return absl::OkStatus();
+    in.EachItem([&](const JsonInput& item) {
+      ReadText(item, 100, out.emplace_back());
+      item.Check(std::ranges::count(out, out.back()) == 1, "is given twice");
+    });
   }
 
-  absl::Status ReadMarks(const std::string& path, const Json& json) {
-    const absl::Status status = ReadList(path, json, scenario_.required_marks);
-    if (!status.ok()) return status;
-    for (std::size_t i = 0; i < scenario_.required_marks.size(); ++i) {
-      const std::string& name = scenario_.required_marks[i];
-      if (!IsMark(name)) return Complaint(Under(path, i), UnknownMark(name));
-    }
-    return absl::OkStatus();
+  void ReadMarks(const JsonInput& in) {
+    ReadList(in, scenario_.required_marks);
+    in.EachItem([](const JsonInput& mark) {
+      if (!IsMark(mark.json.text)) mark.Fail(UnknownMark(mark.json.text));
+    });
   }
 
-  absl::Status ReadMarkShares(const std::string& path, const Json& json) {
-    if (json.kind != JsonKind::kObject)
-      return Complaint(path, R"(must be an object, like {"leader.changed": 0.05})");
-    for (const auto& [name, value] : json.members) {
-      if (!IsMark(name)) return Complaint(path, UnknownMark(name));
-      const absl::StatusOr<std::int64_t> share = ParseScalar(Unit::kProbability, value);
-      if (!share.ok() || *share < 0 || *share > kWhole)
-        return Complaint(Under(path, name), "must be a number between 0 and 1");
-      scenario_.mark_shares[name] = *share;
-    }
-    return absl::OkStatus();
+  void ReadMarkShares(const JsonInput& in) {
+    in.Check(in.json.kind == JsonKind::kObject,
+             R"(must be an object, like {"leader.changed": 0.05})");
+    in.EachMember([&](const std::string& name, const JsonInput& value) {
+      if (!IsMark(name)) in.Fail(UnknownMark(name));
+      const std::int64_t share = ParseScalar(Unit::kProbability, value.json).value_or(-1);
+      value.Check(share >= 0 && share <= kWhole, "must be a number between 0 and 1");
+      scenario_.mark_shares[name] = share;
+    });
   }
 
-  absl::Status ReadNamespaces(const std::string& path, const Json& json) {
-    if (json.kind != JsonKind::kArray) return Complaint(path, "must be a list");
-    if (json.items.size() > 32) return Complaint(path, "more than 32 namespaces");
+  void ReadNamespaces(const JsonInput& in) {
+    in.Check(in.json.items.size() <= 32, "more than 32 namespaces");
     std::set<std::string> seen;
-    for (std::size_t i = 0; i < json.items.size(); ++i) {
-      const std::string at = Under(path, i);
-      NamespaceConfig name_space;
-      const absl::Status status = ReadNamespace(at, json.items[i], name_space);
-      if (!status.ok()) return status;
-      if (!seen.insert(name_space.name).second)
-        return Complaint(Under(at, "name"), "is given twice");
+    in.EachItem([&](const JsonInput& item) {
+      NamespaceConfig name_space = ReadNamespace(item);
+      item.Member("name").Check(seen.insert(name_space.name).second, "is given twice");
       if (name_space.name != "default") scenario_.namespaces.push_back(std::move(name_space));
-    }
-    return absl::OkStatus();
+    });
   }
 
-  absl::Status ReadNamespace(const std::string& path, const Json& json,
-                             NamespaceConfig& out) const {
-    if (json.kind != JsonKind::kObject) return Complaint(path, "must be an object");
-    for (const auto& [key, value] : json.members) {
-      const std::string at = Under(path, key);
-      if (key == "name") {
-        const absl::Status status = ReadText(at, value, 64, out.name);
-        if (!status.ok()) return status;
-        if (!IsNamespaceName(out.name))
-          return Complaint(at, "must begin with a letter and contain only a-z 0-9 . _ -");
-      } else if (key == "mode") {
-        if (value.text != "strong" && value.text != "eventual")
-          return Complaint(at, "must be \"strong\" or \"eventual\"");
-        out.mode = value.text == "strong" ? Mode::kStrong : Mode::kEventual;
-      } else {
-        return Complaint(at, "unknown key");
-      }
-    }
-    if (out.name.empty()) return Complaint(Under(path, "name"), "is missing");
+  NamespaceConfig ReadNamespace(const JsonInput& in) const {
+    NamespaceConfig out;
+    MemberReader members(in);
+    members.Take("name", kRequired, [&](const JsonInput& name) {
+      ReadText(name, 64, out.name);
+      if (name.status.ok() && !IsNamespaceName(out.name))
+        name.Fail("must begin with a letter and contain only a-z 0-9 . _ -");
+    });
+    members.Take("mode", kOptional, [&](const JsonInput& mode) {
+      if (mode.json.text == "eventual") out.mode = Mode::kEventual;
+      mode.Check(mode.json.text == NameOf(out.mode), "must be \"strong\" or \"eventual\"");
+    });
+    members.Finish();
     if (out.name == "default" && out.mode == Mode::kEventual)
-      return Complaint(Under(path, "mode"),
-                       "must be \"strong\": the default namespace always starts strong");
+      in.Member("mode").Fail("must be \"strong\": the default namespace always starts strong");
     // Those of cluster.extra_namespaces are called so.
     if (out.name.starts_with("extra") && !resolved_)
-      return Complaint(Under(path, "name"), "must not begin with \"extra\"");
-    return absl::OkStatus();
+      in.Member("name").Fail("must not begin with \"extra\"");
+    return out;
   }
 
   static bool IsNamespaceName(std::string_view name) {
@@ -266,63 +218,43 @@ class ScenarioReader {
 
   // ---- what speaks of other keys
   // ------------------------------------------------------------------------
-  absl::Status ReadLater(const Json& json) {
+  void ReadLater(const JsonInput& in) {
     ScheduleScope scope;
     scope.fewest_nodes = LowestOf(Rule("cluster.nodes"));
     scope.most_nodes = HighestOf(Rule("cluster.nodes"));
     scope.horizon_ns = LowestOf(Rule("time.horizon"));
     scope.most_clients = LowestOf(Rule("workload.clients"));
     scope.resolved = resolved_;
-    const Json* const script = json.Find("script");
-    if (resolved_ != (script != nullptr))
-      return Complaint("script",
-                       resolved_ ? "is missing" : "is allowed only in resolved scenarios");
+    const JsonInput script = in.Member("script");
+    script.Check(resolved_ == in.Has("script"),
+                 resolved_ ? "is missing" : "is allowed only in resolved scenarios");
     for (const NamespaceConfig& each : scenario_.namespaces) scope.namespaces.push_back(each.name);
-    if (const Json* const zones = json.Find("zones")) {
-      if (resolved_)
-        return Complaint("zones", "has no effect in a resolved scenario: `script` decides it");
-      absl::StatusOr<std::vector<ZoneConfig>> read = ReadZones(*zones, scope.most_nodes);
-      if (!read.ok()) return read.status();
-      scenario_.zones = *std::move(read);
+    if (const JsonInput zones = in.Member("zones"); in.Has("zones")) {
+      zones.Check(!resolved_, "has no effect in a resolved scenario: `script` decides it");
+      in.Assign(scenario_.zones, ReadZones(zones.json, scope.most_nodes));
     }
     for (const ZoneConfig& zone : scenario_.zones) scope.zones.push_back(zone.name);
-    if (script != nullptr) {
-      absl::StatusOr<ReadScriptResult> read = ReadScript("script", *script, scope);
-      if (!read.ok()) return read.status();
-      scenario_.script = std::move(read->script);
-      scenario_.engine_seed = read->engine_seed;
+    if (resolved_) {
+      scenario_.script = ReadScript(script, scope, scenario_.engine_seed);
       scope.most_entries = 1'000'000;
       scope.most_clients = 2'000;
     }
-    if (const Json* const schedule = json.Find("schedule")) {
-      absl::StatusOr<std::vector<ScheduleEntry>> entries =
-          ReadSchedule("schedule", *schedule, scope);
-      if (!entries.ok()) return entries.status();
-      scenario_.schedule = *std::move(entries);
+    if (const Json* const schedule = in.json.Find("schedule"))
+      in.Assign(scenario_.schedule, ReadSchedule("schedule", *schedule, scope));
+    const JsonInput checks = in.Member("checks");
+    if (const Json* const bounds = checks.json.Find("clients"))
+      in.Assign(scenario_.client_bounds, ReadClientBounds(*bounds, scope.namespaces));
+    const JsonInput names = checks.Member("linearizable");
+    if (checks.Has("linearizable") && names.json.text != "all") {
+      ReadList(names, scenario_.linearizable);
+      names.EachItem([&](const JsonInput& name) {
+        if (std::ranges::count(scope.namespaces, name.json.text) == 0)
+          name.Fail(Cat("no namespace \"", name.json.text, "\" in this scenario"));
+      });
     }
-    const Json* const checks = json.Find("checks");
-    if (checks == nullptr) return absl::OkStatus();
-    if (const Json* const bounds = checks->Find("clients")) {
-      absl::StatusOr<ClientBounds> read = ReadClientBounds(*bounds, scope.namespaces);
-      if (!read.ok()) return read.status();
-      scenario_.client_bounds = *std::move(read);
-    }
-    for (auto [key, list] : {std::pair{"linearizable", &scenario_.linearizable},
-                             std::pair{"converges", &scenario_.converges}}) {
-      const Json* const names = checks->Find(key);
-      if (names == nullptr || (names->kind == JsonKind::kText && names->text == "all")) continue;
-      const std::string path = Under("checks", key);
-      if (list == &scenario_.converges)
-        return Complaint(path, "must be \"all\": the replicas of every namespace are compared");
-      const absl::Status status = ReadList(path, *names, *list);
-      if (!status.ok()) return status;
-      for (std::size_t i = 0; i < list->size(); ++i) {
-        const auto& known = scope.namespaces;
-        if (std::find(known.begin(), known.end(), (*list)[i]) != known.end()) continue;
-        return Complaint(Under(path, i), Cat("no namespace \"", (*list)[i], "\" in this scenario"));
-      }
-    }
-    return absl::OkStatus();
+    if (const JsonInput all = checks.Member("converges"); checks.Has("converges"))
+      all.Check(all.json.text == "all",
+                "must be \"all\": the replicas of every namespace are compared");
   }
 
   const DistRule& Value(std::string_view path) const {

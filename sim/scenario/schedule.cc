@@ -56,7 +56,7 @@ class EntryCodec : public JsonCodec<EntryCodec> {
     field.Check(in.Has("at") != in.Has("on"), R"(needs either "at" or "on")");
     field.Take("off", kOptional, [&](const JsonInput& off) {
       off.Check(!scope_.resolved, "is not allowed: a resolved scenario draws nothing");
-      entry.off_parts = ParseNumber(off, {Unit::kProbability, 0, kWhole});
+      entry.off_parts = off.Probability();
     });
     if (spec->takes_for()) field("for", entry.for_ns, kOptional, AsDuration(1));
     if (spec->takes_zone())
@@ -118,7 +118,7 @@ class EntryCodec : public JsonCodec<EntryCodec> {
 
   void Parse(const JsonInput& in, NodeId& node) {
     in.Check(in.json.kind == JsonKind::kNumber, "must be a node ID");
-    const std::int64_t id = ParseNumber(in, AsCount(INT64_MIN, INT64_MAX));
+    const std::int64_t id = in.Number(Unit::kCount);
     if (id < 1 || id > scope_.fewest_nodes) {
       return in.Fail(
           Cat("node ", id, " of ", scope_.fewest_nodes,

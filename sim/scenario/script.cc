@@ -1,8 +1,8 @@
 #include "sim/scenario/script.h"
 
 #include <algorithm>
+#include <array>
 
-#include "engine/base/check.h"
 #include "sim/scenario/config.h"
 #include "sim/scenario/text.h"
 
@@ -43,35 +43,12 @@ std::int64_t ScriptedNode::*UsualTimeOf(NodeSite site) {
 }
 
 const char* NameOf(NodeSite site) {
-  switch (site) {
-    case NodeSite::kSync:
-      return "sync";
-    case NodeSite::kRead:
-      return "read";
-    case NodeSite::kWork:
-      return "work";
-    case NodeSite::kFlush:
-      return "flush";
-    case NodeSite::kSyncError:
-      return "sync_error";
-    case NodeSite::kWriteError:
-      return "write_error";
-    case NodeSite::kMapError:
-      return "map_error";
-    case NodeSite::kCorrupt:
-      return "corrupt_row";
-    case NodeSite::kSelfFlush:
-      return "self_flush";
-    case NodeSite::kRestart:
-      return "restart";
-    case NodeSite::kRecoveryCrash:
-      return "recovery_crash";
-    case NodeSite::kCrash:
-      return "crash";
-    case NodeSite::kLyingSync:
-      return "lying_sync";
-  }
-  UNREACHABLE("no such site");
+  static constexpr std::array kKeys = {"sync",       "read",        "work",           "flush",
+                                       "sync_error", "write_error", "map_error",      "corrupt_row",
+                                       "self_flush", "restart",     "recovery_crash", "crash",
+                                       "lying_sync"};
+  static_assert(kKeys.size() == kNodeSites);
+  return kKeys.at(static_cast<std::size_t>(site));
 }
 
 std::size_t ScheduledOperationsOf(const RunConfig& config) {

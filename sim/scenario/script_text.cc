@@ -273,10 +273,7 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
     field.Finish(key == NameOf(line.site) ? "is a second deviation in one entry" : "unknown key");
     in.Check(!key.empty(), "names no deviation");
   }
-  void Parse(const JsonInput& in, std::true_type& /*happens*/) {
-    in.Check(in.json.kind == JsonKind::kBool, "must be true or false");
-    in.Check(in.json.flag, "must be true");
-  }
+  void Parse(const JsonInput& in, std::true_type&) { in.Check(in.Flag(), "must be true"); }
   std::string Print(std::true_type) { return "true"; }
   void Parse(const JsonInput& in, Kept& kept) {
     kept = {kKeepAll, kKeepAll};
@@ -477,18 +474,14 @@ class ScriptCodec : public JsonCodec<ScriptCodec> {
 
 }  // namespace
 
-absl::StatusOr<ReadScriptResult> ReadScript(std::string_view path, const Json& json,
-                                            const ScheduleScope& scope) {
-  ReadScriptResult result;
-  result.script.nodes.resize(static_cast<std::size_t>(scope.fewest_nodes));
-  absl::Status status;
-  const JsonInput in{json, std::string(path), status};
+Script ReadScript(const JsonInput& in, const ScheduleScope& scope, std::uint64_t& engine_seed) {
+  Script script;
+  script.nodes.resize(static_cast<std::size_t>(scope.fewest_nodes));
   ScriptCodec codec(scope);
   ScriptCodec::FieldReader field = codec.ReaderOf(in);
-  codec.ScriptFields(result.engine_seed, result.script, field);
+  codec.ScriptFields(engine_seed, script, field);
   field.Finish();
-  if (!status.ok()) return status;
-  return result;
+  return script;
 }
 
 std::string WriteScript(const RunConfig& config) {

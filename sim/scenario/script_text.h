@@ -7,7 +7,6 @@
 #include <string>
 #include <string_view>
 
-#include "absl/status/statusor.h"
 #include "sim/scenario/config.h"
 #include "sim/scenario/schedule.h"
 
@@ -16,13 +15,9 @@ namespace quorate::sim {
 // The version that this program writes, and the only one that it reads. Stored: raise it when a meaning changes.
 inline constexpr int kResolvedVersion = 1;
 
-struct ReadScriptResult {
-  std::uint64_t engine_seed = 0;
-  Script script;
-};
+struct JsonInput;
 // `scope` says how many nodes and which namespaces there are.
-absl::StatusOr<ReadScriptResult> ReadScript(std::string_view path, const Json& json,
-                                            const ScheduleScope& scope);
+Script ReadScript(const JsonInput& in, const ScheduleScope& scope, std::uint64_t& engine_seed);
 std::string ScriptSchema();
 
 // The value of `script`, and the whole file. Both require config.script.

@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "sim/scenario/text.h"
-#include "sim/scenario/units.h"
+#include "sim/scenario/json_codec.h"
 
 namespace quorate::sim {
 namespace {
@@ -15,21 +14,24 @@ constexpr std::int64_t kMaxZoneClients = 1'000;
 constexpr std::int64_t kMaxZoneLatencyNs = 10'000'000'000;
 constexpr std::int64_t kLatencyNotGiven = -1;
 
-class ZoneReader {
+class ZoneReader : public JsonCodec<ZoneReader> {
  public:
   explicit ZoneReader(std::int64_t nodes) : nodes_(nodes) {}
+  static std::string OutOfRange(std::int64_t /*value*/, const NumberFormat& format) {
+    return Cat("must be from ", Render(format.unit, format.low), " to ",
+               Render(format.unit, format.high));
+  }
 
   absl::StatusOr<std::vector<ZoneConfig>> Read(const Json& json) {
     if (json.kind != JsonKind::kArray || json.items.empty() || json.items.size() > kMaxZones)
       return Complaint("zones", Cat("must be a list of 1 to ", kMaxZones, " zones"));
+    absl::Status status;
+    const JsonInput in{json, "zones", status};
     // Latencies name zones further down, so all names come first.
-    for (const auto pass : {&ZoneReader::ReadName, &ZoneReader::ReadKeys}) {
-      for (std::size_t i = 0; i < json.items.size(); ++i) {
-        const absl::Status status = (this->*pass)(i, json.items[i]);
-        if (!status.ok()) return status;
-      }
-    }
-    const absl::Status status = CheckComplete();
+    in.EachItem([&](const JsonInput& zone) { ReadName(zone); });
+    in.EachItem(
+        [&](const JsonInput& zone) { ReadKeys(zone, Find(zone.Member("name").json.text)); });
+    if (status.ok()) status = CheckComplete();
     if (!status.ok()) return status;
     return std::move(zones_);
   }
@@ -45,72 +47,50 @@ class ZoneReader {
     });
   }
 
-  absl::Status ReadName(std::size_t zone, const Json& json) {
-    if (json.kind != JsonKind::kObject) return Complaint(Under("zones", zone), "must be an object");
-    const std::string path = Under(Under("zones", zone), "name");
-    const Json* const name = json.Find("name");
-    if (name == nullptr) return Complaint(path, "is missing");
-    if (name->kind != JsonKind::kText || name->text.empty() ||
-        name->text.size() > kMaxZoneNameBytes ||
-        name->text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-") != std::string::npos)
-      return Complaint(path, Cat("must be 1 to ", kMaxZoneNameBytes, " characters of a-z 0-9 _ -"));
-    if (Find(name->text) < zones_.size()) return Complaint(path, "is given twice");
-    zones_.push_back({.name = name->text});
+  void ReadName(const JsonInput& zone) {
+    zone.Check(zone.json.kind == JsonKind::kObject, "must be an object");
+    const JsonInput in = zone.Member("name");
+    const std::string& name = in.json.text;
+    in.Check(zone.Has("name"), "is missing");
+    if (in.json.kind != JsonKind::kText || name.empty() || name.size() > kMaxZoneNameBytes ||
+        name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789_-") != std::string::npos)
+      in.Fail(Cat("must be 1 to ", kMaxZoneNameBytes, " characters of a-z 0-9 _ -"));
+    in.Check(Find(name) == zones_.size(), "is given twice");
+    zones_.push_back({.name = name});
     for (ZoneConfig& each : zones_) each.latency_ns.resize(zones_.size(), kLatencyNotGiven);
-    zones_[zone].latency_ns[zone] = 0;
-    return absl::OkStatus();
+    zones_.back().latency_ns.back() = 0;
   }
 
-  absl::Status ReadKeys(std::size_t zone, const Json& json) {
-    for (const auto& [key, value] : json.members) {
-      const std::string path = Under(Under("zones", zone), key);
-      absl::Status status;
-      if (key == "nodes") {
-        status = ReadNodes(path, value, zones_[zone]);
-      } else if (key == "clients") {
-        status = ReadNumber(path, value, {Unit::kCount, 0, kMaxZoneClients}, zones_[zone].clients);
-      } else if (key == "latency") {
-        status = ReadLatencies(path, value, zone);
-      } else if (key != "name") {
-        status = Complaint(path, "unknown key; a zone has name, nodes, clients and latency");
-      }
-      if (!status.ok()) return status;
-    }
-    return absl::OkStatus();
+  void ReadKeys(const JsonInput& in, std::size_t zone) {
+    in.EachMember([&](const std::string& key, const JsonInput& value) {
+      if (key == "nodes") return ReadNodes(value, zones_[zone]);
+      if (key == "latency") return ReadLatencies(value, zone);
+      if (key == "clients") return Parse(value, zones_[zone].clients, AsCount(0, kMaxZoneClients));
+      value.Check(key == "name", "unknown key; a zone has name, nodes, clients and latency");
+    });
   }
 
-  absl::Status ReadNodes(const std::string& path, const Json& json, ZoneConfig& zone) {
-    if (json.kind != JsonKind::kArray) return Complaint(path, "must be a list of nodes");
-    for (std::size_t i = 0; i < json.items.size(); ++i) {
-      std::int64_t number = 0;
-      absl::Status status =
-          ReadNumber(Under(path, i), json.items[i], {Unit::kCount, 1, nodes_}, number);
-      if (!status.ok()) return status;
-      const NodeId node(static_cast<std::uint32_t>(number));
-      if (IsPlaced(node))
-        return Complaint(Under(path, i), Cat("node ", number, " is already in a zone"));
+  void ReadNodes(const JsonInput& in, ZoneConfig& zone) {
+    in.Check(in.json.kind == JsonKind::kArray, "must be a list of nodes");
+    in.EachItem([&](const JsonInput& item) {
+      const NodeId node(static_cast<std::uint32_t>(ParseNumber(item, AsCount(1, nodes_))));
+      item.Check(!IsPlaced(node), Cat("node ", node.value(), " is already in a zone"));
       zone.nodes.push_back(node);
-    }
-    return absl::OkStatus();
+    });
   }
 
-  absl::Status ReadLatencies(const std::string& path, const Json& json, std::size_t zone) {
-    if (json.kind != JsonKind::kObject)
-      return Complaint(path, R"(must be an object, like {"west": "30ms"})");
-    for (const auto& [name, value] : json.members) {
-      const std::string at = Under(path, name);
+  void ReadLatencies(const JsonInput& in, std::size_t zone) {
+    in.Check(in.json.kind == JsonKind::kObject, R"(must be an object, like {"west": "30ms"})");
+    in.EachMember([&](const std::string& name, const JsonInput& value) {
       const std::size_t other = Find(name);
-      if (other == zones_.size()) return Complaint(at, "no such zone in this scenario");
-      if (other == zone) return Complaint(at, "the latency within a zone is network.latency");
-      std::int64_t ns = 0;
-      absl::Status status = ReadNumber(at, value, {Unit::kDuration, 0, kMaxZoneLatencyNs}, ns);
-      if (!status.ok()) return status;
+      if (other == zones_.size()) return value.Fail("no such zone in this scenario");
+      value.Check(other != zone, "the latency within a zone is network.latency");
+      const std::int64_t ns = ParseNumber(value, {Unit::kDuration, 0, kMaxZoneLatencyNs});
       const std::int64_t known = zones_[zone].latency_ns[other];
-      if (known != kLatencyNotGiven && known != ns)
-        return Complaint(at, "differs from the latency in the other direction");
+      value.Check(known == kLatencyNotGiven || known == ns,
+                  "differs from the latency in the other direction");
       zones_[zone].latency_ns[other] = zones_[other].latency_ns[zone] = ns;
-    }
-    return absl::OkStatus();
+    });
   }
 
   absl::Status CheckComplete() const {
@@ -126,23 +106,6 @@ class ZoneReader {
                            "is missing");
       }
     }
-    return absl::OkStatus();
-  }
-
-  struct Limits {
-    Unit unit;
-    std::int64_t low;
-    std::int64_t high;
-  };
-  static absl::Status ReadNumber(const std::string& path, const Json& json, const Limits& limits,
-                                 std::int64_t& out) {
-    const absl::StatusOr<std::int64_t> value = ParseScalar(limits.unit, json);
-    if (!value.ok()) return Complaint(path, std::string(value.status().message()));
-    if (*value < limits.low || *value > limits.high) {
-      return Complaint(path, Cat("must be from ", Render(limits.unit, limits.low), " to ",
-                                 Render(limits.unit, limits.high)));
-    }
-    out = *value;
     return absl::OkStatus();
   }
 
