@@ -12,12 +12,6 @@ namespace {
 
 constexpr std::int64_t kMillisecond = 1'000'000;
 
-RunConfig WithAction(const RunConfig& config, std::size_t fault, Action action) {
-  RunConfig changed = config;
-  changed.schedule[fault].action = std::move(action);
-  return changed;
-}
-
 // Each of them, and its way back.
 std::vector<LinkName> BothWays(const std::vector<LinkName>& links) {
   std::set<LinkName> all(links.begin(), links.end());
@@ -46,38 +40,33 @@ std::vector<ConnectionRequest> SmallerRequests(const ConnectionRequest& request)
   return smaller;
 }
 
-void WeakenCrash(const RunConfig& config, std::size_t fault, const CrashAction& crash,
-                 std::vector<RunConfig>& out) {
-  if (config.schedule[fault].for_ns > 0)
-    out.push_back(WithAction(config, fault, PauseAction{crash.node}));
+void AddWeaker(const CrashAction& crash, std::vector<Action>& out) {
   CrashAction gentle{crash.node};
   gentle.keep = Kept{kKeepAll, kKeepAll};
-  out.push_back(WithAction(config, fault, gentle));
+  out.push_back(gentle);
   CrashAction weaker = crash;
-  if (std::exchange(weaker.lose, Loss::kNothing) != Loss::kNothing)
-    out.push_back(WithAction(config, fault, weaker));
+  if (std::exchange(weaker.lose, Loss::kNothing) != Loss::kNothing) out.push_back(weaker);
   weaker = crash;
   weaker.keep = gentle.keep;
-  out.push_back(WithAction(config, fault, weaker));
+  out.push_back(weaker);
   if (crash.keep) {
     weaker.keep = Kept{kKeepAll, crash.keep->map};
-    out.push_back(WithAction(config, fault, weaker));
+    out.push_back(weaker);
     weaker.keep = Kept{crash.keep->log, kKeepAll};
-    out.push_back(WithAction(config, fault, weaker));
+    out.push_back(weaker);
   }
   weaker = crash;
-  if (std::exchange(weaker.call, std::nullopt)) out.push_back(WithAction(config, fault, weaker));
+  if (std::exchange(weaker.call, std::nullopt)) out.push_back(weaker);
 }
 
 // What is cut both ways stays so: it is plainer than half of it, and no form leads back to one that was tried.
-void WeakenCut(const RunConfig& config, std::size_t fault, const CutAction& cut,
-               std::vector<RunConfig>& out) {
-  if (cut.flap_ns > 0) out.push_back(WithAction(config, fault, CutAction{cut.links, 0}));
+void AddWeaker(const CutAction& cut, std::vector<Action>& out) {
+  if (cut.flap_ns > 0) out.push_back(CutAction{cut.links, 0});
   // Without the clients, without a half, without one after the other.
   CutAction without = cut;
   std::erase_if(without.links,
                 [](const LinkName& link) { return link.from.is_client || link.to.is_client; });
-  if (!without.links.empty()) out.push_back(WithAction(config, fault, without));
+  if (!without.links.empty()) out.push_back(without);
   const std::vector<LinkName> both = BothWays(cut.links);
   const bool symmetric = both.size() == cut.links.size();
   std::vector<LinkName> units = cut.links;
@@ -89,60 +78,67 @@ void WeakenCut(const RunConfig& config, std::size_t fault, const CutAction& cut,
       const auto from = fewer.begin() + static_cast<std::ptrdiff_t>(first);
       fewer.erase(from, from + static_cast<std::ptrdiff_t>(std::min(piece, units.size() - first)));
       if (symmetric) fewer = BothWays(fewer);
-      if (!fewer.empty()) out.push_back(WithAction(config, fault, CutAction{fewer, cut.flap_ns}));
+      if (!fewer.empty()) out.push_back(CutAction{fewer, cut.flap_ns});
     }
   }
-  if (!symmetric) out.push_back(WithAction(config, fault, CutAction{both, cut.flap_ns}));
+  if (!symmetric) out.push_back(CutAction{both, cut.flap_ns});
 }
 
-void WeakenIsolate(const RunConfig& config, std::size_t fault, const IsolateAction& isolate,
-                   std::vector<RunConfig>& out) {
+void AddWeaker(const IsolateAction& isolate, std::vector<Action>& out) {
   if (isolate.direction != Direction::kBoth)
-    out.push_back(WithAction(config, fault, IsolateAction{isolate.node, Direction::kBoth}));
+    out.push_back(IsolateAction{isolate.node, Direction::kBoth});
 }
 
-void WeakenPartition(const RunConfig& config, std::size_t fault, const PartitionAction& partition,
-                     std::vector<RunConfig>& out) {
-  if (partition.one_way)
-    out.push_back(WithAction(config, fault, PartitionAction{partition.groups, false}));
+void AddWeaker(const PartitionAction& partition, std::vector<Action>& out) {
+  if (partition.one_way) out.push_back(PartitionAction{partition.groups, false});
   // Who is in no group makes up the last one.
   for (std::size_t i = 0; i < partition.groups.size() && partition.groups.size() > 1; ++i) {
     PartitionAction fewer = partition;
     fewer.groups.erase(fewer.groups.begin() + static_cast<std::ptrdiff_t>(i));
-    out.push_back(WithAction(config, fault, fewer));
+    out.push_back(fewer);
   }
 }
 
-void WeakenClock(const RunConfig& config, std::size_t fault, const ClockStepAction& step,
-                 std::vector<RunConfig>& out) {
+void AddWeaker(const ClockStepAction& step, std::vector<Action>& out) {
   for (const std::int64_t by : {step.by_ns / 100, step.by_ns / 10, step.by_ns / 2}) {
-    if (by <= -kMillisecond || by >= kMillisecond)
-      out.push_back(WithAction(config, fault, ClockStepAction{step.node, by}));
+    if (by <= -kMillisecond || by >= kMillisecond) out.push_back(ClockStepAction{step.node, by});
   }
 }
 
-void WeakenDisk(const RunConfig& config, std::size_t fault, std::vector<RunConfig>& out) {
-  const Action& action = config.schedule[fault].action;
-  if (const DiskStallAction* stall = std::get_if<DiskStallAction>(&action))
-    out.push_back(
-        WithAction(config, fault, DiskSlowAction{.node = stall->node, .store = stall->store}));
-  if (const DiskSlowAction* slow = std::get_if<DiskSlowAction>(&action)) {
-    for (const std::int64_t factor : {std::int64_t{2}, slow->factor / 4, slow->factor / 2}) {
-      if (factor >= 2 && factor < slow->factor)
-        out.push_back(WithAction(config, fault, DiskSlowAction{slow->node, factor, slow->store}));
-    }
+void AddWeaker(const DiskStallAction& stall, std::vector<Action>& out) {
+  out.push_back(DiskSlowAction{.node = stall.node, .store = stall.store});
+}
+
+void AddWeaker(const DiskSlowAction& slow, std::vector<Action>& out) {
+  for (const std::int64_t factor : {std::int64_t{2}, slow.factor / 4, slow.factor / 2}) {
+    if (factor >= 2 && factor < slow.factor)
+      out.push_back(DiskSlowAction{slow.node, factor, slow.store});
   }
+}
+
+void AddWeaker(const SwizzleAction& swizzle, std::vector<Action>& out) {
+  for (std::size_t i = 0; i < swizzle.steps.size() && swizzle.steps.size() > 1; ++i) {
+    SwizzleAction fewer = swizzle;
+    fewer.steps.erase(fewer.steps.begin() + static_cast<std::ptrdiff_t>(i));
+    out.push_back(fewer);
+  }
+}
+
+// Any other action that restarts a node becomes a plain crash.
+template <class T>
+void AddWeaker(const T& action, std::vector<Action>& out) {
+  if constexpr (requires { requires T::kTraits.ends == Ends::kAtRestart; })
+    out.push_back(CrashAction{action.node});
 }
 
 // The plain way, of whatever configuration there is, and one node less.
-void WeakenChange(const RunConfig& config, std::size_t fault, const ChangeMembersAction& change,
-                  std::vector<RunConfig>& out) {
+void AddWeaker(const ChangeMembersAction& change, std::vector<Action>& out) {
   ChangeMembersAction plainer = change;
   plainer.transition = Transition::kAuto;
-  out.push_back(WithAction(config, fault, plainer));
+  out.push_back(plainer);
   plainer = change;
   plainer.epoch.reset();
-  out.push_back(WithAction(config, fault, plainer));
+  out.push_back(plainer);
   if (change.voters.size() + change.learners.size() + change.removed.size() < 2) return;
   for (std::vector<NodeId> ChangeMembersAction::*list :
        {&ChangeMembersAction::voters, &ChangeMembersAction::learners,
@@ -150,7 +146,7 @@ void WeakenChange(const RunConfig& config, std::size_t fault, const ChangeMember
     for (std::size_t i = 0; i < (change.*list).size(); ++i) {
       plainer = change;
       (plainer.*list).erase((plainer.*list).begin() + static_cast<std::ptrdiff_t>(i));
-      out.push_back(WithAction(config, fault, plainer));
+      out.push_back(plainer);
     }
   }
 }
@@ -162,12 +158,6 @@ void Add(const RunConfig& config, RunConfig changed, std::vector<RunConfig>& out
 
 ScriptedOperation& OperationOf(RunConfig& config, std::size_t place) {
   return config.script->operations[place];
-}
-
-// Whether its value is a time.
-bool IsTime(NodeSite site) {
-  return site == NodeSite::kSync || site == NodeSite::kRead || site == NodeSite::kWork ||
-         site == NodeSite::kFlush || site == NodeSite::kRestart;
 }
 
 // The node that an action is about, if it may be whoever leads.
@@ -210,39 +200,19 @@ std::vector<RunConfig> Pinned(const RunConfig& config, std::size_t fault, const 
 std::vector<RunConfig> Weakened(const RunConfig& config, std::size_t fault) {
   std::vector<RunConfig> out;
   const ScheduleEntry& entry = config.schedule[fault];
-  if (const CrashAction* crash = std::get_if<CrashAction>(&entry.action))
-    WeakenCrash(config, fault, *crash, out);
-  if (const CutAction* cut = std::get_if<CutAction>(&entry.action))
-    WeakenCut(config, fault, *cut, out);
-  if (const IsolateAction* isolate = std::get_if<IsolateAction>(&entry.action))
-    WeakenIsolate(config, fault, *isolate, out);
-  if (const PartitionAction* partition = std::get_if<PartitionAction>(&entry.action))
-    WeakenPartition(config, fault, *partition, out);
-  if (const ClockStepAction* step = std::get_if<ClockStepAction>(&entry.action))
-    WeakenClock(config, fault, *step, out);
-  WeakenDisk(config, fault, out);
-  if (const auto* change = std::get_if<ChangeMembersAction>(&entry.action))
-    WeakenChange(config, fault, *change, out);
-  if (const WipeAction* wipe = std::get_if<WipeAction>(&entry.action))
-    out.push_back(WithAction(config, fault, CrashAction{wipe->node}));
-  if (const OldImageAction* image = std::get_if<OldImageAction>(&entry.action))
-    out.push_back(WithAction(config, fault, CrashAction{image->node}));
-  if (const SwizzleAction* swizzle = std::get_if<SwizzleAction>(&entry.action);
-      swizzle != nullptr && swizzle->steps.size() > 1) {
-    for (std::size_t i = 0; i < swizzle->steps.size(); ++i) {
-      SwizzleAction fewer = *swizzle;
-      fewer.steps.erase(fewer.steps.begin() + static_cast<std::ptrdiff_t>(i));
-      out.push_back(WithAction(config, fault, fewer));
-    }
+  std::vector<Action> weaker;
+  if (const auto* crash = std::get_if<CrashAction>(&entry.action); crash && entry.for_ns > 0)
+    weaker.push_back(PauseAction{crash->node});
+  std::visit([&weaker](const auto& action) { AddWeaker(action, weaker); }, entry.action);
+  for (const Action& action : weaker) {
+    if (action != entry.action) out.emplace_back(config).schedule[fault].action = action;
   }
   if (entry.for_ns > kMillisecond) {
     RunConfig shorter = config;
     shorter.schedule[fault].for_ns = entry.for_ns / 2;  // rounding adds less than that
     out.push_back(std::move(shorter));
   }
-  std::vector<RunConfig> different;
-  for (RunConfig& each : out) Add(config, std::move(each), different);
-  return different;
+  return out;
 }
 
 std::vector<RunConfig> Simplified(const RunConfig& config, std::size_t place) {
@@ -376,7 +346,7 @@ std::vector<RunConfig> Rounded(const RunConfig& config, std::int64_t unit_ns) {
   }
   for (std::size_t i = 0; i < config.script->node_deviations.size() && i < 64; ++i) {
     NodeDeviation line = config.script->node_deviations[i];
-    if (!IsTime(line.site) || line.value < unit_ns) continue;
+    if (UsualTimeOf(line.site) == nullptr || line.value < unit_ns) continue;
     line.value = round(line.value);
     RunConfig one = config;
     one.script->node_deviations[i] = line;
