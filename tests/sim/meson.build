@@ -44,6 +44,7 @@ sim_tests = [
   'lin_spelling_test',
   'scenario_ablation_test',
   'scenario_clock_bound_test',
+  'scenario_codec_test',
   'scenario_draw_test',
   'scenario_optional_test',
   'scenario_reader_test',
