@@ -336,7 +336,7 @@ bool Faults::StrikeOf(Process& process, std::size_t which) {
     case Kind::kClockStep:
       return StrikeClockStep(process);
     case Kind::kImage:
-      At(process.node).TakeImage();
+      At(process.node).disk_faults().TakeImage();
       return true;
     case Kind::kForeignHello:
       return At(process.node).ReceiveForeignHello();
@@ -491,11 +491,12 @@ bool Faults::StrikeNodes(Process& process, std::size_t which, std::int64_t until
     Machine& machine = At(node);
     if (pauses) machine.Pause(who);
     if (kind == Kind::kDiskFull) machine.FillDisk(who);
-    if (kind == Kind::kDiskStall) machine.StallDisk(until, process.store);
+    if (kind == Kind::kDiskStall) machine.disk().Stall(until, process.store);
+    if (kind == Kind::kDiskStall && machine.LeadsAny()) Mark(shared_, "disk.stalled_on_leader");
     if (kind == Kind::kDiskSlow)
       machine.disk().Slow(until, shared_.config.disk.slow_factor.At(NodeKey(process.node)),
                           process.store);
-    if (kind == Kind::kReadErrors) machine.FailReads(until, process.store);
+    if (kind == Kind::kReadErrors) machine.disk().FailReads(until, process.store);
     if (kind == Kind::kWriteErrors) machine.disk().FailWrites(until, process.store);
   }
   if (kind != Kind::kStarve) return true;
@@ -515,7 +516,7 @@ std::int64_t Faults::Starve(Machine& machine, FaultId who, bool runs, std::int64
 bool Faults::StrikeFork(Process& process) {
   Machine& machine = At(process.node);
   const Endpoint node = shared_.EndpointOf(process.node);
-  if (shared_.nodes < 2 || !machine.serving() || !machine.has_image() ||
+  if (shared_.nodes < 2 || !machine.serving() || !machine.disk_faults().has_image() ||
       !shared_.budget.MayHurt(node))
     return false;
   const std::uint64_t spared = shared_.nodes > 2 ? process.detail.Below(4 * shared_.nodes) : node;
@@ -543,8 +544,8 @@ bool Faults::StrikeDamage(Process& process) {
   process.salt = static_cast<std::int64_t>(salt);
   DataLoss::Hit hit{process.node};
   (process.store == StorePart::kMap ? hit.map_keys : hit.log_keys) =
-      machine.disk_damage().KeysAt(*process.store, salt);
-  return MayDamage(hit) && machine.Damage(*process.store, salt);
+      machine.disk_faults().damage().KeysAt(*process.store, salt);
+  return MayDamage(hit) && machine.disk_faults().Damage(*process.store, salt, machine.replica());
 }
 
 void Faults::CrashOne(Machine& machine, Process& process) {
@@ -569,7 +570,8 @@ void Faults::CrashOne(Machine& machine, Process& process) {
     static constexpr Loss kLosses[] = {Loss::kAll, Loss::kAll, Loss::kLog, Loss::kMap};
     crash.lose = kLosses[process.wipe.Below(4)];
     machine.LoseInCrash(crash.lose);
-  } else if (old_image > 0 && process.old_image.Chance(old_image) && machine.has_image()) {
+  } else if (old_image > 0 && process.old_image.Chance(old_image) &&
+             machine.disk_faults().has_image()) {
     crash.lose = Loss::kImage;
     machine.LoseInCrash(crash.lose);
   }

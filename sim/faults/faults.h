@@ -20,8 +20,6 @@
 
 namespace quorate::sim {
 
-using Machines = std::vector<std::unique_ptr<Machine>>;
-
 class Faults {
  public:
   Faults(Shared& shared, Wire& wire, Machines& machines, Clients& clients);

@@ -217,7 +217,8 @@ void Faults::Carry(std::size_t entry) {
                 if (action.lose != Loss::kNothing) machine.LoseInCrash(action.lose);
                 if (!machine.running()) {
                   const bool image = action.lose == Loss::kImage || action.lose == Loss::kOrigins;
-                  return action.lose != Loss::kNothing && (!image || machine.has_image());
+                  return action.lose != Loss::kNothing &&
+                         (!image || machine.disk_faults().has_image());
                 }
                 if (action.keep) machine.KeepInCrash(*action.keep);
                 shared_.budget.Set(shared_.EndpointOf(machine.id()), Hurt::kDown);
@@ -272,7 +273,8 @@ void Faults::Carry(std::size_t entry) {
             },
             [&](const DiskStallAction& action) {
               return with(action.node, [&](Machine& machine) {
-                machine.StallDisk(until, action.store);
+                machine.disk().Stall(until, action.store);
+                if (machine.LeadsAny()) Mark(shared_, "disk.stalled_on_leader");
                 return true;
               });
             },
@@ -284,7 +286,7 @@ void Faults::Carry(std::size_t entry) {
             },
             [&](const ReadErrorsAction& action) {
               return with(action.node, [&](Machine& machine) {
-                machine.FailReads(until, action.store);
+                machine.disk().FailReads(until, action.store);
                 return true;
               });
             },
@@ -318,23 +320,24 @@ void Faults::Carry(std::size_t entry) {
             },
             [&](const CorruptAction& action) {
               return with(action.node, [&](Machine& machine) {
-                return machine.CorruptStore(action.store, action.nth);
+                return machine.disk_faults().Corrupt(action.store, action.nth);
               });
             },
             [&](const DamageAction& action) {
               return with(action.node, [&](Machine& machine) {
-                return machine.Damage(action.store, static_cast<std::uint64_t>(action.salt));
+                return machine.disk_faults().Damage(
+                    action.store, static_cast<std::uint64_t>(action.salt), machine.replica());
               });
             },
             [&](const ImageAction& action) {
               return with(action.node, [](Machine& machine) {
-                machine.TakeImage();
+                machine.disk_faults().TakeImage();
                 return true;
               });
             },
             [&](const OldImageAction& action) {
               return with(action.node, [&](Machine& machine) {
-                const bool any = machine.running() || machine.has_image();
+                const bool any = machine.running() || machine.disk_faults().has_image();
                 machine.LoseInCrash(Loss::kImage);
                 machine.Crash(planned.for_ns > 0 ? std::optional(planned.for_ns) : std::nullopt);
                 return any;

@@ -21,19 +21,47 @@ std::string StrayValue() {
       {.version = {.era = 0, .ord = 1, .origin = 0}, .flags = kRowTombstone, .value = {}});
 }
 
+std::vector<MapSpace> SpacesOf(const MapStore& map) {
+  return map.Spaces().value_or(std::vector<MapSpace>());
+}
+
+bool ReadMeta(const MapStore& map, const MapSpace& space, KvMeta& meta) {
+  const auto stored = map.Get(space, Table::kMeta, kMetaKey);
+  return stored.ok() && stored->has_value() && DecodeMeta(**stored, meta);
+}
+
 }  // namespace
 
+std::optional<GroupId> ChangeEventualRow(MapStore& map) {
+  for (const MapSpace& space : SpacesOf(map)) {
+    KvMeta meta;
+    if (!ReadMeta(map, space, meta) || meta.mode.mode != Mode::kEventual) continue;
+    const auto page = map.Scan(space, Table::kRow, {}, std::nullopt, {.rows = 64, .bytes = 4096});
+    if (!page.ok()) continue;
+    for (const MapRow& row : page->rows) {
+      RowView view;
+      if (!DecodeRow(row.value, view) || view.value.empty()) continue;
+      std::string other = row.value;
+      other.back() = static_cast<char>(other.back() ^ 1);
+      meta.row_digest += DigestOfMapRow(Table::kRow, row.key, other) -
+                         DigestOfMapRow(Table::kRow, row.key, row.value);
+      const MapChange changes[] = {{Table::kRow, row.key, other},
+                                   {Table::kMeta, std::string(kMetaKey), EncodeMeta(meta)}};
+      if (!map.Write(space, changes).ok() || !map.Flush().ok()) return std::nullopt;
+      return space.group;
+    }
+  }
+  return std::nullopt;
+}
+
 std::optional<GroupId> AddStrayRow(MapStore& map, NodeId node) {
-  const absl::StatusOr<std::vector<MapSpace>> spaces = map.Spaces();
-  if (!spaces.ok()) return std::nullopt;
   // Two nodes never diverge in the same way.
   const std::string key = absl::StrCat(kStrayPrefix, node.value());
-  for (const MapSpace& space : *spaces) {
-    const auto stored = map.Get(space, Table::kMeta, kMetaKey);
-    const auto stray = map.Get(space, Table::kRow, key);
+  for (const MapSpace& space : SpacesOf(map)) {
     KvMeta meta;
-    if (!stored.ok() || !stored->has_value() || !DecodeMeta(**stored, meta)) continue;
-    if (meta.mode.mode != Mode::kStrong || !stray.ok() || stray->has_value()) continue;
+    if (!ReadMeta(map, space, meta) || meta.mode.mode != Mode::kStrong) continue;
+    const auto stray = map.Get(space, Table::kRow, key);
+    if (!stray.ok() || stray->has_value()) continue;
     meta.row_digest += DigestOfMapRow(Table::kRow, key, StrayValue());
     ++meta.row_count;
     const std::vector<MapChange> changes = {

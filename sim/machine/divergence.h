@@ -18,6 +18,8 @@ namespace quorate::sim {
 
 // Adds the node's stray row to the first strong namespace that has none, durably. Returns that namespace.
 std::optional<GroupId> AddStrayRow(MapStore& map, NodeId node);
+// Flips a bit in a value of the first eventual namespace that has one, likewise. Clients can see that.
+std::optional<GroupId> ChangeEventualRow(MapStore& map);
 // What the stray rows of `space` add to its digest; 0 if it has none.
 std::uint64_t DigestOfStrayRows(const MemKv& map, const MapSpace& space);
 // Whether the replica's current state holds a stray row.

@@ -10,15 +10,18 @@
 namespace quorate::sim {
 
 using FaultId = std::uint32_t;
+inline constexpr FaultId kAllFaults = ~FaultId{0};
 
 class Holders {
  public:
   void Add(FaultId who) {
     if (std::find(who_.begin(), who_.end(), who) == who_.end()) who_.push_back(who);
   }
-  // Whether `who` was the last one.
-  bool Remove(FaultId who) { return std::erase(who_, who) > 0 && who_.empty(); }
-  void Clear() { who_.clear(); }
+  // Whether `who` was the last one; always true for kAllFaults.
+  bool Remove(FaultId who) {
+    if (who == kAllFaults) who_.clear();
+    return who == kAllFaults || (std::erase(who_, who) > 0 && who_.empty());
+  }
 
  private:
   std::vector<FaultId> who_;

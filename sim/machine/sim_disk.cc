@@ -173,6 +173,7 @@ std::int64_t SimDisk::StalledUntil(std::optional<StorePart> store) const {
 }
 
 void SimDisk::FailReads(std::int64_t until, std::optional<StorePart> store) {
+  shared_.has_repairable_damage = true;
   Extend(reads_fail_until_, until, store);
 }
 

@@ -37,6 +37,7 @@ namespace quorate::sim {
 struct ProcessDied {
   bool in_state_machine =
       false;  // inside a piece of state-machine work, not while carrying out effects
+  bool is_after_turn = false;
 };
 
 // Counts port calls down to the one at which the process dies.
@@ -47,6 +48,7 @@ class Breaker {
     left_ = calls;
   }
   void Disarm() { armed_ = false; }
+  bool is_armed() const { return armed_; }
   void Pass(bool in_state_machine = false) {
     if (!armed_) return;
     if (left_ == 0) throw ProcessDied{in_state_machine};

@@ -117,7 +117,7 @@ void Phases::EnterHealing() {
   }
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (shared_.budget.Is(shared_.EndpointOf(machine->id()), Hurt::kDamaged) &&
-        machine->reads_whole())
+        machine->disk_faults().ReadsIntact())
       StartAnew(*machine);
   }
   do {
@@ -125,7 +125,7 @@ void Phases::EnterHealing() {
     if (core_.empty()) return;
     // A node that lost its map counts towards no quorum, but the core has to repair it.
     for (const std::unique_ptr<Machine>& machine : machines_) {
-      if (machine->rebuilds()) core_.push_back(machine->id());
+      if (machine->disk_faults().CanRebuild()) core_.push_back(machine->id());
     }
     std::sort(core_.begin(), core_.end());
     for (const NodeId node : core_) HealNode(At(node));
@@ -250,10 +250,12 @@ bool Phases::LookAtRepair() {
     const std::vector<GroupId> groups = Groups();
     const auto is_member = [&](GroupId group) { return shared_.members.IsSureMember(group, node); };
     const auto has_bad_block = [&](GroupId group) {
-      return is_member(group) && machine.disk_damage().IsInState(group);
+      return is_member(group) && machine.disk_faults().damage().IsInState(group);
     };
     // It may be added again later, and must not bring an unnoticed bad block along.
-    const auto is_damaged = [&](GroupId group) { return machine.disk_damage().IsInState(group); };
+    const auto is_damaged = [&](GroupId group) {
+      return machine.disk_faults().damage().IsInState(group);
+    };
     if (scrubs && !std::ranges::all_of(groups, is_member) &&
         std::ranges::any_of(groups, is_damaged))
       machine.StartScrub();

@@ -165,14 +165,14 @@ void Phases::StartAnew(Machine& machine) {
 
 void Phases::HealNode(Machine& machine) {
   machine.CallOffCrash();
-  machine.ResumeForAll();
+  machine.Resume(kAllFaults);
   machine.disk().Heal(bounds_.disk_ns);
-  machine.ThawClockForAll();
+  machine.ThawClock(kAllFaults);
   if (machine.running() && !machine.serving()) machine.Crash(std::nullopt);
   if (!machine.running()) {
     machine.Boot();
   } else {
-    machine.EmptyDiskForAll();
+    machine.EmptyDisk(kAllFaults);
   }
 }
 
@@ -239,7 +239,7 @@ ScriptedOutsider Phases::ChoosePlace(const Machine& machine) {
 void Phases::Place(Machine& machine, const ScriptedOutsider& place) {
   machine.CallOffCrash();
   machine.disk().Heal(bounds_.disk_ns);
-  machine.EmptyDiskForAll();
+  machine.EmptyDisk(kAllFaults);
   if (shared_.trace.textual()) TraceOutsider(shared_, place);
   if (place.dead) {
     machine.Crash(std::nullopt);

@@ -4,6 +4,7 @@
 
 #include "engine/kv/v1/command.h"
 #include "sim/check/leftovers.h"
+#include "sim/machine/step_observer.h"
 #include "sim/phases/phases.h"
 
 namespace quorate::sim {
@@ -72,7 +73,7 @@ void Phases::ScanMachine(const Machine& machine, GroupId group) {
                         {shared_.serial.revision(group), shared_.serial.committed(group)});
   shared_.Watch([&](Invariants& watch) {
     watch.OnMachineSeen(machine.id(), group, state->applied(),
-                        machine.DigestWithoutStrayRows(*state));
+                        DigestWithoutStrayRows(shared_, machine.disk(), *state));
   });
   EdgeChecks::Counted read;
   const auto count = [&](const KvReply& page) {

@@ -42,7 +42,7 @@ void Phases::LookAtCalm() {
                        .span = *calm_span_,
                        .asked = {}};
   struct Sums {
-    Machine::Demand demand;
+    Demand demand;
     std::uint64_t moved = 0;  // committed and applied, summed over all nodes
     bool state_is_sent =
         false;  // a node waits for as long as that takes, and so does who asks there
@@ -69,7 +69,7 @@ void Phases::LookAtCalm() {
       if (machine->replica()->era(group) != nullptr) continue;  // waits for replicas, not for a log
       // Who is put out may not learn of it, nor whom to ask.
       if (!shared_.members.IsSureMember(group, machine->id())) continue;
-      Machine::Demand& all = known->second.demand;
+      Demand& all = known->second.demand;
       older(all.writes_since, demand.writes_since);
       older(all.reads_since, demand.reads_since);
       all.writes_done += demand.writes_done;
@@ -77,7 +77,7 @@ void Phases::LookAtCalm() {
     }
   }
   for (auto& [group, sums] : groups) {
-    const Machine::Demand& demand = sums.demand;
+    const Demand& demand = sums.demand;
     const std::uint64_t done = sums.moved + demand.writes_done;
     look.asked.push_back({group, CalmWatch::Kind::kWrites, done, demand.writes_since});
     std::optional<std::int64_t> oldest = demand.writes_since;

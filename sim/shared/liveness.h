@@ -54,4 +54,15 @@ SwitchWatch::Limits SwitchLimitsOf(const RunConfig& config);
 std::int64_t ConvergenceBound(const LivenessBounds& bounds, const RunConfig& config,
                               std::uint64_t entries, std::uint64_t chunks);
 
+// The requests of one process to one group, without stale reads. The times are those of the oldest pending request. A
+// request that was refused for lack of a leader counts as pending until a leader is known.
+struct Demand {
+  std::optional<std::int64_t> writes_since;
+  std::optional<std::int64_t> data_writes_since;  // to keys or to the catalogue
+  std::optional<std::int64_t> reads_since;
+  std::optional<std::int64_t> sent_away_since;
+  std::uint64_t writes_done = 0;
+  std::uint64_t reads_done = 0;
+};
+
 }  // namespace quorate::sim

@@ -146,4 +146,8 @@ struct Shared {
 // Marks that the world sees and the engine cannot know of.
 inline void Mark(Shared& shared, const char* name) { shared.marks.Reach(name); }
 
+inline void TraceNode(Shared& shared, NodeId node, std::string_view text) {
+  if (shared.trace.textual()) shared.trace.Say(NodeName(node).append(" ").append(text));
+}
+
 }  // namespace quorate::sim

@@ -24,16 +24,7 @@ void ResolveNodes(const RunConfig& config, const Recording& recording, Script& s
     times[line.node.value() - 1][static_cast<std::size_t>(line.site)].push_back(line.value);
   for (std::size_t i = 0; i < nodes; ++i) {
     const NodeId id(static_cast<std::uint32_t>(i + 1));
-    ScriptedNode& node = script.nodes.emplace_back();
-    if (config.script) {
-      node = config.script->nodes[i];
-    } else {
-      const std::uint64_t entity = NodeKey(id);
-      node.wall_offset_ns = config.clocks.wall_offset_ns.At(entity);
-      node.drift_ppm = config.clocks.drift_ppm.At(entity);
-      node.mono_drift_ppm = config.clocks.mono_drift_ppm.At(entity);
-      node.gather_ns = Machine::GatherOf(config.seed, id);
-    }
+    ScriptedNode& node = script.nodes.emplace_back(SettingsOfNode(config, config.seed, id));
     for (std::size_t site = 0; site < kNodeSites; ++site) {
       const auto usual = UsualTimeOf(static_cast<NodeSite>(site));
       if (usual != nullptr && !times[i][site].empty())

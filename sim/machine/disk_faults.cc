@@ -1,0 +1,315 @@
+#include "sim/machine/disk_faults.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "sim/machine/divergence.h"
+#include "sim/machine/real_backends.h"
+#include "storage/keys.h"
+
+namespace quorate::sim {
+namespace {
+
+bool RestoresOldMap(const ScheduleEntry& entry) {
+  const auto* crash = std::get_if<CrashAction>(&entry.action);
+  return crash != nullptr && crash->lose == Loss::kOldMap;
+}
+
+// As far as this node may know. No peer could repair it.
+bool IsOnlyVoter(const Shared& shared, NodeId node) {
+  return std::ranges::any_of(shared.members.groups(), [&](GroupId group) {
+    const std::vector<NodeSet> sets = shared.members.VoterSets(group);
+    return std::ranges::find(sets, NodeSet{node}) != sets.end();
+  });
+}
+
+}  // namespace
+
+bool DiskFaults::Corrupt(StorePart store, std::int64_t nth) {
+  MemKv& kv = store == StorePart::kLog ? disk_.log : disk_.map;
+  const std::string* chosen = nullptr;
+  for (const auto& [key, value] : kv.rows()) {
+    bool counts = false;
+    if (store == StorePart::kLog) {
+      const std::optional<LogKey> parsed = ParseLogKey(key);
+      counts = parsed && parsed->tag == LogTag::kEntry;
+    } else if (const std::optional<MapSpace> space = ParseMapSpace(key)) {
+      counts = key.starts_with(TablePrefix(*space, Table::kRow));
+    }
+    if (!counts) continue;
+    chosen = &key;
+    if (nth-- == 0) break;
+  }
+  if (chosen == nullptr || kv.corrupt_keys().contains(*chosen)) return false;
+  shared_.data_loss.Judge(id_, "disk.corrupt_row", [&] {
+    kv.CorruptRow(*chosen, Mix(NameKey(*chosen)));
+    shared_.budget.Set(endpoint_, Hurt::kDamaged);
+  });
+  shared_.injected.Add("disk.corrupt_row");
+  LogDamage("disk.corrupt_row");
+  shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
+  return true;
+}
+
+bool DiskFaults::Damage(StorePart store, std::uint64_t salt, const Replica* replica) {
+  bool has_hit = false;
+  if (!is_fatal_)
+    shared_.data_loss.Judge(id_, "disk.damage", [&] { has_hit = damage_.Strike(store, salt); });
+  if (!has_hit) return false;
+  shared_.has_repairable_damage = true;
+  shared_.Watch([&](Invariants& watch) {
+    watch.eras().OnMapLost(id_);
+    // A log is compacted past a hole, however short it is.
+    if (store == StorePart::kLog) watch.eras().OnLogsLarge();
+  });
+  shared_.injected.Add(store == StorePart::kLog ? "disk.damage.log" : "disk.damage.state");
+  shared_.trace.FoldAll(id_.value(), salt);
+  if (replica != nullptr && replica->log_repair().is_active())
+    Mark(shared_, "damage.during_repair");
+  return true;
+}
+
+void DiskFaults::Lose(Loss loss) {
+  if (loss == Loss::kNothing) return;
+  if (loss == Loss::kImage || loss == Loss::kOrigins) return RestoreImage(loss);
+  if (loss == Loss::kRow || loss == Loss::kStrongRow) return Diverge(loss);
+  shared_.data_loss.Judge(id_, "process.wipe", [&] { LoseStores(loss); });
+}
+
+void DiskFaults::LoseStores(Loss loss) {
+  const bool log = loss == Loss::kLog || loss == Loss::kAll;
+  const bool map = loss != Loss::kLog;
+  for (const auto& row : disk_.map.rows()) {
+    if (const std::optional<MapSpace> space = ParseMapSpace(row.first))
+      shared_.data_loss.OnStateHit(id_, *space);
+  }
+  if (log) disk_.ReplaceLog({});
+  if (map) disk_.map.Replace(loss == Loss::kOldMap ? map_at_boot_ : KvImage());
+  if (map) shared_.Watch([&](Invariants& watch) { watch.eras().OnMapLost(id_); });
+  lost_ = log || lost_ == Loss::kAll ? Loss::kAll : Loss::kMap;
+  shared_.budget.Set(endpoint_, Hurt::kDamaged);
+  shared_.budget.Set(endpoint_, Hurt::kWiped);
+  const char* fault = log && map ? "process.wipe" : log ? "process.wipe_log" : "process.wipe_map";
+  shared_.injected.Add(fault);
+  LogDamage(fault);
+  TraceNode(shared_, id_, log && map ? "loses its disk" : log ? "loses its log" : "loses its map");
+  shared_.trace.FoldAll(id_.value(), static_cast<int>(loss));
+  if (log) shared_.Watch([&](Invariants& watch) { watch.OnWiped(id_); });
+}
+
+// Skips a damaged disk, which the image would repair.
+void DiskFaults::RestoreImage(Loss loss) {
+  if (!image_ || !HasLostOnly(Loss::kNothing) || Is(Hurt::kDamaged)) return;
+  DiskImage disk{disk_.log.rows(), disk_.map.rows()};
+  const std::vector<RestoredEra> eras = RestoreOrigins(shared_, identity_, *image_, disk);
+  if (loss == Loss::kOrigins && eras.empty()) return;
+  if (loss == Loss::kImage) shared_.injected.Add("process.old_image");
+  const bool forgets_raft = loss == Loss::kImage && disk.log != image_->log;
+  if (forgets_raft) disk = *image_;
+  if (forgets_raft || !eras.empty()) {
+    disk_.ReplaceLog(std::move(disk.log));
+    disk_.map.Replace(std::move(disk.map));
+  }
+  TraceNode(shared_, id_,
+            forgets_raft ? "is restored from an old disk image"
+                         : "has the origin logs of an old disk image");
+  shared_.trace.FoldAll(id_.value(), static_cast<int>(loss));
+  has_lost_synced_writes_ |= forgets_raft;
+  if (forgets_raft) return shared_.BreakPromise();
+  for (const RestoredEra& one : eras) {
+    Mark(shared_, "fork.node_restored");
+    shared_.has_restored_origins = true;
+    shared_.invariants.eras().OnRestored(id_, one.era, one.held, one.dropped);
+  }
+}
+
+// As a bug or bad memory would: the store by itself stays consistent.
+void DiskFaults::Diverge(Loss loss) {
+  absl::StatusOr<MapStore> map = MapStore::Open(disk_.map, identity_);
+  if (!map.ok()) return;
+  const bool is_strong = loss == Loss::kStrongRow;
+  const std::optional<GroupId> group = is_strong ? AddStrayRow(*map, id_) : ChangeEventualRow(*map);
+  if (!group) return;
+  shared_.injected.Add(is_strong ? "disk.stray_row" : "disk.other_row");
+  TraceNode(shared_, id_, is_strong ? "has a stray row" : "has another row");
+  shared_.trace.FoldAll(id_.value(), static_cast<int>(loss));
+  shared_.Watch([&](Invariants& watch) {
+    is_strong ? watch.OnDiverged(id_, *group) : watch.eras().OnSpoiled(id_, *group);
+  });
+}
+
+PersistSeq DiskFaults::Crash(const SimLog& log, const std::optional<Kept>& keep) {
+  CrashDisk(KeptInCrash(keep));
+  const PersistSeq surviving = log.SeqOfBatch(disk_.log.durable());
+  TraceNode(shared_, id_, "dies, write " + std::to_string(surviving.value()) + " survives");
+  shared_.trace.FoldAll(id_.value(), surviving.value(), disk_.map.durable());
+  if (surviving < log.reported()) {
+    has_lost_synced_writes_ = true;
+    shared_.BreakPromise();
+  }
+  return surviving;
+}
+
+Kept DiskFaults::KeptInCrash(const std::optional<Kept>& keep) {
+  const Kept all{disk_.log.unsynced(), disk_.map.unsynced()};
+  const auto capped = [&all](const Kept& kept) {
+    return Kept{std::min(all.log, kept.log), std::min(all.map, kept.map)};
+  };
+  if (keep) return capped(*keep);
+  NodeFates& fates = disk_.fates();
+  if (fates.scripted()) {
+    const std::uint64_t nth = fates.Count(NodeSite::kCrash);
+    const NodeDeviation* const line = fates.Find(NodeSite::kCrash, nth);
+    if (line == nullptr) return all;
+    fates.Note(NodeSite::kCrash, nth, 0, capped(line->kept));
+    return capped(line->kept);
+  }
+  const Kept kept = disk_.KeptInCrash();
+  if (Recording* const recording = shared_.recording; recording && recording->crash_of[endpoint_]) {
+    std::get<CrashAction>(recording->faults[*recording->crash_of[endpoint_]].action).keep = kept;
+  } else {
+    fates.Note(NodeSite::kCrash, fates.Count(NodeSite::kCrash), 0, kept);
+  }
+  return kept;
+}
+
+bool DiskFaults::MaybeCrashInRecovery(std::uint64_t boot) {
+  NodeFates& fates = disk_.fates();
+  Kept kept;
+  if (fates.scripted()) {
+    const NodeDeviation* const line = fates.Find(NodeSite::kRecoveryCrash, boot - 1);
+    if (line == nullptr) return false;
+    kept = line->kept;
+  } else {
+    if (boot <= 1 || recover_again_.Below(8) != 0) return false;
+    kept.log = kept_in_recovery_.Below(disk_.log.unsynced() + 1);
+    kept.map = kept_in_recovery_.Below(disk_.map.unsynced() + 1);
+  }
+  fates.Note(NodeSite::kRecoveryCrash, boot - 1, 0, kept);
+  CrashDisk(kept);
+  shared_.injected.Add("process.crash_in_recovery");
+  return true;
+}
+
+// A crash can take the unflushed state that had the last copy of a damaged entry.
+void DiskFaults::CrashDisk(const Kept& kept) {
+  if (!shared_.has_repairable_damage) return disk_.Crash(kept);
+  shared_.data_loss.Judge(id_, "a crash", [&] { disk_.Crash(kept); });
+  if (disk_.segments() == nullptr || !disk_.segments()->has_lost_synced_writes()) return;
+  has_lost_synced_writes_ = true;
+  shared_.BreakPromise(NodeName(id_) + " took a damaged last record for a torn write");
+}
+
+bool DiskFaults::OnOpened(const absl::Status& status) {
+  if (status.ok()) return true;
+  TraceNode(shared_, id_, "refuses its store: " + std::string(status.message()));
+  if (lost_ == Loss::kAll) Mark(shared_, "start.refused_without_log");
+  if (disk_.segments() != nullptr && disk_.segments()->has_lost_metadata()) MarkUnrepairable();
+  shared_.edges.OnStoreOpened(id_, has_lost_synced_writes_ || Is(Hurt::kDamaged), status);
+  is_fatal_ = true;
+  return false;
+}
+
+bool DiskFaults::OnRecovered(const absl::StatusOr<RecoveredNode>& node) {
+  if (!node.ok() && damage_.has_struck() && IsOnlyVoter(shared_, id_)) MarkUnrepairable();
+  if (!OnOpened(node.status())) return false;
+  for (const RecoveredGroup& group : node->recovered.groups) {
+    if (!IsStateLost(group)) continue;
+    shared_.edges.OnStoreOpened(
+        id_, has_lost_synced_writes_ || lost_ == Loss::kMap || damage_.IsInState(group.group),
+        absl::DataLossError("the state store is older than the log"));
+  }
+  return true;
+}
+
+bool DiskFaults::OnStarting() {
+  shared_.edges.OnStoreOpened(id_, /*spoiled=*/false, absl::OkStatus());
+  shared_.edges.OnAccepted(id_, /*log_lost=*/lost_ == Loss::kAll);
+  if (lost_ == Loss::kAll) return false;
+  ClearIfRepaired();
+  if (std::ranges::any_of(shared_.config.schedule, RestoresOldMap))
+    map_at_boot_ = disk_.map.DurableImage();
+  return true;
+}
+
+bool DiskFaults::OnStopped(StopReason reason) {
+  // It may restart to take back a state that it has given up.
+  if (disk_.has_lasting_read_errors() && reason == StopReason::kStorageFailed)
+    shared_.budget.Set(endpoint_, Hurt::kFailed);
+  const bool may_be_damage = reason == StopReason::kDataLoss && damage_.has_struck();
+  // Peers serve no repair to a node that was removed.
+  if (may_be_damage &&
+      (IsOnlyVoter(shared_, id_) || !shared_.members.MayBeMember(kSystemGroup, id_)))
+    MarkUnrepairable();
+  const bool is_excused = Is(Hurt::kFailed) || Is(Hurt::kDamaged);
+  if (may_be_damage && !is_excused) {
+    shared_.edges.OnGaveUpRepair(id_, shared_.data_loss.has_happened());
+  } else {
+    shared_.edges.OnStopped(id_, is_excused, reason);
+  }
+  is_fatal_ = Is(Hurt::kDamaged) && (reason == StopReason::kDataLoss || !IsIntact());
+  return !is_fatal_;
+}
+
+// A node that lost its state store counts as damaged until every namespace is replayed or has received a snapshot.
+void DiskFaults::OnTurn(const Replica& replica) {
+  const auto replays = [](const auto& one) { return one.second.replays(); };
+  if (lost_ != Loss::kMap || std::ranges::any_of(replica.groups(), replays)) return;
+  lost_ = Loss::kNothing;
+  shared_.budget.Clear(endpoint_, Hurt::kWiped);
+  ClearIfRepaired();
+}
+
+// Requires: the process has not seen the corrupt data.
+void DiskFaults::ClearIfRepaired() {
+  if (!Is(Hurt::kDamaged) || !IsIntact()) return;
+  shared_.budget.Clear(endpoint_, Hurt::kDamaged);
+  LogDamage(kMended);
+  TraceNode(shared_, id_, "holds no corrupt data any more");
+}
+
+void DiskFaults::MarkUnrepairable() {
+  shared_.data_loss.Judge(id_, "disk.damage",
+                          [&] { shared_.budget.Set(endpoint_, Hurt::kDamaged); });
+  LogDamage("disk.damage");
+}
+
+void DiskFaults::LogDamage(const char* fault) {
+  shared_.damage.push_back({id_, fault, shared_.verdicts.event(), shared_.now()});
+}
+
+bool DiskFaults::ReadsIntact() const {
+  return HasLostOnly(Loss::kNothing) && disk_.log.corrupt_keys().empty() &&
+         disk_.map.corrupt_keys().empty();
+}
+
+bool DiskFaults::NeedsRepair(const Replica* replica) const {
+  const auto is_due = [this](GroupId group) { return !shared_.lost_groups.contains(group); };
+  if (damage_.Remains(is_due) || disk_.FailsReads({})) return true;
+  if (replica == nullptr) return false;
+  const auto needs_state = [&](const auto& one) {
+    return is_due(one.first) &&
+           (one.second.needs_state() || one.second.state_fault() == StateFault::kLost);
+  };
+  return (replica->log_repair().is_active() && shared_.lost_groups.empty()) ||
+         ((damage_.has_struck() || disk_.has_lasting_read_errors()) &&
+          std::ranges::any_of(replica->groups(), needs_state));
+}
+
+DataLoss::Disk DiskFaults::ReadDisk(const Replica* replica) const {
+  const auto may_discard = [this, replica](GroupId group) {
+    const Raft* const raft = replica == nullptr ? nullptr : replica->group(group);
+    if (raft == nullptr || disk_.FailsReads({})) return disk_.FailsReads({});
+    const bool was_hit =
+        shared_.data_loss.WasStateHit(id_, {group, raft->log().start().generation});
+    return raft->state_fault() != StateFault::kNone ||
+           (was_hit && (disk_.has_lasting_read_errors() || disk_.map.HoldsCorruption()));
+  };
+  return {.rows = {disk_.log.rows(), disk_.map.rows(), SeedOf(identity_), damage_.BadLogKeys(),
+                   disk_.map.corrupt_keys()},
+          .is_lost = Is(Hurt::kDamaged) && (lost_ != Loss::kMap || is_fatal_),
+          .has_lost_states = lost_ == Loss::kMap,
+          .may_discard = may_discard};
+}
+
+}  // namespace quorate::sim

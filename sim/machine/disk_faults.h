@@ -1,0 +1,79 @@
+// sim/machine/disk_faults.h — the faults that destroy or change a node's stored data, and what they excuse.
+//
+// Model: remembers what a disk has lost, so that a refused store or a stop can be told from a bug. Faults that change no
+//   byte are in sim_disk.h.
+// Violations: BOOT-1 an intact store is refused; BOOT-2 a node stops though nothing failed; BOOT-3 it starts without its log.
+#pragma once
+#include <optional>
+
+#include "engine/replica.h"
+#include "sim/machine/disk_damage.h"
+#include "sim/machine/old_origins.h"
+#include "storage/recovery/recovery.h"
+
+namespace quorate::sim {
+
+// `replica` is nullptr while no process runs.
+class DiskFaults {
+ public:
+  DiskFaults(Shared& shared, SimDisk& disk, const Identity& identity)
+      : shared_(shared), disk_(disk), identity_(identity) {}
+
+  // These return false if there was nothing to hit.
+  bool Corrupt(StorePart store, std::int64_t nth);
+  bool Damage(StorePart store, std::uint64_t salt, const Replica* replica);
+  void TakeImage() { image_ = {disk_.log.DurableImage(), disk_.map.DurableImage()}; }
+  // Requires: no process runs.
+  void Lose(Loss loss);
+  // Loses unsynced batches, except `keep`; without it the disk decides. Returns the last write of `log` that survives.
+  PersistSeq Crash(const SimLog& log, const std::optional<Kept>& keep);
+  // Returns whether the power has failed in the recovery of this boot, counted from 1.
+  bool MaybeCrashInRecovery(std::uint64_t boot);
+
+  // These judge a node's reaction to its disk, and return whether it may continue, or restart after a stop.
+  bool OnOpened(const absl::Status& status);
+  bool OnRecovered(const absl::StatusOr<RecoveredNode>& node);
+  bool OnStarting();
+  bool OnStopped(StopReason reason);
+  void OnTurn(const Replica& replica);
+
+  DiskDamage& damage() { return damage_; }
+  bool has_image() const { return image_.has_value(); }
+  // The node has found fatal damage, and will not run again.
+  bool is_fatal() const { return is_fatal_; }
+  bool IsIntact() const { return HasLostOnly(Loss::kNothing) && !disk_.HoldsCorruption(); }
+  // The same, but a crash may bring corrupt rows back.
+  bool ReadsIntact() const;
+  // Only the state store is lost, which the node can rebuild from a healthy quorum.
+  bool CanRebuild() const { return HasLostOnly(Loss::kMap) && !disk_.HoldsCorruption(); }
+  bool NeedsRepair(const Replica* replica) const;
+  DataLoss::Disk ReadDisk(const Replica* replica) const;
+
+ private:
+  bool HasLostOnly(Loss loss) const { return !is_fatal_ && lost_ == loss; }
+  bool Is(Hurt how) const { return shared_.budget.Is(endpoint_, how); }
+  void LoseStores(Loss loss);
+  void RestoreImage(Loss loss);
+  void Diverge(Loss loss);
+  Kept KeptInCrash(const std::optional<Kept>& keep);
+  void CrashDisk(const Kept& kept);
+  void MarkUnrepairable();
+  void ClearIfRepaired();
+  void LogDamage(const char* fault);
+
+  Shared& shared_;
+  SimDisk& disk_;
+  const Identity identity_;
+  const NodeId id_ = identity_.node;
+  const Endpoint endpoint_ = shared_.EndpointOf(id_);
+  DiskDamage damage_{disk_};
+  Loss lost_ = Loss::kNothing;  // or kMap, or kAll once the log is lost
+  KvImage map_at_boot_;         // only if the schedule restores old maps
+  std::optional<DiskImage> image_;
+  bool has_lost_synced_writes_ = false;
+  bool is_fatal_ = false;
+  Choice recover_again_{shared_.seed, "process.recover_again", NodeKey(id_)};
+  Choice kept_in_recovery_{shared_.seed, "process.kept_in_recovery", NodeKey(id_)};
+};
+
+}  // namespace quorate::sim

@@ -1,0 +1,275 @@
+#include "sim/machine/step_observer.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "sim/check/dates.h"
+#include "sim/check/upgrade.h"
+#include "sim/history/reference_model.h"
+#include "sim/machine/divergence.h"
+#include "sim/machine/program_monitor.h"
+#include "sim/machine/tell_step.h"
+
+namespace quorate::sim {
+namespace {
+
+void NoteCommitted(Shared& shared, const Apply& apply) {
+  if (!shared.trace.textual()) return shared.committed.OnApply(apply, shared.now());
+  const auto history = [&] {
+    const ReferenceModel* const model = shared.serial.model(apply.group);
+    return model == nullptr ? HistoryState() : model->history().now();
+  };
+  const HistoryState before = history();
+  shared.committed.OnApply(apply, shared.now());
+  TraceLeases(shared.trace, apply.group, before, history());
+}
+
+// Short pauses of the process cannot be told from slow syncs, so they may make a disk seem slow, but never stalled. After a
+// pause, a false report lasts only until the step that brings the sync's result, so this runs after each step.
+void CheckFastDisk(Verdicts& verdicts, NodeId node, const Replica& replica, const SimDisk& disk) {
+  // The first sync begins before the disk is watched.
+  if (disk.sync_streak().syncs == 0 || disk.troubled_until() >= 0 ||
+      disk.StalledUntil(StorePart::kLog) > 0)
+    return;
+  verdicts.Expect(Check::kAlarmBlamesRightPart, !replica.disk_stalled(), [&] {
+    return absl::StrCat(NodeName(node), " reports a stalled log, although its disk is fast");
+  });
+}
+
+}  // namespace
+
+StepObserver::StepObserver(const Hardware& hardware, Host& host, const Recovered& recovered,
+                           const Options& options)
+    : hardware_(hardware), host_(host) {
+  shared_.edges.OnProcess(id_);
+  const BootNumber boot = Next(recovered.last_boot);
+  TraceNode(shared_, id_, "boots, boot " + std::to_string(boot.value()));
+  shared_.trace.FoldAll(id_.value(), boot.value());
+  shared_.Watch([&](Invariants& watch) {
+    // Recovery has read every row of the log.
+    watch.OnLogRead(id_, PortRequest(), !hardware.disk.log.corrupt_keys().empty(),
+                    !recovered.has_unreadable_entries);
+    watch.OnBoot(id_, recovered, boot);
+    watch.OnOptions(id_, options);
+    shared_.membership.OnBoot(id_, recovered);
+    watch.dates().OnDrift(hardware.clock.drift_ppm());
+    watch.expiry().OnBoot(id_, hardware.clock.drift_ppm());
+    watch.upgrade().OnBoot(id_, boot, options.max_cluster_version);
+  });
+  hardware.landmarks.OnBoot(id_, recovered);
+  shared_.leases.OnBoot(hardware.clock.drift_ppm());
+}
+
+void StepObserver::AfterStart() {
+  for (const auto& one : replica().groups()) ReportEra(one.first, one.second.mode());
+  ReportEffects();
+  shared_.Watch([&](Invariants& watch) {
+    watch.OnTime(shared_.now());
+    watch.OnClock(id_, hardware_.now().mono);
+    watch.OnStart(id_, replica(), host_.last_effects());
+    watch.expiry().OnClock(id_, ReadClock(), Wakeup{});
+  });
+  if (!shared_.trace.textual()) return;
+  for (const auto& one : replica().groups())
+    TraceNode(shared_, id_, TellGroup(replica(), one.second));
+  TraceEffects(shared_.trace, id_, replica(), host_.last_effects());
+}
+
+void StepObserver::AfterStep(const Input& input) {
+  const Replica& replica = host_.replica();
+  const Effects& effects = host_.last_effects();
+  const Now now = hardware_.now();
+  ReportEffects();
+  ReportCatalogue();  // while the applied entries are still in the checkers' image of the log
+  shared_.Watch([&](Invariants& watch) {
+    watch.OnTime(shared_.now());
+    watch.OnClock(id_, now.mono);
+    watch.OnClocks(
+        shared_.now(), now.wall,
+        replica.clock().verified() ? std::optional(replica.clock().DateAt(now)) : std::nullopt);
+    watch.eras().OnDate(id_, replica.clock().DateAt(now), now.mono);
+    watch.OnStep(id_, replica, &input, effects);
+    // A replay after a loss may restore a healthy state that a majority no longer has.
+    if (!watch.eras().HasLostMap(id_))
+      CheckDiscarded(shared_.verdicts, replica, hardware_.disk.map);
+    if (std::holds_alternative<ClientRequests>(input)) CheckNotServed(shared_.verdicts, replica);
+    if (replica.stopped()) return;
+    CheckFastDisk(shared_.verdicts, id_, replica, hardware_.disk);
+    watch.expiry().OnClock(id_, ReadClock(), input);
+    watch.expiry().OnEffects(id_, replica, effects);
+    shared_.membership.OnStep(replica, input, shared_.now());
+    shared_.rebalancing.OnStep(replica, input, now.mono);
+    watch.upgrade().OnStep(replica, input, effects, shared_.catalogue.model().version());
+  });
+  if (const char* const limit =
+          shared_.has_restored_origins ? shared_.invariants.eras().exceeded_fork_limit() : nullptr)
+    shared_.BreakPromise(limit);
+  hardware_.landmarks.OnStep(id_, replica);
+  shared_.trace.FoldAll(id_.value(), input.index(), effects.size());
+  for (const GroupId group : replica.touched()) {
+    if (const Raft* const raft = replica.group(group)) ReportGroup(*raft);
+  }
+  if (shared_.trace.textual()) TraceEffects(shared_.trace, id_, replica, effects);
+}
+
+void StepObserver::AfterWorkStep(const Input& result) {
+  if (shared_.trace.textual()) TraceNode(shared_, id_, TellInput(result));
+  const Applied* const applied = std::get_if<Applied>(&result);
+  if (applied != nullptr) {
+    ReportEra(applied->group, applied->mode);
+    for (const auto& one : applied->results) shared_.serial.OnApplied(id_, applied->group, one);
+  }
+  AfterStep(result);
+  if (const Merged* merged = std::get_if<Merged>(&result)) ReportMerged(merged->group);
+  if (applied != nullptr && applied->mode.mode == Mode::kEventual) ReportMerged(applied->group);
+}
+
+void StepObserver::AfterWork() {
+  for (const GroupId group : replica().touched()) {
+    const StateMachine* const state = host_.machine(group);
+    if (state == nullptr) continue;
+    const EntryId applied = state->applied();
+    if (std::exchange(applied_[group], applied) == applied) continue;
+    shared_.Watch([&](Invariants& watch) {
+      watch.OnApplied(id_, group, applied, DigestWithoutStrayRows(shared_, hardware_.disk, *state));
+    });
+  }
+}
+
+void StepObserver::ReportGroup(const Raft& raft) {
+  shared_.trace.FoldAll(raft.group().value(), raft.term().value(), static_cast<int>(raft.role()),
+                        raft.commit().value(), raft.log().last().index.value(),
+                        raft.applied().value());
+  if (shared_.trace.textual()) TraceNode(shared_, id_, TellGroup(replica(), raft));
+  ReportDiscard(raft);
+  if (raft.group() != kSystemGroup) return;
+  const EntryId applied = raft.applied_entry();
+  EntryId& reported = applied_.try_emplace(kSystemGroup, applied).first->second;
+  if (std::exchange(reported, applied) == applied) return;
+  shared_.Watch([&](Invariants& watch) {
+    watch.OnApplied(id_, kSystemGroup, applied, replica().catalogue().digest());
+  });
+}
+
+void StepObserver::ReportDiscard(const Raft& raft) {
+  const GroupId group = raft.group();
+  if (raft.state_fault() != StateFault::kLost) {
+    discarded_.erase(group);
+    return;
+  }
+  if (!discarded_.insert(group).second) return;
+  // While a snapshot is being switched in, two states are in use.
+  const StateMachine* const former = host_.machine(group);
+  const bool was_hit = shared_.data_loss.WasStateHit(id_, {group, raft.log().start().generation}) ||
+                       (former != nullptr && shared_.data_loss.WasStateHit(id_, former->space()));
+  shared_.edges.OnStateDiscarded(id_, group, was_hit);
+}
+
+void StepObserver::ReportEffects() {
+  system_appended_.clear();
+  for (const Effect& effect : host_.last_effects()) {
+    if (const Apply* apply = std::get_if<Apply>(&effect)) NoteCommitted(shared_, *apply);
+    if (shared_.program_monitor != nullptr) shared_.program_monitor->OnEffect(replica(), effect);
+    if (const Persist* persist = std::get_if<Persist>(&effect)) {
+      for (const LogRecord& record : persist->records) ReportRecord(record);
+    }
+    // A flush covers what was written when it began, however much is written until it ends.
+    if (std::holds_alternative<FlushMap>(effect)) flushing_ = ReadStoredStates();
+  }
+}
+
+void StepObserver::ReportRecord(const LogRecord& record) {
+  const ResetLog* reset = std::get_if<ResetLog>(&record);
+  if (reset != nullptr && reset->start.entry == EntryId{})
+    shared_.serial.OnGroupBorn(reset->group, Index(), reset->start.mode);
+  const AppendEntries* append = std::get_if<AppendEntries>(&record);
+  if (append == nullptr || append->group != kSystemGroup || shared_.promise_broken) return;
+  shared_.catalogue.OnWritten(append->first, append->entries);
+  Index at = append->first;
+  for (const Entry& entry : append->entries) {
+    system_appended_[at] = entry.term;
+    at = Next(at);
+  }
+}
+
+// The first node that applies the start of an eventual era reports it, with the rows of the committed log.
+void StepObserver::ReportEra(GroupId group, const ModeState& mode) {
+  const EraId era{group, mode.era};
+  if (mode.mode != Mode::kEventual || shared_.invariants.eras().IsKnown(era)) return;
+  const std::optional<SerialChecker::Base> base = shared_.serial.BaseOf(group);
+  const Raft* raft = replica().group(group);
+  if (!base || raft == nullptr) return;
+  shared_.Watch([&](Invariants& watch) {
+    watch.eras().OnBegun(era, raft->ConfigurationAt(base->at).configuration, base->at, base->rows,
+                         base->date_ms);
+  });
+}
+
+// The catalogue is applied inside the step.
+void StepObserver::ReportCatalogue() {
+  const Index applied = AppliedOfCatalogue();
+  if (shared_.promise_broken || !shared_.config.checks.invariants) return;
+  if (applied == catalogue_applied_) return;
+  catalogue_applied_ = applied;
+  const RunGuard guard(shared_.unheard);
+  // What came and was committed in one frame is applied before the checkers have it in their image of the log.
+  const auto term = [&](Index index) {
+    const auto appended = system_appended_.find(index);
+    return appended == system_appended_.end() ? shared_.invariants.term(id_, kSystemGroup, index)
+                                              : appended->second;
+  };
+  shared_.catalogue.OnApplied(id_, applied, replica().catalogue(), term);
+  for (const NodeId lost : shared_.catalogue.model().lost())
+    shared_.Watch([&](Invariants& watch) { watch.eras().OnLost(lost); });
+}
+
+void StepObserver::ReportMerged(GroupId group) {
+  // The last entries of a namespace may be applied after its drop; the node acts on none of them.
+  if (replica().group(group) == nullptr) return;
+  const StateMachine* machine = host_.machine(group);
+  if (machine == nullptr || !shared_.config.checks.invariants) return;
+  shared_.Watch([&](Invariants& watch) {
+    watch.eras().OnState(id_, {group, machine->mode().era}, machine->merged(),
+                         machine->applied().index, machine->digest());
+  });
+}
+
+StepObserver::StoredStates StepObserver::ReadStoredStates() const {
+  StoredStates states;
+  for (const auto& [group, raft] : replica().groups()) {
+    if (const StateMachine* const state = host_.machine(group))
+      states.live.push_back({group, state->space().generation, state->applied().index});
+    // Whether all of a snapshot is there shows at the next boot.
+    const std::optional<Incoming>& incoming = raft.incoming();
+    if (incoming && incoming->phase == InstallPhase::kFlushing)
+      states.received.push_back({group, incoming->generation, incoming->name.entry.index});
+  }
+  return states;
+}
+
+void StepObserver::ReportDurable(const StoredStates& states) {
+  shared_.Watch([&](Invariants& watch) {
+    for (const FlushedGroup& one : states.received)
+      watch.OnStateDurable(id_, one.group, one.generation, one.applied);
+    for (const FlushedGroup& one : states.live)
+      watch.OnMapDurable(id_, one.group, one.generation, one.applied);
+  });
+}
+
+ExpiryCheck::Reading StepObserver::ReadClock() const {
+  const ClusterClock& clock = replica().clock();
+  return {shared_.now(), hardware_.now().wall, clock.DateAt(hardware_.now()), clock.verified()};
+}
+
+Index StepObserver::AppliedOfCatalogue() const {
+  const Raft* system = replica().group(kSystemGroup);
+  return system == nullptr ? Index() : system->applied();
+}
+
+Digest DigestWithoutStrayRows(const Shared& shared, const SimDisk& disk,
+                              const StateMachine& state) {
+  if (!shared.invariants.HasDiverged(state.space().group)) return state.digest();
+  return Digest{state.digest().value - DigestOfStrayRows(disk.map, state.space())};
+}
+
+}  // namespace quorate::sim
