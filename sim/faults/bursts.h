@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "sim/client/clients.h"
-#include "sim/faults/faults.h"
+#include "sim/machine/machine.h"
 #include "sim/network/sim_net.h"
 #include "sim/shared/shared.h"
 

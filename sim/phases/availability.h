@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "sim/faults/faults.h"
+#include "sim/machine/machine.h"
 #include "sim/phases/equal_disks.h"
 #include "sim/phases/soundness.h"
 

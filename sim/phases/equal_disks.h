@@ -10,7 +10,7 @@
 #include <map>
 #include <vector>
 
-#include "sim/faults/faults.h"
+#include "sim/machine/machine.h"
 #include "sim/phases/soundness.h"
 
 namespace quorate::sim {

@@ -24,13 +24,13 @@ bool SnapshotWaits(const Machine& machine) {
 
 }  // namespace
 
-Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults,
+Phases::Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Injector& injector,
                std::int64_t max_wait_ns)
     : shared_(shared),
       wire_(wire),
       machines_(machines),
       clients_(clients),
-      faults_(faults),
+      injector_(injector),
       max_wait_ns_(max_wait_ns),
       bounds_(shared.config.script ? BoundsOf(*shared.config.script) : BoundsOf(shared.config)),
       calm_(shared.verdicts),
@@ -110,7 +110,7 @@ bool Phases::InCore(NodeId node) const {
 // ---- healing -------------------------------------------------------------------------------------------
 
 void Phases::EnterHealing() {
-  faults_.Freeze();
+  injector_.Freeze();
   if (shared_.promise_broken) return Finish();
   for (const std::unique_ptr<Machine>& machine : machines_) {
     if (machine->space() != Space::kEnough) machine->SetSpace(Space::kEnough);

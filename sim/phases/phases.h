@@ -38,7 +38,7 @@
 #include "sim/check/standstill.h"
 #include "sim/check/switch_watch.h"
 #include "sim/client/clients.h"
-#include "sim/faults/faults.h"
+#include "sim/faults/injector.h"
 #include "sim/machine/machine.h"
 #include "sim/phases/availability.h"
 #include "sim/phases/resource_meter.h"
@@ -50,7 +50,7 @@ namespace quorate::sim {
 class Phases {
  public:
   // `max_wait_ns`: see RunSettings::max_healing_wait_ns.
-  Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Faults& faults,
+  Phases(Shared& shared, Wire& wire, Machines& machines, Clients& clients, Injector& injector,
          std::int64_t max_wait_ns = 0);
 
   void Start();
@@ -143,7 +143,7 @@ class Phases {
   Wire& wire_;
   Machines& machines_;
   Clients& clients_;
-  Faults& faults_;
+  Injector& injector_;
   const std::int64_t max_wait_ns_;
   std::int64_t waiting_since_ = 0;
   LivenessBounds bounds_;

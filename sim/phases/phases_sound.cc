@@ -38,7 +38,7 @@ void Phases::LookAtCalm() {
   CalmWatch::Look look{.now = shared_.now(),
                        .all_serve = true,
                        .work_waits = false,
-                       .calm_since = faults_.calm_since(),
+                       .calm_since = injector_.calm_since(),
                        .span = *calm_span_,
                        .asked = {}};
   struct Sums {

@@ -3,7 +3,6 @@
 // Reported ids: RES-4.
 #pragma once
 #include "sim/check/resources.h"
-#include "sim/faults/faults.h"
 #include "sim/machine/machine.h"
 #include "sim/shared/shared.h"
 

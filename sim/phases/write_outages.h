@@ -7,7 +7,7 @@
 #pragma once
 #include <cstdint>
 
-#include "sim/faults/faults.h"
+#include "sim/machine/machine.h"
 
 namespace quorate::sim {
 

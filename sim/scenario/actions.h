@@ -49,6 +49,8 @@ struct ActionTraits {
   FaultClass fault_class;
   Ends ends;
   const char* help;
+
+  bool lasts() const { return ends == Ends::kAtDeadline || ends == Ends::kAtDeadlineOrHeal; }
 };
 
 // The node that leads a namespace when the action is due. Without a leader, nothing happens.

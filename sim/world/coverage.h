@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "absl/container/btree_set.h"
-#include "sim/faults/faults.h"
 #include "sim/machine/landmarks.h"
+#include "sim/machine/machine.h"
 #include "sim/shared/abstract_state.h"
 #include "sim/shared/shared.h"
 

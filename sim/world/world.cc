@@ -86,9 +86,8 @@ World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& set
       landmarks_(shared_, wire_.net()),
       clients_(shared_, wire_, machines_, settings.programs),
       bursts_(shared_, wire_.net(), machines_, clients_),
-      faults_(shared_, wire_, machines_, clients_),
       administrator_(shared_, machines_, clients_),
-      phases_(shared_, wire_, machines_, clients_, faults_, settings.max_healing_wait_ns),
+      phases_(shared_, wire_, machines_, clients_, injector_, settings.max_healing_wait_ns),
       coverage_(shared_, landmarks_, machines_) {
   if (settings.resolve) {
     recording_.emplace(shared_.nodes);
@@ -113,7 +112,8 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
   shared_.trace.Begin(0, 0);
   for (const std::unique_ptr<Machine>& machine : machines_) machine->Boot();
   clients_.Start();
-  faults_.Start();
+  random_faults_.Start();
+  scheduled_faults_.Start();
   administrator_.Start();
   phases_.Start();
   MarkTracer marks;
@@ -141,7 +141,7 @@ void World::RunUntil(absl::FunctionRef<void()> after_event) {
     if (shared_.trace.textual()) marks.Update(shared_);
     if (programs != nullptr && programs->AfterEvent()) phases_.EndChaos();
     bursts_.OnEvent(event);
-    faults_.OnMarks();
+    scheduled_faults_.OnMarks();
     coverage_.OnEvent(event);
     if (sightings_) sightings_->EndEvent(event.at, phases_.is_in_chaos());
     after_event();
@@ -157,7 +157,7 @@ void World::PassBranches(const Event& last) {
     const bool is_of_client = last.kind == EventKind::kAnswer ||
                               last.kind == EventKind::kClientTurn ||
                               last.kind == EventKind::kClientTimeout;
-    faults_.OnBranch(branch, NodeId(is_of_client ? 0 : last.node));
+    random_faults_.OnBranch(branch, NodeId(is_of_client ? 0 : last.node));
   }
 }
 
@@ -190,9 +190,12 @@ bool World::Hand(const Event& event) {
     case EventKind::kClientTimeout:
       return clients_.OnEvent(event);
     case EventKind::kFault:
-      return !DeferDuringSetup(event) && faults_.OnEvent(event);
+      if (DeferDuringSetup(event)) return false;
+      if (event.slot < kFirstScheduledFault) return random_faults_.OnEvent(event);
+      scheduled_faults_.Inject(event.slot);
+      return true;
     case EventKind::kFaultEnd:
-      return faults_.OnEvent(event);
+      return injector_.OnEvent(event);
     case EventKind::kAdministrator:
       administrator_.OnEvent();
       return true;

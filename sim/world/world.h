@@ -12,7 +12,8 @@
 #include "sim/client/clients.h"
 #include "sim/faults/administrator.h"
 #include "sim/faults/bursts.h"
-#include "sim/faults/faults.h"
+#include "sim/faults/random.h"
+#include "sim/faults/schedule.h"
 #include "sim/machine/landmarks.h"
 #include "sim/machine/machine.h"
 #include "sim/machine/program_monitor.h"
@@ -71,7 +72,9 @@ class World {
   Machines machines_;
   Clients clients_;
   Bursts bursts_;
-  Faults faults_;
+  Injector injector_{shared_, wire_, machines_, clients_};
+  RandomFaults random_faults_{shared_, wire_, machines_, injector_};
+  ScheduledFaults scheduled_faults_{shared_, injector_};
   Administrator administrator_;
   Phases phases_;
   Coverage coverage_;
