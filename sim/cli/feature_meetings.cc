@@ -5,53 +5,15 @@
 #include <set>
 #include <string_view>
 
+#include "sim/report/fault_traits.h"
+
 namespace quorate::sim {
 namespace {
 
 struct CounterAlias {
   std::string_view counter;
-  std::string_view feature;  // empty: none, or another counter already reports it
+  std::string_view feature;
 };
-
-// A scheduled fault is the same feature as the random one. Other faults keep their counter's name.
-constexpr auto kFaultAliases = std::to_array<CounterAlias>({
-    {"promise.broken", ""},
-    {"scheduled.change_members", "members.change"},
-    {"scheduled.clock_freeze", "clock.freeze"},
-    {"scheduled.clock_step", "clock.step"},
-    {"scheduled.clog", "network.clog"},
-    {"scheduled.corrupt", ""},
-    {"scheduled.crash", "process.crash"},
-    {"scheduled.cut", "network.partition"},
-    {"scheduled.damage", "disk.damage"},
-    {"scheduled.delete", ""},
-    {"scheduled.disconnect", "network.disconnect"},
-    {"scheduled.disk_full", "disk.full"},
-    {"scheduled.disk_slow", "disk.slow"},
-    {"scheduled.disk_stall", "disk.stall"},
-    {"scheduled.drop_large", "network.drop_large"},
-    {"scheduled.drop_namespace", ""},
-    {"scheduled.foreign_hello", "network.foreign_hello"},
-    {"scheduled.get", ""},
-    {"scheduled.heal", ""},
-    {"scheduled.image", "process.image"},
-    {"scheduled.isolate", "network.partition"},
-    {"scheduled.lying_sync", ""},
-    {"scheduled.map_error", ""},
-    {"scheduled.old_image", ""},
-    {"scheduled.partition", "network.partition"},
-    {"scheduled.pause", "process.pause"},
-    {"scheduled.put", ""},
-    {"scheduled.read_errors", "disk.read_errors"},
-    {"scheduled.restart", ""},
-    {"scheduled.switch_mode", ""},
-    {"scheduled.swizzle", "network.swizzle"},
-    {"scheduled.sync_error", ""},
-    {"scheduled.transfer", ""},
-    {"scheduled.wipe", ""},
-    {"scheduled.write_error", ""},
-    {"scheduled.write_errors", "disk.write_errors"},
-});
 
 // Operations that are not reads or writes of keys.
 constexpr auto kOperationAliases = std::to_array<CounterAlias>({
@@ -83,8 +45,8 @@ constexpr auto kFeatureMarks = std::to_array<std::string_view>({
 
 std::string FeatureOfFault(const std::string& counter) {
   if (counter.starts_with("outside.")) return "";  // how a run ends, after the faults
-  const auto* alias = std::ranges::find(kFaultAliases, counter, &CounterAlias::counter);
-  if (alias != kFaultAliases.end()) return std::string(alias->feature);
+  if (counter == "promise.broken") return "";
+  if (counter.starts_with("scheduled.")) return TraitsOfFault(counter).random_key;
   if (!counter.starts_with("network.partition.")) return counter;
   if (counter.ends_with(".one_way")) return "network.partition.one_way";
   return counter.ends_with(".flapping") ? counter : "";  // shapes are not told apart

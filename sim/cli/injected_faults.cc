@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "sim/cli/report.h"
+#include "sim/report/fault_traits.h"
 #include "sim/scenario/text.h"
 
 namespace quorate::sim {
@@ -11,50 +12,46 @@ namespace {
 struct FaultGroup {
   std::string_view one;
   std::string_view many;
-  std::vector<std::string_view> counters;
+  FaultClass fault_class;
+  std::vector<std::string_view> counters = {};  // of faults that are not actions
   bool is_expected = false;  // applications meet it, so a suite says if it lacks it
   std::string_view option = {};
+
+  bool Includes(std::string_view counter) const {
+    // The disk counts these two itself.
+    if (counter == "scheduled.corrupt" || counter == "scheduled.lying_sync") return false;
+    return std::ranges::count(counters, counter) > 0 ||
+           (fault_class != FaultClass::kNone && fault_class == TraitsOfFault(counter).fault_class);
+  }
 };
 
-// The counters of a fault's variants and consequences are left out, so that each fault counts once.
-const std::vector<FaultGroup>& FaultClasses() {
-  static const std::vector<FaultGroup> kClasses = {
-      {"lost reply", "lost replies", {"programs.lost_reply"}, true},
-      {"lost request", "lost requests", {"programs.lost_request"}, true},
-      {"delayed request", "delayed requests", {"programs.hold", "programs.late_request"}, true},
-      {"client pause", "client pauses", {"programs.pause"}, true},
-      {"client kill", "client kills", {"programs.kill"}, true, "--kill"},
-      {"partition",
-       "partitions",
-       {"network.partition", "scheduled.partition", "scheduled.isolate", "scheduled.cut"},
-       true},
-      {"node crash",
-       "node crashes",
-       {"process.crash", "process.aimed_crash", "scheduled.crash"},
-       true},
-      {"node pause", "node pauses", {"process.pause", "scheduled.pause"}},
-      {"dropped message", "dropped messages", {"network.drop"}},
-      {"stalled link",
-       "stalled links",
-       {"network.clog", "network.swizzle", "network.disconnect", "scheduled.clog",
-        "scheduled.swizzle", "scheduled.disconnect"}},
-      {"clock fault",
-       "clock faults",
-       {"clock.step", "clock.freeze", "scheduled.clock_step", "scheduled.clock_freeze"}},
-      {"slow or full disk",
-       "slow or full disks",
-       {"disk.slow", "disk.stall", "disk.full", "scheduled.disk_slow", "scheduled.disk_stall",
-        "scheduled.disk_full"}},
-      {"disk error",
-       "disk errors",
-       {"disk.damage", "disk.corrupt_row", "disk.read_errors", "disk.write_errors",
-        "disk.write_error", "disk.sync_error", "disk.map_error", "scheduled.damage",
-        "scheduled.read_errors", "scheduled.write_errors"}},
-      {"lost disk",
-       "lost disks",
-       {"process.wipe", "process.wipe_log", "process.wipe_map", "scheduled.wipe"}},
+std::vector<FaultGroup> FaultGroups() {
+  using enum FaultClass;
+  // clang-format off
+  return {
+      {"lost reply", "lost replies", kNone, {"programs.lost_reply"}, true},
+      {"lost request", "lost requests", kNone, {"programs.lost_request"}, true},
+      {"delayed request", "delayed requests", kNone,
+       {"programs.hold", "programs.late_request"}, true},
+      {"client pause", "client pauses", kNone, {"programs.pause"}, true},
+      {"client kill", "client kills", kNone, {"programs.kill"}, true, "--kill"},
+      {"partition", "partitions", kPartition, {}, true},
+      {"node crash", "node crashes", kCrash, {}, true},
+      {"node pause", "node pauses", kPause},
+      {"dropped message", "dropped messages", kNone,
+       {"network.drop", "network.overflow", "network.corrupt"}},
+      {"late or duplicate message", "late or duplicate messages", kNone,
+       {"network.delay", "network.reorder", "network.duplicate"}},
+      {"lossy link", "lossy links", kLossyLink},
+      {"stalled link", "stalled links", kStalledLink},
+      {"foreign peer", "foreign peers", kForeignPeer},
+      {"clock fault", "clock faults", kClock},
+      {"slow or full disk", "slow or full disks", kSlowOrFullDisk},
+      {"disk error", "disk errors", kDiskError, {"disk.other_row", "disk.stray_row"}},
+      {"lost disk", "lost disks", kNone,
+       {"process.wipe", "process.wipe_log", "process.wipe_map", "process.old_image"}},
   };
-  return kClasses;
+  // clang-format on
 }
 
 std::uint64_t CountIn(const Counters& counters, std::string_view name) {
@@ -70,10 +67,9 @@ InjectedFaults InjectedFaultsOf(const Summary& summary) {
   };
   const Counters& operations = summary.operations();
   InjectedFaults faults;
-  for (const FaultGroup& kind : FaultClasses()) {
+  for (const FaultGroup& kind : FaultGroups()) {
     std::uint64_t count = 0;
-    for (const std::string_view counter : kind.counters)
-      count += CountIn(summary.injected(), counter);
+    for (const auto& [name, times] : summary.injected()) count += kind.Includes(name) ? times : 0;
     if (count > 0) {
       faults.injected.push_back(Counted(count, kind.one, kind.many));
     } else if (kind.is_expected) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "sim/report/fault_traits.h"
 #include "sim/scenario/text.h"
 #include "sim/scenario/units.h"
 
@@ -55,36 +56,39 @@ std::vector<std::uint32_t> NodesIn(std::string_view text) {
   return {nodes.begin(), nodes.end()};
 }
 
-FaultSpan::Kind KindOfFault(std::string_view name) {
-  using Kind = FaultSpan::Kind;
-  static constexpr std::pair<std::string_view, Kind> kWords[] = {
-      {"down", Kind::kDown},         {"pause", Kind::kPaused},       {"clock", Kind::kClock},
-      {"disk", Kind::kDisk},         {"sync", Kind::kDisk},          {"_error", Kind::kDisk},
-      {"corrupt", Kind::kDisk},      {"damage", Kind::kDisk},        {"network", Kind::kNetwork},
-      {"partition", Kind::kNetwork}, {"isolate", Kind::kNetwork},    {"cut", Kind::kNetwork},
-      {"clog", Kind::kNetwork},      {"disconnect", Kind::kNetwork}, {"swizzle", Kind::kNetwork},
-      {"outside", Kind::kNetwork}};
-  for (const auto& [word, kind] : kWords) {
-    if (name.find(word) != std::string_view::npos) return kind;
+// kOther: it is not drawn. A crash shows as the time for which its node is down.
+FaultSpan::Kind SpanKindOf(FaultClass of) {
+  using enum FaultClass;
+  if (of == kNone || of == kCrash) return FaultSpan::Kind::kOther;
+  if (of == kPause) return FaultSpan::Kind::kPaused;
+  if (of == kClock) return FaultSpan::Kind::kClock;
+  if (of == kSlowOrFullDisk || of == kDiskError) return FaultSpan::Kind::kDisk;
+  return FaultSpan::Kind::kNetwork;
+}
+
+// A pause ends with its process, but starvation continues in the next one.
+FaultSpan::EndedBy EarlyEndOf(const ActionTraits& traits, bool starves) {
+  using enum FaultSpan::EndedBy;
+  if (traits.ends == Ends::kAtDeadlineOrHeal) return kHeal;
+  return traits.fault_class == FaultClass::kPause && !starves ? kCrash : kNothing;
+}
+
+// Of an entry of the schedule; 0: it has none.
+std::int64_t DurationOfEntry(const Json& entry) {
+  const auto duration = [](const Json& object, std::string_view key) {
+    const Json* const value = object.Find(key);
+    return value == nullptr ? 0 : ParseScalar(Unit::kDuration, *value).value_or(0);
+  };
+  const std::int64_t for_ns = duration(entry, "for");
+  std::int64_t ns = for_ns;
+  // A step that has begun lasts until its own end.
+  if (const Json* const steps = entry.Find("steps")) {
+    for (const Json& step : steps->items) {
+      if (for_ns == 0 || duration(step, "after") <= for_ns)
+        ns = std::max(ns, duration(step, "until"));
+    }
   }
-  return Kind::kOther;
-}
-
-// Without `for`, these last until something else ends them.
-bool LastsUntilEnded(std::string_view action) {
-  static const std::set<std::string_view> kActions = {
-      "partition",  "isolate",   "cut",          "clog",         "disconnect",
-      "pause",      "disk_full", "clock_freeze", "disk_slow",    "disk_stall",
-      "lying_sync", "swizzle",   "read_errors",  "write_errors", "drop_large"};
-  return kActions.contains(action);
-}
-
-// When an entry of the schedule that begins at `ns` ends.
-std::int64_t EndOfEntry(std::string_view entry, std::string_view action, std::int64_t ns) {
-  const absl::StatusOr<Json> json = ParseJson(entry);
-  if (const Json* span = json.ok() ? json->Find("for") : nullptr)
-    return ns + ParseScalar(Unit::kDuration, *span).value_or(0);
-  return LastsUntilEnded(action) ? kStillOpen : ns;
+  return ns;
 }
 
 // `site` is a key of a deviation in a resolved scenario.
@@ -259,15 +263,19 @@ void TimelineReader::AddNodeLine(std::uint32_t node, std::string_view rest) {
     return;
   }
   step.notes.emplace_back(rest.substr(std::min(rest.find_first_not_of(' '), rest.size())));
-  const std::string name = Cat("n", node);
-  if (first == "boots," || first == "dies,") EndFault("down", node);
-  if (first == "dies,") EndFault("pause", node);
+  using enum FaultSpan::EndedBy;
+  const auto begin = [&](FaultSpan::Kind kind, const char* name, const std::string& text,
+                         FaultSpan::EndedBy cause) {
+    timeline_.faults.push_back({kind, name, text, {node}, ns_, kStillOpen, cause});
+  };
+  if (first == "boots," || first == "dies,") EndFaults(kBoot, node);
+  if (first == "dies,") EndFaults(kCrash, node);
   if (first == "dies," || first == "stops:")
-    BeginFault("down", Cat(name, " ", rest), name, kStillOpen);
-  if (TakePrefix(rest, "stays outside: ")) {
-    BeginFault(rest == "dead" ? "outside, down" : "outside",
-               Cat("the heal phase leaves ", name, " outside its core, ", rest), name, kStillOpen);
-  }
+    begin(FaultSpan::Kind::kDown, "down", Cat("n", node, " ", rest), kBoot);
+  if (!TakePrefix(rest, "stays outside: ")) return;
+  const std::string text = Cat("the heal phase leaves n", node, " outside its core, ", rest);
+  rest == "dead" ? begin(FaultSpan::Kind::kDown, "outside, down", text, kNothing)
+                 : begin(FaultSpan::Kind::kNetwork, "outside", text, kNothing);
 }
 
 void TimelineReader::AddWorldLine(std::string_view line) {
@@ -283,30 +291,11 @@ void TimelineReader::AddWorldLine(std::string_view line) {
   std::string note = CutText(line, kMaxLineBytes);
   std::deque<FaultSpan>& faults = timeline_.faults;
   if (first == "fault") {
-    const std::size_t until = rest.find(" until ");
-    const bool lasts = until != std::string_view::npos;
-    const std::int64_t end_ns = lasts ? ParseSeconds(rest.substr(until + 7)) : ns_;
-    note = Cat(rest.substr(0, until), lasts ? Cat(" until ", SecondsText(end_ns)) : "");
-    const std::string name(TakeWord(rest));
-    const bool is_ordered =
-        name == "disk.lying_sync" && !ActiveFaults("scheduled lying_sync", NumberOf(rest)).empty();
-    if (KindOfFault(name) != FaultSpan::Kind::kOther && !is_ordered)
-      BeginFault(name, note, rest, end_ns);
-    note = "fault " + note;
+    note = "fault " + AddRandomFault(rest);
   } else if (first == "scheduled" && rest.ends_with('}')) {
-    const std::string who(TakeWord(rest));
-    std::string action;
-    for (const auto& [key, value] : FieldsOfObject(rest)) action = key == "do" ? value : action;
-    std::string text = DescribeEntry(rest);
-    text.erase(0, text.find(Cat(": ", action)) + 2);
-    if (text.find(" $leader") != std::string::npos) text += Cat(" (", who, ")");
-    if (action == "heal") EndFault("network", 0);
-    if (who != "nobody" && KindOfFault(action) != FaultSpan::Kind::kOther)
-      BeginFault("scheduled " + action, text, text, EndOfEntry(rest, action, ns_));
-    if (!faults.empty() && faults.back().text == text && IsNumbered(who, 'n') &&
-        action != "disconnect")
-      faults.back().nodes = {NumberOf(who)};
-    note = "fault " + text;
+    note = "fault " + AddScheduledFault(rest);
+  } else if (first == "scheduled") {  // it found nothing to do
+    if (std::exchange(has_entry_span_, false) && !faults.empty()) faults.pop_back();
   } else if (first == "cut") {
     note = Cat("links are cut ", DescribeLinks(rest));
     if (!faults.empty() && faults.back().begin_ns == ns_) {
@@ -398,31 +387,60 @@ void TimelineReader::EndOperation(std::uint32_t client, std::string result) {
   span.end_event = event_;
 }
 
-void TimelineReader::BeginFault(std::string name, std::string text, std::string_view nodes,
-                                std::int64_t end_ns) {
-  FaultSpan fault{KindOfFault(name), std::move(name), "", NodesIn(nodes), ns_, end_ns};
-  fault.text = std::move(text);
-  timeline_.faults.push_back(std::move(fault));
+std::string TimelineReader::AddRandomFault(std::string_view rest) {
+  const std::size_t until = rest.find(" until ");
+  const bool lasts = until != std::string_view::npos;
+  const std::int64_t end_ns = lasts ? ParseSeconds(rest.substr(until + 7)) : ns_;
+  std::string text = Cat(rest.substr(0, until), lasts ? Cat(" until ", SecondsText(end_ns)) : "");
+  const std::string name(TakeWord(rest));
+  const ActionTraits& traits = TraitsOfFault(name);
+  const FaultSpan::Kind kind = SpanKindOf(traits.fault_class);
+  const bool is_scheduled =
+      name == "disk.lying_sync" && std::ranges::count(ActiveFaults(NumberOf(rest)),
+                                                      "scheduled lying_sync", &FaultSpan::name) > 0;
+  if (kind != FaultSpan::Kind::kOther && !is_scheduled)
+    timeline_.faults.push_back({kind, name, text, NodesIn(rest), ns_, end_ns,
+                                EarlyEndOf(traits, name == "process.starve")});
+  return text;
 }
 
-// `name` is that of one fault, or "network" or "pause" for all of that kind. Node 0 is any node.
-std::vector<FaultSpan*> TimelineReader::ActiveFaults(std::string_view name, std::uint32_t node) {
+std::string TimelineReader::AddScheduledFault(std::string_view rest) {
+  const std::string who(TakeWord(rest));
+  std::string action;
+  for (const auto& [key, value] : FieldsOfObject(rest)) action = key == "do" ? value : action;
+  std::string text = DescribeEntry(rest);
+  text.erase(0, text.find(Cat(": ", action)) + 2);
+  if (text.find(" $leader") != std::string::npos) text += Cat(" (", who, ")");
+  if (action == HealAction::kTraits.name) EndFaults(FaultSpan::EndedBy::kHeal, 0);
+  const ActionTraits& traits = TraitsOfFault("scheduled." + action);
+  const FaultSpan::Kind kind = SpanKindOf(traits.fault_class);
+  const absl::StatusOr<Json> entry = ParseJson(rest);
+  has_entry_span_ = kind != FaultSpan::Kind::kOther && entry.ok();
+  if (!has_entry_span_) return text;
+  const std::int64_t for_ns = DurationOfEntry(*entry);
+  timeline_.faults.push_back({kind, "scheduled " + action, text,
+                              NodesIn(IsNumbered(who, 'n') ? who : text), ns_,
+                              for_ns == 0 && traits.lasts() ? kStillOpen : ns_ + for_ns,
+                              EarlyEndOf(traits, entry->Find("runs_every") != nullptr)});
+  return text;
+}
+
+std::vector<FaultSpan*> TimelineReader::ActiveFaults(std::uint32_t node) {
   std::deque<FaultSpan>& faults = timeline_.faults;
-  const bool is_kind = name == "network" || name == "pause";
   std::vector<FaultSpan*> active;
   for (std::size_t i = faults.size() - std::min(faults.size(), kMaxFaultsSearched);
        i < faults.size(); ++i) {
     FaultSpan& fault = faults[i];
     const bool lasts = fault.end_ns == kStillOpen || fault.end_ns > ns_;
-    const bool is_there = node == 0 || std::count(fault.nodes.begin(), fault.nodes.end(), node) > 0;
-    if (lasts && is_there && (is_kind ? fault.kind == KindOfFault(name) : fault.name == name))
-      active.push_back(&fault);
+    if (lasts && (node == 0 || std::ranges::count(fault.nodes, node) > 0)) active.push_back(&fault);
   }
   return active;
 }
 
-void TimelineReader::EndFault(std::string_view name, std::uint32_t node) {
-  for (FaultSpan* fault : ActiveFaults(name, node)) fault->end_ns = ns_;
+void TimelineReader::EndFaults(FaultSpan::EndedBy cause, std::uint32_t node) {
+  for (FaultSpan* fault : ActiveFaults(node)) {
+    if (fault->ended_by == cause) fault->end_ns = ns_;
+  }
 }
 
 void TimelineReader::DropOldest() {

@@ -50,12 +50,14 @@ struct TraceStep {
 
 struct FaultSpan {
   enum class Kind : std::uint8_t { kNetwork, kDown, kPaused, kDisk, kClock, kOther };
+  enum class EndedBy : std::uint8_t { kNothing, kHeal, kCrash, kBoot };
   Kind kind = Kind::kOther;
   std::string name;                  // as in the trace: "disk.slow", "scheduled crash"
   std::string text;                  // for people
   std::vector<std::uint32_t> nodes;  // empty: the whole cluster
   std::int64_t begin_ns = 0;
   std::int64_t end_ns = kStillOpen;
+  EndedBy ended_by = EndedBy::kNothing;  // if that comes before `end_ns`
 
   // The heal phase leaves `nodes[0]` outside its core.
   bool is_outside_core() const { return name.starts_with("outside"); }
@@ -130,9 +132,12 @@ class TimelineReader {
   bool AddConclusion(std::string_view first, std::string_view rest);
   void AddWorldLine(std::string_view line);
   void AddClientLine(std::uint32_t client, std::string_view rest);
-  void BeginFault(std::string name, std::string text, std::string_view nodes, std::int64_t end_ns);
-  std::vector<FaultSpan*> ActiveFaults(std::string_view name, std::uint32_t node);
-  void EndFault(std::string_view name, std::uint32_t node);
+  // These return the note for the step.
+  std::string AddRandomFault(std::string_view rest);
+  std::string AddScheduledFault(std::string_view rest);
+  // Node 0 is any node.
+  std::vector<FaultSpan*> ActiveFaults(std::uint32_t node);
+  void EndFaults(FaultSpan::EndedBy cause, std::uint32_t node);
   void EndOperation(std::uint32_t client, std::string result);
   void DropOldest();
 
@@ -142,6 +147,7 @@ class TimelineReader {
   std::uint64_t event_ = 0;  // of the line being read
   std::int64_t ns_ = 0;
   bool starts_step_ = false;
+  bool has_entry_span_ = false;  // the last entry of the schedule has added a fault
   std::uint64_t dropped_operations_ = 0;
   std::map<std::uint32_t, std::deque<std::uint64_t>>
       open_;  // operations by client, numbered from the run's start

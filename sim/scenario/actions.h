@@ -30,7 +30,6 @@ enum class FaultClass : std::uint8_t {
   kClock,
   kSlowOrFullDisk,
   kDiskError,
-  kLostDisk,
 };
 
 // What an entry's `for` means.
@@ -45,7 +44,7 @@ enum class Ends : std::uint8_t {
 // No trait has a default, so a forgotten one fails the build.
 struct ActionTraits {
   const char* name;        // the value of `do`
-  const char* random_key;  // the counter of the random fault that it counts as in coverage, or ""
+  const char* random_key;  // its name in coverage, and the counter of its random form; or ""
   FaultClass fault_class;
   Ends ends;
   const char* help;
@@ -203,7 +202,7 @@ struct CrashAction {
 
 struct WipeAction {
   static constexpr ActionTraits kTraits{
-      "wipe", "", FaultClass::kLostDisk, Ends::kAtRestart,
+      "wipe", "", FaultClass::kCrash, Ends::kAtRestart,
       "Crashes a node and wipes its disk; a restart is attempted after `for`."};
   NodeRef node;
   static void Fields(auto& self, auto&& field) { field("node", self.node, kRequired); }
@@ -399,7 +398,7 @@ struct ImageAction {
 
 struct OldImageAction {
   static constexpr ActionTraits kTraits{
-      "old_image", "", FaultClass::kLostDisk, Ends::kAtRestart,
+      "old_image", "", FaultClass::kCrash, Ends::kAtRestart,
       "Crashes a node, restores its disk from the last image, and restarts it after `for`. "
       "Requires budget.over_budget."};
   NodeRef node;
@@ -481,7 +480,7 @@ struct OperationAction {
       {"switch_mode", "", FaultClass::kNone, Ends::kAtOnce,
        "A client switches a namespace to the given mode, by default the other one. Without `node` "
        "it asks the leader."},
-      {"replace_member", "", FaultClass::kNone, Ends::kAtOnce,
+      {"replace_member", "scheduled.replace_member", FaultClass::kNone, Ends::kAtOnce,
        "An operator replaces a member of the cluster with one of cluster.spares; `lost` declares "
        "its disk lost. The request is sent once, to `node` or the leader, and not within "
        "workload.timeout of time.horizon."},
