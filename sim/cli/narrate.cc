@@ -81,17 +81,15 @@ class Narrator {
     if (const auto check = CheckOf(violation.id)) Say(Cat("  invariant: ", MeaningOf(*check)));
   }
 
-  std::string Text() const {
+  std::string Text(Counters outcomes) const {
     std::string text;
     for (const std::string& line : first_) text += line;
     if (left_out_ > 0) text += Cat("              … ", Counted(left_out_, "line"), " omitted\n");
     for (const std::string& line : last_) text += line;
-    const std::uint64_t ok = ended_.at("ok");
-    const std::uint64_t fail = ended_.at("fail");
-    const std::uint64_t info = ended_.at("info");
-    text += Cat("\nclients      ", Counted(begun_, "operation"), ": ", Grouped(ok), " ok, ",
-                Grouped(fail), " certainly not applied, ", Grouped(info), " unknown, ",
-                Grouped(begun_ - ok - fail - info), " open at the end");
+    const std::uint64_t ok = outcomes["ok"], fail = outcomes["fail"], info = outcomes["info"];
+    text += Cat("\nclients      ", Counted(ok + fail + info + open_, "operation"), ": ",
+                Grouped(ok), " ok, ", Grouped(fail), " certainly not applied, ", Grouped(info),
+                " unknown, ", Grouped(open_), " open at the end");
     if (longest_ns_ > 0)
       text += Cat("; the longest took ", SecondsText(longest_ns_), ": ", longest_);
     return text + "\n";
@@ -139,15 +137,12 @@ class Narrator {
     std::string_view words = rest;
     const std::string_view verb = TakeWord(words);
     if (verb == "begins") {
-      ++begun_;
+      ++open_;
       begun_ns_[std::string(client)] = now_ns_;
       return;
     }
-    const std::size_t arrow = rest.rfind(" -> ");
-    if (verb != "ends" || arrow == std::string_view::npos) return;
-    std::string_view outcome = rest.substr(arrow + 4);
-    const std::string word(TakeWord(outcome));
-    if (ended_.contains(word)) ++ended_[word];
+    if (verb != "ends") return;
+    --open_;
     const std::int64_t took = now_ns_ - begun_ns_[std::string(client)];
     if (took <= longest_ns_) return;
     longest_ns_ = took;
@@ -163,8 +158,7 @@ class Narrator {
   std::size_t left_out_ = 0;
   std::set<std::string> led_;                              // group and term
   std::set<std::pair<std::string, std::string>> leading_;  // node and group
-  std::uint64_t begun_ = 0;
-  std::map<std::string, std::uint64_t> ended_{{"ok", 0}, {"fail", 0}, {"info", 0}};
+  std::uint64_t open_ = 0;
   std::map<std::string, std::int64_t> begun_ns_;
   std::int64_t longest_ns_ = 0;
   std::string longest_;
@@ -172,13 +166,12 @@ class Narrator {
 
 }  // namespace
 
-std::string Narrate(absl::FunctionRef<std::optional<Violation>(std::ostream&)> run,
-                    std::size_t max_lines) {
+std::string Narrate(absl::FunctionRef<RunResult(std::ostream&)> run, std::size_t max_lines) {
   Narrator narrator(max_lines);
   LineStream trace([&narrator](std::string_view line) { narrator.Take(line); });
-  const std::optional<Violation> violation = run(trace);
-  if (violation) narrator.Violated(*violation);
-  return narrator.Text();
+  const RunResult result = run(trace);
+  if (result.violation) narrator.Violated(*result.violation);
+  return narrator.Text(result.operations);
 }
 
 }  // namespace quorate::sim

@@ -5,19 +5,17 @@
 //   violated; and adds up what clients were told. Of a long story the middle is left out.
 // Errors: none; lines that it does not know it leaves out.
 #pragma once
-#include <optional>
 #include <ostream>
 #include <string>
 
 #include "absl/functional/function_ref.h"
-#include "sim/check/violation.h"
+#include "sim/shared/run_types.h"
 
 namespace quorate::sim {
 
 inline constexpr std::size_t kMaxNarratedLines = 400;
 
-// `run` writes the trace, and returns the violation. A summary of the clients follows the `max_lines`.
-std::string Narrate(absl::FunctionRef<std::optional<Violation>(std::ostream&)> run,
-                    std::size_t max_lines);
+// `run` writes the trace. A summary of the clients follows the `max_lines`.
+std::string Narrate(absl::FunctionRef<RunResult(std::ostream&)> run, std::size_t max_lines);
 
 }  // namespace quorate::sim

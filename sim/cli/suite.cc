@@ -364,7 +364,7 @@ class Suite {
       RunSettings settings;
       settings.trace = true;
       settings.trace_to = &trace;
-      return world_.simulate(scenario, Draw(scenario, seed), seed, settings).violation;
+      return world_.simulate(scenario, Draw(scenario, seed), seed, settings);
     };
     std::printf("%s\n\n%s\n",
                 Printable(Cat(scenario.name, ", seed ", seed, ": ", scenario.about)).c_str(),

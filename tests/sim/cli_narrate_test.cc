@@ -12,11 +12,15 @@ namespace quorate::sim::cli_narrate_test {
 namespace {
 
 // Lines as the trace has them, one event each.
-std::string Told(const std::string& trace, const std::optional<Violation>& violation = {}) {
+std::string Told(const std::string& trace, const std::optional<Violation>& violation = {},
+                 const Counters& outcomes = {}) {
   return Narrate(
       [&](std::ostream& out) {
         out << trace;
-        return violation;
+        RunResult result;
+        result.violation = violation;
+        result.operations = outcomes;
+        return result;
       },
       kMaxNarratedLines);
 }
@@ -80,8 +84,11 @@ TEST(Story, WhatClientsWereToldAddsUp) {
   const std::string story = Told(
       "1 1.0 c0 begins put k\n2 1.1 c1 begins put k\n3 1.2 c2 begins put k\n4 1.3 c3 begins put k\n"
       "5 1.5 c0 ends c0 put k -> ok\n6 1.6 c1 ends c1 put k -> fail busy\n7 1.7 c2 ends c2 put k "
-      "-> info\n");
+      "-> info\n",
+      {}, {{"ok", 1}, {"fail", 1}, {"info", 1}});
   ExpectSays(story, "4 operations: 1 ok, 1 certainly not applied, 1 unknown, 1 open at the end");
+  // The requests of connections and programs have other lines in the trace.
+  ExpectSays(Told("", {}, {{"ok", 270}, {"ok.get", 9}, {"fail", 6}}), "276 operations: 270 ok, 6 ");
 }
 
 TEST(Story, OfALongOneTheMiddleIsLeftOut) {
