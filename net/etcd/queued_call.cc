@@ -10,8 +10,8 @@
 namespace quorate::rpc::etcd {
 namespace {
 
-// A claim gives way to any write since its read, so that a late one cannot undo a repeat or a Proclaim. After this many it
-// stops doing so: n calls with one lease would need n * n writes.
+// A claim gives way to any write since its read, because its call may have been cancelled by then. A call that still runs tries
+// again. After this many claims it stops giving way: n calls with one lease would need n * n writes.
 constexpr int kMaxYieldingClaims = 4;
 
 // An absent key has the revision 0.
@@ -95,6 +95,7 @@ class QueuedCall {
                if (result->steps.front().flag) written_at_ = result->steps.back().revision;
                is_replica_recent_ = true;
                then(*result);
+               if (result->steps.front().flag) created_when_written_ = turn_.created;
              });
   }
 
@@ -159,16 +160,49 @@ class QueuedCall {
     then_(turn_);
   }
 
-  // The change after the call's write tells whether another call had claimed the key. If it is compacted, the call joins again.
   void OnKeyAbsent(const history::KeyValue* blocker, std::int64_t revision) {
     if (written_at_ == 0) return Join();
     if (blocker != nullptr) return Wait(*blocker, revision);
     if (!known_.Older().empty()) return Look();
-    follower_.Watch({.key = turn_.key, .from_revision = std::exchange(written_at_, 0) + 1},
+    // The first search has failed, as after a compaction.
+    if (std::exchange(seeks_deletion_, true)) return FailAsReplaced();
+    FindDeletion();
+  }
+
+  void FindDeletion() {
+    was_claimed_ = false;
+    follower_.Watch({.key = turn_.key, .from_revision = written_at_ + 1},
                     [this](const history::Change& change, std::int64_t /*revision*/) {
-                      if (change.is_delete) return rpc_.Finish(if_lost_);
-                      Look();
+                      was_claimed_ |= !change.is_delete;
+                      if (!was_claimed_) return rpc_.Finish(if_lost_);
+                      if (change.is_delete) JoinIfBlockedAt(change.row.modified);
                     });
+  }
+
+  // Otherwise its client may have won with a repeat and released the lock. It would not hear of a second turn.
+  void JoinIfBlockedAt(std::int64_t deleted_at) {
+    history::Read oldest = queue_.ListOldest(1);
+    oldest.revision = deleted_at;
+    const history::Step step = oldest;
+    follower_.Read({&step, 1}, false, [this](history::Result& result) {
+      const std::vector<history::KeyValue>& rows = result.steps.at(0).rows;
+      if (rows.empty() || rows.front().created >= created_when_written_) return FailAsReplaced();
+      seeks_deletion_ = false;
+      written_at_ = 0;
+      Join();
+    });
+  }
+
+  // A lease that has ended has its own error.
+  void FailAsReplaced() {
+    const history::Step step = history::InspectLease{turn_.lease};
+    AskGroup(rpc_, {group_, Mode::kStrong}, {&step, 1},
+             [this](history::Result& result, const service::Result& /*whole*/) {
+               if (result.status != history::Status::kOk) return Fail(result.status);
+               rpc_.Finish(
+                   {Code::kUnavailable,
+                    "the key of this call was deleted, but its lease is alive; repeat the call"});
+             });
   }
 
   void Wait(const history::KeyValue& blocker, std::int64_t revision) {
@@ -187,7 +221,10 @@ class QueuedCall {
   KeyFollower follower_;
   Turn turn_;                    // `created` is 0 until it is known
   std::int64_t written_at_ = 0;  // 0: it has yet to create or claim the key
+  std::int64_t created_when_written_ = 0;
   int claims_ = 0;
+  bool seeks_deletion_ = false;
+  bool was_claimed_ = false;        // by another call, before that deletion
   bool is_replica_recent_ = false;  // it has just applied a write of the call
   bool reads_all_older_ = false;    // the read covers every older key that may exist
 };

@@ -7,7 +7,8 @@
 //   2. A cleanup (net/grpc/key_cleanups.h) deletes the key only if the write of its call is still the last one.
 //   3. A claim gets a cleanup only if an older key exists when it is applied. Otherwise the client may hold the lock.
 //   4. A call succeeds only if its write is the last one while its key is first. It claims the key again if necessary.
-//   5. A call whose key was claimed by another call, and then deleted, joins the queue again.
+//   5. A call whose key was claimed by another call, and then deleted, joins the queue again if the key was never first.
+//      Otherwise it fails, and may be repeated.
 // Invariants: no cleanup deletes a key with which a call has succeeded. Earlier writes are not the last one (2, 4), and later
 //   ones have no cleanup (3).
 #pragma once
