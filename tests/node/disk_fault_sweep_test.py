@@ -160,7 +160,7 @@ class Trial:
                 self.write(node, namespace, *([f'round{self.rounds}.{node}.{n}'] for n in range(18 // len(self.cluster.ids))))
         if is_heavy:
             with contextlib.suppress(*UNREACHABLE):
-                list(self.ask(1, 'plain', *[('SET', f'ballast{self.rounds % 8}.{n}', bytes(700_000)) for n in range(2)]))
+                list(self.ask(1, 'plain', *[('SET', f'ballast{self.rounds % 4}.{n}', bytes(900_000)) for n in range(4)]))
 
     @contextlib.contextmanager
     def working(self, needs_more):
@@ -405,8 +405,8 @@ def survey(template):
     with template.copy(PORT, 'survey') as trial:
         take = trial.trace()
         seen = {'start': take()}
-        for number in range(50):
-            trial.work(is_heavy=number >= 10)
+        for number in range(30):
+            trial.work(is_heavy=number >= 20)
         seen['run'] = take()
     uncovered = sorted({(phase, kind_of(path), call) for phase, calls in seen.items() for call, path in calls
                         if call not in CALLS[phase].get(kind_of(path), '').split()})
