@@ -483,11 +483,13 @@ bool ReadsNewSegment(const std::string& folder) {
   constexpr int kFlags = O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC;
   Descriptor file(open(probe.c_str(), kFlags | O_DIRECT, 0600));
   if (file.get() < 0 && errno == EINVAL) file = Descriptor(open(probe.c_str(), kFlags, 0600));
-  const bool reads = file.get() >= 0 &&
-                     pwrite(file.get(), written.data(), written.size(), 0) == std::ssize(written) &&
-                     pread(file.get(), read.data(), read.size(), 0) == std::ssize(read);
+  const bool writes = file.get() >= 0 &&
+                      pwrite(file.get(), written.data(), written.size(), 0) == std::ssize(written);
+  // A full disk says nothing about reads, and must not put off a verdict for ever.
+  const bool is_full = !writes && (errno == ENOSPC || errno == EDQUOT);
+  const bool reads = writes && pread(file.get(), read.data(), read.size(), 0) == std::ssize(read);
   unlink(probe.c_str());
-  return reads && read == written;
+  return is_full || (reads && read == written);
 }
 
 void RemoveSetAsideSegments(const std::string& folder) {

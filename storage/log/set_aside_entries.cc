@@ -53,13 +53,12 @@ KvImage FindListedEntries(const LogImage& image, std::string_view file) {
   return rows;
 }
 
-absl::Status WriteLackingEntries(const LogImage& image, KvImage rows, Kv& log) {
+absl::Status WriteLackingEntries(const LogImage& image, const KvImage& rows, Kv& log) {
   KvBatch batch;
-  for (auto& [key, value] : rows) {
+  for (const auto& [key, value] : rows) {
     const absl::StatusOr<std::optional<std::string>> stored = log.Get(key);
     if (!stored.ok()) return stored.status();
-    if (!*stored || !IsListedEntry(image, key, **stored))
-      batch.emplace_back(KvPut{key, std::move(value)});
+    if (!*stored || !IsListedEntry(image, key, **stored)) batch.emplace_back(KvPut{key, value});
   }
   if (batch.empty()) return absl::OkStatus();
   const absl::Status written = log.Write(std::move(batch));
