@@ -201,6 +201,9 @@ absl::Status OpenLogFiles(const Settings& settings, Damage damage, Stores& store
   if (!log.ok()) return log.status();
   stores.log_kv = *std::move(log);
   if (damage != Damage::kProven && !stores.log_kv->damage().ok()) return stores.log_kv->damage();
+  if (absl::Status doubt = stores.log_faults->last();
+      damage != Damage::kProven && absl::IsDataLoss(doubt))
+    return doubt;
   const absl::StatusOr<KvPage> first =
       stores.log_kv->Scan("", std::nullopt, {.rows = 1, .bytes = 1});
   if (!first.ok() || !first->rows.empty()) return first.status();

@@ -61,6 +61,7 @@ class MirroredKv final : public Kv {
   // dropped. A step that fails returns its error, which is not DataLoss, in `damage`.
   ScrubStep Scrub(std::size_t max_bytes) override;
   absl::Status damage() const override;
+  bool has_usable_mirror() const { return mirror_.Backup().has_value(); }
 
  private:
   MirroredKv(std::unique_ptr<SegmentKv> main, LogMirror mirror, std::string name)

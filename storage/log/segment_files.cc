@@ -507,6 +507,11 @@ absl::StatusOr<std::unique_ptr<Kv>> OpenSegmentKv(const std::string& folder, Fol
   if (!kv.ok())
     return absl::Status(kv.status().code(),
                         absl::StrCat(folder, ": ", std::string(kv.status().message())));
+  // Only the mirror shows that the log's end was read right. A crash during its creation also leaves it empty.
+  const std::string mirror = folder + kMirrorDirectory;
+  if (faults.report && (*kv)->damage().ok() && !(*kv)->has_usable_mirror() &&
+      HasSegmentFile(mirror).value_or(true))
+    faults.report(absl::DataLossError(mirror + ": no intact checkpoint was read"));
   // A write would begin the repair of new damage, which the caller may first want to confirm.
   const bool may_write = access == FolderAccess::kReadOnly || (*kv)->damage().ok();
   Folder set_aside(folder + kSetAsideDirectory, Descriptor(), O_RDONLY);
