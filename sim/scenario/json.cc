@@ -202,7 +202,9 @@ std::string Under(std::string_view path, std::size_t item) { return Cat(path, "[
 
 absl::StatusOr<Json> ParseJson(std::string_view text) {
   TreeBuilder builder(text);
-  nlohmann::json::sax_parse(text.begin(), text.end(), &builder);
+  nlohmann::json::sax_parse(text.begin(), text.end(), &builder,
+                            nlohmann::json::input_format_t::json, /*strict=*/true,
+                            /*ignore_comments=*/true);
   return std::move(builder).Result();
 }
 

@@ -143,6 +143,13 @@ class VerdictsTest(unittest.TestCase):
         self.assertIn('warning: ', self.simulate('merge 0.json 1.json --json merged.json', code=4))
         self.assertEqual(json.loads((self.directory / 'merged.json').read_text()), whole)
 
+    def test_comments_do_not_change_a_run(self):
+        self.write()
+        (self.directory / 'c.json').write_text(
+            '// First.\r\n{"format": 1, /* "x":\n1, */ "about": "No // comment /*", // "y"\n"time": {"horizon": "5s"}} // Last.')
+        self.assertEqual(self.simulate('replay c.json --digest'), self.simulate('replay s.json --digest'))
+        self.assertIn('No // comment /*', self.simulate('resolve c.json'))
+
     def test_mistakes_in_zones_and_bounds_are_refused(self):
         near, far = ZONES
         for complaint, keys in {

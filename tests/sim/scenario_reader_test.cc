@@ -80,7 +80,7 @@ const Mistake kMistakes[] = {
     {"SecondLine", "{\"format\":1,\n  \"about\": nope}",
      "about: invalid JSON at line 2, column 13"},
     {"TwoDocuments", R"({"format":1} {})", "$: invalid JSON at line 1, column 14"},
-    {"Comment", "// hello\n{}", "$: invalid JSON at line 1, column 1"},
+    {"AfterAComment", "// hello\n# {}", "$: invalid JSON at line 2, column 1"},
     {"BadUtf8", "{\"\xff\":1}", "$: invalid JSON at line 1, column 3"},
     {"Deep", std::string(100, '['),
      "$[0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0][0]["
