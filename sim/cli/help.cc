@@ -19,7 +19,7 @@ failures. The result does not depend on -j.
   --time-limit S    stop after S seconds of real time, with exit code 124
   --run-limit S     stop a single simulation after S seconds of real time (default 600)
   --json FILE       write the summary as JSON
-  --junit FILE      write every simulation as a JUnit test case
+  --junit FILE      write every simulation as a JUnit test case; creates the file's directory
   --shrink S        shrink the first failure of each kind for up to S seconds (default 30; 0 disables it)
   --out DIR         write a directory for each kind of failure, with a report (story.txt), its page
                     (report.html), the smallest failing scenario (shrunk.json), traces, histories and test cases
@@ -188,7 +188,7 @@ duplicate shards and inconsistent reports are refused.
 
   --json FILE       write the summary as JSON; must not be one of the inputs
   --strict          exit with code 4 if there is a warning
-  --junit FILE      write every simulation as a JUnit test case
+  --junit FILE      write every simulation as a JUnit test case; creates the file's directory
   --verbose         also print every fault, check and mark, and the coverage
   --quiet, -q       print only failures and missed requirements (GATE))",
      R"(merge shard-0.json shard-1.json shard-2.json shard-3.json --junit smoke.xml)"},

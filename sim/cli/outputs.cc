@@ -155,6 +155,10 @@ absl::Status WriteText(const std::string& path, const std::string& text) {
 }
 
 absl::Status CheckOutputs(const RunArgs& args) {
+  const fs::path directory = fs::path(args.junit).parent_path();
+  std::error_code error;
+  if (!directory.empty()) fs::create_directories(directory, error);
+  if (error) return Cannot(args.junit, "written", error.value());
   for (const absl::Status& status : {CheckOutputFile(args.json), CheckOutputFile(args.junit),
                                      CheckFolder(args.out), CheckFolder(args.corpus)}) {
     if (!status.ok()) return status;

@@ -93,7 +93,7 @@ refuses 'help on two' help run replay
 expect 0 'last seeds' run always.json --seeds 2 --first-seed 18446744073709551614
 [ ! -e x ] || fail 'a report that was only looked at is not there'
 echo before >kept.json
-refuses 'a report is looked at, then the other' run scenarios --json kept.json --junit nowhere/x
+refuses 'a report is looked at, then the other' run scenarios --json kept.json --junit kept.json/x
 [ "$(cat kept.json)" = before ] || fail 'a refused run leaves reports as they were'
 # A pipe that nobody writes to.
 mkfifo pipe; refuses 'a pipe' run pipe; says err 'pipe: is not a regular file'

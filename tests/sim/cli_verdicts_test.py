@@ -150,6 +150,14 @@ class VerdictsTest(unittest.TestCase):
         self.assertEqual(self.simulate('replay c.json --digest'), self.simulate('replay s.json --digest'))
         self.assertIn('No // comment /*', self.simulate('resolve c.json'))
 
+    def test_junit_creates_its_directory(self):
+        self.write()
+        self.simulate('run s.json --seeds 1 --first-seed 1 --shard 0/1 --json a/b/0.json --junit a/b/0.xml')
+        self.simulate('merge a/b/0.json --junit c/all.xml')
+        for name in ('a/b/0.xml', 'c/all.xml'):
+            self.assertIn('<testcase', (self.directory / name).read_text())
+        self.assertIn('s.json/x.xml: cannot be written', self.simulate('run s.json --junit s.json/x.xml', code=64))
+
     def test_mistakes_in_zones_and_bounds_are_refused(self):
         near, far = ZONES
         for complaint, keys in {
