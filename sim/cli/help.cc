@@ -15,7 +15,7 @@ failures. The result does not depend on -j.
   -j N              worker processes (default: one per core)
   --shard I/N       do only the runs with i mod N = I, to spread a suite over machines; needs --first-seed; see merge
   --fail-fast       stop at the first failure
-  --strict          exit with code 4 if there is a warning, such as a fault that never happened
+  --strict          exit with code 4 if a run is excused or there is a warning, such as a fault that never happened
   --time-limit S    stop after S seconds of real time, with exit code 124
   --run-limit S     stop a single simulation after S seconds of real time (default 600)
   --json FILE       write the summary as JSON
@@ -111,7 +111,7 @@ The same file, seed and program give the same digest.
   --history FILE    write the clients' requests and replies, one JSON object per line
   --test FILE       write a GoogleTest case that replays the inputs on the engine alone; run it with tools/dev case
   --digest          print only the digest
-  --strict          exit with code 4 if the run passes with a warning
+  --strict          exit with code 4 if the run is excused or passes with a warning
   --verbose         print every counter
   --variation TEXT  the branches and redrawn settings of a run that explore found, as it prints them
   --ignore-check ID[,ID...], --without PATH[,PATH...]   as for run)",
@@ -187,7 +187,7 @@ and the share of excused runs are judged only here. Reports of different suites 
 duplicate shards and inconsistent reports are refused.
 
   --json FILE       write the summary as JSON; must not be one of the inputs
-  --strict          exit with code 4 if there is a warning
+  --strict          exit with code 4 if a run is excused or there is a warning
   --junit FILE      write every simulation as a JUnit test case; creates the file's directory
   --verbose         also print every fault, check and mark, and the coverage
   --quiet, -q       print only failures and missed requirements (GATE))",

@@ -73,8 +73,9 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
     return ExitCode::kNonDeterminism;
   }
   const ExitCode code = CodeOfRun(result);
-  const bool has_warnings = !result.warnings.empty() || !result.hazards.empty();
-  return code == ExitCode::kPass && args.strict && has_warnings ? ExitCode::kGate : code;
+  const bool is_doubtful =
+      !result.warnings.empty() || !result.hazards.empty() || result.verdict == Verdict::kExcused;
+  return code == ExitCode::kPass && args.strict && is_doubtful ? ExitCode::kGate : code;
 }
 
 ExitCode Report(const ReportArgs& args, const CliWorld& world) {

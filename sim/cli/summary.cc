@@ -250,6 +250,10 @@ std::vector<std::string> Summary::MissedGates() const {
     }
   }
   if (!is_strict_) return missed;
+  if (const std::uint64_t excused = count(Severity::kExcused); excused > 0) {
+    missed.push_back(Cat("--strict: ", excused, " of ", Counted(totals_.runs.size(), "run"),
+                         " excused, so some checks did not apply"));
+  }
   for (const std::string& warning : Warnings()) missed.push_back(Cat("--strict: ", warning));
   return missed;
 }

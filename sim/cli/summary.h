@@ -4,7 +4,7 @@
 //   Nothing in a summary depends on real time, on the machine, or on how many workers there were.
 //   The summary of one shard is that of its own runs; a merge of all shards (merge.h) is that of the suite.
 // Gates: excused runs at most 2 % (from 100 runs on); each mark that a file requires is reached by
-//   some run of that file (from its `marks.after_runs` on); `marks.min_share`; the bounds of `checks.clients`; if strict, no warning.
+//   some run of that file (from its `marks.after_runs` on); `marks.min_share`; the bounds of `checks.clients`; if strict, no warning or excused run.
 //   Of a shard nothing is asked: its share of the runs
 //   need not reach what all of them must.
 #pragma once
@@ -156,7 +156,7 @@ class Summary {
   // Fewer, because somebody interrupted.
   void set_interrupted() { totals_.interrupted = true; }
 
-  // Warnings count as missed gates.
+  // Warnings and excused runs count as missed gates.
   void set_strict() { is_strict_ = true; }
 
   // Mistakes of the programs, and then why the runs of a scenario may prove little; one line each. A shard has none.

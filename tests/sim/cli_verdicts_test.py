@@ -158,6 +158,15 @@ class VerdictsTest(unittest.TestCase):
             self.assertIn('<testcase', (self.directory / name).read_text())
         self.assertIn('s.json/x.xml: cannot be written', self.simulate('run s.json --junit s.json/x.xml', code=64))
 
+    def test_an_excused_run_fails_only_if_strict(self):
+        self.write(schedule=[{'at': '4s', 'do': 'wipe', 'node': node} for node in (1, 2)])
+        self.simulate('run s.json --seeds 2 --first-seed 1 --shard 0/1 --json 0.json --strict')
+        for command in ('replay s.json', 'run s.json --seeds 2 --first-seed 1', 'merge 0.json'):
+            self.assertNotIn('warning', self.simulate(command))
+            output = self.simulate(f'{command} --strict', code=4)
+            self.assertIn('excused' if 'replay' in command else '--strict: 2 of 2 runs excused', output)
+            self.assertNotIn('PASS', output)
+
     def test_mistakes_in_zones_and_bounds_are_refused(self):
         near, far = ZONES
         for complaint, keys in {
