@@ -114,7 +114,8 @@ nlohmann::ordered_json ClientsJson(const FiguresByNamespace& clients) {
 }
 
 std::vector<std::string> MissedClientBounds(const FiguresByNamespace& clients,
-                                            const ClientBounds& bounds) {
+                                            const ClientBounds& bounds,
+                                            const std::map<std::string, std::uint64_t>& gap_seeds) {
   std::vector<std::string> missed;
   const ClientFigures none;
   for (const auto& [name, by_key] : bounds) {
@@ -122,10 +123,23 @@ std::vector<std::string> MissedClientBounds(const FiguresByNamespace& clients,
     for (const auto& [key, bound] : by_key) {
       const std::string miss =
           MissOfBound(found == clients.end() ? none : found->second, key, bound);
-      if (!miss.empty()) missed.push_back(Cat("checks.clients.", name, ".", key, ": ", miss));
+      if (miss.empty()) continue;
+      missed.push_back(Cat("checks.clients.", name, ".", key, ": ", miss));
+      if (key == "write_gap" && gap_seeds.contains(name))
+        missed.back() += Cat(", with seed ", gap_seeds.at(name));
     }
   }
   return missed;
+}
+
+ClientBounds ExceededWriteGaps(const FiguresByNamespace& clients, const ClientBounds& bounds) {
+  ClientBounds exceeded;
+  for (const auto& [name, by_key] : bounds) {
+    const auto bound = by_key.find("write_gap");
+    if (bound == by_key.end() || !clients.contains(name)) continue;
+    if (clients.at(name).longest_write_gap_ns > bound->second) exceeded[name].insert(*bound);
+  }
+  return exceeded;
 }
 
 }  // namespace quorate::sim

@@ -112,6 +112,7 @@ void AddCounters(SuiteTotals& sum, SuiteTotals& more) {
     AddCounters(file.warnings, more.files[i].warnings);
     for (const auto& [kind, hazard] : more.files[i].hazards) file.hazards[kind].Add(hazard);
     for (const auto& [name, figures] : more.files[i].clients) file.clients[name].Add(figures);
+    for (const auto& [name, gap] : more.files[i].longest_gaps) file.longest_gaps[name].Add(gap);
   }
   sum.runs.insert(sum.runs.end(), more.runs.begin(), more.runs.end());
   sum.findings.insert(sum.findings.end(), more.findings.begin(), more.findings.end());

@@ -5,6 +5,7 @@
 
 #include "sim/cases/writer.h"
 #include "sim/cli/cli.h"
+#include "sim/cli/client_report.h"
 #include "sim/cli/outputs.h"
 #include "sim/cli/overview.h"
 #include "sim/cli/record.h"
@@ -51,8 +52,10 @@ ExitCode Replay(const ReplayArgs& args, const CliWorld& world) {
     if (!test) return Refuse(Cat(args.test, ": cannot be written"));
     settings.steps = &recording;
   }
-  const RunResult result =
-      world.simulate(*scenario, Draw(*scenario, args.seed), args.seed, settings);
+  RunResult result = world.simulate(*scenario, Draw(*scenario, args.seed), args.seed, settings);
+  const ClientBounds exceeded = ExceededWriteGaps(result.clients, scenario->client_bounds);
+  for (const std::string& miss : MissedClientBounds(result.clients, exceeded))
+    result.warnings.push_back(miss);
   std::cout.flush();
   if (!args.history.empty()) {
     history.close();

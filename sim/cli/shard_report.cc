@@ -98,6 +98,9 @@ void ReportFields(T& self, auto& field) {
     field("number", self.number);
     field("seed", self.seed);
     field("example", self.example);
+  } else if constexpr (MaybeConst<T, LongestGap>) {
+    field("ns", self.ns);
+    field("seed", self.seed);
   } else if constexpr (MaybeConst<T, TwinRun>) {
     field("number", self.number);
     field("sampled", self.sampled);
@@ -169,6 +172,7 @@ void ShardFields(auto& totals, auto& extras, auto& field) {
     more("faults", file.faults);
     more("warnings", file.warnings);
     more("mark_shares", file.mark_shares);
+    more("longest_gaps", file.longest_gaps, OmitIf(file.longest_gaps.empty()));
   });
   field("run_twice", totals.twin_runs);
   field("features_with", extras.features_with);

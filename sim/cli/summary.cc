@@ -53,7 +53,9 @@ std::vector<std::string> WarningsOfFile(const FileSummary& file) {
 
 std::vector<std::string> MissedGatesOfFile(const FileSummary& file) {
   if (file.runs == 0) return {};
-  std::vector<std::string> missed = MissedClientBounds(file.clients, file.client_bounds);
+  std::map<std::string, std::uint64_t> gap_seeds;
+  for (const auto& [name, gap] : file.longest_gaps) gap_seeds[name] = gap.seed;
+  std::vector<std::string> missed = MissedClientBounds(file.clients, file.client_bounds, gap_seeds);
   for (const std::string& mark : file.required_marks) {
     if (file.runs >= file.marks_after_runs && !file.marks.contains(mark))
       missed.push_back(Cat("no run of ", file.runs, " reached the mark \"", mark, "\""));
@@ -175,6 +177,8 @@ void Summary::Add(const RunRecord& record) {
     file.hazards[kind].Add({1, record.number, record.seed, example});
   if (!totals_.origin.is_exploration) {
     for (const auto& [name, figures] : result.clients) file.clients[name].Add(figures);
+    for (const auto& [name, bound] : ExceededWriteGaps(result.clients, file.client_bounds))
+      file.longest_gaps[name].Add({result.clients.at(name).longest_write_gap_ns, record.seed});
   }
   totals_.coverage.Add(record.number, result.states);
   if (totals_.meetings) totals_.meetings->AddRun(FeaturesOfRun(result));

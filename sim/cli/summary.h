@@ -58,6 +58,16 @@ struct HazardCount {
   void Add(const HazardCount& more);
 };
 
+// The run with the longest write gap; of equal ones, that with the lowest seed.
+struct LongestGap {
+  std::int64_t ns = -1;
+  std::uint64_t seed = 0;
+
+  void Add(const LongestGap& more) {
+    if (more.ns > ns || (more.ns == ns && more.seed < seed)) *this = more;
+  }
+};
+
 struct FileSummary {
   std::string file;  // as it was named on the command line
   std::string path;  // from the root, so that a line with it works anywhere
@@ -74,6 +84,7 @@ struct FileSummary {
   std::map<std::string, HazardCount> hazards;
   FiguresByNamespace clients;
   ClientBounds client_bounds;
+  std::map<std::string, LongestGap> longest_gaps;  // of the namespaces that miss their bound
 };
 
 // Which program made the runs.

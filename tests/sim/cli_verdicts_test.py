@@ -167,6 +167,16 @@ class VerdictsTest(unittest.TestCase):
             self.assertIn('excused' if 'replay' in command else '--strict: 2 of 2 runs excused', output)
             self.assertNotIn('PASS', output)
 
+    def test_a_missed_write_gap_names_the_seed_that_repeats_it(self):
+        self.write(workload=WRITES, schedule=[{'at': '2s', 'do': 'crash', 'node': '$leader'}],
+                   checks={'clients': {'default': {'write_gap': '100ms'}}})
+        [gate] = self.report(seeds=4, code=4)['missed_gates']
+        miss, seed = gate.removeprefix('s.json: ').split(', with seed ')
+        self.assertIn(f'warning: {miss}', self.simulate(f'replay s.json --seed {seed} --strict', code=4))
+        for shard in range(2):
+            self.simulate(f'run s.json --seeds 4 --first-seed 1 --shard {shard}/2 --json {shard}.json')
+        self.assertIn(gate, self.simulate('merge 0.json 1.json', code=4))
+
     def test_mistakes_in_zones_and_bounds_are_refused(self):
         near, far = ZONES
         for complaint, keys in {
