@@ -277,6 +277,7 @@ sim_batches = {
     'shrink/elsewhere.cc',
     'shrink/fingerprint.cc',
     'shrink/keys.cc',
+    'shrink/scenario_edits.cc',
     'shrink/settings.cc',
     'shrink/shrinker.cc',
     'shrink/weaken.cc',

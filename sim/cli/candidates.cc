@@ -17,6 +17,7 @@
 #include "sim/scenario/script_text.h"
 #include "sim/scenario/text.h"
 #include "sim/shrink/elsewhere.h"
+#include "sim/shrink/scenario_edits.h"
 
 namespace quorate::sim {
 namespace {
@@ -226,6 +227,51 @@ std::optional<Candidates::Resolved> Candidates::Elsewhere(std::uint64_t nth) {
   if (!other.ok() || other->fingerprint != *wanted_) return std::nullopt;
   progress_.size = SizeOf(other->config, other->failure.events);
   return *std::move(other);
+}
+
+std::optional<Candidates::Resolved> Candidates::OfSimplerScenario(const Resolved& start,
+                                                                  std::optional<std::uint64_t> nth,
+                                                                  std::uint64_t& seed) {
+  constexpr std::uint64_t kSeedsPerEdit = 8;
+  constexpr std::size_t kManyFaults = 1'000;
+  const RunSize before = SizeOf(start.config, start.failure.events);
+  if (before.faults < kManyFaults) return std::nullopt;
+  // Attempt 0 has the seed of `start`. Every fourth variant has the same shape.
+  const auto draw = [&](const Scenario& scenario, std::uint64_t attempt) {
+    if (nth) return SmallerDraw(scenario, task_.seed, *nth + 4 * attempt);
+    return Draw(scenario, attempt == 0 ? task_.seed : SeedOfDraw(task_.seed, attempt));
+  };
+  RunSettings settings;
+  settings.most_events = 2 * before.events;
+  std::uint64_t attempt = 0;  // with which `best` fails
+  const auto fails = [&](const Scenario& scenario) {
+    std::optional<std::uint64_t> found;
+    PoolWork work;
+    work.run = [&](const Task& one) {
+      const RunConfig config = draw(scenario, attempt + one.number);
+      return RunRecord{.result = world_.simulate(scenario, config, config.seed, settings)};
+    };
+    work.deliver = [&](const RunRecord& record) {
+      if (FingerprintOfRun(record.result) == *wanted_) found = record.number;
+      return found ? Continue::kNo : Continue::kYes;
+    };
+    RunThem(kSeedsPerEdit, Until(deadline_ / 2, kSeedsPerEdit), std::move(work));
+    attempt += found.value_or(0);
+    return found.has_value();
+  };
+  progress_.pass = "simplifying the scenario";
+  Scenario best = task_.scenario;
+  for (const ScenarioEdit& edit : EditsOf(best)) {
+    for (Scenario simpler = best; !OutOfTime() && edit(simpler) && fails(simpler);) best = simpler;
+  }
+  const RunConfig config = draw(best, attempt);
+  absl::StatusOr<Resolved> run = Resolve(config, config.seed, Until(search_until_, 1));
+  if (!run.ok() || run->fingerprint != *wanted_) return std::nullopt;
+  const RunSize size = SizeOf(run->config, run->failure.events);
+  if (size.faults >= before.faults) return std::nullopt;
+  progress_.size = size;
+  seed = config.seed;
+  return *std::move(run);
 }
 
 std::optional<Shrinker::Found> Candidates::Evaluate(const std::vector<RunConfig>& candidates) {

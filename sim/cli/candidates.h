@@ -55,6 +55,10 @@ class Candidates {
   std::optional<std::uint64_t> LookElsewhere(const RunSize& before);
   // That variant, if there is time.
   std::optional<Resolved> Elsewhere(std::uint64_t nth);
+  // A run of a simpler scenario (scenario_edits.h) that fails in the same way, with fewer faults than `start`, which is
+  // the variant `nth` if there is one. Looked for until half of the time is spent. Sets `seed` to that of the run.
+  std::optional<Resolved> OfSimplerScenario(const Resolved& start, std::optional<std::uint64_t> nth,
+                                            std::uint64_t& seed);
 
   bool OutOfTime() const;
   std::optional<Shrinker::Found> Evaluate(const std::vector<RunConfig>& candidates);

@@ -143,13 +143,15 @@ absl::StatusOr<Shrunk> ShrinkRun(const ShrinkTask& task, const CliWorld& world) 
   shrunk.before = SizeOf(first->config, first->failure.events);
   Candidates::Resolved start = *std::move(first);
   if (!task.scenario.script && !start.config.has_programs()) {
-    if (const std::optional<std::uint64_t> nth = candidates.LookElsewhere(shrunk.before)) {
-      if (std::optional<Candidates::Resolved> other = candidates.Elsewhere(*nth)) {
-        start = *std::move(other);
-        shrunk.elsewhere = {SeedOfDraw(task.seed, *nth),
-                            SizeOf(start.config, start.failure.events)};
-      }
-    }
+    const auto begin_with = [&](Candidates::Resolved& run, std::uint64_t seed) {
+      start = std::move(run);
+      shrunk.elsewhere = {seed, SizeOf(start.config, start.failure.events)};
+    };
+    const std::optional<std::uint64_t> nth = candidates.LookElsewhere(shrunk.before);
+    if (auto other = nth ? candidates.Elsewhere(*nth) : std::nullopt)
+      begin_with(*other, SeedOfDraw(task.seed, *nth));
+    std::uint64_t seed = 0;
+    if (auto simpler = candidates.OfSimplerScenario(start, nth, seed)) begin_with(*simpler, seed);
   }
   const auto evaluate = [&](const std::vector<RunConfig>& some) {
     return candidates.Evaluate(some);

@@ -115,7 +115,7 @@ std::string TellStory(const Shrunk& shrunk, const Scenario& scenario) {
   text += Cat("\nShrunk from ", Render(shrunk.before), "\n");
   if (shrunk.elsewhere) {
     text += Cat("        via ", Render(shrunk.elsewhere->size), " (seed ", shrunk.elsewhere->seed,
-                " with tighter limits, which fails the same way)\n");
+                " of a reduced scenario, which fails the same way)\n");
   }
   return text + Cat("         to ", Render(shrunk.size), "\n       with ",
                     Counted(shrunk.tried, "run"), "; ",

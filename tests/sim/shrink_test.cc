@@ -9,6 +9,7 @@
 #include "sim/scenario/scenario.h"
 #include "sim/scenario/script_text.h"
 #include "sim/shrink/elsewhere.h"
+#include "sim/shrink/scenario_edits.h"
 #include "sim/shrink/shrinker.h"
 #include "sim/world/run.h"
 
@@ -88,6 +89,20 @@ struct Shrinking {
   Moments moments;
   bool finished = false;
 };
+
+TEST(ScenarioEdits, EndWithARunThatHasFewRequestsAndNoFaults) {
+  Scenario scenario = ParseScenario(kScenario, "some.json").value();
+  scenario.schedule.push_back({AtTime{2'000'000'000}, CrashAction{NodeId(1)}});
+  for (const ScenarioEdit& edit : EditsOf(scenario)) {
+    for (int times = 0; edit(scenario); ++times) ASSERT_LT(times, 64);
+  }
+  RunSettings settings;
+  settings.resolve = true;
+  const RunConfig run = RunOnce(scenario, Draw(scenario, 1), 1, settings).resolved.value();
+  EXPECT_EQ(run.schedule.size(), 0U);
+  EXPECT_EQ(run.script->frames.size(), 0U);
+  EXPECT_LT(run.script->operations.size(), SomeRun(1).script->operations.size() / 2);
+}
 
 TEST(Shrinker, LeavesWhatTheFailureNeedsAndNothingElse) {
   Shrinking shrinking(3);
