@@ -395,7 +395,8 @@ absl::StatusOr<std::unique_ptr<RocksDatabase>> OpenRocksDatabase(const std::stri
       return absl::InternalError(absl::StrCat("rocksdb: open: ", errors.reads->last_failure()));
   }
   // One of its files names another that is gone: starting again will not help.
-  const bool lacks_file = status.IsPathNotFound() && env->FileExists(path + "/CURRENT").ok();
+  const bool lacks_file =
+      status.IsPathNotFound() && options.env->FileExists(path + "/CURRENT").ok();
   // Without writes, the files' content is the only cause of these errors.
   const bool is_unreadable = wanted.read_only && (IsMediaError(status) || status.IsNotSupported() ||
                                                   status.IsInvalidArgument());

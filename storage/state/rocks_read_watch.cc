@@ -2,7 +2,10 @@
 
 #include <rocksdb/file_system.h>
 #include <rocksdb/system_clock.h>
+#include <unistd.h>
 
+#include <cerrno>
+#include <system_error>
 #include <utility>
 
 #include "storage/state/rocks_status.h"
@@ -79,6 +82,15 @@ class ReadWatch::Files final : public rocksdb::FileSystemWrapper {
                                 std::uint64_t* size, rocksdb::IODebugContext* debug) override {
     return watch_->Run([&] { return target()->GetFileSize(name, options, size, debug); },
                        [&] { return Place{name}; });
+  }
+  // RocksDB's own fails an assertion for errors that it does not expect, such as ESTALE.
+  rocksdb::IOStatus FileExists(const std::string& name, const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* debug) override {
+    if (target() != Default().get()) return target()->FileExists(name, options, debug);
+    if (access(name.c_str(), F_OK) == 0) return rocksdb::IOStatus::OK();
+    const int code = errno;
+    if (code == ENOENT || code == ENOTDIR) return rocksdb::IOStatus::NotFound();
+    return rocksdb::IOStatus::IOError(name, std::generic_category().message(code));
   }
   // RocksDB reports any failed `stat` of an existing directory as "not a directory".
   rocksdb::IOStatus CreateDirIfMissing(const std::string& name, const rocksdb::IOOptions& options,
