@@ -36,6 +36,7 @@ RUNBOOKS = {
         'Cluster identity': 'availability_test.py:a_node_of_another_cluster',
     },
     'operations.md': {
+        'Confirming damage': 'disk_fault_sweep_test.py',
         'Installation': 'package_test.sh deployment_test.py',
         'Containers': 'package_test.sh',
         'Users': 'clients_test.sh passwords_test.py:a_reload',
