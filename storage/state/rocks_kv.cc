@@ -90,6 +90,17 @@ class EnvWithFiles final : public rocksdb::EnvWrapper {
     file_system_ = std::move(files);
     system_clock_ = env->GetSystemClock();
   }
+
+  // RocksDB makes these calls past the file system.
+  rocksdb::Status FileExists(const std::string& name) override {
+    return file_system_->FileExists(name, {}, nullptr);
+  }
+  rocksdb::Status GetFileSize(const std::string& name, std::uint64_t* size) override {
+    return file_system_->GetFileSize(name, {}, size, nullptr);
+  }
+  rocksdb::Status CreateDirIfMissing(const std::string& name) override {
+    return file_system_->CreateDirIfMissing(name, {}, nullptr);
+  }
 };
 
 struct ErrorWatches {
