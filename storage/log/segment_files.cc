@@ -485,7 +485,7 @@ bool ReadsNewSegment(const std::string& folder) {
   if (file.get() < 0 && errno == EINVAL) file = Descriptor(open(probe.c_str(), kFlags, 0600));
   const bool writes = file.get() >= 0 &&
                       pwrite(file.get(), written.data(), written.size(), 0) == std::ssize(written);
-  // A full disk says nothing about reads, and must not put off a verdict for ever.
+  // A full disk says nothing about reads, and must not defer a verdict for ever.
   const bool is_full = !writes && (errno == ENOSPC || errno == EDQUOT);
   const bool reads = writes && pread(file.get(), read.data(), read.size(), 0) == std::ssize(read);
   unlink(probe.c_str());
