@@ -80,6 +80,7 @@ sim_tests = [
   'check_copies_test',
   'world_damage_test',
   'headline_test',
+  'every_fault_test',
 ]
 
 sources = []
