@@ -236,7 +236,8 @@ TEST(SegmentKvStart, OneWrongReadLosesNoRow) {
       disk.MisreadOnce(read, from);
       const absl::Status opened = SegmentKv::Open(disk.Attach(), kSmall).status();
       if (!disk.has_misread()) break;
-      ASSERT_EQ(RowsOf(*Opened(disk)), rows) << "read " << read << " from " << from << ": " << opened;
+      ASSERT_EQ(RowsOf(*Opened(disk)), rows)
+          << "read " << read << " from " << from << ": " << opened;
     }
   }
 }
