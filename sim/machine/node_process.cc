@@ -289,7 +289,7 @@ void NodeProcess::DrainLinks() {
       },
       [this](SayHello& hello) {
         breaker_.Pass();
-        hardware_.wire.Send(Frame(std::move(hello.frame)));
+        hardware_.wire.Send(Frame(hello.frame));
       },
       [this](const FrameRejected& frame) {
         TraceNode(shared_, id_,
