@@ -511,6 +511,9 @@ void Era::Notify(EraContext& context, Peer& peer) {
   // Who has forgotten what it had acted on answers no question.
   const std::uint64_t round = context.only_wanted ? 0 : peer.asked_round;
   EraHave have{.have = durable(), .gap = peer.gap, .round = round};
+  // `durable` omits compacted logs while the state is lost. A leaving member would seem to have no writes to hand over.
+  if (const auto own = logs_.find(own_); own != logs_.end() && !Contains(context.voters, self_))
+    have.have.Raise(own_, own->second.durable());
   if (IsClosed()) have.fence = fence_;
   have.still = fence_ != Index() ? IsStill() : IsSettled() && durable() == have_;
   if (have.still) have.rows = *rows_;
