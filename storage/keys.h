@@ -36,6 +36,8 @@ inline constexpr std::uint8_t kVersion2LogFormat = 3;
 inline constexpr std::uint8_t kVersion4LogFormat = 4;
 // The same layout, from cluster version 5. Release 0.3.0 refuses it, instead of taking that version's entry for damage.
 inline constexpr std::uint8_t kVersion5LogFormat = 5;
+// Likewise from cluster version 6, for release 0.4.0.
+inline constexpr std::uint8_t kVersion6LogFormat = 6;
 
 enum class LogTag : std::uint8_t {  // stored: do not renumber
   kIdentity = 0x01,

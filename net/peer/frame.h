@@ -31,8 +31,8 @@ inline constexpr std::uint8_t kFrameVersion = 1;  // layout of frames. Stored: d
 inline constexpr std::uint32_t kProtocolVersion = 2;
 // Protocol 4 is cluster version 4. Its hellos carry the cluster's ID.
 inline constexpr std::uint32_t kProtocolWithClusterId = 4;
-// Protocol 5 is cluster version 5.
-inline constexpr std::uint32_t kNewestProtocolVersion = 5;
+// Each later protocol has the number of its cluster version, too.
+inline constexpr std::uint32_t kNewestProtocolVersion = 6;
 
 enum class FrameKind : std::uint8_t {  // stored: do not renumber
   kHello = 1,

@@ -106,8 +106,8 @@ std::optional<RejectReason> Link::IsPast(const HelloFrame& hello) const {
 }
 
 void Link::SetCluster(ClusterVersion version, ClusterId id) {
-  if (version >= kClusterVersion4) protocol_ = std::max(protocol_, kProtocolWithClusterId);
-  if (version >= kClusterVersion5) protocol_ = kNewestProtocolVersion;
+  static_assert(kNewestProtocolVersion == kLatestClusterVersion.value());
+  if (version >= kClusterVersion4) protocol_ = std::max(protocol_, version.value());
   cluster_id_ = id;
 }
 

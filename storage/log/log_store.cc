@@ -170,7 +170,8 @@ void LogStore::StageIdentity(const Identity& identity) {
 void LogStore::RaiseFormat(ClusterVersion version) {
   if (version >= kClusterVersion2) format_ = std::max(format_, kVersion2LogFormat);
   if (version >= kClusterVersion4) format_ = std::max(format_, kVersion4LogFormat);
-  if (version >= kClusterVersion5) format_ = kVersion5LogFormat;
+  if (version >= kClusterVersion5) format_ = std::max(format_, kVersion5LogFormat);
+  if (version >= kClusterVersion6) format_ = kVersion6LogFormat;
 }
 
 void LogStore::StageTimeFloor(const SetTimeFloor& record) {

@@ -125,6 +125,6 @@ class GrpcCluster(Cluster):
         for node in self.processes:
             with self.client(node, name) as client:
                 client.retry('NS.HISTORY', name)
-                wait_until(lambda: b'cluster_version:5' in client('INFO'), f'node {node} is at cluster version 5')
+                wait_until(lambda: b'cluster_version:6' in client('INFO'), f'node {node} is at cluster version 6')
                 client.retry('DEL', 'absent')
         return name

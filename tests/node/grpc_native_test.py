@@ -292,7 +292,7 @@ class NativeTest(unittest.TestCase):
         self.namespace()
         wait_until(lambda: cluster.Status().ready, 'node 2 is ready')
         status = cluster.Status()
-        self.assertEqual((status.node, status.cluster_version), (2, 5))
+        self.assertEqual((status.node, status.cluster_version), (2, 6))
         self.assertIn(next(group.leader for group in status.groups if group.name == 'default'), self.cluster.ids)
         settings = cluster.Configuration().settings
         self.assertEqual((settings['grpc_listen'], settings['request_timeout_ms']), (self.cluster.grpc_place(2), '3000'))

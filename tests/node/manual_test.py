@@ -51,7 +51,7 @@ def check_page(path):
             terminal.callback(subprocess.run, [QUORATE, 'dev', 'kill', 'all'], cwd=directory, capture_output=True, check=False)
             terminal.check(Step('quorate dev up', shown=['…']))
             # On a slow machine, the first call can stop waiting for the cluster version that the namespace `etcd` needs.
-            terminal.check(Step('redis-cli -p 7001 info  # after a moment', shown=['…', 'cluster_version:5', '…']))
+            terminal.check(Step('redis-cli -p 7001 info  # after a moment', shown=['…', 'cluster_version:6', '…']))
             terminal.check(Step('quorate dev up && quorate health --wait 60', shown=['…']))
             for step in steps:
                 terminal.check(step)

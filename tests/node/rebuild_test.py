@@ -31,7 +31,7 @@ class RebuildTest(unittest.TestCase):
         self.namespace = namespace
         for node in self.cluster.ids:
             with self.cluster.client(node) as client:
-                wait_until(lambda: b'cluster_version:5' in client.retry('INFO'), f'node {node} is at cluster version 5')
+                wait_until(lambda: b'cluster_version:6' in client.retry('INFO'), f'node {node} is at cluster version 6')
         if namespace:
             with self.cluster.client(1) as client:
                 client.retry('NS.CREATE', namespace, 'strong')

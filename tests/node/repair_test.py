@@ -135,7 +135,7 @@ class RepairTest(unittest.TestCase):
         cluster.create(NODE)
         for node in NODES:
             with cluster.client(node) as client:
-                wait_until(lambda: b'cluster_version:5' in client.retry('INFO'), f'node {node} is at cluster version 5')
+                wait_until(lambda: b'cluster_version:6' in client.retry('INFO'), f'node {node} is at cluster version 6')
         with cluster.client(1) as client:
             client.retry('NS.CREATE', 'e', 'eventual')
         write(3, 'first', 1)

@@ -246,7 +246,7 @@ class SurvivorsTest(unittest.TestCase):
             namesake.create(NODE)
             for one in (cluster, namesake):
                 with one.client(1) as client:
-                    wait_until(lambda: b'cluster_version:5' in client.retry('INFO'), 'the cluster has an ID')
+                    wait_until(lambda: b'cluster_version:6' in client.retry('INFO'), 'the cluster has an ID')
                 one.stop(1)
         cluster.kill()
 

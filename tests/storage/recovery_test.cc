@@ -311,7 +311,7 @@ TEST_F(Recovery, TheLogTakesFormat3WithTheFirstThingOfClusterVersion2) {
 TEST_F(Recovery, TheLogTakesTheFormatOfTheClusterVersionThatItRecordsAndKeepsIt) {
   for (const auto& [version, format] :
        {std::pair(kClusterVersion3, 3), std::pair(kClusterVersion4, 4),
-        std::pair(kClusterVersion5, 5)}) {
+        std::pair(kClusterVersion5, 5), std::pair(kClusterVersion6, 6)}) {
     Catalogue raised = Catalogue::Bootstrap(TestMembers());
     raised.RaiseVersion(EncodeClusterVersion(version));
     LogStart snapshot = StartAt(2, 5, 0);
