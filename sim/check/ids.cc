@@ -29,6 +29,9 @@ constexpr CheckRow kCheckRows[] = {
      "a new leader holds every entry that was committed in an earlier term"},
     {Check::kCommittedOnQuorum, "I-6",
      "when an entry commits, a quorum of every active configuration holds it on disk"},
+    {Check::kCommittedByFormerVoters, "I-6b",
+     "an entry that commits before a later change of members does is also on the disks of a quorum "
+     "of the former voters"},
     {Check::kStateMachineSafety, "I-7",
      "the entry applied at an index is the entry committed there"},
     {Check::kMonotone, "I-8",
@@ -113,6 +116,9 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kDiscardHasCause, "REPAIR-4",
      "a node discards as damaged only a state that a fault has hit; read errors that pass within "
      "four election timeouts are no such fault"},
+    {Check::kStateIsKept, "REPAIR-5",
+     "a node keeps its state, even a damaged one, and the log entries that continue it, until "
+     "another state has replaced it"},
 
     // ## State machine and sessions
     {Check::kExactlyOnce, "I-50",
@@ -171,6 +177,9 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kCollected, "SW-17",
      "tombstones and entries of an eventual era are removed only once enough members hold them, "
      "and no later entry is as old as a removed tombstone"},
+    {Check::kGarbageIsCollected, "GC-1",
+     "once all members are healed, they remove the tombstones and expired rows of a namespace in "
+     "time"},
     {Check::kOneDot, "SW-20",
      "a sequence number of an origin identifies one entry, created by one node; an origin's "
      "timestamps increase, and its writes see its earlier writes"},
@@ -322,6 +331,13 @@ constexpr CheckRow kCheckRows[] = {
      "time"},
     {Check::kFailedLeaderIsRemembered, "LIVE-12",
      "rebalancing gives no leadership to a node whose leadership has just failed"},
+    {Check::kEachNodeServes, "LIVE-13",
+     "after healing, each voter serves each kind of request in time, without a retry at another "
+     "node; a namespace that has been eventual also completes a switch, and serves in the other "
+     "mode"},
+    {Check::kHungLeaderYields, "LIVE-14",
+     "a leader whose log hangs steps down in time if the other voters are healthy and can elect a "
+     "successor, in either mode and without load"},
     {Check::kAlarmIsRaised, "ALARM-1",
      "a node raises an alarm in time if its log or state store hangs, or if it has no leader"},
     {Check::kAlarmHasCause, "ALARM-2",
@@ -330,11 +346,17 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kAlarmBlamesRightPart, "ALARM-3",
      "a node whose disk has always been fast does not report a stalled log, even if it is short of "
      "CPU time"},
+    {Check::kAlarmClears, "ALARM-4",
+     "once all members are healed, the alarms about stalls, damage, space, leaders and member "
+     "changes clear in time"},
     {Check::kNewVotersAreHeard, "MEMBER-1",
      "a leader changes the voters only if it has lately heard from a majority of the new ones"},
     {Check::kRemovedNodeRefuses, "MEMBER-2",
      "a removed node that reaches a member refuses requests in time, and no other node claims to "
      "be removed"},
+    {Check::kWritesAreHandedOver, "MEMBER-3",
+     "when a member that is not declared lost is removed, the remaining members hold every "
+     "acknowledged eventual write"},
 
     // ## Final state, boot and replies
     {Check::kDigestOfContent, "SCAN-1",

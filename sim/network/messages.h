@@ -43,6 +43,11 @@ struct Socket {
   std::uint32_t answers_sent = 0;
   std::uint32_t answers_received = 0;
   bool is_etcd = false;  // a program's, to the gRPC port
+  // A probe (sim/phases/probe.h) does not use the network, and finds its results here.
+  std::vector<service::Result> probe_results = {};
+
+  static constexpr std::uint32_t kFirstProbeId = 1U << 30;
+  bool is_probe() const { return id >= kFirstProbeId; }
 };
 
 struct DataRequest {
