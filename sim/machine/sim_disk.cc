@@ -188,11 +188,15 @@ bool SimDisk::FailsReads(std::optional<StorePart> store) const {
 
 absl::Status SimDisk::ReadState(const MapSpace& space, Table table, std::string_view key) {
   constexpr std::int64_t kTimeoutsOfLastingError = 4;
-  if (!FailsReads(StorePart::kMap)) return absl::OkStatus();
+  if (!FailsReads(StorePart::kMap)) {
+    if (!shared_.is_in_service) shared_.unreadable_states.erase({node_, space.group});
+    return absl::OkStatus();
+  }
   const Options& options = shared_.config.cluster.options;
   const std::uint64_t salt = Mix(Mix(options.seed, NameKey("disk.cached_keys")), NodeKey(node_));
   const std::uint64_t place = Mix(NameKey(key), static_cast<std::uint64_t>(table));
   if (Below(salt, 2) == 0 && Below(Mix(salt, place), 2) == 0) return absl::OkStatus();
+  shared_.unreadable_states.emplace(node_, space.group);
   first_failed_read_ = first_failed_read_.value_or(shared_.now());
   if (shared_.now() - *first_failed_read_ >=
       kTimeoutsOfLastingError * options.election_timeout_max.ns) {

@@ -209,6 +209,7 @@ void WatchStreams::CheckDrained(Stream& stream, MonoTime now) {
   if (stream.may_have_message || raft == nullptr || machine == nullptr || raft->replays() ||
       raft->state_fault() != StateFault::kNone || machine->applied().index == Index())
     return;
+  if (shared_.unreadable_states.contains({node_, stream.group})) return;
   // A new watch waits for a leader, which the service notices within an election timeout.
   const EntryId applied = machine->applied();
   const bool is_current =

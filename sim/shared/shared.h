@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -139,6 +140,8 @@ struct Shared {
   bool has_repairable_damage = false;             // has struck in this run
   std::map<GroupId, std::string> lost_groups;     // left out of the healing, each with its excuse
   std::map<GroupId, std::int64_t> split_vote_at;  // the last one since the healing
+  // An injected error has failed a read of these states, and their host has not read them since the errors ended.
+  std::set<std::pair<NodeId, GroupId>> unreadable_states;
   Recording* recording = nullptr;  // where what is decided is written down; nullptr: nowhere
   ProgramMonitor* program_monitor = nullptr;  // nullptr: the run has no programs
 };
