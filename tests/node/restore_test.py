@@ -35,7 +35,7 @@ class RestoreTest(unittest.TestCase):
         self.file = self.directory / 'file'
         self.clusters = 0
 
-    def cluster(self, size=1, version=5):
+    def cluster(self, size=1, version=6):
         self.clusters += 1
         directory = self.directory / f'cluster{self.clusters}'
         directory.mkdir()
