@@ -33,7 +33,7 @@ class LogMirror {
   // Starts a new segment if the newest is half full, so that `Update` rarely has to.
   absl::Status RotateEarly();
 
-  // Requires: `Resume` or `Reset` has succeeded.
+  // Requires: there is a `Backup`, or `Resume` or `Reset` has succeeded.
   SegmentKv& store() { return *store_; }
 
  private:

@@ -45,9 +45,14 @@ absl::StatusOr<std::unique_ptr<MirroredKv>> MirroredKv::Open(std::unique_ptr<Seg
     return WithLocation("no segment is left, and the mirror is damaged", copy->damage());
   std::unique_ptr<MirroredKv> kv(new MirroredKv(*std::move(store), *std::move(copy), options.name));
   // Files that read as zeros look like a new store, and must stay as they are.
-  if (kv->damage().ok() && !kv->main_->log().empty()) {
-    if (absl::Status status = kv->main_->log().Resume(); !status.ok()) return status;
-  }
+  SegmentLog& log = kv->main_->log();
+  if (log.empty()) return kv;
+  // What was read may be in the page cache only. Without the mirror's checkpoint, the next start
+  // would take a damaged last record for a torn write.
+  const bool is_intact = kv->damage().ok();
+  absl::Status status = is_intact ? log.Resume() : log.SyncUnchanged();
+  if (status.ok() && !is_intact && backup) status = kv->mirror_.store().log().SyncUnchanged();
+  if (!status.ok()) return status;
   return kv;
 }
 

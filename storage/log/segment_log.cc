@@ -38,6 +38,11 @@ absl::Status SegmentLog::Resume() {
   return Fail(status.ok() ? RemoveDiscardedFiles() : status);
 }
 
+absl::Status SegmentLog::SyncUnchanged() {
+  if (empty() || segment(newest()).health == SegmentHealth::kMissing) return absl::OkStatus();
+  return files_->Sync(segment(newest()).file.id);
+}
+
 absl::Status SegmentLog::RewriteTail() {
   const std::string bytes = std::exchange(rewrite_, {});
   if (bytes.empty() && !IsHealthy(newest())) return absl::OkStatus();

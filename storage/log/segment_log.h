@@ -29,6 +29,8 @@ class SegmentLog {
 
   // Makes the recovered records durable. Must precede every other change; later calls do nothing.
   absl::Status Resume();
+  // Syncs the newest segment as it was found. It changes no byte, so it may precede `Resume`.
+  absl::Status SyncUnchanged();
   // Returns the position of the payload.
   absl::StatusOr<SegmentPosition> Append(SegmentDraft& draft);
   absl::Status Sync();

@@ -40,6 +40,9 @@ class MirroredDisk {
     is_stopped_ = has_interrupted_ = false;
   }
   std::uint64_t operations() const { return main.counts().operations + mirror.counts().operations; }
+  std::uint64_t changes() const {
+    return operations() - main.counts().syncs - mirror.counts().syncs;
+  }
 
  private:
   class Files final : public SegmentFiles {

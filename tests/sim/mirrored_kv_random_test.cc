@@ -256,7 +256,7 @@ class RandomRun {
 
   bool Reopen() {
     const bool is_excused = IsExcused();
-    const std::uint64_t operations = disk_.operations();
+    const std::uint64_t changes = disk_.changes();
     absl::StatusOr<std::unique_ptr<MirroredKv>> kv = disk_.Open();
     const absl::Status opened = kv.status();
     auto state = states_.rend();
@@ -275,7 +275,7 @@ class RandomRun {
     if (needs_repair_) {
       ++totals_.damaged_openings;
       EXPECT_TRUE(is_main_damaged_ || is_mirror_damaged_) << kv_->damage();
-      EXPECT_EQ(disk_.operations(), operations);
+      EXPECT_EQ(disk_.changes(), changes);
       // Nothing recovered is durable before the first write.
       states_.erase(state.base(), states_.end());
     } else {

@@ -76,14 +76,34 @@ TEST_F(MirroredLog, ADamagedLastRecordKeepsItsMetadata) {
   WriteDurably(*kv_, 3);
   Kill();
   Corrupt(disk_.main, "vote 2");
-  const std::uint64_t operations = disk_.operations();
+  const std::uint64_t changes = disk_.changes();
   Open();
   EXPECT_EQ(std::string(kv_->damage().message()),
             "log: file segment-1 (segment 1), byte 352: checksum mismatch");
   rows_.erase(TestEntryKey(2));
   EXPECT_EQ(AllRows(*kv_), rows_);
   kv_.reset();
-  EXPECT_EQ(disk_.operations(), operations);
+  EXPECT_EQ(disk_.changes(), changes);
+}
+
+TEST_F(MirroredLog, WhatAStartWithDamageHasReadSurvivesAPowerFailure) {
+  for (int round = 0; round < 40; ++round) {
+    disk_ = {};
+    Open();
+    WriteDurably(*kv_, 3);
+    ASSERT_TRUE(kv_->Write({KvPut{TestMetadataKey(9), "not synced"}}).ok());
+    disk_.main.Complete(disk_.main.counts().operations);
+    Kill();
+    ASSERT_TRUE((round % 2 == 0 ? disk_.main : disk_.mirror).Inject(Kind::kFlipBit, choice_));
+    Open();
+    const KvImage first = AllRows(*kv_);
+    Kill();
+    disk_.main.CutPower(choice_);
+    disk_.mirror.CutPower(choice_);
+    Open();
+    ASSERT_EQ(AllRows(*kv_), first) << "round " << round;
+    Kill();
+  }
 }
 
 TEST_F(MirroredLog, ARepairSurvivesAPowerFailureAtEveryOperation) {
