@@ -27,7 +27,7 @@ bool WriteOutages::IsLinked(Endpoint a, Endpoint b) const {
 }
 
 bool WriteOutages::TakesWrites(const Machine& machine) const {
-  return machine.space() == Space::kEnough &&
+  return machine.space() == Space::kEnough && !machine.disk().IsBacklogged() &&
          machine.disk().StalledUntil(StorePart::kLog) <= shared_.now();
 }
 
@@ -37,7 +37,7 @@ std::uint32_t WriteOutages::ServedBy(const Machine& leader, GroupId group) const
   std::uint32_t storing = 0;
   for (const auto& machine : machines_) {
     const Raft* const raft = AwakeRaftOf(*machine, group);
-    if (raft == nullptr || raft->term() != leading.term() ||
+    if (raft == nullptr || raft->term() != leading.term() || raft->leader() != leader.id() ||
         !IsLinked(shared_.EndpointOf(leader.id()), shared_.EndpointOf(machine->id())))
       continue;
     followers |= BitOf(machine->id());
@@ -45,7 +45,11 @@ std::uint32_t WriteOutages::ServedBy(const Machine& leader, GroupId group) const
   }
   const auto stores = [storing](NodeId voter) { return (storing & BitOf(voter)) != 0; };
   const Configuration& members = leading.configuration();
-  const bool commits = TakesWrites(leader) && HasMajority(members.incoming, stores) &&
+  // A leader notices a stalled log only with a write, so its replacement counts from the first one.
+  const bool is_idle =
+      leader.space() == Space::kEnough && leading.log().durable() == leading.log().last().index;
+  const bool commits = (TakesWrites(leader) || (is_idle && !leader.disk().IsBacklogged())) &&
+                       HasMajority(members.incoming, stores) &&
                        HasMajority(members.outgoing, stores);
   return commits ? followers : 0;
 }

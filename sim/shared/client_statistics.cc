@@ -97,7 +97,9 @@ void ClientStatistics::OnAvailability(std::size_t number, const Availability& sp
   std::vector<std::int64_t>& impaired = name_space.impaired_until_ns;
   impaired.resize(std::max<std::size_t>(impaired.size(), std::bit_width(span.impaired)));
   for (std::size_t node = 0; node < impaired.size(); ++node) {
-    if ((span.impaired >> node & 1) != 0) impaired[node] = span.until_ns;
+    // The state is sampled, so a node stays impaired until a span says otherwise.
+    const bool is_impaired = (span.impaired >> node & 1) != 0;
+    impaired[node] = is_impaired ? INT64_MAX : std::min(impaired[node], span.from_ns);
   }
   if (!span.is_out) return name_space.out_since_ns.reset();
   const std::int64_t since_ns =

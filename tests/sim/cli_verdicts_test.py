@@ -111,12 +111,14 @@ class VerdictsTest(unittest.TestCase):
                 self.assertEqual([gate.split(': ')[1] for gate in report['missed_gates']], ['checks.clients.default.write_gap'])
 
     def test_the_write_gap_of_an_outage_is_the_same_at_any_rate(self):
-        gaps = []
-        for rate in ('1/s', '200/s'):
-            self.write(time={'warm_up': '2s', 'horizon': '9s'}, workload=WRITES | {'rate': rate, 'timeout': '4s'},
-                       schedule=[{'at': '3s', 'do': 'pause', 'node': '$leader', 'for': '5s'}])
-            gaps.append(self.report(seeds=6)['clients']['default']['mean_write_gap_ns'])
-        self.assertTrue(all(300 * MS < gap < 900 * MS for gap in gaps), gaps)
+        for fault, low, high in (('pause', 300, 900), ('crash', 300, 900), ('isolate', 300, 900), ('disk_stall', 800, 1400)):
+            gaps = []
+            for rate in ('1/s', '100/s'):
+                self.write(time={'warm_up': '2s', 'horizon': '9s'},
+                           workload=WRITES | {'clients': 1, 'rate': rate, 'timeout': '4s'},
+                           schedule=[{'at': '3s', 'do': fault, 'node': '$leader', 'for': '5s'}])
+                gaps.append(self.report(seeds=4)['clients']['default']['mean_write_gap_ns'])
+            self.assertTrue(all(low * MS < gap < high * MS for gap in gaps), (fault, gaps))
 
     def test_requests_that_an_eventual_namespace_refuses_come_with_the_reason(self):
         self.write(schedule=[{'at': '1s', 'do': 'switch_mode', 'node': 1, 'to': 'eventual'}], time={'warm_up': '2s', 'horizon': '5s'},
