@@ -54,7 +54,9 @@ Options OptionsOfBoot(const ClusterConfig& cluster, const Recovered& recovered,
   }
   if (now_ns < cluster.old_release_until_ns &&
       Choice(options.seed, "process.release", entity).Below(2) == 0)
-    options.max_cluster_version = OldReleaseOf(options.seed);
+    options.max_cluster_version =
+        cluster.old_version == 0 ? OldReleaseOf(options.seed)
+                                 : ClusterVersion(static_cast<std::uint32_t>(cluster.old_version));
   return options;
 }
 

@@ -70,6 +70,7 @@ struct ClusterConfig {
   std::int64_t extra_namespaces = 0;  // more strong namespaces, named "extra1", "extra2", …
   std::int64_t vary_settings = 0;     // 1: each boot of each node draws its own (boot_options.h)
   std::int64_t old_release_until_ns = 0;  // earlier boots may run the previous release
+  std::int64_t old_version = 0;           // of that release; 0: it follows from the seed
   Options options;                        // seed filled in too
   ServiceConfig service;
 };

@@ -216,8 +216,12 @@ void AddClusterFields(std::vector<Field>& fields) {
       "timeouts, size limits, and when the log is compacted.");
   Add(fields, "cluster.old_release_until", InOut(Cluster, &ClusterConfig::old_release_until_ns),
       Span("\"0s\""),
-      "Half of the boots before this time support only the cluster version of an older release: 3 "
-      "or 4 in a third of the runs, otherwise 1. Restarts then upgrade and downgrade nodes.");
+      "Half of the boots before this time support only the cluster version of an older release. "
+      "Restarts then upgrade and downgrade nodes.");
+  Add(fields, "cluster.old_version", InOut(Cluster, &ClusterConfig::old_version),
+      Number("0", 0, kLatestClusterVersion.value() - 1),
+      "The cluster version of that release. With 0 it is 3 or 4 in a third of the runs, "
+      "otherwise 1.");
   AddOptions(fields);
   AddServiceFields(fields);
   AddSpecial(
