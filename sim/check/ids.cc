@@ -299,6 +299,9 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kLeaseSkipsOutage, "LEASE-4",
      "time in which a namespace has no leader does not count towards the age of a lease, apart "
      "from the time that the nodes need to notice it"},
+    {Check::kLockHasOneHolder, "LOCK-1",
+     "a lock or an election has one holder: a client that has won it has the oldest key until it "
+     "releases it or its lease ends"},
     {Check::kRetention, "HIST-1",
      "in a healed cluster compacted changes are removed, and a history shrinks to its retention"},
 

@@ -114,6 +114,7 @@ enum class Check : std::uint8_t {
   kLeaseExpires,
   kLeaseAges,
   kLeaseSkipsOutage,
+  kLockHasOneHolder,
   kRetention,
   kLeaderInTime,
   kAnswerInTime,

@@ -5,6 +5,7 @@
 #include "engine/rows/row.h"
 #include "engine/service/host_view.h"
 #include "sim/machine/resp_adapter.h"
+#include "sim/protocols/lock_port.h"
 
 namespace quorate::sim {
 namespace {
@@ -87,6 +88,12 @@ void Adapter::Attach(const Host& host, const MapStore& map) {
   service_.Attach(host);
   protocols_.view = ViewOf(host, protocols_.now);
   streams_.Attach(host, map);
+  if (shared_.lock_clients != nullptr) locks_ = LockPort::Make(protocols_, service_, wire_);
+}
+
+void Adapter::Detach() {
+  locks_.reset();
+  resp_.reset();
 }
 
 void Adapter::OpenResp(LinkTable& links, Now now) {
@@ -176,6 +183,7 @@ void Adapter::Reset(Socket& socket) {
 void Adapter::ResetAll() {
   while (!links_.empty()) Reset(*links_.begin()->second.socket);
   if (resp_) resp_->ResetAll();
+  locks_.reset();
 }
 
 void Adapter::WindDown(Socket& socket, Now now) {
@@ -234,7 +242,8 @@ bool Adapter::HasWork() const {
 }
 
 MonoTime Adapter::NextWakeup() const {
-  return std::min(service_.NextWakeup(), resp_ ? resp_->NextTimer() : kNever);
+  return std::min({service_.NextWakeup(), resp_ ? resp_->NextTimer() : kNever,
+                   locks_ ? locks_->NextTimer() : kNever});
 }
 
 std::optional<std::int64_t> Adapter::NextRead() const {
@@ -258,6 +267,7 @@ std::vector<ClientRequest> Adapter::Iterate(Now now) {
   ContinueRound(now);
   const std::vector<service::ConnectionId> ready = Advance(now);
   if (resp_) resp_->Iterate(now, ready, service_.watches().TakeReady());
+  if (locks_) locks_->Iterate(ready, service_.watches().TakeReady());
   streams_.Iterate(now.mono);
   for (auto next = links_.begin(); next != links_.end();) {
     Link& link = (next++)->second;

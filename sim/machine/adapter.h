@@ -24,6 +24,7 @@
 
 namespace quorate::sim {
 
+class LockPort;
 class RespAdapter;
 
 class Adapter {
@@ -31,6 +32,8 @@ class Adapter {
   Adapter(Shared& shared, Wire& wire, NodeId node, const Options& options);
   ~Adapter();
   void Attach(const Host& host, const MapStore& map);
+  // Before the host is destroyed: a call that is cancelled may still use the service.
+  void Detach();
   // In a run with programs, after `Attach`. `links` must outlive the adapter.
   void OpenResp(LinkTable& links, Now now);
   // nullptr: it is not open.
@@ -117,6 +120,7 @@ class Adapter {
   SimulatedThread thread_;
   std::optional<RunningRound> running_;
   std::unique_ptr<RespAdapter> resp_;
+  std::unique_ptr<LockPort> locks_;
   std::map<std::uint32_t, Link> links_;  // by socket
   bool has_stepped_ = false;             // since the last iteration
 };

@@ -34,6 +34,7 @@ class SimulatedEtcdServer final : public EtcdServer {
     for (const auto& [id, connection] : connections_) connection.socket->is_reset = true;
     connections_.clear();
   }
+  rpc::Scheduler* scheduler() override { return is_open_ ? &scheduler_ : nullptr; }
 
   MonoTime NextTimer() const override {
     if (std::ranges::none_of(connections_, [](const auto& one) { return one.second.is_touched; }))

@@ -11,6 +11,10 @@
 #include "net/api/call.h"
 #include "sim/network/wire.h"
 
+namespace quorate::rpc {
+class Scheduler;
+}  // namespace quorate::rpc
+
 namespace quorate::sim {
 
 class EtcdServer {
@@ -23,6 +27,8 @@ class EtcdServer {
   virtual void Receive(const std::shared_ptr<Socket>& socket, std::string bytes) = 0;
   virtual void Close(std::uint32_t socket) = 0;
   virtual void ResetAll() = 0;
+  // For calls without a connection. nullptr: it still waits for the history.
+  virtual rpc::Scheduler* scheduler() = 0;
 
   virtual MonoTime NextTimer() const = 0;
   // With what the service has ready.

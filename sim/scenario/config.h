@@ -290,6 +290,7 @@ struct WorkloadConfig {
   // Shares of the clients that use these protocols.
   std::int64_t redis_parts = 0;
   std::int64_t etcd_parts = 0;
+  std::int64_t lock_clients = 0;  // a number, besides `clients`
   // Shares of the operations.
   std::int64_t put = 0;
   std::int64_t get = 0;
@@ -387,6 +388,8 @@ struct RunConfig {
   std::optional<Script> script;
 
   bool has_programs() const { return programs.clients > 0; }
+  // Writes that a node composes for programs or lock clients are in no client's history.
+  bool has_unrecorded_writes() const { return has_programs() || workload.lock_clients > 0; }
 };
 
 // Whether the run may start bursts. In a script their operations are already written out.

@@ -150,6 +150,10 @@ void AddWorkloadFields(std::vector<Field>& fields) {
   Add(fields, "workload.etcd", InOut(Work, &WorkloadConfig::etcd_parts), Chance("0"),
       "Share of the clients of workload.connections that send their history requests and watches "
       "through the etcd API, where a method fits.");
+  Add(fields, "workload.lock_clients", InOut(Work, &WorkloadConfig::lock_clients),
+      Number("0", 0, 100),
+      "Number of clients of etcd's Lock and Election, in the default namespace. They replace those "
+      "of workload.connections.");
   Add(fields, "workload.retry_after", PerEvent{Into(Work, &WorkloadConfig::retry_after_ns)},
       {Unit::kDuration, R"(["100ms","500ms"])", Milliseconds(1).ns, kHour},
       "Time after which a client with a session retries an unanswered request.");

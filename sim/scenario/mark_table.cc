@@ -171,6 +171,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"lease.renewed_just_in_time", "the logged age of a lease was obsolete because of a renewal"},
       {"link.message_split",
        "a large message was sent in pieces over a link with limited bandwidth"},
+      {"lock.acquired", "a lock client won a lock or an election"},
+      {"lock.repeated_by_holder", "a lock client repeated the call with which it had won"},
       {"log.appended_in_minority",
        "a leader appended an entry while it was partitioned from every quorum"},
       {"log.cache_trimmed_for_budget",

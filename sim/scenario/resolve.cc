@@ -78,10 +78,11 @@ void AddPrograms(const Scenario& scenario, RunConfig& config) {
     programs.seed = config.seed;
     if (scenario.programs.kills && programs.kill_parts == 0) programs.kill_parts = kWhole / 20;
   }
-  if (!config.has_programs()) return;
   WorkloadConfig& work = config.workload;
+  if (config.has_unrecorded_writes()) work.connections.clients = 0;
+  if (!config.has_programs()) return;
   work.clients = std::max<std::int64_t>(work.clients, programs.clients + 2);
-  work.connections.clients = 0;
+  work.lock_clients = 0;
   work.burst.on_parts = {};
   work.change_members_rate = 0;
 }

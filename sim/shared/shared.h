@@ -67,6 +67,7 @@ class Tally {
   Counters counts_;
 };
 
+class LockClients;
 class ProgramMonitor;
 
 // Of the new cluster.
@@ -82,10 +83,11 @@ struct Shared {
   void Watch(const Tell& tell) {
     if (config.checks.invariants && !promise_broken) tell(invariants);
   }
-  // That check has to know every write, and does not know those of programs.
+  // That check has to know every write.
   template <class Tell>
   void WatchConnections(const Tell& tell) {
-    if (config.checks.invariants && !promise_broken && !config.has_programs()) tell(connections);
+    if (config.checks.invariants && !promise_broken && !config.has_unrecorded_writes())
+      tell(connections);
   }
   // A fault has exceeded what the product promises to survive. Most checks end here, and the run is excused for this reason.
   void BreakPromise(std::string_view why = kOverBudget);
@@ -144,6 +146,7 @@ struct Shared {
   std::set<std::pair<NodeId, GroupId>> unreadable_states;
   Recording* recording = nullptr;  // where what is decided is written down; nullptr: nowhere
   ProgramMonitor* program_monitor = nullptr;  // nullptr: the run has no programs
+  LockClients* lock_clients = nullptr;
 };
 
 // Marks that the world sees and the engine cannot know of.

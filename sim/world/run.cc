@@ -65,8 +65,7 @@ RunResult RunOnce(const Scenario& scenario, const RunConfig& config, std::uint64
   try {
     world.Run();
     // What clients saw is judged by what was acknowledged, which rests on the disks.
-    // The history does not have what programs did.
-    if (!shared.promise_broken && !world.given_up() && !config.has_programs())
+    if (!shared.promise_broken && !world.given_up() && !config.has_unrecorded_writes())
       seen = CheckHistory(world, config);
   } catch (const RunAborted& aborted) {
     if (!shared.verdicts.found())

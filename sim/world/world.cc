@@ -95,6 +95,7 @@ World::World(const RunConfig& config, std::uint64_t seed, const RunSettings& set
     wire_.net().Record();
   }
   if (config.has_programs()) shared_.program_monitor = &program_monitor_.emplace(shared_);
+  if (config.workload.lock_clients > 0) shared_.lock_clients = &lock_clients_.emplace(shared_);
   if (settings.record_sightings) {
     sightings_.emplace(config.cluster.options.election_timeout_max.ns);
     shared_.marks.LogTo(sightings_->new_marks());

@@ -20,6 +20,7 @@
 #include "sim/network/wire.h"
 #include "sim/phases/phases.h"
 #include "sim/phases/write_outages.h"
+#include "sim/protocols/lock_clients.h"
 #include "sim/shared/recording.h"
 #include "sim/shared/shared.h"
 #include "sim/world/coverage.h"
@@ -80,6 +81,7 @@ class World {
   Coverage coverage_;
   WriteOutages outages_{shared_, wire_.net(), machines_};
   std::optional<ProgramMonitor> program_monitor_;
+  std::optional<LockClients> lock_clients_;
   std::optional<SightingRecorder> sightings_;
   std::uint64_t retries_seen_ = 0;
   std::size_t next_branch_ = 0;

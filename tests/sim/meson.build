@@ -20,6 +20,7 @@ sim_tests = [
   'check_ids_test',
   'check_leftovers_test',
   'check_link_test',
+  'check_locks_test',
   'check_log_test',
   'check_snapshot_test',
   'check_standings_test',

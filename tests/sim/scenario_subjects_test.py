@@ -48,6 +48,7 @@ SUBJECTS = [
     (named(SINGLE, 'drop_namespace'), 'namespaces replaced_members'),
     (named(SINGLE, 'switch_mode'), 'switches switches_hurried'),
     (named(SINGLE, 'set_quota'), 'quotas'),
+    (set(), 'locks'),  # lock clients have no weights
     (named(SINGLE, 'replace_member'), 'careless_operator replaced_eventual_members replaced_members'),
     # Their subject is a fault below the state machine, where all writes are alike.
     (named(SINGLE, 'put'), 'clocks closed_connections crashes damaged_disks damaged_tails disks diverged_replicas far_follower_under_load '
