@@ -603,19 +603,82 @@ $('axis').onchange = () => {
   show(positionOf(from), positionOf(to) - positionOf(from));
 };
 $('group').onchange = () => {
+  drawRequests();
   buildSpans();
   select();
 };
 for (const id of ['show-frames', 'show-routine', 'show-faults', 'show-clients', 'list', 'filter']) $(id).oninput = select;
 
-// ---- The result of `quorate-sim why`
+// ---- Charts
 
+function shape(tag, attributes, parent) {
+  const made = parent.appendChild(document.createElementNS(parent.namespaceURI, tag));
+  for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, value);
+  return made;
+}
+
+// The requests of the chosen namespace, by the interval in which they ended.
+function requestIntervals(from) {
+  const ended = operations.filter((op) => op.result && (isOfPrograms || op.group === $('group').value));
+  const count = Math.min(60, Math.max(10, ended.length >> 2));
+  const width = Math.max(end - from, 1) / count;
+  const intervals = Array.from({length: count}, (_, i) => ({from: from + i * width, width, latencies: [], failed: 0}));
+  for (const op of ended) {
+    const interval = intervals[Math.max(0, Math.min(count - 1, Math.floor((op.to - from) / width)))];
+    if (op.result.startsWith('ok')) interval.latencies.push((op.to - op.from) / 1e6); else interval.failed += 1;
+  }
+  for (const interval of intervals) interval.latencies.sort((a, b) => a - b);
+  return ended.length ? intervals : [];
+}
+
+// Rate and latency on a time axis, behind which the faults are shaded.
+function drawRequests() {
+  const MAX_FAULTS = 100, HEIGHT = 56, RATE_BASE = 66, LATENCY_BASE = 140;
+  const from = steps.length ? steps[0].at : 0;
+  const intervals = requestIntervals(from);
+  const chart = $('requests').querySelector('svg');
+  chart.replaceChildren();
+  $('requests').hidden = !intervals.length;
+  if (!intervals.length) return;
+  const share = (span) => 89 * span / Math.max(end - from, 1);
+  const x = (at) => `${8 + share(Math.max(at, from) - from)}%`;
+  const label = (text, at, y, anchor) => { shape('text', {x: at, y, 'text-anchor': anchor}, chart).textContent = text; };
+  for (const fault of [...faults].sort((a, b) => (b.to - b.from) - (a.to - a.from)).slice(0, MAX_FAULTS)) {
+    const width = `${Math.max(share(fault.to - Math.max(fault.from, from)), 0.15)}%`;
+    const band = shape('rect', {class: 'fault', x: x(fault.from), width, height: LATENCY_BASE, fill: COLOURS[fault.kind] || COLOURS.paused}, chart);
+    shape('title', {}, band).textContent = fault.text;
+  }
+  const rate = (count) => Number((count * 1e9 / intervals[0].width).toPrecision(3));
+  const busiest = Math.max(...intervals.map((one) => one.latencies.length + one.failed));
+  const decades = Math.ceil(Math.log10(Math.max(10, ...intervals.map((one) => one.latencies.at(-1) || 0)))) + 1;
+  const latencyY = (ms) => LATENCY_BASE - HEIGHT * (Math.log10(Math.max(ms, 0.1)) + 1) / decades;
+  for (const [text, y] of [[`${rate(busiest)}/s`, RATE_BASE - HEIGHT], ['0/s', RATE_BASE],
+    [`${10 ** (decades - 1)} ms`, LATENCY_BASE - HEIGHT], ['0.1 ms', LATENCY_BASE]]) {
+    shape('line', {x1: x(from), x2: x(end), y1: y, y2: y, stroke: '#d9dee4'}, chart);
+    label(text, '7.5%', y + 4, 'end');
+  }
+  for (let i = 0; i <= 4; i++) label(timeText(from + (end - from) * i / 4, 2), x(from + (end - from) * i / 4), LATENCY_BASE + 16, 'middle');
+  for (const {from: at, width, latencies, failed} of intervals) {
+    const group = shape('g', {}, chart);
+    const bar = (count, below, fill) => count && shape('rect', {
+      x: x(at), width: `${share(width) * 0.9}%`, y: RATE_BASE - HEIGHT * (count + below) / busiest, height: HEIGHT * count / busiest, fill,
+    }, group);
+    bar(latencies.length, 0, COLOURS.leader);
+    bar(failed, latencies.length, COLOURS.violation);
+    let text = `${timeText(at, 2)}: ${rate(latencies.length)}/s ok, ${rate(failed)}/s failed or unknown`;
+    if (latencies.length) {
+      const median = latencies[latencies.length >> 1], middle = x(at + width * 0.45);
+      shape('line', {x1: middle, x2: middle, y1: latencyY(median), y2: latencyY(latencies.at(-1)), stroke: '#2563eb'}, group);
+      shape('circle', {cx: middle, cy: latencyY(median), r: 3, fill: '#2563eb'}, group);
+      text += `; median ${median.toFixed(1)} ms, slowest ${latencies.at(-1).toFixed(1)} ms`;
+    }
+    shape('title', {}, group).textContent = text;
+    group.onclick = () => moveCursor(steps[Math.max(countWhile(steps, (step) => step.at <= at) - 1, 0)]);
+  }
+}
+
+// The result of `quorate-sim why`.
 function drawLikelihood(points) {
-  const shape = (tag, attributes, parent) => {
-    const made = parent.appendChild(document.createElementNS(parent.namespaceURI, tag));
-    for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, value);
-    return made;
-  };
   const chart = $('likelihood').querySelector('svg');
   const last = Math.max(points.at(-1).at, 1);
   const x = (at) => `${5 + 91 * at / last}%`;
@@ -701,6 +764,7 @@ $('list').value = hasSlice ? 'slice' : 'all';
 $('axis').value = hasSlice || isOfPrograms ? 'steps' : 'time';
 $('list').options[0].disabled = $('fit-slice').disabled = !hasSlice;
 view.cursor = violation ? violation.index : steps.length - 1;
+if (isRun) drawRequests();
 buildAxis();
 buildSpans();
 fitSlice();

@@ -70,6 +70,18 @@ class ReportPageTest(unittest.TestCase):
         self.browser.evaluate('document.querySelector("#likelihood circle").dispatchEvent(new Event("click"))')
         self.assertRegex(self.texts('#cursor')[0], r'at 0\.000000 s')
 
+    def test_the_chart_of_requests_shows_an_outage(self) -> None:
+        (self.directory / 'outage.json').write_text(json.dumps({
+            'format': 1, 'about': 'An outage.', 'time': {'horizon': '6s'}, 'workload': {'rate': '50/s', 'ops': {'put': 1}},
+            'schedule': [{'at': '2s', 'do': 'partition', 'groups': [[1], [2], [3]], 'for': '2s'}]}))
+        self.simulate('report outage.json --seed 1 --html page.html')
+        self.open_page('requests')
+        titles = self.browser.evaluate('[...document.querySelectorAll("#requests title")].map(e => e.textContent)')
+        self.assertRegex('\n'.join(titles), 'partition')
+        rates = {float(at): float(rate) for at, rate in re.findall(r'([\d.]+) s: ([\d.]+)/s ok', '\n'.join(titles))}
+        self.assertEqual({rate for at, rate in rates.items() if 2.1 < at < 3.5}, {0})
+        self.assertGreater(max(rate for at, rate in rates.items() if 1 < at < 2), 25)
+
     def test_a_long_run_can_be_zoomed_and_filtered(self) -> None:
         self.simulate('init')
         scenario = json.loads((self.directory / 'starter.json').read_text())
