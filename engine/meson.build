@@ -49,6 +49,8 @@ engine_batches = {
     'eventual/era.cc',
     'eventual/era_collect.cc',
     'eventual/era_figures.cc',
+    'eventual/lag_tracker.cc',
+    'eventual/timeline.cc',
     'eventual/era_peers.cc',
     'eventual/era_reads.cc',
     'eventual/era_switch.cc',

@@ -12,6 +12,7 @@ Era::Era(NodeId self, OriginId own, std::uint32_t era, const std::vector<Recover
     if (origin.era != era) continue;
     logs_.emplace(origin.origin, OriginLog(origin.dropped, origin.last, origin.merged));
     merging_[origin.origin] = origin.merged;
+    lag_.Reset(origin.origin, origin.last);
     if (origin.is_adopted) adopted_.insert(origin.origin);
     have_.Raise(origin.origin, origin.last.seq);
     last = std::max(last, origin.last.stamp);

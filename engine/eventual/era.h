@@ -52,6 +52,7 @@
 #include "engine/eventual/entry.h"
 #include "engine/eventual/figures.h"
 #include "engine/eventual/forks.h"
+#include "engine/eventual/lag_tracker.h"
 #include "engine/eventual/message.h"
 #include "engine/eventual/options.h"
 #include "engine/eventual/origin_log.h"
@@ -190,6 +191,7 @@ struct EraContext {
   std::uint64_t read_time_ms = 0;    // reads hide keys that expired by then; 0 = none
   EraOut& out;
   bool takes_deletes = false;  // also without `has_space`
+  bool relays_progress = false;
   // The catalogue's origin for this node. nullopt: the catalogue is being replayed. 0: the one that the era has.
   std::optional<OriginId> own = OriginId();
   bool sends_tips = false;
@@ -544,6 +546,10 @@ class Era {
   };
   std::vector<Seen> SeenHere(NodeId rows_of) const;
 
+  // ---- era_figures.cc
+  MemberLag LagOf(NodeId member, const VersionVector& reported, WallTime date) const;
+  std::vector<MemberProgress> ProgressOfPeers() const;
+
   bool LacksWhatPeersHave() const;
   void LookForMissing(EraContext& context);
   void MergeDue(EraContext& context);
@@ -585,6 +591,7 @@ class Era {
   MonoTime look_at_ = kNever;              // when it is looked at next what is missing
   VersionVector looked_;                   // what was held at the last look
   std::size_t turn_ = 0;                   // whom to ask next
+  LagTracker lag_;
 
   PersistSeq skip_write_;  // the last write that moved a log past entries that it never held
   Stamp deleted_;          // of the latest entry that deletes something, or writes what is over

@@ -6,37 +6,38 @@
 #include "engine/eventual/figures.h"
 
 namespace quorate {
-namespace {
 
-// The stamp of the first entry behind `seq`, or an earlier one.
-Stamp StampBehind(const OriginLog& log, OriginSeq seq) {
-  if (log.IsCached(Next(seq))) return log.At(Next(seq)).stamp;
-  return seq < log.last().seq ? log.dropped().stamp : log.last().stamp;
-}
-
-Duration Between(Stamp from, Stamp to) {
-  return std::max(Duration{DateOf(to).ns - DateOf(from).ns}, Duration());
-}
-
-MemberLag LagOf(NodeId member, bool reachable, const VersionVector& have,
-                const VersionVector& known, const std::map<OriginId, OriginLog>& logs) {
-  MemberLag lag{.member = member,
-                .reachable = reachable,
-                .entries = have.MissingOf(known),
-                .bytes = 0,
-                .time = {}};
-  for (const auto& [origin, log] : logs) {
-    const OriginSeq held = have.Of(origin);
-    if (held >= log.last().seq) continue;
-    lag.time = std::max(lag.time, Between(StampBehind(log, held), log.last().stamp));
-    for (OriginSeq at = log.last().seq; at > held && log.IsCached(at);
-         at = OriginSeq(at.value() - 1))
-      lag.bytes += CostOf(log.At(at));
+MemberLag Era::LagOf(NodeId member, const VersionVector& reported, WallTime date) const {
+  MemberLag lag{.member = member, .reachable = true, .time = {}};
+  const VersionVector known = Cut();
+  for (const auto& [origin, last] : known.origins()) {
+    const std::optional<OriginSeq> held =
+        member == self_ ? reported.Of(origin) : lag_.Held(member, {origin, reported.Of(origin)});
+    const OriginSeq upto = held.value_or(OriginSeq());
+    if (upto >= last) continue;
+    lag.entries += last.value() - upto.value();
+    if (const std::optional<Stamp> oldest = lag_.OldestMissing(member, origin, held))
+      lag.time = std::max(lag.time, Duration{date.ns - DateOf(*oldest).ns});
+    if (const auto log = logs_.find(origin); log != logs_.end())
+      lag.bytes += log->second.BytesAfter(upto);
   }
   return lag;
 }
 
-}  // namespace
+std::vector<MemberProgress> Era::ProgressOfPeers() const {
+  std::vector<MemberProgress> progress;
+  for (const Peer& peer : peers_) {
+    for (const auto& [origin, last] : have_.origins()) {
+      const std::optional<OriginSeq> held = lag_.Held(peer.node, {origin, peer.have.Of(origin)});
+      const OriginSeq upto = held.value_or(OriginSeq());
+      const std::optional<Stamp> oldest =
+          upto < last ? lag_.OldestMissing(peer.node, origin, held) : std::nullopt;
+      if (upto > OriginSeq() || oldest)
+        progress.push_back({peer.node, origin, upto, oldest.value_or(Stamp())});
+    }
+  }
+  return progress;
+}
 
 std::size_t Era::HoldersOf(const VersionVector& seen) const {
   return static_cast<std::size_t>(std::count_if(
@@ -45,24 +46,16 @@ std::size_t Era::HoldersOf(const VersionVector& seen) const {
 }
 
 EraFigures Era::Figures(WallTime date, NodeId rows_of) const {
-  const VersionVector known = Cut();
-  const VersionVector own = durable();
+  VersionVector own = durable();
+  own.Join(merged());  // of a log that has skipped entries
   EraFigures figures;
-  figures.members.push_back(LagOf(self_, true, own, known, logs_));
+  figures.members.push_back(LagOf(self_, own, date));
   for (const Peer& peer : peers_)
-    figures.members.push_back(LagOf(peer.node, peer.up, peer.have, known, logs_));
+    figures.members.emplace_back(LagOf(peer.node, peer.have, date)).reachable = peer.up;
   std::sort(figures.members.begin(), figures.members.end(),
             [](const MemberLag& a, const MemberLag& b) { return a.member < b.member; });
-
-  VersionVector everywhere = own;
-  for (const Peer& peer : peers_) everywhere.Meet(peer.have);
-  const Stamp now = FirstStampOf(date);
-  for (const auto& [origin, log] : logs_) {
-    if (everywhere.Of(origin) < known.Of(origin)) {
-      const Stamp oldest = StampBehind(log, everywhere.Of(origin));
-      figures.convergence_lag = std::max(figures.convergence_lag, Between(oldest, now));
-    }
-  }
+  for (const MemberLag& lag : figures.members)
+    figures.convergence_lag = std::max(figures.convergence_lag, lag.time);
   const auto worst = std::max_element(
       figures.members.begin(), figures.members.end(), [](const MemberLag& a, const MemberLag& b) {
         return std::pair(!a.reachable, a.entries) < std::pair(!b.reachable, b.entries);

@@ -158,6 +158,7 @@ void Era::Append(EraContext& context, OriginId origin, std::span<const OriginEnt
   OriginLog& log = logs_[origin];
   const OriginSeq first = Next(log.last().seq);
   log.Append(entries, context.write);
+  lag_.OnAppended(origin, first, entries);
   have_.Raise(origin, log.last().seq);
   if (!draining_) clock_.Witness(log.last().stamp);
   context.out.appends.push_back({origin, first, {entries.begin(), entries.end()}});
@@ -170,6 +171,7 @@ void Era::OnHave(EraContext& context, Peer& peer, const EraHave& message) {
   if (may_hold_less && context.sends_tips && !message.have.Covers(peer.have)) ForgetReports(peer);
   if (has_adopted) forks_.RemovePeer(peer.node);
   if (!message.tips.empty()) OnTips(context, peer, message);
+  lag_.OnHave(peer.node, message);
   // Nobody holds what this node has not made, unless its disk has lost it.
   if (message.have.Of(own_) > have_.Of(own_)) return OnOwnEntriesLost(context);
   const OriginSeq before = peer.have.Of(own_);
@@ -331,6 +333,7 @@ bool Era::Adopt(EraContext& context, OriginId origin, const OriginPlace& place) 
   merging_[origin] = OriginSeq();
   reading_.erase(origin);
   spread_.erase(origin);
+  lag_.Reset(origin, place);
   clock_.Witness(place.stamp);
   adopted_.insert(origin);
   forks_.RemoveOrigin(origin);
@@ -529,6 +532,7 @@ void Era::Notify(EraContext& context, Peer& peer) {
       const std::optional<OriginPlace> last = log.PlaceAt(log.durable());
       if (last && last->seq > OriginSeq()) have.tips.push_back({origin, *last, IsAdopted(origin)});
     }
+    if (context.relays_progress) have.progress = ProgressOfPeers();
   }
   const bool news = have.have != peer.told;
   peer.told = have.have;

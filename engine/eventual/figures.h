@@ -1,8 +1,7 @@
 // engine/eventual/figures.h — how far the replicas of an eventual namespace are apart, as one of them sees it.
 //
 // Model: what each member lacks of all that this node knows somebody to hold; told by vectors, so a moment old.
-// Units: entries, bytes, time. Bytes and times of entries that are not in memory any more are at least and at most what
-//   is said: nothing is read for a figure. Errors: none.
+// Errors: none.
 #pragma once
 #include <cstdint>
 #include <vector>
@@ -17,9 +16,8 @@ struct MemberLag {
   NodeId member;
   bool reachable = false;
   std::uint64_t entries = 0;
-  std::uint64_t bytes = 0;  // of these, as far as they are in memory
-  Duration
-      time;  // between the last write that it has of an origin and that origin's last one, at most
+  std::uint64_t bytes = 0;  // that these take in this node's logs
+  Duration time;            // the age of the oldest one (lag_tracker.h)
   friend bool operator==(const MemberLag&, const MemberLag&) = default;
 };
 

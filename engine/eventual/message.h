@@ -31,6 +31,14 @@ struct OriginTip {
   bool is_adopted = false;  // the sender has given up another branch for this one
   friend bool operator==(const OriginTip&, const OriginTip&) = default;
 };
+// What the sender knows another member to hold of an origin. It only serves reports of the lag. Needs cluster version 6.
+struct MemberProgress {
+  NodeId member;
+  OriginId origin;
+  OriginSeq held;
+  Stamp oldest_missing;  // 0: unknown, or it has all that the sender has
+  friend bool operator==(const MemberProgress&, const MemberProgress&) = default;
+};
 // "I hold this durably." Also the acknowledgement of entries, and the answer to an `EraAsk`.
 struct EraHave {
   VersionVector have;
@@ -53,7 +61,8 @@ struct EraHave {
   std::optional<VersionVector> refresh_floor = {};
   // How often the sender has adopted a branch in this boot. Each time, `have` may fall.
   std::uint64_t adoptions = 0;
-  std::vector<OriginTip> tips = {};  // in about one message a second
+  std::vector<OriginTip> tips = {};           // in about one message a second
+  std::vector<MemberProgress> progress = {};  // with the tips
   friend bool operator==(const EraHave&, const EraHave&) = default;
 };
 // "Send me what you hold beyond this, of origins that are not yours." Answered by entries, once. `have` is not all durable:

@@ -102,6 +102,7 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .read_time_ms = step.clock.ReadTimeAt(step.now.mono),
           .out = out,
           .takes_deletes = takes_entries,
+          .relays_progress = step.version >= kClusterVersion6,
           .own = own_,
           .sends_tips = step.version >= kClusterVersion4};
 }

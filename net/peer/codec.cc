@@ -57,6 +57,7 @@ enum class EraTag : std::uint8_t {
   kAsk = 4,
   kHaveWithFloor = 5,
   kHaveWithTips = 6,
+  kHaveWithProgress = 9,
 };
 
 class WireEncoder : public Encoder {
@@ -401,7 +402,9 @@ void Get(Decoder& in, EraEntries& m) {
   GetList(in, m.entries, 2);
   Get(in, m.oldest);
 }
+QUORATE_WIRE_FIELDS(MemberProgress, m.member, m.origin, m.held, m.oldest_missing)
 EraTag TagOf(const EraHave& m) {
+  if (!m.progress.empty()) return EraTag::kHaveWithProgress;
   if (m.adoptions != 0 || !m.tips.empty()) return EraTag::kHaveWithTips;
   return m.refresh_floor ? EraTag::kHaveWithFloor : EraTag::kHave;
 }
@@ -416,7 +419,9 @@ void Put(WireEncoder& out, const EraHave& m) {
   Put(out, m.rows_of);
   Put(out, m.applied);
   out.Varint(m.members);
-  if (TagOf(m) == EraTag::kHaveWithTips) {
+  if (!m.progress.empty()) out.Varint(m.progress.size());
+  for (const MemberProgress& progress : m.progress) Put(out, progress);
+  if (TagOf(m) >= EraTag::kHaveWithTips) {
     out.Varint(m.adoptions);
     out.Varint(m.tips.size());
     for (const OriginTip& tip : m.tips) {
@@ -441,7 +446,13 @@ void GetTips(Decoder& in, EraHave& m) {
   bool has_floor = false;
   Get(in, has_floor);
   if (has_floor) m.refresh_floor = DecodeVector(in);
-  if (TagOf(m) != EraTag::kHaveWithTips) in.Fail();
+  if (TagOf(m) < EraTag::kHaveWithTips) in.Fail();
+}
+void GetProgress(Decoder& in, EraHave& m) {
+  constexpr std::size_t kLeastProgressBytes = 4;
+  m.progress.resize(in.CountOf(kLeastProgressBytes));
+  for (MemberProgress& progress : m.progress) Get(in, progress);
+  if (m.progress.empty()) in.Fail();
 }
 void Get(Decoder& in, EraHave& m) {
   m.have = DecodeVector(in);
@@ -487,6 +498,10 @@ void Get(Decoder& in, EraGossip& m) {
       return;
     case EraTag::kHaveWithTips:
       Get(in, m.message.emplace<EraHave>());
+      return GetTips(in, std::get<EraHave>(m.message));
+    case EraTag::kHaveWithProgress:
+      Get(in, m.message.emplace<EraHave>());
+      GetProgress(in, std::get<EraHave>(m.message));
       return GetTips(in, std::get<EraHave>(m.message));
     case EraTag::kPull:
       return Get(in, m.message.emplace<EraPull>());

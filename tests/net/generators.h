@@ -203,6 +203,10 @@ inline EraGossip AnyGossip() {
                                Digest{AnyU64()}, Any<Index>(), AnyFlag(), Any<NodeId>(), AnyU64()};
       if (AnyFlag()) std::get<EraHave>(gossip.message).refresh_floor = AnyVector();
       if (AnyFlag()) std::get<EraHave>(gossip.message).adoptions = AnyU64();
+      if (AnyFlag()) {
+        std::get<EraHave>(gossip.message).progress = {
+            {Any<NodeId>(), Any<OriginId>(), Any<OriginSeq>(), Any<Stamp>()}};
+      }
       for (std::size_t left = AnySize(2); left > 0; --left) {
         const OriginPlace last{OriginSeq(1 + AnySize(1000)), Any<Stamp>(), Digest{AnyU64()}};
         std::get<EraHave>(gossip.message).tips.push_back({Any<OriginId>(), last, AnyFlag()});
