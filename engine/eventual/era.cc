@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "engine/eventual/merge_limit.h"
+
 namespace quorate {
 
 Era::Era(NodeId self, OriginId own, std::uint32_t era, const std::vector<RecoveredOrigin>& found,
@@ -203,7 +205,9 @@ void Era::OnLogRead(EraContext& context, OriginId origin, const OriginPlace& bef
   if (entries.empty()) return;
   if (based_ && merging_[origin] == before.seq) {
     SOMETIMES(!ready_, "era.replayed");
-    EmitMerge(context, origin, Next(before.seq), entries);
+    const auto batch = PrefixWithinKeys(entries, context.options.max_entries);
+    merge_sizes_[origin] = batch.size();
+    EmitMerge(context, origin, Next(before.seq), batch);
   }
   for (Peer& peer : peers_) {
     if (!peer.up) continue;
@@ -228,8 +232,11 @@ void Era::OnLogRead(EraContext& context, OriginId origin, const OriginPlace& bef
 void Era::Read(EraContext& context, OriginId origin, OriginSeq first) {
   if (reading_.contains(origin)) return;
   const OriginLog& log = logs_.at(origin);
-  const OriginSeq last(
-      std::min(log.last().seq.value(), first.value() + context.options.max_entries - 1));
+  std::size_t count = context.options.max_entries;
+  // What does not fit into the merge would have to be read again.
+  if (merge_sizes_.contains(origin) && first == Next(merging_[origin]))
+    count = std::min(count, 2 * merge_sizes_[origin]);
+  const OriginSeq last(std::min(log.last().seq.value(), first.value() + count - 1));
   reading_[origin] = first;
   context.out.reads.push_back({origin, first, last});
 }
@@ -250,8 +257,10 @@ void Era::MergeDue(EraContext& context) {
     }
     std::vector<OriginEntry> entries;
     std::size_t bytes = 0;
+    std::uint64_t keys = 0;
     for (OriginSeq at = first; at <= log.last().seq; at = Next(at)) {
-      if (entries.size() == context.options.max_entries || bytes >= context.options.max_bytes)
+      keys += KeyCountOf(log.At(at));
+      if ((at > first && keys > context.options.max_entries) || bytes >= context.options.max_bytes)
         break;
       entries.push_back(log.At(at));
       bytes += CostOf(entries.back());

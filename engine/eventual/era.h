@@ -592,6 +592,8 @@ class Era {
   VersionVector looked_;                   // what was held at the last look
   std::size_t turn_ = 0;                   // whom to ask next
   LagTracker lag_;
+  std::map<OriginId, std::size_t>
+      merge_sizes_;  // entries in the last merge that was read from disk
 
   PersistSeq skip_write_;  // the last write that moved a log past entries that it never held
   Stamp deleted_;          // of the latest entry that deletes something, or writes what is over

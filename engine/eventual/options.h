@@ -27,7 +27,7 @@ struct EraOptions {
   Duration fenced_most = Seconds(2);  // for the time in which nobody writes, whoever leads
   std::uint64_t predrain_lag =
       1'000;                       // entries that a member may lack when the others stop writing
-  std::size_t max_entries = 1024;  // of one message, one merge, one read; >= 1
+  std::size_t max_entries = 1024;  // of one message or read; keys of one merge; >= 1
   std::size_t max_bytes = std::size_t{1} << 20;  // of one message; a larger single entry still goes
   std::size_t max_in_flight = 4096;              // entries sent to a peer and not acknowledged
   std::size_t max_pending = 10'000;              // own writes under way; reads under way
