@@ -47,6 +47,7 @@ node_lib = static_library(
   'monitor/monitor_metrics.cc',
   'monitor/request_watch.cc',
   'monitor/resources.cc',
+  'monitor/switch_log.cc',
   'monitor/transfer_watch.cc',
   cpp_args: version_args,
   dependencies: [commands_dep, rocks_dep, json_dep, crypto_dep, systemd_dep],

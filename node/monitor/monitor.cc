@@ -9,6 +9,7 @@ Monitor::Monitor(const Settings& settings, Journal& journal)
     : journal_(journal),
       groups_(settings.engine.election_timeout_min),
       health_log_(journal),
+      switches_(journal),
       transfers_(journal),
       requests_(journal, groups_, settings.slow_request),
       loop_(journal) {}
@@ -54,6 +55,7 @@ void Monitor::OnStepped(const Replica& replica) {
 
 void Monitor::Look(const Replica& replica, const Raft& raft) {
   health_log_.Look(replica, raft);
+  switches_.Look(replica, raft, now_);
   transfers_.Look(replica, raft, now_);
   if (!groups_.Look(replica, raft, now_)) return;
   journal_.Say("namespace.leader", {{"namespace", replica.catalogue().DisplayName(raft.group())},
@@ -66,6 +68,7 @@ void Monitor::EndIteration(const Replica& replica, MonoTime now) {
   if (now >= sweep_at_) {
     sweep_at_ = now + Seconds(1);
     groups_.ForgetDropped(replica);
+    switches_.ForgetDropped(replica);
   }
   loop_.End(now);
 }

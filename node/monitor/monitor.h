@@ -6,6 +6,7 @@
 #include "node/group_watch.h"
 #include "node/monitor/loop_watch.h"
 #include "node/monitor/request_watch.h"
+#include "node/monitor/switch_log.h"
 #include "node/monitor/transfer_watch.h"
 #include "node/replica_health.h"
 #include "node/settings.h"
@@ -26,6 +27,7 @@ class Monitor final : public StepWatch {
   void EndIteration(const Replica& replica, MonoTime now);
 
   const GroupWatch& groups() const { return groups_; }
+  const SwitchLog& switches() const { return switches_; }
   const TransferWatch& transfers() const { return transfers_; }
   const RequestWatch& requests() const { return requests_; }
   const LoopWatch& loop() const { return loop_; }
@@ -41,6 +43,7 @@ class Monitor final : public StepWatch {
   MonoTime sweep_at_;
   GroupWatch groups_;
   HealthLog health_log_;
+  SwitchLog switches_;
   TransferWatch transfers_;
   RequestWatch requests_;
   LoopWatch loop_;
