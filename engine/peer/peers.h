@@ -21,6 +21,7 @@ struct PeerLink {
   MonoTime heard{};      // when anything came over it last, the link itself included
   DiskNotice disk = {};  // the last one over this link
   std::optional<MonoTime> stall_ended_at = {};  // the last one that it reported over this link
+  Duration sync_time = {};  // the last one that it reported; an idle peer reports none
   friend bool operator==(const PeerLink&, const PeerLink&) = default;
 };
 
@@ -62,6 +63,7 @@ class PeerTable {
       if (link.node != node) continue;
       if (link.disk.condition == DiskCondition::kStalled) link.stall_ended_at = now;
       link.disk = notice;
+      if (notice.sync_time > Duration()) link.sync_time = notice.sync_time;
     }
   }
   // Whether the peer has reported a stalled disk at any moment since then.
