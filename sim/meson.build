@@ -79,6 +79,7 @@ sim_batches = {
     'check/invariants/snapshots.cc',
     'check/invariants/state_machines.cc',
     'check/invariants/transitions.cc',
+    'check/lag.cc',
     'check/leases.cc',
     'check/leftovers.cc',
     'check/locks.cc',

@@ -194,6 +194,9 @@ constexpr CheckRow kCheckRows[] = {
      "writes see, and are ordered after, everything that it has seen"},
     {Check::kQuorumRead, "TOKEN-2",
      "a quorum read sees every acknowledged write that a majority held when the read arrived"},
+    {Check::kLagIsTrue, "LAG-1",
+     "the lag and the missing entries that a node reports lie between what a member really lacks "
+     "and what it lacked when news of it last arrived"},
     {Check::kBranchIsKept, "FORK-1",
      "a node gives up a branch of a forked log only once its writes are republished, in order; the "
      "restored node's are later than the other branch"},
@@ -381,6 +384,8 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kLogBytes, "RES-2", "a node's log entries take at most checks.log_bytes"},
     {Check::kCatchesUp, "RES-3",
      "a running node catches up within checks.catch_up while the load continues"},
+    {Check::kMergeIsBounded, "RES-8",
+     "a merge of several eventual entries writes no more keys than a message may have entries"},
     {Check::kFullDiskIsNoticed, "RES-4",
      "a node holds writes back once its disk has fewer free bytes or inodes than its reserve"},
     {Check::kAnsweredOnce, "ANSWER-1",

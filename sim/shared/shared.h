@@ -18,6 +18,7 @@
 #include "sim/check/edges.h"
 #include "sim/check/excuse.h"
 #include "sim/check/invariants.h"
+#include "sim/check/lag.h"
 #include "sim/check/leases.h"
 #include "sim/check/membership.h"
 #include "sim/check/rebalancing.h"
@@ -114,6 +115,7 @@ struct Shared {
   SerialChecker serial;
   ConnectionCheck connections;
   LeaseCheck leases;
+  LagCheck lag{verdicts};
   CommittedStream committed;
   CatalogueCheck catalogue;
   MembershipCheck membership{verdicts, catalogue,

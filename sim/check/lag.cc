@@ -1,0 +1,177 @@
+#include "sim/check/lag.h"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "engine/replica.h"
+
+namespace quorate::sim {
+
+class LagCheck::Ledger {
+ public:
+  explicit Ledger(Verdicts& verdicts) : verdicts_(verdicts) {}
+
+  void OnBoot(const Recovered& recovered, MonoTime now) {
+    const NodeId node = recovered.identity.node;
+    processes_[node] = {.booted_at = now};
+    for (auto& [id, era] : eras_) {
+      Member& member = era.members[node];
+      member = {.written = member.written};
+      for (auto& [peer, other] : era.members) {
+        other.owed.erase(node);
+        if (peer != node && processes_[peer].relays) member.owed[peer] = other.heard;
+      }
+    }
+  }
+
+  void OnStep(const Replica& replica, const Input& input, Now now) {
+    for (const Effect& effect : replica.last_effects()) {
+      const auto* const persist = std::get_if<Persist>(&effect);
+      if (persist == nullptr) continue;
+      for (const LogRecord& record : persist->records) OnRecord(replica.self(), record);
+    }
+    if (eras_.empty()) return;
+    if (const auto* const frame = std::get_if<FrameReceived>(&input)) OnFrame(replica, *frame);
+    Process& process = processes_[replica.self()];
+    process.relays = replica.cluster_version() >= kClusterVersion6;
+    if (now.mono < process.check_at) return;
+    process.check_at = now.mono + replica.options().heartbeat;
+    for (auto& [id, era] : eras_) {
+      if (IsIn(replica, id)) CheckFigures(replica, id.first, era, now);
+    }
+  }
+
+ private:
+  using Id = std::pair<GroupId, std::uint32_t>;
+  using Holdings = std::map<NodeId, VersionVector>;
+  struct Member {
+    VersionVector written = {};  // ever, so it holds no more
+    // In this boot:
+    std::map<OriginId, std::pair<OriginSeq, OriginSeq>> appended = {};  // the latest run
+    Holdings heard = {};
+    std::map<NodeId, Holdings> owed = {};  // what each peer had heard at this boot
+  };
+  struct Truth {
+    std::map<OriginId, std::vector<Stamp>> stamps;
+    std::map<NodeId, Member> members;
+  };
+  struct Process {
+    MonoTime booted_at = {};
+    MonoTime check_at = {};
+    bool relays = false;
+  };
+  struct Bounds {
+    std::uint64_t min_entries = 0;
+    std::uint64_t max_entries = 0;
+    Duration min_time = {};
+    Duration max_time = {};
+  };
+
+  static bool IsIn(const Replica& replica, Id id) {
+    const Raft* const raft = replica.group(id.first);
+    const Era* const era = raft == nullptr ? nullptr : replica.era(id.first);
+    return era != nullptr && era->era() == id.second && !raft->replays();
+  }
+
+  void OnRecord(NodeId node, const LogRecord& record) {
+    if (const auto* const drop = std::get_if<DropOriginPrefix>(&record))
+      eras_[{drop->group, drop->era}].members[node].written.Raise(drop->origin, drop->upto.seq);
+    const auto* const append = std::get_if<AppendOrigin>(&record);
+    if (append == nullptr) return;
+    Truth& era = eras_[{append->group, append->era}];
+    std::vector<Stamp>& stamps = era.stamps[append->origin];
+    std::size_t last = append->first.value() - 1;
+    stamps.resize(std::max(stamps.size(), last + append->entries.size()));
+    for (const OriginEntry& entry : append->entries) stamps[last++] = entry.stamp;
+    Member& member = era.members[node];
+    member.written.Raise(append->origin, OriginSeq(last));
+    auto& run = member.appended[append->origin];
+    if (run.first == OriginSeq() || append->first != Next(run.second)) run.first = append->first;
+    run.second = OriginSeq(last);
+  }
+
+  void OnFrame(const Replica& replica, const FrameReceived& frame) {
+    for (const PeerMessage& message : frame.messages) {
+      const auto* const gossip = std::get_if<EraGossip>(&message.message);
+      const auto* const have = gossip == nullptr ? nullptr : std::get_if<EraHave>(&gossip->message);
+      if (have == nullptr || !IsIn(replica, {message.group, gossip->era})) continue;
+      Member& member = eras_[{message.group, gossip->era}].members[replica.self()];
+      member.heard[frame.from] = have->have;
+      if (have->tips.empty()) continue;
+      member.heard.merge(member.owed[frame.from]);
+    }
+  }
+
+  static Bounds BoundsOf(Truth& era, NodeId node, NodeId member, WallTime date) {
+    Member& observer = era.members[node];
+    Bounds bounds;
+    for (const auto& one : era.stamps) {
+      const auto age_after = [&](OriginSeq seq) {
+        return std::max(Duration{date.ns - DateOf(one.second[seq.value()]).ns}, Duration());
+      };
+      const auto [first, last] = observer.appended[one.first];
+      const OriginSeq held = era.members[member].written.Of(one.first);
+      if (held < last) {
+        bounds.min_entries += last.value() - held.value();
+        const OriginSeq before = std::max(held, OriginSeq(first.value() - 1));
+        bounds.min_time = std::max(bounds.min_time, age_after(before));
+      }
+      const auto news = observer.heard.find(member);
+      const OriginSeq heard =
+          news == observer.heard.end() ? OriginSeq() : news->second.Of(one.first);
+      if (heard.value() >= one.second.size()) continue;
+      bounds.max_entries += one.second.size() - heard.value();
+      // A timestamp that the node has not seen in this boot is a peer's, of some earlier moment.
+      const bool has_seen = first <= Next(heard) && heard < last;
+      const Duration age = age_after(has_seen ? heard : OriginSeq());
+      const Duration until_last =
+          Duration{DateOf(one.second[std::max(last, Next(heard)).value() - 1]).ns -
+                   DateOf(one.second[heard.value()]).ns};
+      bounds.max_time = std::max(bounds.max_time, age + until_last / 16 + Milliseconds(10));
+    }
+    return bounds;
+  }
+
+  void CheckFigures(const Replica& replica, GroupId group, Truth& era, Now now) {
+    const EraFigures figures = replica.Figures(now, group).value_or(EraFigures());
+    const auto expect = [&](auto shown, auto min, auto max, const char* what, NodeId member) {
+      verdicts_.Expect(Check::kLagIsTrue, min <= shown && shown <= max, [&] {
+        return absl::StrCat("n", replica.self().value(), " reports ", shown, what, "n",
+                            member.value(), " in group ", group.value(), "; the truth is between ",
+                            min, " and ", max);
+      });
+    };
+    Duration worst{};
+    for (const MemberLag& lag : figures.members) {
+      const Bounds bounds = BoundsOf(era, replica.self(), lag.member, replica.clock().DateAt(now));
+      expect(lag.entries, bounds.min_entries, bounds.max_entries, " missing entries for ",
+             lag.member);
+      expect(lag.time.ns, bounds.min_time.ns, bounds.max_time.ns, " ns of lag for ", lag.member);
+      worst = std::max(worst, lag.time);
+    }
+    // A silent member may have accepted writes.
+    const Duration uptime = now.mono - processes_[replica.self()].booted_at;
+    expect(figures.convergence_lag.ns, worst.ns, std::max(worst, uptime).ns,
+           " ns of convergence lag at ", replica.self());
+  }
+
+  Verdicts& verdicts_;
+  std::map<Id, Truth> eras_;
+  std::map<NodeId, Process> processes_;
+};
+
+LagCheck::LagCheck(Verdicts& verdicts) : ledger_(std::make_unique<Ledger>(verdicts)) {}
+
+LagCheck::~LagCheck() = default;
+
+void LagCheck::OnBoot(const Recovered& recovered, MonoTime now) { ledger_->OnBoot(recovered, now); }
+
+void LagCheck::OnStep(const Replica& replica, const Input& input, Now now) {
+  ledger_->OnStep(replica, input, now);
+}
+
+}  // namespace quorate::sim
