@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "engine/eventual/merge_limit.h"
 #include "engine/kv/needed_rows.h"
 
 namespace quorate {
@@ -10,6 +11,7 @@ namespace {
 
 constexpr std::uint64_t kMinExaminedKeys = 256;
 constexpr std::uint64_t kExaminedKeysPerRow = 4;
+constexpr std::uint64_t kMaxKeysExaminedAtAppend = 2048;
 constexpr std::uint64_t kCacheBytesPerRow = 128;  // besides its key and value
 
 }  // namespace
@@ -69,10 +71,14 @@ void EntryLoads::OnAppended(const StateMachine* machine, const AppendEntries& ap
 }
 
 void EntryLoads::OnAppended(const StateMachine* machine, const AppendOrigin& append) {
-  if (Namespace* const state = Find(machine)) {
-    Record(state->origins[append.origin],
-           {append.first.value(), Examine<OriginEntry>(*machine, *state, append.entries)});
+  Namespace* const state = Find(machine);
+  if (state == nullptr) return;
+  LogLoads& log = state->origins[append.origin];
+  if (PrefixWithinKeys(append.entries, kMaxKeysExaminedAtAppend).size() < append.entries.size()) {
+    log.first_appended = append.first.value() + append.entries.size();
+    return;
   }
+  Record(log, {append.first.value(), Examine<OriginEntry>(*machine, *state, append.entries)});
 }
 
 std::uint64_t EntryLoads::LoadFor(const StateMachine* machine, const Apply& apply) {

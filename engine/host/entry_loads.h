@@ -1,7 +1,7 @@
 // engine/host/entry_loads.h — starts the loads of the rows that writes will read, and tells which load a piece of work needs.
 //
 // Model: an entry's load starts when the entry is appended, so it overlaps the sync and the replication. That of an entry from
-//   before this boot starts when the entry is to be applied.
+//   before this boot, or from a large batch of a catch-up, starts when the entry is to be applied.
 //   Decoding an entry twice costs a tenth of a small write. So it is skipped for a namespace that fits into the cache, once four
 //   times its number of keys were examined without a cache miss. The next miss ends that.
 // Limits: one record for each unfinished load and log.

@@ -22,8 +22,8 @@ namespace quorate {
 
 struct WarmingOptions {
   std::int64_t misses_to_start = 2048;
-  std::int64_t misses_per_page = 256;
-  KvLimit page = {.rows = 8192, .bytes = std::size_t{2} << 20};
+  std::int64_t misses_per_page = 32;
+  KvLimit page = {.rows = 1024, .bytes = std::size_t{256} << 10};
 };
 
 class CacheWarmer {
