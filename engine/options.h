@@ -116,6 +116,8 @@ struct Options {
   }
   // A snapshot transfer, or the catching up after it, has stalled after this time without progress.
   Duration TransferPatience() const { return election_timeout_max * 8; }
+  // What nodes and the simulator derive `era.fenced_most` from.
+  Duration FenceTimeout() const { return election_timeout_max * 4; }
   // A peer whose log sync hangs has reported it after this time.
   Duration TimeToReportStall() const { return election_timeout_max + election_timeout_min; }
   // How much longer a reply may take if so many bytes are in flight. It allows for a link of about 10 Mbit/s.

@@ -590,7 +590,7 @@ const Era* Replica::era(GroupId group) const {
 }
 
 std::optional<SwitchOutlook> Replica::Outlook(Now now, GroupId group) const {
-  return switches_.Outlook(view(), modes_.eras(), now, group);
+  return switches_.Outlook(view(), modes_.eras(), now, group, disk_.sync_time());
 }
 
 std::optional<EraFigures> Replica::Figures(Now now, GroupId group) const {

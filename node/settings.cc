@@ -693,6 +693,9 @@ absl::StatusOr<Settings> ReadSettings(std::span<const std::string_view> argument
   if (kv.max_value_bytes <= kMostValueBytes)
     kv.max_batch_bytes = std::max(kv.max_batch_bytes, kv.max_key_bytes + 2 * kv.max_value_bytes);
   if (absl::Status checked = Check(settings); !checked.ok()) return checked;
+  EraOptions& era = settings.engine.era;
+  era.fenced_most = std::max(era.fenced_most, settings.engine.FenceTimeout());
+  era.predrain_most = std::max(era.predrain_most, era.fenced_most * 2);
   settings.is_open_to_anybody = !CheckDoors(settings).ok();
   return settings;
 }

@@ -10,6 +10,8 @@ namespace {
 
 // Without a fetch: the fence, the members' reports, and the next era.
 constexpr unsigned kRoundTrips = 3;
+// Of the slowest member, between the fence and the leader's decision, while clients write.
+constexpr std::int64_t kSyncsWhileFenced = 6;
 
 struct SwitchPlan {
   SwitchStep step;
@@ -78,6 +80,17 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
     next.Block(GivenUp::kNotDrained, missing);
   }
   return next;
+}
+
+// The members whose disks will probably make the fenced phase time out. The switch is tried anyway.
+NodeSet TooSlowToDrain(const ReplicaView& view, const NodeSet& members, Duration own_sync_time) {
+  const Duration limit = view.options.era.fenced_most / kSyncsWhileFenced;
+  NodeSet slow;
+  if (own_sync_time > limit) Insert(slow, view.self());
+  for (const PeerLink& link : view.peers.links()) {
+    if (link.sync_time > limit && Contains(members, link.node)) Insert(slow, link.node);
+  }
+  return slow;
 }
 
 Duration PhaseTimeout(const Options& options, Phase phase) {
@@ -180,7 +193,8 @@ MonoTime SwitchDriver::Advance(ReplicaContext& context, const EraTable& eras, Gr
 }
 
 std::optional<SwitchOutlook> SwitchDriver::Outlook(const ReplicaView& view, const EraTable& eras,
-                                                   Now now, GroupId group) const {
+                                                   Now now, GroupId group,
+                                                   Duration own_sync_time) const {
   const Raft* raft = view.groups.Find(group);
   if (raft == nullptr || !raft->leads() || raft->replays() || group == kSystemGroup)
     return std::nullopt;
@@ -192,7 +206,9 @@ std::optional<SwitchOutlook> SwitchDriver::Outlook(const ReplicaView& view, cons
   if (outlook.now.mode == Mode::kStrong) return outlook;  // a switch to eventual is a single entry
   const EraSlot* slot = eras.Current(view.groups, group);
   if (slot == nullptr || !slot->era.ready()) return std::nullopt;
-  const SwitchPlan next = PlanSwitchStep(view, now, *raft, slot->era);
+  SwitchPlan next = PlanSwitchStep(view, now, *raft, slot->era);
+  if (outlook.now.phase == Phase::kSteady)
+    next.Block(GivenUp::kNotDrained, TooSlowToDrain(view, slot->members, own_sync_time));
   outlook.blockers.insert(outlook.blockers.end(), next.blockers.begin(), next.blockers.end());
   outlook.to_fetch = slot->era.ToFetch();
   outlook.round_trips = kRoundTrips + (outlook.to_fetch > 0 ? 1 : 0);

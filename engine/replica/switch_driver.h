@@ -24,7 +24,7 @@ class SwitchDriver {
 
   // The status of a switch in progress, or a dry run. nullopt: this node is not the group's leader, or is not ready.
   std::optional<SwitchOutlook> Outlook(const ReplicaView& view, const EraTable& eras, Now now,
-                                       GroupId group) const;
+                                       GroupId group, Duration own_sync_time) const;
 
  private:
   struct Switch {

@@ -99,7 +99,7 @@ void SetEraOptions(Options& options) {
   era.drop_every = options.snapshot_every;
   era.keep_most = options.snapshot_every + options.log_keep;
   era.predrain_most = options.election_timeout_max * 8;
-  era.fenced_most = options.election_timeout_max * 4;
+  era.fenced_most = options.FenceTimeout();
   era.predrain_lag = options.max_append_entries * 4;
   era.max_entries = options.max_append_entries;
   era.max_bytes = options.max_append_bytes;
