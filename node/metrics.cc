@@ -184,7 +184,7 @@ void WriteRaft(const Host& host, Now now, const GroupWatch& groups, Page& page) 
   });
 }
 
-void WriteModes(const Host& host, Now now, Page& page) {
+void WriteModes(const Host& host, Now now, const SwitchLog& switches, Page& page) {
   page.Begin("namespace_mode", "gauge",
              "1 for the current mode of the namespace (strong or eventual).");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
@@ -205,6 +205,11 @@ void WriteModes(const Host& host, Now now, Page& page) {
       "1 for the current phase of a mode switch; the phase is steady if no switch is in progress.");
   ForEach(host, [&](GroupId, const std::string& label, const Raft& raft) {
     page.Add(absl::StrCat(label, ",", Label("phase", NameOf(raft.mode().phase))), 1);
+  });
+  page.Begin("namespace_switches_aborted_total", "counter",
+             "Switches to strong that were aborted, other than by an operator.");
+  ForEach(host, [&](GroupId group, const std::string& label, const Raft&) {
+    page.Add(label, switches.aborted(group));
   });
   page.Begin("namespace_switch_blocked_on", "gauge",
              "1 for each reason that blocks a mode switch in progress, as seen by the leader. The "
@@ -315,7 +320,7 @@ std::string MetricsText(const NodeContext& node, const Host& host, const Monitor
   WriteNode(host, counters, monitor.groups(), gauges, page);
   WriteMonitorMetrics(node, monitor, gauges, page);
   WriteRaft(host, now, monitor.groups(), page);
-  WriteModes(host, now, page);
+  WriteModes(host, now, monitor.switches(), page);
   WriteContents(host, page);
   WriteLag(host, now, page);
   WriteCertificates(gauges, page);

@@ -127,6 +127,12 @@ SECTIONS: dict[str, dict[str, tuple[str, str]]] = {
             'That member has a different state at the same log index. This node is not outvoted, and keeps serving.',
             'If it persists, see [replica divergence](../operate/repair.md#replica-divergence).'),
         'namespace.repaired': ('The condition of one of the four previous events has ended.', ''),
+        'switch.started': ('A switch to strong has begun. Writes continue while the members catch up.', ''),
+        'switch.fenced': ('The switch has paused writes on this node.', ''),
+        'switch.completed': ('The namespace now has that mode. `fenced_ms` is for how long this node paused writes.', ''),
+        'switch.aborted': (
+            'The namespace stays eventual. `member` is the node that blocked the switch, or 0.',
+            'Repeat the switch once `quorate ns mode NAME strong --check` passes.'),
         'snapshot.started': ('A snapshot transfer has begun. Both sides log it; `direction` is `send` or `receive`.', ''),
         'snapshot.completed': ('The transfer has finished. `bytes` includes retransmissions.', ''),
         'snapshot.aborted': (

@@ -143,11 +143,17 @@ groups:
           description: The status page of the node shows the member that lags.
       - alert: QuorateSwitchStuck
         expr: sum by (job, instance, namespace) (quorate_namespace_switch_phase{phase!="steady"}) > 0
-        for: 5m
+        for: 30s
         labels: {severity: warning}
         annotations:
           summary: "The mode switch of {{ $labels.namespace }} does not complete"
           description: quorate ns info shows what blocks it.
+      - alert: QuorateSwitchAborted
+        expr: max by (job, namespace) (increase(quorate_namespace_switches_aborted_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A mode switch of {{ $labels.namespace }} was aborted"
+          description: The log event switch.aborted names the reason and the member.
       - alert: QuorateCertificateExpires
         expr: quorate_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warning}

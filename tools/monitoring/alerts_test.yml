@@ -253,14 +253,28 @@ tests:
       - {series: 'quorate_namespace_switch_phase{job="quorate",instance="bad",namespace="carts",phase="predrain"}', values: 1x40}
       - {series: 'quorate_namespace_switch_phase{job="quorate",instance="good",namespace="carts",phase="steady"}', values: 1x40}
     alert_rule_test:
-      - {alertname: QuorateSwitchStuck, eval_time: 4m, exp_alerts: []}
+      - {alertname: QuorateSwitchStuck, eval_time: 0m, exp_alerts: []}
       - alertname: QuorateSwitchStuck
-        eval_time: 5m
+        eval_time: 1m
         exp_alerts:
           - exp_labels: {job: quorate, instance: bad, namespace: carts, severity: warning}
             exp_annotations:
               summary: The mode switch of carts does not complete
               description: quorate ns info shows what blocks it.
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_namespace_switches_aborted_total{job="quorate",instance="bad",namespace="carts"}', values: 0x4 1x40}
+      - {series: 'quorate_namespace_switches_aborted_total{job="quorate",instance="good",namespace="users"}', values: 2x40}
+    alert_rule_test:
+      - {alertname: QuorateSwitchAborted, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateSwitchAborted
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: quorate, namespace: carts, severity: warning}
+            exp_annotations:
+              summary: A mode switch of carts was aborted
+              description: The log event switch.aborted names the reason and the member.
+      - {alertname: QuorateSwitchAborted, eval_time: 20m, exp_alerts: []}
   - interval: 1m
     input_series:
       - {series: 'quorate_tls_certificate_expiry_timestamp_seconds{job="quorate",instance="bad",setting="peer_certificate"}', values: 1209700x40}
