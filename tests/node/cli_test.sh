@@ -118,9 +118,9 @@ expect 0 '' "$quorate" range x; is out ''; says err 'no keys in this range'
 # ---- a switch
 expect 0 '' "$quorate" ns mode carts strong --check; says out 'nothing blocks it'
 expect 0 '' "$quorate" ns mode carts strong --watch; says out 'strong, steady'
-grep -qE 'writes paused for [0-9.]+ ms|no write was rejected' out || fail 'no pause was measured'
+grep -qE 'writes paused for [0-9.]*[1-9][0-9.]* ms' out || fail 'no pause was measured'
 expect 0 '' "$quorate" ns mode carts strong --check; says out 'already strong'
-expect 0 '' "$quorate" ns mode carts eventual --watch --json; json 'it["done"] and it["write_pause_ms"] is not None'
+expect 0 '' "$quorate" ns mode carts eventual --watch --json; json 'it["done"] and it["write_pause_ms"] > 0'
 expect 0 '' "$quorate" dev partition 3
 expect 0 '' "$quorate" dev status; says out 'up, partitioned'
 expect 1 '' "$quorate" ns mode carts strong --check; says out 'node 3 is unreachable'

@@ -187,14 +187,11 @@ class Follower {
 };
 
 void PrintPause(const WriteProbes::Seen& seen) {
-  if (seen.taken == 0) {
+  if (seen.nodes == 0) {
     std::printf("the write pause was not measured: %s\n", seen.refusal.c_str());
-  } else if (seen.refused == 0) {
-    std::printf("no write was rejected; %s sent during the switch\n",
-                Counted(seen.taken, "test write was", "test writes were").c_str());
   } else {
-    std::printf("writes paused for %.1f ms, measured with test writes at every node\n",
-                seen.pause_ms);
+    std::printf("writes paused for %.1f ms, the longest wait of test writes at %s\n", seen.pause_ms,
+                Counted(seen.nodes, "node").c_str());
   }
 }
 
@@ -233,7 +230,7 @@ int WatchSwitch(const Asking& asking, const std::string& name, const std::string
         {{"done", is_there},
          {"given_up", is_there ? Json() : Json(end.given_up)},
          {"because_of", JsonOf(is_there ? std::vector<Blocker>() : follower.last_blockers())},
-         {"write_pause_ms", seen.taken == 0 ? Json() : Json(seen.pause_ms)}});
+         {"write_pause_ms", seen.nodes == 0 ? Json() : Json(seen.pause_ms)}});
     return is_there ? kDone : kRefused;
   }
   PrintPause(seen);

@@ -1,6 +1,7 @@
 #include "tools/cli/write_probes.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 
@@ -10,21 +11,17 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kProbePause{1};
-constexpr milliseconds kFirst{1'000};
-constexpr int kProbeMs = 2'000;
+constexpr int kProbeConnectMs = 2'000;
+constexpr int kProbeMs = 6'000;
 
 }  // namespace
 
 WriteProbes::WriteProbes(const Asking& asking, const std::string& space)
     : as_(asking.as),
       space_(space),
-      key_(absl::StrCat("quorate:watch:", Clock::now().time_since_epoch().count())),
-      taken_at_(Clock::now()) {
+      key_(absl::StrCat("quorate:watch:", Clock::now().time_since_epoch().count())) {
   for (const Endpoint& at : asking.nodes) threads_.emplace_back([this, at] { Run(at); });
-  WaitForNext();
-  const std::lock_guard<std::mutex> lock(mutex_);
-  longest_ = {};
-  seen_ = {};
+  while (started_ < threads_.size()) std::this_thread::sleep_for(kProbePause);
 }
 
 WriteProbes::~WriteProbes() {
@@ -34,49 +31,44 @@ WriteProbes::~WriteProbes() {
   }
 }
 
-void WriteProbes::WaitForNext() {
-  const Clock::time_point start = Clock::now();
-  for (bool taken = false; !taken && Clock::now() - start < kFirst;) {
-    std::this_thread::sleep_for(kProbePause);
-    const std::lock_guard<std::mutex> lock(mutex_);
-    taken = taken_at_ > start;
-  }
-}
-
 WriteProbes::Seen WriteProbes::End() {
-  WaitForNext();
   ends_ = true;
   for (std::thread& thread : threads_) thread.join();
-  if (seen_.refused > 0) {
-    longest_ = std::max(longest_, Clock::now() - taken_at_);
-    seen_.pause_ms = std::chrono::duration<double, std::milli>(longest_).count();
-  }
   return seen_;
 }
 
 void WriteProbes::Run(const Endpoint& at) {
-  while (!ends_) {
+  std::optional<Connection> connection;
+  Write(at, connection);
+  ++started_;
+  bool is_counted = false;
+  do {
     std::this_thread::sleep_for(kProbePause);
-    absl::StatusOr<Connection> connection = Connection::Open({at}, kProbeMs, as_);
-    if (!connection.ok() || !connection->Ask({"NS.USE", space_}, kProbeMs).ok()) continue;
-    while (!ends_) {
-      const absl::StatusOr<RespReply> reply = connection->Ask({"DEL", key_}, kProbeMs);
-      if (!reply.ok()) break;
-      Note(*reply);
-      std::this_thread::sleep_for(kProbePause);
-    }
-  }
+    const Clock::time_point start = Clock::now();
+    if (!Write(at, connection)) continue;
+    const std::chrono::duration<double, std::milli> took = Clock::now() - start;
+    const std::lock_guard<std::mutex> lock(mutex_);
+    seen_.pause_ms = std::max(seen_.pause_ms, took.count());
+    if (!std::exchange(is_counted, true)) ++seen_.nodes;
+  } while (!ends_);
 }
 
-void WriteProbes::Note(const RespReply& reply) {
-  const std::lock_guard<std::mutex> lock(mutex_);
-  if (reply.is_error()) {
-    if (seen_.refused++ == 0) seen_.refusal = reply.text;
-    return;
+bool WriteProbes::Write(const Endpoint& at, std::optional<Connection>& connection) {
+  for (bool is_last = false; !is_last; std::this_thread::sleep_for(kProbePause)) {
+    is_last = ends_ || !connection;
+    absl::StatusOr<RespReply> reply = RespReply();
+    if (!connection) {
+      absl::StatusOr<Connection> opened = Connection::Open({at}, kProbeConnectMs, as_);
+      reply = opened.ok() ? opened->Ask({"NS.USE", space_}, kProbeConnectMs) : opened.status();
+      if (reply.ok() && !reply->is_error()) connection.emplace(*std::move(opened));
+    }
+    if (connection) reply = connection->Ask({"DEL", key_}, kProbeMs);
+    if (reply.ok() && !reply->is_error()) return true;
+    if (!reply.ok()) connection.reset();
+    const std::lock_guard<std::mutex> lock(mutex_);
+    seen_.refusal = reply.ok() ? reply->text : std::string(reply.status().message());
   }
-  ++seen_.taken;
-  longest_ = std::max(longest_, Clock::now() - taken_at_);
-  taken_at_ = Clock::now();
+  return false;
 }
 
 }  // namespace quorate::cli

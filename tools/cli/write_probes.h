@@ -1,12 +1,13 @@
-// tools/cli/write_probes.h — how long nobody can write to a namespace, measured.
+// tools/cli/write_probes.h — for how long writes to a namespace pause, measured.
 //
 // Model: at each node something is written all the while, one write after the other: a key that nobody has is deleted. The
-//   pause is the longest time in which none of them was taken anywhere.
+//   pause is the longest time that one of them took, with its retries. A node holds a write during a switch, and rarely refuses it.
 // Threads: one a node. Units: milliseconds.
 #pragma once
 #include <atomic>
 #include <chrono>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -18,32 +19,30 @@ namespace quorate::cli {
 class WriteProbes {
  public:
   struct Seen {
-    std::uint64_t taken = 0;
-    std::uint64_t refused = 0;
-    std::string refusal;  // the first one
-    double pause_ms = 0;  // 0: none was refused
+    std::uint64_t nodes = 0;  // that accepted a write
+    std::string refusal;      // the last one
+    double pause_ms = 0;
   };
 
-  // Some have been taken when it returns, if they are at all.
+  // Returns once every node has replied to a write, or has failed to.
   WriteProbes(const Asking& asking, const std::string& space);
   ~WriteProbes();
-  // After one more has been taken.
+  // Waits for the writes in flight.
   Seen End();
 
  private:
   using Clock = std::chrono::steady_clock;
   void Run(const Endpoint& at);
-  void Note(const RespReply& reply);
-  void WaitForNext();
+  // One write, with its retries. false: it was given up.
+  bool Write(const Endpoint& at, std::optional<Connection>& connection);
 
   const Credentials as_;
   const std::string space_;
   const std::string key_;
   std::atomic<bool> ends_ = false;
-  std::mutex mutex_;  // over what follows
+  std::atomic<std::size_t> started_ = 0;  // threads
+  std::mutex mutex_;                      // over what follows
   Seen seen_;
-  Clock::time_point taken_at_;
-  Clock::duration longest_{0};
   std::vector<std::thread> threads_;
 };
 
