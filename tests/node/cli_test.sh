@@ -124,6 +124,7 @@ expect 0 '' "$quorate" ns mode carts eventual --watch --json; json 'it["done"] a
 expect 0 '' "$quorate" dev partition 3
 expect 0 '' "$quorate" dev status; says out 'up, partitioned'
 expect 1 '' "$quorate" ns mode carts strong --check; says out 'node 3 is unreachable'
+expect 1 '' "$quorate" ns mode carts strong; says err 'the switch was aborted'
 expect 1 '' "$quorate" ns mode carts strong --watch; says err 'the switch was aborted'; says err 'node 3'
 expect 1 '' "$quorate" ns mode carts strong --watch --json; json 'not it["done"] and it["because_of"][0]["member"] == 3'
 expect 0 '' "$quorate" ns info carts; says out 'aborted: a member was unreachable'; says out 'waits for node 3'

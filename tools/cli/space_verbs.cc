@@ -65,12 +65,10 @@ int RunSpaces(Args args, Form form) {
   args.End();
   if (only_look) return CheckSwitch(asking, command[1], command[2], form);
   if (follows) return WatchSwitch(asking, command[1], command[2], form);
+  if (verb == "mode") return RequestSwitch(asking, command[1], command[2], form);
   Connection connection = Reach(asking);
   const RespReply reply = Ask(connection, command);
   PrintReply(reply, form, action.empty() ? FormatterOfSubcommand(verb) : ScalarText);
-  if (reply.text == "STARTED" && form == Form::kPeople)
-    std::puts(
-        "the switch continues in the background; repeat the command with --watch to follow it");
   return kDone;
 }
 

@@ -76,8 +76,9 @@ void AddSwitchRows(const RespReply& info, TextRows& rows) {
   const std::string phase = TextAt(info, "phase");
   if (phase != "steady") rows.push_back({"switch to strong", SwitchPhaseText(phase)});
   for (const RespReply& blocker : ListAt(info, "blockers")) {
-    rows.push_back({phase == "steady" ? "would block a switch" : "waiting because",
-                    SwitchBlockerText(TextAt(blocker, "why"), IntegerAt(blocker, "member"))});
+    rows.push_back(
+        {phase == "steady" ? "would block a switch" : "waiting because",
+         SwitchBlockerText(TextAt(blocker, "why"), IntegerAt(blocker, "member"), phase)});
   }
   if (IntegerAt(info, "gives_up_in_ms") > 0)
     rows.push_back({"aborts in", TextAt(info, "gives_up_in_ms") + " ms"});
@@ -181,7 +182,12 @@ std::string HistoryStatusText(const RespReply& history) {
   return Table(rows);
 }
 
-std::string SwitchBlockerText(const std::string& why, std::int64_t member) {
+std::string SwitchBlockerText(const std::string& why, std::int64_t member,
+                              const std::string& phase) {
+  if (phase == "steady" && why == "not-drained")
+    return absl::StrCat("node ", member,
+                        " syncs its disk so slowly that the write pause may reach its limit; "
+                        "raise election_timeout_max_ms");
   if (member == 0 && why == "member-away")
     return "the namespace has no leader: too few members are reachable";
   const SwitchReason* const reason = FindSwitchReason(why);

@@ -19,7 +19,8 @@ std::string HistoryStatusText(const RespReply& history);  // NS.HISTORY
 // What a pending membership change waits for, from CLUSTER.MEMBERS. Empty: nothing blocks it.
 std::string MemberChangeBlockerText(const RespReply& membership);
 // What a mode switch waits for. `why` is the code in NS.INFO; `member` is 0 if the reason concerns no single member.
-std::string SwitchBlockerText(const std::string& why, std::int64_t member);
+std::string SwitchBlockerText(const std::string& why, std::int64_t member,
+                              const std::string& phase = "");
 // Why a mode switch was aborted, from the same codes.
 std::string SwitchAbortText(const std::string& why);
 // What happens in a phase of a switch to strong.

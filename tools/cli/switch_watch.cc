@@ -20,6 +20,7 @@ using Json = nlohmann::ordered_json;
 
 constexpr int kSettleMs = 1'000;  // what is over by then is not in the way
 constexpr int kSilenceMs = 10'000;
+constexpr std::chrono::seconds kUnwatchedWait{5};
 
 struct Blocker {
   std::string why;
@@ -115,7 +116,8 @@ Json JsonOf(const Outlook& plan, const std::string& name, const std::string& mod
 void PrintPlan(const Outlook& plan, const std::string& name, const std::string& mode) {
   std::printf("%s is %s; a switch to %s %s\n", name.c_str(), plan.mode.c_str(), mode.c_str(),
               plan.blockers.empty() ? "can start now: nothing blocks it" : "is blocked:");
-  for (const Blocker& blocker : plan.blockers) std::printf("  %s\n", Describe(blocker).c_str());
+  for (const Blocker& blocker : plan.blockers)
+    std::printf("  %s\n", SwitchBlockerText(blocker.why, blocker.member, plan.phase).c_str());
   std::printf("%s%s\n", plan.blockers.empty() ? "" : "once unblocked, ",
               ExpectedPause(plan).c_str());
 }
@@ -123,15 +125,16 @@ void PrintPlan(const Outlook& plan, const std::string& name, const std::string& 
 // A line for each phase, and for each change of what it waits for.
 class Follower {
  public:
-  Follower(const Asking& asking, std::string name, std::string mode, Form form)
+  // Without a `form` it prints nothing.
+  Follower(const Asking& asking, std::string name, std::string mode, std::optional<Form> form)
       : asking_(asking), name_(std::move(name)), mode_(std::move(mode)), form_(form) {}
 
   // Returns how it stands in the end.
-  Outlook Run() {
+  Outlook Run(Clock::time_point until = Clock::time_point::max()) {
     for (;; Sleep(1)) {
       const Outlook now = Next();
-      if (!IsSame(now)) Tell(now);
-      if (now.phase == "steady") return now;
+      if (form_ && !IsSame(now)) Tell(now);
+      if (now.phase == "steady" || Clock::now() >= until) return now;
       shown_ = now;
     }
   }
@@ -180,11 +183,18 @@ class Follower {
   Asking asking_;
   const std::string name_;
   const std::string mode_;
-  const Form form_;
+  const std::optional<Form> form_;
   const Clock::time_point start_ = Clock::now();
   std::optional<Connection> connection_;
   Outlook shown_;
 };
+
+Failure AbortedSwitch(const std::string& name, const Outlook& end, const Follower& follower) {
+  const std::string because = end.given_up == "by-order" ? "" : Describe(follower.last_blockers());
+  return Failure(kRefused,
+                 absl::StrCat("the switch was aborted and ", name, " is still ", end.mode, ": ",
+                              because.empty() ? SwitchAbortText(end.given_up) : because));
+}
 
 void PrintPause(const WriteProbes::Seen& seen) {
   if (seen.nodes == 0) {
@@ -235,10 +245,27 @@ int WatchSwitch(const Asking& asking, const std::string& name, const std::string
   }
   PrintPause(seen);
   if (is_there) return kDone;
-  const std::string because = Describe(follower.last_blockers());
-  throw Failure(kRefused,
-                absl::StrCat("the switch was aborted and ", name, " is still ", end.mode, ": ",
-                             because.empty() ? SwitchAbortText(end.given_up) : because));
+  throw AbortedSwitch(name, end, follower);
+}
+
+int RequestSwitch(const Asking& asking, const std::string& name, const std::string& mode,
+                  Form form) {
+  Connection connection = Reach(asking);
+  const RespReply reply = Ask(connection, {"NS.MODE", name, mode});
+  std::string outcome;
+  if (reply.text == "STARTED") {
+    Follower follower(asking, name, mode, std::nullopt);
+    const Outlook end = follower.Run(Clock::now() + kUnwatchedWait);
+    if (end.phase == "steady" && end.given_up != "not") throw AbortedSwitch(name, end, follower);
+    outcome = end.phase == "steady"
+                  ? absl::StrCat(name, " is now ", end.mode)
+                  : absl::StrCat(Describe(end.blockers), end.blockers.empty() ? "" : "\n",
+                                 "the switch continues in the background and can still be aborted; "
+                                 "repeat the command with --watch to follow it");
+  }
+  PrintReply(reply, form, ScalarText);
+  if (form == Form::kPeople && !outcome.empty()) std::puts(outcome.c_str());
+  return kDone;
 }
 
 }  // namespace quorate::cli

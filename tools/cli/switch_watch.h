@@ -11,6 +11,9 @@ namespace quorate::cli {
 
 // Would it go now? 1: no, and why.
 int CheckSwitch(const Asking& asking, const std::string& name, const std::string& mode, Form form);
+// Waits a few seconds for the outcome; 1: it was aborted by then.
+int RequestSwitch(const Asking& asking, const std::string& name, const std::string& mode,
+                  Form form);
 // Until it is done; 1: it was given up, and why.
 int WatchSwitch(const Asking& asking, const std::string& name, const std::string& mode, Form form);
 
