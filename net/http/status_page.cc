@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <iterator>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "absl/strings/ascii.h"
@@ -70,19 +72,33 @@ std::string BytesText(std::uint64_t bytes) {
   return absl::StrCat(bytes, " GiB");
 }
 
+std::string ShortListText(const std::set<std::string>& texts, const char* separator) {
+  constexpr std::size_t kMaxListed = 5;
+  if (texts.size() <= kMaxListed) return absl::StrJoin(texts, separator);
+  return absl::StrCat(absl::StrJoin(texts.begin(), std::next(texts.begin(), kMaxListed), separator),
+                      " and ", texts.size() - kMaxListed, " more");
+}
+
+// One report for all cases, as old as the oldest. Requires: there is a case.
+AlarmReport SummaryOfAlarm(const NodeContext& node, const Alarm& alarm) {
+  std::set<std::string> names;
+  std::set<std::string> details;
+  for (const AlarmCase& one : alarm.cases) {
+    names.insert(ReportOf(node, alarm, one).name_space);
+    if (!one.detail.empty()) details.insert(one.detail);
+  }
+  AlarmReport summary =
+      ReportOf(node, alarm, *std::ranges::max_element(alarm.cases, {}, &AlarmCase::age));
+  summary.name_space = names.contains("*") ? "*" : ShortListText(names, ", ");
+  summary.detail = ShortListText(details, "; ");
+  return summary;
+}
+
 std::string AlarmSection(const NodeContext& node) {
-  constexpr std::size_t kMaxCasesShown = 10;  // of one alarm
   std::string items;
   for (const Alarm& alarm : node.alarms()) {
-    const std::size_t shown = std::min(alarm.cases.size(), kMaxCasesShown);
-    for (std::size_t i = 0; i < shown; ++i) {
-      const AlarmReport report = ReportOf(node, alarm, alarm.cases[i]);
-      items += Element("li", AlarmLine(node.view.self().value(), report), "bad");
-    }
-    if (const std::size_t more = alarm.cases.size() - shown; more > 0) {
-      items += Element(
-          "li", absl::StrCat(alarm.name, ": ", more, " more; /api/health lists them all"), "bad");
-    }
+    if (alarm.cases.empty()) continue;
+    items += Element("li", AlarmLine(node.view.self().value(), SummaryOfAlarm(node, alarm)), "bad");
   }
   return absl::StrCat("<h2>Alarms</h2>\n", items.empty() ? "<p id=alarms class=ok>None</p>\n"
                                                          : "<ul id=alarms>" + items + "</ul>\n");
