@@ -1,5 +1,6 @@
 // INFO: this node's statistics, under the names that Redis tools read. A Redis field without a meaning here is left out.
 #include <algorithm>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -103,6 +104,27 @@ void WriteStatsSection(const Session& call, std::string& text) {
   AddField(text, "total_error_replies", stats.error_replies);
 }
 
+// Over all eventual namespaces: the longest times, and the sums of entries.
+void WriteEventualLag(const NodeView& view, std::string& text) {
+  Duration convergence{};
+  std::map<NodeId, MemberLag> members;
+  for (const GroupId group : view.Groups()) {
+    const EraFigures figures = view.FiguresOf(group).value_or(EraFigures());
+    convergence = std::max(convergence, figures.convergence_lag);
+    for (const MemberLag& lag : figures.members) {
+      MemberLag& total = members[lag.member];
+      total.reachable = lag.reachable;
+      total.entries += lag.entries;
+      total.time = std::max(total.time, lag.time);
+    }
+  }
+  AddField(text, "convergence_lag_ms", convergence.ns / 1'000'000);
+  for (const auto& [member, lag] : members) {
+    absl::StrAppendFormat(&text, "member%d:reachable=%d,lag_entries=%d,lag_ms=%d\r\n",
+                          member.value(), lag.reachable, lag.entries, lag.time.ns / 1'000'000);
+  }
+}
+
 // Every node accepts writes, and libraries send them only to a "master".
 // On a namespace's port, they check the role against what Sentinel has told them.
 void WriteReplicationSection(const Session& call, std::string& text) {
@@ -115,6 +137,7 @@ void WriteReplicationSection(const Session& call, std::string& text) {
     AddField(text, "master_link_status", master ? "up" : "down");
   }
   AddField(text, "connected_slaves", 0);
+  WriteEventualLag(call.node().view, text);
 }
 
 void WriteSentinelSection(const Session& call, std::string& text) {
