@@ -128,6 +128,7 @@ engine_batches = {
     'request/write_numbers.cc',
     'time/cluster_clock.cc',
     'time/expiries.cc',
+    'time/link_delays.cc',
     'api/request.cc',
     'service/calls.cc',
     'service/connection.cc',

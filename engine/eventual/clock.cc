@@ -44,9 +44,10 @@ Stamp HybridClock::Following(Stamp date, const ClockLimits& limits) const {
   return std::max(After(last_, limits), date);
 }
 
-std::optional<Stamp> HybridClock::Issue(WallTime date, const ClockLimits& limits) {
+std::optional<Stamp> HybridClock::Issue(WallTime date, const ClockLimits& limits, Duration lag) {
   REQUIRE(limits.counter_bits >= 1 && limits.counter_bits <= kCounterBits);
-  const Stamp next = Following(FirstStampOf(date), limits);
+  const WallTime corrected{date.ns + std::min(lag, limits.bound / 4).ns};
+  const Stamp next = Following(FirstStampOf(corrected), limits);
   if (DateOf(next) > WallTime{date.ns + (limits.bound / 4).ns}) return std::nullopt;
   last_ = next;
   return next;

@@ -46,7 +46,8 @@ class HybridClock {
   Stamp promised() const { return promised_; }
 
   // The stamp of a new write. nullopt: it would lie too far ahead of the date; `IssuesFrom` says when not.
-  std::optional<Stamp> Issue(WallTime date, const ClockLimits& limits);
+  // `lag`: how far the date is behind that of the peers. It is made up for, within a quarter of the bound.
+  std::optional<Stamp> Issue(WallTime date, const ClockLimits& limits, Duration lag = {});
   // The earliest date at which `Issue` gives a stamp.
   WallTime IssuesFrom(const ClockLimits& limits) const;
   // From now on every stamp issued is above the one returned.

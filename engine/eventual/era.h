@@ -189,6 +189,7 @@ struct EraContext {
   NodeId rows_of = {};   // whose witness this node is for its rows; 0: its own
   std::uint64_t next_expiry_ms = 0;  // the first that a row in the map has; 0 = none has one
   std::uint64_t read_time_ms = 0;    // reads hide keys that expired by then; 0 = none
+  Duration date_lag = {};            // ClusterClock::lag
   EraOut& out;
   bool takes_deletes = false;  // also without `has_space`
   bool relays_progress = false;

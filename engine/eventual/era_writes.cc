@@ -139,7 +139,8 @@ void Era::TakeEarly(EraContext& context) {
 }
 
 void Era::Accept(EraContext& context, const EraWrite& write) {
-  const std::optional<Stamp> stamp = clock_.Issue(context.date, context.options.clock);
+  const std::optional<Stamp> stamp =
+      clock_.Issue(context.date, context.options.clock, context.date_lag);
   if (!stamp) return Refuse(context, write.request, EraRefusal::kClock);
   pending_.push_back({.seq = {},
                       .request = write.request,

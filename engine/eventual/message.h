@@ -84,10 +84,17 @@ struct EraGossip {
   friend bool operator==(const EraGossip&, const EraGossip&) = default;
 };
 
+// For measuring the round trip (engine/time/link_delays.h). Needs cluster version 6.
+struct NoticeTiming {
+  MonoTime sent;                      // on the sender's clock
+  std::optional<MonoTime> echo = {};  // on the receiver's
+  friend bool operator==(const NoticeTiming&, const NoticeTiming&) = default;
+};
 // The sender's wall clock, and its cluster time if it is verified (cluster_clock.h). Concerns no single group.
 struct ClockNotice {
   WallTime wall;
   std::optional<WallTime> agreed = {};
+  std::optional<NoticeTiming> timing = {};
   friend bool operator==(const ClockNotice&, const ClockNotice&) = default;
 };
 

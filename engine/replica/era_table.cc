@@ -100,6 +100,7 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .rows_of = raft.rows_of(),
           .next_expiry_ms = step.expiries.NextOf(slot.group),
           .read_time_ms = step.clock.ReadTimeAt(step.now.mono),
+          .date_lag = step.clock.lag(),
           .out = out,
           .takes_deletes = takes_entries,
           .relays_progress = step.version >= kClusterVersion6,

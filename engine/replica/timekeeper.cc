@@ -26,8 +26,19 @@ void Timekeeper::FollowCalendar(const Catalogue& catalogue, MonoTime now) {
 }
 
 void Timekeeper::OnNotice(ReplicaContext& context, NodeId from, const ClockNotice& notice) {
+  const StepContext& step = context.step;
+  if (notice.timing)
+    delays_.OnNotice(from, step.peers.SessionOf(from), *notice.timing, step.now.mono);
   if (clock_.verified() && !notice.agreed) SendNotices(context, from);
-  clock_.Observe(from, notice, context.step.now);
+  clock_.Observe(from, notice, step.now, delays_.DelayFrom(from));
+}
+
+ClockNotice Timekeeper::NoticeFor(const ReplicaContext& context, NodeId to) const {
+  const StepContext& step = context.step;
+  ClockNotice notice = clock_.NoticeAt(step.now);
+  if (context.catalogue.version() >= kClusterVersion6)
+    notice.timing = delays_.TimingFor(to, step.peers.SessionOf(to), step.now.mono);
+  return notice;
 }
 
 void Timekeeper::SendNotices(ReplicaContext& context, NodeId to) const {
@@ -40,7 +51,7 @@ void Timekeeper::SendNotices(ReplicaContext& context, NodeId to) const {
                        .after = step.boot_write,
                        .message = {kEveryGroup, std::move(message)}});
   };
-  send(clock_.NoticeAt(step.now));
+  send(NoticeFor(context, to));
   if (context.catalogue.version() < step.options.max_cluster_version)
     send(VersionNotice{step.options.max_cluster_version});
   if (context.catalogue.version() >= kClusterVersion4) send(step.disk);

@@ -9,6 +9,7 @@
 
 #include "engine/replica/era_table.h"
 #include "engine/time/cluster_clock.h"
+#include "engine/time/link_delays.h"
 #include "engine/time/time_floor.h"
 
 namespace quorate {
@@ -36,7 +37,10 @@ class Timekeeper {
   TimeFloor& floor() { return floor_; }
 
  private:
+  ClockNotice NoticeFor(const ReplicaContext& context, NodeId to) const;
+
   ClusterClock clock_;
+  LinkDelays delays_;
   TimeFloor floor_;
   std::uint64_t recovered_floor_ms_ = 0;
   bool reported_verified_ = false;  // by `Update`

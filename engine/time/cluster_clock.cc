@@ -56,8 +56,20 @@ void ClusterClock::SetCalendarOffset(Duration offset, MonoTime now) {
   notice_at_ = update_at_ = now;
 }
 
-void ClusterClock::Observe(NodeId peer, const ClockNotice& notice, Now now) {
-  samples_[peer] = {now.mono, {notice.wall.ns - now.mono.ns}};
+void ClusterClock::Observe(NodeId peer, const ClockNotice& notice, Now now,
+                           std::optional<Duration> delay) {
+  // The delay moves a reading only towards this node's wall clock, so no median is ahead of all wall clocks.
+  const std::int64_t wall_ns =
+      std::clamp(OwnWall(now).ns, notice.wall.ns, notice.wall.ns + delay.value_or(Duration()).ns);
+  Sample sample{.at = now.mono, .offset = {wall_ns - now.mono.ns}, .delay = delay};
+  Sample& last = samples_[peer];
+  if (notice.agreed) {
+    Duration agreed{notice.agreed->ns - now.mono.ns};
+    // A notice that has waited in a queue shows less than the one before it.
+    if (last.agreed) agreed = std::max(agreed, *last.agreed - (now.mono - last.at) / kSlewDivisor);
+    sample.agreed = agreed;
+  }
+  last = sample;
   update_at_ = now.mono;
   if (!notice.agreed) return;
   SOMETIMES(!verified_, "clock.taken_from_a_peer");
@@ -99,6 +111,18 @@ void ClusterClock::CompareWallClocks(const NodeSet& members, Now now) {
   Verify({now.mono.ns + median.ns}, now.mono);
 }
 
+void ClusterClock::EstimateLag(MonoTime now) {
+  const Duration own{RunningAt(now).ns - now.ns};
+  std::optional<Duration> lag;
+  for (const auto& one : samples_) {
+    const Sample& sample = one.second;
+    if (!sample.agreed || !sample.delay) continue;
+    lag = std::max(lag.value_or(Duration()),
+                   *sample.delay + std::min(*sample.agreed - own, Duration()));
+  }
+  lag_ = lag.value_or(lag_);
+}
+
 bool ClusterClock::Update(const NodeSet& members, Now now) {
   update_at_ = kNever;
   CompareWallClocks(members, now);
@@ -106,6 +130,7 @@ bool ClusterClock::Update(const NodeSet& members, Now now) {
   const Duration error = MedianError(now).value_or(Duration());
   const bool slews = Magnitude(error) > kSlewDeadBand && Magnitude(error) <= kMaxSlewed;
   slew_ = !slews ? 0 : error > Duration() ? 1 : -1;
+  EstimateLag(now.mono);
   const bool sends = now.mono >= notice_at_;
   if (sends) notice_at_ = now.mono + (starts_soon() ? kUnverifiedNoticeEvery : kNoticeEvery);
   update_at_ = verified_ ? notice_at_ : std::min(update_at_, notice_at_);

@@ -7,6 +7,8 @@
 //     * slew: while the median is within `kMaxSlewed`, cluster time runs 0.1 % faster or slower to approach it.
 //   Cluster time never goes back, even if it is wrong. The catalogue holds its offset from the calendar instead, and
 //   all wall clocks here have that offset added.
+// Lag: a node that gets its time from a distant peer is behind by the message delay. It estimates that lag and adds it to
+//   its HLC timestamps only. An estimate can be too high, so it expires no key and is never passed on.
 // Floor: a time that the cluster is known to have reached, from the node's disk or from a log. No time is reported
 //   below it. A floor may be up to `kTimeLease` in the future (time_floor.h).
 // Invariants: once verified, `DateAt` never falls. `ReadTimeAt` never falls.
@@ -41,7 +43,8 @@ class ClusterClock {
   void RaiseFloor(std::uint64_t floor_ms, MonoTime now);
   // Cluster time minus calendar time.
   void SetCalendarOffset(Duration offset, MonoTime now);
-  void Observe(NodeId peer, const ClockNotice& notice, Now now);
+  // `delay`: of messages from that peer, if it is known.
+  void Observe(NodeId peer, const ClockNotice& notice, Now now, std::optional<Duration> delay = {});
   // Starts cluster time if that is due, and sets the slew. Returns whether a notice is to be sent to every peer.
   bool Update(const NodeSet& members, Now now);
   MonoTime NextWakeup() const { return update_at_; }
@@ -53,6 +56,8 @@ class ClusterClock {
   std::uint64_t ReadTimeAt(MonoTime now) const;
   // The latest time that a floor written now may name.
   std::uint64_t LeaseEndAt(MonoTime now) const;
+  // How far cluster time here is probably behind that of the peers. The last estimate outlasts a partition.
+  Duration lag() const { return lag_; }
   bool verified() const { return verified_; }
   // Not verified, but a majority is reachable, so it will be within seconds.
   bool starts_soon() const { return !verified_ && majority_since_ != kNever; }
@@ -68,6 +73,8 @@ class ClusterClock {
   struct Sample {
     MonoTime at;
     Duration offset;  // of the peer's wall clock from this node's monotonic clock
+    std::optional<Duration> agreed = {};  // likewise, of its cluster time on arrival
+    std::optional<Duration> delay = {};
   };
 
   WallTime OwnWall(Now now) const { return {now.wall.ns + calendar_offset_.ns}; }
@@ -75,6 +82,7 @@ class ClusterClock {
   void AdvanceTo(WallTime time, MonoTime now);
   void Verify(WallTime time, MonoTime now);
   void CompareWallClocks(const NodeSet& members, Now now);
+  void EstimateLag(MonoTime now);
 
   NodeId self_;
   Duration max_start_wait_;
@@ -85,6 +93,7 @@ class ClusterClock {
   WallTime anchor_;  // cluster time then; a lower bound of it while unverified
   int slew_ = 0;     // -1, 0 or 1
   Duration calendar_offset_;
+  Duration lag_;
   std::map<NodeId, Sample> samples_;
   std::optional<Duration> median_;  // as Sample::offset; nullopt: no majority was heard lately
   MonoTime majority_since_ = kNever;

@@ -517,16 +517,35 @@ void Get(Decoder& in, WallTime& wall) {
   constexpr std::int64_t kMost = std::int64_t{1} << 62;  // so that times can be subtracted
   if (wall.ns > kMost || wall.ns < -kMost) in.Fail();
 }
+void Put(WireEncoder& out, MonoTime time) { Put(out, WallTime{time.ns}); }
+void Get(Decoder& in, MonoTime& time) {
+  WallTime bounded;
+  Get(in, bounded);
+  time.ns = bounded.ns;
+}
+constexpr int kNoticeHasAgreed = 1;
+constexpr int kNoticeHasTiming = 2;
 void Put(WireEncoder& out, const ClockNotice& m) {
   Put(out, m.wall);
-  Put(out, m.agreed.has_value());
+  out.U8(static_cast<std::uint8_t>((m.agreed ? kNoticeHasAgreed : 0) |
+                                   (m.timing ? kNoticeHasTiming : 0)));
   if (m.agreed) Put(out, *m.agreed);
+  if (!m.timing) return;
+  Put(out, m.timing->sent);
+  Put(out, m.timing->echo.has_value());
+  if (m.timing->echo) Put(out, *m.timing->echo);
 }
 void Get(Decoder& in, ClockNotice& m) {
-  bool agreed = false;
   Get(in, m.wall);
-  Get(in, agreed);
-  if (agreed) Get(in, m.agreed.emplace());
+  const int flags = in.U8();
+  if (flags > (kNoticeHasAgreed | kNoticeHasTiming)) return in.Fail();
+  if ((flags & kNoticeHasAgreed) != 0) Get(in, m.agreed.emplace());
+  if ((flags & kNoticeHasTiming) == 0) return;
+  NoticeTiming& timing = m.timing.emplace();
+  bool has_echo = false;
+  Get(in, timing.sent);
+  Get(in, has_echo);
+  if (has_echo) Get(in, timing.echo.emplace());
 }
 
 #undef QUORATE_WIRE_FIELDS
