@@ -59,6 +59,8 @@ enum class Space : std::uint8_t { kEnough, kLow, kTight };
 // Told before space runs out: what is written already will still fit, and so does all that engine/full_disk.h allows.
 struct DiskSpace {
   Space space = Space::kEnough;
+  // What the members' unreplicated writes may take (engine/health/free_space.h); nullopt: not known.
+  std::optional<std::uint64_t> headroom_bytes = {};
   friend bool operator==(const DiskSpace&, const DiskSpace&) = default;
 };
 // Whether the state store's flushes are so far behind that it takes no writes. The host runs no work meanwhile.

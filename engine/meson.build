@@ -125,6 +125,7 @@ engine_batches = {
     'request/forwarding.cc',
     'request/read_batches.cc',
     'request/request_table.cc',
+    'request/unreplicated_limit.cc',
     'request/write_numbers.cc',
     'time/cluster_clock.cc',
     'time/expiries.cc',

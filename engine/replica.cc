@@ -138,6 +138,8 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
       // After a failed sync, it is unknown which writes are on the disk.
       [&](const PersistFailed&) { Halt(context, StopReason::kStorageFailed); },
       [&](const DiskSpace& in) {
+        unreplicated_.SetHeadroom(in.headroom_bytes);
+        if (in.space == space_) return;
         step.space = space_ = in.space;
         budget_.RequestSweep();
         if (space_ == Space::kLow) forwarding_.OnSpaceLow(context);
@@ -533,7 +535,7 @@ void Replica::DispatchEvents(ReplicaContext& context) {
     }
   }
   for (const auto& asked : std::exchange(events.eventual, {}))
-    AdmitEventual(context, modes_.eras(), asked);
+    AdmitEventual(context, modes_.eras(), unreplicated_, asked);
   for (const auto& waiting : std::exchange(events.waiting, {}))
     modes_.OnEntryWaits(context, waiting);
   for (const auto& resolved : std::exchange(events.resolved, {})) {

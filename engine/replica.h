@@ -40,6 +40,7 @@
 #include "engine/replica/version_driver.h"
 #include "engine/replica/write_tracker.h"
 #include "engine/request/forwarding.h"
+#include "engine/request/unreplicated_limit.h"
 #include "engine/version.h"
 
 namespace quorate {
@@ -116,6 +117,7 @@ class Replica {
   std::optional<PendingChange> PendingMemberChange(MonoTime now) const;
   const DiskMonitor& disk() const { return disk_; }
   Space space() const { return space_; }
+  UnreplicatedBytes Unreplicated() const { return unreplicated_.Measure(modes_.eras()); }
   const Removal& removal() const { return removal_; }
   const LogRepair& log_repair() const { return log_repair_; }
   const ForkRepair& fork_repair() const { return fork_repair_; }
@@ -184,6 +186,7 @@ class Replica {
   VersionDriver versions_;
   DigestExchange digests_;
   LogBudget budget_;
+  UnreplicatedLimit unreplicated_;
   LeaderBalancer balancer_;
   DiskMonitor disk_;
   LinkMonitor links_;

@@ -35,11 +35,11 @@ class DiskWatch {
   std::optional<DiskSpace> Look(MonoTime now) {
     worker_.RunCompletions();
     if (next_ <= now) StartMeasuring(now);
-    const Space before = levels_.space();
+    const DiskSpace before = levels_.input();
     levels_ = JudgeDisk(levels_, {usage_.file_system.free, reserve_},
                         {usage_.file_system.free_inodes, inode_reserve()});
-    if (levels_.space() == before) return std::nullopt;
-    return DiskSpace{levels_.space()};
+    if (levels_.input() == before) return std::nullopt;
+    return levels_.input();
   }
 
  private:

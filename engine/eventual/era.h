@@ -244,6 +244,8 @@ class Era {
   std::optional<VersionVector> HeldBy(const NodeSet& nodes, std::uint64_t members_epoch) const;
   // Everybody goes by the same members, so that nobody takes anything from who is none, and holds the same of those who do not write.
   bool AreOthersComplete(const EraContext& context) const;
+  // Of the entries here that no majority of these voters is known to hold. Requires: there are voters.
+  std::uint64_t BytesWithoutMajority(const NodeSet& voters) const;
   // Those of them that lack some of it.
   NodeSet Lacking(const NodeSet& of, const VersionVector& entries) const;
   // How far a switch to strong has come, as that log says (era_switch.cc).

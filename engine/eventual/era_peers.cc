@@ -388,6 +388,22 @@ void Era::OnLinkUp(EraContext& context, NodeId node) {
   peer->notice_after = context.options.notice;
 }
 
+std::uint64_t Era::BytesWithoutMajority(const NodeSet& voters) const {
+  std::uint64_t bytes = 0;
+  for (const auto& [origin, log] : logs_) {
+    absl::InlinedVector<OriginSeq, 8> held;
+    if (Contains(voters, self_)) held.push_back(log.last().seq);
+    for (const Peer& peer : peers_) {
+      if (Contains(voters, peer.node)) held.push_back(peer.have.Of(origin));
+    }
+    held.resize(voters.size());
+    std::sort(held.begin(), held.end(), std::greater<>());
+    bytes +=
+        log.BytesAfter(std::max({held[held.size() / 2], released_.Of(origin), log.dropped().seq}));
+  }
+  return bytes;
+}
+
 void Era::OnLinkDown(NodeId node) {
   if (Peer* peer = Find(node); peer != nullptr) {
     peer->up = false;

@@ -183,6 +183,14 @@ AlarmCases FindBlockedMemberChange(const Observed& seen) {
   return OnNode(change->waits_for_mode_switch, "it waits for a mode switch");
 }
 
+AlarmCases FindUnreplicatedWrites(const Observed& seen) {
+  const UnreplicatedBytes bytes = seen.replica.Unreplicated();
+  return OnNode(bytes.used > bytes.limit / 2,
+                absl::StrCat(bytes.used >> 10, " KiB have reached no majority; eventual puts ",
+                             bytes.is_over_limit() ? "are" : "will be", " refused above ",
+                             bytes.limit >> 10, " KiB"));
+}
+
 // ---- the table -------------------------------------------------------------------------------------------------
 
 struct AlarmRow {
@@ -295,6 +303,9 @@ constexpr AlarmRow kAlarmRows[] = {
        return OnNode(!error.empty(), error);
      },
      "check the disk of DATA/map and its free space before writes are held back"},
+
+    {"unreplicated_writes", kOnlyWarns, FindUnreplicatedWrites,
+     "reconnect this node to a majority, or enlarge the disks of all members"},
 };
 
 }  // namespace

@@ -15,6 +15,14 @@ Space LevelOfSupply(DiskSupply supply, Space before) {
   return free < enough ? Space::kTight : Space::kEnough;
 }
 
+std::optional<std::uint64_t> HeadroomOf(DiskSupply bytes, std::optional<std::uint64_t> before) {
+  if (!bytes.free) return before;
+  const std::uint64_t now =
+      std::max(*bytes.free - std::min(*bytes.free, bytes.reserve), bytes.reserve / 4);
+  if (before && std::max(now, *before) - std::min(now, *before) < *before / 16) return before;
+  return now;
+}
+
 }  // namespace
 
 Space DiskLevels::space() const {
@@ -32,7 +40,8 @@ DiskLevels JudgeDisk(DiskLevels before, DiskSupply bytes, DiskSupply inodes) {
   const bool keeps_no_reserve = bytes.free && bytes.reserve == 0;
   return {.bytes = LevelOfSupply(bytes, before.bytes),
           .inodes = keeps_no_reserve ? Space::kEnough : LevelOfSupply(inodes, before.inodes),
-          .has_few_inodes = inodes.free ? *inodes.free < few : before.has_few_inodes};
+          .has_few_inodes = inodes.free ? *inodes.free < few : before.has_few_inodes,
+          .headroom_bytes = HeadroomOf(bytes, before.headroom_bytes)};
 }
 
 }  // namespace quorate

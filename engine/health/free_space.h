@@ -20,8 +20,12 @@ struct DiskLevels {
   Space bytes = Space::kEnough;
   Space inodes = Space::kEnough;
   bool has_few_inodes = false;  // the early warning, at twice the reserve
+  // The free bytes above the reserve, and at least a quarter of the reserve, which replication may still use. It ignores
+  // changes of less than a sixteenth.
+  std::optional<std::uint64_t> headroom_bytes = {};
 
   Space space() const;
+  DiskSpace input() const { return {space(), headroom_bytes}; }
 };
 
 // For a file system with so many inodes.

@@ -77,7 +77,8 @@ void ForgetLostWrites(const Catalogue& catalogue, const Era& era, const EraConte
 
 }  // namespace
 
-void AdmitEventual(ReplicaContext& context, EraTable& eras, const RaftEvents::Eventual& asked) {
+void AdmitEventual(ReplicaContext& context, EraTable& eras, UnreplicatedLimit& unreplicated,
+                   const RaftEvents::Eventual& asked) {
   const ClientRequest& request = asked.request;
   EraSlot* slot = eras.Current(context.groups, request.group);
   if (slot == nullptr) {
@@ -87,6 +88,10 @@ void AdmitEventual(ReplicaContext& context, EraTable& eras, const RaftEvents::Ev
   Token token;
   Mergeable mergeable = Mergeable::kNo;
   std::optional<Refusal> refusal = WhyNotEventual(context, *slot, request, mergeable);
+  if (!refusal && request.kind == RequestKind::kWrite &&
+      !unreplicated.Admit(eras, request.payload.size(), context.step.now.mono) &&
+      !CommandOnlyDeletes(request.payload.bytes()))
+    refusal = Refusal::kNoSpace;
   if (!refusal && !Decode(request.token.bytes(), token)) refusal = Refusal::kMalformed;
   if (!refusal && token.era > slot->era.era()) refusal = Refusal::kBehind;
   if (refusal) return RefuseEventual(context, request, *refusal);

@@ -44,7 +44,13 @@ void Fields(auto& io, Is<Persisted> auto& x) {
   io.Require(took != Duration());
 }
 QUORATE_FIELDS(PersistFailed, seq)
-QUORATE_FIELDS(DiskSpace, space)
+void Fields(auto& io, Is<DiskSpace> auto& x) {
+  auto& [space, headroom_bytes] = x;
+  io(space);
+  if (!io.HasMore(headroom_bytes.has_value())) return;
+  io(headroom_bytes);
+  io.Require(headroom_bytes.has_value());
+}
 QUORATE_FIELDS(StateDamaged, group, generation)
 QUORATE_FIELDS(StatePosition, applied, mode, merged)
 QUORATE_FIELDS(RebuildStepDone, id, group, ok, is_done, bytes, position)

@@ -195,9 +195,10 @@ void Machine::ThawClock(FaultId fault) {
   if (freezes_.Remove(fault)) clock().ThawWall();
 }
 
-void Machine::SetSpace(Space space) {
+void Machine::SetSpace(Space space, std::optional<std::uint64_t> headroom_bytes) {
   if (space != Space::kEnough && space_ == Space::kEnough) shared_.injected.Add("disk.filled");
   space_ = space;
+  headroom_bytes_ = headroom_bytes;
   ReportSpace();
 }
 
@@ -205,7 +206,7 @@ void Machine::ReportSpace() {
   Run([&] {
     const Space space = disk().full ? Space::kLow : space_;
     has_lacked_space_ |= space != Space::kEnough;
-    process_->SetSpace(space);
+    process_->SetSpace({space, headroom_bytes_});
   });
 }
 

@@ -52,7 +52,7 @@ class Machine {
   void FreezeClock(FaultId fault);
   void ThawClock(FaultId fault);
   // What is left of the disk's capacity. A disk that a fault has filled has none.
-  void SetSpace(Space space);
+  void SetSpace(Space space, std::optional<std::uint64_t> headroom_bytes = {});
   // One pass, now or after the next boot.
   void StartScrub();
 
@@ -78,6 +78,7 @@ class Machine {
   bool whole() const { return hardware_.disk_faults.IsIntact(); }
   bool NeedsRepair() const { return hardware_.disk_faults.NeedsRepair(replica()); }
   Space space() const { return space_; }
+  std::optional<std::uint64_t> headroom_bytes() const { return headroom_bytes_; }
   // Whether any of its processes was told that the disk is short of space.
   bool has_lacked_space() const { return has_lacked_space_; }
   bool running() const { return process_ != nullptr; }
@@ -127,6 +128,7 @@ class Machine {
   std::vector<Event> parked_;
   Holders pauses_, fillings_, freezes_;
   Space space_ = Space::kEnough;
+  std::optional<std::uint64_t> headroom_bytes_;
   bool has_lacked_space_ = false;
   std::uint64_t foreign_hellos_ = 0;
   Choice restart_{shared_.seed, "process.restart", NodeKey(id_)};

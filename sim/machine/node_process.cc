@@ -82,8 +82,8 @@ void NodeProcess::Disconnect(NodeId peer) {
   FinishTurn();
 }
 
-void NodeProcess::SetSpace(Space space) {
-  if (std::exchange(space_, space) != space) Handle(DiskSpace{space});
+void NodeProcess::SetSpace(const DiskSpace& space) {
+  if (std::exchange(space_, space) != space) Handle(space);
 }
 
 bool NodeProcess::OnEvent(const Event& event) {

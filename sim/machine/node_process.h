@@ -27,7 +27,7 @@ class NodeProcess final : private WirePort {
   void Handle(const Input& input);
   void Receive(Frame frame);
   void Disconnect(NodeId peer);
-  void SetSpace(Space space);
+  void SetSpace(const DiskSpace& space);
   // An event that this process has queued. Returns whether it had an effect.
   bool OnEvent(const Event& event);
 
@@ -88,7 +88,7 @@ class NodeProcess final : private WirePort {
 
   LinkOutputs link_outputs_;
   bool is_linked_ = false;  // the boot record is durable, so links are enabled
-  Space space_ = Space::kEnough;
+  DiskSpace space_;
   std::optional<std::int64_t> backlogged_since_;
   bool is_turn_open_ = false;
   bool is_work_scheduled_ = false;

@@ -90,6 +90,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"era.rows_replaced", "a diverged replica received a snapshot"},
       {"era.tombstones_collected", "a replica garbage-collected tombstones"},
       {"era.trimmed_for_budget", "an origin log was compacted because of the node's log budget"},
+      {"era.unreplicated_limit_reached",
+       "a node held as many eventual writes without a majority as its free space allows"},
       {"era.write_waited_for_date", "a write waited for cluster time to reach its timestamp"},
       {"era.write_waited_for_token",
        "a write waited until its node had everything that its client had seen"},
