@@ -246,6 +246,8 @@ class Era {
   bool AreOthersComplete(const EraContext& context) const;
   // Of the entries here that no majority of these voters is known to hold. Requires: there are voters.
   std::uint64_t BytesWithoutMajority(const NodeSet& voters) const;
+  // The members, this node included, that are known to hold an entry with a timestamp after `time`.
+  NodeSet HoldersAfter(WallTime time) const;
   // Those of them that lack some of it.
   NodeSet Lacking(const NodeSet& of, const VersionVector& entries) const;
   // How far a switch to strong has come, as that log says (era_switch.cc).

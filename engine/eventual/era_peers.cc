@@ -388,6 +388,17 @@ void Era::OnLinkUp(EraContext& context, NodeId node) {
   peer->notice_after = context.options.notice;
 }
 
+NodeSet Era::HoldersAfter(WallTime time) const {
+  NodeSet holders;
+  if (DateOf(clock_.last()) > time) Insert(holders, self_);
+  for (const Peer& peer : peers_) {
+    Stamp latest = peer.early;
+    for (const auto& one : peer.tips) latest = std::max(latest, one.second.last.stamp);
+    if (DateOf(latest) > time) Insert(holders, peer.node);
+  }
+  return holders;
+}
+
 std::uint64_t Era::BytesWithoutMajority(const NodeSet& voters) const {
   std::uint64_t bytes = 0;
   for (const auto& [origin, log] : logs_) {

@@ -48,6 +48,19 @@ void AddSwitchTime(const ReplicaView& view, Now now, SwitchPlan& next) {
         MillisOf(WallTime{view.clock.DateAt(now).ns + view.options.era.clock.bound.ns});
 }
 
+// Entries from the far future cannot spread before the fence, so waiting is useless. The cut takes them, and their timestamps
+// end with the era.
+void AddCatchUpBlockers(const ReplicaView& view, Now now, const ModeState& mode, const Era& era,
+                        SwitchPlan& next) {
+  const EraOptions& options = view.options.era;
+  const WallTime date = view.clock.DateAt(now);
+  const Duration longest_wait = options.clock.bound + options.predrain_most / 2;
+  const bool can_wait = era.HoldersAfter({date.ns + longest_wait.ns}).empty();
+  next.Block(GivenUp::kMemberBehind,
+             era.Behind(can_wait ? options.predrain_lag : ~std::uint64_t{0}, mode.change));
+  if (can_wait) next.Block(GivenUp::kMemberAhead, era.Ahead(date, options.clock));
+}
+
 // The next step of a switch to strong, and the members that block it.
 SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, const Era& era) {
   const Options& options = view.options;
@@ -59,8 +72,7 @@ SwitchPlan PlanSwitchStep(const ReplicaView& view, Now now, const Raft& raft, co
     next.Block(GivenUp::kDiffers, era.Damaged(raft.rows_of()));
     next.Block(GivenUp::kMemberAway, era.Away());
     next.Block(GivenUp::kMemberAway, OutOfTouch(raft, now.mono, options.heartbeat * 3));
-    next.Block(GivenUp::kMemberBehind, era.Behind(options.era.predrain_lag, mode.change));
-    next.Block(GivenUp::kMemberAhead, era.Ahead(view.clock.DateAt(now), options.era.clock));
+    AddCatchUpBlockers(view, now, mode, era, next);
     AddSwitchTime(view, now, next);
     return next;
   }
