@@ -68,6 +68,8 @@ class NodeView {
   virtual Route RouteOf(GroupId group) const = 0;
   // nullptr: this node's replica is ready.
   virtual const char* WhyNotReady(GroupId group) const = 0;
+  // The same for clients that use only eventual namespaces.
+  virtual const char* WhyNotReadyForEventual(GroupId group) const = 0;
 
   // ---- the applied state. nullopt: this node has none; the other functions require that it has one.
   virtual std::optional<StateSummary> StateOf(GroupId group) const = 0;

@@ -191,6 +191,18 @@ AlarmCases FindUnreplicatedWrites(const Observed& seen) {
                              bytes.limit >> 10, " KiB"));
 }
 
+AlarmCases FindFutureTimestamps(const Observed& seen) {
+  AlarmCases cases;
+  for (const auto& one : seen.replica.groups()) {
+    const std::optional<Duration> lead = TimestampLead(seen.replica, one.first, seen.now);
+    if (!lead) continue;
+    cases.push_back({.group = one.first,
+                     .detail = absl::StrCat("writes are refused for another ",
+                                            lead->ns / Seconds(1).ns + 1, " s")});
+  }
+  return cases;
+}
+
 // ---- the table -------------------------------------------------------------------------------------------------
 
 struct AlarmRow {
@@ -306,6 +318,10 @@ constexpr AlarmRow kAlarmRows[] = {
 
     {"unreplicated_writes", kOnlyWarns, FindUnreplicatedWrites,
      "reconnect this node to a majority, or enlarge the disks of all members"},
+
+    {"future_timestamps", kStallsNode, FindFutureTimestamps,
+     "correct the clock; then wait, or switch the namespace to strong and back with quorate ns "
+     "mode"},
 };
 
 }  // namespace

@@ -140,8 +140,11 @@ void CatchUp::Update(const Replica& replica, MonoTime now) {
     }
     group.is_new = group.is_touched = false;
     FollowLeader(*raft, now, group);
+    FollowFutureWrites(replica, id, now, group);
     Examine(replica, *raft, now, group);
     NoteProgress(replica, *raft, now, group);
+    group.has_started = group.has_started || group.freshness == Freshness::kCaughtUp ||
+                        group.unled_since < now - replica.options().election_timeout_max * 4;
   }
   touched_.clear();
   if (FreshnessOf(kSystemGroup) != Freshness::kCaughtUp) {
@@ -162,6 +165,17 @@ void CatchUp::FollowLeader(const Raft& raft, MonoTime now, Group& group) {
   }
   if (group.leaderless_since < now - kCaughtUpWithin) Doubt(group);
   group.leaderless_since = kNever;
+}
+
+void CatchUp::FollowFutureWrites(const Replica& replica, GroupId id, MonoTime now, Group& group) {
+  if (group.freshness == Freshness::kCaughtUp && group.ahead.empty()) return;
+  const Era* const era = replica.era(id);
+  NodeSet ahead;
+  if (era != nullptr && replica.clock().verified()) {
+    const WallTime date = DateOfMillis(replica.clock().ReadTimeAt(now));
+    ahead = era->HoldersAfter({date.ns + replica.options().era.clock.bound.ns});
+  }
+  if (std::exchange(group.ahead, ahead) != ahead) group.round.reset();
 }
 
 void CatchUp::Examine(const Replica& replica, const Raft& raft, MonoTime now, Group& group) const {
@@ -254,6 +268,7 @@ CatchUp::Round CatchUp::NextRound(const Raft& raft, const Era* era, const Group&
   int reports = 0;
   for (const auto& [peer, vector] : group.vectors) {
     if (vector.era != round.era || !raft.configuration().IsMember(peer)) continue;
+    if (Contains(group.ahead, peer)) continue;
     if (has_caught_up && reports > 0) {
       round.writes.Meet(vector.have);
     } else {
@@ -270,6 +285,11 @@ CatchUp::Round CatchUp::NextRound(const Raft& raft, const Era* era, const Group&
 Freshness CatchUp::FreshnessOf(GroupId group) const {
   const auto found = groups_.find(group);
   return found == groups_.end() ? Freshness::kUnconfirmed : found->second.freshness;
+}
+
+bool CatchUp::HasStarted(GroupId group) const {
+  const auto found = groups_.find(group);
+  return found != groups_.end() && found->second.has_started;
 }
 
 Duration CatchUp::LagOf(GroupId group, MonoTime now) const {

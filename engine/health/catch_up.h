@@ -39,6 +39,8 @@ class CatchUp {
   void TouchAll(const Replica& replica);
 
   Freshness FreshnessOf(GroupId group) const;
+  // Whether the replica has caught up once in this boot, or has waited in vain for a leader.
+  bool HasStarted(GroupId group) const;
   // For how long the replica has lacked something that it knows of.
   Duration LagOf(GroupId group, MonoTime now) const;
   // For how long it has lacked something without gaining anything. Waiting for a snapshot does not count while the node
@@ -75,6 +77,8 @@ class CatchUp {
     std::uint64_t progress = 0;  // changes whenever the replica gains anything
     MonoTime stalled_since = kNever;
     MonoTime unled_since = kNever;
+    bool has_started = false;
+    NodeSet ahead;  // hold writes that cannot be fetched yet, because of their timestamps
   };
   struct Contact {
     MonoTime linked_at;
@@ -87,6 +91,7 @@ class CatchUp {
   void DoubtGroupsLedBy(NodeId leader, MonoTime until);
   static void Doubt(Group& group);
   static void FollowLeader(const Raft& raft, MonoTime now, Group& group);
+  static void FollowFutureWrites(const Replica& replica, GroupId id, MonoTime now, Group& group);
   void Examine(const Replica& replica, const Raft& raft, MonoTime now, Group& group) const;
   void NoteProgress(const Replica& replica, const Raft& raft, MonoTime now, Group& group);
   bool HasAllVectors(const Raft& raft, const Group& group, MonoTime now) const;

@@ -12,6 +12,16 @@ bool IsFullMember(const Replica& replica, const Raft& raft) {
          (wanted.empty() || wanted.contains(replica.self()));
 }
 
+constexpr const char* kHasFutureTimestamps = "has future timestamps";
+
+// Only the writer: an aborted switch can spread such entries, and must not make every node unready for all namespaces.
+bool HasWrittenAhead(const Replica& replica, GroupId group, MonoTime now) {
+  const Era* const era = replica.era(group);
+  return era != nullptr && replica.clock().verified() &&
+         !Admits(era->logs().at(era->own()).last().stamp,
+                 DateOfMillis(replica.clock().ReadTimeAt(now)), replica.options().era.clock);
+}
+
 }  // namespace
 
 const char* NameOf(ReplicaHealth health) {
@@ -38,6 +48,14 @@ ReplicaHealth HealthOf(const Replica& replica, const Raft& raft) {
     return ReplicaHealth::kDiverged;
   return replica.digests().Disagreeing(raft).empty() ? ReplicaHealth::kOk
                                                      : ReplicaHealth::kMismatch;
+}
+
+std::optional<Duration> TimestampLead(const Replica& replica, GroupId group, Now now) {
+  const Era* const era = replica.era(group);
+  const WallTime date = replica.clock().DateAt(now);
+  if (era == nullptr || Admits(era->clock().last(), date, replica.options().era.clock))
+    return std::nullopt;
+  return Duration{DateOf(era->clock().last()).ns - date.ns};
 }
 
 void HealthMonitor::OnInput(const Input& input, MonoTime now) {
@@ -79,7 +97,26 @@ const char* HealthMonitor::WhyNotReady(const Replica& replica, GroupId group, Mo
   if (needs_leader && raft->leader() == NodeId() && !may_be_transfer) return "no leader";
   if (IsStalled(replica, *raft, now)) return "makes no progress";
   if (raft->replays()) return "replaying the log";
+  if (HasWrittenAhead(replica, group, now)) return kHasFutureTimestamps;
   return freshness == Freshness::kCaughtUp ? nullptr : NameOf(freshness);
+}
+
+// After a partition every node lags at once, so a lag counts only after a boot.
+const char* HealthMonitor::WhyNotReadyForEventual(const Replica& replica, GroupId group,
+                                                  Now now) const {
+  if (replica.removal().is_removed()) return "removed from the cluster";
+  const Raft* const raft = replica.group(group);
+  if (raft == nullptr || !raft->configuration().IsValid()) return "no replica yet";
+  if (group != kSystemGroup && raft->mode().mode == Mode::kStrong) return nullptr;
+  if (raft->replays()) return "replaying the log";
+  if (group != kSystemGroup) {
+    const Era* const era = replica.era(group);
+    if (era == nullptr || !era->ready() || era->spoiled()) return "loading";
+    if (!Contains(raft->configuration().incoming, replica.self())) return "not a voter";
+    if (era->is_fenced() && IsLeaderless(replica, *raft, now.mono)) return "mode switch is stuck";
+    if (TimestampLead(replica, group, now)) return kHasFutureTimestamps;
+  }
+  return catch_up_.HasStarted(group) ? nullptr : NameOf(catch_up_.FreshnessOf(group));
 }
 
 bool HealthMonitor::IsStalled(const Replica& replica, const Raft& raft, MonoTime now) const {

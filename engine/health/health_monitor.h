@@ -5,6 +5,7 @@
 // Time: it has no timer. A node steps at least once a second, so an alarm is late by at most that.
 // Source: docs/operate/operations.md.
 #pragma once
+#include <optional>
 #include <vector>
 
 #include "engine/health/catch_up.h"
@@ -13,6 +14,8 @@
 namespace quorate {
 
 ReplicaHealth HealthOf(const Replica& replica, const Raft& raft);
+// How far the HLC of an eventual namespace is ahead of cluster time; nullopt: not so far that writes are refused.
+std::optional<Duration> TimestampLead(const Replica& replica, GroupId group, Now now);
 
 // What is wrong with the state store, apart from damage.
 struct StoreHealth {
@@ -40,6 +43,8 @@ class HealthMonitor {
   // Why this node's replica of the group is not ready; nullptr: it is. The catalogue and eventual namespaces stay ready
   // without a leader, because they still serve.
   const char* WhyNotReady(const Replica& replica, GroupId group, MonoTime now) const;
+  // The same for clients of eventual namespaces, which need no quorum and accept a lag. A strong namespace gives no reason.
+  const char* WhyNotReadyForEventual(const Replica& replica, GroupId group, Now now) const;
   // Whether the replica has lacked something for `AlarmAfter` without gaining anything, although it has a leader.
   bool IsStalled(const Replica& replica, const Raft& raft, MonoTime now) const;
   // Whether the replica has had no leader that works for `AlarmAfter`.

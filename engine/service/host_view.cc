@@ -148,6 +148,9 @@ class HostView final : public NodeView {
   Route RouteOf(GroupId group) const override {
     return quorate::RouteOf(replica_, host_.health(), group, now_.mono);
   }
+  const char* WhyNotReadyForEventual(GroupId group) const override {
+    return host_.health().WhyNotReadyForEventual(replica_, group, now_);
+  }
   const char* WhyNotReady(GroupId group) const override {
     return host_.health().WhyNotReady(replica_, group, now_.mono);
   }

@@ -12,6 +12,17 @@ std::vector<ReadinessCheck> CheckReadiness(const NodeContext& node) {
   return checks;
 }
 
+std::vector<ReadinessCheck> CheckEventualReadiness(const NodeContext& node) {
+  std::vector<ReadinessCheck> checks = {
+      {"disk", node.view.WhyNodeNotReady()},
+      {"catalogue", node.view.WhyNotReadyForEventual(kSystemGroup)}};
+  for (const auto& [group, name] : node.view.Namespaces()) {
+    if (node.view.ModeOf(group) == Mode::kEventual)
+      checks.push_back({"namespace " + name, node.view.WhyNotReadyForEventual(group)});
+  }
+  return checks;
+}
+
 bool IsReady(const NodeContext& node) {
   const std::vector<ReadinessCheck> checks = CheckReadiness(node);
   return std::all_of(checks.begin(), checks.end(),

@@ -16,6 +16,8 @@ struct ReadinessCheck {
 // The disk, the catalogue, and each namespace.
 std::vector<ReadinessCheck> CheckReadiness(const NodeContext& node);
 bool IsReady(const NodeContext& node);
+// The disk, the catalogue, and each eventual namespace. None of these needs a quorum.
+std::vector<ReadinessCheck> CheckEventualReadiness(const NodeContext& node);
 
 AlarmReport ReportOf(const NodeContext& node, const Alarm& alarm, const AlarmCase& one);
 

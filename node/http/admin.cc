@@ -110,10 +110,13 @@ Answer Nothing(const NodeContext& node, std::string_view path) {
           "application/json", allow};
 }
 
-Answer Readyz(const NodeContext& node, bool verbose) {
+constexpr std::string_view kEventualProbe = "/readyz/eventual";
+
+Answer Readyz(const NodeContext& node, std::string_view path, bool verbose) {
   std::string text;
   bool is_ready = true;
-  for (const ReadinessCheck& check : CheckReadiness(node)) {
+  for (const ReadinessCheck& check :
+       path == kEventualProbe ? CheckEventualReadiness(node) : CheckReadiness(node)) {
     is_ready = is_ready && check.problem == nullptr;
     absl::StrAppend(&text, check.problem == nullptr ? "[+] " : "[-] ", check.what, "\n");
   }
@@ -326,9 +329,9 @@ class AdminCalls {
            ErrorJson("requests from web pages (with an Origin header) may only use GET or HEAD")});
     if (reads && asked.path == "/livez")
       return request.Respond(connection, {MHD_HTTP_OK, "ok\n", "text/plain"});
-    const bool is_readyz = reads && asked.path == "/readyz";
+    const bool is_readyz = reads && (asked.path == "/readyz" || asked.path == kEventualProbe);
     if (is_readyz && !WantsReadinessChecks(self.node_, connection))
-      return request.Respond(connection, Readyz(self.node_, /*verbose=*/false));
+      return request.Respond(connection, Readyz(self.node_, asked.path, /*verbose=*/false));
     // /readyz stays the node's own: a new cluster has to be ready before its etcd namespace can be created.
     if (reads && !is_readyz) {
       if (const std::optional<Answer> probe = EtcdProbe(self.node_, connection, asked.path))
@@ -344,7 +347,8 @@ class AdminCalls {
       return request.Respond(
           connection, {MHD_HTTP_TOO_MANY_REQUESTS, ErrorJson(LoginThrottledError().message())});
     if (login == Login::State::kWrong) return AskForLogin(connection);
-    if (is_readyz) return request.Respond(connection, Readyz(self.node_, /*verbose=*/true));
+    if (is_readyz)
+      return request.Respond(connection, Readyz(self.node_, asked.path, /*verbose=*/true));
     if (reads && asked.path == "/") {
       const StatusView view{Argument(connection, "filter"), Argument(connection, "refresh") == "1"};
       return request.Respond(connection,
