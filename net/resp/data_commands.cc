@@ -67,11 +67,6 @@ TimeUnit UnitOfCommand(std::string_view name) {
           is_unix_time ? Ttl::Kind::kUnixTime : Ttl::Kind::kRelative};
 }
 
-struct ParsedTtl {
-  Ttl ttl = {};
-  std::string error = {};
-};
-
 ParsedTtl ParseAnyTtl(Words words, std::string_view word, TimeUnit unit, const TxnClock& clock) {
   const std::optional<std::int64_t> number = ParseInteger(word);
   if (!number) return {.error = kNotAnInteger};
@@ -260,6 +255,12 @@ OpsFormatter TranslateType(Words words, TxnDraft& draft) {
   return [](OpResults ops, const Result&, ValueWriter& out) {
     out.Simple(Succeeded(ops.front()) ? "string" : "none");
   };
+}
+
+std::optional<ParsedTtl> ParseTtlOption(Words words, std::size_t at, const TxnClock& clock) {
+  const std::optional<TimeUnit> unit = UnitOfOption(words[at]);
+  if (!unit || at + 1 == words.size()) return std::nullopt;
+  return ParsePositiveTtl(words, words[at + 1], *unit, clock);
 }
 
 OpsFormatter TranslateTtl(Words words, TxnDraft& draft) {

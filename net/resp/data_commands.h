@@ -6,6 +6,7 @@
 #pragma once
 #include <cstddef>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -32,6 +33,12 @@ using OpsFormatter = std::function<void(OpResults ops, const service::Result&, V
 
 inline constexpr const char* kBadSyntax = "ERR syntax error";
 inline constexpr const char* kNotAnInteger = "ERR value is not an integer or out of range";
+struct ParsedTtl {
+  Ttl ttl = {};
+  std::string error = {};
+};
+// EX, PX, EXAT or PXAT at `words[at]`, with its value. nullopt: it is none of them, or the last word.
+std::optional<ParsedTtl> ParseTtlOption(Words words, std::size_t at, const TxnClock& clock);
 // Writes the error.
 OpsFormatter Failing(std::string error);
 // Empty for an absent key.

@@ -1,4 +1,4 @@
-// KV.GET and KV.PUT: a read or write with explicit consistency, durability or request ID.
+// KV.GET, KV.PUT and KV.DEL: a read or write with explicit consistency, durability or request ID.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -11,6 +11,7 @@
 #include "net/api/data.h"
 #include "net/api/errors.h"
 #include "net/api/request_id.h"
+#include "net/resp/data_commands.h"
 #include "net/resp/own_commands.h"
 
 namespace quorate {
@@ -117,6 +118,47 @@ void FormatRowWithMeta(const service::Result& result, ValueWriter& out) {
   out.Bulk(absl::BytesToHexString(std::string(service::TokenOf(result.outcome).bytes())));
 }
 
+// The options that KV.PUT and KV.DEL share.
+struct KvWriteOptions {
+  Copies copies = kOneCopy;
+  std::optional<service::WriteId> id;
+  std::string id_text;
+
+  // Takes the option at `words[at]`. Returns what is wrong with it, or nullptr.
+  const char* Parse(Words words, std::size_t at, const char* usage) {
+    const std::string_view value = at + 1 < words.size() ? words[at + 1] : std::string_view();
+    if (Is(words[at], "W")) return ParseCopies(value, copies) ? nullptr : usage;
+    if (!Is(words[at], "REQID")) return usage;
+    id_text = value;
+    return ParseRequestNumber(value, id);
+  }
+};
+
+void SubmitKvWrite(Session& call, service::Execute write, const KvWriteOptions& options,
+                   void (*format)(const TxnResult&, ValueWriter&)) {
+  if (const auto error = KeySizeError(call.node(), call.connection().scope().group, *write.txn))
+    return call.Fail(*error);
+  write.copies = options.copies;
+  write.request_id = options.id;
+  call.Submit(std::move(write), [&node = call.node(), request_id = options.id_text, format](
+                                    const service::Result& result, ValueWriter& out) {
+    if (const auto error = ResultError(node, result, request_id))
+      return out.Error(error->message());
+    format(std::get<TxnResult>(result.body), out);
+  });
+}
+
+void FormatKvPut(const TxnResult& put, ValueWriter& out) {
+  if (put.status != ReplyStatus::kOk) return out.Null();
+  const std::optional<Version> version = api::VersionAfterPut(put);
+  out.Bulk(version ? Show(*version) : "");
+}
+
+// There is no result if the request ID was that of a write whose condition failed.
+void FormatKvDel(const TxnResult& del, ValueWriter& out) {
+  out.Integer(!del.results.empty() && del.results.front().status == OpStatus::kOk ? 1 : 0);
+}
+
 }  // namespace
 
 void RunKvGet(Session& call, Words words) {
@@ -151,42 +193,35 @@ void RunKvGet(Session& call, Words words) {
 
 // Replies with the row's new version, or null if the condition did not hold.
 void RunKvPut(Session& call, Words words) {
-  Copies copies = kOneCopy;
-  std::optional<service::WriteId> id;
+  constexpr const char* kUsage =
+      "ERR syntax error: KV.PUT key value [IFREV version|0] [W n|quorum|all] [REQID "
+      "client:number] [EX|PX|EXAT|PXAT time]";
+  KvWriteOptions options;
   std::optional<Version> expected;
-  std::string request_id;
+  PutOp put{words[1], words[2]};
   for (std::size_t i = 3; i < words.size(); i += 2) {
-    const std::string_view value = i + 1 < words.size() ? words[i + 1] : std::string_view();
-    bool is_valid = false;
-    if (Is(words[i], "IFREV")) {
-      expected = value == "0" ? Version{} : ParseVersion(value);
-      is_valid = expected.has_value();
-    } else if (Is(words[i], "W")) {
-      is_valid = ParseCopies(value, copies);
-    } else if (Is(words[i], "REQID")) {
-      if (const char* const error = ParseRequestNumber(value, id)) return call.Error(error);
-      request_id = value;
-      is_valid = true;
+    if (Is(words[i], "IFREV") && i + 1 < words.size()) {
+      expected = words[i + 1] == "0" ? Version{} : ParseVersion(words[i + 1]);
+      if (!expected) return call.Error(kUsage);
+    } else if (const auto parsed = ParseTtlOption(words, i, call.node().view.clock())) {
+      if (put.ttl.has_time()) return call.Error(kUsage);
+      if (!parsed->error.empty()) return call.Error(parsed->error);
+      put.ttl = parsed->ttl;
+    } else if (const char* const error = options.Parse(words, i, kUsage)) {
+      return call.Error(error);
     }
-    if (!is_valid)
-      return call.Error(
-          "ERR syntax error: KV.PUT key value [IFREV version|0] [W n|quorum|all] [REQID "
-          "client:number]");
   }
-  service::Execute write = api::PutWithVersion(PutOp{words[1], words[2]}, expected);
-  if (const auto error = KeySizeError(call.node(), call.connection().scope().group, *write.txn))
-    return call.Fail(*error);
-  write.copies = copies;
-  write.request_id = id;
-  call.Submit(std::move(write),
-              [&node = call.node(), request_id](const service::Result& result, ValueWriter& out) {
-                if (const auto error = ResultError(node, result, request_id))
-                  return out.Error(error->message());
-                const auto& put = std::get<TxnResult>(result.body);
-                if (put.status != ReplyStatus::kOk) return out.Null();
-                const std::optional<Version> version = api::VersionAfterPut(put);
-                out.Bulk(version ? Show(*version) : "");
-              });
+  SubmitKvWrite(call, api::PutWithVersion(put, expected), options, FormatKvPut);
+}
+
+void RunKvDel(Session& call, Words words) {
+  constexpr const char* kUsage =
+      "ERR syntax error: KV.DEL key [W n|quorum|all] [REQID client:number]";
+  KvWriteOptions options;
+  for (std::size_t i = 2; i < words.size(); i += 2) {
+    if (const char* const error = options.Parse(words, i, kUsage)) return call.Error(error);
+  }
+  SubmitKvWrite(call, {{DeleteOp{words[1]}}}, options, FormatKvDel);
 }
 
 }  // namespace quorate

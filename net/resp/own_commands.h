@@ -57,6 +57,7 @@ OpsFormatter TranslateBackupLoad(Words words, TxnDraft& draft);
 // ---- kv_commands.cc
 void RunKvGet(Session& call, Words words);
 void RunKvPut(Session& call, Words words);
+void RunKvDel(Session& call, Words words);
 
 // ---- watch_sender.cc
 void RunKvWatch(Session& call, Words words);

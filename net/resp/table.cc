@@ -177,13 +177,17 @@ constexpr CommandInfo kCommands[] = {
      "Returns this node's statistics in the format of Redis.", RunInfo},
     {"keys", 2, kRead, kNoKeys, "pattern", "Returns all keys that match the pattern.", RunKeys,
      nullptr, ComputeKeys},
+    {"kv.del", -2, kWrite, kOneKey, "key [W n | quorum | all] [REQID client:number]",
+     "Deletes a key, and returns 1 if it existed, otherwise 0. W and REQID are as in KV.PUT.",
+     RunKvDel},
     {"kv.get", -2, kRead, kOneKey,
      "key [CONSISTENCY linearizable | stale | local | quorum] [MAXLAG ms] [ATLEAST token] [META]",
      "Returns the value of a key at the requested consistency. META adds its version, its expiry "
      "time and a token for ATLEAST.",
      RunKvGet},
     {"kv.put", -3, kWrite, kOneKey,
-     "key value [IFREV version | 0] [W n | quorum | all] [REQID client:number]",
+     "key value [IFREV version | 0] [W n | quorum | all] [REQID client:number] [EX | PX | EXAT | "
+     "PXAT time]",
      "Sets the value of a key and returns its new version, or null if IFREV does not match. W is "
      "the number of replicas that must hold the write; REQID makes retries safe.",
      RunKvPut},
