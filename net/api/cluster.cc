@@ -87,13 +87,13 @@ Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command) {
           }};
 }
 
-Expected<ClockReset> PlanClockReset(const NodeContext& node) {
+Expected<ClockReset> PlanClockReset(const NodeContext& node, ClockResetKind kind) {
   if (node.view.cluster_version() < kClusterVersion2) {
     return GenericError(
         "CLUSTER.RESETCLOCK requires cluster version 2, and the cluster is at version 1; "
         "upgrade and start every member");
   }
-  const std::optional<ClockReset> reset = node.view.PlanClockReset();
+  std::optional<ClockReset> reset = node.view.PlanClockReset();
   if (!reset)
     return Error(ErrorCode::kClusterDown,
                  "NOQUORUM: not applied: no majority has sent its clock lately");
@@ -102,6 +102,19 @@ Expected<ClockReset> PlanClockReset(const NodeContext& node) {
                  absl::StrCat("not applied: this node's wall clock differs from the majority's by ",
                               reset->skew.ns / 1'000'000, " ms; correct the wall clocks first"));
   }
+  if (kind == ClockResetKind::kPassTimestamps) return *reset;
+  constexpr std::int64_t kUsualLeadMs = 1000;
+  const std::uint64_t now_ms = node.view.clock().now_ms;
+  const auto lead_ms = static_cast<std::int64_t>(reset->calendar.floor_ms - now_ms);
+  if (lead_ms > kUsualLeadMs) {
+    return Error(ErrorCode::kClockSkewed,
+                 absl::StrCat("not applied: this node has eventual writes ", lead_ms,
+                              " ms in the future; switch their namespace to strong and back (see "
+                              "the alarm future_timestamps), or add FORCE to expire keys and locks "
+                              "of all namespaces that much early"));
+  }
+  reset->calendar = {.offset_ms = reset->calendar.offset_ms - lead_ms, .floor_ms = now_ms};
+  reset->correction_ms += lead_ms;
   return *reset;
 }
 

@@ -71,8 +71,12 @@ absl::StatusOr<std::string> ParsePeerAddress(std::string_view text);
 // in this mode, and fails with EXISTS if it exists in the other.
 Operation<GroupId> ChangeCatalogue(const CatalogueCommand& command);
 
+enum class ClockResetKind : std::uint8_t {
+  kKeepTtls,
+  kPassTimestamps,  // cluster time jumps past this node's HLC timestamps
+};
 // The command that sets the calendar from this node's wall clock, if a majority's clocks agree with it.
-Expected<ClockReset> PlanClockReset(const NodeContext& node);
+Expected<ClockReset> PlanClockReset(const NodeContext& node, ClockResetKind kind);
 // Starts a transfer. Without a target, it is to this node, or away from it if it is the leader.
 std::optional<Error> TransferLeader(NodeContext& node, GroupId group, NodeId target);
 

@@ -38,8 +38,13 @@ void RunClusterReplace(Session& call, Words words) {
   RemoveMember(call, {.remove = words[1], .add = words[2], .address = words[3]}, words.subspan(4));
 }
 
-void RunClusterResetClock(Session& call, Words /*words*/) {
-  const auto reset = text::ValueOrFail(call, api::PlanClockReset(call.node()));
+void RunClusterResetClock(Session& call, Words words) {
+  const bool is_forced = words.size() == 2 && Is(words[1], "FORCE");
+  if (words.size() > 1 && !is_forced)
+    return call.Error("ERR syntax error: CLUSTER.RESETCLOCK [FORCE]");
+  const auto kind =
+      is_forced ? api::ClockResetKind::kPassTimestamps : api::ClockResetKind::kKeepTtls;
+  const auto reset = text::ValueOrFail(call, api::PlanClockReset(call.node(), kind));
   if (!reset) return;
   text::Run(call, api::ChangeCatalogue(reset->calendar),
             [ms = reset->correction_ms](GroupId, ValueWriter& out) { out.Integer(ms); });

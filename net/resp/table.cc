@@ -86,9 +86,11 @@ constexpr CommandInfo kCommands[] = {
     {"cluster.replace", -4, kAdmin, kNoKeys, "node new-node host:port [LOST]",
      "Replaces a member with a new node: CLUSTER.ADD and CLUSTER.REMOVE in one step.",
      RunClusterReplace},
-    {"cluster.resetclock", 1, kAdmin, kNoKeys, "",
+    {"cluster.resetclock", -1, kAdmin, kNoKeys, "[FORCE]",
      "Recovers from a wrong cluster time: declares the members' wall clocks correct. Keys keep "
-     "their remaining TTL. Returns the correction in milliseconds. Requires cluster version 2.",
+     "their remaining TTL. Returns the correction in milliseconds. Requires cluster version 2. "
+     "FORCE also moves cluster time past this node's future timestamps, so keys and locks of all "
+     "namespaces expire early.",
      RunClusterResetClock},
     {"cluster.scrub", 2, kAdmin, kNoKeys, "START | STATUS",
      "START begins to verify the checksums of all of this node's files, at full speed. Both forms "
