@@ -82,11 +82,18 @@ void WriteAllToHistory(Session& call, GroupId group, const std::vector<history::
 }  // namespace
 
 // The read brings this replica up to date: it is linearizable in a strong namespace, and a quorum read in an eventual one.
-void RunBackupOpen(Session& call, Words /*words*/) {
+void RunBackupOpen(Session& call, Words words) {
   if (call.node().backups == nullptr) return call.Error(kNoBackups);
-  call.Ask(
-      service::Execute{{GetOp{"backup", false}}, service::Consistency::kQuorum},
-      [&call](const service::Result& read, ValueWriter& out) { OpenBackupView(call, read, out); });
+  service::Execute barrier{{GetOp{"backup", false}}, service::Consistency::kQuorum};
+  if (words.size() > 1) {
+    if (words.size() > 2 || !Is(words[1], "LOCAL"))
+      return call.Error("ERR syntax error: BACKUP.OPEN [LOCAL]");
+    barrier.consistency = service::Consistency::kLocal;
+    barrier.scope = service::Scope{call.connection().scope().group, Mode::kEventual};
+  }
+  call.Ask(std::move(barrier), [&call](const service::Result& read, ValueWriter& out) {
+    OpenBackupView(call, read, out);
+  });
 }
 
 void RunBackupRead(Session& call, Words /*words*/) {

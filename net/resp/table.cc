@@ -49,9 +49,10 @@ constexpr CommandInfo kCommands[] = {
     {"backup.load", 2, kAdmin, kNoKeys, "page",
      "Writes the keys of a page from BACKUP.READ to the namespace. Used by `quorate restore`.",
      nullptr, TranslateBackupLoad},
-    {"backup.open", 1, kAdmin, kNoKeys, "",
+    {"backup.open", -1, kAdmin, kNoKeys, "[LOCAL]",
      "Opens a point-in-time view of the namespace for BACKUP.READ, and returns its size and "
-     "settings. Used by `quorate backup`.",
+     "settings. LOCAL needs no quorum, and only works in an eventual namespace. Used by `quorate "
+     "backup`.",
      RunBackupOpen},
     {"backup.read", 1, kAdmin, kNoKeys, "",
      "Returns the next page of the connection's view, or null at its end.", RunBackupRead},

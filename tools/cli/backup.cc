@@ -13,17 +13,29 @@
 namespace quorate::cli {
 namespace {
 
+enum class BackupScope : std::uint8_t { kAll, kEventual, kOne };
+
 // false: the namespace does not exist.
-bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupWriter& file) {
+bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupScope scope,
+                     BackupWriter& file) {
   const RespReply info = client.Try({"NS.INFO", name});
   if (IsError(info, "NONAMESPACE")) return false;
   if (info.is_error()) throw Failure(kRefused, absl::StrCat("namespace ", name, ": ", info.text));
   if (!client.Use(name)) return false;
   // A node that has not applied the end of a switch to strong yet would make only a quorum read.
-  const RespReply view = client.Try({"BACKUP.OPEN"}, [&info](const RespReply& opened) {
+  const auto is_current = [&info](const RespReply& opened) {
     return NumberOf(opened, "id") != NumberOf(info, "id") ||
            NumberOf(opened, "epoch") >= NumberOf(info, "epoch");
-  });
+  };
+  const bool may_be_local = scope != BackupScope::kAll && FieldOf(info, "mode").text == "eventual";
+  RespReply view = client.Try({"BACKUP.OPEN"}, is_current, may_be_local ? "CLUSTERDOWN" : "");
+  if (IsError(view, "CLUSTERDOWN")) {
+    std::fprintf(
+        stderr,
+        "warning: no quorum: the backup of %s has only the writes that have reached this node\n",
+        Printable(name).c_str());
+    view = client.Try({"BACKUP.OPEN", "LOCAL"});
+  }
   if (IsError(view, "NONAMESPACE")) return false;
   if (view.is_error()) throw Failure(kRefused, absl::StrCat("namespace ", name, ": ", view.text));
   BackupNamespace space{name, NumberOf(view, "id"), FieldOf(view, "mode").text,
@@ -42,16 +54,29 @@ bool BackUpNamespace(RetryingClient& client, const std::string& name, BackupWrit
   return true;
 }
 
-BackupSummary BackUp(const Asking& asking, const std::string& path) {
+// From the node's own catalogue, which needs no quorum.
+std::vector<std::string> ListEventualNamespaces(RetryingClient& client) {
+  std::vector<std::string> names;
+  const RespReply list = client.Ask({"NS.LIST"});
+  for (const RespReply& space : list.parts) {
+    if (FieldOf(space, "mode").text == "eventual") names.push_back(FieldOf(space, "name").text);
+  }
+  if (names.empty()) throw Failure(kRefused, "this node knows no eventual namespace");
+  return names;
+}
+
+BackupSummary BackUp(const Asking& asking, BackupScope scope, const std::string& path) {
   HearInterrupts();
   BackupWriter file(path);
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   file.Start(static_cast<std::uint64_t>(now / std::chrono::milliseconds(1)));
   RetryingClient client(asking);
-  if (asking.space.empty()) {
+  if (scope != BackupScope::kOne) {
+    const std::vector<std::string> names =
+        scope == BackupScope::kAll ? ListNamespaces(client) : ListEventualNamespaces(client);
     // One that is dropped in the meantime is left out.
-    for (const std::string& name : ListNamespaces(client)) BackUpNamespace(client, name, file);
-  } else if (!BackUpNamespace(client, asking.space, file)) {
+    for (const std::string& name : names) BackUpNamespace(client, name, scope, file);
+  } else if (!BackUpNamespace(client, asking.space, scope, file)) {
     throw Failure(kRefused, "namespace " + Printable(asking.space) + " does not exist");
   }
   file.Commit();
@@ -140,7 +165,11 @@ void PrintBackup(const std::string& path, const BackupSummary& summary, const ch
 
 int RunBackup(Args args, Form form) {
   const bool verifies = args.Has("--verify");
+  BackupScope scope = args.Has("--eventual") ? BackupScope::kEventual : BackupScope::kAll;
   const Asking asking = TakeAsking(args);
+  if (scope == BackupScope::kEventual && (verifies || !asking.space.empty()))
+    throw Usage("--eventual cannot be combined with --verify or --ns");
+  if (!asking.space.empty()) scope = BackupScope::kOne;
   const std::string path = args.Word("the name of the backup file");
   args.End();
   if (path.empty() || path == "-") throw Usage("expected the name of the backup file");
@@ -148,7 +177,7 @@ int RunBackup(Args args, Form form) {
     BackupReader file(path);
     PrintBackup(path, VerifyBackup(file), "is intact", form);
   } else {
-    PrintBackup(path, BackUp(asking, path), "is written", form);
+    PrintBackup(path, BackUp(asking, scope, path), "is written", form);
   }
   return kDone;
 }

@@ -116,8 +116,10 @@ constexpr HelpTopic kTopics[] = {
     {"backup", "[--verify] FILE", "back up a running cluster to a file, or verify the file",
      "Each namespace is copied as of one moment, with its settings, expiry times and leases.\n"
      "FILE is created or replaced only when the backup is complete. Needs the admin grant.\n"
-     "  --verify   check all checksums of FILE and list its contents; contacts no cluster\n"
-     "  --ns NAME  back up only this namespace",
+     "Without a quorum, --ns and --eventual copy what one node has of eventual namespaces.\n"
+     "  --verify    check all checksums of FILE and list its contents; contacts no cluster\n"
+     "  --ns NAME   back up only this namespace\n"
+     "  --eventual  back up only the eventual namespaces",
      "backup monday.backup\nbackup --verify monday.backup"},
     {"restore", "FILE", "restore a backup to a new, running cluster of any size",
      "Verifies FILE first. Its namespaces must be absent or empty in the cluster. After an error\n"

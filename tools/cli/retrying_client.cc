@@ -12,6 +12,7 @@ namespace quorate::cli {
 namespace {
 
 constexpr std::chrono::seconds kRetryTime(30);
+constexpr std::chrono::seconds kShortRetryTime(2);
 constexpr std::chrono::milliseconds kMaxRetryPause(250);
 
 bool IsTemporaryError(const RespReply& reply) {
@@ -69,16 +70,20 @@ absl::StatusOr<RespReply> RetryingClient::Send(const Command& command) {
   return reply;
 }
 
-RespReply RetryingClient::Try(const Command& command, const Check& is_final) {
-  std::optional<std::chrono::steady_clock::time_point> deadline;
+RespReply RetryingClient::Try(const Command& command, const Check& is_final,
+                              std::string_view lasting) {
+  std::optional<std::chrono::steady_clock::time_point> failed_at;
   for (std::chrono::milliseconds pause(2);; pause = std::min(2 * pause, kMaxRetryPause)) {
     absl::StatusOr<RespReply> reply = Send(command);
     if (reply.ok() &&
         (reply->is_error() ? !IsTemporaryError(*reply) : !is_final || is_final(*reply)))
       return *std::move(reply);
     const auto now = std::chrono::steady_clock::now();
-    if (!deadline) deadline = now + kRetryTime;
-    if (now >= *deadline) {
+    if (!failed_at) failed_at = now;
+    if (!lasting.empty() && reply.ok() && IsError(*reply, lasting) &&
+        now >= *failed_at + kShortRetryTime)
+      return *std::move(reply);
+    if (now >= *failed_at + kRetryTime) {
       Need(reply.status());
       throw Failure(kNoAnswer, absl::StrCat(std::string(command.front()), " did not succeed in ",
                                             kRetryTime.count(), " seconds",

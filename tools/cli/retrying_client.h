@@ -25,7 +25,9 @@ class RetryingClient {
   explicit RetryingClient(Asking asking);
 
   // The reply may be an error that is not temporary. One that is no error is retried too, until it passes `is_final`.
-  RespReply Try(const Command& command, const Check& is_final = nullptr);
+  // The temporary error `lasting` is returned after two seconds.
+  RespReply Try(const Command& command, const Check& is_final = nullptr,
+                std::string_view lasting = {});
   // As `Try`, but throws errors.
   RespReply Ask(const Command& command, const Check& is_final = nullptr);
   // Without retries, for a command that depends on the state of the connection.
