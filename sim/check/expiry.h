@@ -37,6 +37,8 @@ class ExpiryCheck {
   void OnEffects(NodeId node, const Replica& replica, const Effects& effects);
   void OnRequest(NodeId node, const Reading& reading, const ClientRequest& request);
   void OnReply(NodeId node, RequestId id, const Outcome& outcome, std::int64_t now_ns);
+  // The largest of any monotonic clock.
+  std::int64_t drift_ppm() const { return drift_ppm_; }
 
  private:
   struct Offset {

@@ -207,6 +207,9 @@ constexpr CheckRow kCheckRows[] = {
      "all members are on one branch when an era ends, and soon after the cluster is healed"},
 
     // ## Key expiry
+    {Check::kTimestampAllowsForDelay, "TIME-1",
+     "a write's timestamp is not behind a peer's cluster time by the delay of their link, up to a "
+     "quarter of the clock bound"},
     {Check::kEndsInTime, "EXP-1",
      "no key expires early: the time by which it expires is ahead of no clock in the cluster by "
      "more than the clock bound plus drift"},
@@ -344,6 +347,13 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kHungLeaderYields, "LIVE-14",
      "a leader whose log hangs steps down in time if the other voters are healthy and can elect a "
      "successor, in either mode and without load"},
+    {Check::kReadyNodeServes, "READY-1",
+     "a node does not report that it is ready while it is cut off from the quorum that it needs, "
+     "lacks what was committed before its boot, or refuses eventual writes because of its "
+     "timestamps"},
+    {Check::kServingNodeIsReady, "READY-2",
+     "a node that serves an eventual namespace without a quorum reports that it is ready for "
+     "eventual clients"},
     {Check::kAlarmIsRaised, "ALARM-1",
      "a node raises an alarm in time if its log or state store hangs, or if it has no leader"},
     {Check::kAlarmHasCause, "ALARM-2",
@@ -388,6 +398,9 @@ constexpr CheckRow kCheckRows[] = {
      "a merge of several eventual entries writes no more keys than a message may have entries"},
     {Check::kFullDiskIsNoticed, "RES-4",
      "a node holds writes back once its disk has fewer free bytes or inodes than its reserve"},
+    {Check::kSpaceIsLeftForPeers, "RES-5",
+     "an isolated node accepts no eventual put while the entries that only it holds exceed one "
+     "member's share of its free space"},
     {Check::kAnsweredOnce, "ANSWER-1",
      "a request is answered at most once, and only to the process that sent it"},
     {Check::kWellFormedAnswer, "ANSWER-2", "every reply is well-formed"},

@@ -42,6 +42,7 @@
 #include "sim/machine/machine.h"
 #include "sim/phases/availability.h"
 #include "sim/phases/resource_meter.h"
+#include "sim/phases/serving.h"
 #include "sim/shared/liveness.h"
 #include "sim/shared/shared.h"
 
@@ -167,6 +168,7 @@ class Phases {
   StandstillWatch standstill_;
   SwitchWatch switches_;
   ResourceMeter meter_;
+  ServingMonitor serving_monitor_{shared_, machines_, wire_.net()};
   AvailabilityMonitor availability_{shared_, machines_, shared_.config};
   std::vector<std::uint64_t> boots_;     // at the last look, by node
   std::vector<std::uint64_t> troubles_;  // of the links, by pair
