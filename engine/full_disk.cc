@@ -58,6 +58,7 @@ bool IsAllowedOnFullDisk(GroupId group, const Entry& entry) {
     case EntryKind::kConfiguration:
     case EntryKind::kSwitchStep:
     case EntryKind::kRelease:
+    case EntryKind::kStrip:
     case EntryKind::kCollect:
     case EntryKind::kExpire:
     case EntryKind::kRestartHistory:

@@ -225,6 +225,7 @@ enum class RequestKind : std::uint8_t {
   kSwitchMode,   // `payload` is an encoded SwitchMode
   kSetQuota,     // `payload` is an encoded SetQuota
   kInspect,      // how does the namespace stand? `payload` empty
+  kConflicts,    // `payload` is an encoded ConflictQuery, and the result a ConflictReport
 };
 struct ClientRequest {
   RequestId id;  // given by the clients port, never twice in a boot, ascending

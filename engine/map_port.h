@@ -20,8 +20,7 @@ enum class Table : std::uint8_t {
   kSessionReply = 4,
   kTombstone = 5,  // where the rows are that say "deleted", by version
   kExpiry = 6,     // where the rows are that will be over one day, by that day
-  kLost =
-      7,  // values that were lost in conflicts, as this node saw it, by version: no part of the state
+  kLost = 7,       // this node's conflict records (kv/conflict_log.h): no part of the state
   // The last three hold a history (history/table.h).
   kHistory = 8,       // leases, spans, and the changes from before cluster version 5
   kChanges = 9,       // written and deleted in key order

@@ -75,7 +75,7 @@ MonoTime Replica::NextWakeup() const {
                    switches_.NextWakeup(), expiry_.NextWakeup(), forwarding_.NextWakeup(),
                    digests_.NextWakeup(), time_.NextWakeup(groups_), budget_.NextWakeup(),
                    log_repair_.NextWakeup(), fork_repair_.NextWakeup(), state_rebuild_.NextWakeup(),
-                   disk_.NextWakeup(options_)});
+                   disk_.NextWakeup(options_), strips_.NextWakeup(), conflicts_.NextWakeup()});
 }
 
 StepContext Replica::StepAt(Now now) {
@@ -174,6 +174,7 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
       [&](const Applied& in) { OnApplied(context, in); },
       [&](const Answered& in) {
         if (!in.ok) return Halt(context, StopReason::kDataLoss);
+        if (strips_.OnAnswered(context, in) || conflicts_.OnAnswered(context, in)) return;
         if (!AnswerEventualReads(context, eras, in)) forwarding_.OnQueryAnswered(context, in);
       },
       [&](const SnapshotOpened& in) {
@@ -190,6 +191,9 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
       [&](const ClientRequests& in) {
         expiry_.DriveIfDue(context);
         forwarding_.OnRequests(context, in.requests);
+        for (const ClientRequest& request : in.requests) {
+          if (request.kind == RequestKind::kConflicts) conflicts_.OnClientRequest(context, request);
+        }
       },
       [&](const TransferLeadership& in) { OnTransfer(context, in); },
       [&](const ChangeConfiguration& in) {
@@ -281,6 +285,10 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
           log_repair_.OnReply(logs, frame.from, message.group, *repair);
       } else if (const auto* origin = std::get_if<OriginRequest>(&message.message)) {
         ForkRepair::OnOriginRequest(context, frame.from, *origin);
+      } else if (const auto* query = std::get_if<ConflictsRequest>(&message.message)) {
+        conflicts_.OnRequest(context, frame.from, message.group, *query);
+      } else if (const auto* page = std::get_if<ConflictsReply>(&message.message)) {
+        conflicts_.OnReply(context, frame.from, *page);
       } else if (const auto* wanted = std::get_if<RowsRequest>(&message.message)) {
         row_server_.OnRequest({context, modes_.eras()}, frame.from, message.group, *wanted);
       } else if (const auto* rows = std::get_if<RowsReply>(&message.message)) {
@@ -318,6 +326,7 @@ void Replica::OnWakeup(ReplicaContext& context) {
   state_rebuild_.OnTimer({context, modes_.eras()}, log_repair_);
   digests_.OnTimer(context.step, groups_.all());
   forwarding_.OnTimer(context);
+  conflicts_.OnTimer(context);
   balancer_.OnTimer(context);
 }
 
@@ -462,6 +471,7 @@ void Replica::RemoveGroup(ReplicaContext& context, GroupId group) {
   digests_.Forget(group);
   membership_.Forget(group);
   expiry_.Forget(group);
+  strips_.Forget(group);
   heartbeats_.Forget(group);
   groups_.Erase(group);
 }
@@ -570,6 +580,7 @@ void Replica::Halt(ReplicaContext& context, StopReason reason) {
   groups_.AbandonStep();
   forwarding_.EndAll(context, Refusal::kStopped);
   modes_.OnStop(context);
+  conflicts_.OnStop(context);
   out_.Emit(Stop{reason});
 }
 

@@ -35,10 +35,12 @@
 #include "engine/replica/membership_driver.h"
 #include "engine/replica/mode_tracker.h"
 #include "engine/replica/removal.h"
+#include "engine/replica/strip_driver.h"
 #include "engine/replica/switch_driver.h"
 #include "engine/replica/timekeeper.h"
 #include "engine/replica/version_driver.h"
 #include "engine/replica/write_tracker.h"
+#include "engine/request/conflict_poll.h"
 #include "engine/request/forwarding.h"
 #include "engine/request/unreplicated_limit.h"
 #include "engine/version.h"
@@ -182,6 +184,8 @@ class Replica {
   MembershipDriver membership_;
   Heartbeater heartbeats_;
   ExpiryDriver expiry_;
+  StripDriver strips_;
+  ConflictPoll conflicts_;
   Timekeeper time_;
   VersionDriver versions_;
   DigestExchange digests_;

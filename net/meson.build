@@ -31,6 +31,7 @@ commands_lib = static_library(
   backup_views,
   'api/call.cc',
   'api/cluster.cc',
+    'api/conflicts.cc',
   'api/error.cc',
   'api/errors.cc',
   'api/health.cc',

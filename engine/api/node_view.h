@@ -75,9 +75,6 @@ class NodeView {
   virtual std::optional<StateSummary> StateOf(GroupId group) const = 0;
   // Whether the state includes all eventual writes that the token names.
   virtual bool Includes(GroupId group, const Token& token) const = 0;
-  // `from`: empty, or the `next` of a page.
-  virtual absl::StatusOr<ConflictPage> ReadConflicts(GroupId group, std::string_view from,
-                                                     std::size_t limit) const = 0;
   virtual absl::StatusOr<MapPage> Scan(GroupId group, Table table, std::string_view from,
                                        MapLimit limit) const = 0;
   // The stored rows as they are now, for long reads on any thread.

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "engine/catalogue_command.h"
+#include "engine/eventual/conflict.h"
 #include "engine/eventual/token.h"
 #include "engine/inspection.h"
 #include "engine/kv/owned_txn.h"
@@ -97,6 +98,11 @@ struct ChangeCatalogue {
 struct InspectNamespace {
   GroupId group;
 };
+// Result: ConflictReport.
+struct ListConflicts {
+  GroupId group;
+  ConflictQuery query;
+};
 // Ends `epoch`, or else the current one. Result: SwitchReply.
 struct SwitchNamespace {
   GroupId group;
@@ -109,8 +115,9 @@ struct LimitNamespace {
   Quota quota;
 };
 
-using Request = std::variant<Execute, RunProcedure, Watch, Unwatch, AwaitReplicas, AwaitCatalogue,
-                             ChangeCatalogue, InspectNamespace, SwitchNamespace, LimitNamespace>;
+using Request =
+    std::variant<Execute, RunProcedure, Watch, Unwatch, AwaitReplicas, AwaitCatalogue,
+                 ChangeCatalogue, InspectNamespace, SwitchNamespace, LimitNamespace, ListConflicts>;
 
 // Why a request is not done, where the reason is the service's and not a `Refusal` of the engine.
 enum class Failure : std::uint8_t {
@@ -139,7 +146,7 @@ struct Result {
   Failure failure = Failure::kNone;
   // Of a request that is done. Its status may still be a refusal by the state machine, such as kOverQuota.
   std::variant<std::monostate, TxnResult, Replicas, CatalogueReply, Inspection, SwitchReply,
-               QuotaReply>
+               QuotaReply, ConflictReport>
       body = {};
   GroupId group = {};
   TxnClock clock = {};           // when it finished

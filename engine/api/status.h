@@ -83,13 +83,6 @@ struct StateSummary {
   }
 };
 
-// Values that lost to concurrent writes in an eventual namespace, oldest first.
-struct ConflictPage {
-  std::uint64_t conflicts = 0;  // since the state was opened
-  std::vector<ReplyRow> rows;
-  std::optional<std::string> next;
-};
-
 enum class MemberState : std::uint8_t { kMember, kJoining, kLeaving };
 // A membership change that some group has not finished, as one node sees it.
 struct PendingChange {

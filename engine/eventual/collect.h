@@ -12,6 +12,8 @@
 // Why one majority for all of it: entries of one origin that stand with two members, and of another one with other two, are
 //   lost to both of those that are left when the member dies that has all. Who has applied such an entry holds what it names, so
 //   that whoever counts only members that have come as far as itself counts no majority that lacks what was released before.
+// Model: `Strip{era, end}` takes the values of the rows before `end` in the expiry index, also of those that arrive later.
+//   It leaves stubs (rows/row.h), so it needs no promises, and works while a member is unreachable.
 // Stored and sent: do not change the layout. Errors: nullopt for bytes that `Encode` would not have written.
 #pragma once
 #include <cstdint>
@@ -39,6 +41,7 @@ struct Collect {
   Stamp upto;
   VersionVector needs;  // covers every entry of the era up to that stamp
   WasteEnd end = {};
+  bool stores_horizon = false;  // in the meta row; from cluster version 6 on
   friend bool operator==(const Collect&, const Collect&) = default;
 };
 
@@ -50,6 +53,7 @@ inline std::string Encode(const Collect& collect) {
   Encode(collect.needs, encoder);
   encoder.Bytes(collect.end.deleted);
   encoder.Bytes(collect.end.over);
+  if (collect.stores_horizon) encoder.U8(1);
   return out;
 }
 
@@ -61,8 +65,30 @@ inline std::optional<Collect> DecodeCollect(std::string_view bytes) {
   collect.needs = DecodeVector(decoder);
   collect.end.deleted = decoder.Bytes();
   collect.end.over = decoder.Bytes();
+  collect.stores_horizon = decoder.left() > 0;
+  if (collect.stores_horizon && decoder.U8() != 1) decoder.Fail();
   if (!decoder.done()) return std::nullopt;
   return collect;
+}
+
+struct Strip {
+  std::uint32_t era = 0;
+  std::string end;  // a key of Table::kExpiry
+};
+
+inline std::string Encode(const Strip& strip) {
+  std::string out;
+  Encoder encoder(out);
+  encoder.U32(strip.era);
+  encoder.Bytes(strip.end);
+  return out;
+}
+
+inline std::optional<Strip> DecodeStrip(std::string_view bytes) {
+  Decoder decoder(bytes);
+  Strip strip{decoder.U32(), std::string(decoder.Bytes())};
+  if (!decoder.done() || strip.end.size() < sizeof(std::uint64_t)) return std::nullopt;
+  return strip;
 }
 
 struct Release {

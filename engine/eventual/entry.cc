@@ -14,6 +14,7 @@ enum class WriteTag : std::uint8_t {  // stored: do not renumber
   kPutUntil = 3,  // with an expiry
   kRefresh = 4,
 };
+constexpr std::uint8_t kWriteHasSeen = 16;  // added to any of them
 
 // Keys of a batch are few, or many: either way each is looked at against those before it, sorted.
 bool HasKeyTwice(std::span<const EventualWrite> writes) {
@@ -49,7 +50,7 @@ std::string EncodeWrites(std::span<const EventualWrite> writes, WritePositions* 
   if (writes.empty()) return {};
   std::size_t bytes = 4;
   for (const EventualWrite& write : writes)
-    bytes += write.key.size() + (write.value ? write.value->size() : 0) + 32;
+    bytes += write.key.size() + (write.value ? write.value->size() : 0) + write.seen.size() + 32;
   std::string out;
   out.reserve(bytes);
   Encoder encoder(out);
@@ -57,15 +58,18 @@ std::string EncodeWrites(std::span<const EventualWrite> writes, WritePositions* 
   for (const EventualWrite& write : writes) {
     REQUIRE(write.value.has_value() || write.expiry_ms == 0);
     const WriteTag tag = TagOf(write);
-    encoder.U8(static_cast<std::uint8_t>(tag));
+    const auto number = static_cast<std::uint8_t>(tag);
+    encoder.U8(static_cast<std::uint8_t>(write.seen.empty() ? number : number | kWriteHasSeen));
     encoder.Bytes(write.key);
     const std::size_t key_at = out.size() - write.key.size();
     EncodeVersion(write.replaced, encoder);
+    if (!write.seen.empty()) encoder.Bytes(write.seen);
+    const std::size_t seen_at = out.size() - write.seen.size();
     if (tag == WriteTag::kRefresh) EncodeVersion(write.value_version, encoder);
     if (tag >= WriteTag::kPutUntil) encoder.Varint(write.expiry_ms);
     if (tag != WriteTag::kDelete) encoder.Bytes(*write.value);
     if (positions != nullptr)
-      positions->push_back({key_at, out.size() - write.value.value_or("").size()});
+      positions->push_back({key_at, out.size() - write.value.value_or("").size(), seen_at});
   }
   return out;
 }
@@ -79,9 +83,14 @@ bool DecodeWrites(std::string_view bytes, EventualWrites& writes) {
   writes.reserve(count);
   for (std::uint64_t i = 0; i < count && decoder.ok(); ++i) {
     EventualWrite& write = writes.emplace_back();
-    const auto tag = static_cast<WriteTag>(decoder.U8());
+    const std::uint8_t number = decoder.U8();
+    const auto tag = static_cast<WriteTag>(number & ~kWriteHasSeen);
     write.key = decoder.Bytes();
     write.replaced = DecodeVersion(decoder);
+    if ((number & kWriteHasSeen) != 0) {
+      write.seen = decoder.Bytes();
+      if (write.seen.empty()) decoder.Fail();
+    }
     switch (tag) {
       case WriteTag::kPut:
         write.value = decoder.Bytes();

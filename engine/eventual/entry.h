@@ -53,6 +53,7 @@ struct EventualWrite {
   Version replaced;  // {} = nothing stood there
   bool is_refresh = false;
   Version value_version = {};  // of a refresh
+  std::string_view seen = {};  // see seen.h; empty below cluster version 6
   friend bool operator==(const EventualWrite&, const EventualWrite&) = default;
 };
 // `version`: that of its entry.
@@ -62,10 +63,11 @@ inline RowRank RankOf(const Version& version, const EventualWrite& write) {
 using EventualWrites = absl::InlinedVector<EventualWrite, 2>;
 
 // Requires: no key twice, no expiry of a delete. No writes: no bytes.
-// `positions` gets the offsets of each write's key and value.
+// `positions` gets the offsets of each write's key, value and `seen`.
 struct WritePosition {
   std::size_t key = 0;
   std::size_t value = 0;
+  std::size_t seen = 0;
 };
 using WritePositions = absl::InlinedVector<WritePosition, 2>;
 std::string EncodeWrites(std::span<const EventualWrite> writes,

@@ -233,6 +233,8 @@ class Era {
   void OnMapFlushed(EraContext& context);
   // The namespace's log has come to this entry, which waits until `ready_for` names it.
   void OnCollect(EraContext& context, Index index, const Collect& collect);
+  // That log has come to a Strip entry, which waits for nothing.
+  void OnStrip();
   void OnRelease(EraContext& context, Index index, const Release& release);
   // The same of the entry that ends the era: it waits until the map is the merge of exactly `base`, and has these rows (nullopt:
   // nobody is there who could give it others).
@@ -604,7 +606,8 @@ class Era {
   Stamp deleted_;          // of the latest entry that deletes something, or writes what is over
   Stamp horizon_;          // as the namespace's log says
   bool rest_ = false;      // of what may go up to there something is left for the next entry
-  MonoTime collect_at_ = kNever;  // when it is looked at next whether something may go
+  bool is_horizon_stored_ = true;  // the last Collect entry has put it into the meta row
+  MonoTime collect_at_ = kNever;   // when it is looked at next whether something may go
   std::map<OriginId, Spread> spread_;
   VersionVector released_;  // a majority holds all of it, as the namespace's log says
   std::optional<Waiting> waiting_for_merge_;

@@ -262,7 +262,11 @@ void Era::OnRelease(EraContext& context, Index index, const Release& release) {
   CheckWaiting(context);
 }
 
+// After a Collect entry from below cluster version 6, it may leave stubs before the horizon.
+void Era::OnStrip() { rest_ = rest_ || (!is_horizon_stored_ && horizon_ != Stamp()); }
+
 void Era::OnCollect(EraContext& context, Index index, const Collect& collect) {
+  is_horizon_stored_ = collect.stores_horizon;
   waiting_for_merge_ =
       Waiting{index, collect.needs, collect.upto, std::nullopt, !collect.end.is_all()};
   CheckWaiting(context);

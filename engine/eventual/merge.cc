@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "engine/eventual/seen.h"
+
 namespace quorate {
 namespace {
 
@@ -12,43 +14,85 @@ RowView RowOf(const Version& version, const EventualWrite& write) {
               .flags = write.value.has_value() ? 0 : kRowTombstone,
               .value = write.value.value_or(std::string_view()),
               .replaced = write.replaced,
-              .refreshed = rank.refreshed};
+              .refreshed = rank.refreshed,
+              .seen = write.seen};
   if (write.is_refresh) row.flags |= kRowRefreshed;
   if (write.replaced != Version{}) row.flags |= kRowReplaces;
+  if (!write.seen.empty()) row.flags |= kRowSeen;
   return row;
+}
+
+bool IsStripped(const EventualWrite& write, std::string_view stripped) {
+  std::pair<std::uint64_t, std::string_view> end;
+  return write.expiry_ms != 0 && DecodeExpiryKey(stripped, end.first, end.second) &&
+         std::pair(write.expiry_ms, write.key) < end;
+}
+
+bool IsDeleteRow(const RowView& row) { return row.tombstone() && !row.is_stub(); }
+
+// Without `seen`, a write after a collected tombstone cannot be told from one that missed the delete.
+bool IsConflict(const RowView& loser, const RowView& winner) {
+  if (loser.version == Version{} || loser.version == winner.version) return false;
+  if (IsDeleteRow(loser) && (IsDeleteRow(winner) || winner.seen.empty())) return false;
+  return !HasSeen({winner.version, winner.replaced, winner.seen}, loser.version);
+}
+
+void AddConflict(std::string_view key, const RowView& loser, const RowView& winner,
+                 FoundConflicts& found) {
+  found.has_seen = found.has_seen || !loser.seen.empty() || !winner.seen.empty();
+  found.records.push_back({std::string(key),
+                           {loser.version, IsDeleteRow(loser)},
+                           {winner.version, IsDeleteRow(winner)}});
+  if (found.keeps_values && !loser.tombstone()) found.records.back().value = loser.value;
+}
+
+// The loser is the stored row, whose value may not have been read yet.
+absl::Status AddStoredConflict(std::string_view key, RowOverlay& rows, const RowView& winner,
+                               FoundConflicts& found) {
+  const absl::StatusOr<RowOverlay::Slot*> slot =
+      rows.Find(key, found.keeps_values ? ReadNeed::kValue : ReadNeed::kSummary);
+  if (!slot.ok()) return slot.status();
+  RowView loser = (*slot)->header();
+  if (found.keeps_values) loser.value = (*slot)->value().value_or("");
+  AddConflict(key, loser, winner, found);
+  return absl::OkStatus();
 }
 
 }  // namespace
 
 absl::Status Merge(const Version& version, std::span<const EventualWrite> writes, RowOverlay& rows,
-                   MergeCounts& counts, std::vector<MapChange>* lost) {
+                   MergeCounts& counts, FoundConflicts* conflicts, std::string_view stripped) {
+  FoundConflicts unused;
+  FoundConflicts& lost = conflicts == nullptr ? unused : *conflicts;
   rows.Prefetch(writes);
   rows.Reserve(writes.size());
-  const auto lose = [&](std::string_view key, const Version& of, std::string row) {
-    ++counts.conflicts;
-    if (lost != nullptr) lost->push_back({Table::kLost, TombstoneKey(of, key), std::move(row)});
-  };
   for (const EventualWrite& write : writes) {
     const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(write.key, ReadNeed::kSummary);
     if (!found.ok()) return found.status();
     RowOverlay::Slot& slot = **found;
+    RowView row = RowOf(version, write);
     const Version there = slot.stored_version();
     const RowRank rank = RankOf(version, write);
     if (slot.rank() == rank) {
       ++counts.repeated;
     } else if (slot.rank() < rank) {
       ++counts.won;
-      if (slot.present() && write.replaced < there && there < rank.version) {
-        if (absl::Status read = rows.Find(write.key).status(); !read.ok()) return read;
-        lose(write.key, there, slot.stored());
+      if (write.replaced != there && IsConflict(slot.header(), row)) {
+        ++counts.conflicts;
+        if (absl::Status read = AddStoredConflict(write.key, rows, row, lost); !read.ok())
+          return read;
       }
-      rows.Store(write.key, slot, RowOf(version, write));
+      if (IsStripped(write, stripped)) {
+        SOMETIMES(true, "expiry.stripped_on_arrival");
+        row = StubOf(row);
+      }
+      rows.Store(write.key, slot, row);
     } else {
       ++counts.lost;
       SOMETIMES(write.is_refresh && !slot.present(), "era.refresh_lost_to_delete");
-      if (write.value.has_value() && !write.is_refresh && slot.replaced() < version &&
-          version < there)
-        lose(write.key, version, EncodeRow(RowOf(version, write)));
+      if (write.is_refresh || !IsConflict(row, slot.header())) continue;
+      ++counts.conflicts;
+      AddConflict(write.key, row, slot.header(), lost);
     }
   }
   return absl::OkStatus();

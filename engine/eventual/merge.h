@@ -4,9 +4,8 @@
 //   Of two rows with the same version, the one with the later refresh stays (`RowRank`).
 //   Versions of different writes differ, so merging is commutative, associative and idempotent, and equal sets of
 //   entries leave equal bytes, in whatever order and however often they came.
-// What is lost is counted: a value lost to a write that was made without knowledge of it is a *conflict*. It is seen
-//   wherever the two meet, whichever of them comes first. (A delete that is lost so is none: who writes where a
-//   tombstone was collected cannot name it.)
+//   A write that loses to one that has not seen it (seen.h) is a *conflict*, unless both are deletes. It is found wherever
+//   the two meet, in either order.
 // Errors: a status from the map, or for stored bytes that are no row.
 // Source: last writer wins by a total order; ties by arrival never converge (docs/internals/eventual.md).
 #pragma once
@@ -14,6 +13,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "engine/eventual/conflict.h"
 #include "engine/eventual/entry.h"
 #include "engine/rows/overlay.h"
 
@@ -23,13 +23,19 @@ struct MergeCounts {
   std::uint64_t won = 0;        // writes that stand there now
   std::uint64_t lost = 0;       // writes that found a later version
   std::uint64_t repeated = 0;   // writes that were there already
-  std::uint64_t conflicts = 0;  // of those that won or lost: a value, and neither knew of the other
+  std::uint64_t conflicts = 0;  // of those that won or lost
   friend bool operator==(const MergeCounts&, const MergeCounts&) = default;
 };
 
-// Merges the writes of one entry. Their keys outlive the overlay. `lost`: gets the values that are lost in conflicts, as rows
-// of Table::kLost; nullptr: they are counted only.
+struct FoundConflicts {
+  bool keeps_values = false;
+  std::vector<Conflict> records = {};
+  bool has_seen = false;  // one of the writes has `seen`, so the cluster is at version 6
+};
+
+// Merges the writes of one entry. Their keys outlive the overlay. `stripped`: as in `EraCleanup`.
 absl::Status Merge(const Version& version, std::span<const EventualWrite> writes, RowOverlay& rows,
-                   MergeCounts& counts, std::vector<MapChange>* lost = nullptr);
+                   MergeCounts& counts, FoundConflicts* conflicts = nullptr,
+                   std::string_view stripped = {});
 
 }  // namespace quorate

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "engine/history/changes.h"
+#include "engine/kv/own_query.h"
 #include "engine/replica.h"
 
 namespace quorate::host {
@@ -201,7 +202,7 @@ Worker::Attempt Worker::Try(const RunQuery& query) {
     absl::StatusOr<Payload>& reply = *evaluated;
     answered.ok = store_.Check(machine->space(), reply.status());
     if (!answered.ok) break;
-    clients_.Expect(item.request, reply->size());
+    if (item.request != kOwnQuery) clients_.Expect(item.request, reply->size());
     answered.answers.push_back({item.request, *std::move(reply)});
   }
   return {std::move(answered)};
@@ -210,6 +211,7 @@ Worker::Attempt Worker::Try(const RunQuery& query) {
 std::optional<absl::StatusOr<Payload>> Worker::Evaluate(const StateMachine& machine,
                                                         const QueryItem& item,
                                                         std::uint64_t date_ms) {
+  if (item.request == kOwnQuery) return machine.AnswerOwn(item.query.bytes());
   if (!clients_.HasRoomFor(item.request)) return std::nullopt;
   if (loader_ == nullptr || !clients_.MayAwaitLoad(item.request))
     return machine.Answer(item.query.bytes(), date_ms);
@@ -227,7 +229,7 @@ Worker::Attempt Worker::Try(const Prepare& prepare) {
   StateMachine* const machine = states_.UsableMachine(prepare.group);
   if (machine == nullptr) return {};
   absl::StatusOr<StateMachine::PreparedWrites> writes =
-      machine->Prepare(prepare.version, prepare.command.bytes());
+      machine->Prepare(prepare.version, prepare.command.bytes(), kClusterVersion5);
   Prepared prepared{.group = prepare.group,
                     .era = prepare.version.era,
                     .stamp = Stamp(prepare.version.ord),

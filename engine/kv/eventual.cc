@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "absl/container/inlined_vector.h"
+#include "engine/eventual/seen.h"
 #include "engine/history/recorder.h"
+#include "engine/kv/own_query.h"
 #include "engine/kv/state_machine.h"
 #include "engine/kv/txn_batch.h"
 #include "engine/kv/v1/execute.h"
@@ -56,7 +58,8 @@ EventualWrites WritesOf(const CommandView& command) {
 }  // namespace
 
 absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version& version,
-                                                                   std::string_view command) {
+                                                                   std::string_view command,
+                                                                   ClusterVersion cluster) {
   REQUIRE(map_ != nullptr);
   CommandView view;
   const bool is_command = DecodeCommandView(command, view);
@@ -87,11 +90,14 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
   Size growth;
   absl::InlinedVector<PreparedRows::Row, 1> prepared;
   prepared.reserve(writes.size());
+  absl::InlinedVector<std::string, 1> seen;  // the writes point into them
+  seen.reserve(writes.size());
   for (EventualWrite& write : writes) {
     const absl::StatusOr<RowOverlay::Slot*> found = rows.Find(write.key, ReadNeed::kSummary);
     if (!found.ok()) return found.status();
     RowRank last = (*found)->rank();
     Version replaced_by_last = (*found)->replaced();
+    write.seen = (*found)->seen();
     found_row = (*found)->present();
     const Size stored = (*found)->SizeUnder(write.key);
     Size before = stored;
@@ -101,11 +107,17 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
       replaced_by_last = own->replaced;
       found_row = own->value && !IsOver(own->expiry_ms, date_ms);
       before = own->size;
+      write.seen = own->seen;
     }
     INVARIANT(last.version < version);
     SOMETIMES(write.is_refresh, "era.refreshed");
     write.replaced = write.is_refresh ? replaced_by_last : last.version;
     if (write.is_refresh) write.value_version = last.version;
+    // After a restart the node may not know the cluster version yet, but its rows do.
+    if (!write.is_refresh && (cluster >= kClusterVersion6 || !write.seen.empty())) {
+      const Ancestry ancestry{last.version, replaced_by_last, write.seen};
+      write.seen = seen.emplace_back(SeenAfter(ancestry, version, meta_.cleanup.horizon));
+    }
     const Size after = write.value.has_value() ? SizeOfRow(write.key, *write.value) : Size{};
     growth += after - before;
     prepared.push_back(
@@ -121,6 +133,7 @@ absl::StatusOr<StateMachine::PreparedWrites> StateMachine::Prepare(const Version
   for (std::size_t i = 0; i < writes.size(); ++i) {
     prepared[i].entry = entry;
     prepared[i].key = entry.bytes().substr(positions[i].key, writes[i].key.size());
+    prepared[i].seen = entry.bytes().substr(positions[i].seen, writes[i].seen.size());
     if (const std::optional<std::string_view> value = writes[i].value)
       prepared[i].value = entry.bytes().substr(positions[i].value, value->size());
     prepared_.Put(std::move(prepared[i]));
@@ -167,13 +180,13 @@ absl::Status StateMachine::Merge(std::uint32_t era, OriginId origin, OriginSeq f
   RowOverlay rows(*map_, space_);
   history::Recorder recorder(rows, meta, feed);
   std::vector<EventualWrites> decoded(entries.size());  // the overlay points into them
-  std::vector<MapChange> lost;
+  FoundConflicts conflicts{.keeps_values = limits_.lost_kept_ms > 0};
   for (std::size_t i = 0; i < entries.size(); ++i) {
     if (!DecodeWrites(entries[i].payload.bytes(), decoded[i]))
       return absl::DataLossError("a stored entry of an origin is none");
     const Version version = VersionOf(era, origin, entries[i].stamp);
-    if (absl::Status merged = quorate::Merge(version, decoded[i], rows, counts,
-                                             limits_.lost_kept_ms > 0 ? &lost : nullptr);
+    if (absl::Status merged =
+            quorate::Merge(version, decoded[i], rows, counts, &conflicts, meta.cleanup.stripped);
         !merged.ok())
       return merged;
     recorder.Commit();
@@ -182,61 +195,66 @@ absl::Status StateMachine::Merge(std::uint32_t era, OriginId origin, OriginSeq f
   std::vector<MapChange> changes;
   Flush(rows, changes, meta);
   changes.push_back({Table::kMeta, std::string(kMetaKey), EncodeMeta(meta)});
-  for (MapChange& row : lost) changes.push_back(std::move(row));
-  if (!lost.empty()) {
-    absl::Status forgotten = ForgetLost(MillisOf(entries.back().stamp), changes);
-    if (!forgotten.ok()) return forgotten;
+  std::optional<ConflictLog> log;
+  if (!conflicts.records.empty()) {
+    absl::StatusOr<ConflictLog> opened = OpenConflictLog();
+    if (!opened.ok()) return opened.status();
+    const std::uint64_t end_ms = MillisOf(entries.back().stamp) + 1;
+    const absl::StatusOr<std::uint64_t> known =
+        opened->Add(conflicts, end_ms - std::min(end_ms, limits_.lost_kept_ms), changes);
+    if (!known.ok()) return known.status();
+    counts.conflicts -= *known;
+    log = *std::move(opened);
   }
   if (absl::Status written = WriteAndFollow(changes, Mode::kEventual); !written.ok())
     return written;
   SOMETIMES(counts.conflicts > merge_counts_.conflicts, "era.conflict");
   meta_ = std::move(meta);
   merge_counts_ = counts;
+  if (log) conflict_log_ = std::move(log);
   return absl::OkStatus();
 }
 
-// More at a time than are lost newly: so there are never many more than were lost lately.
-absl::Status StateMachine::ForgetLost(std::uint64_t now_ms, std::vector<MapChange>& changes) {
-  const std::size_t most = 64 + 2 * changes.size();
-  const absl::StatusOr<MapPage> oldest =
-      map_->Scan(space_, Table::kLost, FirstIn(Table::kLost), std::nullopt,
-                 {.rows = most, .bytes = std::size_t{64} << 20});
-  if (!oldest.ok()) return oldest.status();
-  if (!oldest->rows.empty()) firsts_[Table::kLost] = oldest->rows.front().key;
-  for (const MapRow& row : oldest->rows) {
-    Version version;
-    std::string_view key;
-    if (!DecodeTombstoneKey(row.key, version, key))
-      return absl::DataLossError("a stored lost value is none");
-    const std::uint64_t lost_ms = MillisOf(Stamp(version.ord));
-    if (lost_ms > now_ms || now_ms - lost_ms < limits_.lost_kept_ms) break;
-    changes.push_back({Table::kLost, row.key, std::nullopt});
-  }
-  return absl::OkStatus();
+absl::StatusOr<ConflictLog> StateMachine::OpenConflictLog() const {
+  if (conflict_log_) return *conflict_log_;
+  return ConflictLog::Open(*map_, space_);
 }
 
-absl::StatusOr<StateMachine::LostPage> StateMachine::Lost(std::string_view from,
-                                                          std::size_t limit) const {
-  REQUIRE(map_ != nullptr);
-  const absl::StatusOr<MapPage> page =
-      map_->Scan(space_, Table::kLost, from, std::nullopt,
-                 {.rows = std::max<std::size_t>(limit, 1) + 1, .bytes = limits_.max_range_bytes});
-  if (!page.ok()) return page.status();
-  LostPage lost;
-  for (const MapRow& stored : page->rows) {
-    if (lost.rows.size() == std::max<std::size_t>(limit, 1)) {
-      lost.next = stored.key;
-      return lost;
-    }
-    Version version;
-    std::string_view key;
-    RowView row;
-    if (!DecodeTombstoneKey(stored.key, version, key) || !DecodeRow(stored.value, row))
-      return absl::DataLossError("a stored lost value is none");
-    lost.rows.push_back({std::string(key), version, std::string(row.value), row.expiry_ms});
-  }
-  if (page->more) lost.next = page->rows.back().key + '\0';
-  return lost;
+absl::StatusOr<ConflictReport> StateMachine::Conflicts(const ConflictQuery& query) const {
+  const absl::StatusOr<ConflictLog> log = OpenConflictLog();
+  if (!log.ok()) return log.status();
+  absl::StatusOr<ConflictReport> page = log->List(query);
+  if (page.ok()) page->members.front().counted = merge_counts_.conflicts;
+  return page;
+}
+
+absl::StatusOr<Strip> StateMachine::PlanStrip(std::uint64_t upto_ms, std::uint64_t max_rows) const {
+  constexpr std::uint64_t kBytesPerRow = 4096;  // a larger row counts as several
+  const std::uint64_t mean_bytes = meta_.size.bytes / std::max<std::uint64_t>(meta_.size.rows, 1);
+  std::uint64_t left = std::max<std::uint64_t>(max_rows / (1 + mean_bytes / kBytesPerRow), 1);
+  const std::string end = ExpiryKey(upto_ms + 1, {});
+  Strip strip{meta_.mode.era, end};
+  const auto count = [&](MapRow& row) -> absl::StatusOr<ScanStep> {
+    if (left-- > 0) return ScanStep::kGoOn;
+    strip.end = std::move(row.key);
+    return ScanStep::kStop;
+  };
+  const ScanRange expired{
+      Table::kExpiry, FirstIn(Table::kExpiry), end, {left + 1, kScanPage.bytes}};
+  if (absl::Status scanned = ScanRows(*map_, space_, expired, count); !scanned.ok()) return scanned;
+  return strip;
+}
+
+absl::StatusOr<Payload> StateMachine::AnswerOwn(std::string_view query) const {
+  const auto encoded = [](const auto& answer) -> absl::StatusOr<Payload> {
+    if (!answer.ok()) return answer.status();
+    return Payload(Encode(*answer));
+  };
+  Decoder in(query);
+  if (static_cast<OwnQueryTag>(in.U8()) == OwnQueryTag::kConflicts)
+    return encoded(Conflicts(DecodeConflictQuery(in.Rest()).value_or(ConflictQuery())));
+  const std::uint64_t upto_ms = in.U64();
+  return encoded(PlanStrip(upto_ms, in.U64()));
 }
 
 }  // namespace quorate

@@ -27,8 +27,9 @@ class PreparedRows {
     std::string_view key;
     std::optional<std::string_view> value;  // nullopt: a delete
     std::uint64_t expiry_ms = 0;
-    Size size;    // {}: a delete
-    Size stored;  // of what the map has under this key
+    Size size;                   // {}: a delete
+    Size stored;                 // of what the map has under this key
+    std::string_view seen = {};  // in `entry`
   };
 
   // nullptr: there is none. Valid until the next change.

@@ -173,6 +173,9 @@ absl::Status StateMachine::Apply(Index first, std::span<const Entry> entries,
       case EntryKind::kCollect:
         if (absl::Status done = DropTombstones(entry, round); !done.ok()) return done;
         break;
+      case EntryKind::kStrip:
+        if (absl::Status done = StripValues(entry, round); !done.ok()) return done;
+        break;
       case EntryKind::kExpire:
         if (absl::Status done = DropOver(entry, round); !done.ok()) return done;
         break;
@@ -324,6 +327,7 @@ void StateMachine::ApplySwitch(Index index, const Entry& entry, Round& round) {
   if (reply.now.era != round.meta.mode.era) {
     round.meta.merged = {};
     prepared_.Clear();
+    round.meta.cleanup = {};
   }
   round.meta.mode = reply.now;
   round.results.push_back({index, index, Payload(Encode(reply))});
@@ -340,6 +344,7 @@ absl::Status StateMachine::ApplyStep(Index index, const Entry& entry, Round& rou
       return absl::DataLossError("an era ends, and the rows are not the merge of its cut");
     round.meta.merged = {};
     prepared_.Clear();
+    round.meta.cleanup = {};
     const std::int64_t last_strong = history::Signed(round.meta.revision);
     round.meta.revision = Next(round.meta.revision);
     SOMETIMES(round.meta.history.has_value(), "history.restarted_after_eventual_era");
@@ -374,7 +379,7 @@ absl::StatusOr<bool> StateMachine::DropTombstone(const MapRow& listed, Round& ro
   const std::string& kept = round.collected.emplace_back(key);
   const absl::StatusOr<RowOverlay::Slot*> found = round.rows.Find(kept);
   if (!found.ok()) return found.status();
-  if ((*found)->present() || (*found)->stored_version() != version) return false;
+  if ((*found)->present() || (*found)->changed_by() != version) return false;
   round.rows.Delete(kept, **found);
   return true;
 }
@@ -417,6 +422,39 @@ absl::Status StateMachine::DropTombstones(const Entry& entry, Round& round) {
     SOMETIMES(true, "expiry.collected");
   }
   AdvanceTo(date_ms, round.rows, round.meta);
+  if (collect->stores_horizon)
+    round.meta.cleanup.horizon = std::max(meta.cleanup.horizon, collect->upto.value());
+  return absl::OkStatus();
+}
+
+// No older write can arrive for a row up to the horizon, so it needs no stub.
+absl::Status StateMachine::StripValues(const Entry& entry, Round& round) {
+  const std::optional<Strip> strip = DecodeStrip(entry.payload.bytes());
+  const ModeState& mode = round.meta.mode;
+  const bool is_fenced = mode.phase == Phase::kFenced || mode.phase == Phase::kDraining;
+  if (!strip || mode.mode != Mode::kEventual || strip->era != mode.era || is_fenced)
+    return absl::OkStatus();
+  auto expired = round.rows.OverBetween({}, strip->end, std::numeric_limits<std::size_t>::max(),
+                                        FirstIn(Table::kExpiry));
+  if (!expired.ok()) return expired.status();
+  std::vector<std::string_view> keys;
+  keys.reserve(expired->size());
+  for (std::string& key : *expired) keys.emplace_back(round.collected.emplace_back(std::move(key)));
+  round.rows.PrefetchKeys(keys, ReadNeed::kSummary);
+  EraCleanup& cleanup = round.meta.cleanup;
+  for (const std::string_view key : keys) {
+    const absl::StatusOr<RowOverlay::Slot*> found = round.rows.Find(key, ReadNeed::kSummary);
+    if (!found.ok()) return found.status();
+    RowOverlay::Slot& slot = **found;
+    if (cleanup.horizon != 0 && slot.changed_by() < Behind(mode.era, Stamp(cleanup.horizon))) {
+      SOMETIMES(true, "expiry.collected");
+      round.rows.Delete(key, slot);
+    } else {
+      SOMETIMES(true, "expiry.stripped");
+      round.rows.Store(key, slot, StubOf(slot.header()));
+    }
+  }
+  cleanup.stripped = std::max(cleanup.stripped, strip->end);
   return absl::OkStatus();
 }
 

@@ -30,6 +30,7 @@
 #include "engine/history/table.h"
 #include "engine/input.h"
 #include "engine/kv/claims.h"
+#include "engine/kv/conflict_log.h"
 #include "engine/kv/prepared_rows.h"
 #include "engine/kv/session_table.h"
 #include "engine/kv/state_check.h"
@@ -107,13 +108,11 @@ class StateMachine {
   const VersionVector& merged() const { return meta_.merged; }
   // Since it was opened.
   const MergeCounts& merge_counts() const { return merge_counts_; }
-  // Values that were lost to writes that did not know of them, the oldest first, as this node saw it since it got its state
-  // (KvLimits::lost_kept_ms). From a position that a page has named; empty: from the beginning.
-  struct LostPage {
-    std::vector<ReplyRow> rows;
-    std::optional<std::string> next;  // there are more from here on
-  };
-  absl::StatusOr<LostPage> Lost(std::string_view from, std::size_t limit) const;
+  absl::StatusOr<ConflictReport> Conflicts(const ConflictQuery& query) const;
+  // The entry that strips at most so many of the rows that have expired by then; fewer if they are large.
+  absl::StatusOr<Strip> PlanStrip(std::uint64_t upto_ms, std::uint64_t max_rows) const;
+  // Requires: it is a query of own_query.h.
+  absl::StatusOr<Payload> AnswerOwn(std::string_view query) const;
   struct PreparedWrites {
     bool over_quota = false;  // nothing is to be written
     Payload writes;           // an OriginEntry's payload
@@ -122,7 +121,8 @@ class StateMachine {
   // What a command writes under this version, with the versions that it finds: those in the map, and of commands that
   // were prepared before and are not merged yet. A key that a batch writes twice is written once.
   // Requires: IsUnconditional, within the limits, at least one write; versions ascend.
-  absl::StatusOr<PreparedWrites> Prepare(const Version& version, std::string_view command);
+  absl::StatusOr<PreparedWrites> Prepare(const Version& version, std::string_view command,
+                                         ClusterVersion cluster = kLatestClusterVersion);
   // Merges entries first, first + 1, … of `origin` in one batch. Requires: it is in this eventual era; first = merged + 1.
   absl::Status Merge(std::uint32_t era, OriginId origin, OriginSeq first,
                      std::span<const OriginEntry> entries, history::Feed* feed = nullptr);
@@ -163,6 +163,7 @@ class StateMachine {
   absl::Status ApplyStep(Index index, const Entry& entry, Round& round);
   static void ApplyQuota(Index index, const Entry& entry, Round& round);
   absl::Status DropTombstones(const Entry& entry, Round& round);
+  absl::Status StripValues(const Entry& entry, Round& round);
   absl::Status DropOver(const Entry& entry, Round& round);
   absl::Status DropOverWithEvents(std::uint64_t upto_ms, Round& round);
   absl::Status DropInherited(std::size_t most, Round& round);
@@ -173,7 +174,7 @@ class StateMachine {
   // `mode`: that the state is in afterwards.
   absl::Status WriteAndFollow(std::span<const MapChange> changes, Mode mode);
   absl::Status FindNextExpiry(Mode mode);
-  absl::Status ForgetLost(std::uint64_t now_ms, std::vector<MapChange>& changes);
+  absl::StatusOr<ConflictLog> OpenConflictLog() const;
   std::string_view FirstIn(Table table) const;
   // Walks over a table's rows from the first one on, and notes where that stands.
   template <class Take>
@@ -190,6 +191,7 @@ class StateMachine {
   SessionTable sessions_{KvLimits{}};
   PreparedRows prepared_;
   MergeCounts merge_counts_;
+  std::optional<ConflictLog> conflict_log_;  // opened by the first conflict
   KeyClaims claims_;
   // Of tables whose rows go in order: the first key that may be there. A map takes its time to forget what was removed before it.
   std::map<Table, std::string> firsts_;

@@ -28,6 +28,7 @@ bool IsKind(std::uint8_t kind) {
     case EntryKind::kExpire:
     case EntryKind::kSetQuota:
     case EntryKind::kRelease:
+    case EntryKind::kStrip:
     case EntryKind::kSizedCommand:
     case EntryKind::kClusterVersion:
     case EntryKind::kRestartHistory:

@@ -199,6 +199,8 @@ std::string Fields(const Message& message) {
           },
           [](const EraGossip& m) { return absl::StrCat(" era=", m.era, Show(m.message)); },
           [](const ClockNotice& m) { return absl::StrCat(" wall=", m.wall.ns); },
+          [](const ConflictsRequest& m) { return absl::StrCat(" id=", m.id.value()); },
+          [](const ConflictsReply& m) { return absl::StrCat(" id=", m.id.value()); },
           [](const InspectRequest& m) { return absl::StrCat(" id=", m.id.value()); },
           [](const InspectReply& m) {
             return absl::StrCat(" id=", m.id.value(), m.inspection.empty() ? " not-leader" : "");
@@ -265,6 +267,8 @@ const char* NameOf(const Message& message) {
                         [](const ForwardReply&) { return "ForwardReply"; },
                         [](const EraGossip&) { return "EraGossip"; },
                         [](const ClockNotice&) { return "ClockNotice"; },
+                        [](const ConflictsRequest&) { return "ConflictsRequest"; },
+                        [](const ConflictsReply&) { return "ConflictsReply"; },
                         [](const InspectRequest&) { return "InspectRequest"; },
                         [](const InspectReply&) { return "InspectReply"; },
                         [](const VersionNotice&) { return "VersionNotice"; },

@@ -204,6 +204,18 @@ struct InspectReply {
   friend bool operator==(const InspectReply&, const InspectReply&) = default;
 };
 
+// For a page of the receiver's conflict records (eventual/conflict.h). Needs cluster version 6.
+struct ConflictsRequest {
+  RequestId id;  // at the sender
+  Payload query;
+  friend bool operator==(const ConflictsRequest&, const ConflictsRequest&) = default;
+};
+struct ConflictsReply {
+  RequestId id;
+  Payload report;  // empty: this node cannot list them now
+  friend bool operator==(const ConflictsReply&, const ConflictsReply&) = default;
+};
+
 // Forwards a client's request for a leadership transfer to the leader. The leader passes it on to the target just before
 // TimeoutNow, so that rebalancing leaves the new leadership alone.
 struct TransferRequest {
@@ -248,12 +260,13 @@ struct RemovalNotice {
   friend bool operator==(const RemovalNotice&, const RemovalNotice&) = default;
 };
 
-using Message = std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, CommitNotice,
-                             Heartbeat, HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow,
-                             ReadIndexRequest, ReadIndexReply, Forward, ForwardReply, EraGossip,
-                             ClockNotice, InspectRequest, InspectReply, TransferRequest,
-                             VersionNotice, DigestReport, AdapterNotice, DiskNotice, RemovalNotice,
-                             RepairRequest, RepairReply, OriginRequest, RowsRequest, RowsReply>;
+using Message =
+    std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, CommitNotice, Heartbeat,
+                 HeartbeatReply, SnapshotChunk, SnapshotReply, TimeoutNow, ReadIndexRequest,
+                 ReadIndexReply, Forward, ForwardReply, EraGossip, ClockNotice, InspectRequest,
+                 InspectReply, TransferRequest, VersionNotice, DigestReport, AdapterNotice,
+                 DiskNotice, RemovalNotice, RepairRequest, RepairReply, OriginRequest, RowsRequest,
+                 RowsReply, ConflictsRequest, ConflictsReply>;
 
 struct PeerMessage {
   GroupId group;  // kEveryGroup for Heartbeat, HeartbeatReply and the notices between nodes

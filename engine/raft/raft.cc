@@ -116,6 +116,8 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const EraGossip&) { return hard_.term; },  // of no term, and no business of Raft's
           [&](const ClockNotice&) { return hard_.term; },
           [&](const VersionNotice&) { return hard_.term; },
+          [&](const ConflictsRequest&) { return hard_.term; },
+          [&](const ConflictsReply&) { return hard_.term; },
           [&](const InspectRequest&) { return hard_.term; },
           [&](const InspectReply&) { return hard_.term; },
           [&](const TransferRequest&) { return hard_.term; },
@@ -169,6 +171,8 @@ void Raft::OnMessage(StepContext& context, NodeId from, const Message& message) 
           [&](const EraGossip&) { context.out.Drop(DropReason::kMalformed); },
           [&](const ClockNotice&) { context.out.Drop(DropReason::kMalformed); },
           [&](const VersionNotice&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const ConflictsRequest&) { context.out.Drop(DropReason::kMalformed); },
+          [&](const ConflictsReply&) { context.out.Drop(DropReason::kMalformed); },
           [&](const InspectRequest&) { context.out.Drop(DropReason::kMalformed); },
           [&](const InspectReply&) { context.out.Drop(DropReason::kMalformed); },
           [&](const AdapterNotice&) { context.out.Drop(DropReason::kMalformed); },

@@ -505,7 +505,7 @@ void Raft::EmitApplyOf(StepContext& context, EntryList entries) {
 void Raft::HoldBack(StepContext& context, Index first, EntryList& entries) {
   const auto due = std::find_if(entries.begin(), entries.end(), [](const Entry& entry) {
     return entry.kind == EntryKind::kCollect || entry.kind == EntryKind::kRelease ||
-           entry.kind == EntryKind::kSwitchStep;
+           entry.kind == EntryKind::kStrip || entry.kind == EntryKind::kSwitchStep;
   });
   if (due == entries.end()) return;
   if (due != entries.begin()) {

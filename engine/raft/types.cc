@@ -36,6 +36,8 @@ const char* NameOf(EntryKind kind) {
       return "expire";
     case EntryKind::kSetQuota:
       return "set-quota";
+    case EntryKind::kStrip:
+      return "strip";
     case EntryKind::kRelease:
       return "release";
     case EntryKind::kSizedCommand:

@@ -92,7 +92,7 @@ void ChangeIndexes(const MapRow& row, const std::optional<std::string>& value,
   RowView view;
   if (!DecodeRow(row.value, view)) return;
   if (view.tombstone())
-    changes.push_back({Table::kTombstone, TombstoneKey(view.version, row.key), value});
+    changes.push_back({Table::kTombstone, TombstoneKey(view.changed_by(), row.key), value});
   if (view.expiry_ms != 0)
     changes.push_back({Table::kExpiry, ExpiryKey(view.expiry_ms, row.key), value});
 }

@@ -25,6 +25,7 @@ std::optional<Refusal> WhyNotEventual(const ReplicaContext& context, const EraSl
     case RequestKind::kSwitchMode:
     case RequestKind::kSetQuota:
     case RequestKind::kInspect:
+    case RequestKind::kConflicts:
       return Refusal::kWrongMode;
     case RequestKind::kWrite:
       break;

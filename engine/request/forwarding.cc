@@ -54,6 +54,7 @@ void EmitOutcome(ReplicaContext& context, RequestId id, GroupId group, Outcome o
 
 void Forwarding::OnRequests(ReplicaContext& context, const std::vector<ClientRequest>& requests) {
   for (auto one = requests.begin(); one != requests.end(); ++one) {
+    if (one->kind == RequestKind::kConflicts) continue;  // see ConflictPoll
     const auto next = one + 1;
     const bool continues = next != requests.end() && next->group == one->group &&
                            one->kind == RequestKind::kRead && next->kind == RequestKind::kRead;

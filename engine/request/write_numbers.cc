@@ -55,6 +55,7 @@ bool WriteNumbers::Take(const ReplicaContext& context, PendingRequest& pending) 
     case RequestKind::kSwitchMode:
     case RequestKind::kSetQuota:
     case RequestKind::kInspect:
+    case RequestKind::kConflicts:
       pending.payload = request.payload;
       pending.stage = RequestStage::kReady;
       return true;

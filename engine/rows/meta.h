@@ -20,6 +20,15 @@ namespace quorate {
 
 inline constexpr std::string_view kMetaKey = "state";  // in Table::kMeta
 
+// How far the log of the current eventual era has removed rows. Empty below cluster version 6.
+struct EraCleanup {
+  std::uint64_t horizon = 0;  // the latest timestamp of a Collect entry
+  std::string stripped = {};  // a key of Table::kExpiry: the rows before it have lost their values
+  friend bool operator==(const EraCleanup&, const EraCleanup&) = default;
+
+  bool empty() const { return horizon == 0 && stripped.empty(); }
+};
+
 struct KvMeta {
   EntryId applied;
   Revision revision;
@@ -33,12 +42,14 @@ struct KvMeta {
   Size size;  // of the rows that have a value
   QuotaState quota;
   std::optional<history::State> history = {};
+  EraCleanup cleanup = {};
   friend bool operator==(const KvMeta&, const KvMeta&) = default;
 };
 
 inline constexpr std::uint8_t kMetaFormat = 5;
 inline constexpr std::uint8_t kMetaFormatWithHistory = 6;
 inline constexpr std::uint8_t kMetaFormatWithSpans = 7;
+inline constexpr std::uint8_t kMetaHasCleanup = 16;  // added to any of them
 
 inline std::uint8_t MetaFormatOf(const KvMeta& meta) {
   if (!meta.history) return kMetaFormat;
@@ -49,7 +60,8 @@ inline std::string EncodeMeta(const KvMeta& meta) {
   std::string out;
   out.reserve(meta.history ? 224 : 98);
   Encoder encoder(out);
-  encoder.U8(MetaFormatOf(meta));
+  encoder.U8(
+      static_cast<std::uint8_t>(MetaFormatOf(meta) | (meta.cleanup.empty() ? 0 : kMetaHasCleanup)));
   encoder.U64(meta.applied.index.value());
   encoder.U64(meta.applied.term.value());
   encoder.U64(meta.revision.value());
@@ -63,12 +75,17 @@ inline std::string EncodeMeta(const KvMeta& meta) {
   encoder.U64(meta.size.bytes);
   Encode(meta.quota, encoder);
   if (meta.history) Encode(*meta.history, encoder);
+  if (!meta.cleanup.empty()) {
+    encoder.U64(meta.cleanup.horizon);
+    encoder.Bytes(meta.cleanup.stripped);
+  }
   return out;
 }
 
 inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
   Decoder decoder(bytes);
-  const std::uint8_t format = decoder.U8();
+  const std::uint8_t first = decoder.U8();
+  const auto format = static_cast<std::uint8_t>(first & ~kMetaHasCleanup);
   meta.applied.index = Index(decoder.U64());
   meta.applied.term = Term(decoder.U64());
   meta.revision = Revision(decoder.U64());
@@ -84,6 +101,11 @@ inline bool DecodeMeta(std::string_view bytes, KvMeta& meta) {
   meta.history.reset();
   if (format != kMetaFormat)
     meta.history = history::DecodeState(decoder, format == kMetaFormatWithSpans);
+  meta.cleanup = {};
+  if (first != format) {
+    meta.cleanup = {decoder.U64(), std::string(decoder.Bytes())};
+    if (meta.cleanup.empty()) decoder.Fail();
+  }
   return decoder.done() && format == MetaFormatOf(meta);
 }
 

@@ -38,6 +38,7 @@ absl::Status RowOverlay::Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) c
     const bool is_summary = DecodeRowSummary(*stored->bytes, summary);
     INVARIANT(is_summary);
     Take(summary.row, slot);
+    slot.SetSeen(summary.row.seen);
     slot.value_bytes_ = summary.value_bytes;
     slot.digest_was_ = summary.digest;
     return absl::OkStatus();
@@ -46,6 +47,7 @@ absl::Status RowOverlay::Take(absl::StatusOr<RowOrSummary> stored, Slot& slot) c
   RowView row;
   if (!DecodeRow(slot.stored_, row)) return absl::DataLossError("a stored row is malformed");
   Take(row, slot);
+  slot.SetSeen(row.seen);
   return absl::OkStatus();
 }
 
@@ -134,6 +136,7 @@ void RowOverlay::Take(const RowView& row, Slot& slot) const {
   slot.version_ = row.version;
   slot.replaced_ = row.replaced;
   slot.refreshed_ = row.refreshed;
+  slot.flags_ = row.flags;
   slot.value_bytes_ = row.value.size();
 }
 
@@ -154,7 +157,7 @@ void RowOverlay::BeforeFirstChange(std::string_view key, Slot& slot) {
   SOMETIMES(slot.is_summary_, "kv.replaced_by_summary");
   if (!std::exchange(slot.is_summary_, false) && slot.was_stored_)
     slot.digest_was_ = DigestOfMapRow(Table::kRow, key, slot.stored_);
-  if (slot.kind_ == Slot::Kind::kTombstone) slot.tombstone_was_ = slot.version_;
+  if (slot.kind_ == Slot::Kind::kTombstone) slot.tombstone_was_ = slot.changed_by();
   slot.expiry_was_ = slot.expiry_ms_;
 }
 
@@ -165,6 +168,7 @@ void RowOverlay::Put(std::string_view key, Slot& slot, const Version& version,
 
 void RowOverlay::Store(std::string_view key, Slot& slot, const RowView& row) {
   std::string stored = EncodeRow(row);  // `row` may point into the slot
+  slot.SetSeen(row.seen);
   BeforeChange(key, slot);
   slot.stored_ = std::move(stored);
   Take(row, slot);
@@ -177,6 +181,7 @@ void RowOverlay::Delete(std::string_view key, Slot& slot) {
   slot.version_ = Version{};
   slot.replaced_ = Version{};
   slot.refreshed_ = Version{};
+  slot.seen_.clear();
   std::string().swap(slot.stored_);
   slot.value_bytes_ = 0;
   slot.expiry_ms_ = 0;
@@ -244,7 +249,7 @@ void RowOverlay::Flush(std::vector<MapChange>& changes, KvMeta& meta) {
     if (slot.tombstone_was_ != Version{})
       changes.push_back({Table::kTombstone, TombstoneKey(slot.tombstone_was_, key), std::nullopt});
     if (slot.kind_ == Slot::Kind::kTombstone)
-      changes.push_back({Table::kTombstone, TombstoneKey(slot.version_, key), std::string()});
+      changes.push_back({Table::kTombstone, TombstoneKey(slot.changed_by(), key), std::string()});
     if (slot.expiry_was_ != 0)
       changes.push_back({Table::kExpiry, ExpiryKey(slot.expiry_was_, key), std::nullopt});
     if (slot.expiry_ms_ != 0)

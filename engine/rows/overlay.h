@@ -59,6 +59,17 @@ class RowOverlay {
     // Of the row or of the tombstone; {} if there is neither.
     const Version& stored_version() const { return version_; }
     const Version& replaced() const { return replaced_; }
+    std::string_view seen() const { return seen_; }
+    // The stored row without its value and revisions. Its version is {} if there is none.
+    RowView header() const {
+      return {.version = version_,
+              .expiry_ms = expiry_ms_,
+              .flags = flags_ & ~kRowRevisions,
+              .value = {},
+              .replaced = replaced_,
+              .refreshed = refreshed_,
+              .seen = seen_};
+    }
     RowRank rank() const { return {version_, refreshed_}; }
     Version changed_by() const { return std::max(version_, refreshed_); }
     std::uint64_t expiry_ms() const { return present() ? expiry_ms_ : 0; }
@@ -70,6 +81,10 @@ class RowOverlay {
 
    private:
     friend class RowOverlay;
+    void SetSeen(std::string_view seen) {
+      if (!seen.empty() || !seen_.empty()) seen_ = seen;
+    }
+
     enum class Kind : std::uint8_t { kNone, kRow, kTombstone, kOver };
     Kind kind_ = Kind::kNone;
     bool changed_ = false;
@@ -83,6 +98,8 @@ class RowOverlay {
     Version version_;
     Version replaced_;
     Version refreshed_;
+    std::uint32_t flags_ = 0;
+    std::string seen_;
     std::size_t value_bytes_ = 0;
     std::string stored_;
   };

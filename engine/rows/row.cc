@@ -4,13 +4,20 @@
 
 namespace quorate {
 
+RowView StubOf(RowView row) {
+  row.flags = (row.flags & ~kRowRevisions) | kRowTombstone | kRowStub;
+  row.expiry_ms = 0;
+  row.value = {};
+  return row;
+}
+
 std::string EncodeRow(const RowView& row) {
   REQUIRE((row.flags & ~kRowFlags) == 0);
   REQUIRE(!row.tombstone() || (row.value.empty() && row.expiry_ms == 0));
   std::string out;
   constexpr std::size_t kHeaderBytes = 8;  // as long as indexes are small
   if (row.value.size() + kHeaderBytes > out.capacity())
-    out.reserve(row.value.size() + (row.flags == 0 ? 24 : 56));
+    out.reserve(row.value.size() + (row.flags == 0 ? 24 : 56 + row.seen.size()));
   Encoder encoder(out);
   EncodeVersion(row.version, encoder);
   encoder.Varint(row.expiry_ms);
@@ -22,6 +29,7 @@ std::string EncodeRow(const RowView& row) {
       encoder.Varint(static_cast<std::uint64_t>(number));
   }
   if ((row.flags & kRowRefreshed) != 0) EncodeVersion(row.refreshed, encoder);
+  if ((row.flags & kRowSeen) != 0) encoder.Bytes(row.seen);
   encoder.Raw(row.value);
   return out;
 }
@@ -38,6 +46,8 @@ bool DecodeRow(std::string_view bytes, RowView& row) {
   row.revisions = {};
   if ((flags & kRowRevisions) != 0) row.revisions = {number(), number(), number(), number()};
   row.refreshed = (flags & kRowRefreshed) != 0 ? DecodeVersion(decoder) : Version{};
+  row.seen = (flags & kRowSeen) != 0 ? decoder.Bytes() : std::string_view();
+  if (row.is_stub() && !row.tombstone()) return false;
   row.value = decoder.Rest();
   if (row.tombstone() && (!row.value.empty() || row.expiry_ms != 0)) return false;
   return decoder.ok() && row.version != Version{};

@@ -27,8 +27,11 @@ inline constexpr std::uint32_t kRowReplaces =
 inline constexpr std::uint32_t kRowRevisions = 4;  // `RowRevisions` stand before the value
 inline constexpr std::uint32_t kRowRefreshed =
     8;  // so does the version of the refresh that set its expiry time
+// These two need cluster version 6.
+inline constexpr std::uint32_t kRowSeen = 16;  // it lists the writes that it has seen
+inline constexpr std::uint32_t kRowStub = 32;  // with kRowTombstone: an expired value, not a delete
 inline constexpr std::uint32_t kRowFlags =
-    kRowTombstone | kRowReplaces | kRowRevisions | kRowRefreshed;
+    kRowTombstone | kRowReplaces | kRowRevisions | kRowRefreshed | kRowSeen | kRowStub;
 
 // Of a row that was written while its namespace kept a history (history/state.h).
 struct RowRevisions {
@@ -46,10 +49,14 @@ struct RowView {
   Version replaced = {};        // kRowReplaces; else {}
   RowRevisions revisions = {};  // kRowRevisions; else {}
   Version refreshed = {};       // kRowRefreshed; else {}
+  std::string_view seen = {};   // kRowSeen (eventual/seen.h); else empty
 
   Version changed_by() const { return std::max(version, refreshed); }
   bool tombstone() const { return (flags & kRowTombstone) != 0; }
+  bool is_stub() const { return (flags & kRowStub) != 0; }
 };
+// The tombstone that keeps an expired row's rank and what it has seen.
+RowView StubOf(RowView row);
 std::string EncodeRow(const RowView& row);
 bool DecodeRow(std::string_view bytes, RowView& row);
 
@@ -69,7 +76,7 @@ struct RowSummary {
 bool AppendRowSummary(std::string_view key, std::string_view stored, std::string& summary);
 bool DecodeRowSummary(std::string_view bytes, RowSummary& summary);
 
-// The key in Table::kTombstone of a row that is a tombstone. Its value is empty; it sorts as the versions do.
+// The key in Table::kTombstone of a row that is a tombstone, by its `changed_by()`. Its value is empty; it sorts as the versions do.
 std::string TombstoneKey(const Version& version, std::string_view key);
 bool DecodeTombstoneKey(std::string_view bytes, Version& version, std::string_view& key);
 

@@ -25,6 +25,8 @@ Planned PlanCall(const Context& context, const Scope& scope, const Request& requ
     return PlanQuota(context, *limit);
   if (const auto* const change = std::get_if<ChangeCatalogue>(&request))
     return RequestIn(scope, RequestKind::kCatalogue, EncodeCatalogueCommand(change->command));
+  if (const auto* const list = std::get_if<ListConflicts>(&request))
+    return RequestIn(scope, RequestKind::kConflicts, Encode(list->query));
   // A switch begins with an inspection too, to learn the current epoch.
   return RequestIn(scope, RequestKind::kInspect, "");
 }
@@ -79,6 +81,7 @@ void Calls::OnOutcome(const Context& context, Ticket ticket, const Outcome& outc
   }
   if (kind == RequestKind::kSwitchMode) result.body = Decoded(DecodeSwitchReply(reply));
   if (kind == RequestKind::kSetQuota) result.body = Decoded(DecodeQuotaReply(reply));
+  if (kind == RequestKind::kConflicts) result.body = Decoded(DecodeConflictReport(reply));
   context.Finish(ticket, std::move(result));
 }
 

@@ -92,7 +92,8 @@ Footprint FootprintOf(const Request& request) {
     const std::vector<std::string_view> keys(watch->keys.begin(), watch->keys.end());
     return Footprint::Of(keys, false);
   }
-  return Footprint::OfAllKeys(!std::holds_alternative<InspectNamespace>(request));
+  return Footprint::OfAllKeys(!std::holds_alternative<InspectNamespace>(request) &&
+                              !std::holds_alternative<ListConflicts>(request));
 }
 
 }  // namespace

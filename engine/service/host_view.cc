@@ -174,13 +174,6 @@ class HostView final : public NodeView {
     if (machine.mode().era != token.era) return machine.mode().era > token.era;
     return machine.mode().mode == Mode::kStrong || machine.merged().Covers(token.seen);
   }
-  absl::StatusOr<ConflictPage> ReadConflicts(GroupId group, std::string_view from,
-                                             std::size_t limit) const override {
-    absl::StatusOr<StateMachine::LostPage> page = MachineOf(group).Lost(from, limit);
-    if (!page.ok()) return page.status();
-    return ConflictPage{MachineOf(group).merge_counts().conflicts, std::move(page->rows),
-                        std::move(page->next)};
-  }
   absl::StatusOr<MapPage> Scan(GroupId group, Table table, std::string_view from,
                                MapLimit limit) const override {
     const history::StoredState state = MachineOf(group).stored();

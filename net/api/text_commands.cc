@@ -206,30 +206,6 @@ void ShowOrSetQuota(Call& call, Arguments arguments) {
   });
 }
 
-void ListConflicts(Call& call, Arguments arguments) {
-  constexpr std::size_t kRows = 100;
-  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
-  if (!group || !ValueOrFail(call, api::FindReplica(call.node(), *group))) return;
-  const auto page =
-      call.node().view.ReadConflicts(*group, arguments.size() == 2 ? arguments[1] : "", kRows);
-  if (!page.ok())
-    return call.Fail(
-        GenericError("cannot read the conflicts from this node's state store; check its disk"));
-  ValueWriter& out = call.reply();
-  out.Map(3);
-  WriteField("conflicts", page->conflicts, out);
-  out.Bulk("lost");
-  out.Array(page->rows.size());
-  for (const ReplyRow& row : page->rows) {
-    out.Map(2);
-    WriteField("key", row.key, out);
-    WriteField("value", row.value.value_or(""), out);
-  }
-  out.Bulk("next");
-  if (!page->next) return out.Null();
-  out.Bulk(*page->next);
-}
-
 void ShowOrSetHistory(Call& call, Arguments arguments) {
   const bool sets = arguments.size() > 1;
   if (sets && (!Is(arguments[1], "ON") || arguments.size() % 2 != 0))

@@ -35,7 +35,7 @@ using MessageTags =
                Tagged<19, TransferRequest>, Tagged<60, DigestReport>, Tagged<61, AdapterNotice>,
                Tagged<62, DiskNotice>, Tagged<63, RemovalNotice>, Tagged<64, RepairRequest>,
                Tagged<65, RepairReply>, Tagged<66, OriginRequest>, Tagged<67, RowsRequest>,
-               Tagged<68, RowsReply>>;
+               Tagged<68, RowsReply>, Tagged<75, ConflictsRequest>, Tagged<76, ConflictsReply>>;
 
 // 0: the type is not in the list.
 template <class M, class... Tags>
@@ -114,7 +114,7 @@ void Get(Decoder& in, AppendVerdict& verdict) { GetEnum(in, verdict, AppendVerdi
 void Get(Decoder& in, SnapshotVerdict& verdict) { GetEnum(in, verdict, SnapshotVerdict::kNeeds); }
 void Get(Decoder& in, ForwardVerdict& verdict) { GetEnum(in, verdict, ForwardVerdict::kNoSpace); }
 void Get(Decoder& in, StateStatus& status) { GetEnum(in, status, StateStatus::kNotRebuilt); }
-void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kRetireOrigin); }
+void Get(Decoder& in, EntryKind& kind) { GetEnum(in, kind, EntryKind::kStrip); }
 
 // 0 = no reason. A reason's place in the list is on the wire: new ones go to its end.
 void Put(WireEncoder& out, DropReason reason) {
@@ -156,6 +156,7 @@ void Get(Decoder& in, Entry& entry) {
   entry = DecodeEntry(in);
   if (entry.kind == EntryKind::kCollect && !DecodeCollect(entry.payload.bytes())) in.Fail();
   if (entry.kind == EntryKind::kRelease && !DecodeRelease(entry.payload.bytes())) in.Fail();
+  if (entry.kind == EntryKind::kStrip && !DecodeStrip(entry.payload.bytes())) in.Fail();
   if (entry.kind == EntryKind::kExpire && !DecodeExpire(entry.payload.bytes())) in.Fail();
   if (entry.kind == EntryKind::kSwitchMode && !DecodeSwitchMode(entry.payload.bytes())) in.Fail();
   if (entry.kind == EntryKind::kSwitchStep && !DecodeSwitchStep(entry.payload.bytes())) in.Fail();
@@ -321,6 +322,8 @@ void Get(Decoder& in, DiskNotice& m) {
 void Put(WireEncoder& out, const RemovalNotice& m) { PutList(out, m.held); }
 void Get(Decoder& in, RemovalNotice& m) { GetList(in, m.held, 6); }
 
+QUORATE_WIRE_FIELDS(ConflictsRequest, m.id, m.query)
+QUORATE_WIRE_FIELDS(ConflictsReply, m.id, m.report)
 QUORATE_WIRE_FIELDS(InspectRequest, m.id)
 QUORATE_WIRE_FIELDS(AdapterNotice, m.bytes)
 QUORATE_WIRE_FIELDS(VersionNotice, m.supported)
@@ -685,6 +688,8 @@ std::size_t ApproximateBytes(const PeerMessage& message) {
                                 [](const RepairRequest&) { return std::size_t{0}; },
                                 [](const OriginRequest&) { return std::size_t{0}; },
                                 [](const RowsRequest& m) { return m.range.size(); },
+                                [](const ConflictsRequest& m) { return m.query.size(); },
+                                [](const ConflictsReply& m) { return m.report.size(); },
                                 [](const RowsReply& m) { return m.bytes.size(); },
                                 [](const RepairReply& m) {
                                   return PayloadBytes(m.batch.entries) +

@@ -37,6 +37,7 @@ bool IsKnown(RequestKind kind) {
     case RequestKind::kSwitchMode:
     case RequestKind::kSetQuota:
     case RequestKind::kInspect:
+    case RequestKind::kConflicts:
       return true;
   }
   return false;

@@ -51,6 +51,8 @@ const char* NameOf(RequestKind kind) {
       return "set quota";
     case RequestKind::kInspect:
       return "inspect";
+    case RequestKind::kConflicts:
+      return "list conflicts";
   }
   return "unknown";
 }

@@ -163,6 +163,8 @@ class Eras {
     bool is_retimed = false;  // its batch may have changed the expiry time after it put the value
 
     bool is_copy = false;
+    bool lists_seen = false;  // it has the layout of cluster version 6
+    Stamp horizon = {};       // the latest of any replica when it was made
     bool is_put() const { return dot != OriginAt{} && refreshed == Version{} && !is_copy; }
     bool IsBefore(const Write& other) const {
       return std::tie(version, refreshed) < std::tie(other.version, other.refreshed);
@@ -220,6 +222,7 @@ class Eras {
     Stamp horizon;                     // no entry is made up to there any more
     std::uint64_t date_ms = 0;         // rows that were to be over by then are, everywhere,
     std::uint64_t latest_date_ms = 0;  // or by then at some node
+    std::map<Index, Entry> cleanups;   // the Collect and Strip entries that took effect
     std::vector<Acked> acked;
     VersionVector acked_by_majority;
     std::map<Asking, Fate> puts;

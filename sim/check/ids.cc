@@ -180,6 +180,19 @@ constexpr CheckRow kCheckRows[] = {
     {Check::kGarbageIsCollected, "GC-1",
      "once all members are healed, they remove the tombstones and expired rows of a namespace in "
      "time"},
+    {Check::kStoredRows, "STUB-1",
+     "each stored row of an eventual era has the rank of the latest merged write, and is a stub "
+     "exactly if the log has stripped it"},
+    {Check::kStripped, "STUB-2",
+     "while a majority is up, expired eventual keys lose their values within seconds"},
+    {Check::kRowCounts, "COUNT-1",
+     "the keys, bytes and tombstones that an eventual replica reports follow from the writes that "
+     "it has merged"},
+    {Check::kConflictIsReal, "CONFLICT-1",
+     "a conflict record names two writes of its key, and the winner had not seen the loser"},
+    {Check::kConflictIsListed, "CONFLICT-2",
+     "once the replicas have converged, each eventual write has won, was overwritten by a write "
+     "that saw it, or is recorded as a conflict"},
     {Check::kOneDot, "SW-20",
      "a sequence number of an origin identifies one entry, created by one node; an origin's "
      "timestamps increase, and its writes see its earlier writes"},

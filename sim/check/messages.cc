@@ -29,6 +29,8 @@ std::optional<Term> TermTold(const PeerMessage& message, GroupId group) {
                         [](const EraGossip&) { return std::optional<Term>(); },
                         [](const ClockNotice&) { return std::optional<Term>(); },
                         [](const VersionNotice&) { return std::optional<Term>(); },
+                        [](const ConflictsRequest&) { return std::optional<Term>(); },
+                        [](const ConflictsReply&) { return std::optional<Term>(); },
                         [](const InspectRequest&) { return std::optional<Term>(); },
                         [](const InspectReply&) { return std::optional<Term>(); },
                         [](const TransferRequest&) { return std::optional<Term>(); },

@@ -48,6 +48,7 @@ const CatalogueEffect& CatalogueModel::Apply(Index index, const Entry& entry) {
     case EntryKind::kExpire:
     case EntryKind::kSetQuota:
     case EntryKind::kRelease:
+    case EntryKind::kStrip:
     case EntryKind::kSizedCommand:
     case EntryKind::kRestartHistory:
     case EntryKind::kRetireOrigin:

@@ -60,6 +60,7 @@ EntryEffect ReferenceModel::Decide(Index index, const Entry& entry) {
     case EntryKind::kClusterVersion:
     case EntryKind::kRetireOrigin:
     case EntryKind::kRelease:
+    case EntryKind::kStrip:
       break;
     case EntryKind::kCollect: {
       const std::optional<Collect> collect = DecodeCollect(entry.payload.bytes());

@@ -66,7 +66,7 @@ absl::Status Recount(SalvagedState& salvaged, LeaseChoice leases) {
       ++meta.row_count;
       meta.row_digest += DigestOfMapRow(Table::kRow, stored.key, stored.value);
       if (row.tombstone()) {
-        changes.push_back({Table::kTombstone, TombstoneKey(row.version, stored.key), ""});
+        changes.push_back({Table::kTombstone, TombstoneKey(row.changed_by(), stored.key), ""});
       } else {
         meta.size += SizeOfRow(stored.key, row.value);
       }

@@ -19,7 +19,8 @@ absl::Status TakeIndexRows(const MapRow& row, TakeChange take) {
   RowView view;
   if (!DecodeRow(row.value, view)) return absl::DataLossError("a row is malformed");
   absl::Status status;
-  if (view.tombstone()) status = take({Table::kTombstone, TombstoneKey(view.version, row.key), ""});
+  if (view.tombstone())
+    status = take({Table::kTombstone, TombstoneKey(view.changed_by(), row.key), ""});
   if (view.expiry_ms != 0)
     status.Update(take({Table::kExpiry, ExpiryKey(view.expiry_ms, row.key), ""}));
   return status;

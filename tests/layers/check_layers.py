@@ -29,7 +29,7 @@ REPLICA_PARTS = {
     'group': ['catalogue_applier', 'context', 'disk_monitor', 'group_set', 'link_monitor', 'write_tracker'],
     'digest': ['digest_exchange', 'digest_tally'],
     'era': ['era_output', 'era_slot', 'era_table', 'mode_tracker'],
-    'expiry': ['expiry_driver'],
+    'expiry': ['expiry_driver', 'strip_driver'],
     'status': ['status'],
     'switch': ['switch_driver'],
     'membership': ['membership_driver', 'removal'],

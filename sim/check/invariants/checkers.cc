@@ -3,6 +3,7 @@
 #include <concepts>
 
 #include "engine/base/match.h"
+#include "engine/kv/own_query.h"
 #include "sim/check/invariants/configurations.h"
 #include "sim/check/invariants/flow_control.h"
 #include "sim/check/invariants/transitions.h"
@@ -136,6 +137,7 @@ void Checkers::OnInput(const ObservedStep& step) {
 }
 
 void Checkers::OnRequest(GhostNode& node, const ClientRequest& request) {
+  if (request.kind == RequestKind::kConflicts) return;
   standings.OnRequest(node.id, request);
   if (request.kind == RequestKind::kInspect) return;
   const GhostReplica& replica = node.ReplicaOf(request.group);
@@ -267,6 +269,7 @@ void Checkers::OnApply(const ObservedStep& step, const Apply& apply) {
 }
 
 void Checkers::OnQuery(const ObservedStep& step, const RunQuery& query) {
+  if (query.items.size() == 1 && query.items.front().request == kOwnQuery) return;
   const GhostReplica& replica = step.node.ReplicaOf(query.group);
   const GroupView* after = step.After(query.group);  // the query may have waited for its era
   const GroupView& view = after != nullptr ? *after : replica.last_view;
@@ -303,44 +306,41 @@ void Checkers::OnGroupMessageLeft(const GhostReplica& replica, NodeId to,
                                   const PeerMessage& message) {
   const NodeId id = replica.node.id;
   if (const auto term = TermTold(message, message.group)) promises.OnTermLeft(replica, *term);
-  const Match route{[&](const VoteRequest& m) {
-                      if (m.kind != VoteKind::kPreVote)
-                        promises.OnVoteLeft(replica, m.proposed, id);
-                    },
-                    [&](const AppendRequest& m) {
-                      leaders.OnLeaderMessageLeft(replica, m.term);
-                      CheckBatchSize(replica, m);
-                      commits.OnCommitLeft(replica, m.commit);
-                      log.OnLeft(replica, m);
-                    },
-                    [&](const AppendReply& m) {
-                      if (m.verdict == AppendVerdict::kAccepted)
-                        promises.OnAckLeft(replica, to, m.term, m.match);
-                    },
-                    [&](const CommitNotice& m) {
-                      leaders.OnLeaderMessageLeft(replica, m.term);
-                      commits.OnCommitLeft(replica, m.entry);
-                    },
-                    [&](const SnapshotChunk& m) {
-                      leaders.OnLeaderMessageLeft(replica, m.term);
-                      snapshots.OnLeft(replica, m);
-                    },
-                    [&](const SnapshotReply& m) {
-                      if (m.verdict == SnapshotVerdict::kNeeds)
-                        eras.OnStateAsked(id, replica.group);
-                      if (m.verdict == SnapshotVerdict::kHolds)
-                        promises.OnAckLeft(replica, to, m.term, m.match);
-                    },
-                    [&](const TimeoutNow& m) { leaders.OnLeaderMessageLeft(replica, m.term); },
-                    [&](const ReadIndexReply& m) { requests.OnLeft(replica, m); },
-                    [&](const ForwardReply& m) { requests.OnLeft(replica, m); },
-                    [&](const EraGossip& m) {
-                      if (!replica.dropped) eras.OnLeft(id, replica.group, m);
-                    },
-                    Skip<Heartbeat, HeartbeatReply, VoteReply, ReadIndexRequest, Forward,
-                         ClockNotice, VersionNotice, InspectRequest, InspectReply, TransferRequest,
-                         DigestReport, AdapterNotice, DiskNotice, RemovalNotice, RepairRequest,
-                         RepairReply, OriginRequest, RowsRequest, RowsReply>()};
+  const Match route{
+      [&](const VoteRequest& m) {
+        if (m.kind != VoteKind::kPreVote) promises.OnVoteLeft(replica, m.proposed, id);
+      },
+      [&](const AppendRequest& m) {
+        leaders.OnLeaderMessageLeft(replica, m.term);
+        CheckBatchSize(replica, m);
+        commits.OnCommitLeft(replica, m.commit);
+        log.OnLeft(replica, m);
+      },
+      [&](const AppendReply& m) {
+        if (m.verdict == AppendVerdict::kAccepted) promises.OnAckLeft(replica, to, m.term, m.match);
+      },
+      [&](const CommitNotice& m) {
+        leaders.OnLeaderMessageLeft(replica, m.term);
+        commits.OnCommitLeft(replica, m.entry);
+      },
+      [&](const SnapshotChunk& m) {
+        leaders.OnLeaderMessageLeft(replica, m.term);
+        snapshots.OnLeft(replica, m);
+      },
+      [&](const SnapshotReply& m) {
+        if (m.verdict == SnapshotVerdict::kNeeds) eras.OnStateAsked(id, replica.group);
+        if (m.verdict == SnapshotVerdict::kHolds) promises.OnAckLeft(replica, to, m.term, m.match);
+      },
+      [&](const TimeoutNow& m) { leaders.OnLeaderMessageLeft(replica, m.term); },
+      [&](const ReadIndexReply& m) { requests.OnLeft(replica, m); },
+      [&](const ForwardReply& m) { requests.OnLeft(replica, m); },
+      [&](const EraGossip& m) {
+        if (!replica.dropped) eras.OnLeft(id, replica.group, m);
+      },
+      Skip<Heartbeat, HeartbeatReply, VoteReply, ReadIndexRequest, Forward, ClockNotice,
+           VersionNotice, InspectRequest, InspectReply, TransferRequest, DigestReport,
+           AdapterNotice, DiskNotice, RemovalNotice, RepairRequest, RepairReply, OriginRequest,
+           RowsRequest, RowsReply, ConflictsRequest, ConflictsReply>()};
   std::visit(route, message.message);
 }
 

@@ -1,0 +1,28 @@
+// engine/eventual/seen.h — which earlier writes of its key an eventual write has seen.
+//
+// Model: a write has seen the chain of rows that it replaced. Its own origin's writes are implied, and `replaced` names the
+//   last row. `seen` adds the latest timestamp of each further origin, and a *horizon*: the chain began at an absent key,
+//   whose rows up to that timestamp had been collected.
+//   A write from below cluster version 6 has no `seen`. It counts as having seen all versions up to `replaced`.
+// Stored and sent: varints of the horizon, then of (origin, timestamp) pairs. Errors: a malformed rest is ignored.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "engine/rows/row_version.h"
+
+namespace quorate {
+
+struct Ancestry {
+  Version version;  // {}: the key is absent
+  Version replaced;
+  std::string_view seen;
+};
+
+// The `seen` of a write with this version that replaces `last`. `horizon`: that of its replica.
+std::string SeenAfter(const Ancestry& last, const Version& version, std::uint64_t horizon);
+// Requires: `earlier` is less than the write's version.
+bool HasSeen(const Ancestry& write, const Version& earlier);
+
+}  // namespace quorate

@@ -1,0 +1,80 @@
+#include "engine/replica/strip_driver.h"
+
+#include <algorithm>
+
+#include "engine/kv/expire.h"
+#include "engine/kv/own_query.h"
+
+namespace quorate {
+namespace {
+
+constexpr Duration kStripEvery = Milliseconds(500);
+constexpr std::uint64_t kMaxStripPages = 16;
+
+}  // namespace
+
+void StripDriver::Drive(ReplicaContext& context) {
+  const auto& expiring = context.step.expiries.next();
+  if (context.step.now.mono >= wakeup_) {
+    wakeup_ = kNever;
+    for (const auto& one : expiring) Check(context, one.first);
+  } else if (!expiring.empty()) {
+    for (const GroupId group : context.groups.touched()) Check(context, group);
+  }
+}
+
+void StripDriver::Check(ReplicaContext& context, GroupId group) {
+  wakeup_ = std::min(wakeup_, DriveGroup(context, group));
+}
+
+MonoTime StripDriver::DriveGroup(ReplicaContext& context, GroupId group) {
+  StepContext& step = context.step;
+  const std::uint64_t next_ms = step.expiries.NextOf(group);
+  if (next_ms == 0 || step.options.max_cluster_version < kClusterVersion6) return kNever;
+  const Raft* raft = context.groups.Find(group);
+  if (raft == nullptr || !raft->leads() || raft->mode().mode != Mode::kEventual) return kNever;
+  const Phase phase = raft->mode().phase;
+  if (phase == Phase::kFenced || phase == Phase::kDraining) return kNever;
+  const MonoTime now = step.now.mono;
+  const MonoTime later = now + kStripEvery;
+  // An unverified time may be far ahead, and a value cannot be brought back.
+  if (step.version < kClusterVersion6 || !step.clock.verified()) return later;
+  const std::uint64_t upto_ms =
+      MillisOf(WallTime{step.clock.DateAt(step.now).ns - step.options.era.clock.bound.ns});
+  if (!IsOver(next_ms, upto_ms)) return later;
+
+  Progress& progress = groups_[group];
+  if (progress.term != raft->term()) progress = {.term = raft->term()};
+  if (raft->applied() < progress.entry) return later;
+  const bool continues = progress.query == PortRequest() && next_ms <= progress.upto_ms;
+  if (!continues && progress.upto_ms != 0 && now < progress.asked_at + kStripEvery)
+    return progress.asked_at + kStripEvery;
+  const std::uint64_t backlog_ms = upto_ms - next_ms;
+  const bool falls_behind = continues && backlog_ms > progress.backlog_ms;
+  progress.pages = std::clamp<std::uint64_t>(falls_behind ? progress.pages + 1 : progress.pages - 1,
+                                             1, kMaxStripPages);
+  progress.backlog_ms = backlog_ms;
+  progress.upto_ms = upto_ms;
+  progress.asked_at = now;
+  progress.query = step.last_port_request = Next(step.last_port_request);
+  step.out.Emit(RunQuery{
+      .id = progress.query,
+      .group = group,
+      .after_applied = {},
+      .items = {{kOwnQuery, StripQuery(upto_ms, progress.pages * step.options.era.collect_most)}}});
+  return later;
+}
+
+// If the entry is not proposed, the query stays in flight, and is repeated after the pause.
+bool StripDriver::OnAnswered(ReplicaContext& context, const Answered& answered) {
+  const auto found = groups_.find(answered.group);
+  if (found == groups_.end() || found->second.query != answered.id) return false;
+  Raft& raft = context.groups.at(answered.group);
+  if (raft.ProposeOwn(context.step, EntryKind::kStrip, answered.answers.front().reply)) {
+    found->second.query = {};
+    found->second.entry = raft.log().last().index;
+  }
+  return true;
+}
+
+}  // namespace quorate

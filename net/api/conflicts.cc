@@ -1,0 +1,113 @@
+#include "net/api/conflicts.h"
+
+#include <algorithm>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
+#include "engine/eventual/clock.h"
+#include "net/api/text_commands.h"
+
+namespace quorate::api {
+
+std::uint64_t Conflicts::TimeOf(const ConflictWrite& write) const {
+  return clock.ToCalendar(MillisOf(Stamp(write.version.ord)));
+}
+
+Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cursor) {
+  const std::string text(cursor);
+  ConflictQuery query;
+  if (absl::EqualsIgnoreCase(text, "latest")) {
+    query.is_latest = true;
+  } else if (text.size() % 2 == 0 && std::ranges::all_of(text, absl::ascii_isxdigit)) {
+    query.from = absl::HexStringToBytes(text);
+  } else if (text.starts_with('\0')) {  // older releases return the position itself
+    query.from = text;
+  } else {
+    return GenericError("invalid cursor: expected the `next` of a page, or LATEST");
+  }
+  const auto finish = [](const NodeContext& node,
+                         const service::Result& result) -> Expected<Conflicts> {
+    if (const std::optional<Error> error = ResultError(node, result)) return *error;
+    Conflicts conflicts{std::get<ConflictReport>(result.body), result.clock};
+    if (std::optional<std::string>& next = conflicts.report.next)
+      next = absl::BytesToHexString(*next);
+    return conflicts;
+  };
+  return Operation<Conflicts>{service::ListConflicts{group, std::move(query)}, finish};
+}
+
+}  // namespace quorate::api
+
+namespace quorate::text {
+namespace {
+
+void WriteConflictWrite(const api::Conflicts& conflicts, const ConflictWrite& write,
+                        ValueWriter& out) {
+  if (write.version == Version{}) return out.Null();
+  out.Map(4);
+  WriteField("time_ms", conflicts.TimeOf(write), out);
+  WriteField("node", write.node.value(), out);
+  WriteField("origin", write.version.origin, out);
+  WriteField("operation", write.is_delete ? "delete" : "put", out);
+}
+
+void WriteBulkOrNull(const char* name, const std::optional<std::string>& bytes, ValueWriter& out) {
+  out.Bulk(name);
+  if (!bytes) return out.Null();
+  out.Bulk(*bytes);
+}
+
+// The first three fields are those of release 0.1.0.
+void WriteConflicts(const api::Conflicts& conflicts, ValueWriter& out) {
+  const ConflictReport& report = conflicts.report;
+  std::uint64_t count = report.records.size();
+  for (const ConflictReport::Member& member : report.members)
+    count = std::max({count, member.counted, member.kept + member.dropped});
+  out.Map(6);
+  WriteField("conflicts", count, out);
+  out.Bulk("lost");
+  out.Array(static_cast<std::size_t>(std::ranges::count_if(
+      report.records, [](const Conflict& record) { return record.value.has_value(); })));
+  for (const Conflict& record : report.records) {
+    if (!record.value) continue;
+    out.Map(2);
+    WriteField("key", record.key, out);
+    WriteField("value", *record.value, out);
+  }
+  WriteBulkOrNull("next", report.next, out);
+  out.Bulk("records");
+  out.Array(report.records.size());
+  for (const Conflict& record : report.records) {
+    out.Map(4);
+    WriteField("key", record.key, out);
+    out.Bulk("loser");
+    WriteConflictWrite(conflicts, record.loser, out);
+    out.Bulk("winner");
+    WriteConflictWrite(conflicts, record.winner, out);
+    WriteBulkOrNull("value", record.value, out);
+  }
+  out.Bulk("members");
+  out.Array(report.members.size());
+  for (const ConflictReport::Member& member : report.members) {
+    out.Map(3);
+    WriteField("member", member.node.value(), out);
+    WriteField("kept", member.kept, out);
+    WriteField("dropped", member.dropped, out);
+  }
+  out.Bulk("missing");
+  out.Array(report.missing.size());
+  for (const NodeId node : report.missing) out.Integer(node.value());
+}
+
+}  // namespace
+
+void ListConflicts(Call& call, Arguments arguments) {
+  const std::optional<GroupId> group = FindNamespace(call, arguments[0]);
+  if (!group) return;
+  const std::string_view cursor = arguments.size() == 2 ? arguments[1] : "";
+  if (auto operation = ValueOrFail(call, api::ListConflicts(*group, cursor)))
+    Run(call, *std::move(operation), WriteConflicts);
+}
+
+}  // namespace quorate::text

@@ -1,0 +1,22 @@
+// net/api/conflicts.h — lists the conflicts of a namespace, for every protocol.
+#pragma once
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "net/api/management.h"
+
+namespace quorate::api {
+
+struct Conflicts {
+  ConflictReport report;  // `next` is a cursor
+  TxnClock clock;
+
+  // In milliseconds since 1970.
+  std::uint64_t TimeOf(const ConflictWrite& write) const;
+};
+
+// `cursor`: empty for the first page, the `next` of a page, or "latest" for the last page.
+Expected<Operation<Conflicts>> ListConflicts(GroupId group, std::string_view cursor);
+
+}  // namespace quorate::api
