@@ -14,6 +14,8 @@ namespace quorate::service {
 namespace {
 
 constexpr std::size_t kTypicalWrites = 16;
+// Every replica applies a batch in one piece. A larger transaction is sent alone.
+constexpr std::size_t kMaxBatchedOperations = 1024;
 
 // Whether it can share a batch without causing the refusal of the others.
 bool IsBatchable(WritePath path, const PendingWrite& write) {
@@ -94,7 +96,8 @@ bool Writes::JoinsOpenBatch(const Context& context, const WriteOptions& options,
   return refreshes <= sizes.max_batch_bytes / kv.max_value_bytes &&
          open->writes.size() < context.limits.max_batch_txns &&
          open->bytes + write.bytes <= max_bytes &&
-         open->operations + write.summary.operations <= sizes.max_batch_operations &&
+         open->operations + write.summary.operations <=
+             std::min(sizes.max_batch_operations, kMaxBatchedOperations) &&
          open->values_returned + ValuesReturnedBy(write.summary) <= max_values;
 }
 
