@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "net/api/text_commands.h"
+#include "net/http/status_page.h"
 
 namespace quorate {
 namespace {
@@ -92,6 +93,12 @@ std::optional<AdminRoute> NamespaceRoute(std::string_view method, const std::str
 }  // namespace
 
 std::optional<AdminRoute> FindRoute(std::string_view method, std::string_view path) {
+  if (method == "GET" && ConsumePrefix(path, "/conflicts/")) {
+    const std::string name(path);
+    AdminRoute route = RouteTo(text::ListConflicts, name, Access::kRead, {{"LATEST"}});
+    route.page = [name](const RespReply& reply) { return ConflictsPage(name, reply); };
+    return route;
+  }
   if (!ConsumePrefix(path, "/api/")) return std::nullopt;
   if (method == "GET" && path == "status") return ClusterView(text::DescribeCluster);
   if (method == "GET" && path == "health") return ClusterView(text::DescribeHealth);

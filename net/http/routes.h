@@ -1,4 +1,4 @@
-// net/http/routes.h — the paths under /api, and the management commands that they run.
+// net/http/routes.h — the paths that run management commands.
 #pragma once
 #include <functional>
 #include <optional>
@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "net/api/call.h"
+#include "net/resp_codec/resp_reply.h"
 
 namespace quorate {
 
@@ -16,6 +17,7 @@ struct AdminRoute {
   Access access = Access::kAdmin;
   std::string name_space;  // that the access is needed on
   std::function<void(Call&, const QueryParameters&)> run;
+  std::function<std::string(const RespReply&)> page = nullptr;  // HTML; nullptr: the reply is JSON
 };
 
 // nullopt: there is none for this method and path.

@@ -8,10 +8,12 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "net/api/readiness.h"
+#include "net/api/utc_text.h"
 
 namespace quorate {
 namespace {
@@ -185,6 +187,9 @@ NamespaceRow RowOf(const NodeContext& node, GroupId group, const GroupDetails& r
   const Urgency replica = problem != nullptr ? Urgency::kBad : lags ? Urgency::kWarn : Urgency::kOk;
   const std::optional<StateSummary> stored = node.view.StateOf(group);
   const char* const state = problem != nullptr ? problem : lags ? "lagging" : "ready";
+  const bool was_eventual = raft.mode == Mode::kEventual || raft.mode_state.era > 0;
+  const std::string conflicts =
+      was_eventual ? "<a href=\"conflicts/" + EscapeHtml(name) + "\">show</a>" : "";
   return {std::min(replica, is_switching ? Urgency::kWarn : Urgency::kOk), name,
           absl::StrCat(
               "<tr>", Element("td", name, "name"), Element("td", NameOf(raft.mode)),
@@ -192,7 +197,8 @@ NamespaceRow RowOf(const NodeContext& node, GroupId group, const GroupDetails& r
               Element("td", state, StyleOf(replica)), Element("td", LagText(node, group, raft)),
               Element("td", SwitchProgressText(node, group, raft), is_switching ? "warn" : ""),
               Element("td", stored ? absl::StrCat(stored->size.rows) : "", "number"),
-              Element("td", stored ? BytesText(stored->size.bytes) : "", "number"), "</tr>\n")};
+              Element("td", stored ? BytesText(stored->size.bytes) : "", "number"),
+              "<td class=number>", conflicts, "</td></tr>\n")};
 }
 
 std::string NamespaceSection(const NodeContext& node, const StatusView& view) {
@@ -219,7 +225,7 @@ std::string NamespaceSection(const NodeContext& node, const StatusView& view) {
       urgent == 0 ? "" : absl::StrCat(". Problems and switches (", urgent, ") are listed first"),
       ".</p>\n",
       TableHead("namespaces", {"Name", "Mode", "Leader", "This replica", "Lag", "Mode switch"},
-                {"Keys", "Size"}));
+                {"Keys", "Size", "Conflicts"}));
   for (const NamespaceRow& row : rows) html += row.html;
   return html + "</tbody></table>\n";
 }
@@ -235,18 +241,63 @@ std::string ReadinessText(const NodeContext& node) {
       "bad");
 }
 
+std::string PageHead(const std::string& title, const char* more_head = "") {
+  return absl::StrCat(
+      "<!doctype html>\n<html lang=en><head><meta charset=utf-8>"
+      "<meta name=viewport content=\"width=device-width, initial-scale=1\">"
+      "<link rel=icon href=\"data:,\">",
+      more_head, Element("title", title + " - Quorate"), "<style>", kStatusStyle,
+      "</style></head><body>\n", Element("h1", title));
+}
+
+// Its time, node and operation. Old records name no winner.
+std::string ConflictWriteCells(const RespReply& write) {
+  if (write.kind == RespReply::Kind::kNull) return "<td colspan=2>unknown</td>";
+  const std::int64_t ms = write.Find("time_ms")->integer;
+  std::string time = UtcText(ms / 1'000);
+  time.insert(time.size() - 1, absl::StrCat(".", absl::Dec(ms % 1'000, absl::kZeroPad3)));
+  const char* const where = write.Find("node")->integer != 0 ? "node" : "origin";
+  return Element("td", absl::StrCat(write.Find("operation")->text, " at ", where, " ",
+                                    write.Find(where)->integer)) +
+         Element("td", time);
+}
+
+std::string ConflictSection(const RespReply& reply) {
+  std::string html;
+  for (const RespReply& member : reply.Find("missing")->parts) {
+    html +=
+        Element("p", absl::StrCat("Node ", member.integer, " did not reply, and may know of more."),
+                "warn");
+  }
+  const std::vector<RespReply>& records = reply.Find("records")->parts;
+  if (records.empty()) return html + "<p id=count class=ok>None recorded</p>\n";
+  absl::StrAppend(&html, "<p id=count>The latest ", records.size(), " of at least ",
+                  reply.Find("conflicts")->integer,
+                  ". <code>quorate ns conflicts</code> lists all that are kept.</p>\n",
+                  TableHead("conflicts", {"Key", "Lost write", "Time", "Winner", "Time"}, {}));
+  for (auto record = records.rbegin(); record != records.rend(); ++record) {
+    absl::StrAppend(&html, "<tr>",
+                    Element("td", absl::CHexEscape(record->Find("key")->text), "name"),
+                    ConflictWriteCells(*record->Find("loser")),
+                    ConflictWriteCells(*record->Find("winner")), "</tr>\n");
+  }
+  return html + "</tbody></table>\n";
+}
+
 }  // namespace
+
+std::string ConflictsPage(const std::string& name, const RespReply& reply) {
+  return absl::StrCat(PageHead("Conflicts in " + name), "\n<p><a href=\"../\">Status</a></p>\n",
+                      reply.is_error() ? Element("p", reply.text, "bad") : ConflictSection(reply),
+                      "</body></html>\n");
+}
 
 std::string StatusPage(const NodeContext& node, const StatusView& view) {
   const std::string title =
       absl::StrCat(node.settings.cluster, ": node ", node.view.self().value());
   return absl::StrCat(
-      "<!doctype html>\n<html lang=en><head><meta charset=utf-8>"
-      "<meta name=viewport content=\"width=device-width, initial-scale=1\">"
-      "<link rel=icon href=\"data:,\">",
-      view.refreshes ? "<meta http-equiv=refresh content=5>" : "",
-      Element("title", title + " - Quorate"), "<style>", kStatusStyle, "</style></head><body>\n",
-      Element("h1", title), "\n<p id=readiness>", ReadinessText(node),
+      PageHead(title, view.refreshes ? "<meta http-equiv=refresh content=5>" : ""),
+      "\n<p id=readiness>", ReadinessText(node),
       "</p>\n<p>Quorate " QUORATE_VERSION ", cluster version ", node.view.cluster_version().value(),
       ". This is one node's view; <code>quorate health</code> asks all members.</p>\n",
       AlarmSection(node), MemberSection(node), NamespaceSection(node, view), "</body></html>\n");

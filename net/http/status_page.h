@@ -6,6 +6,7 @@
 #include <string>
 
 #include "net/api/call.h"
+#include "net/resp_codec/resp_reply.h"
 
 namespace quorate {
 
@@ -20,5 +21,7 @@ struct StatusView {
 };
 
 std::string StatusPage(const NodeContext& node, const StatusView& view);
+// The reply to NS.CONFLICTS, or its error. It has its own page, because it waits for the members and shows keys.
+std::string ConflictsPage(const std::string& name, const RespReply& reply);
 
 }  // namespace quorate

@@ -206,10 +206,13 @@ class Admin::Request final : public ClientMemory::Holder {
   Answer Take() {
     const RespReply reply = call.TakeReply();
     const std::optional<Error>& error = call.error();
-    return {error ? AdminStatusOf(error->code) : unsigned{MHD_HTTP_OK}, JsonOf(reply)};
+    const unsigned status = error ? AdminStatusOf(error->code) : unsigned{MHD_HTTP_OK};
+    if (page) return {status, page(reply), kStatusPageType};
+    return {status, JsonOf(reply)};
   }
 
   JsonCall call;
+  decltype(AdminRoute::page) page;
   std::shared_ptr<Login> login;
   std::shared_ptr<const User> user;
   bool is_asked = false;
@@ -363,6 +366,7 @@ class AdminCalls {
           {MHD_HTTP_OK, "{\"name\": \"quorate\", \"version\": \"" QUORATE_VERSION "\"}\n"});
     const std::optional<AdminRoute> route = FindRoute(asked.method, asked.path);
     if (!route) return request.Respond(connection, Nothing(self.node_, asked.path));
+    request.page = route->page;
     const auto asks = [](const auto& other) { return other->call.is_waiting(); };
     if (std::count_if(self.requests_.begin(), self.requests_.end(), asks) >= kMostQuestions)
       return request.Respond(
