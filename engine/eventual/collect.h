@@ -16,10 +16,12 @@
 //   It leaves stubs (rows/row.h), so it needs no promises, and works while a member is unreachable.
 // Stored and sent: do not change the layout. Errors: nullopt for bytes that `Encode` would not have written.
 #pragma once
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "engine/eventual/clock.h"
 #include "engine/eventual/vector.h"
@@ -34,6 +36,22 @@ struct WasteEnd {
 
   bool is_all() const { return deleted.empty() && over.empty(); }
   friend bool operator==(const WasteEnd&, const WasteEnd&) = default;
+};
+
+// Sizes a run of Collect or Strip entries, so that each removes more rows than were written since the one before it.
+class RemovalPace {
+ public:
+  // `written` never falls within a run.
+  void StartRun(std::uint64_t written) { written_ = written; }
+  std::uint64_t NextRows(std::uint64_t written, std::uint64_t min_rows) {
+    constexpr std::uint64_t kMaxFactor = 32;
+    const std::uint64_t added = written - std::min(written, std::exchange(written_, written));
+    return std::max(min_rows, std::min(added + added / 2, kMaxFactor * min_rows));
+  }
+  friend bool operator==(const RemovalPace&, const RemovalPace&) = default;
+
+ private:
+  std::uint64_t written_ = 0;
 };
 
 struct Collect {

@@ -160,6 +160,7 @@ struct EraOut {
   std::vector<Drop> adoptions;      // part of this step's write
   bool flush = false;               // the map is to be made durable: entries are to be dropped
   std::optional<Collect> collect;   // for the namespace's log, if this node leads it; no end yet
+  std::uint64_t collect_rows = 0;   // how many it may take
   std::optional<Release> release;   // the same, if nothing stands in that log that was not applied
   Index ready_for;                  // the entry of that log that `OnCollect` had told of; 0: none
   std::uint64_t refused_ahead = 0;  // entries stamped too far ahead of the date
@@ -350,6 +351,8 @@ class Era {
   const std::map<OriginId, OriginLog>& logs() const { return logs_; }
   // No tombstone of this stamp or an earlier one is needed any more, as far as the namespace's log says.
   Stamp horizon() const { return horizon_; }
+  // How many deletes and writes with a TTL it has logged in this boot.
+  std::uint64_t removable_writes() const { return removable_writes_; }
   // The entry of the namespace's log that the map is as of; 0: not known.
   Index applied() const { return applied_; }
   // Writes and reads that are not answered.
@@ -607,7 +610,9 @@ class Era {
   Stamp horizon_;          // as the namespace's log says
   bool rest_ = false;      // of what may go up to there something is left for the next entry
   bool is_horizon_stored_ = true;  // the last Collect entry has put it into the meta row
-  MonoTime collect_at_ = kNever;   // when it is looked at next whether something may go
+  std::uint64_t removable_writes_ = 0;
+  RemovalPace collect_pace_;
+  MonoTime collect_at_ = kNever;  // when it is looked at next whether something may go
   std::map<OriginId, Spread> spread_;
   VersionVector released_;  // a majority holds all of it, as the namespace's log says
   std::optional<Waiting> waiting_for_merge_;

@@ -43,6 +43,9 @@ void Era::LookWhatMayGo(EraContext& context) {
   const bool lets_go = (news && stable.upto > horizon_) || (rest_ && stable.upto >= horizon_);
   // The map is asked how far a part goes: it has to have all of it.
   if (lets_go && merged().Covers(stable.needs)) context.out.collect = std::move(stable);
+  if (!rest_) collect_pace_.StartRun(removable_writes_);
+  context.out.collect_rows =
+      collect_pace_.NextRows(removable_writes_, context.options.collect_most);
   for (const auto& [origin, spread] : spread_) {
     const OriginSeq dropped = logs_.at(origin).dropped().seq;
     if (spread.goes().seq.value() >= dropped.value() + context.options.drop_every)

@@ -16,7 +16,7 @@ struct EraOptions {
   Duration notice = Milliseconds(100);       // between two vectors to a peer that is up
   Duration collect_every = Seconds(5);       // while something that was deleted is still there
   std::uint64_t collect_most =
-      2'000;  // deleted rows at a time, about, and as many that are over; >= 1
+      1'000;  // deleted rows at a time, about, and as many that are over; >= 1
   std::uint64_t drop_every =
       10'000;  // entries of an origin that everybody holds, before they are dropped
   // For a member that is away so many are kept, up to twice as many: one that lacks more is sent a state. The others go once the

@@ -127,7 +127,7 @@ void PassEraOutputToRaft(ReplicaContext& context, Raft& raft, EraSlot& slot, Era
   // A configuration that is not applied yet may add a writer, which the collection must take into account.
   if (out.collect && raft.leads() && raft.configuration_index() <= raft.applied()) {
     slot.planned = std::move(out.collect);
-    step.out.Emit(FindWaste{group, era, slot.planned->upto, step.options.era.collect_most});
+    step.out.Emit(FindWaste{group, era, slot.planned->upto, out.collect_rows});
   }
   // While a snapshot is being sent, the origin logs are kept, so that they continue it when it arrives.
   if (out.release && raft.log().last().index == slot.era.applied() && raft.leads() &&

@@ -9,30 +9,30 @@ namespace quorate {
 namespace {
 
 constexpr Duration kStripEvery = Milliseconds(500);
-constexpr std::uint64_t kMaxStripPages = 16;
 
 }  // namespace
 
-void StripDriver::Drive(ReplicaContext& context) {
+void StripDriver::Drive(ReplicaContext& context, const EraTable& eras) {
   const auto& expiring = context.step.expiries.next();
   if (context.step.now.mono >= wakeup_) {
     wakeup_ = kNever;
-    for (const auto& one : expiring) Check(context, one.first);
+    for (const auto& one : expiring) Check(context, eras, one.first);
   } else if (!expiring.empty()) {
-    for (const GroupId group : context.groups.touched()) Check(context, group);
+    for (const GroupId group : context.groups.touched()) Check(context, eras, group);
   }
 }
 
-void StripDriver::Check(ReplicaContext& context, GroupId group) {
-  wakeup_ = std::min(wakeup_, DriveGroup(context, group));
+void StripDriver::Check(ReplicaContext& context, const EraTable& eras, GroupId group) {
+  wakeup_ = std::min(wakeup_, DriveGroup(context, eras, group));
 }
 
-MonoTime StripDriver::DriveGroup(ReplicaContext& context, GroupId group) {
+MonoTime StripDriver::DriveGroup(ReplicaContext& context, const EraTable& eras, GroupId group) {
   StepContext& step = context.step;
   const std::uint64_t next_ms = step.expiries.NextOf(group);
   if (next_ms == 0 || step.options.max_cluster_version < kClusterVersion6) return kNever;
-  const Raft* raft = context.groups.Find(group);
-  if (raft == nullptr || !raft->leads() || raft->mode().mode != Mode::kEventual) return kNever;
+  const EraSlot* const slot = eras.Current(context.groups, group);
+  const Raft* const raft = context.groups.Find(group);
+  if (slot == nullptr || !raft->leads() || raft->state_fault() != StateFault::kNone) return kNever;
   const Phase phase = raft->mode().phase;
   if (phase == Phase::kFenced || phase == Phase::kDraining) return kNever;
   const MonoTime now = step.now.mono;
@@ -49,19 +49,16 @@ MonoTime StripDriver::DriveGroup(ReplicaContext& context, GroupId group) {
   const bool continues = progress.query == PortRequest() && next_ms <= progress.upto_ms;
   if (!continues && progress.upto_ms != 0 && now < progress.asked_at + kStripEvery)
     return progress.asked_at + kStripEvery;
-  const std::uint64_t backlog_ms = upto_ms - next_ms;
-  const bool falls_behind = continues && backlog_ms > progress.backlog_ms;
-  progress.pages = std::clamp<std::uint64_t>(falls_behind ? progress.pages + 1 : progress.pages - 1,
-                                             1, kMaxStripPages);
-  progress.backlog_ms = backlog_ms;
+  const std::uint64_t written = slot->era.removable_writes();
+  if (!continues) progress.pace.StartRun(written);
+  const std::uint64_t rows = progress.pace.NextRows(written, step.options.era.collect_most);
   progress.upto_ms = upto_ms;
   progress.asked_at = now;
   progress.query = step.last_port_request = Next(step.last_port_request);
-  step.out.Emit(RunQuery{
-      .id = progress.query,
-      .group = group,
-      .after_applied = {},
-      .items = {{kOwnQuery, StripQuery(upto_ms, progress.pages * step.options.era.collect_most)}}});
+  step.out.Emit(RunQuery{.id = progress.query,
+                         .group = group,
+                         .after_applied = {},
+                         .items = {{kOwnQuery, StripQuery(upto_ms, rows)}}});
   return later;
 }
 

@@ -1,25 +1,25 @@
 // engine/replica/strip_driver.h — removes the values of expired keys in eventual namespaces.
 //
 // Model: the leader asks its state machine where the next page of expired rows ends, and logs a Strip entry. Pages follow
-//   each other at once while rows are overdue, and grow while the backlog does. The next leader starts from its own state.
+//   each other at once while rows are overdue. The next leader starts from its own state.
 // Time: cluster time, less the clock bound, so that no member still shows a stripped key.
 // Source: docs/internals/eventual.md.
 #pragma once
 #include <cstdint>
 #include <map>
 
-#include "engine/replica/context.h"
+#include "engine/replica/era_table.h"
 
 namespace quorate {
 
 class StripDriver {
  public:
   // Checks all groups if the timer is due, and otherwise those that the step has touched.
-  void Drive(ReplicaContext& context);
+  void Drive(ReplicaContext& context, const EraTable& eras);
   // false: it answers another query.
   bool OnAnswered(ReplicaContext& context, const Answered& answered);
   // A merge may have brought an earlier expiry time.
-  void Check(ReplicaContext& context, GroupId group);
+  void Check(ReplicaContext& context, const EraTable& eras, GroupId group);
   void Forget(GroupId group) { groups_.erase(group); }
   MonoTime NextWakeup() const { return wakeup_; }
 
@@ -28,14 +28,13 @@ class StripDriver {
     Term term;
     PortRequest query = {};  // in flight
     MonoTime asked_at = {};
-    Index entry = {};              // the last one proposed
-    std::uint64_t upto_ms = 0;     // of the last query
-    std::uint64_t backlog_ms = 0;  // for how long the oldest row had been due then
-    std::uint64_t pages = 1;       // in one entry
+    Index entry = {};           // the last one proposed
+    std::uint64_t upto_ms = 0;  // of the last query
+    RemovalPace pace = {};
   };
 
   // Returns when to check the group again at the latest.
-  MonoTime DriveGroup(ReplicaContext& context, GroupId group);
+  MonoTime DriveGroup(ReplicaContext& context, const EraTable& eras, GroupId group);
 
   std::map<GroupId, Progress> groups_;
   MonoTime wakeup_ = kNever;

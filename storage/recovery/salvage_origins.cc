@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "engine/eventual/merge.h"
+#include "engine/kv/conflict_log.h"
 #include "engine/rows/overlay.h"
 
 namespace quorate {
@@ -94,9 +95,15 @@ absl::Status OriginMerge::MergeEntry(OriginId origin, const OriginEntry& entry) 
   RowOverlay rows(state_.store.map, state_.space);
   MergeCounts counts;
   std::vector<MapChange> changes;
+  FoundConflicts conflicts{.keeps_values = limits_.lost_kept_ms > 0};
   absl::Status merged = Merge(VersionOf(era_, origin, entry.stamp), writes, rows, counts,
-                              limits_.lost_kept_ms > 0 ? &changes : nullptr);
+                              &conflicts, state_.meta.cleanup.stripped);
   if (!merged.ok()) return merged;
+  if (!conflicts.records.empty()) {
+    absl::StatusOr<ConflictLog> log = ConflictLog::Open(state_.store.map, state_.space);
+    merged = log.ok() ? log->Add(conflicts, 0, changes).status() : log.status();
+    if (!merged.ok()) return merged;
+  }
   rows.Flush(changes, state_.meta);
   return state_.store.map.Write(state_.space, changes);
 }
