@@ -13,6 +13,7 @@ Era::Era(NodeId self, OriginId own, std::uint32_t era, const std::vector<Recover
   for (const RecoveredOrigin& origin : found) {
     if (origin.era != era) continue;
     logs_.emplace(origin.origin, OriginLog(origin.dropped, origin.last, origin.merged));
+    if (origin.skipped) logs_.at(origin.origin).MarkSkipped();
     merging_[origin.origin] = origin.merged;
     lag_.Reset(origin.origin, origin.last);
     if (origin.is_adopted) adopted_.insert(origin.origin);
@@ -56,7 +57,7 @@ void Era::Begin(EraContext& context, const VersionVector& merged) {
 VersionVector Era::durable() const {
   VersionVector vector;
   for (const auto& [origin, log] : logs_) {
-    if (!log.lacks()) vector.Raise(origin, log.durable());
+    if (!log.has_skipped()) vector.Raise(origin, log.durable());
   }
   return vector;
 }

@@ -197,6 +197,8 @@ struct EraContext {
   // The catalogue's origin for this node. nullopt: the catalogue is being replayed. 0: the one that the era has.
   std::optional<OriginId> own = OriginId();
   bool sends_tips = false;
+  bool awaits_state =
+      false;  // the node applies no entry of the namespace's log until it has a new state
 };
 
 class Era {
@@ -281,6 +283,10 @@ class Era {
   // Whether a peer holds entries of this node's origin that this node does not. Its writes then wait for a new origin.
   bool has_lost_own_entries() const { return has_lost_own_entries_; }
   bool IsAdopted(OriginId origin) const { return adopted_.contains(origin); }
+  // The state is not of the adopted branch yet.
+  bool AwaitsBranch(OriginId origin) const {
+    return IsAdopted(origin) && logs_.at(origin).has_skipped();
+  }
   // These go by the peers' last tips.
   bool HasReported(NodeId peer, OriginId origin) const;
   std::ptrdiff_t CountAdoptedBy(NodeId peer) const;
@@ -344,7 +350,7 @@ class Era {
   const HybridClock& clock() const { return clock_; }
   // Appended, not necessarily durable.
   const VersionVector& have() const { return have_; }
-  // Nothing of an origin whose log lacks something.
+  // Nothing of an origin whose log has skipped entries. A lost state does not lower it.
   VersionVector durable() const;
   // What a reader of the map sees at least.
   VersionVector merged() const;

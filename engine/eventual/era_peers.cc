@@ -315,10 +315,13 @@ bool Era::Adopt(EraContext& context, OriginId origin, const OriginPlace& place) 
   REQUIRE(origin != own_ && place.seq > OriginSeq());
   OriginLog& log = logs_.at(origin);
   // The next state has to show what this one does, which then includes the republished writes.
-  const bool is_merging = merging_[origin] != log.merged() ||
-                          (!logs_.at(own_).lacks() && logs_.at(own_).merged() != have_.Of(own_));
-  if (is_merging || log.durable() != log.last().seq || !context.may_skip || !based_) return false;
+  const OriginLog& own = logs_.at(own_);
+  const bool is_merging = based_ && (merging_[origin] != log.merged() ||
+                                     (!own.lacks() && own.merged() != own.last().seq));
+  if (is_merging || log.durable() != log.last().seq || own.durable() != own.last().seq)
+    return false;
   log = OriginLog(place, place, OriginSeq());
+  log.MarkSkipped();
   const auto replace = [&](VersionVector& vector, OriginSeq seq) {
     VersionVector replaced;
     for (const OriginAt& at : vector.origins()) {
@@ -361,7 +364,7 @@ void Era::OnPull(Peer& peer, const EraPull& message) {
     // Until a state stands for what it lacks, it acknowledges none of these: it has to ask.
     const bool pushed = origin == own_ && !asks_only && peer.have.Of(own_) >= log.dropped().seq;
     if (pushed || log.last().seq <= message.have.Of(origin)) continue;
-    if (IsAdopted(origin) && log.lacks()) continue;  // the peer would skip entries that others keep
+    if (AwaitsBranch(origin)) continue;  // the peer would skip entries that others keep
     peer.pulls[origin] = message.have.Of(origin);
   }
 }
@@ -541,9 +544,6 @@ void Era::Notify(EraContext& context, Peer& peer) {
   // Who has forgotten what it had acted on answers no question.
   const std::uint64_t round = context.only_wanted ? 0 : peer.asked_round;
   EraHave have{.have = durable(), .gap = peer.gap, .round = round};
-  // `durable` omits compacted logs while the state is lost. A leaving member would seem to have no writes to hand over.
-  if (const auto own = logs_.find(own_); own != logs_.end() && !Contains(context.voters, self_))
-    have.have.Raise(own_, own->second.durable());
   if (IsClosed()) have.fence = fence_;
   have.still = fence_ != Index() ? IsStill() : IsSettled() && durable() == have_;
   if (have.still) have.rows = *rows_;

@@ -94,11 +94,14 @@ void Era::FollowOwnOrigin(const EraContext& context) {
   }
 }
 
+// A node that awaits a state cannot learn that a fence was lifted, and gets no state before it has given up its branch. No switch
+// completes while a member is on another branch, so it may ignore the fence.
 bool Era::MayRepublish(const EraContext& context) const {
-  return context.own == own_ && !has_lost_own_entries_ && preparing_ == 0 && based_ &&
-         fence_ == Index() && context.has_space && !context.only_wanted &&
-         Contains(context.voters, self_) &&
-         logs_.at(own_).unmerged_bytes() < context.options.max_unmerged_bytes;
+  const OriginLog& own = logs_.at(own_);
+  const bool is_open = based_ && fence_ == Index() && !context.only_wanted;
+  const std::uint64_t backlog = based_ ? own.unmerged_bytes() : own.BytesAfter(own.durable());
+  return context.own == own_ && !has_lost_own_entries_ && preparing_ == 0 && context.has_space &&
+         (is_open || context.awaits_state) && backlog < context.options.max_unmerged_bytes;
 }
 
 void Era::Republish(EraContext& context, std::span<const OriginEntry> entries) {

@@ -75,6 +75,7 @@ void OriginLog::OnMerged(OriginSeq upto) {
 void OriginLog::OnMapReplaced(OriginSeq merged) {
   REQUIRE(merged <= durable_);
   merged_ = merged;
+  has_skipped_ = has_skipped_ && lacks();
   unmerged_bytes_ = 0;
   for (OriginSeq at = std::max(Next(merged_), cached_from_); at <= last_.seq; at = Next(at))
     unmerged_bytes_ += CostOf(At(at));
@@ -94,6 +95,7 @@ void OriginLog::DropTo(const OriginPlace& place) {
 void OriginLog::SkipTo(const OriginPlace& place) {
   REQUIRE(last_.seq < place.seq);
   *this = OriginLog(place, place, merged_);
+  MarkSkipped();
 }
 
 const OriginEntry& OriginLog::At(OriginSeq seq) const {

@@ -40,6 +40,9 @@ class OriginLog {
   OriginSeq merged() const { return merged_; }
   // Entries that neither the log nor the map holds.
   bool lacks() const { return merged_ < dropped_.seq; }
+  // It lacks entries that this node has never held, as opposed to those of a state that it has lost.
+  bool has_skipped() const { return has_skipped_; }
+  void MarkSkipped() { has_skipped_ = lacks(); }
 
   // What entries `first`, `first` + 1, … that follow `before` are to this log.
   enum class Fit : std::uint8_t {
@@ -110,6 +113,7 @@ class OriginLog {
   OriginPlace last_;
   OriginSeq durable_;
   OriginSeq merged_;
+  bool has_skipped_ = false;
   OriginSeq cached_from_{1};
   std::deque<Kept> cache_;
   std::size_t cache_bytes_ = 0;

@@ -157,11 +157,14 @@ void ForkRepair::Continue(const Logs& logs, EraSlot& slot) {
     slot.era.forks().Remove(job.peer, job.log.origin);
     return EndJob(logs);
   }
+  const std::optional<Incoming>& incoming = logs.raft(job.log).incoming();
+  if (incoming && incoming->phase > InstallPhase::kWaiting) return;
   bool has_adopted = false;
   logs.eras().Run(logs.context(), slot, [&](Era& era, EraContext& in) {
     has_adopted = era.own() != job.log.origin && era.Adopt(in, job.log.origin, job.peers_last);
   });
   SOMETIMES(has_adopted, "fork.branch_adopted");
+  SOMETIMES(has_adopted && !slot.era.based(), "fork.repaired_without_a_state");
   if (has_adopted) EndJob(logs);
 }
 

@@ -63,7 +63,7 @@ void CutAfterSwitch(EntryList& entries) {
 // A state does not say which branch of a forked log it has merged (ADR 20).
 bool StateRebuild::IsTrusted(const Logs& logs, const Raft& raft) {
   const auto has_forked = [](const Era& era, OriginId origin, const OriginLog&) {
-    return era.IsAdopted(origin) || era.forks().Has(origin);
+    return era.AwaitsBranch(origin) || era.forks().Has(origin);
   };
   return (!raft.needs_state() || raft.state_fault() == StateFault::kLost) &&
          !AnyOriginLog(logs, raft.group(), has_forked);

@@ -105,7 +105,8 @@ EraContext EraTable::ContextOf(const ReplicaContext& context, const EraSlot& slo
           .takes_deletes = takes_entries,
           .relays_progress = step.version >= kClusterVersion6,
           .own = own_,
-          .sends_tips = step.version >= kClusterVersion4};
+          .sends_tips = step.version >= kClusterVersion4,
+          .awaits_state = raft.needs_state() || raft.incoming().has_value()};
 }
 
 void EraTable::Touch(EraKey key) {

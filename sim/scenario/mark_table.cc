@@ -119,6 +119,7 @@ const std::vector<KnownMark>& KnownMarks() {
       {"fork.node_restored",
        "a node lost durable entries of an eventual namespace to an old disk image"},
       {"fork.peer_yielded", "a peer of a restored node gave up the branch that it had from it"},
+      {"fork.repaired_without_a_state", "a node gave up its branch while its state was lost"},
       {"forward.resent_over_leader_change", "a node resent a client's request to a new leader"},
       {"group.fell_asleep", "an idle group was quiesced"},
       {"group.woken_by_difference",
