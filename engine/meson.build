@@ -102,6 +102,7 @@ engine_batches = {
     'repair/log_repair.cc',
     'repair/logs.cc',
     'repair/repair_server.cc',
+    'repair/row_pages.cc',
     'repair/state_builder.cc',
     'repair/state_rebuild.cc',
     'replica/catalogue_applier.cc',

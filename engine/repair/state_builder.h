@@ -12,14 +12,9 @@
 
 #include "engine/kv/state_machine.h"
 #include "engine/rebuild_step.h"
+#include "engine/repair/row_pages.h"
 
 namespace quorate {
-
-struct RowRange {
-  Table table;
-  std::string from = {};
-  std::optional<std::string> to = {};  // exclusive; nullopt: the table's end
-};
 
 class StateBuilder {
  public:
