@@ -145,8 +145,9 @@ std::string EffectFields(const Effect& effect) {
                                 e.last.value(), " max_bytes=", e.max_bytes);
           },
           [](const RebuildStep& e) {
-            constexpr std::array kNames = {"read",   "begin", "copy",   "target", "fill",
-                                           "replay", "merge", "verify", "discard"};
+            constexpr std::array kNames = {"read",    "begin",  "copy",  "target",
+                                           "fill",    "replay", "merge", "verify",
+                                           "discard", "take",   "rewind"};
             static_assert(kNames.size() == std::variant_size_v<rebuild::Operation>);
             return absl::StrCat(" ", Show(e.group), " id=", e.id.value(),
                                 " generation=", e.generation.value(), " ",

@@ -104,6 +104,7 @@ engine_batches = {
     'repair/repair_server.cc',
     'repair/row_pages.cc',
     'repair/state_builder.cc',
+    'repair/state_merge.cc',
     'repair/state_rebuild.cc',
     'replica/catalogue_applier.cc',
     'replica/digest_exchange.cc',

@@ -60,9 +60,19 @@ struct Verify {
 struct Discard {
   friend bool operator==(const Discard&, const Discard&) = default;
 };
+// As `Fill`, for a donor in the same eventual era, whose rows need match no digest. What the donor cannot read remains a gap.
+struct TakeRows {
+  Payload page;
+  friend bool operator==(const TakeRows&, const TakeRows&) = default;
+};
+// The rows that were taken hold only this much of the era, so the later entries must be merged again. Done: no gap is left.
+struct Rewind {
+  VersionVector merged;
+  friend bool operator==(const Rewind&, const Rewind&) = default;
+};
 
-using Operation =
-    std::variant<ReadRows, Begin, CopyRows, SetTarget, Fill, Replay, Merge, Verify, Discard>;
+using Operation = std::variant<ReadRows, Begin, CopyRows, SetTarget, Fill, Replay, Merge, Verify,
+                               Discard, TakeRows, Rewind>;
 
 }  // namespace rebuild
 

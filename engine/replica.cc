@@ -281,7 +281,8 @@ void Replica::OnFrame(ReplicaContext& context, const FrameReceived& frame) {
         repair_server_.OnRequest({context, modes_.eras()}, frame.from, message.group, *request);
       } else if (const auto* repair = std::get_if<RepairReply>(&message.message)) {
         const Logs logs(context, modes_.eras());
-        if (!fork_repair_.OnReply(logs, frame.from, message.group, *repair))
+        if (!fork_repair_.OnReply(logs, frame.from, message.group, *repair) &&
+            !state_rebuild_.OnReply(logs, frame.from, message.group, *repair))
           log_repair_.OnReply(logs, frame.from, message.group, *repair);
       } else if (const auto* origin = std::get_if<OriginRequest>(&message.message)) {
         ForkRepair::OnOriginRequest(context, frame.from, *origin);

@@ -77,6 +77,8 @@ std::optional<RebuildStepDone> StateBuilder::Run(const RebuildStep& step,
       [&](const rebuild::CopyRows& copy) { return CopyRows(copy.source); },
       [&](const rebuild::SetTarget& target) { return SetTarget(target); },
       [&](const rebuild::Fill& fill) { return Fill(fill.page.bytes()); },
+      [&](const rebuild::TakeRows& take) { return TakeRows(take.page.bytes()); },
+      [&](const rebuild::Rewind& rewind) { return Rewind(rewind.merged); },
       [&](const rebuild::Replay& replay) {
         return Advance([&](StateMachine& machine) {
           std::vector<ApplyResult> results;
@@ -157,8 +159,7 @@ StateBuilder::Outcome StateBuilder::CopyRows(Generation source) {
   const RowRange range = pending_.back();
   absl::StatusOr<ReadablePage> page = ReadPage({space_.group, source}, range);
   if (!page.ok()) return page.status();
-  if (page->end && page->end != page->next && gaps_.size() <= kMaxGaps)
-    gaps_.push_back({range.table, *page->end, page->next ? page->next : range.to});
+  NoteGap(*page);
   if (absl::Status written = Overwrite(*std::move(page)); !written.ok()) return written;
   return Result{.is_done = pending_.empty()};
 }
@@ -183,6 +184,38 @@ StateBuilder::Outcome StateBuilder::Fill(std::string_view page) {
   // A table that is right stays so, whichever peer has completed it.
   while (!pending_.empty() && Matches(pending_.back().table)) pending_.pop_back();
   return Result{MatchesTarget(), pending_.empty() ? Payload() : EncodeRowRange(pending_.back())};
+}
+
+StateBuilder::Outcome StateBuilder::TakeRows(std::string_view page) {
+  machine_.reset();
+  if (page.empty()) {
+    pending_ = std::exchange(gaps_, {});
+    std::erase_if(pending_, [](const RowRange& gap) { return gap.table != Table::kRow; });
+    // Rows that differ from their digest although all are readable must not get a new one.
+    if (pending_.empty()) return absl::DataLossError("the damage cannot be located");
+  } else {
+    std::optional<ReadablePage> rows =
+        pending_.empty() ? std::nullopt : DecodeReadablePage(page, pending_.back());
+    if (!rows) return absl::InvalidArgumentError("malformed page");
+    NoteGap(*rows);
+    if (gaps_.size() > kMaxGaps) return absl::ResourceExhaustedError("too many gaps");
+    if (absl::Status written = Overwrite(*std::move(rows)); !written.ok()) return written;
+  }
+  return Result{.bytes = pending_.empty() ? Payload() : EncodeRowRange(pending_.back())};
+}
+
+StateBuilder::Outcome StateBuilder::Rewind(const VersionVector& merged) {
+  machine_.reset();
+  meta_.merged.Meet(merged);
+  Outcome outcome = Advance([](StateMachine&) { return absl::OkStatus(); });
+  if (outcome.ok()) outcome->is_done = gaps_.empty() && pending_.empty();
+  return outcome;
+}
+
+void StateBuilder::NoteGap(const ReadablePage& page) {
+  const RowRange& range = pending_.back();
+  if (page.end && page.end != page.next && gaps_.size() <= kMaxGaps)
+    gaps_.push_back({range.table, *page.end, page.next ? page.next : range.to});
 }
 
 absl::Status StateBuilder::Overwrite(ReadablePage page) {

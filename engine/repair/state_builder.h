@@ -52,12 +52,16 @@ class StateBuilder {
   Outcome CopyRows(Generation source);
   Outcome SetTarget(const rebuild::SetTarget& target);
   Outcome Fill(std::string_view page);
+  Outcome TakeRows(std::string_view page);
+  Outcome Rewind(const VersionVector& merged);
   template <class Change>
   Outcome Advance(const Change& change);
   Outcome Verify();
 
   // Replaces the rows at the start of the last pending range, and moves past them.
   absl::Status Overwrite(ReadablePage page);
+  // Of a page of the last pending range.
+  void NoteGap(const ReadablePage& page);
   absl::Status WriteMeta(const KvMeta& meta);
   bool Matches(Table table) const;
   bool MatchesTarget() const;

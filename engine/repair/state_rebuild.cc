@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "engine/base/match.h"
 #include "engine/rows/meta.h"
 
 namespace quorate {
@@ -178,7 +179,8 @@ void StateRebuild::OnStepDone(const Logs& logs, const RebuildStepDone& done) {
     case Phase::kSurvey:
       round.is_inconclusive = round.is_inconclusive || !done.ok;
       if (const std::optional<StatePosition> own = PositionInMeta(done.bytes))
-        round.targets.push_back({raft(logs).self(), done.bytes, *own, raft(logs).rows_of()});
+        round.own = Target{raft(logs).self(), done.bytes, *own, raft(logs).rows_of()};
+      if (round.own) round.targets.push_back(*round.own);
       return SurveyNext(logs);
     case Phase::kCopy:
       if (done.is_done) return BeginTarget(logs);
@@ -187,6 +189,8 @@ void StateRebuild::OnStepDone(const Logs& logs, const RebuildStepDone& done) {
       return FailRound(logs);
     case Phase::kFill:
       return OnFilled(logs, done);
+    case Phase::kMerge:
+      return ContinueMerge(logs, round.merge->OnStepDone(done));
     case Phase::kAdvance:
     case Phase::kReplay:
       if (!done.ok) return OnReplayEnded(logs, false);
@@ -235,7 +239,7 @@ void StateRebuild::BeginTarget(const Logs& logs) {
            (!round.at || IsAtOrAfter(target.position, *round.at));
   };
   while (!round.targets.empty() && !is_reachable(round.targets.front())) round.targets.pop_front();
-  if (round.targets.empty()) return FailRound(logs);
+  if (round.targets.empty()) return round.merge ? FailRound(logs) : BeginMerge(logs);
   if (!round.at) return BeginFill(logs);
   round.phase = Phase::kAdvance;
   const StatePosition& target = round.targets.front().position;
@@ -283,8 +287,10 @@ void StateRebuild::OnFilled(const Logs& logs, const RebuildStepDone& done) {
 
 void StateRebuild::FillFromNext(const Logs& logs) {
   round_->donors.pop_front();
-  if (round_->donors.empty()) return FailTarget(logs);
-  Run(logs, rebuild::Fill{});
+  if (!round_->donors.empty()) return Run(logs, rebuild::Fill{});
+  if (!round_->merge) return FailTarget(logs);
+  round_->phase = Phase::kMerge;
+  ContinueMerge(logs, round_->merge->Start());
 }
 
 void StateRebuild::SendRequest(const Logs& logs) {
@@ -296,26 +302,93 @@ void StateRebuild::SendRequest(const Logs& logs) {
   if (request.attempts++ == 0) round_->awaited = NewRebuildId(logs);
   request.resend_at = step.now.mono + step.options.election_timeout_min * request.attempts +
                       step.options.TimeToSend(step.options.snapshot_chunk_bytes);
+  if (request.entry) return raft(logs).Send(step, request.to, RepairRequest{*request.entry});
   raft(logs).Send(step, request.to, RowsRequest{round_->awaited.value(), request.range});
 }
 
 void StateRebuild::OnNoReply(const Logs& logs) {
   round_->request.reset();
   round_->is_inconclusive = true;
+  if (round_->phase == Phase::kMerge) return FailRound(logs);
   return round_->phase == Phase::kSurvey ? SurveyNext(logs) : FillFromNext(logs);
 }
 
 void StateRebuild::OnReply(const Logs& logs, NodeId from, GroupId group, const RowsReply& reply) {
   if (!round_ || !round_->request || round_->request->to != from || round_->group != group ||
-      round_->awaited.value() != reply.id)
+      round_->awaited.value() != reply.id || round_->request->entry)
     return logs.step().out.Drop(DropReason::kStaleReply);
   if (round_->phase == Phase::kFill && reply.bytes.empty()) return OnNoReply(logs);
   round_->request.reset();
   if (round_->phase == Phase::kFill) return Run(logs, rebuild::Fill{reply.bytes});
+  const BootNumber boot = logs.step().peers.BootOf(from);
+  if (round_->phase == Phase::kMerge) {
+    // A restart can take a state back, and then to the same position again.
+    const Target& donor = *std::ranges::find(round_->members, from, &Target::owner);
+    if (donor.boot != boot) return OnNoReply(logs);
+    round_->targets.front().witness = donor.witness;
+    return ContinueMerge(logs, round_->merge->OnRows(reply.bytes));
+  }
   const std::optional<StatePosition> position = PositionInMeta(reply.bytes);
   round_->members.push_back({from, position ? reply.bytes : Payload(),
-                             position.value_or(StatePosition()), reply.witness, reply.status});
+                             position.value_or(StatePosition()), reply.witness, reply.status,
+                             boot});
   SurveyNext(logs);
+}
+
+// ---- merging eventual states -----------------------------------------------------------------------------------
+
+// No digest vouches for a merge, so it comes last. It starts over from the own state, whose sessions the peers complete as before.
+void StateRebuild::BeginMerge(const Logs& logs) {
+  Round& round = *round_;
+  if (!round.own) return FailRound(logs);
+  std::vector<EventualMerge::Donor> members;
+  for (const Target& member : round.members) {
+    const bool is_reachable = raft(logs).log().Holds(member.position.applied);
+    members.push_back({member.owner, is_reachable ? member.meta : Payload(), member.position});
+  }
+  if (!round.merge.emplace(round.own->position, members).has_donors()) return FailRound(logs);
+  round.targets = {*round.own};
+  round.at.reset();
+  round.phase = Phase::kCopy;
+  Run(logs, rebuild::Begin{raft(logs).log().start().mode});
+}
+
+void StateRebuild::ContinueMerge(const Logs& logs, EventualMerge::Action action) {
+  Round& round = *round_;
+  const Match actions{
+      [&](rebuild::Operation& operation) { Run(logs, std::move(operation)); },
+      [&](const EventualMerge::FetchRows& fetch) {
+        round.request = Request{fetch.from, fetch.range};
+        SendRequest(logs);
+      },
+      [&](const EventualMerge::FetchEntries& fetch) {
+        const LogId log{round.group, fetch.first.era, fetch.first.origin};
+        if (fetch.from != NodeId()) {
+          round.request = Request{fetch.from, Payload(), fetch.first};
+          SendRequest(logs);
+        } else if (logs.BoundsOf(log).value_or(LogBounds()).Contains(fetch.first.number)) {
+          round.awaited = logs.Read(log, fetch.first.number);
+        } else {
+          ContinueMerge(logs, round.merge->OnEntries({}));
+        }
+      },
+      [&](const EventualMerge::End& end) {
+        if (!end.is_complete) return FailRound(logs);
+        round.at = round.merge->position();
+        round.phase = Phase::kReplay;
+        ReplayNext(logs);
+      },
+  };
+  std::visit(actions, action);
+}
+
+bool StateRebuild::OnReply(const Logs& logs, NodeId from, GroupId group, const RepairReply& reply) {
+  if (!round_ || !round_->request || round_->request->to != from || round_->group != group ||
+      round_->request->entry != reply.wanted)
+    return false;
+  round_->request.reset();
+  ContinueMerge(logs, round_->merge->OnEntries(reply.batch));
+  return true;
 }
 
 // ---- replaying the logs ----------------------------------------------------------------------------------------
@@ -348,6 +421,10 @@ void StateRebuild::ReplayNext(const Logs& logs) {
 
 bool StateRebuild::OnRead(const Logs& logs, const BatchRead& read) {
   if (!round_ || read.id != round_->awaited) return false;
+  if (round_->phase == Phase::kMerge) {
+    ContinueMerge(logs, round_->merge->OnEntries(read.batch.value_or(LogBatch())));
+    return true;
+  }
   const StatePosition& at = *round_->at;
   const std::optional<LogBounds> bounds = logs.BoundsOf(read.log);
   if (!read.batch || !bounds) {
@@ -362,6 +439,8 @@ bool StateRebuild::OnRead(const Logs& logs, const BatchRead& read) {
     const std::uint64_t wanted = (std::max(upto, at.applied.index) - at.applied.index).value();
     batch.entries.resize(std::min<std::uint64_t>(batch.entries.size(), wanted));
     CutAfterSwitch(batch.entries);
+    // A collection reads the indexes, which show its predecessor's changes only once those are written.
+    if (at.mode.mode == Mode::kEventual && !batch.entries.empty()) batch.entries.resize(1);
     Run(logs, rebuild::Replay{std::move(batch.entries)});
     return true;
   }
@@ -399,7 +478,8 @@ void StateRebuild::Install(const Logs& logs) {
     return FailRound(logs);
   }
   SOMETIMES(target == nullptr, "repair.state_replayed");
-  SOMETIMES(target != nullptr && target->owner == own.self(), "repair.gaps_filled");
+  SOMETIMES(target != nullptr && target->owner == own.self() && !round.merge, "repair.gaps_filled");
+  SOMETIMES(round.merge.has_value(), "repair.states_merged");
   SOMETIMES(target != nullptr && target->owner != own.self(), "repair.later_state_completed");
   logs.context().groups.Touch(round.group);
   lost_.at(round.group) = {logs.step().now.mono + WaitBeforeRebuild(logs.step().options)};

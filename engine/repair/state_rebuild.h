@@ -4,6 +4,7 @@
 //     the logs are complete        replay them from the start
 //     the own state is the target  copy its readable rows, and fetch the gaps from each member in turn
 //     a later state is the target  replay up to that member's position, and fetch all that it can read
+//     the namespace is eventual    merge the members' states (state_merge.h)
 //   Rows may come from any position, because a target counts as reached only if they match the digests in its meta row.
 //   The result is installed like a snapshot. Rounds repeat until the state is repaired in some way.
 // Invariants: one round runs at a time on a node. The damaged state is not changed, so peers can go on reading it.
@@ -17,6 +18,7 @@
 
 #include "engine/repair/log_repair.h"
 #include "engine/repair/logs.h"
+#include "engine/repair/state_merge.h"
 
 namespace quorate {
 
@@ -27,6 +29,8 @@ class StateRebuild {
   // false: the read was not the rebuild's.
   bool OnRead(const Logs& logs, const BatchRead& read);
   void OnReply(const Logs& logs, NodeId from, GroupId group, const RowsReply& reply);
+  // false: the rebuild has not asked for these entries.
+  bool OnReply(const Logs& logs, NodeId from, GroupId group, const RepairReply& reply);
   // Notices the states that were lost or repaired. Once, at the end of a step.
   void Finish(const Logs& logs);
 
@@ -51,18 +55,21 @@ class StateRebuild {
     StatePosition position = {};
     NodeId witness = {};
     StateStatus status = StateStatus::kLost;
+    BootNumber boot = {};
   };
   enum class Phase : std::uint8_t {
     kSurvey,   // collects the members' meta rows
     kCopy,     // of the own rows
     kAdvance,  // replays up to the target, over rows that may be wrong
     kFill,
+    kMerge,
     kReplay,  // of a state that is right, up to what this node has acted on
     kVerify,
   };
   struct Request {
     NodeId to;
     Payload range;
+    std::optional<LogPosition> entry = {};  // it asks for entries from there on, and not for rows
     MonoTime resend_at = {};
     int attempts = 0;
   };
@@ -78,7 +85,9 @@ class StateRebuild {
     std::vector<Target> members = {};  // the others that have replied
     std::deque<Target> targets = {};   // the current one first; none during a complete replay
     std::optional<StatePosition> at = {};
-    bool is_inconclusive = false;  // a member has not replied, or a read has failed
+    std::optional<Target> own = {};
+    std::optional<EventualMerge> merge = {};  // once all targets have failed
+    bool is_inconclusive = false;             // a member has not replied, or a read has failed
   };
 
   void BeginRound(const Logs& logs, GroupId group, bool may_replay);
@@ -88,6 +97,8 @@ class StateRebuild {
   void BeginFill(const Logs& logs);
   void OnFilled(const Logs& logs, const RebuildStepDone& done);
   void FillFromNext(const Logs& logs);
+  void BeginMerge(const Logs& logs);
+  void ContinueMerge(const Logs& logs, EventualMerge::Action action);
   void ReplayNext(const Logs& logs);
   void OnReplayEnded(const Logs& logs, bool is_complete);
   void FailTarget(const Logs& logs);

@@ -168,6 +168,8 @@ QUORATE_FIELDS(rebuild::SetTarget, meta, is_own)
 QUORATE_FIELDS(rebuild::Fill, page)
 QUORATE_FIELDS(rebuild::Replay, entries)
 QUORATE_FIELDS(rebuild::Merge, origin, entries)
+QUORATE_FIELDS(rebuild::TakeRows, page)
+QUORATE_FIELDS(rebuild::Rewind, merged)
 
 #undef QUORATE_FIELDS
 
@@ -199,7 +201,8 @@ inline constexpr std::uint8_t kTag =
                Prepare, MergeEntries, ReadOrigin, FindWaste, RebuildStep>() +
     // Steps of a rebuild
     PositionIn<T, rebuild::ReadRows, rebuild::Begin, rebuild::CopyRows, rebuild::SetTarget,
-               rebuild::Fill, rebuild::Replay, rebuild::Merge, rebuild::Verify, rebuild::Discard>();
+               rebuild::Fill, rebuild::Replay, rebuild::Merge, rebuild::Verify, rebuild::Discard,
+               rebuild::TakeRows, rebuild::Rewind>();
 
 template <class T>
 struct ListOf {};

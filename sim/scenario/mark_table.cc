@@ -311,6 +311,8 @@ const std::vector<KnownMark>& KnownMarks() {
       {"repair.state_discarded", "a node discarded a damaged state"},
       {"repair.state_reads_again", "a node resumed its work after read errors"},
       {"repair.state_replayed", "a node rebuilt a lost state from its complete logs"},
+      {"repair.states_merged",
+       "a node rebuilt an eventual state by merging the members' damaged ones"},
       {"repair.uncommitted_entry_discarded",
        "a leader discarded a damaged entry that a majority lacked"},
       {"repair.unreadable_state_given_up", "a node gave up a state after lasting read errors"},

@@ -292,7 +292,9 @@ inline rebuild::Operation AnyRebuildOperation() {
                                                rebuild::Replay{{AnyEntry()}},
                                                rebuild::Merge{Any<OriginId>(), {AnyOriginEntry()}},
                                                rebuild::Verify{},
-                                               rebuild::Discard{}};
+                                               rebuild::Discard{},
+                                               rebuild::TakeRows{AnyPayload()},
+                                               rebuild::Rewind{AnyVector()}};
   return all[AnyU64() % all.size()];
 }
 

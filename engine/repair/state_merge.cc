@@ -1,0 +1,88 @@
+#include "engine/repair/state_merge.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate {
+
+// A member that has applied less takes this node as its donor.
+EventualMerge::EventualMerge(StatePosition own, const std::vector<Donor>& members)
+    : at_(std::move(own)) {
+  for (const Donor& member : members) {
+    members_.push_back(member.node);
+    const StatePosition& theirs = member.position;
+    if (!member.meta.empty() && at_.mode.mode == Mode::kEventual &&
+        theirs.mode.era == at_.mode.era && theirs.applied.index >= at_.applied.index)
+      donors_.push_back(member);
+  }
+  std::ranges::sort(donors_, {}, [](const Donor& one) {
+    return std::pair(one.position.applied.index, one.node);
+  });
+}
+
+EventualMerge::Action EventualMerge::CatchUp() {
+  if (donors_.empty()) return End{};
+  phase_ = Phase::kCatchUp;
+  goal_ = at_.merged;
+  goal_.Join(donors_.front().position.merged);
+  if (const std::optional<LogPosition> entry = NextEntry()) return FetchEntries{NodeId(), *entry};
+  phase_ = Phase::kTake;
+  return rebuild::TakeRows{};
+}
+
+EventualMerge::Action EventualMerge::NextDonor() {
+  donors_.pop_front();
+  return CatchUp();
+}
+
+EventualMerge::Action EventualMerge::MergeAgain() {
+  phase_ = Phase::kMergeAgain;
+  if (const std::optional<LogPosition> entry = NextEntry()) return FetchEntries{NodeId(), *entry};
+  return has_gaps_ ? NextDonor() : End{true};
+}
+
+std::optional<LogPosition> EventualMerge::NextEntry() const {
+  for (const OriginAt& last : goal_.origins()) {
+    if (!at_.merged.Holds(last))
+      return LogPosition{at_.mode.era, last.origin, at_.merged.Of(last.origin).value() + 1, {}};
+  }
+  if (at_.applied.index >= donors_.front().position.applied.index) return std::nullopt;
+  return LogPosition{0, {}, at_.applied.index.value() + 1, {}};
+}
+
+EventualMerge::Action EventualMerge::OnStepDone(const RebuildStepDone& done) {
+  if (!done.ok) return End{};
+  at_ = done.position;
+  if (phase_ == Phase::kTake) {
+    if (done.bytes.empty()) phase_ = Phase::kConfirm;
+    return FetchRows{donor(), done.bytes};
+  }
+  if (phase_ == Phase::kRewind) has_gaps_ = !done.is_done;
+  return phase_ == Phase::kCatchUp ? CatchUp() : MergeAgain();
+}
+
+EventualMerge::Action EventualMerge::OnRows(const Payload& bytes) {
+  if (bytes.empty()) return End{};
+  if (phase_ == Phase::kTake) return rebuild::TakeRows{bytes};
+  if (bytes != donors_.front().meta) return End{};
+  phase_ = Phase::kRewind;
+  return rebuild::Rewind{donors_.front().position.merged};
+}
+
+EventualMerge::Action EventualMerge::OnEntries(LogBatch batch) {
+  const LogPosition wanted = *NextEntry();
+  const bool is_raft = wanted.origin == OriginId();
+  const bool has_entry =
+      is_raft ? !batch.entries.empty()
+              : !batch.origin_entries.empty() && batch.before.seq.value() + 1 == wanted.number;
+  if (!has_entry && !is_raft && members_asked_ < members_.size())
+    return FetchEntries{members_[members_asked_++], wanted};
+  members_asked_ = 0;
+  if (!has_entry) return phase_ == Phase::kCatchUp ? NextDonor() : End{};
+  if (is_raft) return rebuild::Replay{{std::move(batch.entries.front())}};
+  const std::uint64_t needed = goal_.Of(wanted.origin).value() - batch.before.seq.value();
+  batch.origin_entries.resize(std::min<std::uint64_t>(batch.origin_entries.size(), needed));
+  return rebuild::Merge{wanted.origin, std::move(batch.origin_entries)};
+}
+
+}  // namespace quorate
