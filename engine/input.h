@@ -90,6 +90,9 @@ struct LogRead {
 };
 
 struct OriginRead {
+  // A failed read looks for an intact entry among the first so many. `entries` then holds it, and `before` the place after it.
+  static constexpr std::size_t kEntriesProbed = 16;
+
   PortRequest id;
   GroupId group;
   std::uint32_t era = 0;

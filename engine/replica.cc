@@ -155,7 +155,8 @@ void Replica::Dispatch(ReplicaContext& context, const Input& input) {
         InGroup(in.group, [&](Raft& raft) { OnStateDamaged(context, raft); });
       },
       [&](const RebuildStepDone& in) {
-        if (!row_server_.OnStepDone({context, eras}, state_rebuild_, in))
+        if (!row_server_.OnStepDone({context, eras}, state_rebuild_, in) &&
+            !log_repair_.OnStepDone({context, eras}, in))
           state_rebuild_.OnStepDone({context, eras}, in);
       },
       [&](const Prepared& in) {
@@ -408,6 +409,8 @@ void Replica::OnOriginRead(ReplicaContext& context, const OriginRead& read) {
   const Logs logs(context, modes_.eras());
   BatchRead batch{read.id, {read.group, read.era, read.origin}, std::nullopt};
   if (read.ok && !read.entries.empty()) batch.batch = LogBatch{{}, read.before, read.entries};
+  if (!read.ok && !read.entries.empty())
+    batch.anchor = GapAnchor{read.before, read.entries.front()};
   if (log_repair_.OnRead(logs, batch)) return;
   if (!read.ok && logs.BoundsOf(batch.log)) OnUnreadable(context, batch.log);
   if (stopped_ || repair_server_.OnRead(logs, batch) || fork_repair_.OnRead(logs, batch) ||

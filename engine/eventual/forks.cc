@@ -29,6 +29,11 @@ void Forks::SetBeyondRepair(NodeId peer, OriginId origin) {
   if (found != table_.end()) found->second.is_beyond_repair = true;
 }
 
+void Forks::SetCommon(NodeId peer, OriginId origin, OriginSeq upto) {
+  const auto found = table_.find({peer, origin});
+  if (found != table_.end()) found->second.common = std::max(found->second.common, upto);
+}
+
 void Forks::RemovePeer(NodeId peer) {
   std::erase_if(table_, [&](const auto& one) { return one.first.first == peer; });
 }

@@ -18,6 +18,7 @@ class Forks {
     MonoTime found_at;
     std::optional<OriginTip> peers_tip;  // nullopt: the peer has not sent one since
     bool is_beyond_repair = false;
+    OriginSeq common;  // both branches have the entries up to here, of which some are unreadable
     friend bool operator==(const Fork&, const Fork&) = default;
   };
   using Table = std::map<std::pair<NodeId, OriginId>, Fork>;
@@ -30,6 +31,7 @@ class Forks {
   bool Add(NodeId peer, OriginId origin, MonoTime now);
   void SetTip(NodeId peer, const OriginTip& tip);
   void SetBeyondRepair(NodeId peer, OriginId origin);
+  void SetCommon(NodeId peer, OriginId origin, OriginSeq upto);
   void Remove(NodeId peer, OriginId origin) { table_.erase({peer, origin}); }
   void RemovePeer(NodeId peer);
   void RemoveOrigin(OriginId origin);

@@ -12,11 +12,6 @@ constexpr Duration kForkAlarmLasts = Seconds(10);
 // Several times the pause between two tips.
 Duration ForkLasts(const EraOptions& options) { return options.notice * 64; }
 
-bool IsMaker(const ReplicaContext& context, OriginId origin) {
-  const auto found = context.catalogue.origins().find(origin);
-  return found != context.catalogue.origins().end() && found->second.node == context.self();
-}
-
 // A refresh names the version of its value. If that value is republished too, its version changes, so the refresh becomes a put.
 Payload RepublishedWrites(const OriginEntry& entry, const Version& last_common) {
   EventualWrites writes;
@@ -103,7 +98,7 @@ void ForkRepair::OnOriginRequest(ReplicaContext& context, NodeId from,
 bool ForkRepair::Yields(const Logs& logs, const Era& era, NodeId peer, const OriginTip& tip) {
   if (era.IsAdopted(tip.origin)) return tip.is_adopted && peer < logs.context().self();
   // Adoption empties a log, so a third node with that branch may be the only one that can show where the fork starts.
-  return tip.is_adopted || IsMaker(logs.context(), tip.origin) ||
+  return tip.is_adopted || logs.IsMaker(tip.origin) ||
          era.BranchAdoptedByPeer(tip.origin) == tip.last;
 }
 
@@ -117,7 +112,7 @@ void ForkRepair::StartJob(const Logs& logs, EraSlot& slot) {
     job_ = Job{.log = {slot.group, slot.era.era(), origin},
                .peer = peer,
                .peers_last = fork.peers_tip->last,
-               .is_own_branch = IsMaker(logs.context(), origin) && !slot.era.IsAdopted(origin),
+               .is_own_branch = logs.IsMaker(origin) && !slot.era.IsAdopted(origin),
                .next = slot.era.logs().at(origin).dropped().seq.value() + 1};
     return slot.era.HoldWrites();
   }
@@ -144,12 +139,17 @@ EraSlot* ForkRepair::SlotOfJob(const Logs& logs) {
 void ForkRepair::Continue(const Logs& logs, EraSlot& slot) {
   Job& job = *job_;
   if (reading_ != PortRequest()) return;
+  const OriginSeq common = slot.era.forks().table().at({job.peer, job.log.origin}).common;
+  if (!job.last_common && job.next <= common.value()) {
+    job.next = common.value() + 1;
+    job.peers.reset();
+  }
   if (logs.BoundsOf(job.log)->Contains(job.next)) {
     if (job.last_common || job.peers) {
       reading_ = logs.Read(job.log, job.next);
     } else {
       logs.raft(job.log).Send(logs.step(), job.peer,
-                              RepairRequest{logs.PositionOf(job.log, job.next)});
+                              RepairRequest{logs.PositionOf(job.log, job.next + job.unreadable)});
     }
     return;
   }
@@ -173,7 +173,8 @@ bool ForkRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const Rep
       job_->log != LogId{group, reply.wanted.era, reply.wanted.origin})
     return false;
   EraSlot* const slot = SlotOfJob(logs);
-  if (slot == nullptr || job_->last_common || job_->peers || reply.wanted.number != job_->next)
+  if (slot == nullptr || job_->last_common || job_->peers ||
+      reply.wanted.number != job_->next + job_->unreadable)
     return false;
   const bool is_compacted = reply.batch.before.seq.value() >= job_->next;
   if (reply.verdict == RepairVerdict::kAbsent) {  // the peer's log is a prefix of this one
@@ -181,9 +182,28 @@ bool ForkRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const Rep
     EndJob(logs);
   } else if (reply.verdict == RepairVerdict::kEntries || is_compacted) {
     job_->peers = reply;
+    job_->unreadable = 0;
     Continue(logs, *slot);
+  } else if (reply.verdict == RepairVerdict::kInState) {
+    SkipUnreadable(logs, *slot, reply);
   }
   return true;
+}
+
+// Entries that the peer fails to repair count as compacted, up to one that it can read or to its tip.
+void ForkRepair::SkipUnreadable(const Logs& logs, EraSlot& slot, const RepairReply& reply) {
+  Job& job = *job_;
+  const MonoTime now = logs.step().now.mono;
+  job.unreadable_since = std::min(job.unreadable_since, now);
+  if (now - job.unreadable_since < logs.step().options.election_timeout_max * 4) return;
+  job.unreadable = job.unreadable * 2 + 1;
+  if (job.next + job.unreadable > job.peers_last.seq.value()) {
+    job.unreadable = 0;
+    if (job.next > job.peers_last.seq.value()) return EndJob(logs);  // the tip is stale
+    job.peers = reply;
+    job.peers->batch.before = job.peers_last;
+  }
+  Continue(logs, slot);
 }
 
 bool ForkRepair::OnRead(const Logs& logs, const BatchRead& read) {
@@ -215,7 +235,7 @@ void ForkRepair::Compare(const Logs& logs, EraSlot& slot, const LogBatch& own) {
       job.last_common = at.stamp;
       break;
     }
-    at = {Next(at.seq), entry.stamp, ChainOf(at.chain, Next(at.seq), entry)};
+    at = PlaceAfter(at, entry);
   }
   job.next = at.seq.value() + 1;
   if (at.seq != peers.before.seq || at == peers.before) return;

@@ -37,6 +37,8 @@ class ForkRepair {
     std::optional<Stamp> last_common = {};  // known once the fork is found
     std::optional<Stamp> last_republished = {};
     std::optional<OriginId> unusable = {};  // an own origin that cannot take the entries
+    std::uint64_t unreadable = 0;           // entries from `next` on that only the peer's state has
+    MonoTime unreadable_since = kNever;
   };
 
   static bool Yields(const Logs& logs, const Era& era, NodeId peer, const OriginTip& tip);
@@ -45,6 +47,7 @@ class ForkRepair {
   // Ends the job if its fork or its log is gone. nullptr: there is no job.
   EraSlot* SlotOfJob(const Logs& logs);
   void Continue(const Logs& logs, EraSlot& slot);
+  void SkipUnreadable(const Logs& logs, EraSlot& slot, const RepairReply& reply);
   void Compare(const Logs& logs, EraSlot& slot, const LogBatch& own);
   // false: the job has to wait.
   bool Republish(const Logs& logs, EraSlot& slot, const LogBatch& own);

@@ -79,7 +79,7 @@ void LogRepair::EndPasses(const Logs& logs) {
       if (pass.next > *pass.end) {
         WakeReader(logs, log, pass);
         is_over = !pass.repeats;
-        pass = {};
+        pass.not_in_rows = std::exchange(pass, {}).not_in_rows;
         pass.read_at = now + logs.step().options.resend;
       }
     }
@@ -101,9 +101,10 @@ void LogRepair::Finish(const Logs& logs) {
     if (pass.read_at > logs.step().now.mono) continue;
     const std::optional<LogBounds> bounds = logs.BoundsOf(log);
     if (!bounds || !bounds->Contains(pass.next)) continue;
+    if (!log.is_raft()) end_when_read_ = logs.EndOf(log);
     last_read_ = log;
     read_from_ = pass.next;
-    reading_ = logs.Read(log, pass.next);
+    reading_ = logs.Read(log, std::min(pass.next + pass.unreadable, bounds->last));
     return;
   }
 }
@@ -130,9 +131,11 @@ bool LogRepair::OnRead(const Logs& logs, const BatchRead& read) {
   const std::optional<LogBounds> bounds = logs.BoundsOf(read.log);
   if (found == passes_.end() || found->second.next != read_from_ || !bounds) return true;
   Pass& pass = found->second;
-  if (read.batch) {
+  if (read.batch && pass.unreadable == 0) {
+    pass.read_upto = PlaceAfter(*read.batch);
     ContinueAt(pass, pass.next + read.batch->size());
-  } else if (bounds->Contains(pass.next)) {
+  } else if (bounds->Contains(pass.next) &&
+             (read.log.is_raft() || pass.gap || FindGap(logs, read, pass))) {
     OnHole(logs, read.log, pass);
   }
   return true;
@@ -142,6 +145,8 @@ void LogRepair::ContinueAt(Pass& pass, std::uint64_t number) {
   pass.next = number;
   pass.read_at = MonoTime();
   pass.hole.reset();
+  pass.gap.reset();
+  pass.unreadable = 0;
 }
 
 void LogRepair::WakeReader(const Logs& logs, const LogId& log, Pass& pass) {
@@ -154,7 +159,7 @@ void LogRepair::WakeReader(const Logs& logs, const LogId& log, Pass& pass) {
 void LogRepair::OnHole(const Logs& logs, const LogId& log, Pass& pass) {
   StepContext& step = logs.step();
   const MonoTime now = step.now.mono;
-  const LogPosition position = logs.PositionOf(log, pass.next);
+  const LogPosition position = logs.PositionOf(log, pass.gap ? pass.gap->wanted() : pass.next);
   if (!pass.hole || pass.hole->position != position) pass.hole = Hole{position, now};
   Hole& hole = *pass.hole;
   if (!IsPossible(logs, log) || now >= hole.stop_at) {
@@ -183,15 +188,25 @@ void LogRepair::OnReply(const Logs& logs, NodeId from, GroupId group, const Repa
       logs.PositionOf(log, reply.wanted.number) != reply.wanted)
     return logs.step().out.Drop(DropReason::kStaleReply);
   Pass& pass = found->second;
-  if (!pass.hole || pass.hole->position != reply.wanted)
+  if (!pass.hole || pass.hole->position != reply.wanted ||
+      (pass.gap && pass.gap->wanted() != reply.wanted.number))
     return logs.step().out.Drop(DropReason::kStaleReply);
   if (reply.verdict != RepairVerdict::kEntries) {
     pass.hole->replies.insert_or_assign(from, reply);
     return Decide(logs, log, pass);
   }
-  if (!Rewrite(logs, log, pass, reply.batch)) return logs.step().out.Drop(DropReason::kMalformed);
-  SOMETIMES(log.is_raft(), "repair.entry_fetched");
-  SOMETIMES(!log.is_raft(), "repair.origin_entry_fetched");
+  if (log.is_raft()) {
+    if (!Rewrite(logs, log, pass, reply.batch)) return logs.step().out.Drop(DropReason::kMalformed);
+    SOMETIMES(true, "repair.entry_fetched");
+    return;
+  }
+  const bool is_of_branch = FillGap(logs, log, pass, reply.batch);
+  SOMETIMES(!pass.gap, "repair.origin_entry_fetched");
+  if (is_of_branch) return;
+  SOMETIMES(true, "repair.other_branch_refused");
+  pass.hole->replies.insert_or_assign(
+      from, RepairReply{reply.wanted, RepairVerdict::kAbsent, reply.sender_term});
+  Decide(logs, log, pass);
 }
 
 bool LogRepair::Rewrite(const Logs& logs, const LogId& log, Pass& pass, LogBatch batch) {
@@ -223,15 +238,21 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
   std::uint64_t in_peer_state = 0;
   OriginPlace peer_start;  // the latest one that this node can compact to
   bool is_lacked = false;
+  bool has_forked = false;
   for (const auto& [member, reply] : hole.replies) {
-    is_lacked = is_lacked || reply.verdict == RepairVerdict::kAbsent;
-    if (reply.verdict != RepairVerdict::kInState) continue;
+    const bool is_other_branch = pass.gap && logs.ForksOf(log).Has(member, log.origin);
+    has_forked = has_forked || is_other_branch;
+    is_lacked = is_lacked || reply.verdict == RepairVerdict::kAbsent || is_other_branch;
+    if (reply.verdict != RepairVerdict::kInState || is_other_branch) continue;
     in_peer_state = std::max(in_peer_state, reply.in_state);
     const OriginPlace& start = reply.batch.before;
     if (start.seq > peer_start.seq && start.seq.value() <= in_own_state) peer_start = start;
   }
+  if (has_forked && SkipCommonEntries(logs, log, pass)) return;
+  if (pass.gap && (is_lacked || in_peer_state < number) && RecoverFromRows(logs, log, pass)) return;
   // An origin's entries spread in order, so none of this node's later writes would reach a member that lacks this one.
-  const bool blocks_writes = logs.IsOwnOrigin(log) && is_lacked && in_peer_state < number;
+  const bool is_own = logs.IsOwnOrigin(log) || (has_forked && logs.IsMaker(log.origin));
+  const bool blocks_writes = is_own && is_lacked && in_peer_state < number;
   if (in_own_state >= number && !blocks_writes) {
     SOMETIMES(true, "repair.compacted_past_hole");
     logs.Compact(log, peer_start);
@@ -242,7 +263,7 @@ void LogRepair::Decide(const Logs& logs, const LogId& log, Pass& pass) {
     logs.RequestSnapshot(log);
     pass.repeats = true;
     ContinueAt(pass, in_peer_state + 1);
-  } else if (!log.is_raft() && pass.repeats) {
+  } else if (!log.is_raft() && pass.repeats && !(blocks_writes && has_forked)) {
     // Reading an origin's entry needs the one before it, which this pass may have stepped over.
     ContinueAt(pass, logs.BoundsOf(log)->last + 1);
   } else if (have_all_replied) {
@@ -284,6 +305,95 @@ void LogRepair::CountHopelessRound(const Logs& logs, const LogId& log, Hole& hol
   if (++hole.hopeless_rounds != kHopelessRounds) return;
   SOMETIMES(true, "repair.no_copy_left");
   hole.stop_at = logs.step().now.mono + WaitBeforeStop(logs.step().options);
+}
+
+// ---- gaps in origin logs ---------------------------------------------------------------------------------------
+
+bool LogRepair::FindGap(const Logs& logs, const BatchRead& read, Pass& pass) const {
+  std::optional<GapAnchor> anchor = read.anchor;
+  if (read.batch) anchor = GapAnchor{read.batch->before};
+  pass.unreadable += std::min(logs.step().options.max_append_entries, OriginRead::kEntriesProbed);
+  if (!anchor && pass.next + pass.unreadable <= end_when_read_.seq.value()) return false;
+  pass.unreadable = 0;
+  pass.gap.emplace(pass.next, anchor.value_or(GapAnchor{end_when_read_}));
+  return true;
+}
+
+bool LogRepair::FillGap(const Logs& logs, const LogId& log, Pass& pass, LogBatch batch) {
+  const OriginGap::Proof proof = pass.gap->Prove(batch);
+  if (proof == OriginGap::Proof::kRefuted) return false;
+  pass.read_at = MonoTime();  // the next round asks for the rest
+  if (proof == OriginGap::Proof::kTooShort) return true;
+  const std::uint64_t first = batch.before.seq.value() + 1;
+  const OriginPlace end = PlaceAfter(batch);
+  const bool is_written =
+      logs.BoundsOf(log)->Contains(first) && logs.Rewrite(log, first, std::move(batch)) > 0;
+  if (is_written && first > pass.next) return true;
+  if (is_written) pass.read_upto = end;
+  ContinueAt(pass, is_written ? end.seq.value() + 1 : pass.next);
+  WakeReader(logs, log, pass);
+  return true;
+}
+
+// A forked log is not compacted, but its repair needs no entry that the other branch has too. As there, that is an entry which
+// is no later than those that the peer has compacted.
+bool LogRepair::SkipCommonEntries(const Logs& logs, const LogId& log, Pass& pass) {
+  const OriginPlace end = pass.gap->anchor().place;
+  bool is_common = false;
+  for (const auto& [member, reply] : pass.hole->replies) {
+    const OriginPlace& start = reply.batch.before;
+    if (!logs.ForksOf(log).Has(member, log.origin) ||
+        (end != start && (end.seq >= start.seq || end.stamp >= start.stamp)))
+      continue;
+    logs.ForksOf(log).SetCommon(member, log.origin, end.seq);
+    is_common = true;
+  }
+  if (!is_common) return false;
+  pass.repeats = true;
+  pass.read_upto = end;
+  ContinueAt(pass, end.seq.value() + 1);
+  return true;
+}
+
+bool LogRepair::RecoverFromRows(const Logs& logs, const LogId& log, const Pass& pass) {
+  const OriginGap& gap = *pass.gap;
+  std::vector<OriginPlace> starts;
+  if (gap.peers_end()) starts.push_back(*gap.peers_end());
+  const OriginPlace before =
+      std::ranges::max(pass.read_upto, logs.StartOf(log), {}, &OriginPlace::seq);
+  if (before.seq.value() + 1 == pass.next) starts.push_back(before);
+  if (starts.empty() || pass.not_in_rows.contains(gap.wanted())) return false;
+  if (recovery_ && logs.BoundsOf(recovery_->log)) return true;
+  recovery_ = Recovery{log, gap.wanted(), {log.era, log.origin, std::move(starts), gap.anchor()}};
+  ReadRows(logs);
+  return true;
+}
+
+void LogRepair::ReadRows(const Logs& logs) {
+  StepContext& step = logs.step();
+  const Raft& raft = logs.raft(recovery_->log);
+  recovery_->step = step.last_port_request = Next(step.last_port_request);
+  step.out.Emit(RebuildStep{recovery_->step, raft.group(), raft.log().start().generation,
+                            rebuild::ReadRows{recovery_->entries.NextRange()}});
+}
+
+bool LogRepair::OnStepDone(const Logs& logs, const RebuildStepDone& done) {
+  if (!recovery_ || recovery_->step != done.id) return false;
+  const LogId log = recovery_->log;
+  const auto found = passes_.find(log);
+  const bool is_wanted =
+      done.ok && found != passes_.end() && found->second.gap && logs.BoundsOf(log);
+  if (is_wanted && recovery_->entries.AddPage(done.bytes.bytes())) {
+    ReadRows(logs);
+    return true;
+  }
+  const Recovery recovery = *std::exchange(recovery_, std::nullopt);
+  if (!is_wanted) return true;  // the next round starts over
+  std::optional<LogBatch> batch = recovery.entries.Recover();
+  const bool is_recovered = batch && FillGap(logs, log, found->second, *std::move(batch));
+  SOMETIMES(is_recovered, "repair.entry_from_rows");
+  if (!is_recovered) found->second.not_in_rows.insert(recovery.hole);
+  return true;
 }
 
 }  // namespace quorate

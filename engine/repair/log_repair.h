@@ -3,8 +3,9 @@
 // Model: damage destroys the content of entries, never the knowledge that they exist: the store keeps terms, votes
 //   and the extent of each log twice. Raft therefore votes and appends as usual, and only reads wait. A *pass* reads a
 //   log from its start. At an unreadable entry, a *hole*, it asks all members and acts on their replies:
-//     one has the entry                     rewrite it
+//     one has the entry                     rewrite it, if it is of this branch (origin_gap.h)
 //     no quorum can have it, this node leads  it was never committed: step down and truncate
+//     it is an origin's, and has to spread  recover it from its rows (entry_recovery.h)
 //     this node's state store has it        compact the log past it
 //     a peer's state store has it           request a snapshot
 //     all have replied, none of the above   stop: no intact copy is left
@@ -14,8 +15,10 @@
 #pragma once
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
+#include "engine/repair/entry_recovery.h"
 #include "engine/repair/logs.h"
 
 namespace quorate {
@@ -32,6 +35,8 @@ class LogRepair {
   // false: the read was not part of a pass.
   bool OnRead(const Logs& logs, const BatchRead& read);
   void OnReply(const Logs& logs, NodeId from, GroupId group, const RepairReply& reply);
+  // false: the step was not the log repair's.
+  bool OnStepDone(const Logs& logs, const RebuildStepDone& done);
   // Ends the passes that are complete. In each step, before the groups finish theirs.
   void EndPasses(const Logs& logs);
   // Starts the next read. Once, at the end of a step.
@@ -61,11 +66,30 @@ class LogRepair {
     std::optional<Hole> hole;
     bool repeats = false;
     bool has_waiting_reader = false;
+    // Of an origin's log:
+    OriginPlace read_upto;
+    std::uint64_t unreadable = 0;  // entries from `next` on, while the end of their gap is unknown
+    std::optional<OriginGap> gap;
+    std::set<std::uint64_t> not_in_rows;  // holes whose recovery has failed, also in earlier passes
+  };
+  struct Recovery {
+    LogId log;
+    std::uint64_t hole = 0;
+    EntryRecovery entries;
+    PortRequest step = {};
   };
 
   void OnHole(const Logs& logs, const LogId& log, Pass& pass);
   bool Rewrite(const Logs& logs, const LogId& log, Pass& pass, LogBatch batch);
-  static void Decide(const Logs& logs, const LogId& log, Pass& pass);
+  // false: more of the log has to be read.
+  bool FindGap(const Logs& logs, const BatchRead& read, Pass& pass) const;
+  // false: the batch is of another branch.
+  static bool FillGap(const Logs& logs, const LogId& log, Pass& pass, LogBatch batch);
+  // false: the rows cannot help.
+  bool RecoverFromRows(const Logs& logs, const LogId& log, const Pass& pass);
+  void ReadRows(const Logs& logs);
+  static bool SkipCommonEntries(const Logs& logs, const LogId& log, Pass& pass);
+  void Decide(const Logs& logs, const LogId& log, Pass& pass);
   static bool IsUncommitted(const Raft& raft, const Hole& hole, ClusterVersion version);
   static void CountHopelessRound(const Logs& logs, const LogId& log, Hole& hole);
   static void ContinueAt(Pass& pass, std::uint64_t number);
@@ -75,6 +99,8 @@ class LogRepair {
   PortRequest reading_;  // 0: none
   LogId last_read_;
   std::uint64_t read_from_ = 0;
+  OriginPlace end_when_read_;  // of an origin's log
+  std::optional<Recovery> recovery_;
 };
 
 }  // namespace quorate

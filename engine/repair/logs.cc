@@ -43,6 +43,11 @@ OriginPlace Logs::StartOf(const LogId& log) const {
   return log.is_raft() ? OriginPlace() : OriginLogOf(log).dropped();
 }
 
+bool Logs::IsMaker(OriginId origin) const {
+  const auto found = context_.catalogue.origins().find(origin);
+  return found != context_.catalogue.origins().end() && found->second.node == context_.self();
+}
+
 bool Logs::IsOwnOrigin(const LogId& log) const {
   return !log.is_raft() && SlotOf(log)->era.own() == log.origin;
 }
@@ -98,7 +103,6 @@ std::uint64_t Logs::Rewrite(const LogId& log, std::uint64_t first, LogBatch batc
   }
   const OriginLog& origin = OriginLogOf(log);
   std::vector<OriginEntry>& entries = batch.origin_entries;
-  entries.resize(std::min<std::uint64_t>(entries.size(), origin.last().seq.value() - first + 1));
   if (batch.before.seq.value() + 1 != first ||
       origin.Look(batch.before, entries) != OriginLog::Fit::kKnown)
     return 0;

@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "engine/repair/message.h"
+#include "engine/repair/origin_gap.h"
 #include "engine/replica/context.h"
 #include "engine/replica/era_table.h"
 
@@ -33,7 +34,8 @@ struct LogBounds {
 struct BatchRead {
   PortRequest id;
   LogId log;
-  std::optional<LogBatch> batch;  // nullopt: its first entry is unreadable
+  std::optional<LogBatch> batch;         // nullopt: its first entry is unreadable
+  std::optional<GapAnchor> anchor = {};  // then the first intact one, of an origin's log
 };
 
 // Valid during one step. All functions but `BoundsOf` require that the log exists.
@@ -53,6 +55,11 @@ class Logs {
   LogPosition PositionOf(const LogId& log, std::uint64_t number) const;
   // Where an origin log starts.
   OriginPlace StartOf(const LogId& log) const;
+  OriginPlace EndOf(const LogId& log) const { return OriginLogOf(log).last(); }
+  // Whether this node has this origin, or had it until it was retired.
+  bool IsMaker(OriginId origin) const;
+  // Of the era of an origin's log.
+  Forks& ForksOf(const LogId& log) const { return SlotOf(log)->era.forks(); }
   bool IsOwnOrigin(const LogId& log) const;
   // The write that holds the entries up to `number`; 0 if they are durable.
   PersistSeq WriteOf(const LogId& log, std::uint64_t number) const;
@@ -62,6 +69,7 @@ class Logs {
   // A batch from memory, which may be empty.
   LogBatch Cached(const LogId& log, std::uint64_t first) const;
   // Writes the batch over the stored entries, as far as the log has these very entries. Returns how many that are.
+  // Requires: an origin's entries are proven to be of this log (origin_gap.h).
   std::uint64_t Rewrite(const LogId& log, std::uint64_t first, LogBatch batch) const;
   // Lets replication and the state machine repeat their failed reads.
   void RetryReads(const LogId& log) const;

@@ -502,14 +502,21 @@ absl::StatusOr<EntryList> LogStore::ReadEntries(GroupId group, Index first, Inde
 
 OriginRead LogStore::Read(const ReadOrigin& request) const {
   absl::StatusOr<OriginRun> run = ReadOriginEntries(request);
-  const bool ok = run.ok();
-  return {.id = request.id,
-          .group = request.group,
-          .era = request.era,
-          .origin = request.origin,
-          .before = ok ? run->before : OriginPlace(),
-          .entries = ok ? std::move(run->entries) : std::vector<OriginEntry>(),
-          .ok = ok};
+  OriginRead read{request.id, request.group, request.era, request.origin, {}, {}, run.ok()};
+  if (run.ok()) {
+    read.before = run->before;
+    read.entries = std::move(run->entries);
+  }
+  if (run.ok() || absl::IsOutOfRange(run.status())) return read;
+  const OriginSeq end =
+      std::min(Next(request.last), OriginSeq(request.first.value() + OriginRead::kEntriesProbed));
+  for (OriginSeq at = request.first; at < end && read.entries.empty(); at = Next(at)) {
+    absl::StatusOr<OriginEntryRow> row = OriginEntryAt(request, at);
+    if (!row.ok()) continue;
+    read.before = {at, row->entry.stamp, row->chain};
+    read.entries.push_back(std::move(row->entry));
+  }
+  return read;
 }
 
 absl::StatusOr<OriginEntryRow> LogStore::OriginEntryAt(const ReadOrigin& log, OriginSeq seq) const {

@@ -109,6 +109,13 @@ class FakeLog final : public LogPort {
          ++at)
       read.entries.push_back(log.entries.at(at - 1 - log.before.seq.value()));
     read.ok = !read.entries.empty();
+    for (std::uint64_t at = request.first.value();
+         at <= request.last.value() && read.entries.empty(); ++at) {
+      if (at == request.first.value() + OriginRead::kEntriesProbed) break;
+      if (damaged_.contains({request.group, request.origin, at})) continue;
+      read.before = PlaceOf(log, at);
+      read.entries.push_back(log.entries.at(at - 1 - log.before.seq.value()));
+    }
     return read;
   }
 

@@ -1,0 +1,153 @@
+#include "engine/repair/entry_recovery.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "engine/rows/row.h"
+
+namespace quorate {
+namespace {
+
+std::size_t MemoryOfRow(const MapRow& row) { return row.key.size() + row.value.size() + 128; }
+
+// The inverse of what a merge stores. Requires: the row is well-formed.
+EventualWrite WriteOfRow(const MapRow& stored) {
+  RowView row;
+  DecodeRow(stored.value, row);
+  const bool is_refresh = (row.flags & kRowRefreshed) != 0;
+  return {.key = stored.key,
+          .value = row.tombstone() ? std::nullopt : std::optional(row.value),
+          .expiry_ms = row.tombstone() ? 0 : row.expiry_ms,
+          .replaced = row.replaced,
+          .is_refresh = is_refresh,
+          .value_version = is_refresh ? row.version : Version()};
+}
+
+// Puts "key9" before "key10".
+bool IsInCountingOrder(const EventualWrite& a, const EventualWrite& b) {
+  return std::pair(a.key.size(), a.key) < std::pair(b.key.size(), b.key);
+}
+
+class EntrySearch {
+ public:
+  EntrySearch(const OriginPlace& start, const GapAnchor& anchor,
+              const std::multimap<Stamp, MapRow>& rows)
+      : anchor_(anchor), batch_{{}, start, {}} {
+    for (auto row = rows.upper_bound(start.stamp); row != rows.end(); ++row) {
+      if (writes_.empty() || entries().back().stamp != row->first) {
+        entries().push_back({row->first, {}});
+        writes_.emplace_back();
+      }
+      writes_.back().push_back(WriteOfRow(row->second));
+    }
+    if (!anchor.entry && !rows.contains(anchor.place.stamp)) {
+      entries().push_back({anchor.place.stamp, {}});
+      writes_.emplace_back();
+    }
+  }
+
+  std::optional<LogBatch> Run() {
+    const std::uint64_t last_found = batch_.before.seq.value() + writes_.size();
+    const bool lacks_one = last_found + 1 == anchor_.last_unreadable();
+    if (!lacks_one && last_found != anchor_.last_unreadable()) return std::nullopt;
+    for (std::size_t i = 0; i < writes_.size(); ++i) EncodeEntry(i);
+    if (lacks_one ? GuessPromise() : IsConfirmed() || GuessOrders()) return std::move(batch_);
+    return std::nullopt;
+  }
+
+ private:
+  // In bytes that are encoded or hashed, so that the search takes milliseconds.
+  static constexpr std::size_t kBudget = std::size_t{4} << 20;
+
+  std::vector<OriginEntry>& entries() { return batch_.origin_entries; }
+
+  void EncodeEntry(std::size_t i) {
+    entries()[i].payload = Payload(EncodeWrites(writes_[i]));
+    spent_ += CostOf(entries()[i]) + 64 * writes_[i].size();
+  }
+
+  bool IsConfirmed() {
+    spent_ += 32 * entries().size();
+    return anchor_.Confirms(PlaceAfter(batch_));
+  }
+
+  bool GuessOrders() {
+    for (std::size_t i = 0; i < writes_.size(); ++i) {
+      if (std::ranges::is_sorted(writes_[i], IsInCountingOrder)) continue;
+      std::ranges::sort(writes_[i], IsInCountingOrder);
+      EncodeEntry(i);
+    }
+    while (!IsConfirmed()) {
+      if (spent_ > kBudget || !NextOrders()) return false;
+    }
+    return true;
+  }
+
+  // false: all combinations have been tried.
+  bool NextOrders() {
+    for (std::size_t i = 0; i < writes_.size(); ++i) {
+      if (writes_[i].size() < 2) continue;
+      const bool is_new = std::ranges::next_permutation(writes_[i], IsInCountingOrder).found;
+      EncodeEntry(i);
+      if (is_new) return true;
+    }
+    return false;
+  }
+
+  // A timestamp is nearly always one of the first in its millisecond.
+  bool GuessPromise() {
+    constexpr std::uint64_t kCountersTried = 4;
+    entries().insert(entries().begin(), OriginEntry());
+    std::size_t at = 0;
+    for (std::uint64_t ms = MillisOf(batch_.before.stamp);
+         ms <= MillisOf(anchor_.place.stamp) && spent_ <= kBudget; ++ms) {
+      for (std::uint64_t counter = 0; counter < kCountersTried; ++counter) {
+        entries()[at].stamp = Stamp((ms << kCounterBits) + counter);
+        for (; at + 1 < entries().size() && entries()[at + 1].stamp < entries()[at].stamp; ++at)
+          std::swap(entries()[at], entries()[at + 1]);
+        if (IsConfirmed()) return true;
+      }
+    }
+    return false;
+  }
+
+  const GapAnchor& anchor_;
+  LogBatch batch_;
+  std::vector<std::vector<EventualWrite>> writes_;  // of each entry
+  std::size_t spent_ = 0;
+};
+
+}  // namespace
+
+EntryRecovery::EntryRecovery(std::uint32_t era, OriginId origin, std::vector<OriginPlace> starts,
+                             GapAnchor anchor)
+    : era_(era), origin_(origin), starts_(std::move(starts)), anchor_(std::move(anchor)) {}
+
+bool EntryRecovery::AddPage(std::string_view bytes) {
+  std::optional<ReadablePage> page = DecodeReadablePage(bytes, range_);
+  if (!page) return false;
+  for (MapRow& stored : page->rows) {
+    RowView row;
+    DecodeRow(stored.value, row);
+    const Stamp stamp(row.changed_by().ord);
+    const bool is_in_gap =
+        (anchor_.entry ? stamp < anchor_.place.stamp : stamp <= anchor_.place.stamp) &&
+        std::ranges::any_of(starts_, [&](const OriginPlace& start) { return start.stamp < stamp; });
+    if (!is_in_gap || row.changed_by() != VersionOf(era_, origin_, stamp)) continue;
+    bytes_ += MemoryOfRow(stored);
+    rows_.emplace(stamp, std::move(stored));
+    for (; bytes_ > kMaxBytes; rows_.erase(rows_.begin()))
+      bytes_ -= MemoryOfRow(rows_.begin()->second);
+  }
+  if (page->next) range_.from = *page->next;
+  return page->next.has_value();
+}
+
+std::optional<LogBatch> EntryRecovery::Recover() const {
+  for (const OriginPlace& start : starts_) {
+    if (std::optional<LogBatch> batch = EntrySearch(start, anchor_, rows_).Run()) return batch;
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate
